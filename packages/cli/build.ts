@@ -33,14 +33,22 @@ const DIST = join(ROOT, "dist")
 const STAMP = join(DIST, "LICENSES.txt")
 const PACKED_BYTES_MAX = 3_000_000
 /** The Node modules that a broker loads at startup. */
-const TAKEN = new Set(["node:fs", "node:net", "node:os", "node:path", "node:zlib", "node:module", "node:timers"])
+const STARTUP_BUILTINS = new Set([
+  "node:fs",
+  "node:net",
+  "node:os",
+  "node:path",
+  "node:zlib",
+  "node:module",
+  "node:timers"
+])
 /**
  * The command line itself and the few effect modules that it needs. A help page or `cluster dev` loads nothing else.
  */
-const LINE =
+const CLI_MODULES =
   /^\0|\/packages\/cli\/src\/(args|settings|render\/(paint|help)|commands\/(Starter|Flags)|dev\/DevLink|admin\/Local(Key|Cluster)|Cli|Commands|ClusterCommands|ClientFlags|CliFailure|Version)|\/server\/src\/config\/(Listeners|NodeDefaults)|\/effect\/dist\/(Result|Equivalence|Function|Pipeable|Reducer|Equal|Hash|Formatter|Redactable|Predicate|Inspectable|Utils|internal\/(record|doNotation|option|equal|predicate|stackTraceLimit|core|result))\.js/
 /** A standalone node and its imports. Code for clusters, the admin port and authentication is loaded on demand. */
-const NODE = /\/server\/src\/Standalone\.ts|\/cli\/src\/commands\/Serve\.ts/
+const NODE_MODULES = /\/server\/src\/Standalone\.ts|\/cli\/src\/commands\/Serve\.ts/
 /**
  * Node's own timers, captured when the package is loaded. A broker inside a test must not stall when the test installs
  * fake timers, and some test environments have no `setImmediate` at all.
@@ -60,10 +68,10 @@ const NATIVE_EXTRAS = ["msgpackr-extract"]
  */
 const builtins: Plugin = {
   name: "builtins",
-  resolveId: (id) => (TAKEN.has(id) ? `\0${id}` : undefined),
+  resolveId: (id) => (STARTUP_BUILTINS.has(id) ? `\0${id}` : undefined),
   load: (id) => {
     const name = id.slice(1)
-    if (!id.startsWith("\0") || !TAKEN.has(name)) return undefined
+    if (!id.startsWith("\0") || !STARTUP_BUILTINS.has(name)) return undefined
     const fields = Object.entries(Object.getOwnPropertyDescriptors(createRequire(import.meta.url)(name)))
     const names = fields.filter(([key, field]) => "value" in field && /^[a-zA-Z_]\w*$/.test(key) && key !== "default")
     const exports = names.map(([key]) => `export const ${key} = builtin.${key}`)
@@ -72,14 +80,14 @@ const builtins: Plugin = {
 }
 
 /** Modules that are slow to load and rarely needed at startup. They are loaded on the first call. */
-const LATE = new Set(["node:crypto", "node:worker_threads"])
+const LAZY_BUILTINS = new Set(["node:crypto", "node:worker_threads"])
 
-const lateBuiltins: Plugin = {
+const lazyBuiltins: Plugin = {
   name: "late-builtins",
-  resolveId: (id) => (LATE.has(id) ? `\0${id}` : undefined),
+  resolveId: (id) => (LAZY_BUILTINS.has(id) ? `\0${id}` : undefined),
   load: (id) => {
     const name = id.slice(1)
-    if (!id.startsWith("\0") || !LATE.has(name)) return undefined
+    if (!id.startsWith("\0") || !LAZY_BUILTINS.has(name)) return undefined
     const functions = Object.entries(createRequire(import.meta.url)(name)).filter(
       ([, value]) => typeof value === "function"
     )
@@ -113,7 +121,7 @@ const codecThread: Plugin = {
  * thousand exports and a getter call, which V8 cannot inline. Both chunks are fully initialized by then, and only
  * simulations ever reassign an export (`io/Runtime`).
  */
-const takenOnce: Plugin = {
+const hoistImports: Plugin = {
   name: "taken-once",
   renderChunk: (whole) =>
     ["require_line", "require_node"].reduce((code, chunk) => {
@@ -145,10 +153,10 @@ async function bundle(): Promise<ReadonlyArray<OutputChunk>> {
     input: { main: join(ROOT, "src/Bundled.ts"), testing: join(ROOT, "src/testing.ts") },
     platform: "node",
     external: (id) =>
-      !TAKEN.has(id) &&
-      !LATE.has(id) &&
+      !STARTUP_BUILTINS.has(id) &&
+      !LAZY_BUILTINS.has(id) &&
       (id.startsWith("node:") || builtinModules.includes(id) || NATIVE_EXTRAS.includes(id)),
-    plugins: [builtins, lateBuiltins, codecThread, consoleFiles, takenOnce],
+    plugins: [builtins, lazyBuiltins, codecThread, consoleFiles, hoistImports],
     treeshake: true,
     // hdr-histogram-js names zlib in an eval, for encodings that the benchmark does not use.
     checks: { eval: false },
@@ -168,8 +176,8 @@ async function bundle(): Promise<ReadonlyArray<OutputChunk>> {
     // Each file adds half a millisecond to startup, so a broker loads only two chunks: the command line and the node.
     codeSplitting: {
       groups: [
-        { name: "line", test: LINE, priority: 2 },
-        { name: "node", test: NODE, priority: 1 }
+        { name: "line", test: CLI_MODULES, priority: 2 },
+        { name: "node", test: NODE_MODULES, priority: 1 }
       ]
     },
     comments: false

@@ -37,17 +37,17 @@ function install(): void {
   console.log(`packed ${(packed.size / 1_000).toFixed(0)} kB, ${packed.entryCount} files`)
 }
 
-function check(holds: boolean, sentence: string): asserts holds {
-  if (!holds) throw new Error(`Check failed: ${sentence}.`)
+function check(holds: boolean, message: string): asserts holds {
+  if (!holds) throw new Error(`Check failed: ${message}.`)
 }
 
-async function answered(port: number, child: ChildProcess): Promise<void> {
+async function responded(port: number, child: ChildProcess): Promise<void> {
   while (child.exitCode === null) {
     const yes = await new Promise<boolean>((settle) => {
       const socket = net.connect(port, "127.0.0.1", () => socket.write(QUESTION))
-      const done = (answer: boolean) => {
+      const done = (response: boolean) => {
         socket.destroy()
-        settle(answer)
+        settle(response)
       }
       socket.once("data", () => done(true))
       socket.once("error", () => done(false))
@@ -79,7 +79,7 @@ async function useIt(): Promise<void> {
   const args = ["--offline", "chronik-effect", "serve", "--kafka-port", String(port)]
   const child = spawn("npx", args, { cwd: folder, stdio: "ignore", detached: true })
   try {
-    await answered(port, child)
+    await responded(port, child)
     const kafka = new Kafka({ brokers: [`127.0.0.1:${port}`], logLevel: logLevel.NOTHING })
     const producer = kafka.producer()
     await producer.connect()

@@ -13,7 +13,7 @@ export interface Sample {
   /**
    * For APIs that filter their response instead of rejecting the request. Returns whether the response shows `name`.
    */
-  shows?(answer: object, name: string): boolean
+  shows?(response: object, name: string): boolean
   /** Whether any client may use the API. */
   readonly open?: true
   /** The last version to test. Later versions are for brokers and have their own rules. */
@@ -47,11 +47,11 @@ const aclFilter = {
 
 const has =
   (list: string, key: string) =>
-  (answer: Record<string, ReadonlyArray<Record<string, unknown>>>, name: string): boolean =>
-    answer[list]!.some((one) => one[key] === name)
+  (response: Record<string, ReadonlyArray<Record<string, unknown>>>, name: string): boolean =>
+    response[list]!.some((one) => one[key] === name)
 
 /** Versions before 3 have no error code for an authorization failure. */
-const hasDirectories = (answer: { readonly results: ReadonlyArray<unknown> }) => answer.results.length > 0
+const hasDirectories = (response: { readonly results: ReadonlyArray<unknown> }) => response.results.length > 0
 
 const topic = (name: string, ids: ReadonlyMap<string, string>, byId: boolean) =>
   byId ? { topicId: ids.get(name) ?? ZERO } : { name }

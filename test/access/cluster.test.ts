@@ -21,11 +21,11 @@ it(
       expect(await Promise.all([1, 2, 3].map(errorAt))).toEqual([0, 0, 0])
       const added = await cluster.run("acl", "add", "somebody", "read", "--topic", "closed")
       expect([added.code, added.stderr]).toEqual([0, ""])
-      const refused = ErrorCode.TOPIC_AUTHORIZATION_FAILED
-      expect(await Promise.all([1, 2, 3].map(errorAt))).toEqual([refused, refused, refused])
+      const rejected = ErrorCode.TOPIC_AUTHORIZATION_FAILED
+      expect(await Promise.all([1, 2, 3].map(errorAt))).toEqual([rejected, rejected, rejected])
       expect((await cluster.order("restart", 2)).code).toBe(0)
       await cluster.statusWhere(({ healthy }) => healthy)
-      expect(await errorAt(2)).toBe(refused)
+      expect(await errorAt(2)).toBe(rejected)
     } finally {
       await cluster.dispose()
     }

@@ -27,10 +27,10 @@ const AUTHORIZATION: ReadonlySet<number> = new Set([
 ])
 
 /** Returns all authorization error codes in a response. */
-const refusals = (answer: unknown): ReadonlyArray<number> => {
-  if (typeof answer !== "object" || answer === null || answer instanceof Uint8Array) return []
-  return Object.entries(answer).flatMap(([key, value]) =>
-    /errorCode$/i.test(key) && AUTHORIZATION.has(value as number) ? [value as number] : refusals(value)
+const rejections = (response: unknown): ReadonlyArray<number> => {
+  if (typeof response !== "object" || response === null || response instanceof Uint8Array) return []
+  return Object.entries(response).flatMap(([key, value]) =>
+    /errorCode$/i.test(key) && AUTHORIZATION.has(value as number) ? [value as number] : rejections(value)
   )
 }
 
@@ -101,15 +101,15 @@ const askAll = async (name: string, sees: (sample: Sample) => boolean): Promise<
       if (!api.serves(version)) continue
       if (peer.isClosed) peer = await Peer.connect(node.port)
       const asked = peer.call(api, version, sample.request(name, version, ids)) as Promise<object>
-      const answer = await asked.catch(String)
+      const response = await asked.catch(String)
       const allowed =
-        typeof answer === "string"
+        typeof response === "string"
           ? undefined
           : sample.shows === undefined
-            ? refusals(answer).length === 0
-            : sample.shows(answer, name)
+            ? rejections(response).length === 0
+            : sample.shows(response, name)
       if (allowed !== (sample.open === true || sees(sample))) {
-        wrong.push(`${api.name} ${version} ${allowed ? "allows" : "refuses"}: ${JSON.stringify(answer)}`)
+        wrong.push(`${api.name} ${version} ${allowed ? "allows" : "refuses"}: ${JSON.stringify(response)}`)
       }
     }
   }

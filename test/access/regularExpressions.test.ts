@@ -34,8 +34,8 @@ it("finds the topics that the member may describe", async () => {
   await peer.call(FindCoordinatorApi, 3, { key: "g", keyType: 0 })
   const joining = { groupId: "g", memberId: "m", memberEpoch: 0, rebalanceTimeoutMs: 30_000, topicPartitions: [] }
   await vi.waitFor(async () => {
-    const answer = await peer.call(ConsumerGroupHeartbeatApi, 1, { ...joining, subscribedTopicRegex: "pay-.*" })
-    expect(answer.errorCode).toBe(ErrorCode.NONE)
-    expect(answer.assignment?.topicPartitions.map((topic) => topic.topicId)).toEqual([topicId])
+    const response = await peer.call(ConsumerGroupHeartbeatApi, 1, { ...joining, subscribedTopicRegex: "pay-.*" })
+    expect(response.errorCode).toBe(ErrorCode.NONE)
+    expect(response.assignment?.topicPartitions.map((topic) => topic.topicId)).toEqual([topicId])
   }, IN_TIME)
 })

@@ -63,10 +63,10 @@ it("users can do only what their ACLs allow", async () => {
   const [reader, stranger] = [bob.consumer({ groupId: "billing" }), bob.consumer({ groupId: "others" })]
   await stranger.connect()
   await stranger.subscribe({ topic: "orders" })
-  const refused = new Promise((resolve) => stranger.on("consumer.crash", ({ payload }) => resolve(payload.error)))
+  const rejected = new Promise((resolve) => stranger.on("consumer.crash", ({ payload }) => resolve(payload.error)))
   await stranger.run({ eachMessage: async () => {} })
   // The kafkajs message for a denied FindCoordinator request.
-  expect(String(await refused)).toContain("Failed to find group coordinator")
+  expect(String(await rejected)).toContain("Failed to find group coordinator")
 
   await reader.connect()
   await reader.subscribe({ topic: "orders", fromBeginning: true })

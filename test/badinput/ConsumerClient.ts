@@ -61,16 +61,16 @@ export class ConsumerClient implements Disposable {
     more: Partially<ConsumerGroupHeartbeatRequest> = {},
     version = 1
   ): Promise<ConsumerGroupHeartbeatResponse> {
-    const answer = await this.peer.call(ConsumerGroupHeartbeatApi, version, {
+    const response = await this.peer.call(ConsumerGroupHeartbeatApi, version, {
       groupId: this.groupId,
       memberId: this.memberId,
       memberEpoch: this.epoch,
       topicPartitions: this.owned.map(({ topicId, partitions }) => ({ topicId, partitions: [...partitions] })),
       ...more
     })
-    if (answer.errorCode === ErrorCode.NONE) this.epoch = answer.memberEpoch
-    if (answer.assignment !== null) this.owned = answer.assignment.topicPartitions
-    return answer
+    if (response.errorCode === ErrorCode.NONE) this.epoch = response.memberEpoch
+    if (response.assignment !== null) this.owned = response.assignment.topicPartitions
+    return response
   }
 
   /** `topic-partition`, sorted. */

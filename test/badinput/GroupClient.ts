@@ -65,17 +65,17 @@ export class GroupClient implements Disposable {
 
   /** Sends one JoinGroup and does not retry. */
   async joinOnce(more: Partially<JoinGroupRequest> = {}, version = 9): Promise<JoinGroupResponse> {
-    const answer = await this.peer.call(JoinGroupApi, version, this.joinRequest(more))
-    const { errorCode, memberId, generationId } = answer
+    const response = await this.peer.call(JoinGroupApi, version, this.joinRequest(more))
+    const { errorCode, memberId, generationId } = response
     if (errorCode === ErrorCode.NONE || errorCode === ErrorCode.MEMBER_ID_REQUIRED) this.memberId = memberId
     if (errorCode === ErrorCode.NONE) this.generationId = generationId
-    return answer
+    return response
   }
 
   /** Joins like a real client: a second time after MEMBER_ID_REQUIRED. */
   async join(more: Partially<JoinGroupRequest> = {}): Promise<JoinGroupResponse> {
-    const answer = await this.joinOnce(more)
-    return answer.errorCode === ErrorCode.MEMBER_ID_REQUIRED ? this.joinOnce(more) : answer
+    const response = await this.joinOnce(more)
+    return response.errorCode === ErrorCode.MEMBER_ID_REQUIRED ? this.joinOnce(more) : response
   }
 
   sync(shares: Readonly<Record<string, Uint8Array>> = {}, more: Partially<SyncGroupRequest> = {}) {
@@ -100,11 +100,11 @@ export class GroupClient implements Disposable {
 
   async leave(): Promise<ErrorCode> {
     const { memberId, groupInstanceId } = this
-    const answer = await this.peer.call(LeaveGroupApi, 5, {
+    const response = await this.peer.call(LeaveGroupApi, 5, {
       groupId: this.groupId,
       members: [{ memberId, groupInstanceId }]
     })
-    return (answer.errorCode === ErrorCode.NONE ? answer.members[0]!.errorCode : answer.errorCode) as ErrorCode
+    return (response.errorCode === ErrorCode.NONE ? response.members[0]!.errorCode : response.errorCode) as ErrorCode
   }
 
   /** Commits offsets and returns the error code of each partition. */
@@ -115,7 +115,7 @@ export class GroupClient implements Disposable {
     version = 9
   ): Promise<ReadonlyArray<ErrorCode>> {
     const { groupId, memberId, generationId, groupInstanceId } = this
-    const answer = await this.peer.call(OffsetCommitApi, version, {
+    const response = await this.peer.call(OffsetCommitApi, version, {
       groupId,
       memberId,
       generationIdOrMemberEpoch: generationId,
@@ -132,15 +132,15 @@ export class GroupClient implements Disposable {
       ],
       ...more
     })
-    return answer.topics.flatMap(({ partitions }) => partitions.map(({ errorCode }) => errorCode as ErrorCode))
+    return response.topics.flatMap(({ partitions }) => partitions.map(({ errorCode }) => errorCode as ErrorCode))
   }
 
   /** Returns the group's committed offsets by `topic-partition`. */
   async committed(): Promise<ReadonlyMap<string, number>> {
-    const answer = await this.peer.call(OffsetFetchApi, 7, { groupId: this.groupId, topics: null })
-    expect(answer.errorCode).toBe(ErrorCode.NONE)
+    const response = await this.peer.call(OffsetFetchApi, 7, { groupId: this.groupId, topics: null })
+    expect(response.errorCode).toBe(ErrorCode.NONE)
     return new Map(
-      answer.topics.flatMap(({ name, partitions }) =>
+      response.topics.flatMap(({ name, partitions }) =>
         partitions.map(({ partitionIndex, committedOffset }) => [`${name}-${partitionIndex}`, committedOffset] as const)
       )
     )

@@ -56,7 +56,7 @@ export const openNode = async (
 }
 
 /** Expects that only `open` connections remain, no memory is held, and the broker had no internal failure. */
-export const expectNothingLeft = async ({ listener, groups, errors }: OpenNode, open: number): Promise<void> => {
+export const expectNoLeaks = async ({ listener, groups, errors }: OpenNode, open: number): Promise<void> => {
   await vi.waitFor(() => expect(listener.stats.connectionsOpen).toBe(open), IN_TIME)
   await vi.waitFor(() => expect(listener.receivedBytesInUse()).toBe(0), IN_TIME)
   await vi.waitFor(() => expect(groups.waiting()).toBe(0), IN_TIME)

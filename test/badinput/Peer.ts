@@ -54,16 +54,16 @@ export class Peer implements Disposable {
 
   /** Sends a request and returns its response. Rejects with `ConnectionClosed` if there is no response. */
   async call<Req, Res>(api: Api<Req, Res>, version: number, value: Partially<Req>): Promise<Res> {
-    const correlationId = this.ask(api, version, value)
+    const correlationId = this.sendRequest(api, version, value)
     const frame = await this.frame()
-    const answer = decodeResponse(api, version, frame, 0, frame.length)
-    if (answer.correlationId !== correlationId)
-      throw new Error(`expected correlation id ${correlationId}, but got ${answer.correlationId}`)
-    return answer.value
+    const response = decodeResponse(api, version, frame, 0, frame.length)
+    if (response.correlationId !== correlationId)
+      throw new Error(`expected correlation id ${correlationId}, but got ${response.correlationId}`)
+    return response.value
   }
 
   /** Sends a request. Read its response with `frame`. */
-  ask<Req>(api: Api<Req, unknown>, version: number, value: Partially<Req>): number {
+  sendRequest<Req>(api: Api<Req, unknown>, version: number, value: Partially<Req>): number {
     const correlationId = ++this.#correlationId
     this.send(Buffer.concat(encodeRequestFrame(api, version, correlationId, this.clientId, value)))
     return correlationId
@@ -91,7 +91,7 @@ export class Peer implements Disposable {
     this.#socket.pause()
   }
 
-  readAgain(): void {
+  resumeReading(): void {
     this.#socket.resume()
   }
 

@@ -28,7 +28,7 @@ export const createTopic = async (
   configs: Readonly<Record<string, string>> = {},
   partitions = 1
 ): Promise<Topic> => {
-  const answer = await peer.call(CreateTopicsApi, 7, {
+  const response = await peer.call(CreateTopicsApi, 7, {
     topics: [
       {
         name,
@@ -40,14 +40,14 @@ export const createTopic = async (
     ],
     timeoutMs: 10_000
   })
-  const created = answer.topics[0]!
+  const created = response.topics[0]!
   if (created.errorCode !== ErrorCode.NONE) throw new Error(`${name}: ${created.errorCode} ${created.errorMessage}`)
   return { name, topicId: created.topicId }
 }
 
 export const deleteTopic = async (peer: Peer, { topicId }: Topic): Promise<void> => {
-  const answer = await peer.call(DeleteTopicsApi, 6, { topics: [{ topicId, name: null }], timeoutMs: 10_000 })
-  const { errorCode } = answer.responses[0]!
+  const response = await peer.call(DeleteTopicsApi, 6, { topics: [{ topicId, name: null }], timeoutMs: 10_000 })
+  const { errorCode } = response.responses[0]!
   if (errorCode !== ErrorCode.NONE) throw new Error(`deleting ${topicId}: ${errorCode}`)
 }
 
@@ -75,7 +75,7 @@ export const sequenced = (producerId: number, baseSequence: number, records = 1,
     { producerId, producerEpoch, baseSequence }
   )
 
-export type ProduceAnswer = ProduceResponse["responses"][number]["partitionResponses"][number]
+export type ProduceReply = ProduceResponse["responses"][number]["partitionResponses"][number]
 
 export interface ProduceOptions {
   readonly version?: number
@@ -95,12 +95,12 @@ export const produce = async (
   topic: Topic,
   records: Uint8Array | null,
   options: ProduceOptions = {}
-): Promise<ProduceAnswer> => {
-  const answer = await peer.call(ProduceApi, options.version ?? 12, produceRequest(topic, records, options))
-  return answer.responses[0]!.partitionResponses[0]!
+): Promise<ProduceReply> => {
+  const response = await peer.call(ProduceApi, options.version ?? 12, produceRequest(topic, records, options))
+  return response.responses[0]!.partitionResponses[0]!
 }
 
-export type FetchAnswer = FetchResponse["responses"][number]["partitions"][number]
+export type FetchReply = FetchResponse["responses"][number]["partitions"][number]
 
 export interface FetchOptions {
   readonly version?: number
@@ -139,14 +139,14 @@ export const fetchRequest = (topics: ReadonlyArray<Topic>, options: FetchOptions
   }))
 })
 
-export const fetchOne = async (peer: Peer, topic: Topic, options: FetchOptions = {}): Promise<FetchAnswer> => {
-  const answer = await peer.call(FetchApi, options.version ?? 16, fetchRequest([topic], options))
-  return answer.responses[0]!.partitions[0]!
+export const fetchOne = async (peer: Peer, topic: Topic, options: FetchOptions = {}): Promise<FetchReply> => {
+  const response = await peer.call(FetchApi, options.version ?? 16, fetchRequest([topic], options))
+  return response.responses[0]!.partitions[0]!
 }
 
 /** Returns the batches of a response. Throws if a batch is incomplete or has an invalid CRC. */
-export const batchesIn = (answer: Pick<FetchAnswer, "records">): ReadonlyArray<Uint8Array> => {
-  const records = answer.records ?? new Uint8Array(0)
+export const batchesIn = (response: Pick<FetchReply, "records">): ReadonlyArray<Uint8Array> => {
+  const records = response.records ?? new Uint8Array(0)
   const batches: Array<Uint8Array> = []
   for (let at = 0; at < records.length; ) {
     const size = RecordBatch.sizeInBytes(records, at)
@@ -159,9 +159,9 @@ export const batchesIn = (answer: Pick<FetchAnswer, "records">): ReadonlyArray<U
 }
 
 export const latestOffset = async (peer: Peer, topic: Topic, partition = 0): Promise<number> => {
-  const answer = await peer.call(ListOffsetsApi, 7, {
+  const response = await peer.call(ListOffsetsApi, 7, {
     replicaId: -1,
     topics: [{ name: topic.name, partitions: [{ partitionIndex: partition, timestamp: -1 }] }]
   })
-  return answer.topics[0]!.partitions[0]!.offset
+  return response.topics[0]!.partitions[0]!.offset
 }

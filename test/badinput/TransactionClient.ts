@@ -36,10 +36,10 @@ export class TransactionClient {
     await this.peer.call(FindCoordinatorApi, 3, { key: this.transactionalId, keyType: 1 })
     const { transactionalId } = this
     for (;;) {
-      const answer = await this.peer.call(InitProducerIdApi, 4, { transactionalId, transactionTimeoutMs })
-      if (answer.errorCode === ErrorCode.CONCURRENT_TRANSACTIONS) continue
-      this.#goOn(answer)
-      return answer.errorCode as ErrorCode
+      const response = await this.peer.call(InitProducerIdApi, 4, { transactionalId, transactionTimeoutMs })
+      if (response.errorCode === ErrorCode.CONCURRENT_TRANSACTIONS) continue
+      this.#goOn(response)
+      return response.errorCode as ErrorCode
     }
   }
 
@@ -52,13 +52,13 @@ export class TransactionClient {
 
   async add({ name }: Topic, partition = 0): Promise<ErrorCode> {
     for (;;) {
-      const answer = await this.peer.call(AddPartitionsToTxnApi, 3, {
+      const response = await this.peer.call(AddPartitionsToTxnApi, 3, {
         v3AndBelowTransactionalId: this.transactionalId,
         v3AndBelowProducerId: this.producerId,
         v3AndBelowProducerEpoch: this.producerEpoch,
         v3AndBelowTopics: [{ name, partitions: [partition] }]
       })
-      const errorCode = answer.resultsByTopicV3AndBelow[0]!.resultsByPartition[0]!.partitionErrorCode as ErrorCode
+      const errorCode = response.resultsByTopicV3AndBelow[0]!.resultsByPartition[0]!.partitionErrorCode as ErrorCode
       if (errorCode !== ErrorCode.CONCURRENT_TRANSACTIONS) return errorCode
     }
   }
@@ -69,8 +69,8 @@ export class TransactionClient {
     const { producerId, producerEpoch } = this
     const batch = batchOf([value], { producerId, producerEpoch, baseSequence, transactional: true })
     const request = { ...produceRequest(topic, batch, { partition }), transactionalId: this.transactionalId }
-    const answer = await this.peer.call(ProduceApi, VERSIONS[this.generation].produce, request)
-    const errorCode = answer.responses[0]!.partitionResponses[0]!.errorCode as ErrorCode
+    const response = await this.peer.call(ProduceApi, VERSIONS[this.generation].produce, request)
+    const errorCode = response.responses[0]!.partitionResponses[0]!.errorCode as ErrorCode
     if (errorCode === ErrorCode.NONE) this.#sequences.set(key, baseSequence + 1)
     return errorCode
   }
@@ -84,17 +84,17 @@ export class TransactionClient {
   async end(committed: boolean): Promise<ErrorCode> {
     const { transactionalId, producerId, producerEpoch } = this
     const request = { transactionalId, producerId, producerEpoch, committed }
-    const answer = await this.peer.call(EndTxnApi, VERSIONS[this.generation].end, request)
-    if (answer.errorCode === ErrorCode.NONE && this.generation === 2) this.#goOn(answer)
-    return answer.errorCode as ErrorCode
+    const response = await this.peer.call(EndTxnApi, VERSIONS[this.generation].end, request)
+    if (response.errorCode === ErrorCode.NONE && this.generation === 2) this.#goOn(response)
+    return response.errorCode as ErrorCode
   }
 }
 
 /** Returns the values that a read_committed consumer sees in a partition. */
 export const committedValues = async (peer: Peer, topic: Topic, partition = 0): Promise<ReadonlyArray<string>> => {
-  const answer = await fetchOne(peer, topic, { partition, isolationLevel: 1 })
-  const starts = [...(answer.abortedTransactions ?? [])].sort((a, b) => a.firstOffset - b.firstOffset)
-  return valuesWithout(batchesIn(answer), starts)
+  const response = await fetchOne(peer, topic, { partition, isolationLevel: 1 })
+  const starts = [...(response.abortedTransactions ?? [])].sort((a, b) => a.firstOffset - b.firstOffset)
+  return valuesWithout(batchesIn(response), starts)
 }
 
 const valuesWithout = (

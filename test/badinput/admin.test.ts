@@ -43,9 +43,9 @@ describe("ACLs without an authorizer", () => {
   test("DescribeAcls, in every version", async () => {
     using peer = await Peer.connect(broker.port)
     for (const version of [1, 2, 3]) {
-      const answer = await peer.call(DescribeAclsApi, version, filter)
-      expect(answer).toMatchObject({ errorCode: SECURITY_DISABLED, resources: [] })
-      expect(answer.errorMessage).toMatch(/no authorizer/)
+      const response = await peer.call(DescribeAclsApi, version, filter)
+      expect(response).toMatchObject({ errorCode: SECURITY_DISABLED, resources: [] })
+      expect(response.errorMessage).toMatch(/no authorizer/)
       for (const operation of STRANGE) {
         expect((await peer.call(DescribeAclsApi, version, { ...filter, operation })).errorCode).toBe(SECURITY_DISABLED)
       }

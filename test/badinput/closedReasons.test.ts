@@ -43,9 +43,9 @@ test.each([
     produce(99),
     /version 99 of Produce, requested by client x, is not supported; ApiVersions lists the supported APIs and versions\./
   ]
-])("logs a specific reason for %s", async (_, bytes, sentence) => {
+])("logs a specific reason for %s", async (_, bytes, message) => {
   lines.length = 0
   using peer = await Peer.connect(port)
   peer.send(bytes)
-  await vi.waitFor(() => expect(lines.join("\n")).toMatch(sentence), { timeout: 10_000, interval: 5 })
+  await vi.waitFor(() => expect(lines.join("\n")).toMatch(message), { timeout: 10_000, interval: 5 })
 })

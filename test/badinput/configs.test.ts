@@ -9,7 +9,7 @@ import { IncrementalAlterConfigsApi } from "@chronik-effect/core/protocol/messag
 import { DescribeClusterApi } from "@chronik-effect/core/protocol/messages/60_DescribeCluster.ts"
 import { ListConfigResourcesApi } from "@chronik-effect/core/protocol/messages/74_ListConfigResources.ts"
 import { afterAll, beforeAll, beforeEach, describe, expect, test } from "vitest"
-import { expectNothingLeft, type OpenNode, openNode } from "./OpenNode.ts"
+import { expectNoLeaks, type OpenNode, openNode } from "./OpenNode.ts"
 import { Peer } from "./Peer.ts"
 import { createTopic } from "./Requests.ts"
 
@@ -29,13 +29,13 @@ beforeEach(async () => {
 })
 afterAll(async () => {
   peer[Symbol.dispose]()
-  await expectNothingLeft(node, 0)
+  await expectNoLeaks(node, 0)
   await node[Symbol.asyncDispose]()
 })
 
 type Change = readonly [name: string, op: number, value: string | null]
 const alter = async (resourceType: number, resourceName: string, ...changes: ReadonlyArray<Change>) => {
-  const answer = await peer.call(IncrementalAlterConfigsApi, 1, {
+  const response = await peer.call(IncrementalAlterConfigsApi, 1, {
     resources: [
       {
         resourceType,
@@ -45,16 +45,16 @@ const alter = async (resourceType: number, resourceName: string, ...changes: Rea
     ],
     validateOnly: false
   })
-  return answer.responses[0]!
+  return response.responses[0]!
 }
 
 /** Returns the configs that are set explicitly on a resource. */
 const setOf = async (resourceType: number, resourceName: string) => {
-  const answer = await peer.call(DescribeConfigsApi, 4, {
+  const response = await peer.call(DescribeConfigsApi, 4, {
     resources: [{ resourceType, resourceName, configurationKeys: null }]
   })
   const own = { [TOPIC]: 1, [BROKER]: 3, [METRICS]: 7, [GROUP]: 8 }[resourceType]
-  return answer.results[0]!.configs.filter((c) => c.configSource === own).map((c) => `${c.name}=${c.value}`)
+  return response.results[0]!.configs.filter((c) => c.configSource === own).map((c) => `${c.name}=${c.value}`)
 }
 
 type Case = readonly [what: string, code: number, type: number, name: string, first: Change, second?: Change]
@@ -118,9 +118,9 @@ const CASES: ReadonlyArray<Case> = [
 describe("a change that breaks a rule", () => {
   for (const [what, code, type, name, first, second] of CASES) {
     test(what, async () => {
-      const answer = await alter(type, name, first, ...(second === undefined ? [] : [second]))
-      expect(answer.errorCode).toBe(code)
-      expect(answer.errorMessage).toBeTruthy()
+      const response = await alter(type, name, first, ...(second === undefined ? [] : [second]))
+      expect(response.errorCode).toBe(code)
+      expect(response.errorMessage).toBeTruthy()
       expect(await setOf(TOPIC, "t")).toEqual(["retention.ms=7"])
       expect(await setOf(BROKER, "")).toEqual([])
       expect(await setOf(METRICS, "m")).toEqual([])
@@ -159,9 +159,9 @@ describe("an oversized request", () => {
     const append = (from: number) =>
       alter(TOPIC, "grows", [name, 2, Array.from({ length: 3_500 }, (_, n) => `${from + n}:1`).join(",")])
     expect((await append(1_000)).errorCode).toBe(ErrorCode.NONE)
-    const refused = await append(5_000)
-    expect(refused.errorCode).toBe(ErrorCode.INVALID_CONFIG)
-    expect(refused.errorMessage!.length).toBeLessThan(1_000)
+    const rejected = await append(5_000)
+    expect(rejected.errorCode).toBe(ErrorCode.INVALID_CONFIG)
+    expect(rejected.errorMessage!.length).toBeLessThan(1_000)
     expect((await setOf(TOPIC, "grows"))[0]!.length).toBeGreaterThan(20_000)
   })
 
@@ -175,8 +175,8 @@ describe("an oversized request", () => {
 })
 
 test("ListConfigResources of a type that does not exist lists nothing", async () => {
-  const answer = await peer.call(ListConfigResourcesApi, 1, { resourceTypes: [TOPIC, 77] })
-  expect(answer).toMatchObject({ errorCode: ErrorCode.UNSUPPORTED_VERSION, configResources: [] })
+  const response = await peer.call(ListConfigResourcesApi, 1, { resourceTypes: [TOPIC, 77] })
+  expect(response).toMatchObject({ errorCode: ErrorCode.UNSUPPORTED_VERSION, configResources: [] })
 })
 
 test("DescribeCluster rejects the controller endpoint type and unknown types", async () => {
@@ -184,7 +184,7 @@ test("DescribeCluster rejects the controller endpoint type and unknown types", a
     [2, ErrorCode.MISMATCHED_ENDPOINT_TYPE],
     [7, ErrorCode.UNSUPPORTED_ENDPOINT_TYPE]
   ] as const) {
-    const answer = await peer.call(DescribeClusterApi, 1, { endpointType })
-    expect(answer).toMatchObject({ errorCode: code, brokers: [] })
+    const response = await peer.call(DescribeClusterApi, 1, { endpointType })
+    expect(response).toMatchObject({ errorCode: code, brokers: [] })
   }
 })

@@ -86,9 +86,9 @@ const readAll = async (peer: Peer, topic: Topic): Promise<ReadonlyArray<string>>
   const values: Array<string> = []
   const end = await latestOffset(peer, topic)
   while (values.length < end) {
-    const answer = await fetchOne(peer, topic, { offset: values.length, maxBytes: 8 * MIB })
-    expect(answer.errorCode).toBe(ErrorCode.NONE)
-    for (const batch of batchesIn(answer)) {
+    const response = await fetchOne(peer, topic, { offset: values.length, maxBytes: 8 * MIB })
+    expect(response.errorCode).toBe(ErrorCode.NONE)
+    for (const batch of batchesIn(response)) {
       expect(RecordBatch.baseOffset(batch, 0)).toBe(values.length)
       values.push(...valuesOf(batch))
     }
@@ -166,14 +166,14 @@ describe("a full disk", () => {
 
       const produceOne = async (): Promise<number> => {
         const value = textOf(acknowledged.length, bytes)
-        const answer = await produce(peer, topic, batchOf([value]), { timeoutMs: 20_000 })
-        if (answer.errorCode === ErrorCode.NONE) {
-          expect(answer.baseOffset).toBe(acknowledged.length)
+        const response = await produce(peer, topic, batchOf([value]), { timeoutMs: 20_000 })
+        if (response.errorCode === ErrorCode.NONE) {
+          expect(response.baseOffset).toBe(acknowledged.length)
           acknowledged.push(value)
         }
-        return answer.errorCode
+        return response.errorCode
       }
-      const produceUntilRefused = async (): Promise<number> => {
+      const produceUntilRejected = async (): Promise<number> => {
         for (let i = 0; i < 500; i++) {
           const code = await produceOne()
           if (code !== ErrorCode.NONE) return code
@@ -183,11 +183,11 @@ describe("a full disk", () => {
       const expectKept = async () => expect(await readAll(peer, topic)).toEqual(acknowledged)
 
       fill(join(disk, "filler"), 150)
-      expect(await produceUntilRefused()).toBe(ErrorCode.KAFKA_STORAGE_ERROR)
+      expect(await produceUntilRejected()).toBe(ErrorCode.KAFKA_STORAGE_ERROR)
       expect(acknowledged.length).toBeGreaterThan(20)
       await expectServing(peer, topic)
       // The flusher may have had a little space left and freed some more, so fill the disk again.
-      expect(await produceUntilRefused()).toBe(ErrorCode.KAFKA_STORAGE_ERROR)
+      expect(await produceUntilRejected()).toBe(ErrorCode.KAFKA_STORAGE_ERROR)
 
       // The control plane has reserved space.
       const other = await createTopic(peer, "made-on-a-full-disk")
@@ -208,7 +208,7 @@ describe("a full disk", () => {
       peer = await peerOf(broker)
       await expectServing(peer, topic)
       await expectKept()
-      expect(await produceUntilRefused()).toBe(ErrorCode.KAFKA_STORAGE_ERROR)
+      expect(await produceUntilRejected()).toBe(ErrorCode.KAFKA_STORAGE_ERROR)
       await expectServing(peer, topic)
 
       rmSync(join(disk, "filler"))
@@ -282,17 +282,17 @@ describe("a flipped bit", () => {
     flipBit(damaged, 5 * batchBytes + 1000)
     await broker.start()
     peer = await peerOf(broker)
-    const right = (answer: { readonly records: Uint8Array | null }) => {
-      for (const batch of batchesIn(answer)) {
+    const right = (response: { readonly records: Uint8Array | null }) => {
+      for (const batch of batchesIn(response)) {
         expect(valuesOf(batch)).toEqual([textOf(RecordBatch.baseOffset(batch, 0), bytes)])
       }
     }
     const codes: Array<number> = []
     for (let offset = 0; offset < 100; offset++) {
       // Fetches one batch at a time, so that only the corrupt batch fails.
-      const answer = await fetchOne(peer, topic, { offset, maxBytes: 1 })
-      right(answer)
-      codes.push(answer.errorCode)
+      const response = await fetchOne(peer, topic, { offset, maxBytes: 1 })
+      right(response)
+      codes.push(response.errorCode)
     }
     expect(codes[5]).not.toBe(ErrorCode.NONE)
     expect(codes.filter((code) => code !== ErrorCode.NONE)).toHaveLength(1)
@@ -325,9 +325,9 @@ describe("a flipped bit", () => {
     await broker.start()
     peer = await peerOf(broker)
     for (let offset = 0; offset < 100; offset++) {
-      const answer = await fetchOne(peer, topic, { offset, maxBytes: 1 })
-      if (answer.errorCode !== ErrorCode.NONE) continue
-      for (const batch of batchesIn(answer)) {
+      const response = await fetchOne(peer, topic, { offset, maxBytes: 1 })
+      if (response.errorCode !== ErrorCode.NONE) continue
+      for (const batch of batchesIn(response)) {
         expect(RecordBatch.baseOffset(batch, 0)).toBe(offset)
         expect(valuesOf(batch)).toEqual([textOf(offset, 900_000)])
       }
@@ -438,7 +438,7 @@ test.each(["SIGINT", "SIGTERM"] as const)("%s exits with 0 although clients are 
   const topic = await createTopic(peer, "stop")
   const others = await Promise.all(Array.from({ length: 50 }, () => peerOf(broker)))
   for (const other of others)
-    other.ask(FetchApi, 12, fetchRequest([topic], { maxWaitMs: 600_000 }))
+    other.sendRequest(FetchApi, 12, fetchRequest([topic], { maxWaitMs: 600_000 }))
     // One more connection sends half a frame, and another sends nothing.
   ;(await peerOf(broker)).send(Buffer.from([0, 0, 1]))
   await peerOf(broker)

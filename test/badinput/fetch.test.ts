@@ -54,16 +54,16 @@ const filledTopic = async (batches: ReadonlyArray<number>, valueBytes = 10): Pro
   return topic
 }
 
-const baseOffsets = (answer: Parameters<typeof batchesIn>[0]) =>
-  batchesIn(answer).map((batch) => RecordBatch.baseOffset(batch, 0))
+const baseOffsets = (response: Parameters<typeof batchesIn>[0]) =>
+  batchesIn(response).map((batch) => RecordBatch.baseOffset(batch, 0))
 
 describe("a single fetch", () => {
   test("in every version: the records, the watermarks, no session", async () => {
     const topic = await filledTopic([1, 2])
     for (let version = 4; version <= 18; version++) {
-      const answer = await peer.call(FetchApi, version, fetchRequest([topic]))
-      expect(answer).toMatchObject({ errorCode: 0, sessionId: 0 })
-      const { topic: name, topicId, partitions } = answer.responses[0]!
+      const response = await peer.call(FetchApi, version, fetchRequest([topic]))
+      expect(response).toMatchObject({ errorCode: 0, sessionId: 0 })
+      const { topic: name, topicId, partitions } = response.responses[0]!
       expect(version >= 13 ? topicId : name).toBe(version >= 13 ? topic.topicId : topic.name)
       expect(partitions[0]).toMatchObject({
         errorCode: 0,
@@ -78,9 +78,9 @@ describe("a single fetch", () => {
 
   test("read_committed: the same records and an empty list of aborted transactions", async () => {
     const topic = await filledTopic([2])
-    const answer = await fetchOne(peer, topic, { isolationLevel: 1 })
-    expect(answer).toMatchObject({ errorCode: 0, abortedTransactions: [] })
-    expect(baseOffsets(answer)).toEqual([0])
+    const response = await fetchOne(peer, topic, { isolationLevel: 1 })
+    expect(response).toMatchObject({ errorCode: 0, abortedTransactions: [] })
+    expect(baseOffsets(response)).toEqual([0])
   })
 
   test("an offset inside a batch returns the whole batch", async () => {
@@ -101,8 +101,8 @@ describe("a single fetch", () => {
       })
     }
     for (const offset of [2n ** 63n - 1n, -(2n ** 63n)]) {
-      const answer = await fetchOne(peer, topic, { offset: int64(offset) })
-      expect(answer.errorCode).toBe(ErrorCode.OFFSET_OUT_OF_RANGE)
+      const response = await fetchOne(peer, topic, { offset: int64(offset) })
+      expect(response.errorCode).toBe(ErrorCode.OFFSET_OUT_OF_RANGE)
     }
   })
 
@@ -131,9 +131,9 @@ describe("a single fetch", () => {
 
   test("lastFetchedEpoch: a known epoch is served, and a future epoch is out of range", async () => {
     const topic = await filledTopic([3])
-    const answer = await fetchOne(peer, topic, { lastFetchedEpoch: 0, offset: 2 })
-    expect(answer).toMatchObject({ errorCode: 0, divergingEpoch: { epoch: -1, endOffset: -1 } })
-    expect(baseOffsets(answer)).toEqual([0])
+    const response = await fetchOne(peer, topic, { lastFetchedEpoch: 0, offset: 2 })
+    expect(response).toMatchObject({ errorCode: 0, divergingEpoch: { epoch: -1, endOffset: -1 } })
+    expect(baseOffsets(response)).toEqual([0])
     for (const lastFetchedEpoch of [1, 5, 0x7fffffff]) {
       const unknown = await fetchOne(peer, topic, { lastFetchedEpoch, offset: 2 })
       expect(unknown.errorCode).toBe(ErrorCode.OFFSET_OUT_OF_RANGE)
@@ -181,8 +181,8 @@ test("after an unsafe crash: a new leader epoch starts, old epochs are fenced, a
         }
       ]
     })
-    const answers = ends.topics[0]!.partitions.map((p) => [p.errorCode, p.leaderEpoch, p.endOffset])
-    expect(answers).toEqual([
+    const responses = ends.topics[0]!.partitions.map((p) => [p.errorCode, p.leaderEpoch, p.endOffset])
+    expect(responses).toEqual([
       [0, 0, kept],
       [0, 1, kept + 2],
       [0, -1, -1]
@@ -313,7 +313,7 @@ describe("waiting", () => {
     const topic = await freshTopic()
     for (let round = 0; round < 5; round++) {
       using waiter = await Peer.connect(broker.port)
-      for (let i = 0; i < 500; i++) waiter.ask(FetchApi, 12, fetchRequest([topic], { maxWaitMs: 1_000_000 }))
+      for (let i = 0; i < 500; i++) waiter.sendRequest(FetchApi, 12, fetchRequest([topic], { maxWaitMs: 1_000_000 }))
       await waiter.flushed()
       waiter.reset()
       await waiter.closed
@@ -346,8 +346,8 @@ describe("incremental sessions", () => {
       topics,
       ...more
     })
-  const named = (answer: FetchResponse) =>
-    answer.responses.flatMap((r) =>
+  const named = (response: FetchResponse) =>
+    response.responses.flatMap((r) =>
       r.partitions.map((p) => [r.topic, p.partitionIndex, p.errorCode, batchesIn(p).length])
     )
 
@@ -449,9 +449,9 @@ describe("incremental sessions", () => {
     const topic = await createTopic(client, "slots")
     const ids: Array<number> = []
     for (let i = 0; i < 6; i++) {
-      const answer = await client.call(FetchApi, 12, fetchRequest([topic], { sessionEpoch: 0 }))
-      expect(answer.errorCode).toBe(0)
-      ids.push(answer.sessionId)
+      const response = await client.call(FetchApi, 12, fetchRequest([topic], { sessionEpoch: 0 }))
+      expect(response.errorCode).toBe(0)
+      ids.push(response.sessionId)
     }
     expect(ids.filter((id) => id > 0)).toHaveLength(3)
     expect(new Set(ids.filter((id) => id > 0)).size).toBe(3)

@@ -11,7 +11,7 @@ import { DeleteRecordsApi } from "@chronik-effect/core/protocol/messages/21_Dele
 import { Partition } from "@chronik-effect/server/replication/Partition.ts"
 import { afterAll, afterEach, beforeAll, describe, expect, test, vi } from "vitest"
 import { IN_TIME } from "../support/Time.ts"
-import { expectNothingLeft, type OpenNode, openNode } from "./OpenNode.ts"
+import { expectNoLeaks, type OpenNode, openNode } from "./OpenNode.ts"
 import { Peer } from "./Peer.ts"
 import {
   batchesIn,
@@ -44,7 +44,7 @@ afterEach(() => {
 })
 afterAll(async () => {
   peer[Symbol.dispose]()
-  await expectNothingLeft(broker, 0)
+  await expectNoLeaks(broker, 0)
   await broker[Symbol.asyncDispose]()
 })
 
@@ -59,14 +59,14 @@ const put = async (topic: Topic, bytes: number): Promise<void> => {
 }
 /** A round trip. When it returns, the broker has handled all earlier requests. */
 const looked = (of: Peer) => of.call(MetadataApi, 12, { topics: [] })
-const counts = (answer: {
+const counts = (response: {
   readonly responses: ReadonlyArray<{ readonly partitions: ReadonlyArray<{ records: Uint8Array | null }> }>
-}) => answer.responses.map(({ partitions }) => batchesIn(partitions[0]!).length)
+}) => response.responses.map(({ partitions }) => batchesIn(partitions[0]!).length)
 /** Returns the number of batches in the response and the elapsed time. */
 const timed = async (topic: Topic, options: FetchOptions): Promise<readonly [number, number]> => {
   const started = performance.now()
-  const answer = await fetchOne(peer, topic, options)
-  return [batchesIn(answer).length, performance.now() - started]
+  const response = await fetchOne(peer, topic, options)
+  return [batchesIn(response).length, performance.now() - started]
 }
 
 describe("min.bytes", () => {
@@ -76,13 +76,13 @@ describe("min.bytes", () => {
       const offset = isolationLevel * 2
       const waiter = await connect()
       const request = fetchRequest(topics, { minBytes: 5000, maxWaitMs: LONG_MS, isolationLevel, offset })
-      let answered = false
+      let responded = false
       const waiting = waiter.call(FetchApi, 12, request).finally(() => {
-        answered = true
+        responded = true
       })
       for (const i of [0, 2, 0, 2]) await put(topics[i]!, 1000)
       await looked(peer)
-      expect(answered).toBe(false)
+      expect(responded).toBe(false)
       await put(topics[1]!, 1000)
       expect(counts(await waiting)).toEqual([2, 1, 2])
       await put(topics[1]!, 1000)
@@ -166,8 +166,8 @@ describe("extremes", () => {
 
   test("an unknown isolation level", async () => {
     const topic = await freshTopic()
-    const answer = await peer.call(FetchApi, 12, fetchRequest([topic], { isolationLevel: 7, maxWaitMs: LONG_MS }))
-    expect(answer.errorCode).toBe(ErrorCode.UNKNOWN_SERVER_ERROR)
+    const response = await peer.call(FetchApi, 12, fetchRequest([topic], { isolationLevel: 7, maxWaitMs: LONG_MS }))
+    expect(response.errorCode).toBe(ErrorCode.UNKNOWN_SERVER_ERROR)
   })
 })
 
@@ -204,11 +204,12 @@ describe("other events", () => {
 })
 
 describe("the cost of waiting", () => {
-  const parkedAt = ({ name }: Topic): number => broker.partitions.find(name, 0)!.parkedReaders
+  const parkedAt = ({ name }: Topic): number => broker.partitions.find(name, 0)!.waitingReaders
   const parkMany = async (topics: ReadonlyArray<Topic>, each: number, options: FetchOptions): Promise<Peer> => {
     const waiter = await connect()
     for (const topic of topics) {
-      for (let i = 0; i < each; i++) waiter.ask(FetchApi, 12, fetchRequest([topic], { maxWaitMs: LONG_MS, ...options }))
+      for (let i = 0; i < each; i++)
+        waiter.sendRequest(FetchApi, 12, fetchRequest([topic], { maxWaitMs: LONG_MS, ...options }))
     }
     await waiter.flushed()
     return waiter

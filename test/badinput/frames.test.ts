@@ -19,7 +19,7 @@ import { ApiVersionsApi } from "@chronik-effect/core/protocol/messages/18_ApiVer
 import fc from "fast-check"
 import { afterAll, beforeAll, describe, expect, test } from "vitest"
 import { valueArbitrary } from "../../packages/core/test/protocol/MessageArbitrary.ts"
-import { expectNothingLeft, type OpenNode, openNode } from "./OpenNode.ts"
+import { expectNoLeaks, type OpenNode, openNode } from "./OpenNode.ts"
 import { ConnectionClosed, Peer } from "./Peer.ts"
 import { batchOf, createTopic, produce, produceRequest, type Topic } from "./Requests.ts"
 
@@ -51,12 +51,12 @@ const besideGoodWork = async (attack: () => Promise<void>): Promise<void> => {
     let rounds = 0
     while (attacking || rounds === 0) {
       rounds++
-      const answers = [
+      const responses = [
         produce(good, topic, batchOf(["good"])),
         produce(good, topic, batchOf(["work"]), { version: 7 }),
         good.call(MetadataApi, 12, { topics: [{ name: topic.name }] })
       ] as const
-      const [first, second, metadata] = await Promise.all(answers)
+      const [first, second, metadata] = await Promise.all(responses)
       expect([first.errorCode, second.errorCode]).toEqual([0, 0])
       if (last >= 0) expect(first.baseOffset).toBe(last + 1)
       expect(second.baseOffset).toBe(first.baseOffset + 1)
@@ -71,7 +71,7 @@ const besideGoodWork = async (attack: () => Promise<void>): Promise<void> => {
     attacking = false
   }
   await working
-  await expectNothingLeft(node, 1)
+  await expectNoLeaks(node, 1)
 }
 
 const closedBy = async (...parts: ReadonlyArray<Uint8Array>): Promise<void> => {
@@ -161,8 +161,8 @@ describe("ApiVersions", () => {
   test("an invalid client software name is rejected in the requested version", async () => {
     using peer = await Peer.connect(node.port)
     for (const name of ["", "-x", "x y", "x-", "ä"]) {
-      const answer = await peer.call(ApiVersionsApi, 4, { clientSoftwareName: name, clientSoftwareVersion: "1.0" })
-      expect(answer.errorCode).toBe(ErrorCode.INVALID_REQUEST)
+      const response = await peer.call(ApiVersionsApi, 4, { clientSoftwareName: name, clientSoftwareVersion: "1.0" })
+      expect(response.errorCode).toBe(ErrorCode.INVALID_REQUEST)
     }
   })
 
@@ -267,7 +267,7 @@ const served = async (): Promise<ReadonlyArray<Api>> => {
   return apiKeys.map(({ apiKey }) => apis.get(apiKey)!)
 }
 
-const answeredOrClosed = async (api: Api, frame: Uint8Array): Promise<void> => {
+const respondedOrClosed = async (api: Api, frame: Uint8Array): Promise<void> => {
   using peer = await Peer.connect(node.port)
   peer.send(frame)
   if (!PARKING.has(api.key))
@@ -300,7 +300,7 @@ describe("every supported API in every version", () => {
           ]
           await Promise.all(
             bodies.map((body) =>
-              answeredOrClosed(api, framed(header(api.key, version, "x", Buffer.concat([tags, body]))))
+              respondedOrClosed(api, framed(header(api.key, version, "x", Buffer.concat([tags, body]))))
             )
           )
         }
@@ -320,7 +320,7 @@ describe("every supported API in every version", () => {
             flipped[prng.between(12, frame.length - 1)]! ^= 1 << prng.below(8)
             frames.push(frame, flipped, framed(frame.subarray(4, prng.between(12, frame.length))))
           }
-          await Promise.all(frames.map((frame) => answeredOrClosed(api, frame)))
+          await Promise.all(frames.map((frame) => respondedOrClosed(api, frame)))
         }
       }
     }))

@@ -17,7 +17,7 @@ import { DeleteGroupsApi } from "@chronik-effect/core/protocol/messages/42_Delet
 import { OffsetDeleteApi } from "@chronik-effect/core/protocol/messages/47_OffsetDelete.ts"
 import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, test } from "vitest"
 import { findCoordinator, GroupClient, stableGroup } from "./GroupClient.ts"
-import { expectNothingLeft, type OpenNode, openNode } from "./OpenNode.ts"
+import { expectNoLeaks, type OpenNode, openNode } from "./OpenNode.ts"
 import { Peer } from "./Peer.ts"
 import { createTopic, deleteTopic, type Topic, utf8 } from "./Requests.ts"
 
@@ -38,7 +38,7 @@ beforeEach(() => {
 })
 afterEach(async () => {
   for (const one of open) one[Symbol.dispose]()
-  await expectNothingLeft(node, 1)
+  await expectNoLeaks(node, 1)
 })
 afterAll(async () => {
   peer[Symbol.dispose]()
@@ -81,7 +81,7 @@ describe("FindCoordinator", () => {
 })
 
 describe("JoinGroup", () => {
-  const refused: ReadonlyArray<readonly [string, ErrorCode, Partially<JoinGroupRequest>]> = [
+  const rejected: ReadonlyArray<readonly [string, ErrorCode, Partially<JoinGroupRequest>]> = [
     ["an empty group id", ErrorCode.INVALID_GROUP_ID, { groupId: "" }],
     ["a session of less than 6 s", ErrorCode.INVALID_SESSION_TIMEOUT, { sessionTimeoutMs: 5_999 }],
     ["a session of more than 30 min", ErrorCode.INVALID_SESSION_TIMEOUT, { sessionTimeoutMs: 1_800_001 }],
@@ -96,10 +96,10 @@ describe("JoinGroup", () => {
     ["an unknown member", ErrorCode.UNKNOWN_MEMBER_ID, { memberId: "nobody" }],
     ["an unknown instance with a member id", ErrorCode.UNKNOWN_MEMBER_ID, { memberId: "nobody", groupInstanceId: "i" }]
   ]
-  test.each(refused)("%s", async (_, errorCode, more) => {
+  test.each(rejected)("%s", async (_, errorCode, more) => {
     const one = await client()
-    const answer = await one.joinOnce(more)
-    expect(answer).toMatchObject({ errorCode, generationId: -1, members: [] })
+    const response = await one.joinOnce(more)
+    expect(response).toMatchObject({ errorCode, generationId: -1, members: [] })
     const { groups } = await peer.call(ListGroupsApi, 5, {})
     expect(groups.map(({ groupId }) => groupId)).not.toContain(one.groupId)
   })
@@ -216,7 +216,7 @@ describe("LeaveGroup", () => {
   test("reports an error code per member", async () => {
     const clients = await stable(3)
     const [leader, follower, last] = clients as [GroupClient, GroupClient, GroupClient]
-    const answer = await peer.call(LeaveGroupApi, 5, {
+    const response = await peer.call(LeaveGroupApi, 5, {
       groupId: leader.groupId,
       members: [
         { memberId: follower.memberId },
@@ -226,22 +226,22 @@ describe("LeaveGroup", () => {
         { memberId: follower.memberId }
       ]
     })
-    expect(answer.errorCode).toBe(ErrorCode.NONE)
+    expect(response.errorCode).toBe(ErrorCode.NONE)
     const unknown = ErrorCode.UNKNOWN_MEMBER_ID
-    expect(answer.members.map(({ errorCode }) => errorCode)).toEqual([0, unknown, unknown, unknown, unknown])
+    expect(response.members.map(({ errorCode }) => errorCode)).toEqual([0, unknown, unknown, unknown, unknown])
     expect(await last.heartbeat()).toBe(ErrorCode.REBALANCE_IN_PROGRESS)
   })
 
   test("no such group, no group id", async () => {
     for (const version of [0, 1, 2]) {
-      const answer = await peer.call(LeaveGroupApi, version, { groupId: "none", memberId: "m" })
-      expect(answer.errorCode).toBe(ErrorCode.UNKNOWN_MEMBER_ID)
+      const response = await peer.call(LeaveGroupApi, version, { groupId: "none", memberId: "m" })
+      expect(response.errorCode).toBe(ErrorCode.UNKNOWN_MEMBER_ID)
       expect((await peer.call(LeaveGroupApi, version, { groupId: "", memberId: "m" })).errorCode).toBe(
         ErrorCode.INVALID_GROUP_ID
       )
     }
-    const answer = await peer.call(LeaveGroupApi, 5, { groupId: "none", members: [{ memberId: "m" }] })
-    expect(answer.members[0]!.errorCode).toBe(ErrorCode.UNKNOWN_MEMBER_ID)
+    const response = await peer.call(LeaveGroupApi, 5, { groupId: "none", members: [{ memberId: "m" }] })
+    expect(response.members[0]!.errorCode).toBe(ErrorCode.UNKNOWN_MEMBER_ID)
     expect((await peer.call(LeaveGroupApi, 5, { groupId: "", members: [] })).errorCode).toBe(ErrorCode.INVALID_GROUP_ID)
   })
 })
@@ -253,7 +253,7 @@ describe("OffsetCommit", () => {
     const clients = await stable(2)
     const [leader] = clients as [GroupClient]
     const g = leader.generationId
-    const refused: ReadonlyArray<readonly [ErrorCode, object]> = [
+    const rejected: ReadonlyArray<readonly [ErrorCode, object]> = [
       [ErrorCode.UNKNOWN_MEMBER_ID, { memberId: "stranger" }],
       [ErrorCode.UNKNOWN_MEMBER_ID, { memberId: "", generationIdOrMemberEpoch: -1 }],
       [ErrorCode.UNKNOWN_MEMBER_ID, { groupInstanceId: "nobody" }],
@@ -261,7 +261,7 @@ describe("OffsetCommit", () => {
       [ErrorCode.ILLEGAL_GENERATION, { generationIdOrMemberEpoch: g + 1 }],
       [ErrorCode.ILLEGAL_GENERATION, { generationIdOrMemberEpoch: -1 }]
     ]
-    for (const [errorCode, more] of refused) {
+    for (const [errorCode, more] of rejected) {
       expect(await leader.commit("t", one, more), JSON.stringify(more)).toEqual([errorCode])
     }
     expect((await leader.committed()).size).toBe(0)
@@ -299,7 +299,7 @@ describe("OffsetCommit", () => {
     expect(await simple.commit("nowhere", one)).toEqual([ErrorCode.UNKNOWN_TOPIC_OR_PARTITION])
     const partitions = [4, -1, 2_147_483_647].map((partition) => ({ partition, offset: 1 }))
     expect(await simple.commit("t", partitions)).toEqual(partitions.map(() => ErrorCode.UNKNOWN_TOPIC_OR_PARTITION))
-    const answer = await peer.call(OffsetCommitApi, 10, {
+    const response = await peer.call(OffsetCommitApi, 10, {
       groupId: simple.groupId,
       topics: [
         { topicId: "AAAAAAAAAAAAAAAAAAAAAA", partitions: [{ partitionIndex: 0, committedOffset: 1 }] },
@@ -307,7 +307,7 @@ describe("OffsetCommit", () => {
         { topicId: topic.topicId, partitions: [{ partitionIndex: 9, committedOffset: 1 }] }
       ]
     })
-    expect(answer.topics.map(({ partitions: [first] }) => first!.errorCode)).toEqual([
+    expect(response.topics.map(({ partitions: [first] }) => first!.errorCode)).toEqual([
       ErrorCode.UNKNOWN_TOPIC_ID,
       ErrorCode.UNKNOWN_TOPIC_ID,
       ErrorCode.UNKNOWN_TOPIC_OR_PARTITION
@@ -453,8 +453,8 @@ describe("bodies that no client would send", () => {
   test("500 kB of metadata reaches the leader, and metadata too large for a record is an error", async () => {
     const [leader] = (await stable(1)) as [GroupClient]
     const metadata = new Uint8Array(500_000).fill(1)
-    const answer = await leader.joinOnce({ protocols: [{ name: "range", metadata }] })
-    expect(answer.members[0]!.metadata.length).toBe(500_000)
+    const response = await leader.joinOnce({ protocols: [{ name: "range", metadata }] })
+    expect(response.members[0]!.metadata.length).toBe(500_000)
     expect((await leader.sync({ [leader.memberId]: utf8("all") })).errorCode).toBe(ErrorCode.NONE)
     const larger = new Uint8Array(3_000_000)
     expect((await leader.joinOnce({ protocols: [{ name: "range", metadata: larger }] })).errorCode).toBe(ErrorCode.NONE)
@@ -465,9 +465,9 @@ describe("bodies that no client would send", () => {
     const [leader] = (await stable(1)) as [GroupClient]
     const other = await client(leader.groupId)
     await other.joinOnce()
-    other.peer.ask(JoinGroupApi, 9, other.joinRequest())
-    other.peer.ask(HeartbeatApi, 4, { groupId: "none", memberId: "m", generationId: 1 })
-    other.peer.ask(SyncGroupApi, 3, { groupId: "none", memberId: "m", generationId: 1 })
+    other.peer.sendRequest(JoinGroupApi, 9, other.joinRequest())
+    other.peer.sendRequest(HeartbeatApi, 4, { groupId: "none", memberId: "m", generationId: 1 })
+    other.peer.sendRequest(SyncGroupApi, 3, { groupId: "none", memberId: "m", generationId: 1 })
     await leader.awaitState("PreparingRebalance")
     await leader.joinOnce()
     const lengths = [(await other.peer.frame()).length, (await other.peer.frame()).length]

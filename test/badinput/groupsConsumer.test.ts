@@ -12,7 +12,7 @@ import { ConsumerGroupDescribeApi } from "@chronik-effect/core/protocol/messages
 import { afterAll, beforeAll, beforeEach, describe, expect, test, vi } from "vitest"
 import { ConsumerClient } from "./ConsumerClient.ts"
 import { findCoordinator, GroupClient } from "./GroupClient.ts"
-import { expectNothingLeft, type OpenNode, openNode } from "./OpenNode.ts"
+import { expectNoLeaks, type OpenNode, openNode } from "./OpenNode.ts"
 import { Peer } from "./Peer.ts"
 import { createTopic, type Topic, utf8 } from "./Requests.ts"
 
@@ -41,7 +41,7 @@ beforeEach(async () => {
     await expectOwnsAll()
     await good.beat({ memberEpoch: -1, topicPartitions: null })
     good[Symbol.dispose]()
-    await expectNothingLeft(node, 1)
+    await expectNoLeaks(node, 1)
   }
 })
 afterAll(async () => {
@@ -104,9 +104,9 @@ describe("ConsumerGroupHeartbeat", () => {
   ]
   test.each(joins)("%s", (_, errorCode, more) =>
     other("other", async (client) => {
-      const answer = await client.join(more)
-      expect(answer).toMatchObject({ errorCode, memberId: null, memberEpoch: 0, assignment: null })
-      expect(answer.errorMessage ?? "").not.toBe("")
+      const response = await client.join(more)
+      expect(response).toMatchObject({ errorCode, memberId: null, memberEpoch: 0, assignment: null })
+      expect(response.errorMessage ?? "").not.toBe("")
     })
   )
 
@@ -155,8 +155,8 @@ describe("ConsumerGroupHeartbeat", () => {
     await worker.join({ protocolType: "connect" })
     await worker.sync({ [worker.memberId]: utf8("all") }, { protocolType: "connect" })
     await other("other", async (client) => {
-      const answer = await client.join({ groupId: worker.groupId })
-      expect(answer.errorCode).toBe(ErrorCode.GROUP_ID_NOT_FOUND)
+      const response = await client.join({ groupId: worker.groupId })
+      expect(response.errorCode).toBe(ErrorCode.GROUP_ID_NOT_FOUND)
     })
     expect(await worker.heartbeat()).toBe(ErrorCode.NONE)
     await worker.leave()

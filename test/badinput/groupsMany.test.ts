@@ -14,7 +14,7 @@ import { ConsumerGroupDescribeApi } from "@chronik-effect/core/protocol/messages
 import { afterAll, beforeAll, expect, test } from "vitest"
 import { ConsumerClient } from "./ConsumerClient.ts"
 import { findCoordinator, GroupClient } from "./GroupClient.ts"
-import { expectNothingLeft, type OpenNode, openNode } from "./OpenNode.ts"
+import { expectNoLeaks, type OpenNode, openNode } from "./OpenNode.ts"
 import { Peer } from "./Peer.ts"
 import { createTopic, utf8 } from "./Requests.ts"
 
@@ -47,7 +47,7 @@ const range = (count: number): ReadonlyArray<number> => Array.from({ length: cou
 
 test("ten thousand groups commit, are listed and are deleted", async () => {
   const commit = (i: number) =>
-    peer.ask(OffsetCommitApi, 8, {
+    peer.sendRequest(OffsetCommitApi, 8, {
       groupId: `many-${i}`,
       topics: [{ name: "t", partitions: [{ partitionIndex: 0, committedOffset: i, committedMetadata: "" }] }]
     })
@@ -68,20 +68,20 @@ test("ten thousand groups commit, are listed and are deleted", async () => {
   const { results } = await peer.call(DeleteGroupsApi, 2, { groupsNames })
   expect(new Set(results.map(({ errorCode }) => errorCode))).toEqual(new Set([ErrorCode.NONE]))
   expect((await peer.call(ListGroupsApi, 5, {})).groups).toEqual([])
-  await expectNothingLeft(node, 1)
+  await expectNoLeaks(node, 1)
 })
 
 /** Counts the event-loop ticks until the response arrives. */
-const turnsUntil = async (answer: Promise<unknown>): Promise<number> => {
+const turnsUntil = async (response: Promise<unknown>): Promise<number> => {
   let turns = 0
-  let answered = false
+  let responded = false
   const count = () => {
     turns++
-    if (!answered) setImmediate(count)
+    if (!responded) setImmediate(count)
   }
   setImmediate(count)
-  await answer
-  answered = true
+  await response
+  responded = true
   return turns
 }
 
@@ -101,7 +101,7 @@ test("500 classic members rebalance, and each gets its assignment", async () => 
   await leader.join(patient)
   await Promise.all(clients.slice(1).map((client) => client.joinOnce(patient)))
   // All members but the leader wait. The leader's join completes the phase.
-  for (const client of clients.slice(1)) client.peer.ask(JoinGroupApi, 9, client.joinRequest(patient))
+  for (const client of clients.slice(1)) client.peer.sendRequest(JoinGroupApi, 9, client.joinRequest(patient))
   const admin = new GroupClient(peer, "crowd")
   await expect.poll(async () => (await admin.describe()).members.length, { timeout: 60_000 }).toBe(MEMBERS)
   const joined = await leader.joinOnce(patient)
@@ -112,7 +112,7 @@ test("500 classic members rebalance, and each gets its assignment", async () => 
     expect([value.errorCode, value.generationId, value.leader]).toEqual([0, joined.generationId, leader.memberId])
     client.generationId = value.generationId
   }
-  for (const client of clients.slice(1)) client.peer.ask(SyncGroupApi, 3, client.identity())
+  for (const client of clients.slice(1)) client.peer.sendRequest(SyncGroupApi, 3, client.identity())
   const shares = Object.fromEntries(clients.map(({ memberId }, i) => [memberId, utf8(String(i))]))
   expect((await leader.sync(shares)).assignment).toEqual(Buffer.from("0"))
   for (const [i, client] of clients.slice(1).entries()) {
@@ -124,7 +124,7 @@ test("500 classic members rebalance, and each gets its assignment", async () => 
   await Promise.all(clients.map((client) => client.leave()))
   expect((await admin.describe()).members).toEqual([])
   for (const client of clients) client[Symbol.dispose]()
-  await expectNothingLeft(node, 1)
+  await expectNoLeaks(node, 1)
 })
 
 test("five hundred members of the consumer protocol have one partition each", async () => {
@@ -141,5 +141,5 @@ test("five hundred members of the consumer protocol have one partition each", as
   const { results } = await peer.call(DeleteGroupsApi, 2, { groupsNames: ["modern"] })
   expect(results[0]!.errorCode).toBe(ErrorCode.NONE)
   for (const client of clients) client[Symbol.dispose]()
-  await expectNothingLeft(node, 1)
+  await expectNoLeaks(node, 1)
 })

@@ -42,8 +42,8 @@ const filled = async (records: number, configs: Readonly<Record<string, string>>
 
 const deleteRecords = async (name: string, offset: number, partitionIndex = 0, version = 2) => {
   const topics = [{ name, partitions: [{ partitionIndex, offset }] }]
-  const answer = await peer.call(DeleteRecordsApi, version, { topics, timeoutMs: 10_000 })
-  const { lowWatermark, errorCode } = answer.topics[0]!.partitions[0]!
+  const response = await peer.call(DeleteRecordsApi, version, { topics, timeoutMs: 10_000 })
+  const { lowWatermark, errorCode } = response.topics[0]!.partitions[0]!
   return [errorCode, lowWatermark]
 }
 
@@ -121,8 +121,8 @@ describe("DeleteRecords", () => {
         ]
       }
     ]
-    const answer = await peer.call(DeleteRecordsApi, 2, { topics, timeoutMs: 0 })
-    expect(answer.topics).toEqual([{ name, partitions: [{ partitionIndex: 0, lowWatermark: 2, errorCode: 0 }] }])
+    const response = await peer.call(DeleteRecordsApi, 2, { topics, timeoutMs: 0 })
+    expect(response.topics).toEqual([{ name, partitions: [{ partitionIndex: 0, lowWatermark: 2, errorCode: 0 }] }])
   })
 
   test("beyond the high watermark, or below -1, is OFFSET_OUT_OF_RANGE", async () => {
@@ -148,8 +148,8 @@ describe("DeleteRecords", () => {
 
   test("an internal topic is INVALID_TOPIC_EXCEPTION", async () => {
     await peer.call(FindCoordinatorApi, 3, { key: "a-group", keyType: 0 })
-    const answer = await peer.call(MetadataApi, 12, { topics: null })
-    expect(answer.topics.map(({ name }) => name)).toContain("__consumer_offsets")
+    const response = await peer.call(MetadataApi, 12, { topics: null })
+    expect(response.topics.map(({ name }) => name)).toContain("__consumer_offsets")
     expect(await deleteRecords("__consumer_offsets", 0)).toEqual([ErrorCode.INVALID_TOPIC_EXCEPTION, -1])
   })
 })
@@ -185,10 +185,10 @@ describe("DescribeLogDirs", () => {
 
 describe("AlterReplicaLogDirs", () => {
   const alter = async (version: number, path: string, name: string, ...partitions: ReadonlyArray<number>) => {
-    const answer = await peer.call(AlterReplicaLogDirsApi, version, {
+    const response = await peer.call(AlterReplicaLogDirsApi, version, {
       dirs: [{ path, topics: [{ name, partitions }] }]
     })
-    return answer.results.flatMap((topic) => topic.partitions.map((p) => [p.partitionIndex, p.errorCode]))
+    return response.results.flatMap((topic) => topic.partitions.map((p) => [p.partitionIndex, p.errorCode]))
   }
 
   test("succeeds for the replica's current directory, which is the only one", async () => {
@@ -208,8 +208,8 @@ describe("AlterReplicaLogDirs", () => {
 })
 
 const producersOf = async (name: string, partition = 0) => {
-  const answer = await peer.call(DescribeProducersApi, 0, { topics: [{ name, partitionIndexes: [partition] }] })
-  return answer.topics[0]!.partitions[0]!
+  const response = await peer.call(DescribeProducersApi, 0, { topics: [{ name, partitionIndexes: [partition] }] })
+  return response.topics[0]!.partitions[0]!
 }
 
 describe("DescribeProducers", () => {

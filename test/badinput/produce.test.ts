@@ -49,7 +49,7 @@ const garbage = (bytes: number) => new Uint8Array(bytes).fill(0x5a)
 const compressed = (values: ReadonlyArray<string>, codec: RecordBatch.Codec) => batchOf(values, { codec, compress })
 
 /** The invalid batches and their error codes. */
-const refusals: ReadonlyArray<{
+const rejections: ReadonlyArray<{
   readonly name: string
   readonly code: ErrorCode
   readonly records: () => Uint8Array | null
@@ -215,18 +215,18 @@ const withCount = (count: number, lastDelta: number) =>
   })
 
 describe("a batch that breaks a rule", () => {
-  test.each(refusals)("$name", async ({ code, records, configs, version }) => {
+  test.each(rejections)("$name", async ({ code, records, configs, version }) => {
     const topic = await freshTopic(configs)
-    const answer = await produce(peer, topic, records(), version === undefined ? {} : { version })
-    expect(answer.errorCode).toBe(code)
-    expect(answer).toMatchObject({ baseOffset: -1, logAppendTimeMs: -1 })
+    const response = await produce(peer, topic, records(), version === undefined ? {} : { version })
+    expect(response.errorCode).toBe(code)
+    expect(response).toMatchObject({ baseOffset: -1, logAppendTimeMs: -1 })
     expect(await latestOffset(peer, topic)).toBe(0)
     expect(batchesIn(await fetchOne(peer, topic))).toEqual([])
   })
 
   test("does not affect the other batches in the request", async () => {
     const topic = await createTopic(peer, `produce-${++names}`, {}, 3)
-    const answer = await peer.call(ProduceApi, 12, {
+    const response = await peer.call(ProduceApi, 12, {
       acks: -1,
       timeoutMs: 10_000,
       topicData: [
@@ -241,7 +241,7 @@ describe("a batch that breaks a rule", () => {
         }
       ]
     })
-    expect(answer.responses[0]!.partitionResponses.map((p) => [p.index, p.errorCode, p.baseOffset])).toEqual([
+    expect(response.responses[0]!.partitionResponses.map((p) => [p.index, p.errorCode, p.baseOffset])).toEqual([
       [0, ErrorCode.NONE, 0],
       [1, ErrorCode.CORRUPT_MESSAGE, -1],
       [2, ErrorCode.NONE, 0],
@@ -257,10 +257,10 @@ describe("a batch that breaks a rule", () => {
       { timestamp: NOW, key: utf8("k"), value: utf8("a") },
       { timestamp: NOW, key: null, value: utf8("b") }
     ])
-    const answer = await produce(peer, topic, records, { version: 8 })
-    expect(answer.errorCode).toBe(ErrorCode.INVALID_RECORD)
-    expect(answer.recordErrors.map((e) => e.batchIndex)).toEqual([1])
-    expect(answer.errorMessage).toContain("key")
+    const response = await produce(peer, topic, records, { version: 8 })
+    expect(response.errorCode).toBe(ErrorCode.INVALID_RECORD)
+    expect(response.recordErrors.map((e) => e.batchIndex)).toEqual([1])
+    expect(response.errorMessage).toContain("key")
     expect((await produce(peer, topic, records, { version: 7 })).errorCode).toBe(ErrorCode.INVALID_RECORD)
     expect(await latestOffset(peer, topic)).toBe(0)
   })
@@ -342,9 +342,9 @@ describe("the fields of a produce request", () => {
   test("every version stores and responds", async () => {
     const topic = await freshTopic()
     for (let version = 3; version <= 13; version++) {
-      const answer = await produce(peer, topic, batchOf([`v${version}`]), { version })
-      expect(answer).toMatchObject({ errorCode: ErrorCode.NONE, baseOffset: version - 3, logAppendTimeMs: -1 })
-      if (version >= 5) expect(answer.logStartOffset).toBe(0)
+      const response = await produce(peer, topic, batchOf([`v${version}`]), { version })
+      expect(response).toMatchObject({ errorCode: ErrorCode.NONE, baseOffset: version - 3, logAppendTimeMs: -1 })
+      if (version >= 5) expect(response.logStartOffset).toBe(0)
     }
     expect(batchesIn(await fetchOne(peer, topic))).toHaveLength(11)
   })
@@ -360,7 +360,7 @@ describe("the fields of a produce request", () => {
 describe("acks=0", () => {
   test("stores without a response", async () => {
     const topic = await freshTopic()
-    peer.ask(ProduceApi, 9, produceRequest(topic, batchOf(["a"]), { acks: 0 }))
+    peer.sendRequest(ProduceApi, 9, produceRequest(topic, batchOf(["a"]), { acks: 0 }))
     expect((await produce(peer, topic, batchOf(["b"]))).baseOffset).toBe(1)
   })
 
@@ -374,7 +374,7 @@ describe("acks=0", () => {
     await produce(peer, topic, batchOf(["first"], { ...idempotent, baseSequence: 0 }))
     using other = await Peer.connect(broker.port)
     const partition = what.includes("partition") ? 3 : 0
-    other.ask(ProduceApi, 9, produceRequest(topic, records(), { acks: 0, partition }))
+    other.sendRequest(ProduceApi, 9, produceRequest(topic, records(), { acks: 0, partition }))
     await other.closed
     expect(await latestOffset(peer, topic)).toBe(1)
   })
@@ -391,11 +391,11 @@ describe("min.insync.replicas", () => {
     const topic = await freshTopic({ "min.insync.replicas": "2" })
     // Simulates a lagging replica, because a single node has no followers.
     broker.partitions.find(topic.name, 0)!.replicas = 2
-    const answer = await produce(peer, topic, batchOf(["a"]))
-    expect(answer).toMatchObject({ errorCode: ErrorCode.NOT_ENOUGH_REPLICAS, baseOffset: -1, logStartOffset: 0 })
+    const response = await produce(peer, topic, batchOf(["a"]))
+    expect(response).toMatchObject({ errorCode: ErrorCode.NOT_ENOUGH_REPLICAS, baseOffset: -1, logStartOffset: 0 })
     expect(await latestOffset(peer, topic)).toBe(0)
     expect((await produce(peer, topic, batchOf(["a"]), { acks: 1 })).errorCode).toBe(ErrorCode.NONE)
-    peer.ask(ProduceApi, 9, produceRequest(topic, batchOf(["b"]), { acks: 0 }))
+    peer.sendRequest(ProduceApi, 9, produceRequest(topic, batchOf(["b"]), { acks: 0 }))
     expect((await produce(peer, topic, batchOf(["c"]), { acks: 1 })).errorCode).toBe(ErrorCode.NONE)
     expect(await latestOffset(peer, topic)).toBe(3)
   })
@@ -406,7 +406,7 @@ test("a topic that is deleted while a producer writes to it", async () => {
   expect((await produce(peer, topic, batchOf(["a"]), { version: 13 })).errorCode).toBe(ErrorCode.NONE)
   using other = await Peer.connect(broker.port)
   const requests = 200
-  for (let i = 0; i < requests; i++) other.ask(ProduceApi, 13, produceRequest(topic, batchOf([`${i}`])))
+  for (let i = 0; i < requests; i++) other.sendRequest(ProduceApi, 13, produceRequest(topic, batchOf([`${i}`])))
   await deleteTopic(peer, topic)
   for (let i = 0; i < requests; i++) await other.frame()
   expect((await produce(other, topic, batchOf(["z"]), { version: 13 })).errorCode).toBe(ErrorCode.UNKNOWN_TOPIC_ID)

@@ -49,8 +49,8 @@ describe("idempotent producers", () => {
     using retrier = await Peer.connect(durable.port)
     const topic = await createTopic(retrier, "in-flight")
     // Sent in one TCP segment, so all requests are in the mailbox before the first is durable.
-    for (let i = 0; i < 3; i++) retrier.ask(ProduceApi, 9, produceRequest(topic, sequenced(2, 0, 2)))
-    for (let i = 0; i < 3; i++) retrier.ask(ProduceApi, 9, produceRequest(topic, sequenced(2, 2, 2)))
+    for (let i = 0; i < 3; i++) retrier.sendRequest(ProduceApi, 9, produceRequest(topic, sequenced(2, 0, 2)))
+    for (let i = 0; i < 3; i++) retrier.sendRequest(ProduceApi, 9, produceRequest(topic, sequenced(2, 2, 2)))
     const offsets: Array<number> = []
     for (let i = 0; i < 6; i++) {
       const frame = await retrier.frame()

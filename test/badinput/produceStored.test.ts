@@ -46,13 +46,13 @@ describe("topics that rewrite batches", () => {
   test("LogAppendTime sets the timestamp in the batch and in the response", async () => {
     const topic = await freshTopic({ "message.timestamp.type": "LogAppendTime" })
     const before = Date.now()
-    const answer = await produce(peer, topic, buildBatch([{ timestamp: 12_345, value: utf8("a") }]), { version: 3 })
-    expect(answer.errorCode).toBe(ErrorCode.NONE)
-    expect(answer.logAppendTimeMs).toBeGreaterThanOrEqual(before)
-    expect(answer.logAppendTimeMs).toBeLessThanOrEqual(Date.now())
+    const response = await produce(peer, topic, buildBatch([{ timestamp: 12_345, value: utf8("a") }]), { version: 3 })
+    expect(response.errorCode).toBe(ErrorCode.NONE)
+    expect(response.logAppendTimeMs).toBeGreaterThanOrEqual(before)
+    expect(response.logAppendTimeMs).toBeLessThanOrEqual(Date.now())
     const [batch] = batchesIn(await fetchOne(peer, topic))
     expect(RecordBatch.isLogAppendTime(batch!, 0)).toBe(true)
-    expect(RecordBatch.maxTimestamp(batch!, 0)).toBe(answer.logAppendTimeMs)
+    expect(RecordBatch.maxTimestamp(batch!, 0)).toBe(response.logAppendTimeMs)
     // A timestamp far in the future is accepted, because the broker replaces it.
     const far = buildBatch([{ timestamp: NOW + 30 * HOUR_MS, value: utf8("b") }])
     expect((await produce(peer, topic, far)).errorCode).toBe(ErrorCode.NONE)

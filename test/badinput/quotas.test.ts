@@ -78,12 +78,12 @@ describe("producer_byte_rate", () => {
       // The burst allowance is 100,000 bytes (ten seconds' worth). The 3,000 extra bytes take 300 ms to pay back.
       const client = await limited({ producer_byte_rate: 10_000 })
       const request = produceRequest(topic, batchOfBytes(103_000))
-      const [answer, tookMs] = await timed(() => client.call(ProduceApi, version, request))
-      expect(answer.responses[0]!.partitionResponses[0]!.errorCode).toBe(0)
-      expect(answer.throttleTimeMs).toBeGreaterThan(200)
-      expect(answer.throttleTimeMs).toBeLessThan(400)
+      const [response, tookMs] = await timed(() => client.call(ProduceApi, version, request))
+      expect(response.responses[0]!.partitionResponses[0]!.errorCode).toBe(0)
+      expect(response.throttleTimeMs).toBeGreaterThan(200)
+      expect(response.throttleTimeMs).toBeLessThan(400)
       const [, waitedMs] = await timed(() => client.call(ApiVersionsApi, 0, {}))
-      expect(tookMs + waitedMs).toBeGreaterThan(answer.throttleTimeMs - 20)
+      expect(tookMs + waitedMs).toBeGreaterThan(response.throttleTimeMs - 20)
     }
   })
 
@@ -91,8 +91,8 @@ describe("producer_byte_rate", () => {
     const topic = await freshTopic()
     const client = await limited({ producer_byte_rate: 100_000 })
     const request = produceRequest(topic, batchOfBytes(1_010_000))
-    client.ask(ProduceApi, 9, request)
-    for (let i = 0; i < 3; i++) client.ask(ProduceApi, 9, produceRequest(topic, batchOfBytes(10_000)))
+    client.sendRequest(ProduceApi, 9, request)
+    for (let i = 0; i < 3; i++) client.sendRequest(ProduceApi, 9, produceRequest(topic, batchOfBytes(10_000)))
     const [, tookMs] = await timed(async () => {
       for (let i = 0; i < 4; i++) await client.frame()
     })
@@ -104,7 +104,7 @@ describe("producer_byte_rate", () => {
   test("acks=0 is throttled although it has no response", async () => {
     const topic = await freshTopic()
     const client = await limited({ producer_byte_rate: 100_000 })
-    client.ask(ProduceApi, 9, produceRequest(topic, batchOfBytes(1_020_000), { acks: 0 }))
+    client.sendRequest(ProduceApi, 9, produceRequest(topic, batchOfBytes(1_020_000), { acks: 0 }))
     const [, waitedMs] = await timed(() => client.call(ApiVersionsApi, 0, {}))
     expect(waitedMs).toBeGreaterThan(150)
     expect(await latestOffset(root, topic)).toBe(1)
@@ -116,8 +116,8 @@ describe("producer_byte_rate", () => {
     const paused = await client.call(ProduceApi, 9, produceRequest(topic, batchOfBytes(100_000)))
     expect(paused.throttleTimeMs).toBeGreaterThan(90_000_000)
     const other = await clientNamed("somebody")
-    const answer = await other.call(ProduceApi, 9, produceRequest(topic, batchOfBytes(100_000)))
-    expect(answer).toMatchObject({ throttleTimeMs: 0, responses: [{ partitionResponses: [{ errorCode: 0 }] }] })
+    const response = await other.call(ProduceApi, 9, produceRequest(topic, batchOfBytes(100_000)))
+    expect(response).toMatchObject({ throttleTimeMs: 0, responses: [{ partitionResponses: [{ errorCode: 0 }] }] })
     // The same client on another connection is served and gets a throttle time.
     const again = await clientNamed(client.clientId!)
     expect((await again.call(ProduceApi, 9, produceRequest(topic, batchOfBytes(1)))).throttleTimeMs).toBeGreaterThan(0)
@@ -127,7 +127,7 @@ describe("producer_byte_rate", () => {
     const topic = await freshTopic()
     for (let i = 0; i < 20; i++) {
       const client = await limited({ producer_byte_rate: 1 })
-      client.ask(ProduceApi, 9, produceRequest(topic, batchOfBytes(10_000)))
+      client.sendRequest(ProduceApi, 9, produceRequest(topic, batchOfBytes(10_000)))
       client.send(Buffer.from([0, 16, 0, 0, 0, 0, 0, 9]))
       await client.frame()
       if (i % 2 === 0) client.reset()
@@ -185,8 +185,8 @@ describe("consumer_byte_rate", () => {
     const topic = await filled(20, 1_000)
     const client = await limited({ consumer_byte_rate: 500 })
     const request = fetchRequest([topic], { minBytes: 1 << 20, maxWaitMs: 600_000 })
-    const answer = await client.call(FetchApi, 12, request)
-    expect(batchesIn(answer.responses[0]!.partitions[0]!)).toHaveLength(4)
+    const response = await client.call(FetchApi, 12, request)
+    expect(batchesIn(response.responses[0]!.partitions[0]!)).toHaveLength(4)
     const small = await limited({ consumer_byte_rate: 10 })
     const whole = await small.call(FetchApi, 12, request)
     expect(batchesIn(whole.responses[0]!.partitions[0]!)).toHaveLength(1)
@@ -200,9 +200,9 @@ describe("consumer_byte_rate", () => {
     const old = await filled(1, 9_800)
     await other.call(FetchApi, 12, fetchRequest([old]))
     await root.call(ProduceApi, 9, produceRequest(topic, batchOfBytes(9_000)))
-    const answer = await parked
-    expect(answer.responses).toEqual([])
-    expect(answer.throttleTimeMs).toBeGreaterThan(0)
+    const response = await parked
+    expect(response.responses).toEqual([])
+    expect(response.throttleTimeMs).toBeGreaterThan(0)
   })
 })
 
@@ -232,7 +232,8 @@ describe("controller_mutation_rate", () => {
       timeoutMs: 10_000,
       validateOnly
     })
-  const codes = (answers: ReadonlyArray<{ readonly errorCode: number }>) => answers.map(({ errorCode }) => errorCode)
+  const codes = (responses: ReadonlyArray<{ readonly errorCode: number }>) =>
+    responses.map(({ errorCode }) => errorCode)
   const EXCEEDED = ErrorCode.THROTTLING_QUOTA_EXCEEDED
 
   test("CreateTopics: rejected from version 6 on, and executed with a throttle time in older versions", async () => {
@@ -284,8 +285,8 @@ test("connection_creation_rate: a connection over the quota is closed after a de
   await alter(root, [["ip", "127.0.0.1"]], { connection_creation_rate: 1 })
   try {
     let served = 0
-    let refused: unknown
-    while (refused === undefined && served < 100) {
+    let rejected: unknown
+    while (rejected === undefined && served < 100) {
       const peer = await Peer.connect(broker.port)
       opened.push(peer)
       await peer.call(ApiVersionsApi, 0, {}).then(
@@ -293,13 +294,13 @@ test("connection_creation_rate: a connection over the quota is closed after a de
           served++
         },
         (error) => {
-          refused = error
+          rejected = error
         }
       )
     }
     // The burst allowance is ten seconds' worth.
     expect(served).toBeGreaterThanOrEqual(10)
-    expect(refused).toBeInstanceOf(ConnectionClosed)
+    expect(rejected).toBeInstanceOf(ConnectionClosed)
   } finally {
     await alter(root, [["ip", "127.0.0.1"]], { connection_creation_rate: null })
   }
@@ -337,8 +338,8 @@ test("quotas still apply after a restart", async () => {
     ])
     const topic = await createTopic(after, "restarted")
     after.clientId = "slow"
-    const answer = await after.call(ProduceApi, 9, produceRequest(topic, batchOfBytes(20_000)))
-    expect(answer.throttleTimeMs).toBeGreaterThan(5000)
+    const response = await after.call(ProduceApi, 9, produceRequest(topic, batchOfBytes(20_000)))
+    expect(response.throttleTimeMs).toBeGreaterThan(5000)
   } finally {
     await node.dispose()
     rmSync(node.dataDir, { recursive: true, force: true })

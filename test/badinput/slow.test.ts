@@ -95,7 +95,8 @@ const stuckReader = async (
 ): Promise<Peer> => {
   const reader = await connect()
   reader.stopReading()
-  for (let i = 0; i < requests; i++) reader.ask(FetchApi, 12, fetchRequest([topic], { offset: offsetOf(i), maxBytes }))
+  for (let i = 0; i < requests; i++)
+    reader.sendRequest(FetchApi, 12, fetchRequest([topic], { offset: offsetOf(i), maxBytes }))
   return reader
 }
 
@@ -116,8 +117,8 @@ describe("consumers that do not read", () => {
     expect(residentMib()).toBeLessThan(RESIDENT_MIB_MAX)
     expect(idle.filter((each) => each.isClosed)).toEqual([])
     // An idle connection is still served.
-    const answer = await idle[7]!.call(MetadataApi, 12, { topics: [{ name: small.name }] })
-    expect(answer.topics[0]!.errorCode).toBe(0)
+    const response = await idle[7]!.call(MetadataApi, 12, { topics: [{ name: small.name }] })
+    expect(response.topics[0]!.errorCode).toBe(0)
   })
 
   test("a consumer that stalls while the ring wraps around does not block other clients", async () => {
@@ -128,14 +129,14 @@ describe("consumers that do not read", () => {
       const end = await latestOffset(peer, large)
       stuck.push(await stuckReader(large, 12, () => end - 4, 8 * MIB))
       using reader = await Peer.connect(broker.port)
-      const answer = await fetchOne(reader, large, { offset: end - 3, maxBytes: 8 * MIB })
-      expect(batchesIn(answer)).toHaveLength(3)
+      const response = await fetchOne(reader, large, { offset: end - 3, maxBytes: 8 * MIB })
+      expect(batchesIn(response)).toHaveLength(3)
     }
     expect(residentMib()).toBeLessThan(RESIDENT_MIB_MAX)
     // A consumer that the broker has not disconnected resumes. It gets a whole response although the ring has wrapped
     // around.
     const last = stuck.at(-1)!
-    last.readAgain()
+    last.resumeReading()
     const frame = await last.frame()
     expect(frame.length).toBeGreaterThan(4 * 900_000)
   })

@@ -10,7 +10,7 @@ import { batchesIn, batchOf, createTopic, fetchOne, fetchRequest, produce, type 
 
 const MIB = 1 << 20
 const RESIDENT_MIB_MAX = 1200
-const ANSWER_BYTES_MAX = 16 * MIB
+const RESPONSE_BYTES_MAX = 16 * MIB
 const BATCHES = 240
 const BATCH_BYTES = 500_000
 
@@ -67,14 +67,14 @@ const expectProducersUndisturbed = async (): Promise<void> => {
 describe("producers continue while consumers", () => {
   test("repeatedly read old records", async () => {
     let reading = true
-    let answers = 0
+    let responses = 0
     // Frames are counted, not decoded: this process must not be what the producers wait for.
     const readers = Array.from({ length: 6 }, async (_, i) => {
       const reader = await connect()
-      for (let offset = i; reading || answers <= 20; offset = (offset + 7) % (BATCHES / 2)) {
-        reader.ask(FetchApi, 12, fetchRequest([old], { offset, partitionMaxBytes: 1 }))
+      for (let offset = i; reading || responses <= 20; offset = (offset + 7) % (BATCHES / 2)) {
+        reader.sendRequest(FetchApi, 12, fetchRequest([old], { offset, partitionMaxBytes: 1 }))
         expect((await reader.frame()).length).toBeGreaterThan(BATCH_BYTES)
-        answers++
+        responses++
       }
     })
     try {
@@ -92,7 +92,7 @@ describe("producers continue while consumers", () => {
       const reader = await connect()
       reader.stopReading()
       for (let n = 0; n < 4; n++)
-        reader.ask(
+        reader.sendRequest(
           FetchApi,
           12,
           fetchRequest([old], { offset: n * 40, maxBytes: 0x7fffffff, partitionMaxBytes: 0x7fffffff })
@@ -108,15 +108,15 @@ describe("producers continue while consumers", () => {
     const reader = await connect()
     reader.stopReading()
     const request = fetchRequest([old], { maxBytes: 0x7fffffff, partitionMaxBytes: 0x7fffffff })
-    reader.ask(FetchApi, 12, request)
-    reader.ask(FetchApi, 12, request)
+    reader.sendRequest(FetchApi, 12, request)
+    reader.sendRequest(FetchApi, 12, request)
     await reader.flushed()
     await expectProducersUndisturbed()
-    reader.readAgain()
+    reader.resumeReading()
     for (let i = 0; i < 2; i++) {
       const frame = await reader.frame()
-      expect(frame.length).toBeGreaterThan(ANSWER_BYTES_MAX - 2 * BATCH_BYTES)
-      expect(frame.length).toBeLessThan(ANSWER_BYTES_MAX + MIB)
+      expect(frame.length).toBeGreaterThan(RESPONSE_BYTES_MAX - 2 * BATCH_BYTES)
+      expect(frame.length).toBeLessThan(RESPONSE_BYTES_MAX + MIB)
     }
   })
 
@@ -124,7 +124,7 @@ describe("producers continue while consumers", () => {
     for (let i = 0; i < 20; i++) {
       const waiter = await connect()
       const request = fetchRequest([ticks], { offset: 0, minBytes: 16 * MIB, maxWaitMs: 100_000 })
-      for (let n = 0; n < 50; n++) waiter.ask(FetchApi, 12, request)
+      for (let n = 0; n < 50; n++) waiter.sendRequest(FetchApi, 12, request)
       await waiter.flushed()
     }
     await peer.call(MetadataApi, 12, { topics: [] })

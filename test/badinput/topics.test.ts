@@ -43,8 +43,8 @@ const create = async (topics: ReadonlyArray<NewTopic>, more: Partially<CreateTop
     configs: [],
     ...topic
   }))
-  const answer = await peer.call(CreateTopicsApi, 7, { topics: filled, timeoutMs: 10_000, ...more })
-  return answer.topics
+  const response = await peer.call(CreateTopicsApi, 7, { topics: filled, timeoutMs: 10_000, ...more })
+  return response.topics
 }
 const codeOf = async (topic: NewTopic, more?: Partially<CreateTopicsRequest>) =>
   (await create([topic], more))[0]!.errorCode
@@ -60,7 +60,7 @@ const assigned = (...brokers: ReadonlyArray<ReadonlyArray<number>>): NewTopic =>
 })
 
 describe("CreateTopics", () => {
-  const refused: ReadonlyArray<readonly [string, ErrorCode, () => NewTopic]> = [
+  const rejected: ReadonlyArray<readonly [string, ErrorCode, () => NewTopic]> = [
     ["an empty name", ErrorCode.INVALID_TOPIC_EXCEPTION, () => ({ name: "" })],
     ['the name "."', ErrorCode.INVALID_TOPIC_EXCEPTION, () => ({ name: "." })],
     ['the name ".."', ErrorCode.INVALID_TOPIC_EXCEPTION, () => ({ name: ".." })],
@@ -109,7 +109,7 @@ describe("CreateTopics", () => {
     ["min.insync.replicas 0", ErrorCode.INVALID_CONFIG, () => withConfig("min.insync.replicas", "0")],
     ["max.message.bytes below 0", ErrorCode.INVALID_CONFIG, () => withConfig("max.message.bytes", "-1")]
   ]
-  test.each(refused)("%s", async (_, code, topic) => {
+  test.each(rejected)("%s", async (_, code, topic) => {
     const asked = topic()
     expect(await codeOf(asked)).toBe(code)
     expect(await existing()).not.toContain(asked.name)
@@ -144,8 +144,8 @@ describe("CreateTopics", () => {
 
   test("a duplicate name in one request is rejected once, and the other topics are created", async () => {
     const [twice, once] = [fresh(), fresh()]
-    const answer = await create([{ name: twice }, { name: once }, { name: twice }])
-    expect(answer.map((t) => [t.name, t.errorCode]).sort()).toEqual(
+    const response = await create([{ name: twice }, { name: once }, { name: twice }])
+    expect(response.map((t) => [t.name, t.errorCode]).sort()).toEqual(
       [
         [once, ErrorCode.NONE],
         [twice, ErrorCode.INVALID_REQUEST]
@@ -166,8 +166,8 @@ describe("CreateTopics", () => {
     const name = fresh()
     const peers = await Promise.all(Array.from({ length: 20 }, () => Peer.connect(node.port)))
     const asked = { topics: [{ name, numPartitions: 1, replicationFactor: 1 }], timeoutMs: 10_000 }
-    const answers = await Promise.all(peers.map((each) => each.call(CreateTopicsApi, 7, asked)))
-    const codes = answers.map((answer) => answer.topics[0]!.errorCode)
+    const responses = await Promise.all(peers.map((each) => each.call(CreateTopicsApi, 7, asked)))
+    const codes = responses.map((response) => response.topics[0]!.errorCode)
     expect(codes.filter((code) => code === ErrorCode.NONE)).toHaveLength(1)
     expect(codes.filter((code) => code === ErrorCode.TOPIC_ALREADY_EXISTS)).toHaveLength(19)
     for (const each of peers) each[Symbol.dispose]()
@@ -192,8 +192,8 @@ describe("Metadata with auto-creation", () => {
   })
 
   test("an unknown topic id", async () => {
-    const answer = await peer.call(MetadataApi, 12, { topics: [{ topicId: "AAAAAAAAAAAAAAAAAAAAAQ", name: null }] })
-    expect(answer.topics[0]).toMatchObject({ errorCode: ErrorCode.UNKNOWN_TOPIC_ID, name: null })
+    const response = await peer.call(MetadataApi, 12, { topics: [{ topicId: "AAAAAAAAAAAAAAAAAAAAAQ", name: null }] })
+    expect(response.topics[0]).toMatchObject({ errorCode: ErrorCode.UNKNOWN_TOPIC_ID, name: null })
   })
 })
 
@@ -236,8 +236,8 @@ describe("CreatePartitions", () => {
 test("CreatePartitions with more than 10,000 partitions in one request creates none", async () => {
   const topics = [await createTopic(peer, fresh()), await createTopic(peer, fresh())]
   const asked = topics.map(({ name }) => ({ name, count: 5_002, assignments: null }))
-  const answer = await peer.call(CreatePartitionsApi, 3, { topics: asked, timeoutMs: 10_000 })
-  expect(answer.results.map((r) => r.errorCode)).toEqual([ErrorCode.POLICY_VIOLATION, ErrorCode.POLICY_VIOLATION])
+  const response = await peer.call(CreatePartitionsApi, 3, { topics: asked, timeoutMs: 10_000 })
+  expect(response.results.map((r) => r.errorCode)).toEqual([ErrorCode.POLICY_VIOLATION, ErrorCode.POLICY_VIOLATION])
   const { topics: seen } = await peer.call(MetadataApi, 12, { topics: topics.map(({ name }) => ({ name })) })
   expect(seen.map((topic) => topic.partitions.length)).toEqual([1, 1])
 })

@@ -26,8 +26,8 @@ afterAll(async () => {
 const sendAt = async (client: TransactionClient, topic: Topic, baseSequence: number): Promise<ErrorCode> => {
   const { producerId, producerEpoch, transactionalId } = client
   const batch = batchOf([`${baseSequence}`], { producerId, producerEpoch, baseSequence, transactional: true })
-  const answer = await peer.call(ProduceApi, 12, { ...produceRequest(topic, batch), transactionalId })
-  return answer.responses[0]!.partitionResponses[0]!.errorCode as ErrorCode
+  const response = await peer.call(ProduceApi, 12, { ...produceRequest(topic, batch), transactionalId })
+  return response.responses[0]!.partitionResponses[0]!.errorCode as ErrorCode
 }
 
 test("the second batch of a transaction cannot start it", async () => {

@@ -151,8 +151,8 @@ test("offsets are added to a transaction by topic name, and in the newest versio
     }))
     const { producerId, producerEpoch } = producer
     const request = { transactionalId, groupId: "counting", producerId, producerEpoch, memberId: "" }
-    const answer = await peer.call(TxnOffsetCommitApi, version, { ...request, topics: [{ ...named, partitions }] })
-    return answer.topics[0]!.partitions.map(({ errorCode }) => errorCode)
+    const response = await peer.call(TxnOffsetCommitApi, version, { ...request, topics: [{ ...named, partitions }] })
+    return response.topics[0]!.partitions.map(({ errorCode }) => errorCode)
   }
   const committed = async () => {
     const request = { groups: [{ groupId: "counting", topics: [{ name: topic.name, partitionIndexes: [0] }] }] }

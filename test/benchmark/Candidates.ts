@@ -14,7 +14,7 @@ import { hasExited, killAll, spawnLogged } from "../kafka/Children.ts"
 import { freeNodePorts, launchKafka, type Settings } from "../kafka/Launcher.ts"
 import { untilReady } from "../kafka/Ready.ts"
 import { freePort } from "../support/Ports.ts"
-import { PATHS, processorMs, residentMb } from "./Machine.ts"
+import { cpuMs, PATHS, residentMb } from "./Host.ts"
 
 export const OURS = "chronik-effect"
 export const KAFKA = "kafka"
@@ -28,7 +28,7 @@ export interface Candidate {
   /** The sum over all nodes. */
   readonly residentMb: () => number
   /** The sum over all nodes. */
-  readonly processorMs: () => number
+  readonly cpuMs: () => number
   readonly stop: () => Promise<void>
 }
 
@@ -61,9 +61,9 @@ export const KAFKA_RETENTION: Settings = { ...RETENTION, "log.initial.task.delay
 export const asProperties = (settings: Settings): ReadonlyArray<string> =>
   Object.entries(settings).map(([name, value]) => `${name}=${value}`)
 
-const costsOf = (pids: ReadonlyArray<number>): Pick<Candidate, "residentMb" | "processorMs"> => ({
+const costsOf = (pids: ReadonlyArray<number>): Pick<Candidate, "residentMb" | "cpuMs"> => ({
   residentMb: () => pids.reduce((sum, pid) => sum + (residentMb(pid) ?? Number.NaN), 0),
-  processorMs: () => pids.reduce((sum, pid) => sum + (processorMs(pid) ?? Number.NaN), 0)
+  cpuMs: () => pids.reduce((sum, pid) => sum + (cpuMs(pid) ?? Number.NaN), 0)
 })
 
 type SpawnNode = (...args: ReadonlyArray<string>) => ChildProcess

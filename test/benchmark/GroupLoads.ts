@@ -39,11 +39,11 @@ const check = (what: string, errorCode: number): void => {
 
 const makeTopic = async (peer: Peer, partitions: number): Promise<string> => {
   const name = fresh("bench")
-  const answer = await peer.call(CreateTopicsApi, 7, {
+  const response = await peer.call(CreateTopicsApi, 7, {
     topics: [{ name, numPartitions: partitions, replicationFactor: 1 }],
     timeoutMs: 60_000
   })
-  check(`the topic ${name}`, answer.topics[0]!.errorCode)
+  check(`the topic ${name}`, response.topics[0]!.errorCode)
   const deadline = performance.now() + 60_000
   for (;;) {
     const { topics } = await peer.call(MetadataApi, 12, { topics: [{ name }] })
@@ -230,29 +230,29 @@ export const consumerRebalance = async (
     clients.push(client)
     check("a join", (await client.join({ rebalanceTimeoutMs: 120_000 })).errorCode)
   }
-  await settle(clients, partitions)
+  await untilStable(clients, partitions)
   const late = await ConsumerClient.open(port, groupId, "late", [topic], host)
   clients.push(late)
   const began = performance.now()
   check("a join", (await late.join({ rebalanceTimeoutMs: 120_000 })).errorCode)
-  const heartbeats = await settle(clients, partitions)
+  const heartbeats = await untilStable(clients, partitions)
   const tookMs = performance.now() - began
   await Promise.all(clients.map((client) => client.beat({ memberEpoch: -1, topicPartitions: null })))
   for (const client of clients) client[Symbol.dispose]()
   return { tookMs, heartbeats }
 }
 
-const settle = async (clients: ReadonlyArray<ConsumerClient>, partitions: number): Promise<number> => {
+const untilStable = async (clients: ReadonlyArray<ConsumerClient>, partitions: number): Promise<number> => {
   const least = Math.floor(partitions / clients.length)
-  const settled = (owned: ReadonlyArray<number>) =>
+  const isStable = (owned: ReadonlyArray<number>) =>
     owned.reduce((sum, count) => sum + count, 0) === partitions && owned.every((n) => n >= least && n <= least + 1)
   let heartbeats = 0
   const deadline = performance.now() + 120_000
-  while (!settled(clients.map((client) => client.partitions.length))) {
+  while (!isStable(clients.map((client) => client.partitions.length))) {
     if (performance.now() > deadline) throw new Error("The group is not stable after two minutes.")
-    const answers = await Promise.all(clients.map((client) => client.beat()))
-    heartbeats += answers.length
-    for (const { errorCode } of answers) check("a heartbeat", errorCode)
+    const responses = await Promise.all(clients.map((client) => client.beat()))
+    heartbeats += responses.length
+    for (const { errorCode } of responses) check("a heartbeat", errorCode)
   }
   return heartbeats
 }
@@ -282,7 +282,7 @@ export const committingGroups = async (target: Target, groups: number, seconds: 
       const waitMs = began + dueMs - performance.now()
       if (waitMs > 1) await pause(waitMs)
       const sentAt = performance.now()
-      own.ask(OffsetCommitApi, 8, commitRequest(mine[(n * CONNECTIONS + first) % groups]!, topic))
+      own.sendRequest(OffsetCommitApi, 8, commitRequest(mine[(n * CONNECTIONS + first) % groups]!, topic))
       const frame = await own.frame()
       took.push(performance.now() - sentAt)
       const { value } = decodeResponse(OffsetCommitApi, 8, frame, 0, frame.length)

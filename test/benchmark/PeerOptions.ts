@@ -4,7 +4,7 @@
 import { tmpdir } from "node:os"
 import { join, resolve } from "node:path"
 import { parseArgs } from "node:util"
-import { PATHS } from "./Machine.ts"
+import { PATHS } from "./Host.ts"
 
 export interface Options {
   readonly nodes: ReadonlyArray<number>

@@ -4,7 +4,7 @@
 import { execFile } from "node:child_process"
 import { promisify } from "node:util"
 import { FETCH_PARTITIONS, TOPICS } from "./Candidates.ts"
-import type { Generators } from "./Machine.ts"
+import type { Generators } from "./Host.ts"
 
 export interface ProduceRow {
   readonly kind: "produce"

@@ -9,7 +9,7 @@ import { defaultBrokerConfig } from "@chronik-effect/core/config/BrokerConfig.ts
 import { topicSettings } from "@chronik-effect/core/config/TopicSettings.ts"
 import { buildBatch } from "@chronik-effect/core/record/BatchBuilder.ts"
 import { CODEC_NAMES, Codec } from "@chronik-effect/core/record/RecordBatch.ts"
-import { acceptBatch, TURN_UNFOLDED_BYTES_MAX } from "@chronik-effect/server/handlers/IncomingBatch.ts"
+import { acceptBatch, TICK_DECOMPRESSED_BYTES_MAX } from "@chronik-effect/server/handlers/IncomingBatch.ts"
 import { compress } from "@chronik-effect/server/io/Compression.ts"
 
 const ROUNDS = 7
@@ -40,7 +40,7 @@ const processorMicros = (): number => {
 const accept = (batch: Uint8Array, times: number): number => {
   const started = processorMicros()
   for (let i = 0; i < times; i++) {
-    const budget = { hereBytes: TURN_UNFOLDED_BYTES_MAX, bytes: TURN_UNFOLDED_BYTES_MAX }
+    const budget = { inlineBytes: TICK_DECOMPRESSED_BYTES_MAX, bytes: TICK_DECOMPRESSED_BYTES_MAX }
     if (!(acceptBatch(batch, settings, 9, NOW, null, budget) instanceof Uint8Array))
       throw new Error("The batch was rejected.")
   }

@@ -97,7 +97,7 @@ async function fill(broker: BrokerProcess): Promise<ReadonlyArray<string>> {
 const hashesOf = (client: KafkaClient, topic: string) =>
   Effect.forEach(PARTITIONS, (partition) =>
     Effect.gen(function* () {
-      const end = yield* Admin.readableEnd(client, topic, partition)
+      const end = yield* Admin.lastStableOffset(client, topic, partition)
       const reader = new TopicReader(client, topic, new Map([[partition, 0]]))
       const hash = createHash("sha256")
       while (reader.positions.get(partition)! < end) {
@@ -157,7 +157,7 @@ try {
   const restoredShare = (client: KafkaClient) =>
     Effect.gen(function* () {
       const exists = (yield* Admin.listTopics(client)).some(({ name }) => name === TOPIC)
-      return exists ? (yield* Admin.readableEnd(client, TOPIC, 0)) / recordsPerPartition : 0
+      return exists ? (yield* Admin.lastStableOffset(client, TOPIC, 0)) / recordsPerPartition : 0
     })
   await complete(["restore", folder, "-b", target.bootstrap], () => on(target, restoredShare))
   assert.deepEqual(await on(target, (client) => hashesOf(client, TOPIC)), expected)

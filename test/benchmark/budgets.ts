@@ -11,7 +11,7 @@ import { Peer } from "../badinput/Peer.ts"
 import { batchOf, createTopic, fetchRequest, produce, type Topic } from "../badinput/Requests.ts"
 import { BrokerProcess, freePort, temporaryDirectory } from "../support/BrokerProcess.ts"
 import setUpBundle from "../support/bundleSetup.ts"
-import { processorMs } from "./Machine.ts"
+import { cpuMs } from "./Host.ts"
 
 const report = (what: string, measured: number, budget: number): void => {
   const isOver = !(measured <= budget)
@@ -78,9 +78,9 @@ const manyPartitions = async (broker: BrokerProcess): Promise<void> => {
   // Preallocating the next WAL segment and the first garbage collections belong to the start.
   await pause(5_000)
   const idleMs = await median(5, async () => {
-    const before = processorMs(broker.pid) ?? Number.NaN
+    const before = cpuMs(broker.pid) ?? Number.NaN
     await pause(1_000)
-    return (processorMs(broker.pid) ?? Number.NaN) - before
+    return (cpuMs(broker.pid) ?? Number.NaN) - before
   })
   report("10,000 idle partitions, CPU ms per second", idleMs, 30)
 }
@@ -95,7 +95,7 @@ const stuckReaders = async (broker: BrokerProcess): Promise<void> => {
   for (const [i, reader] of readers.entries()) {
     reader.stopReading()
     // Half of them request data, and the others wait at the end of the log.
-    reader.ask(FetchApi, 12, fetchRequest([large], { offset: i % 2 === 0 ? i % 200 : 200, maxWaitMs: 600_000 }))
+    reader.sendRequest(FetchApi, 12, fetchRequest([large], { offset: i % 2 === 0 ? i % 200 : 200, maxWaitMs: 600_000 }))
     await reader.flushed()
   }
   report("produce p50 beside 500 consumers that do not read, ms", await produceMs(), 20 * aloneMs + 200)

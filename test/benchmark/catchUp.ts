@@ -91,7 +91,7 @@ try {
   await cluster.order("kill", AWAY)
   await cluster.statusWhere(({ nodes, leaderless }) => leaderless.length === 0 && nodes.some(({ alive }) => !alive))
   const program = Effect.gen(function* () {
-    const client = yield* makeKafkaClient({ bootstrap: cluster.bootstrap, patient: true })
+    const client = yield* makeKafkaClient({ bootstrap: cluster.bootstrap, waitForBroker: true })
     yield* fill(client)
     const copy = yield* Effect.promise(() => plainCopySpeed(cluster.directory, mib))
     const quiet = yield* Effect.promise(() => foreground(cluster))

@@ -19,7 +19,7 @@ import { compress } from "@chronik-effect/server/io/Compression.ts"
 import { Peer } from "../badinput/Peer.ts"
 import { batchOf, createTopic, produce, type Topic } from "../badinput/Requests.ts"
 import { BrokerProcess, freePort, temporaryDirectory } from "../support/BrokerProcess.ts"
-import { readTurns } from "./LongestTurn.ts"
+import { readTicks } from "./LongestTick.ts"
 
 const SEGMENT_BYTES = 16 * 2 ** 20
 const TOPIC_RESOURCE = 2
@@ -59,10 +59,10 @@ const fill = async (peer: Peer, topic: Topic, load: Load): Promise<void> => {
   }
 }
 
-/** Sends single records in sequence while `goesOn` returns true, and returns their latencies in milliseconds. */
-const latencies = async (peer: Peer, topic: Topic, goesOn: () => boolean): Promise<ReadonlyArray<number>> => {
+/** Sends single records in sequence while `keepGoing` returns true, and returns their latencies in milliseconds. */
+const latencies = async (peer: Peer, topic: Topic, keepGoing: () => boolean): Promise<ReadonlyArray<number>> => {
   const times: Array<number> = []
-  while (goesOn()) {
+  while (keepGoing()) {
     const started = performance.now()
     await produce(peer, topic, batchOf(["one"]))
     times.push(performance.now() - started)
@@ -90,7 +90,7 @@ const { values } = parseArgs({
 const seconds = Number(values.seconds)
 const turnsFile = join(temporaryDirectory(), "turns")
 process.env.LONGEST_TURN_FILE = turnsFile
-process.env.NODE_OPTIONS = `--import ${new URL("./LongestTurn.ts", import.meta.url).href}`
+process.env.NODE_OPTIONS = `--import ${new URL("./LongestTick.ts", import.meta.url).href}`
 const broker = new BrokerProcess(await freePort(), temporaryDirectory(), [
   ...["--set", "log.cleaner.backoff.ms=50"],
   ...["--set", `log.cleaner.dedupe.buffer.size=${values["dedupe-bytes"]}`]
@@ -125,12 +125,12 @@ try {
   const resources = [{ resourceType: TOPIC_RESOURCE, resourceName: "kv", configs }]
   await peer.call(IncrementalAlterConfigsApi, 1, { resources, validateOnly: false })
   const started = performance.now()
-  let looked = started
+  let checkedAt = started
   let cleanedAt = Number.NaN
   const during = await latencies(peer, probe, () => {
     const now = performance.now()
-    if (now - looked > 100) {
-      looked = now
+    if (now - checkedAt > 100) {
+      checkedAt = now
       if (logBytes(broker.dataDir, "kv") < left) cleanedAt = now
     }
     return Number.isNaN(cleanedAt) && now - started < 300_000
@@ -138,7 +138,7 @@ try {
   const after = logBytes(broker.dataDir, "kv")
   const cleaningSeconds = (cleanedAt - started) / 1_000
   const mibPerSecond = before / 2 ** 20 / cleaningSeconds
-  const turns = readTurns(readFileSync(turnsFile, "utf8"))
+  const turns = readTicks(readFileSync(turnsFile, "utf8"))
   const longest = (from: number, to: number) =>
     Math.max(...turns.filter(({ at }) => at - 1_000 >= from && at <= to).map(({ longestMs }) => longestMs))
   const longestTurnMs = { alone: longest(aloneAt, startedAt), during: longest(startedAt, Date.now()) }

@@ -51,7 +51,7 @@ const commitHistory = async ({ broker, commits, partitions }: History): Promise<
   check("the coordinator", (await peer.call(FindCoordinatorApi, 3, { key: GROUP, keyType: 0 })).errorCode)
   const rounds = commits / partitions
   const send = (round: number) =>
-    peer.ask(OffsetCommitApi, 8, {
+    peer.sendRequest(OffsetCommitApi, 8, {
       groupId: GROUP,
       topics: [
         {

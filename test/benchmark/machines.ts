@@ -9,7 +9,7 @@ import { runInNewContext } from "node:vm"
 import { Prng } from "../../packages/core/src/base/Prng.ts"
 import { Controller } from "../../packages/core/src/controller/Controller.ts"
 import { defaultControllerOptions } from "../../packages/core/src/controller/ControllerOptions.ts"
-import type { PromiseAnswer } from "../../packages/core/src/controller/Messages.ts"
+import type { PromiseResponse } from "../../packages/core/src/controller/Messages.ts"
 import type { Command } from "../../packages/core/src/metadata/Command.ts"
 import { encodeCommand } from "../../packages/core/src/metadata/CommandCodec.ts"
 import { emptyImage, type MetadataImage } from "../../packages/core/src/metadata/MetadataImage.ts"
@@ -17,8 +17,8 @@ import { replay } from "../../packages/core/src/metadata/Replay.ts"
 import { EMPTY_CONFIGURATION, INITIAL_HARD_STATE } from "../../packages/core/src/raft/Entry.ts"
 import { Raft } from "../../packages/core/src/raft/Raft.ts"
 import { defaultRaftOptions } from "../../packages/core/src/raft/RaftOptions.ts"
+import type { Batch, ReplicaMessage } from "../../packages/core/src/replication/AppendRequest.ts"
 import { type Assignment, defaultReplicaOptions } from "../../packages/core/src/replication/Assignment.ts"
-import type { Batch, ReplicaMessage } from "../../packages/core/src/replication/Frame.ts"
 import type { Outbox, ReplicaEvent, ReplicaWrite } from "../../packages/core/src/replication/Output.ts"
 import { Replica } from "../../packages/core/src/replication/Replica.ts"
 
@@ -290,10 +290,10 @@ const clusterImage = (): { image: MetadataImage; index: number } => {
   return { image, index }
 }
 
-const answersTo = (
+const responsesTo = (
   nodeId: number,
   partitions: ReadonlyArray<{ topicId: string; partition: number; epoch: number }>
-): ReadonlyArray<PromiseAnswer> =>
+): ReadonlyArray<PromiseResponse> =>
   partitions.map(({ topicId, partition, epoch }) => ({
     topicId,
     partition,
@@ -320,7 +320,9 @@ const benchFailover = (): void => {
     for (let ready = controller.ready(); ready !== undefined; ready = controller.ready()) {
       for (const request of ready.promises) {
         if (request.nodeId === 1) continue
-        turn(() => controller.promiseAnswered(nowMs, request.nodeId, answersTo(request.nodeId, request.partitions)))
+        turn(() =>
+          controller.onPromiseResponses(nowMs, request.nodeId, responsesTo(request.nodeId, request.partitions))
+        )
       }
       for (const { ticket, command } of ready.commands) {
         commands++

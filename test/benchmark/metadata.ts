@@ -19,7 +19,7 @@ import type { Connection } from "@chronik-effect/server/client/kafka/Connection.
 import { type KafkaClient, makeKafkaClient } from "@chronik-effect/server/client/kafka/KafkaClient.ts"
 import { produceLane } from "@chronik-effect/server/client/kafka/Produce.ts"
 import { Effect, Schedule } from "effect"
-import { whole } from "../durability/cluster/Cluster.ts"
+import { untilHealthy } from "../durability/cluster/Cluster.ts"
 import { Nodes } from "../durability/cluster/Nodes.ts"
 
 const TIMEOUT_MS = 30_000
@@ -51,11 +51,13 @@ const timed = Effect.fnUntraced(function* (rounds: number, round: (i: number) =>
   return { rounds: kept.length, p50Ms: at(0.5), p99Ms: at(0.99) } satisfies Timing
 })
 
-const check = (what: string, told: { readonly errorCode: number; readonly errorMessage?: string | null }) =>
-  told.errorCode === ErrorCode.NONE ? Effect.void : Effect.fail(brokerError(told.errorCode, what, told.errorMessage))
+const check = (what: string, result: { readonly errorCode: number; readonly errorMessage?: string | null }) =>
+  result.errorCode === ErrorCode.NONE
+    ? Effect.void
+    : Effect.fail(brokerError(result.errorCode, what, result.errorMessage))
 
 /** Retries a call. Kafka confirms the creation of a topic before all its brokers know the topic. */
-const insisting = <A>(call: Effect.Effect<A, ClientError>) =>
+const withRetries = <A>(call: Effect.Effect<A, ClientError>) =>
   Effect.retry(call, {
     while: (error) => error.retriable,
     schedule: Schedule.spaced(RETRY_MS),
@@ -64,9 +66,9 @@ const insisting = <A>(call: Effect.Effect<A, ClientError>) =>
 
 const describe = Effect.fnUntraced(function* (at: Connection, name: string, allowAutoTopicCreation = false) {
   const topic = (yield* at.request(MetadataApi, { topics: [{ name }], allowAutoTopicCreation })).topics[0]!
-  for (const told of [topic, ...topic.partitions]) yield* check(`Topic ${name}`, told)
+  for (const result of [topic, ...topic.partitions]) yield* check(`Topic ${name}`, result)
   return topic
-}, insisting)
+}, withRetries)
 
 const configure = (at: Connection, resourceName: string, retentionMs: number) => {
   const configs = [{ name: "retention.ms", configOperation: ConfigOp.SET, value: String(retentionMs) }]
@@ -79,7 +81,7 @@ const configure = (at: Connection, resourceName: string, retentionMs: number) =>
 /** One client's connections, by node. */
 type Links = ReadonlyMap<number, Connection>
 
-const inTurn = (links: Links, i: number): Connection => [...links.values()][i % links.size]!
+const roundRobin = (links: Links, i: number): Connection => [...links.values()][i % links.size]!
 
 const connectAll = Effect.fnUntraced(function* (kafka: KafkaClient) {
   const links = new Map<number, Connection>()
@@ -89,10 +91,10 @@ const connectAll = Effect.fnUntraced(function* (kafka: KafkaClient) {
 
 /** Returns one effect per partition, which writes a record to it with acks=all. */
 const writersOf = Effect.fnUntraced(function* (links: Links, i: number, topic: string, creates = false) {
-  const { topicId, partitions } = yield* describe(inTurn(links, i), topic, creates)
+  const { topicId, partitions } = yield* describe(roundRobin(links, i), topic, creates)
   return yield* Effect.forEach(partitions, ({ partitionIndex: partition, leaderId }) =>
     Effect.map(produceLane(links.get(leaderId)!, { topic, topicId, partition }, -1, TIMEOUT_MS), (lane) =>
-      insisting(Effect.suspend(() => lane.produce(BATCH.slice())))
+      withRetries(Effect.suspend(() => lane.produce(BATCH.slice())))
     )
   )
 })
@@ -127,7 +129,7 @@ export const measureMetadata = Effect.fnUntraced(function* (bootstrap: string, r
   }
   yield* Effect.addFinalizer(() => {
     const request = { topicNames: names, topics: names.map((name) => ({ name })), timeoutMs: TIMEOUT_MS }
-    return Effect.ignore(inTurn(first, 0).request(DeleteTopicsApi, request), { log: true })
+    return Effect.ignore(roundRobin(first, 0).request(DeleteTopicsApi, request), { log: true })
   })
   const create = Effect.fnUntraced(function* (at: Connection, numPartitions: number) {
     const name = fresh()
@@ -136,18 +138,18 @@ export const measureMetadata = Effect.fnUntraced(function* (bootstrap: string, r
     return name
   })
   const createAndWrite = Effect.fnUntraced(function* (i: number) {
-    const name = yield* create(inTurn(first, i), PARTITIONS)
+    const name = yield* create(roundRobin(first, i), PARTITIONS)
     yield* Effect.all(yield* writersOf(first, i, name), AT_ONCE)
   })
-  const known = yield* create(inTurn(first, 0), PARTITIONS)
+  const known = yield* create(roundRobin(first, 0), PARTITIONS)
   for (const at of first.values()) yield* describe(at, known)
   const timings = {
-    "metadata query": yield* timed(5_000, (i) => describe(inTurn(first, i), known)),
-    "config write": yield* timed(1_000, (i) => configure(inTurn(first, i), known, 3_600_000 + i)),
+    "metadata query": yield* timed(5_000, (i) => describe(roundRobin(first, i), known)),
+    "config write": yield* timed(1_000, (i) => configure(roundRobin(first, i), known, 3_600_000 + i)),
     "create until acks from 6 partitions": yield* timed(125, createAndWrite),
-    "topic creation": yield* timed(500, (i) => create(inTurn(first, i), 1)),
+    "topic creation": yield* timed(500, (i) => create(roundRobin(first, i), 1)),
     "128 creations at once": yield* timed(5, () =>
-      Effect.forEach(clients, (links, i) => create(inTurn(links, i), 1), AT_ONCE)
+      Effect.forEach(clients, (links, i) => create(roundRobin(links, i), 1), AT_ONCE)
     )
   }
   return { timings, autoCreatingRecordsPerSecond: yield* autoCreating(clients, fresh) }
@@ -167,7 +169,7 @@ if (import.meta.main) {
   const nodes = values.bootstrap === undefined ? await Nodes.make({ links: false, args }) : undefined
   try {
     await nodes?.start()
-    if (nodes !== undefined) await whole(nodes.bootstrap, TIMEOUT_MS)
+    if (nodes !== undefined) await untilHealthy(nodes.bootstrap, TIMEOUT_MS)
     const report = await Effect.runPromise(measureMetadata(values.bootstrap ?? nodes!.bootstrap, factor))
     if (values.json) console.log(JSON.stringify(report))
     else {

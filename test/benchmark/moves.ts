@@ -56,8 +56,8 @@ const move = (client: KafkaClient, replicas: ReadonlyArray<number>) =>
   client.atController((connection) =>
     Effect.gen(function* () {
       const topics = [{ name: TOPIC, partitions: [{ partitionIndex: 0, replicas }] }]
-      const answer = yield* connection.request(AlterPartitionReassignmentsApi, { timeoutMs: 10_000, topics }, 10_000)
-      const errorCode = answer.responses[0]!.partitions[0]!.errorCode as ErrorCode
+      const response = yield* connection.request(AlterPartitionReassignmentsApi, { timeoutMs: 10_000, topics }, 10_000)
+      const errorCode = response.responses[0]!.partitions[0]!.errorCode as ErrorCode
       if (errorCode !== ErrorCode.NONE) return yield* brokerError(errorCode, "The reassignment")
     })
   )
@@ -75,15 +75,15 @@ const shown = (times: Array<number>): string => {
 
 const program = (bootstrap: string) =>
   Effect.gen(function* () {
-    const client = yield* makeKafkaClient({ bootstrap, patient: true, timeoutMs: 60_000 })
+    const client = yield* makeKafkaClient({ bootstrap, waitForBroker: true, timeoutMs: 60_000 })
     let silence = 0
-    let answeredAt = performance.now()
+    let respondedAt = performance.now()
     const writer = Effect.forever(
       Effect.tap(write(client), () =>
         Effect.sync(() => {
           const now = performance.now()
-          silence = Math.max(silence, now - answeredAt)
-          answeredAt = now
+          silence = Math.max(silence, now - respondedAt)
+          respondedAt = now
         })
       )
     )

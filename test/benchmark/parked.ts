@@ -38,7 +38,7 @@ const usedMs = (pid: number): number => {
 
 const park = async (port: number, topics: ReadonlyArray<Topic>, minBytes: number): Promise<void> => {
   const peer = await Peer.connect(port)
-  for (const topic of topics) peer.ask(FetchApi, 12, fetchRequest([topic], { minBytes, maxWaitMs: LONG_MS }))
+  for (const topic of topics) peer.sendRequest(FetchApi, 12, fetchRequest([topic], { minBytes, maxWaitMs: LONG_MS }))
   await peer.flushed()
 }
 

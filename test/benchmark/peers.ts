@@ -25,8 +25,8 @@ import {
   describeHost,
   type Generators,
   missingForGenerators,
-  quiet
-} from "./Machine.ts"
+  untilIdle
+} from "./Host.ts"
 import { type Options, readOptions } from "./PeerOptions.ts"
 import { type Figures, fillFetchTopic, headline, measure, median, type Row, rowsFor, SMALL_RECORDS } from "./Rows.ts"
 
@@ -84,16 +84,16 @@ async function runRow(row: Row, contestants: ReadonlyArray<Contestant>, comparis
   for (const { port } of row.kind === "produce" ? [] : contestants) {
     await measure(row, { generators, port, seconds: FIRST_READ_SECONDS, warmUpSeconds: 0 })
   }
-  await quiet(contestants)
+  await untilIdle(contestants)
   const rounds: Rounds = Object.fromEntries(contestants.map(({ name }) => [name, []]))
   for (let round = 0; round < options.rounds; round++) {
-    for (const { name, port, topic, processorMs } of contestants) {
-      const beforeMs = processorMs()
+    for (const { name, port, topic, cpuMs } of contestants) {
+      const beforeMs = cpuMs()
       const run = { generators, port, topic, seconds: options.seconds, warmUpSeconds: RAMP_UP_SECONDS }
       const figures = await measure(row, run)
       // The CPU time includes work that a server defers until after its responses, such as flushing the WAL.
-      await quiet(contestants)
-      const cpuUs = (1_000 * (processorMs() - beforeMs)) / (figures.responses ?? Number.NaN)
+      await untilIdle(contestants)
+      const cpuUs = (1_000 * (cpuMs() - beforeMs)) / (figures.responses ?? Number.NaN)
       rounds[name]!.push({ ...figures, cpuUs })
     }
   }
@@ -118,7 +118,7 @@ async function runStarts(comparison: Comparison): Promise<Rounds> {
   for (let round = 0; round < comparison.options.rounds; round++) {
     for (const start of brokerStarts(comparison)) {
       const broker = await start()
-      await quiet([broker])
+      await untilIdle([broker])
       rounds[broker.name] = [...(rounds[broker.name] ?? []), { startMs: broker.startMs, idleMb: broker.residentMb() }]
       await broker.stop()
     }

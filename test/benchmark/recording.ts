@@ -34,7 +34,7 @@ const broker = new BrokerProcess(
   join(import.meta.dirname, "RecordingNode.js")
 )
 await broker.start()
-let answered = 0
+let responded = 0
 let stopped = false
 
 const drive = (lane: ProduceLane, batch: Uint8Array): void => {
@@ -43,7 +43,7 @@ const drive = (lane: ProduceLane, batch: Uint8Array): void => {
     lane.send(
       batch,
       () => {
-        answered++
+        responded++
         next()
       },
       (error) => {
@@ -70,16 +70,16 @@ async function compare(): Promise<void> {
   const found: { readonly on: Array<number>; readonly off: Array<number> } = { on: [], off: [] }
   await pause(WARM_UP_MS)
   for (let window = 0; window < WINDOWS; window++) {
-    const [requests, micros] = [answered, processorMicros(broker.pid)]
+    const [requests, micros] = [responded, processorMicros(broker.pid)]
     await pause(WINDOW_MS)
-    const each = (processorMicros(broker.pid) - micros) / (answered - requests)
+    const each = (processorMicros(broker.pid) - micros) / (responded - requests)
     found[window % 2 === 0 ? "on" : "off"].push(each)
     process.kill(broker.pid, "SIGUSR2")
   }
   stopped = true
   const pairs = found.on.map((on, i) => on / found.off[i]!)
   const [on, off, ratio] = [median(found.on), median(found.off), median(pairs)]
-  console.log(`${answered} requests; broker CPU time per request: ${on.toFixed(2)} µs on, ${off.toFixed(2)} µs off`)
+  console.log(`${responded} requests; broker CPU time per request: ${on.toFixed(2)} µs on, ${off.toFixed(2)} µs off`)
   console.log(`tracing and metrics cost ${((ratio - 1) * 100).toFixed(1)} % (median of ${pairs.length} pairs)`)
 }
 

@@ -1,6 +1,6 @@
 /**
  * `npm run bench:replicating`: the cost of replication without disk and sockets. Three nodes run in one thread, with
- * everything between a partition's log and a peer connection: `core/node/Hosting`, its state machines, the codec and
+ * everything between a partition's log and a peer connection: `core/node/HostedReplicas`, its state machines, the codec and
  * the check of each batch. The load is the most expensive kind: many partitions, each with one small batch per request.
  *
  * Every counted record was committed on the leader and is stored by both followers.
@@ -9,9 +9,9 @@ import { concatBytes } from "../../packages/core/src/base/Bytes.ts"
 import type { Command } from "../../packages/core/src/metadata/Command.ts"
 import { emptyImage, type MetadataImage } from "../../packages/core/src/metadata/MetadataImage.ts"
 import { replay } from "../../packages/core/src/metadata/Replay.ts"
-import { frameProblem } from "../../packages/core/src/node/FrameCheck.ts"
+import { appendProblem } from "../../packages/core/src/node/AppendCheck.ts"
 import type { HostedReplica, ReplicaShell } from "../../packages/core/src/node/HostedReplica.ts"
-import { Hosting } from "../../packages/core/src/node/Hosting.ts"
+import { HostedReplicas } from "../../packages/core/src/node/HostedReplicas.ts"
 import {
   decodeReplicaMessages,
   encodeReplicaEnds,
@@ -20,8 +20,8 @@ import {
 import { Writer } from "../../packages/core/src/protocol/Writer.ts"
 import { buildBatch } from "../../packages/core/src/record/BatchBuilder.ts"
 import { setBaseOffset, setPartitionLeaderEpoch } from "../../packages/core/src/record/RecordBatch.ts"
+import type { Batch, ReplicaMessage } from "../../packages/core/src/replication/AppendRequest.ts"
 import { defaultReplicaOptions } from "../../packages/core/src/replication/Assignment.ts"
-import type { Batch, ReplicaMessage } from "../../packages/core/src/replication/Frame.ts"
 import type { ReplicaWrite } from "../../packages/core/src/replication/Output.ts"
 import type { SendPlan } from "../../packages/core/src/replication/SendPlan.ts"
 
@@ -63,7 +63,7 @@ class MemoryLog implements ReplicaShell<Data> {
 const writer = new Writer()
 
 class BenchNode {
-  readonly hosting: Hosting<Data, MemoryLog>
+  readonly hostedReplicas: HostedReplicas<Data, MemoryLog>
   readonly held: Array<Held> = []
   readonly #touched = new Set<Held>()
   #out = new Map<number, Array<ReplicaMessage<Data>>>()
@@ -75,10 +75,10 @@ class BenchNode {
       directoryId: `AbCdEfGhIjKlMnOpQrStU${node}`,
       incarnation: 1,
       nowMs: () => this.nowMs,
-      tell: () => {},
+      send: () => {},
       cover: () => {}
     }
-    this.hosting = new Hosting<Data, MemoryLog>(
+    this.hostedReplicas = new HostedReplicas<Data, MemoryLog>(
       host,
       defaultReplicaOptions,
       {
@@ -94,8 +94,8 @@ class BenchNode {
         }),
         opened: (hosted) => void this.held.push(hosted),
         since: () => 0,
-        began: () => {},
-        ended: () => {},
+        created: () => {},
+        dropped: () => {},
         send: (message) => {
           const staged = this.#out.get(message.to.node)
           if (staged === undefined) this.#out.set(message.to.node, [message])
@@ -105,7 +105,7 @@ class BenchNode {
       },
       image
     )
-    this.hosting.restored(image)
+    this.hostedReplicas.restored(image)
   }
 
   append(partition: number, data: Data): void {
@@ -118,31 +118,31 @@ class BenchNode {
     setPartitionLeaderEpoch(batch, 0, 0)
     hosted.shell.batches.push({ epoch: 0, baseOffset, endOffset: baseOffset + 1, data: batch })
     hosted.shell.written = sequence
-    this.hosting.touched(hosted)
+    this.hostedReplicas.touched(hosted)
     this.#touched.add(hosted)
   }
 
   receive(bytes: Data): void {
     decodeReplicaMessages(bytes, 0, bytes.length, (message) => {
       if (message._tag === "Frame") {
-        const problem = frameProblem(message)
+        const problem = appendProblem(message)
         if (problem !== undefined) throw new Error(problem)
         this.#touched.add(this.held[message.partition]!)
       }
-      this.hosting.receive(message)
+      this.hostedReplicas.receive(message)
     })
   }
 
   /** Marks all writes as durable. */
   sync(): void {
-    for (const hosted of this.#touched) this.hosting.durable(hosted, hosted.shell.written)
+    for (const hosted of this.#touched) this.hostedReplicas.durable(hosted, hosted.shell.written)
     this.#touched.clear()
   }
 
   /** Ends a round, and returns the bytes to send to each peer. */
   round(): ReadonlyArray<readonly [number, Data]> {
-    this.hosting.pump()
-    this.hosting.nextDeadline()
+    this.hostedReplicas.pump()
+    this.hostedReplicas.nextDeadline()
     const out = [...this.#out]
     this.#out = new Map()
     return out.map(([to, messages]) => {
@@ -186,11 +186,11 @@ class Trio {
   constructor() {
     const image = imageOf()
     this.nodes = NODES.map((node) => new BenchNode(node, image))
-    this.settle()
+    this.runUntilIdle()
   }
 
   /** Runs the nodes until no message is in flight. */
-  settle(): void {
+  runUntilIdle(): void {
     for (let busy = true; busy; ) {
       busy = false
       for (const node of this.nodes) {
@@ -204,11 +204,11 @@ class Trio {
     }
   }
 
-  produce(flights: number, records: number): void {
-    for (let flight = 0; flight < flights; flight++) {
+  produce(requests: number, records: number): void {
+    for (let request = 0; request < requests; request++) {
       for (const node of this.nodes) node.nowMs += 1
       for (let i = 0; i < records; i++) this.nodes[0]!.append(this.#next++ % PARTITIONS, this.#data)
-      this.settle()
+      this.runUntilIdle()
     }
   }
 
@@ -228,18 +228,18 @@ class Trio {
 const ROUNDS = 5
 for (const records of [1, 8, 64]) {
   const trio = new Trio()
-  const flights = 8_000 / records
-  trio.produce(flights / 2, records)
+  const requests = 8_000 / records
+  trio.produce(requests / 2, records)
   const costs: Array<number> = []
   const before = trio.bytes
   for (let round = 0; round < ROUNDS; round++) {
     const start = process.threadCpuUsage()
-    trio.produce(flights, records)
+    trio.produce(requests, records)
     const { user, system } = process.threadCpuUsage(start)
-    costs.push((user + system) / (flights * records))
+    costs.push((user + system) / (requests * records))
   }
   trio.check()
-  const bytes = (trio.bytes - before) / (ROUNDS * flights * records)
+  const bytes = (trio.bytes - before) / (ROUNDS * requests * records)
   console.log(
     `${String(records).padStart(3)} records per request, each for a different partition: ` +
       `${Math.min(...costs).toFixed(2)} µs and ${bytes.toFixed(0)} B on the wire per record, over all three ` +

@@ -10,14 +10,14 @@ import { pack } from "msgpackr"
 import { Prng } from "../../packages/core/src/base/Prng.ts"
 import { Controller } from "../../packages/core/src/controller/Controller.ts"
 import { defaultControllerOptions } from "../../packages/core/src/controller/ControllerOptions.ts"
-import type { ControllerReady, PromiseAnswer, PromiseRequest } from "../../packages/core/src/controller/Messages.ts"
+import type { ControllerReady, PromiseRequest, PromiseResponse } from "../../packages/core/src/controller/Messages.ts"
 import type { Command } from "../../packages/core/src/metadata/Command.ts"
 import { decodeCommand, encodeCommand } from "../../packages/core/src/metadata/CommandCodec.ts"
 import { emptyImage, type MetadataImage } from "../../packages/core/src/metadata/MetadataImage.ts"
 import { replay } from "../../packages/core/src/metadata/Replay.ts"
 import { encodeSnapshot } from "../../packages/core/src/metadata/Snapshot.ts"
 import type { ReplicaShell } from "../../packages/core/src/node/HostedReplica.ts"
-import { Hosting } from "../../packages/core/src/node/Hosting.ts"
+import { HostedReplicas } from "../../packages/core/src/node/HostedReplicas.ts"
 import { defaultReplicaOptions } from "../../packages/core/src/replication/Assignment.ts"
 
 const { values } = parseArgs({
@@ -87,18 +87,18 @@ class Shell implements ReplicaShell<never> {
   dropped(): void {}
 }
 
-const hostingOf = (): Hosting<never, Shell> => {
+const hostedReplicasOf = (): HostedReplicas<never, Shell> => {
   const markers = [{ epoch: 0, offset: 0, unclean: false }]
   const recovered = { markers, logStartOffset: 0, logEndOffset: 0, highWatermark: 0, promised: 0 }
-  return new Hosting<never, Shell>(
-    { node: SELF, directoryId: `d${SELF}`, incarnation: 1, nowMs: () => 0, tell: () => {}, cover: () => {} },
+  return new HostedReplicas<never, Shell>(
+    { node: SELF, directoryId: `d${SELF}`, incarnation: 1, nowMs: () => 0, send: () => {}, cover: () => {} },
     defaultReplicaOptions,
     {
       open: () => ({ shell: new Shell(), recovered }),
       opened: () => {},
       since: () => 0,
-      began: () => {},
-      ended: () => {},
+      created: () => {},
+      dropped: () => {},
       send: () => {},
       minInSync: () => 1
     },
@@ -106,14 +106,14 @@ const hostingOf = (): Hosting<never, Shell> => {
   )
 }
 
-const answersTo = ({ nodeId, partitions }: PromiseRequest): ReadonlyArray<PromiseAnswer> =>
+const responsesTo = ({ nodeId, partitions }: PromiseRequest): ReadonlyArray<PromiseResponse> =>
   partitions.map((one) => ({
     ...one,
     directoryId: `d${nodeId}`,
     answer: { _tag: "Position", position: { epoch: 0, offset: 0 } }
   }))
 
-const failOver = (hosting: Hosting<never, Shell>): void => {
+const failOver = (hostedReplicas: HostedReplicas<never, Shell>): void => {
   const controller = new Controller(defaultControllerOptions, new Prng(1))
   const deciding = new Stopwatch()
   const applying = new Stopwatch()
@@ -126,10 +126,10 @@ const failOver = (hosting: Hosting<never, Shell>): void => {
       if (request.nodeId === SELF) {
         promising.run(() => {
           for (const { topicId, partition, epoch } of request.partitions)
-            hosting.promise(topicId, partition, epoch, () => {})
+            hostedReplicas.promise(topicId, partition, epoch, () => {})
         })
       }
-      deciding.run(() => controller.promiseAnswered(nowMs, request.nodeId, answersTo(request)))
+      deciding.run(() => controller.onPromiseResponses(nowMs, request.nodeId, responsesTo(request)))
     }
     for (const { ticket, command } of decided) {
       const encoded = encodeCommand(command)
@@ -137,11 +137,11 @@ const failOver = (hosting: Hosting<never, Shell>): void => {
       bytes += encoded.length
       const { delta, result } = applying.run(() => {
         const replayed = apply(decodeCommand(encoded))
-        hosting.applied(replayed.image, replayed.delta)
-        hosting.pump()
+        hostedReplicas.applied(replayed.image, replayed.delta)
+        hostedReplicas.pump()
         return replayed
       })
-      while (applying.run(() => hosting.pump()));
+      while (applying.run(() => hostedReplicas.pump()));
       deciding.run(() => {
         controller.applied(nowMs, image, delta)
         controller.commandEnded(nowMs, ticket, result)
@@ -181,19 +181,19 @@ say(
   `${NODES} nodes, ${PARTITIONS.toLocaleString("en")} partitions: a snapshot of the metadata`,
   kib(encodeSnapshot(image).length)
 )
-const hosting = hostingOf()
+const hostedReplicas = hostedReplicasOf()
 const starting = new Stopwatch()
-starting.run(() => hosting.restored(image))
-while (hosting.pump());
-sayTime(`a node opens its ${hosting.hosted.size.toLocaleString("en")} replicas`, starting)
+starting.run(() => hostedReplicas.restored(image))
+while (hostedReplicas.pump());
+sayTime(`a node opens its ${hostedReplicas.hosted.size.toLocaleString("en")} replicas`, starting)
 const reporting = new Stopwatch()
 const told = (): { readonly reports: number; readonly bytes: number } => {
-  const reports = reporting.run(() => hosting.reports())
+  const reports = reporting.run(() => hostedReplicas.reports())
   return { reports: reports.length, bytes: pack(reports).length }
 }
 let [reports, bytes, heartbeats] = [0, 0, 0]
-const led = [...hosting.hosted.values()].filter(({ leads }) => leads !== undefined).length
-for (hosting.reportAll(); reports < led; heartbeats++) {
+const led = [...hostedReplicas.hosted.values()].filter(({ leads }) => leads !== undefined).length
+for (hostedReplicas.reportAll(); reports < led; heartbeats++) {
   const one = told()
   reports += one.reports
   bytes += one.bytes
@@ -204,4 +204,4 @@ const idle = told()
 const perSecond = 1_000 / defaultControllerOptions.heartbeatMs
 say(`  a heartbeat of an idle node: ${idle.reports} reports`, `${idle.bytes} bytes`)
 say("  heartbeats of all nodes at the controller", `${kib(idle.bytes * perSecond * NODES)}/s`)
-failOver(hosting)
+failOver(hostedReplicas)

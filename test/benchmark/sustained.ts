@@ -12,7 +12,7 @@ import { tmpdir } from "node:os"
 import { join } from "node:path"
 import { parseArgs } from "node:util"
 import { prepareTopics, startKafka, startOurs, TOPICS } from "./Candidates.ts"
-import { buildBundle, compileGenerators, diskWork, type Generators } from "./Machine.ts"
+import { buildBundle, compileGenerators, diskWork, type Generators } from "./Host.ts"
 import { type Figures, measure, median, ROWS, type Row } from "./Rows.ts"
 
 const SLICE_SECONDS = 5
@@ -28,7 +28,7 @@ const { values } = parseArgs({
   }
 })
 
-const hasRoom = (folder: string): boolean => {
+const hasSpace = (folder: string): boolean => {
   const { bavail, bsize } = statfsSync(folder)
   return bavail * bsize > FREE_BYTES_MIN
 }
@@ -40,7 +40,7 @@ async function sustain(row: Row, folder: string, generators: Generators): Promis
     const topic = values.keep ? TOPICS.kept : TOPICS.bench
     const run = { generators, port: broker.port, seconds: SLICE_SECONDS, warmUpSeconds: 0, topic }
     const slices: Array<Figures> = []
-    while (slices.length * SLICE_SECONDS < Number(values.seconds) && hasRoom(folder)) {
+    while (slices.length * SLICE_SECONDS < Number(values.seconds) && hasSpace(folder)) {
       const before = diskWork(folder)
       const figures = await measure(row, run)
       const { writtenMb, busyMs } = diskWork(folder)

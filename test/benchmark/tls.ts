@@ -24,7 +24,7 @@ import { missingForKafka } from "../kafka/Jars.ts"
 import { launchKafka, type Settings } from "../kafka/Launcher.ts"
 import { BrokerProcess, freePort, temporaryDirectory } from "../support/BrokerProcess.ts"
 import { asProperties, KAFKA_RETENTION, OURS, RETENTION } from "./Candidates.ts"
-import { buildBundle, describeHost, PATHS, processorMs } from "./Machine.ts"
+import { buildBundle, cpuMs, describeHost, PATHS } from "./Host.ts"
 
 const HOST = "127.0.0.1"
 const LOADS = [
@@ -87,7 +87,7 @@ const startKafka = Effect.fnUntraced(function* (folder: string) {
 const openSide = Effect.fnUntraced(function* ({ name, pid, ports }: Broker, way: "plain" | "TLS", folder: string) {
   const [topic, port] = [way, ports[way]]
   const tls = way === "TLS" ? { authorities: readFileSync(join(folder, "ca.pem"), "utf8") } : undefined
-  const client = yield* makeKafkaClient({ bootstrap: `${HOST}:${port}`, tls, patient: true })
+  const client = yield* makeKafkaClient({ bootstrap: `${HOST}:${port}`, tls, waitForBroker: true })
   yield* createTopic(client, { name: topic, partitions: PARTITIONS, replicationFactor: 1, configs: TOPIC_CONFIGS })
   // Kafka reports a topic as created before all partitions are ready.
   for (let i = 0; i < PARTITIONS; i++) yield* retrying(client.timeoutMs, () => listOffset(client, topic, i, LATEST))
@@ -106,12 +106,12 @@ const quantile = (values: ReadonlyArray<number>, share: number): number =>
 
 const measure = async ({ pid, lanes }: Side, { bytes, connections }: Load, seconds: number) => {
   const batch = buildBatch([{ key: null, value: randomBytes(bytes), timestamp: Date.now() }])
-  const usedMs = () => processorMs(pid) ?? Number.NaN
+  const usedMs = () => cpuMs(pid) ?? Number.NaN
   const times: Array<number> = []
   const [usedBeforeMs, startMs] = [usedMs(), performance.now()]
   const drive = async (lane: ProduceLane) => {
     for (let sentMs = performance.now(); sentMs < startMs + seconds * 1_000; sentMs = performance.now()) {
-      await new Promise((answered, failed) => lane.send(batch, answered, failed))
+      await new Promise((responded, failed) => lane.send(batch, responded, failed))
       times.push(performance.now() - sentMs)
     }
   }

@@ -4,7 +4,7 @@
  */
 import { Kafka, logLevel, Partitioners } from "kafkajs"
 import { afterAll, beforeAll, expect, it } from "vitest"
-import { makeTopic, whole } from "../durability/cluster/Cluster.ts"
+import { makeTopic, untilHealthy } from "../durability/cluster/Cluster.ts"
 import { Nodes } from "../durability/cluster/Nodes.ts"
 import { readPartition } from "../durability/readPartition.ts"
 
@@ -32,18 +32,18 @@ it(
     const write = async (partition: number): Promise<void> => {
       for (let i = 0; !stopped; i++) {
         // Any error that the client's own retries do not resolve fails the test.
-        const [answer] = await producer.send({ topic: TOPIC, acks: -1, messages: [{ partition, value: String(i) }] })
-        told[partition]!.set(Number(answer!.baseOffset), String(i))
+        const [response] = await producer.send({ topic: TOPIC, acks: -1, messages: [{ partition, value: String(i) }] })
+        told[partition]!.set(Number(response!.baseOffset), String(i))
       }
     }
     const writing = Promise.all(told.map((_, partition) => write(partition)))
     const restarting = (async () => {
       for (const node of nodes.processes) {
-        await whole(nodes.bootstrap, PATIENCE_MS)
+        await untilHealthy(nodes.bootstrap, PATIENCE_MS)
         expect(await node.end("SIGTERM")).toBe(0)
         await node.start()
       }
-      await whole(nodes.bootstrap, PATIENCE_MS)
+      await untilHealthy(nodes.bootstrap, PATIENCE_MS)
       stopped = true
     })()
     await Promise.race([restarting, Promise.all([writing, restarting])])

@@ -30,7 +30,7 @@ import {
   stringSerializers
 } from "@platformatic/kafka"
 import { Kafka, logLevel } from "kafkajs"
-import { pruned, questionOf } from "./oracle/Questions.ts"
+import { pruned, sampleRequest } from "./oracle/SampleRequests.ts"
 import { frameSplitter, type GoldenFrame, RecordingProxy } from "./recordingProxy.ts"
 
 const FRAME_BYTES_MAX = 900
@@ -106,14 +106,14 @@ const usePlatformatic = async (): Promise<void> => {
  */
 const ask = async (api: Api, version: number, value: unknown): Promise<Buffer | undefined> => {
   const socket = connect({ host, port: Number(proxyPort) })
-  const answered = new Promise<Buffer | undefined>((resolve) => {
+  const responded = new Promise<Buffer | undefined>((resolve) => {
     socket.on("data", frameSplitter(resolve))
     socket.on("close", () => resolve(undefined))
   })
   for (const part of encodeRequestFrame(api, version, 7, "oracle", value as object)) socket.write(part)
-  const answer = await Promise.race([answered, after(4000, undefined)])
+  const response = await Promise.race([responded, after(4000, undefined)])
   socket.destroy()
-  return answer
+  return response
 }
 
 const askEverything = async (): Promise<void> => {
@@ -135,8 +135,8 @@ const askEverything = async (): Promise<void> => {
     const api = apis.get(apiKey)
     for (let version = api?.request.versions.first ?? 1; api !== undefined && version <= maxVersion; version++) {
       if (!api.serves(version)) continue
-      const answer = await ask(api, version, pruned(api.request, version, questionOf(api.name, about, batch)))
-      if (answer === undefined) console.log(`no response: ${api.name} ${version}`)
+      const response = await ask(api, version, pruned(api.request, version, sampleRequest(api.name, about, batch)))
+      if (response === undefined) console.log(`no response: ${api.name} ${version}`)
     }
   }
   const pages = [{ topicId, topic: "golden", partitions: [{ partition: 0, fetchOffset: 999, partitionMaxBytes: 300 }] }]

@@ -10,23 +10,23 @@ export const hasBrowser = PROGRAM !== undefined
 export const openBrowser = (): Promise<Browser> =>
   chromium.launch({ executablePath: PROGRAM!, args: ["--no-sandbox", "--disable-gpu"] })
 
-export interface Watched {
+export interface WatchedPage {
   readonly page: Page
   /** The page's console errors and warnings, including exceptions and policy violations. */
-  readonly complaints: ReadonlyArray<string>
-  readonly asked: ReadonlyArray<string>
+  readonly errors: ReadonlyArray<string>
+  readonly requestedUrls: ReadonlyArray<string>
 }
 
-export async function openPage(browser: Browser, url: string): Promise<Watched> {
+export async function openPage(browser: Browser, url: string): Promise<WatchedPage> {
   const page = await browser.newPage()
   page.setDefaultTimeout(20_000)
-  const complaints: Array<string> = []
-  const asked: Array<string> = []
+  const errors: Array<string> = []
+  const requestedUrls: Array<string> = []
   page.on("console", (message) => {
-    if (message.type() === "error" || message.type() === "warning") complaints.push(message.text())
+    if (message.type() === "error" || message.type() === "warning") errors.push(message.text())
   })
-  page.on("pageerror", (error) => complaints.push(error.message))
-  page.on("request", (request) => asked.push(request.url()))
+  page.on("pageerror", (error) => errors.push(error.message))
+  page.on("request", (request) => requestedUrls.push(request.url()))
   await page.goto(url)
-  return { page, complaints, asked }
+  return { page, errors, requestedUrls }
 }

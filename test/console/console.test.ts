@@ -39,7 +39,7 @@ describe.skipIf(!hasBrowser)("the console", { timeout: 120_000 }, () => {
   })
 
   it("creates a topic, writes and tails records, shows a trace, and resets a group", async () => {
-    const { page, complaints, asked } = await openPage(browser, urlOf(node))
+    const { page, errors, requestedUrls } = await openPage(browser, urlOf(node))
     await page.getByRole("heading", { name: "Ready for the first topic" }).waitFor()
 
     await page.keyboard.press("2")
@@ -85,13 +85,13 @@ describe.skipIf(!hasBrowser)("the console", { timeout: 120_000 }, () => {
     await dialog.getByRole("button", { name: "Close" }).click()
     await page.getByRole("heading", { name: "Lag: 1 record" }).waitFor()
 
-    expect(complaints).toEqual([])
-    expect(asked.filter((url) => !url.startsWith(urlOf(node)))).toEqual([])
+    expect(errors).toEqual([])
+    expect(requestedUrls.filter((url) => !url.startsWith(urlOf(node)))).toEqual([])
     expect(await page.title()).toBe("chronik-effect")
   })
 
   it("shows every page without errors", async () => {
-    const { page, complaints } = await openPage(browser, urlOf(node))
+    const { page, errors } = await openPage(browser, urlOf(node))
     const pages = [
       ["cluster", "Nodes"],
       ["topics/orders/partitions", "orders"],
@@ -104,7 +104,7 @@ describe.skipIf(!hasBrowser)("the console", { timeout: 120_000 }, () => {
       await page.getByRole("heading", { name: heading, exact: true }).waitFor()
       await page.locator("main :is(td, .fiber)").first().waitFor()
     }
-    expect(complaints).toEqual([])
+    expect(errors).toEqual([])
   })
 
   it("distinguishes a hidden config from an unset one", async () => {

@@ -10,7 +10,7 @@ it.skipIf(!hasBrowser)("isolates, pauses, kills and starts a node", { timeout: P
   const cluster = await DevCluster.start()
   const browser = await openBrowser()
   try {
-    const { page, complaints } = await openPage(browser, `http://localhost:${cluster.port + ADMIN}/`)
+    const { page, errors } = await openPage(browser, `http://localhost:${cluster.port + ADMIN}/`)
     page.setDefaultTimeout(60_000)
     const state = (node: number, text: string) =>
       page.getByRole("row", { name: `${node} 127.0.0.1:${cluster.port + node - 1} ${text}` }).waitFor()
@@ -31,7 +31,7 @@ it.skipIf(!hasBrowser)("isolates, pauses, kills and starts a node", { timeout: P
     await state(3, "up")
     // The node that serves the page cannot be stopped from it.
     expect(await page.getByRole("button", { name: /node 1$/ }).count()).toBe(0)
-    expect(complaints).toEqual([])
+    expect(errors).toEqual([])
     // The command line sees the same state.
     expect(await cluster.order("mend", 2)).toMatchObject({ code: 1, stderr: expect.stringContaining("is not cut off") })
   } finally {

@@ -78,7 +78,7 @@ class ConsumerProtocolMember {
   async #heartbeat(peer: Peer): Promise<void> {
     const joins = this.#epoch === 0
     const owned = joins ? [] : [{ topicId: this.#topicId, partitions: [...this.#positions.keys()] }]
-    const answer = await peer.call(ConsumerGroupHeartbeatApi, 1, {
+    const response = await peer.call(ConsumerGroupHeartbeatApi, 1, {
       groupId: this.#parts.groupId,
       memberId: this.#memberId,
       memberEpoch: this.#epoch,
@@ -87,14 +87,14 @@ class ConsumerProtocolMember {
       topicPartitions: owned.filter(({ partitions }) => partitions.length > 0)
     })
     const lost = [ErrorCode.UNKNOWN_MEMBER_ID, ErrorCode.FENCED_MEMBER_EPOCH, ErrorCode.GROUP_ID_NOT_FOUND]
-    if (lost.some((code) => code === answer.errorCode)) {
+    if (lost.some((code) => code === response.errorCode)) {
       this.#epoch = 0
       this.#positions = new Map()
     }
-    expectNone("heartbeat", answer.errorCode)
-    if (answer.memberEpoch !== this.#epoch) this.#note(`epoch ${answer.memberEpoch}`)
-    this.#epoch = answer.memberEpoch
-    if (answer.assignment !== null) this.#assigned(answer.assignment.topicPartitions)
+    expectNone("heartbeat", response.errorCode)
+    if (response.memberEpoch !== this.#epoch) this.#note(`epoch ${response.memberEpoch}`)
+    this.#epoch = response.memberEpoch
+    if (response.assignment !== null) this.#assigned(response.assignment.topicPartitions)
   }
 
   #assigned(assignment: ReadonlyArray<{ readonly topicId: string; readonly partitions: ReadonlyArray<number> }>): void {
@@ -111,7 +111,7 @@ class ConsumerProtocolMember {
     const unknown = [...this.#positions].filter(([, offset]) => offset === undefined).map(([partition]) => partition)
     if (unknown.length === 0) return
     const { groupId, topic } = this.#parts
-    const answer = await peer.call(OffsetFetchApi, 9, {
+    const response = await peer.call(OffsetFetchApi, 9, {
       groups: [
         {
           groupId,
@@ -121,7 +121,7 @@ class ConsumerProtocolMember {
         }
       ]
     })
-    const [group] = answer.groups
+    const [group] = response.groups
     expectNone("offset fetch", group!.errorCode)
     for (const { partitionIndex, committedOffset } of group!.topics[0]!.partitions) {
       this.#positions.set(partitionIndex, Math.max(0, committedOffset))
@@ -144,7 +144,7 @@ class ConsumerProtocolMember {
       await new Promise((next) => setTimeout(next, FETCH_WAIT_MS))
       return read
     }
-    const answer = await peer.call(FetchApi, 16, {
+    const response = await peer.call(FetchApi, 16, {
       maxWaitMs: FETCH_WAIT_MS,
       minBytes: 1,
       maxBytes: 1 << 20,
@@ -152,7 +152,7 @@ class ConsumerProtocolMember {
       sessionEpoch: -1,
       topics: [{ topicId: this.#topicId, partitions }]
     })
-    for (const found of answer.responses[0]?.partitions ?? []) {
+    for (const found of response.responses[0]?.partitions ?? []) {
       expectNone("fetch", found.errorCode)
       const last = batchesIn(found).at(-1)
       if (last !== undefined) read.set(found.partitionIndex, baseOffset(last, 0) + lastOffsetDelta(last, 0) + 1)
@@ -162,23 +162,23 @@ class ConsumerProtocolMember {
 
   async #commit(peer: Peer, partitionIndex: number, committedOffset: number): Promise<void> {
     const { groupId, topic } = this.#parts
-    const answer = await peer.call(OffsetCommitApi, 9, {
+    const response = await peer.call(OffsetCommitApi, 9, {
       groupId,
       memberId: this.#memberId,
       generationIdOrMemberEpoch: this.#epoch,
       topics: [{ name: topic, partitions: [{ partitionIndex, committedOffset, committedMetadata: "" }] }]
     })
-    expectNone("commit", answer.topics[0]!.partitions[0]!.errorCode)
+    expectNone("commit", response.topics[0]!.partitions[0]!.errorCode)
   }
 
   async #leave(peer: Peer): Promise<void> {
-    const answer = await peer.call(ConsumerGroupHeartbeatApi, 1, {
+    const response = await peer.call(ConsumerGroupHeartbeatApi, 1, {
       groupId: this.#parts.groupId,
       memberId: this.#memberId,
       memberEpoch: LEAVE_EPOCH
     })
     const gone = [ErrorCode.NONE, ErrorCode.UNKNOWN_MEMBER_ID, ErrorCode.GROUP_ID_NOT_FOUND]
-    if (!gone.some((code) => code === answer.errorCode)) expectNone("leave", answer.errorCode)
+    if (!gone.some((code) => code === response.errorCode)) expectNone("leave", response.errorCode)
     this.#epoch = LEAVE_EPOCH
   }
 

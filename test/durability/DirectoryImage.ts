@@ -62,13 +62,13 @@ const batchesOf = async (ask: Ask, topic: string, partition: number, start: numb
   const batches: Array<Uint8Array> = []
   for (let offset = start; offset < end; ) {
     const partitions = [{ partition, fetchOffset: offset, partitionMaxBytes: BYTES_MAX }]
-    const answer = await ask(FetchApi, 4, {
+    const response = await ask(FetchApi, 4, {
       maxWaitMs: 0,
       minBytes: 0,
       maxBytes: BYTES_MAX,
       topics: [{ topic, partitions }]
     })
-    const { errorCode, records } = answer.responses[0]!.partitions[0]!
+    const { errorCode, records } = response.responses[0]!.partitions[0]!
     if (errorCode !== 0 || records === null) throw new Error(`${topic}-${partition} at ${offset}: error ${errorCode}`)
     const bytes = Buffer.from(records as Uint8Array)
     if (bytes.length === 0) throw new Error(`${topic}-${partition} has nothing at ${offset} of ${end}`)

@@ -14,7 +14,7 @@ import { type ReadRecord, readAllRecords } from "@chronik-effect/core/record/Rec
 import { compress, decompress } from "@chronik-effect/server/io/Compression.ts"
 import type { Partition } from "@chronik-effect/server/replication/Partition.ts"
 import { Effect } from "effect"
-import { Broken, handOver } from "./Promises.ts"
+import { submitBatch, Violation } from "./DurabilityModel.ts"
 
 const BYTES_MAX = 1 << 24
 const KEYS = 40
@@ -52,8 +52,8 @@ export class KeyedLog {
   readonly deleteRetentionMs: number
   readonly minLagMs: number
   #salt = 0
-  /** A violation found in a node callback. `hold` throws it. */
-  #broken: Broken | undefined
+  /** A violation found in a node callback. `throwIfViolated` throws it. */
+  #broken: Violation | undefined
 
   constructor(deleteRetentionMs: number, minLagMs: number) {
     this.deleteRetentionMs = deleteRetentionMs
@@ -76,16 +76,16 @@ export class KeyedLog {
       const { base, bytes } = batch
       const end = this.end
       return Effect.asVoid(
-        handOver(partition, bytes, ({ errorCode, baseOffset }) => {
+        submitBatch(partition, bytes, ({ errorCode, baseOffset }) => {
           if (!isAlive() || errorCode !== ErrorCode.NONE) return
-          if (baseOffset !== base) this.#broken ??= new Broken(`offset ${baseOffset} for the batch at ${base}`)
+          if (baseOffset !== base) this.#broken ??= new Violation(`offset ${baseOffset} for the batch at ${base}`)
           this.acknowledged = Math.max(this.acknowledged, end)
         })
       )
     })
   }
 
-  hold(): void {
+  throwIfViolated(): void {
     if (this.#broken !== undefined) throw this.#broken
   }
 
@@ -110,7 +110,7 @@ export class KeyedLog {
   }
 
   /** Truncates the model to the log end that a start has recovered. Records beyond `end` are permanently lost. */
-  cutTo(end: number): void {
+  truncateTo(end: number): void {
     ensure(end >= this.acknowledged, () => `the log ends at ${end}, and ${this.acknowledged} was acknowledged`)
     ensure(end <= this.end, () => `the log ends at ${end}, and only ${this.end} was sent`)
     this.records.length = end
@@ -210,6 +210,6 @@ export class KeyedLog {
   }
 }
 
-const ensure = (holds: boolean, sentence: () => string): void => {
-  if (!holds) throw new Broken(sentence())
+const ensure = (holds: boolean, message: () => string): void => {
+  if (!holds) throw new Violation(message())
 }

@@ -74,7 +74,7 @@ export class SimulatedDisk {
    * Called before each operation. Returning an error code fails the operation. `ESHORT` on a write leaves its first
    * half written.
    */
-  refuse: (operation: DiskOperation, path: string) => string | undefined = () => undefined
+  reject: (operation: DiskOperation, path: string) => string | undefined = () => undefined
   /** Called before a file grows. Returning false fails the operation with `ENOSPC`. */
   mayGrow: (bytes: number) => boolean = () => true
   /** The number of boundaries passed: changes of bytes and names, and the starts and ends of syncs. */
@@ -121,7 +121,7 @@ export class SimulatedDisk {
   /** Returns the disk that the next start finds. This instance fails every later operation. */
   crash(loss: Loss, seed: number): SimulatedDisk {
     this.#dead = true
-    this.later("close", () => this.#answerTheDead())
+    this.later("close", () => this.#respondToDead())
     if (loss === "killed") return new SimulatedDisk(seed, this.#root, this.#namings)
     return new SimulatedDisk(seed, survivors(this.#root, this.#namings, loss, new Prng(seed)))
   }
@@ -131,7 +131,7 @@ export class SimulatedDisk {
     return new SimulatedDisk(seed, survivors(this.#root, this.#namings, loss, new Prng(seed)))
   }
 
-  #answerTheDead(): void {
+  #respondToDead(): void {
     for (const sync of this.#pending) sync.done(this.#error("datasync", sync.path, "EIO"))
     this.#pending.clear()
   }
@@ -142,7 +142,7 @@ export class SimulatedDisk {
 
   /** Throws if the operation is to fail. */
   #ask(operation: DiskOperation, path: string): void {
-    const code = this.#dead ? "EIO" : this.refuse(operation, path)
+    const code = this.#dead ? "EIO" : this.reject(operation, path)
     if (code !== undefined) throw this.#error(operation, path, code)
   }
 
@@ -159,7 +159,7 @@ export class SimulatedDisk {
   }
 
   #write(operation: DiskOperation, path: string, inode: Inode, position: number, bytes: Uint8Array): void {
-    const code = this.#dead ? "EIO" : this.refuse(operation, path)
+    const code = this.#dead ? "EIO" : this.reject(operation, path)
     if (code === "ESHORT") {
       this.#change(inode, { _tag: "Write", position, bytes: bytes.slice(0, bytes.length >> 1) })
     }
@@ -179,7 +179,7 @@ export class SimulatedDisk {
     this.#passed("datasync", path)
     this.later("datasync", () => {
       if (this.#dead || !this.#pending.delete(sync)) return
-      const code = this.refuse("datasync", path)
+      const code = this.reject("datasync", path)
       if (code === undefined) for (const change of inode.unsynced) if (saves.has(change)) apply(inode.durable, change)
       inode.unsynced = inode.unsynced.filter((change) => !saves.has(change))
       this.#passed("datasync", path)
@@ -215,7 +215,7 @@ export class SimulatedDisk {
         return inode.now.read(into, at, length, position)
       },
       readLater: (into, at, length, position, done) => {
-        const code = this.#dead ? "EIO" : this.refuse("read", path)
+        const code = this.#dead ? "EIO" : this.reject("read", path)
         this.later("read", () => {
           if (code !== undefined) done(this.#error("read", path, code), 0)
           else done(undefined, inode.now.read(into, at, length, position))
@@ -348,7 +348,7 @@ export class SimulatedDisk {
         this.#passed("syncDirectory", path)
       },
       syncDirectoryLater: (path, done) => {
-        const code = this.#dead ? "EIO" : this.refuse("syncDirectory", path)
+        const code = this.#dead ? "EIO" : this.reject("syncDirectory", path)
         this.later("syncDirectory", () => {
           if (!this.#dead && code === undefined) {
             this.#syncNames(path)

@@ -10,14 +10,14 @@ import { compress, decompress } from "@chronik-effect/server/io/Compression.ts"
 import { Disk } from "@chronik-effect/server/io/Disk.ts"
 import { MetadataLog, START_BLOCKS } from "@chronik-effect/server/metadata/MetadataLog.ts"
 import { MetadataStore } from "@chronik-effect/server/metadata/MetadataStore.ts"
-import { METADATA_STREAM } from "@chronik-effect/server/metadata/RaftFrames.ts"
+import { METADATA_LOG_ID } from "@chronik-effect/server/metadata/RaftRecords.ts"
 import * as BatchProposer from "@chronik-effect/server/replication/BatchProposer.ts"
 import * as Partitions from "@chronik-effect/server/replication/Partitions.ts"
 import * as LogCleaner from "@chronik-effect/server/storage/cleaning/LogCleaner.ts"
 import * as Retention from "@chronik-effect/server/storage/cleaning/Retention.ts"
 import { NodeIdentity } from "@chronik-effect/server/storage/directory/NodeIdentity.ts"
+import * as Flusher from "@chronik-effect/server/storage/flush/Flusher.ts"
 import * as PartitionStores from "@chronik-effect/server/storage/log/PartitionStores.ts"
-import * as Settler from "@chronik-effect/server/storage/settling/Settler.ts"
 import { Wal } from "@chronik-effect/server/storage/wal/Wal.ts"
 import * as WalLayer from "@chronik-effect/server/storage/wal/WalLayer.ts"
 import { Context, Effect, Exit, Layer, Scope } from "effect"
@@ -33,7 +33,7 @@ export interface StorageStack {
   readonly wal: Wal["Service"]
   readonly metadata: MetadataStore["Service"]
   readonly stores: PartitionStores.PartitionStores["Service"]
-  readonly settler: Settler.Settler["Service"]
+  readonly flusher: Flusher.Flusher["Service"]
   readonly retention: Retention.Retention["Service"]
   readonly cleaner: LogCleaner.LogCleaner["Service"]
   readonly partitions: Partitions.Partitions["Service"]
@@ -51,12 +51,12 @@ const Connections = Layer.effectDiscard(
   Effect.gen(function* () {
     const proposer = yield* BatchProposer.BatchProposer
     const log = yield* MetadataLog
-    const settler = yield* Settler.Settler
+    const flusher = yield* Flusher.Flusher
     const metadata = yield* MetadataStore
-    proposer.register(METADATA_STREAM, { durable: log.durable, failed: log.failed })
+    proposer.register(METADATA_LOG_ID, { durable: log.durable, failed: log.failed })
     proposer.onSealed(log.sealed)
-    proposer.onSealed(settler.sealed)
-    settler.dependent("metadata", (segment) => metadata.settle(segment))
+    proposer.onSealed(flusher.sealed)
+    flusher.dependent("metadata", (segment) => metadata.releaseSegment(segment))
   })
 )
 
@@ -66,7 +66,7 @@ export interface StackOptions {
   /**
    * Larger batches are written directly to their files. Default: 1,000 bytes, which many batches of a script exceed.
    */
-  readonly placedBytesMin?: number
+  readonly directBytesMin?: number
 }
 
 const layerOn = (disk: Disk["Service"], options: StackOptions) => {
@@ -97,8 +97,8 @@ const layerOn = (disk: Disk["Service"], options: StackOptions) => {
   // The tests run cleaner rounds explicitly, so the backoff is longer than any test.
   const settings = () => ({ enabled: true, backoffMs: 3_600_000, ...CLEANER_LIMITS })
   const Logs = LogCleaner.layer({ compress, settings }).pipe(
-    Layer.provideMerge(Layer.mergeAll(Settler.layer, Retention.layer({ checkIntervalMs: 3_600_000 }))),
-    Layer.provideMerge(PartitionStores.layer({ dataDir: DATA, decompress, placedBytesMin: 1_000, ...options }))
+    Layer.provideMerge(Layer.mergeAll(Flusher.layer, Retention.layer({ checkIntervalMs: 3_600_000 }))),
+    Layer.provideMerge(PartitionStores.layer({ dataDir: DATA, decompress, directBytesMin: 1_000, ...options }))
   )
   return Partitions.layer.pipe(
     Layer.provideMerge(Connections),
@@ -122,7 +122,7 @@ export const startStack = (disk: Disk["Service"], options: StackOptions = {}): E
     const metadata = Context.get(get, MetadataStore)
     const identity = Context.get(get, NodeIdentity)
     const stores = Context.get(get, PartitionStores.PartitionStores)
-    const settler = Context.get(get, Settler.Settler)
+    const flusher = Context.get(get, Flusher.Flusher)
     const registration: Command = {
       _tag: "RegisterNode",
       nodeId: NODE_ID,
@@ -136,7 +136,7 @@ export const startStack = (disk: Disk["Service"], options: StackOptions = {}): E
       wal: Context.get(get, Wal),
       metadata,
       stores,
-      settler,
+      flusher,
       retention: Context.get(get, Retention.Retention),
       cleaner: Context.get(get, LogCleaner.LogCleaner),
       partitions: Context.get(get, Partitions.Partitions),
@@ -145,7 +145,7 @@ export const startStack = (disk: Disk["Service"], options: StackOptions = {}): E
       registration,
       begin: () => {
         stores.sweep((topicId) => metadata.image().topicById(topicId) !== undefined)
-        settler.begin()
+        flusher.start()
       },
       close: Scope.close(scope, Exit.void)
     }

@@ -13,18 +13,18 @@ import { parseArgs } from "node:util"
 import { Prng } from "@chronik-effect/core/base/Prng.ts"
 import { Cause, Deferred, Effect, Exit, Logger } from "effect"
 import {
-  type CleaningLife,
+  type CleaningRun,
   compactedTopic,
   DELETE_RETENTION_MS,
-  liveCleaning,
   partitionOf,
+  runCleaning,
   ShiftedTime,
   setPolicy,
   TOPIC_ID,
   verifyWhole
-} from "./CleaningLife.ts"
+} from "./CleaningWorkload.ts"
+import { Violation } from "./DurabilityModel.ts"
 import { KeyedLog } from "./KeyedLog.ts"
-import { Broken } from "./Promises.ts"
 import { LOSSES, type Loss, SimulatedDisk } from "./SimulatedDisk.ts"
 import { type StorageStack, startStack } from "./StorageStack.ts"
 
@@ -65,11 +65,11 @@ const oneLife = Effect.fnUntraced(function* (options: LifeOptions) {
     Deferred.doneUnsafe(crashed, Exit.void)
   }
   const whole = Effect.gen(function* () {
-    const stack = yield* startStack(disk.service, { warmBytes: 0, placedBytesMin: PLACED_BYTES_MIN })
+    const stack = yield* startStack(disk.service, { warmBytes: 0, directBytesMin: PLACED_BYTES_MIN })
     const work = Effect.gen(function* () {
-      const life: CleaningLife = { stack, log, random, time, isAlive }
+      const life: CleaningRun = { stack, log, random, time, isAlive }
       yield* begin(life)
-      yield* liveCleaning(life, options.steps)
+      yield* runCleaning(life, options.steps)
       if (options.isLast === true) {
         yield* setPolicy(life, "compact")
         yield* endOfTombstones(life)
@@ -78,7 +78,7 @@ const oneLife = Effect.fnUntraced(function* (options: LifeOptions) {
       coverage.passes += stack.cleaner.stats.passes
       coverage.filesReplaced += stack.cleaner.stats.filesReplaced
       coverage.renames += disk.counts.get("rename") ?? 0
-      coverage.placedBytes += stack.stores.context.placedBytes
+      coverage.placedBytes += stack.stores.context.directBytes
     })
     const exit = yield* Effect.exit(Effect.raceFirst(work, Deferred.await(crashed)))
     yield* stack.close
@@ -87,26 +87,26 @@ const oneLife = Effect.fnUntraced(function* (options: LifeOptions) {
   const exit = yield* Effect.exit(
     Effect.timeoutOrElse(whole, {
       duration: HANG,
-      orElse: () => Effect.die(new Broken(`no progress (boundary ${disk.operations})`))
+      orElse: () => Effect.die(new Violation(`no progress (boundary ${disk.operations})`))
     })
   )
-  const isBroken = Exit.isFailure(exit) && Cause.squash(exit.cause) instanceof Broken
+  const isBroken = Exit.isFailure(exit) && Cause.squash(exit.cause) instanceof Violation
   if (Exit.isFailure(exit) && (left === undefined || isBroken)) {
-    return yield* Effect.die(new Broken(`run ${options.number}: ${sentenceOf(exit.cause)}`))
+    return yield* Effect.die(new Violation(`run ${options.number}: ${messageOf(exit.cause)}`))
   }
-  log.hold()
+  log.throwIfViolated()
   return left
 })
 
 /** Verifies the recovered log, which the model then adopts. */
-const begin = Effect.fnUntraced(function* (life: CleaningLife) {
+const begin = Effect.fnUntraced(function* (life: CleaningRun) {
   const { stack, log } = life
   const partition = stack.partitions.findById(TOPIC_ID, 0)
   if (partition === undefined) {
-    if (log.acknowledged > 0) throw new Broken("the partition is gone")
-    log.cutTo(0)
+    if (log.acknowledged > 0) throw new Violation("the partition is gone")
+    log.truncateTo(0)
   } else {
-    log.cutTo(partition.highWatermark)
+    log.truncateTo(partition.highWatermark)
     yield* verifyWhole(life)
     if (life.isAlive()) log.verifyProducers(partition, stack.stores.context.nowMillis())
   }
@@ -118,13 +118,13 @@ const begin = Effect.fnUntraced(function* (life: CleaningLife) {
 /** Runs cleaner passes until there is nothing to clean. */
 export const cleanAll = (stack: StorageStack): Effect.Effect<void, unknown> =>
   Effect.gen(function* () {
-    for (let i = 0; (yield* stack.cleaner.round) > 0; i++) if (i > 50) throw new Broken("cleaning never ends")
+    for (let i = 0; (yield* stack.cleaner.round) > 0; i++) if (i > 50) throw new Violation("cleaning never ends")
   })
 
-const endOfTombstones = Effect.fnUntraced(function* (life: CleaningLife) {
+const endOfTombstones = Effect.fnUntraced(function* (life: CleaningRun) {
   const { stack, log, time } = life
   const { store } = partitionOf(stack)
-  yield* stack.settler.settleNow(store)
+  yield* stack.flusher.flushNow(store)
   yield* cleanAll(stack)
   // Removing tombstones can make the rest dirty enough for its first pass, and its tombstones then expire a round
   // later.
@@ -135,12 +135,12 @@ const endOfTombstones = Effect.fnUntraced(function* (life: CleaningLife) {
   const bytes = yield* verifyWhole(life)
   // A section that is not dirty enough for a pass may still hold tombstones that no pass has seen.
   const left = log.tombstonesIn(bytes).filter((offset) => offset < store.cleanedOffset)
-  if (left.length > 0) throw new Broken(`the tombstones at ${left.join(", ")} are never removed`)
+  if (left.length > 0) throw new Violation(`the tombstones at ${left.join(", ")} are never removed`)
 })
 
-const sentenceOf = (cause: Cause.Cause<unknown>): string => {
+const messageOf = (cause: Cause.Cause<unknown>): string => {
   const failure = Cause.squash(cause)
-  return failure instanceof Broken ? failure.message : Cause.pretty(cause)
+  return failure instanceof Violation ? failure.message : Cause.pretty(cause)
 }
 
 const quiet =
@@ -171,8 +171,10 @@ const crashedAt = (seed: number, boundary: number, loss: Loss) => {
     disk = disk.crash("lost", random.uint32())
     yield* oneLife({ ...shared, number: 4, disk, random, steps: 5, isLast: true })
   }).pipe(
-    Effect.mapError((error) => new Broken(String(error))),
-    Effect.catchDefect((defect) => Effect.fail(new Broken(defect instanceof Error ? defect.message : String(defect)))),
+    Effect.mapError((error) => new Violation(String(error))),
+    Effect.catchDefect((defect) =>
+      Effect.fail(new Violation(defect instanceof Error ? defect.message : String(defect)))
+    ),
     time.provide,
     quiet
   )
@@ -214,7 +216,7 @@ export const sweepCleaning = async (options: {
   let done = 0
   for (const [boundary, loss] of runs) {
     const exit = await Effect.runPromiseExit(crashedAt(options.seed, boundary, loss))
-    if (Exit.isFailure(exit)) failures.push(`seed ${options.seed}, ${loss} at ${boundary}: ${sentenceOf(exit.cause)}`)
+    if (Exit.isFailure(exit)) failures.push(`seed ${options.seed}, ${loss} at ${boundary}: ${messageOf(exit.cause)}`)
     done++
     options.onProgress?.(done, runs.length)
     if (failures.length >= 10) break

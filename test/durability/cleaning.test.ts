@@ -12,21 +12,21 @@ import { replayProducers } from "@chronik-effect/server/storage/log/PartitionSto
 import { Effect, Fiber, Logger } from "effect"
 import { expect, it } from "vitest"
 import {
-  type CleaningLife,
+  type CleaningRun,
   compactedTopic,
   DELETE_RETENTION_MS,
   partitionOf,
   ShiftedTime,
   TOPIC_ID,
   verifyWhole
-} from "./CleaningLife.ts"
+} from "./CleaningWorkload.ts"
 import { cleanAll } from "./cleanEverywhere.ts"
+import { readAll, submitBatch } from "./DurabilityModel.ts"
 import { KeyedLog } from "./KeyedLog.ts"
-import { handOver, readAll } from "./Promises.ts"
 import { SimulatedDisk } from "./SimulatedDisk.ts"
 import { startStack } from "./StorageStack.ts"
 
-interface World extends CleaningLife {
+interface World extends CleaningRun {
   readonly disk: SimulatedDisk
 }
 
@@ -52,7 +52,7 @@ const onNode = (
       stack.begin()
       const log = new KeyedLog(DELETE_RETENTION_MS, minLagMs)
       yield* body({ stack, log, random: new Prng(1), time, isAlive: () => true, disk }, errors)
-      log.hold()
+      log.throwIfViolated()
       yield* stack.close
     }).pipe(time.provide, Effect.provide(Logger.layer([logger])))
   )
@@ -64,7 +64,7 @@ const append = (world: World, batches: number) =>
   )
 
 /** Flushes all records to segment files. */
-const settle = ({ stack }: World) => stack.settler.settleNow(partitionOf(stack).store)
+const settle = ({ stack }: World) => stack.flusher.flushNow(partitionOf(stack).store)
 
 const record = (key: string | null, value: string | null, timestamp: number): RecordInput => ({
   key: key === null ? null : Buffer.from(key),
@@ -73,7 +73,7 @@ const record = (key: string | null, value: string | null, timestamp: number): Re
 })
 
 const send = (world: World, ...records: ReadonlyArray<RecordInput>) =>
-  Effect.map(handOver(partitionOf(world.stack), buildBatch(records)), ({ errorCode }) => expect(errorCode).toBe(0))
+  Effect.map(submitBatch(partitionOf(world.stack), buildBatch(records)), ({ errorCode }) => expect(errorCode).toBe(0))
 
 /** Returns the offset, key and value of every readable record. */
 const shown = (world: World) =>
@@ -184,7 +184,7 @@ it("never cleans the active segment, even if it ends in a tombstone or the node 
         const again = { ...world, disk, stack }
         stack.begin()
         // Flushes everything to files, as would happen over time next to busier partitions.
-        yield* stack.settler.settleNow(partitionOf(stack).store, 12)
+        yield* stack.flusher.flushNow(partitionOf(stack).store, 12)
         world.time.shiftMs += 10 * DELETE_RETENTION_MS
         yield* cleanAll(stack)
         expect((yield* shown(again)).map(([offset]) => offset)).toEqual(left)
@@ -279,14 +279,14 @@ it("abandons only the pass if the disk is full, and repeats it later", () =>
       yield* append(world, 40)
       yield* settle(world)
       for (const operation of ["open", "write", "datasync", "rename", "syncDirectory"] as const) {
-        world.disk.refuse = (asked, path) =>
+        world.disk.reject = (asked, path) =>
           asked === operation && (path.includes(".cleaned") || path === FOLDER) ? "ENOSPC" : undefined
         expect(yield* world.stack.cleaner.round).toBe(0)
         yield* verifyWhole(world)
         yield* append(world, 1)
         expect(world.disk.service.list(FOLDER).filter((name) => /cleaned|swap/.test(name))).toEqual([])
       }
-      world.disk.refuse = () => undefined
+      world.disk.reject = () => undefined
       expect(world.stack.cleaner.stats.passes).toBe(0)
       yield* cleanAll(world.stack)
       expect(world.stack.cleaner.stats.passes).toBeGreaterThan(0)
@@ -300,12 +300,12 @@ it("serves from the cleaned file while renames fail, and finishes them later", (
     Effect.gen(function* () {
       yield* append(world, 40)
       yield* settle(world)
-      world.disk.refuse = (asked, path) => (asked === "rename" && path.endsWith(".log") ? "ENOSPC" : undefined)
+      world.disk.reject = (asked, path) => (asked === "rename" && path.endsWith(".log") ? "ENOSPC" : undefined)
       yield* world.stack.cleaner.round
       const { segments } = partitionOf(world.stack).store
       expect(segments.unfinished.length).toBe(1)
       yield* verifyWhole(world)
-      world.disk.refuse = () => undefined
+      world.disk.reject = () => undefined
       yield* cleanAll(world.stack)
       expect(segments.unfinished.length).toBe(0)
       expect(world.disk.service.list(FOLDER).filter((name) => /cleaned|swap/.test(name))).toEqual([])
@@ -326,9 +326,9 @@ it("reports a damaged file, skips its partition, and cleans the others", () =>
       yield* stack.metadata.propose(secondTopic, 60_000)
       yield* append(world, 40)
       const other = stack.partitions.find("other", 0)!
-      for (let i = 0; i < 20; i++) yield* handOver(other, buildBatch([record("k", `${i}`, 1)]))
+      for (let i = 0; i < 20; i++) yield* submitBatch(other, buildBatch([record("k", `${i}`, 1)]))
       yield* settle(world)
-      yield* stack.settler.settleNow(other.store)
+      yield* stack.flusher.flushNow(other.store)
       const path = filesOf(world)[0]!.logPath
       world.disk.service.open(path, "write").write(new Uint8Array([0x55, 0x55, 0x55]), 0, 3, 700)
       yield* cleanAll(stack)
@@ -363,8 +363,8 @@ it("keeps producer state in the cleaned files", () =>
   onNode({}, (world) =>
     Effect.gen(function* () {
       const numbered = { producerId: 5, producerEpoch: 2, baseSequence: 30 }
-      yield* handOver(partitionOf(world.stack), buildBatch([record("a", "1", 1), record("a", "2", 1)], numbered))
-      yield* handOver(partitionOf(world.stack), buildBatch([record("a", "3", 1)], { ...numbered, producerId: 6 }))
+      yield* submitBatch(partitionOf(world.stack), buildBatch([record("a", "1", 1), record("a", "2", 1)], numbered))
+      yield* submitBatch(partitionOf(world.stack), buildBatch([record("a", "3", 1)], { ...numbered, producerId: 6 }))
       yield* send(world, record("a", "4", 1))
       yield* settle(world)
       yield* cleanAll(world.stack)
@@ -420,9 +420,9 @@ it("recovers the state of producers whose records were deleted, from files and f
     Effect.gen(function* () {
       const numbered = (baseSequence: number, producerId: number) =>
         buildBatch([record("a", "1", 1)], { producerId, producerEpoch: 1, baseSequence })
-      yield* handOver(partitionOf(world.stack), numbered(4, 5))
+      yield* submitBatch(partitionOf(world.stack), numbered(4, 5))
       yield* settle(world)
-      yield* handOver(partitionOf(world.stack), numbered(9, 6))
+      yield* submitBatch(partitionOf(world.stack), numbered(9, 6))
       expect(yield* partitionOf(world.stack).deleteRecords(2)).toBe(2)
       const left = world.disk.crash("lost", 1)
       const again = yield* startStack(left.service)

@@ -9,7 +9,7 @@ describe("three nodes, one of which crashes, pauses or is isolated", () => {
       minutes: Number.POSITIVE_INFINITY,
       partitions: 6,
       faults: ["kill", "sleep", "isolate"],
-      standsMsMax: 1_500
+      durationMsMax: 1_500
     })
     // Each round waits for a record in every partition.
     expect(report.acknowledged).toBeGreaterThanOrEqual(4 * 6)

@@ -11,7 +11,7 @@
 import { parseArgs } from "node:util"
 import { balanced, makeTopic, makeWriters, statusOf } from "./cluster/Cluster.ts"
 import { NODES, Nodes } from "./cluster/Nodes.ts"
-import { quantile, Silences } from "./cluster/Silences.ts"
+import { Outages, quantile } from "./cluster/Outages.ts"
 import { verify } from "./cluster/Verify.ts"
 import type { Writer } from "./cluster/Writer.ts"
 
@@ -34,7 +34,7 @@ export interface FailoverOptions {
 }
 
 export interface FailoverReport {
-  readonly silences: Silences
+  readonly silences: Outages
   /** The times from SIGTERM to process exit. */
   readonly stopMs: ReadonlyArray<number>
   /** The number of leader changes without a fault. */
@@ -54,7 +54,7 @@ const flows = async (writers: ReadonlyArray<Writer>): Promise<void> => {
 }
 
 class Measure {
-  readonly silences = new Silences()
+  readonly silences = new Outages()
   readonly stopMs: Array<number> = []
   leaderChangesInCalm = 0
   readonly #nodes: Nodes

@@ -10,7 +10,7 @@ import { parseArgs } from "node:util"
 import { createTopic } from "@chronik-effect/server/client/kafka/Admin.ts"
 import type { KafkaClient } from "@chronik-effect/server/client/kafka/KafkaClient.ts"
 import { Effect } from "effect"
-import { readTurns, type SecondOfTurns } from "../benchmark/LongestTurn.ts"
+import { readTicks, type SecondOfTicks } from "../benchmark/LongestTick.ts"
 import type { BrokerProcess } from "../support/BrokerProcess.ts"
 import { ask, balanced, statusOf } from "./cluster/Cluster.ts"
 import { NODES, Nodes } from "./cluster/Nodes.ts"
@@ -39,10 +39,10 @@ const residentMib = (pid: number): number => {
 }
 
 /** Returns the node's tick measurements, once they cover the time up to `untilMs`. */
-const turnsOf = async (node: BrokerProcess, untilMs: number): Promise<ReadonlyArray<SecondOfTurns>> => {
+const turnsOf = async (node: BrokerProcess, untilMs: number): Promise<ReadonlyArray<SecondOfTicks>> => {
   const file = join(node.dataDir, "turns.txt")
   while (node.running) {
-    const turns = existsSync(file) ? readTurns(readFileSync(file, "utf8")) : []
+    const turns = existsSync(file) ? readTicks(readFileSync(file, "utf8")) : []
     if (turns.some(({ at }) => at >= untilMs)) return turns
     await pause(LOOK_MS)
   }

@@ -14,17 +14,17 @@
 import { parseArgs } from "node:util"
 import { Prng } from "@chronik-effect/core/base/Prng.ts"
 import { ACCOUNTS_TOPIC, Bank } from "./cluster/Bank.ts"
-import { ACCOUNTS_PARTITIONS } from "./cluster/Books.ts"
 import { CLIENTS_PARTITIONS, CLIENTS_TOPIC, Clients } from "./cluster/Clients.ts"
-import { ask, described, makeTopic, makeWriters, statusOf, whole } from "./cluster/Cluster.ts"
+import { ask, describeStatus, makeTopic, makeWriters, statusOf, untilHealthy } from "./cluster/Cluster.ts"
 import { QUICK_SCRUB } from "./cluster/Damage.ts"
+import { FAULTY_NODE, STALL_MS } from "./cluster/DiskFaults.ts"
 import { compareDisks } from "./cluster/Disks.ts"
 import { drawFaults, FAULTS, type Fault, type FaultName } from "./cluster/Faults.ts"
-import { TOPIC } from "./cluster/Moves.ts"
+import { ACCOUNTS_PARTITIONS } from "./cluster/Ledger.ts"
 import { NODES, Nodes } from "./cluster/Nodes.ts"
+import { Outages } from "./cluster/Outages.ts"
 import { heldByAll } from "./cluster/Produced.ts"
-import { FAULTY_NODE, STALL_MS } from "./cluster/SickDisks.ts"
-import { Silences } from "./cluster/Silences.ts"
+import { TOPIC } from "./cluster/Reassignments.ts"
 import { verify } from "./cluster/Verify.ts"
 import type { Writer } from "./cluster/Writer.ts"
 
@@ -51,7 +51,7 @@ export interface ClusterOptions {
   readonly minutes: number
   readonly partitions: number
   readonly faults: ReadonlyArray<FaultName>
-  readonly standsMsMax: number
+  readonly durationMsMax: number
   readonly say?: (line: string) => void
 }
 
@@ -63,13 +63,13 @@ export interface ClusterReport {
   readonly transactions: number
   readonly leaderChangesInCalm: number
   readonly metadataEntries: number
-  readonly silences: Silences
+  readonly silences: Outages
 }
 
 const pause = (ms: number): Promise<void> => new Promise((next) => setTimeout(next, ms))
 
-class Hunt {
-  readonly silences = new Silences()
+class FaultRun {
+  readonly silences = new Outages()
   readonly history: Array<string> = []
   rounds = 0
   leaderChangesInCalm = 0
@@ -113,7 +113,7 @@ class Hunt {
     await Promise.all(faults.map(({ strike }) => strike()))
     const quorumLives = hit.size <= 1 || faults.length === 1
     if (quorumLives) await this.#flows()
-    await pause(Math.max(...faults.map(({ standsMs }) => standsMs)))
+    await pause(Math.max(...faults.map(({ durationMs }) => durationMs)))
     if (quorumLives) this.#count(kind, ledBefore, hit)
     this.note("over")
     for (const writer of this.#writers) writer.mark()
@@ -144,7 +144,7 @@ class Hunt {
 
   async #recovers(faults: ReadonlyArray<Fault>): Promise<void> {
     const mustBeWhole = faults.some(({ wipes, isAlone }) => wipes || isAlone) || this.#random.chance(0.5)
-    if (mustBeWhole) await whole(this.#nodes.bootstrap, WHOLE_MS_MAX)
+    if (mustBeWhole) await untilHealthy(this.#nodes.bootstrap, WHOLE_MS_MAX)
     if (!this.#random.chance(0.3)) return
     await this.#clients.flows(GROUPS_MS_MAX)
     await this.#clients.checkCommits()
@@ -178,12 +178,12 @@ class Hunt {
 const viewsOf = (nodes: Nodes): Promise<ReadonlyArray<string>> =>
   Promise.all(
     nodes.bootstraps.map((bootstrap) =>
-      statusOf(bootstrap, 3_000).then(described, (failure: unknown) => `no response (${failure})`)
+      statusOf(bootstrap, 3_000).then(describeStatus, (failure: unknown) => `no response (${failure})`)
     )
   )
 
 const settled = async (nodes: Nodes, writers: ReadonlyArray<Writer>, clients: Clients, bank: Bank) => {
-  const { clusterId } = await whole(nodes.bootstrap, WHOLE_MS_MAX)
+  const { clusterId } = await untilHealthy(nodes.bootstrap, WHOLE_MS_MAX)
   for (const writer of writers) await verify(nodes.bootstrap, writer)
   await clients.verify()
   await bank.verify()
@@ -198,7 +198,7 @@ const settled = async (nodes: Nodes, writers: ReadonlyArray<Writer>, clients: Cl
     await ask(nodes.bootstrap, (client) => heldByAll(client, topic, partitions), WHOLE_MS_MAX)
   }
   // Leaders that move back write epoch start records, so wait for that to finish before comparing the disks.
-  await whole(nodes.bootstrap, WHOLE_MS_MAX)
+  await untilHealthy(nodes.bootstrap, WHOLE_MS_MAX)
   await Promise.all(nodes.processes.map((node) => node.end("SIGKILL")))
   return compareDisks(
     nodes.processes.map(({ dataDir }) => dataDir),
@@ -211,27 +211,27 @@ export const clusterRounds = async (options: ClusterOptions): Promise<ClusterRep
   const args = [...BROKER, ...QUICK_SCRUB, ...stall].flatMap((setting) => ["--set", setting])
   const nodes = await Nodes.make({ links: true, args, entry: FAULTY_NODE })
   const stopped = new AbortController()
-  let hunt: Hunt | undefined
+  let hunt: FaultRun | undefined
   let running: Promise<unknown> = Promise.resolve()
   try {
     await nodes.start()
     await makeTopic(nodes, TOPIC, options.partitions)
     await makeTopic(nodes, CLIENTS_TOPIC, CLIENTS_PARTITIONS)
     const writers = await makeWriters(nodes, TOPIC, options.partitions, PACE_MS)
-    for (const writer of writers) writer.expectsSickDisks = options.faults.some((fault) => fault.endsWith("Disk"))
+    for (const writer of writers) writer.expectsDiskFaults = options.faults.some((fault) => fault.endsWith("Disk"))
     const clients = new Clients(nodes.bootstraps)
     await makeTopic(nodes, ACCOUNTS_TOPIC, ACCOUNTS_PARTITIONS)
     const { seed } = options
     const bank = new Bank({ bootstrap: nodes.bootstrap, input: CLIENTS_TOPIC, inputs: CLIENTS_PARTITIONS, seed })
     running = Promise.all([...writers, clients, bank].map((one) => one.run(stopped.signal)))
-    hunt = new Hunt(nodes, writers, clients, options)
+    hunt = new FaultRun(nodes, writers, clients, options)
     const hunting = (async () => {
       await clients.flows(GROUPS_MS_MAX)
       while (hunt.goesOn) {
-        const desertion = hunt.rounds % DESERTION_ROUNDS === 0 ? await bank.desert() : undefined
+        const desertion = hunt.rounds % DESERTION_ROUNDS === 0 ? await bank.abandonTransaction() : undefined
         await hunt.round()
         if (desertion === undefined) continue
-        await whole(nodes.bootstrap, WHOLE_MS_MAX)
+        await untilHealthy(nodes.bootstrap, WHOLE_MS_MAX)
         hunt.note("whole")
         hunt.note(
           `consumers are past a transaction that was abandoned ${Math.round(await bank.getsPast(desertion))} ms ago`
@@ -299,7 +299,7 @@ if (import.meta.main) {
     minutes: Number(values.minutes),
     partitions: Number(values.partitions),
     faults: values.faults.split(",").filter(isFault),
-    standsMsMax: Number(values["stands-ms"]),
+    durationMsMax: Number(values["stands-ms"]),
     say
   })
   say(`${JSON.stringify(report)}\n${silences.table()}`)

@@ -7,8 +7,8 @@ describe("a crash at disk operation boundaries", () => {
   it("is tested on a run that flushes, relocates, recycles and snapshots", async () => {
     const { boundaries, coverage } = await measure(1)
     expect(boundaries).toBeGreaterThan(800)
-    expect(coverage.settledSegments).toBeGreaterThan(5)
-    expect(coverage.carriedBatches).toBeGreaterThan(10)
+    expect(coverage.flushedSegments).toBeGreaterThan(5)
+    expect(coverage.relocatedBatches).toBeGreaterThan(10)
     expect(coverage.placedBytes).toBeGreaterThan(10_000)
     expect(coverage.snapshots).toBeGreaterThan(0)
   })

@@ -12,8 +12,8 @@ import { parseArgs } from "node:util"
 import { Prng } from "@chronik-effect/core/base/Prng.ts"
 import { StorageError } from "@chronik-effect/server/storage/log/SegmentsContext.ts"
 import { Cause, Deferred, Effect, Exit, Logger } from "effect"
-import { Broken, Promises } from "./Promises.ts"
-import { live } from "./Script.ts"
+import { DurabilityModel, Violation } from "./DurabilityModel.ts"
+import { runScript } from "./Script.ts"
 import { LOSSES, type Loss, SimulatedDisk } from "./SimulatedDisk.ts"
 import { startStack } from "./StorageStack.ts"
 
@@ -30,8 +30,8 @@ export interface SweepReport {
 
 /** Counters that let a test assert that a run covered enough. */
 export interface Coverage {
-  settledSegments: number
-  carriedBatches: number
+  flushedSegments: number
+  relocatedBatches: number
   placedBytes: number
   snapshots: number
 }
@@ -40,7 +40,7 @@ interface LifeOptions {
   /** The run's number, 1 to 4, for failure reports. */
   readonly number: number
   readonly disk: SimulatedDisk
-  readonly promises: Promises
+  readonly promises: DurabilityModel
   readonly random: Prng
   readonly steps: number
   /** The disk boundary after which to crash. */
@@ -66,12 +66,12 @@ const oneLife = Effect.fnUntraced(function* (options: LifeOptions) {
       if (!isAlive()) return
       yield* promises.propose(stack, stack.registration, isAlive)
       stack.begin()
-      yield* live({ stack, promises, random, isAlive }, options.steps)
+      yield* runScript({ stack, promises, random, isAlive }, options.steps)
       if (options.coverage !== undefined && isAlive()) {
-        yield* stack.settler.idle
-        options.coverage.settledSegments += stack.settler.stats.segments
-        options.coverage.carriedBatches += stack.settler.stats.carriedBatches
-        options.coverage.placedBytes += stack.stores.context.placedBytes
+        yield* stack.flusher.idle
+        options.coverage.flushedSegments += stack.flusher.stats.segments
+        options.coverage.relocatedBatches += stack.flusher.stats.relocatedBatches
+        options.coverage.placedBytes += stack.stores.context.directBytes
         options.coverage.snapshots += disk.service.list("/data/metadata").length
       }
     })
@@ -82,20 +82,20 @@ const oneLife = Effect.fnUntraced(function* (options: LifeOptions) {
   const exit = yield* Effect.exit(
     Effect.timeoutOrElse(whole, {
       duration: HANG,
-      orElse: () => Effect.die(new Broken(`no progress (boundary ${disk.operations})`))
+      orElse: () => Effect.die(new Violation(`no progress (boundary ${disk.operations})`))
     })
   )
-  const brokenPromise = Exit.isFailure(exit) && Cause.squash(exit.cause) instanceof Broken
+  const brokenPromise = Exit.isFailure(exit) && Cause.squash(exit.cause) instanceof Violation
   if (Exit.isFailure(exit) && (left === undefined || brokenPromise)) {
-    return yield* Effect.die(new Broken(`run ${options.number}: ${sentenceOf(exit.cause)}`))
+    return yield* Effect.die(new Violation(`run ${options.number}: ${messageOf(exit.cause)}`))
   }
-  promises.hold()
+  promises.throwIfViolated()
   return left
 })
 
-const sentenceOf = (cause: Cause.Cause<unknown>): string => {
+const messageOf = (cause: Cause.Cause<unknown>): string => {
   const failure = Cause.squash(cause)
-  return failure instanceof Broken || failure instanceof StorageError ? failure.message : Cause.pretty(cause)
+  return failure instanceof Violation || failure instanceof StorageError ? failure.message : Cause.pretty(cause)
 }
 
 const quiet =
@@ -105,7 +105,7 @@ const quiet =
 const crashedAt = (seed: number, boundary: number, loss: Loss) => {
   let second = ""
   return Effect.gen(function* () {
-    const promises = new Promises()
+    const promises = new DurabilityModel()
     const random = new Prng(seed * 7919 + boundary * 31 + LOSSES.indexOf(loss))
     let disk = yield* oneLife({
       number: 1,
@@ -126,9 +126,9 @@ const crashedAt = (seed: number, boundary: number, loss: Loss) => {
     disk = disk.crash("lost", random.uint32())
     yield* oneLife({ number: 4, disk, promises, random, steps: 5 })
   }).pipe(
-    Effect.mapError((error) => new Broken(String(error))),
+    Effect.mapError((error) => new Violation(String(error))),
     Effect.catchDefect((defect) =>
-      Effect.fail(new Broken(`${second}: ${defect instanceof Error ? defect.message : defect}`))
+      Effect.fail(new Violation(`${second}: ${defect instanceof Error ? defect.message : defect}`))
     ),
     quiet
   )
@@ -136,8 +136,8 @@ const crashedAt = (seed: number, boundary: number, loss: Loss) => {
 
 export const measure = async (seed: number): Promise<{ readonly boundaries: number; readonly coverage: Coverage }> => {
   const disk = new SimulatedDisk(seed)
-  const coverage = { settledSegments: 0, carriedBatches: 0, placedBytes: 0, snapshots: 0 }
-  const life = { number: 1, disk, promises: new Promises(), random: new Prng(seed), steps: STEPS, coverage }
+  const coverage = { flushedSegments: 0, relocatedBatches: 0, placedBytes: 0, snapshots: 0 }
+  const life = { number: 1, disk, promises: new DurabilityModel(), random: new Prng(seed), steps: STEPS, coverage }
   await Effect.runPromise(oneLife(life).pipe(quiet))
   return { boundaries: disk.operations, coverage }
 }
@@ -169,7 +169,7 @@ export const sweep = async (options: {
   for (const [boundary, loss] of runs) {
     const exit = await Effect.runPromiseExit(crashedAt(options.seed, boundary, loss))
     if (Exit.isFailure(exit)) {
-      failures.push(`seed ${options.seed}, ${loss} at ${boundary}${sentenceOf(exit.cause)}`)
+      failures.push(`seed ${options.seed}, ${loss} at ${boundary}${messageOf(exit.cause)}`)
     }
     done++
     options.onProgress?.(done, runs.length)

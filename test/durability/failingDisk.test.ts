@@ -3,7 +3,7 @@ import type { DiskOperation } from "@chronik-effect/server/io/Disk.ts"
 import type { Partition } from "@chronik-effect/server/replication/Partition.ts"
 import { Effect, Exit, Fiber, Logger } from "effect"
 import { describe, expect, it } from "vitest"
-import { handOver, makeBatch, type Outcome, Promises, readAll } from "./Promises.ts"
+import { DurabilityModel, makeBatch, type Outcome, readAll, submitBatch } from "./DurabilityModel.ts"
 import { creation } from "./Script.ts"
 import { SimulatedDisk } from "./SimulatedDisk.ts"
 import { type StorageStack, startStack } from "./StorageStack.ts"
@@ -15,7 +15,7 @@ const alive = () => true
 const run = <A>(effect: Effect.Effect<A, unknown>): Promise<A> =>
   Effect.runPromise(effect.pipe(Effect.provide(Logger.layer([]))))
 
-const begin = Effect.fnUntraced(function* (disk: SimulatedDisk, promises: Promises) {
+const begin = Effect.fnUntraced(function* (disk: SimulatedDisk, promises: DurabilityModel) {
   const stack = yield* startStack(disk.service)
   yield* promises.verify(stack)
   yield* promises.propose(stack, stack.registration, alive)
@@ -23,12 +23,17 @@ const begin = Effect.fnUntraced(function* (disk: SimulatedDisk, promises: Promis
   return stack
 })
 
-const send = (stack: StorageStack, promises: Promises, partition: number, bytes = 500): Effect.Effect<Outcome> => {
+const send = (
+  stack: StorageStack,
+  promises: DurabilityModel,
+  partition: number,
+  bytes = 500
+): Effect.Effect<Outcome> => {
   const log = promises.log("t", TOPIC, partition)
   return promises.append(stack.partitions.findById(TOPIC, partition)!, log, makeBatch(1, bytes), alive)
 }
 
-const readable = Effect.fnUntraced(function* (partition: Partition, promises: Promises) {
+const readable = Effect.fnUntraced(function* (partition: Partition, promises: DurabilityModel) {
   const log = promises.log("t", TOPIC, partition.partition)
   const { logStartOffset: start, highWatermark: end } = partition
   const bytes = yield* readAll(partition, start, end)
@@ -43,14 +48,14 @@ describe("a failed WAL sync", () => {
       run(
         Effect.gen(function* () {
           const disk = new SimulatedDisk(7)
-          const promises = new Promises()
+          const promises = new DurabilityModel()
           const stack = yield* begin(disk, promises)
           yield* promises.propose(stack, creation("t", TOPIC, PARTITIONS), alive)
           for (let i = 0; i < 30; i++) yield* send(stack, promises, i % PARTITIONS)
 
           // The kernel reports the error once, and the next sync succeeds.
           let failures = 1
-          disk.refuse = (operation, path) =>
+          disk.reject = (operation, path) =>
             operation === "datasync" && path.includes("/wal/") && failures-- > 0 ? "EIO" : undefined
           const first = Array.from({ length: 6 }, (_, i) => send(stack, promises, i % PARTITIONS))
           const command = yield* Effect.forkChild(
@@ -70,7 +75,7 @@ describe("a failed WAL sync", () => {
           disk.onOperation = (_, path) => {
             if (path.includes("/wal/")) touched++
           }
-          const late = yield* handOver(stack.partitions.findById(TOPIC, 0)!, makeBatch(1, 100))
+          const late = yield* submitBatch(stack.partitions.findById(TOPIC, 0)!, makeBatch(1, 100))
           expect(late.errorCode).toBe(ErrorCode.KAFKA_STORAGE_ERROR)
           expect(Exit.isFailure(yield* Effect.exit(stack.metadata.propose(stack.registration)))).toBe(true)
           yield* readable(stack.partitions.findById(TOPIC, 0)!, promises)
@@ -91,32 +96,32 @@ describe("a failed WAL sync", () => {
 
 interface Site {
   readonly name: string
-  readonly refuses: (operation: DiskOperation, path: string) => boolean
+  readonly rejects: (operation: DiskOperation, path: string) => boolean
 }
 
 const SITES: ReadonlyArray<Site> = [
-  { name: "a new WAL segment", refuses: (operation) => operation === "allocate" },
-  { name: "a segment file", refuses: (operation, path) => operation === "write" && path.endsWith(".log") },
+  { name: "a new WAL segment", rejects: (operation) => operation === "allocate" },
+  { name: "a segment file", rejects: (operation, path) => operation === "write" && path.endsWith(".log") },
   {
     name: "the creation of a segment file",
-    refuses: (operation, path) => operation === "open" && path.endsWith(".log")
+    rejects: (operation, path) => operation === "open" && path.endsWith(".log")
   },
-  { name: "an index file", refuses: (operation, path) => operation === "write" && path.endsWith("index") },
-  { name: "a producer snapshot", refuses: (operation, path) => operation === "write" && path.includes("producers.") },
-  { name: "a metadata snapshot", refuses: (operation, path) => operation === "write" && path.includes(".snapshot") },
+  { name: "an index file", rejects: (operation, path) => operation === "write" && path.endsWith("index") },
+  { name: "a producer snapshot", rejects: (operation, path) => operation === "write" && path.includes("producers.") },
+  { name: "a metadata snapshot", rejects: (operation, path) => operation === "write" && path.includes(".snapshot") },
   {
     name: "the rename of a metadata snapshot",
-    refuses: (operation, path) => operation === "rename" && path.includes(".snapshot")
+    rejects: (operation, path) => operation === "rename" && path.includes(".snapshot")
   },
-  { name: "the checkpoint", refuses: (operation, path) => operation === "write" && path.includes("checkpoint.tmp") },
+  { name: "the checkpoint", rejects: (operation, path) => operation === "write" && path.includes("checkpoint.tmp") },
   {
     name: "everything that grows",
-    refuses: (operation, path) => operation === "allocate" || (operation === "write" && !path.includes("/wal/"))
+    rejects: (operation, path) => operation === "allocate" || (operation === "write" && !path.includes("/wal/"))
   }
 ]
 
 /** Appends until an append is rejected or blocks, or `most` have succeeded. Returns the blocked append, if any. */
-const sendUntilStuck = Effect.fnUntraced(function* (stack: StorageStack, promises: Promises, most: number) {
+const sendUntilStuck = Effect.fnUntraced(function* (stack: StorageStack, promises: DurabilityModel, most: number) {
   for (let i = 0; i < most; i++) {
     const log = promises.log("t", TOPIC, 0)
     const batch = makeBatch(1, 2_500, 7, log.nextSequence(7))
@@ -134,7 +139,7 @@ const sendUntilStuck = Effect.fnUntraced(function* (stack: StorageStack, promise
 })
 
 /** Retries an append until it succeeds, after space has been freed. */
-const sendAgain = Effect.fnUntraced(function* (stack: StorageStack, promises: Promises) {
+const sendAgain = Effect.fnUntraced(function* (stack: StorageStack, promises: DurabilityModel) {
   // The WAL and the flusher check for space once per second.
   const deadline = performance.now() + 10_000
   while (performance.now() < deadline) {
@@ -145,28 +150,28 @@ const sendAgain = Effect.fnUntraced(function* (stack: StorageStack, promises: Pr
 })
 
 describe("a full disk", () => {
-  for (const { name, refuses } of SITES) {
+  for (const { name, rejects } of SITES) {
     it(`at ${name}: reads continue, nothing acknowledged is lost, and writes resume when there is space`, () =>
       run(
         Effect.gen(function* () {
           const disk = new SimulatedDisk(11)
-          const promises = new Promises()
+          const promises = new DurabilityModel()
           const stack = yield* begin(disk, promises)
           yield* promises.propose(stack, creation("t", TOPIC, PARTITIONS), alive)
           // Less than one WAL segment: its spare exists, and the next spare must be created on the full disk.
           for (let i = 0; i < 20; i++) yield* send(stack, promises, i % PARTITIONS, 1_000)
-          let refused = 0
-          disk.refuse = (operation, path) => {
-            if (!refuses(operation, path)) return undefined
-            refused++
+          let rejected = 0
+          disk.reject = (operation, path) => {
+            if (!rejects(operation, path)) return undefined
+            rejected++
             return "ENOSPC"
           }
           const waiting = yield* sendUntilStuck(stack, promises, 250)
-          expect(refused).toBeGreaterThan(0)
+          expect(rejected).toBeGreaterThan(0)
           for (const partition of stack.partitions.all()) yield* readable(partition, promises)
           const crashedFull = waiting === undefined
 
-          disk.refuse = () => undefined
+          disk.reject = () => undefined
           if (waiting !== undefined) expect((yield* Fiber.join(waiting)).errorCode).toBe(ErrorCode.NONE)
           yield* sendAgain(stack, promises)
           yield* promises.propose(stack, creation("u", `${TOPIC.slice(0, -1)}B`, 1), alive)
@@ -174,7 +179,7 @@ describe("a full disk", () => {
             const { errorCode } = yield* send(stack, promises, i % PARTITIONS, 2_000)
             expect(errorCode).toBe(ErrorCode.NONE)
           }
-          yield* stack.settler.idle
+          yield* stack.flusher.idle
           const left = disk.crash(crashedFull ? "lost" : "torn", 5)
           yield* stack.close
           const again = yield* begin(left, promises)
@@ -187,12 +192,12 @@ describe("a full disk", () => {
   it("a crash while it is full loses nothing that was acknowledged", () =>
     run(
       Effect.gen(function* () {
-        for (const { refuses } of SITES) {
+        for (const { rejects } of SITES) {
           const disk = new SimulatedDisk(13)
-          const promises = new Promises()
+          const promises = new DurabilityModel()
           const stack = yield* begin(disk, promises)
           yield* promises.propose(stack, creation("t", TOPIC, PARTITIONS), alive)
-          disk.refuse = (operation, path) => (refuses(operation, path) ? "ENOSPC" : undefined)
+          disk.reject = (operation, path) => (rejects(operation, path) ? "ENOSPC" : undefined)
           yield* sendUntilStuck(stack, promises, 120)
           const left = disk.crash("lost", 5)
           yield* stack.close

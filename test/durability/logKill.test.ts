@@ -53,8 +53,8 @@ it("deleted records stay deleted", async () => {
     for (let i = 0; i < 3; i++) await produce(peer, topic, batchOf([`${round}.${i}`]))
     const offset = round * 3 + 2
     const topics = [{ name: "cut", partitions: [{ partitionIndex: 0, offset }] }]
-    const answer = await peer.call(DeleteRecordsApi, 2, { topics, timeoutMs: 10_000 })
-    expect(answer.topics[0]!.partitions[0]).toMatchObject({ errorCode: 0, lowWatermark: offset })
+    const response = await peer.call(DeleteRecordsApi, 2, { topics, timeoutMs: 10_000 })
+    expect(response.topics[0]!.partitions[0]).toMatchObject({ errorCode: 0, lowWatermark: offset })
     await node.end("SIGKILL")
     peer[Symbol.dispose]()
     await node.start()

@@ -11,7 +11,7 @@ import { type KafkaClient, makeKafkaClient } from "@chronik-effect/server/client
 import { initProducerId, type ProducerIdentity } from "@chronik-effect/server/client/kafka/Produce.ts"
 import { Effect, Fiber } from "effect"
 import { expect, it } from "vitest"
-import { makeTopic, statusOf, whole } from "./cluster/Cluster.ts"
+import { makeTopic, statusOf, untilHealthy } from "./cluster/Cluster.ts"
 import { compareDisks } from "./cluster/Disks.ts"
 import { Nodes } from "./cluster/Nodes.ts"
 import { heldByAll, produced } from "./cluster/Produced.ts"
@@ -68,8 +68,8 @@ const shorten = (client: KafkaClient, { topic: name, partition: partitionIndex, 
   client.atLeader(name, partitionIndex, (connection) =>
     Effect.gen(function* () {
       const topics = [{ name, partitions: [{ partitionIndex, offset: Math.floor(count / 2) }] }]
-      const answer = yield* connection.request(DeleteRecordsApi, { topics, timeoutMs: 10_000 }, 12_000)
-      const errorCode = answer.topics[0]!.partitions[0]!.errorCode as ErrorCode
+      const response = yield* connection.request(DeleteRecordsApi, { topics, timeoutMs: 10_000 }, 12_000)
+      const errorCode = response.topics[0]!.partitions[0]!.errorCode as ErrorCode
       if (errorCode !== ErrorCode.NONE) return yield* brokerError(errorCode, "DeleteRecords")
     })
   )
@@ -90,7 +90,7 @@ const round = (nodes: Nodes, client: KafkaClient, all: ReadonlyArray<Written>, n
     yield* Effect.forEach(shortened, (one) => shorten(client, one), { discard: true })
     yield* Fiber.join(writing)
     yield* Effect.promise(() => node.start())
-    yield* Effect.promise(() => whole(nodes.bootstrap, PATIENCE_MS))
+    yield* Effect.promise(() => untilHealthy(nodes.bootstrap, PATIENCE_MS))
   })
 
 it("replicas are identical after retention, DeleteRecords, compaction and leader crashes", {
@@ -101,7 +101,7 @@ it("replicas are identical after retention, DeleteRecords, compaction and leader
     await nodes.start()
     for (const name of NAMES) await makeTopic(nodes, name, PARTITIONS, TOPICS[name])
     const program = Effect.gen(function* () {
-      const client = yield* makeKafkaClient({ bootstrap: nodes.bootstrap, patient: true, timeoutMs: PATIENCE_MS })
+      const client = yield* makeKafkaClient({ bootstrap: nodes.bootstrap, waitForBroker: true, timeoutMs: PATIENCE_MS })
       const all = yield* begin(client)
       for (let number = 0; number < ROUNDS; number++) yield* round(nodes, client, all, number)
       // Turns off retention, so that the logs no longer change.
@@ -110,7 +110,7 @@ it("replicas are identical after retention, DeleteRecords, compaction and leader
       for (const name of NAMES) yield* heldByAll(client, name, PARTITIONS)
     })
     await Effect.runPromise(Effect.scoped(program))
-    const { clusterId } = await whole(nodes.bootstrap, PATIENCE_MS)
+    const { clusterId } = await untilHealthy(nodes.bootstrap, PATIENCE_MS)
     await Promise.all(nodes.processes.map((node) => node.end("SIGKILL")))
     const disks = nodes.processes.map(({ dataDir }) => dataDir)
     const { logs } = await compareDisks(disks, clusterId)

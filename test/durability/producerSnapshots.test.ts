@@ -2,7 +2,7 @@ import { readInt64 } from "@chronik-effect/core/base/Bytes.ts"
 import { readWhole } from "@chronik-effect/server/io/Disk.ts"
 import { Deferred, Effect, Exit, Logger } from "effect"
 import { expect, it } from "vitest"
-import { makeBatch, Promises } from "./Promises.ts"
+import { DurabilityModel, makeBatch } from "./DurabilityModel.ts"
 import { creation } from "./Script.ts"
 import { SimulatedDisk } from "./SimulatedDisk.ts"
 import { type StorageStack, startStack } from "./StorageStack.ts"
@@ -10,8 +10,8 @@ import { type StorageStack, startStack } from "./StorageStack.ts"
 const TOPIC = "T00000000000000000000A"
 const PRODUCER = 7
 
-const begin = Effect.fnUntraced(function* (disk: SimulatedDisk, promises: Promises) {
-  const stack = yield* startStack(disk.service, { placedBytesMin: 1 << 20 })
+const begin = Effect.fnUntraced(function* (disk: SimulatedDisk, promises: DurabilityModel) {
+  const stack = yield* startStack(disk.service, { directBytesMin: 1 << 20 })
   yield* promises.verify(stack)
   yield* promises.propose(stack, stack.registration, () => disk.alive)
   stack.begin()
@@ -22,7 +22,7 @@ const begin = Effect.fnUntraced(function* (disk: SimulatedDisk, promises: Promis
 const produce = Effect.fnUntraced(function* (
   disk: SimulatedDisk,
   stack: StorageStack,
-  promises: Promises,
+  promises: DurabilityModel,
   producerId: number,
   count: number
 ) {
@@ -48,7 +48,7 @@ const snapshotEnd = (disk: SimulatedDisk): number => {
 }
 
 /** Crashes when the nth snapshot is durable. Returns undefined if there were fewer snapshots. */
-const crashAtSnapshot = Effect.fnUntraced(function* (promises: Promises, n: number) {
+const crashAtSnapshot = Effect.fnUntraced(function* (promises: DurabilityModel, n: number) {
   const disk = new SimulatedDisk(n)
   const crashed = Deferred.makeUnsafe<void>()
   let left: SimulatedDisk | undefined
@@ -71,7 +71,7 @@ it("a snapshot of batches lost in a crash is not used after the log has grown pa
     Effect.gen(function* () {
       let ahead = 0
       for (let n = 1; n <= 10; n++) {
-        const promises = new Promises()
+        const promises = new DurabilityModel()
         const left = yield* crashAtSnapshot(promises, n)
         if (left === undefined) break
         const stack = yield* begin(left, promises)

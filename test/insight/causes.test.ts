@@ -13,7 +13,7 @@ import type { AdminApi, Trace } from "../../packages/cli/src/admin/AdminApi.ts"
 import { connectAdmin } from "../../packages/cli/src/admin/promises.ts"
 import { Peer } from "../badinput/Peer.ts"
 import * as Requests from "../badinput/Requests.ts"
-import { whole } from "../durability/cluster/Cluster.ts"
+import { untilHealthy } from "../durability/cluster/Cluster.ts"
 import { Nodes } from "../durability/cluster/Nodes.ts"
 import type { BrokerProcess } from "../support/BrokerProcess.ts"
 
@@ -49,12 +49,12 @@ const startNodes = async (): Promise<Nodes> => {
 
 beforeAll(async () => {
   nodes = await startNodes()
-  await whole(nodes.bootstrap, PATIENCE_MS)
+  await untilHealthy(nodes.bootstrap, PATIENCE_MS)
   admins = nodes.processes.map(adminOf)
   // With min.insync.replicas=3, every slow replica delays the request.
   const configs = { "min.insync.replicas": "3", "max.message.bytes": "4000000" }
   await admins[0]!.createTopic({ topic: TOPIC, partitions: 1, replicationFactor: 3, configs })
-  await whole(nodes.bootstrap, PATIENCE_MS)
+  await untilHealthy(nodes.bootstrap, PATIENCE_MS)
   const topic = await admins[0]!.topic({ topic: TOPIC })
   topicId = topic.id
 }, PATIENCE_MS)
@@ -62,14 +62,17 @@ afterAll(() => nodes.dispose())
 
 /** Finds the current leader, which may have changed on a busy host. */
 const findLeader = async (): Promise<void> => {
-  await whole(nodes.bootstrap, PATIENCE_MS)
+  await untilHealthy(nodes.bootstrap, PATIENCE_MS)
   leader = (await admins[0]!.topic({ topic: TOPIC })).partitions[0]!.leader - 1
   await produce("warm")
 }
 
 const produce = (value: string) => admins[(leader + 1) % 3]!.produce({ topic: TOPIC, records: [{ value }] })
 
-const hold = async (node: number, fault: { readonly syncMs?: number; readonly blockMs?: number }): Promise<void> => {
+const injectFault = async (
+  node: number,
+  fault: { readonly syncMs?: number; readonly blockMs?: number }
+): Promise<void> => {
   const { dataDir, pid } = nodes.processes[node]!
   const file = join(dataDir, "fault.json")
   writeFileSync(file, JSON.stringify(fault))
@@ -85,7 +88,10 @@ const slowest = async (api: string, startedMs: number): Promise<Trace | undefine
  * Injects a fault until a trace names it as the cause. The host has its own stalls, and a trace rightly names the
  * longest, so the fault is lengthened on each attempt.
  */
-const blaming = async (cause: () => RegExp, fault: (ms: number) => Promise<Trace | undefined>): Promise<Trace> => {
+const traceWithCause = async (
+  cause: () => RegExp,
+  fault: (ms: number) => Promise<Trace | undefined>
+): Promise<Trace> => {
   let trace: Trace | undefined
   for (const ms of FAULTS_MS) {
     await findLeader()
@@ -97,13 +103,13 @@ const blaming = async (cause: () => RegExp, fault: (ms: number) => Promise<Trace
 
 it("names a follower's slow disk", async () => {
   const follower = () => (leader + 1) % 3
-  const trace = await blaming(
+  const trace = await traceWithCause(
     () => new RegExp(`Waiting for fsync on node ${follower() + 1}:`),
     async (syncMs) => {
-      await hold(follower(), { syncMs })
+      await injectFault(follower(), { syncMs })
       const started = Date.now()
       await produce("slow disk")
-      await hold(follower(), {})
+      await injectFault(follower(), {})
       return slowest("Produce", started)
     }
   )
@@ -114,7 +120,7 @@ it("names a follower's slow disk", async () => {
 })
 
 it("names a stall of the leader's event loop", async () => {
-  await blaming(
+  await traceWithCause(
     () => new RegExp(`Event loop stall on node ${leader + 1}:`),
     async (blockMs) => {
       // Use an established connection: a client that had to send another request first would send its records after the
@@ -124,7 +130,7 @@ it("names a stall of the leader's event loop", async () => {
       await send("connected")
       const started = Date.now()
       // The node confirms the fault and then stalls, so this request arrives while the node is not reading.
-      await hold(leader, { blockMs })
+      await injectFault(leader, { blockMs })
       await send("stalled")
       return slowest("Produce", started)
     }
@@ -136,16 +142,16 @@ it("names a client that does not read its response", async () => {
   for (let i = 0; i < 12; i++) await produce(value)
   const isStuck = async () =>
     (await admins[leader]!.metrics({ search: "chronik_unsent_bytes" })).metrics[0]!.samples[0]!.value > 1_000_000
-  const trace = await blaming(
+  const trace = await traceWithCause(
     () => /Waiting for the client to read the response/,
-    async (deafMs) => {
+    async (unreadMs) => {
       const started = Date.now()
       const socket = connect(nodes.processes[leader]!.port, "127.0.0.1")
       socket.pause()
       for (const part of fetchAll()) socket.write(part)
       // A short response is an error from a node that is no longer the leader.
       while (!(await isStuck())) if (isShort(socket)) return void socket.destroy()
-      const until = performance.now() + deafMs
+      const until = performance.now() + unreadMs
       while (performance.now() < until) await produce("others go on")
       await drained(socket, isStuck)
       return slowest("Fetch", started)

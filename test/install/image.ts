@@ -10,7 +10,7 @@ import { basename, delimiter, dirname, join } from "node:path"
 import { createInterface } from "node:readline"
 import { promisify } from "node:util"
 import { freePort } from "../support/Ports.ts"
-import { environment, REPOSITORY } from "./Ground.ts"
+import { environment, REPOSITORY } from "./InstallEnvironment.ts"
 
 const execute = promisify(execFile)
 

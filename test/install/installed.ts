@@ -8,7 +8,16 @@
 import { deepStrictEqual } from "node:assert"
 import { cpSync, existsSync, readdirSync } from "node:fs"
 import { dirname, join } from "node:path"
-import { emptyProject, type Ground, makeGround, npmInstall, REPOSITORY, removeGround, run, serve } from "./Ground.ts"
+import {
+  emptyProject,
+  makeInstallEnvironment,
+  npmInstall,
+  type Platform,
+  REPOSITORY,
+  removeInstallEnvironment,
+  run,
+  serve
+} from "./InstallEnvironment.ts"
 import { runImage } from "./image.ts"
 import { runReadme } from "./readme.ts"
 
@@ -16,15 +25,15 @@ const PROJECTS = join(import.meta.dirname, "projects")
 const OLDEST = "22"
 
 let passed = 0
-const pass = (sentence: string, beganMs: number) => {
+const pass = (message: string, beganMs: number) => {
   passed++
-  console.log(`ok ${passed} ${sentence} (${((performance.now() - beganMs) / 1_000).toFixed(1)} s)`)
+  console.log(`ok ${passed} ${message} (${((performance.now() - beganMs) / 1_000).toFixed(1)} s)`)
 }
 
-async function pack(ground: Ground): Promise<string> {
-  const args = ["pack", "--json", "--ignore-scripts", "--pack-destination", ground.folder]
+async function pack(setup: Platform): Promise<string> {
+  const args = ["pack", "--json", "--ignore-scripts", "--pack-destination", setup.folder]
   const [packed] = JSON.parse(await run("npm", args, { cwd: REPOSITORY }))
-  return join(ground.folder, packed.filename)
+  return join(setup.folder, packed.filename)
 }
 
 /** Serves, writes, reads back, stops; with the Node that comes first in the user's path, not one that the package brought. */
@@ -53,10 +62,10 @@ async function publishable(): Promise<void> {
   pass("npm publish --dry-run without a warning", beganMs)
 }
 
-async function onEachNode(ground: Ground, cwd: string, name: string): Promise<void> {
+async function onEachNode(setup: Platform, cwd: string, name: string): Promise<void> {
   const installed = readdirSync(join(cwd, "node_modules")).filter((entry) => !entry.startsWith("."))
   deepStrictEqual(installed, ["chronik-effect"], "the package comes alone")
-  for (const [major, folder] of ground.nodes) {
+  for (const [major, folder] of setup.nodes) {
     const beganMs = performance.now()
     await mainJob(cwd, folder, major)
     pass(`from ${name}, on Node ${major}: serve, write, read back, stop`, beganMs)
@@ -64,12 +73,12 @@ async function onEachNode(ground: Ground, cwd: string, name: string): Promise<vo
 }
 
 /** The README installs from git. */
-async function fromGit(ground: Ground): Promise<void> {
+async function fromGit(setup: Platform): Promise<void> {
   const beganMs = performance.now()
-  const cwd = emptyProject(join(ground.folder, "git"))
-  const blocks = await runReadme(cwd, ground.nodes.get(OLDEST) ?? dirname(process.execPath))
+  const cwd = emptyProject(join(setup.folder, "git"))
+  const blocks = await runReadme(cwd, setup.nodes.get(OLDEST) ?? dirname(process.execPath))
   pass(`the ${blocks} blocks of README.md, npm install git+file://… the first`, beganMs)
-  await onEachNode(ground, cwd, "git")
+  await onEachNode(setup, cwd, "git")
 }
 
 /** The README and the program's messages point to these files. */
@@ -85,24 +94,24 @@ function includesDocumentation(cwd: string): void {
   pass("the package includes docs/, monitoring/ and deploy/", beganMs)
 }
 
-async function fromFile(ground: Ground, packed: string): Promise<void> {
+async function fromFile(setup: Platform, packed: string): Promise<void> {
   const beganMs = performance.now()
-  const cwd = emptyProject(join(ground.folder, "file"))
-  await npmInstall(cwd, ground.nodes.get(OLDEST), packed)
+  const cwd = emptyProject(join(setup.folder, "file"))
+  await npmInstall(cwd, setup.nodes.get(OLDEST), packed)
   pass("npm install chronik-effect-….tgz", beganMs)
   includesDocumentation(cwd)
-  await onEachNode(ground, cwd, "the packed file")
+  await onEachNode(setup, cwd, "the packed file")
 }
 
-async function image(ground: Ground, packed: string): Promise<void> {
+async function image(setup: Platform, packed: string): Promise<void> {
   const beganMs = performance.now()
-  await runImage(join(ground.folder, "image"), packed)
+  await runImage(join(setup.folder, "image"), packed)
   pass("the commands of the Dockerfile: install, serve, health check, stop", beganMs)
 }
 
-async function projects(ground: Ground, packed: string): Promise<void> {
-  const cwd = join(ground.folder, "projects")
-  const node = ground.nodes.get(OLDEST)
+async function projects(setup: Platform, packed: string): Promise<void> {
+  const cwd = join(setup.folder, "projects")
+  const node = setup.nodes.get(OLDEST)
   cpSync(PROJECTS, cwd, { recursive: true })
   await npmInstall(cwd, node, packed)
   for (const entry of readdirSync(PROJECTS, { withFileTypes: true })) {
@@ -113,15 +122,15 @@ async function projects(ground: Ground, packed: string): Promise<void> {
   }
 }
 
-const ground = await makeGround()
+const setup = await makeInstallEnvironment()
 try {
-  const packed = await pack(ground)
+  const packed = await pack(setup)
   await publishable()
-  await fromFile(ground, packed)
-  await image(ground, packed)
-  await fromGit(ground)
-  await projects(ground, packed)
+  await fromFile(setup, packed)
+  await image(setup, packed)
+  await fromGit(setup)
+  await projects(setup, packed)
   console.log(`${passed} passed, 0 failed`)
 } finally {
-  removeGround(ground)
+  removeInstallEnvironment(setup)
 }

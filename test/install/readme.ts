@@ -11,7 +11,7 @@ import { mkdirSync, readFileSync, writeFileSync } from "node:fs"
 import { connect } from "node:net"
 import { join } from "node:path"
 import { setTimeout as pause } from "node:timers/promises"
-import { environment, REPOSITORY, run } from "./Ground.ts"
+import { environment, REPOSITORY, run } from "./InstallEnvironment.ts"
 
 const TESTS = "npm ci && npm test"
 /** The same commands in `.ci/run`: in the foreground, with nothing between them. */

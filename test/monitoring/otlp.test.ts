@@ -5,7 +5,7 @@ import { tmpdir } from "node:os"
 import { join } from "node:path"
 import { Kafka, logLevel } from "kafkajs"
 import { expect, it, vi } from "vitest"
-import { settle } from "../../packages/cli/src/settings/Sources.ts"
+import { resolveSettings } from "../../packages/cli/src/settings/Sources.ts"
 import { ANY_PORT, ask, startNode } from "../../packages/server/test/admin/Node.ts"
 import { freePort } from "../support/Ports.ts"
 
@@ -64,7 +64,7 @@ it.skipIf(spawnSync("otelcol", ["--version"]).error !== undefined).each([
     OTEL_BSP_SCHEDULE_DELAY: "200",
     OTEL_METRIC_EXPORT_INTERVAL: "200"
   }
-  const { otlp } = settle({ flags: new Map(), env, readFile: () => "" }).values
+  const { otlp } = resolveSettings({ flags: new Map(), env, readFile: () => "" }).values
   const node = await startNode({ admin: ANY_PORT, otlp, logLevel: "warn" })
   try {
     const producer = new Kafka({ brokers: [node.bootstrap], logLevel: logLevel.NOTHING }).producer()

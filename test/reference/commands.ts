@@ -5,7 +5,7 @@ import { ROOT } from "../../packages/cli/src/Commands.ts"
 import { insight } from "../../packages/cli/src/InsightCommands.ts"
 import { usageLine } from "../../packages/cli/src/render/help.ts"
 import { SETTINGS } from "../../packages/cli/src/settings/Setting.ts"
-import { block, code, codes, page, prose, sentence, table } from "./markdown.ts"
+import { block, code, codes, message, page, prose, table } from "./markdown.ts"
 
 const ADMIN = insight[0]!.flags.filter(({ connection }) => connection)
 
@@ -30,7 +30,7 @@ export const flagDefault = ({ fallback = "" }: Flag): string =>
   /^\S+$/.test(fallback) ? code(fallback) : prose(fallback)
 
 export const flagDescription = ({ doc, repeated, variable }: Flag): string =>
-  sentence(doc) + (repeated ? " Repeatable." : "") + (variable ? ` Environment variable: ${code(variable)}.` : "")
+  message(doc) + (repeated ? " Repeatable." : "") + (variable ? ` Environment variable: ${code(variable)}.` : "")
 
 const flagTable = (flags: ReadonlyArray<Flag>): string =>
   table(
@@ -41,7 +41,7 @@ const flagTable = (flags: ReadonlyArray<Flag>): string =>
 const subcommandTable = ({ subcommands = [] }: Command, path: ReadonlyArray<string>): string =>
   table(
     ["Command", "Description"],
-    subcommands.map(({ name, doc }) => [`[${[...path, name].join(" ")}](#${[...path, name].join("-")})`, sentence(doc)])
+    subcommands.map(({ name, doc }) => [`[${[...path, name].join(" ")}](#${[...path, name].join("-")})`, message(doc)])
   )
 
 const examples = (command: Command): string =>
@@ -58,13 +58,13 @@ function section(path: ReadonlyArray<string>, command: Command): ReadonlyArray<s
     command.synonym === undefined ? "" : ` Alias: ${code([...path.slice(0, -1), command.synonym].join(" "))}.`
   return [
     `${"#".repeat(path.length + 1)} ${path.join(" ")}`,
-    sentence(command.doc) + alias,
+    message(command.doc) + alias,
     block("text", usageLine(command, path)),
     ...(command.notes ?? []).map(prose),
     subcommandTable(command, path),
     table(
       ["Argument", "Description"],
-      (command.arguments ?? []).map(({ name, doc }) => [code(name), sentence(doc)])
+      (command.arguments ?? []).map(({ name, doc }) => [code(name), message(doc)])
     ),
     flagTable(command.flags.filter((flag) => !shared.some(([, flags]) => has(flags, flag)))),
     ...shared.map(([link]) => `This command accepts the ${link}.`),

@@ -12,7 +12,7 @@ export const prose = (text: string): string =>
     word === undefined || LITERAL.test(word) ? open + code(double ?? single ?? word) : match
   )
 
-export const sentence = (text: string): string => prose(text.endsWith(".") ? text : `${text}.`)
+export const message = (text: string): string => prose(text.endsWith(".") ? text : `${text}.`)
 
 export const block = (language: string, text: string): string => `\`\`\`${language}\n${text}\n\`\`\``
 

@@ -1,23 +1,20 @@
 /** Renders the settings reference: node settings, environment variables, and Kafka's broker, topic and group configs. */
 import { BROKER_CONFIGS, CLUSTER_DEFAULTS } from "@chronik-effect/core/config/BrokerConfigDefinitions.ts"
-import { ALONE, type ConfigDefinition } from "@chronik-effect/core/config/ConfigDefinition.ts"
+import { CLUSTER_ONLY, type ConfigDefinition } from "@chronik-effect/core/config/ConfigDefinition.ts"
 import { GROUP_CONFIGS } from "@chronik-effect/core/config/GroupConfig.ts"
-import { MOVE_RATES } from "@chronik-effect/core/config/MoveRate.ts"
+import { THROTTLED_RATES } from "@chronik-effect/core/config/ReassignmentThrottle.ts"
 import { isAboutSecurity, isStoreKey } from "@chronik-effect/core/config/SettingRule.ts"
 import { TOPIC_CONFIGS } from "@chronik-effect/core/config/TopicConfig.ts"
 import { commandsOf } from "../../packages/cli/src/args/Command.ts"
 import { ROOT } from "../../packages/cli/src/Commands.ts"
 import { SETTINGS, variableOf } from "../../packages/cli/src/settings/Setting.ts"
 import { flagDefault, flagDescription, flagNames } from "./commands.ts"
-import { block, code, codes, page, prose, sentence, table } from "./markdown.ts"
+import { block, code, codes, message, page, prose, table } from "./markdown.ts"
 
 /** Variables that have no flag. A test checks that the page names every variable that the source reads. */
 const OTHER_VARIABLES: ReadonlyArray<readonly [names: string, description: string]> = [
   ["CHRONIK_BROKER_*", "A [broker config](#broker-configs), in upper case and with underscores instead of dots."],
-  [
-    "CHRONIK_ADMIN_KEY",
-    "The admin token itself, for the admin client and for commands that connect to the admin port."
-  ],
+  ["CHRONIK_ADMIN_KEY", "The admin key itself, for the admin client and for commands that connect to the admin port."],
   [
     "KAFKA_* KAFKA_CFG_*",
     "Broker configs in the form that Kafka's container images use. Applied only with `--kafka-env`."
@@ -45,7 +42,7 @@ const OTHER_VARIABLES: ReadonlyArray<readonly [names: string, description: strin
     "NO_COLOR FORCE_COLOR TERM",
     "Colors are used on a terminal unless `TERM` is `dumb`. `FORCE_COLOR` turns them on, and `NO_COLOR` turns them off."
   ],
-  ["HOME USERPROFILE", "The home directory, for `~` in paths and for generated admin tokens."],
+  ["HOME USERPROFILE", "The home directory, for `~` in paths and for generated admin keys."],
   [
     "UV_THREADPOOL_SIZE",
     "The size of Node's thread pool, which runs fsync calls. `serve` sets it to 16 if it is unset."
@@ -73,9 +70,11 @@ function defaultText({ name, default: value }: ConfigDefinition): string {
 }
 
 function description({ documentation, values, min, max }: ConfigDefinition): string {
-  const text = documentation.startsWith(ALONE) ? `${documentation.slice(ALONE.length)} ${ALONE.trim()}` : documentation
+  const text = documentation.startsWith(CLUSTER_ONLY)
+    ? `${documentation.slice(CLUSTER_ONLY.length)} ${CLUSTER_ONLY.trim()}`
+    : documentation
   const choices = values === undefined ? "" : ` Values: ${values.map(valueText).join(", ")}.`
-  return `${sentence(text)}${choices}${min === undefined ? "" : ` Minimum: ${min}.`}${max === undefined ? "" : ` Maximum: ${max}.`}`
+  return `${message(text)}${choices}${min === undefined ? "" : ` Minimum: ${min}.`}${max === undefined ? "" : ` Maximum: ${max}.`}`
 }
 
 const NO_EFFECT = /^Accepted for compatibility with Kafka's tools[^.]*\. ?/
@@ -150,7 +149,7 @@ export const settingsPage = (): string =>
     ...configs(BROKER_CONFIGS, "Dynamic", dynamic),
     "### Reassignment throttles",
     "These broker configs can be set only with `config alter`, not at startup.",
-    ...configs(MOVE_RATES, "Dynamic", dynamic),
+    ...configs(THROTTLED_RATES, "Dynamic", dynamic),
     "### Secrets in files and variables",
     "A broker also accepts Kafka's `config.providers` keys, which resolve placeholders for environment variables, files and directories, and `java.security.auth.login.config`, the path of a JAAS file. See [Coming from Kafka](../coming-from-kafka.md).",
     "## Topic configs",

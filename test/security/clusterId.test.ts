@@ -8,7 +8,7 @@ import { defaultNodeConfig, type NodeConfigValues } from "@chronik-effect/server
 import type { RunningNode } from "@chronik-effect/server/observe/StartReport.ts"
 import { Effect, Fiber, Layer, Logger } from "effect"
 import { afterAll, expect, it, vi } from "vitest"
-import { layerAmong, makeLife, startCluster } from "../../packages/server/src/Cluster.ts"
+import { layerClusterNode, makeLifecycle, startCluster } from "../../packages/server/src/Cluster.ts"
 import { LogLevels, make as makeLevels } from "../../packages/server/src/config/LogLevels.ts"
 import { NodeConfig } from "../../packages/server/src/config/NodeConfig.ts"
 import { startStandalone } from "../../packages/server/src/Standalone.ts"
@@ -65,7 +65,7 @@ it("empty nodes with different ids reject each other", async () => {
   const ports = [await freePort(), await freePort()]
   const logged: Array<string> = []
   const fibers = ["shop", "other"].map((id, i) =>
-    Layer.unwrap(Effect.map(NodeConfig, (config) => layerAmong(config, makeLife()))).pipe(
+    Layer.unwrap(Effect.map(NodeConfig, (config) => layerClusterNode(config, makeLifecycle()))).pipe(
       Layer.provide(NodeConfig.layer({ ...valuesOf("apart", i + 1, id, ports), durability: "ephemeral" })),
       Layer.provide(Logger.layer([Logger.make(({ message }) => void logged.push(String(message)))])),
       Layer.provide(Layer.succeed(LogLevels, makeLevels("info"))),

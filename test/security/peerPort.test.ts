@@ -44,7 +44,7 @@ beforeAll(async () => {
 })
 afterAll(() => Promise.all(nodes.map((node) => node.close())))
 
-it("forwards admin calls and traces between nodes that have different admin tokens", async () => {
+it("forwards admin calls and traces between nodes that have different admin keys", async () => {
   const admin = adminOf(1)
   await admin.createTopic({ topic: "orders", partitions: 2, replicationFactor: 1 })
   await admin.produce({ topic: "orders", records: [0, 1].map((partition) => ({ partition, value: "paid" })) })
@@ -66,7 +66,7 @@ it("accepts no write and opens no tunnel for a process that is not a member", as
       receive: (from, _, message) => void received.push(`${message._tag} from ${from}`),
       connected: ignore,
       disconnected: ignore,
-      gone: ignore,
+      exited: ignore,
       drained: ignore
     })
     const mechanism = ScramMechanism.SCRAM_SHA_256
@@ -88,8 +88,8 @@ it("accepts no write and opens no tunnel for a process that is not a member", as
     return yield* Effect.flip(tunnels.open(1, "kafka", { data: ignore, closed: ignore }))
   })
   const links = PeerLinks.layer({ host: HOST, port: 0, secret: SECRET, identity })
-  const refusal = await Effect.runPromise(outsider.pipe(Effect.provide(links), Effect.provide(Logger.layer([]))))
-  expect(refusal.message).toContain("does not know node 99 as a member")
+  const rejection = await Effect.runPromise(outsider.pipe(Effect.provide(links), Effect.provide(Logger.layer([]))))
+  expect(rejection.message).toContain("does not know node 99 as a member")
   // A later write is applied, so the earlier one would be too.
   await adminOf(1).createTopic({ topic: "later", partitions: 1, replicationFactor: 1 })
   expect(await adminOf(1).users()).toEqual([])

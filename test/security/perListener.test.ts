@@ -12,7 +12,7 @@ import { SaslHandshakeApi } from "@chronik-effect/core/protocol/messages/17_Sasl
 import { DescribeConfigsApi } from "@chronik-effect/core/protocol/messages/32_DescribeConfigs.ts"
 import { SaslAuthenticateApi } from "@chronik-effect/core/protocol/messages/36_SaslAuthenticate.ts"
 import { IncrementalAlterConfigsApi } from "@chronik-effect/core/protocol/messages/44_IncrementalAlterConfigs.ts"
-import { logIn } from "@chronik-effect/server/client/kafka/ClientLogin.ts"
+import { authenticate } from "@chronik-effect/server/client/kafka/ClientLogin.ts"
 import { type Connection, connect } from "@chronik-effect/server/client/kafka/Connection.ts"
 import { makeNodeConfig } from "@chronik-effect/server/config/NodeConfig.ts"
 import { readJavaStore } from "@chronik-effect/server/io/JavaStores.ts"
@@ -169,7 +169,7 @@ describe("each listener has its own", () => {
       const exits = await Promise.all(
         users.map((user) =>
           connected(portOf(broker, listener), (connection) =>
-            logIn(connection, { user, password: "secret", mechanism })
+            authenticate(connection, { user, password: "secret", mechanism })
           )
         )
       )

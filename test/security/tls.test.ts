@@ -205,8 +205,8 @@ it("the admin port serves TLS as well as plain HTTP", async () => {
   await using node = await startBroker({ adminPort: 0, config: { "ssl.keystore.location": path("broker") } })
   const ask = (get: typeof httpGet, url: string) =>
     new Promise<string>((resolve, reject) => {
-      get(`${url}://${node.admin}/health`, { ca: pem.ca } as object, (answer) => {
-        answer.resume().on("end", () => resolve(`${answer.statusCode}`))
+      get(`${url}://${node.admin}/health`, { ca: pem.ca } as object, (response) => {
+        response.resume().on("end", () => resolve(`${response.statusCode}`))
       }).on("error", reject)
     })
   expect(await ask(httpGet, "http")).toBe("200")

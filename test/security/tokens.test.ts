@@ -16,8 +16,8 @@ it("accepts tokens signed with keys from an HTTPS URL once its CA is trusted", a
   const made = await signedCertificates(wanted, 1)
   const { privateKey, publicKey } = await generateKeyPair("RS256")
   const keys = JSON.stringify({ keys: [{ ...(await exportJWK(publicKey)), kid: "a", alg: "RS256" }] })
-  const server = createServer({ cert: made.get("keys.pem"), key: made.get("keys.pem") }, (_, answer) => {
-    answer.setHeader("content-type", "application/json").end(keys)
+  const server = createServer({ cert: made.get("keys.pem"), key: made.get("keys.pem") }, (_, response) => {
+    response.setHeader("content-type", "application/json").end(keys)
   })
   await once(server.listen(0, "127.0.0.1"), "listening")
   const url = `https://127.0.0.1:${(server.address() as AddressInfo).port}/keys`

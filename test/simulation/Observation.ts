@@ -7,7 +7,7 @@
  * its offset.
  */
 import type { Entry } from "../../packages/core/src/raft/Entry.ts"
-import type { Point } from "../../packages/core/src/replication/Point.ts"
+import type { OffsetAndEpoch } from "../../packages/core/src/replication/OffsetAndEpoch.ts"
 
 interface AtNode {
   readonly node: number
@@ -54,8 +54,8 @@ export type Observation =
       readonly offset: number
       readonly unclean: boolean
     } & AtPartition)
-  | ({ readonly _tag: "Truncated"; readonly to: Point; readonly unclean: boolean } & AtPartition)
-  | ({ readonly _tag: "Reset"; readonly to: Point } & AtPartition)
+  | ({ readonly _tag: "Truncated"; readonly to: OffsetAndEpoch; readonly unclean: boolean } & AtPartition)
+  | ({ readonly _tag: "Reset"; readonly to: OffsetAndEpoch } & AtPartition)
   | ({
       readonly _tag: "HighWatermark"
       readonly offset: number

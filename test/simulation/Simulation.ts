@@ -19,9 +19,9 @@ import { clientPort } from "./node/Clients.ts"
 import { describeMessage } from "./node/Describe.ts"
 import { Losses } from "./node/Losses.ts"
 import { machineOptions, nodeSettings } from "./node/Machines.ts"
+import { QuorumOperator } from "./node/QuorumOperator.ts"
 import { Retention } from "./node/Retention.ts"
 import { SimNode } from "./node/SimNode.ts"
-import { Steward } from "./node/Steward.ts"
 import { mayWipe } from "./node/Wiping.ts"
 import { startWorkload } from "./workload/Workload.ts"
 
@@ -72,7 +72,7 @@ class Run {
   }
 
   #stopWorkload: () => void = () => {}
-  #steward: Steward | undefined
+  #steward: QuorumOperator | undefined
   #faults: Faults | undefined
   #losses: Losses | undefined
   #retention: Retention | undefined
@@ -82,7 +82,7 @@ class Run {
     const nodes = this.#nodes
     for (const node of nodes) node.start()
     this.#stopWorkload = startWorkload(kernel, this.#options, clientPort(kernel, nodes, this.#options), this.#view).stop
-    this.#steward = new Steward(kernel, nodes, this.#options)
+    this.#steward = new QuorumOperator(kernel, nodes, this.#options)
     this.#retention = new Retention(kernel, nodes, this.#options)
     const at = (node: number) => nodes[node - 1]!
     this.#faults = new Faults(kernel, {

@@ -17,7 +17,7 @@
 import { writeFileSync } from "node:fs"
 import { availableParallelism } from "node:os"
 import { parseArgs } from "node:util"
-import { hunt } from "./hunt/Hunt.ts"
+import { fuzz } from "./hunt/Fuzz.ts"
 import { DEFAULT_WORLD, type Job, loadWorld, optionsOf, readScenario, runJob, SERVER_WORLD } from "./hunt/Jobs.ts"
 import { renderFailure, renderLine, renderSummary, Summary } from "./hunt/Summary.ts"
 import { SERVER_STATES } from "./kernel/Coverage.ts"
@@ -130,7 +130,7 @@ const huntSeeds = async (given: Arguments, sets: ReadonlyArray<string>): Promise
   const startedMs = performance.now()
   const seconds = () => (performance.now() - startedMs) / 1_000
   const progress = setInterval(() => say(renderLine(summary.data(seconds()))), PROGRESS_MS)
-  await hunt({
+  await fuzz({
     world: given.world,
     jobs: jobsOf(from, count, sets),
     processes: number("processes", given.processes),

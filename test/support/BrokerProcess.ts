@@ -70,7 +70,7 @@ export class BrokerProcess {
       throw new Error(`the broker exited with ${code} before it was ready:\n${this.output}`)
     })
     exited.catch(() => {})
-    await Promise.race([this.#answers(performance.now() + this.readyMsMax), exited])
+    await Promise.race([this.#responds(performance.now() + this.readyMsMax), exited])
     this.readyMs = performance.now() - started
   }
 
@@ -99,8 +99,8 @@ export class BrokerProcess {
     rmSync(this.dataDir, { recursive: true, force: true })
   }
 
-  async #answers(deadline: number): Promise<void> {
-    while (!(await answers(this.port))) {
+  async #responds(deadline: number): Promise<void> {
+    while (!(await responds(this.port))) {
       if (performance.now() > deadline) throw new Error(`no response within ${this.readyMsMax} ms:\n${this.output}`)
       // A refused connection fails immediately. The pause leaves the core to the starting broker.
       await new Promise((next) => setTimeout(next, 2))
@@ -111,12 +111,12 @@ export class BrokerProcess {
 /** ApiVersions v0: the smallest request that only a Kafka server responds to. */
 const QUESTION = Buffer.from([0, 0, 0, 10, 0, 18, 0, 0, 0, 0, 0, 1, 0xff, 0xff])
 
-const answers = (port: number): Promise<boolean> =>
+const responds = (port: number): Promise<boolean> =>
   new Promise((settle) => {
     const socket = connect(port, "127.0.0.1", () => socket.write(QUESTION))
-    const done = (answer: boolean) => {
+    const done = (response: boolean) => {
       socket.destroy()
-      settle(answer)
+      settle(response)
     }
     socket.once("data", () => done(true))
     socket.once("error", () => done(false))

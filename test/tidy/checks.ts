@@ -11,9 +11,9 @@ import {
   CONTRACT_EFFECT_MODULES,
   CONTRACT_FOLDERS,
   CORE_ROOT,
+  FUNCTION_LINES_MAX,
   LAYER_EXCEPTIONS,
   LAYERS,
-  FUNCTION_LINES_MAX,
   LINES_MAX,
   LONG_FILES,
   LONG_FUNCTIONS,
@@ -22,7 +22,7 @@ import {
   PURE_EFFECT_MODULES,
   SERVER_ROOT,
   SLEEPERS
-} from "./floors.ts"
+} from "./Layers.ts"
 import type { Import, Source } from "./Source.ts"
 
 export type Problems = ReadonlyArray<string>

@@ -8,7 +8,7 @@
 import { readdirSync, readFileSync } from "node:fs"
 import { join, resolve } from "node:path"
 import { BROKER_CONFIGS } from "@chronik-effect/core/config/BrokerConfigDefinitions.ts"
-import { type ConfigDefinition, KEPT } from "@chronik-effect/core/config/ConfigDefinition.ts"
+import { type ConfigDefinition, NO_EFFECT } from "@chronik-effect/core/config/ConfigDefinition.ts"
 import { GROUP_CONFIGS } from "@chronik-effect/core/config/GroupConfig.ts"
 import { TOPIC_CONFIGS } from "@chronik-effect/core/config/TopicConfig.ts"
 import { expect, it } from "vitest"
@@ -72,7 +72,7 @@ it("every config that is shown is read, or documents why it is not", () => {
 
 it("no code reads a config that is documented as having no effect", () => {
   const read = [...BROKER_CONFIGS.values()].filter(
-    (definition) => definition.documentation.startsWith(KEPT) && names.has(definition.name)
+    (definition) => definition.documentation.startsWith(NO_EFFECT) && names.has(definition.name)
   )
   expect(read.map(({ name }) => name)).toEqual([])
 })

@@ -14,7 +14,7 @@ if (directory !== undefined && process.argv[2] === "serve") {
   extensions[".cjs"] = (module, file) => (dirname(file) === chunks ? cache.load(module, file) : usual(module, file))
   process.once("chronik-effect:ready", () => {
     extensions[".cjs"] = usual
-    cache.keep()
+    cache.save()
   })
 }
 

@@ -21,7 +21,7 @@ const devOrder = (name: string, doc: string, example: string): Command => ({
   arguments: [NODE],
   flags: [DEV_DIRECTORY],
   examples: [[example, `chronik-effect cluster dev ${name} 2`]],
-  run: async (parsed) => (await import("./commands/ClusterDev.ts")).order(parsed)
+  run: async (parsed) => (await import("./commands/ClusterDev.ts")).control(parsed)
 })
 
 export const cluster: Command = {

@@ -43,15 +43,15 @@ export class CodeCache {
   }
 
   /** Saves the code compiled so far for the files that were not in the cache. */
-  keep(): void {
+  save(): void {
     for (const { path, sourceCrc, code } of this.#missed.splice(0)) {
       const bytes = Buffer.concat([Buffer.alloc(CRC_BYTES), code()])
       bytes.writeUInt32BE(crc32(bytes.subarray(CRC_BYTES), sourceCrc))
-      const beside = `${path}.${process.pid}`
+      const temporary = `${path}.${process.pid}`
       try {
-        rmSync(beside, { force: true })
-        writeFileSync(beside, bytes, { flag: "wx", mode: 0o600 })
-        renameSync(beside, path)
+        rmSync(temporary, { force: true })
+        writeFileSync(temporary, bytes, { flag: "wx", mode: 0o600 })
+        renameSync(temporary, path)
       } catch {
         // A full or read-only folder only makes the next start slower.
         return

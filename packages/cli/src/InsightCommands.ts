@@ -78,14 +78,14 @@ export const insight: ReadonlyArray<Command> = [
       ...ADMIN
     ],
     examples: [["Show the fibers that replicate to other nodes", "chronik-effect fibers --search replicator"]],
-    run: async (parsed) => (await import("./commands/Inside.ts")).fibers(parsed)
+    run: async (parsed) => (await import("./commands/Inspect.ts")).fibers(parsed)
   },
   {
     name: "metrics",
     doc: "Print a node's metrics",
     flags: [search("metrics"), ...ADMIN],
     examples: [["Show the request metrics", "chronik-effect metrics --search request"]],
-    run: async (parsed) => (await import("./commands/Inside.ts")).metrics(parsed)
+    run: async (parsed) => (await import("./commands/Inspect.ts")).metrics(parsed)
   },
   {
     name: "events",
@@ -106,6 +106,6 @@ export const insight: ReadonlyArray<Command> = [
       ...ADMIN
     ],
     examples: [["Print recent leader changes and exit", "chronik-effect events --kind leader-changed --no-follow"]],
-    run: async (parsed) => (await import("./commands/Inside.ts")).events(parsed)
+    run: async (parsed) => (await import("./commands/Inspect.ts")).events(parsed)
   }
 ]

@@ -68,8 +68,8 @@ export interface Broker extends AsyncDisposable {
 export async function startBroker(options: BrokerOptions = {}): Promise<Broker> {
   const values = valuesOf(options)
   const node = await startStandalone(values).catch((error: unknown) => {
-    const sentence = explainStart(error, values)
-    throw sentence === undefined ? error : new Error(sentence, { cause: error })
+    const message = explainStart(error, values)
+    throw message === undefined ? error : new Error(message, { cause: error })
   })
   let closing = false
   const close = () => {

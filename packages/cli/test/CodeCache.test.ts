@@ -12,7 +12,7 @@ const program = () => {
   const start = (directory = folder) => {
     const [cache, module] = [new CodeCache(directory), { exports: {} }]
     const isFound = cache.load(module, source)
-    cache.keep()
+    cache.save()
     return [module.exports, isFound]
   }
   expect(start()).toEqual([1, false])

@@ -3,7 +3,6 @@ import { useMemo, useState } from "preact/hooks"
 import type { Success } from "./api/Calls.ts"
 import { useCall } from "./api/Hooks.ts"
 import { focusSearch, moveRow, useKeys } from "./Keys.ts"
-import { goTo, hrefOf, type Place, usePlace } from "./Place.ts"
 import { ClusterPage } from "./pages/Cluster.tsx"
 import { ConfigsPage } from "./pages/Configs.tsx"
 import { FibersPage } from "./pages/Fibers.tsx"
@@ -13,6 +12,7 @@ import { RequestsPage } from "./pages/Requests.tsx"
 import { TopicPage } from "./pages/Topic.tsx"
 import { TopicsPage } from "./pages/Topics.tsx"
 import { KeyForm, Problem } from "./parts/Notes.tsx"
+import { goTo, hrefOf, type Route, useRoute } from "./Route.ts"
 import { applyTheme, nextTheme, type Theme, themeOf } from "./Theme.ts"
 
 const PAGES = [
@@ -33,7 +33,7 @@ const KEYS = [
   ["?", "show this help"]
 ] as const
 
-function Page({ place }: { readonly place: Place }) {
+function Page({ place }: { readonly place: Route }) {
   const [page = "cluster", name, tab] = place
   if (page === "topics") return name === undefined ? <TopicsPage /> : <TopicPage key={name} topic={name} tab={tab} />
   if (page === "groups") return name === undefined ? <GroupsPage /> : <GroupPage key={name} group={name} />
@@ -43,16 +43,16 @@ function Page({ place }: { readonly place: Place }) {
   return <ClusterPage />
 }
 
-interface FrameProps {
+interface NavigationProps {
   readonly page: string
   readonly status: Success<"Status"> | undefined
   readonly help: boolean
   readonly onHelp: () => void
 }
 
-function Frame({ page: current, status, help, onHelp }: FrameProps) {
+function Navigation({ page: current, status, help, onHelp }: NavigationProps) {
   const [theme, setTheme] = useState<Theme>(themeOf)
-  const turn = () => {
+  const cycleTheme = () => {
     const next = nextTheme(theme)
     applyTheme(next)
     setTheme(next)
@@ -79,7 +79,7 @@ function Frame({ page: current, status, help, onHelp }: FrameProps) {
             <small>{status.version}</small>
           </p>
         )}
-        <button type="button" class="quiet" onClick={turn} title="Light, dark, or the system setting">
+        <button type="button" class="quiet" onClick={cycleTheme} title="Light, dark, or the system setting">
           theme: {theme}
         </button>
         <button type="button" class="quiet" onClick={onHelp} aria-expanded={help}>
@@ -104,7 +104,7 @@ const Help = () => (
 )
 
 export function App() {
-  const place = usePlace()
+  const place = useRoute()
   const status = useCall("Status", undefined, 5_000)
   const [help, setHelp] = useState(false)
   const keys = useMemo(
@@ -128,7 +128,7 @@ export function App() {
   }
   return (
     <>
-      <Frame page={place[0] ?? "cluster"} status={status.value} help={help} onHelp={() => setHelp(!help)} />
+      <Navigation page={place[0] ?? "cluster"} status={status.value} help={help} onHelp={() => setHelp(!help)} />
       <main>
         {status.error?.tag === "Gone" && <Problem error={status.error} />}
         {help && <Help />}

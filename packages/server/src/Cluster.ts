@@ -6,27 +6,27 @@
  */
 import { sharedAddresses } from "@chronik-effect/core/metadata/SharedAddresses.ts"
 import { isMember, maySend } from "@chronik-effect/core/node/Membership.ts"
-import { asksFirst } from "@chronik-effect/core/raft/Bootstrap.ts"
+import { campaignsFirst } from "@chronik-effect/core/raft/Bootstrap.ts"
 import { Deferred, Effect, Exit, Layer, Scope } from "effect"
 import { checkStoredAcls } from "./access/OpenPeerPort.ts"
 import { supervise } from "./actor/Supervisor.ts"
 import { serveTraces } from "./admin/traces/TraceTunnel.ts"
-import { NodeRefused, NodeRemoved, writeClusterFile } from "./cluster/ClusterFile.ts"
+import { BrokerLifecycle } from "./cluster/BrokerLifecycle.ts"
+import { ClusterBootstrap, SelfIdentity } from "./cluster/ClusterBootstrap.ts"
+import { NodeRejected, NodeRemoved, writeClusterFile } from "./cluster/ClusterFile.ts"
 import { ClusterHost } from "./cluster/ClusterHost.ts"
-import { damageOf, giveUpDirectory } from "./cluster/DamagedStart.ts"
-import { Formation, SelfIdentity } from "./cluster/Formation.ts"
-import { explainLongStart } from "./cluster/LongStart.ts"
+import { abandonDirectory, damageOf } from "./cluster/DamagedStart.ts"
 import { LostHistory } from "./cluster/LostHistory.ts"
-import { NodeLife } from "./cluster/NodeLife.ts"
-import { makeOldLives } from "./cluster/OldLives.ts"
-import { followRefills } from "./cluster/Refilling.ts"
-import { serveRefills } from "./cluster/RefillTunnel.ts"
+import { trackRebuilds } from "./cluster/RebuildProgress.ts"
+import { serveRebuildPlans } from "./cluster/RebuildTunnel.ts"
+import { explainSlowStartup } from "./cluster/SlowStartup.ts"
+import { makeStaleIncarnationCheck } from "./cluster/StaleIncarnations.ts"
 import { layerLogging } from "./config/Logging.ts"
 import { NodeConfig, type NodeConfigShape, type NodeConfigValues, type PeerSetting } from "./config/NodeConfig.ts"
 import { layerTransactionPeers } from "./coordinator/TransactionPeers.ts"
-import { beginSettling, directoryOf, type Ground, groundOf, layerIdentity, layerNode } from "./Layers.ts"
+import { directoryOf, layerIdentity, layerNode, type Platform, platformOf, startFlushing } from "./Layers.ts"
 import { liveBrokerViews } from "./metadata/ClusterView.ts"
-import { ControllerOrders } from "./metadata/ControllerOrders.ts"
+import { ControllerRequests } from "./metadata/ControllerRequests.ts"
 import { MetadataLog } from "./metadata/MetadataLog.ts"
 import { MetadataError } from "./metadata/MetadataState.ts"
 import { MetadataStore } from "./metadata/MetadataStore.ts"
@@ -34,10 +34,10 @@ import { KafkaListener } from "./network/KafkaListener.ts"
 import { KafkaPort } from "./network/KafkaPort.ts"
 import { layerPeerSecurity, peersUseTls } from "./network/PeerSecurity.ts"
 import type { RunningNode } from "./observe/StartReport.ts"
+import { layerNetworkPartition } from "./peer/NetworkPartition.ts"
 import * as PeerLinks from "./peer/PeerLinks.ts"
 import { PeerSwitch } from "./peer/PeerSwitch.ts"
 import { Peers, PeerTunnels } from "./peer/Peers.ts"
-import { layerSevered } from "./peer/Severed.ts"
 import { BatchProposer } from "./replication/BatchProposer.ts"
 import * as Partitions from "./replication/Partitions.ts"
 import { start } from "./Standalone.ts"
@@ -58,13 +58,15 @@ const layerPeers = (config: NodeConfigShape, peers: ReadonlyArray<PeerSetting>) 
       })
     )
   ).pipe(Layer.provide(peersUseTls(config) ? layerPeerSecurity(config) : Layer.empty))
-  const Reaching = Layer.effectDiscard(
+  const Connecting = Layer.effectDiscard(
     Effect.map(Peers, ({ reach }) => reach(peers.filter(({ node }) => node !== config.nodeId)))
   )
   const { dev } = config
-  return Reaching.pipe(
+  return Connecting.pipe(
     Layer.provideMerge(PeerSwitch.layer),
-    Layer.provideMerge(dev === undefined ? Links : layerSevered(dev.isCut).pipe(Layer.provideMerge(Links))),
+    Layer.provideMerge(
+      dev === undefined ? Links : layerNetworkPartition(dev.isPartitioned).pipe(Layer.provideMerge(Links))
+    ),
     Layer.provideMerge(
       SelfIdentity.layer(
         peers.map(({ node }) => node),
@@ -79,7 +81,7 @@ const layerMetadata = (config: NodeConfigShape, peers: ReadonlyArray<PeerSetting
   const directory = directoryOf(config)
   const Shared = Layer.unwrap(
     Effect.gen(function* () {
-      const { self, clusterId, bootstrap } = yield* Formation
+      const { self, clusterId, bootstrap } = yield* ClusterBootstrap
       const links = yield* Peers
       const host = yield* ClusterHost
       const network = {
@@ -97,7 +99,7 @@ const layerMetadata = (config: NodeConfigShape, peers: ReadonlyArray<PeerSetting
       const { shared, image } = yield* MetadataStore
       if (shared === undefined) return yield* Effect.die("the metadata log of a cluster is shared")
       const { log } = shared
-      const isOld = makeOldLives(log, image)
+      const isOld = makeStaleIncarnationCheck(log, image)
       const history = yield* LostHistory
       incoming.raft = (message) => {
         const sender = incoming.senders.get(message.from.node)
@@ -105,20 +107,20 @@ const layerMetadata = (config: NodeConfigShape, peers: ReadonlyArray<PeerSetting
       }
       incoming.accepts = (from, message) => maySend({ image, configuration: log.configuration }, from, message)
       incoming.forwards = shared.receive
-      for (const question of incoming.earlyQuestions.values()) log.step(question)
-      incoming.earlyQuestions.clear()
+      for (const question of incoming.earlyPreVotes.values()) log.step(question)
+      incoming.earlyPreVotes.clear()
       const links = yield* Peers
-      incoming.greeted = () => {
-        if (log.leader() === undefined && asksFirst(log.configuration(), config.nodeId, links.isConnected))
+      incoming.identified = () => {
+        if (log.leader() === undefined && campaignsFirst(log.configuration(), config.nodeId, links.isConnected))
           log.campaign()
       }
-      incoming.greeted()
+      incoming.identified()
     })
   )
   return Listening.pipe(
     Layer.provideMerge(LostHistory.layer),
     Layer.provideMerge(Shared),
-    Layer.provideMerge(Formation.layer({ directory, voters: peers.map(({ node }) => node) })),
+    Layer.provideMerge(ClusterBootstrap.layer({ directory, voters: peers.map(({ node }) => node) })),
     Layer.provideMerge(ClusterHost.layer),
     Layer.provideMerge(layerPeers(config, peers))
   )
@@ -136,19 +138,19 @@ const Replicas = Layer.unwrap(Effect.map(ClusterHost, Partitions.layerReplicated
 )
 
 /** The parts of the broker lifecycle that the code running the node needs. */
-export interface Life {
+export interface Lifecycle {
   /** Transfers the node's leaderships. Does nothing until the node has joined the cluster. */
   leave: (timeoutMs: number) => Effect.Effect<void>
-  readonly refused: Deferred.Deferred<string>
+  readonly rejected: Deferred.Deferred<string>
 }
 
 /** Lets the handlers send requests to the controller without depending on the broker lifecycle. */
-const Orders = Layer.effect(
-  ControllerOrders,
-  Effect.map(NodeLife, ({ order }) => ControllerOrders.of({ order }))
+const ControllerRequestsLayer = Layer.effect(
+  ControllerRequests,
+  Effect.map(BrokerLifecycle, ({ request }) => ControllerRequests.of({ request }))
 )
 
-export const makeLife = (): Life => ({ leave: () => Effect.void, refused: Deferred.makeUnsafe<string>() })
+export const makeLifecycle = (): Lifecycle => ({ leave: () => Effect.void, rejected: Deferred.makeUnsafe<string>() })
 
 /** The part of a shutdown that may be spent on leadership transfers. */
 const LEAVE_MS = 1_000
@@ -172,12 +174,12 @@ const warnOfSharedAddresses = Effect.fnUntraced(function* ({ nodeId, listeners }
   }
 })
 
-const layerRegistration = (config: NodeConfigShape, life: Life) => {
+const layerRegistration = (config: NodeConfigShape, lifecycle: Lifecycle) => {
   const directory = directoryOf(config)
   /** Marks the data directory so that no node starts on it again. */
-  const noted = <E>(mark: { readonly refused: true } | { readonly removed: true }, error: E) =>
+  const markUnusable = <E>(mark: { readonly rejected: true } | { readonly removed: true }, error: E) =>
     Effect.gen(function* () {
-      const { clusterId } = yield* Formation
+      const { clusterId } = yield* ClusterBootstrap
       // The node stops even if this fails: nothing else would stop a node that the cluster no longer talks to.
       yield* Effect.catch(writeClusterFile(directory, { clusterId, voters: [], ...mark }), ({ message }) =>
         Effect.logWarning(`Cannot mark ${directory} as unusable. Do not start a node on it again. ${message}`)
@@ -186,21 +188,21 @@ const layerRegistration = (config: NodeConfigShape, life: Life) => {
     })
   return Layer.effectDiscard(
     Effect.gen(function* () {
-      const node = yield* NodeLife
+      const node = yield* BrokerLifecycle
       const { failure } = yield* BatchProposer
       const metadata = yield* MetadataStore
-      const refused = noted({ refused: true }, new NodeRefused({ directory }))
-      const removed = noted({ removed: true }, new NodeRemoved({ directory, node: config.nodeId }))
+      const rejected = markUnusable({ rejected: true }, new NodeRejected({ directory }))
+      const removed = markUnusable({ removed: true }, new NodeRemoved({ directory, node: config.nodeId }))
       const history = yield* LostHistory
       history.logsRead((yield* PartitionStores).latestEpoch)
       const ended = Effect.raceAllFirst([
-        Effect.andThen(node.refused, refused),
+        Effect.andThen(node.refused, rejected),
         Effect.andThen(node.removed, removed),
         history.forked
       ])
       // A disk failure at this point fails the start. Otherwise the node would wait forever to register.
-      const unwanted = yield* Effect.raceAllFirst([
-        Effect.as(explainLongStart(config, node.registered), undefined),
+      const startError = yield* Effect.raceAllFirst([
+        Effect.as(explainSlowStartup(config, node.registered), undefined),
         ended,
         Effect.flatMap(failure, Effect.fail),
         Effect.flatMap(
@@ -208,39 +210,43 @@ const layerRegistration = (config: NodeConfigShape, life: Life) => {
           (reason) => new MetadataError({ reason: "stopped", message: `This node cannot start: ${reason}` })
         )
       ])
-      if (unwanted !== undefined) return yield* unwanted
+      if (startError !== undefined) return yield* startError
       yield* checkStoredAcls(config)
-      life.leave = node.leave
+      lifecycle.leave = node.leave
       yield* warnOfSharedAddresses(config)
-      yield* beginSettling
-      yield* followRefills(directory)
+      yield* startFlushing
+      yield* trackRebuilds(directory)
       yield* supervise(
         { name: "membership", waits: { deferred: "rejection by the cluster" }, restart: "never" },
-        Effect.map(ended, (error) => Deferred.doneUnsafe(life.refused, Exit.succeed(error.message)))
+        Effect.map(ended, (error) => Deferred.doneUnsafe(lifecycle.rejected, Exit.succeed(error.message)))
       )
     })
-  ).pipe(Layer.provideMerge(Orders), Layer.provideMerge(layerTransactionPeers), Layer.provideMerge(NodeLife.layer))
+  ).pipe(
+    Layer.provideMerge(ControllerRequestsLayer),
+    Layer.provideMerge(layerTransactionPeers),
+    Layer.provideMerge(BrokerLifecycle.layer)
+  )
 }
 
 /** The services that other members can call over the peer port. */
 const TunnelServices = Layer.effectDiscard(
   Effect.gen(function* () {
-    const { connectInside } = yield* KafkaListener
+    const { connectInProcess } = yield* KafkaListener
     const { image } = yield* MetadataStore
     const { quorum } = yield* MetadataLog
     const traces = yield* serveTraces
-    const refills = yield* serveRefills
+    const refills = yield* serveRebuildPlans
     const { serve } = yield* PeerTunnels
     serve((from, kind, handlers) => {
       if (!isMember({ image, configuration: () => quorum().configuration }, from)) return undefined
       if (kind === "refill") return refills(from, handlers)
-      return kind === "kafka" ? connectInside(nodePrincipal(from), handlers) : traces(handlers)
+      return kind === "kafka" ? connectInProcess(nodePrincipal(from), handlers) : traces(handlers)
     })
   })
 )
 
 /** Builds a layer so that the build can be retried: on failure, all of its parts are closed first. */
-const buildAnew = <A, E, R>(layer: Layer.Layer<A, E, R>) =>
+const buildRetryable = <A, E, R>(layer: Layer.Layer<A, E, R>) =>
   Effect.flatMap(Effect.flatMap(Effect.scope, Scope.fork), (scope) =>
     Effect.onError(Layer.buildWithScope(Layer.fresh(layer), scope), (cause) =>
       Scope.close(scope, Exit.failCause(cause))
@@ -248,22 +254,26 @@ const buildAnew = <A, E, R>(layer: Layer.Layer<A, E, R>) =>
   )
 
 /** A cluster node with the given configuration. If its files are damaged, it starts a second time without them. */
-export const layerAmong = (config: NodeConfigShape, life: Life, ground: Ground = groundOf(config)) => {
+export const layerClusterNode = (
+  config: NodeConfigShape,
+  lifecycle: Lifecycle,
+  platform: Platform = platformOf(config)
+) => {
   const peers = config.peers ?? []
   const directory = directoryOf(config)
-  const Registration = layerRegistration(config, life)
-  const Node = layerNode(config, { Metadata: layerMetadata(config, peers), Replicas, Registration }, ground)
-  const start = buildAnew(Layer.provideMerge(TunnelServices, Node))
-  const Asking = layerPeers(config, peers).pipe(
-    Layer.provideMerge(layerIdentity(config, ground)),
-    Layer.provideMerge(ground.disk)
+  const Registration = layerRegistration(config, lifecycle)
+  const Node = layerNode(config, { Metadata: layerMetadata(config, peers), Replicas, Registration }, platform)
+  const start = buildRetryable(Layer.provideMerge(TunnelServices, Node))
+  const PeerAccess = layerPeers(config, peers).pipe(
+    Layer.provideMerge(layerIdentity(config, platform)),
+    Layer.provideMerge(platform.disk)
   )
   return Layer.effectContext(
     Effect.catch(start, (error) =>
       Effect.gen(function* () {
         const damage = damageOf(error)
         if (damage === undefined) return yield* Effect.fail(error)
-        yield* Effect.provide(giveUpDirectory(directory, peers, damage), Layer.fresh(Asking))
+        yield* Effect.provide(abandonDirectory(directory, peers, damage), Layer.fresh(PeerAccess))
         return yield* start
       })
     )
@@ -271,20 +281,20 @@ export const layerAmong = (config: NodeConfigShape, life: Life, ground: Ground =
 }
 
 /** A complete cluster node as a layer. It accepts clients once the layer is built. */
-const layer = (values: Partial<NodeConfigValues>, life: Life) =>
-  Layer.unwrap(Effect.map(NodeConfig, (config) => layerAmong(config, life))).pipe(
+const layer = (values: Partial<NodeConfigValues>, lifecycle: Lifecycle) =>
+  Layer.unwrap(Effect.map(NodeConfig, (config) => layerClusterNode(config, lifecycle))).pipe(
     Layer.provideMerge(NodeConfig.layer(values)),
     Layer.provide(layerLogging({ logFormat: values.logFormat ?? "pretty", logLevel: values.logLevel ?? "info" }))
   )
 
 export const startCluster = async (values: NodeConfigValues): Promise<RunningNode> => {
-  const life = makeLife()
-  const node = await start(values, layer(values, life))
+  const lifecycle = makeLifecycle()
+  const node = await start(values, layer(values, lifecycle))
   let closing: Promise<void> | undefined
   return {
     ...node,
-    failed: Promise.race([node.failed, Effect.runPromise(Deferred.await(life.refused))]),
+    failed: Promise.race([node.failed, Effect.runPromise(Deferred.await(lifecycle.rejected))]),
     // Leadership is transferred first, so that clients find the new leaders while the old leader still responds.
-    close: () => (closing ??= Effect.runPromise(life.leave(LEAVE_MS)).then(node.close))
+    close: () => (closing ??= Effect.runPromise(lifecycle.leave(LEAVE_MS)).then(node.close))
   }
 }

@@ -2,7 +2,7 @@ import { clientAuthOf } from "@chronik-effect/core/config/ListenerConfig.ts"
 import { Context, Effect, Layer } from "effect"
 import * as AccessControl from "./access/AccessControl.ts"
 import { Deadlines } from "./actor/Deadlines.ts"
-import type { Door, NodeServices } from "./admin/AdminServer.ts"
+import type { NodeRef, NodeServices } from "./admin/AdminServer.ts"
 import { layerClusterEvents } from "./cluster/ClusterEvents.ts"
 import { isOpen, usesSasl, usesTls } from "./config/Listeners.ts"
 import { NodeConfig, type NodeConfigShape } from "./config/NodeConfig.ts"
@@ -10,10 +10,10 @@ import { VERSION } from "./config/Version.ts"
 import { DIRECTORY_STEPS } from "./coordinator/DirectorySteps.ts"
 import { GroupCoordinator } from "./coordinator/GroupCoordinator.ts"
 import { ProducerIds } from "./coordinator/ProducerIds.ts"
-import { layerTransactionAnswers } from "./coordinator/TransactionAnswers.ts"
 import { TransactionCoordinator } from "./coordinator/TransactionCoordinator.ts"
-import { TransactionEnrolment } from "./coordinator/TransactionEnrolment.ts"
+import { layerTransactionHandlers } from "./coordinator/TransactionHandlers.ts"
 import { TransactionMarkers } from "./coordinator/TransactionMarkers.ts"
+import { TransactionVerification } from "./coordinator/TransactionVerification.ts"
 import { layerHandlers } from "./handlers/Handlers.ts"
 import { compress, decompress } from "./io/Compression.ts"
 import { type DescriptorShares, shareDescriptors } from "./io/Descriptors.ts"
@@ -24,7 +24,7 @@ import * as DiskNode from "./io/DiskNode.ts"
 import { memoryBytes, openFilesMax } from "./io/Host.ts"
 import { MetadataLog, START_BLOCKS } from "./metadata/MetadataLog.ts"
 import { MetadataStore } from "./metadata/MetadataStore.ts"
-import { METADATA_STREAM } from "./metadata/RaftFrames.ts"
+import { METADATA_LOG_ID } from "./metadata/RaftRecords.ts"
 import { layerStoreChanges } from "./metadata/StoreChanges.ts"
 import { AdminPort } from "./network/AdminPort.ts"
 import { makeListenerCertificates } from "./network/Certificates.ts"
@@ -36,7 +36,7 @@ import { FiberRegistry, Fibers } from "./observe/Fibers.ts"
 import { MeasureSet, Measures } from "./observe/Measures.ts"
 import { NodeHealth, ProblemList } from "./observe/NodeHealth.ts"
 import { FlightRecorder, Recorder } from "./observe/Recorder.ts"
-import { tellSlowRequests } from "./observe/SlowRequests.ts"
+import { reportSlowRequests } from "./observe/SlowRequests.ts"
 import type { StartReport } from "./observe/StartReport.ts"
 import { ClientQuotas } from "./quota/ClientQuotas.ts"
 import * as BatchProposer from "./replication/BatchProposer.ts"
@@ -47,8 +47,8 @@ import * as Scrub from "./storage/cleaning/Scrub.ts"
 import { expectedWalEnd, expectFiles, expectNoFiles } from "./storage/directory/ExpectedFiles.ts"
 import { migrate } from "./storage/directory/Migration.ts"
 import { NodeIdentity } from "./storage/directory/NodeIdentity.ts"
+import * as Flusher from "./storage/flush/Flusher.ts"
 import * as PartitionStores from "./storage/log/PartitionStores.ts"
-import * as Settler from "./storage/settling/Settler.ts"
 import { Wal, type WalOptions } from "./storage/wal/Wal.ts"
 import * as WalLayer from "./storage/wal/WalLayer.ts"
 
@@ -70,18 +70,18 @@ export class Started extends Context.Service<
 >()("chronik/Started") {}
 
 /** Wires the layers together: notifies them when the WAL has made data durable and when it seals a segment. */
-const Connections = Layer.effectDiscard(
+const WalNotifications = Layer.effectDiscard(
   Effect.gen(function* () {
     const proposer = yield* BatchProposer.BatchProposer
     const log = yield* MetadataLog
-    const settler = yield* Settler.Settler
+    const flusher = yield* Flusher.Flusher
     const metadata = yield* MetadataStore
-    proposer.register(METADATA_STREAM, { durable: log.durable, failed: log.failed })
+    proposer.register(METADATA_LOG_ID, { durable: log.durable, failed: log.failed })
     // In a cluster, the metadata log has already started writing.
     log.durable()
     proposer.onSealed(log.sealed)
-    proposer.onSealed(settler.sealed)
-    settler.dependent("metadata", (segment) => metadata.settle(segment))
+    proposer.onSealed(flusher.sealed)
+    flusher.dependent("metadata", (segment) => metadata.releaseSegment(segment))
   })
 )
 
@@ -200,7 +200,7 @@ const layerListener = ({ broker, listeners }: NodeConfigShape, descriptors: Desc
         connectionRates: () => connectionRatesOf(metadata.brokerConfig(), listeners),
         inFlightBytesMax: inFlightBytesMaxOf(broker),
         connectionsMaxIdleMs: broker.integer("connections.max.idle.ms"),
-        strangerBytesMax: broker.integer("sasl.server.max.receive.size")
+        unauthenticatedBytesMax: broker.integer("sasl.server.max.receive.size")
       })
     )
   )
@@ -218,12 +218,12 @@ const layerPort = (config: NodeConfigShape) => {
 }
 
 /** SASL authentication, loaded only if a listener uses it. */
-const layerDoorkeeping = (config: NodeConfigShape) =>
+const layerSaslIfUsed = (config: NodeConfigShape) =>
   config.listeners.some(({ protocol }) => usesSasl(protocol))
     ? Layer.unwrap(
         Effect.promise(async () => {
-          const { layerDoorkeeping } = await import("./security/Doorkeeping.ts")
-          return layerDoorkeeping(config.durability === "ephemeral" ? undefined : config.dataDir)
+          const { layerAuthentication } = await import("./security/Authentication.ts")
+          return layerAuthentication(config.durability === "ephemeral" ? undefined : config.dataDir)
         })
       )
     : Layer.empty
@@ -233,23 +233,23 @@ export const directoryOf = (config: NodeConfigShape): string =>
   config.durability === "ephemeral" ? MEMORY_DIRECTORY : config.dataDir
 
 /** Deletes the leftovers of unassigned partitions and starts the flusher. All partitions must be open. */
-export const beginSettling = Effect.gen(function* () {
+export const startFlushing = Effect.gen(function* () {
   const metadata = yield* MetadataStore
   const stores = yield* PartitionStores.PartitionStores
-  const settler = yield* Settler.Settler
+  const flusher = yield* Flusher.Flusher
   const image = metadata.image()
   const { nodeId } = yield* NodeConfig
   for (const { name, topicId, partitions } of image.topics()) {
-    for (const { partition, stream, replicas } of partitions) {
-      if (!replicas.includes(nodeId)) stores.dropRemains({ topic: name, topicId, partition, stream }, image.offset)
+    for (const { partition, logId, replicas } of partitions) {
+      if (!replicas.includes(nodeId)) stores.dropRemains({ topic: name, topicId, partition, logId }, image.offset)
     }
   }
   stores.sweep((topicId) => image.topicById(topicId) !== undefined)
-  settler.begin()
+  flusher.start()
 })
 
 /** The platform that a node runs on: this host, unless a simulation supplies another. */
-export interface Ground {
+export interface Platform {
   readonly disk: Layer.Layer<Disk>
   /** Whether to lock the data directory, because another process could use it. */
   readonly locks: boolean
@@ -258,10 +258,10 @@ export interface Ground {
   /** Overrides of the WAL's sizes, for small logs. */
   readonly wal?: Partial<Omit<WalOptions, "directory" | "durability" | "startBlocks" | "lockLost">>
   /** Overrides the batch size at which batches are written directly to segment files. */
-  readonly placedBytesMin?: number
+  readonly directBytesMin?: number
 }
 
-export const groundOf = (config: NodeConfigShape): Ground => {
+export const platformOf = (config: NodeConfigShape): Platform => {
   const ephemeral = config.durability === "ephemeral"
   return {
     disk: ephemeral ? DiskMemory.layer : DiskNode.layer,
@@ -271,7 +271,7 @@ export const groundOf = (config: NodeConfigShape): Ground => {
   }
 }
 
-export const layerIdentity = (config: NodeConfigShape, { locks }: Ground) =>
+export const layerIdentity = (config: NodeConfigShape, { locks }: Platform) =>
   NodeIdentity.layer({
     directory: directoryOf(config),
     nodeId: config.nodeId,
@@ -280,7 +280,7 @@ export const layerIdentity = (config: NodeConfigShape, { locks }: Ground) =>
     hasPeers: config.peers !== undefined
   })
 
-const layerWal = (config: NodeConfigShape, ground: Ground) =>
+const layerWal = (config: NodeConfigShape, platform: Platform) =>
   Layer.effect(
     Wal,
     Effect.gen(function* () {
@@ -290,7 +290,7 @@ const layerWal = (config: NodeConfigShape, ground: Ground) =>
       const isDurable = config.durability === "durable"
       const expectedEnd = hasPeers ? yield* expectedWalEnd(directory) : undefined
       const wal = yield* WalLayer.make({
-        ...ground.wal,
+        ...platform.wal,
         directory: `${directory}/wal`,
         durability: config.durability,
         startBlocks: WAL_START_BLOCKS,
@@ -306,22 +306,22 @@ const layerWal = (config: NodeConfigShape, ground: Ground) =>
   )
 
 /** The admin port. Its server is loaded on the first connection. */
-const layerAdminPort = ({ admin }: NodeConfigShape, door: Door) =>
+const layerAdminPort = ({ admin }: NodeConfigShape, nodeRef: NodeRef) =>
   AdminPort.layer(async () => {
     const { makeAdminServer } = await import("./admin/AdminServer.ts")
-    return makeAdminServer(typeof admin === "object" ? admin : {}, door)
+    return makeAdminServer(typeof admin === "object" ? admin : {}, nodeRef)
   })
 
 /** Makes the node's services available to the admin port, from the moment clients are served until the node stops. */
-const layerOpenDoor = (door: Door) =>
+const layerExposeToAdmin = (nodeRef: NodeRef) =>
   Layer.effectDiscard(
     Effect.gen(function* () {
       const { admin } = yield* NodeConfig
       if (typeof admin === "object") admin.generated?.onServing()
-      door.node = yield* Effect.context<NodeServices>()
+      nodeRef.node = yield* Effect.context<NodeServices>()
       yield* Effect.addFinalizer(() =>
         Effect.sync(() => {
-          door.node = undefined
+          nodeRef.node = undefined
         })
       )
     })
@@ -353,15 +353,15 @@ const Observed = Layer.mergeAll(
     Effect.sync(() => {
       const events = new EventLog()
       const recorder = new Recorder()
-      tellSlowRequests(recorder, events)
+      reportSlowRequests(recorder, events)
       return Context.make(Events, events).pipe(Context.add(FlightRecorder, recorder))
     })
   )
 )
 
 /** The group and transaction coordinators. */
-const Coordinators = layerTransactionAnswers.pipe(
-  Layer.provideMerge(TransactionEnrolment.layer),
+const Coordinators = layerTransactionHandlers.pipe(
+  Layer.provideMerge(TransactionVerification.layer),
   Layer.provideMerge(TransactionCoordinator.layer),
   Layer.provideMerge(TransactionMarkers.layer),
   Layer.provideMerge(Layer.merge(GroupCoordinator.layer, ProducerIds.layer))
@@ -371,34 +371,34 @@ const Coordinators = layerTransactionAnswers.pipe(
 export const layerNode = <OM, EM, RM, EP, RP, OR, ER, RR>(
   config: NodeConfigShape,
   { Metadata, Replicas, Registration }: NodeParts<OM, EM, RM, EP, RP, OR, ER, RR>,
-  ground: Ground = groundOf(config)
+  platform: Platform = platformOf(config)
 ) => {
-  const { descriptors } = ground
+  const { descriptors } = platform
   const directory = directoryOf(config)
   const { broker } = config
-  const door: Door = { node: undefined }
+  const nodeRef: NodeRef = { node: undefined }
   const Base = Layer.mergeAll(
-    layerAdminPort(config, door),
-    ground.disk,
+    layerAdminPort(config, nodeRef),
+    platform.disk,
     Deadlines.layer,
     BatchProposer.layer,
     layerPort(config)
   )
-  const Storage = layerWal(config, ground).pipe(Layer.provideMerge(layerIdentity(config, ground)))
+  const Storage = layerWal(config, platform).pipe(Layer.provideMerge(layerIdentity(config, platform)))
   const Logs = Layer.mergeAll(
     Cleaning,
     Scrubbing,
     Retention.layer({ checkIntervalMs: broker.integer("log.retention.check.interval.ms") })
   ).pipe(
-    Layer.provideMerge(Settler.layer),
+    Layer.provideMerge(Flusher.layer),
     Layer.provideMerge(
       PartitionStores.layer({
         dataDir: directory,
         decompress,
         hasPeers: config.peers !== undefined,
-        warmBytes: ground.memoryBytes * WARM_SHARE,
-        producerBytesMax: ground.memoryBytes * PRODUCERS_SHARE,
-        ...(ground.placedBytesMin === undefined ? {} : { placedBytesMin: ground.placedBytesMin }),
+        warmBytes: platform.memoryBytes * WARM_SHARE,
+        producerBytesMax: platform.memoryBytes * PRODUCERS_SHARE,
+        ...(platform.directBytesMin === undefined ? {} : { directBytesMin: platform.directBytesMin }),
         ...(descriptors === undefined ? {} : { openFilesMax: descriptors.segmentFiles })
       })
     )
@@ -408,14 +408,14 @@ export const layerNode = <OM, EM, RM, EP, RP, OR, ER, RR>(
     Layer.provideMerge(layerMigration(directory)),
     Layer.provideMerge(Registration)
   )
-  return Layer.merge(layerOpenDoor(door), layerOtlp(config)).pipe(
+  return Layer.merge(layerExposeToAdmin(nodeRef), layerOtlp(config)).pipe(
     Layer.provideMerge(Layer.effect(Started, makeStarted)),
-    Layer.provideMerge(layerListener(config, descriptors).pipe(Layer.provide(layerDoorkeeping(config)))),
+    Layer.provideMerge(layerListener(config, descriptors).pipe(Layer.provide(layerSaslIfUsed(config)))),
     Layer.provideMerge(Serving),
     Layer.provideMerge(ClientQuotas.layer),
     Layer.provideMerge(AccessControl.layer),
     Layer.provideMerge(Replicas),
-    Layer.provideMerge(Layer.merge(Connections, layerClusterEvents)),
+    Layer.provideMerge(Layer.merge(WalNotifications, layerClusterEvents)),
     Layer.provideMerge(Logs),
     Layer.provideMerge(layerStoreChanges.pipe(Layer.provideMerge(Metadata))),
     Layer.provideMerge(Storage),

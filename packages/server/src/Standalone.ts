@@ -10,8 +10,8 @@ import { incarnationOf } from "@chronik-effect/core/metadata/Incarnation.ts"
 import { Cause, Context, Data, Effect, Exit, Layer, Random, Scope } from "effect"
 import { layerLogging } from "./config/Logging.ts"
 import { NodeConfig, type NodeConfigShape, type NodeConfigValues } from "./config/NodeConfig.ts"
-import { monotonicMicros } from "./io/Turn.ts"
-import { beginSettling, directoryOf, type Ground, layerNode, Started } from "./Layers.ts"
+import { monotonicMicros } from "./io/EventLoopTick.ts"
+import { directoryOf, layerNode, type Platform, Started, startFlushing } from "./Layers.ts"
 import { MetadataLog } from "./metadata/MetadataLog.ts"
 import { MetadataStore } from "./metadata/MetadataStore.ts"
 import { AdminPort } from "./network/AdminPort.ts"
@@ -22,7 +22,7 @@ import { NodeIdentity } from "./storage/directory/NodeIdentity.ts"
 import { Wal } from "./storage/wal/Wal.ts"
 
 /** The metadata rejects this node: its data directory is older than the state that the cluster has seen from it. */
-class RegistrationRefused extends Data.TaggedError("RegistrationRefused")<{ readonly reason: string }> {
+class RegistrationRejected extends Data.TaggedError("RegistrationRefused")<{ readonly reason: string }> {
   override get message() {
     return `The node cannot register: ${this.reason} A data directory restored from an old copy must be reformatted.`
   }
@@ -49,12 +49,12 @@ const Registration = Layer.effectDiscard(
       endpoints: [...port.endpoints, ...(yield* AdminPort).endpoints],
       rack: config.broker.text("broker.rack") ?? null
     })
-    if (registered._tag === "Rejected") return yield* new RegistrationRefused({ reason: registered.message })
+    if (registered._tag === "Rejected") return yield* new RegistrationRejected({ reason: registered.message })
     if (config.durability === "unsafe-no-fsync" && !(yield* Wal).recovered.cleanStop) {
       // Acknowledged records may be lost. A new leader epoch lets clients detect that the log was truncated.
       yield* Effect.forEach(decideElectionsAfterRestart(metadata.image(), config.nodeId), propose)
     }
-    yield* beginSettling
+    yield* startFlushing
   })
 )
 
@@ -73,12 +73,16 @@ const layerMetadata = (directory: string) =>
   )
 
 /** A standalone node with the given configuration. */
-export const layerAlone = (config: NodeConfigShape, ground?: Ground) =>
-  layerNode(config, { Metadata: layerMetadata(directoryOf(config)), Replicas: Partitions.layer, Registration }, ground)
+export const layerStandaloneNode = (config: NodeConfigShape, platform?: Platform) =>
+  layerNode(
+    config,
+    { Metadata: layerMetadata(directoryOf(config)), Replicas: Partitions.layer, Registration },
+    platform
+  )
 
 /** A complete standalone node as a layer. It accepts clients once the layer is built. */
 export const layer = (values: Partial<NodeConfigValues>) =>
-  Layer.unwrap(Effect.map(NodeConfig, (config) => layerAlone(config))).pipe(
+  Layer.unwrap(Effect.map(NodeConfig, (config) => layerStandaloneNode(config))).pipe(
     Layer.provideMerge(NodeConfig.layer(values)),
     Layer.provide(layerLogging({ logFormat: values.logFormat ?? "pretty", logLevel: values.logLevel ?? "info" }))
   )

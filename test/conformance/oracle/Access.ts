@@ -4,7 +4,7 @@
  *
  * Without SASL, every client is User:ANONYMOUS, so the ACLs distinguish clients by their loopback source address. The
  * default address is allowed everything by the first ACLs, because the brokers also connect to themselves from it. With
- * SASL (`Logins.ts`), the two clients are User:admin and User:guest.
+ * SASL (`ScramUsers.ts`), the two clients are User:admin and User:guest.
  */
 import { Prng } from "@chronik-effect/core/base/Prng.ts"
 import { apis } from "@chronik-effect/core/protocol/ApiKeys.ts"
@@ -18,8 +18,8 @@ import { DeleteAclsApi } from "@chronik-effect/core/protocol/messages/31_DeleteA
 import { ResourceType } from "@chronik-effect/core/security/Acl.ts"
 import { SAMPLES } from "../../access/Samples.ts"
 import type { Findings } from "./Findings.ts"
-import { askAsStrangers, logsIn, makeUsers } from "./Logins.ts"
 import { Run } from "./Run.ts"
+import { createUsers, enableAuthentication, sendUnauthenticated } from "./ScramUsers.ts"
 import type { Side } from "./Wire.ts"
 
 export const AUTHORIZED: Readonly<Record<string, string>> = {
@@ -37,7 +37,7 @@ interface Guest {
 }
 
 const GUEST: Guest = { on: "127.0.0.2 guest", principal: "User:ANONYMOUS", host: "127.0.0.2" }
-const USUAL: Guest = { ...GUEST, on: "main", host: "127.0.0.1" }
+const DEFAULT_CLIENT: Guest = { ...GUEST, on: "main", host: "127.0.0.1" }
 const USER: Guest = { on: "guest", principal: "User:guest", host: "*" }
 const { TOPIC, GROUP, TRANSACTIONAL_ID, CLUSTER } = ResourceType
 const NAMED = [TOPIC, GROUP, TRANSACTIONAL_ID]
@@ -71,7 +71,7 @@ const aclsOf = ({ principal, host }: Guest) => ({
   permissionType: 1
 })
 
-class Scene {
+class Scenario {
   readonly run: Run
   readonly names: ReadonlyArray<string>
   readonly #ids = new Map<string, string>()
@@ -86,14 +86,14 @@ class Scene {
     const { run } = this
     // Uses up Kafka's first producer id, 0, which error responses also use to mean "none".
     const first = { transactionalId: null, transactionTimeoutMs: 10_000 }
-    await run.settle("the first producer", InitProducerIdApi, first, ({ errorCode }) => errorCode === 0, 4)
+    await run.waitUntil("the first producer", InitProducerIdApi, first, ({ errorCode }) => errorCode === 0, 4)
     for (const name of this.names) {
       const topic = { name, numPartitions: 1, replicationFactor: 1 }
-      const { answer } = await run.ask(CreateTopicsApi, { topics: [topic], timeoutMs: 20_000 }, { version: 7 })
-      this.#ids.set(name, answer!.topics[0]!.topicId)
+      const { response } = await run.ask(CreateTopicsApi, { topics: [topic], timeoutMs: 20_000 }, { version: 7 })
+      this.#ids.set(name, response!.topics[0]!.topicId)
       for (const keyType of [0, 1]) {
         const asked = { keyType, coordinatorKeys: [name] }
-        await run.settle(
+        await run.waitUntil(
           "a coordinator",
           FindCoordinatorApi,
           asked,
@@ -102,7 +102,7 @@ class Scene {
         )
       }
       const commit = { groupId: name, topics: [{ name, partitions: [{ partitionIndex: 0, committedOffset: 0 }] }] }
-      const committed = run.settle(
+      const committed = run.waitUntil(
         "a commit",
         OffsetCommitApi,
         commit,
@@ -111,23 +111,23 @@ class Scene {
       )
       const producer = { transactionalId: name, transactionTimeoutMs: 10_000 }
       await committed
-      await run.settle("a producer", InitProducerIdApi, producer, ({ errorCode }) => errorCode === 0, 4)
+      await run.waitUntil("a producer", InitProducerIdApi, producer, ({ errorCode }) => errorCode === 0, 4)
     }
   }
 
   async allow(who: Guest, rights: ReadonlyArray<Right>): Promise<void> {
     await this.run.ask(CreateAclsApi, { creations: rights.map((right) => creation(who, right)) })
-    await this.settled(who, rights.length)
+    await this.waitForAcls(who, rights.length)
   }
 
-  async take(who: Guest): Promise<void> {
+  async revoke(who: Guest): Promise<void> {
     await this.run.ask(DeleteAclsApi, { filters: [aclsOf(who)] })
-    await this.settled(who, 0)
+    await this.waitForAcls(who, 0)
   }
 
   /** Waits for the ACLs, which a Kafka broker sees a moment after its controller. */
-  private async settled(who: Guest, count: number): Promise<void> {
-    await this.run.settle(
+  private async waitForAcls(who: Guest, count: number): Promise<void> {
+    await this.run.waitUntil(
       `${count} ACLs`,
       DescribeAclsApi,
       aclsOf(who),
@@ -136,7 +136,7 @@ class Scene {
   }
 
   /** Calls every API as this client. */
-  async askAll({ on }: Guest): Promise<void> {
+  async callAll({ on }: Guest): Promise<void> {
     for (const [key, sample] of SAMPLES) {
       const api = apis.get(key)!
       const offered = this.run.offered.get(key)
@@ -152,7 +152,7 @@ class Scene {
   }
 }
 
-export const playAccess = async (sides: {
+export const runAccessScenario = async (sides: {
   readonly kafka: Side
   readonly ours: Side
   readonly findings: Findings
@@ -162,22 +162,25 @@ export const playAccess = async (sides: {
   readonly logins?: { readonly kafka: number; readonly ours: number } | undefined
 }): Promise<void> => {
   const run = new Run(1, new Prng(1), sides.kafka, sides.ours, sides.findings)
-  await run.learn()
+  await run.negotiateVersions()
   const guest = sides.logins === undefined ? GUEST : USER
   if (sides.logins !== undefined) {
-    await makeUsers(run)
-    await Promise.all([logsIn(sides.kafka, sides.logins.kafka), logsIn(sides.ours, sides.logins.ours)])
-    await askAsStrangers(run)
+    await createUsers(run)
+    await Promise.all([
+      enableAuthentication(sides.kafka, sides.logins.kafka),
+      enableAuthentication(sides.ours, sides.logins.ours)
+    ])
+    await sendUnauthenticated(run)
   }
   const [mine, other] = [`mine${sides.tag}`, `other${sides.tag}`]
-  const scene = new Scene(run, [mine, other])
-  await scene.prepare()
-  if (sides.logins === undefined) await scene.allow(USUAL, EVERYTHING)
-  await scene.askAll(guest)
+  const scenario = new Scenario(run, [mine, other])
+  await scenario.prepare()
+  if (sides.logins === undefined) await scenario.allow(DEFAULT_CLIENT, EVERYTHING)
+  await scenario.callAll(guest)
   const some = NAMED.map((resourceType) => ({ resourceType, resourceName: mine }))
-  await scene.allow(guest, some)
-  await scene.askAll(guest)
-  await scene.take(guest)
-  await scene.allow(guest, EVERYTHING)
-  await scene.askAll(guest)
+  await scenario.allow(guest, some)
+  await scenario.callAll(guest)
+  await scenario.revoke(guest)
+  await scenario.allow(guest, EVERYTHING)
+  await scenario.callAll(guest)
 }

@@ -9,7 +9,7 @@
 import { CompressionFault } from "@chronik-effect/core/record/Compression.ts"
 import * as RecordBatch from "@chronik-effect/core/record/RecordBatch.ts"
 import { decompress } from "@chronik-effect/server/io/Compression.ts"
-import type { Symbols } from "./Symbols.ts"
+import type { IdMapping } from "./IdMapping.ts"
 
 const DECOMPRESSED_BYTES_MAX = 64 * 1024 * 1024
 
@@ -70,7 +70,7 @@ export const batchesOf = (bytes: Uint8Array): ReadonlyArray<BatchView> => {
  * Replaces Kafka's producer id in a batch with chronik-effect's. A valid CRC stays valid, and an invalid CRC stays
  * invalid.
  */
-export const translateBatch = (symbols: Symbols, bytes: Uint8Array): Uint8Array => {
+export const translateBatch = (symbols: IdMapping, bytes: Uint8Array): Uint8Array => {
   if (bytes.length < RecordBatch.HEADER_BYTES) return bytes
   const producerId = RecordBatch.producerId(bytes, 0)
   const ours = symbols.toOurs("producer", producerId)

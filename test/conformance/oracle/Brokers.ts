@@ -8,7 +8,7 @@ import { join } from "node:path"
 import { freeNodePorts, launchKafka, type NodePorts, type Settings } from "../../kafka/Launcher.ts"
 import { BrokerProcess, freePort, temporaryDirectory } from "../../support/BrokerProcess.ts"
 import { DevCluster } from "../../support/DevCluster.ts"
-import { kafkaLoginSettings, loginSettings } from "./Logins.ts"
+import { kafkaLoginSettings, loginSettings } from "./ScramUsers.ts"
 import { Side } from "./Wire.ts"
 
 export interface Running {

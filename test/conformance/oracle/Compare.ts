@@ -10,7 +10,7 @@ import { type Fields, type FieldType, includes, type Message } from "@chronik-ef
 import { CONTROL_FLAG, LOG_APPEND_TIME_FLAG } from "@chronik-effect/core/record/RecordBatch.ts"
 import { type BatchView, batchesOf } from "./Batches.ts"
 import { meaningOf, merged, unordered } from "./Fields.ts"
-import type { Kind, Symbols } from "./Symbols.ts"
+import type { IdMapping, Kind } from "./IdMapping.ts"
 
 export interface Difference {
   /** The path with field names only, which rules match on. */
@@ -27,7 +27,7 @@ export interface Difference {
 export type Value = Readonly<Record<string, unknown>>
 
 export interface Sides {
-  readonly symbols: Symbols
+  readonly symbols: IdMapping
   /** The port of each node, ordered by node id. */
   readonly kafkaPorts: ReadonlyArray<number>
   readonly oursPorts: ReadonlyArray<number>
@@ -131,7 +131,7 @@ class Comparison {
    * prefix is the same.
    */
   likely(keys: ReadonlyArray<string>, kafka: unknown, left: Array<unknown>): unknown {
-    const texts = (element: unknown) => keys.map((key) => saidByClient(String((element as Value)[key]))).join(" ")
+    const texts = (element: unknown) => keys.map((key) => clientPrefix(String((element as Value)[key]))).join(" ")
     const at = left.findIndex((each) => texts(each) === texts(kafka))
     return left.splice(Math.max(0, at), 1)[0]
   }
@@ -238,8 +238,8 @@ const keyText = (value: unknown): string =>
     : JSON.stringify(value)
 
 /** A member id is a prefix from the client, followed by a suffix that the broker generates. */
-const unlike = (kafka: string, ours: string): boolean => saidByClient(kafka) !== saidByClient(ours)
-const saidByClient = (memberId: string): string =>
+const unlike = (kafka: string, ours: string): boolean => clientPrefix(kafka) !== clientPrefix(ours)
+const clientPrefix = (memberId: string): string =>
   memberId.replace(/[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}$|[A-Za-z0-9_-]{22}$/, "")
 
 export const compare = (

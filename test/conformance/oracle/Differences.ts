@@ -3,7 +3,7 @@
  * reports rules that matched nothing. docs/internals/kafka-differences.md is generated from these tables.
  */
 import type { Difference, Value } from "./Compare.ts"
-import type { NotAsked, Rule } from "./Rule.ts"
+import type { Rule, UntestedCase } from "./Rule.ts"
 import { administrationRules } from "./rules/Administration.ts"
 import { configRules } from "./rules/Configs.ts"
 import { groupRules } from "./rules/Groups.ts"
@@ -11,7 +11,7 @@ import { nodeRules } from "./rules/Nodes.ts"
 import { recordRules } from "./rules/Records.ts"
 import { transactionRules } from "./rules/Transactions.ts"
 
-export type { NotAsked, Rule } from "./Rule.ts"
+export type { Rule, UntestedCase } from "./Rule.ts"
 
 /** The rules, by the heading under which the generated page lists them. */
 export const sections: ReadonlyMap<string, ReadonlyArray<Rule>> = new Map([
@@ -25,7 +25,7 @@ export const sections: ReadonlyMap<string, ReadonlyArray<Rule>> = new Map([
 
 export const rules: ReadonlyArray<Rule> = [...sections.values()].flat()
 
-export const notAsked: ReadonlyArray<NotAsked> = [
+export const untestedCases: ReadonlyArray<UntestedCase> = [
   {
     what: "A Produce request has null records.",
     reason: "Kafka 4.3.1 never responds. chronik-effect returns `INVALID_RECORD`."

@@ -2,8 +2,8 @@
  * Generates docs/internals/kafka-differences.md from the rules in `Differences.ts`.
  */
 import { resolve } from "node:path"
-import { notAsked, type Rule, sections } from "./Differences.ts"
-import { NOT_HERE, OTHER_DEFAULTS } from "./rules/Configs.ts"
+import { type Rule, sections, untestedCases } from "./Differences.ts"
+import { OTHER_DEFAULTS, UNSUPPORTED_PREFIXES } from "./rules/Configs.ts"
 
 export const DOCUMENT_PATH = resolve(import.meta.dirname, "../../../docs/internals/kafka-differences.md")
 
@@ -48,7 +48,7 @@ export const renderDocument = (): string => {
     NOT_TESTED,
     table(
       ["Case", "Difference"],
-      notAsked.map(({ what, reason }) => [what, reason])
+      untestedCases.map(({ what, reason }) => [what, reason])
     ),
     "## Broker configs with different defaults",
     table(
@@ -57,7 +57,7 @@ export const renderDocument = (): string => {
     ),
     "## Broker configs that only Kafka has",
     ONLY_IN_KAFKA,
-    NOT_HERE.toSorted()
+    UNSUPPORTED_PREFIXES.toSorted()
       .map((prefix) => `- \`${prefix}\``)
       .join("\n")
   ]

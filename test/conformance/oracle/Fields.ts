@@ -5,7 +5,7 @@
  * An entry by field name applies to every API, and an entry by path (`Api.field.field`) to one API. All other fields
  * are compared literally.
  */
-import type { Kind } from "./Symbols.ts"
+import type { Kind } from "./IdMapping.ts"
 
 export type Meaning =
   | "literal"

@@ -98,7 +98,7 @@ export class Findings {
     return same
   }
 
-  unsettled(seed: number, step: number, api: Api, version: number, side: string, what: string): void {
+  timedOut(seed: number, step: number, api: Api, version: number, side: string, what: string): void {
     const difference = { path: "(settled)", place: `(${what})`, kafka: side, ours: side, kafkaAround: [] }
     this.#keep({
       seed,

@@ -105,9 +105,9 @@ const visit = async (port: number, name: Name, certificate: string | undefined, 
 const alter = async (ports: Ports, name: string, value: string): Promise<string> => {
   const socket = connect(ports.PLAINTEXT, "127.0.0.1")
   const resource = { resourceType: 4, resourceName: "1", configs: [{ name, configOperation: 0, value }] }
-  const answer = await ask(socket, IncrementalAlterConfigsApi, 1, { resources: [resource] })
+  const response = await ask(socket, IncrementalAlterConfigsApi, 1, { resources: [resource] })
   socket.destroy()
-  return `error ${answer?.responses[0]?.errorCode}`
+  return `error ${response?.responses[0]?.errorCode}`
 }
 
 const RENEWAL_MS_MAX = 20_000
@@ -148,7 +148,7 @@ const freePorts = async (): Promise<Ports> => {
 }
 
 /** Returns whether both brokers behave the same. */
-export const playListeners = async (say: (text: string) => void): Promise<boolean> => {
+export const runListenerScenario = async (say: (text: string) => void): Promise<boolean> => {
   const directory = mkdtempSync(join(tmpdir(), "oracle-listeners-"))
   const files = new Map<string, string>()
   for (const prefix of ["a", "b"]) {

@@ -28,7 +28,7 @@ import { DescribeTopicPartitionsApi } from "@chronik-effect/core/protocol/messag
 import { buildBatch } from "@chronik-effect/core/record/BatchBuilder.ts"
 import type { Running } from "./Brokers.ts"
 import type { Findings } from "./Findings.ts"
-import { playTransactions } from "./NodesTransactions.ts"
+import { runTransactionScenario } from "./NodesTransactions.ts"
 import { Run } from "./Run.ts"
 
 const NODES = [1, 2, 3]
@@ -53,7 +53,7 @@ export interface Clusters {
   readonly only: string | undefined
 }
 
-class Scene {
+class Scenario {
   readonly run: Run
   readonly tag: string
 
@@ -78,7 +78,7 @@ class Scene {
   /** Waits until every node shows these replicas, all in sync, and `leaders`, which default to the first replicas. */
   async shown(name: string, replicas: Replicas, leaders = replicas.map(([first]) => first!)): Promise<void> {
     for (const node of NODES) {
-      await this.run.settle(
+      await this.run.waitUntil(
         `${name} has ${JSON.stringify(replicas)} led by ${leaders} on node ${node}`,
         MetadataApi,
         { topics: [{ name }], allowAutoTopicCreation: false },
@@ -102,54 +102,57 @@ class Scene {
     const topics = [{ name, numPartitions: -1, replicationFactor: -1, assignments }]
     await this.run.ask(CreateTopicsApi, { topics, ...TIMEOUT })
     await this.shown(name, replicas)
-    const { answer } = await this.run.ask(MetadataApi, { topics: [{ name }] }, { version: 12 })
-    return { name, id: answer!.topics[0]!.topicId }
+    const { response } = await this.run.ask(MetadataApi, { topics: [{ name }] }, { version: 12 })
+    return { name, id: response!.topics[0]!.topicId }
   }
 }
 
-export const playNodes = async ({ kafka, ours, findings, tag, only }: Clusters): Promise<void> => {
+export const runClusterScenario = async ({ kafka, ours, findings, tag, only }: Clusters): Promise<void> => {
   const run = new Run(1, new Prng(1), kafka.side, ours.side, findings)
-  await run.learn()
-  const scene = new Scene(run, tag)
+  await run.negotiateVersions()
+  const scenario = new Scenario(run, tag)
   if (only !== undefined && only !== "transactions")
     throw new Error(`With --nodes, --only must be "transactions", but is "${only}".`)
   const led = [
     [1, 2, 3],
     [1, 3, 2]
   ]
-  await playTransactions(
+  await runTransactionScenario(
     run,
     tag,
-    (what) => scene.create(what, led),
-    (api, value, nodes) => scene.ask(api, value, nodes)
+    (what) => scenario.create(what, led),
+    (api, value, nodes) => scenario.ask(api, value, nodes)
   )
   if (only !== undefined) return
-  const spread = await scene.create("spread", SPREAD)
-  await views(scene, spread.name)
-  await elsewhere(scene, spread)
-  await refusals(scene, spread.name)
-  await moves(scene)
+  const spread = await scenario.create("spread", SPREAD)
+  await views(scenario, spread.name)
+  await onNonLeaders(scenario, spread)
+  await rejections(scenario, spread.name)
+  await reassignments(scenario)
   await Promise.all([kafka.kill(KILLED), ours.kill(KILLED)])
-  await withoutOne(scene, spread.name)
+  await afterNodeFailure(scenario, spread.name)
 }
 
-const views = async (scene: Scene, name: string): Promise<void> => {
+const views = async (scenario: Scenario, name: string): Promise<void> => {
   const everyone = { nodes: NODES }
-  await scene.ask(MetadataApi, { topics: [{ name }] }, everyone)
-  await scene.ask(DescribeClusterApi, {}, everyone)
-  await scene.ask(DescribeClusterApi, { includeFencedBrokers: true }, { from: 2 })
-  await scene.ask(DescribeTopicPartitionsApi, { topics: [{ name }], responsePartitionLimit: 2 }, everyone)
+  await scenario.ask(MetadataApi, { topics: [{ name }] }, everyone)
+  await scenario.ask(DescribeClusterApi, {}, everyone)
+  await scenario.ask(DescribeClusterApi, { includeFencedBrokers: true }, { from: 2 })
+  await scenario.ask(DescribeTopicPartitionsApi, { topics: [{ name }], responsePartitionLimit: 2 }, everyone)
   const topics = [{ topicName: "__cluster_metadata", partitions: [{ partitionIndex: 0 }] }]
-  await scene.ask(DescribeQuorumApi, { topics }, everyone)
-  await scene.ask(DescribeQuorumApi, { topics: [{ topicName: name, partitions: [{ partitionIndex: 0 }] }] })
+  await scenario.ask(DescribeQuorumApi, { topics }, everyone)
+  await scenario.ask(DescribeQuorumApi, { topics: [{ topicName: name, partitions: [{ partitionIndex: 0 }] }] })
 }
 
 /** Sends requests for partition 0, which node 1 leads, to the other nodes. */
-const elsewhere = async (scene: Scene, { name, id }: { readonly name: string; readonly id: string }): Promise<void> => {
+const onNonLeaders = async (
+  scenario: Scenario,
+  { name, id }: { readonly name: string; readonly id: string }
+): Promise<void> => {
   const others = { nodes: [2, 3] }
-  const records = buildBatch([{ key: null, value: Buffer.from("one"), timestamp: scene.run.startedMs }])
+  const records = buildBatch([{ key: null, value: Buffer.from("one"), timestamp: scenario.run.startedMs }])
   const topicData = [{ name, topicId: id, partitionData: [{ index: 0, records }] }]
-  await scene.ask(ProduceApi, { acks: -1, ...TIMEOUT, topicData }, others)
+  await scenario.ask(ProduceApi, { acks: -1, ...TIMEOUT, topicData }, others)
   const read = (currentLeaderEpoch: number) => ({
     maxWaitMs: 1,
     maxBytes: 1_000,
@@ -162,31 +165,31 @@ const elsewhere = async (scene: Scene, { name, id }: { readonly name: string; re
       }
     ]
   })
-  for (const epoch of [-1, 99]) await scene.ask(FetchApi, read(epoch), others)
+  for (const epoch of [-1, 99]) await scenario.ask(FetchApi, read(epoch), others)
   const position = (currentLeaderEpoch: number) => ({ partitionIndex: 0, currentLeaderEpoch, timestamp: -1 })
   for (const epoch of [-1, 99]) {
-    await scene.ask(ListOffsetsApi, { replicaId: -1, topics: [{ name, partitions: [position(epoch)] }] }, others)
+    await scenario.ask(ListOffsetsApi, { replicaId: -1, topics: [{ name, partitions: [position(epoch)] }] }, others)
   }
-  await scene.ask(
+  await scenario.ask(
     OffsetForLeaderEpochApi,
     { topics: [{ topic: name, partitions: [{ partition: 0, leaderEpoch: 0 }] }] },
     others
   )
-  await scene.ask(
+  await scenario.ask(
     DeleteRecordsApi,
     { ...TIMEOUT, topics: [{ name, partitions: [{ partitionIndex: 0, offset: 0 }] }] },
     others
   )
-  await scene.ask(DescribeProducersApi, { topics: [{ name, partitionIndexes: [0] }] }, others)
+  await scenario.ask(DescribeProducersApi, { topics: [{ name, partitionIndexes: [0] }] }, others)
   const resources = ["1", "2"].map((resourceName) => ({
     resourceType: 4,
     resourceName,
     configurationKeys: ["log.retention.ms"]
   }))
-  await scene.ask(DescribeConfigsApi, { resources }, others)
+  await scenario.ask(DescribeConfigsApi, { resources }, others)
 }
 
-const refusals = async (scene: Scene, name: string): Promise<void> => {
+const rejections = async (scenario: Scenario, name: string): Promise<void> => {
   const create = (asked: object) => ({
     topics: [{ name: `${name}-no`, numPartitions: -1, replicationFactor: -1, ...asked }],
     ...TIMEOUT
@@ -201,10 +204,14 @@ const refusals = async (scene: Scene, name: string): Promise<void> => {
     assigned([]),
     assigned([1, 2], [3])
   ]) {
-    await scene.ask(CreateTopicsApi, create(asked), { from: 5, nodes: [2] })
+    await scenario.ask(CreateTopicsApi, create(asked), { from: 5, nodes: [2] })
   }
   for (const assignments of [[{ brokerIds: [1, 9] }], [{ brokerIds: [1, 1] }], [{ brokerIds: [1] }], []]) {
-    await scene.ask(CreatePartitionsApi, { topics: [{ name, count: 4, assignments }], ...TIMEOUT, validateOnly: true })
+    await scenario.ask(CreatePartitionsApi, {
+      topics: [{ name, count: 4, assignments }],
+      ...TIMEOUT,
+      validateOnly: true
+    })
   }
   const move = (replicas: ReadonlyArray<number> | null, partitionIndex = 0, topic = name) => ({
     ...TIMEOUT,
@@ -220,7 +227,7 @@ const refusals = async (scene: Scene, name: string): Promise<void> => {
     move([1, 2], 0, "nowhere"),
     { ...move([1, 2]), allowReplicationFactorChange: false }
   ]) {
-    await scene.ask(AlterPartitionReassignmentsApi, asked, { from: "allowReplicationFactorChange" in asked ? 1 : 0 })
+    await scenario.ask(AlterPartitionReassignmentsApi, asked, { from: "allowReplicationFactorChange" in asked ? 1 : 0 })
   }
   const update = (feature: string, maxVersionLevel: number, upgradeType = 1) => ({
     featureUpdates: [{ feature, maxVersionLevel, upgradeType }],
@@ -235,46 +242,46 @@ const refusals = async (scene: Scene, name: string): Promise<void> => {
     update("group.version", -1),
     update("metadata.version", 1, 3)
   ]) {
-    await scene.ask(UpdateFeaturesApi, asked, { from: 1 })
+    await scenario.ask(UpdateFeaturesApi, asked, { from: 1 })
   }
 }
 
-const moves = async (scene: Scene): Promise<void> => {
-  const { name } = await scene.create("moved", [[1, 2]])
+const reassignments = async (scenario: Scenario): Promise<void> => {
+  const { name } = await scenario.create("moved", [[1, 2]])
   const move = (replicas: ReadonlyArray<number>) => ({
     ...TIMEOUT,
     topics: [{ name, partitions: [{ partitionIndex: 0, replicas }] }]
   })
-  await scene.ask(ListPartitionReassignmentsApi, { ...TIMEOUT, topics: null }, { nodes: NODES })
-  await scene.run.ask(AlterPartitionReassignmentsApi, move([2, 3]), { on: "main@2" })
-  await scene.shown(name, [[2, 3]])
-  await scene.ask(ListPartitionReassignmentsApi, {
+  await scenario.ask(ListPartitionReassignmentsApi, { ...TIMEOUT, topics: null }, { nodes: NODES })
+  await scenario.run.ask(AlterPartitionReassignmentsApi, move([2, 3]), { on: "main@2" })
+  await scenario.shown(name, [[2, 3]])
+  await scenario.ask(ListPartitionReassignmentsApi, {
     ...TIMEOUT,
     topics: [{ name, partitionIndexes: [0] }]
   })
   // The same replicas in a different order: no data moves, and the leader stays until an election.
-  await scene.run.ask(AlterPartitionReassignmentsApi, move([3, 2]))
-  await scene.shown(name, [[3, 2]], [2])
+  await scenario.run.ask(AlterPartitionReassignmentsApi, move([3, 2]))
+  await scenario.shown(name, [[3, 2]], [2])
   const elect = (electionType: number, partitions: ReadonlyArray<number>) => ({
     ...TIMEOUT,
     electionType,
     topicPartitions: [{ topic: name, partitions }]
   })
-  await scene.ask(ElectLeadersApi, elect(1, [0]), { from: 1 })
-  await scene.run.ask(ElectLeadersApi, elect(0, [0, 5]), { version: 2, on: "main@2" })
-  await scene.shown(name, [[3, 2]])
-  await scene.ask(ElectLeadersApi, elect(0, [0]), { nodes: NODES, from: 1 })
-  await scene.ask(ElectLeadersApi, { ...TIMEOUT, electionType: 0, topicPartitions: null }, { from: 1 })
+  await scenario.ask(ElectLeadersApi, elect(1, [0]), { from: 1 })
+  await scenario.run.ask(ElectLeadersApi, elect(0, [0, 5]), { version: 2, on: "main@2" })
+  await scenario.shown(name, [[3, 2]])
+  await scenario.ask(ElectLeadersApi, elect(0, [0]), { nodes: NODES, from: 1 })
+  await scenario.ask(ElectLeadersApi, { ...TIMEOUT, electionType: 0, topicPartitions: null }, { from: 1 })
 }
 
 /**
  * Checks the cluster after a node is killed: the others fence it, take over its partitions, and keep it in the replica
  * lists.
  */
-const withoutOne = async (scene: Scene, name: string): Promise<void> => {
+const afterNodeFailure = async (scenario: Scenario, name: string): Promise<void> => {
   const living = NODES.filter((node) => node !== KILLED)
   for (const node of living) {
-    await scene.run.settle(
+    await scenario.run.waitUntil(
       `node ${node} sees that node ${KILLED} is down`,
       MetadataApi,
       { topics: [{ name }], allowAutoTopicCreation: false },
@@ -286,10 +293,10 @@ const withoutOne = async (scene: Scene, name: string): Promise<void> => {
     )
   }
   const left = { nodes: living }
-  await scene.ask(MetadataApi, { topics: [{ name }] }, left)
-  await scene.ask(DescribeClusterApi, { includeFencedBrokers: true }, { from: 2, ...left })
-  await scene.ask(DescribeTopicPartitionsApi, { topics: [{ name }], responsePartitionLimit: 9 }, left)
+  await scenario.ask(MetadataApi, { topics: [{ name }] }, left)
+  await scenario.ask(DescribeClusterApi, { includeFencedBrokers: true }, { from: 2, ...left })
+  await scenario.ask(DescribeTopicPartitionsApi, { topics: [{ name }], responsePartitionLimit: 9 }, left)
   const topicPartitions = [{ topic: name, partitions: [0, 2] }]
-  await scene.ask(ElectLeadersApi, { ...TIMEOUT, electionType: 0, topicPartitions }, { from: 1 })
-  await scene.ask(ElectLeadersApi, { ...TIMEOUT, electionType: 1, topicPartitions }, { from: 1 })
+  await scenario.ask(ElectLeadersApi, { ...TIMEOUT, electionType: 0, topicPartitions }, { from: 1 })
+  await scenario.ask(ElectLeadersApi, { ...TIMEOUT, electionType: 1, topicPartitions }, { from: 1 })
 }

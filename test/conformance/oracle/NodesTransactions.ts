@@ -13,12 +13,12 @@ import { EndTxnApi } from "@chronik-effect/core/protocol/messages/26_EndTxn.ts"
 import { WriteTxnMarkersApi } from "@chronik-effect/core/protocol/messages/27_WriteTxnMarkers.ts"
 import { TxnOffsetCommitApi } from "@chronik-effect/core/protocol/messages/28_TxnOffsetCommit.ts"
 import { DescribeTransactionsApi } from "@chronik-effect/core/protocol/messages/65_DescribeTransactions.ts"
-import { live, type Names, Teller } from "./moves/Transactions.ts"
+import type { NamedTopic } from "./ClusterModel.ts"
 import type { Run } from "./Run.ts"
+import { type Names, runTransactions, TransactionalProducer } from "./steps/Transactions.ts"
 import type { Side } from "./Wire.ts"
-import type { NamedTopic } from "./World.ts"
 
-const LIVES = 10
+const PRODUCERS = 10
 const GROUP = 0
 const TRANSACTION = 1
 
@@ -31,7 +31,7 @@ const coordinators = async (
   keyType: number
 ): Promise<ReadonlyArray<readonly [number, number]>> => {
   const found = new Map<Side, ReadonlyMap<string, number>>()
-  const learnt = await run.settle(
+  const learnt = await run.waitUntil(
     `there are coordinators for ${keys[0]}`,
     FindCoordinatorApi,
     { keyType, coordinatorKeys: keys },
@@ -49,24 +49,24 @@ const placeOf = ([kafka, ours]: readonly [number, number]): string => `${kafka}/
 const others = (nodes: readonly [number, number]): ReadonlyArray<string> =>
   [0, 1].map((shift) => nodes.map((node) => ((node + shift) % 3) + 1).join("/"))
 
-export const playTransactions = async (
+export const runTransactionScenario = async (
   run: Run,
   tag: string,
   create: (what: string) => Promise<NamedTopic>,
   ask: Ask
 ): Promise<void> => {
-  const ids = Array.from({ length: LIVES }, (_, i) => `${tag}teller-${i}`)
+  const ids = Array.from({ length: PRODUCERS }, (_, i) => `${tag}teller-${i}`)
   const groups = ids.map((id) => `${id}-group`)
   const [atId, atGroup] = [await coordinators(run, ids, TRANSACTION), await coordinators(run, groups, GROUP)]
   const loaded = ({ errorCode }: { readonly errorCode: number }) => errorCode === 0
   for (const node of [1, 2, 3]) {
     // Uses up Kafka's first producer id, 0, which responses also use to mean "none".
     const anew = { transactionalId: null, transactionTimeoutMs: 1_000 }
-    await run.settle("producer ids are available", InitProducerIdApi, anew, loaded, 4, `settle@${node}`)
+    await run.waitUntil("producer ids are available", InitProducerIdApi, anew, loaded, 4, `settle@${node}`)
   }
   for (const [i, transactionalId] of ids.entries()) {
     const warm = { transactionalId, transactionTimeoutMs: 60_000 }
-    await run.settle(
+    await run.waitUntil(
       "the transaction coordinator is loaded",
       InitProducerIdApi,
       warm,
@@ -76,17 +76,17 @@ export const playTransactions = async (
     )
   }
   const first = await create("told")
-  await ofOthers({ transactionalId: ids[0]!, groupId: groups[0]! }, first, atId[0]!, atGroup[0]!, ask)
+  await onWrongNodes({ transactionalId: ids[0]!, groupId: groups[0]! }, first, atId[0]!, atGroup[0]!, ask)
   for (const [i, transactionalId] of ids.entries()) {
     const nodes = { transactions: placeOf(atId[i]!), group: placeOf(atGroup[i]!), leader: "1" }
     // Each producer gets its own topic, so that a transaction left open does not affect the next producer.
     const topic = i === 0 ? first : await create(`told-${i}`)
-    await live(new Teller(run, topic, { transactionalId, groupId: groups[i]! }, nodes))
+    await runTransactions(new TransactionalProducer(run, topic, { transactionalId, groupId: groups[i]! }, nodes))
   }
 }
 
 /** Sends requests for a transactional id, a group and a partition to nodes that are not responsible for them. */
-const ofOthers = async (
+const onWrongNodes = async (
   { transactionalId, groupId }: Names,
   { name, id }: NamedTopic,
   atId: readonly [number, number],

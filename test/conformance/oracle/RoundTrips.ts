@@ -8,7 +8,7 @@ import { encodeResponseFrame } from "@chronik-effect/core/protocol/Frame.ts"
 import type { Value } from "./Compare.ts"
 
 interface Seen {
-  answers: number
+  responses: number
   withContent: number
 }
 
@@ -41,9 +41,9 @@ export class RoundTrips {
         `${api.name} ${version}: Kafka ${Buffer.from(raw).toString("hex")}, re-encoded ${again.toString("hex")}`
       )
     const key = `${api.key} ${version}`
-    const seen = this.#seen.get(key) ?? { answers: 0, withContent: 0 }
+    const seen = this.#seen.get(key) ?? { responses: 0, withContent: 0 }
     this.#seen.set(key, seen)
-    seen.answers++
+    seen.responses++
     if (hasContent(api, version, value)) seen.withContent++
   }
 

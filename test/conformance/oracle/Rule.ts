@@ -24,7 +24,7 @@ export interface Rule {
  * A case that the script omits, because no rule could distinguish it from a bug, or because Kafka's response is not
  * deterministic.
  */
-export interface NotAsked {
+export interface UntestedCase {
   readonly what: string
   readonly reason: string
 }
@@ -38,11 +38,13 @@ export const isEmpty = (value: unknown): boolean => value === null || value === 
 export const codeAround = ({ kafkaAround }: Difference): unknown =>
   kafkaAround.findLast((each) => "errorCode" in each)?.errorCode
 
-export const asks = (request: Value, wanted: (struct: Value) => boolean): boolean => {
+export const anyStruct = (request: Value, wanted: (struct: Value) => boolean): boolean => {
   if (wanted(request)) return true
   return Object.values(request)
     .flatMap((value) => (Array.isArray(value) ? value : [value]))
-    .some((value) => typeof value === "object" && value !== null && !ArrayBuffer.isView(value) && asks(value, wanted))
+    .some(
+      (value) => typeof value === "object" && value !== null && !ArrayBuffer.isView(value) && anyStruct(value, wanted)
+    )
 }
 
 /** Returns the batches of a Produce request, as views for reading their headers. */

@@ -14,10 +14,10 @@ import type { Partially } from "@chronik-effect/core/protocol/Message.ts"
 import { ApiVersionsApi } from "@chronik-effect/core/protocol/messages/18_ApiVersions.ts"
 import { compare, type Difference, type Sides, type Value } from "./Compare.ts"
 import type { Findings } from "./Findings.ts"
-import { pruned } from "./Questions.ts"
-import { Symbols } from "./Symbols.ts"
+import { IdMapping } from "./IdMapping.ts"
+import { pruned } from "./SampleRequests.ts"
 import { translated } from "./Translate.ts"
-import type { Answer, Side } from "./Wire.ts"
+import type { Response, Side } from "./Wire.ts"
 
 const MAIN = "main"
 const SETTLE_MS_MAX = 20_000
@@ -35,7 +35,7 @@ export interface AskOptions {
 
 export interface Asked<Res> {
   /** Kafka's response, or undefined if it closed the connection. */
-  readonly answer: Res | undefined
+  readonly response: Res | undefined
   readonly version: number
   /** Whether chronik-effect's response was the same, without even a known difference. */
   readonly same: boolean
@@ -52,7 +52,7 @@ export class Run {
   readonly kafka: Side
   readonly ours: Side
   readonly findings: Findings
-  readonly symbols = new Symbols()
+  readonly symbols = new IdMapping()
   /** A start time that both sides share. Record timestamps are relative to it. */
   readonly startedMs = Date.now()
   /** The versions that both brokers support, by API key. */
@@ -71,8 +71,8 @@ export class Run {
   get sides(): Sides {
     return {
       symbols: this.symbols,
-      kafkaPorts: this.kafka.doors,
-      oursPorts: this.ours.doors,
+      kafkaPorts: this.kafka.advertisedPorts,
+      oursPorts: this.ours.advertisedPorts,
       kafkaHost: this.kafka.host,
       oursHost: this.ours.host,
       // Both brokers' clocks are close to this host's. The timestamps that the script generates are far from it.
@@ -81,7 +81,7 @@ export class Run {
   }
 
   /** Whether this seed uses transactions v2 (KIP-890). Even seeds run with transaction.version 1. */
-  get raisesEpochs(): boolean {
+  get usesTransactionsV2(): boolean {
     return this.seed % 2 === 1
   }
 
@@ -90,7 +90,7 @@ export class Run {
   }
 
   /** Finds the APIs and versions that both brokers support. Throws if a broker does not respond. */
-  async learn(): Promise<void> {
+  async negotiateVersions(): Promise<void> {
     const value = { clientSoftwareName: "oracle", clientSoftwareVersion: "1" }
     const [kafka, ours] = await Promise.all(
       [this.kafka, this.ours].map((side) => this.askSide(side, ApiVersionsApi, 3, value, MAIN))
@@ -133,9 +133,9 @@ export class Run {
     const frames = this.frames(api, version, correlationId, request, options.clientId)
     this.findings.asked(this.seed, step, api, version, request)
     const wires = await Promise.all([this.kafka.wire(on), this.ours.wire(on)])
-    const answers = Promise.all(wires.map((wire, at) => wire.ask(frames[at]!)))
+    const responses = Promise.all(wires.map((wire, at) => wire.ask(frames[at]!)))
     const finish = async (): Promise<Asked<Res>> => {
-      const [kafka, ours] = await answers
+      const [kafka, ours] = await responses
       const judged = this.judge(api, version, step, correlationId, request, kafka!, ours!)
       return { ...judged, version }
     }
@@ -155,7 +155,11 @@ export class Run {
   }
 
   /** Sends a request that gets no response. */
-  async tell<Req>(api: Api<Req, unknown>, value: Partially<Req>, options: AskOptions = {}): Promise<void> {
+  async sendWithoutResponse<Req>(
+    api: Api<Req, unknown>,
+    value: Partially<Req>,
+    options: AskOptions = {}
+  ): Promise<void> {
     const version = this.versionOf(api, options)
     const request = pruned(api.request, version, value as Value)
     this.findings.asked(this.seed, ++this.step, api, version, request)
@@ -169,11 +173,11 @@ export class Run {
    * Polls each side until its response satisfies `wanted`, because brokers apply some changes after they have
    * responded.
    */
-  async settle<Req, Res>(
+  async waitUntil<Req, Res>(
     what: string,
     api: Api<Req, Res>,
     value: Partially<Req> | ((side: Side) => Partially<Req>),
-    wanted: (answer: Res, side: Side) => boolean,
+    wanted: (response: Res, side: Side) => boolean,
     version: number = this.offered.get(api.key)!.max,
     on = "settle"
   ): Promise<boolean> {
@@ -181,10 +185,10 @@ export class Run {
     const until = async (side: Side): Promise<boolean> => {
       while (performance.now() < deadline) {
         const asked = typeof value === "function" ? value(side) : value
-        const answer = await this.askSide(side, api, version, asked, on)
-        if (answer !== undefined && wanted(answer, side)) return true
+        const response = await this.askSide(side, api, version, asked, on)
+        if (response !== undefined && wanted(response, side)) return true
       }
-      this.findings.unsettled(this.seed, this.step, api, version, side.name, what)
+      this.findings.timedOut(this.seed, this.step, api, version, side.name, what)
       return false
     }
     const settled = await Promise.all([until(this.kafka), until(this.ours)])
@@ -203,8 +207,8 @@ export class Run {
     const request = pruned(api.request, version, value as Value)
     const given = side === this.kafka ? request : translated(this.symbols, api.name, api.request, version, request)
     const parts = encodeRequestFrame(api, version, ++this.#correlationId, "oracle", given as Partially<Req>)
-    const answer = await wire.ask(Buffer.concat(parts))
-    return typeof answer === "string" ? undefined : decodeResponse(api, version, answer, 0, answer.length).value
+    const response = await wire.ask(Buffer.concat(parts))
+    return typeof response === "string" ? undefined : decodeResponse(api, version, response, 0, response.length).value
   }
 
   private frames(api: Api, version: number, correlationId: number, request: Value, clientId?: string | null) {
@@ -219,11 +223,11 @@ export class Run {
     step: number,
     correlationId: number,
     request: Value,
-    kafka: Answer,
-    ours: Answer
-  ): { readonly answer: Res | undefined; readonly same: boolean } {
-    const read = (answer: Answer) =>
-      typeof answer === "string" ? undefined : decodeResponse(api, version, answer, 0, answer.length)
+    kafka: Response,
+    ours: Response
+  ): { readonly response: Res | undefined; readonly same: boolean } {
+    const read = (response: Response) =>
+      typeof response === "string" ? undefined : decodeResponse(api, version, response, 0, response.length)
     const theirs = read(kafka)
     const mine = read(ours)
     if (theirs !== undefined) {
@@ -240,12 +244,12 @@ export class Run {
       differences = compare(this.sides, api.name, api.response, version, theirs.value, mine.value)
     }
     const same = this.findings.compared(this.seed, step, api, version, request, differences)
-    return { answer: theirs?.value, same: same && differences.length === 0 }
+    return { response: theirs?.value, same: same && differences.length === 0 }
   }
 }
 
-const connectionDifference = (kafka: Answer, ours: Answer): ReadonlyArray<Difference> => {
-  const [theirs, mine] = [kafka, ours].map((answer) => (typeof answer === "string" ? answer : "answered"))
+const connectionDifference = (kafka: Response, ours: Response): ReadonlyArray<Difference> => {
+  const [theirs, mine] = [kafka, ours].map((response) => (typeof response === "string" ? response : "answered"))
   const place = "(connection)"
   return theirs === mine ? [] : [{ path: place, place, kafka: theirs, ours: mine, kafkaAround: [] }]
 }

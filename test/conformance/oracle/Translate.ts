@@ -4,12 +4,12 @@
 import { type Fields, type FieldType, includes, type Message } from "@chronik-effect/core/protocol/Descriptor.ts"
 import { translateBatch } from "./Batches.ts"
 import { meaningOf } from "./Fields.ts"
-import type { Symbols } from "./Symbols.ts"
+import type { IdMapping } from "./IdMapping.ts"
 
 type Value = Readonly<Record<string, unknown>>
 
 export const translated = (
-  symbols: Symbols,
+  symbols: IdMapping,
   api: string,
   message: Message<unknown>,
   version: number,

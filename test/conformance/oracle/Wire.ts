@@ -8,15 +8,15 @@ import { once } from "node:events"
 import { connect, type Socket } from "node:net"
 import { FrameAssembler } from "@chronik-effect/server/client/kafka/FrameAssembler.ts"
 
-export type Answer = Uint8Array | "closed" | "silent"
+export type Response = Uint8Array | "closed" | "silent"
 
 const FRAME_BYTES_MAX = 200 * 1024 * 1024
-const ANSWER_MS_MAX = 15_000
+const RESPONSE_MS_MAX = 15_000
 
 export class Wire {
   isClosed = false
   readonly #socket: Socket
-  readonly #waiting: Array<(answer: Answer) => void> = []
+  readonly #waiting: Array<(response: Response) => void> = []
 
   private constructor(socket: Socket) {
     this.#socket = socket
@@ -42,20 +42,20 @@ export class Wire {
   }
 
   /** Sends a frame and waits for the next response. */
-  ask(frame: Uint8Array): Promise<Answer> {
+  ask(frame: Uint8Array): Promise<Response> {
     if (this.isClosed) return Promise.resolve("closed")
-    const answer = new Promise<Answer>((resolve) => {
+    const response = new Promise<Response>((resolve) => {
       const deadline = setTimeout(() => {
         resolve("silent")
         this.close()
-      }, ANSWER_MS_MAX)
+      }, RESPONSE_MS_MAX)
       this.#waiting.push((given) => {
         clearTimeout(deadline)
         resolve(given)
       })
     })
     this.#socket.write(frame)
-    return answer
+    return response
   }
 
   /** Sends a frame that gets no response. */
@@ -68,7 +68,7 @@ export class Wire {
   }
 }
 
-export interface Door {
+export interface SaslListener {
   readonly port: number
   /** Authenticates a new connection. `name` is the connection's name. */
   readonly enter: (name: string, wire: Wire) => Promise<void>
@@ -88,7 +88,7 @@ export class Side {
   readonly ports: ReadonlyArray<number>
   readonly #wires = new Map<string, Promise<Wire>>()
   /** If set, all connections go to this listener and authenticate first. */
-  door: Door | undefined
+  saslListener: SaslListener | undefined
 
   constructor(name: string, host: string, ports: ReadonlyArray<number>) {
     this.name = name
@@ -99,18 +99,18 @@ export class Side {
   async wire(name: string): Promise<Wire> {
     const known = await this.#wires.get(name)
     if (known !== undefined && !known.isClosed) return known
-    const { door } = this
-    const made = door === undefined ? this.#connect(name) : this.#enter(name, door)
+    const { saslListener } = this
+    const made = saslListener === undefined ? this.#connect(name) : this.#enter(name, saslListener)
     this.#wires.set(name, made)
     return made
   }
 
   /** All ports that a response may advertise. */
-  get doors(): ReadonlyArray<number> {
-    return this.door === undefined ? this.ports : [...this.ports, this.door.port]
+  get advertisedPorts(): ReadonlyArray<number> {
+    return this.saslListener === undefined ? this.ports : [...this.ports, this.saslListener.port]
   }
 
-  async #enter(name: string, { port, enter }: Door): Promise<Wire> {
+  async #enter(name: string, { port, enter }: SaslListener): Promise<Wire> {
     const wire = await Wire.connect(this.host, port)
     await enter(name, wire)
     return wire

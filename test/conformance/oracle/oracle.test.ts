@@ -17,14 +17,14 @@ import { compare, type Sides } from "./Compare.ts"
 import { rules } from "./Differences.ts"
 import { DOCUMENT_PATH, renderDocument } from "./Document.ts"
 import { Findings } from "./Findings.ts"
+import { IdMapping } from "./IdMapping.ts"
 import { RoundTrips } from "./RoundTrips.ts"
-import { Symbols } from "./Symbols.ts"
 import { translated } from "./Translate.ts"
 
 const NOW = 2_000_000_000_000
 
 const sides = (): Sides => ({
-  symbols: new Symbols(),
+  symbols: new IdMapping(),
   kafkaPorts: [1],
   oursPorts: [2],
   kafkaHost: "kafka",
@@ -37,9 +37,9 @@ const places = (found: ReadonlyArray<{ readonly place: string }>) => found.map((
 describe("the comparison", () => {
   it("pairs ids when they first appear, and detects a reused id", () => {
     const both = sides()
-    const answer = (producerId: number) => ({ errorCode: 0, producerId, producerEpoch: 0 })
+    const respond = (producerId: number) => ({ errorCode: 0, producerId, producerEpoch: 0 })
     const ask = (kafka: number, ours: number) =>
-      places(compare(both, "InitProducerId", InitProducerIdResponse, 4, answer(kafka), answer(ours)))
+      places(compare(both, "InitProducerId", InitProducerIdResponse, 4, respond(kafka), respond(ours)))
     expect(ask(1000, 7)).toEqual([])
     expect(ask(1001, 8)).toEqual([])
     expect(ask(1000, 7)).toEqual([])
@@ -50,9 +50,9 @@ describe("the comparison", () => {
   })
 
   it("compares the client's prefix of a member id, and pairs the generated suffix", () => {
-    const answer = (memberId: string) => ({ generationId: 1, leader: "", memberId, members: [] })
+    const respond = (memberId: string) => ({ generationId: 1, leader: "", memberId, members: [] })
     const ask = (kafka: string, ours: string) =>
-      places(compare(sides(), "JoinGroup", JoinGroupResponse, 3, answer(kafka), answer(ours)))
+      places(compare(sides(), "JoinGroup", JoinGroupResponse, 3, respond(kafka), respond(ours)))
     const [one, other] = ["0b45c1b8-3f2a-47fa-90cc-9e70e9ff0c1c", "ea20be44-ea7c-4623-b44f-6ae2a56d35ef"]
     expect(ask(`a-${one}`, `a-${other}`)).toEqual([])
     expect(ask(`a-${one}`, `b-${other}`)).toEqual(["memberId"])
@@ -70,14 +70,14 @@ describe("the comparison", () => {
   })
 
   it("requires each broker to advertise its own address", () => {
-    const answer = (host: string, port: number) => ({
+    const respond = (host: string, port: number) => ({
       brokers: [{ nodeId: 1, host, port, rack: null }],
       clusterId: "c",
       controllerId: 1,
       topics: []
     })
     const ask = (ours: [string, number]) =>
-      places(compare(sides(), "Metadata", MetadataResponse, 4, answer("kafka", 1), answer(...ours)))
+      places(compare(sides(), "Metadata", MetadataResponse, 4, respond("kafka", 1), respond(...ours)))
     expect(ask(["ours", 2])).toEqual([])
     expect(ask(["kafka", 1])).toEqual(["brokers[0].host", "brokers[0].port"])
   })
@@ -85,11 +85,11 @@ describe("the comparison", () => {
   it("compares batches by their header fields and their decompressed records", () => {
     const batch = (value: string, timestamp: number) =>
       buildBatch([{ key: null, value: Buffer.from(value), timestamp }])
-    const answer = (records: Uint8Array) => ({
+    const respond = (records: Uint8Array) => ({
       responses: [{ topic: "t", partitions: [{ partitionIndex: 0, records, abortedTransactions: null }] }]
     })
     const ask = (kafka: Uint8Array, ours: Uint8Array) =>
-      places(compare(sides(), "Fetch", FetchResponse, 11, answer(kafka), answer(ours)))
+      places(compare(sides(), "Fetch", FetchResponse, 11, respond(kafka), respond(ours)))
     const good = batch("one", 5)
     expect(ask(good, good)).toEqual([])
     expect(ask(Buffer.concat([good, good.subarray(0, 20)]), good)).toEqual([])
@@ -103,7 +103,7 @@ describe("the comparison", () => {
 
 describe("requests", () => {
   it("are translated to chronik-effect's ids, and a valid CRC stays valid", () => {
-    const symbols = new Symbols()
+    const symbols = new IdMapping()
     symbols.matches("producer", 1000, 7)
     const batch = buildBatch([{ key: null, value: Buffer.from("v"), timestamp: 5 }], {
       producerId: 1000,

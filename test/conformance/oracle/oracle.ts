@@ -8,7 +8,7 @@
  *   --ours HOST:PORT   uses a running chronik-effect          --trace FILE   logs every request and difference
  *   --nodes 3          compares two clusters (see Nodes.ts); with --only transactions, just their transactions
  *   --access           enables authorization, and calls every API with no, some and all permissions (see Access.ts)
- *   --access --scram   the same with SCRAM users (see Logins.ts); cannot be used with --kafka or --ours
+ *   --access --scram   the same with SCRAM users (see ScramUsers.ts); cannot be used with --kafka or --ours
  *   --listeners        compares which clients are served on listeners with different security (see Listeners.ts)
  *   --write-docs       only writes the page that lists the known differences
  *
@@ -18,14 +18,14 @@ import { closeSync, openSync, writeFileSync, writeSync } from "node:fs"
 import { parseArgs } from "node:util"
 import { exitOnSignals } from "../../kafka/Children.ts"
 import { missingForKafka } from "../../kafka/Jars.ts"
-import { AUTHORIZED, playAccess } from "./Access.ts"
+import { AUTHORIZED, runAccessScenario } from "./Access.ts"
 import { type Running, runningAt, startKafka, startOurs } from "./Brokers.ts"
 import { DOCUMENT_PATH, renderDocument } from "./Document.ts"
 import { Findings } from "./Findings.ts"
-import { playListeners } from "./Listeners.ts"
-import { playNodes } from "./Nodes.ts"
+import { runListenerScenario } from "./Listeners.ts"
+import { runClusterScenario } from "./Nodes.ts"
 import { renderReport } from "./Report.ts"
-import { playSeed } from "./Script.ts"
+import { runSeed } from "./Script.ts"
 
 const say = (text: string): void => void process.stdout.write(`${text}\n`)
 
@@ -79,7 +79,7 @@ const main = async (): Promise<boolean> => {
     console.error(missing)
     process.exit(2)
   }
-  if (given.listeners) return playListeners(say)
+  if (given.listeners) return runListenerScenario(say)
   const [first, count, requests] = [
     number("seed", given.seed),
     number("seeds", given.seeds),
@@ -99,11 +99,17 @@ const main = async (): Promise<boolean> => {
       : runningAt("ours", given.ours)
   try {
     if (given.access)
-      await playAccess({ tag, kafka: kafka.side, ours: ours.side, findings, logins: loginsOf(given, kafka, ours) })
-    else if (kafka.side.ports.length > 1) await playNodes({ tag, kafka, ours, findings, only: given.only })
+      await runAccessScenario({
+        tag,
+        kafka: kafka.side,
+        ours: ours.side,
+        findings,
+        logins: loginsOf(given, kafka, ours)
+      })
+    else if (kafka.side.ports.length > 1) await runClusterScenario({ tag, kafka, ours, findings, only: given.only })
     else
       for (let seed = first; seed < first + count; seed++) {
-        await playSeed({ seed, tag, requests, only: given.only, kafka: kafka.side, ours: ours.side, findings, say })
+        await runSeed({ seed, tag, requests, only: given.only, kafka: kafka.side, ours: ours.side, findings, say })
       }
   } finally {
     await Promise.all([kafka.end(), ours.end()])

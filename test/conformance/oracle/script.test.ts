@@ -6,7 +6,7 @@ import { expect, test } from "vitest"
 import { startOurs } from "./Brokers.ts"
 import { Findings } from "./Findings.ts"
 import { renderReport } from "./Report.ts"
-import { playSeed } from "./Script.ts"
+import { runSeed } from "./Script.ts"
 
 const REQUESTS = 800
 
@@ -14,7 +14,7 @@ test("two chronik-effect brokers return the same responses", { timeout: 120_000 
   const [one, other] = await Promise.all([startOurs(1), startOurs(1)])
   const findings = new Findings()
   try {
-    await playSeed({
+    await runSeed({
       seed: 42,
       tag: "",
       requests: REQUESTS,

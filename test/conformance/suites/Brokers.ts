@@ -6,9 +6,9 @@ import { rmSync } from "node:fs"
 import { join } from "node:path"
 import { BrokerProcess, freePort, temporaryDirectory } from "../../support/BrokerProcess.ts"
 import { DevCluster } from "../../support/DevCluster.ts"
-import type { BrokerAddress, BrokerWishes, Context } from "./Suite.ts"
+import type { BrokerAddress, BrokerOptions, Context } from "./Suite.ts"
 
-const argumentsOf = (wishes: BrokerWishes): ReadonlyArray<string> => [
+const argumentsOf = (wishes: BrokerOptions): ReadonlyArray<string> => [
   "--default-partitions",
   String(wishes.partitions ?? 1),
   ...Object.entries(wishes.config ?? {}).flatMap(([name, value]) => ["--set", `${name}=${value}`])
@@ -34,7 +34,7 @@ export const ownBrokers =
 /** Topics get as many replicas as there are nodes, up to three. */
 const withCluster = async <A>(
   nodes: number,
-  { partitions = 1, config }: BrokerWishes,
+  { partitions = 1, config }: BrokerOptions,
   use: (broker: BrokerAddress) => Promise<A>
 ): Promise<A> => {
   const cluster = await DevCluster.start({ nodes, config: { "num.partitions": String(partitions), ...config } })
@@ -75,7 +75,7 @@ const withNode: Context["withBroker"] = async (wishes, use) => {
 }
 
 /** Always uses the broker given by `--bootstrap`, and never stops or reconfigures it. */
-export const foreignBroker =
+export const externalBroker =
   (bootstrap: string): Context["withBroker"] =>
   (_wishes, use) =>
     use({ bootstrap, nodes: bootstrap.split(",").length, dataDir: undefined, restart: undefined })

@@ -2,14 +2,14 @@
  * Reads the results of test cases that an external program runs. The program prints one line per case: `ok NAME`, `not
  * ok NAME: reason` or `skip NAME: reason`, followed by a tab and the duration in seconds.
  */
-import { account, type Finished } from "./Programs.ts"
+import { describeFailure, type Finished } from "./Programs.ts"
 import type { Case, Cases, Context, Outcome } from "./Suite.ts"
 
 /**
  * Returns the program's environment. If CASES is not empty, the program runs only the cases whose name contains one of
  * its lines.
  */
-export const toldCases = (context: Context): Readonly<Record<string, string>> => ({ CASES: context.only.join("\n") })
+export const caseFilter = (context: Context): Readonly<Record<string, string>> => ({ CASES: context.only.join("\n") })
 
 const LINE = /^(ok|not ok|skip) ([^:\t]+)(?:: (.*?))?\t([\d.]+)$/
 const OUTCOMES: Readonly<Record<string, Outcome>> = { ok: "passed", "not ok": "failed", skip: "skipped" }
@@ -24,10 +24,10 @@ const parse = (line: string): Case | undefined => {
 /**
  * Adds the cases that the program reported. If it failed or reported none, adds a failed case for the program itself.
  */
-export const addTold = (cases: Cases, finished: Finished): void => {
+export const addReported = (cases: Cases, finished: Finished): void => {
   const told = finished.stdout.split("\n").flatMap((line) => parse(line) ?? [])
   for (const one of told) cases.push(one)
   if (finished.code === 0 && !finished.timedOut && told.length > 0) return
-  const reason = told.length === 0 ? `reported no cases; ${account(finished)}` : account(finished)
+  const reason = told.length === 0 ? `reported no cases; ${describeFailure(finished)}` : describeFailure(finished)
   cases.push({ name: "the whole program", outcome: "failed", reason, seconds: 0 })
 }

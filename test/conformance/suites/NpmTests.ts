@@ -4,7 +4,7 @@
 import { mkdtempSync, readFileSync, rmSync } from "node:fs"
 import { tmpdir } from "node:os"
 import { join, resolve } from "node:path"
-import { account, installed, run } from "./Programs.ts"
+import { describeFailure, installed, run } from "./Programs.ts"
 import { type Case, Cases, type Context, type Outcome, type Suite } from "./Suite.ts"
 
 const ROOT = resolve(import.meta.dirname, "../../..")
@@ -39,12 +39,12 @@ const runWith = async (context: Context, files: ReadonlyArray<string>, bootstrap
     const args = [vitest, "run", "--reporter=json", `--outputFile=${report}`, ...files]
     const env = { CHRONIK_TEST_BOOTSTRAP: bootstrap }
     const finished = await run(process.execPath, args, { cwd: ROOT, timeoutMs: 600_000, env })
-    if (finished.timedOut) throw new Error(account(finished))
+    if (finished.timedOut) throw new Error(describeFailure(finished))
     const { testResults } = JSON.parse(readFileSync(report, "utf8")) as {
       readonly testResults: ReadonlyArray<{ readonly assertionResults: ReadonlyArray<Assertion> }>
     }
     for (const test of testResults.flatMap((file) => file.assertionResults)) cases.push(caseOf(test))
-    if (cases.all.length === 0) throw new Error(`no test ran: ${account(finished)}`)
+    if (cases.all.length === 0) throw new Error(`no test ran: ${describeFailure(finished)}`)
     return cases.all
   } finally {
     rmSync(scratch, { recursive: true, force: true })

@@ -108,7 +108,7 @@ export interface Running {
   /**
    * Resolves with the output so far as soon as it matches. Rejects if the program exits first or the timeout expires.
    */
-  readonly says: (expected: RegExp, timeoutMs?: number) => Promise<string>
+  readonly waitForOutput: (expected: RegExp, timeoutMs?: number) => Promise<string>
   /** Stops the program with a signal, and resolves with all its output. */
   readonly end: (signal?: NodeJS.Signals) => Promise<string>
 }
@@ -130,7 +130,7 @@ export const background = (command: string, args: ReadonlyArray<string>): Runnin
   const closed = once(child, "close")
   closed.then(look, look)
   return {
-    says: (expected, timeoutMs = 60_000) =>
+    waitForOutput: (expected, timeoutMs = 60_000) =>
       new Promise((resolve, reject) => {
         const settle = (finish: () => void) => {
           lookers.delete(looker)
@@ -160,7 +160,7 @@ export const background = (command: string, args: ReadonlyArray<string>): Runnin
 const tail = (text: string): string => text.trim().split("\n").slice(-12).join("\n")
 
 /** Describes how a program failed, with the last lines of its output. */
-export const account = (finished: Finished): string => {
+export const describeFailure = (finished: Finished): string => {
   const how = finished.timedOut ? "timed out" : `exited with code ${finished.code}`
   const written = `${finished.stdout}\n${finished.stderr}`
   const complaint = written.split("\n").find((line) => /error|exception|fail/i.test(line)) ?? ""
@@ -170,6 +170,6 @@ export const account = (finished: Finished): string => {
 /** Runs a program that must exit with code 0, and returns its standard output. */
 export const must = async (command: string, args: ReadonlyArray<string>, options: RunOptions = {}): Promise<string> => {
   const finished = await run(command, args, options)
-  if (finished.timedOut || finished.code !== 0) throw new Error(account(finished))
+  if (finished.timedOut || finished.code !== 0) throw new Error(describeFailure(finished))
   return finished.stdout
 }

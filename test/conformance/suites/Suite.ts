@@ -24,7 +24,7 @@ export interface BrokerAddress {
   readonly restart: (() => Promise<void>) | undefined
 }
 
-export interface BrokerWishes {
+export interface BrokerOptions {
   /** Kafka's `num.partitions`: partitions of a topic that a client's Metadata request creates. Default 1. */
   readonly partitions?: number
   /** The minimum number of nodes. Default 1. */
@@ -37,7 +37,7 @@ export interface Context {
   /** The directory for tools, downloads and builds. */
   readonly cache: string
   /** Runs `use` against a new broker, which is stopped afterward, or against the broker given by `--bootstrap`. */
-  readonly withBroker: <A>(wishes: BrokerWishes, use: (broker: BrokerAddress) => Promise<A>) => Promise<A>
+  readonly withBroker: <A>(wishes: BrokerOptions, use: (broker: BrokerAddress) => Promise<A>) => Promise<A>
   /** How many processes of a suite may run at once. */
   readonly jobs: number
   /** Runs only the cases whose name contains one of these strings. If empty, all cases run. */

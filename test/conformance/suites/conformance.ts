@@ -11,7 +11,7 @@
 import { homedir } from "node:os"
 import { join } from "node:path"
 import { parseArgs } from "node:util"
-import { foreignBroker, ownBrokers } from "./Brokers.ts"
+import { externalBroker, ownBrokers } from "./Brokers.ts"
 import { folder } from "./Programs.ts"
 import { type Report, summary } from "./Report.ts"
 import { type Case, type Context, type Suite, since } from "./Suite.ts"
@@ -82,7 +82,7 @@ const main = async (): Promise<number> => {
   }
   const context: Context = {
     cache: folder(process.env.CHRONIK_CONFORMANCE ?? join(homedir(), ".cache", "chronik-conformance")),
-    withBroker: bootstrap === undefined ? ownBrokers(nodes) : foreignBroker(bootstrap),
+    withBroker: bootstrap === undefined ? ownBrokers(nodes) : externalBroker(bootstrap),
     jobs,
     only: list(cases),
     say: (line) => process.stdout.write(`${line}\n`)

@@ -4,17 +4,17 @@
  * teller stops at a random moment as if it were killed: its connections close mid-request, and its successor has no
  * state from it. A teller that deserts has no successor.
  *
- * No read_committed read may show money created or lost (`Books`). At the end, each order below the bank's committed
+ * No read_committed read may show money created or lost (`Ledger`). At the end, each order below the bank's committed
  * offset must be booked once on both sides, and no later order may be booked.
  */
 import { Prng } from "@chronik-effect/core/base/Prng.ts"
-import { LATEST, listOffset, readableEnd } from "@chronik-effect/server/client/kafka/Admin.ts"
+import { LATEST, lastStableOffset, listOffset } from "@chronik-effect/server/client/kafka/Admin.ts"
 import { readPartition } from "@chronik-effect/server/client/kafka/Fetch.ts"
 import { groupOffsets } from "@chronik-effect/server/client/kafka/GroupAdmin.ts"
 import { type KafkaClient, makeKafkaClient } from "@chronik-effect/server/client/kafka/KafkaClient.ts"
 import { Effect } from "effect"
-import { ACCOUNTS_PARTITIONS, Books, BrokenPromise, sidesOf, VOID } from "./Books.ts"
-import { Teller, TRANSACTION_MS_MAX } from "./Teller.ts"
+import { ACCOUNTS_PARTITIONS, BankViolation, Ledger, sidesOf, VOID } from "./Ledger.ts"
+import { TRANSACTION_MS_MAX, TransactionalProcessor } from "./TransactionalProcessor.ts"
 
 export const ACCOUNTS_TOPIC = "accounts"
 const GROUP = "bank"
@@ -37,7 +37,7 @@ export interface BankOptions {
 }
 
 /** An abandoned transaction: when it was left open, and the partitions' end offsets at that time. */
-export interface Desertion {
+export interface AbandonedTransaction {
   readonly atMs: number
   readonly ends: ReadonlyArray<number>
 }
@@ -50,7 +50,7 @@ export class Bank {
   lastError = ""
   readonly #options: BankOptions
   readonly #random: Prng
-  readonly #books = new Books()
+  readonly #books = new Ledger()
   /** The next offset to read, by partition of the accounts topic. */
   readonly #readTo: Array<number> = Array.from({ length: ACCOUNTS_PARTITIONS }, () => 0)
 
@@ -81,11 +81,15 @@ export class Bank {
 
   #begin(input: number, id = `${GROUP}-${input}`) {
     const { bootstrap, input: topic } = this.#options
-    return Teller.begin(bootstrap, id, { group: GROUP, input: { topic, partition: input }, output: ACCOUNTS_TOPIC })
+    return TransactionalProcessor.begin(bootstrap, id, {
+      group: GROUP,
+      input: { topic, partition: input },
+      output: ACCOUNTS_TOPIC
+    })
   }
 
   /** Leaves a transaction open in each partition, which only its timeout can end. */
-  async desert(): Promise<Desertion> {
+  async abandonTransaction(): Promise<AbandonedTransaction> {
     const entries = PARTITIONS.map((partition) => ({ partition, value: VOID }))
     const leave = Effect.scoped(Effect.flatMap(this.#begin(0, "deserter"), (teller) => teller.enter(entries)))
     await Effect.runPromise(Effect.retry(leave, { times: 5 }))
@@ -99,12 +103,12 @@ export class Bank {
    * Checks on a healthy cluster that consumers get past an abandoned transaction by its timeout, or now if the timeout
    * has passed. Returns the time since it was abandoned.
    */
-  async getsPast({ atMs, ends }: Desertion): Promise<number> {
+  async getsPast({ atMs, ends }: AbandonedTransaction): Promise<number> {
     const deadlineMs = Math.max(atMs + TRANSACTION_MS_MAX + CLEANUP_INTERVAL_MS, performance.now()) + ENDING_MS_MAX
     for (const [partition, end] of ends.entries()) {
-      while ((await this.#withClient((client) => readableEnd(client, ACCOUNTS_TOPIC, partition))) < end) {
+      while ((await this.#withClient((client) => lastStableOffset(client, ACCOUNTS_TOPIC, partition))) < end) {
         if (performance.now() > deadlineMs) {
-          throw new BrokenPromise(
+          throw new BankViolation(
             `consumers of ${ACCOUNTS_TOPIC}-${partition} are still blocked before ${end} after the transaction ` +
               "timeout"
           )
@@ -120,7 +124,7 @@ export class Bank {
     const teller = yield* this.#begin(input)
     while (!stopped.aborted) {
       const { client, position } = teller
-      const end = yield* readableEnd(client, topic, input)
+      const end = yield* lastStableOffset(client, topic, input)
       const orders = yield* readPartition(client, topic, input, position, Math.min(end, position + ORDERS_MAX))
       if (orders.length === 0) {
         yield* Effect.sleep(PAUSE_MS)
@@ -138,7 +142,7 @@ export class Bank {
   async #audit(stopped: AbortSignal): Promise<void> {
     while (!stopped.aborted) {
       await this.#withClient((client) => this.#readOn(client)).catch((error: unknown) => {
-        if (error instanceof BrokenPromise) throw error
+        if (error instanceof BankViolation) throw error
       })
       await new Promise((next) => setTimeout(next, PAUSE_MS))
     }
@@ -151,7 +155,7 @@ export class Bank {
 
   readonly #readOn = Effect.fnUntraced(function* (this: Bank, client: KafkaClient) {
     for (const partition of PARTITIONS) {
-      const end = yield* readableEnd(client, ACCOUNTS_TOPIC, partition)
+      const end = yield* lastStableOffset(client, ACCOUNTS_TOPIC, partition)
       for (const { value, offset } of yield* readPartition(
         client,
         ACCOUNTS_TOPIC,
@@ -180,14 +184,14 @@ export class Bank {
         for (const { value } of sidesOf(input, offset)) {
           expected++
           if (!this.#books.booked.has(value)) {
-            throw new BrokenPromise(`the bank has read ${topic}-${input} to ${position}, but ${value} is not booked`)
+            throw new BankViolation(`the bank has read ${topic}-${input} to ${position}, but ${value} is not booked`)
           }
         }
       }
     }
     const booked = this.#books.booked.size
     if (booked !== expected) {
-      throw new BrokenPromise(`${booked} entries are booked, but the orders that were read have ${expected}`)
+      throw new BankViolation(`${booked} entries are booked, but the orders that were read have ${expected}`)
     }
   }
 }

@@ -52,7 +52,7 @@ export const statusOf = (bootstrap: string, timeoutMs?: number): Promise<Cluster
   ask(bootstrap, clusterStatus, timeoutMs)
 
 /** Whether every node is up and every replica is in sync. */
-const isWhole = ({ nodes, partitions, moves }: ClusterStatus): boolean =>
+const isHealthy = ({ nodes, partitions, moves }: ClusterStatus): boolean =>
   nodes.length === NODES &&
   nodes.every(({ alive }) => alive) &&
   (moves ?? []).length === 0 &&
@@ -63,17 +63,17 @@ const LOOK_MS = 50
 const isBalanced = ({ partitions }: ClusterStatus): boolean =>
   partitions.every(({ leader, replicas }) => leader === replicas[0])
 
-export const whole = (bootstrap: string, deadlineMs: number): Promise<ClusterStatus> =>
-  until(bootstrap, deadlineMs, isWhole)
+export const untilHealthy = (bootstrap: string, deadlineMs: number): Promise<ClusterStatus> =>
+  until(bootstrap, deadlineMs, isHealthy)
 
 /**
  * Waits until the cluster is healthy and every partition has its preferred leader. Requests the election instead of
  * waiting for the controller.
  */
 export const balanced = async (bootstrap: string, deadlineMs: number): Promise<ClusterStatus> => {
-  await whole(bootstrap, deadlineMs)
+  await untilHealthy(bootstrap, deadlineMs)
   await ask(bootstrap, electPreferred)
-  return until(bootstrap, deadlineMs, (status) => isWhole(status) && isBalanced(status))
+  return until(bootstrap, deadlineMs, (status) => isHealthy(status) && isBalanced(status))
 }
 
 const until = async (
@@ -86,13 +86,13 @@ const until = async (
     const status = await statusOf(bootstrap)
     if (isReached(status)) return status
     if (performance.now() - since > deadlineMs) {
-      throw new Error(`the cluster is not healthy ${deadlineMs} ms after the last fault: ${described(status)}`)
+      throw new Error(`the cluster is not healthy ${deadlineMs} ms after the last fault: ${describeStatus(status)}`)
     }
     await new Promise((next) => setTimeout(next, LOOK_MS))
   }
 }
 
-export const described = ({ controller, nodes, partitions }: ClusterStatus): string => {
+export const describeStatus = ({ controller, nodes, partitions }: ClusterStatus): string => {
   const alive = nodes.map(({ node, alive: lives }) => (lives ? node : `(${node})`)).join(" ")
   const behind = partitions.filter(({ leader, inSync, replicas }) => leader < 0 || inSync.length < replicas.length)
   const lines = behind.map(

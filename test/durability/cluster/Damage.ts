@@ -8,7 +8,7 @@ import { setTimeout as pause } from "node:timers/promises"
 import type { Prng } from "@chronik-effect/core/base/Prng.ts"
 import { makeProducer } from "@chronik-effect/server/client/kafka/Produce.ts"
 import { Effect } from "effect"
-import { ask, makeTopic, whole } from "./Cluster.ts"
+import { ask, makeTopic, untilHealthy } from "./Cluster.ts"
 import type { Fault } from "./Faults.ts"
 import type { Nodes } from "./Nodes.ts"
 
@@ -33,7 +33,7 @@ const writeFiles = async (nodes: Nodes): Promise<void> => {
     })
   )
   // The damaged replica must not be one of only two that hold a record.
-  await whole(nodes.bootstrap, WHOLE_MS_MAX)
+  await untilHealthy(nodes.bootstrap, WHOLE_MS_MAX)
 }
 
 const flip = (path: string, random: Prng): void => {
@@ -56,7 +56,7 @@ const damage =
     return {
       kind,
       text: `kill -9 node ${node + 1}, which restarts with a ${kind}`,
-      standsMs: 0,
+      durationMs: 0,
       wipes: true,
       strike: async () => {
         await writeFiles(nodes)

@@ -63,10 +63,10 @@ const layerOn = (dataDir: string) =>
     Layer.provideMerge(Layer.mergeAll(DiskNode.layer, BatchProposer.layer))
   )
 
-const UNFOLDED_BYTES_MAX = 1 << 26
+const DECOMPRESSED_BYTES_MAX = 1 << 26
 
 const noteNewest = (newest: Map<string, string>, slice: Uint8Array, at: number): void => {
-  for (const { key, value, offset } of readAllRecords(slice, at, decompress, UNFOLDED_BYTES_MAX) ?? []) {
+  for (const { key, value, offset } of readAllRecords(slice, at, decompress, DECOMPRESSED_BYTES_MAX) ?? []) {
     const name = Buffer.from(key ?? []).toString("hex")
     if (value === null) newest.delete(name)
     else newest.set(name, `${offset}: ${Buffer.from(value).toString("hex")}`)
@@ -138,10 +138,10 @@ const readDisk = (dataDir: string, clusterId: string): Promise<FoundDisk> =>
       const logs = new Map<string, FoundLog>()
       for (const topic of imageBelow(metadataEnd).topics()) {
         if (topic.internal) continue
-        for (const { partition, stream } of topic.partitions) {
+        for (const { partition, logId } of topic.partitions) {
           const { name, topicId } = topic
           const settings = () => topicSettings(topic, BROKER)
-          const store = stores.open({ topic: name, topicId, partition, stream, settings })
+          const store = stores.open({ topic: name, topicId, partition, logId, settings })
           logs.set(`${name}-${partition}`, yield* readLog(store))
         }
       }

@@ -3,10 +3,10 @@
  */
 import type { Prng } from "@chronik-effect/core/base/Prng.ts"
 import { deleteFile, flipBit } from "./Damage.ts"
-import { laggingMove } from "./Moves.ts"
+import { fillDisk, freeDisk, setDisk, stallDisk } from "./DiskFaults.ts"
 import { NODES, type Nodes } from "./Nodes.ts"
+import { laggingReassignment } from "./Reassignments.ts"
 import { restore } from "./Restore.ts"
-import { fillDisk, freeDisk, setDisk, stallDisk } from "./SickDisks.ts"
 
 export interface Fault {
   readonly kind: string
@@ -15,7 +15,7 @@ export interface Fault {
   /** The nodes that may be unable to lead during the fault. */
   readonly hit: ReadonlyArray<number>
   /** How long the fault lasts after the other nodes have resumed service. */
-  readonly standsMs: number
+  readonly durationMs: number
   /** Whether a disk is lost. The next fault then waits until all replicas are rebuilt. */
   readonly wipes: boolean
   /**
@@ -47,19 +47,19 @@ type Make = (
 
 export interface Limits {
   /** The longest time for which a node is paused or a link is down. */
-  readonly standsMsMax: number
+  readonly durationMsMax: number
 }
 
 /** Returns a fault duration that is usually short and occasionally up to the limit. */
-const stands = (random: Prng, { standsMsMax }: Limits): number =>
-  random.below(random.chance(0.15) ? standsMsMax : Math.min(standsMsMax, 3_000)) + 1
+const stands = (random: Prng, { durationMsMax }: Limits): number =>
+  random.below(random.chance(0.15) ? durationMsMax : Math.min(durationMsMax, 3_000)) + 1
 
 const name = (node: number): string => `node ${node + 1}`
 
 const kill: Make = (nodes, node) => ({
   kind: "kill -9",
   text: `kill -9 ${name(node)}`,
-  standsMs: 0,
+  durationMs: 0,
   wipes: false,
   strike: async () => void (await nodes.processes[node]!.end("SIGKILL")),
   end: () => nodes.processes[node]!.start()
@@ -77,11 +77,11 @@ const wipe: Make = (nodes, node, random, limits) => ({
 })
 
 const sleep: Make = (nodes, node, random, limits) => {
-  const standsMs = stands(random, limits)
+  const durationMs = stands(random, limits)
   return {
     kind: "SIGSTOP",
-    text: `${name(node)} is paused for ${standsMs} ms`,
-    standsMs,
+    text: `${name(node)} is paused for ${durationMs} ms`,
+    durationMs,
     wipes: false,
     strike: async () => nodes.pause(node),
     end: async () => nodes.resume(node)
@@ -91,7 +91,7 @@ const sleep: Make = (nodes, node, random, limits) => {
 const stop: Make = (nodes, node) => ({
   kind: "SIGTERM",
   text: `stop ${name(node)}`,
-  standsMs: 0,
+  durationMs: 0,
   wipes: false,
   strike: async () => {
     const code = await withinMs(nodes.processes[node]!.end("SIGTERM"), STOP_MS_MAX, `the stop of ${name(node)}`)
@@ -101,14 +101,14 @@ const stop: Make = (nodes, node) => ({
 })
 
 const isolate: Make = (nodes, node, random, limits) => {
-  const standsMs = stands(random, limits)
+  const durationMs = stands(random, limits)
   return {
     kind: "isolated",
-    text: `${name(node)} is isolated for ${standsMs} ms`,
-    standsMs,
+    text: `${name(node)} is isolated for ${durationMs} ms`,
+    durationMs,
     wipes: false,
     strike: async () => nodes.around(node).forEach((link) => void link.cut()),
-    end: async () => nodes.around(node).forEach((link) => void link.mend())
+    end: async () => nodes.around(node).forEach((link) => void link.heal())
   }
 }
 
@@ -117,37 +117,37 @@ const cutLink: Make = (nodes, node, random, limits) => {
   const other = (node + 1 + random.below(NODES - 1)) % NODES
   const oneWay = random.chance(0.5)
   const links = oneWay ? [nodes.links[node]![other]!] : nodes.between(node, other)
-  const standsMs = stands(random, limits)
+  const durationMs = stands(random, limits)
   return {
     kind: oneWay ? "link cut one way" : "link cut",
     text:
       `${name(node)} ${oneWay ? "cannot reach" : "and"} ` +
-      `${name(other)}${oneWay ? "" : " cannot reach each other"} for ${standsMs} ms`,
+      `${name(other)}${oneWay ? "" : " cannot reach each other"} for ${durationMs} ms`,
     hit: [node, other],
-    standsMs,
+    durationMs,
     wipes: false,
     strike: async () => links.forEach((link) => void link.cut()),
-    end: async () => links.forEach((link) => void link.mend())
+    end: async () => links.forEach((link) => void link.heal())
   }
 }
 
 const slowLinks: Make = (nodes, node, random, limits) => {
   const delayMs = 5 + random.below(100)
-  const standsMs = stands(random, limits)
+  const durationMs = stands(random, limits)
   return {
     kind: "slow links",
-    text: `all links of ${name(node)} take ${delayMs} ms longer for ${standsMs} ms`,
-    standsMs,
+    text: `all links of ${name(node)} take ${delayMs} ms longer for ${durationMs} ms`,
+    durationMs,
     wipes: false,
     strike: async () => nodes.around(node).forEach((link) => void link.slow(delayMs)),
-    end: async () => nodes.around(node).forEach((link) => void link.mend())
+    end: async () => nodes.around(node).forEach((link) => void link.heal())
   }
 }
 
 const fullDisk: Make = (nodes, node, random, limits) => ({
   kind: "disk full",
   text: `the disk of ${name(node)} is full`,
-  standsMs: stands(random, limits),
+  durationMs: stands(random, limits),
   wipes: false,
   isAlone: true,
   strike: () => fillDisk(nodes, node),
@@ -157,7 +157,7 @@ const fullDisk: Make = (nodes, node, random, limits) => ({
 const stalledDisk: Make = (nodes, node, random, limits) => ({
   kind: "disk stalled",
   text: `no fsync of ${name(node)} returns`,
-  standsMs: stands(random, limits),
+  durationMs: stands(random, limits),
   wipes: false,
   strike: () => stallDisk(nodes.processes[node]!),
   end: () => setDisk(nodes.processes[node]!, "healthy"),
@@ -177,7 +177,7 @@ const MAKERS = {
   restore,
   fullDisk,
   stalledDisk,
-  move: laggingMove
+  move: laggingReassignment
 }
 export type FaultName = keyof typeof MAKERS
 export const FAULTS = Object.keys(MAKERS) as ReadonlyArray<FaultName>

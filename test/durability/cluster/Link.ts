@@ -44,7 +44,7 @@ export class Link {
     this.#delayMs = delayMs
   }
 
-  mend(): void {
+  heal(): void {
     this.#cut = false
     this.#delayMs = 0
     for (const pair of this.#pairs) pair.release()

@@ -19,7 +19,7 @@ export const restore = (nodes: Nodes, node: number, random: Prng): Omit<Fault, "
   return {
     kind: "restored snapshot",
     text: `kill -9 node ${node + 1}, which restarts with a ${ageMs} ms old snapshot of its disk`,
-    standsMs: 0,
+    durationMs: 0,
     wipes: true,
     strike: async () => {
       nodes.pause(node)

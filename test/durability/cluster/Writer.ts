@@ -10,7 +10,7 @@
 import { ErrorCode, errorName } from "@chronik-effect/core/model/ErrorCode.ts"
 import { buildBatch } from "@chronik-effect/core/record/BatchBuilder.ts"
 import type { ProducerIdentity } from "@chronik-effect/server/client/kafka/Produce.ts"
-import { Line, type ProduceAnswer, type Target } from "./Line.ts"
+import { NodeConnection, type ProduceReply, type Target } from "./NodeConnection.ts"
 
 /** After this long without a response, the writer also tries other nodes. */
 const PATIENCE_MS = 40
@@ -37,11 +37,11 @@ export class Writer {
   #leaderEpoch = -1
   leaderChanges = 0
   /** Whether KAFKA_STORAGE_ERROR is retriable too, for runs with full or stalled disks. */
-  expectsSickDisks = false
+  expectsDiskFaults = false
   /** The last response from each node. */
   readonly said = new Map<number, string>()
   readonly #producer: ProducerIdentity
-  readonly #lines: ReadonlyArray<Line>
+  readonly #lines: ReadonlyArray<NodeConnection>
   readonly #paceMs: number
   /** The time of the last acknowledgment, and the longest gap between acknowledgments since `mark`. */
   lastMs = performance.now()
@@ -51,7 +51,7 @@ export class Writer {
     this.target = target
     this.#producer = producer
     this.#paceMs = paceMs
-    this.#lines = ports.map((port) => new Line(port))
+    this.#lines = ports.map((port) => new NodeConnection(port))
   }
 
   /** Runs the writer. Rejects at the first violation. */
@@ -59,7 +59,7 @@ export class Writer {
     this.lastMs = performance.now()
     try {
       while (!stopped.aborted) {
-        const offset = await new Question(this, this.#batch(), this.#lines, stopped).answered
+        const offset = await new PendingRecord(this, this.#batch(), this.#lines, stopped).responded
         if (offset === undefined) return
         this.#heard(offset)
         if (this.#paceMs > 0) await new Promise((next) => setTimeout(next, this.#paceMs))
@@ -114,11 +114,11 @@ export class Writer {
 }
 
 /** One in-flight record. It is sent to the leader, and to nodes that may know a newer leader. */
-class Question {
-  readonly answered: Promise<number | undefined>
+class PendingRecord {
+  readonly responded: Promise<number | undefined>
   readonly #writer: Writer
   readonly #batch: Uint8Array
-  readonly #lines: ReadonlyArray<Line>
+  readonly #lines: ReadonlyArray<NodeConnection>
   readonly #asked = new Set<number>()
   #timer: NodeJS.Timeout | undefined
   #done = false
@@ -126,12 +126,12 @@ class Question {
   #settle!: (offset: number | undefined) => void
   #fail!: (reason: Error) => void
 
-  constructor(writer: Writer, batch: Uint8Array, lines: ReadonlyArray<Line>, stopped: AbortSignal) {
+  constructor(writer: Writer, batch: Uint8Array, lines: ReadonlyArray<NodeConnection>, stopped: AbortSignal) {
     this.#writer = writer
     this.#batch = batch
     this.#lines = lines
     const ended = () => this.#end(() => this.#settle(undefined))
-    this.answered = new Promise<number | undefined>((settle, fail) => {
+    this.responded = new Promise<number | undefined>((settle, fail) => {
       this.#settle = settle
       this.#fail = fail
     }).finally(() => stopped.removeEventListener("abort", ended))
@@ -153,23 +153,23 @@ class Question {
     const line = this.#lines[node]!
     if (this.#asked.has(node) || !line.open) return false
     this.#asked.add(node)
-    void line.produce(this.#writer.target, this.#batch).then((answer) => {
+    void line.produce(this.#writer.target, this.#batch).then((response) => {
       this.#asked.delete(node)
-      if (!this.#done) this.#told(node, answer)
+      if (!this.#done) this.#told(node, response)
     })
     return true
   }
 
-  #told(node: number, answer: ProduceAnswer | undefined): void {
-    this.#writer.said.set(node, answer === undefined ? "nothing" : errorName(answer.errorCode))
-    if (answer === undefined) return this.#go()
-    const { errorCode, baseOffset, currentLeader } = answer
+  #told(node: number, response: ProduceReply | undefined): void {
+    this.#writer.said.set(node, response === undefined ? "nothing" : errorName(response.errorCode))
+    if (response === undefined) return this.#go()
+    const { errorCode, baseOffset, currentLeader } = response
     if (errorCode === ErrorCode.NONE) {
       // A node that acknowledges is the leader, whatever earlier responses said.
       this.#writer.leader = node
       return this.#end(() => this.#settle(baseOffset))
     }
-    const isSickDisk = errorCode === ErrorCode.KAFKA_STORAGE_ERROR && this.#writer.expectsSickDisks
+    const isSickDisk = errorCode === ErrorCode.KAFKA_STORAGE_ERROR && this.#writer.expectsDiskFaults
     if (!PASSING.has(errorCode) && !isSickDisk) {
       const { topic, partition } = this.#writer.target
       const what = `node ${node + 1} rejected record ${this.#writer.offsets.length} of ${topic}-${partition}`

@@ -28,7 +28,7 @@ export interface MemoryBounds {
     | "pendingReadsMax"
     | "pendingProposalsMax"
   >
-  readonly replicas: Pick<ReplicaOptions, "inflightFramesMax">
+  readonly replicas: Pick<ReplicaOptions, "inflightRequestsMax">
 }
 
 export class BoundedMemory implements Checker {
@@ -58,7 +58,7 @@ export class BoundedMemory implements Checker {
     if (!view.up || view.paused) return
     this.#raft(view)
     const undurable = view.disk.records.length - view.disk.durableCount
-    const frames = this.#bounds.replicas.inflightFramesMax * this.#view.nodes.length
+    const frames = this.#bounds.replicas.inflightRequestsMax * this.#view.nodes.length
     for (const { topicId, partition, memory } of view.replicas()) {
       const what = `queued items of ${partitionKey(topicId, partition)}`
       this.#check(view, what, memory, undurable + frames + UNTOLD_WRITES_MAX)

@@ -8,7 +8,7 @@
  */
 import type { MetadataImage, PartitionImage } from "../../../packages/core/src/metadata/MetadataImage.ts"
 import { countedReplicas } from "../../../packages/core/src/metadata/Replicas.ts"
-import type { ReplicaId } from "../../../packages/core/src/replication/Frame.ts"
+import type { ReplicaId } from "../../../packages/core/src/replication/AppendRequest.ts"
 import type { Observation } from "../Observation.ts"
 import { type Checker, type ClusterView, partitionKey, Violation } from "./Checker.ts"
 import type { CommittedLogs, Of } from "./CommittedLog.ts"

@@ -28,7 +28,7 @@ export const converged = (view: ClusterView, options: Pick<WorkloadOptions, "top
     const missing = assignmentMissing(view, image, topic, partition) ?? replicasMissing(view, topic, partition)
     if (missing !== undefined) return `${topic.name}-${partition.partition} (${topic.topicId}): ${missing}`
   }
-  return hostingMissing(nodes) ?? imagesMissing(nodes) ?? logsMissing(view, partitions)
+  return hostedReplicasMissing(nodes) ?? imagesMissing(nodes) ?? logsMissing(view, partitions)
 }
 
 interface Placed {
@@ -142,7 +142,7 @@ const replicasMissing = (view: ClusterView, topic: TopicImage, partition: Partit
   return undefined
 }
 
-const hostingMissing = (nodes: ReadonlyArray<NodeView>): string | undefined => {
+const hostedReplicasMissing = (nodes: ReadonlyArray<NodeView>): string | undefined => {
   for (const view of nodes) {
     for (const { topicId, partition } of view.replicas()) {
       const placed = view.image.topicById(topicId)?.partitions[partition]

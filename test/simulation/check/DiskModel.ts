@@ -8,17 +8,17 @@
  * its earlier acknowledgements were valid.
  */
 import type { Entry, HardState, Snapshot } from "../../../packages/core/src/raft/Entry.ts"
-import type { Marker } from "../../../packages/core/src/replication/Frame.ts"
+import type { EpochStartRecord } from "../../../packages/core/src/replication/AppendRequest.ts"
 import type { ReplicaWrite } from "../../../packages/core/src/replication/Output.ts"
 import type { Observation } from "../Observation.ts"
 import type { DiskRecord, LoggedBatch, SimBatch } from "../World.ts"
 import { type Checker, type ClusterView, partitionKey, Violation } from "./Checker.ts"
 
-const ORIGIN_MARKER: Marker = { epoch: 0, offset: 0, unclean: false }
+const ORIGIN_MARKER: EpochStartRecord = { epoch: 0, offset: 0, unclean: false }
 
 /** One partition's log as a disk has it. */
 export class PartitionFold {
-  markers: Array<Marker> = [ORIGIN_MARKER]
+  markers: Array<EpochStartRecord> = [ORIGIN_MARKER]
   batches: Array<LoggedBatch> = []
   startOffset = 0
   endOffset = 0
@@ -48,7 +48,7 @@ export class PartitionFold {
     return this.markers[at]!.offset <= offset && offset <= (this.markers[at + 1]?.offset ?? this.endOffset)
   }
 
-  markerOf(epoch: number): Marker | undefined {
+  markerOf(epoch: number): EpochStartRecord | undefined {
     return this.markers.findLast((marker) => marker.epoch === epoch)
   }
 
@@ -100,7 +100,7 @@ export class PartitionFold {
     }
   }
 
-  #marker(where: string, marker: Marker): void {
+  #marker(where: string, marker: EpochStartRecord): void {
     if (marker.epoch <= this.lastEpoch || marker.offset !== this.endOffset) {
       const at = `after epoch ${this.lastEpoch} at log end ${this.endOffset}`
       throw new Violation("log-order", `${where} writes the epoch start (${marker.epoch}, ${marker.offset}) ${at}`)

@@ -178,7 +178,7 @@ export class FakeCluster {
     const replicas = partition.replicas ?? this.view.nodes
     const image: PartitionImage = {
       partition: 0,
-      stream: 1,
+      logId: 1,
       replicas,
       directories: replicas.map((node) => this.at(node).directoryId),
       isr: replicas,

@@ -1,9 +1,10 @@
 /**
  * Helpers for lost disks, whose loss allows an unconfirmed replica set change and an election by less than a majority.
  */
+
+import { desiredMembershipOf, isLeaving } from "../../../packages/core/src/metadata/DesiredMembership.ts"
 import type { MetadataImage } from "../../../packages/core/src/metadata/MetadataImage.ts"
-import { isLeaving, standingOf } from "../../../packages/core/src/metadata/Standing.ts"
-import type { ReplicaId } from "../../../packages/core/src/replication/Frame.ts"
+import type { ReplicaId } from "../../../packages/core/src/replication/AppendRequest.ts"
 
 /**
  * Whether the metadata shows the replica as lost: its node has another disk, or is being removed. Whether it was fenced
@@ -12,7 +13,7 @@ import type { ReplicaId } from "../../../packages/core/src/replication/Frame.ts"
 export const isGivenUp = (image: MetadataImage, { node, directoryId }: ReplicaId): boolean => {
   const broker = image.brokers.get(node)
   // A decision may be applied just after the command that adds the node again.
-  if (broker === undefined) return standingOf(image, node) !== undefined
+  if (broker === undefined) return desiredMembershipOf(image, node) !== undefined
   return isLeaving(image, node) || broker.directoryId !== directoryId
 }
 

@@ -42,7 +42,7 @@ export class Linearizability implements Checker {
       calledAt: this.#time++,
       returnedAt: Number.POSITIVE_INFINITY,
       outcome: "unknown",
-      answer: null
+      response: null
     }
     const operations = this.#keys.get(key) ?? []
     operations.push(operation)
@@ -65,7 +65,7 @@ export class Linearizability implements Checker {
     }
     operation.returnedAt = this.#time++
     operation.outcome = o.outcome
-    operation.answer = o.value
+    operation.response = o.value
   }
 
   final(): void {
@@ -83,4 +83,4 @@ export class Linearizability implements Checker {
 }
 
 const describe = (o: Operation): string =>
-  `${o.calledAt}-${o.returnedAt} ${o.kind} ${o.value ?? ""} ${o.outcome} ${o.answer ?? ""}`.trimEnd()
+  `${o.calledAt}-${o.returnedAt} ${o.kind} ${o.value ?? ""} ${o.outcome} ${o.response ?? ""}`.trimEnd()

@@ -13,7 +13,7 @@ export interface Operation {
   /** Infinity if there was no response. */
   returnedAt: number
   outcome: "ok" | "refused" | "unknown"
-  answer: string | null
+  response: string | null
 }
 
 export const PRODUCER_IDS = "producer-ids"
@@ -25,12 +25,12 @@ const topicOf = (state: string): string => state.slice(0, Math.max(0, state.inde
 
 /** Returns the state after the operation, or undefined if its outcome is impossible in this state. */
 export const nextState = (state: string, operation: Operation): string | undefined => {
-  const { kind, outcome, answer } = operation
+  const { kind, outcome, response } = operation
   const value = operation.value ?? ""
   const done = outcome !== "refused"
   switch (kind) {
     case "read":
-      return (answer ?? "") === state ? state : undefined
+      return (response ?? "") === state ? state : undefined
     case "create":
       return (state === "") === done ? (done ? value : state) : undefined
     case "delete":
@@ -38,7 +38,7 @@ export const nextState = (state: string, operation: Operation): string | undefin
     case "set":
       return (topicOf(state) === topicOf(value) && state !== "") === done ? (done ? value : state) : undefined
     case "allocate":
-      if (outcome === "ok" && answer !== state) return undefined
+      if (outcome === "ok" && response !== state) return undefined
       return String(Number(state) + Number(value))
     default:
       throw new Error(`unknown operation kind: ${kind}`)

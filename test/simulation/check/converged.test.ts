@@ -54,7 +54,7 @@ const clusterOf = (nodes: ReadonlyArray<RestingNode>): ClusterView => {
 const restingImage = (partition: object, broker: object, name = "t0"): MetadataImage => {
   const replicas = [1, 2, 3]
   const placed = {
-    ...{ partition: 0, stream: 1, replicas, directories: ["d1", "d2", "d3"], isr: replicas, leader: 1, leaderEpoch: 1 },
+    ...{ partition: 0, logId: 1, replicas, directories: ["d1", "d2", "d3"], isr: replicas, leader: 1, leaderEpoch: 1 },
     ...{ unclean: false, configVersion: 0, adding: [], addedAt: [], removing: [], target: [], electedAt: 1 },
     ...partition
   }
@@ -134,8 +134,8 @@ describe("converged", () => {
       },
       /logs differ/
     ]
-  ])("detects %s", (_, spoil, sentence) => {
-    expect(missing(spoil)).toMatch(sentence)
+  ])("detects %s", (_, spoil, message) => {
+    expect(missing(spoil)).toMatch(message)
   })
 })
 
@@ -150,7 +150,7 @@ describe("bounded memory", () => {
     },
     ...{ snapshotBytesMax: 100, pendingReadsMax: 5, pendingProposalsMax: 5 }
   }
-  const bounds: MemoryBounds = { raft, replicas: { inflightFramesMax: 2 } }
+  const bounds: MemoryBounds = { raft, replicas: { inflightRequestsMax: 2 } }
   const look = (spoil: (node: RestingNode) => void) => () => {
     const node = restingNode(1)
     spoil(node)

@@ -17,8 +17,8 @@ type Line = readonly [
 ]
 
 const history = (...lines: ReadonlyArray<Line>): ReadonlyArray<Operation> =>
-  lines.map(([kind, value, calledAt, returnedAt, outcome, answer]) => {
-    return { kind, value, calledAt, returnedAt, outcome: outcome as Operation["outcome"], answer: answer ?? null }
+  lines.map(([kind, value, calledAt, returnedAt, outcome, response]) => {
+    return { kind, value, calledAt, returnedAt, outcome: outcome as Operation["outcome"], response: response ?? null }
   })
 
 const verdict = (...lines: ReadonlyArray<Line>) => judge("t", history(...lines), STEPS)
@@ -114,7 +114,7 @@ describe("the search", () => {
         expect(judge("t", operations, STEPS)).toBe("linearizable")
         const read = operations.find(({ kind, outcome }) => kind === "read" && outcome === "ok")
         if (read === undefined) return
-        read.answer = "never written"
+        read.response = "never written"
         expect(judge("t", operations, STEPS)).toBe("violation")
       }),
       { numRuns: 300 }
@@ -135,7 +135,14 @@ const simulate = (random: Prng): ReadonlyArray<Operation> => {
   let state = initialState("t")
   const done: Array<Operation> = []
   for (const { kind, value, calledAt, returnedAt } of planned.sort((a, b) => a.effectAt - b.effectAt)) {
-    const tried = { kind, value, calledAt, returnedAt, outcome: "ok" as const, answer: kind === "read" ? state : null }
+    const tried = {
+      kind,
+      value,
+      calledAt,
+      returnedAt,
+      outcome: "ok" as const,
+      response: kind === "read" ? state : null
+    }
     const next = nextState(state, tried)
     // Some responses are lost, whether or not the operation took effect.
     const heard = random.chance(0.8)
@@ -149,7 +156,7 @@ const simulate = (random: Prng): ReadonlyArray<Operation> => {
 describe("the checker", () => {
   const call = (cluster: FakeCluster, operation: number, kind: string, value: string | null) =>
     cluster.tell({ _tag: "MetadataCall", client: 1, operation, kind, key: "t", value })
-  const answer = (
+  const respond = (
     cluster: FakeCluster,
     operation: number,
     outcome: "ok" | "refused" | "unknown",
@@ -159,15 +166,15 @@ describe("the checker", () => {
   it("checks each key at the end of the run, and reports the verdict", () => {
     const cluster = new FakeCluster()
     call(cluster, 0, "create", "A 1")
-    answer(cluster, 0, "ok", null)
+    respond(cluster, 0, "ok", null)
     call(cluster, 1, "set", "A 2")
-    answer(cluster, 1, "refused", "THROTTLING_QUOTA_EXCEEDED")
+    respond(cluster, 1, "refused", "THROTTLING_QUOTA_EXCEEDED")
     call(cluster, 2, "read", null)
-    answer(cluster, 2, "ok", "A 1")
+    respond(cluster, 2, "ok", "A 1")
     cluster.final()
     expect(cluster.covered).toEqual(["check.history linearizable"])
     call(cluster, 3, "read", null)
-    answer(cluster, 3, "ok", "A 2")
+    respond(cluster, 3, "ok", "A 2")
     expect(() => cluster.final()).toThrow(expect.objectContaining({ rule: "metadata-not-linearizable" }))
   })
 })

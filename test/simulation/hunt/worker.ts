@@ -1,7 +1,7 @@
 /**
  * A child process of a fuzz run, which runs jobs and reports each result. Its first argument is the simulation module.
  */
-import { isPlanted } from "../mutation/planted.ts"
+import { isMutated } from "../mutation/mutated.ts"
 import { loadWorld, runJob } from "./Jobs.ts"
 import type { FromWorker, ToWorker } from "./Messages.ts"
 
@@ -23,4 +23,4 @@ const runAll = async ({ jobs, stopAtFailure }: ToWorker): Promise<void> => {
 process.on("message", (jobs: ToWorker) => void runAll(jobs))
 // The parent has exited, so the results are not needed.
 process.on("disconnect", () => process.exit(0))
-say({ _tag: "Ready", planted: isPlanted() })
+say({ _tag: "Ready", planted: isMutated() })

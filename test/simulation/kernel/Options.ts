@@ -68,7 +68,7 @@ export interface Options {
   readonly promiseWaitMs: number
   readonly lagTimeMaxMs: number
   readonly metadataWaitMs: number
-  readonly handOverMs: number
+  readonly transferMs: number
   readonly retryMs: number
   readonly inflightBytesMax: number
   readonly inflightFramesMax: number
@@ -292,7 +292,7 @@ const drawReplicas = (from: Sources) => ({
   promiseWaitMs: from.pick("promiseWaitMs", [50, 150, 300]),
   lagTimeMaxMs: from.pick("lagTimeMaxMs", [150, 400, 1_000]),
   metadataWaitMs: from.pick("metadataWaitMs", [20, 100, 500]),
-  handOverMs: from.pick("handOverMs", [50, 200, 500]),
+  transferMs: from.pick("handOverMs", [50, 200, 500]),
   retryMs: from.pick("retryMs", [30, 100, 300]),
   inflightBytesMax: from.pick("inflightBytesMax", [200, 2_000, 100_000]),
   inflightFramesMax: from.pick("inflightFramesMax", [1, 2, 8]),

@@ -3,7 +3,7 @@
  * seeds needed is the same on every host. The failing seed is then run without the mutation and must pass. Otherwise it
  * found a different bug.
  */
-import { hunt } from "../hunt/Hunt.ts"
+import { fuzz } from "../hunt/Fuzz.ts"
 import type { Job } from "../hunt/Jobs.ts"
 import type { RunResult } from "../kernel/RunResult.ts"
 import { MUTATION_VARIABLE, type Mutation, mutationProblems } from "./Mutation.ts"
@@ -19,7 +19,7 @@ export interface MutationResult {
   readonly unsound: boolean
 }
 
-const PLANT = new URL("./plant.ts", import.meta.url).href
+const PLANT = new URL("./applyMutation.ts", import.meta.url).href
 const SCENARIO_WORLD = new URL("./ScenarioWorld.ts", import.meta.url).pathname
 const SCENE_WORLD = new URL("../server/scenes/all.ts", import.meta.url).pathname
 const CHUNK = 25
@@ -41,7 +41,7 @@ const firstFailure = async (
   mutation: Mutation | undefined
 ): Promise<RunResult | undefined> => {
   const failures: Array<RunResult> = []
-  await hunt({
+  await fuzz({
     world,
     jobs: jobs[Symbol.iterator](),
     processes: 1,

@@ -5,10 +5,10 @@
  */
 import type { Mutation } from "./Mutation.ts"
 import { CONTROLLER_MUTATIONS } from "./mutations/controller.ts"
-import { KEPT_MUTATIONS } from "./mutations/kept.ts"
 import { METADATA_MUTATIONS } from "./mutations/metadata.ts"
-import { MOVE_MUTATIONS } from "./mutations/moves.ts"
 import { RAFT_MUTATIONS } from "./mutations/raft.ts"
+import { REASSIGNMENT_MUTATIONS } from "./mutations/reassignments.ts"
+import { REGRESSION_MUTATIONS } from "./mutations/regressions.ts"
 import { REPLICATION_MUTATIONS } from "./mutations/replication.ts"
 
 export const MUTATIONS: ReadonlyArray<Mutation> = [
@@ -16,6 +16,6 @@ export const MUTATIONS: ReadonlyArray<Mutation> = [
   ...REPLICATION_MUTATIONS,
   ...CONTROLLER_MUTATIONS,
   ...METADATA_MUTATIONS,
-  ...MOVE_MUTATIONS,
-  ...KEPT_MUTATIONS
+  ...REASSIGNMENT_MUTATIONS,
+  ...REGRESSION_MUTATIONS
 ]

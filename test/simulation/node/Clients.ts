@@ -1,7 +1,7 @@
 /** The transport between virtual clients and simulated nodes, which delays or loses requests and responses. */
 import type { Kernel } from "../kernel/Kernel.ts"
 import type { Options } from "../kernel/Options.ts"
-import type { ClientAnswer, ClientPort, ClientRequest } from "../workload/ClientPort.ts"
+import type { ClientPort, ClientRequest, ClientResponse } from "../workload/ClientPort.ts"
 import type { SimNode } from "./SimNode.ts"
 
 export const clientPort = (kernel: Kernel, nodes: ReadonlyArray<SimNode>, options: Options): ClientPort => {
@@ -13,14 +13,14 @@ export const clientPort = (kernel: Kernel, nodes: ReadonlyArray<SimNode>, option
   }
   return {
     nodes: nodes.map(({ node }) => node),
-    ask: (_client: number, node: number, request: ClientRequest, onAnswer: (answer: ClientAnswer) => void) => {
+    ask: (_client: number, node: number, request: ClientRequest, onResponse: (response: ClientResponse) => void) => {
       const target = nodes[node - 1]!
       travel(`client asks ${node}`, () => {
-        let answered = false
-        target.request(request, (answer) => {
-          if (answered) return
-          answered = true
-          travel(`${node} answers`, () => onAnswer(answer))
+        let responded = false
+        target.request(request, (response) => {
+          if (responded) return
+          responded = true
+          travel(`${node} answers`, () => onResponse(response))
         })
       })
     }

@@ -2,11 +2,11 @@
 import { errorName } from "../../../packages/core/src/model/ErrorCode.ts"
 import type { ControlMessage } from "../../../packages/core/src/peer/PeerMessage.ts"
 import type { Message } from "../../../packages/core/src/raft/Message.ts"
-import type { ReplicaMessage } from "../../../packages/core/src/replication/Frame.ts"
-import type { Point } from "../../../packages/core/src/replication/Point.ts"
+import type { ReplicaMessage } from "../../../packages/core/src/replication/AppendRequest.ts"
+import type { OffsetAndEpoch } from "../../../packages/core/src/replication/OffsetAndEpoch.ts"
 import type { SimBatch } from "../World.ts"
 
-const place = ({ epoch, offset }: Point): string => `${epoch}:${offset}`
+const place = ({ epoch, offset }: OffsetAndEpoch): string => `${epoch}:${offset}`
 
 export const describeMessage = (message: unknown): string => {
   const one = message as Message | ReplicaMessage<SimBatch> | ControlMessage
@@ -38,10 +38,10 @@ export const describeMessage = (message: unknown): string => {
       return `Promise ${one.request.partitions.map(({ partition, epoch }) => `p${partition} e${epoch}`).join(" ")}`
     case "Promised":
       return `Promised ${one.answers
-        .map(({ partition, epoch, answer }) =>
-          answer._tag === "Position"
-            ? `p${partition} e${epoch} ${place(answer.position)}`
-            : `p${partition} ${answer._tag}`
+        .map(({ partition, epoch, answer: response }) =>
+          response._tag === "Position"
+            ? `p${partition} e${epoch} ${place(response.position)}`
+            : `p${partition} ${response._tag}`
         )
         .join(" ")}`
     case "ForwardWrite":

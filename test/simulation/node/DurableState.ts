@@ -5,19 +5,19 @@
  * A real broker derives the same state from its write-ahead log and files, by the same rules.
  */
 import { assert } from "../../../packages/core/src/base/Assert.ts"
-import { partitionKey } from "../../../packages/core/src/node/Hosting.ts"
+import { partitionKey } from "../../../packages/core/src/node/HostedReplicas.ts"
 import { type Entry, type HardState, INITIAL_HARD_STATE, type Snapshot } from "../../../packages/core/src/raft/Entry.ts"
+import type { Batch, EpochStartRecord } from "../../../packages/core/src/replication/AppendRequest.ts"
 import type { RecoveredReplica } from "../../../packages/core/src/replication/Assignment.ts"
-import type { Batch, Marker } from "../../../packages/core/src/replication/Frame.ts"
+import { type OffsetAndEpoch, ORIGIN } from "../../../packages/core/src/replication/OffsetAndEpoch.ts"
 import type { ReplicaWrite } from "../../../packages/core/src/replication/Output.ts"
-import { ORIGIN, type Point } from "../../../packages/core/src/replication/Point.ts"
 import type { DiskRecord, LoggedBatch, SimBatch } from "../World.ts"
 import { PartitionLog } from "./PartitionLog.ts"
 
-const ORIGIN_MARKER: Marker = { ...ORIGIN, unclean: false }
+const ORIGIN_MARKER: EpochStartRecord = { ...ORIGIN, unclean: false }
 
 export class DurablePartition {
-  markers: Array<Marker> = [ORIGIN_MARKER]
+  markers: Array<EpochStartRecord> = [ORIGIN_MARKER]
   batches: Array<LoggedBatch> = []
   logStartOffset = 0
   logEndOffset = 0
@@ -31,7 +31,7 @@ export class DurablePartition {
    */
   since = 0
 
-  get position(): Point {
+  get position(): OffsetAndEpoch {
     return { epoch: this.markers.at(-1)!.epoch, offset: this.logEndOffset }
   }
 
@@ -66,7 +66,7 @@ export class DurablePartition {
     }
   }
 
-  #marker(marker: Marker): void {
+  #marker(marker: EpochStartRecord): void {
     assert(marker.epoch > this.markers.at(-1)!.epoch, "epochs must increase on disk")
     assert(marker.offset === this.logEndOffset, "an epoch start record must be written at the log end")
     this.markers.push(marker)
@@ -82,7 +82,7 @@ export class DurablePartition {
     }
   }
 
-  #bulk(markers: ReadonlyArray<Marker>, batches: ReadonlyArray<Batch<SimBatch>>): void {
+  #bulk(markers: ReadonlyArray<EpochStartRecord>, batches: ReadonlyArray<Batch<SimBatch>>): void {
     let next = 0
     for (const batch of batches) {
       while (next < markers.length && markers[next]!.offset <= batch.baseOffset) this.#marker(markers[next++]!)
@@ -91,7 +91,7 @@ export class DurablePartition {
     for (const marker of markers.slice(next)) this.#marker(marker)
   }
 
-  #truncate(to: Point): void {
+  #truncate(to: OffsetAndEpoch): void {
     while (this.markers.length > 1 && this.markers.at(-1)!.epoch > to.epoch) this.markers.pop()
     while (this.batches.length > 0 && this.batches.at(-1)!.baseOffset >= to.offset) this.batches.pop()
     this.logEndOffset = to.offset

@@ -1,14 +1,18 @@
 /**
  * Permanent replica losses while replica sets change: a disk lost during a reassignment, and a node, live or dead, that
- * an operator removes and later adds again with an empty disk. Each happens at most once per run. The `Steward` repairs
+ * an operator removes and later adds again with an empty disk. Each happens at most once per run. The `QuorumOperator` repairs
  * the metadata quorum.
  *
  * A removal runs to completion even after the faults have healed.
  */
 
 import type { Prng } from "../../../packages/core/src/base/Prng.ts"
+import {
+  type DesiredMembership,
+  desiredMembershipOf,
+  membershipCommand
+} from "../../../packages/core/src/metadata/DesiredMembership.ts"
 import type { MetadataImage, PartitionImage } from "../../../packages/core/src/metadata/MetadataImage.ts"
-import { type Standing, standingCommand, standingOf } from "../../../packages/core/src/metadata/Standing.ts"
 import { exponential, uniform } from "../kernel/Draw.ts"
 import type { Faults } from "../kernel/Faults.ts"
 import type { Kernel } from "../kernel/Kernel.ts"
@@ -190,20 +194,20 @@ export class Losses {
     return this.#kernel.nowMs() > safetyMs + livenessMs / 2
   }
 
-  #standing(node: number): Standing | undefined {
+  #standing(node: number): DesiredMembership | undefined {
     const image = this.#controller?.image
-    return image === undefined ? undefined : standingOf(image, node)
+    return image === undefined ? undefined : desiredMembershipOf(image, node)
   }
 
-  *#order(node: number, standing: Standing): Steps {
+  *#order(node: number, standing: DesiredMembership): Steps {
     this.#kernel.trace(-1, () => `operator: node ${node} is to be ${standing}`)
-    const command = { ...standingCommand(node, standing), commandId: `operator ${standing}` }
+    const command = { ...membershipCommand(node, standing), commandId: `operator ${standing}` }
     let done = false
     for (let againMs = 0; !done; ) {
       if (this.#kernel.nowMs() >= againMs) {
         againMs = this.#kernel.nowMs() + ORDER_AGAIN_MS
-        this.#controller?.request({ _tag: "Propose", command }, (answer) => {
-          done ||= answer._tag === "Propose" && answer.error === "NONE"
+        this.#controller?.request({ _tag: "Propose", command }, (response) => {
+          done ||= response._tag === "Propose" && response.error === "NONE"
         })
       }
       yield `node ${node} cannot be made ${standing}`

@@ -40,9 +40,9 @@ const replicaOptions = (options: Options): ReplicaOptions => ({
   ...defaultReplicaOptions,
   lagTimeMaxMs: options.lagTimeMaxMs,
   metadataWaitMs: options.metadataWaitMs,
-  handOverMs: options.handOverMs,
+  transferMs: options.transferMs,
   inflightBytesMax: options.inflightBytesMax,
-  inflightFramesMax: options.inflightFramesMax,
+  inflightRequestsMax: options.inflightFramesMax,
   caughtUpOffsets: options.caughtUpOffsets,
   retryMs: options.retryMs,
   highWatermarkDelayMs: options.highWatermarkDelayMs,
@@ -60,7 +60,7 @@ const controllerOptions = (options: Options): ControllerOptions => ({
   compacts: ({ topicId }) => topicId.charCodeAt(topicId.length - 1) % 2 === 0,
   electionTimeoutMs: Math.max(20, options.promiseWaitMs),
   balanceIntervalMs: 500,
-  handOverMs: options.handOverMs * 2
+  transferMs: options.transferMs * 2
 })
 
 export const machineOptions = (

@@ -19,7 +19,7 @@ import { Forwarding, type Written } from "../../../packages/core/src/node/Forwar
 import type { NodeHost } from "../../../packages/core/src/node/NodeHost.ts"
 import { EntryKind, type Snapshot } from "../../../packages/core/src/raft/Entry.ts"
 import type { Raft } from "../../../packages/core/src/raft/Raft.ts"
-import type { Apply, ProposalFate, ReadOutcome } from "../../../packages/core/src/raft/Ready.ts"
+import type { Apply, ProposalOutcome, ReadOutcome } from "../../../packages/core/src/raft/Ready.ts"
 import type { Host } from "./Host.ts"
 
 export const CLUSTER_ID = "simulated"
@@ -34,7 +34,7 @@ const WAITERS_MAX = 10_000
 const WAIT_MS = 2_000
 
 /** Ticket ids and forwarding ids are separate sequences, each starting at the process's first id. */
-const forwardingOptions = ({ firstId }: Host) => ({ firstId, retryMs: 20, answerMs: 300, writesMax: 1_000 })
+const forwardingOptions = ({ firstId }: Host) => ({ firstId, retryMs: 20, responseMs: 300, writesMax: 1_000 })
 
 interface Waiting {
   readonly expiresMs: number
@@ -130,15 +130,15 @@ export class MetadataDriver {
     }
   }
 
-  fate({ ticket, fate }: ProposalFate): void {
+  fate({ ticket, fate }: ProposalOutcome): void {
     this.#host.cover(`proposal ${fate}`)
     this.#settle(ticket, fate === "Lost" ? ErrorCode.NOT_CONTROLLER : ErrorCode.REQUEST_TIMED_OUT, null, -1)
   }
 
   #settle(ticket: number, error: ErrorCode, result: CommandResult | null, endOffset: number): void {
-    const answer = this.#tickets.get(ticket)
+    const respond = this.#tickets.get(ticket)
     this.#tickets.delete(ticket)
-    answer?.(error, result, endOffset)
+    respond?.(error, result, endOffset)
   }
 
   #wake(): void {
@@ -157,8 +157,8 @@ export class MetadataDriver {
   // --- writing
 
   /** Proposes a command on the leader. Other nodes forward it instead. */
-  proposeHere(command: Command, answer: Written): void {
-    const ticket = this.ticket(answer)
+  proposeHere(command: Command, respond: Written): void {
+    const ticket = this.ticket(respond)
     const outcome = this.#raft!.propose(this.#host.nowMs(), ticket, encodeCommand(command))
     if (outcome === "proposed") return
     this.#host.cover(`propose ${outcome}`)
@@ -166,36 +166,36 @@ export class MetadataDriver {
   }
 
   /** A ticket for something that goes through Raft other than by `proposeHere`. */
-  ticket(answer: Written): number {
+  ticket(respond: Written): number {
     const ticket = this.#next++
-    this.#tickets.set(ticket, answer)
+    this.#tickets.set(ticket, respond)
     return ticket
   }
 
-  refused(ticket: number, error: ErrorCode): void {
+  rejected(ticket: number, error: ErrorCode): void {
     this.#settle(ticket, error, null, -1)
   }
 
-  propose(command: Command, answer: Written): void {
-    this.forwarding.write(command, this.#host.nowMs() + WAIT_MS, answer)
+  propose(command: Command, respond: Written): void {
+    this.forwarding.write(command, this.#host.nowMs() + WAIT_MS, respond)
   }
 
   // --- reading
 
   /** Passes a linearizable image to `read`. `ok` is false if no image could be confirmed. */
-  linearizable<A>(read: (image: MetadataImage) => A, answer: (value: A | undefined, ok: boolean) => void): void {
+  linearizable<A>(read: (image: MetadataImage) => A, respond: (value: A | undefined, ok: boolean) => void): void {
     const raft = this.#raft!
     const ticket = this.#next++
     const expire = () => {
       this.#reads.delete(ticket)
-      answer(undefined, false)
+      respond(undefined, false)
     }
     const done = (ok: boolean, lease: boolean) => {
       const value = ok ? read(this.image) : undefined
       // Rule 28: the lease is checked after the image was read. If it has expired, a heartbeat round decides.
-      if (!lease || raft.leaseHolds(this.#host.nowMs())) return answer(value, ok)
+      if (!lease || raft.leaseHolds(this.#host.nowMs())) return respond(value, ok)
       this.#host.cover("lease over")
-      this.linearizable(read, answer)
+      this.linearizable(read, respond)
     }
     this.#reads.set(ticket, { done, expire, expiresMs: this.#host.nowMs() + WAIT_MS })
     raft.readIndex(this.#host.nowMs(), ticket)

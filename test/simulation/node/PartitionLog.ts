@@ -5,8 +5,8 @@
 import { assert } from "../../../packages/core/src/base/Assert.ts"
 import { writeInt16, writeInt32, writeInt64 } from "../../../packages/core/src/base/Bytes.ts"
 import { type ProducerCheck, ProducerState } from "../../../packages/core/src/log/ProducerState.ts"
-import type { Batch } from "../../../packages/core/src/replication/Frame.ts"
-import type { Point } from "../../../packages/core/src/replication/Point.ts"
+import type { Batch } from "../../../packages/core/src/replication/AppendRequest.ts"
+import type { OffsetAndEpoch } from "../../../packages/core/src/replication/OffsetAndEpoch.ts"
 import type { LoggedBatch, SimBatch } from "../World.ts"
 
 const header = new Uint8Array(61)
@@ -62,7 +62,7 @@ export class PartitionLog {
    * Resets the log. `state` is the leader's producer state at that position, or undefined if the log is reset to its
    * own start.
    */
-  reset(to: Point, state: Uint8Array | undefined): void {
+  reset(to: OffsetAndEpoch, state: Uint8Array | undefined): void {
     this.#base = state ?? this.startState()
     this.batches.length = 0
     this.startOffset = to.offset

@@ -7,15 +7,19 @@ import { assert } from "../../../packages/core/src/base/Assert.ts"
 import type { ControllerOptions } from "../../../packages/core/src/controller/ControllerOptions.ts"
 import { KNOWN_COMMANDS } from "../../../packages/core/src/metadata/KnownCommands.ts"
 import { ErrorCode } from "../../../packages/core/src/model/ErrorCode.ts"
-import { ControlDesk, type DeskPorts, type LogOrder } from "../../../packages/core/src/node/ControlDesk.ts"
+import {
+  ControllerDriver,
+  type DriverPorts,
+  type QuorumRequest
+} from "../../../packages/core/src/node/ControllerDriver.ts"
 import type { NodeHost } from "../../../packages/core/src/node/NodeHost.ts"
 import type { ControlMessage } from "../../../packages/core/src/peer/PeerMessage.ts"
 import { type Configuration, EntryKind } from "../../../packages/core/src/raft/Entry.ts"
 import type { Message } from "../../../packages/core/src/raft/Message.ts"
 import type { RaftOptions } from "../../../packages/core/src/raft/RaftOptions.ts"
 import type { Apply } from "../../../packages/core/src/raft/Ready.ts"
+import type { ReplicaMessage } from "../../../packages/core/src/replication/AppendRequest.ts"
 import type { ReplicaOptions } from "../../../packages/core/src/replication/Assignment.ts"
-import type { ReplicaMessage } from "../../../packages/core/src/replication/Frame.ts"
 import type { Lane, SimBatch } from "../World.ts"
 import type { DurableState } from "./DurableState.ts"
 import type { Host } from "./Host.ts"
@@ -37,7 +41,7 @@ const nodeOf = (host: Host): NodeHost => ({
   directoryId: host.directoryId,
   incarnation: host.incarnation,
   nowMs: host.nowMs,
-  tell: (to, message) => host.send(to, "control", message, CONTROL_BYTES),
+  send: (to, message) => host.send(to, "control", message, CONTROL_BYTES),
   cover: host.cover
 })
 
@@ -50,7 +54,7 @@ export class Process {
   readonly raft: RaftDriver
   readonly metadata: MetadataDriver
   readonly replicas: ReplicaDriver
-  readonly control: ControlDesk
+  readonly control: ControllerDriver
   #leader: number | undefined
 
   constructor({ host, found, raft, replicas, controller, bootstrap }: ProcessParts) {
@@ -58,11 +62,11 @@ export class Process {
     const node = nodeOf(host)
     this.metadata = new MetadataDriver(host, node, found.snapshot, {
       applied: (image, delta) => {
-        this.replicas.hosting.applied(image, delta)
+        this.replicas.hostedReplicas.applied(image, delta)
         this.control.applied(image, delta)
       },
       restored: (image) => {
-        this.replicas.hosting.restored(image)
+        this.replicas.hostedReplicas.restored(image)
         this.control.reached(image)
       }
     })
@@ -76,13 +80,13 @@ export class Process {
     this.metadata.attach(this.raft.raft)
     const { heartbeatMs, sessionMs, disconnectedMs, promiseWaitMs } = host.settings
     const desk = { heartbeatMs, sessionMs, disconnectedMs, promiseWaitMs, firstId: host.firstId }
-    this.control = new ControlDesk(node, desk, controller, host.random.fork(), this.#deskPorts())
+    this.control = new ControllerDriver(node, desk, controller, host.random.fork(), this.#deskPorts())
     const { raft: machine } = this.raft
     const { voters } = machine.configuration
     if (voters.length === 1 && voters[0]!.directoryId === host.directoryId) machine.campaign(host.nowMs())
   }
 
-  #deskPorts(): DeskPorts {
+  #deskPorts(): DriverPorts {
     const { metadata } = this
     const { raft } = this.raft
     return {
@@ -93,29 +97,29 @@ export class Process {
       image: () => metadata.image,
       proposeHere: (command, ended) => metadata.proposeHere(command, ended),
       propose: (command, ended) => metadata.propose(command, ended),
-      changeLog: (order, answer) => this.#changeLog(order, answer),
-      replicas: this.replicas.hosting,
-      acquaint: () => {},
+      changeQuorum: (order, respond) => this.#changeLog(order, respond),
+      replicas: this.replicas.hostedReplicas,
+      onDiscoveryMessage: () => {},
       registration: { endpoints: [KNOWN_COMMANDS], rack: null }
     }
   }
 
-  #changeLog(order: LogOrder, answer: (errorCode: ErrorCode) => void): void {
+  #changeLog(order: QuorumRequest, respond: (errorCode: ErrorCode) => void): void {
     const { raft } = this.raft
     const nowMs = this.host.nowMs()
     if (order._tag === "TransferLeadership") {
       const started = raft.transferLeadership(nowMs, order.member) === "started"
-      return answer(started ? ErrorCode.NONE : ErrorCode.INVALID_REQUEST)
+      return respond(started ? ErrorCode.NONE : ErrorCode.INVALID_REQUEST)
     }
-    const ticket = this.metadata.ticket((errorCode) => answer(errorCode))
+    const ticket = this.metadata.ticket((errorCode) => respond(errorCode))
     const outcome = raft.changeMembership(nowMs, ticket, { _tag: order._tag, member: order.member })
     if (outcome === "proposed") return
-    this.metadata.refused(ticket, outcome === "not-leader" ? ErrorCode.NOT_CONTROLLER : ErrorCode.INVALID_REQUEST)
+    this.metadata.rejected(ticket, outcome === "not-leader" ? ErrorCode.NOT_CONTROLLER : ErrorCode.INVALID_REQUEST)
   }
 
   #apply(apply: Apply): void {
     // Report pending events first, so that they are observed with the image under which they happened.
-    this.replicas.hosting.handleEvents()
+    this.replicas.hostedReplicas.handleEvents()
     this.metadata.apply(apply)
     const { raft } = this.raft
     if (apply._tag !== "Entry" || apply.entry.kind !== EntryKind.Noop) return
@@ -124,7 +128,7 @@ export class Process {
 
   receive(from: number, lane: Lane, message: unknown): void {
     if (lane === "raft") this.raft.raft.step(this.host.nowMs(), message as Message)
-    else if (lane === "replica") this.replicas.hosting.receive(message as ReplicaMessage<SimBatch>)
+    else if (lane === "replica") this.replicas.hostedReplicas.receive(message as ReplicaMessage<SimBatch>)
     else if (lane === "control") this.#control(from, message as ControlMessage)
   }
 
@@ -137,7 +141,7 @@ export class Process {
 
   disconnected(peer: number): void {
     this.raft.raft.disconnected(this.host.nowMs(), peer)
-    this.replicas.hosting.disconnected(peer)
+    this.replicas.hostedReplicas.disconnected(peer)
     this.control.disconnected(peer)
   }
 
@@ -171,7 +175,7 @@ export class Process {
       assert(round < PUMP_ROUNDS_MAX, "the state machines of a node must become idle")
       const raft = this.raft.pump()
       this.#followLeader()
-      const replicas = this.replicas.hosting.pump()
+      const replicas = this.replicas.hostedReplicas.pump()
       const control = this.control.pump()
       if (!raft && !replicas && !control) return
     }

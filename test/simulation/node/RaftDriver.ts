@@ -15,13 +15,13 @@ import {
 import type { Message } from "../../../packages/core/src/raft/Message.ts"
 import { Raft } from "../../../packages/core/src/raft/Raft.ts"
 import type { RaftOptions } from "../../../packages/core/src/raft/RaftOptions.ts"
-import type { Apply, ProposalFate, ReadOutcome, Write } from "../../../packages/core/src/raft/Ready.ts"
+import type { Apply, ProposalOutcome, ReadOutcome, Write } from "../../../packages/core/src/raft/Ready.ts"
 import type { DurableState } from "./DurableState.ts"
 import type { Host } from "./Host.ts"
 
 export interface RaftEvents {
   readonly apply: (apply: Apply) => void
-  readonly fate: (fate: ProposalFate) => void
+  readonly fate: (fate: ProposalOutcome) => void
   readonly read: (read: ReadOutcome) => void
   readonly image: () => MetadataImage
 }

@@ -1,17 +1,17 @@
 /**
- * The replicas of one simulated node: `core/node/Hosting` over logs on the simulated disk, and the responses to
+ * The replicas of one simulated node: `core/node/HostedReplicas` over logs on the simulated disk, and the responses to
  * producers and consumers. It makes no replication decisions.
  */
 import type { MetadataImage } from "../../../packages/core/src/metadata/MetadataImage.ts"
 import { ErrorCode } from "../../../packages/core/src/model/ErrorCode.ts"
-import { Hosting, partitionKey } from "../../../packages/core/src/node/Hosting.ts"
+import { HostedReplicas, partitionKey } from "../../../packages/core/src/node/HostedReplicas.ts"
 import type { NodeHost } from "../../../packages/core/src/node/NodeHost.ts"
+import type { ReplicaMessage } from "../../../packages/core/src/replication/AppendRequest.ts"
 import type { ReplicaOptions } from "../../../packages/core/src/replication/Assignment.ts"
-import type { ReplicaMessage } from "../../../packages/core/src/replication/Frame.ts"
 import type { LoggedBatch, SimBatch } from "../World.ts"
 import { DurablePartition, type DurableState } from "./DurableState.ts"
 import type { Host } from "./Host.ts"
-import { type ProduceAnswer, SimReplica } from "./SimReplica.ts"
+import { type ProduceResponse, SimReplica } from "./SimReplica.ts"
 
 const MESSAGE_BYTES = 96
 
@@ -20,14 +20,14 @@ const bytesOf = (message: ReplicaMessage<SimBatch>): number =>
     ? message.batches.reduce((sum, batch) => sum + batch.data.bytes, MESSAGE_BYTES)
     : MESSAGE_BYTES
 
-const hostingOf = (
+const hostedReplicasOf = (
   host: Host,
   node: NodeHost,
   options: ReplicaOptions,
   found: DurableState,
   image: MetadataImage
-): Hosting<SimBatch, SimReplica> => {
-  const hosting: Hosting<SimBatch, SimReplica> = new Hosting(
+): HostedReplicas<SimBatch, SimReplica> => {
+  const hostedReplicas: HostedReplicas<SimBatch, SimReplica> = new HostedReplicas(
     node,
     options,
     {
@@ -40,30 +40,30 @@ const hostingOf = (
       opened: (hosted) => {
         const { replica, shell } = hosted
         shell.opened(hosted)
-        shell.durable = (sequence) => hosting.durable(hosted, sequence)
+        shell.durable = (sequence) => hostedReplicas.durable(hosted, sequence)
         const { epoch, offset } = replica.position
         host.trace(() => `hosts ${partitionKey(replica.topicId, replica.partition)} to (${epoch}, ${offset})`)
       },
       since: (topicId, { partition }) => found.partitions.get(partitionKey(topicId, partition))?.since ?? 0,
-      began: ({ replica: { topicId, partition } }, at) =>
+      created: ({ replica: { topicId, partition } }, at) =>
         host.write({ _tag: "Hosted", topicId, partition, at }, undefined),
-      ended: (topicId, partition, at) => host.write({ _tag: "Dropped", topicId, partition, at }, undefined),
+      dropped: (topicId, partition, at) => host.write({ _tag: "Dropped", topicId, partition, at }, undefined),
       send: (message) => host.send(message.to.node, "replica", message, bytesOf(message)),
       minInSync: (topic) => Number(topic.configs.get("min.insync.replicas") ?? "1")
     },
     image
   )
-  return hosting
+  return hostedReplicas
 }
 
 export class ReplicaDriver {
-  readonly hosting: Hosting<SimBatch, SimReplica>
+  readonly hostedReplicas: HostedReplicas<SimBatch, SimReplica>
   readonly #host: Host
 
   constructor(host: Host, node: NodeHost, options: ReplicaOptions, found: DurableState, image: MetadataImage) {
     this.#host = host
-    this.hosting = hostingOf(host, node, options, found, image)
-    this.hosting.restored(image)
+    this.hostedReplicas = hostedReplicasOf(host, node, options, found, image)
+    this.hostedReplicas.restored(image)
   }
 
   /** Handles a produce request. The caller enforces rule 25, so a node that has lost its controller never gets here. */
@@ -72,10 +72,10 @@ export class ReplicaDriver {
     partition: number,
     acks: number,
     batch: SimBatch,
-    answer: (answer: ProduceAnswer) => void
+    respond: (response: ProduceResponse) => void
   ): void {
-    const hosted = this.hosting.get(topicId, partition)
-    const fail = (errorCode: ErrorCode) => answer({ errorCode, baseOffset: -1, epoch: -1 })
+    const hosted = this.hostedReplicas.get(topicId, partition)
+    const fail = (errorCode: ErrorCode) => respond({ errorCode, baseOffset: -1, epoch: -1 })
     if (hosted === undefined) return fail(ErrorCode.UNKNOWN_TOPIC_OR_PARTITION)
     const { replica, shell } = hosted
     if (replica.role !== "leader") return fail(ErrorCode.NOT_LEADER_OR_FOLLOWER)
@@ -84,7 +84,7 @@ export class ReplicaDriver {
     const settled = (baseOffset: number) => (errorCode: ErrorCode) => {
       if (errorCode !== ErrorCode.NONE) fail(errorCode)
       else if (acks === -1 && replica.lacksReplicas) fail(ErrorCode.NOT_ENOUGH_REPLICAS_AFTER_APPEND)
-      else answer({ errorCode, baseOffset, epoch })
+      else respond({ errorCode, baseOffset, epoch })
     }
     if (batch.producerId >= 0) {
       const { errorCode, duplicate } = shell.log.check(batch)
@@ -95,7 +95,7 @@ export class ReplicaDriver {
         return shell.wait(epoch, duplicate.endOffset, expiresMs, settled(duplicate.baseOffset))
       }
     }
-    this.hosting.touched(hosted)
+    this.hostedReplicas.touched(hosted)
     const outcome = replica.append(this.#host.nowMs(), batch.ids.length, batch.bytes, acks === -1)
     if (outcome._tag === "Refused") {
       const short = outcome.reason === "not-enough-replicas"
@@ -105,11 +105,11 @@ export class ReplicaDriver {
     const endOffset = baseOffset + batch.ids.length
     const batches = [{ epoch, baseOffset, endOffset, data: batch }]
     this.#host.write({ _tag: "Replica", topicId, partition, write: { _tag: "Batches", batches, endOffset } }, () => {
-      this.hosting.durable(hosted, sequence)
-      if (acks === 1) answer({ errorCode: ErrorCode.NONE, baseOffset, epoch })
+      this.hostedReplicas.durable(hosted, sequence)
+      if (acks === 1) respond({ errorCode: ErrorCode.NONE, baseOffset, epoch })
     })
     shell.append(batches, true)
-    if (acks === 0) answer({ errorCode: ErrorCode.NONE, baseOffset, epoch })
+    if (acks === 0) respond({ errorCode: ErrorCode.NONE, baseOffset, epoch })
     else if (acks === -1) shell.wait(epoch, endOffset, expiresMs, settled(baseOffset))
   }
 
@@ -120,7 +120,7 @@ export class ReplicaDriver {
     offset: number,
     bytesMax: number
   ): { readonly errorCode: ErrorCode; readonly batches: ReadonlyArray<LoggedBatch>; readonly highWatermark: number } {
-    const hosted = this.hosting.get(topicId, partition)
+    const hosted = this.hostedReplicas.get(topicId, partition)
     const fail = (errorCode: ErrorCode) => ({ errorCode, batches: [], highWatermark: -1 })
     if (hosted === undefined) return fail(ErrorCode.UNKNOWN_TOPIC_OR_PARTITION)
     const { replica, shell } = hosted
@@ -136,9 +136,9 @@ export class ReplicaDriver {
 
   /** Retention or DeleteRecords: never beyond the high watermark. */
   startAt(topicId: string, partition: number, offset: number): void {
-    const hosted = this.hosting.get(topicId, partition)
+    const hosted = this.hostedReplicas.get(topicId, partition)
     if (hosted === undefined || offset <= hosted.replica.logStartOffset || offset > hosted.replica.highWatermark) return
-    this.hosting.touched(hosted)
+    this.hostedReplicas.touched(hosted)
     hosted.replica.startAt(this.#host.nowMs(), offset)
     this.#host.cover("log start moved")
   }
@@ -147,19 +147,20 @@ export class ReplicaDriver {
 
   tick(): void {
     const nowMs = this.#host.nowMs()
-    this.hosting.tick()
-    for (const { shell } of [...this.hosting.hosted.values()]) if (shell.nextDeadline() <= nowMs) shell.expire(nowMs)
+    this.hostedReplicas.tick()
+    for (const { shell } of [...this.hostedReplicas.hosted.values()])
+      if (shell.nextDeadline() <= nowMs) shell.expire(nowMs)
   }
 
   nextDeadline(): number {
-    let next = this.hosting.nextDeadline()
-    for (const { shell } of this.hosting.hosted.values()) next = Math.min(next, shell.nextDeadline())
+    let next = this.hostedReplicas.nextDeadline()
+    for (const { shell } of this.hostedReplicas.hosted.values()) next = Math.min(next, shell.nextDeadline())
     return next
   }
 
   get waiting(): number {
     let waiting = 0
-    for (const { shell } of this.hosting.hosted.values()) waiting += shell.waiting
+    for (const { shell } of this.hostedReplicas.hosted.values()) waiting += shell.waiting
     return waiting
   }
 }

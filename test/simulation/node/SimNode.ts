@@ -5,7 +5,7 @@
 import { assert } from "../../../packages/core/src/base/Assert.ts"
 import type { Prng } from "../../../packages/core/src/base/Prng.ts"
 import { emptyImage, type MetadataImage } from "../../../packages/core/src/metadata/MetadataImage.ts"
-import { partitionKey } from "../../../packages/core/src/node/Hosting.ts"
+import { partitionKey } from "../../../packages/core/src/node/HostedReplicas.ts"
 import type { Configuration, Member } from "../../../packages/core/src/raft/Entry.ts"
 import { EMPTY_CONFIGURATION } from "../../../packages/core/src/raft/Entry.ts"
 import type { Raft } from "../../../packages/core/src/raft/Raft.ts"
@@ -14,8 +14,8 @@ import type { Kernel } from "../kernel/Kernel.ts"
 import { NodeClock } from "../kernel/NodeClock.ts"
 import type { SimDisk } from "../kernel/SimDisk.ts"
 import type { DiskRecord, Lane, LoggedBatch, NodeView, SimBatch, Timer } from "../World.ts"
-import type { ClientAnswer, ClientRequest } from "../workload/ClientPort.ts"
-import { answerClient } from "./ClientDesk.ts"
+import type { ClientRequest, ClientResponse } from "../workload/ClientPort.ts"
+import { respondToClient } from "./ClientRequests.ts"
 import { DurableState } from "./DurableState.ts"
 import type { Host, NodeSettings } from "./Host.ts"
 import { CLUSTER_ID } from "./MetadataDriver.ts"
@@ -147,8 +147,8 @@ export class SimNode implements NodeView {
 
   // --- inputs
 
-  request(request: ClientRequest, answer: (answer: ClientAnswer) => void): void {
-    this.#run((process) => answerClient(process, request, answer))
+  request(request: ClientRequest, respond: (response: ClientResponse) => void): void {
+    this.#run((process) => respondToClient(process, request, respond))
   }
 
   /** Runs one input and all its consequences, now or when the paused process resumes. */
@@ -241,15 +241,15 @@ export class SimNode implements NodeView {
   }
 
   replica(topicId: string, partition: number): Replica<SimBatch> | undefined {
-    return this.#process?.replicas.hosting.get(topicId, partition)?.replica
+    return this.#process?.replicas.hostedReplicas.get(topicId, partition)?.replica
   }
 
   *replicas(): Iterable<Replica<SimBatch>> {
-    for (const { replica } of this.#process?.replicas.hosting.hosted.values() ?? []) yield replica
+    for (const { replica } of this.#process?.replicas.hostedReplicas.hosted.values() ?? []) yield replica
   }
 
   log(topicId: string, partition: number): ReadonlyArray<LoggedBatch> {
-    return this.#process?.replicas.hosting.get(topicId, partition)?.shell.log.batches ?? []
+    return this.#process?.replicas.hostedReplicas.get(topicId, partition)?.shell.log.batches ?? []
   }
 
   durableLog(topicId: string, partition: number) {

@@ -4,14 +4,14 @@
  */
 import { ErrorCode } from "../../../packages/core/src/model/ErrorCode.ts"
 import type { HostedReplica, LogRead, ReplicaShell } from "../../../packages/core/src/node/HostedReplica.ts"
-import type { Batch } from "../../../packages/core/src/replication/Frame.ts"
+import type { Batch } from "../../../packages/core/src/replication/AppendRequest.ts"
 import type { ReplicaWrite } from "../../../packages/core/src/replication/Output.ts"
 import type { SendPlan } from "../../../packages/core/src/replication/SendPlan.ts"
 import type { SimBatch } from "../World.ts"
 import type { Host } from "./Host.ts"
 import type { PartitionLog } from "./PartitionLog.ts"
 
-export interface ProduceAnswer {
+export interface ProduceResponse {
   readonly errorCode: ErrorCode
   readonly baseOffset: number
   readonly epoch: number
@@ -22,7 +22,7 @@ interface Waiter {
   readonly expiresMs: number
   readonly epoch: number
   readonly endOffset: number
-  readonly answer: (errorCode: ErrorCode) => void
+  readonly respond: (errorCode: ErrorCode) => void
 }
 
 export class SimReplica implements ReplicaShell<SimBatch> {
@@ -144,7 +144,7 @@ export class SimReplica implements ReplicaShell<SimBatch> {
     const done = this.#waiters.filter((waiter) => waiter.endOffset <= offset)
     if (done.length === 0) return
     this.#waiters = this.#waiters.filter((waiter) => waiter.endOffset > offset)
-    for (const waiter of done) waiter.answer(ErrorCode.NONE)
+    for (const waiter of done) waiter.respond(ErrorCode.NONE)
   }
 
   leftEpoch(epoch: number): void {
@@ -159,9 +159,9 @@ export class SimReplica implements ReplicaShell<SimBatch> {
   // --- waiters
 
   /** Waits for the commit until `expiresMs`. After a timeout the record may still be committed. */
-  wait(epoch: number, endOffset: number, expiresMs: number, answer: (errorCode: ErrorCode) => void): void {
-    if (endOffset <= this.highWatermark) answer(ErrorCode.NONE)
-    else this.#waiters.push({ epoch, endOffset, expiresMs, answer })
+  wait(epoch: number, endOffset: number, expiresMs: number, respond: (errorCode: ErrorCode) => void): void {
+    if (endOffset <= this.highWatermark) respond(ErrorCode.NONE)
+    else this.#waiters.push({ epoch, endOffset, expiresMs, respond })
   }
 
   nextDeadline(): number {
@@ -172,12 +172,12 @@ export class SimReplica implements ReplicaShell<SimBatch> {
   expire(nowMs: number): void {
     const over = this.#waiters.filter((waiter) => waiter.expiresMs <= nowMs)
     this.#waiters = this.#waiters.filter((waiter) => waiter.expiresMs > nowMs)
-    for (const waiter of over) waiter.answer(ErrorCode.REQUEST_TIMED_OUT)
+    for (const waiter of over) waiter.respond(ErrorCode.REQUEST_TIMED_OUT)
   }
 
   #failWaiters(): void {
     const left = this.#waiters
     this.#waiters = []
-    for (const waiter of left) waiter.answer(ErrorCode.NOT_LEADER_OR_FOLLOWER)
+    for (const waiter of left) waiter.respond(ErrorCode.NOT_LEADER_OR_FOLLOWER)
   }
 }

@@ -3,10 +3,10 @@ import type { Disk } from "@chronik-effect/server/io/Disk.ts"
 import type { ServerNode } from "./ServerNode.ts"
 
 const onDisk = ({ disk }: ServerNode, change: (service: Disk["Service"]) => void): void => {
-  const { refuse } = disk
-  disk.refuse = () => undefined
+  const { reject } = disk
+  disk.reject = () => undefined
   change(disk.service)
-  disk.refuse = refuse
+  disk.reject = reject
 }
 
 export const flipBit = (node: ServerNode, path: string, position: number, bit = 0): void =>

@@ -35,7 +35,7 @@ const SPACE_OPERATIONS: ReadonlySet<DiskOperation> = new Set(["write", "allocate
 export class MachineDisk implements FaultyDisk {
   trouble: DiskTrouble | undefined
   /** The number of failed operations since the last start. */
-  refused = 0
+  rejected = 0
   /** The number of completed syncs, across restarts. */
   synced = 0
   readonly #kernel: Kernel
@@ -56,13 +56,13 @@ export class MachineDisk implements FaultyDisk {
 
   /** Attaches the disk to a process that is starting. */
   serve(disk: SimulatedDisk, process: SimProcess): void {
-    this.refused = 0
+    this.rejected = 0
     disk.nowMicros = () => process.nowMicros()
     disk.onWrite = (_path, position, bytes) => this.#kernel.mix(crc32(bytes) ^ position)
-    disk.refuse = (operation) => this.#refuse(operation)
+    disk.reject = (operation) => this.#reject(operation)
     disk.mayGrow = (bytes) => {
       const fits = this.#capacityBytes === Number.POSITIVE_INFINITY || disk.usedBytes + bytes <= this.#capacityBytes
-      if (!fits) this.refused++
+      if (!fits) this.rejected++
       return fits
     }
     disk.later = (operation, done) => {
@@ -156,14 +156,14 @@ export class MachineDisk implements FaultyDisk {
     this.#watcher({ _tag: "Replica", topicId: "", partition: 0, write: { _tag: "Promise", epoch } })
   }
 
-  #refuse(operation: DiskOperation): string | undefined {
+  #reject(operation: DiskOperation): string | undefined {
     const code =
       this.trouble === "full" && SPACE_OPERATIONS.has(operation)
         ? "ENOSPC"
         : this.trouble === "broken" && operation === "datasync"
           ? "EIO"
           : undefined
-    if (code !== undefined) this.refused++
+    if (code !== undefined) this.rejected++
     return code
   }
 

@@ -10,7 +10,7 @@ class Committed {
   acknowledged = -1
   highest = -1
   /** The number of attempts without a response, by offset. */
-  readonly unanswered = new Map<number, number>()
+  readonly pending = new Map<number, number>()
 }
 
 interface Owner {
@@ -36,7 +36,7 @@ export class OffsetHistory {
   /** `key` names the group and the partition. */
   committing(key: string, offset: number): void {
     const committed = this.#of(key)
-    committed.unanswered.set(offset, (committed.unanswered.get(offset) ?? 0) + 1)
+    committed.pending.set(offset, (committed.pending.get(offset) ?? 0) + 1)
     committed.highest = Math.max(committed.highest, offset)
   }
 
@@ -45,9 +45,9 @@ export class OffsetHistory {
     const committed = this.#of(key)
     // Not the highest offset, because a late attempt may have made the owner start further back.
     committed.acknowledged = offset
-    const others = committed.unanswered.get(offset)! - 1
-    if (others > 0) committed.unanswered.set(offset, others)
-    else committed.unanswered.delete(offset)
+    const others = committed.pending.get(offset)! - 1
+    if (others > 0) committed.pending.set(offset, others)
+    else committed.pending.delete(offset)
     this.acknowledged++
   }
 
@@ -57,14 +57,14 @@ export class OffsetHistory {
   }
 
   found(key: string, offset: number, floor: number): void {
-    const { highest, unanswered } = this.#of(key)
+    const { highest, pending } = this.#of(key)
     if (offset > highest) {
       throw new Violation(
         "offset-foreign",
         `${key} has committed offset ${offset}, but no member committed more than ${highest}`
       )
     }
-    if (offset >= floor || unanswered.has(offset)) return
+    if (offset >= floor || pending.has(offset)) return
     throw new Violation("offset-back", `${key} has committed offset ${offset}, but ${floor} was acknowledged earlier`)
   }
 

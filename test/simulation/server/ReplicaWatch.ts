@@ -11,7 +11,7 @@ import { Violation } from "../check/Checker.ts"
 /** The state of one partition on one node, across restarts. */
 interface Held {
   /** The log id on the node. A different id means a new incarnation of the replica. */
-  stream: number
+  logId: number
   /** The newest durable promise. */
   promised: number
   /** The newest promise reported to `onPromise`. */
@@ -53,9 +53,9 @@ export class ReplicaWatch {
   }
 
   look(node: number, partitions: Partitions["Service"]): void {
-    const hosted = partitions.replication?.hosting.hosted
+    const hosted = partitions.replication?.hostedReplicas.hosted
     if (hosted === undefined) return
-    for (const { replica, shell, placed } of hosted.values()) {
+    for (const { replica, shell, partitionImage } of hosted.values()) {
       const { partition } = shell
       const watched = this.#watched.get(partition) ?? this.#begin(node, partition)
       this.#promises(watched.held, node, partition, replica)
@@ -63,7 +63,7 @@ export class ReplicaWatch {
       // Damage has destroyed the end of this log. Like a lost disk, it still counts as holding the records.
       const hasLostEnd = partition.store.failure?.kind === "incomplete"
       watched.held.end = hasLostEnd ? Number.POSITIVE_INFINITY : replica.logEndOffset
-      if (placed !== undefined) this.#majority(watched, partition, placed)
+      if (partitionImage !== undefined) this.#majority(watched, partition, partitionImage)
     }
   }
 
@@ -77,10 +77,10 @@ export class ReplicaWatch {
   }
 
   #begin(node: number, partition: Partition): Watched {
-    const { stream } = partition
+    const { logId } = partition
     const key = `${partition.topicId}/${partition.partition}`
-    const held = entryOf(this.#held, `${node} ${key}`, { stream, promised: -1, told: 0, end: 0 })
-    if (held.stream !== stream) Object.assign(held, { stream, promised: -1 })
+    const held = entryOf(this.#held, `${node} ${key}`, { logId, promised: -1, told: 0, end: 0 })
+    if (held.logId !== logId) Object.assign(held, { logId, promised: -1 })
     const watched = {
       held,
       committed: entryOf(this.#committed, key, { offset: 0, unclean: false }),

@@ -4,7 +4,7 @@
  * The restore waits until the other nodes hold everything that the node had acknowledged or promised. Nothing may be
  * lost then, and all checkers stay strict. Restores that do lose records are scenarios (`scenes/restoredSnapshots.ts`).
  */
-import { comparePoints, maxPoint, type Point } from "@chronik-effect/core/replication/Point.ts"
+import { comparePositions, maxPosition, type OffsetAndEpoch } from "@chronik-effect/core/replication/OffsetAndEpoch.ts"
 import { MetadataLog } from "@chronik-effect/server/metadata/MetadataLog.ts"
 import { Partitions } from "@chronik-effect/server/replication/Partitions.ts"
 import { Context } from "effect"
@@ -22,17 +22,17 @@ const AGE_MS = 150
 interface Told {
   readonly topicId: string
   readonly partition: number
-  readonly position: Point
+  readonly position: OffsetAndEpoch
   readonly logStartOffset: number
 }
 
 const quorumOf = ({ services }: ServerNode) => Context.get(services!, MetadataLog).quorum()
-const hostingOf = ({ services }: ServerNode) => Context.get(services!, Partitions).replication!.hosting
+const hostedReplicasOf = ({ services }: ServerNode) => Context.get(services!, Partitions).replication!.hostedReplicas
 
 /** Returns a false alarm, if any: only a restored node may report a restore, and no node may report a conflict. */
 export const falseAlarm = ({ nodes }: ServerCluster): string | undefined => {
   for (const { node, restored, suspicions } of nodes) {
-    const wrong = suspicions.find((sentence) => !restored || sentence.includes("another node was restored"))
+    const wrong = suspicions.find((message) => !restored || message.includes("another node was restored"))
     if (wrong !== undefined) return `node ${node} reports: ${wrong}`
   }
   return undefined
@@ -51,9 +51,7 @@ export class RestoredSnapshots {
     this.#roles = roles
     this.#wiping = wiping
     this.#random = cluster.kernel.stream("fault restoredSnapshot")
-    cluster.excuses.push(
-      (node, sentence) => cluster.node(node).restored && sentence.includes("restored from a snapshot")
-    )
+    cluster.excuses.push((node, message) => cluster.node(node).restored && message.includes("restored from a snapshot"))
   }
 
   start(): void {
@@ -73,7 +71,7 @@ export class RestoredSnapshots {
     const { lives } = node
     const snapshot = node.disk.snapshot(this.#random.pick(["lost", "some", "torn"]), this.#random.uint32())
     this.#faults.later(exponential(this.#random, AGE_MS), () => {
-      // A snapshot from before another start is rejected: see `OldLives`.
+      // A snapshot from before another start is rejected: see `StaleIncarnations`.
       if (node.lives !== lives || !this.#wiping.mayWipeAtRest()) return this.#again()
       const isSafe = this.#whenOthersHold(node)
       this.#faults.crash(node.node, this.#cluster.kernel.options.safetyMs * 100, "crashBeforeRestore")
@@ -96,9 +94,9 @@ export class RestoredSnapshots {
   /** Call while the node still runs. */
   #whenOthersHold(node: ServerNode): () => boolean {
     const { term } = quorumOf(node)
-    const told = [...hostingOf(node).hosted.values()].map(({ replica }): Told => {
+    const told = [...hostedReplicasOf(node).hosted.values()].map(({ replica }): Told => {
       const { topicId, partition, position, promised, logStartOffset } = replica
-      return { topicId, partition, logStartOffset, position: maxPoint(position, { epoch: promised, offset: 0 }) }
+      return { topicId, partition, logStartOffset, position: maxPosition(position, { epoch: promised, offset: 0 }) }
     })
     const others = this.#cluster.nodes.filter((other) => other !== node)
     let endOffset: number | undefined
@@ -114,7 +112,7 @@ export class RestoredSnapshots {
 }
 
 const holds = (node: ServerNode, { topicId, partition, position, logStartOffset }: Told): boolean => {
-  const replica = hostingOf(node).get(topicId, partition)?.replica
+  const replica = hostedReplicasOf(node).get(topicId, partition)?.replica
   if (replica === undefined) return true
-  return comparePoints(replica.durablePosition, position) >= 0 && replica.logStartOffset >= logStartOffset
+  return comparePositions(replica.durablePosition, position) >= 0 && replica.logStartOffset >= logStartOffset
 }

@@ -23,7 +23,7 @@ it.each([1, 3])("%i nodes start, create a topic, accept records with acks=all an
     let seen: Exit.Exit<ReadonlyArray<string>, unknown> | undefined
     const client = cluster.makeClient()
     const work = Effect.gen(function* () {
-      const kafka = yield* makeKafkaClient({ bootstrap: cluster.bootstrap, patient: true })
+      const kafka = yield* makeKafkaClient({ bootstrap: cluster.bootstrap, waitForBroker: true })
       yield* createTopic(kafka, { name: "t", partitions: 2, replicationFactor: count })
       const producer = yield* makeProducer(kafka, { idempotent: true })
       const sent = []

@@ -75,7 +75,7 @@ export class ServerCluster {
    */
   readonly complaints: Array<string> = []
   /** Faults that explain an error in a node's log. */
-  readonly excuses: Array<(node: number, sentence: string) => boolean> = []
+  readonly excuses: Array<(node: number, message: string) => boolean> = []
   /** `topic-partition` where a full disk rejected the producer state of a reset. A crash may then lose it, as documented. */
   readonly unsavedProducers = new Set<string>()
   /** The node that an operator is removing, which is allowed to exit. */
@@ -106,11 +106,11 @@ export class ServerCluster {
           machineDisk: this.disk(node),
           clockRate: 1 + uniform(this.#random, -clockDrift, clockDrift),
           onEnd: (reason) => this.#ended(node, reason),
-          onError: (sentence) => {
-            const unsaved = /Cannot save the producer state of (\S+)\. /.exec(sentence)?.[1]
+          onError: (message) => {
+            const unsaved = /Cannot save the producer state of (\S+)\. /.exec(message)?.[1]
             if (unsaved !== undefined) this.unsavedProducers.add(unsaved)
-            if (this.excuses.some((excuses) => excuses(node, sentence))) return
-            if (this.disk(node).refused === 0) this.complaints.push(`node ${node} logs an error: ${sentence}`)
+            if (this.excuses.some((excuses) => excuses(node, message))) return
+            if (this.disk(node).rejected === 0) this.complaints.push(`node ${node} logs an error: ${message}`)
           }
         })
     )
@@ -159,7 +159,7 @@ export class ServerCluster {
 
   #ended(node: number, reason: string): void {
     if (node === this.leaving && reason.includes("was removed from its cluster")) this.node(node).retired = true
-    else if (this.disk(node).refused === 0) this.unexplained.push(`node ${node} exited unexpectedly: ${reason}`)
+    else if (this.disk(node).rejected === 0) this.unexplained.push(`node ${node} exited unexpectedly: ${reason}`)
     this.kernel.after(WATCHED_MS, "restart", () => {
       if (!this.node(node).up) this.node(node).start()
     })

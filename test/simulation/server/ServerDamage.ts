@@ -13,12 +13,12 @@ import { exponential } from "../kernel/Draw.ts"
 import type { Faults } from "../kernel/Faults.ts"
 import type { Options } from "../kernel/Options.ts"
 import { deleteFile, flipBit } from "./FileDamage.ts"
+import type { HealthyMajority } from "./HealthyMajority.ts"
 import type { ServerCluster } from "./ServerCluster.ts"
 import type { ServerNode, Services } from "./ServerNode.ts"
 import { drawsDamage, imageAt } from "./ServerWiping.ts"
-import type { Sickness } from "./Sickness.ts"
 
-/** Longer than the delay of `provePlaced`. */
+/** Longer than the delay of `confirmDirectWrites`. */
 const LOOK_MS = 60
 
 /**
@@ -39,18 +39,18 @@ const passesOf = (services: Context.Context<Services>): number => Context.getUns
 export class ServerDamage {
   readonly #cluster: ServerCluster
   readonly #faults: Faults
-  readonly #sickness: Sickness
+  readonly #sickness: HealthyMajority
   /** By partition: the log that was damaged last. */
   readonly #last = new Map<string, { readonly node: ServerNode; readonly hostedAt: number }>()
   readonly #harmed: Array<{ readonly node: number; readonly name: string }> = []
   /** By process: scrub passes when the faults had ended. */
   readonly #passes = new WeakMap<Context.Context<Services>, number>()
 
-  constructor(cluster: ServerCluster, faults: Faults, sickness: Sickness) {
+  constructor(cluster: ServerCluster, faults: Faults, sickness: HealthyMajority) {
     this.#sickness = sickness
     this.#cluster = cluster
     this.#faults = faults
-    cluster.excuses.push((node, sentence) => this.#explains(node, sentence))
+    cluster.excuses.push((node, message) => this.#explains(node, message))
   }
 
   start(): void {
@@ -81,9 +81,9 @@ export class ServerDamage {
   }
 
   /** A failed assertion is never excused. */
-  #explains(node: number, sentence: string): boolean {
-    if (sentence.startsWith("Internal error") && !sentence.includes("StorageError")) return false
-    return this.#harmed.some((one) => one.node === node && sentence.includes(one.name))
+  #explains(node: number, message: string): boolean {
+    if (message.startsWith("Internal error") && !message.includes("StorageError")) return false
+    return this.#harmed.some((one) => one.node === node && message.includes(one.name))
   }
 
   #isWhole(node: ServerNode, partition: Partition): boolean {

@@ -5,9 +5,9 @@
 import type { Prng } from "@chronik-effect/core/base/Prng.ts"
 import { exponential, uniform } from "../kernel/Draw.ts"
 import type { Faults } from "../kernel/Faults.ts"
+import { diskProblemAt, HealthyMajority } from "./HealthyMajority.ts"
 import type { DiskTrouble } from "./MachineDisk.ts"
 import type { ServerCluster } from "./ServerCluster.ts"
-import { diskProblemAt, Sickness } from "./Sickness.ts"
 
 const HOUR_MS = 3_600_000
 /**
@@ -19,7 +19,7 @@ export const STALL_MS = 600
 const CURED_EARLY_CHANCE = 0.3
 
 export class ServerFaults {
-  readonly sickness = new Sickness()
+  readonly sickness = new HealthyMajority()
   readonly #cluster: ServerCluster
   readonly #faults: Faults
 

@@ -5,7 +5,7 @@
  * kept. A node that fails by itself (its disk fails, its log is full) exits as the real process does, and is restarted.
  */
 import type { Prng } from "@chronik-effect/core/base/Prng.ts"
-import { type Life, layerAmong, makeLife } from "@chronik-effect/server/Cluster.ts"
+import { type Lifecycle, layerClusterNode, makeLifecycle } from "@chronik-effect/server/Cluster.ts"
 import { LogLevels, make as makeLogLevels } from "@chronik-effect/server/config/LogLevels.ts"
 import {
   NodeConfig,
@@ -14,12 +14,12 @@ import {
   type PeerSetting
 } from "@chronik-effect/server/config/NodeConfig.ts"
 import { Disk } from "@chronik-effect/server/io/Disk.ts"
-import { type Ground, Started } from "@chronik-effect/server/Layers.ts"
+import { type Platform, Started } from "@chronik-effect/server/Layers.ts"
 import type { MetadataLog } from "@chronik-effect/server/metadata/MetadataLog.ts"
 import type { MetadataStore } from "@chronik-effect/server/metadata/MetadataStore.ts"
 import type { KafkaListener } from "@chronik-effect/server/network/KafkaListener.ts"
 import type { Partitions } from "@chronik-effect/server/replication/Partitions.ts"
-import { layerAlone } from "@chronik-effect/server/Standalone.ts"
+import { layerStandaloneNode } from "@chronik-effect/server/Standalone.ts"
 import type { Wal } from "@chronik-effect/server/storage/wal/Wal.ts"
 import { Cause, Context, Deferred, Effect, Exit, type Fiber, Layer, Logger, Scope } from "effect"
 import { type Loss, SimulatedDisk } from "../../durability/SimulatedDisk.ts"
@@ -58,7 +58,7 @@ export interface NodeParts {
   /** Called when the node exits by itself. */
   readonly onEnd: (reason: string) => void
   /** Called when the node logs an error. */
-  readonly onError: (sentence: string) => void
+  readonly onError: (message: string) => void
 }
 
 /** The services of a node that the checkers inspect. */
@@ -84,7 +84,7 @@ export class ServerNode {
   readonly #parts: NodeParts
   readonly #random: Prng
   #scope: Scope.Closeable | undefined
-  #life: Life | undefined
+  #life: Lifecycle | undefined
   #watch: Fiber.Fiber<string> | undefined
 
   constructor(parts: NodeParts) {
@@ -107,7 +107,7 @@ export class ServerNode {
     const { kernel, network, clockRate } = this.#parts
     const process = new SimProcess(kernel, { machine: this.node, random: this.#random.fork(), clockRate })
     process.wallOffsetMs = this.wipes * REPLACED_MS
-    const life = makeLife()
+    const life = makeLifecycle()
     const scope = Scope.makeUnsafe()
     this.lives++
     this.process = process
@@ -124,7 +124,7 @@ export class ServerNode {
         kernel.trace(this.node, () => "serves")
         this.services = exit.value
         const { failure } = Context.get(exit.value, Started)
-        this.#watch = this.#parts.network.run(process, Effect.raceFirst(failure, Deferred.await(life.refused)))
+        this.#watch = this.#parts.network.run(process, Effect.raceFirst(failure, Deferred.await(life.rejected)))
         this.#watch.addObserver((end) => {
           if (process.alive && Exit.isSuccess(end)) this.#ended(end.value)
         })
@@ -132,7 +132,7 @@ export class ServerNode {
     })
   }
 
-  #layer(life: Life): Layer.Layer<Services, unknown> {
+  #layer(life: Lifecycle): Layer.Layer<Services, unknown> {
     const { node, peers, broker, kernel } = this.#parts
     const values: Partial<NodeConfigValues> = {
       nodeId: node,
@@ -142,13 +142,13 @@ export class ServerNode {
       broker,
       ...(peers === undefined ? {} : { peers, clusterSecret: new TextEncoder().encode("simulated") })
     }
-    const ground: Ground = {
+    const ground: Platform = {
       disk: Layer.succeed(Disk, this.disk.service),
       locks: false,
       memoryBytes: 1024 * KIB * KIB,
       descriptors: undefined,
       wal: WAL,
-      placedBytesMin: PLACED_BYTES_MIN
+      directBytesMin: PLACED_BYTES_MIN
     }
     const lines = Logger.make<unknown, void>(({ logLevel, message }) => {
       if (String(message).includes("restored from a snapshot")) this.suspicions.push(String(message))
@@ -162,7 +162,7 @@ export class ServerNode {
       )
     })
     const layerOf = (config: NodeConfigShape): Layer.Layer<Services, unknown, NodeConfig | LogLevels> =>
-      peers === undefined ? layerAlone(config, ground) : layerAmong(config, life, ground)
+      peers === undefined ? layerStandaloneNode(config, ground) : layerClusterNode(config, life, ground)
     return Layer.unwrap(Effect.map(NodeConfig, layerOf)).pipe(
       Layer.provideMerge(NodeConfig.layer(values)),
       Layer.provide(Layer.mergeAll(Logger.layer([lines]), Layer.succeed(LogLevels, makeLogLevels("info"))))

@@ -101,7 +101,7 @@ export class ServerRoles {
   /** Reports new partition leaders. A single node is skipped, because it always leads in the same epoch. */
   #atLeaders(node: number, incarnation: number, { partitions, epochs }: Seen): void {
     if (partitions.replication === undefined) return
-    for (const { shell } of partitions.replication.hosting.hosted.values()) {
+    for (const { shell } of partitions.replication.hostedReplicas.hosted.values()) {
       const { partition } = shell
       if (!partition.leads || epochs.get(partition) === partition.leaderEpoch) continue
       const { leaderEpoch: epoch, topic, topicId, partition: number, logEndOffset: markerOffset } = partition

@@ -3,7 +3,7 @@
  * `Simulation.ts` does the same for the state machines alone.
  *
  * In the safety phase, faults occur while clients work. Then the faults heal, and every partition with a healthy
- * majority must become writable (`Sickness`). Then the unhealthy node recovers too and the clients stop. Within
+ * majority must become writable (`HealthyMajority`). Then the unhealthy node recovers too and the clients stop. Within
  * `livenessMs` the nodes must converge on byte-identical logs that contain every acknowledged record. Finally, a
  * graceful stop must leak nothing.
  */
@@ -24,8 +24,8 @@ import { type RunningWorkload, startWorkload } from "./clients/Workload.ts"
 import { OffsetHistory } from "./OffsetHistory.ts"
 import { RecordHistory } from "./RecordHistory.ts"
 import { falseAlarm, RestoredSnapshots } from "./RestoredSnapshots.ts"
-import { compareLogs, compareProducers, logOf, placesAt, producersIn, restless } from "./ServerAtRest.ts"
 import { brokerOf, ServerCluster } from "./ServerCluster.ts"
+import { compareLogs, compareProducers, logOf, placesAt, producersIn, whyNotConverged } from "./ServerConvergence.ts"
 import { ServerDamage, scrubSettings } from "./ServerDamage.ts"
 import { ServerFaults, STALL_MS } from "./ServerFaults.ts"
 import type { Left } from "./ServerNode.ts"
@@ -155,7 +155,7 @@ class Run {
     this.#workload.stop()
     this.#until(deadline, () => this.#removal.awaited ?? this.#damage.lacking())
     this.#status.stopOneNode((missing) => this.#until(deadline, missing))
-    this.#until(deadline, () => restless(this.#cluster.nodes) ?? this.#removal.lacking())
+    this.#until(deadline, () => whyNotConverged(this.#cluster.nodes) ?? this.#removal.lacking())
     this.#finish("all records", readAll(this.#clients))
     if (this.#clients.offsets.acknowledged > 0) this.#finish("committed offsets", checkCommitted(this.#clients))
     if (this.#kernel.options.tellers > 0) this.#finish("the bank", audit(this.#clients))

@@ -143,7 +143,7 @@ export class SimTcpNetwork implements FaultyNetwork {
         there.carry("connect", () => {
           const bound = this.#bound.get(`${machine}:${port}`)
           if (this.#powerless.has(machine)) return
-          const answer = (then: () => void) =>
+          const respond = (then: () => void) =>
             back.carry("connected", () =>
               process.receive(() => {
                 if (over) return
@@ -151,14 +151,14 @@ export class SimTcpNetwork implements FaultyNetwork {
                 then()
               })
             )
-          if (bound === undefined) return answer(() => fail("ECONNREFUSED"))
+          if (bound === undefined) return respond(() => fail("ECONNREFUSED"))
           const [own, theirs] = this.#join(process, there, bound.process, back)
           // If the caller has given up by now, close the connection as soon as it exists.
           if (over) process.receive(() => own.close("the attempt was abandoned"))
           mine = own
           const remotePort = this.#nextPort++
           bound.process.receive(() => bound.take(acceptedSocket(theirs, addressOf(process.machine), remotePort)))
-          answer(() => {
+          respond(() => {
             over = true
             resume(Effect.succeed(openedSocket(own, handlers)))
           })

@@ -34,7 +34,7 @@ interface Sample {
  * With this client id, a node responds to DescribeQuorum itself. Forwarding loads a module first, and no promise resolves in virtual time.
  */
 export const statusClient = (bootstrap: string, timeoutMs: number) =>
-  makeKafkaClient({ bootstrap, timeoutMs, patient: true, clientId: "chronik-quorum" })
+  makeKafkaClient({ bootstrap, timeoutMs, waitForBroker: true, clientId: "chronik-quorum" })
 
 const keyOf = ({ topicId, partition }: Partition): string => `${topicId}/${partition}`
 
@@ -142,7 +142,7 @@ export class StatusWatch {
         const held = available.flatMap((services) => Context.get(services, Partitions).find(name, partition) ?? [])
         if (held.some(({ settings }) => settings.minInsyncReplicas >= replicas.length)) continue
         const accepts = (one: Partition) =>
-          one.leads && one.isSettled && !one.lacksReplicas && one.highWatermark === one.logEndOffset
+          one.leads && one.isEpochCommitted && !one.lacksReplicas && one.highWatermark === one.logEndOffset
         if (!held.some(accepts)) return `${name}/${partition} accepts no writes`
       }
     }

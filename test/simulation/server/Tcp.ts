@@ -12,7 +12,7 @@ import type { SimProcess } from "./SimProcess.ts"
 const KERNEL_BYTES_MAX = 256 * 1024
 
 /** The number of bytes read that triggers a window update. */
-const ROOM_BYTES = KERNEL_BYTES_MAX / 8
+const SPACE_BYTES = KERNEL_BYTES_MAX / 8
 
 /** The callbacks from a connection end to its owner. Each runs as a callback of the owner's process. */
 export interface EndOwner {
@@ -145,20 +145,20 @@ export class End {
   }
 
   receiveBytes(bytes: Uint8Array): void {
-    if (!this.process.alive || !this.#open) return this.#refuse()
+    if (!this.process.alive || !this.#open) return this.#reject()
     this.#arrived.push(bytes)
     this.process.receive(() => this.#pump())
   }
 
   receiveEnd(): void {
-    if (!this.process.alive) return this.#refuse()
+    if (!this.process.alive) return this.#reject()
     if (!this.#open) return
     this.#peerFinished = true
     this.process.receive(() => this.#pump())
   }
 
   /** Responds with a reset to a write to a closed end. */
-  #refuse(): void {
+  #reject(): void {
     this.#out.carry("reset", () => this.peer.reset("ECONNRESET"))
   }
 
@@ -175,7 +175,7 @@ export class End {
     }
     this.#pumping = false
     const read = this.#read
-    if (read >= ROOM_BYTES) {
+    if (read >= SPACE_BYTES) {
       this.#read = 0
       this.#out.carry("room", () => this.peer.released(read))
     }

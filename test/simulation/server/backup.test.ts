@@ -3,7 +3,7 @@
  * real.
  */
 import { rmSync } from "node:fs"
-import { createTopic, readableEnd, topicConfigs } from "@chronik-effect/server/client/kafka/Admin.ts"
+import { createTopic, lastStableOffset, topicConfigs } from "@chronik-effect/server/client/kafka/Admin.ts"
 import { readPartition } from "@chronik-effect/server/client/kafka/Fetch.ts"
 import type { KafkaClient } from "@chronik-effect/server/client/kafka/KafkaClient.ts"
 import { makeProducer } from "@chronik-effect/server/client/kafka/Produce.ts"
@@ -24,7 +24,7 @@ afterAll(() => rmSync(directory, { recursive: true, force: true }))
 const contentOf = (scene: Scene, topic: string) =>
   scene
     .ask(`the records of ${topic}`, (kafka) =>
-      Effect.flatMap(readableEnd(kafka, topic, 0), (end) => readPartition(kafka, topic, 0, 0, end))
+      Effect.flatMap(lastStableOffset(kafka, topic, 0), (end) => readPartition(kafka, topic, 0, 0, end))
     )
     .map(({ offset, timestamp, value }) => [offset, timestamp, value!.length, value![0]])
 

@@ -31,7 +31,7 @@ const led = (nodes: ReadonlyArray<ServerNode>): number => {
   for (const { services } of nodes) {
     if (services === undefined) continue
     for (const one of Context.get(services, Partitions).all()) {
-      if (one.topic === "t" && one.leads && one.isSettled) found.add(one.partition)
+      if (one.topic === "t" && one.leads && one.isEpochCommitted) found.add(one.partition)
     }
   }
   return found.size
@@ -52,7 +52,7 @@ it.each([
     }
     cluster.start()
     until(10_000, () => cluster.serves)
-    const make = Effect.flatMap(makeKafkaClient({ bootstrap: cluster.bootstrap, patient: true }), (kafka) =>
+    const make = Effect.flatMap(makeKafkaClient({ bootstrap: cluster.bootstrap, waitForBroker: true }), (kafka) =>
       createTopic(kafka, { name: "t", partitions: PARTITIONS, replicationFactor: NODES })
     )
     cluster.makeClient().run(make)

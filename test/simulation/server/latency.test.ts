@@ -95,7 +95,7 @@ describe.each([1, 3])("on %i nodes", (nodes) => {
       const topics = [{ topic: TOPIC, topicId, partitions: [{ partition: 0, partitionMaxBytes: 1_000 }] }]
       const request = { maxWaitMs: 600_000, minBytes: 1, topics }
       scene.start(Effect.flatMap(scene.connection(leader), (to) => to.request(FetchApi, request)))
-      scene.until("the fetch waits", () => scene.partition(leader, TOPIC)!.parkedReaders === 1)
+      scene.until("the fetch waits", () => scene.partition(leader, TOPIC)!.waitingReaders === 1)
       let stopped = false
       scene.cluster.node(leader).stop(() => {
         stopped = true

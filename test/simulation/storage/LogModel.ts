@@ -48,7 +48,7 @@ export const appended = (log: LogState, entry: Entry): LogState => ({
   entries: [...log.entries, entry]
 })
 
-export const cutAt = (log: LogState, end: number, epoch: number): LogState => ({
+export const truncateAt = (log: LogState, end: number, epoch: number): LogState => ({
   ...log,
   end,
   entries: log.entries.filter((entry) => entry.end <= end),

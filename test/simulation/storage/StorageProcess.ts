@@ -6,8 +6,8 @@
 import { setImmediate as nextTurn } from "node:timers/promises"
 import { compress } from "@chronik-effect/server/io/Compression.ts"
 import * as LogCleaner from "@chronik-effect/server/storage/cleaning/LogCleaner.ts"
+import { Flusher } from "@chronik-effect/server/storage/flush/Flusher.ts"
 import { PartitionStores } from "@chronik-effect/server/storage/log/PartitionStores.ts"
-import { Settler } from "@chronik-effect/server/storage/settling/Settler.ts"
 import { Cause, Clock, Context, Effect, Exit, Layer, Logger, Scope } from "effect"
 import { start, type World } from "../../../packages/server/test/storage/log/PartitionStoreWorld.ts"
 import type { SimulatedDisk } from "../../durability/SimulatedDisk.ts"
@@ -46,14 +46,14 @@ export class StorageProcess {
   }
 
   async start(): Promise<Layers> {
-    const started = start(this.#disk.service, { placedBytesMin: PLACED_BYTES_MIN, chunkBytes: 32 * 1024 })
+    const started = start(this.#disk.service, { directBytesMin: PLACED_BYTES_MIN, chunkBytes: 32 * 1024 })
     const world = await this.run(
       "the start",
       Effect.acquireRelease(started, ({ close }) => close)
     )
     const built = Layer.build(LogCleaner.layer({ compress, settings: () => CLEANER })).pipe(
       Effect.provideService(PartitionStores, world.stores),
-      Effect.provideService(Settler, world.settler)
+      Effect.provideService(Flusher, world.flusher)
     )
     return { ...world, cleaner: Context.get(await this.run("the cleaner", built), LogCleaner.LogCleaner) }
   }

@@ -1,13 +1,13 @@
 /**
- * A history of one replica's storage, drawn from a seed: steps of `StorageLife`, with stops and crashes between them.
+ * A history of one replica's storage, drawn from a seed: steps of `StorageRun`, with stops and crashes between them.
  * Each step has its own seed, so that a failing history can be shrunk by dropping steps.
  */
 import { Prng } from "@chronik-effect/core/base/Prng.ts"
 import { SETTINGS } from "../../../packages/server/test/storage/log/PartitionStoreWorld.ts"
 import { LOSSES, SimulatedDisk } from "../../durability/SimulatedDisk.ts"
 import { Excuses, emptyLog } from "./LogModel.ts"
-import { type History, StorageLife } from "./StorageLife.ts"
 import { StorageProcess } from "./StorageProcess.ts"
+import { type History, StorageRun } from "./StorageRun.ts"
 
 const STEPS = 90
 const ALWAYS = { small: 6, commit: 4, flush: 1, wait: 1, look: 1, crash: 3 }
@@ -15,13 +15,13 @@ const ALWAYS = { small: 6, commit: 4, flush: 1, wait: 1, look: 1, crash: 3 }
 const SOMETIMES = {
   large: 4,
   epoch: 1,
-  cut: 2,
-  deepCut: 1,
+  truncation: 2,
+  deepTruncation: 1,
   start: 2,
   reset: 1,
   move: 1,
   others: 2,
-  settle: 3,
+  flush: 3,
   checkpoint: 1,
   compact: 3,
   stop: 1
@@ -99,7 +99,7 @@ const afterTurns = (turns: number, done: () => void): void =>
  */
 const live = async (history: History, disk: SimulatedDisk, steps: Array<Step>, watch: Watch) => {
   const process = new StorageProcess(disk)
-  let life: StorageLife | undefined
+  let life: StorageRun | undefined
   let next: SimulatedDisk | undefined
   let doom: { readonly random: Prng; operations: number } | undefined
   const end = (random: Prng) => {
@@ -123,7 +123,7 @@ const live = async (history: History, disk: SimulatedDisk, steps: Array<Step>, w
   try {
     // A crash can also happen during startup.
     if (steps[0]?.[0] === "crash") crashSoon(new Prng(steps.shift()![1]))
-    const begun = new StorageLife(history, process, await process.start())
+    const begun = new StorageRun(history, process, await process.start())
     await begun.begin()
     life = begun
     while (disk.alive && steps.length > 0) {

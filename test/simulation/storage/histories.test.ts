@@ -6,7 +6,7 @@ import { ProducerState } from "@chronik-effect/core/log/ProducerState.ts"
 import { buildBatch } from "@chronik-effect/core/record/BatchBuilder.ts"
 import { buildMarkerBatch } from "@chronik-effect/core/record/ControlRecord.ts"
 import {
-  saveGivenProducers,
+  saveLeaderProducers,
   saveProducers,
   writeSnapshot
 } from "@chronik-effect/server/storage/log/PartitionStoreSnapshots.ts"
@@ -44,11 +44,11 @@ class Replica {
   readonly layers: Layers
   readonly usually: SimulatedDisk["later"]
 
-  static async on(disk = new SimulatedDisk(1), settles = true): Promise<Replica> {
+  static async on(disk = new SimulatedDisk(1), flushes = true): Promise<Replica> {
     const process = new StorageProcess(disk)
     const replica = new Replica(disk, process, await process.start())
     if (replica.store.hostedAt === 0) replica.store.noteHosted(1)
-    if (settles) replica.layers.settler.begin()
+    if (flushes) replica.layers.flusher.start()
     await replica.put()
     return replica
   }
@@ -66,12 +66,12 @@ class Replica {
 
   put(...batches: ReadonlyArray<Uint8Array>) {
     for (const batch of batches) expect(append(this.store, batch)).toBeDefined()
-    return this.process.run("a flush", this.layers.wal.flushed)
+    return this.process.run("a flush", this.layers.wal.awaitDurable)
   }
 
-  async settled(...batches: ReadonlyArray<Uint8Array>) {
+  async flushed(...batches: ReadonlyArray<Uint8Array>) {
     await this.put(...batches)
-    await this.process.run("a flush to segment files", this.layers.settler.settleNow(this.store))
+    await this.process.run("a flush to segment files", this.layers.flusher.flushNow(this.store))
   }
 
   compaction() {
@@ -106,13 +106,13 @@ class Replica {
     this.store.noteHosted(3)
   }
 
-  beginAnew(offset: number, producerId: number) {
+  reset(offset: number, producerId: number) {
     const given = new ProducerState()
     given.appended(record("given", by(producerId)), 0, 0, timestamp)
     this.store.truncateTo(this.store.logStartOffset)
     this.store.startAt(offset)
     this.store.producers.decode(given.encode())
-    saveGivenProducers(this.store)
+    saveLeaderProducers(this.store)
   }
 
   crashed(loss: Loss = "lost", seed = 1) {
@@ -145,7 +145,7 @@ const expectNewLog = async (replica: Replica): Promise<void> => {
 describe("a replica that leaves the node", () => {
   it("stays removed after a crash that lost the WAL record of its removal but not the removal of its files", async () => {
     const replica = await Replica.on()
-    await replica.settled(record("a"))
+    await replica.flushed(record("a"))
     await replica.process.run("a checkpoint", replica.layers.stores.checkpoint)
     replica.leaveAndReturn()
     const next = await replica.crashed()
@@ -158,7 +158,7 @@ describe("a replica that leaves the node", () => {
     "leaves nothing to its next log after a crash that undid the removal of its files (recorded: %s)",
     async (noted) => {
       const replica = await Replica.on()
-      await replica.settled(record("old"), record("older"))
+      await replica.flushed(record("old"), record("older"))
       const { store } = replica
       replica.layers.stores.drop(store, 2)
       if (noted) replica.layers.stores.noteDropped(1, 2)
@@ -200,7 +200,7 @@ describe("a replica that leaves the node", () => {
 
   it("leaves nothing to its next log if a start had no space to record the removal, and reports that", async () => {
     const replica = await Replica.on()
-    await replica.settled(record("old"), record("older"))
+    await replica.flushed(record("old"), record("older"))
     await replica.put(record("oldest"))
     replica.store.notePromise(7)
     await replica.put()
@@ -227,7 +227,7 @@ describe("a replica that leaves the node", () => {
     replica.layers.stores.drop(store, 2)
     const { directory } = replica.store.segments
     expect(append(store, large())).toBeDefined()
-    saveGivenProducers(store)
+    saveLeaderProducers(store)
     expect(replica.disk.service.exists(directory)).toBe(false)
     replica.layers.stores.noteDropped(1, 2)
     await expectNewLog(replica)
@@ -235,10 +235,10 @@ describe("a replica that leaves the node", () => {
 
   it("loses no file of its next log to a pending removal for the old log", async () => {
     const replica = await Replica.on()
-    await replica.settled(record("old"))
+    await replica.flushed(record("old"))
     replica.store.startAt(1)
     replica.leaveAndReturn()
-    await replica.settled(record("new"))
+    await replica.flushed(record("new"))
     replica.layers.stores.context.removals.hurry()
     await replica.turns()
     expect(await replica.names()).toEqual(["new"])
@@ -248,7 +248,7 @@ describe("a replica that leaves the node", () => {
     const replica = await Replica.on()
     await replica.put(record("old"))
     const held = replica.hold(".log")
-    replica.process.fork(replica.layers.settler.settleNow(replica.store))
+    replica.process.fork(replica.layers.flusher.flushNow(replica.store))
     await replica.process.until("a sync", () => held.length > 0)
     replica.disk.later = replica.usually
     replica.leaveAndReturn()
@@ -262,24 +262,24 @@ describe("a replica that leaves the node", () => {
 describe("the producer state that a leader sends to a reset log", () => {
   it("survives a crash, even as the first write to a data directory", async () => {
     const replica = await Replica.on()
-    replica.beginAnew(5, 8)
+    replica.reset(5, 8)
     await replica.put()
     expect((await replica.crashed()).producers).toEqual([8])
   })
 
   it("does not replace the only durable snapshot", async () => {
     const replica = await Replica.on()
-    replica.beginAnew(5, 8)
+    replica.reset(5, 8)
     const unsynced = await replica.process.run("a snapshot", writeSnapshot(replica.store))
     unsynced.close()
-    replica.beginAnew(9, 6)
+    replica.reset(9, 6)
     expect((await replica.crashed()).producers).toEqual([8])
   })
 
   it("survives a kill during one snapshot and a power failure during the next", async () => {
     for (let seed = 1; seed <= 40; seed++) {
       const replica = await Replica.on()
-      replica.beginAnew(5, 8)
+      replica.reset(5, 8)
       await replica.put(record("a", by(7)))
       await replica.process.run("a snapshot", writeSnapshot(replica.store))
       const next = await replica.crashed("killed")
@@ -291,8 +291,8 @@ describe("the producer state that a leader sends to a reset log", () => {
 
   it("is not mistaken for the state of the old log, which a crash has brought back", async () => {
     const replica = await Replica.on()
-    await replica.settled(record("a", by(7)))
-    replica.beginAnew(5, 8)
+    await replica.flushed(record("a", by(7)))
+    replica.reset(5, 8)
     const next = await replica.crashed("killed")
     expect([await next.names(), next.producers]).toEqual([["a"], [7]])
   })
@@ -300,7 +300,7 @@ describe("the producer state that a leader sends to a reset log", () => {
 
 it("a replica that restarts while it is being added keeps its records, even through the next crash", async () => {
   const replica = await Replica.on()
-  await replica.settled(record("a"))
+  await replica.flushed(record("a"))
   await replica.put(record("b"))
   const next = await replica.crashed()
   next.store.noteHosted(5)
@@ -333,11 +333,11 @@ describe("aborted transactions", () => {
 describe("a truncation", () => {
   it("reaches no file before its WAL record is durable, even if the flusher is waiting for another truncation", async () => {
     const replica = await Replica.on()
-    await replica.settled(record("a"), record("b"), record("c"))
+    await replica.flushed(record("a"), record("b"), record("c"))
     await replica.process.run("a checkpoint", replica.layers.stores.checkpoint)
     const held = replica.hold(".wal")
     replica.store.truncateTo(2)
-    replica.process.fork(replica.layers.settler.settleNow(replica.store))
+    replica.process.fork(replica.layers.flusher.flushNow(replica.store))
     await replica.turns()
     const truncations = replica.disk.counts.get("truncate")
     replica.store.truncateTo(1)
@@ -348,9 +348,9 @@ describe("a truncation", () => {
 
   it("of a whole file that was truncated before leaves nothing to sync", async () => {
     const replica = await Replica.on()
-    await replica.settled(record("a"), record("b"))
+    await replica.flushed(record("a"), record("b"))
     replica.store.truncateTo(1)
-    await replica.settled()
+    await replica.flushed()
     replica.store.truncateTo(0)
     await expect(replica.process.stop()).resolves.toBeUndefined()
   })
@@ -358,9 +358,9 @@ describe("a truncation", () => {
   it("keeps the producer state of deleted records, wherever a crash interrupts it", async () => {
     for (let operations = 0; operations < 5; operations++) {
       const replica = await Replica.on()
-      replica.beginAnew(5, 8)
-      await replica.settled(record("a", by(7)))
-      await replica.settled(record("b", by(7, 1)))
+      replica.reset(5, 8)
+      await replica.flushed(record("a", by(7)))
+      await replica.flushed(record("b", by(7, 1)))
       let [left, disk] = [operations, replica.disk]
       replica.disk.onOperation = () => {
         if (left-- === 0) disk = disk.crash("killed", 1)
@@ -382,36 +382,36 @@ describe("a truncation", () => {
 
 it("records committed by other replicas are not flushed before this WAL has them, or the files' end would be unknown", async () => {
   const replica = await Replica.on()
-  await replica.settled(record("a"))
+  await replica.flushed(record("a"))
   const written: Array<string> = []
   replica.disk.onWrite = (path) => written.push(path)
   replica.hold(".wal")
   append(replica.store, record("b"))
-  replica.process.fork(replica.layers.settler.settleNow(replica.store))
+  replica.process.fork(replica.layers.flusher.flushNow(replica.store))
   await replica.turns()
   expect(written.filter((path) => path.endsWith(".log"))).toEqual([])
 })
 
 it("a segment of the write-ahead log stays until the deletion of its records is durable", async () => {
   const replica = await Replica.on()
-  const { wal, stores, settler } = replica.layers
+  const { wal, stores, flusher } = replica.layers
   const held = replica.hold(".log")
   while (!wal.segments()[0]!.sealed) await replica.put(record("a", {}, 9000))
-  replica.process.fork(settler.idle)
+  replica.process.fork(flusher.idle)
   await replica.process.until("a sync", () => held.length > 0)
   await replica.process.run("a checkpoint", stores.checkpoint)
   replica.hold(".wal")
   replica.store.startAt(replica.store.logEndOffset)
   held[0]!()
   await replica.turns()
-  expect(settler.stats.segments).toBe(0)
+  expect(flusher.stats.segments).toBe(0)
 })
 
 it("a torn file whose records have since been deleted is not damage, and is removed", async () => {
   const replica = await Replica.on()
   await replica.put(record("a"))
   const held = replica.hold(".log")
-  replica.process.fork(replica.layers.settler.settleNow(replica.store))
+  replica.process.fork(replica.layers.flusher.flushNow(replica.store))
   await replica.process.until("a sync", () => held.length > 0)
   replica.store.startAt(1)
   await replica.put()
@@ -424,7 +424,7 @@ it("a torn file whose records have since been deleted is not damage, and is remo
 
 it("a batch that was relocated and then flushed alone does not lose the batches after it", async () => {
   const replica = await Replica.on(new SimulatedDisk(1), false)
-  const { wal, settler } = replica.layers
+  const { wal, flusher } = replica.layers
   const other = openStream(replica.layers, 2)
   const fill = (sequence: number) =>
     replica.process.until("a full segment", () => {
@@ -438,9 +438,9 @@ it("a batch that was relocated and then flushed alone does not lose the batches 
   await fill(1)
   await replica.put()
   // Runs between the two segments, when the copy of the first batch is in the third.
-  settler.dependent("a request", () => Effect.sync(() => replica.process.fork(settler.settleNow(replica.store, 1))))
-  settler.begin()
-  await replica.process.run("settling", settler.idle)
+  flusher.dependent("a request", () => Effect.sync(() => replica.process.fork(flusher.flushNow(replica.store, 1))))
+  flusher.start()
+  await replica.process.run("settling", flusher.idle)
   await replica.put(record("d"))
   await replica.turns()
   expect(await (await replica.crashed()).names()).toEqual(["a", "b", "c", "d"])
@@ -449,14 +449,14 @@ it("a batch that was relocated and then flushed alone does not lose the batches 
 it.each(["deletion", "cut"])("compaction yields to a %s at any moment, and continues afterward", async (change) => {
   for (let turns = 0; turns < 24; turns++) {
     const replica = await Replica.on()
-    await replica.settled(record("a"), record("k1"), record("k2"))
+    await replica.flushed(record("a"), record("k1"), record("k2"))
     await replica.put(record("z"))
     replica.process.fork(replica.compaction())
     await replica.turns(turns)
     if (change === "deletion") replica.store.startAt(3)
     else replica.store.truncateTo(1)
     await replica.turns()
-    await replica.settled(record("m1"), record("m2"))
+    await replica.flushed(record("m1"), record("m2"))
     await replica.put(record("y"))
     await replica.process.run("compaction", replica.compaction())
     expect(await (await replica.crashed()).names()).toEqual([change === "cut" ? "a" : "z", "m2", "y"])
@@ -465,13 +465,13 @@ it.each(["deletion", "cut"])("compaction yields to a %s at any moment, and conti
 
 it("a file of an unfinished flush that a power failure brings back after a clean stop does not become part of the log", async () => {
   const replica = await Replica.on()
-  await replica.settled(record("a"))
+  await replica.flushed(record("a"))
   const { directory } = replica.store.segments
   await replica.process.stop()
   replica.disk.service.open(`${directory}/${segmentName(2)}.log`, "create").datasyncNow()
   replica.disk.service.syncDirectory(directory)
   const next = await replica.crashed()
-  await next.settled(record("b"), record("c"))
+  await next.flushed(record("b"), record("c"))
   await next.process.run("a checkpoint", next.layers.stores.checkpoint)
   expect(await (await next.crashed()).names()).toEqual(["a", "b", "c"])
 })

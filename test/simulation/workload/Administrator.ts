@@ -5,7 +5,7 @@
  */
 import { type Configuration, type Member, sameMember } from "../../../packages/core/src/raft/Entry.ts"
 import type { ClusterView } from "../check/Checker.ts"
-import type { OperatorOrder } from "./ClientPort.ts"
+import type { AdminRequest } from "./ClientPort.ts"
 import type { Connection, Place } from "./Connection.ts"
 import { TopicOperations } from "./TopicOperations.ts"
 
@@ -85,9 +85,9 @@ export class Administrator {
 
   // --- partitions
 
-  #order(order: OperatorOrder): void {
-    this.#at.ask(this.#at.anyNode(), { _tag: "Operator", order }, (answer) => {
-      this.#at.world.cover(`operator.${order._tag} ${answer?.error ?? "no answer"}`)
+  #order(order: AdminRequest): void {
+    this.#at.ask(this.#at.anyNode(), { _tag: "Operator", order }, (response) => {
+      this.#at.world.cover(`operator.${order._tag} ${response?.error ?? "no answer"}`)
     })
   }
 
@@ -132,8 +132,8 @@ export class Administrator {
   // --- the metadata quorum
 
   #configuration(act: (configuration: Configuration) => void): void {
-    this.#at.ask(this.#at.anyNode(), { _tag: "Where" }, (answer) => {
-      if (answer !== undefined && !this.#at.stopped) act(answer.configuration)
+    this.#at.ask(this.#at.anyNode(), { _tag: "Where" }, (response) => {
+      if (response !== undefined && !this.#at.stopped) act(response.configuration)
     })
   }
 
@@ -145,7 +145,7 @@ export class Administrator {
   }
 
   /** Returns the next membership change, preferring to repair an earlier change over making a new one. */
-  #membershipOrder({ voters, learners }: Configuration): OperatorOrder | undefined {
+  #membershipOrder({ voters, learners }: Configuration): AdminRequest | undefined {
     const { random, nodes, options } = this.#at
     const isMember = (member: Member) => [...voters, ...learners].some((other) => sameMember(other, member))
     const missing = nodes

@@ -10,11 +10,11 @@
 import type { Command } from "../../../packages/core/src/metadata/Command.ts"
 import type { CommandResult, MetadataImage } from "../../../packages/core/src/metadata/MetadataImage.ts"
 import type { ErrorCode } from "../../../packages/core/src/model/ErrorCode.ts"
-import type { OperatorOrder } from "../../../packages/core/src/peer/PeerMessage.ts"
+import type { AdminRequest } from "../../../packages/core/src/peer/PeerMessage.ts"
 import type { Configuration } from "../../../packages/core/src/raft/Entry.ts"
 import type { SimBatch } from "../World.ts"
 
-export type { OperatorOrder }
+export type { AdminRequest }
 export type ErrorName = keyof typeof ErrorCode
 
 /**
@@ -58,7 +58,7 @@ export interface ProposeRequest {
 /** Accepted by any node, which forwards it to the controller or the Raft leader. It may be rejected there. */
 export interface OperatorRequest {
   readonly _tag: "Operator"
-  readonly order: OperatorOrder
+  readonly order: AdminRequest
 }
 
 /** Returns the node's own current view immediately. It may be stale. */
@@ -74,7 +74,7 @@ export type ClientRequest =
   | OperatorRequest
   | WhereRequest
 
-export type ClientAnswer =
+export type ClientResponse =
   | {
       readonly _tag: "Produce"
       readonly error: ErrorName
@@ -114,5 +114,10 @@ export interface ClientPort {
   /** Ids of all nodes, up or down, in order. */
   readonly nodes: ReadonlyArray<number>
   /** Sends a request. There is one connection per `client` and node. */
-  readonly ask: (client: number, node: number, request: ClientRequest, onAnswer: (answer: ClientAnswer) => void) => void
+  readonly ask: (
+    client: number,
+    node: number,
+    request: ClientRequest,
+    onResponse: (response: ClientResponse) => void
+  ) => void
 }

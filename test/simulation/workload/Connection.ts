@@ -6,7 +6,7 @@ import type { Prng } from "../../../packages/core/src/base/Prng.ts"
 import type { MetadataImage, PartitionImage, TopicImage } from "../../../packages/core/src/metadata/MetadataImage.ts"
 import type { Options } from "../kernel/Options.ts"
 import type { World } from "../World.ts"
-import type { ClientAnswer, ClientPort, ClientRequest } from "./ClientPort.ts"
+import type { ClientPort, ClientRequest, ClientResponse } from "./ClientPort.ts"
 
 /** The options that affect the clients. */
 export type WorkloadOptions = Pick<
@@ -42,7 +42,7 @@ export interface ClientWorld extends World {
   stream(name: string): Prng
 }
 
-type AnswerTo<Request extends ClientRequest> = Extract<ClientAnswer, { readonly _tag: Request["_tag"] }>
+type ResponseTo<Request extends ClientRequest> = Extract<ClientResponse, { readonly _tag: Request["_tag"] }>
 
 export interface Place {
   readonly topic: TopicImage
@@ -75,22 +75,22 @@ export class Connection {
     return this.random.pick(this.#port.nodes)
   }
 
-  /** Sends a request. `onAnswer` is called once, with undefined after a timeout. */
+  /** Sends a request. `onResponse` is called once, with undefined after a timeout. */
   ask<Request extends ClientRequest>(
     node: number,
     request: Request,
-    onAnswer: (answer: AnswerTo<Request> | undefined) => void
+    onResponse: (response: ResponseTo<Request> | undefined) => void
   ): void {
     let waiting = true
-    const end = (answer: ClientAnswer | undefined) => {
+    const end = (response: ClientResponse | undefined) => {
       if (!waiting) return
       waiting = false
-      onAnswer(answer as AnswerTo<Request> | undefined)
+      onResponse(response as ResponseTo<Request> | undefined)
     }
     const timer = this.world.after(this.options.produceTimeoutMs, "client timeout", () => end(undefined))
-    this.#port.ask(this.client, node, request, (answer) => {
+    this.#port.ask(this.client, node, request, (response) => {
       this.world.cancel(timer)
-      end(answer)
+      end(response)
     })
   }
 
@@ -101,8 +101,8 @@ export class Connection {
 
   /** Fetches the image of a random node, which may be older than the previous image. */
   refresh(done: () => void): void {
-    this.ask(this.anyNode(), { _tag: "Where" }, (answer) => {
-      if (answer !== undefined) this.image = answer.image
+    this.ask(this.anyNode(), { _tag: "Where" }, (response) => {
+      if (response !== undefined) this.image = response.image
       done()
     })
   }

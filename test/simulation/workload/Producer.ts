@@ -112,9 +112,9 @@ export class Producer {
     const node = at.leaderOf(topicId, partition)
     this.#sent(request)
     if (acks === 0) return at.tell(node, request)
-    at.ask(node, request, (answer) => {
-      if (answer?.error === "NONE") return this.#acked(request, node, answer.baseOffset, answer.epoch)
-      this.#failed(request.batch, answer?.error ?? "no answer")
+    at.ask(node, request, (response) => {
+      if (response?.error === "NONE") return this.#acked(request, node, response.baseOffset, response.epoch)
+      this.#failed(request.batch, response?.error ?? "no answer")
       at.refresh(() => {})
     })
   }
@@ -152,14 +152,14 @@ export class Producer {
     const node = this.#at.leaderOf(lane.topicId, lane.partition)
     const request = this.#request(lane, entry.batch)
     const first = lane.inFlight[0] === entry
-    this.#at.ask(node, request, (answer) => {
+    this.#at.ask(node, request, (response) => {
       // The batch was abandoned meanwhile, together with an earlier one.
       if (!lane.inFlight.includes(entry)) return
-      const error = answer?.error ?? "no answer"
-      if (answer?.error === "NONE") {
+      const error = response?.error ?? "no answer"
+      if (response?.error === "NONE") {
         lane.inFlight = lane.inFlight.filter((other) => other !== entry)
         lane.established = true
-        return this.#acked(request, node, answer.baseOffset, answer.epoch)
+        return this.#acked(request, node, response.baseOffset, response.epoch)
       }
       // No earlier batch was outstanding when it was sent, so nothing will fill the gap that the broker sees.
       const gap = error === "OUT_OF_ORDER_SEQUENCE_NUMBER" && first

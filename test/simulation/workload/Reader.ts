@@ -24,16 +24,16 @@ export class Reader {
     if (at.random.chance(0.02)) this.#positions.delete(key)
     const offset = this.#positions.get(key) ?? 0
     const node = at.random.chance(0.9) ? at.leaderOf(topicId, partition) : at.anyNode()
-    at.ask(node, { _tag: "Fetch", topicId, partition, offset, bytesMax: BYTES_MAX }, (answer) => {
-      if (answer === undefined) return
-      at.world.cover(`client.fetch ${answer.error}`)
+    at.ask(node, { _tag: "Fetch", topicId, partition, offset, bytesMax: BYTES_MAX }, (response) => {
+      if (response === undefined) return
+      at.world.cover(`client.fetch ${response.error}`)
       // The offset is below the log start, or beyond the end after an unclean election, so continue from a nearby
       // offset.
-      if (answer.error === "OFFSET_OUT_OF_RANGE") this.#positions.set(key, at.random.below(offset + SKIP_MAX))
-      if (answer.error !== "NONE") return at.refresh(() => {})
+      if (response.error === "OFFSET_OUT_OF_RANGE") this.#positions.set(key, at.random.below(offset + SKIP_MAX))
+      if (response.error !== "NONE") return at.refresh(() => {})
       const { client } = at
-      const { highWatermark } = answer
-      const records = answer.batches
+      const { highWatermark } = response
+      const records = response.batches
         .flatMap(({ baseOffset, batch }) => batch.ids.map((id, i) => ({ id, offset: baseOffset + i })))
         .filter((record) => record.offset >= offset)
       at.world.observe({ _tag: "Fetched", client, topicId, partition, node, offset, records, highWatermark })

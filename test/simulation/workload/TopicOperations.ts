@@ -67,9 +67,9 @@ export class TopicOperations {
 
   read(name: string): void {
     const operation = this.#call("read", name, null)
-    this.#at.ask(this.#at.anyNode(), { _tag: "ReadTopic", name }, (answer) => {
-      if (answer === undefined || answer.error !== "NONE") return this.#return(operation, "read", "unknown", null)
-      const { topicId, minInSync } = answer
+    this.#at.ask(this.#at.anyNode(), { _tag: "ReadTopic", name }, (response) => {
+      if (response === undefined || response.error !== "NONE") return this.#return(operation, "read", "unknown", null)
+      const { topicId, minInSync } = response
       this.#return(operation, "read", "ok", topicId === null ? null : `${topicId} ${minInSync ?? "-"}`)
     })
   }
@@ -78,17 +78,17 @@ export class TopicOperations {
     const operation = this.#call(kind, key, value)
     const identified = { ...command, commandId: `c${this.#at.client}.${operation}` }
     this.#propose(identified, this.#at.world.nowMs() + GIVE_UP_MS, (result) => {
-      const refused = result?._tag === "Rejected"
-      const outcome = result === undefined ? "unknown" : refused ? "refused" : "ok"
-      this.#return(operation, kind, outcome, answerOf(result))
+      const rejected = result?._tag === "Rejected"
+      const outcome = result === undefined ? "unknown" : rejected ? "refused" : "ok"
+      this.#return(operation, kind, outcome, responseOf(result))
       done(outcome)
     })
   }
 
   #propose(command: Command, untilMs: number, done: (result: CommandResult | undefined) => void): void {
     const { world, random } = this.#at
-    this.#at.ask(this.#at.anyNode(), { _tag: "Propose", command }, (answer) => {
-      if (answer?.error === "NONE") return done(answer.result)
+    this.#at.ask(this.#at.anyNode(), { _tag: "Propose", command }, (response) => {
+      if (response?.error === "NONE") return done(response.result)
       if (world.nowMs() >= untilMs) return done(undefined)
       world.cover("client.propose again")
       world.after(5 + 60 * random.fraction(), "propose again", () => this.#propose(command, untilMs, done))
@@ -109,7 +109,7 @@ export class TopicOperations {
   }
 }
 
-const answerOf = (result: CommandResult | undefined): string | null => {
+const responseOf = (result: CommandResult | undefined): string | null => {
   if (result?._tag === "Rejected") return errorName(result.errorCode as ErrorCode)
   return result?._tag === "ProducerIds" ? String(result.first) : null
 }

@@ -10,7 +10,7 @@ import { Kernel } from "../kernel/Kernel.ts"
 import { drawOptions, type Options } from "../kernel/Options.ts"
 import type { Observation } from "../Observation.ts"
 import type { SimBatch } from "../World.ts"
-import type { ClientAnswer, ClientPort, ClientRequest, ErrorName, ProduceRequest } from "./ClientPort.ts"
+import type { ClientPort, ClientRequest, ClientResponse, ErrorName, ProduceRequest } from "./ClientPort.ts"
 import { startWorkload } from "./Workload.ts"
 
 const NODES = [1, 2, 3]
@@ -36,10 +36,10 @@ class Broker implements ClientPort {
     }
   }
 
-  ask(_client: number, _node: number, request: ClientRequest, onAnswer: (answer: ClientAnswer) => void): void {
+  ask(_client: number, _node: number, request: ClientRequest, onResponse: (response: ClientResponse) => void): void {
     this.#travel(() => {
-      const answer = this.#answer(request)
-      if (request._tag !== "Produce" || request.acks !== 0) this.#travel(() => onAnswer(answer))
+      const response = this.#respond(request)
+      if (request._tag !== "Produce" || request.acks !== 0) this.#travel(() => onResponse(response))
     })
   }
 
@@ -53,7 +53,7 @@ class Broker implements ClientPort {
     return result
   }
 
-  #answer(request: ClientRequest): ClientAnswer {
+  #respond(request: ClientRequest): ClientResponse {
     switch (request._tag) {
       case "Produce":
         return this.#produce(request)
@@ -84,7 +84,7 @@ class Broker implements ClientPort {
     }
   }
 
-  #produce({ topicId, partition, batch }: ProduceRequest): ClientAnswer {
+  #produce({ topicId, partition, batch }: ProduceRequest): ClientResponse {
     const key = `${topicId}-${partition}`
     const log = this.logs.get(key) ?? []
     this.logs.set(key, log)

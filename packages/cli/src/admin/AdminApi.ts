@@ -630,7 +630,7 @@ export interface AdminApi {
  * - `NotFound`: the resource does not exist
  * - `Unavailable`: the node cannot serve the call at the moment
  * - `Unreachable`: the client cannot connect to an admin port at the address
- * - `Unauthorized`: the admin token is missing or wrong
+ * - `Unauthorized`: the admin key is missing or wrong
  * - `Forbidden`: the caller is not allowed to use the admin port
  * - `Unsupported`: the node is older than this client and does not support the call
  * - `Defect`: an internal error on the node; its log has the details

@@ -24,23 +24,23 @@ export type { AdminOptions } from "./promises.ts"
 
 /** `AdminApi` with Effects and Streams. */
 export type AdminEffects = {
-  readonly [Name in keyof AdminApi]: AdminApi[Name] extends (...asked: infer Asked) => Promise<infer Answer>
-    ? (...asked: Asked) => Effect.Effect<Answer, AdminError>
-    : AdminApi[Name] extends (...asked: infer Asked) => AsyncIterable<infer Value>
-      ? (...asked: Asked) => Stream.Stream<Value, AdminError>
+  readonly [Name in keyof AdminApi]: AdminApi[Name] extends (...args: infer Args) => Promise<infer Result>
+    ? (...args: Args) => Effect.Effect<Result, AdminError>
+    : AdminApi[Name] extends (...args: infer Args) => AsyncIterable<infer Value>
+      ? (...args: Args) => Stream.Stream<Value, AdminError>
       : never
 }
 
 const make = (options: AdminOptions): AdminEffects => {
-  const api = connectAdmin(options) as unknown as Readonly<Record<string, (asked?: object) => never>>
+  const api = connectAdmin(options) as unknown as Readonly<Record<string, (payload?: object) => never>>
   // `promises.ts` throws only `AdminError`.
   const failed = (error: unknown) => error as AdminError
   const calls = Object.entries(CALLS).map(([name, isStream]) => [
     name,
-    (asked?: object) =>
+    (payload?: object) =>
       isStream
-        ? Stream.suspend(() => Stream.fromAsyncIterable(api[name]!(asked), failed))
-        : Effect.tryPromise({ try: () => api[name]!(asked) as Promise<unknown>, catch: failed })
+        ? Stream.suspend(() => Stream.fromAsyncIterable(api[name]!(payload), failed))
+        : Effect.tryPromise({ try: () => api[name]!(payload) as Promise<unknown>, catch: failed })
   ])
   return Object.fromEntries(calls) as AdminEffects
 }

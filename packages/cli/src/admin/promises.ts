@@ -33,7 +33,7 @@ export interface AdminOptions {
 export const connectAdmin = (options: AdminOptions = {}): AdminApi => {
   const calls = Object.entries(CALLS).map(([name, isStream]) => {
     const tag = name.charAt(0).toUpperCase() + name.slice(1)
-    return [name, (asked: object = {}) => (isStream ? stream(options, tag, asked) : call(options, tag, asked))]
+    return [name, (payload: object = {}) => (isStream ? stream(options, tag, payload) : call(options, tag, payload))]
   })
   return Object.fromEntries(calls) as AdminApi
 }
@@ -116,7 +116,7 @@ const located = async (options: AdminOptions): Promise<AdminOptions> => {
   )
 }
 
-const ask = async (options: AdminOptions, tag: string, asked: object, signal: AbortSignal): Promise<Response> => {
+const post = async (options: AdminOptions, tag: string, payload: object, signal: AbortSignal): Promise<Response> => {
   const url = urlOf(options)
   const headers: Record<string, string> = { "content-type": "application/json" }
   const given = options.key ?? variable("CHRONIK_ADMIN_KEY")
@@ -128,14 +128,14 @@ const ask = async (options: AdminOptions, tag: string, asked: object, signal: Ab
     response = await fetch(`${local?.url ?? url}/api/${tag}`, {
       method: "POST",
       headers,
-      body: JSON.stringify(asked),
+      body: JSON.stringify(payload),
       signal
     })
   } catch (cause) {
     throw unreachable(url, cause)
   }
   if (response.ok) return response
-  throw refusal(url, tag, response.status, await response.text())
+  throw rejection(url, tag, response.status, await response.text())
 }
 
 const unreachable = (url: string, cause: unknown): Failure => {
@@ -154,38 +154,38 @@ const TAGS: ReadonlySet<string> = new Set<AdminErrorTag>([
   "Defect"
 ])
 
-interface Told {
+interface ErrorBody {
   readonly _tag?: string
   readonly message?: string
 }
 
-const failureOf = ({ _tag = "", message = "" }: Told): Failure =>
+const failureOf = ({ _tag = "", message = "" }: ErrorBody): Failure =>
   new Failure(TAGS.has(_tag) ? (_tag as AdminErrorTag) : "Defect", message)
 
-const refusal = (url: string, tag: string, status: number, body: string): Failure => {
-  let told: Told
+const rejection = (url: string, tag: string, status: number, body: string): Failure => {
+  let errorBody: ErrorBody
   try {
-    told = JSON.parse(body) as Told
+    errorBody = JSON.parse(body) as ErrorBody
   } catch {
-    told = {}
+    errorBody = {}
   }
-  if (typeof told._tag !== "string") {
+  if (typeof errorBody._tag !== "string") {
     return new Failure(
       "Unreachable",
       `${url} is not an admin port: it returned HTTP status ${status} without an admin error.`
     )
   }
-  if (told._tag !== "UnknownCall") return failureOf(told)
+  if (errorBody._tag !== "UnknownCall") return failureOf(errorBody)
   return new Failure(
     "Unsupported",
     `The node at ${url} does not support the call ${tag}, because it is older than this client.`
   )
 }
 
-const call = async (options: AdminOptions, tag: string, asked: object): Promise<unknown> => {
+const call = async (options: AdminOptions, tag: string, payload: object): Promise<unknown> => {
   options = await located(options)
   const signal = AbortSignal.timeout(options.timeoutMs ?? TIMEOUT_MS)
-  const response = await ask(options, tag, asked, signal)
+  const response = await post(options, tag, payload, signal)
   try {
     return (await response.json()) ?? undefined
   } catch (cause) {
@@ -196,11 +196,11 @@ const call = async (options: AdminOptions, tag: string, asked: object): Promise<
 /**
  * Reads an NDJSON stream. Blank lines are keep-alives, and a `{"failed"}` line carries the error that ends the stream.
  */
-async function* stream(options: AdminOptions, tag: string, asked: object): AsyncGenerator<unknown, void, void> {
-  const leaving = new AbortController()
+async function* stream(options: AdminOptions, tag: string, payload: object): AsyncGenerator<unknown, void, void> {
+  const controller = new AbortController()
   options = await located(options)
   try {
-    const response = await ask(options, tag, asked, leaving.signal)
+    const response = await post(options, tag, payload, controller.signal)
     const decoder = new TextDecoder()
     let rest = ""
     for await (const chunk of response.body ?? []) {
@@ -209,7 +209,7 @@ async function* stream(options: AdminOptions, tag: string, asked: object): Async
       for (const line of lines) {
         // Older nodes send the line `null` for a stream without items.
         if (line === "" || line === "null") continue
-        const value = JSON.parse(line) as { readonly failed?: Told }
+        const value = JSON.parse(line) as { readonly failed?: ErrorBody }
         if (typeof value.failed === "object") throw failureOf(value.failed)
         yield value
       }
@@ -218,6 +218,6 @@ async function* stream(options: AdminOptions, tag: string, asked: object): Async
     throw unreachable(urlOf(options), cause)
   } finally {
     // When the caller stops reading, aborting the request lets the node stop too.
-    leaving.abort()
+    controller.abort()
   }
 }

@@ -76,7 +76,7 @@ export function* commandsOf(
   for (const sub of command.subcommands ?? []) yield* commandsOf(sub, [...path, sub.name])
 }
 
-const spelled = (path: ReadonlyArray<string>): string => ["chronik-effect", ...path].join(" ")
+const fullName = (path: ReadonlyArray<string>): string => ["chronik-effect", ...path].join(" ")
 
 /** Follows the leading words into subcommands. The remaining words are flags and arguments. */
 function descend(root: Command, words: ReadonlyArray<string>): { command: Command; path: Array<string> } {
@@ -88,8 +88,8 @@ function descend(root: Command, words: ReadonlyArray<string>): { command: Comman
     if (next === undefined) {
       const names = command.subcommands.map((sub) => sub.name)
       throw usage(
-        `"${spelled(path)}" has no command "${word}".${didYouMean(word, names)} Available commands: ` +
-          `${names.join(", ")}. See "${spelled([...path, "--help"])}".`
+        `"${fullName(path)}" has no command "${word}".${didYouMean(word, names)} Available commands: ` +
+          `${names.join(", ")}. See "${fullName([...path, "--help"])}".`
       )
     }
     command = next
@@ -114,7 +114,7 @@ function flagOf(command: Command, path: ReadonlyArray<string>, word: string): { 
   }
   const names = all.map((known) => known.name)
   const suggestion = didYouMean(word.replace(/^-+/, ""), names, "--")
-  throw usage(`"${spelled(path)}" has no flag "${word}".${suggestion} See "${spelled([...path, "--help"])}".`)
+  throw usage(`"${fullName(path)}" has no flag "${word}".${suggestion} See "${fullName([...path, "--help"])}".`)
 }
 
 function checkArguments(command: Command, path: ReadonlyArray<string>, given: ReadonlyArray<string>): void {
@@ -122,13 +122,13 @@ function checkArguments(command: Command, path: ReadonlyArray<string>, given: Re
   if (given.length > wanted.length && wanted.at(-1)?.repeated !== true) {
     const what = wanted.length === 0 ? "takes no arguments" : `takes ${wanted.map((a) => `<${a.name}>`).join(" ")}`
     throw usage(
-      `Unexpected argument "${given[wanted.length]}": "${spelled(path)}" ${what}. Flags start with "--". See ` +
-        `"${spelled([...path, "--help"])}".`
+      `Unexpected argument "${given[wanted.length]}": "${fullName(path)}" ${what}. Flags start with "--". See ` +
+        `"${fullName([...path, "--help"])}".`
     )
   }
   const missing = wanted.find((argument, i) => argument.optional !== true && i >= given.length)
   if (missing !== undefined) {
-    throw usage(`Missing argument <${missing.name}>: ${missing.doc}. See "${spelled([...path, "--help"])}".`)
+    throw usage(`Missing argument <${missing.name}>: ${missing.doc}. See "${fullName([...path, "--help"])}".`)
   }
 }
 

@@ -2,18 +2,18 @@
 import { Writable } from "node:stream"
 import { CliFailure, usage } from "../CliFailure.ts"
 
-export async function askPassword(question: string, instead: string): Promise<string> {
-  if (process.stdin.isTTY !== true) throw usage(`Cannot prompt for a password without a terminal. ${instead}`)
+export async function promptPassword(prompt: string, advice: string): Promise<string> {
+  if (process.stdin.isTTY !== true) throw usage(`Cannot prompt for a password without a terminal. ${advice}`)
   const { createInterface } = await import("node:readline")
   // Discards the echo.
   const output = new Writable({ write: (_chunk, _encoding, done) => done() })
   const lines = createInterface({ input: process.stdin, output, terminal: true })
-  process.stderr.write(`${question}: `)
-  const answer = await new Promise<string>((resolve, reject) => {
+  process.stderr.write(`${prompt}: `)
+  const password = await new Promise<string>((resolve, reject) => {
     lines.question("", resolve)
     lines.on("SIGINT", () => reject(new CliFailure("Interrupted.", 130)))
   }).finally(() => lines.close())
   process.stderr.write("\n")
-  if (answer === "") throw usage("No password was entered.")
-  return answer
+  if (password === "") throw usage("No password was entered.")
+  return password
 }

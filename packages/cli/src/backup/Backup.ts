@@ -173,7 +173,7 @@ const copyPartition = Effect.fnUntraced(function* (
   // Compaction may have removed a record before it was copied, in favor of a newer record after the planned end. The
   // key must not be lost.
   for (let round = 0; isCompacted && round < CATCH_UPS_MAX; round++) {
-    const currentEnd = yield* Admin.readableEnd(client, source.topic, source.partition)
+    const currentEnd = yield* Admin.lastStableOffset(client, source.topic, source.partition)
     if (currentEnd <= offset) break
     offset = yield* copyRange(copy, offset, currentEnd)
   }

@@ -91,7 +91,7 @@ const planPartition = Effect.fnUntraced(function* (
 ): Effect.fn.Return<SavedPartition, ClientError> {
   const startOffset = yield* Admin.listOffset(client, topic, partition, Admin.EARLIEST)
   const highWatermark = yield* Admin.listOffset(client, topic, partition, Admin.LATEST)
-  const endOffset = yield* Admin.readableEnd(client, topic, partition)
+  const endOffset = yield* Admin.lastStableOffset(client, topic, partition)
   if (endOffset < highWatermark) {
     progress.warn(
       `${topic}-${partition} has an open transaction. The backup ends before it, at offset ${endOffset} of ${highWatermark}.`

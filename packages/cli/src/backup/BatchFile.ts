@@ -19,7 +19,7 @@ import { attempt, damaged, FILE_MODE } from "./Files.ts"
 const CRC_BYTES = 4
 const PREFIX_BYTES = CRC_BYTES + RecordBatch.HEADER_BYTES
 /** The number of records per event-loop tick. Signals and responses are handled between ticks. */
-export const RECORDS_PER_TURN = 256
+export const RECORDS_PER_TICK = 256
 
 /** Reads a file from its start, and appends after the last valid batch. */
 export class BatchFile {
@@ -134,7 +134,7 @@ export class RecordCursor {
   skipTo(index: number): Effect.Effect<void> {
     return Effect.gen({ self: this }, function* (this: RecordCursor) {
       while (this.index + 1 < index && this.next() !== undefined) {
-        if (this.index % RECORDS_PER_TURN === 0) yield* Effect.yieldNow
+        if (this.index % RECORDS_PER_TICK === 0) yield* Effect.yieldNow
       }
     })
   }

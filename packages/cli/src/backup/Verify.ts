@@ -2,7 +2,7 @@
 import * as Effect from "effect/Effect"
 import type * as Scope from "effect/Scope"
 import { CliFailure } from "../CliFailure.ts"
-import { openBatchFile, RECORDS_PER_TURN, RecordCursor } from "./BatchFile.ts"
+import { openBatchFile, RECORDS_PER_TICK, RecordCursor } from "./BatchFile.ts"
 import { damaged } from "./Files.ts"
 import {
   fileOf,
@@ -83,7 +83,7 @@ const verifyPartition = Effect.fnUntraced(function* (
     while (pending.length > 0 && pending.at(-1)!.offset <= record.offset)
       offsets.push({ ...pending.pop()!, offset: cursor.index })
     if (record.timestamp >= 0) oldestTimestamp = Math.min(oldestTimestamp, record.timestamp)
-    if (cursor.index % RECORDS_PER_TURN !== 0) continue
+    if (cursor.index % RECORDS_PER_TICK !== 0) continue
     progress.advance(record.offset - reported)
     reported = record.offset
     yield* Effect.yieldNow

@@ -6,9 +6,9 @@ import * as Admin from "@chronik-effect/server/client/kafka/Admin.ts"
 import { ClientError, clientError } from "@chronik-effect/server/client/kafka/ClientError.ts"
 import { fetchOnce, recordsOf, visitBatches } from "@chronik-effect/server/client/kafka/Fetch.ts"
 import * as Effect from "effect/Effect"
-import { inspect, type Seen } from "./Content.ts"
-import type { Ground } from "./Ground.ts"
+import { inspect, type RecordHeader } from "./Content.ts"
 import type { Ledger } from "./Ledger.ts"
+import type { Setup } from "./Setup.ts"
 
 const FETCH_BYTES = 4 * 1024 * 1024
 const READERS = 4
@@ -18,13 +18,13 @@ const SETTLE_PAUSE_MS = 50
 
 /** Reads [start, end) of every partition. Calls `progress` with the record count of each response. */
 export const readBack = (
-  ground: Ground,
+  setup: Setup,
   ledger: Ledger,
-  unanswered: boolean,
+  pending: boolean,
   progress: (records: number) => void
 ): Effect.Effect<void, ClientError> =>
   Effect.gen(function* () {
-    const { client, topic, startOffsets } = ground
+    const { client, topic, startOffsets } = setup
     const partitions = startOffsets.map((_, partition) => partition)
     const ends = Effect.forEach(partitions, (p) => Admin.listOffset(client, topic, p, Admin.LATEST), {
       concurrency: 16
@@ -34,19 +34,19 @@ export const readBack = (
     // Acknowledged records must be there already. With acks=0, the last records may still be in transit.
     for (
       let waited = 0;
-      unanswered && arrived() < ledger.confirmedTotal && waited < SETTLE_MS;
+      pending && arrived() < ledger.confirmedTotal && waited < SETTLE_MS;
       waited += SETTLE_PAUSE_MS
     ) {
       yield* Effect.sleep(SETTLE_PAUSE_MS)
       endOffsets = yield* ends
     }
     const read = (partition: number) =>
-      readPartition(ground, ledger, partition, startOffsets[partition]!, endOffsets[partition]!, progress)
+      readPartition(setup, ledger, partition, startOffsets[partition]!, endOffsets[partition]!, progress)
     yield* Effect.forEach(partitions, read, { concurrency: READERS, discard: true })
   })
 
 const readPartition = (
-  ground: Ground,
+  setup: Setup,
   ledger: Ledger,
   partition: number,
   start: number,
@@ -54,8 +54,8 @@ const readPartition = (
   progress: (records: number) => void
 ): Effect.Effect<void, ClientError> =>
   Effect.gen(function* () {
-    const { client, topic, topicId } = ground
-    const seen: Seen = { tag: 0, lane: 0, sequence: 0, intact: false }
+    const { client, topic, topicId } = setup
+    const seen: RecordHeader = { tag: 0, lane: 0, sequence: 0, intact: false }
     let offset = start
     let count = 0
     const take = (bytes: Uint8Array, pos: number): ClientError | undefined => {
@@ -66,7 +66,7 @@ const readPartition = (
         count++
         const ours = inspect(reader.bytes, reader.valueStart, reader.valueStart + Math.max(reader.valueLength, 0), seen)
         if (ours) ledger.readBack(partition, seen.tag, seen.lane, seen.sequence, seen.intact)
-        else ledger.alien()
+        else ledger.countForeign()
       }
       return reader.malformed ? clientError("protocol", `${topic}-${partition}: ${reader.problem}.`) : undefined
     }

@@ -20,7 +20,7 @@ import type { KeyPattern, Payload, Plan } from "./Plan.ts"
 export const VALUE_BYTES_MIN = 20
 
 /** Hashes a record's identity, to be mixed into the checksum of its body (murmur3's finalizer). */
-export function mark(tag: number, lane: number, sequence: number): number {
+export function identityHash(tag: number, lane: number, sequence: number): number {
   let hash = tag ^ Math.imul(lane + 1, 0x9e37_79b1) ^ Math.imul(sequence | 0, 0x85eb_ca77)
   hash ^= Math.imul(Math.floor(sequence / 4_294_967_296), 0xc2b2_ae3d)
   hash = Math.imul(hash ^ (hash >>> 16), 0x85eb_ca6b)
@@ -29,7 +29,7 @@ export function mark(tag: number, lane: number, sequence: number): number {
 }
 
 /** The decoded header of a value. `intact` is false if the checksum does not match. */
-export interface Seen {
+export interface RecordHeader {
   tag: number
   lane: number
   sequence: number
@@ -40,13 +40,13 @@ export interface Seen {
  * Reads the header of the value at [start, end) into `seen`. Returns false if the value is too short to be a benchmark
  * record.
  */
-export function inspect(bytes: Uint8Array, start: number, end: number, seen: Seen): boolean {
+export function inspect(bytes: Uint8Array, start: number, end: number, seen: RecordHeader): boolean {
   if (end - start < VALUE_BYTES_MIN) return false
   seen.tag = readUint32(bytes, start)
   seen.lane = readUint32(bytes, start + 4)
   seen.sequence = readInt64(bytes, start + 8)
   const body = crc32(bytes.subarray(start + VALUE_BYTES_MIN, end))
-  seen.intact = (body ^ mark(seen.tag, seen.lane, seen.sequence)) >>> 0 === readUint32(bytes, start + 16)
+  seen.intact = (body ^ identityHash(seen.tag, seen.lane, seen.sequence)) >>> 0 === readUint32(bytes, start + 16)
   return true
 }
 
@@ -157,7 +157,7 @@ export class BatchSource {
     writeInt32(batch, at, this.tag)
     writeInt32(batch, at + 4, this.lane)
     writeInt64(batch, at + 8, sequence)
-    writeInt32(batch, at + 16, this.bodyChecks[i]! ^ mark(this.tag, this.lane, sequence))
+    writeInt32(batch, at + 16, this.bodyChecks[i]! ^ identityHash(this.tag, this.lane, sequence))
     if (this.key.kind === "sequence") this.patchKey(batch, this.keyStarts[i]!, sequence)
     else if (this.key.kind === "random") this.patchKey(batch, this.keyStarts[i]!, this.random.below(this.key.distinct))
   }

@@ -9,9 +9,9 @@
  */
 import type { ClientError } from "@chronik-effect/server/client/kafka/ClientError.ts"
 import * as Effect from "effect/Effect"
-import type { Lane } from "./Ground.ts"
 import type { Ledger } from "./Ledger.ts"
 import type { Meter } from "./Meter.ts"
+import type { Lane } from "./Setup.ts"
 
 export interface Drive {
   readonly lanes: ReadonlyArray<Lane>
@@ -20,7 +20,7 @@ export interface Drive {
   /** Records per second across all lanes, or undefined for a closed loop. */
   readonly rate: number | undefined
   /** Whether acks=0, so that there are no responses to wait for. */
-  readonly unanswered: boolean
+  readonly withoutAcks: boolean
   /**
    * Notified of each batch before it is sent. The batch is then `done` once it has arrived and the broker has
    * responded.
@@ -50,7 +50,7 @@ class Run {
 
   start(): void {
     if (this.drive.rate !== undefined) this.paced(this.drive.rate)
-    else for (const lane of this.drive.lanes) this.drive.unanswered ? this.pour(lane) : this.loop(lane)
+    else for (const lane of this.drive.lanes) this.drive.withoutAcks ? this.sendUnacknowledged(lane) : this.loop(lane)
   }
 
   stop(): void {
@@ -83,7 +83,7 @@ class Run {
       batch,
       (appended) => {
         ledger.confirmed(lane.index, source.records, appended.baseOffset)
-        if (!this.drive.unanswered) source.recycle(batch)
+        if (!this.drive.withoutAcks) source.recycle(batch)
         settle()
       },
       (error: ClientError) => {
@@ -105,7 +105,7 @@ class Run {
   }
 
   /** Sends with acks=0, as fast as the kernel accepts data. */
-  private pour(lane: Lane): void {
+  private sendUnacknowledged(lane: Lane): void {
     const ignore = () => {}
     const burst = () => {
       const { connection } = lane.sink

@@ -126,7 +126,7 @@ export class Ledger {
   }
 
   /** Counts a value that is not a benchmark record. */
-  alien(): void {
+  countForeign(): void {
     this.foreign++
   }
 

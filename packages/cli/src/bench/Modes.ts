@@ -12,38 +12,38 @@ import { fetchOnce, recordsOf, visitBatches } from "@chronik-effect/server/clien
 import * as Effect from "effect/Effect"
 import * as Fiber from "effect/Fiber"
 import type * as Scope from "effect/Scope"
-import { inspect, type Seen } from "./Content.ts"
+import { inspect, type RecordHeader } from "./Content.ts"
 import { type Arrivals, drive } from "./Drive.ts"
-import { type Ground, type Lane, openLanes } from "./Ground.ts"
 import type { Ledger } from "./Ledger.ts"
 import type { Meter } from "./Meter.ts"
 import type { Plan } from "./Plan.ts"
+import { type Lane, openLanes, type Setup } from "./Setup.ts"
 
-export interface Field {
-  readonly ground: Ground
+export interface ModeContext {
+  readonly setup: Setup
   readonly plan: Plan
   readonly ledger: Ledger
   /** Starts the measurement. It is called once all connections are open, so that connecting is not measured. */
   readonly startMeter: () => Meter
 }
 
-export const produce = (field: Field): Effect.Effect<void, ClientError, Scope.Scope> =>
+export const produce = (context: ModeContext): Effect.Effect<void, ClientError, Scope.Scope> =>
   Effect.gen(function* () {
-    const { ground, plan, ledger } = field
-    const lanes = yield* openLanes(ground, plan, ledger, plan.concurrency, plan.batchRecords)
-    yield* drive({ lanes, meter: field.startMeter(), ledger, rate: plan.rate, unanswered: plan.acks === 0 })
+    const { setup, plan, ledger } = context
+    const lanes = yield* openLanes(setup, plan, ledger, plan.concurrency, plan.batchRecords)
+    yield* drive({ lanes, meter: context.startMeter(), ledger, rate: plan.rate, withoutAcks: plan.acks === 0 })
   })
 
 /** Measures end-to-end latency. A consumer tails each partition and notifies the lane of each batch that arrives. */
-export const roundTrip = (field: Field): Effect.Effect<void, ClientError, Scope.Scope> =>
+export const roundTrip = (context: ModeContext): Effect.Effect<void, ClientError, Scope.Scope> =>
   Effect.gen(function* () {
-    const { ground, plan, ledger } = field
-    const lanes = yield* openLanes(ground, plan, ledger, plan.concurrency, plan.batchRecords)
+    const { setup, plan, ledger } = context
+    const lanes = yield* openLanes(setup, plan, ledger, plan.concurrency, plan.batchRecords)
     const waiting = new Map<number, Map<number, () => void>>(lanes.map((lane) => [lane.index, new Map()]))
     const arrivals: Arrivals = {
       expect: (lane: Lane, lastSequence, arrived) => waiting.get(lane.index)!.set(lastSequence, arrived)
     }
-    const seen: Seen = { tag: 0, lane: 0, sequence: 0, intact: false }
+    const seen: RecordHeader = { tag: 0, lane: 0, sequence: 0, intact: false }
     const take = (bytes: Uint8Array, pos: number): ClientError | undefined => {
       const reader = recordsOf(bytes, pos)
       if (!("next" in reader)) return reader
@@ -61,14 +61,14 @@ export const roundTrip = (field: Field): Effect.Effect<void, ClientError, Scope.
     }
     const used = [...new Set(lanes.map((lane) => lane.partition))]
     const tails = yield* Effect.forEach(used, (p) =>
-      Effect.forkScoped(tail(ground, plan, p, take), { startImmediately: true })
+      Effect.forkScoped(tail(setup, plan, p, take), { startImmediately: true })
     )
     const send = drive({
       lanes,
-      meter: field.startMeter(),
+      meter: context.startMeter(),
       ledger,
       rate: plan.rate,
-      unanswered: plan.acks === 0,
+      withoutAcks: plan.acks === 0,
       arrivals
     })
     // A tailing consumer ends only by failing, and then nothing more arrives.
@@ -78,15 +78,15 @@ export const roundTrip = (field: Field): Effect.Effect<void, ClientError, Scope.
 const TAIL_WAIT_MS = 500
 
 const tail = (
-  ground: Ground,
+  setup: Setup,
   plan: Plan,
   partition: number,
   take: (bytes: Uint8Array, pos: number) => ClientError | undefined
 ): Effect.Effect<never, ClientError, Scope.Scope> =>
   Effect.gen(function* () {
-    const { client, topic, topicId } = ground
+    const { client, topic, topicId } = setup
     const connection = yield* client.dedicated(yield* client.leaderAddress(topic, partition))
-    let offset = ground.startOffsets[partition]!
+    let offset = setup.startOffsets[partition]!
     while (true) {
       const from = {
         topic,
@@ -105,21 +105,21 @@ const tail = (
   })
 
 /** Measures fetch throughput. Each connection reads its partition from start to end, repeatedly. */
-export const consume = (field: Field): Effect.Effect<void, ClientError, Scope.Scope> =>
+export const consume = (context: ModeContext): Effect.Effect<void, ClientError, Scope.Scope> =>
   Effect.gen(function* () {
-    const { ground, plan, ledger } = field
-    yield* preload(ground, plan, ledger)
+    const { setup, plan, ledger } = context
+    yield* preload(setup, plan, ledger)
     const connections = yield* Effect.forEach(
-      Array.from({ length: plan.concurrency }, (_, i) => i % ground.startOffsets.length),
+      Array.from({ length: plan.concurrency }, (_, i) => i % setup.startOffsets.length),
       (partition) =>
         Effect.gen(function* () {
-          const address = yield* ground.client.leaderAddress(ground.topic, partition)
-          return { connection: yield* ground.client.dedicated(address, { reuseFrames: true }), partition }
+          const address = yield* setup.client.leaderAddress(setup.topic, partition)
+          return { connection: yield* setup.client.dedicated(address, { reuseFrames: true }), partition }
         }),
       { concurrency: 32 }
     )
-    const meter = field.startMeter()
-    yield* Effect.forEach(connections, (one) => readAgain(ground, plan, one.connection, one.partition, meter), {
+    const meter = context.startMeter()
+    yield* Effect.forEach(connections, (one) => readAgain(setup, plan, one.connection, one.partition, meter), {
       concurrency: "unbounded",
       discard: true
     })
@@ -128,11 +128,11 @@ export const consume = (field: Field): Effect.Effect<void, ClientError, Scope.Sc
 /** The size of a preloaded batch, unless the plan's batches are larger. This mode measures reading, not writing. */
 const PRELOAD_BATCH_BYTES = 64 * 1024
 
-const preload = (ground: Ground, plan: Plan, ledger: Ledger): Effect.Effect<void, ClientError, Scope.Scope> =>
+const preload = (setup: Setup, plan: Plan, ledger: Ledger): Effect.Effect<void, ClientError, Scope.Scope> =>
   Effect.gen(function* () {
     if (plan.preloadRecords === 0) return
     const perBatch = Math.max(plan.batchRecords, Math.floor(PRELOAD_BATCH_BYTES / plan.recordBytes), 1)
-    const lanes = yield* openLanes(ground, { ...plan, acks: -1 }, ledger, ground.startOffsets.length, perBatch)
+    const lanes = yield* openLanes(setup, { ...plan, acks: -1 }, ledger, setup.startOffsets.length, perBatch)
     const share = Math.ceil(plan.preloadRecords / lanes.length)
     yield* Effect.forEach(
       lanes,
@@ -150,26 +150,26 @@ const preload = (ground: Ground, plan: Plan, ledger: Ledger): Effect.Effect<void
   })
 
 const readAgain = (
-  ground: Ground,
+  setup: Setup,
   plan: Plan,
   connection: Connection,
   partition: number,
   meter: Meter
 ): Effect.Effect<void> =>
   Effect.gen(function* () {
-    const { topic, topicId } = ground
-    const start = ground.firstOffsets[partition]!
+    const { topic, topicId } = setup
+    const start = setup.firstOffsets[partition]!
     let offset = start
     while (performance.now() < meter.endMs && connection.isOpen) {
       const sentMs = performance.now()
       const from = { topic, topicId, partition, offset, maxBytes: plan.fetchBytes, minBytes: 1, maxWaitMs: 100 }
-      const answer = yield* Effect.result(fetchOnce(connection, from))
-      if (answer._tag === "Failure") {
-        meter.failed(answer.failure)
+      const response = yield* Effect.result(fetchOnce(connection, from))
+      if (response._tag === "Failure") {
+        meter.failed(response.failure)
         offset = start
         continue
       }
-      const { records, highWatermark } = answer.success
+      const { records, highWatermark } = response.success
       const counted = countRecords(records, offset)
       meter.done(sentMs, performance.now(), counted.records, records.length)
       // At the end of the log a fetch would wait for new records, so start over.
@@ -194,39 +194,39 @@ function countRecords(bytes: Uint8Array, offset: number): { readonly records: nu
 }
 
 /** Measures Metadata requests for the run's topic. Each response must list all partitions, each with a leader. */
-export const metadata = (field: Field): Effect.Effect<void, ClientError, Scope.Scope> =>
+export const metadata = (context: ModeContext): Effect.Effect<void, ClientError, Scope.Scope> =>
   Effect.gen(function* () {
-    const { ground, plan } = field
-    const address = yield* ground.client.leaderAddress(ground.topic, 0)
+    const { setup, plan } = context
+    const address = yield* setup.client.leaderAddress(setup.topic, 0)
     const connections = yield* Effect.forEach(
       Array.from({ length: plan.concurrency }),
-      () => ground.client.dedicated(address),
+      () => setup.client.dedicated(address),
       { concurrency: 32 }
     )
-    const meter = field.startMeter()
-    yield* Effect.forEach(connections, (connection) => ask(ground, connection, meter), {
+    const meter = context.startMeter()
+    yield* Effect.forEach(connections, (connection) => requestMetadata(setup, connection, meter), {
       concurrency: "unbounded",
       discard: true
     })
   })
 
-const ask = (ground: Ground, connection: Connection, meter: Meter): Effect.Effect<void> =>
+const requestMetadata = (setup: Setup, connection: Connection, meter: Meter): Effect.Effect<void> =>
   Effect.gen(function* () {
-    const request = { topics: [{ name: ground.topic }], allowAutoTopicCreation: false }
-    const partitions = ground.startOffsets.length
+    const request = { topics: [{ name: setup.topic }], allowAutoTopicCreation: false }
+    const partitions = setup.startOffsets.length
     while (performance.now() < meter.endMs && connection.isOpen) {
       const sentMs = performance.now()
-      const answer = yield* Effect.result(connection.request(MetadataApi, request))
-      if (answer._tag === "Failure") {
-        meter.failed(answer.failure)
+      const response = yield* Effect.result(connection.request(MetadataApi, request))
+      if (response._tag === "Failure") {
+        meter.failed(response.failure)
         continue
       }
-      const topic = answer.success.topics[0]
+      const topic = response.success.topics[0]
       const complete =
         topic?.errorCode === ErrorCode.NONE &&
         topic.partitions.length === partitions &&
         topic.partitions.every((partition) => partition.leaderId >= 0)
       if (complete) meter.done(sentMs, performance.now(), 0, 0)
-      else meter.failed(clientError("protocol", `The metadata of ${ground.topic} is incomplete.`))
+      else meter.failed(clientError("protocol", `The metadata of ${setup.topic} is incomplete.`))
     }
   })

@@ -57,7 +57,7 @@ export function renderResults(results: ReadonlyArray<ModeResult>): string {
 }
 
 /** Returns whether the run had no errors and passed verification. */
-export const isSound = (result: ModeResult): boolean =>
+export const hasPassed = (result: ModeResult): boolean =>
   result.window.errors === 0 && result.findings?.ok !== false && result.unread === undefined
 
 const verdict = ({ findings, unread }: ModeResult): string =>
@@ -70,8 +70,8 @@ const verdict = ({ findings, unread }: ModeResult): string =>
         : "FAILED"
 
 /** Returns one line per problem, or no lines if the run passed. */
-export function complaints(result: ModeResult): ReadonlyArray<string> {
-  const lines = [...result.problems].map(([sentence, count]) => `${result.mode}: ${whole(count)} × ${sentence}`)
+export function problemLines(result: ModeResult): ReadonlyArray<string> {
+  const lines = [...result.problems].map(([message, count]) => `${result.mode}: ${whole(count)} × ${message}`)
   const { findings, unread } = result
   if (unread !== undefined) lines.push(`${result.mode}: the records could not be read back: ${unread}`)
   if (findings === undefined || findings.ok) return lines
@@ -103,7 +103,7 @@ export function toJson(plan: Plan, target: string, version: string, results: Rea
     check: result.findings ?? null,
     unread: result.unread ?? null,
     problems: Object.fromEntries(result.problems),
-    ok: isSound(result)
+    ok: hasPassed(result)
   }))
   return JSON.stringify({ tool: `chronik-effect ${version} bench`, target, plan, runs }, null, 2)
 }
@@ -138,7 +138,7 @@ export function toCsv(plan: Plan, results: ReadonlyArray<ModeResult>): string {
       window.latency.meanMs.toFixed(4),
       ...LATENCIES.map(([, key]) => window.latency[key].toFixed(3)),
       window.errors,
-      isSound(result)
+      hasPassed(result)
     ]
     lines.push(cells.join(","))
   }

@@ -7,8 +7,9 @@ import { superUsersOf } from "@chronik-effect/core/config/BrokerSecurityConfigs.
 import {
   type Acl,
   type AclFilter,
-  aclInWords,
+  aclWithNames,
   CLUSTER_NAME,
+  cliNameOf,
   codeOf,
   EVERY_ACL,
   Operation,
@@ -16,8 +17,7 @@ import {
   PatternType,
   Permission,
   ResourceType,
-  WILDCARD,
-  wordOf
+  WILDCARD
 } from "@chronik-effect/core/security/Acl.ts"
 import { Authorizer, type Rule } from "@chronik-effect/core/security/Authorizer.ts"
 import { parsePrincipal, principalText, USER } from "@chronik-effect/core/security/Principal.ts"
@@ -27,7 +27,7 @@ import * as Result from "effect/Result"
 import type { Parsed } from "../args/Command.ts"
 import { usage } from "../CliFailure.ts"
 import { renderTable } from "../render/table.ts"
-import { print, switched } from "./Flags.ts"
+import { isSet, print } from "./Flags.ts"
 import { withClient } from "./WithClient.ts"
 
 interface Resource {
@@ -78,7 +78,7 @@ function resourcesOf(parsed: Parsed): ReadonlyArray<Resource> {
         return patternOf(type, isBareUser ? `${USER}:${text}` : text)
       })
   )
-  return switched(parsed, "cluster") ? [...named, patternOf(ResourceType.CLUSTER, CLUSTER_NAME)] : named
+  return isSet(parsed, "cluster") ? [...named, patternOf(ResourceType.CLUSTER, CLUSTER_NAME)] : named
 }
 
 /** Expands `alice` to `User:alice`. */
@@ -102,14 +102,14 @@ function operationsOfText(text: string): ReadonlyArray<Operation> {
 }
 
 /** Rejects a resource that supports none of the operations, because such an ACL would have no effect. */
-function checkFits(operations: ReadonlyArray<Operation>, resources: ReadonlyArray<Resource>): void {
+function checkSupported(operations: ReadonlyArray<Operation>, resources: ReadonlyArray<Resource>): void {
   for (const { resourceType } of resources) {
     const possible = operationsOf(resourceType)
     if (operations.some((operation) => operation === Operation.ALL || possible.includes(operation))) continue
-    const wanted = operations.map((operation) => wordOf(Operation, operation)).join(", ")
+    const wanted = operations.map((operation) => cliNameOf(Operation, operation)).join(", ")
     throw usage(
-      `A ${wordOf(ResourceType, resourceType)} does not support ${wanted}. It supports: ` +
-        `${possible.map((one) => wordOf(Operation, one)).join(", ")}.`
+      `A ${cliNameOf(ResourceType, resourceType)} does not support ${wanted}. It supports: ` +
+        `${possible.map((one) => cliNameOf(Operation, one)).join(", ")}.`
     )
   }
 }
@@ -120,9 +120,9 @@ function aclsOf(parsed: Parsed): ReadonlyArray<Acl> {
   const operations = operationsOfText(what)
   const resources = resourcesOf(parsed)
   if (resources.length === 0) throw usage("Specify a resource with --topic, --group, --transactional-id or --cluster.")
-  checkFits(operations, resources)
+  checkSupported(operations, resources)
   const host = parsed.flags.get("host")?.[0] ?? WILDCARD
-  const permission = switched(parsed, "deny") ? Permission.DENY : Permission.ALLOW
+  const permission = isSet(parsed, "deny") ? Permission.DENY : Permission.ALLOW
   return resources.flatMap((resource) =>
     operations
       // With several resources, each gets only the operations that it supports.
@@ -160,8 +160,8 @@ export async function list(parsed: Parsed): Promise<number> {
 }
 
 export async function remove(parsed: Parsed): Promise<number> {
-  const gone = await withClient(withLogin(parsed), (client) => AclAdmin.deleteAcls(client, filtersOf(parsed)))
-  show(parsed, gone, "No ACLs match. Nothing was removed.")
+  const removed = await withClient(withLogin(parsed), (client) => AclAdmin.deleteAcls(client, filtersOf(parsed)))
+  show(parsed, removed, "No ACLs match. Nothing was removed.")
   return 0
 }
 
@@ -174,8 +174,8 @@ export async function test(parsed: Parsed): Promise<number> {
   if (Result.isFailure(read) || operation === undefined || resource === undefined || others.length + more.length > 0) {
     throw usage('Test one operation on one resource at a time, such as "acl test alice read --topic orders".')
   }
-  checkFits([operation], [resource])
-  const asker = { principal: read.success, host: parsed.flags.get("host")?.[0] ?? "127.0.0.1" }
+  checkSupported([operation], [resource])
+  const requester = { principal: read.success, host: parsed.flags.get("host")?.[0] ?? "127.0.0.1" }
   const { settings, acls } = await withClient(withLogin(parsed), (client) =>
     Effect.all({
       settings: AclAdmin.authorizerSettings(client),
@@ -184,18 +184,18 @@ export async function test(parsed: Parsed): Promise<number> {
   )
   const superUsers = new Set(superUsersOf(settings.superUsers))
   const authorizer = new Authorizer({ superUsers, allowUnlisted: settings.allowUnlisted }, acls)
-  const rule = authorizer.explain(asker, operation, resource.resourceType, resource.resourceName)
-  if (switched(parsed, "json")) {
+  const rule = authorizer.explain(requester, operation, resource.resourceType, resource.resourceName)
+  if (isSet(parsed, "json")) {
     print(
       JSON.stringify({
         allowed: rule.allowed,
         rule: rule._tag,
-        ...(rule._tag === "Acl" ? { acl: aclInWords(rule.acl) } : {})
+        ...(rule._tag === "Acl" ? { acl: aclWithNames(rule.acl) } : {})
       })
     )
   } else {
-    const asked = `${principalText(read.success)} ${rule.allowed ? "may" : "may not"} ${wordOf(Operation, operation)}`
-    print(`${asked} ${wordOf(ResourceType, resource.resourceType)} ${resource.resourceName}: ${reason(rule)}`)
+    const asked = `${principalText(read.success)} ${rule.allowed ? "may" : "may not"} ${cliNameOf(Operation, operation)}`
+    print(`${asked} ${cliNameOf(ResourceType, resource.resourceType)} ${resource.resourceName}: ${reason(rule)}`)
   }
   return rule.allowed ? 0 : 1
 }
@@ -214,7 +214,7 @@ const reason = (rule: Rule): string => {
       const { principal, operation, host, resourceName, patternType, permission } = rule.acl
       const where = patternType === PatternType.PREFIXED ? `${resourceName}*` : resourceName
       return (
-        `an ACL ${permission === Permission.DENY ? "denies" : "allows"} ${wordOf(Operation, operation)} on ` +
+        `an ACL ${permission === Permission.DENY ? "denies" : "allows"} ${cliNameOf(Operation, operation)} on ` +
         `${where} for ${principal} from host ${host}.`
       )
     }
@@ -222,8 +222,8 @@ const reason = (rule: Rule): string => {
 }
 
 function show(parsed: Parsed, acls: ReadonlyArray<Acl>, none: string): void {
-  if (switched(parsed, "json")) {
-    print(JSON.stringify(acls.map(aclInWords)))
+  if (isSet(parsed, "json")) {
+    print(JSON.stringify(acls.map(aclWithNames)))
     return
   }
   if (acls.length === 0) {
@@ -231,7 +231,7 @@ function show(parsed: Parsed, acls: ReadonlyArray<Acl>, none: string): void {
     return
   }
   const rows = acls
-    .map(aclInWords)
+    .map(aclWithNames)
     .map((acl) => [
       acl.principal,
       acl.permission,

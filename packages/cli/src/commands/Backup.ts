@@ -9,7 +9,7 @@ import type { RestoreOptions } from "../backup/RestorePlan.ts"
 import { completeManifest, verifyTopics } from "../backup/Verify.ts"
 import { CliFailure, usage } from "../CliFailure.ts"
 import { plural } from "../render/plural.ts"
-import { print, switched } from "./Flags.ts"
+import { isSet, print } from "./Flags.ts"
 import { optionalInt, pairs } from "./Topic.ts"
 import { withClient } from "./WithClient.ts"
 
@@ -20,22 +20,22 @@ interface Summary {
 
 /** Runs a command with a progress line, and prints its summary. */
 async function reported(parsed: Parsed, run: (progress: Progress) => Promise<Summary>): Promise<number> {
-  const progress = new Progress(process.stderr, switched(parsed, "quiet"))
-  const { sentence, fields } = await run(progress)
+  const progress = new Progress(process.stderr, isSet(parsed, "quiet"))
+  const { sentence: message, fields } = await run(progress)
     .catch((error: unknown) => {
       if (!(error instanceof CliFailure) || !progress.isResumable) throw error
       const advice = `The ${parsed.command.name} is incomplete (${progress.percent}% of the records). Run the same command again to resume it.`
       throw new CliFailure(`${error.message}\n${advice}`, error.exitCode, { cause: error })
     })
     .finally(() => progress.clear())
-  if (switched(parsed, "json")) print(JSON.stringify({ ...fields, warnings: progress.warnings }))
-  else if (!switched(parsed, "quiet")) print(sentence)
+  if (isSet(parsed, "json")) print(JSON.stringify({ ...fields, warnings: progress.warnings }))
+  else if (!isSet(parsed, "quiet")) print(message)
   return 0
 }
 
 export function backup(parsed: Parsed): Promise<number> {
   const directory = parsed.arguments[0]!
-  const options = { directory, topics: parsed.flags.get("topic") ?? [], withGroups: !switched(parsed, "skip-groups") }
+  const options = { directory, topics: parsed.flags.get("topic") ?? [], withGroups: !isSet(parsed, "skip-groups") }
   return reported(parsed, async (progress) => {
     const manifest = await withClient(parsed, (client) => backUp(client, options, progress))
     const topics = manifest.topics.map(({ name }) => name)
@@ -61,11 +61,11 @@ function restoreOptionsOf(parsed: Parsed): RestoreOptions {
   }
   return {
     topics,
-    withGroups: !switched(parsed, "skip-groups"),
+    withGroups: !isSet(parsed, "skip-groups"),
     replicationFactor: optionalInt(parsed, "replication-factor", 1_000, "a replication factor"),
     configs: Object.fromEntries(pairs(parsed, "config")),
     unset: parsed.flags.get("unset") ?? [],
-    allowExpired: switched(parsed, "allow-expired")
+    allowExpired: isSet(parsed, "allow-expired")
   }
 }
 
@@ -78,7 +78,7 @@ export function restore(parsed: Parsed): Promise<number> {
     const topics = verified.map(({ name }) => options.topics.get(name) ?? name)
     const records = countRecords(verified)
     const content = `${plural(records, "record")} in ${plural(topics.length, "topic")}`
-    if (switched(parsed, "verify-only")) {
+    if (isSet(parsed, "verify-only")) {
       return { sentence: `The backup from ${manifest.startedAt} is intact: ${content}.`, fields: { topics, records } }
     }
     const { alreadyRestored, groups } = await withClient(parsed, (client) =>

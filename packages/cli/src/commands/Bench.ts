@@ -11,12 +11,20 @@ import * as Effect from "effect/Effect"
 import type * as Scope from "effect/Scope"
 import type { Parsed } from "../args/Command.ts"
 import { readBack } from "../bench/Check.ts"
-import { prepareGround } from "../bench/Ground.ts"
 import { Ledger } from "../bench/Ledger.ts"
 import { Meter } from "../bench/Meter.ts"
 import * as Modes from "../bench/Modes.ts"
 import { type Mode, type Plan, readPlan } from "../bench/Plan.ts"
-import { complaints, isSound, type ModeResult, renderProgress, renderResults, toCsv, toJson } from "../bench/Report.ts"
+import {
+  hasPassed,
+  type ModeResult,
+  problemLines,
+  renderProgress,
+  renderResults,
+  toCsv,
+  toJson
+} from "../bench/Report.ts"
+import { prepareSetup } from "../bench/Setup.ts"
 import { CliFailure, EXIT_FAILED } from "../CliFailure.ts"
 import { plural } from "../render/plural.ts"
 import { VERSION } from "../Version.ts"
@@ -29,7 +37,7 @@ export async function bench(parsed: Parsed): Promise<number> {
   const target = bootstrapOf(parsed)
   const quiet = parsed.flags.get("quiet")?.[0] === "true"
   const results = await withClient(parsed, (client) =>
-    Effect.forEach(plan.modes, (mode) => Effect.scoped(measure(client, plan, mode, quiet ? () => {} : say)))
+    Effect.forEach(plan.modes, (mode) => Effect.scoped(measure(client, plan, mode, quiet ? () => {} : log)))
   )
   const json = parsed.flags.get("json")?.[0]
   const csv = parsed.flags.get("csv")?.[0]
@@ -38,11 +46,11 @@ export async function bench(parsed: Parsed): Promise<number> {
   ;(onStdout ? process.stderr : process.stdout).write(`${renderResults(results)}\n`)
   if (json !== undefined) write(json, toJson(plan, target, VERSION, results))
   if (csv !== undefined) write(csv, toCsv(plan, results))
-  for (const result of results) for (const line of complaints(result)) say(line)
-  return results.every(isSound) ? 0 : EXIT_FAILED
+  for (const result of results) for (const line of problemLines(result)) log(line)
+  return results.every(hasPassed) ? 0 : EXIT_FAILED
 }
 
-const say = (line: string): void => {
+const log = (line: string): void => {
   process.stderr.write(`${line}\n`)
 }
 
@@ -58,7 +66,7 @@ function write(path: string, text: string): void {
   }
 }
 
-const RUN: Readonly<Record<Mode, (field: Modes.Field) => Effect.Effect<void, ClientError, Scope.Scope>>> = {
+const RUN: Readonly<Record<Mode, (field: Modes.ModeContext) => Effect.Effect<void, ClientError, Scope.Scope>>> = {
   produce: Modes.produce,
   consume: Modes.consume,
   "round-trip": Modes.roundTrip,
@@ -69,12 +77,12 @@ const measure = (
   client: KafkaClient,
   plan: Plan,
   mode: Mode,
-  tell: (line: string) => void
+  report: (line: string) => void
 ): Effect.Effect<ModeResult, ClientError, Scope.Scope> =>
   Effect.gen(function* () {
     const random = randomBytes(8)
-    const ground = yield* prepareGround(client, plan, `chronik-bench-${random.toString("hex")}`)
-    const ledger = new Ledger(random.readUInt32BE(0), ground.borrowed)
+    const setup = yield* prepareSetup(client, plan, `chronik-bench-${random.toString("hex")}`)
+    const ledger = new Ledger(random.readUInt32BE(0), setup.preexisting)
     let meter: Meter | undefined
     let timer: NodeJS.Timeout | undefined
     const startMeter = (): Meter => {
@@ -83,28 +91,30 @@ const measure = (
       meter = started
       timer = setInterval(() => {
         const now = performance.now()
-        tell(renderProgress((now - startMs) / 1_000, now < started.warmUpEndMs, started.progress(now)))
+        report(renderProgress((now - startMs) / 1_000, now < started.warmUpEndMs, started.progress(now)))
       }, PROGRESS_MS)
       return started
     }
     yield* Effect.addFinalizer(() => Effect.sync(() => clearInterval(timer)))
-    tell(
-      `${mode}: ${plural(plan.concurrency, "connection")}, topic ${ground.topic}, ` +
-        `${plural(ground.startOffsets.length, "partition")}`
+    report(
+      `${mode}: ${plural(plan.concurrency, "connection")}, topic ${setup.topic}, ` +
+        `${plural(setup.startOffsets.length, "partition")}`
     )
     // A separate scope closes the run's connections before the records are read back.
-    yield* Effect.scoped(RUN[mode]({ ground, plan, ledger, startMeter }))
+    yield* Effect.scoped(RUN[mode]({ setup, plan, ledger, startMeter }))
     clearInterval(timer)
     const window = meter!.result(performance.now())
     const { problems } = meter!
     if (mode === "metadata") return { mode, window, findings: undefined, problems, unread: undefined }
     let read = 0
-    let toldAt = performance.now()
-    const reading = readBack(ground, ledger, plan.acks === 0, (records) => {
+    let reportedAt = performance.now()
+    const reading = readBack(setup, ledger, plan.acks === 0, (records) => {
       read += records
-      if (performance.now() - toldAt < PROGRESS_MS) return
-      toldAt = performance.now()
-      tell(`reading back: ${read.toLocaleString("en-US")} of ${ledger.confirmedTotal.toLocaleString("en-US")} records`)
+      if (performance.now() - reportedAt < PROGRESS_MS) return
+      reportedAt = performance.now()
+      report(
+        `reading back: ${read.toLocaleString("en-US")} of ${ledger.confirmedTotal.toLocaleString("en-US")} records`
+      )
     })
     // The measurement is still reported if the server has gone down by now.
     const unread = yield* reading.pipe(

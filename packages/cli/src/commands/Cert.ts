@@ -17,7 +17,7 @@ const DAY_MS = 86_400_000
 const SERVER_AUTH = "1.3.6.1.5.5.7.3.1"
 const CLIENT_AUTH = "1.3.6.1.5.5.7.3.2"
 
-interface Wanted {
+interface CertificateRequest {
   readonly file: string
   readonly subject: string
   readonly names: ReadonlyArray<string>
@@ -35,7 +35,7 @@ export async function dev(parsed: Parsed): Promise<number> {
       `${directory} already contains certificates. Remove it, or choose another directory with --dir.`
     )
   }
-  const wanted: ReadonlyArray<Wanted> = [
+  const wanted: ReadonlyArray<CertificateRequest> = [
     { file: "broker.pem", subject: `CN=${names.at(-1)}`, names },
     ...clients.map((client) => ({ file: `${client}.pem`, subject: `CN=${client}`, names: [] }))
   ]
@@ -58,7 +58,7 @@ export async function dev(parsed: Parsed): Promise<number> {
 
 /** Returns the PEM text by file name: `ca.pem`, and each requested certificate with its key. */
 export async function signedCertificates(
-  wanted: ReadonlyArray<Wanted>,
+  wanted: ReadonlyArray<CertificateRequest>,
   days: number
 ): Promise<ReadonlyMap<string, string>> {
   // The library's dependency injection container does not load without the Reflect metadata API, although it is not

@@ -3,11 +3,11 @@
  * properties file (`--command-config`). A flag overrides the file.
  */
 import { readFileSync } from "node:fs"
-import { authoritiesFrom, keysFromJava, storeFormat } from "@chronik-effect/core/config/KeyStores.ts"
+import { jksConversionHint, storeFormat, trustStoreConversionHint } from "@chronik-effect/core/config/KeyStores.ts"
 import type { ClientLogin } from "@chronik-effect/server/client/kafka/ClientLogin.ts"
 import type { ClientTls } from "@chronik-effect/server/io/NetClient.ts"
 import type { Parsed } from "../args/Command.ts"
-import { askPassword } from "../args/Prompt.ts"
+import { promptPassword } from "../args/Prompt.ts"
 import { usage } from "../CliFailure.ts"
 import { fileText } from "../settings/FileText.ts"
 import { parseProperties } from "../settings/Properties.ts"
@@ -55,7 +55,7 @@ export async function accessOf(parsed: Parsed): Promise<ClientAccess> {
 async function loginOf(user: string, parsed: Parsed, inFile: ClientLogin | undefined): Promise<ClientLogin> {
   const file = given(parsed, "password-file", "CHRONIK_PASSWORD_FILE")
   const password =
-    file === undefined ? await askPassword(`Password for ${user}`, "Use --password-file.") : passwordIn(file)
+    file === undefined ? await promptPassword(`Password for ${user}`, "Use --password-file.") : passwordIn(file)
   return { user, password, ...(inFile?.mechanism === undefined ? {} : { mechanism: inFile.mechanism }) }
 }
 
@@ -115,7 +115,7 @@ const pemIn = (path: string, store: string, file: string): string => {
   if (format === "PEM") return new TextDecoder().decode(bytes)
   if (format === undefined) throw usage(`${file} (the ${store} in ${path}) is not a PEM file.`)
   if (store === "ssl.truststore")
-    throw usage(`${file} (the ${store} in ${path}) is not a PEM file. ${authoritiesFrom(format, file)}.`)
-  const way = format === "JKS" ? keysFromJava(file) : "Set ssl.keystore.type=PKCS12"
+    throw usage(`${file} (the ${store} in ${path}) is not a PEM file. ${trustStoreConversionHint(format, file)}.`)
+  const way = format === "JKS" ? jksConversionHint(file) : "Set ssl.keystore.type=PKCS12"
   throw usage(`${file} (the ${store} in ${path}) is not a PEM file. ${way}.`)
 }

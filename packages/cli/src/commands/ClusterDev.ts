@@ -11,13 +11,13 @@ import { DEFAULT_KAFKA_PORT } from "../admin/LocalCluster.ts"
 import type { Parsed } from "../args/Command.ts"
 import { CliFailure, usage } from "../CliFailure.ts"
 import { DevCluster, PORT_MAX } from "../dev/DevCluster.ts"
-import { type Action, giveOrder, listenForOrders } from "../dev/DevControl.ts"
+import { type Action, listenForCommands, sendCommand } from "../dev/DevControl.ts"
 import type { DevNode } from "../dev/DevNode.ts"
 import { paintFor } from "../render/paint.ts"
 import { plural } from "../render/plural.ts"
 import { readInt } from "../settings/Setting.ts"
 import { print } from "./Flags.ts"
-import { watchStarter } from "./Starter.ts"
+import { watchParent } from "./ParentWatch.ts"
 
 export const DEFAULT_DIRECTORY = "./chronik-cluster"
 const DEFAULT_NODES = "3"
@@ -40,11 +40,11 @@ export async function dev(parsed: Parsed): Promise<number> {
   const began = performance.now()
   mkdirSync(directory, { recursive: true })
   const paint = paintFor(process.stdout, process.env)
-  const tell = (node: DevNode, what: string) =>
+  const report = (node: DevNode, what: string) =>
     print(`  ${paint("bold", `node ${node.node}`)}  127.0.0.1:${node.kafkaPort}  ${what}`)
-  const cluster = new DevCluster({ nodes, kafkaPort, directory, set: parsed.flags.get("set") ?? [], tell })
-  const orders = await listenForOrders(directory, cluster.carry)
-  if (orders === undefined) {
+  const cluster = new DevCluster({ nodes, kafkaPort, directory, set: parsed.flags.get("set") ?? [], report })
+  const controlServer = await listenForCommands(directory, cluster.execute)
+  if (controlServer === undefined) {
     throw new CliFailure(
       `A cluster is already running in ${directory}. Stop it, or choose another directory with --data-dir.`
     )
@@ -57,18 +57,18 @@ export async function dev(parsed: Parsed): Promise<number> {
       print(
         `${paint("green", "Ready")} in ${((performance.now() - began) / 1_000).toFixed(1)} s. Web console: http://${cluster.nodes[0]!.admin}/\n`
       )
-      print(next(cluster, parsed))
+      print(nextSteps(cluster, parsed))
     }
     await stopped.done
   } finally {
-    orders.close()
+    controlServer.close()
     process.stdin.pause()
   }
   return 0
 }
 
 /** Returns example commands for another terminal, matching the way this command was invoked. */
-function next({ nodes, bootstrap }: DevCluster, parsed: Parsed): string {
+function nextSteps({ nodes, bootstrap }: DevCluster, parsed: Parsed): string {
   const program = process.env.npm_lifecycle_event === "npx" ? "npx chronik-effect" : "chronik-effect"
   const isDefault = nodes[0]!.kafkaPort === DEFAULT_KAFKA_PORT
   const at = isDefault ? "" : ` -b ${bootstrap}`
@@ -109,7 +109,7 @@ function untilStopped(cluster: DevCluster): Stop {
     ending.then(finish)
   }
   for (const signal of ["SIGINT", "SIGTERM", "SIGHUP"] as const) process.on(signal, onStop)
-  watchStarter(onStop)
+  watchParent(onStop)
   if (process.stdin.isTTY) readKeys(cluster, onStop)
   return stop
 }
@@ -121,8 +121,8 @@ function readKeys(cluster: DevCluster, onStop: () => void): void {
     for (const key of text) {
       if (key === CTRL_C || key === "q") onStop()
       else if (/[1-9]/.test(key) && action !== undefined) {
-        cluster.carry({ action, node: Number(key) }).then(({ done, sentence }) => {
-          if (!done) print(sentence)
+        cluster.execute({ action, node: Number(key) }).then(({ done, sentence: message }) => {
+          if (!done) print(message)
         })
         action = undefined
       } else action = KEYS[key]
@@ -131,18 +131,18 @@ function readKeys(cluster: DevCluster, onStop: () => void): void {
 }
 
 /** Runs a command such as `cluster dev kill 2` from any terminal. */
-export async function order(parsed: Parsed): Promise<number> {
+export async function control(parsed: Parsed): Promise<number> {
   const action = parsed.command.name as Action
   const node = readInt(parsed.arguments[0]!, "The node", 1, NODES_MAX, "a node ID")
   const directory = directoryOf(parsed)
-  const answer = await giveOrder(directory, { action, node })
-  if (answer === undefined) {
+  const response = await sendCommand(directory, { action, node })
+  if (response === undefined) {
     throw usage(
       `No cluster is running in ${directory}. Start one with "chronik-effect cluster dev", or pass the ` +
         "--data-dir of the running cluster."
     )
   }
-  if (!answer.done) throw new CliFailure(answer.sentence)
-  print(answer.sentence)
+  if (!response.done) throw new CliFailure(response.sentence)
+  print(response.sentence)
   return 0
 }

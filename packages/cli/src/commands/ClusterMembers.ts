@@ -9,92 +9,92 @@ import { clusterStatus, spreadReplicas } from "@chronik-effect/server/client/kaf
 import type { KafkaClient } from "@chronik-effect/server/client/kafka/KafkaClient.ts"
 import {
   describeQuorum,
-  leadMetadata,
   leavingProblem,
   removalProblem,
-  setStanding
+  setDesiredMembership,
+  transferController
 } from "@chronik-effect/server/client/kafka/MemberAdmin.ts"
 import * as Effect from "effect/Effect"
 import * as Schedule from "effect/Schedule"
 import type { Parsed } from "../args/Command.ts"
 import { CliFailure, EXIT_FAILED } from "../CliFailure.ts"
 import { readInt } from "../settings/Setting.ts"
-import { sayMoves } from "./ClusterMoves.ts"
-import { print, switched } from "./Flags.ts"
+import { describeSpread } from "./ClusterMoves.ts"
+import { isSet, print } from "./Flags.ts"
 import { withClient } from "./WithClient.ts"
 
 const NODE_MAX = 2_147_483_647
-const LOOK_MS = 200
+const POLL_MS = 200
 
 const nodeOf = (parsed: Parsed): number => readInt(parsed.arguments[0]!, "The node", 0, NODE_MAX, "a node ID")
 
 /** Polls until the condition holds or --timeout expires. */
 const until = <A>(
   client: KafkaClient,
-  look: Effect.Effect<A, ClientError>,
-  fits: (found: A) => boolean
+  poll: Effect.Effect<A, ClientError>,
+  isDone: (found: A) => boolean
 ): Effect.Effect<boolean, ClientError> =>
-  look.pipe(
-    Effect.repeat({ until: fits, schedule: Schedule.spaced(LOOK_MS) }),
+  poll.pipe(
+    Effect.repeat({ until: isDone, schedule: Schedule.spaced(POLL_MS) }),
     Effect.as(true),
     Effect.timeoutOrElse({ duration: client.timeoutMs, orElse: () => Effect.succeed(false) })
   )
 
-function tell(parsed: Parsed, node: number, done: boolean, sentences: readonly [done: string, open: string]): number {
-  const sentence = sentences[done ? 0 : 1]
-  print(switched(parsed, "json") ? JSON.stringify({ node, done, message: sentence }) : sentence)
+function report(parsed: Parsed, node: number, done: boolean, messages: readonly [done: string, open: string]): number {
+  const message = messages[done ? 0 : 1]
+  print(isSet(parsed, "json") ? JSON.stringify({ node, done, message }) : message)
   return done ? 0 : EXIT_FAILED
 }
 
 export async function addNode(parsed: Parsed): Promise<number> {
   const node = nodeOf(parsed)
-  const isThere = await withClient(parsed, (client) =>
+  const hasJoined = await withClient(parsed, (client) =>
     Effect.gen(function* () {
-      yield* setStanding(client, node, switched(parsed, "observer") ? "observer" : "member")
-      const look = Effect.all([clusterStatus(client), describeQuorum(client)])
-      return yield* until(client, look, ([{ nodes }, { voters, observers }]) => {
+      yield* setDesiredMembership(client, node, isSet(parsed, "observer") ? "observer" : "member")
+      const poll = Effect.all([clusterStatus(client), describeQuorum(client)])
+      return yield* until(client, poll, ([{ nodes }, { voters, observers }]) => {
         const takesPart = [...voters, ...observers].includes(node)
         return takesPart && nodes.some((one) => one.node === node && one.alive)
       })
     })
   )
-  const shared = isThere && switched(parsed, "spread") ? await withClient(parsed, shareOut) : undefined
-  return tell(parsed, node, isThere, [
-    `Node ${node} has joined the cluster. ${shared ?? ITS_SHARE}`,
+  const shared = hasJoined && isSet(parsed, "spread") ? await withClient(parsed, spread) : undefined
+  return report(parsed, node, hasJoined, [
+    `Node ${node} has joined the cluster. ${shared ?? SPREAD_HINT}`,
     `Node ${node} will join the cluster once it is running. Start it with --node-id ${node} and two --peer ` +
       "flags: its own address and the address of an existing node."
   ])
 }
 
-const ITS_SHARE = 'New topics will use it. To move existing replicas to it, run "cluster rebalance --spread".'
+const SPREAD_HINT = 'New topics will use it. To move existing replicas to it, run "cluster rebalance --spread".'
 
-const shareOut = (client: KafkaClient) =>
+const spread = (client: KafkaClient) =>
   Effect.gen(function* () {
-    const { moves, refused } = yield* spreadReplicas(client)
-    const [first] = refused
-    if (first === undefined) return sayMoves(moves.length)
+    const { moves, refused: rejected } = yield* spreadReplicas(client)
+    const [first] = rejected
+    if (first === undefined) return describeSpread(moves.length)
     const reason = `${first.topic}-${first.partition}: ${first.reason}`
     return yield* Effect.fail(new CliFailure(`Some partitions could not be reassigned. ${reason}`, EXIT_FAILED))
   })
 
 export async function removeNode(parsed: Parsed): Promise<number> {
   const node = nodeOf(parsed)
-  const { isGone, stuck } = await withClient(parsed, (client) =>
+  const { isGone: hasLeft, stuck } = await withClient(parsed, (client) =>
     Effect.gen(function* () {
       const problem = removalProblem(yield* clusterStatus(client), node, "--fewer-replicas")
-      if (problem !== undefined && !switched(parsed, "fewer-replicas")) {
+      if (problem !== undefined && !isSet(parsed, "fewer-replicas")) {
         return yield* Effect.fail(new CliFailure(problem, EXIT_FAILED))
       }
-      yield* setStanding(client, node, "leaving")
-      const look = Effect.all([clusterStatus(client), describeQuorum(client)])
-      const isGone = yield* until(client, look, ([{ nodes }, { voters, observers }]) => {
+      yield* setDesiredMembership(client, node, "leaving")
+      const poll = Effect.all([clusterStatus(client), describeQuorum(client)])
+      const hasLeft = yield* until(client, poll, ([{ nodes }, { voters, observers }]) => {
         const takesPart = [...voters, ...observers].includes(node)
         return !takesPart && nodes.every((one) => one.node !== node)
       })
-      return { isGone, stuck: isGone ? undefined : leavingProblem(yield* clusterStatus(client), node) }
+      return { isGone: hasLeft, stuck: hasLeft ? undefined : leavingProblem(yield* clusterStatus(client), node) }
     })
   )
-  return tell(parsed, node, isGone, [
+  return report(parsed, node, hasLeft, [
     `Node ${node} has left the cluster, and its process will exit.`,
     stuck ??
       `Node ${node} is leaving: its replicas are still being reassigned to other nodes. "cluster status" shows the progress.`
@@ -107,12 +107,12 @@ export async function transferLeadership(parsed: Parsed): Promise<number> {
     Effect.gen(function* () {
       const { nodes } = yield* clusterStatus(client)
       if (nodes.some((one) => one.node === node && !one.alive)) return "gone"
-      const [refused] = yield* leadMetadata(client, node)
-      if (refused !== undefined) return yield* Effect.fail(new CliFailure(refused.reason, EXIT_FAILED))
+      const [rejected] = yield* transferController(client, node)
+      if (rejected !== undefined) return yield* Effect.fail(new CliFailure(rejected.reason, EXIT_FAILED))
       return (yield* until(client, describeQuorum(client), ({ leader }) => leader === node)) ? "leads" : "follows"
     })
   )
-  return tell(parsed, node, outcome === "leads", [
+  return report(parsed, node, outcome === "leads", [
     `Node ${node} is the controller.`,
     outcome === "gone"
       ? `Node ${node} is down and cannot become the controller. Start it, or choose another node.`

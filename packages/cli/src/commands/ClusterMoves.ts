@@ -10,7 +10,7 @@ import type { Parsed } from "../args/Command.ts"
 import { CliFailure, EXIT_FAILED, usage } from "../CliFailure.ts"
 import { nodeList, plural } from "../render/plural.ts"
 import { readInt } from "../settings/Setting.ts"
-import { print, switched } from "./Flags.ts"
+import { isSet, print } from "./Flags.ts"
 import { withClient } from "./WithClient.ts"
 
 const NODE_MAX = 2_147_483_647
@@ -18,29 +18,29 @@ const PARTITION_MAX = 1_000_000
 const FACTOR_MAX = 1_000
 
 /** Prints the outcome. Returns 1 if any partition was rejected. */
-function tell(parsed: Parsed, refused: ReadonlyArray<ClusterAdmin.Refused>, done: string): number {
-  if (switched(parsed, "json")) {
-    print(JSON.stringify({ done: refused.length === 0, refused }))
-    return refused.length > 0 ? EXIT_FAILED : 0
+function report(parsed: Parsed, rejected: ReadonlyArray<ClusterAdmin.Rejected>, done: string): number {
+  if (isSet(parsed, "json")) {
+    print(JSON.stringify({ done: rejected.length === 0, refused: rejected }))
+    return rejected.length > 0 ? EXIT_FAILED : 0
   }
-  for (const { topic, partition, reason } of refused) print(`${topic}-${partition}  ${reason}`)
-  if (refused.length > 0) return EXIT_FAILED
+  for (const { topic, partition, reason } of rejected) print(`${topic}-${partition}  ${reason}`)
+  if (rejected.length > 0) return EXIT_FAILED
   print(done)
   return 0
 }
 
 /** Describes the outcome of spreading replicas. */
-export const sayMoves = (count: number): string =>
+export const describeSpread = (count: number): string =>
   count === 0
     ? "The replicas are already spread evenly."
     : `Reassigning or reordering the replicas of ${plural(count, "partition")}. "cluster status" shows the progress.`
 
 export async function rebalance(parsed: Parsed): Promise<number> {
-  if (switched(parsed, "spread")) {
-    const { moves, refused } = await withClient(parsed, (client) => ClusterAdmin.spreadReplicas(client))
-    return tell(parsed, refused, sayMoves(moves.length))
+  if (isSet(parsed, "spread")) {
+    const { moves, refused: rejected } = await withClient(parsed, (client) => ClusterAdmin.spreadReplicas(client))
+    return report(parsed, rejected, describeSpread(moves.length))
   }
-  return tell(
+  return report(
     parsed,
     await withClient(parsed, ClusterAdmin.electPreferred),
     "Every partition is led by its preferred replica."
@@ -49,7 +49,7 @@ export async function rebalance(parsed: Parsed): Promise<number> {
 
 export async function reassign(parsed: Parsed): Promise<number> {
   const topic = parsed.arguments[0]!
-  const cancel = switched(parsed, "cancel")
+  const cancel = isSet(parsed, "cancel")
   const text = parsed.flags.get("replicas")?.[0]
   const factor = parsed.flags.get("replication-factor")?.[0]
   if ([text !== undefined, factor !== undefined, cancel].filter((said) => said).length !== 1) {
@@ -61,27 +61,27 @@ export async function reassign(parsed: Parsed): Promise<number> {
   const wanted = (parsed.flags.get("partition") ?? []).map((one) =>
     readInt(one, "--partition", 0, PARTITION_MAX, "a partition")
   )
-  const { cancelled, refused } = await withClient(
+  const { cancelled, refused: rejected } = await withClient(
     parsed,
     (client) =>
       Effect.gen(function* () {
         const { partitions } = yield* findTopic(client, topic)
         const all = partitions.map(({ partitionIndex }) => partitionIndex)
-        if (cancel && wanted.length === 0) return yield* ClusterAdmin.cancelMoves(client, topic, all)
-        const refused = yield* ClusterAdmin.reassign(client, topic, wanted.length === 0 ? all : wanted, replicas)
-        return { cancelled: wanted, refused }
+        if (cancel && wanted.length === 0) return yield* ClusterAdmin.cancelReassignments(client, topic, all)
+        const rejected = yield* ClusterAdmin.reassign(client, topic, wanted.length === 0 ? all : wanted, replicas)
+        return { cancelled: wanted, refused: rejected }
       }),
     [topic]
   )
   const what = wanted.length === 0 ? topic : wanted.map((partition) => `${topic}-${partition}`).join(", ")
-  return tell(
+  return report(
     parsed,
-    refused,
-    cancel ? sayCancelled(topic, cancelled) : `Reassigning ${what} to ${nodeList(replicas ?? [])}.`
+    rejected,
+    cancel ? describeCancelled(topic, cancelled) : `Reassigning ${what} to ${nodeList(replicas ?? [])}.`
   )
 }
 
-const sayCancelled = (topic: string, partitions: ReadonlyArray<number>): string =>
+const describeCancelled = (topic: string, partitions: ReadonlyArray<number>): string =>
   partitions.length === 0
     ? `${topic} has no reassignment to cancel. Nothing has changed.`
     : `Cancelled: ${partitions.map((partition) => `${topic}-${partition}`).join(", ")}. The original replicas are being restored; "cluster status" shows the progress.`
@@ -90,7 +90,7 @@ const sayCancelled = (topic: string, partitions: ReadonlyArray<number>): string 
 async function resize(parsed: Parsed, topic: string, factor: number): Promise<number> {
   if (parsed.flags.has("partition"))
     throw usage("--replication-factor applies to the whole topic and cannot be combined with --partition.")
-  const { moves, refused } = await withClient(
+  const { moves, refused: rejected } = await withClient(
     parsed,
     (client) =>
       Effect.gen(function* () {
@@ -101,9 +101,9 @@ async function resize(parsed: Parsed, topic: string, factor: number): Promise<nu
       }),
     [topic]
   )
-  return tell(
+  return report(
     parsed,
-    refused,
-    moves.length === 0 ? `${topic} already has replication factor ${factor}.` : sayMoves(moves.length)
+    rejected,
+    moves.length === 0 ? `${topic} already has replication factor ${factor}.` : describeSpread(moves.length)
   )
 }

@@ -7,7 +7,7 @@ import * as Effect from "effect/Effect"
 import type { Parsed } from "../args/Command.ts"
 import { CliFailure, usage } from "../CliFailure.ts"
 import { renderTable } from "../render/table.ts"
-import { print, switched } from "./Flags.ts"
+import { isSet, print } from "./Flags.ts"
 
 /** Worst first. */
 const LOSSES: ReadonlyArray<readonly [ReplicaState, replica: string, loss: string]> = [
@@ -25,11 +25,11 @@ export async function recover(parsed: Parsed): Promise<number> {
   const { recoverDirectory } = await import("@chronik-effect/server/cluster/Recovery.ts")
   const report = await Effect.runPromise(
     Effect.mapError(
-      recoverDirectory({ directory, execute: switched(parsed, "execute") }),
+      recoverDirectory({ directory, execute: isSet(parsed, "execute") }),
       ({ message }) => new CliFailure(message)
     )
   )
-  print(switched(parsed, "json") ? JSON.stringify(report) : recoveryText(report))
+  print(isSet(parsed, "json") ? JSON.stringify(report) : recoveryText(report))
   return 0
 }
 

@@ -3,7 +3,7 @@ import { resetPartition } from "@chronik-effect/server/client/kafka/ResetAdmin.t
 import type { Parsed } from "../args/Command.ts"
 import { EXIT_FAILED, usage } from "../CliFailure.ts"
 import { readInt } from "../settings/Setting.ts"
-import { print, switched } from "./Flags.ts"
+import { isSet, print } from "./Flags.ts"
 import { withClient } from "./WithClient.ts"
 
 const PARTITION_MAX = 1_000_000
@@ -25,10 +25,10 @@ export async function reset(parsed: Parsed): Promise<number> {
   const text = parsed.flags.get("partition")?.[0]
   if (text === undefined) throw usage("Specify the partition to reset with --partition.")
   const partition = readInt(text, "--partition", 0, PARTITION_MAX, "a partition")
-  const execute = switched(parsed, "execute")
+  const execute = isSet(parsed, "execute")
   const { accepted, message } = await withClient(parsed, (client) => resetPartition(client, topic, partition, execute))
   const name = `${topic}-${partition}`
-  if (switched(parsed, "json")) {
+  if (isSet(parsed, "json")) {
     print(JSON.stringify({ topic, partition, possible: accepted, done: accepted && execute, message }))
   } else if (!accepted) print(`Cannot reset ${name}. ${message}`)
   else {

@@ -2,7 +2,7 @@
  * `cluster status`: shows the nodes, the controller and any problems of a Kafka-compatible cluster.
  */
 
-import { type Move, openListeners } from "@chronik-effect/server/client/kafka/ClusterAdmin.ts"
+import { openListeners, type Reassignment } from "@chronik-effect/server/client/kafka/ClusterAdmin.ts"
 import {
   type ClusterHealth,
   clusterHealth,
@@ -14,7 +14,7 @@ import type { Parsed } from "../args/Command.ts"
 import { EXIT_FAILED } from "../CliFailure.ts"
 import { nodeList } from "../render/plural.ts"
 import { renderTable } from "../render/table.ts"
-import { print, switched } from "./Flags.ts"
+import { isSet, print } from "./Flags.ts"
 import { withClient } from "./WithClient.ts"
 
 export const NO_CONTROLLER =
@@ -36,7 +36,7 @@ export async function status(parsed: Parsed): Promise<number> {
       Effect.map(openListeners(client, found.nodes), (open) => ({ found, open }))
     )
   )
-  if (switched(parsed, "json")) {
+  if (isSet(parsed, "json")) {
     const { healthy, partitions, trouble, ...rest } = found
     const leaderless = partitions.filter(({ leader }) => leader < 0)
     const rejectingWrites = trouble.filter(({ rejectsWrites }) => rejectsWrites)
@@ -77,10 +77,10 @@ function renderFindings(health: ClusterHealth): ReadonlyArray<string> {
     ...(controller < 0 ? [NO_CONTROLLER] : []),
     `Topics: ${topics}, partitions: ${partitions.length}; ${leaderless.length} without a leader, ` +
       `${behind.length} under-replicated, ${rejecting.length} rejecting writes`,
-    ...some(problems, describeProblem),
-    ...some(rejecting, (partition) => `${nameOf(partition)}  ${rejectionOf(partition)}`),
-    ...some(behind, (partition) => `${nameOf(partition)}  out of sync on ${nodeList(partition.behind)}`),
-    ...some(moves ?? [], (move) => `${nameOf(move)}  ${changeOf(move)}; waiting for ${awaitedBy(move, health)}`),
+    ...firstLines(problems, describeProblem),
+    ...firstLines(rejecting, (partition) => `${nameOf(partition)}  ${rejectionOf(partition)}`),
+    ...firstLines(behind, (partition) => `${nameOf(partition)}  out of sync on ${nodeList(partition.behind)}`),
+    ...firstLines(moves ?? [], (move) => `${nameOf(move)}  ${changeOf(move)}; waiting for ${awaitedBy(move, health)}`),
     ...(fragile === 0
       ? []
       : [
@@ -101,21 +101,21 @@ const rejectionOf = ({ leader, replicas, inSync }: PartitionTrouble): string =>
     : `rejects writes; leader ${leader}, in sync: ${inSync.join(", ")}`
 
 /** Both lists are empty while a failed replica is removed and not yet added again. */
-const changeOf = ({ adding, removing }: Move): string =>
+const changeOf = ({ adding, removing }: Reassignment): string =>
   [
     ...(adding.length === 0 ? [] : [`adding ${nodeList(adding)}`]),
     ...(removing.length === 0 ? [] : [`removing ${nodeList(removing)}`])
   ].join(", ") || "being reassigned"
 
 /** Problems that keep a node from taking part in a reassignment. */
-const holdsUp = (problem: NodeProblem, move: Move): boolean =>
+const blocks = (problem: NodeProblem, move: Reassignment): boolean =>
   problem.kind === "replica-failed"
     ? nameOf(problem) === nameOf(move) && !move.adding.includes(problem.node)
     : ["down", "no-controller", "disk-full", "disk-stalled"].includes(problem.kind)
 
 /** The first obstacle that the metadata and the health reports show. The controller does not publish its own reason. */
-function awaitedBy(move: Move, { controller, nodes, partitions, problems, trouble }: ClusterHealth): string {
-  const isMoved = (one: Pick<Move, "topic" | "partition">) =>
+function awaitedBy(move: Reassignment, { controller, nodes, partitions, problems, trouble }: ClusterHealth): string {
+  const isMoved = (one: Pick<Reassignment, "topic" | "partition">) =>
     one.topic === move.topic && one.partition === move.partition
   const { leader = -1, replicas = [] } = partitions.find(isMoved) ?? {}
   if (controller < 0) return "a controller"
@@ -123,7 +123,7 @@ function awaitedBy(move: Move, { controller, nodes, partitions, problems, troubl
   const staying = [...new Set([...replicas, ...move.adding])].filter((node) => !move.removing.includes(node))
   const obstacleOn = (node: number): ReadonlyArray<string> => {
     const kind = nodes.some((one) => one.node === node)
-      ? problems.find((one) => one.node === node && holdsUp(one, move))?.kind
+      ? problems.find((one) => one.node === node && blocks(one, move))?.kind
       : "not registered"
     return kind === undefined ? [] : [`node ${node} (${kind})`]
   }
@@ -139,7 +139,7 @@ function awaitedBy(move: Move, { controller, nodes, partitions, problems, troubl
   return "the controller's next step (in a rolling upgrade, a removal waits for the last node)"
 }
 
-const some = <A>(all: ReadonlyArray<A>, line: (one: A) => string): ReadonlyArray<string> => [
+const firstLines = <A>(all: ReadonlyArray<A>, line: (one: A) => string): ReadonlyArray<string> => [
   ...all.slice(0, SHOWN_MAX).map((one) => `  ${line(one)}`),
   ...(all.length > SHOWN_MAX ? [`  and ${all.length - SHOWN_MAX} more`] : [])
 ]

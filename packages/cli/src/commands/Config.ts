@@ -10,7 +10,7 @@ import { usage } from "../CliFailure.ts"
 import { renderTable } from "../render/table.ts"
 import { isSecret } from "../settings/BrokerSettings.ts"
 import { plainAmount } from "../settings/Quantity.ts"
-import { print, switched } from "./Flags.ts"
+import { isSet, print } from "./Flags.ts"
 import { withClient } from "./WithClient.ts"
 
 /** Kafka's `ConfigSource` values. */
@@ -60,7 +60,7 @@ const nameOf = ({ kind, name }: ConfigAdmin.ConfigResource): string => (name ===
 /**
  * The "all brokers" resource holds only the cluster-wide overrides, so the effective values are read from one broker.
  */
-const whereAllCounts = (client: KafkaClient, resource: ConfigAdmin.ConfigResource) =>
+const effectiveResource = (client: KafkaClient, resource: ConfigAdmin.ConfigResource) =>
   resource.kind === "broker" && resource.name === ""
     ? Effect.map(
         client.atAny(() => client.metadata([])),
@@ -69,19 +69,19 @@ const whereAllCounts = (client: KafkaClient, resource: ConfigAdmin.ConfigResourc
     : Effect.succeed(resource)
 
 export async function describe(parsed: Parsed): Promise<number> {
-  const asked = resourceOf(parsed)
+  const requested = resourceOf(parsed)
   const [resource, all] = await withClient(
     parsed,
     (client) =>
       Effect.gen(function* () {
-        const counts = switched(parsed, "all") ? yield* whereAllCounts(client, asked) : asked
+        const counts = isSet(parsed, "all") ? yield* effectiveResource(client, requested) : requested
         return [counts, yield* ConfigAdmin.describeConfigs(client, counts)] as const
       }),
-    topicsIn(asked)
+    topicsIn(requested)
   )
   const own = ownSource(resource)
-  const configs = switched(parsed, "all") ? all : all.filter((config) => isSetHere(config, own))
-  if (switched(parsed, "json")) {
+  const configs = isSet(parsed, "all") ? all : all.filter((config) => isSetHere(config, own))
+  if (isSet(parsed, "json")) {
     const shown = configs.map(({ name, value, configSource, readOnly, documentation }) => ({
       name,
       value,

@@ -8,8 +8,8 @@ import type { Parsed } from "../args/Command.ts"
 import { renderTable } from "../render/table.ts"
 import { isSecret } from "../settings/BrokerSettings.ts"
 import { SETTINGS } from "../settings/Setting.ts"
-import { settle } from "../settings/Sources.ts"
-import { print, switched } from "./Flags.ts"
+import { resolveSettings } from "../settings/Sources.ts"
+import { isSet, print } from "./Flags.ts"
 
 interface Line {
   readonly name: string
@@ -18,7 +18,7 @@ interface Line {
 }
 
 export async function configPrint(parsed: Parsed): Promise<number> {
-  const { values, warnings, origins } = settle({
+  const { values, warnings, origins } = resolveSettings({
     flags: parsed.flags,
     env: process.env,
     readFile: (path) => readFileSync(path)
@@ -28,7 +28,7 @@ export async function configPrint(parsed: Parsed): Promise<number> {
   const lines: Array<Line> = SETTINGS.map(({ name, show }) => ({ name, value: show(values), from: from(name) }))
   for (const [name, definition] of BROKER_CONFIGS) {
     const set = values.broker.get(name)
-    if (set === undefined && !switched(parsed, "all")) continue
+    if (set === undefined && !isSet(parsed, "all")) continue
     // A value without an origin was set through `--default-partitions`.
     const origin = origins.get(name) ?? (set === undefined ? "default" : from("default-partitions"))
     const value = set !== undefined && definition.type === "password" ? "(hidden)" : set
@@ -37,7 +37,7 @@ export async function configPrint(parsed: Parsed): Promise<number> {
   for (const [name, value] of values.broker) {
     if (!BROKER_CONFIGS.has(name)) lines.push({ name, value: isSecret(name) ? "(hidden)" : value, from: from(name) })
   }
-  if (switched(parsed, "json")) print(JSON.stringify(lines))
+  if (isSet(parsed, "json")) print(JSON.stringify(lines))
   else {
     const rows = lines.map(({ name, value, from: origin }) => [name, value, origin])
     print(renderTable([{ title: "SETTING" }, { title: "VALUE" }, { title: "FROM" }], rows))

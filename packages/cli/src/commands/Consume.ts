@@ -18,9 +18,9 @@ import { CliFailure, usage } from "../CliFailure.ts"
 import { plural } from "../render/plural.ts"
 import { readChoice, readInt } from "../settings/Setting.ts"
 import { resolveEpochMs, startOf } from "./ConsumeStart.ts"
-import { switched } from "./Flags.ts"
+import { isSet } from "./Flags.ts"
 import { templateOf } from "./RecordFormat.ts"
-import { type OutputForm, writeRecords } from "./RecordOutput.ts"
+import { type OutputFormat, writeRecords } from "./RecordOutput.ts"
 import { withClient } from "./WithClient.ts"
 
 /** The longest that a fetch waits on one partition while the others wait for their turn. */
@@ -32,32 +32,32 @@ const ISOLATION_LEVELS = ["read_uncommitted", "read_committed"] as const
 const textOf = (parsed: Parsed, name: string): string | undefined => parsed.flags.get(name)?.[0]
 
 /** The state of a `consume` run. */
-interface Reading {
+interface ConsumeState {
   readonly client: KafkaClient
   readonly topic: string
   readonly isolationLevel: number
-  readonly form: OutputForm
+  readonly form: OutputFormat
   /** The next offset of each partition that is being read. */
   readonly positions: Map<number, number>
   /** The end offset of each partition. Undefined with `--follow`. */
   readonly ends: ReadonlyMap<number, number> | undefined
-  left: number
+  remaining: number
 }
 
 /** Fetches from one partition and prints the records. Returns whether there were any. */
-const look = (
-  reading: Reading,
+const fetchPartition = (
+  state: ConsumeState,
   partition: number,
   maxWaitMs: number
 ): Effect.Effect<boolean, ClientError | CliFailure> =>
   Effect.gen(function* () {
-    const { client, topic, isolationLevel, positions } = reading
+    const { client, topic, isolationLevel, positions } = state
     const offset = positions.get(partition)!
     const from = { topic, partition, offset, maxBytes: FETCH_BYTES, minBytes: 1, maxWaitMs, isolationLevel }
     const fetched = yield* client.atLeader(topic, partition, (connection) =>
       Effect.flatMap(client.placement(topic), ({ topicId }) => fetchOnce(connection, { ...from, topicId }))
     )
-    const end = reading.ends?.get(partition) ?? Number.POSITIVE_INFINITY
+    const end = state.ends?.get(partition) ?? Number.POSITIVE_INFINITY
     const records: Array<ReadRecord> = []
     const next = visitBatches(fetched, offset, (bytes, pos) => {
       const reader = recordsOf(bytes, pos)
@@ -70,44 +70,45 @@ const look = (
       return reader.malformed ? clientError("protocol", `Cannot parse a record batch: ${reader.problem}.`) : undefined
     })
     if (typeof next !== "number") return yield* next
-    const wanted = records.slice(0, reading.left)
-    yield* Effect.tryPromise({ try: () => writeRecords(topic, partition, wanted, reading.form), catch: outputGone })
-    reading.left -= wanted.length
+    const wanted = records.slice(0, state.remaining)
+    yield* Effect.tryPromise({ try: () => writeRecords(topic, partition, wanted, state.form), catch: outputClosed })
+    state.remaining -= wanted.length
     // Advance past the printed records, not the fetched ones: a group resumes from this position.
     positions.set(partition, wanted.length < records.length ? wanted.at(-1)!.offset + 1 : next)
     return wanted.length > 0
   })
 
 /** Lets `consume orders | head` exit cleanly. */
-const outputGone = (): CliFailure => new CliFailure("", 0)
+const outputClosed = (): CliFailure => new CliFailure("", 0)
 
-const isAtEnd = ({ positions, ends }: Reading, partition: number): boolean =>
+const isAtEnd = ({ positions, ends }: ConsumeState, partition: number): boolean =>
   ends !== undefined && positions.get(partition)! >= ends.get(partition)!
 
 /** Fetches from each partition once. Long-polls only if no records arrived. */
-const round = (reading: Reading): Effect.Effect<boolean, ClientError | CliFailure> =>
+const fetchAll = (state: ConsumeState): Effect.Effect<boolean, ClientError | CliFailure> =>
   Effect.gen(function* () {
-    let came = false
-    const open = [...reading.positions.keys()].filter((partition) => !isAtEnd(reading, partition))
+    let gotRecords = false
+    const open = [...state.positions.keys()].filter((partition) => !isAtEnd(state, partition))
     for (const partition of open) {
-      if (reading.left === 0) return true
-      came = (yield* look(reading, partition, came || open.length > 1 ? 0 : WAIT_MS)) || came
+      if (state.remaining === 0) return true
+      gotRecords = (yield* fetchPartition(state, partition, gotRecords || open.length > 1 ? 0 : WAIT_MS)) || gotRecords
     }
-    if (!came && open.length > 1 && reading.left > 0) came = yield* look(reading, open[0]!, WAIT_MS)
-    return came
+    if (!gotRecords && open.length > 1 && state.remaining > 0)
+      gotRecords = yield* fetchPartition(state, open[0]!, WAIT_MS)
+    return gotRecords
   })
 
-const alone = (reading: Reading): Effect.Effect<void, ClientError | CliFailure> =>
+const consumeAlone = (state: ConsumeState): Effect.Effect<void, ClientError | CliFailure> =>
   Effect.gen(function* () {
-    while (reading.left > 0) {
-      if ([...reading.positions.keys()].every((partition) => isAtEnd(reading, partition))) return
-      yield* round(reading)
+    while (state.remaining > 0) {
+      if ([...state.positions.keys()].every((partition) => isAtEnd(state, partition))) return
+      yield* fetchAll(state)
     }
   })
 
-const inGroup = (reading: Reading, groupId: string, start: StartAt, follow: boolean) =>
+const consumeInGroup = (state: ConsumeState, groupId: string, start: StartAt, follow: boolean) =>
   Effect.gen(function* () {
-    const { client, topic, isolationLevel, positions } = reading
+    const { client, topic, isolationLevel, positions } = state
     const member = new GroupMember(client, groupId, randomUUID(), topic)
     const commit = (partitions: Iterable<number>) =>
       member.commit(
@@ -119,7 +120,7 @@ const inGroup = (reading: Reading, groupId: string, start: StartAt, follow: bool
     const body = Effect.gen(function* () {
       let nextBeat = 0
       let joined = false
-      while (reading.left > 0) {
+      while (state.remaining > 0) {
         if (performance.now() >= nextBeat) {
           yield* commit(positions.keys())
           const { assigned, nextMs } = yield* member.beat((lost) =>
@@ -146,9 +147,10 @@ const inGroup = (reading: Reading, groupId: string, start: StartAt, follow: bool
           }
           joined ||= assigned.size > 0
         }
-        const came = positions.size > 0 && (yield* round(reading))
+        const gotRecords = positions.size > 0 && (yield* fetchAll(state))
         if (positions.size === 0) yield* Effect.sleep(Math.min(WAIT_MS, Math.max(1, nextBeat - performance.now())))
-        if (!follow && joined && !came && [...positions.keys()].every((partition) => isAtEnd(reading, partition))) break
+        if (!follow && joined && !gotRecords && [...positions.keys()].every((partition) => isAtEnd(state, partition)))
+          break
       }
     })
     const finish = Effect.andThen(
@@ -165,10 +167,10 @@ const inGroup = (reading: Reading, groupId: string, start: StartAt, follow: bool
     yield* finish
   })
 
-function formOf(parsed: Parsed): OutputForm {
+function formOf(parsed: Parsed): OutputFormat {
   const keySeparator =
-    textOf(parsed, "key-separator")?.replaceAll("\\t", "\t") ?? (switched(parsed, "keys") ? "\t" : undefined)
-  const [json, raw, format] = [switched(parsed, "json"), switched(parsed, "raw"), textOf(parsed, "format")]
+    textOf(parsed, "key-separator")?.replaceAll("\\t", "\t") ?? (isSet(parsed, "keys") ? "\t" : undefined)
+  const [json, raw, format] = [isSet(parsed, "json"), isSet(parsed, "raw"), textOf(parsed, "format")]
   if (format !== undefined && (json || raw || keySeparator !== undefined)) {
     throw usage("--format cannot be combined with --json, --raw, --keys or --key-separator.")
   }
@@ -182,11 +184,11 @@ function formOf(parsed: Parsed): OutputForm {
 
 export async function consume(parsed: Parsed): Promise<number> {
   const topic = parsed.arguments[0]!
-  const follow = switched(parsed, "follow")
+  const follow = isSet(parsed, "follow")
   const groupId = textOf(parsed, "group")
   const from = startOf(textOf(parsed, "from") ?? "earliest")
   const count = textOf(parsed, "count")
-  const left =
+  const remaining =
     count === undefined ? Number.POSITIVE_INFINITY : readInt(count, "--count", 0, 10 ** 15, "a number of records")
   const form = formOf(parsed)
   const level = readChoice(textOf(parsed, "isolation-level") ?? "read_committed", "--isolation-level", ISOLATION_LEVELS)
@@ -220,19 +222,19 @@ export async function consume(parsed: Parsed): Promise<number> {
           )
         )
         const start = resolveEpochMs(from, ends.values())
-        const reading: Reading = {
+        const state: ConsumeState = {
           client,
           topic,
           isolationLevel,
           form,
           positions: new Map(),
           ends: follow ? undefined : ends,
-          left
+          remaining
         }
-        if (groupId !== undefined) return yield* inGroup(reading, groupId, start, follow)
+        if (groupId !== undefined) return yield* consumeInGroup(state, groupId, start, follow)
         for (const partition of read)
-          reading.positions.set(partition, yield* firstOffset(client, topic, partition, start, isolationLevel))
-        return yield* alone(reading)
+          state.positions.set(partition, yield* firstOffset(client, topic, partition, start, isolationLevel))
+        return yield* consumeAlone(state)
       }),
     [topic]
   )

@@ -19,7 +19,7 @@ import { EXIT_FAILED, usage } from "../CliFailure.ts"
 import { paintFor } from "../render/paint.ts"
 import { plural } from "../render/plural.ts"
 import { describeProblem, NO_CONTROLLER } from "./ClusterStatus.ts"
-import { print, switched } from "./Flags.ts"
+import { isSet, print } from "./Flags.ts"
 import { bootstrapOf, withClient } from "./WithClient.ts"
 
 interface Finding {
@@ -34,18 +34,18 @@ const problem = (text: string): Finding => ({ level: "problem", text })
 const LOOPBACK = /^(127\.|localhost$|::1$)/
 const CLOCK_MS_MAX = 5_000
 const FILES_MIN = 4_096
-const ROOM_SHARE_MIN = 0.1
+const FREE_SHARE_MIN = 0.1
 
 /** Checks that every advertised address is reachable. */
-const brokers = (client: KafkaClient, asked: ReadonlyArray<{ readonly host: string }>) =>
+const brokers = (client: KafkaClient, bootstrapAddresses: ReadonlyArray<{ readonly host: string }>) =>
   Effect.gen(function* () {
     const metadata = yield* client.metadata([])
     const findings: Array<Finding> = []
-    const answering: Array<number> = []
+    const reachable: Array<number> = []
     for (const { nodeId, host, port } of metadata.brokers) {
       const reached = yield* Effect.result(Effect.scoped(client.dedicated({ host, port })))
-      if (reached._tag === "Success") answering.push(nodeId)
-      const outside = asked.some((address) => !LOOPBACK.test(address.host)) && LOOPBACK.test(host)
+      if (reached._tag === "Success") reachable.push(nodeId)
+      const outside = bootstrapAddresses.some((address) => !LOOPBACK.test(address.host)) && LOOPBACK.test(host)
       if (reached._tag === "Failure") {
         findings.push(
           problem(
@@ -71,7 +71,7 @@ const brokers = (client: KafkaClient, asked: ReadonlyArray<{ readonly host: stri
         )
       )
     }
-    return { findings, answering }
+    return { findings, answering: reachable }
   })
 
 /** Kinds of problems that leave the cluster serving and need no action here. `brokers` reports an unreachable broker. */
@@ -119,13 +119,13 @@ const disks = (client: KafkaClient, nodes: ReadonlyArray<number>): Effect.Effect
     Effect.forEach(nodes, (node) =>
       client.atBroker(node, (connection) => connection.request(DescribeLogDirsApi, { topics: null }))
     ),
-    (answers) =>
-      answers.flatMap(({ results }) =>
+    (responses) =>
+      responses.flatMap(({ results }) =>
         results.flatMap(({ logDir, totalBytes, usableBytes }) => {
           // Kafka brokers before 3.3 do not report disk sizes.
           if (!(totalBytes > 0)) return []
           const free = `${gigabytes(usableBytes)} of ${gigabytes(totalBytes)} are free for ${logDir}`
-          return usableBytes / totalBytes < ROOM_SHARE_MIN
+          return usableBytes / totalBytes < FREE_SHARE_MIN
             ? [
                 warning(
                   `${free}. A broker with a full disk rejects writes. Lower retention.ms of large topics, or add ` +
@@ -189,23 +189,23 @@ export async function doctor(parsed: Parsed): Promise<number> {
   const [address] = parsed.arguments
   const flags = address === undefined ? parsed.flags : new Map([...parsed.flags, ["bootstrap-server", [address]]])
   const bootstrap = bootstrapOf({ ...parsed, flags })
-  const asked = parseBootstrap(bootstrap)
-  if (asked === undefined) throw usage(`The address must be HOST:PORT, but is "${bootstrap}".`)
+  const bootstrapAddresses = parseBootstrap(bootstrap)
+  if (bootstrapAddresses === undefined) throw usage(`The address must be HOST:PORT, but is "${bootstrap}".`)
   const findings = await withClient({ ...parsed, flags }, (client) =>
     Effect.gen(function* () {
       yield* client.atAny(() => client.metadata([]))
-      const { findings, answering } = yield* brokers(client, asked)
+      const { findings, answering: reachable } = yield* brokers(client, bootstrapAddresses)
       return [
         ok(`A broker responds at ${bootstrap}.`),
         ...findings,
         ...health(yield* clusterHealth(client)),
-        ...(yield* disks(client, answering)),
-        ...(asked.some(({ host }) => LOOPBACK.test(host)) ? limits() : []),
-        ...(switched(parsed, "write") ? yield* roundTrip(client) : [])
+        ...(yield* disks(client, reachable)),
+        ...(bootstrapAddresses.some(({ host }) => LOOPBACK.test(host)) ? limits() : []),
+        ...(isSet(parsed, "write") ? yield* roundTrip(client) : [])
       ]
     })
   )
-  if (switched(parsed, "json")) print(JSON.stringify(findings))
+  if (isSet(parsed, "json")) print(JSON.stringify(findings))
   else {
     const paint = paintFor(process.stdout, process.env)
     const colours = { ok: "green", warning: "yellow", problem: "red" } as const

@@ -6,12 +6,12 @@
  */
 import type { NodeConfigValues } from "@chronik-effect/server/config/NodeConfig.ts"
 
-type Place = Pick<
+type ListenConfig = Pick<
   NodeConfigValues,
   "host" | "kafkaPort" | "listeners" | "nodeId" | "peers" | "peerPort" | "admin" | "dataDir" | "durability"
 >
 
-interface Facts {
+interface ErrorFields {
   readonly code?: unknown
   readonly _tag?: unknown
   readonly message?: unknown
@@ -22,16 +22,16 @@ interface Facts {
 }
 
 /** Yields the error and its causes, outermost first. The depth is limited, because causes may form a cycle. */
-function* chain(error: unknown): Generator<Facts> {
+function* chain(error: unknown): Generator<ErrorFields> {
   let at = error
   for (let depth = 0; depth < 8 && typeof at === "object" && at !== null; depth++) {
-    yield at as Facts
-    at = (at as Facts).cause
+    yield at as ErrorFields
+    at = (at as ErrorFields).cause
   }
 }
 
 /** Returns the address that the node tried to listen on, and the flags that set it. */
-function listened(port: unknown, at: Place) {
+function listenAddress(port: unknown, at: ListenConfig) {
   const { admin, host, kafkaPort, nodeId, peers } = at
   const peerPort = at.peerPort ?? peers?.find(({ node }) => node === nodeId)?.port
   if (port !== kafkaPort && typeof admin === "object" && port === admin.port) {
@@ -45,7 +45,7 @@ function listened(port: unknown, at: Place) {
   return { host, port: kafkaPort, hostFlag: "--host", portFlag: "--kafka-port" }
 }
 
-function listenSentence(code: string, at: ReturnType<typeof listened>): string | undefined {
+function listenMessage(code: string, at: ReturnType<typeof listenAddress>): string | undefined {
   const { host, port, hostFlag, portFlag } = at
   switch (code) {
     case "EADDRINUSE":
@@ -74,7 +74,7 @@ function listenSentence(code: string, at: ReturnType<typeof listened>): string |
   }
 }
 
-function diskSentence(code: string, at: Place, path: string): string | undefined {
+function diskMessage(code: string, at: ListenConfig, path: string): string | undefined {
   const where = path === "" ? at.dataDir : path
   switch (code) {
     case "EACCES":
@@ -110,14 +110,16 @@ function diskSentence(code: string, at: Place, path: string): string | undefined
 const NETWORK_CALLS: ReadonlySet<unknown> = new Set(["listen", "bind", "getaddrinfo"])
 
 /** Returns the message for a failed start, or undefined if the error is unexpected. */
-export function explainStart(error: unknown, at: Place): string | undefined {
+export function explainStart(error: unknown, at: ListenConfig): string | undefined {
   let tagged: string | undefined
   for (const link of chain(error)) {
     if (typeof link.code === "string") {
       const network = NETWORK_CALLS.has(link.syscall) || /^EADDR|^ENOTFOUND|^EAI_/.test(link.code)
       const path = typeof link.path === "string" ? link.path : ""
-      const sentence = network ? listenSentence(link.code, listened(link.port, at)) : diskSentence(link.code, at, path)
-      if (sentence !== undefined) return tagged ?? sentence
+      const message = network
+        ? listenMessage(link.code, listenAddress(link.port, at))
+        : diskMessage(link.code, at, path)
+      if (message !== undefined) return tagged ?? message
     }
     // A tagged server error already has a readable message, unless the message is empty or a single word.
     if (typeof link._tag === "string" && typeof link.message === "string" && link.message.includes(" ")) {

@@ -5,4 +5,4 @@ export const print = (text: string): void => {
   process.stdout.write(`${text}\n`)
 }
 
-export const switched = (parsed: Parsed, name: string): boolean => parsed.flags.get(name)?.[0] === "true"
+export const isSet = (parsed: Parsed, name: string): boolean => parsed.flags.get(name)?.[0] === "true"

@@ -53,7 +53,7 @@ const prepareFolder = (folder: string): string | undefined => {
 }
 
 /** `dataDir`: undefined for an ephemeral node. */
-export function generateKeys(dataDir: string | undefined, warn: (sentence: string) => void): KeyFiles {
+export function generateKeys(dataDir: string | undefined, warn: (message: string) => void): KeyFiles {
   const processKey = newKey()
   const storedFile = dataDir === undefined ? undefined : join(dataDir, KEY_FILE)
   const found = storedFile === undefined ? undefined : keyAt(storedFile)

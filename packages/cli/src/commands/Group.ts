@@ -17,13 +17,13 @@ import { didYouMean } from "../args/Suggest.ts"
 import { CliFailure, usage } from "../CliFailure.ts"
 import { plural } from "../render/plural.ts"
 import { renderTable } from "../render/table.ts"
-import { print, switched } from "./Flags.ts"
+import { isSet, print } from "./Flags.ts"
 import { resetTargetOf } from "./ResetTarget.ts"
 import { withClient } from "./WithClient.ts"
 
 export async function list(parsed: Parsed): Promise<number> {
   const groups = await withClient(parsed, GroupAdmin.listGroups)
-  if (switched(parsed, "json")) {
+  if (isSet(parsed, "json")) {
     print(JSON.stringify(groups.map(({ groupId, groupType, groupState }) => ({ groupId, groupType, groupState }))))
     return 0
   }
@@ -44,7 +44,7 @@ export async function list(parsed: Parsed): Promise<number> {
 export async function describe(parsed: Parsed): Promise<number> {
   const groupId = parsed.arguments[0]!
   const { group, positions } = await withClient(parsed, (client) => groupPositions(client, groupId))
-  if (switched(parsed, "json")) {
+  if (isSet(parsed, "json")) {
     const shown = positions.map((position) => ({
       topic: position.topic,
       partition: position.partition,
@@ -123,7 +123,7 @@ const requireGroup = (client: KafkaClient, groupId: string) =>
  * Fails if the group has members. The broker would respond with UNKNOWN_MEMBER_ID, which does not tell the user what to
  * do.
  */
-const refuseLiveGroup = (client: KafkaClient, groupId: string) =>
+const rejectLiveGroup = (client: KafkaClient, groupId: string) =>
   Effect.gen(function* () {
     const group = yield* findGroup(client, groupId)
     const members = group?.members ?? []
@@ -143,7 +143,7 @@ export async function reset(parsed: Parsed): Promise<number> {
   const groupId = parsed.arguments[0]!
   const target = resetTargetOf(parsed)
   const topics = topicsOf(parsed)
-  const execute = switched(parsed, "execute")
+  const execute = isSet(parsed, "execute")
   const moves = await withClient(
     parsed,
     (client) =>
@@ -151,7 +151,7 @@ export async function reset(parsed: Parsed): Promise<number> {
         const planned = yield* planReset(client, groupId, topics, target)
         if (planned.length === 0) yield* requireGroup(client, groupId)
         else if (execute) {
-          yield* refuseLiveGroup(client, groupId)
+          yield* rejectLiveGroup(client, groupId)
           yield* GroupAdmin.setGroupOffsets(client, groupId, planned)
         }
         return planned

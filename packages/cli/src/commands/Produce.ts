@@ -16,8 +16,8 @@ import type { Parsed } from "../args/Command.ts"
 import { CliFailure, usage } from "../CliFailure.ts"
 import { plural } from "../render/plural.ts"
 import { readChoice, readInt } from "../settings/Setting.ts"
-import { switched } from "./Flags.ts"
-import { type InputForm, isSkipped, Lines, recordOf, recordOfLine } from "./RecordInput.ts"
+import { isSet } from "./Flags.ts"
+import { type InputFormat, isSkipped, Lines, recordOf, recordOfLine } from "./RecordInput.ts"
 import type { Addressed } from "./RecordJson.ts"
 import { withClient } from "./WithClient.ts"
 
@@ -30,7 +30,7 @@ const textOf = (parsed: Parsed, name: string): string | undefined => parsed.flag
 const bytesOf = (text: string | undefined): Uint8Array | undefined =>
   text === undefined ? undefined : new TextEncoder().encode(text.replaceAll("\\t", "\t"))
 
-function formOf(parsed: Parsed): InputForm {
+function formOf(parsed: Parsed): InputFormat {
   const headers: Array<RecordHeader> = (parsed.flags.get("header") ?? []).map((pair) => {
     const equals = pair.indexOf("=")
     if (equals <= 0) throw usage(`--header must be NAME=VALUE, such as source=shop, but is "${pair}".`)
@@ -41,11 +41,11 @@ function formOf(parsed: Parsed): InputForm {
     throw usage('--key-separator is empty. Give the text between key and value, such as ":".')
   const key = textOf(parsed, "key")
   return {
-    json: switched(parsed, "json"),
+    json: isSet(parsed, "json"),
     keySeparator,
     key: key === undefined ? null : new TextEncoder().encode(key),
     headers,
-    tombstones: switched(parsed, "tombstones")
+    tombstones: isSet(parsed, "tombstones")
   }
 }
 
@@ -56,7 +56,7 @@ interface Chunk {
 }
 
 /** Yields the records of one source in chunks, so that input of any length needs little memory. */
-async function* chunksOf(path: string, whole: boolean, form: InputForm): AsyncGenerator<Chunk> {
+async function* chunksOf(path: string, whole: boolean, form: InputFormat): AsyncGenerator<Chunk> {
   const stream: AsyncIterable<Uint8Array> = path === STDIN ? process.stdin : createReadStream(path)
   const name = path === STDIN ? "standard input" : path
   const lines = new Lines(LINE_BYTES_MAX)
@@ -84,7 +84,7 @@ const highestPartition = (records: ReadonlyArray<Addressed>): number =>
   records.reduce((highest, { partition = 0 }) => Math.max(highest, partition), 0)
 
 /** Parses JSON files before anything is written, and returns the highest partition that they name. A pipe cannot be read twice. */
-async function checkFiles(paths: ReadonlyArray<string>, form: InputForm): Promise<number> {
+async function checkFiles(paths: ReadonlyArray<string>, form: InputFormat): Promise<number> {
   let highest = 0
   for (const path of paths) {
     if (path === STDIN || path.startsWith("/dev/") || !isFile(path)) continue
@@ -104,11 +104,11 @@ interface Progress {
   inFlight: number
 }
 
-const howFar = ({ written, upTo, inFlight }: Progress, topic: string): string =>
+const describeProgress = ({ written, upTo, inFlight }: Progress, topic: string): string =>
   `${plural(written, "record")} written to ${topic}${written === 0 ? "" : `, up to and including ${upTo}`}.` +
   (inFlight === 0 ? "" : ` The next ${plural(inFlight, "record")} may have been written, in part or in full.`)
 
-interface Sending {
+interface SendTarget {
   readonly producer: Producer
   readonly topic: string
   readonly partitions: number
@@ -116,14 +116,14 @@ interface Sending {
 }
 
 /** Sends one batch per partition. The records of a chunk that have no key all go to the same random partition. */
-const send = (sending: Sending, records: ReadonlyArray<Addressed>): Effect.Effect<void, ClientError> =>
+const send = (target: SendTarget, records: ReadonlyArray<Addressed>): Effect.Effect<void, ClientError> =>
   Effect.suspend(() => {
     const byPartition = new Map<number, Array<Addressed>>()
-    const free = Math.floor(Math.random() * sending.partitions)
+    const free = Math.floor(Math.random() * target.partitions)
     for (const record of records) {
       const { key } = record
-      const hashed = key === null || key === undefined ? free : partitionOfKey(key, sending.partitions)
-      const partition = record.partition ?? sending.partition ?? hashed
+      const hashed = key === null || key === undefined ? free : partitionOfKey(key, target.partitions)
+      const partition = record.partition ?? target.partition ?? hashed
       const known = byPartition.get(partition)
       if (known === undefined) byPartition.set(partition, [record])
       else known.push(record)
@@ -131,7 +131,7 @@ const send = (sending: Sending, records: ReadonlyArray<Addressed>): Effect.Effec
     return Effect.forEach(
       byPartition,
       ([partition, batch]) =>
-        Effect.forEach(batchesOf(batch), (part) => sending.producer.send(sending.topic, partition, part)),
+        Effect.forEach(batchesOf(batch), (part) => target.producer.send(target.topic, partition, part)),
       { concurrency: 8, discard: true }
     )
   })
@@ -164,8 +164,8 @@ const CODECS = { none: Codec.NONE, gzip: Codec.GZIP, snappy: Codec.SNAPPY, lz4: 
 const partitionsOf = (client: KafkaClient, topic: string): Effect.Effect<number, ClientError> =>
   client.atAny(() =>
     Effect.gen(function* () {
-      const answer = yield* client.metadata([topic], true)
-      const found = answer.topics[0]
+      const response = yield* client.metadata([topic], true)
+      const found = response.topics[0]
       const code = found?.errorCode ?? ErrorCode.UNKNOWN_TOPIC_OR_PARTITION
       if (found === undefined || code !== ErrorCode.NONE) return yield* brokerError(code, `Topic ${topic}`)
       return found.partitions.length
@@ -189,7 +189,7 @@ export async function produce(parsed: Parsed): Promise<number> {
   const partition =
     partitionText === undefined ? undefined : readInt(partitionText, "--partition", 0, 2 ** 31 - 1, "a partition")
   const sources = parsed.flags.get("file") ?? [STDIN]
-  const whole = switched(parsed, "whole")
+  const whole = isSet(parsed, "whole")
   const highest = form.json && !whole ? await checkFiles(sources, form) : 0
   const progress: Progress = { written: 0, upTo: "", inFlight: 0 }
   await withClient(
@@ -206,7 +206,7 @@ export async function produce(parsed: Parsed): Promise<number> {
         }
         if (highest >= partitions) yield* requirePartition(client, topic, highest)
         const producer = yield* makeProducer(client, { acks, codec, idempotent: acks === -1 })
-        const sending: Sending = { producer, topic, partitions, partition }
+        const target: SendTarget = { producer, topic, partitions, partition }
         for (const source of sources) {
           const chunks = chunksOf(source, whole, form)
           while (true) {
@@ -216,7 +216,7 @@ export async function produce(parsed: Parsed): Promise<number> {
             const needed = highestPartition(records)
             if (needed >= partitions) yield* requirePartition(client, topic, needed)
             progress.inFlight = records.length
-            yield* send(sending, records)
+            yield* send(target, records)
             Object.assign(progress, { written: progress.written + records.length, upTo: end, inFlight: 0 })
           }
         }
@@ -224,9 +224,9 @@ export async function produce(parsed: Parsed): Promise<number> {
     [topic]
   ).catch((error: unknown) => {
     if (!(error instanceof CliFailure) || progress.written + progress.inFlight === 0) throw error
-    throw new CliFailure(`${error.message}\n${howFar(progress, topic)}`, error.exitCode, { cause: error })
+    throw new CliFailure(`${error.message}\n${describeProgress(progress, topic)}`, error.exitCode, { cause: error })
   })
-  if (!switched(parsed, "quiet")) process.stderr.write(`${plural(progress.written, "record")} written to ${topic}.\n`)
+  if (!isSet(parsed, "quiet")) process.stderr.write(`${plural(progress.written, "record")} written to ${topic}.\n`)
   return 0
 }
 

@@ -6,7 +6,7 @@ import type { RecordHeader } from "@chronik-effect/core/record/Records.ts"
 import { usage } from "../CliFailure.ts"
 import { type Addressed, recordOfJson } from "./RecordJson.ts"
 
-export interface InputForm {
+export interface InputFormat {
   readonly json: boolean
   /** The bytes between the key and the value of a line. */
   readonly keySeparator: Uint8Array | undefined
@@ -17,11 +17,11 @@ export interface InputForm {
 }
 
 /** A blank line is a record only if each line is a plain value. */
-export const isSkipped = (line: Uint8Array, form: InputForm): boolean =>
+export const isSkipped = (line: Uint8Array, form: InputFormat): boolean =>
   (form.json || form.keySeparator !== undefined) && (line.length === 0 || (line.length === 1 && line[0] === 0x0d))
 
 /** Parses a line. `place` identifies the line in error messages. */
-export function recordOfLine(line: Uint8Array, form: InputForm, place: string): Addressed {
+export function recordOfLine(line: Uint8Array, form: InputFormat, place: string): Addressed {
   if (form.json) {
     const record = recordOfJson(line, (reason) =>
       usage(`${place} is not a valid JSON record: ${reason}. A record looks like {"key":"a","value":"b"}.`)
@@ -38,7 +38,7 @@ export function recordOfLine(line: Uint8Array, form: InputForm, place: string): 
   return recordOf(line.subarray(0, at), line.subarray(at + form.keySeparator.length), form)
 }
 
-export const recordOf = (key: Uint8Array | null, value: Uint8Array, form: InputForm): Addressed => ({
+export const recordOf = (key: Uint8Array | null, value: Uint8Array, form: InputFormat): Addressed => ({
   key,
   value: form.tombstones && value.length === 0 ? null : value,
   headers: form.headers

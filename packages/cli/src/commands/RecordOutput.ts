@@ -7,7 +7,7 @@ import type { ReadRecord } from "@chronik-effect/core/record/Records.ts"
 import type { Template } from "./RecordFormat.ts"
 import { recordAsJson } from "./RecordJson.ts"
 
-export interface OutputForm {
+export interface OutputFormat {
   readonly json: boolean
   /** The text between key and value. Undefined means that keys are not printed. */
   readonly keySeparator: string | undefined
@@ -17,7 +17,12 @@ export interface OutputForm {
   readonly template?: Template | undefined
 }
 
-const partsOf = (topic: string, partition: number, record: ReadRecord, form: OutputForm): ReadonlyArray<Uint8Array> => {
+const partsOf = (
+  topic: string,
+  partition: number,
+  record: ReadRecord,
+  form: OutputFormat
+): ReadonlyArray<Uint8Array> => {
   if (form.template !== undefined) return form.template(record, topic, partition)
   if (form.json) return [Buffer.from(`${recordAsJson(topic, partition, record)}\n`)]
   const key = form.keySeparator === undefined ? [] : [record.key ?? new Uint8Array(0), Buffer.from(form.keySeparator)]
@@ -29,7 +34,7 @@ export async function writeRecords(
   topic: string,
   partition: number,
   records: ReadonlyArray<ReadRecord>,
-  form: OutputForm
+  form: OutputFormat
 ): Promise<void> {
   const bytes = Buffer.concat(records.flatMap((record) => partsOf(topic, partition, record, form)))
   if (bytes.length > 0 && !process.stdout.write(bytes)) await once(process.stdout, "drain")

@@ -16,12 +16,12 @@ import { renderBanner } from "../render/banner.ts"
 import { type ProcessEvent, renderEvent } from "../render/event.ts"
 import { paintFor } from "../render/paint.ts"
 import { restrictsClients } from "../settings/Protection.ts"
-import { settle } from "../settings/Sources.ts"
+import { resolveSettings } from "../settings/Sources.ts"
 import { VERSION } from "../Version.ts"
 import { explainStart } from "./Explain.ts"
 import { generateKeys } from "./GeneratedKeys.ts"
+import { watchParent } from "./ParentWatch.ts"
 import { removeReadyFile, writeReadyFile } from "./ReadyFile.ts"
-import { watchStarter } from "./Starter.ts"
 
 /** A shutdown that takes longer is considered hung, and the process exits anyway. */
 const STOP_LIMIT_MS = 10_000
@@ -35,12 +35,13 @@ const POOL_THREADS = 16
 export async function serve(parsed: Parsed): Promise<number> {
   // libuv reads this variable when the pool is first used, which is later.
   process.env.UV_THREADPOOL_SIZE ||= String(POOL_THREADS)
-  const { values, warnings } = settle({
+  const { values, warnings } = resolveSettings({
     flags: parsed.flags,
     env: process.env,
     readFile: (path) => readFileSync(path)
   })
-  const warn = (message: string) => tell(values, { message: "warning", level: "WARN", sentence: `warning: ${message}` })
+  const warn = (message: string) =>
+    logEvent(values, { message: "warning", level: "WARN", sentence: `warning: ${message}` })
   const dataDir = resolve(values.dataDir)
   const { admin = DEFAULT_ADMIN } = values
   const needsKeys = admin !== "off" && admin.key === undefined && restrictsClients(values)
@@ -82,7 +83,7 @@ function warnIfReadable(dataDir: string, warn: (message: string) => void): void 
   warn(`Every user of this host can read the records and credentials in ${dataDir}. Run: chmod o-rwx ${dataDir}`)
 }
 
-const tell = (config: NodeConfigValues, event: ProcessEvent): void => {
+const logEvent = (config: NodeConfigValues, event: ProcessEvent): void => {
   process.stderr.write(renderEvent(config.logFormat, event, new Date()))
 }
 
@@ -101,50 +102,54 @@ interface Signals {
 function listenToSignals(config: NodeConfigValues): Signals {
   const signals: Signals = {
     onStop: (signal) => {
-      tell(config, { message: "stopped", level: "INFO", sentence: `${signal}: stopped during startup.` })
+      logEvent(config, { message: "stopped", level: "INFO", sentence: `${signal}: stopped during startup.` })
       process.exit(EXIT_INTERRUPTED)
     }
   }
   process.on("SIGINT", () => signals.onStop("SIGINT"))
   process.on("SIGTERM", () => signals.onStop("SIGTERM"))
   for (const stream of [process.stdout, process.stderr]) stream.on("error", () => {})
-  const forgetStarter = watchStarter(() => signals.onStop("SIGTERM"))
+  const stopWatchingParent = watchParent(() => signals.onStop("SIGTERM"))
   process.on("SIGHUP", () => {
-    forgetStarter()
-    const sentence = `SIGHUP: the broker keeps running. Send SIGTERM to process ${process.pid} to stop it.`
-    tell(config, { message: "hangup", level: "INFO", sentence })
+    stopWatchingParent()
+    const message = `SIGHUP: the broker keeps running. Send SIGTERM to process ${process.pid} to stop it.`
+    logEvent(config, { message: "hangup", level: "INFO", sentence: message })
   })
   return signals
 }
 
 async function start(config: NodeConfigValues): Promise<RunningNode> {
-  const begin =
+  const startNode =
     config.peers === undefined
       ? (await import("@chronik-effect/server/Standalone.ts")).startStandalone
       : (await import("@chronik-effect/server/Cluster.ts")).startCluster
   try {
-    return await begin(config)
+    return await startNode(config)
   } catch (error) {
-    const sentence = explainStart(error, config)
-    if (sentence === undefined) throw error
-    throw new CliFailure(sentence, EXIT_FAILED, { cause: error })
+    const message = explainStart(error, config)
+    if (message === undefined) throw error
+    throw new CliFailure(message, EXIT_FAILED, { cause: error })
   }
 }
 
 function announce(config: NodeConfigValues, report: StartReport): void {
-  const sentence = `Serving on ${report.host}:${report.port}.`
+  const message = `Serving on ${report.host}:${report.port}.`
   process.stdout.write(
     config.logFormat === "pretty"
       ? `${renderBanner(report, paintFor(process.stdout, process.env))}\n`
-      : renderEvent(config.logFormat, { message: "ready", level: "INFO", sentence, fields: report }, new Date())
+      : renderEvent(
+          config.logFormat,
+          { message: "ready", level: "INFO", sentence: message, fields: report },
+          new Date()
+        )
   )
 }
 
 /** Resolves with the exit code after a signal or a failure has stopped the node. */
 function untilStopped(config: NodeConfigValues, node: RunningNode, signals: Signals): Promise<number> {
-  return new Promise((settled) => {
+  return new Promise((resolveExit) => {
     let stopping = false
-    const failed = (sentence: string) => tell(config, { message: "failed", level: "ERROR", sentence })
+    const failed = (message: string) => logEvent(config, { message: "failed", level: "ERROR", sentence: message })
     const stop = (code: number) => {
       stopping = true
       const watchdog = setTimeout(() => {
@@ -155,19 +160,20 @@ function untilStopped(config: NodeConfigValues, node: RunningNode, signals: Sign
       node.close().then(
         () => {
           // Only structured logs need this line. In a terminal, the user sees the prompt return.
-          if (config.logFormat !== "pretty") tell(config, { message: "stopped", level: "INFO", sentence: "Stopped." })
-          settled(code)
+          if (config.logFormat !== "pretty")
+            logEvent(config, { message: "stopped", level: "INFO", sentence: "Stopped." })
+          resolveExit(code)
         },
         (error: unknown) => {
           failed(`The node did not stop gracefully: ${error instanceof Error ? error.message : error}`)
-          settled(EXIT_FAILED)
+          resolveExit(EXIT_FAILED)
         }
       )
     }
     signals.onStop = (signal) => {
       if (stopping) process.exit(EXIT_INTERRUPTED)
-      const sentence = `${signal}: stopping gracefully. Send the signal again to exit immediately.`
-      tell(config, { message: "stopping", level: "INFO", sentence, fields: { signal } })
+      const message = `${signal}: stopping gracefully. Send the signal again to exit immediately.`
+      logEvent(config, { message: "stopping", level: "INFO", sentence: message, fields: { signal } })
       stop(0)
     }
     node.failed.then((reason) => {

@@ -4,7 +4,7 @@ import { type ApiLoad, type Load, loadBetween } from "@chronik-effect/core/admin
 import type { Parsed } from "../args/Command.ts"
 import { renderTable } from "../render/table.ts"
 import { milliseconds } from "../render/waterfall.ts"
-import { print, switched } from "./Flags.ts"
+import { isSet, print } from "./Flags.ts"
 import { countOf, timeOf, withAdmin } from "./WithAdmin.ts"
 
 const INTERVAL_MS = 1_000
@@ -57,10 +57,10 @@ export const top = (parsed: Parsed): Promise<number> =>
   withAdmin(parsed, async ({ admin, address }) => {
     const intervalMs = timeOf(parsed, "interval") ?? INTERVAL_MS
     const count = countOf(parsed.flags.get("count")?.[0], "--count") ?? Number.POSITIVE_INFINITY
-    const json = switched(parsed, "json")
+    const json = isSet(parsed, "json")
     const clear = process.stdout.isTTY === true && !json ? CLEAR : ""
     let before = await admin.metrics()
-    for (let look = 0; look < count; look++) {
+    for (let refresh = 0; refresh < count; refresh++) {
       await pause(intervalMs)
       const now = await admin.metrics()
       const load = loadBetween(before, now)

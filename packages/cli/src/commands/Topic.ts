@@ -14,7 +14,7 @@ import { plural } from "../render/plural.ts"
 import { type Column, renderTable } from "../render/table.ts"
 import { plainAmount } from "../settings/Quantity.ts"
 import { readInt } from "../settings/Setting.ts"
-import { print, switched } from "./Flags.ts"
+import { isSet, print } from "./Flags.ts"
 import { explainUnknownTopic } from "./UnknownTopic.ts"
 import { withClient } from "./WithClient.ts"
 
@@ -60,7 +60,7 @@ export function create(parsed: Parsed): Promise<number> {
     Admin.createTopic(client, { name, ...settings }).pipe(
       Effect.map((created) => `Topic ${name} created${sizeOf(created)}.`),
       Effect.catch((error) =>
-        error.code === ErrorCode.TOPIC_ALREADY_EXISTS && switched(parsed, "if-not-exists")
+        error.code === ErrorCode.TOPIC_ALREADY_EXISTS && isSet(parsed, "if-not-exists")
           ? Effect.succeed(`Topic ${name} already exists.`)
           : Effect.fail(error)
       )
@@ -75,8 +75,8 @@ const sizeOf = (made: Admin.CreatedTopic): string =>
 
 export async function list(parsed: Parsed): Promise<number> {
   const all = await withClient(parsed, Admin.listTopics)
-  const topics = all.filter((topic) => switched(parsed, "internal") || !topic.isInternal)
-  if (switched(parsed, "json")) {
+  const topics = all.filter((topic) => isSet(parsed, "internal") || !topic.isInternal)
+  if (isSet(parsed, "json")) {
     print(JSON.stringify(topics.map((topic) => ({ name: topic.name, partitions: topic.partitions.length }))))
     return 0
   }
@@ -127,7 +127,7 @@ const TOPIC_SOURCE = 1
 
 export const describe = (parsed: Parsed): Promise<number> =>
   forEachTopic(parsed, (client, name) =>
-    Effect.map(describeTopic(client, name), (described) => renderTopic(name, described, switched(parsed, "json")))
+    Effect.map(describeTopic(client, name), (described) => renderTopic(name, described, isSet(parsed, "json")))
   )
 
 function renderTopic(name: string, { topic, offsets, configs }: Described, json: boolean): string {
@@ -169,7 +169,7 @@ export const remove = (parsed: Parsed): Promise<number> =>
     Admin.deleteTopic(client, name).pipe(
       Effect.as(`Topic ${name} deleted.`),
       Effect.catch((error) =>
-        error.code === ErrorCode.UNKNOWN_TOPIC_OR_PARTITION && switched(parsed, "if-exists")
+        error.code === ErrorCode.UNKNOWN_TOPIC_OR_PARTITION && isSet(parsed, "if-exists")
           ? Effect.succeed(`Topic ${name} does not exist.`)
           : Effect.fail(error)
       )

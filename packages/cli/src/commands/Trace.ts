@@ -1,22 +1,22 @@
 /** `trace`: prints request traces as waterfalls, from all reachable nodes of the cluster. */
-import { tookMs } from "@chronik-effect/core/admin/TraceTime.ts"
+import { latencyMs } from "@chronik-effect/core/admin/TraceTime.ts"
 import type { AdminApi, Trace, TracesAsked } from "../admin/AdminApi.ts"
 import type { Parsed } from "../args/Command.ts"
 import { usage } from "../CliFailure.ts"
 import { paintFor } from "../render/paint.ts"
 import { renderTrace } from "../render/waterfall.ts"
-import { print, switched } from "./Flags.ts"
+import { isSet, print } from "./Flags.ts"
 import { type AdminTarget, countOf, timeOf, withAdmin } from "./WithAdmin.ts"
 
 const ORDERS = ["slowest", "last", "failed"] as const
 type Order = NonNullable<TracesAsked["order"]>
 
 /** Returns a client for the given node and for every other reachable node. Prints one warning per unreachable node. */
-const everyNode = async ({ admin, at }: AdminTarget, alone: boolean): Promise<ReadonlyArray<AdminApi>> => {
-  if (alone) return [admin]
+const everyNode = async ({ admin, at }: AdminTarget, oneNode: boolean): Promise<ReadonlyArray<AdminApi>> => {
+  if (oneNode) return [admin]
   const { node: own, nodes } = await admin.status()
   const others = nodes.filter(({ node, admin: address, fenced }) => node !== own && address !== undefined && !fenced)
-  const answers = await Promise.all(
+  const responses = await Promise.all(
     others.map(async ({ node, admin: address }) => {
       const other = at(address!)
       const problem = await other.status().then(
@@ -28,32 +28,32 @@ const everyNode = async ({ admin, at }: AdminTarget, alone: boolean): Promise<Re
       return []
     })
   )
-  return [admin, ...answers.flat()]
+  return [admin, ...responses.flat()]
 }
 
 export async function trace(parsed: Parsed): Promise<number> {
-  const orders = ORDERS.filter((order) => switched(parsed, order))
-  const follow = switched(parsed, "follow")
+  const orders = ORDERS.filter((order) => isSet(parsed, order))
+  const follow = isSet(parsed, "follow")
   if (orders.length + (follow ? 1 : 0) > 1) throw usage("Use only one of --slowest, --last, --failed and --follow.")
   const order: Order = orders[0] ?? "slowest"
   const limit = countOf(parsed.arguments[0], "The count") ?? (order === "last" ? 1 : 10)
   const filter = { api: parsed.flags.get("api")?.[0], topic: parsed.flags.get("topic")?.[0] }
   const paint = paintFor(process.stdout, process.env)
-  const show = (one: Trace) => print(switched(parsed, "json") ? JSON.stringify(one) : `${renderTrace(one, paint)}\n`)
+  const show = (one: Trace) => print(isSet(parsed, "json") ? JSON.stringify(one) : `${renderTrace(one, paint)}\n`)
   return withAdmin(parsed, async (target) => {
-    const nodes = await everyNode(target, switched(parsed, "one-node"))
+    const nodes = await everyNode(target, isSet(parsed, "one-node"))
     if (follow) {
-      const asked = { ...filter, slowerThanMs: timeOf(parsed, "slower-than") }
+      const request = { ...filter, slowerThanMs: timeOf(parsed, "slower-than") }
       const showAll = async (admin: AdminApi) => {
-        for await (const one of admin.followTraces(asked)) show(one)
+        for await (const one of admin.followTraces(request)) show(one)
       }
       await Promise.all(nodes.map(showAll))
       return
     }
-    const asked = { ...filter, order, limit, sinceMs: timeOf(parsed, "since") }
-    const found = (await Promise.all(nodes.map((admin) => admin.traces(asked)))).flat()
-    found.sort(order === "slowest" ? (a, b) => tookMs(b) - tookMs(a) : (a, b) => b.atMs - a.atMs)
+    const request = { ...filter, order, limit, sinceMs: timeOf(parsed, "since") }
+    const found = (await Promise.all(nodes.map((admin) => admin.traces(request)))).flat()
+    found.sort(order === "slowest" ? (a, b) => latencyMs(b) - latencyMs(a) : (a, b) => b.atMs - a.atMs)
     for (const one of found.slice(0, limit)) show(one)
-    if (found.length === 0 && !switched(parsed, "json")) print("No requests match.")
+    if (found.length === 0 && !isSet(parsed, "json")) print("No requests match.")
   })
 }

@@ -13,7 +13,7 @@ import { CliFailure } from "../CliFailure.ts"
 import { plural } from "../render/plural.ts"
 import { renderTable } from "../render/table.ts"
 import { readInt } from "../settings/Setting.ts"
-import { print, switched } from "./Flags.ts"
+import { isSet, print } from "./Flags.ts"
 import { withClient } from "./WithClient.ts"
 
 const MINUTE_MS = 60_000
@@ -21,7 +21,7 @@ const RIGHT = "right" as const
 
 export async function list(parsed: Parsed): Promise<number> {
   const found = await withClient(parsed, (client) => TransactionAdmin.listTransactions(client))
-  if (switched(parsed, "json")) print(JSON.stringify(found))
+  if (isSet(parsed, "json")) print(JSON.stringify(found))
   else if (found.length === 0) print("There are no transactional IDs.")
   else {
     const rows = found.map((one) => [one.transactionalId, one.transactionState, String(one.producerId)])
@@ -33,7 +33,7 @@ export async function list(parsed: Parsed): Promise<number> {
 export async function describe(parsed: Parsed): Promise<number> {
   const id = parsed.arguments[0]!
   const found = await withClient(parsed, (client) => TransactionAdmin.describeTransaction(client, id))
-  if (switched(parsed, "json")) {
+  if (isSet(parsed, "json")) {
     print(JSON.stringify(found))
     return 0
   }
@@ -54,7 +54,7 @@ export async function findHanging(parsed: Parsed): Promise<number> {
     "a number of minutes"
   )
   const hanging = await withClient(parsed, (client) => TransactionAdmin.findHanging(client, minutes * MINUTE_MS))
-  if (switched(parsed, "json")) print(JSON.stringify(hanging))
+  if (isSet(parsed, "json")) print(JSON.stringify(hanging))
   else if (hanging.length === 0) print(`No transaction has been hanging for ${plural(minutes, "minute")} or longer.`)
   else {
     print("These hanging transactions block read_committed consumers. To abort them, run:")

@@ -5,13 +5,13 @@
 import { SCRAM_ITERATIONS_MAX, SCRAM_ITERATIONS_MIN } from "@chronik-effect/core/security/Credentials.ts"
 import * as UserAdmin from "@chronik-effect/server/client/kafka/UserAdmin.ts"
 import type { Parsed } from "../args/Command.ts"
-import { askPassword } from "../args/Prompt.ts"
+import { promptPassword } from "../args/Prompt.ts"
 import { CliFailure, usage } from "../CliFailure.ts"
 import { renderTable } from "../render/table.ts"
 import { readInt } from "../settings/Setting.ts"
 import { passwordIn } from "./ClientAccess.ts"
-import { print, switched } from "./Flags.ts"
-import { leaveUser } from "./LeaveUser.ts"
+import { isSet, print } from "./Flags.ts"
+import { writePendingUser } from "./PendingUser.ts"
 import { withClient } from "./WithClient.ts"
 
 const nameOf = (parsed: Parsed): string => {
@@ -25,8 +25,8 @@ async function newPassword(parsed: Parsed, name: string): Promise<string> {
   const file = parsed.flags.get("new-password-file")?.[0]
   if (file !== undefined) return passwordIn(file)
   const instead = "Use --new-password-file."
-  const password = await askPassword(`New password for ${name}`, instead)
-  if ((await askPassword("Repeat the password", instead)) !== password) throw usage("The passwords do not match.")
+  const password = await promptPassword(`New password for ${name}`, instead)
+  if ((await promptPassword("Repeat the password", instead)) !== password) throw usage("The passwords do not match.")
   return password
 }
 
@@ -47,7 +47,7 @@ async function set(parsed: Parsed, exists: boolean): Promise<number> {
   const iterations = iterationsOf(parsed)
   const directory = parsed.flags.get("data-dir")?.[0]
   if (directory !== undefined) {
-    print(await leaveUser(directory, name, await newPassword(parsed, name), iterations))
+    print(await writePendingUser(directory, name, await newPassword(parsed, name), iterations))
     return 0
   }
   // Without this check, `add` would overwrite an existing user's password, and `passwd` would create a user.
@@ -67,7 +67,7 @@ async function set(parsed: Parsed, exists: boolean): Promise<number> {
 
 export async function list(parsed: Parsed): Promise<number> {
   const users = await withClient(parsed, UserAdmin.listUsers)
-  if (switched(parsed, "json")) print(JSON.stringify(users))
+  if (isSet(parsed, "json")) print(JSON.stringify(users))
   else if (users.length === 0) print("There are no users.")
   else {
     const rows = users.map(({ name, credentials }) => [name, credentials.map(({ mechanism }) => mechanism).join(", ")])

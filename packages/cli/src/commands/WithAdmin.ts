@@ -68,14 +68,14 @@ export async function withAdmin(parsed: Parsed, run: (target: AdminTarget) => Pr
     await run({ admin: given === undefined ? connectAdmin({ key }) : at(given), address, at })
     return 0
   } catch (error) {
-    throw isAdminError(error) ? new CliFailure(sentence(error, address), EXIT_FAILED, { cause: error }) : error
+    throw isAdminError(error) ? new CliFailure(message(error, address), EXIT_FAILED, { cause: error }) : error
   }
 }
 
 const isAdminError = (error: unknown): error is AdminError =>
   error instanceof Error && error.name.startsWith("AdminError")
 
-const sentence = ({ _tag, message }: AdminError, address: string): string => {
+const message = ({ _tag, message }: AdminError, address: string): string => {
   if (_tag === "Unreachable") {
     return (
       `${message} Is the broker running? It prints its admin address at startup. If that is not ${address}, pass ` +

@@ -64,7 +64,7 @@ export async function withClient<A>(
     bootstrap,
     timeoutMs,
     clientId: "chronik-effect-cli",
-    patient: true,
+    waitForBroker: true,
     passOverMs: PASS_OVER_MS,
     onWaiting,
     ...access
@@ -81,7 +81,7 @@ export async function withClient<A>(
   const error = Cause.squash(exit.cause)
   if (error instanceof CliFailure) throw error
   throw isClientError(error)
-    ? new CliFailure(sentence(error, connectAdvice(parsed, bootstrap), access.login === undefined), EXIT_FAILED, {
+    ? new CliFailure(text(error, connectAdvice(parsed, bootstrap), access.login === undefined), EXIT_FAILED, {
         cause: error
       })
     : error
@@ -95,7 +95,7 @@ const connectAdvice = (parsed: Parsed, bootstrap: string): string =>
     ? 'A node of the running "cluster dev" is down. Start it with "chronik-effect cluster dev restart NODE".'
     : `Is a broker running at ${bootstrap}? Start one with "chronik-effect serve", or pass another address with --bootstrap-server.`
 
-function sentence({ kind, message }: ClientError, advice: string, anonymous: boolean): string {
+function text({ kind, message }: ClientError, advice: string, anonymous: boolean): string {
   if (kind === "closed" && anonymous) return `${message} The broker may require authentication. If so, pass --user.`
   if (kind === "connect") return `${message} ${advice}`
   return message.endsWith(".") ? message : `${message}.`

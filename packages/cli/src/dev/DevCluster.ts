@@ -12,7 +12,7 @@ import { defaultNodeConfig } from "@chronik-effect/server/config/NodeDefaults.ts
 import { CliFailure } from "../CliFailure.ts"
 import { brokerNameOfVariable } from "../settings/BrokerSettings.ts"
 import { restrictsClients } from "../settings/Protection.ts"
-import type { Answer, Order } from "./DevControl.ts"
+import type { DevCommand, DevResult } from "./DevControl.ts"
 import { listCluster } from "./DevListing.ts"
 import { DevNode } from "./DevNode.ts"
 
@@ -23,23 +23,23 @@ export interface DevClusterOptions {
   /** Broker configs as `NAME=VALUE`. */
   readonly set: ReadonlyArray<string>
   /** Reports a change in a node's state. */
-  readonly tell: (node: DevNode, what: string) => void
+  readonly report: (node: DevNode, what: string) => void
 }
 
 /** The offset from a node's Kafka port to its peer port. */
-const PEER_PORT_DISTANCE = 1_000
+const PEER_PORT_OFFSET = 1_000
 /** The offset from a node's Kafka port to its admin port. */
-const ADMIN_PORT_DISTANCE = 2_000
+const ADMIN_PORT_OFFSET = 2_000
 const REPLICAS_MAX = 3
 /** The placeholder for the node ID in a config. */
 const NODE = "{node}"
 const BROKER_VARIABLE = "CHRONIK_BROKER_"
 const PORT_LAST = 65_535
-export const PORT_MAX = PORT_LAST - PEER_PORT_DISTANCE
+export const PORT_MAX = PORT_LAST - PEER_PORT_OFFSET
 
 /** Returns the admin port for a Kafka port, or 0 (any free port) if it would be out of range. */
 export const adminPortOf = (kafkaPort: number): number =>
-  kafkaPort + ADMIN_PORT_DISTANCE > PORT_LAST ? 0 : kafkaPort + ADMIN_PORT_DISTANCE
+  kafkaPort + ADMIN_PORT_OFFSET > PORT_LAST ? 0 : kafkaPort + ADMIN_PORT_OFFSET
 
 /** Whether `--set` or the inherited environment variables enable authentication or authorization. */
 const isSecured = (set: ReadonlyArray<string>): boolean => {
@@ -63,19 +63,19 @@ const secretFileIn = (directory: string): string => {
 
 export class DevCluster {
   readonly nodes: ReadonlyArray<DevNode>
-  readonly #tell: DevClusterOptions["tell"]
+  readonly #report: DevClusterOptions["report"]
   #stopping: Promise<void> | undefined
   #updateListing: (() => void) | undefined
 
-  constructor({ nodes, kafkaPort, directory, set, tell }: DevClusterOptions) {
-    this.#tell = tell
+  constructor({ nodes, kafkaPort, directory, set, report }: DevClusterOptions) {
+    this.#report = report
     const ids = Array.from({ length: nodes }, (_, i) => i + 1)
     const portOf = (node: number) => kafkaPort + node - 1
-    const peers = ids.flatMap((node) => ["--peer", `${node}@127.0.0.1:${portOf(node) + PEER_PORT_DISTANCE}`])
+    const peers = ids.flatMap((node) => ["--peer", `${node}@127.0.0.1:${portOf(node) + PEER_PORT_OFFSET}`])
     const configs = [`default.replication.factor=${Math.min(nodes, REPLICAS_MAX)}`, ...set]
     const secret = isSecured(set) ? ["--cluster-secret-file", secretFileIn(directory)] : []
     this.nodes = ids.map((node) => {
-      const made: DevNode = new DevNode({
+      const devNode: DevNode = new DevNode({
         node,
         kafkaPort: portOf(node),
         logFile: join(directory, `node-${node}.log`),
@@ -86,13 +86,13 @@ export class DevCluster {
           ...configs.flatMap((config) => ["--set", config.replaceAll(NODE, String(node))])
         ],
         terminal: {
-          carry: (order) => this.carry(order),
+          execute: (order) => this.execute(order),
           states: () => this.nodes.map(({ node, state }) => ({ node, state }))
         },
-        ended: (reason) => tell(made, `exited unexpectedly: ${reason}`),
+        ended: (reason) => report(devNode, `exited unexpectedly: ${reason}`),
         changed: () => this.#updateListing?.()
       })
-      return made
+      return devNode
     })
   }
 
@@ -113,42 +113,42 @@ export class DevCluster {
   }
 
   async #startOne(node: DevNode): Promise<void> {
-    this.#tell(node, `ready in ${await node.start()}, pid ${node.pid}, console http://${node.admin}/`)
+    this.#report(node, `ready in ${await node.start()}, pid ${node.pid}, console http://${node.admin}/`)
   }
 
-  readonly carry = async ({ action, node: id }: Order): Promise<Answer> => {
+  readonly execute = async ({ action, node: id }: DevCommand): Promise<DevResult> => {
     const node = this.nodes.find((one) => one.node === id)
     if (node === undefined) {
-      return refused(
+      return rejected(
         `There is no node ${id}. The cluster's nodes are: ${this.nodes.map((one) => one.node).join(", ")}.`
       )
     }
-    if (this.#stopping !== undefined) return refused("The cluster is shutting down.")
+    if (this.#stopping !== undefined) return rejected("The cluster is shutting down.")
     const { state } = node
-    if (state === "starting") return refused(`Node ${id} is starting. Wait until it is ready.`)
-    const done = (what: string): Answer => {
-      this.#tell(node, what)
+    if (state === "starting") return rejected(`Node ${id} is starting. Wait until it is ready.`)
+    const done = (what: string): DevResult => {
+      this.#report(node, what)
       return { done: true, sentence: `Node ${id} is ${what}.` }
     }
     switch (action) {
       case "kill":
-        if (state === "stopped") return refused(`Node ${id} is not running.`)
+        if (state === "stopped") return rejected(`Node ${id} is not running.`)
         await node.kill()
         return done("killed")
       case "pause":
-        if (state !== "ready") return refused(`Node ${id} is ${state}.`)
+        if (state !== "ready") return rejected(`Node ${id} is ${state}.`)
         node.pause()
         return done("paused")
       case "resume":
-        if (state !== "paused") return refused(`Node ${id} is not paused.`)
+        if (state !== "paused") return rejected(`Node ${id} is not paused.`)
         node.resume()
         return done("running again")
       case "cut":
-        if (state !== "ready") return refused(`Node ${id} is ${state}.`)
+        if (state !== "ready") return rejected(`Node ${id} is ${state}.`)
         node.cut(true)
         return done("cut off from the other nodes")
       case "mend":
-        if (state !== "cut") return refused(`Node ${id} is not cut off.`)
+        if (state !== "cut") return rejected(`Node ${id} is not cut off.`)
         node.cut(false)
         return done("reconnected to the other nodes")
       case "restart":
@@ -156,12 +156,12 @@ export class DevCluster {
     }
   }
 
-  async #restart(node: DevNode, done: (what: string) => Answer): Promise<Answer> {
+  async #restart(node: DevNode, done: (what: string) => DevResult): Promise<DevResult> {
     await node.stop()
     try {
       return done(`ready again in ${await node.start()}`)
     } catch (error) {
-      return refused((error as Error).message)
+      return rejected((error as Error).message)
     }
   }
 
@@ -177,4 +177,4 @@ export class DevCluster {
   }
 }
 
-const refused = (sentence: string): Answer => ({ done: false, sentence })
+const rejected = (message: string): DevResult => ({ done: false, sentence: message })

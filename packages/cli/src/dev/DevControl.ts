@@ -10,32 +10,32 @@ import { connect, createServer, type Server } from "node:net"
 import type { DevAction } from "@chronik-effect/core/admin/DevRpcs.ts"
 
 const SOCKET = "control.sock"
-const ORDER_CHARACTERS_MAX = 256
+const COMMAND_CHARACTERS_MAX = 256
 
 export type Action = DevAction
 /** Duplicates the admin contract's list, because importing that list would load the RPC library. */
 const ACTIONS: ReadonlyArray<Action> = ["kill", "pause", "resume", "restart", "cut", "mend"]
 
-export interface Order {
+export interface DevCommand {
   readonly action: Action
   readonly node: number
 }
 
-export interface Answer {
+export interface DevResult {
   readonly done: boolean
   readonly sentence: string
 }
 
-const orderOf = (line: string): Order | undefined => {
+const commandOf = (line: string): DevCommand | undefined => {
   const [word, node] = line.trim().split(" ")
   const action = ACTIONS.find((known) => known === word)
   return action === undefined ? undefined : { action, node: Number(node) }
 }
 
 /** Listens on the control socket. Returns undefined if a cluster is already running in `directory`. */
-export async function listenForOrders(
+export async function listenForCommands(
   directory: string,
-  carry: (order: Order) => Promise<Answer>
+  execute: (command: DevCommand) => Promise<DevResult>
 ): Promise<Server | undefined> {
   process.chdir(directory)
   if (existsSync(SOCKET)) {
@@ -50,12 +50,12 @@ export async function listenForOrders(
     socket.on("error", () => socket.destroy())
     socket.on("data", (chunk) => {
       text += chunk
-      if (text.length > ORDER_CHARACTERS_MAX) socket.destroy()
+      if (text.length > COMMAND_CHARACTERS_MAX) socket.destroy()
     })
     socket.on("end", () => {
-      const order = orderOf(text)
-      const answer = order === undefined ? { done: false, sentence: "Unknown command." } : carry(order)
-      Promise.resolve(answer).then((found) => socket.end(JSON.stringify(found)))
+      const command = commandOf(text)
+      const response = command === undefined ? { done: false, sentence: "Unknown command." } : execute(command)
+      Promise.resolve(response).then((found) => socket.end(JSON.stringify(found)))
     })
   })
   await new Promise<void>((listening, failed) => {
@@ -66,22 +66,22 @@ export async function listenForOrders(
 }
 
 /** Sends a command. Returns undefined if no cluster is running in `directory`. */
-export async function giveOrder(directory: string, order: Order): Promise<Answer | undefined> {
+export async function sendCommand(directory: string, command: DevCommand): Promise<DevResult | undefined> {
   if (!existsSync(directory)) return undefined
   process.chdir(directory)
-  const text = await exchange(`${order.action} ${order.node}\n`)
-  return text === undefined || text === "" ? undefined : (JSON.parse(text) as Answer)
+  const text = await exchange(`${command.action} ${command.node}\n`)
+  return text === undefined || text === "" ? undefined : (JSON.parse(text) as DevResult)
 }
 
 /** Returns the response, or undefined if no process is listening. */
 const exchange = (text: string): Promise<string | undefined> =>
-  new Promise((settle) => {
-    let answer = ""
+  new Promise((resolve) => {
+    let response = ""
     const socket = connect(SOCKET, () => socket.end(text))
     socket.setEncoding("utf8")
     socket.on("data", (chunk) => {
-      answer += chunk
+      response += chunk
     })
-    socket.on("end", () => settle(answer))
-    socket.on("error", () => settle(undefined))
+    socket.on("end", () => resolve(response))
+    socket.on("error", () => resolve(undefined))
   })

@@ -4,13 +4,13 @@
  */
 import type { ChildProcess } from "node:child_process"
 import type { DevCluster } from "@chronik-effect/server/config/NodeConfig.ts"
-import type { Answer, Order } from "./DevControl.ts"
+import type { DevCommand, DevResult } from "./DevControl.ts"
 import type { DevState } from "./DevNode.ts"
 
-interface Question {
+interface LinkRequest {
   readonly id: number
   /** Absent in a request for the nodes' states. */
-  readonly order?: Order
+  readonly order?: DevCommand
 }
 
 type Reply = { readonly id: number; readonly answer: unknown } | { readonly isCut: boolean }
@@ -21,7 +21,7 @@ const PRELOADED = /attached\.js$/
 /** Returns the node's end of the link, or undefined in any other process. */
 export function devLink(): DevCluster | undefined {
   if (process.send === undefined || !process.execArgv.some((argument) => PRELOADED.test(argument))) return undefined
-  const waiting = new Map<number, (answer: unknown) => void>()
+  const waiting = new Map<number, (response: unknown) => void>()
   let isCut = false
   let next = 0
   process.on("message", (reply: Reply) => {
@@ -32,28 +32,32 @@ export function devLink(): DevCluster | undefined {
     waiting.get(reply.id)?.(reply.answer)
     waiting.delete(reply.id)
   })
-  const ask = <A>(question: Omit<Question, "id">): Promise<A> =>
-    new Promise((settle) => {
+  const send = <A>(request: Omit<LinkRequest, "id">): Promise<A> =>
+    new Promise((resolve) => {
       const id = next++
-      waiting.set(id, settle as (answer: unknown) => void)
-      process.send!({ id, ...question })
+      waiting.set(id, resolve as (response: unknown) => void)
+      process.send!({ id, ...request })
     })
-  return { isCut: () => isCut, nodes: () => ask({}), carry: (order) => ask<Answer>({ order }) }
+  return {
+    isPartitioned: () => isCut,
+    nodes: () => send({}),
+    execute: (command) => send<DevResult>({ order: command })
+  }
 }
 
-export interface DevTerminal {
-  readonly carry: (order: Order) => Promise<Answer>
+export interface DevSupervisor {
+  readonly execute: (command: DevCommand) => Promise<DevResult>
   readonly states: () => ReadonlyArray<{ readonly node: number; readonly state: DevState }>
 }
 
 /** Serves one node's requests in the parent process. The response is dropped if the node has exited. */
-export function answerNode(child: ChildProcess, terminal: DevTerminal): void {
-  child.on("message", ({ id, order }: Question) => {
-    const answer = order === undefined ? terminal.states() : terminal.carry(order)
-    Promise.resolve(answer).then((found) => {
+export function serveNode(child: ChildProcess, terminal: DevSupervisor): void {
+  child.on("message", ({ id, order: command }: LinkRequest) => {
+    const response = command === undefined ? terminal.states() : terminal.execute(command)
+    Promise.resolve(response).then((found) => {
       if (child.connected) child.send({ id, answer: found }, () => {})
     })
   })
 }
 
-export const tellCut = (child: ChildProcess, isCut: boolean): void => void child.send({ isCut })
+export const notifyCut = (child: ChildProcess, isCut: boolean): void => void child.send({ isCut })

@@ -8,7 +8,7 @@ import { type ChildProcess, spawn } from "node:child_process"
 import { appendFileSync, realpathSync } from "node:fs"
 import { dirname, join } from "node:path"
 import type { DevState } from "@chronik-effect/core/admin/DevRpcs.ts"
-import { answerNode, type DevTerminal, tellCut } from "./DevLink.ts"
+import { type DevSupervisor, notifyCut, serveNode } from "./DevLink.ts"
 
 export type { DevState }
 
@@ -19,7 +19,7 @@ export interface DevNodeOptions {
   /** The arguments after `serve`. */
   readonly args: ReadonlyArray<string>
   /** Executes the commands from the node's console. */
-  readonly terminal: DevTerminal
+  readonly terminal: DevSupervisor
   /** Called when the node exits unexpectedly. */
   readonly ended: (reason: string) => void
   /** Called after every change of `state`. */
@@ -31,7 +31,7 @@ const ADMIN = /^ {2}console +http:\/\/([^/\s]+)\//m
 /** The amount of recent output that is kept to explain an exit. */
 const TAIL_CHARACTERS = 8_192
 /** How long to wait for a node's last output after it exits. Another process may be holding its pipes open. */
-const LAST_WORDS_MS_MAX = 1_000
+const LAST_OUTPUT_MS_MAX = 1_000
 /** Longer than the shutdown limit of `serve` itself. */
 const STOP_MS_MAX = 12_000
 
@@ -48,7 +48,7 @@ export class DevNode {
   readonly logFile: string
   readonly #options: DevNodeOptions
   #child: ChildProcess | undefined
-  #gone: Promise<void> = Promise.resolve()
+  #exited: Promise<void> = Promise.resolve()
   #tail = ""
   /** Whether the exit was requested and needs no explanation. */
   #expected = false
@@ -90,7 +90,7 @@ export class DevNode {
       }
     )
     this.#child = child
-    answerNode(child, this.#options.terminal)
+    serveNode(child, this.#options.terminal)
     this.#tail = ""
     this.#expected = false
     this.#enter("starting")
@@ -108,7 +108,7 @@ export class DevNode {
       }
       child.stdout!.setEncoding("utf8").on("data", read)
       child.stderr!.setEncoding("utf8").on("data", read)
-      this.#gone = new Promise((gone) => {
+      this.#exited = new Promise((gone) => {
         const over = (how: string) => {
           const before = this.state
           if (before === "stopped" || this.#child !== child) return
@@ -120,7 +120,7 @@ export class DevNode {
         child.once("error", (error) => over(error.message))
         const ended = (code: number | null, signal: NodeJS.Signals | null) =>
           over(signal === null ? `exit code ${code}.` : `signal ${signal}.`)
-        child.once("exit", (code, signal) => setTimeout(ended, LAST_WORDS_MS_MAX, code, signal).unref())
+        child.once("exit", (code, signal) => setTimeout(ended, LAST_OUTPUT_MS_MAX, code, signal).unref())
         child.once("close", ended)
       })
     })
@@ -128,15 +128,15 @@ export class DevNode {
 
   /** Returns the node's own error message, if it printed one. */
   #reason(how: string): string {
-    const said = this.#tail.split("\n").findLast((line) => /^error: |^The node has to stop: /.test(line))
-    return said?.replace(/^error: /, "") ?? `${how} Its log is ${this.logFile}.`
+    const message = this.#tail.split("\n").findLast((line) => /^error: |^The node has to stop: /.test(line))
+    return message?.replace(/^error: /, "") ?? `${how} Its log is ${this.logFile}.`
   }
 
   /** Kills the node like a crash: it writes nothing more. */
   async kill(): Promise<void> {
     this.#expected = true
     this.#child?.kill("SIGKILL")
-    await this.#gone
+    await this.#exited
   }
 
   /** Stops the node gracefully. A paused node is resumed so that it can shut down. */
@@ -146,7 +146,7 @@ export class DevNode {
     const limit = setTimeout(() => this.#child?.kill("SIGKILL"), STOP_MS_MAX)
     this.#child?.kill("SIGTERM")
     this.#child?.kill("SIGCONT")
-    await this.#gone
+    await this.#exited
     clearTimeout(limit)
   }
 
@@ -157,7 +157,7 @@ export class DevNode {
 
   /** Disconnects the node from the other nodes, or reconnects it. */
   cut(isCut: boolean): void {
-    tellCut(this.#child!, isCut)
+    notifyCut(this.#child!, isCut)
     this.#enter(isCut ? "cut" : "ready")
   }
 

@@ -54,15 +54,20 @@ function admin({ host, port, insteadOf, keyFile }: NonNullable<StartReport["admi
 
 /** Returns one row per listener. The name is left out if there is only the default listener. */
 function kafka({ listeners, ...report }: StartReport): ReadonlyArray<readonly [string, string]> {
-  const told = (listen: string, advertised: string) =>
+  const withAdvertised = (listen: string, advertised: string) =>
     advertised === listen ? listen : `${listen}, advertised as ${advertised}`
   const [first] = listeners
   if (listeners.length === 1 && first?.name === DEFAULT_LISTENER) {
-    return [["kafka", told(address(report.host, report.port), address(report.advertisedHost, report.advertisedPort))]]
+    return [
+      [
+        "kafka",
+        withAdvertised(address(report.host, report.port), address(report.advertisedHost, report.advertisedPort))
+      ]
+    ]
   }
   return listeners.map(({ name, host, port, protocol, advertised }, i) => [
     i === 0 ? "kafka" : "",
-    `${name} ${protocol === name ? "" : `(${protocol}) `}${told(address(host, port), address(advertised.host, advertised.port))}`
+    `${name} ${protocol === name ? "" : `(${protocol}) `}${withAdvertised(address(host, port), address(advertised.host, advertised.port))}`
   ])
 }
 
@@ -74,7 +79,7 @@ const open = (listeners: StartReport["listeners"]): ReadonlyArray<string> => {
     : [`OPEN: no authentication on ${reached.join(" and ")}; see "chronik-effect user --help"`]
 }
 
-const EARLY = "metadata.acks=leader: a failover may lose acknowledged config and quota changes"
+const METADATA_ACKS_WARNING = "metadata.acks=leader: a failover may lose acknowledged config and quota changes"
 
 export function renderBanner(report: StartReport, paint: Paint = plain): string {
   const safe = report.durability === "durable"
@@ -89,7 +94,7 @@ export function renderBanner(report: StartReport, paint: Paint = plain): string 
     ...open(report.listeners).map((text) => ["access", paint("yellow", text)] as const),
     ["data", report.dataDir ?? "none"],
     ["durability", paint(safe ? "green" : "yellow", durability(report))],
-    ...(report.metadataAcks === "leader" ? [["metadata", paint("yellow", EARLY)] as const] : []),
+    ...(report.metadataAcks === "leader" ? [["metadata", paint("yellow", METADATA_ACKS_WARNING)] as const] : []),
     ["recovered", recovered(report)],
     ["node", `${report.nodeId} of cluster ${report.clusterId}`]
   ]

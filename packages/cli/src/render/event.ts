@@ -16,8 +16,8 @@ export interface ProcessEvent {
 /** Returns one line, including the newline. */
 export function renderEvent(format: LogFormat, event: ProcessEvent, now: Date): string {
   if (format === "pretty") return `${event.sentence}\n`
-  const { message, level, sentence, fields } = event
-  const record = { message, level, timestamp: now.toISOString(), sentence, ...fields }
+  const { message, level, sentence: text, fields } = event
+  const record = { message, level, timestamp: now.toISOString(), sentence: text, ...fields }
   return format === "json" ? `${JSON.stringify(record)}\n` : `${logfmt(record)}\n`
 }
 

@@ -11,7 +11,7 @@ export type Paint = (style: Style, text: string) => string
 
 export const plain: Paint = (_style, text) => text
 
-const coloured: Paint = (style, text) => `\u001b[${CODES[style]}m${text}\u001b[0m`
+const colored: Paint = (style, text) => `\u001b[${CODES[style]}m${text}\u001b[0m`
 
 /** Chooses whether to use colors. Honors NO_COLOR (https://no-color.org) and FORCE_COLOR. */
 export function paintFor(
@@ -19,6 +19,6 @@ export function paintFor(
   env: Readonly<Record<string, string | undefined>>
 ): Paint {
   if ((env.NO_COLOR ?? "") !== "") return plain
-  if ((env.FORCE_COLOR ?? "") !== "" && env.FORCE_COLOR !== "0") return coloured
-  return stream.isTTY === true && env.TERM !== "dumb" ? coloured : plain
+  if ((env.FORCE_COLOR ?? "") !== "" && env.FORCE_COLOR !== "0") return colored
+  return stream.isTTY === true && env.TERM !== "dumb" ? colored : plain
 }

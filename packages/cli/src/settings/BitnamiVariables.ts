@@ -26,7 +26,7 @@ export const isBitnami = (env: Env): boolean =>
 
 /** Returns the paths at which the image looks for a configuration file, in search order. */
 export const bitnamiPaths = (variables: ImageVariables, file: string): ReadonlyArray<string> =>
-  [variables.take("KAFKA_MOUNTED_CONF_DIR") ?? "/bitnami/kafka/config", "/opt/bitnami/kafka/config"].map(
+  [variables.consume("KAFKA_MOUNTED_CONF_DIR") ?? "/bitnami/kafka/config", "/opt/bitnami/kafka/config"].map(
     (directory) => `${directory}/${file}`
   )
 
@@ -34,7 +34,7 @@ type User = readonly [name: string, password: string]
 
 function clientUsers(variables: ImageVariables): ReadonlyArray<User> {
   const words = (name: string, older: string) =>
-    (variables.takeOrRead(name) ?? variables.take(older))?.split(/[,;\s]+/).filter((word) => word !== "")
+    (variables.consumeOrRead(name) ?? variables.consume(older))?.split(/[,;\s]+/).filter((word) => word !== "")
   const passwords = words("KAFKA_CLIENT_PASSWORDS", "KAFKA_BROKER_PASSWORD") ?? []
   const names = words("KAFKA_CLIENT_USERS", "KAFKA_BROKER_USER") ?? (passwords.length === 0 ? [] : ["user"])
   if (names.length !== passwords.length) {
@@ -44,7 +44,7 @@ function clientUsers(variables: ImageVariables): ReadonlyArray<User> {
 }
 
 function nodeUser(variables: ImageVariables, prefix: string, fallback: string): User | undefined {
-  const [name, password] = [variables.takeOrRead(`${prefix}_USER`), variables.takeOrRead(`${prefix}_PASSWORD`)]
+  const [name, password] = [variables.consumeOrRead(`${prefix}_USER`), variables.consumeOrRead(`${prefix}_PASSWORD`)]
   return password === undefined ? undefined : [name ?? fallback, password]
 }
 
@@ -86,15 +86,15 @@ function* clientAuthProperties(variables: ImageVariables): Generator<KafkaProper
     const match = /^KAFKA_TLS_(?:(.+)_)?CLIENT_AUTH$/.exec(variable)
     if (match === null) continue
     const key = match[1] === undefined ? "ssl.client.auth" : listenerKey(match[1], "ssl.client.auth")
-    yield propertyOf(variable, key, variables.take(variable)!)
+    yield propertyOf(variable, key, variables.consume(variable)!)
   }
 }
 
 function* tlsProperties(variables: ImageVariables, own: Properties): Generator<KafkaProperty> {
   if (!listenersIn(own).some(({ protocol }) => usesTls(protocol))) return
-  const type = variables.take("KAFKA_TLS_TYPE")?.toUpperCase() ?? "JKS"
-  const password = variables.takeOrRead("KAFKA_CERTIFICATE_PASSWORD")
-  const trustStore = variables.take("KAFKA_TLS_TRUSTSTORE_FILE")
+  const type = variables.consume("KAFKA_TLS_TYPE")?.toUpperCase() ?? "JKS"
+  const password = variables.consumeOrRead("KAFKA_CERTIFICATE_PASSWORD")
+  const trustStore = variables.consume("KAFKA_TLS_TRUSTSTORE_FILE")
   if (type !== "JKS" && type !== "PEM") throw usage(`The variable KAFKA_TLS_TYPE must be JKS or PEM, but is "${type}".`)
   yield propertyOf("KAFKA_TLS_CLIENT_AUTH", "ssl.client.auth", "required")
   const find = (file: string) => {
@@ -125,13 +125,13 @@ function* tlsProperties(variables: ImageVariables, own: Properties): Generator<K
  */
 export function bitnamiProperties(variables: ImageVariables, own: Properties): ReadonlyArray<KafkaProperty> {
   const plaintext = listenersIn(own).find(({ protocol }) => protocol === "PLAINTEXT")
-  if (plaintext !== undefined && /^(no|false)$/i.test(variables.take("ALLOW_PLAINTEXT_LISTENER") ?? "")) {
+  if (plaintext !== undefined && /^(no|false)$/i.test(variables.consume("ALLOW_PLAINTEXT_LISTENER") ?? "")) {
     throw usage(
       `ALLOW_PLAINTEXT_LISTENER forbids the plaintext listener ${plaintext.name}. Secure the listener, or set ` +
         "the variable to yes."
     )
   }
-  const controllers = variables.take("KAFKA_INITIAL_CONTROLLERS")
+  const controllers = variables.consume("KAFKA_INITIAL_CONTROLLERS")
   // Each entry ends with a directory id. It is dropped, because a node generates its own.
   const voters = controllers?.replace(/(:\d+):[\w-]+\s*(?=,|$)/g, "$1")
   return [

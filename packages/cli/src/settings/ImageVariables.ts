@@ -22,14 +22,14 @@ export class ImageVariables {
     this.empty = names.filter((name) => input.env[name]?.trim() === "")
   }
 
-  take(name: string): string | undefined {
+  consume(name: string): string | undefined {
     this.unused.delete(name)
     return given(this.input.env, name)?.trim()
   }
 
-  /** Like `take`, but if `NAME_FILE` is set, the content of that file takes precedence. */
-  takeOrRead(name: string): string | undefined {
-    const [value, path] = [this.take(name), this.take(`${name}_FILE`)]
+  /** Like `consume`, but if `NAME_FILE` is set, the content of that file takes precedence. */
+  consumeOrRead(name: string): string | undefined {
+    const [value, path] = [this.consume(name), this.consume(`${name}_FILE`)]
     return path === undefined ? value : this.read(path, `${name}_FILE`)
   }
 

@@ -26,9 +26,9 @@ import {
   type Properties
 } from "./KafkaListeners.ts"
 import { LOOPBACK, secretOfPassword } from "./PeerChecks.ts"
+import { attempt, type Resolution } from "./Resolution.ts"
 import type { KafkaProperty } from "./ServerProperties.ts"
 import { readAddress, readPeers } from "./Setting.ts"
-import { attempt, type Settling } from "./Settling.ts"
 
 const VOTERS = "controller.quorum.voters"
 const BOOTSTRAP = "controller.quorum.bootstrap.servers"
@@ -59,7 +59,7 @@ function checkRoles(properties: Properties): void {
 }
 
 /** Checks a configuration without voters. It is valid only if it names no node other than this one. */
-function checkAlone(properties: Properties): void {
+function checkStandalone(properties: Properties): void {
   const zookeeper = properties.get("zookeeper.connect")
   if (zookeeper !== undefined) {
     throw usage(
@@ -80,8 +80,8 @@ function checkAlone(properties: Properties): void {
   throw usage(`${servers.where} names other controllers, and a dynamic quorum is not supported: ${LIST_VOTERS}.`)
 }
 
-function applyVoters(voters: KafkaProperty, properties: Properties, settling: Settling): void {
-  const { draft, origins } = settling
+function applyVoters(voters: KafkaProperty, properties: Properties, resolution: Resolution): void {
+  const { draft, origins } = resolution
   const peers = readPeers(voters.value.replace(/,\s*$/, ""), voters.where)
   const { nodeId = defaultNodeConfig.nodeId } = draft
   if (!peers.some(({ node }) => node === nodeId)) {
@@ -101,14 +101,14 @@ function applyVoters(voters: KafkaProperty, properties: Properties, settling: Se
   draft.peerPort ??= listener.port
   origins.set("peer", voters.origin)
   if (!origins.has("peer-port")) origins.set("peer-port", properties.get("listeners")!.origin)
-  protectPeerPort(listener, properties, settling)
+  protectPeerPort(listener, properties, resolution)
 }
 
 /**
  * Returns the password with which Kafka's nodes authenticate on this listener. It comes from the listener's JAAS
  * configs, or else from its section of the JAAS file.
  */
-function nodePassword({ name }: KafkaListener, properties: Properties, { surroundings }: Settling) {
+function nodePassword({ name }: KafkaListener, properties: Properties, { environment }: Resolution) {
   const dotted = (text: string) => text.toLowerCase().replace(/[_-]/g, ".")
   const isOwn = (key: ListenerKey | undefined) => key?.key === JAAS_KEY && dotted(key.listener) === dotted(name)
   const keys = [...properties.keys()].filter((key) => isOwn(parseListenerKey(key))).sort()
@@ -116,7 +116,7 @@ function nodePassword({ name }: KafkaListener, properties: Properties, { surroun
   const modulesOf = (key: string) => Result.getOrElse(parseJaas(properties.get(key)?.value ?? ""), () => [])
   const path = properties.get(JAAS_FILE)?.value
   const file =
-    path === undefined ? undefined : Result.getOrUndefined(Result.flatMap(surroundings.readText(path), parseJaasFile))
+    path === undefined ? undefined : Result.getOrUndefined(Result.flatMap(environment.readText(path), parseJaasFile))
   const section = file?.get(`${name.toLowerCase()}.KafkaServer`) ?? file?.get("KafkaServer") ?? []
   return [...keys.flatMap(modulesOf), ...section, ...modulesOf(JAAS_KEY)]
     .map(({ options }) => options.get("password"))
@@ -153,8 +153,8 @@ function checkCertificatesSuffice(controller: KafkaListener, properties: Propert
  * Gives the peer port the protection of both the controller listener and the inter-broker listener, because it carries
  * the traffic of both.
  */
-function protectPeerPort(controller: KafkaListener, properties: Properties, settling: Settling): void {
-  const { draft, origins } = settling
+function protectPeerPort(controller: KafkaListener, properties: Properties, resolution: Resolution): void {
+  const { draft, origins } = resolution
   checkInterBroker(properties)
   const interBroker = interBrokerListener(properties) ?? controller
   if (usesTls(controller.protocol) || usesTls(interBroker.protocol)) {
@@ -173,7 +173,7 @@ function protectPeerPort(controller: KafkaListener, properties: Properties, sett
     draft.peersWithoutSecret = true
     return
   }
-  const password = nodePassword(withLogin, properties, settling)
+  const password = nodePassword(withLogin, properties, resolution)
   if (password === undefined) {
     throw usage(
       `The nodes use the ${withLogin.protocol} listener ${withLogin.name}, but its JAAS config has no ` +
@@ -188,7 +188,7 @@ function protectPeerPort(controller: KafkaListener, properties: Properties, sett
  * Checks a peer port that the operator configured with `--peer`. It must not be less protected than the controller
  * listener.
  */
-function checkOwnPeerPort({ name, protocol }: KafkaListener, { draft, problems }: Settling): void {
+function checkOwnPeerPort({ name, protocol }: KafkaListener, { draft, problems }: Resolution): void {
   const subject = `The controller listener ${name} uses ${protocol}, but the peer port of --peer`
   if (usesTls(protocol) && draft.broker.get(PEER_PROTOCOL)?.endsWith("SSL") !== true) {
     problems.push(`${subject} has no TLS: set ${PEER_PROTOCOL}=SSL on all nodes, or remove that listener.`)
@@ -199,15 +199,15 @@ function checkOwnPeerPort({ name, protocol }: KafkaListener, { draft, problems }
 }
 
 /** Resolves placeholders. An unresolvable placeholder is left unchanged, and fails the start when its value is read. */
-function resolved(given: ReadonlyArray<KafkaProperty>, { surroundings }: Settling): Properties {
+function resolved(given: ReadonlyArray<KafkaProperty>, { environment }: Resolution): Properties {
   const values = new Map(given.map(({ name, value }) => [name, value]))
   const resolve = ({ name, value }: KafkaProperty) =>
-    Result.getOrElse(resolvePlaceholders(name, value, values, surroundings), () => value)
+    Result.getOrElse(resolvePlaceholders(name, value, values, environment), () => value)
   return byName(given.map((property) => ({ ...property, value: resolve(property) })))
 }
 
 /** The broker configs so far, including those of `--set` and `CHRONIK_BROKER_*`, which override Kafka's properties. */
-const propertiesOfDraft = ({ draft, origins }: Settling): ReadonlyArray<KafkaProperty> =>
+const propertiesOfDraft = ({ draft, origins }: Resolution): ReadonlyArray<KafkaProperty> =>
   [...draft.broker]
     .filter(([name]) => !MEMBERSHIP_KEYS.has(name))
     .map(([name, value]) => ({ name, value, where: `"${name}"`, origin: origins.get(name) ?? "a flag" }))
@@ -216,16 +216,18 @@ const propertiesOfDraft = ({ draft, origins }: Settling): ReadonlyArray<KafkaPro
  * Applies Kafka's cluster configs. It runs after all other sources have been read, because `--peer` overrides Kafka's
  * topology.
  */
-export function applyKafkaCluster(given: ReadonlyArray<KafkaProperty>, settling: Settling): void {
-  const properties = resolved([...given, ...propertiesOfDraft(settling)], settling)
+export function applyKafkaCluster(given: ReadonlyArray<KafkaProperty>, resolution: Resolution): void {
+  const properties = resolved([...given, ...propertiesOfDraft(resolution)], resolution)
   const voters = properties.get(VOTERS)
   const controller = controllerListener(properties)
-  if (settling.draft.peers === undefined) {
-    attempt(settling, () => checkRoles(properties))
-    attempt(settling, () => (voters === undefined ? checkAlone(properties) : applyVoters(voters, properties, settling)))
+  if (resolution.draft.peers === undefined) {
+    attempt(resolution, () => checkRoles(properties))
+    attempt(resolution, () =>
+      voters === undefined ? checkStandalone(properties) : applyVoters(voters, properties, resolution)
+    )
     // Kafka verifies host names by default. That applies only if the controller listener uses TLS: other listeners'
     // certificates may name other hosts.
     const checksNames = usesTls(controller?.protocol ?? "PLAINTEXT")
-    if (checksNames && !settling.draft.broker.has(HOST_CHECK)) settling.draft.broker.set(HOST_CHECK, "https")
-  } else if (controller !== undefined) checkOwnPeerPort(controller, settling)
+    if (checksNames && !resolution.draft.broker.has(HOST_CHECK)) resolution.draft.broker.set(HOST_CHECK, "https")
+  } else if (controller !== undefined) checkOwnPeerPort(controller, resolution)
 }

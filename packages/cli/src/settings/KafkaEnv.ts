@@ -12,9 +12,9 @@ import { ImageVariables, propertyOf } from "./ImageVariables.ts"
 import { MEMBERSHIP_KEYS } from "./KafkaCluster.ts"
 import { byName, type Properties } from "./KafkaListeners.ts"
 import { parseProperties } from "./Properties.ts"
+import { attempt, type Resolution } from "./Resolution.ts"
 import { type KafkaProperty, NEVER_EMPTY } from "./ServerProperties.ts"
 import { settingByName } from "./Setting.ts"
-import { attempt, type Settling } from "./Settling.ts"
 
 /** Variables that the images' start scripts read. They do not name a property. */
 const SCRIPT_VARIABLE =
@@ -50,7 +50,7 @@ const unescaped = (text: string): string =>
  * Chooses between `KAFKA_X` and `KAFKA_CFG_X`. The images nearly always prefer `KAFKA_X`. Because that is a guess, a
  * conflict in a security config is an error.
  */
-function chooseTwin(one: KafkaProperty, other: KafkaProperty, { problems, warnings }: Settling): KafkaProperty {
+function chooseDuplicate(one: KafkaProperty, other: KafkaProperty, { problems, warnings }: Resolution): KafkaProperty {
   const [winner, loser] = isBitnamiVariable(one.origin) ? [other, one] : [one, other]
   if (winner.value === loser.value) return winner
   const conflict = `The variables ${loser.origin} and ${winner.origin} give ${winner.name} different values`
@@ -60,14 +60,14 @@ function chooseTwin(one: KafkaProperty, other: KafkaProperty, { problems, warnin
 }
 
 /** Returns the properties that variables name directly, and marks those variables as used. */
-function directProperties(variables: ImageVariables, settling: Settling): ReadonlyArray<KafkaProperty> {
+function directProperties(variables: ImageVariables, resolution: Resolution): ReadonlyArray<KafkaProperty> {
   const found = new Map<string, KafkaProperty>()
   for (const variable of [...variables.unused]) {
     if (SCRIPT_VARIABLE.test(variable) || HARMLESS_VARIABLE.test(variable)) continue
-    const property = propertyOf(variable, keyOf(variable), unescaped(variables.take(variable) ?? ""))
+    const property = propertyOf(variable, keyOf(variable), unescaped(variables.consume(variable) ?? ""))
     if (CLIENT_KEY.test(property.name)) continue
-    const twin = found.get(property.name)
-    found.set(property.name, twin === undefined ? property : chooseTwin(twin, property, settling))
+    const duplicate = found.get(property.name)
+    found.set(property.name, duplicate === undefined ? property : chooseDuplicate(duplicate, property, resolution))
   }
   // The images write an empty variable into the file too, but derive an empty KAFKA_LISTENERS from the advertised listeners.
   for (const variable of variables.empty) {
@@ -90,7 +90,7 @@ function* secretsProperties(variables: ImageVariables, own: Properties): Generat
     ["KAFKA_SSL_KEYSTORE_CREDENTIALS", "ssl.keystore.password"],
     ["KAFKA_SSL_TRUSTSTORE_CREDENTIALS", "ssl.truststore.password"]
   ] as const) {
-    const file = variables.take(variable)
+    const file = variables.consume(variable)
     if (file === undefined || (own.has(name) && !overrides)) continue
     const path = file.startsWith("/") ? file : `${SECRETS}/${file}`
     yield propertyOf(variable, name, name.endsWith(".location") ? path : variables.read(path, variable))
@@ -117,12 +117,12 @@ const JVM_VARIABLES = [
 ]
 
 /** Applies the JVM option for the JAAS file, and rejects other JVM security options. */
-function* jvmProperties(variables: ImageVariables, { problems }: Settling): Generator<KafkaProperty> {
+function* jvmProperties(variables: ImageVariables, { problems }: Resolution): Generator<KafkaProperty> {
   for (const variable of JVM_VARIABLES) {
     const options = (given(variables.input.env, variable) ?? "").matchAll(/-D([\w.]+)(?:=+["']?([^\s"']*))?/g)
     for (const [, name = "", value = ""] of options) {
       if (name === JAAS_FILE) {
-        variables.take(variable)
+        variables.consume(variable)
         yield propertyOf(variable, name, value)
       } else if (SECURITY_OPTION.test(name)) {
         problems.push(
@@ -137,13 +137,13 @@ function* jvmProperties(variables: ImageVariables, { problems }: Settling): Gene
  * Applies the cluster id. The image's own variable takes precedence: `CLUSTER_ID` for Apache and Confluent, the other
  * two for Bitnami.
  */
-function applyClusterId(variables: ImageVariables, { draft, origins }: Settling): void {
+function applyClusterId(variables: ImageVariables, { draft, origins }: Resolution): void {
   const { env } = variables.input
   const ofBitnami = ["KAFKA_CLUSTER_ID", "KAFKA_KRAFT_CLUSTER_ID"]
   const names = isBitnami(env) ? [...ofBitnami, "CLUSTER_ID"] : ["CLUSTER_ID", ...ofBitnami]
   const name = names.find((one) => given(env, one) !== undefined)
   if (name === undefined) return
-  settingByName.get("cluster-id")!.read(variables.take(name)!, `The variable ${name}`, draft)
+  settingByName.get("cluster-id")!.read(variables.consume(name)!, `The variable ${name}`, draft)
   origins.set("cluster-id", name)
 }
 
@@ -157,30 +157,30 @@ export const mountedProperties = (input: SourceInput): string | undefined =>
 export function withKafkaEnv(
   file: ReadonlyArray<KafkaProperty>,
   input: SourceInput,
-  settling: Settling
+  resolution: Resolution
 ): ReadonlyArray<KafkaProperty> {
   const variables = new ImageVariables(input)
-  const properties = [...file, ...directProperties(variables, settling), ...jvmProperties(variables, settling)]
+  const properties = [...file, ...directProperties(variables, resolution), ...jvmProperties(variables, resolution)]
   const own = byName(properties)
   properties.push(...defaultListeners(own))
-  attempt(settling, () => properties.push(...secretsProperties(variables, own)))
+  attempt(resolution, () => properties.push(...secretsProperties(variables, own)))
   if (isBitnami(input.env)) {
-    attempt(settling, () => properties.unshift(...bitnamiProperties(variables, byName(properties))))
+    attempt(resolution, () => properties.unshift(...bitnamiProperties(variables, byName(properties))))
   }
-  variables.take("KAFKA_MOUNTED_CONF_DIR")
-  attempt(settling, () => applyClusterId(variables, settling))
+  variables.consume("KAFKA_MOUNTED_CONF_DIR")
+  attempt(resolution, () => applyClusterId(variables, resolution))
   const others = ["CLUSTER_ID", "BROKER_ID_COMMAND"].filter(
-    (name) => given(input.env, name) !== undefined && name !== settling.origins.get("cluster-id")
+    (name) => given(input.env, name) !== undefined && name !== resolution.origins.get("cluster-id")
   )
   const unused = [...others, ...variables.unused]
   const commands = unused.filter((name) => name.endsWith("_COMMAND"))
   for (const name of commands) {
-    settling.problems.push(
+    resolution.problems.push(
       `The variable ${name} contains a shell command, which chronik-effect does not run. Set the value directly.`
     )
   }
   if (unused.length > commands.length)
-    settling.warnings.push(`These variables have no effect in chronik-effect: ${unused.join(", ")}.`)
+    resolution.warnings.push(`These variables have no effect in chronik-effect: ${unused.join(", ")}.`)
   return properties
 }
 
@@ -197,7 +197,7 @@ function imageDataDir(input: SourceInput): string {
  * Applies the images' defaults: their data directory and, if no listeners are set, binding all interfaces and
  * advertising localhost.
  */
-export function applyImageDefaults(input: SourceInput, { draft, origins }: Settling): void {
+export function applyImageDefaults(input: SourceInput, { draft, origins }: Resolution): void {
   if (draft.dataDir === undefined) {
     draft.dataDir = imageDataDir(input)
     origins.set("data-dir", "--kafka-env")
@@ -211,7 +211,7 @@ export function applyImageDefaults(input: SourceInput, { draft, origins }: Settl
 }
 
 /** Warns about variables that can only be meant for a broker, if `--kafka-env` is not set. */
-export function warnOfKafkaEnv(input: SourceInput, { warnings }: Settling): void {
+export function warnOfKafkaEnv(input: SourceInput, { warnings }: Resolution): void {
   const isForBrokers = (key: string) =>
     (isKafkaName(key) || MEMBERSHIP_KEYS.has(key) || key.startsWith("listener.name.")) && !SHARED_KEY.test(key)
   const names = [...new ImageVariables(input).unused].filter(

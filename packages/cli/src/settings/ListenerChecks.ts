@@ -8,24 +8,24 @@ import type { NodeConfigValues } from "@chronik-effect/server/config/NodeConfig.
 import * as Result from "effect/Result"
 import { didYouMean } from "../args/Suggest.ts"
 import { isSecret } from "./BrokerSettings.ts"
-import type { Settling } from "./Settling.ts"
+import type { Resolution } from "./Resolution.ts"
 
 /**
  * Resolves the placeholders in all values that are not secret, so that later checks see which protections are enabled.
  * Secrets are resolved when the node starts. `checkListeners` reports unresolvable placeholders.
  */
-export function resolveOpenValues({ draft: { broker }, surroundings }: Settling): void {
+export function resolveNonSecretValues({ draft: { broker }, environment }: Resolution): void {
   for (const [name, text] of broker) {
     if (isSecret(name)) continue
     broker.set(
       name,
-      Result.getOrElse(resolvePlaceholders(name, text, broker, surroundings), () => text)
+      Result.getOrElse(resolvePlaceholders(name, text, broker, environment), () => text)
     )
   }
 }
 
-export function checkListeners(values: NodeConfigValues, settling: Settling): void {
-  const { draft, origins, problems, warnings } = settling
+export function checkListeners(values: NodeConfigValues, resolution: Resolution): void {
+  const { draft, origins, problems, warnings } = resolution
   const several = values.listeners !== undefined || values.broker.has("listeners")
   if (several && (draft.kafkaPort !== undefined || draft.advertised !== undefined)) {
     const flag = draft.kafkaPort === undefined ? "--advertised-addr" : "--kafka-port"
@@ -35,8 +35,8 @@ export function checkListeners(values: NodeConfigValues, settling: Settling): vo
     )
   }
   if (origins.has("tls-client-ca") && draft.broker.get("ssl.client.auth") === "required")
-    applyClientCa(values, settling)
-  const review = reviewBroker(values, settling.surroundings)
+    applyClientCa(values, resolution)
+  const review = reviewBroker(values, resolution.environment)
   if (Result.isFailure(review.listeners)) problems.push(review.listeners.failure)
   for (const { name, message } of review.problems) {
     const hint = message.includes("no such broker config") ? didYouMean(name, BROKER_CONFIGS.keys()) : ""
@@ -51,7 +51,7 @@ export function checkListeners(values: NodeConfigValues, settling: Settling): vo
  * Applies `--tls-client-ca`. Unlike Kafka's `ssl.client.auth`, it also covers SASL_SSL listeners, and requires a port
  * with TLS.
  */
-function applyClientCa(values: NodeConfigValues, { draft, origins, problems }: Settling): void {
+function applyClientCa(values: NodeConfigValues, { draft, origins, problems }: Resolution): void {
   const listeners = Result.getOrElse(listenersOf(values, values.broker), () => [])
   const peersUseTls = draft.broker.get("security.inter.broker.protocol")?.endsWith("SSL") === true
   if (listeners.length > 0 && !peersUseTls && !listeners.some(({ protocol }) => usesTls(protocol))) {

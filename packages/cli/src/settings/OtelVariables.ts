@@ -9,7 +9,7 @@
  */
 import type { OtlpSettings, OtlpTarget } from "@chronik-effect/server/config/OtlpSettings.ts"
 import type { Env } from "./Environment.ts"
-import type { Settling } from "./Settling.ts"
+import type { Resolution } from "./Resolution.ts"
 
 type Signal = "TRACES" | "METRICS"
 
@@ -101,7 +101,7 @@ function withPath(url: URL, signal: Signal): URL {
 }
 
 /** Removes the credentials from the URL and returns them as a header. */
-function takeCredentials(url: URL): ReadonlyArray<readonly [string, string]> {
+function extractCredentials(url: URL): ReadonlyArray<readonly [string, string]> {
   if (url.username === "" && url.password === "") return []
   const pair = [url.username, url.password].map((part) => percentDecoded(part) ?? part).join(":")
   url.username = ""
@@ -109,7 +109,7 @@ function takeCredentials(url: URL): ReadonlyArray<readonly [string, string]> {
   return [["authorization", `Basic ${Buffer.from(pair).toString("base64")}`]]
 }
 
-function targetOf(signal: Signal, variables: Variables, { draft, problems }: Settling): OtlpTarget | undefined {
+function targetOf(signal: Signal, variables: Variables, { draft, problems }: Resolution): OtlpTarget | undefined {
   const exporters = variables.text(`OTEL_${signal}_EXPORTER`)?.toLowerCase() ?? "otlp"
   if (!exporters.split(/\s*,\s*/).includes("otlp")) return undefined
   const url = draft.otlpUrl === undefined ? endpointOf(signal, variables) : withPath(new URL(draft.otlpUrl), signal)
@@ -120,7 +120,7 @@ function targetOf(signal: Signal, variables: Variables, { draft, problems }: Set
     if (variables.text(name) !== undefined && !problems.includes(problem)) problems.push(problem)
   }
   const given = variables.pairs(variables.option(signal, "HEADERS"), (pair) => HEADER.test(pair))
-  const headers = [...given.map(([name, value]) => [name.toLowerCase(), value] as const), ...takeCredentials(url)]
+  const headers = [...given.map(([name, value]) => [name.toLowerCase(), value] as const), ...extractCredentials(url)]
   return {
     url: url.href,
     headers: Object.fromEntries(headers),
@@ -132,10 +132,10 @@ function targetOf(signal: Signal, variables: Variables, { draft, problems }: Set
 }
 
 /** Sets `draft.otlp` if any signal is exported, and hides the credentials in `draft.otlpUrl`. */
-export function applyOtelVariables(env: Env, settling: Settling): void {
-  const { draft, warnings } = settling
+export function applyOtelVariables(env: Env, resolution: Resolution): void {
+  const { draft, warnings } = resolution
   const variables = new Variables(env)
-  const [traces, metrics] = [targetOf("TRACES", variables, settling), targetOf("METRICS", variables, settling)]
+  const [traces, metrics] = [targetOf("TRACES", variables, resolution), targetOf("METRICS", variables, resolution)]
   if (draft.otlpUrl !== undefined) draft.otlpUrl = draft.otlpUrl.replace(/\/\/[^/]*@/, "//(hidden)@")
   if (traces !== undefined || metrics !== undefined) {
     const name = variables.text("OTEL_SERVICE_NAME")

@@ -73,9 +73,9 @@ const allowsAnonymousNodes = (values: NodeConfigValues): boolean =>
 function withSecret(values: NodeConfigValues, isExposed: boolean): ReadonlyArray<string> {
   const warnings: Array<string> = []
   if (values.clusterSecret!.length < SECRET_BYTES_MIN) {
-    const sentence = `The cluster secret is shorter than ${SECRET_BYTES_MIN} characters and can be guessed. ${MAKE_SECRET} To replace it in a running cluster, restart each node with the new --cluster-secret-file and the old one as --previous-cluster-secret-file, then restart each node without the old one.`
-    if (isExposed && restrictsClients(values)) throw usage(sentence)
-    warnings.push(sentence)
+    const message = `The cluster secret is shorter than ${SECRET_BYTES_MIN} characters and can be guessed. ${MAKE_SECRET} To replace it in a running cluster, restart each node with the new --cluster-secret-file and the old one as --previous-cluster-secret-file, then restart each node without the old one.`
+    if (isExposed && restrictsClients(values)) throw usage(message)
+    warnings.push(message)
   }
   if (values.previousClusterSecret !== undefined) {
     const accepted = values.previousClusterSecret === "none" ? "peers without a secret" : "the previous secret"

@@ -12,8 +12,8 @@ import * as Result from "effect/Result"
 import { usage } from "../CliFailure.ts"
 import { applyBrokerSetting } from "./BrokerSettings.ts"
 import { parseProperties } from "./Properties.ts"
+import { attempt, type Resolution } from "./Resolution.ts"
 import { settingByName } from "./Setting.ts"
-import { attempt, type Settling } from "./Settling.ts"
 
 /** Keys that also apply to listeners from another source, so they are always kept. */
 const ABOUT_LISTENERS = ["listener.security.protocol.map", "controller.listener.names"]
@@ -24,7 +24,7 @@ const LISTENER_KEYS = ["listeners", "advertised.listeners", ...ABOUT_LISTENERS]
  * Applies the listeners. A single PLAINTEXT listener is set as the default listener, so that a flag can still override
  * its port.
  */
-function applyListeners(all: ReadonlyMap<string, KafkaProperty>, source: string, { draft, origins }: Settling): void {
+function applyListeners(all: ReadonlyMap<string, KafkaProperty>, source: string, { draft, origins }: Resolution): void {
   const keys = new Map(LISTENER_KEYS.flatMap((name) => (all.has(name) ? [[name, all.get(name)!.value] as const] : [])))
   if (!keys.has("listeners") && !keys.has("advertised.listeners")) return
   const listeners = listenersOf({ host: defaultNodeConfig.host, kafkaPort: defaultNodeConfig.kafkaPort }, keys)
@@ -52,13 +52,13 @@ function applyListeners(all: ReadonlyMap<string, KafkaProperty>, source: string,
 /** Keys whose placeholders are resolved at once. Other placeholders are resolved after all sources have been read. */
 const EARLY_KEYS = [...LISTENER_KEYS, "log.dirs", "log.dir", "node.id", "broker.id"]
 
-function resolveEarly(properties: Map<string, KafkaProperty>, { draft, surroundings }: Settling): void {
+function resolveEarly(properties: Map<string, KafkaProperty>, { draft, environment }: Resolution): void {
   const values = new Map([
     ...draft.broker,
     ...Array.from(properties.values(), ({ name, value }) => [name, value] as const)
   ])
   for (const property of EARLY_KEYS.flatMap((name) => properties.get(name) ?? [])) {
-    const value = resolvePlaceholders(property.name, property.value, values, surroundings)
+    const value = resolvePlaceholders(property.name, property.value, values, environment)
     if (Result.isFailure(value)) throw usage(`In ${property.origin}: ${value.failure}`)
     properties.set(property.name, { ...property, value: value.success })
   }
@@ -108,11 +108,15 @@ export const propertiesOfFile = (path: string, text: string): ReadonlyArray<Kafk
  * Reads the properties of one source into the draft. The last property of each name takes precedence. `source`
  * describes the source in messages.
  */
-export function applyKafkaProperties(given: ReadonlyArray<KafkaProperty>, source: string, settling: Settling): void {
-  const { draft, origins } = settling
+export function applyKafkaProperties(
+  given: ReadonlyArray<KafkaProperty>,
+  source: string,
+  resolution: Resolution
+): void {
+  const { draft, origins } = resolution
   const properties = new Map(given.map((property) => [property.name, property]))
-  attempt(settling, () => resolveEarly(properties, settling))
-  attempt(settling, () => applyListeners(properties, source, settling))
+  attempt(resolution, () => resolveEarly(properties, resolution))
+  attempt(resolution, () => applyListeners(properties, source, resolution))
   const ignored = new Set<string>()
   for (const { name, value, where, origin } of properties.values()) {
     const set = (setting: string) => {
@@ -124,9 +128,9 @@ export function applyKafkaProperties(given: ReadonlyArray<KafkaProperty>, source
       origins.set(name, origin)
     }
     const isEmpty = value.trim() === ""
-    if (isEmpty && NEVER_EMPTY.has(name)) settling.problems.push(`${where} is empty: give it a value, or remove it.`)
+    if (isEmpty && NEVER_EMPTY.has(name)) resolution.problems.push(`${where} is empty: give it a value, or remove it.`)
     if (LISTENER_KEYS.includes(name) || (isEmpty && !keepsEmptyValue(name))) continue
-    attempt(settling, () => {
+    attempt(resolution, () => {
       if (name === "log.dirs" || name === "log.dir") {
         if (value.includes(","))
           throw usage(`${where} lists several directories, but a node has only one data directory. Keep one.`)
@@ -140,7 +144,7 @@ export function applyKafkaProperties(given: ReadonlyArray<KafkaProperty>, source
     })
   }
   if (ignored.size > 0) {
-    settling.warnings.push(
+    resolution.warnings.push(
       `These properties in ${source} have no effect in chronik-effect: ${[...ignored].join(", ")}.`
     )
   }

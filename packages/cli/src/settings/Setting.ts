@@ -43,12 +43,12 @@ export interface Setting extends Flag {
   readonly show: (values: NodeConfigValues) => string
 }
 
-const wrong = (where: string, text: string, expected: string) =>
+const invalidValue = (where: string, text: string, expected: string) =>
   usage(`${where} must be ${expected}, but is "${text}".`)
 
 export function readInt(text: string, where: string, min: number, max: number, what: string): number {
   const value = /^[+-]?\d{1,15}$/.test(text.trim()) ? Number(text) : Number.NaN
-  if (!(value >= min && value <= max)) throw wrong(where, text, `${what} (an integer from ${min} to ${max})`)
+  if (!(value >= min && value <= max)) throw invalidValue(where, text, `${what} (an integer from ${min} to ${max})`)
   return value
 }
 
@@ -64,7 +64,7 @@ export function readSwitch(text: string, where: string): boolean {
   const word = text.trim().toLowerCase()
   if (["true", "1", "yes", "on"].includes(word)) return true
   if (["false", "0", "no", "off", ""].includes(word)) return false
-  throw wrong(where, text, "true or false")
+  throw invalidValue(where, text, "true or false")
 }
 
 const readText = (text: string, where: string, what: string): string => {
@@ -77,7 +77,11 @@ export function readAddress(text: string, where: string): Advertised {
   const match = /^(?:\[([0-9a-fA-F:.%]+)\]|([^\s:/[\]]+))(?::(\d{1,5}))?$/.exec(text.trim())
   const host = match?.[1] ?? match?.[2]
   if (host === undefined) {
-    throw wrong(where, text, "a host name or an IP address with an optional port, such as broker.example.com:9092")
+    throw invalidValue(
+      where,
+      text,
+      "a host name or an IP address with an optional port, such as broker.example.com:9092"
+    )
   }
   return match?.[3] === undefined
     ? { host }
@@ -90,7 +94,7 @@ export function readPeers(text: string, where: string): ReadonlyArray<PeerSettin
     const match = /^\s*(\d{1,10})@(.+)$/.exec(one)
     const address = match === null ? undefined : readAddress(match[2]!, where)
     if (match === null || address?.port === undefined) {
-      throw wrong(where, one, "a node id and that node's peer address, such as 1@host.example.com:9093")
+      throw invalidValue(where, one, "a node id and that node's peer address, such as 1@host.example.com:9093")
     }
     return {
       node: readInt(match[1]!, `The node id of ${where}`, 0, 2_147_483_647, "a node id"),
@@ -107,7 +111,7 @@ export function readPeers(text: string, where: string): ReadonlyArray<PeerSettin
 function readUrl(text: string, where: string): string {
   const url = URL.parse(text.trim())
   if (url === null || !/^https?:$/.test(url.protocol) || url.search !== "" || url.hash !== "") {
-    throw wrong(
+    throw invalidValue(
       where,
       text.replace(/^(\w+:\/\/)?.*@/s, "$1(hidden)@").replace(/\?.*/s, "?(hidden)"),
       "an http:// or https:// URL without a query, such as http://127.0.0.1:4318"
@@ -120,7 +124,7 @@ function readUrl(text: string, where: string): string {
  * Clears the default listener and Kafka's listener configs from lower-precedence sources, because `--listener` replaces
  * them.
  */
-function oneAddressNoMore(draft: Draft): void {
+function clearOtherListeners(draft: Draft): void {
   delete draft.kafkaPort
   delete draft.advertised
   draft.broker.delete("listeners")
@@ -163,7 +167,7 @@ export const SETTINGS: ReadonlyArray<Setting> = [
     show: ({ listeners }) => (listeners ?? []).map(listenerText).join(","),
     read: (text, where, draft) => {
       draft.listeners = readListeners(text, where)
-      oneAddressNoMore(draft)
+      clearOtherListeners(draft)
     }
   },
   {

@@ -16,17 +16,17 @@ import { applyBrokerSetting, brokerNameOfVariable, isKafkaName, isSecret } from 
 import { given, injectedNames, readFile, type SourceInput } from "./Environment.ts"
 import { applyKafkaCluster, MEMBERSHIP_KEYS } from "./KafkaCluster.ts"
 import { applyImageDefaults, mountedProperties, warnOfKafkaEnv, withKafkaEnv } from "./KafkaEnv.ts"
-import { checkListeners, resolveOpenValues } from "./ListenerChecks.ts"
+import { checkListeners, resolveNonSecretValues } from "./ListenerChecks.ts"
 import { applyOtelVariables } from "./OtelVariables.ts"
 import { checkPeers, peerHostOf, secretsOf } from "./PeerChecks.ts"
 import { areProperties } from "./Properties.ts"
+import { attempt, newResolution, type Resolution, throwProblems } from "./Resolution.ts"
 import { applyKafkaProperties, type KafkaProperty, propertiesOfFile } from "./ServerProperties.ts"
 import { readSwitch, SETTINGS, type Setting, settingByName, variableOf } from "./Setting.ts"
-import { attempt, newSettling, type Settling, throwProblems } from "./Settling.ts"
 
 export type { SourceInput }
 
-export interface Settled {
+export interface ResolvedSettings {
   readonly values: NodeConfigValues
   /** Warnings that do not fail the start, such as a variable that looks like a typo. */
   readonly warnings: ReadonlyArray<string>
@@ -43,24 +43,24 @@ const BROKER_VARIABLE_PREFIX = "CHRONIK_BROKER_"
 const OTHER_VARIABLES = ["CHRONIK_CONFIG", "CHRONIK_KAFKA_ENV", "CHRONIK_BOOTSTRAP_SERVER", "CHRONIK_ADMIN"]
 
 /** Combines all sources. Throws a `CliFailure` that lists all rejected broker configs. */
-export function settle(input: SourceInput): Settled {
-  const settling = newSettling(input.env, (file) => readFile(file, input))
-  applySources(input, settling)
-  resolveOpenValues(settling)
-  const { clusterSecretFile, previousClusterSecretFile, adminHost, adminPort, adminKeyFile, ...settled } =
-    settling.draft
-  if (settled.dataDir !== undefined) settled.dataDir = atHome(settled.dataDir, input.env)
-  const secret = secretsOf(settling.draft, (file) => readFile(atHome(file, input.env), input, "cluster secret"))
-  const admin = adminOf(settling.draft, (file) => readFile(atHome(file, input.env), input, "admin key"))
-  const values = { ...defaultNodeConfig, ...settled, ...secret, ...(admin === undefined ? {} : { admin }) }
-  Object.assign(values, peerHostOf(values, settling.draft), adminBesideListeners(values))
-  attempt(settling, () => void settling.warnings.push(...checkPeers(values)))
-  checkListeners(values, settling)
-  throwProblems(settling)
-  return { values, warnings: settling.warnings, origins: settling.origins }
+export function resolveSettings(input: SourceInput): ResolvedSettings {
+  const resolution = newResolution(input.env, (file) => readFile(file, input))
+  applySources(input, resolution)
+  resolveNonSecretValues(resolution)
+  const { clusterSecretFile, previousClusterSecretFile, adminHost, adminPort, adminKeyFile, ...resolved } =
+    resolution.draft
+  if (resolved.dataDir !== undefined) resolved.dataDir = expandHome(resolved.dataDir, input.env)
+  const secret = secretsOf(resolution.draft, (file) => readFile(expandHome(file, input.env), input, "cluster secret"))
+  const admin = adminOf(resolution.draft, (file) => readFile(expandHome(file, input.env), input, "admin key"))
+  const values = { ...defaultNodeConfig, ...resolved, ...secret, ...(admin === undefined ? {} : { admin }) }
+  Object.assign(values, peerHostOf(values, resolution.draft), adminBesideListeners(values))
+  attempt(resolution, () => void resolution.warnings.push(...checkPeers(values)))
+  checkListeners(values, resolution)
+  throwProblems(resolution)
+  return { values, warnings: resolution.warnings, origins: resolution.origins }
 }
 
-function applySources(input: SourceInput, settling: Settling): void {
+function applySources(input: SourceInput, resolution: Resolution): void {
   const { flags, env } = input
   const kafkaEnv = readSwitch(
     flags.get("kafka-env")?.[0] ?? env.CHRONIK_KAFKA_ENV ?? "",
@@ -68,72 +68,72 @@ function applySources(input: SourceInput, settling: Settling): void {
   )
   const path =
     flags.get("config")?.[0] ?? given(env, "CHRONIK_CONFIG") ?? (kafkaEnv ? mountedProperties(input) : undefined)
-  const file = path === undefined ? [] : applyFile(path, readFile(atHome(path, env), input), settling)
-  const properties = kafkaEnv ? withKafkaEnv(file, input, settling) : file
+  const file = path === undefined ? [] : applyFile(path, readFile(expandHome(path, env), input), resolution)
+  const properties = kafkaEnv ? withKafkaEnv(file, input, resolution) : file
   const source = [...(file.length > 0 ? [path] : []), ...(kafkaEnv ? ["the environment"] : [])].join(" and ")
   applyKafkaProperties(
     properties.filter(({ name }) => !MEMBERSHIP_KEYS.has(name)),
     source,
-    settling
+    resolution
   )
-  applyEnvironment(env, settling)
-  applyFlags(flags, settling)
-  applyKafkaCluster(properties, settling)
-  applyOtelVariables(env, settling)
-  if (kafkaEnv) applyImageDefaults(input, settling)
-  else warnOfKafkaEnv(input, settling)
+  applyEnvironment(env, resolution)
+  applyFlags(flags, resolution)
+  applyKafkaCluster(properties, resolution)
+  applyOtelVariables(env, resolution)
+  if (kafkaEnv) applyImageDefaults(input, resolution)
+  else warnOfKafkaEnv(input, resolution)
 }
 
 /** Expands `~/data`. A shell does not expand it after "=" or in a file, and a directory named "~" is never intended. */
-const atHome = (path: string, env: SourceInput["env"]): string => {
+const expandHome = (path: string, env: SourceInput["env"]): string => {
   const home = env.HOME ?? env.USERPROFILE
   return home !== undefined && /^~(?=$|[/\\])/.test(path) ? home + path.slice(1) : path
 }
 
-function applySetting(setting: Setting, text: string, where: string, origin: string, settling: Settling): void {
-  setting.read(text, where, settling.draft)
-  settling.origins.set(setting.name, origin)
+function applySetting(setting: Setting, text: string, where: string, origin: string, resolution: Resolution): void {
+  setting.read(text, where, resolution.draft)
+  resolution.origins.set(setting.name, origin)
 }
 
-function applyBroker(name: string, text: string, where: string, origin: string, settling: Settling): void {
-  const { draft, origins } = settling
+function applyBroker(name: string, text: string, where: string, origin: string, resolution: Resolution): void {
+  const { draft, origins } = resolution
   if (origin === "--set" && isSecret(name)) {
     throw usage(`--set would expose ${name} to every user of this host. Put it in the --config file instead.`)
   }
-  attempt(settling, () => applyBrokerSetting(name, text, where, draft.broker))
+  attempt(resolution, () => applyBrokerSetting(name, text, where, draft.broker))
   if (name === "listeners") {
     delete draft.listeners
     // Drop a port from a lower-precedence source. A port from the same source is a conflict, which is reported at the
     // end.
     if (!(origin === "--set" && origins.get("kafka-port") === "--kafka-port")) delete draft.kafkaPort
   }
-  settling.origins.set(name, origin)
+  resolution.origins.set(name, origin)
 }
 
-function applyFlags(flags: SourceInput["flags"], settling: Settling): void {
-  refuseTwoModes((name) => flags.get(name)?.[0] === "true", "The flags --ephemeral and --unsafe-no-fsync")
+function applyFlags(flags: SourceInput["flags"], resolution: Resolution): void {
+  rejectTwoModes((name) => flags.get(name)?.[0] === "true", "The flags --ephemeral and --unsafe-no-fsync")
   for (const setting of SETTINGS) {
     const texts = flags.get(setting.name)
     const text = setting.repeated === true ? texts?.join(",") : texts?.[0]
-    if (text !== undefined) applySetting(setting, text, `--${setting.name}`, `--${setting.name}`, settling)
+    if (text !== undefined) applySetting(setting, text, `--${setting.name}`, `--${setting.name}`, resolution)
   }
   for (const pair of flags.get("set") ?? []) {
     const equals = pair.indexOf("=")
     if (equals <= 0) {
       throw usage(`--set must have the form name=value, such as log.retention.ms=3600000, but is "${pair}".`)
     }
-    applyBroker(pair.slice(0, equals).trim(), pair.slice(equals + 1), "--set", "--set", settling)
+    applyBroker(pair.slice(0, equals).trim(), pair.slice(equals + 1), "--set", "--set", resolution)
   }
 }
 
-function applyEnvironment(env: SourceInput["env"], settling: Settling): void {
+function applyEnvironment(env: SourceInput["env"], resolution: Resolution): void {
   const isOn = (name: string) => /^(true|1|yes|on)$/i.test(env[variableOf(name)] ?? "")
-  refuseTwoModes(isOn, "The variables CHRONIK_EPHEMERAL and CHRONIK_UNSAFE_NO_FSYNC")
+  rejectTwoModes(isOn, "The variables CHRONIK_EPHEMERAL and CHRONIK_UNSAFE_NO_FSYNC")
   const injected = injectedNames(env)
   for (const setting of SETTINGS) {
     const name = variableOf(setting.name)
     const text = injected.has(name) ? undefined : given(env, name)
-    if (text !== undefined) applySetting(setting, text, `The variable ${name}`, name, settling)
+    if (text !== undefined) applySetting(setting, text, `The variable ${name}`, name, resolution)
   }
   const known = [...SETTINGS.map((setting) => variableOf(setting.name)), ...OTHER_VARIABLES]
   for (const name of Object.keys(env)) {
@@ -141,26 +141,26 @@ function applyEnvironment(env: SourceInput["env"], settling: Settling): void {
     const text = given(env, name)
     if (text === undefined) continue
     if (name.startsWith(BROKER_VARIABLE_PREFIX)) {
-      applyBroker(brokerNameOfVariable(name, BROKER_VARIABLE_PREFIX), text, `The variable ${name}`, name, settling)
+      applyBroker(brokerNameOfVariable(name, BROKER_VARIABLE_PREFIX), text, `The variable ${name}`, name, resolution)
       continue
     }
     // Only a warning, because other programs may use variables with the same prefix.
     const meant = nearest(name, known)
     if (meant !== undefined) {
-      settling.warnings.push(`The variable ${name} is unknown and is ignored. Did you mean ${meant}?`)
+      resolution.warnings.push(`The variable ${name} is unknown and is ignored. Did you mean ${meant}?`)
     }
   }
 }
 
 /** Applies a TOML file. The properties of a `server.properties` are returned instead, to be merged with `KAFKA_*` variables. */
-function applyFile(path: string, text: string, settling: Settling): ReadonlyArray<KafkaProperty> {
+function applyFile(path: string, text: string, resolution: Resolution): ReadonlyArray<KafkaProperty> {
   const table = path.endsWith(".properties") || areProperties(text, isKafkaName) ? undefined : parseFile(path, text)
   if (table === undefined) return propertiesOfFile(path, text)
-  refuseTwoModes((name) => table[name] === true, `The keys "ephemeral" and "unsafe-no-fsync" of ${path}`)
+  rejectTwoModes((name) => table[name] === true, `The keys "ephemeral" and "unsafe-no-fsync" of ${path}`)
   for (const [key, value] of Object.entries(table)) {
     if (key === BROKER_TABLE && isTable(value)) {
       for (const [name, leaf] of flatten(value, "")) {
-        applyBroker(name, scalar(leaf, path, `${BROKER_TABLE}.${name}`), `In ${path}`, path, settling)
+        applyBroker(name, scalar(leaf, path, `${BROKER_TABLE}.${name}`), `In ${path}`, path, resolution)
       }
       continue
     }
@@ -172,7 +172,7 @@ function applyFile(path: string, text: string, settling: Settling): ReadonlyArra
           `"${key}"${lineOf(text, key)}.${didYouMean(key, known)}${nearest(key, known) === undefined ? ` Known keys: ${known.join(", ")}. Kafka's broker configs go in the [${BROKER_TABLE}] table.` : ""}`
       )
     }
-    applySetting(setting, scalar(value, path, key), `"${key}" in ${path}${lineOf(text, key)}`, path, settling)
+    applySetting(setting, scalar(value, path, key), `"${key}" in ${path}${lineOf(text, key)}`, path, resolution)
   }
   return []
 }
@@ -217,7 +217,7 @@ function lineOf(text: string, key: string): string {
   return index < 0 ? "" : ` (line ${index + 1})`
 }
 
-function refuseTwoModes(isOn: (name: string) => boolean, who: string): void {
+function rejectTwoModes(isOn: (name: string) => boolean, who: string): void {
   if (isOn("ephemeral") && isOn("unsafe-no-fsync")) {
     throw usage(
       `${who} are mutually exclusive: the first keeps nothing on disk, and the second writes to disk without fsync.`

@@ -89,8 +89,8 @@ describe("with promises", () => {
   })
 
   it("reports a call that an older node lacks, and a port that is not an admin port", async () => {
-    const answers = ['{"_tag":"UnknownCall","message":"There is no call."}', "<html>"]
-    const old = http.createServer((_, response) => response.writeHead(404).end(answers.shift()))
+    const responses = ['{"_tag":"UnknownCall","message":"There is no call."}', "<html>"]
+    const old = http.createServer((_, response) => response.writeHead(404).end(responses.shift()))
     await new Promise<void>((listening) => old.listen(0, "127.0.0.1", listening))
     const client = connectAdmin({ address: `127.0.0.1:${(old.address() as AddressInfo).port}` })
     await expect(client.fibers()).rejects.toMatchObject({ _tag: "Unsupported" })

@@ -12,7 +12,7 @@ type CallOf<Name extends keyof AdminApi> = Extract<Contract, { readonly _tag: Ca
 
 type Asked<Name extends keyof AdminApi> =
   Parameters<AdminApi[Name]> extends [] ? void : NonNullable<Parameters<AdminApi[Name]>[0]>
-type Answer<Name extends keyof AdminApi> =
+type Response<Name extends keyof AdminApi> =
   ReturnType<AdminApi[Name]> extends Promise<infer A>
     ? A
     : ReturnType<AdminApi[Name]> extends AsyncIterable<infer A>
@@ -23,7 +23,7 @@ type Success<R> = R extends Rpc.Any ? (Rpc.Success<R> extends Stream<infer A, in
 type Same<A, B> = [A] extends [B] ? ([B] extends [A] ? true : false) : false
 
 type Differs<Name extends keyof AdminApi> =
-  Same<Answer<Name>, Success<CallOf<Name>>> extends true
+  Same<Response<Name>, Success<CallOf<Name>>> extends true
     ? Same<Asked<Name>, Rpc.Payload<CallOf<Name>>> extends true
       ? never
       : Name

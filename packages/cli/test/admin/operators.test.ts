@@ -8,7 +8,7 @@ import { DevCluster } from "../../../../test/support/DevCluster.ts"
 import { type AclAsked, type AdminErrorTag, connectAdmin } from "../../src/admin/promises.ts"
 import { startBroker } from "../../src/testing.ts"
 
-const refused = (call: Promise<unknown>, _tag: AdminErrorTag, words: string) =>
+const rejected = (call: Promise<unknown>, _tag: AdminErrorTag, words: string) =>
   expect(call).rejects.toMatchObject({ _tag, message: expect.stringContaining(words) })
 
 it("grants and revokes a user's password and permissions", async () => {
@@ -34,10 +34,10 @@ it("grants and revokes a user's password and permissions", async () => {
   expect(await admin.acls({ principal: "User:bob" })).toEqual([])
   await admin.deleteUser({ user: "alice" })
   await expect(seen()).rejects.toThrow("Authentication failed")
-  await refused(admin.deleteUser({ user: "alice" }), "NotFound", "no such user")
-  await refused(admin.setPassword({ user: "alice", password: "" }), "InvalidInput", "is empty")
-  await refused(admin.setPassword({ user: "alice ", password: "x" }), "InvalidInput", "not a valid user name")
-  await refused(admin.createAcls({ acls: [{ ...allow, principal: "alice" }] }), "InvalidInput", "alice")
+  await rejected(admin.deleteUser({ user: "alice" }), "NotFound", "no such user")
+  await rejected(admin.setPassword({ user: "alice", password: "" }), "InvalidInput", "is empty")
+  await rejected(admin.setPassword({ user: "alice ", password: "x" }), "InvalidInput", "not a valid user name")
+  await rejected(admin.createAcls({ acls: [{ ...allow, principal: "alice" }] }), "InvalidInput", "alice")
 })
 
 it("shows transactions, and aborts only one that hangs", async () => {
@@ -62,12 +62,12 @@ it("shows transactions, and aborts only one that hangs", async () => {
   const hanging = await admin.hangingTransactions({ olderThanMs: 0 })
   const place = { topic: "booked", partition: 0, offset: 0 }
   expect(hanging).toMatchObject([place])
-  await refused(admin.abortTransaction({ ...place, offset: 1 }), "InvalidInput", "is not hanging")
+  await rejected(admin.abortTransaction({ ...place, offset: 1 }), "InvalidInput", "is not hanging")
   await admin.abortTransaction(hanging[0]!)
   expect(await fetchOne(peer, topic, { isolationLevel: 1 })).toMatchObject({ lastStableOffset: 1 })
-  await refused(admin.abortTransaction(place), "NotFound", "No open transaction")
-  await refused(admin.abortTransaction({ ...place, topic: "none" }), "NotFound", "none")
-  await refused(admin.transaction({ transactionalId: "nobody" }), "NotFound", "nobody")
+  await rejected(admin.abortTransaction(place), "NotFound", "No open transaction")
+  await rejected(admin.abortTransaction({ ...place, topic: "none" }), "NotFound", "none")
+  await rejected(admin.transaction({ transactionalId: "nobody" }), "NotFound", "nobody")
 })
 
 it("changes a cluster's controller, replicas and members", { timeout: 120_000 }, async () => {
@@ -78,17 +78,17 @@ it("changes a cluster's controller, replicas and members", { timeout: 120_000 },
   const node = (await admin.quorum()).leader === 1 ? 2 : 1
   // Another voter may win the election, so the request is repeated.
   await soon(() => admin.transferLeadership({ node }).then(() => admin.quorum())).toMatchObject({ leader: node })
-  await refused(admin.transferLeadership({ node: 9 }), "InvalidInput", "9")
+  await rejected(admin.transferLeadership({ node: 9 }), "InvalidInput", "9")
   const topic = "orders"
   await admin.createTopic({ topic, partitions: 1, replicationFactor: 1 })
-  await refused(admin.setReplicationFactor({ topic, replicationFactor: 4 }), "InvalidInput", "cannot have 4")
-  await refused(admin.setReplicationFactor({ topic, replicationFactor: 0 }), "InvalidInput", "cannot have 0")
-  expect(await admin.setReplicationFactor({ topic, replicationFactor: 3 })).toEqual({ moves: 1, refused: [] })
+  await rejected(admin.setReplicationFactor({ topic, replicationFactor: 4 }), "InvalidInput", "cannot have 4")
+  await rejected(admin.setReplicationFactor({ topic, replicationFactor: 0 }), "InvalidInput", "cannot have 0")
+  expect(await admin.setReplicationFactor({ topic, replicationFactor: 3 })).toEqual({ moves: 1, rejected: [] })
   await soon(async () => (await admin.topic({ topic })).partitions[0]!.inSync).toHaveLength(3)
-  expect(await admin.spreadReplicas()).toMatchObject({ refused: [] })
+  expect(await admin.spreadReplicas()).toMatchObject({ rejected: [] })
   await admin.addNode({ node: 3, observer: true })
   await soon(() => admin.quorum()).toMatchObject({ observers: [3] })
-  await refused(admin.removeNode({ node: 3 }), "InvalidInput", "fewerReplicas")
+  await rejected(admin.removeNode({ node: 3 }), "InvalidInput", "fewerReplicas")
   await admin.removeNode({ node: 3, fewerReplicas: true })
   await soon(async () => (await admin.cluster()).nodes).toHaveLength(2)
 })

@@ -72,9 +72,9 @@ describe("parse", () => {
     [["serve", "extra"], 'Unexpected argument "extra"'],
     [["topic", "create"], "Missing argument <topic>"],
     [["topic", "crate"], 'Did you mean "create"?']
-  ])("%j is rejected with a message", (argv, sentence) => {
+  ])("%j is rejected with a message", (argv, message) => {
     const error = failure(argv)
-    expect(error.message).toContain(sentence)
+    expect(error.message).toContain(message)
     expect(error.exitCode).toBe(EXIT_USAGE)
   })
 

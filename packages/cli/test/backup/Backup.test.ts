@@ -78,7 +78,7 @@ const contentOf = (broker: Broker, topic: string, partition = 0) =>
         topic,
         partition,
         start,
-        yield* Admin.readableEnd(client, topic, partition)
+        yield* Admin.lastStableOffset(client, topic, partition)
       )
       const text = (bytes: Uint8Array | null) => (bytes === null ? null : Buffer.from(bytes).toString("latin1"))
       return records.map(({ timestamp, key, value, headers }) => ({

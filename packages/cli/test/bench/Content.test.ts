@@ -3,7 +3,7 @@ import { recordsOf } from "@chronik-effect/server/client/kafka/Fetch.ts"
 import fc from "fast-check"
 import { describe, expect, it } from "vitest"
 import { parse } from "../../src/args/Command.ts"
-import { BatchSource, inspect, type Seen, VALUE_BYTES_MIN } from "../../src/bench/Content.ts"
+import { BatchSource, inspect, type RecordHeader, VALUE_BYTES_MIN } from "../../src/bench/Content.ts"
 import { type Plan, readPlan } from "../../src/bench/Plan.ts"
 import { ROOT } from "../../src/Commands.ts"
 
@@ -14,9 +14,9 @@ const readAll = (batch: Uint8Array) => {
   expect(RecordBatch.sizeInBytes(batch, 0)).toBe(batch.length)
   const reader = recordsOf(batch, 0)
   if (!("next" in reader)) throw reader
-  const records: Array<Seen & { key: string | null }> = []
+  const records: Array<RecordHeader & { key: string | null }> = []
   while (reader.next()) {
-    const seen: Seen = { tag: 0, lane: 0, sequence: 0, intact: false }
+    const seen: RecordHeader = { tag: 0, lane: 0, sequence: 0, intact: false }
     expect(inspect(reader.bytes, reader.valueStart, reader.valueStart + reader.valueLength, seen)).toBe(true)
     const key = reader.key()
     records.push({ ...seen, key: key === null ? null : Buffer.from(key).toString() })
@@ -59,7 +59,7 @@ describe("BatchSource", () => {
       fc.property(fc.nat(valueLength * 8 - 1), (bit) => {
         const value = batch.slice(valueStart, valueStart + valueLength)
         value[bit >> 3] = value[bit >> 3]! ^ (1 << (bit & 7))
-        const seen: Seen = { tag: 0, lane: 0, sequence: 0, intact: true }
+        const seen: RecordHeader = { tag: 0, lane: 0, sequence: 0, intact: true }
         inspect(value, 0, value.length, seen)
         return !seen.intact
       }),
@@ -97,7 +97,7 @@ describe("readPlan", () => {
     [["--idempotent", "--acks", "1"], "--idempotent requires --acks all"],
     [["--duration", "0"], "seconds from 0.1"],
     [["--compression", "lz5"], 'Did you mean "lz4"?']
-  ])("%j is rejected", (flags, sentence) => {
-    expect(() => planOf(...flags)).toThrow(sentence)
+  ])("%j is rejected", (flags, message) => {
+    expect(() => planOf(...flags)).toThrow(message)
   })
 })

@@ -52,7 +52,7 @@ describe("Ledger", () => {
     for (const borrowed of [false, true]) {
       const ledger = read(tenConfirmed(borrowed), ALL)
       ledger.readBack(0, TAG + 1, 0, 0, true)
-      ledger.alien()
+      ledger.countForeign()
       expect(ledger.findings()).toMatchObject({ foreign: 2, ok: borrowed })
     }
   })

@@ -113,9 +113,9 @@ it.each<[string, Cheat, string, number]>([
     "has an invalid CRC",
     1
   ]
-])("detects a broker %s", async (_name, cheat, sentence, exitCode) => {
+])("detects a broker %s", async (_name, cheat, message, exitCode) => {
   await using broker = await startCheat(cheat)
   const { code, text } = await bench(broker)
-  expect(text).toContain(sentence)
+  expect(text).toContain(message)
   expect(code).toBe(exitCode)
 })

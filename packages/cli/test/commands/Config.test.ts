@@ -53,9 +53,9 @@ describe("config", () => {
     [["alter", "topic", "t", "--set", "retention.ms=soon"], "INVALID_CONFIG"],
     [["alter", "topic", "t", "--set", "no.such.key=1"], "INVALID_CONFIG"]
   ])("rejects %j", async (words, problem) => {
-    const refused = await commandLine("config", ...words, ...at)
-    expect(refused.code).not.toBe(0)
-    expect(refused.stdout).toBe("")
-    expect(refused.stderr).toContain(problem)
+    const rejected = await commandLine("config", ...words, ...at)
+    expect(rejected.code).not.toBe(0)
+    expect(rejected.stdout).toBe("")
+    expect(rejected.stderr).toContain(problem)
   })
 })

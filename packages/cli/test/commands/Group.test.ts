@@ -121,9 +121,9 @@ describe("group reset", () => {
     [["--to-datetime", "noon"], "--to-datetime must be an ISO 8601 time"],
     [["--to-latest", "--topic", "moved:x"], 'but is "moved:x"']
   ])("rejects %j", async (flags, problem) => {
-    const refused = await commandLine("group", "reset", "g", ...flags, ...at)
-    expect(refused.code).not.toBe(0)
-    expect(refused.stderr).toContain(problem)
+    const rejected = await commandLine("group", "reset", "g", ...flags, ...at)
+    expect(rejected.code).not.toBe(0)
+    expect(rejected.stderr).toContain(problem)
   })
 })
 

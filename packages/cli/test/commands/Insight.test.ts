@@ -34,9 +34,9 @@ describe("trace", () => {
     [["--last", "--slowest"], 2, "Use only one of"],
     [["--since", "soon"], 2, "--since"],
     [["--admin-key-file", "/nowhere"], 2, "Cannot read the admin key"]
-  ])("rejects %j", async (flags, exit, sentence) => {
+  ])("rejects %j", async (flags, exit, message) => {
     const { code, stderr } = await commandLine("trace", ...flags, ...at)
-    expect({ code, stderr }).toEqual({ code: exit, stderr: expect.stringContaining(sentence) })
+    expect({ code, stderr }).toEqual({ code: exit, stderr: expect.stringContaining(message) })
   })
 
   it("reports an unreachable admin port", async () => {

@@ -6,7 +6,7 @@ import { afterAll, beforeAll, describe, expect, it, vi } from "vitest"
 import { LAUNCHER } from "../../../../test/support/Launcher.ts"
 import { CliFailure } from "../../src/CliFailure.ts"
 import { startOf } from "../../src/commands/ConsumeStart.ts"
-import { type InputForm, Lines, recordOfLine } from "../../src/commands/RecordInput.ts"
+import { type InputFormat, Lines, recordOfLine } from "../../src/commands/RecordInput.ts"
 import { type Broker, startBroker } from "../../src/testing.ts"
 import { commandLine } from "./CommandLine.ts"
 
@@ -146,7 +146,7 @@ describe("produce --json --file", () => {
 })
 
 describe("a line as a record", () => {
-  const form: InputForm = { json: false, keySeparator: Buffer.from(":"), key: null, headers: [], tombstones: true }
+  const form: InputFormat = { json: false, keySeparator: Buffer.from(":"), key: null, headers: [], tombstones: true }
   const read = (line: string) => {
     const { key, value } = recordOfLine(Buffer.from(line), form, "Line 1")
     return [key, value].map((bytes) => (bytes === null || bytes === undefined ? null : Buffer.from(bytes).toString()))

@@ -38,9 +38,9 @@ const LEADERLESS = { partitionIndex: 1, leaderId: -1, replicaNodes: [2], isrNode
 /** Starts the cluster. `changed` may return a response to replace the usual one. */
 async function startCluster(changed: (asked: Asked, usual: object) => object | undefined = () => undefined) {
   const broker = await startFakeBroker(OFFERED, (asked) => {
-    const usual = answers(broker.port)[asked.apiKey] ?? {}
-    const answer = changed(asked, usual) ?? usual
-    if (!asked.socket.destroyed) asked.reply(answer)
+    const usual = responds(broker.port)[asked.apiKey] ?? {}
+    const response = changed(asked, usual) ?? usual
+    if (!asked.socket.destroyed) asked.reply(response)
   })
   const bootstrap = `127.0.0.1:${broker.port}`
   return {
@@ -50,7 +50,7 @@ async function startCluster(changed: (asked: Asked, usual: object) => object | u
   }
 }
 
-const answers = (port: number): Record<number, object> => {
+const responds = (port: number): Record<number, object> => {
   const here = { nodeId: 1, host: "127.0.0.1", port }
   const committed = [0, 1].map((partitionIndex) => ({ partitionIndex, committedOffset: 3 }))
   return {

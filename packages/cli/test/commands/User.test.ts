@@ -47,8 +47,8 @@ describe("user", () => {
     const unknown = await commandLine("topic", "list", ...at)
     expect(unknown).toMatchObject({ code: 1, stderr: expect.stringContaining("If so, pass --user") })
     passwordFile("wrong", "guessed")
-    const refused = await commandLine("topic", "list", ...as("admin", "wrong"))
-    expect(refused).toMatchObject({
+    const rejected = await commandLine("topic", "list", ...as("admin", "wrong"))
+    expect(rejected).toMatchObject({
       code: 1,
       stderr: expect.stringMatching(/Authentication with the broker \S+ failed/)
     })

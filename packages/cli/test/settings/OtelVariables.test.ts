@@ -1,8 +1,8 @@
 import { expect, it } from "vitest"
-import { settle } from "../../src/settings/Sources.ts"
+import { resolveSettings } from "../../src/settings/Sources.ts"
 
 const settled = (env: Record<string, string>, url?: string) =>
-  settle({ flags: new Map(url === undefined ? [] : [["otlp-url", [url]]]), env, readFile: () => "" })
+  resolveSettings({ flags: new Map(url === undefined ? [] : [["otlp-url", [url]]]), env, readFile: () => "" })
 
 const ENDPOINT = { OTEL_EXPORTER_OTLP_ENDPOINT: "http://collector:4318/base/" }
 

@@ -1,10 +1,10 @@
 import { expect, it } from "vitest"
 import { checkPeers } from "../../src/settings/PeerChecks.ts"
-import { settle } from "../../src/settings/Sources.ts"
+import { resolveSettings } from "../../src/settings/Sources.ts"
 
 const FILES: Readonly<Record<string, string>> = { long: "0123456789abcdef\n", short: "x" }
 const settled = (flags: Record<string, string>, set: ReadonlyArray<string> = []) =>
-  settle({
+  resolveSettings({
     flags: new Map([
       ...Object.entries({ peer: "1@127.0.0.1:9093", ...flags }).map(([name, text]) => [name, [text]] as const),
       ["set", set]

@@ -1,10 +1,10 @@
-/** `settle` with variables, flags and files that exist only in memory. Tests only. */
-import { type Settled, settle } from "../../src/settings/Sources.ts"
+/** `resolveSettings` with variables, flags and files that exist only in memory. Tests only. */
+import { type ResolvedSettings, resolveSettings } from "../../src/settings/Sources.ts"
 
 type Texts = Readonly<Record<string, string>>
 
-export const settledWith = (env: Texts, files: Texts = {}, flags: Texts = { "kafka-env": "true" }): Settled =>
-  settle({
+export const settledWith = (env: Texts, files: Texts = {}, flags: Texts = { "kafka-env": "true" }): ResolvedSettings =>
+  resolveSettings({
     flags: new Map(Object.entries(flags).map(([name, value]) => [name, [value]])),
     env,
     readFile: (path) => {

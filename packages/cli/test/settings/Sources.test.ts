@@ -3,7 +3,7 @@ import { defaultNodeConfig } from "@chronik-effect/server/config/NodeConfig.ts"
 import * as Result from "effect/Result"
 import { describe, expect, it } from "vitest"
 import { CliFailure, EXIT_USAGE } from "../../src/CliFailure.ts"
-import { type SourceInput, settle } from "../../src/settings/Sources.ts"
+import { resolveSettings, type SourceInput } from "../../src/settings/Sources.ts"
 
 interface Given {
   readonly flags?: Record<string, string | ReadonlyArray<string>>
@@ -25,10 +25,10 @@ const input = ({ flags = {}, env = {}, file }: Given): SourceInput => ({
   }
 })
 
-const values = (given: Given) => settle(input(given)).values
-const sentence = (given: Given): string => {
+const values = (given: Given) => resolveSettings(input(given)).values
+const message = (given: Given): string => {
   try {
-    settle(input(given))
+    resolveSettings(input(given))
   } catch (error) {
     if (!(error instanceof CliFailure)) throw error
     expect(error.exitCode).toBe(EXIT_USAGE)
@@ -71,14 +71,14 @@ describe("precedence", () => {
 
   it("also reads the file name from the variable", () => {
     expect(
-      settle({ flags: new Map(), env: { CHRONIK_CONFIG: "x" }, readFile: () => "node-id = 7" }).values.nodeId
+      resolveSettings({ flags: new Map(), env: { CHRONIK_CONFIG: "x" }, readFile: () => "node-id = 7" }).values.nodeId
     ).toBe(7)
   })
 })
 
 describe("user input", () => {
   const file = (content: string | Uint8Array, path = "server.properties") =>
-    settle({ flags: new Map([["config", [path]]]), env: {}, readFile: () => content })
+    resolveSettings({ flags: new Map([["config", [path]]]), env: {}, readFile: () => content })
   const inBroker = (name: string, text: string) => values({ flags: { set: [`${name}=${text}`] } }).broker.get(name)
 
   it.each([
@@ -91,8 +91,8 @@ describe("user input", () => {
   ])("%s = %s", (name, text, plain) => expect(inBroker(name, text)).toBe(plain))
 
   it("rejects an amount with the wrong kind of unit, and quotes it", () => {
-    expect(sentence({ flags: { set: ["log.segment.bytes=7d"] } })).toContain("7d")
-    expect(sentence({ flags: { set: ["num.partitions=2k"] } })).toContain("2k")
+    expect(message({ flags: { set: ["log.segment.bytes=7d"] } })).toContain("7d")
+    expect(message({ flags: { set: ["num.partitions=2k"] } })).toContain("2k")
   })
 
   it("expands ~ to the home directory in every source", () => {
@@ -115,7 +115,7 @@ describe("user input", () => {
       [`${service}_PORT_9092_TCP_ADDR`]: "198.51.100.7"
     })
     for (const service of ["CHRONIK", "CHRONIK_KAFKA", "CHRONIK_BROKER", "CHRONIK_BROKER_METRICS"]) {
-      expect(settle(input({ env: of(service) }))).toMatchObject({ values: defaultNodeConfig, warnings: [] })
+      expect(resolveSettings(input({ env: of(service) }))).toMatchObject({ values: defaultNodeConfig, warnings: [] })
     }
     expect(values({ env: { ...of("CHRONIK_KAFKA"), CHRONIK_KAFKA_PORT: "19092" } }).kafkaPort).toBe(19_092)
   })
@@ -275,11 +275,11 @@ describe("each problem is reported in one message", () => {
     ["a secret for all to see", { flags: { set: ["sasl.jaas.config=x"] } }, "Put it in the --config file"],
     ["a pair that is none", { flags: { set: ["log.retention.ms"] } }, "the form name=value"]
   ])("%s", (_name, given, expected) => {
-    expect(sentence(given)).toContain(expected)
+    expect(message(given)).toContain(expected)
   })
 
   it("warns of a variable that looks like a typo, and ignores others", () => {
-    const { warnings } = settle(
+    const { warnings } = resolveSettings(
       input({ env: { CHRONIK_KAFKA_PROT: "1", CHRONIK_SERVICE_HOST: "10.0.0.1", PATH: "x" } })
     )
     expect(warnings).toEqual([
@@ -290,8 +290,8 @@ describe("each problem is reported in one message", () => {
 
 describe("the admin port", () => {
   const admin = (flags: Record<string, string>, key = "sesame\n") =>
-    settle({ ...input({ flags }), readFile: () => key }).values.admin
-  const refusal = (flags: Record<string, string>, key?: string) => {
+    resolveSettings({ ...input({ flags }), readFile: () => key }).values.admin
+  const rejection = (flags: Record<string, string>, key?: string) => {
     try {
       return JSON.stringify(admin(flags, key))
     } catch (error) {
@@ -303,18 +303,18 @@ describe("the admin port", () => {
     expect(admin({})).toBeUndefined()
     expect(admin({ "admin-port": "0" })).toEqual({ host: "127.0.0.1", port: 0, exactly: true })
     expect(admin({ "admin-port": "off" })).toBe("off")
-    expect(refusal({ "admin-port": "99999" })).toMatch(/admin-port.*off or a port/)
+    expect(rejection({ "admin-port": "99999" })).toMatch(/admin-port.*off or a port/)
   })
 
   it("needs a token if other hosts can reach it", () => {
-    expect(refusal({ "admin-host": "0.0.0.0" })).toContain("--admin-key-file")
+    expect(rejection({ "admin-host": "0.0.0.0" })).toContain("--admin-key-file")
     const key = new TextEncoder().encode("sesame")
     expect(admin({ "admin-host": "0.0.0.0", "admin-key-file": "key" })).toMatchObject({ port: 9094, key })
   })
 
   it.each(["\n", "two words", "two\nlines", "schlüssel"])("rejects %j as a token, without showing it", (text) => {
-    const sentence = refusal({ "admin-key-file": "key" }, text)
-    expect(sentence).toContain("must be one line")
-    if (text !== "\n") expect(sentence).not.toContain(text)
+    const message = rejection({ "admin-key-file": "key" }, text)
+    expect(message).toContain("must be one line")
+    if (text !== "\n") expect(message).not.toContain(text)
   })
 })

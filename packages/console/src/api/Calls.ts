@@ -31,11 +31,11 @@ export class CallError extends Error {
 
 const KEY = "chronik-admin-key"
 
-export const giveKey = (key: string): void => sessionStorage.setItem(KEY, key)
+export const storeKey = (key: string): void => sessionStorage.setItem(KEY, key)
 
-const GONE = "This node is not responding. It may be down or paused. The page retries automatically."
+const NOT_RESPONDING = "This node is not responding. It may be down or paused. The page retries automatically."
 
-async function ask(tag: Tag, payload: unknown, signal: AbortSignal | undefined): Promise<Response> {
+async function post(tag: Tag, payload: unknown, signal: AbortSignal | undefined): Promise<Response> {
   const key = sessionStorage.getItem(KEY)
   let response: Response
   try {
@@ -47,14 +47,14 @@ async function ask(tag: Tag, payload: unknown, signal: AbortSignal | undefined):
     })
   } catch (error) {
     if (signal?.aborted === true) throw error
-    throw new CallError("Gone", GONE)
+    throw new CallError("Gone", NOT_RESPONDING)
   }
   if (response.ok) return response
   const text = await response.text()
-  throw refusalOf(response.status, text)
+  throw rejectionOf(response.status, text)
 }
 
-function refusalOf(status: number, text: string): CallError {
+function rejectionOf(status: number, text: string): CallError {
   try {
     const { _tag, message } = JSON.parse(text) as { readonly _tag: string; readonly message: string }
     return new CallError(_tag, message)
@@ -69,7 +69,7 @@ export async function call<T extends CallTag>(
   payload: Payload<T>,
   signal?: AbortSignal | undefined
 ): Promise<Success<T>> {
-  const response = await ask(tag, payload, signal)
+  const response = await post(tag, payload, signal)
   return (await response.json()) as Success<T>
 }
 
@@ -80,10 +80,10 @@ export async function call<T extends CallTag>(
 export async function follow<T extends StreamTag>(
   tag: T,
   payload: Payload<T>,
-  take: (items: ReadonlyArray<Item<T>>) => void,
+  onItems: (items: ReadonlyArray<Item<T>>) => void,
   signal: AbortSignal
 ): Promise<void> {
-  const response = await ask(tag, payload, signal)
+  const response = await post(tag, payload, signal)
   const reader = response.body!.pipeThrough(new TextDecoderStream()).getReader()
   let rest = ""
   try {
@@ -93,11 +93,11 @@ export async function follow<T extends StreamTag>(
       const lines = (rest + value).split("\n")
       rest = lines.pop()!
       const { items, failed } = parseLines(lines)
-      if (items.length > 0) take(items as ReadonlyArray<Item<T>>)
+      if (items.length > 0) onItems(items as ReadonlyArray<Item<T>>)
       if (failed !== undefined) throw new CallError(failed._tag, failed.message)
     }
   } catch (error) {
     if (signal.aborted) return
-    throw error instanceof CallError ? error : new CallError("Gone", GONE)
+    throw error instanceof CallError ? error : new CallError("Gone", NOT_RESPONDING)
   }
 }

@@ -11,7 +11,7 @@ import {
   type Success
 } from "./Calls.ts"
 
-export interface Answer<A> {
+export interface CallState<A> {
   /** The last result. It is kept while the next call is pending, and if that call fails. */
   readonly value: A | undefined
   readonly error: CallError | undefined
@@ -26,7 +26,7 @@ export const errorOf = (error: unknown): CallError =>
 /**
  * Makes the call at once, whenever the payload changes, and every `everyMs`. Polling pauses while the page is hidden.
  */
-export function useCall<T extends CallTag>(tag: T, payload: Payload<T>, everyMs?: number): Answer<Success<T>> {
+export function useCall<T extends CallTag>(tag: T, payload: Payload<T>, everyMs?: number): CallState<Success<T>> {
   const [state, setState] = useState<{ value?: Success<T>; error?: CallError }>({})
   const [round, setRound] = useState(0)
   const text = JSON.stringify(payload)
@@ -96,12 +96,12 @@ export function useStream<T extends StreamTag>(
       if (waiting.current.length > keep) waiting.current = waiting.current.slice(-keep)
       frame ??= window.setTimeout(draw, 50)
     }
-    const over = (error: CallError | undefined) => {
+    const finish = (error: CallError | undefined) => {
       if (!ended.signal.aborted) setFollowed((before) => ({ ...before, state: "ended", error }))
     }
     follow(tag, payload, take, ended.signal).then(
-      () => over(undefined),
-      (error: unknown) => over(errorOf(error))
+      () => finish(undefined),
+      (error: unknown) => finish(errorOf(error))
     )
     return () => {
       ended.abort()
@@ -112,15 +112,15 @@ export function useStream<T extends StreamTag>(
 }
 
 /** Runs a user action, and tracks whether it is in progress and its error. */
-export function useOrder(): {
+export function useAction(): {
   readonly busy: boolean
   readonly error: CallError | undefined
-  readonly run: (order: () => Promise<void>) => void
+  readonly run: (action: () => Promise<void>) => void
 } {
   const [state, setState] = useState<{ busy: boolean; error: CallError | undefined }>({ busy: false, error: undefined })
-  const run = useCallback((order: () => Promise<void>) => {
+  const run = useCallback((action: () => Promise<void>) => {
     setState({ busy: true, error: undefined })
-    order().then(
+    action().then(
       () => setState({ busy: false, error: undefined }),
       (error: unknown) => setState({ busy: false, error: errorOf(error) })
     )

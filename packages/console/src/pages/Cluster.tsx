@@ -1,11 +1,11 @@
 /** The cluster overview page: health, nodes, throughput and recent events. */
 import type { Success } from "../api/Calls.ts"
 import { useCall, useStream } from "../api/Hooks.ts"
-import { hrefOf } from "../Place.ts"
-import { NodeOrders } from "../parts/NodeOrders.tsx"
+import { clock, count, plural } from "../Format.ts"
+import { NodeActions } from "../parts/NodeActions.tsx"
 import { Empty, Problem, Waiting } from "../parts/Notes.tsx"
-import { Pulse } from "../parts/Pulse.tsx"
-import { clock, count, many } from "../Words.ts"
+import { Throughput } from "../parts/Throughput.tsx"
+import { hrefOf } from "../Route.ts"
 
 const EVERY_MS = 2_000
 const EVENTS = 100
@@ -17,15 +17,15 @@ function stateOf(view: ClusterView): readonly [well: boolean, text: string] {
   const { healthy, nodes, partitions, problems = [], trouble, troubleLeftOut } = view
   const leaderless = trouble.filter(({ leader }) => leader === -1).length
   const rejecting = trouble.filter(({ rejectsWrites }) => rejectsWrites).length
-  const sick = problems.find(({ kind }) => kind !== "down")
-  const gone = nodes.filter(({ alive }) => !alive)
-  if (leaderless > 0) return [false, `${many(leaderless, "partition has", "partitions have")} no leader`]
-  if (rejecting > 0) return [false, `${many(rejecting, "partition rejects", "partitions reject")} writes`]
-  if (sick !== undefined) return [false, `Node ${sick.node} has a problem: ${sick.kind}`]
-  if (gone.length > 0)
-    return [false, `${gone.map(({ node }) => `Node ${node}`).join(", ")} ${gone.length === 1 ? "is" : "are"} down`]
+  const problem = problems.find(({ kind }) => kind !== "down")
+  const down = nodes.filter(({ alive }) => !alive)
+  if (leaderless > 0) return [false, `${plural(leaderless, "partition has", "partitions have")} no leader`]
+  if (rejecting > 0) return [false, `${plural(rejecting, "partition rejects", "partitions reject")} writes`]
+  if (problem !== undefined) return [false, `Node ${problem.node} has a problem: ${problem.kind}`]
+  if (down.length > 0)
+    return [false, `${down.map(({ node }) => `Node ${node}`).join(", ")} ${down.length === 1 ? "is" : "are"} down`]
   const behind = trouble.length + troubleLeftOut
-  if (behind > 0) return [false, `${many(behind, "partition is", "partitions are")} under-replicated`]
+  if (behind > 0) return [false, `${plural(behind, "partition is", "partitions are")} under-replicated`]
   if (healthy === false) return [false, "The cluster is electing leaders"]
   return [true, partitions === 0 ? "Ready for the first topic" : "All partitions are online and in sync"]
 }
@@ -35,18 +35,18 @@ export function ClusterPage() {
   const status = useCall("Status", undefined, EVERY_MS)
   const dev = useCall("DevNodes", undefined, EVERY_MS)
   if (value === undefined) return error === undefined ? <Waiting /> : <Problem error={error} />
-  const [isWell, text] = stateOf(value)
+  const [isHealthy, text] = stateOf(value)
   return (
     <>
       <header>
-        <h1 class={isWell ? "state well" : "state"}>{text}</h1>
+        <h1 class={isHealthy ? "state well" : "state"}>{text}</h1>
         <p class="soft">
-          {many(value.nodes.length, "node")}, {many(value.topics, "topic")}, {many(value.partitions, "partition")};{" "}
-          {value.controller === -1 ? "no controller" : `node ${value.controller} is the controller`}
+          {plural(value.nodes.length, "node")}, {plural(value.topics, "topic")}, {plural(value.partitions, "partition")}
+          ; {value.controller === -1 ? "no controller" : `node ${value.controller} is the controller`}
         </p>
       </header>
       <Problem error={error} />
-      <Pulse />
+      <Throughput />
       <section>
         <h2>Nodes</h2>
         <div class="wide">
@@ -72,7 +72,7 @@ export function ClusterPage() {
                   <td class="number">{count(node.replicas)}</td>
                   <td>{node.rack ?? "–"}</td>
                   <td class="actions">
-                    <NodeOrders
+                    <NodeActions
                       node={node.node}
                       status={status.value}
                       state={dev.value?.find((one) => one.node === node.node)?.state}
@@ -86,8 +86,8 @@ export function ClusterPage() {
         </div>
       </section>
       <NodeProblems view={value} />
-      {value.trouble.length > 0 && <Trouble view={value} />}
-      <Happened />
+      {value.trouble.length > 0 && <UnhealthyPartitions view={value} />}
+      <RecentEvents />
     </>
   )
 }
@@ -108,13 +108,13 @@ function NodeProblems({ view: { problems = [] } }: { readonly view: ClusterView 
         ))}
       </ul>
       {problems.length > TROUBLE_SHOWN && (
-        <p class="soft">{many(problems.length - TROUBLE_SHOWN, "other")} not shown.</p>
+        <p class="soft">{plural(problems.length - TROUBLE_SHOWN, "other")} not shown.</p>
       )}
     </section>
   )
 }
 
-function Trouble({ view: { trouble, troubleLeftOut } }: { readonly view: ClusterView }) {
+function UnhealthyPartitions({ view: { trouble, troubleLeftOut } }: { readonly view: ClusterView }) {
   const more = trouble.length - Math.min(trouble.length, TROUBLE_SHOWN) + troubleLeftOut
   return (
     <section>
@@ -145,14 +145,14 @@ function Trouble({ view: { trouble, troubleLeftOut } }: { readonly view: Cluster
           </tbody>
         </table>
       </div>
-      {more > 0 && <p class="soft">{many(more, "other")} not shown.</p>}
+      {more > 0 && <p class="soft">{plural(more, "other")} not shown.</p>}
     </section>
   )
 }
 
 const EVERYTHING = { last: EVENTS }
 
-function Happened() {
+function RecentEvents() {
   const { items, error } = useStream("Events", EVERYTHING, EVENTS)
   return (
     <section>

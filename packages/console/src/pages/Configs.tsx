@@ -1,7 +1,7 @@
 /** The configs page: the effective value and the source of each config, and a dialog to change it. */
 import { useState } from "preact/hooks"
 import { call, type Success } from "../api/Calls.ts"
-import { useCall, useOrder } from "../api/Hooks.ts"
+import { useAction, useCall } from "../api/Hooks.ts"
 import { Dialog } from "../parts/Dialog.tsx"
 import { Bar, Choice, Field, Search } from "../parts/Fields.tsx"
 import { Empty, Problem, Waiting } from "../parts/Notes.tsx"
@@ -107,7 +107,7 @@ interface EditProps extends TableProps {
 
 function Edit({ kind, name, config, onDone, onClose }: EditProps) {
   const [value, setValue] = useState(config.value ?? "")
-  const { busy, error, run } = useOrder()
+  const { busy, error, run } = useAction()
   const alter = (change: { set?: Record<string, string>; reset?: ReadonlyArray<string> }) =>
     run(async () => {
       await call("AlterConfigs", { kind, name, ...change })

@@ -2,9 +2,9 @@
 import { useState } from "preact/hooks"
 import type { Success } from "../api/Calls.ts"
 import { useCall } from "../api/Hooks.ts"
+import { count, plural, span } from "../Format.ts"
 import { Bar, Search } from "../parts/Fields.tsx"
 import { Empty, Problem, Waiting } from "../parts/Notes.tsx"
-import { count, many, span } from "../Words.ts"
 
 const EVERY_MS = 1_000
 const SHOWN = 300
@@ -43,9 +43,9 @@ function Parts({ view: { parts, fibers } }: { readonly view: View }) {
           <h2>
             {part}
             <small>
-              {many(all, "fiber")}
-              {mailbox > 0 && `, ${many(mailbox, "message")} waiting`}
-              {restarts > 0 && `, ${many(restarts, "restart")}`}
+              {plural(all, "fiber")}
+              {mailbox > 0 && `, ${plural(mailbox, "message")} waiting`}
+              {restarts > 0 && `, ${plural(restarts, "restart")}`}
             </small>
           </h2>
           <Branch fibers={fibers.filter((fiber) => fiber.part === part)} />
@@ -91,8 +91,8 @@ function Line({ fiber }: { readonly fiber: Fiber }) {
         {status === "waiting" && waitsFor !== null ? `waiting for ${waitsFor}` : status}
         <small> {span(sinceMs)}</small>
       </span>
-      {mailbox !== null && mailbox > 0 && <span>{many(mailbox, "message")}</span>}
-      {restarts > 0 && <span class="warn">{many(restarts, "restart")}</span>}
+      {mailbox !== null && mailbox > 0 && <span>{plural(mailbox, "message")}</span>}
+      {restarts > 0 && <span class="warn">{plural(restarts, "restart")}</span>}
       {lastFailure !== null && (
         <details>
           <summary>failed {span(lastFailure.agoMs)} ago</summary>

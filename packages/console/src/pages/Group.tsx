@@ -1,12 +1,12 @@
 /** The page of one consumer group: its lag over time, its offsets and its members. */
 import { useState } from "preact/hooks"
 import { call, type Success } from "../api/Calls.ts"
-import { useCall, useOrder } from "../api/Hooks.ts"
-import { goTo, hrefOf } from "../Place.ts"
+import { useAction, useCall } from "../api/Hooks.ts"
+import { count, plural } from "../Format.ts"
 import { Chart, useHistory } from "../parts/Chart.tsx"
 import { Dialog } from "../parts/Dialog.tsx"
 import { Empty, Problem, Waiting } from "../parts/Notes.tsx"
-import { count, many } from "../Words.ts"
+import { goTo, hrefOf } from "../Route.ts"
 import { ResetGroup } from "./ResetGroup.tsx"
 
 const EVERY_MS = 2_000
@@ -28,7 +28,7 @@ export function GroupPage({ group }: { readonly group: string }) {
           </p>
           <h1 class="code">{group}</h1>
           <p class="soft">
-            {value.state}, {many(value.members.length, "member")}
+            {value.state}, {plural(value.members.length, "member")}
             {value.assignor === "" ? "" : `, assigned by ${value.assignor}`}
           </p>
         </div>
@@ -43,7 +43,7 @@ export function GroupPage({ group }: { readonly group: string }) {
       </header>
       <Problem error={error} />
       <section>
-        <h2>{lag === 0 ? "No lag" : `Lag: ${many(lag, "record")}`}</h2>
+        <h2>{lag === 0 ? "No lag" : `Lag: ${plural(lag, "record")}`}</h2>
         <Chart points={points} label="Lag over time" text={count} />
       </section>
       <Positions view={value} />
@@ -132,7 +132,7 @@ function Members({ view: { members } }: { readonly view: GroupView }) {
 }
 
 function DeleteGroup({ group, onClose }: { readonly group: string; readonly onClose: () => void }) {
-  const { busy, error, run } = useOrder()
+  const { busy, error, run } = useAction()
   const remove = () =>
     run(async () => {
       await call("DeleteGroup", { group })

@@ -1,10 +1,10 @@
 /** The groups page: all consumer groups, with their lag. */
 import { useMemo, useState } from "preact/hooks"
 import { useCall } from "../api/Hooks.ts"
-import { hrefOf } from "../Place.ts"
+import { count, plural } from "../Format.ts"
 import { Bar, Search } from "../parts/Fields.tsx"
 import { Empty, Problem, Waiting } from "../parts/Notes.tsx"
-import { count, many } from "../Words.ts"
+import { hrefOf } from "../Route.ts"
 import { More, STEP } from "./Topics.tsx"
 
 const EVERY_MS = 5_000
@@ -25,7 +25,7 @@ export function GroupsPage() {
       </header>
       <Bar>
         <Search label="Search groups" value={search} onValue={setSearch} />
-        {value !== undefined && <span class="soft">{many(value.groups.length + value.leftOut, "group")}</span>}
+        {value !== undefined && <span class="soft">{plural(value.groups.length + value.leftOut, "group")}</span>}
       </Bar>
       <Problem error={error} />
       {value === undefined && error === undefined && <Waiting />}

@@ -1,7 +1,7 @@
 /** The dialog for producing a record. It stays open for the next record. */
 import { useState } from "preact/hooks"
 import { call } from "../api/Calls.ts"
-import { useOrder } from "../api/Hooks.ts"
+import { useAction } from "../api/Hooks.ts"
 import { Dialog } from "../parts/Dialog.tsx"
 import { Field } from "../parts/Fields.tsx"
 
@@ -29,7 +29,7 @@ export function Produce({ topic, partitions, onClose }: Props) {
   const [partition, setPartition] = useState("")
   const [isNull, setNull] = useState(false)
   const [done, setDone] = useState("")
-  const { busy, error, run } = useOrder()
+  const { busy, error, run } = useAction()
   const send = () =>
     run(async () => {
       setDone("")

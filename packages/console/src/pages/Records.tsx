@@ -6,9 +6,9 @@
 import { useMemo, useState } from "preact/hooks"
 import type { Item, Payload } from "../api/Calls.ts"
 import { useStream } from "../api/Hooks.ts"
+import { bytes, clock, plural } from "../Format.ts"
 import { Bar, Choice, Search } from "../parts/Fields.tsx"
 import { Empty, Problem } from "../parts/Notes.tsx"
-import { bytes, clock, many } from "../Words.ts"
 
 const KEPT = 500
 /** Per partition in live mode: the number of earlier records to show, and the number to scan when searching. */
@@ -19,18 +19,18 @@ const VALUE_BYTES_MAX = 64 * 1024
 const PREVIEW = 400
 
 type RecordItem = Item<"Records">
-type Begin = "live" | "beginning" | "hour" | "day"
+type StartPosition = "live" | "beginning" | "hour" | "day"
 
 const AGO_MS = { hour: 3_600_000, day: 86_400_000 }
 
-const BEGINS = [
+const START_POSITIONS = [
   ["live", "Newest, live"],
   ["beginning", "From the beginning"],
   ["hour", "From an hour ago"],
   ["day", "From a day ago"]
 ] as const
 
-function payloadOf(topic: string, begin: Begin, search: string, partition: string): Payload<"Records"> {
+function payloadOf(topic: string, begin: StartPosition, search: string, partition: string): Payload<"Records"> {
   const common = {
     topic,
     valueBytesMax: VALUE_BYTES_MAX,
@@ -42,7 +42,7 @@ function payloadOf(topic: string, begin: Begin, search: string, partition: strin
 }
 
 export function Records({ topic, partitions }: { readonly topic: string; readonly partitions: number }) {
-  const [begin, setBegin] = useState<Begin>("live")
+  const [begin, setBegin] = useState<StartPosition>("live")
   const [search, setSearch] = useState("")
   const [partition, setPartition] = useState("")
   const payload = useMemo(() => payloadOf(topic, begin, search, partition), [topic, begin, search, partition])
@@ -57,15 +57,15 @@ export function Records({ topic, partitions }: { readonly topic: string; readonl
     <>
       <Bar>
         <Search label="Search keys, values and headers" value={search} onValue={setSearch} />
-        <Choice label="Start position" value={begin} options={BEGINS} onValue={setBegin} />
+        <Choice label="Start position" value={begin} options={START_POSITIONS} onValue={setBegin} />
         {partitions > 1 && <Choice label="Partition" value={partition} options={choices} onValue={setPartition} />}
         <span class="soft" role="status">
-          {begin === "live" && state === "open" ? <span class="live">live</span> : many(items.length, "record")}
+          {begin === "live" && state === "open" ? <span class="live">live</span> : plural(items.length, "record")}
         </span>
       </Bar>
       <Problem error={error} />
       {shown.length === 0 ? (
-        <Nothing search={search} isOpen={state === "open"} isLive={begin === "live"} />
+        <NoRecords search={search} isOpen={state === "open"} isLive={begin === "live"} />
       ) : (
         <ol class="records">
           {shown.map((record) => (
@@ -80,7 +80,7 @@ export function Records({ topic, partitions }: { readonly topic: string; readonl
   )
 }
 
-function Nothing({
+function NoRecords({
   search,
   isOpen,
   isLive
@@ -115,13 +115,13 @@ function Row({ record }: { readonly record: RecordItem }) {
           {isBinary ? `binary, ${bytes(record.valueBytes)}` : textOf(record, "value").slice(0, PREVIEW)}
         </span>
       </button>
-      {isOpen && <Whole record={record} />}
+      {isOpen && <RecordDetails record={record} />}
     </li>
   )
 }
 
 /** Pretty-prints JSON, and leaves other text unchanged. */
-const laidOut = (text: string): string => {
+const prettyPrinted = (text: string): string => {
   if (!/^\s*[[{]/.test(text)) return text
   try {
     return JSON.stringify(JSON.parse(text), undefined, 2)
@@ -133,9 +133,9 @@ const laidOut = (text: string): string => {
 /** Pretty-printing would round numbers that are too large for JavaScript. */
 const hasLargeNumbers = (text: string): boolean => /\d{16}/.test(text)
 
-function Whole({ record }: { readonly record: RecordItem }) {
+function RecordDetails({ record }: { readonly record: RecordItem }) {
   const value = textOf(record, "value")
-  const isCut = record.value !== null && record.valueBytes > VALUE_BYTES_MAX
+  const isTruncated = record.value !== null && record.valueBytes > VALUE_BYTES_MAX
   return (
     <div class="whole">
       <dl>
@@ -150,11 +150,11 @@ function Whole({ record }: { readonly record: RecordItem }) {
           </div>
         ))}
       </dl>
-      <pre>{hasLargeNumbers(value) ? value : laidOut(value)}</pre>
+      <pre>{hasLargeNumbers(value) ? value : prettyPrinted(value)}</pre>
       <p class="soft">
         {bytes(record.valueBytes)}
         {record.base64 === undefined ? "" : `; ${record.base64.join(" and ")} shown in base64`}
-        {isCut ? `; only the first ${bytes(VALUE_BYTES_MAX)} are shown` : ""}
+        {isTruncated ? `; only the first ${bytes(VALUE_BYTES_MAX)} are shown` : ""}
       </p>
     </div>
   )

@@ -1,10 +1,10 @@
 /** The requests page: traces of the slowest, failed or most recent requests, as waterfalls. */
 import { useState } from "preact/hooks"
 import { useCall, useStream } from "../api/Hooks.ts"
+import { bytes, clock, span } from "../Format.ts"
 import { Bar, Choice } from "../parts/Fields.tsx"
 import { Empty, Problem, Waiting } from "../parts/Notes.tsx"
 import { lengthOfTrace, Strip, type Trace, Waterfall } from "../parts/Waterfall.tsx"
-import { bytes, clock, span } from "../Words.ts"
 
 const EVERY_MS = 5_000
 const SHOWN = 50
@@ -45,7 +45,7 @@ export function RequestsPage() {
         <Choice label="Show" value={order} options={ORDERS} onValue={setOrder} />
         <Choice label="API" value={api} options={API_CHOICES} onValue={setApi} />
       </Bar>
-      {order === "live" ? <Live only={only} /> : <Asked order={order} only={only} />}
+      {order === "live" ? <Live only={only} /> : <PolledTraces order={order} only={only} />}
     </>
   )
 }
@@ -54,7 +54,7 @@ interface Only {
   readonly only: { readonly api?: string }
 }
 
-function Asked({ order, only }: Only & { readonly order: Exclude<Order, "live"> }) {
+function PolledTraces({ order, only }: Only & { readonly order: Exclude<Order, "live"> }) {
   const { value, error } = useCall("Traces", { order, ...only, limit: SHOWN }, EVERY_MS)
   return (
     <>
@@ -96,7 +96,7 @@ function Traces({ traces, isFailed }: { readonly traces: ReadonlyArray<Trace>; r
               <Strip trace={trace} whole={whole} />
               <span class={trace.error === null ? "cause" : "cause bad"}>{trace.error ?? trace.cause}</span>
             </button>
-            {isOpen && <Whole trace={trace} />}
+            {isOpen && <TraceDetails trace={trace} />}
           </li>
         )
       })}
@@ -104,7 +104,7 @@ function Traces({ traces, isFailed }: { readonly traces: ReadonlyArray<Trace>; r
   )
 }
 
-function Whole({ trace }: { readonly trace: Trace }) {
+function TraceDetails({ trace }: { readonly trace: Trace }) {
   const where =
     trace.topic === null ? undefined : `${trace.topic}${trace.partition === null ? "" : `-${trace.partition}`}`
   const facts = [

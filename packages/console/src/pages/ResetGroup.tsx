@@ -1,11 +1,11 @@
 /** The dialog for resetting a group's offsets, with a preview of the result. */
 import { useState } from "preact/hooks"
 import { call, type Payload, type Success } from "../api/Calls.ts"
-import { useCall, useOrder } from "../api/Hooks.ts"
+import { useAction, useCall } from "../api/Hooks.ts"
+import { count, plural } from "../Format.ts"
 import { Dialog } from "../parts/Dialog.tsx"
 import { Choice, Field } from "../parts/Fields.tsx"
 import { Problem } from "../parts/Notes.tsx"
-import { count, many } from "../Words.ts"
 
 interface Props {
   readonly view: Success<"Group">
@@ -37,12 +37,12 @@ export function ResetGroup({ view, onDone, onClose }: Props) {
   const [kind, setKind] = useState<Kind>("earliest")
   const [detail, setDetail] = useState("")
   const [done, setDone] = useState("")
-  const { busy, error, run } = useOrder()
+  const { busy, error, run } = useAction()
   const to = toOf(kind, detail)
   const reset = () =>
     run(async () => {
       const moved = await call("ResetGroup", { group, to: to! })
-      setDone(`${many(moved.length, "partition")} reset.`)
+      setDone(`${plural(moved.length, "partition")} reset.`)
       onDone()
     })
   const choose = (next: Kind) => {
@@ -61,7 +61,7 @@ export function ResetGroup({ view, onDone, onClose }: Props) {
     >
       {members.length > 0 && (
         <p class="warn">
-          The group has {many(members.length, "member")}. Stop them first: their next commit would undo the reset.
+          The group has {plural(members.length, "member")}. Stop them first: their next commit would undo the reset.
         </p>
       )}
       <div class="pair">
@@ -100,7 +100,7 @@ function Preview({ group, to }: { readonly group: string; readonly to: To }) {
           ))}
         </tbody>
       </table>
-      {value.length > SHOWN && <p class="soft">and {many(value.length - SHOWN, "other partition")}</p>}
+      {value.length > SHOWN && <p class="soft">and {plural(value.length - SHOWN, "other partition")}</p>}
     </div>
   )
 }

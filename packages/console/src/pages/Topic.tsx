@@ -1,12 +1,12 @@
 /** The page of one topic: its records, partitions and configs. */
 import { useState } from "preact/hooks"
 import { call, type Success } from "../api/Calls.ts"
-import { useCall, useOrder } from "../api/Hooks.ts"
-import { goTo, hrefOf } from "../Place.ts"
+import { useAction, useCall } from "../api/Hooks.ts"
+import { count, plural } from "../Format.ts"
 import { Dialog } from "../parts/Dialog.tsx"
 import { Field } from "../parts/Fields.tsx"
 import { Problem, Waiting } from "../parts/Notes.tsx"
-import { count, many } from "../Words.ts"
+import { goTo, hrefOf } from "../Route.ts"
 import { ConfigTable } from "./Configs.tsx"
 import { Produce } from "./Produce.tsx"
 import { Records } from "./Records.tsx"
@@ -32,7 +32,7 @@ export function TopicPage({ topic, tab = "records" }: { readonly topic: string; 
           </p>
           <h1 class="code">{topic}</h1>
           <p class="soft">
-            {many(value.partitions.length, "partition")}, up to {many(recordsOf(value), "record")}
+            {plural(value.partitions.length, "partition")}, up to {plural(recordsOf(value), "record")}
           </p>
         </div>
         <div class="buttons">
@@ -110,7 +110,7 @@ function Partitions({ view: { topic, partitions } }: { readonly view: TopicView 
 
 function DeleteTopic({ topic, onClose }: { readonly topic: string; readonly onClose: () => void }) {
   const [typed, setTyped] = useState("")
-  const { busy, error, run } = useOrder()
+  const { busy, error, run } = useAction()
   const remove = () =>
     run(async () => {
       await call("DeleteTopic", { topic })

@@ -1,12 +1,12 @@
 /** The topics page: a searchable list of topics, and a dialog to create one. */
 import { useState } from "preact/hooks"
 import { call, type Payload } from "../api/Calls.ts"
-import { useCall, useOrder } from "../api/Hooks.ts"
-import { goTo, hrefOf } from "../Place.ts"
+import { useAction, useCall } from "../api/Hooks.ts"
+import { bytes, count, plural } from "../Format.ts"
 import { Dialog } from "../parts/Dialog.tsx"
 import { Bar, Field, Search } from "../parts/Fields.tsx"
 import { Empty, Problem, Waiting } from "../parts/Notes.tsx"
-import { bytes, count, many } from "../Words.ts"
+import { goTo, hrefOf } from "../Route.ts"
 
 const EVERY_MS = 5_000
 export const STEP = 200
@@ -14,19 +14,19 @@ export const STEP = 200
 export function TopicsPage() {
   const [search, setSearch] = useState("")
   const [limit, setLimit] = useState(STEP)
-  const [isMaking, setMaking] = useState(false)
+  const [isCreating, setCreating] = useState(false)
   const { value, error } = useCall("Topics", { search, limit }, EVERY_MS)
   return (
     <>
       <header class="line">
         <h1>Topics</h1>
-        <button type="button" class="main" onClick={() => setMaking(true)}>
+        <button type="button" class="main" onClick={() => setCreating(true)}>
           New topic
         </button>
       </header>
       <Bar>
         <Search label="Search topics" value={search} onValue={setSearch} />
-        {value !== undefined && <span class="soft">{many(value.topics.length + value.leftOut, "topic")}</span>}
+        {value !== undefined && <span class="soft">{plural(value.topics.length + value.leftOut, "topic")}</span>}
       </Bar>
       <Problem error={error} />
       {value === undefined && error === undefined && <Waiting />}
@@ -68,7 +68,7 @@ export function TopicsPage() {
         </div>
       )}
       {value !== undefined && value.leftOut > 0 && <More leftOut={value.leftOut} onMore={() => setLimit(limit * 5)} />}
-      {isMaking && <NewTopic onClose={() => setMaking(false)} />}
+      {isCreating && <NewTopic onClose={() => setCreating(false)} />}
     </>
   )
 }
@@ -105,8 +105,8 @@ function NewTopic({ onClose }: { readonly onClose: () => void }) {
   const [partitions, setPartitions] = useState("")
   const [replicas, setReplicas] = useState("")
   const [configs, setConfigs] = useState("")
-  const { busy, error, run } = useOrder()
-  const make = () =>
+  const { busy, error, run } = useAction()
+  const create = () =>
     run(async () => {
       const payload: Payload<"CreateTopic"> = {
         topic,
@@ -124,7 +124,7 @@ function NewTopic({ onClose }: { readonly onClose: () => void }) {
       busy={busy}
       error={error}
       ready={topic !== ""}
-      onAction={make}
+      onAction={create}
       onClose={onClose}
     >
       <Field label="Name" value={topic} onValue={setTopic} isFirst />

@@ -1,7 +1,7 @@
 /** Components for the loading, empty and error states of a page, and the admin key form. */
 import type { ComponentChildren } from "preact"
 import { useState } from "preact/hooks"
-import { type CallError, giveKey } from "../api/Calls.ts"
+import { type CallError, storeKey } from "../api/Calls.ts"
 
 export function Problem({ error }: { readonly error: CallError | undefined }) {
   if (error === undefined) return null
@@ -24,7 +24,7 @@ export function KeyForm({ message, onKey }: KeyFormProps) {
   const [key, setKey] = useState("")
   const enter = (event: Event) => {
     event.preventDefault()
-    giveKey(key.trim())
+    storeKey(key.trim())
     onKey()
   }
   return (

@@ -64,7 +64,7 @@ export const Cluster = Rpc.make("Cluster", {
   error: AdminError
 })
 
-const Refused = Schema.Array(Schema.Struct({ topic: Schema.String, partition: Schema.Int, reason: Schema.String }))
+const Rejected = Schema.Array(Schema.Struct({ topic: Schema.String, partition: Schema.Int, reason: Schema.String }))
 
 /**
  * Reassigns partitions to these replicas; the first is the preferred leader. Returns the rejected partitions, with
@@ -78,14 +78,14 @@ export const Reassign = Rpc.make("Reassign", {
     /** Null cancels the reassignment in progress. */
     replicas: Schema.NullOr(Schema.Array(Schema.Int))
   },
-  success: Refused,
+  success: Rejected,
   error: AdminError
 })
 
 /**
  * Elects the preferred (first) replica of each partition as its leader. Returns the partitions for which that failed.
  */
-export const ElectPreferred = Rpc.make("ElectPreferred", { success: Refused, error: AdminError })
+export const ElectPreferred = Rpc.make("ElectPreferred", { success: Rejected, error: AdminError })
 
 /** Unregisters a node that will not return. Fails if the node is up or still has replicas. */
 export const ForgetNode = Rpc.make("ForgetNode", { payload: { node: Schema.Int }, error: AdminError })
@@ -114,7 +114,7 @@ export const RemoveNode = Rpc.make("RemoveNode", {
 /** Asks a voter to become the controller. */
 export const TransferLeadership = Rpc.make("TransferLeadership", { payload: { node: Schema.Int }, error: AdminError })
 
-const Spreading = Schema.Struct({ moves: Schema.Int, refused: Refused })
+const Spreading = Schema.Struct({ moves: Schema.Int, refused: Rejected })
 
 /** Balances the replicas across the nodes. */
 export const SpreadReplicas = Rpc.make("SpreadReplicas", { success: Spreading, error: AdminError })

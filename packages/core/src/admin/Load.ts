@@ -6,7 +6,7 @@
  */
 import type { Metric } from "./NodeRpcs.ts"
 
-export interface Look {
+export interface MetricsSnapshot {
   readonly atMs: number
   readonly metrics: ReadonlyArray<Metric>
 }
@@ -44,10 +44,11 @@ export interface Load {
   readonly memoryBytes: number
 }
 
-const samplesOf = ({ metrics }: Look, name: string): ReadonlyArray<Sample> =>
+const samplesOf = ({ metrics }: MetricsSnapshot, name: string): ReadonlyArray<Sample> =>
   metrics.find((metric) => metric.name === name)?.samples ?? []
 
-const sumOf = (look: Look, name: string): number => samplesOf(look, name).reduce((sum, { value }) => sum + value, 0)
+const sumOf = (snapshot: MetricsSnapshot, name: string): number =>
+  samplesOf(snapshot, name).reduce((sum, { value }) => sum + value, 0)
 
 const isSame = (a: Sample, b: Sample): boolean =>
   Object.entries(a.labels).every(([name, value]) => b.labels[name] === value)
@@ -79,7 +80,7 @@ export const quantile = ({ value: total, buckets = [] }: Sample, share: number):
   return from
 }
 
-export const loadBetween = (before: Look, now: Look): Load => {
+export const loadBetween = (before: MetricsSnapshot, now: MetricsSnapshot): Load => {
   const seconds = Math.max(0.001, (now.atMs - before.atMs) / 1_000)
   const rate = (name: string) => Math.max(0, sumOf(now, name) - sumOf(before, name)) / seconds
   const grown = (name: string) => samplesOf(now, name).map((sample) => since(samplesOf(before, name), sample))

@@ -5,7 +5,7 @@ interface Timed {
 }
 
 /** Returns the latency of a request, including time in the socket buffer and excluding the long poll of a fetch. */
-export const tookMs = ({ durationMs, spans }: Timed): number => {
+export const latencyMs = ({ durationMs, spans }: Timed): number => {
   const waitedMs = spans.reduce((sum, { name, fromMs, toMs }) => (name === "wait" ? sum + toMs - fromMs : sum), 0)
   const unreadMs = spans.reduce((sum, { name, fromMs }) => (name === "unread" ? sum - fromMs : sum), 0)
   return durationMs + unreadMs - waitedMs

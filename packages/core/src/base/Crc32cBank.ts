@@ -38,7 +38,7 @@ export const OWN_BYTES = WINDOW + WINDOW_BYTES
 export const FOLDED_BYTES_MIN = 2 * FOLD_REACH_BYTES
 
 const withVectors = assembleModule(BANK_BYTES)
-const quickest = new WebAssembly.Module(
+const fastestModule = new WebAssembly.Module(
   WebAssembly.validate(withVectors) ? withVectors : assembleModule(BANK_BYTES, "words")
 )
 
@@ -49,7 +49,7 @@ export class CrcBank {
   readonly #tables: Exports["crc"]
   readonly #fold: Exports["fold"]
 
-  constructor(module = quickest) {
+  constructor(module = fastestModule) {
     const { memory, crc, fold } = new WebAssembly.Instance(module).exports
     this.buffer = memory.buffer
     this.#memory = new Uint8Array(memory.buffer)
@@ -59,15 +59,15 @@ export class CrcBank {
     fillTables(new Uint32Array(memory.buffer, 0, TABLE_BYTES / 4))
   }
 
-  /** Computes the CRC of a range. `isHere` is true if `bytes` is a view of `buffer`. */
-  crc(bytes: Uint8Array, start: number, end: number, seed: number, isHere: boolean): number {
-    if (end - start >= FOLDED_BYTES_MIN) return this.#long(bytes, start, end, seed, isHere)
+  /** Computes the CRC of a range. `isInBank` is true if `bytes` is a view of `buffer`. */
+  crc(bytes: Uint8Array, start: number, end: number, seed: number, isInBank: boolean): number {
+    if (end - start >= FOLDED_BYTES_MIN) return this.#long(bytes, start, end, seed, isInBank)
     return (
-      this.#tables(isHere ? bytes.byteOffset + start : this.#copy(bytes, start, end, WINDOW), end - start, seed) >>> 0
+      this.#tables(isInBank ? bytes.byteOffset + start : this.#copy(bytes, start, end, WINDOW), end - start, seed) >>> 0
     )
   }
 
-  #long(bytes: Uint8Array, start: number, end: number, seed: number, isHere: boolean): number {
+  #long(bytes: Uint8Array, start: number, end: number, seed: number, isInBank: boolean): number {
     const memory = this.#memory
     const rest = end - FOLD_REACH_BYTES - ((end - start) % FOLD_STEP_BYTES)
     memory.fill(0, FOLDED, WINDOW)
@@ -75,7 +75,12 @@ export class CrcBank {
     this.#view.setInt32(WINDOW - FOLD_LAG_MAX, ~seed, true)
     for (let pos = start; pos < rest; pos += WINDOW_BYTES) {
       const length = Math.min(WINDOW_BYTES, rest - pos)
-      this.#fold(isHere ? bytes.byteOffset + pos : this.#copy(bytes, pos, pos + length, WINDOW), WINDOW, WINDOW, length)
+      this.#fold(
+        isInBank ? bytes.byteOffset + pos : this.#copy(bytes, pos, pos + length, WINDOW),
+        WINDOW,
+        WINDOW,
+        length
+      )
       memory.copyWithin(FOLDED, FOLDED + length, WINDOW + length)
     }
     // The tail absorbs the folded bytes but is not folded any further.

@@ -34,15 +34,15 @@ export class DeadlineHeap<A extends {}> {
     assert(!Number.isNaN(deadline), "a deadline must be a number")
     const entry: Entry<A> = { item, deadline, order: this.added++, index: this.entries.length }
     this.entries.push(entry)
-    this.rise(entry)
+    this.siftUp(entry)
     return entry
   }
 
   /** Removes an item. Returns false if it has already expired or been removed, so removing twice is safe. */
   remove(handle: DeadlineHandle<A>): boolean {
-    const entry = this.own(handle)
+    const entry = this.entryOf(handle)
     if (entry === undefined) return false
-    this.takeOut(entry)
+    this.removeEntry(entry)
     return true
   }
 
@@ -52,12 +52,12 @@ export class DeadlineHeap<A extends {}> {
    */
   move(handle: DeadlineHandle<A>, deadline: number): boolean {
     assert(!Number.isNaN(deadline), "a deadline must be a number")
-    const entry = this.own(handle)
+    const entry = this.entryOf(handle)
     if (entry === undefined) return false
     entry.deadline = deadline
     entry.order = this.added++
-    this.rise(entry)
-    this.sink(entry)
+    this.siftUp(entry)
+    this.siftDown(entry)
     return true
   }
 
@@ -65,7 +65,7 @@ export class DeadlineHeap<A extends {}> {
   popExpired(now: number): A | undefined {
     const first = this.entries[0]
     if (first === undefined || first.deadline > now) return undefined
-    this.takeOut(first)
+    this.removeEntry(first)
     return first.item
   }
 
@@ -82,25 +82,25 @@ export class DeadlineHeap<A extends {}> {
     return this.entries.map((entry) => entry.item)
   }
 
-  private own(handle: DeadlineHandle<A>): Entry<A> | undefined {
+  private entryOf(handle: DeadlineHandle<A>): Entry<A> | undefined {
     if (handle.index < 0) return undefined
     const entry = this.entries[handle.index]
     assert(entry === handle, "a deadline handle must belong to this heap")
     return entry
   }
 
-  private takeOut(entry: Entry<A>): void {
+  private removeEntry(entry: Entry<A>): void {
     const index = entry.index
     const last = this.entries.pop()!
     entry.index = -1
     if (last === entry) return
     last.index = index
     this.entries[index] = last
-    this.rise(last)
-    this.sink(last)
+    this.siftUp(last)
+    this.siftDown(last)
   }
 
-  private rise(entry: Entry<A>): void {
+  private siftUp(entry: Entry<A>): void {
     const { entries } = this
     let index = entry.index
     while (index > 0) {
@@ -115,7 +115,7 @@ export class DeadlineHeap<A extends {}> {
     entry.index = index
   }
 
-  private sink(entry: Entry<A>): void {
+  private siftDown(entry: Entry<A>): void {
     const { entries } = this
     let index = entry.index
     for (;;) {

@@ -7,11 +7,18 @@
  */
 import { GROUP_COORDINATOR_CONFIGS } from "./BrokerGroupConfigs.ts"
 import { LOG_CONFIGS } from "./BrokerLogConfigs.ts"
-import { LOGIN_CONFIGS } from "./BrokerLoginConfigs.ts"
+import { SASL_CONFIGS } from "./BrokerSaslConfigs.ts"
 import { SECURITY_CONFIGS } from "./BrokerSecurityConfigs.ts"
 import { TLS_CONFIGS } from "./BrokerTlsConfigs.ts"
 import { TRANSACTION_CONFIGS } from "./BrokerTransactionConfigs.ts"
-import { ALONE, CLUSTER_WIDE, type ConfigDefinition, define, definitionTable, KEPT } from "./ConfigDefinition.ts"
+import {
+  CLUSTER_ONLY,
+  CLUSTER_WIDE,
+  type ConfigDefinition,
+  define,
+  definitionTable,
+  NO_EFFECT
+} from "./ConfigDefinition.ts"
 import { connectionOverrides } from "./ConnectionOverrides.ts"
 
 const MIB = 1024 * 1024
@@ -55,11 +62,11 @@ const GENERAL: ReadonlyArray<ConfigDefinition> = [
     min: 1,
     max: 32_767
   }),
-  define("background.threads", "int", 10, KEPT, { min: 1, ...CLUSTER_WIDE }),
-  define("num.io.threads", "int", 8, KEPT, { min: 1, ...CLUSTER_WIDE }),
-  define("num.network.threads", "int", 3, KEPT, { min: 1, ...CLUSTER_WIDE }),
-  define("num.recovery.threads.per.data.dir", "int", 2, KEPT, { min: 1, ...CLUSTER_WIDE }),
-  define("num.replica.fetchers", "int", 1, KEPT, { min: 1, ...CLUSTER_WIDE }),
+  define("background.threads", "int", 10, NO_EFFECT, { min: 1, ...CLUSTER_WIDE }),
+  define("num.io.threads", "int", 8, NO_EFFECT, { min: 1, ...CLUSTER_WIDE }),
+  define("num.network.threads", "int", 3, NO_EFFECT, { min: 1, ...CLUSTER_WIDE }),
+  define("num.recovery.threads.per.data.dir", "int", 2, NO_EFFECT, { min: 1, ...CLUSTER_WIDE }),
+  define("num.replica.fetchers", "int", 1, NO_EFFECT, { min: 1, ...CLUSTER_WIDE }),
   define(
     "inter.broker.listener.name",
     "string",
@@ -89,7 +96,7 @@ const GENERAL: ReadonlyArray<ConfigDefinition> = [
     "metadata.acks",
     "string",
     "quorum",
-    `${ALONE}When a config or quota change is acknowledged: quorum (once committed) or leader (the change may ` +
+    `${CLUSTER_ONLY}When a config or quota change is acknowledged: quorum (once committed) or leader (the change may ` +
       "be lost in a failover).",
     {
       values: ["quorum", "leader"]
@@ -107,8 +114,8 @@ const NETWORK: ReadonlyArray<ConfigDefinition> = [
       min: 1
     }
   ),
-  define("socket.send.buffer.bytes", "int", 102_400, `${KEPT}The operating system's default is used.`),
-  define("socket.receive.buffer.bytes", "int", 102_400, `${KEPT}The operating system's default is used.`),
+  define("socket.send.buffer.bytes", "int", 102_400, `${NO_EFFECT}The operating system's default is used.`),
+  define("socket.receive.buffer.bytes", "int", 102_400, `${NO_EFFECT}The operating system's default is used.`),
   define("socket.listen.backlog.size", "int", 1024, "The maximum number of connections waiting to be accepted.", {
     min: 1
   }),
@@ -121,8 +128,8 @@ const NETWORK: ReadonlyArray<ConfigDefinition> = [
     min: 0,
     ...CLUSTER_WIDE
   }),
-  define("queued.max.requests", "int", 500, KEPT, { min: 1 }),
-  define("request.timeout.ms", "int", 30_000, `${KEPT}Requests between nodes have their own timeouts.`, {
+  define("queued.max.requests", "int", 500, NO_EFFECT, { min: 1 }),
+  define("request.timeout.ms", "int", 30_000, `${NO_EFFECT}Requests between nodes have their own timeouts.`, {
     min: 0
   }),
   define(
@@ -169,18 +176,23 @@ const NETWORK: ReadonlyArray<ConfigDefinition> = [
       min: 1
     }
   ),
-  define("fetch.purgatory.purge.interval.requests", "int", 1000, `${KEPT}Completed requests leave nothing to purge.`),
+  define(
+    "fetch.purgatory.purge.interval.requests",
+    "int",
+    1000,
+    `${NO_EFFECT}Completed requests leave nothing to purge.`
+  ),
   define(
     "producer.purgatory.purge.interval.requests",
     "int",
     1000,
-    `${KEPT}Completed requests leave nothing to purge.`
+    `${NO_EFFECT}Completed requests leave nothing to purge.`
   ),
   define(
     "delete.records.purgatory.purge.interval.requests",
     "int",
     1,
-    `${KEPT}Completed requests leave nothing to purge.`
+    `${NO_EFFECT}Completed requests leave nothing to purge.`
   ),
   define(
     "max.incremental.fetch.session.cache.slots",
@@ -206,10 +218,10 @@ const QUOTAS: ReadonlyArray<ConfigDefinition> = [
   define("controller.quota.window.size.seconds", "int", 1, "The time span of each controller_mutation_rate sample.", {
     min: 1
   }),
-  define("replication.quota.window.num", "int", 11, KEPT, { min: 1 }),
-  define("replication.quota.window.size.seconds", "int", 1, KEPT, { min: 1 }),
-  define("alter.log.dirs.replication.quota.window.num", "int", 11, KEPT, { min: 1 }),
-  define("alter.log.dirs.replication.quota.window.size.seconds", "int", 1, KEPT, { min: 1 })
+  define("replication.quota.window.num", "int", 11, NO_EFFECT, { min: 1 }),
+  define("replication.quota.window.size.seconds", "int", 1, NO_EFFECT, { min: 1 }),
+  define("alter.log.dirs.replication.quota.window.num", "int", 11, NO_EFFECT, { min: 1 }),
+  define("alter.log.dirs.replication.quota.window.size.seconds", "int", 1, NO_EFFECT, { min: 1 })
 ]
 
 const REPLICATION: ReadonlyArray<ConfigDefinition> = [
@@ -221,24 +233,24 @@ const REPLICATION: ReadonlyArray<ConfigDefinition> = [
     "unclean.leader.election.enable",
     "boolean",
     false,
-    `${ALONE}The default for the topic config of the same name.`,
+    `${CLUSTER_ONLY}The default for the topic config of the same name.`,
     CLUSTER_WIDE
   ),
   define(
     "replica.lag.time.max.ms",
     "long",
     30_000,
-    `${ALONE}A replica is out of sync if it has not caught up to the leader's log end offset for this long.`
+    `${CLUSTER_ONLY}A replica is out of sync if it has not caught up to the leader's log end offset for this long.`
   ),
-  define("replica.fetch.max.bytes", "int", MIB, KEPT, { min: 0 }),
-  define("replica.fetch.wait.max.ms", "int", 500, KEPT),
-  define("replica.fetch.min.bytes", "int", 1, KEPT),
-  define("replica.fetch.response.max.bytes", "int", 10 * MIB, KEPT, { min: 0 }),
-  define("replica.fetch.backoff.ms", "int", 1000, KEPT, { min: 0 }),
-  define("replica.socket.receive.buffer.bytes", "int", 65_536, KEPT),
-  define("replica.high.watermark.checkpoint.interval.ms", "long", 5000, KEPT),
-  define("num.replica.alter.log.dirs.threads", "int", null, KEPT),
-  define("replica.socket.timeout.ms", "int", 30_000, KEPT),
+  define("replica.fetch.max.bytes", "int", MIB, NO_EFFECT, { min: 0 }),
+  define("replica.fetch.wait.max.ms", "int", 500, NO_EFFECT),
+  define("replica.fetch.min.bytes", "int", 1, NO_EFFECT),
+  define("replica.fetch.response.max.bytes", "int", 10 * MIB, NO_EFFECT, { min: 0 }),
+  define("replica.fetch.backoff.ms", "int", 1000, NO_EFFECT, { min: 0 }),
+  define("replica.socket.receive.buffer.bytes", "int", 65_536, NO_EFFECT),
+  define("replica.high.watermark.checkpoint.interval.ms", "long", 5000, NO_EFFECT),
+  define("num.replica.alter.log.dirs.threads", "int", null, NO_EFFECT),
+  define("replica.socket.timeout.ms", "int", 30_000, NO_EFFECT),
   define(
     "replica.selector.class",
     "string",
@@ -250,25 +262,31 @@ const REPLICATION: ReadonlyArray<ConfigDefinition> = [
     "auto.leader.rebalance.enable",
     "boolean",
     true,
-    `${ALONE}Whether leadership automatically returns to the preferred replicas.`
+    `${CLUSTER_ONLY}Whether leadership automatically returns to the preferred replicas.`
   ),
   define(
     "leader.imbalance.check.interval.seconds",
     "long",
     5,
-    `${ALONE}How often the controller checks whether leadership should return to a preferred replica.`,
+    `${CLUSTER_ONLY}How often the controller checks whether leadership should return to a preferred replica.`,
     {
       min: 1
     }
   ),
-  define("broker.heartbeat.interval.ms", "int", 100, `${ALONE}How often a node sends a heartbeat to the controller.`, {
-    min: 10
-  }),
+  define(
+    "broker.heartbeat.interval.ms",
+    "int",
+    100,
+    `${CLUSTER_ONLY}How often a node sends a heartbeat to the controller.`,
+    {
+      min: 10
+    }
+  ),
   define(
     "broker.session.timeout.ms",
     "int",
     2_000,
-    `${ALONE}The controller fences a node that sends no heartbeat for this long. A node whose process has ` +
+    `${CLUSTER_ONLY}The controller fences a node that sends no heartbeat for this long. A node whose process has ` +
       "exited is fenced immediately.",
     { min: 50 }
   ),
@@ -284,7 +302,7 @@ const REPLICATION: ReadonlyArray<ConfigDefinition> = [
     "controlled.shutdown.enable",
     "boolean",
     true,
-    `${KEPT}A node always transfers leadership during a graceful shutdown.`
+    `${NO_EFFECT}A node always transfers leadership during a graceful shutdown.`
   ),
   define(
     "metadata.log.max.record.bytes.between.snapshots",
@@ -305,7 +323,7 @@ export const BROKER_CONFIGS: ReadonlyMap<string, ConfigDefinition> = definitionT
   ...GROUP_COORDINATOR_CONFIGS,
   ...TRANSACTION_CONFIGS,
   ...SECURITY_CONFIGS,
-  ...LOGIN_CONFIGS,
+  ...SASL_CONFIGS,
   ...TLS_CONFIGS
 ])
 

@@ -1,7 +1,7 @@
 /**
  * Broker configs for the group coordinator: classic groups, consumer groups (KIP-848) and committed offsets.
  */
-import { CLUSTER_WIDE, type ConfigDefinition, define, KEPT } from "./ConfigDefinition.ts"
+import { CLUSTER_WIDE, type ConfigDefinition, define, NO_EFFECT } from "./ConfigDefinition.ts"
 
 const MIB = 1024 * 1024
 
@@ -35,20 +35,20 @@ export const GROUP_COORDINATOR_CONFIGS: ReadonlyArray<ConfigDefinition> = [
       values: ["classic", "consumer", "share", "streams"]
     }
   ),
-  define("group.coordinator.threads", "int", 4, `${KEPT}All coordinators run on one event loop.`, { min: 1 }),
-  define("group.coordinator.background.threads", "int", 2, `${KEPT}All coordinators run on one event loop.`, {
+  define("group.coordinator.threads", "int", 4, `${NO_EFFECT}All coordinators run on one event loop.`, { min: 1 }),
+  define("group.coordinator.background.threads", "int", 2, `${NO_EFFECT}All coordinators run on one event loop.`, {
     min: 1
   }),
   define(
     "group.coordinator.append.linger.ms",
     "int",
     -1,
-    `${KEPT}Records that arrive during one sync are batched into one write.`,
+    `${NO_EFFECT}Records that arrive during one sync are batched into one write.`,
     {
       min: -1
     }
   ),
-  define("group.coordinator.cached.buffer.max.bytes", "int", 1_048_588, KEPT, { min: 524_288, ...CLUSTER_WIDE }),
+  define("group.coordinator.cached.buffer.max.bytes", "int", 1_048_588, NO_EFFECT, { min: 524_288, ...CLUSTER_WIDE }),
   // --- consumer groups
   define(
     "group.consumer.heartbeat.interval.ms",
@@ -156,7 +156,7 @@ export const GROUP_COORDINATOR_CONFIGS: ReadonlyArray<ConfigDefinition> = [
   define("offsets.topic.segment.bytes", "int", 100 * MIB, "The segment.bytes value for __consumer_offsets.", {
     min: 1
   }),
-  define("offsets.topic.compression.codec", "int", 0, KEPT, { min: 0, max: 4 }),
+  define("offsets.topic.compression.codec", "int", 0, NO_EFFECT, { min: 0, max: 4 }),
   define("offsets.retention.minutes", "int", 10_080, "How long the committed offsets of an empty group are retained.", {
     min: 1
   }),
@@ -174,10 +174,10 @@ export const GROUP_COORDINATOR_CONFIGS: ReadonlyArray<ConfigDefinition> = [
     "offsets.commit.timeout.ms",
     "int",
     5000,
-    `${KEPT}A commit waits until it is replicated or the coordinator loses leadership.`,
+    `${NO_EFFECT}A commit waits until it is replicated or the coordinator loses leadership.`,
     {
       min: 1
     }
   ),
-  define("offsets.load.buffer.size", "int", 5 * MIB, KEPT, { min: 1 })
+  define("offsets.load.buffer.size", "int", 5 * MIB, NO_EFFECT, { min: 1 })
 ]

@@ -4,7 +4,14 @@
  * Subscriptions are stored and described so that management tools can read back what they wrote. The broker collects no
  * telemetry and does not advertise the telemetry APIs to clients.
  */
-import { type ConfigDefinition, define, definitionTable, KEPT, listElements, shown } from "./ConfigDefinition.ts"
+import {
+  type ConfigDefinition,
+  define,
+  definitionTable,
+  displayText,
+  listElements,
+  NO_EFFECT
+} from "./ConfigDefinition.ts"
 
 const SELECTORS: ReadonlySet<string> = new Set([
   "client_instance_id",
@@ -20,13 +27,13 @@ const INTERVAL_MS_MAX = 3_600_000
 
 /** All client metrics config definitions, keyed and sorted by name. */
 export const CLIENT_METRICS_CONFIGS: ReadonlyMap<string, ConfigDefinition> = definitionTable([
-  define("interval.ms", "int", 300_000, `${KEPT}In Kafka, it sets how often clients push their metrics.`, {
+  define("interval.ms", "int", 300_000, `${NO_EFFECT}In Kafka, it sets how often clients push their metrics.`, {
     mutability: "cluster-wide"
   }),
-  define("match", "list", "", `${KEPT}In Kafka, it selects the clients that push metrics, as selector=pattern.`, {
+  define("match", "list", "", `${NO_EFFECT}In Kafka, it selects the clients that push metrics, as selector=pattern.`, {
     mutability: "cluster-wide"
   }),
-  define("metrics", "list", "", `${KEPT}In Kafka, it lists the prefixes of the metrics to push, or * for all.`, {
+  define("metrics", "list", "", `${NO_EFFECT}In Kafka, it lists the prefixes of the metrics to push, or * for all.`, {
     mutability: "cluster-wide"
   })
 ])
@@ -44,19 +51,19 @@ export interface ClientMetricsProblem {
 export const clientMetricsProblem = (values: ReadonlyMap<string, string>): ClientMetricsProblem | undefined => {
   const unknown = [...values.keys()].find((name) => !CLIENT_METRICS_CONFIGS.has(name))
   if (unknown !== undefined) {
-    return { kind: "request", message: `Unknown client metrics configuration: ${shown(unknown)}` }
+    return { kind: "request", message: `Unknown client metrics configuration: ${displayText(unknown)}` }
   }
   const interval = values.get("interval.ms")
   if (interval !== undefined && !isInterval(interval.trim())) {
     return {
       kind: "request",
-      message: `Invalid value ${shown(interval)} for interval.ms, interval must be between ${INTERVAL_MS_MIN} and ${INTERVAL_MS_MAX} (1 hour)`
+      message: `Invalid value ${displayText(interval)} for interval.ms, interval must be between ${INTERVAL_MS_MIN} and ${INTERVAL_MS_MAX} (1 hour)`
     }
   }
   const wrong = listElements(values.get("match") ?? "").find((element) => !isSelector(element))
   return wrong === undefined
     ? undefined
-    : { kind: "config", message: `Illegal client matching pattern: ${shown(wrong)}` }
+    : { kind: "config", message: `Illegal client matching pattern: ${displayText(wrong)}` }
 }
 
 const isInterval = (text: string): boolean =>

@@ -70,11 +70,11 @@ export const isTooLong = (text: string): boolean =>
   text.length > VALUE_BYTES_MAX || (text.length > VALUE_BYTES_MAX / 3 && utf8Bytes(text).length > VALUE_BYTES_MAX)
 
 /** Makes client text safe for a message by shortening it and escaping terminal control characters. */
-export const shown = (text: string): string => {
-  const head = text.length > SHOWN_LENGTH_MAX ? `${text.slice(0, SHOWN_LENGTH_MAX)}...` : text
+export const displayText = (text: string): string => {
+  const head = text.length > DISPLAY_LENGTH_MAX ? `${text.slice(0, DISPLAY_LENGTH_MAX)}...` : text
   return head.replace(/[\p{Cc}\p{Cf}]/gu, (character) => `\\u${character.charCodeAt(0).toString(16).padStart(4, "0")}`)
 }
-const SHOWN_LENGTH_MAX = 249
+const DISPLAY_LENGTH_MAX = 249
 
 /**
  * Returns why `text` is an invalid value for the key, in Kafka's wording, or undefined if it is valid.
@@ -82,7 +82,7 @@ const SHOWN_LENGTH_MAX = 249
  * **Gotchas** the caller must handle an unset value (`null`): for SET it is an INVALID_REQUEST, not an INVALID_CONFIG.
  */
 export const invalidReason = (definition: ConfigDefinition, text: string): string | undefined => {
-  const value = definition.type === "password" ? "[hidden]" : shown(text)
+  const value = definition.type === "password" ? "[hidden]" : displayText(text)
   if (isTooLong(text)) {
     return `Invalid value ${value} for configuration ${definition.name}: Value has more than ${VALUE_BYTES_MAX} bytes`
   }
@@ -198,12 +198,12 @@ export const define = (
 export const CLUSTER_WIDE = { mutability: "cluster-wide" } as const satisfies DefinitionOptions
 
 /** The documentation prefix for a key that only applies to a node with peers. */
-export const ALONE = "Has no effect on a standalone node. "
+export const CLUSTER_ONLY = "Has no effect on a standalone node. "
 /**
  * The documentation prefix for a key that is accepted, stored and described but has no effect. A test checks that every
  * unused key has this prefix.
  */
-export const KEPT = "Accepted for compatibility with Kafka's tools, but has no effect. "
+export const NO_EFFECT = "Accepted for compatibility with Kafka's tools, but has no effect. "
 
 /** Indexes definitions by name, in the sorted order in which responses list them. */
 export const definitionTable = (definitions: ReadonlyArray<ConfigDefinition>): ReadonlyMap<string, ConfigDefinition> =>

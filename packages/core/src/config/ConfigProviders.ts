@@ -10,7 +10,7 @@ import { listElements } from "./ConfigDefinition.ts"
 import { parseProperties } from "./Properties.ts"
 
 /** The environment variables and files that a node's settings can refer to. */
-export interface Surroundings {
+export interface ConfigEnvironment {
   readonly env: Readonly<Record<string, string | undefined>>
   /** Reads a file. A failure says why the file cannot be read. */
   readonly readText: (path: string) => Result.Result<string, string>
@@ -21,7 +21,7 @@ type Provider = (
   path: string,
   key: string,
   parameter: (name: string) => string | undefined,
-  surroundings: Surroundings
+  environment: ConfigEnvironment
 ) => Result.Result<string, string>
 
 const PLACEHOLDER = /\$\{([^}:]*):(?:([^}:]*):)?([^}]*)\}/g
@@ -32,7 +32,7 @@ export const hasPlaceholder = (text: string): boolean => text.search(PLACEHOLDER
 const found = (value: string | undefined, missing: string): Result.Result<string, string> =>
   value === undefined || value === "" ? Result.fail(missing) : Result.succeed(value)
 
-const readAllowed = (path: string, allowed: string | undefined, { readText }: Surroundings) => {
+const readAllowed = (path: string, allowed: string | undefined, { readText }: ConfigEnvironment) => {
   const isBelow = (folder: string) => path === folder || path.startsWith(`${folder.replace(/\/$/, "")}/`)
   const folders = listElements(allowed ?? "")
   return folders.length === 0 || (folders.some(isBelow) && !path.split(/[/\\]/).includes(".."))
@@ -52,15 +52,15 @@ const fromVariable: Provider = (_, key, parameter, { env }) =>
         : Result.fail(`the variable ${key} does not match the provider's allowlist.pattern`)
   )
 
-const fromFile: Provider = (path, key, parameter, surroundings) =>
-  Result.flatMap(readAllowed(path, parameter("allowed.paths"), surroundings), (text) =>
+const fromFile: Provider = (path, key, parameter, environment) =>
+  Result.flatMap(readAllowed(path, parameter("allowed.paths"), environment), (text) =>
     found(parseProperties(text).findLast(({ name }) => name === key)?.value, `${path} has no value for ${key}`)
   )
 
-const fromDirectory: Provider = (path, key, parameter, surroundings) =>
+const fromDirectory: Provider = (path, key, parameter, environment) =>
   /[/\\]/.test(key)
     ? Result.fail(`${key} is not the name of a file in ${path}`)
-    : Result.flatMap(readAllowed(`${path}/${key}`, parameter("allowed.paths"), surroundings), (text) =>
+    : Result.flatMap(readAllowed(`${path}/${key}`, parameter("allowed.paths"), environment), (text) =>
         found(text.replace(/\r?\n$/, ""), `${path}/${key} is empty`)
       )
 
@@ -80,7 +80,7 @@ export const resolvePlaceholders = (
   name: string,
   text: string,
   values: Values,
-  surroundings: Surroundings
+  environment: ConfigEnvironment
 ): Result.Result<string, string> => {
   let problem: string | undefined
   const resolved = text.replace(PLACEHOLDER, (_, alias: string, path: string | undefined, key: string) => {
@@ -88,7 +88,7 @@ export const resolvePlaceholders = (
     const provider = isDeclared ? PROVIDERS.get(values.get(`config.providers.${alias}.class`) ?? "") : undefined
     const parameter = (of: string) => values.get(`config.providers.${alias}.param.${of}`)
     // Do not quote an undeclared placeholder in the error: it may be part of a password.
-    const value = provider?.(path ?? "", key, parameter, surroundings) ?? Result.fail(UNDECLARED)
+    const value = provider?.(path ?? "", key, parameter, environment) ?? Result.fail(UNDECLARED)
     if (Result.isSuccess(value)) return value.success
     problem ??= `${name} has a placeholder that cannot be resolved: ${value.failure}.`
     return ""

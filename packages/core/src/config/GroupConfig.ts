@@ -7,7 +7,14 @@
  * to them.
  */
 import type { BrokerConfig } from "./BrokerConfig.ts"
-import { type ConfigDefinition, define, definitionTable, integerOf, invalidReason, shown } from "./ConfigDefinition.ts"
+import {
+  type ConfigDefinition,
+  define,
+  definitionTable,
+  displayText,
+  integerOf,
+  invalidReason
+} from "./ConfigDefinition.ts"
 
 const group = (name: string, fallback: number, min: number, documentation: string): ConfigDefinition =>
   define(name, "int", fallback, documentation, { min, synonyms: [`group.${name}`], mutability: "cluster-wide" })
@@ -42,12 +49,12 @@ export const consumerGroupSettings = (
   overrides: ReadonlyMap<string, string> | undefined,
   broker: BrokerConfig
 ): ConsumerGroupSettings => ({
-  heartbeatIntervalMs: inForce(overrides ?? NONE, broker, "heartbeat.interval.ms"),
-  sessionTimeoutMs: inForce(overrides ?? NONE, broker, "session.timeout.ms"),
-  assignmentIntervalMs: inForce(overrides ?? NONE, broker, "assignment.interval.ms")
+  heartbeatIntervalMs: effectiveValue(overrides ?? NONE, broker, "heartbeat.interval.ms"),
+  sessionTimeoutMs: effectiveValue(overrides ?? NONE, broker, "session.timeout.ms"),
+  assignmentIntervalMs: effectiveValue(overrides ?? NONE, broker, "assignment.interval.ms")
 })
 
-const inForce = (overrides: ReadonlyMap<string, string>, broker: BrokerConfig, key: string): number => {
+const effectiveValue = (overrides: ReadonlyMap<string, string>, broker: BrokerConfig, key: string): number => {
   const own = overrides.get(`consumer.${key}`)
   if (own === undefined) return broker.integer(`group.consumer.${key}`)
   const min = broker.integer(`group.consumer.min.${key}`)
@@ -62,12 +69,12 @@ export const groupConfigsProblem = (
 ): string | undefined => {
   for (const [name, text] of overrides) {
     const definition = GROUP_CONFIGS.get(name)
-    if (definition === undefined) return `Unknown group config name: ${shown(name)}`
+    if (definition === undefined) return `Unknown group config name: ${displayText(name)}`
     const reason = invalidReason(definition, text) ?? outOfBrokersLimits(name, text, broker)
     if (reason !== undefined) return reason
   }
-  const heartbeat = inForce(overrides, broker, "heartbeat.interval.ms")
-  const session = inForce(overrides, broker, "session.timeout.ms")
+  const heartbeat = effectiveValue(overrides, broker, "heartbeat.interval.ms")
+  const session = effectiveValue(overrides, broker, "session.timeout.ms")
   return heartbeat < session
     ? undefined
     : "consumer.heartbeat.interval.ms must be less than consumer.session.timeout.ms (the effective values would " +

@@ -18,7 +18,7 @@ export const storeFormat = (bytes: Uint8Array): StoreFormat | undefined => {
 }
 
 /** Returns a hint for converting a JKS store that holds a certificate and its key. */
-export const keysFromJava = (file: string): string =>
+export const jksConversionHint = (file: string): string =>
   `To convert the store to PKCS12, run "keytool -importkeystore -srckeystore ${file} -destkeystore broker.p12 ` +
   `-deststoretype PKCS12"`
 
@@ -26,12 +26,12 @@ export const keysFromJava = (file: string): string =>
  * Returns a hint for converting a PKCS12 store to PEM. `-legacy` also reads the encryption that was common before 2021.
  * The key in the new file is encrypted too.
  */
-export const keysFromPkcs12 = (file: string): string =>
+export const pkcs12ConversionHint = (file: string): string =>
   `To convert it to PEM, run "openssl pkcs12 -legacy -in ${file} -out broker.pem" and set ssl.key.password to ` +
   "the password that you choose"
 
 /** Returns a hint for converting a store of CA certificates to PEM. */
-export const authoritiesFrom = (format: StoreFormat, file: string): string =>
+export const trustStoreConversionHint = (format: StoreFormat, file: string): string =>
   format === "JKS"
     ? `To convert it to PEM, run "keytool -list -rfc -keystore ${file} > ca.pem"`
     : `To convert it to PEM, run "openssl pkcs12 -in ${file} -nokeys -out ca.pem"`

@@ -10,13 +10,13 @@ export interface Property {
 
 const ESCAPES: Readonly<Record<string, string>> = { n: "\n", r: "\r", t: "\t", f: "\f" }
 
-const plain = (text: string): string =>
+const unescaped = (text: string): string =>
   text.replace(/\\(?:u([0-9a-fA-F]{4})|(.))/g, (_, code: string | undefined, char: string) =>
     code === undefined ? (ESCAPES[char] ?? char) : String.fromCharCode(Number.parseInt(code, 16))
   )
 
 /** Whether the line continues on the next one, which is the case if it ends in an odd number of backslashes. */
-const goesOn = (line: string): boolean => (/\\*$/.exec(line)?.[0].length ?? 0) % 2 === 1
+const isContinued = (line: string): boolean => (/\\*$/.exec(line)?.[0].length ?? 0) % 2 === 1
 
 export function parseProperties(text: string): ReadonlyArray<Property> {
   const lines = text.split(/\r\n|\r|\n/)
@@ -25,9 +25,9 @@ export function parseProperties(text: string): ReadonlyArray<Property> {
     const line = i + 1
     let logical = lines[i]!.trimStart()
     if (logical === "" || logical.startsWith("#") || logical.startsWith("!")) continue
-    while (goesOn(logical) && i + 1 < lines.length) logical = logical.slice(0, -1) + lines[++i]!.trimStart()
+    while (isContinued(logical) && i + 1 < lines.length) logical = logical.slice(0, -1) + lines[++i]!.trimStart()
     const match = /^((?:\\.|[^\\=:\s])*)\s*[=:]?\s*(.*)$/s.exec(logical)
-    properties.push({ name: plain(match?.[1] ?? logical), value: plain(match?.[2] ?? "").trimEnd(), line })
+    properties.push({ name: unescaped(match?.[1] ?? logical), value: unescaped(match?.[2] ?? "").trimEnd(), line })
   }
   return properties
 }

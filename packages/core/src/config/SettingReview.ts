@@ -9,7 +9,7 @@ import * as Result from "effect/Result"
 import { BrokerConfig } from "./BrokerConfig.ts"
 import { BROKER_CONFIGS } from "./BrokerConfigDefinitions.ts"
 import { invalidReason, listElements } from "./ConfigDefinition.ts"
-import { resolvePlaceholders, type Surroundings } from "./ConfigProviders.ts"
+import { type ConfigEnvironment, resolvePlaceholders } from "./ConfigProviders.ts"
 import { jaasText, jaasUsers, type LoginModule, parseJaas, parseJaasFile } from "./Jaas.ts"
 import {
   clientAuthOf,
@@ -39,7 +39,7 @@ export interface ReviewedNode {
   /** The node's listeners. Undefined if they are invalid, in which case the checks that need them are skipped. */
   readonly listeners: ReadonlyArray<Listener> | undefined
   readonly hasPeers: boolean
-  readonly surroundings: Surroundings
+  readonly environment: ConfigEnvironment
 }
 
 const MAPPING_RULES = "ssl.principal.mapping.rules"
@@ -56,7 +56,7 @@ export const reviewSettings = (given: ReadonlyMap<string, string>, node: Reviewe
   const problems: Array<SettingProblem> = []
   const report: Report = (name, message) => void problems.push({ name, message })
   for (const [name, written] of given) {
-    const resolved = resolvePlaceholders(name, written, given, node.surroundings)
+    const resolved = resolvePlaceholders(name, written, given, node.environment)
     const value = Result.getOrElse(resolved, () => written).trim()
     const verdict = verdictOf(name, value)
     if (verdict.kind === "rejected") report(name, verdict.message)
@@ -85,7 +85,7 @@ export const reviewSettings = (given: ReadonlyMap<string, string>, node: Reviewe
       `${kerberos} configures Kerberos, which is not supported. Set sasl.enabled.mechanisms=SCRAM-SHA-512.`
     )
   }
-  takeJaasFile(values, node, report)
+  importJaasFile(values, node, report)
   checkMembership(values, node, report)
   const broker = new BrokerConfig("standalone", values)
   for (const listener of node.listeners ?? []) checkEmptyValues(broker, listener, report)
@@ -143,13 +143,13 @@ const canonicalName = (
  * Imports users from the JAAS file. As in Kafka, a listener's own JAAS key comes first, then the section
  * `<listener>.KafkaServer`, then `KafkaServer`. Only PLAIN defines users in the file.
  */
-const takeJaasFile = (values: Values, { listeners = [], surroundings }: ReviewedNode, report: Report): void => {
+const importJaasFile = (values: Values, { listeners = [], environment }: ReviewedNode, report: Report): void => {
   const path = values.get(JAAS_FILE)
   values.delete(JAAS_FILE)
   const withSasl = listeners.filter(({ protocol }) => protocol.startsWith("SASL"))
   if (path === undefined || withSasl.length === 0) return
   const fail = (reason: string) => report(JAAS_FILE, `${JAAS_FILE} names ${path}, which cannot be used: ${reason}.`)
-  const sections = Result.flatMap(surroundings.readText(path), parseJaasFile)
+  const sections = Result.flatMap(environment.readText(path), parseJaasFile)
   if (Result.isFailure(sections)) return fail(sections.failure)
   for (const { name } of withSasl) {
     const modules = sections.success.get(`${name.toLowerCase()}.KafkaServer`) ?? sections.success.get("KafkaServer")

@@ -6,7 +6,7 @@
  * This module checks one key at a time. `SettingReview.ts` checks a node's settings as a whole.
  */
 import { BROKER_CONFIGS } from "./BrokerConfigDefinitions.ts"
-import { KEPT, listElements, shown } from "./ConfigDefinition.ts"
+import { displayText, listElements, NO_EFFECT } from "./ConfigDefinition.ts"
 import { PROVIDER_CLASSES } from "./ConfigProviders.ts"
 import { type ListenerKey, listenerKey, parseListenerKey } from "./ListenerConfig.ts"
 
@@ -121,11 +121,14 @@ export const keepsEmptyValue = (name: string): boolean =>
   !UNSET_IF_EMPTY.test(name) &&
   verdictOf(name, "").kind === "obeyed"
 
-const rejected = (name: string, reason: string): Verdict => ({ kind: "rejected", message: `${shown(name)} ${reason}.` })
+const rejected = (name: string, reason: string): Verdict => ({
+  kind: "rejected",
+  message: `${displayText(name)} ${reason}.`
+})
 
 const verdictOfKey = (name: string, key: string, value: string): Verdict => {
   const definition = BROKER_CONFIGS.get(key)
-  if (definition !== undefined) return { kind: definition.documentation.startsWith(KEPT) ? "harmless" : "obeyed" }
+  if (definition !== undefined) return { kind: definition.documentation.startsWith(NO_EFFECT) ? "harmless" : "obeyed" }
   if (PROVIDER_KEY.test(key) && key.endsWith(".class") && !PROVIDER_CLASSES.includes(value)) {
     return rejected(name, `${NO_JAVA}. Use one of ${PROVIDER_CLASSES.join(", ")}`)
   }
@@ -149,7 +152,7 @@ const verdictOfPrefixed = (name: string, { listener, mechanism, key }: ListenerK
   if (PER_LISTENER.test(key) || LISTENER_LIMITS.includes(key)) {
     return mechanism === undefined || PER_MECHANISM.test(key)
       ? verdict
-      : rejected(name, `cannot be set per mechanism. Use ${shown(listenerKey(listener, key))}`)
+      : rejected(name, `cannot be set per mechanism. Use ${displayText(listenerKey(listener, key))}`)
   }
   // Kafka ignores the prefixed form of every other key.
   return isAboutSecurity(key) || key.startsWith("max.connections")
@@ -183,14 +186,14 @@ export const runTimeProblem = (name: string, value: string, protocols: string | 
   if (verdict.kind !== "obeyed" || !isAboutSecurity(name)) return undefined
   const { listener, key } = parseListenerKey(name) ?? { listener: undefined, key: name }
   if (!isStoreKey(key) && !LISTENER_LIMITS.includes(key)) {
-    return `${shown(name)} cannot be changed at run time. Change it in the node's configuration and restart the node.`
+    return `${displayText(name)} cannot be changed at run time. Change it in the node's configuration and restart the node.`
   }
-  if (protocols === undefined) return `${shown(name)} is a per-broker config. Specify the broker id.`
+  if (protocols === undefined) return `${displayText(name)} is a per-broker config. Specify the broker id.`
   const fitting = listElements(protocols)
     .filter((pair) => LISTENER_LIMITS.includes(key) || pair.endsWith("SSL"))
     .map((pair) => listenerKey(pair.split(":")[0]!, key))
   if (listener !== undefined && fitting.includes(name)) return undefined
   return fitting.length === 0
-    ? `${shown(name)} has no effect, because this node has no TLS listener.`
-    : `${shown(name)} does not name a listener that it applies to. Use ${fitting.join(" or ")}.`
+    ? `${displayText(name)} has no effect, because this node has no TLS listener.`
+    : `${displayText(name)} does not name a listener that it applies to. Use ${fitting.join(" or ")}.`
 }

@@ -7,17 +7,17 @@
  */
 import type { BrokerConfig } from "./BrokerConfig.ts"
 import {
-  ALONE,
+  CLUSTER_ONLY,
   type ConfigDefinition,
   type ConfigType,
   type DefinitionOptions,
   define,
   definitionTable,
+  displayText,
   invalidReason,
-  KEPT,
   LONG_MAX,
   listElements,
-  shown
+  NO_EFFECT
 } from "./ConfigDefinition.ts"
 
 const HOUR_MS = 3_600_000
@@ -245,7 +245,7 @@ const RECORDS: ReadonlyArray<ConfigDefinition> = [
     "int",
     9,
     ["compression.lz4.level"],
-    `${KEPT}The broker's lz4 compressor has only one level.`,
+    `${NO_EFFECT}The broker's lz4 compressor has only one level.`,
     {
       min: 1,
       max: 17
@@ -278,7 +278,7 @@ const REPLICATION: ReadonlyArray<ConfigDefinition> = [
     "boolean",
     false,
     ["unclean.leader.election.enable"],
-    `${ALONE}Whether a replica that may be missing acknowledged records can become leader if no other replica ` +
+    `${CLUSTER_ONLY}Whether a replica that may be missing acknowledged records can become leader if no other replica ` +
       "is available. This can lose data."
   ),
   topic(
@@ -286,7 +286,7 @@ const REPLICATION: ReadonlyArray<ConfigDefinition> = [
     "list",
     "",
     [],
-    `${KEPT}leader.replication.throttled.rate applies to all reassignments.`,
+    `${NO_EFFECT}leader.replication.throttled.rate applies to all reassignments.`,
     {
       check: throttledReplicasProblem
     }
@@ -296,7 +296,7 @@ const REPLICATION: ReadonlyArray<ConfigDefinition> = [
     "list",
     "",
     [],
-    `${KEPT}leader.replication.throttled.rate applies to all reassignments.`,
+    `${NO_EFFECT}leader.replication.throttled.rate applies to all reassignments.`,
     {
       check: throttledReplicasProblem
     }
@@ -369,7 +369,7 @@ export const topicConfigsProblem = (
 ): string | undefined => {
   for (const [name, text] of overrides) {
     const definition = TOPIC_CONFIGS.get(name)
-    if (definition === undefined) return `Unknown topic config name: ${shown(name)}`
+    if (definition === undefined) return `Unknown topic config name: ${displayText(name)}`
     const reason = invalidReason(definition, text)
     if (reason !== undefined) return reason
   }

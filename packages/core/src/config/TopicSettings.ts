@@ -51,7 +51,7 @@ export interface TopicSettings {
  * is a bug.
  */
 export const topicSettings = (topic: ConfiguredTopic, broker: BrokerConfig): TopicSettings => {
-  const configs = configsInForce(topic)
+  const configs = effectiveConfigs(topic)
   return configs.size === 0 ? inheritedSettings(broker) : settingsOf(configs, broker)
 }
 
@@ -64,7 +64,7 @@ export interface ConfiguredTopic {
  * Returns a topic's overrides. Internal topics default to compaction, so that they cannot inherit a policy that deletes
  * committed offsets.
  */
-export const configsInForce = ({ configs, internal }: ConfiguredTopic): ReadonlyMap<string, string> =>
+export const effectiveConfigs = ({ configs, internal }: ConfiguredTopic): ReadonlyMap<string, string> =>
   internal === true && !configs.has("cleanup.policy") ? new Map([...configs, ["cleanup.policy", "compact"]]) : configs
 
 const NONE: ReadonlyMap<string, string> = new Map()

@@ -20,9 +20,9 @@
  * | 16, 20 sessions and incarnations | `Liveness` |
  * | 11, 12, 13, 15, 18, 19, 21, 26 elections | `Elections`, with its timers in `Round` |
  * | 14, 26 leader selection | `Choice` |
- * | 14 leadership transfer, draining, preferred replicas | `Balance` |
- * | decommissioning nodes | `Evacuation` |
- * | topics with too few replicas | `Widening` |
+ * | 14 leadership transfer, draining, preferred replicas | `LeaderBalancer` |
+ * | decommissioning nodes | `Decommission` |
+ * | topics with too few replicas | `ReplicationIncrease` |
  * | 17, 18 replica set changes | `ReassignmentPlan` (which step), `Reassignment` (when) |
  * | 30 reports, and dropping stale reports | `Reports`, `InSync`, `PartitionTable` |
  * | 13, 17, 18, 19, 30 preconditions of commands | `metadata/ReplayPartitions`, `metadata/ReplayNodes` |
@@ -32,54 +32,60 @@ import type { Prng } from "../base/Prng.ts"
 import type { MetadataDelta } from "../metadata/MetadataDelta.ts"
 import type { CommandResult, MetadataImage, TopicImage } from "../metadata/MetadataImage.ts"
 import { ErrorCode } from "../model/ErrorCode.ts"
-import type { ReplicaId } from "../replication/Frame.ts"
-import { Balance } from "./Balance.ts"
+import type { ReplicaId } from "../replication/AppendRequest.ts"
+import { ControllerContext } from "./ControllerContext.ts"
 import type { ControllerOptions } from "./ControllerOptions.ts"
+import { Decommission } from "./Decommission.ts"
 import { Elections } from "./Elections.ts"
-import { Evacuation } from "./Evacuation.ts"
 import { reviewInSync } from "./InSync.ts"
+import { LeaderBalancer } from "./LeaderBalancer.ts"
 import { Liveness } from "./Liveness.ts"
-import type { ControllerReady, HeartbeatAnswer, NodeHeartbeat, OperatorAnswer, PromiseAnswer } from "./Messages.ts"
-import type { Intent, Tracked } from "./PartitionTable.ts"
+import type {
+  ControllerReady,
+  HeartbeatResponse,
+  NodeHeartbeat,
+  OperatorResponse,
+  PromiseResponse
+} from "./Messages.ts"
+import type { Intent, TrackedPartition } from "./PartitionTable.ts"
 import { Reassignment } from "./Reassignment.ts"
 import { cancelledTarget } from "./ReassignmentPlan.ts"
+import { ReplicationIncrease } from "./ReplicationIncrease.ts"
 import { Reports } from "./Reports.ts"
 import { Revisit } from "./Revisit.ts"
-import { Widening } from "./Widening.ts"
-import { Work } from "./Work.ts"
 
 export * from "./ControllerOptions.ts"
 export * from "./Messages.ts"
 
 /** The result of a batch of work that produced no output, when more work is pending. */
-const NOTHING_YET: ControllerReady = { commands: [], promises: [], handOvers: [] }
-const STARTED: OperatorAnswer = { _tag: "Started" }
-const refused = (errorCode: number, message: string): OperatorAnswer => ({ _tag: "Refused", errorCode, message })
+const NOTHING_YET: ControllerReady = { commands: [], promises: [], transfers: [] }
+const STARTED: OperatorResponse = { _tag: "Started" }
+const rejected = (errorCode: number, message: string): OperatorResponse => ({ _tag: "Refused", errorCode, message })
 
 export class Controller {
-  readonly #work: Work
+  readonly #work: ControllerContext
   readonly #liveness: Liveness
   readonly #elections: Elections
   readonly #reassignment: Reassignment
-  readonly #balance: Balance
-  readonly #evacuation: Evacuation
-  readonly #widening: Widening
+  readonly #balance: LeaderBalancer
+  readonly #decommission: Decommission
+  readonly #replicationIncrease: ReplicationIncrease
   readonly #reports: Reports
   /** Partitions whose in-sync set command was lost. It is proposed again after a delay, not in the same tick. */
-  readonly #lostInSync: Revisit<Tracked>
+  readonly #lostInSync: Revisit<TrackedPartition>
   #active = false
 
   constructor(options: ControllerOptions, random: Prng) {
-    this.#work = new Work(options, random)
+    this.#work = new ControllerContext(options, random)
     this.#liveness = new Liveness(this.#work)
-    this.#evacuation = new Evacuation(this.#work)
-    const isDraining = (nodeId: number) => this.#liveness.isDraining(nodeId) || this.#evacuation.isLeaving(nodeId)
-    const isLeaving = (nodeId: number) => this.#evacuation.isLeaving(nodeId)
+    this.#decommission = new Decommission(this.#work)
+    const isDraining = (nodeId: number) => this.#liveness.isDraining(nodeId) || this.#decommission.isLeaving(nodeId)
+    const isLeaving = (nodeId: number) => this.#decommission.isLeaving(nodeId)
     const isGivenUp = (replica: ReplicaId) => this.#isGivenUp(replica)
     this.#elections = new Elections(this.#work, isDraining, isGivenUp)
     this.#reassignment = new Reassignment(this.#work, isGivenUp)
-    this.#widening = new Widening(this.#work, isLeaving)
-    this.#balance = new Balance(this.#work, {
+    this.#replicationIncrease = new ReplicationIncrease(this.#work, isLeaving)
+    this.#balance = new LeaderBalancer(this.#work, {
       isDraining,
       mustMoveLeader: (tracked) => this.#reassignment.mustMoveLeader(tracked)
     })
@@ -94,7 +100,7 @@ export class Controller {
   #isGivenUp({ node, directoryId }: ReplicaId): boolean {
     const broker = this.#work.image.brokers.get(node)
     if (broker?.fenced === false) return broker.directoryId !== directoryId
-    return this.#evacuation.isLeaving(node)
+    return this.#decommission.isLeaving(node)
   }
 
   get active(): boolean {
@@ -122,7 +128,7 @@ export class Controller {
     this.#liveness.activate(nowMs)
     this.#liveness.follow(nowMs)
     for (const topic of [...image.topics()].sort(byId)) this.#track(topic, 0)
-    this.#evacuation.follow()
+    this.#decommission.follow()
   }
 
   /** Drops all volatile state. The next controller picks up any unfinished work. */
@@ -131,8 +137,8 @@ export class Controller {
     this.#elections.clear()
     this.#reassignment.clear()
     this.#balance.clear()
-    this.#evacuation.clear()
-    this.#widening.clear()
+    this.#decommission.clear()
+    this.#replicationIncrease.clear()
     this.#reports.clear()
     this.#lostInSync.clear()
     this.#work.clear()
@@ -142,7 +148,7 @@ export class Controller {
    * Handles an applied metadata entry. `image` is the state after the entry, and `delta` lists what the entry changed.
    */
   applied(nowMs: number, image: MetadataImage, delta: MetadataDelta): void {
-    if (!this.#runs(nowMs)) return
+    if (!this.#enter(nowMs)) return
     assert(image.offset >= this.#work.image.offset, "the image offset must not decrease")
     this.#work.image = image
     for (const topic of delta.topicsDeleted) this.#forget(topic.topicId)
@@ -150,31 +156,31 @@ export class Controller {
     for (const { topic, from } of delta.partitionsAdded) this.#track(topic, from)
     for (const { topic, partition } of delta.partitionsChanged) this.#update(topic, partition)
     for (const topic of delta.topicConfigsChanged) {
-      this.#widening.follow(topic)
-      this.#look(this.#work.partitions.ofTopic(topic.topicId))
+      this.#replicationIncrease.follow(topic)
+      this.#markDirty(this.#work.partitions.ofTopic(topic.topicId))
     }
     if (delta.brokersChanged) this.#brokersChanged(nowMs)
     if (delta.brokersChanged || delta.brokerConfigsChanged) {
-      this.#evacuation.follow()
-      this.#widening.brokersChanged()
+      this.#decommission.follow()
+      this.#replicationIncrease.brokersChanged()
     }
-    this.#reports.followed()
+    this.#reports.onImageAdvanced()
   }
 
   #track(topic: TopicImage, from: number): void {
-    this.#widening.follow(topic)
-    this.#look(this.#work.partitions.add(topic, from))
+    this.#replicationIncrease.follow(topic)
+    this.#markDirty(this.#work.partitions.add(topic, from))
   }
 
   #update(topic: TopicImage, partition: number): void {
     const tracked = this.#work.partitions.get(topic.topicId, partition)
     assert(tracked !== undefined, "a changed partition must be tracked since its creation")
-    if (this.#work.partitions.update(tracked, topic.partitions[partition]!)) this.#balance.epochMoved(tracked)
+    if (this.#work.partitions.update(tracked, topic.partitions[partition]!)) this.#balance.onEpochChanged(tracked)
     this.#work.dirty.add(tracked)
   }
 
   #forget(topicId: string): void {
-    this.#widening.forget(topicId)
+    this.#replicationIncrease.forget(topicId)
     for (const tracked of this.#work.partitions.remove(topicId)) {
       this.#elections.forget(tracked)
       this.#reassignment.forget(tracked)
@@ -185,7 +191,7 @@ export class Controller {
     }
   }
 
-  #look(partitions: Iterable<Tracked>): void {
+  #markDirty(partitions: Iterable<TrackedPartition>): void {
     for (const tracked of partitions) this.#work.dirty.add(tracked)
   }
 
@@ -200,11 +206,11 @@ export class Controller {
 
   // --- nodes
 
-  heartbeat(nowMs: number, heartbeat: NodeHeartbeat): HeartbeatAnswer {
-    if (!this.#runs(nowMs)) return { _tag: "Refused", reason: "not-controller" }
-    const refusal = this.#liveness.heartbeat(nowMs, heartbeat)
-    if (refusal !== undefined) return refusal
-    this.#reports.heard(heartbeat)
+  heartbeat(nowMs: number, heartbeat: NodeHeartbeat): HeartbeatResponse {
+    if (!this.#enter(nowMs)) return { _tag: "Refused", reason: "not-controller" }
+    const rejection = this.#liveness.heartbeat(nowMs, heartbeat)
+    if (rejection !== undefined) return rejection
+    this.#reports.onHeartbeat(heartbeat)
     const { fenced } = this.#work.image.brokers.get(heartbeat.nodeId)!
     if (heartbeat.wantsToStop && !fenced && !this.#balance.canMove(heartbeat.nodeId)) {
       this.#liveness.release(heartbeat.nodeId)
@@ -214,23 +220,23 @@ export class Controller {
 
   /** Shortens a node's session because the connection to it broke, which suggests that the node is down. */
   disconnected(nowMs: number, nodeId: number): void {
-    if (this.#runs(nowMs)) this.#liveness.disconnected(nowMs, nodeId)
+    if (this.#enter(nowMs)) this.#liveness.disconnected(nowMs, nodeId)
   }
 
   /** Ends a node's session because its process has exited. A false report only costs some elections. */
-  gone(nowMs: number, nodeId: number): void {
-    if (this.#runs(nowMs)) this.#liveness.gone(nowMs, nodeId)
+  onNodeExited(nowMs: number, nodeId: number): void {
+    if (this.#enter(nowMs)) this.#liveness.onNodeExited(nowMs, nodeId)
   }
 
-  promiseAnswered(nowMs: number, nodeId: number, answers: ReadonlyArray<PromiseAnswer>): void {
-    if (!this.#runs(nowMs)) return
-    for (const answer of answers) this.#elections.answered(nodeId, answer)
+  onPromiseResponses(nowMs: number, nodeId: number, responses: ReadonlyArray<PromiseResponse>): void {
+    if (!this.#enter(nowMs)) return
+    for (const response of responses) this.#elections.onPromiseResponse(nodeId, response)
   }
 
   /** Handles the result of a command from `ready()`. Tickets from an earlier activation are ignored. */
   commandEnded(nowMs: number, ticket: number, result: CommandResult | "lost"): void {
     const purpose = this.#work.ended(ticket)
-    if (purpose === undefined || purpose._tag === "Nobody" || !this.#runs(nowMs)) return
+    if (purpose === undefined || purpose._tag === "Nobody" || !this.#enter(nowMs)) return
     if (purpose._tag === "Node") {
       this.#liveness.commandEnded(nowMs, purpose.nodeId, result === "lost")
       return
@@ -248,7 +254,7 @@ export class Controller {
    * Handles the result of an in-sync set command. A rejected set was stale (rule 30); a lost set is proposed again from
    * the stored report.
    */
-  #inSyncEnded(tracked: Tracked, failure: boolean, lost: boolean): void {
+  #inSyncEnded(tracked: TrackedPartition, failure: boolean, lost: boolean): void {
     if (tracked.deleted) return
     if (lost) return this.#lostInSync.add(this.#work.nowMs, tracked)
     tracked.reporting = false
@@ -259,47 +265,47 @@ export class Controller {
   // --- operators
 
   /** Reassigns the partition to `target`, given in order of preference. Replaces any reassignment in progress. */
-  reassign(nowMs: number, topicId: string, partition: number, target: ReadonlyArray<number>): OperatorAnswer {
-    const tracked = this.#operated(nowMs, topicId, partition)
+  reassign(nowMs: number, topicId: string, partition: number, target: ReadonlyArray<number>): OperatorResponse {
+    const tracked = this.#findPartition(nowMs, topicId, partition)
     if ("_tag" in tracked) return tracked
     if (target.length === 0 || new Set(target).size !== target.length) {
-      return refused(
+      return rejected(
         ErrorCode.INVALID_REPLICA_ASSIGNMENT,
         "The replica list must contain at least one broker and no duplicates."
       )
     }
     const unknown = target.find((node) => !this.#work.image.brokers.has(node))
     if (unknown !== undefined) {
-      return refused(ErrorCode.INVALID_REPLICA_ASSIGNMENT, `Broker ${unknown} is not registered.`)
+      return rejected(ErrorCode.INVALID_REPLICA_ASSIGNMENT, `Broker ${unknown} is not registered.`)
     }
-    return this.#intend(tracked, { _tag: "Reassign", target })
+    return this.#setIntent(tracked, { _tag: "Reassign", target })
   }
 
   /** Moves the partition back to the replicas that it had before the reassignment (KIP-455). */
-  cancelReassignment(nowMs: number, topicId: string, partition: number): OperatorAnswer {
-    const tracked = this.#operated(nowMs, topicId, partition)
+  cancelReassignment(nowMs: number, topicId: string, partition: number): OperatorResponse {
+    const tracked = this.#findPartition(nowMs, topicId, partition)
     if ("_tag" in tracked) return tracked
     if (tracked.image.target.length === 0 && tracked.intent === undefined) {
-      return refused(ErrorCode.NO_REASSIGNMENT_IN_PROGRESS, "No reassignment is in progress for this partition.")
+      return rejected(ErrorCode.NO_REASSIGNMENT_IN_PROGRESS, "No reassignment is in progress for this partition.")
     }
-    return this.#intend(tracked, { _tag: "Reassign", target: cancelledTarget(tracked.image) })
+    return this.#setIntent(tracked, { _tag: "Reassign", target: cancelledTarget(tracked.image) })
   }
 
   /**
    * Returns whether a requested reassignment is not in the metadata yet, and so would be lost in a controller failover.
    */
-  intends(topicId: string, partition: number): boolean {
+  hasPendingReassignment(topicId: string, partition: number): boolean {
     return this.#work.partitions.get(topicId, partition)?.intent !== undefined
   }
 
-  electPreferred(nowMs: number, topicId: string, partition: number): OperatorAnswer {
-    const tracked = this.#operated(nowMs, topicId, partition)
+  electPreferred(nowMs: number, topicId: string, partition: number): OperatorResponse {
+    const tracked = this.#findPartition(nowMs, topicId, partition)
     if ("_tag" in tracked) return tracked
     if (tracked.image.leader === tracked.image.replicas[0]) {
-      return refused(ErrorCode.ELECTION_NOT_NEEDED, "The preferred replica is already the leader.")
+      return rejected(ErrorCode.ELECTION_NOT_NEEDED, "The preferred replica is already the leader.")
     }
     if (this.#elections.leaderIsLost(tracked) || !this.#balance.wantPreferred(tracked)) {
-      return refused(ErrorCode.PREFERRED_LEADER_NOT_AVAILABLE, "The preferred replica cannot take over now.")
+      return rejected(ErrorCode.PREFERRED_LEADER_NOT_AVAILABLE, "The preferred replica cannot take over now.")
     }
     return STARTED
   }
@@ -307,32 +313,32 @@ export class Controller {
   /**
    * Starts an unclean election on request (rule 21), regardless of the topic's config and without the waiting period.
    */
-  electUnclean(nowMs: number, topicId: string, partition: number): OperatorAnswer {
-    const tracked = this.#operated(nowMs, topicId, partition)
+  electUnclean(nowMs: number, topicId: string, partition: number): OperatorResponse {
+    const tracked = this.#findPartition(nowMs, topicId, partition)
     if ("_tag" in tracked) return tracked
     if (tracked.image.leader !== -1)
-      return refused(ErrorCode.ELECTION_NOT_NEEDED, "The partition already has a leader.")
+      return rejected(ErrorCode.ELECTION_NOT_NEEDED, "The partition already has a leader.")
     if (this.#elections.wantUnclean(tracked)) return STARTED
-    return refused(ErrorCode.ELIGIBLE_LEADERS_NOT_AVAILABLE, "All replicas of the partition are down.")
+    return rejected(ErrorCode.ELIGIBLE_LEADERS_NOT_AVAILABLE, "All replicas of the partition are down.")
   }
 
   /** Moves all leaderships off a node, and keeps them off until it registers again. */
-  drain(nowMs: number, nodeId: number): OperatorAnswer {
-    if (!this.#runs(nowMs)) return refused(ErrorCode.NOT_CONTROLLER, "This node is not the controller.")
+  drain(nowMs: number, nodeId: number): OperatorResponse {
+    if (!this.#enter(nowMs)) return rejected(ErrorCode.NOT_CONTROLLER, "This node is not the controller.")
     if (!this.#work.image.brokers.has(nodeId)) {
-      return refused(ErrorCode.BROKER_ID_NOT_REGISTERED, `Node ${nodeId} is not registered.`)
+      return rejected(ErrorCode.BROKER_ID_NOT_REGISTERED, `Node ${nodeId} is not registered.`)
     }
     this.#liveness.drain(nodeId)
     return STARTED
   }
 
-  #operated(nowMs: number, topicId: string, partition: number): Tracked | OperatorAnswer {
-    if (!this.#runs(nowMs)) return refused(ErrorCode.NOT_CONTROLLER, "This node is not the controller.")
+  #findPartition(nowMs: number, topicId: string, partition: number): TrackedPartition | OperatorResponse {
+    if (!this.#enter(nowMs)) return rejected(ErrorCode.NOT_CONTROLLER, "This node is not the controller.")
     const tracked = this.#work.partitions.get(topicId, partition)
-    return tracked ?? refused(ErrorCode.UNKNOWN_TOPIC_OR_PARTITION, "The partition does not exist.")
+    return tracked ?? rejected(ErrorCode.UNKNOWN_TOPIC_OR_PARTITION, "The partition does not exist.")
   }
 
-  #intend(tracked: Tracked, intent: Intent): OperatorAnswer {
+  #setIntent(tracked: TrackedPartition, intent: Intent): OperatorResponse {
     tracked.intent = intent
     this.#work.dirty.add(tracked)
     return STARTED
@@ -342,12 +348,12 @@ export class Controller {
 
   /** Handles expired deadlines. Does nothing before `nextDeadline()`. */
   tick(nowMs: number): void {
-    if (!this.#runs(nowMs) || nowMs < this.nextDeadline()) return
+    if (!this.#enter(nowMs) || nowMs < this.nextDeadline()) return
     this.#liveness.expire(nowMs)
     this.#elections.tick(nowMs)
     this.#reassignment.tick(nowMs)
     this.#balance.tick(nowMs)
-    this.#evacuation.tick(nowMs)
+    this.#decommission.tick(nowMs)
     for (const tracked of this.#lostInSync.take(nowMs)) {
       tracked.reporting = false
       this.#work.dirty.add(tracked)
@@ -362,7 +368,7 @@ export class Controller {
       this.#elections.nextDeadline(),
       this.#reassignment.nextDeadline(),
       this.#balance.nextDeadline(),
-      this.#evacuation.nextDeadline(),
+      this.#decommission.nextDeadline(),
       this.#lostInSync.deadline
     )
   }
@@ -376,17 +382,17 @@ export class Controller {
     if (!this.#active) return undefined
     const { dirty, urgent, options } = this.#work
     this.#reviewSome(dirty, this.#reviewSome(urgent, options.opsMax))
-    if (urgent.size === 0) this.#elections.endTurn()
+    if (urgent.size === 0) this.#elections.endTick()
     if (dirty.size === 0) {
-      this.#reassignment.endTurn()
-      this.#balance.endTurn()
+      this.#reassignment.endTick()
+      this.#balance.endTick()
     }
     return this.#work.take() ?? (dirty.size + urgent.size > 0 ? NOTHING_YET : undefined)
   }
 
   /** Reviews partitions up to the given budget, and returns the unused budget. */
-  #reviewSome(waiting: ReadonlySet<Tracked>, room: number): number {
-    let left = room
+  #reviewSome(waiting: ReadonlySet<TrackedPartition>, budget: number): number {
+    let left = budget
     // Iterating a Set also visits items added meanwhile, so a slot freed here is reused in the same tick.
     for (const tracked of waiting) {
       if (left === 0) break
@@ -398,21 +404,21 @@ export class Controller {
     return left
   }
 
-  #review(tracked: Tracked): void {
+  #review(tracked: TrackedPartition): void {
     assert(!tracked.deleted, "a deleted partition must not be reviewed")
-    this.#evacuation.notice(tracked)
+    this.#decommission.detectUnregistered(tracked)
     this.#elections.review(tracked)
     const healthy = tracked.election === undefined && !this.#elections.leaderIsLost(tracked)
-    this.#evacuation.review(tracked)
-    this.#widening.review(tracked)
+    this.#decommission.review(tracked)
+    this.#replicationIncrease.review(tracked)
     this.#reassignment.review(tracked, healthy)
     this.#balance.review(tracked, healthy)
     if (healthy) reviewInSync(this.#work, tracked)
   }
 
-  #runs(nowMs: number): boolean {
+  #enter(nowMs: number): boolean {
     if (!this.#active) return false
-    this.#liveness.woke(nowMs)
+    this.#liveness.compensateForPause(nowMs)
     this.#work.nowMs = nowMs
     return true
   }
@@ -420,13 +426,13 @@ export class Controller {
 
 const byId = (a: TopicImage, b: TopicImage): number => (a.topicId < b.topicId ? -1 : 1)
 
-const failedOf = (result: CommandResult | "lost"): ((tracked: Tracked) => boolean) => {
+const failedOf = (result: CommandResult | "lost"): ((tracked: TrackedPartition) => boolean) => {
   if (result === "lost") return () => true
   assert(
     result._tag === "PartitionsChanged",
     `a partition command must result in PartitionsChanged, but got ${result._tag}`
   )
   if (result.refused.length === 0) return () => false
-  const refusedKeys = new Set(result.refused.map(([topicId, partition]) => `${topicId}/${partition}`))
-  return (tracked) => refusedKeys.has(`${tracked.topicId}/${tracked.partition}`)
+  const rejectedKeys = new Set(result.refused.map(([topicId, partition]) => `${topicId}/${partition}`))
+  return (tracked) => rejectedKeys.has(`${tracked.topicId}/${tracked.partition}`)
 }

@@ -36,9 +36,9 @@ export interface ControllerOptions {
   readonly quorumBackoffMs: number
   readonly quorumBackoffMsMax: number
   /** The timeout after which a leadership transfer is aborted. */
-  readonly handOverMs: number
+  readonly transferMs: number
   /** The maximum number of concurrent leadership transfers. */
-  readonly handOversMax: number
+  readonly transfersMax: number
   /** How often leadership moves back to preferred replicas, while some partition has another leader. 0 means never. */
   readonly balanceIntervalMs: number
   /** The maximum number of partitions that have a learner at once. */
@@ -68,8 +68,8 @@ export const defaultControllerOptions: ControllerOptions = {
   uncleanWaitMs: 30_000,
   quorumBackoffMs: 1_000,
   quorumBackoffMsMax: 60_000,
-  handOverMs: 1_000,
-  handOversMax: 256,
+  transferMs: 1_000,
+  transfersMax: 256,
   balanceIntervalMs: 5_000,
   reassignmentsMax: 16,
   retryMs: 100,

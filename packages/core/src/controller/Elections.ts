@@ -4,9 +4,9 @@
  *
  * | rule | implemented in |
  * |---|---|
- * | 11 a promise request names the metadata offset that it is based on | `Work.take` |
- * | 12 any promise above the image's epoch means that an election is open | `Tracked.promised`, `#isNeeded` |
- * | 13 used-up epochs are skipped; decisions use only the committed image | `#open`, `#refusedBy` |
+ * | 11 a promise request names the metadata offset that it is based on | `ControllerContext.take` |
+ * | 12 any promise above the image's epoch means that an election is open | `TrackedPartition.promised`, `#isNeeded` |
+ * | 13 used-up epochs are skipped; decisions use only the committed image | `#open`, `#onRejected` |
  * | 14 a candidate must be as up to date as a majority; a transfer's target goes first | `Choice` |
  * | 15 a leader without a quorum is replaced, with backoff | `#isForced` |
  * | 18 a replica takes part only on the disk that was counted | `#live`, `#accept`, `#promised` |
@@ -14,7 +14,7 @@
  * | 21 unclean elections: by config after a wait, or on request; flagged in the command | `#decideUnclean`,
  * `wantUnclean` |
  * | a failed replica leads only as a last resort; a stopped replica counts as a lost disk | `#isForced`, `#promised`,
- * `#isOut` |
+ * `#isLost` |
  * | 26 a majority of the counted replicas is required | `Choice` |
  *
  * Elections that start in the same tick share a round and its deadlines, so hundreds of partitions need only two
@@ -24,16 +24,16 @@
 import { assert } from "../base/Assert.ts"
 import type { PartitionOp } from "../metadata/Command.ts"
 import { countedReplicas, leaderReplica, majorityOf } from "../metadata/Replicas.ts"
-import { isSick, isWritableWithout } from "../metadata/SickNodes.ts"
-import type { ReplicaId } from "../replication/Frame.ts"
-import type { Point } from "../replication/Point.ts"
-import { choose, chooseAmongAll, chooseUnclean, type Promised } from "./Choice.ts"
+import { isUnhealthy, isWritableWithout } from "../metadata/UnhealthyNodes.ts"
+import type { ReplicaId } from "../replication/AppendRequest.ts"
+import type { OffsetAndEpoch } from "../replication/OffsetAndEpoch.ts"
+import type { ControllerContext } from "./ControllerContext.ts"
 import { failureOf } from "./Failures.ts"
-import type { PromiseAnswer } from "./Messages.ts"
-import type { Tracked } from "./PartitionTable.ts"
+import { choose, chooseAmongAll, chooseUnclean, type Promised } from "./LeaderSelection.ts"
+import type { PromiseResponse } from "./Messages.ts"
+import type { TrackedPartition } from "./PartitionTable.ts"
 import { Revisit } from "./Revisit.ts"
 import { type Round, RoundClock } from "./Round.ts"
-import type { Work } from "./Work.ts"
 
 export interface Election {
   /** The requested epoch, which is higher than every known promise. */
@@ -45,7 +45,7 @@ export interface Election {
   readonly target: number | undefined
   /** The nodes that were sent a promise request. */
   readonly asked: Set<number>
-  readonly positions: Map<number, Point>
+  readonly positions: Map<number, OffsetAndEpoch>
   /** Undefined once the command that ends the election has been proposed. */
   round: Round | undefined
 }
@@ -57,25 +57,25 @@ export interface Election {
 const UNCLEAN_REQUEST_MS = 10_000
 
 export class Elections {
-  readonly #work: Work
+  readonly #work: ControllerContext
   readonly #isDraining: (nodeId: number) => boolean
   readonly #isGivenUp: (replica: ReplicaId) => boolean
   readonly #clock: RoundClock
   /** The round that elections opened in this tick join. */
-  #forming: Round | undefined
+  #currentRound: Round | undefined
   /** Elections to retry after a lost or rejected command, and partitions that are waiting for their backoff. */
-  readonly #retry: Revisit<Tracked>
-  readonly #forced: Revisit<Tracked>
+  readonly #retry: Revisit<TrackedPartition>
+  readonly #forced: Revisit<TrackedPartition>
   /** Leaderless partitions with too few live replicas for an election. They will be marked offline. */
-  readonly #offline: Revisit<Tracked>
+  readonly #offline: Revisit<TrackedPartition>
   /**
    * Elections waiting because of `electionsMax`. A timed-out election frees its slot, so an unresponsive replica does
    * not block others for long.
    */
-  readonly #queued = new Set<Tracked>()
+  readonly #queued = new Set<TrackedPartition>()
 
   constructor(
-    work: Work,
+    work: ControllerContext,
     isDraining: (nodeId: number) => boolean,
     /** Returns whether the replica's disk is considered lost for good. */
     isGivenUp: (replica: ReplicaId) => boolean
@@ -92,24 +92,24 @@ export class Elections {
   clear(): void {
     this.#clock.clear()
     this.#queued.clear()
-    this.#forming = undefined
+    this.#currentRound = undefined
     for (const revisit of [this.#retry, this.#forced, this.#offline]) revisit.clear()
   }
 
   /** Drops all state of a deleted partition. */
-  forget(tracked: Tracked): void {
+  forget(tracked: TrackedPartition): void {
     this.#close(tracked)
     this.#queued.delete(tracked)
     for (const revisit of [this.#retry, this.#forced, this.#offline]) revisit.delete(tracked)
   }
 
   /** Decides the next step for a partition whose state has changed. */
-  review(tracked: Tracked): void {
+  review(tracked: TrackedPartition): void {
     const { election } = tracked
     if (election !== undefined) {
       const { leaderEpoch, configVersion } = tracked.image
       if (election.leaderEpoch === leaderEpoch && election.configVersion === configVersion) {
-        if (election.round !== undefined) this.#goOn(tracked, election, election.round)
+        if (election.round !== undefined) this.#advance(tracked, election, election.round)
         return
       }
       // The image has changed: the election was decided, or its replica set is out of date.
@@ -124,12 +124,12 @@ export class Elections {
       tracked.offline = false
     }
     if (this.#retry.has(tracked) || !this.#isNeeded(tracked, lost)) return
-    if (lost && this.#clock.fresh >= this.#work.options.electionsMax) {
+    if (lost && this.#clock.firstAttempts >= this.#work.options.electionsMax) {
       this.#queued.add(tracked)
       return
     }
     const live = this.#live(tracked)
-    if (this.#canBeAsked(tracked, live, lost)) this.#open(tracked, live)
+    if (this.#hasEnoughReplicas(tracked, live, lost)) this.#open(tracked, live)
     else if (lost && tracked.image.leader !== -1) this.#offline.add(this.#work.nowMs, tracked)
   }
 
@@ -138,12 +138,12 @@ export class Elections {
    * disk (rule 18). It is also invalid if it was elected before its current incarnation registered, because it may have
    * sent records that it then lost (rule 19).
    */
-  leaderIsLost(tracked: Tracked): boolean {
+  leaderIsLost(tracked: TrackedPartition): boolean {
     const leader = leaderReplica(tracked.image)
     return leader === null || !this.#isLive(tracked, leader) || this.#hasRestarted(tracked)
   }
 
-  #hasRestarted(tracked: Tracked): boolean {
+  #hasRestarted(tracked: TrackedPartition): boolean {
     const { leader, electedAt } = tracked.image
     const registeredAt = this.#work.image.brokers.get(leader)?.registeredAt
     return registeredAt !== undefined && electedAt <= registeredAt
@@ -153,24 +153,24 @@ export class Elections {
    * Returns whether the partition needs an election. A leadership transfer needs one as soon as the leader has paused
    * appends.
    */
-  #isNeeded(tracked: Tracked, lost: boolean): boolean {
+  #isNeeded(tracked: TrackedPartition, lost: boolean): boolean {
     if (lost) return true
     // Rule 12: a replica has promised a higher epoch than the image has, so it rejects the current leader. An election
     // resolves that.
     if (tracked.promised > tracked.image.leaderEpoch) return true
-    if (tracked.handOver?.ready === true) return true
-    return this.#isPassedOver(tracked, tracked.image.leader) || this.#isForced(tracked)
+    if (tracked.transfer?.ready === true) return true
+    return this.#isSkipped(tracked, tracked.image.leader) || this.#isForced(tracked)
   }
 
   /**
    * Returns whether to skip a node with a full or stalled disk. Such a node leads only if there is no healthy majority,
    * to keep the partition readable.
    */
-  #isPassedOver(tracked: Tracked, node: number): boolean {
-    return isSick(this.#work.image.brokers, node) && this.#hasHealthyMajorityWithout(tracked, node)
+  #isSkipped(tracked: TrackedPartition, node: number): boolean {
+    return isUnhealthy(this.#work.image.brokers, node) && this.#hasHealthyMajorityWithout(tracked, node)
   }
 
-  #hasHealthyMajorityWithout(tracked: Tracked, without: number): boolean {
+  #hasHealthyMajorityWithout(tracked: TrackedPartition, without: number): boolean {
     const isHealthy = (node: number) => failureOf(this.#work, tracked, node) === undefined
     return isWritableWithout(this.#work.image.brokers, tracked.image, (node) => node === without || !isHealthy(node))
   }
@@ -179,7 +179,7 @@ export class Elections {
    * Returns whether to replace a live leader (rule 15). That happens only if the other replicas could do better, and
    * with exponential backoff so that leadership does not bounce between nodes.
    */
-  #isForced(tracked: Tracked): boolean {
+  #isForced(tracked: TrackedPartition): boolean {
     const { leader } = tracked.image
     if (!tracked.lacking && !tracked.offline && failureOf(this.#work, tracked, leader) === undefined) return false
     if (!this.#hasHealthyMajorityWithout(tracked, leader)) return false
@@ -201,93 +201,93 @@ export class Elections {
    * record and the other cannot commit without it. This exception does not apply while a leader may still have
    * committed under the previous replica set (rule 17).
    */
-  #needed(tracked: Tracked): number {
-    const { image, settledVersion } = tracked
+  #needed(tracked: TrackedPartition): number {
+    const { image, confirmedVersion } = tracked
     const counted = countedReplicas(image)
     const majority = majorityOf(counted.length)
-    const remaining = counted.filter((replica) => !this.#isOut(tracked, replica)).length
-    if (remaining >= majority || settledVersion !== image.configVersion) return majority
+    const remaining = counted.filter((replica) => !this.#isLost(tracked, replica)).length
+    if (remaining >= majority || confirmedVersion !== image.configVersion) return majority
     return Math.max(remaining, counted.length - majority + 1)
   }
 
   /** Returns whether enough replicas are up for an election to succeed. An unclean election needs only one. */
-  #canBeAsked(tracked: Tracked, live: ReadonlyArray<ReplicaId>, lost: boolean): boolean {
+  #hasEnoughReplicas(tracked: TrackedPartition, live: ReadonlyArray<ReplicaId>, lost: boolean): boolean {
     if (live.length >= this.#needed(tracked)) return true
     return lost && live.length > 0 && (this.#isUncleanWanted(tracked) || this.#mayBeUnclean(tracked))
   }
 
   /** Allows one unclean election. Returns false if no replica is up. */
-  wantUnclean(tracked: Tracked): boolean {
+  wantUnclean(tracked: TrackedPartition): boolean {
     if (this.#live(tracked).length === 0) return false
     tracked.wantsUncleanUntilMs = this.#work.nowMs + UNCLEAN_REQUEST_MS
     this.#work.urgent.add(tracked)
     return true
   }
 
-  #isUncleanWanted({ wantsUncleanUntilMs }: Tracked): boolean {
+  #isUncleanWanted({ wantsUncleanUntilMs }: TrackedPartition): boolean {
     return wantsUncleanUntilMs !== undefined && this.#work.nowMs < wantsUncleanUntilMs
   }
 
-  #mayBeUnclean(tracked: Tracked): boolean {
+  #mayBeUnclean(tracked: TrackedPartition): boolean {
     const topic = this.#work.image.topicById(tracked.topicId)
     return topic !== undefined && this.#work.options.uncleanElection(topic)
   }
 
   /** Returns the counted replicas that can vote: their node is up and has the disk that was counted. */
-  #live(tracked: Tracked): ReadonlyArray<ReplicaId> {
+  #live(tracked: TrackedPartition): ReadonlyArray<ReplicaId> {
     return countedReplicas(tracked.image).filter((replica) => this.#isLive(tracked, replica))
   }
 
-  #isLive(tracked: Tracked, replica: ReplicaId): boolean {
+  #isLive(tracked: TrackedPartition, replica: ReplicaId): boolean {
     return this.#work.isLive(replica) && failureOf(this.#work, tracked, replica.node) !== "stopped"
   }
 
   /** Returns whether the replica will never respond again. */
-  #isOut(tracked: Tracked, replica: ReplicaId): boolean {
+  #isLost(tracked: TrackedPartition, replica: ReplicaId): boolean {
     return this.#isGivenUp(replica) || failureOf(this.#work, tracked, replica.node) === "stopped"
   }
 
-  #open(tracked: Tracked, live: ReadonlyArray<ReplicaId>): void {
+  #open(tracked: TrackedPartition, live: ReadonlyArray<ReplicaId>): void {
     const { leaderEpoch, configVersion } = tracked.image
     // Rule 13: go above every known promise, so that a used-up epoch is not requested again.
     const epoch = Math.max(leaderEpoch, tracked.promised) + 1
-    if (this.#forming === undefined || this.#forming.open === 0) {
-      this.#forming = this.#clock.begin(this.#work.nowMs, 0, this.#work.random.fraction())
+    if (this.#currentRound === undefined || this.#currentRound.open === 0) {
+      this.#currentRound = this.#clock.start(this.#work.nowMs, 0, this.#work.random.fraction())
     }
     tracked.election = {
       epoch,
       leaderEpoch,
       configVersion,
-      target: tracked.handOver?.ready === true ? tracked.handOver.target : undefined,
+      target: tracked.transfer?.ready === true ? tracked.transfer.target : undefined,
       asked: new Set(),
       positions: new Map(),
-      round: this.#forming
+      round: this.#currentRound
     }
     this.#offline.delete(tracked)
-    this.#clock.enter(this.#forming, tracked)
-    this.#ask(tracked, tracked.election, live)
+    this.#clock.enter(this.#currentRound, tracked)
+    this.#requestPromises(tracked, tracked.election, live)
   }
 
-  #ask(tracked: Tracked, election: Election, replicas: ReadonlyArray<ReplicaId>): void {
+  #requestPromises(tracked: TrackedPartition, election: Election, replicas: ReadonlyArray<ReplicaId>): void {
     for (const { node } of replicas) {
       election.asked.add(node)
-      this.#work.askPromise(node, tracked, election.epoch)
+      this.#work.requestPromise(node, tracked, election.epoch)
     }
     if (replicas.length > 0) tracked.promised = Math.max(tracked.promised, election.epoch)
   }
 
-  #close(tracked: Tracked): void {
+  #close(tracked: TrackedPartition): void {
     const { election } = tracked
     tracked.election = undefined
     if (election?.round !== undefined) this.#clock.leave(election.round)
   }
 
   /** Closes the current round to new elections, and gives free slots to queued partitions. */
-  endTurn(): void {
-    this.#forming = undefined
-    let room = this.#work.options.electionsMax - this.#clock.fresh
+  endTick(): void {
+    this.#currentRound = undefined
+    let freeSlots = this.#work.options.electionsMax - this.#clock.firstAttempts
     for (const tracked of this.#queued) {
-      if (room-- <= 0) return
+      if (freeSlots-- <= 0) return
       this.#queued.delete(tracked)
       this.#work.urgent.add(tracked)
     }
@@ -295,16 +295,16 @@ export class Elections {
 
   // --- responses
 
-  answered(nodeId: number, answer: PromiseAnswer): void {
-    const tracked = this.#work.partitions.get(answer.topicId, answer.partition)
+  onPromiseResponse(nodeId: number, response: PromiseResponse): void {
+    const tracked = this.#work.partitions.get(response.topicId, response.partition)
     const election = tracked?.election
-    if (tracked === undefined || election?.round === undefined || !this.#accept(tracked, election, nodeId, answer))
+    if (tracked === undefined || election?.round === undefined || !this.#accept(tracked, election, nodeId, response))
       return
-    if (answer.answer._tag === "Position") {
+    if (response.answer._tag === "Position") {
       // A replica with an epoch start record of this epoch or a later one would have rejected the request.
-      if (answer.answer.position.epoch >= election.epoch) return
-      election.positions.set(nodeId, answer.answer.position)
-    } else if (answer.answer._tag === "Refused") this.#refusedBy(tracked, election, answer.answer.promised)
+      if (response.answer.position.epoch >= election.epoch) return
+      election.positions.set(nodeId, response.answer.position)
+    } else if (response.answer._tag === "Refused") this.#onRejected(tracked, election, response.answer.promised)
     else return
     this.#work.urgent.add(tracked)
   }
@@ -313,17 +313,17 @@ export class Elections {
    * Returns whether a response counts: it must be for the requested epoch, from a counted replica, on the disk that was
    * counted (rules 1 and 18).
    */
-  #accept(tracked: Tracked, election: Election, nodeId: number, answer: PromiseAnswer): boolean {
-    if (answer.epoch !== election.epoch || !election.asked.has(nodeId)) return false
+  #accept(tracked: TrackedPartition, election: Election, nodeId: number, response: PromiseResponse): boolean {
+    if (response.epoch !== election.epoch || !election.asked.has(nodeId)) return false
     const replica = countedReplicas(tracked.image).find((one) => one.node === nodeId)
-    return replica !== undefined && replica.directoryId === answer.directoryId
+    return replica !== undefined && replica.directoryId === response.directoryId
   }
 
   /**
    * Handles a rejection (rule 13). The requested epoch is used up, so the election restarts with an epoch above the
    * replica's promise.
    */
-  #refusedBy(tracked: Tracked, election: Election, promised: number): void {
+  #onRejected(tracked: TrackedPartition, election: Election, promised: number): void {
     if (promised <= election.epoch) return
     tracked.promised = Math.max(tracked.promised, promised)
     this.#close(tracked)
@@ -333,7 +333,7 @@ export class Elections {
    * Records that a replica has promised this epoch (rule 12), and closes any election for a lower epoch, which would
    * only be rejected. Returns whether the promise was new.
    */
-  promiseAhead(tracked: Tracked, promised: number): boolean {
+  promiseAhead(tracked: TrackedPartition, promised: number): boolean {
     if (promised <= tracked.promised) return false
     tracked.promised = promised
     const { election } = tracked
@@ -343,35 +343,36 @@ export class Elections {
 
   // --- deciding
 
-  #goOn(tracked: Tracked, election: Election, round: Round): void {
+  #advance(tracked: TrackedPartition, election: Election, round: Round): void {
     const counted = countedReplicas(tracked.image)
     const live = this.#live(tracked)
-    this.#ask(
+    this.#requestPromises(
       tracked,
       election,
       live.filter(({ node }) => !election.asked.has(node))
     )
-    const everybody = live.every(({ node }) => election.positions.has(node) || this.#isPassedOver(tracked, node))
+    const allResponded = live.every(({ node }) => election.positions.has(node) || this.#isSkipped(tracked, node))
     const needed = this.#needed(tracked)
-    const isWhole = needed === majorityOf(counted.length)
+    const needsMajority = needed === majorityOf(counted.length)
     // Ignore replicas that responded and were then given up. Uncommitted records may put them ahead of all remaining
     // replicas.
-    const heard = isWhole ? counted : counted.filter((replica) => !this.#isOut(tracked, replica))
-    const promised = this.#promised(tracked, election, heard)
+    const considered = needsMajority ? counted : counted.filter((replica) => !this.#isLost(tracked, replica))
+    const promised = this.#promised(tracked, election, considered)
     if (promised.length < needed) {
-      if (everybody) this.#decideUnclean(tracked, election, promised)
+      if (allResponded) this.#decideUnclean(tracked, election, promised)
       return
     }
     const preferred = tracked.image.replicas[0]!
-    const chosen = isWhole
+    const chosen = needsMajority
       ? choose(counted.length, promised, preferred, election.target)
       : chooseAmongAll(promised, preferred)
     if (chosen === undefined) return
-    if (everybody || round.settled || chosen.node === election.target) this.#elect(tracked, election, chosen, false)
+    if (allResponded || round.graceEnded || chosen.node === election.target)
+      this.#elect(tracked, election, chosen, false)
     else this.#clock.startGrace(this.#work.nowMs, round)
   }
 
-  #promised(tracked: Tracked, election: Election, counted: ReadonlyArray<ReplicaId>): ReadonlyArray<Promised> {
+  #promised(tracked: TrackedPartition, election: Election, counted: ReadonlyArray<ReplicaId>): ReadonlyArray<Promised> {
     const found: Array<Promised> = []
     for (const replica of counted) {
       const position = election.positions.get(replica.node)
@@ -379,7 +380,7 @@ export class Elections {
       const failure = failureOf(this.#work, tracked, node)
       // A replica that stopped after it responded may have reported too low a position.
       if (position === undefined || failure === "stopped") continue
-      if (this.#isPassedOver(tracked, node)) continue
+      if (this.#isSkipped(tracked, node)) continue
       found.push({
         ...replica,
         position,
@@ -388,7 +389,7 @@ export class Elections {
           (tracked.lacking && node === tracked.image.leader) ||
           this.#isDraining(node) ||
           failure !== undefined ||
-          isSick(this.#work.image.brokers, node),
+          isUnhealthy(this.#work.image.brokers, node),
         inSync: tracked.image.isr.includes(node)
       })
     }
@@ -399,7 +400,7 @@ export class Elections {
    * Holds an unclean election among the replicas that have responded (rule 21), either on request or, if the topic
    * allows it, after the waiting period.
    */
-  #decideUnclean(tracked: Tracked, election: Election, promised: ReadonlyArray<Promised>): void {
+  #decideUnclean(tracked: TrackedPartition, election: Election, promised: ReadonlyArray<Promised>): void {
     if (!this.#isUncleanWanted(tracked)) {
       const since = tracked.leaderlessSinceMs
       if (since === undefined || this.#work.nowMs - since < this.#work.options.uncleanWaitMs) return
@@ -409,7 +410,7 @@ export class Elections {
     if (chosen !== undefined) this.#elect(tracked, election, chosen, true)
   }
 
-  #elect(tracked: Tracked, election: Election, chosen: Promised, unclean: boolean): void {
+  #elect(tracked: TrackedPartition, election: Election, chosen: Promised, unclean: boolean): void {
     const needed = this.#needed(tracked)
     assert(
       unclean || election.positions.size >= needed,
@@ -424,7 +425,7 @@ export class Elections {
     this.#proposeEnd(tracked, chosen, unclean, isrAfter)
   }
 
-  #proposeEnd(tracked: Tracked, leader: ReplicaId, unclean: boolean, isr: ReadonlyArray<number> | null): void {
+  #proposeEnd(tracked: TrackedPartition, leader: ReplicaId, unclean: boolean, isr: ReadonlyArray<number> | null): void {
     const election = tracked.election!
     if (election.round !== undefined) this.#clock.leave(election.round)
     election.round = undefined
@@ -440,7 +441,7 @@ export class Elections {
    * continue a partial copy from a new leader, which may have removed the tombstones for records that were already
    * copied.
    */
-  #withoutLearners({ topicId, image }: Tracked): Partial<PartitionOp> {
+  #withoutLearners({ topicId, image }: TrackedPartition): Partial<PartitionOp> {
     const topic = this.#work.image.topicById(topicId)
     if (image.adding.length === 0 || topic === undefined || !this.#work.options.compacts(topic)) return {}
     return { replicas: image.replicas.filter((node) => !image.adding.includes(node)), adding: [] }
@@ -450,7 +451,7 @@ export class Elections {
    * Marks the partition offline. This tells clients to wait, and tells an isolated leader that it no longer leads. It
    * needs no promises.
    */
-  #markOffline(tracked: Tracked): void {
+  #markOffline(tracked: TrackedPartition): void {
     const { leaderEpoch, configVersion } = tracked.image
     const epoch = tracked.election?.epoch ?? Math.max(leaderEpoch, tracked.promised) + 1
     tracked.election ??= {
@@ -469,7 +470,7 @@ export class Elections {
    * Schedules a retry if the election's command failed. A successful command changes the image, which ends the
    * election.
    */
-  commandEnded(tracked: Tracked, failed: boolean): void {
+  commandEnded(tracked: TrackedPartition, failed: boolean): void {
     if (!failed || tracked.deleted || tracked.election === undefined || tracked.election.round !== undefined) return
     tracked.election = undefined
     this.#retry.add(this.#work.nowMs, tracked)
@@ -482,7 +483,7 @@ export class Elections {
       const expired = this.#clock.expired(nowMs)
       if (expired === undefined) break
       if (expired.ended) this.#timedOut(expired.round)
-      else this.#settle(expired.round)
+      else this.#onGraceEnded(expired.round)
     }
     for (const tracked of this.#offline.take(nowMs)) {
       if (tracked.election !== undefined || !this.leaderIsLost(tracked) || tracked.image.leader === -1) continue
@@ -497,7 +498,7 @@ export class Elections {
     return Math.min(this.#clock.nextDeadline(), this.#retry.deadline, this.#forced.deadline, this.#offline.deadline)
   }
 
-  #settle(round: Round): void {
+  #onGraceEnded(round: Round): void {
     for (const tracked of round.members) if (tracked.election?.round === round) this.#work.urgent.add(tracked)
   }
 
@@ -517,20 +518,20 @@ export class Elections {
         continue
       }
       const live = this.#live(tracked)
-      if (!this.#canBeAsked(tracked, live, lost)) {
+      if (!this.#hasEnoughReplicas(tracked, live, lost)) {
         // The election reopens when a node comes back. Until then it costs nothing.
         this.#close(tracked)
         continue
       }
-      next ??= this.#clock.begin(nowMs, round.attempt + 1, random.fraction())
+      next ??= this.#clock.start(nowMs, round.attempt + 1, random.fraction())
       this.#clock.leave(round)
       this.#clock.enter(next, tracked)
       election.round = next
-      next.settled ||= round.settled
+      next.graceEnded ||= round.graceEnded
       // The grace period ended together with the round. Review now, because a live but unresponsive replica would never
       // trigger another review.
-      if (round.settled) this.#work.urgent.add(tracked)
-      this.#ask(
+      if (round.graceEnded) this.#work.urgent.add(tracked)
+      this.#requestPromises(
         tracked,
         election,
         live.filter(({ node }) => !election.positions.has(node))

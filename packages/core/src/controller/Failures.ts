@@ -3,9 +3,10 @@
  * volatile: the node reports it again to a new controller and after its own restart. It is cleared when the replica
  * leaves the partition.
  */
+
+import type { ControllerContext } from "./ControllerContext.ts"
 import type { PartitionReport } from "./Messages.ts"
-import type { Tracked } from "./PartitionTable.ts"
-import type { Work } from "./Work.ts"
+import type { TrackedPartition } from "./PartitionTable.ts"
 
 /**
  * A `damaged` replica still responds to promise requests, and acknowledges appends when needed. A `stopped` replica
@@ -20,7 +21,11 @@ export interface Failed {
   readonly sinceMs: number
 }
 
-export const failureOf = ({ image }: Work, { failed }: Tracked, node: number): FailureState | undefined => {
+export const failureOf = (
+  { image }: ControllerContext,
+  { failed }: TrackedPartition,
+  node: number
+): FailureState | undefined => {
   const found = failed?.get(node)
   return found?.incarnation === image.brokers.get(node)?.incarnation ? found?.state : undefined
 }
@@ -30,8 +35,8 @@ export const failureOf = ({ image }: Work, { failed }: Tracked, node: number): F
  * ignored, because the log may have been replaced since.
  */
 export const noteFailure = (
-  work: Work,
-  tracked: Tracked,
+  work: ControllerContext,
+  tracked: TrackedPartition,
   node: number,
   { configVersion }: PartitionReport,
   state: FailureState | "repaired"

@@ -7,23 +7,26 @@
  * applies to a follower whose disk is full or stalled: it leaves the set without waiting for a report.
  */
 import { countedReplicas, mayBeInSync } from "../metadata/Replicas.ts"
-import { isSick } from "../metadata/SickNodes.ts"
+import { isUnhealthy } from "../metadata/UnhealthyNodes.ts"
+import type { ControllerContext } from "./ControllerContext.ts"
 import { failureOf } from "./Failures.ts"
-import type { Tracked } from "./PartitionTable.ts"
-import type { Work } from "./Work.ts"
+import type { TrackedPartition } from "./PartitionTable.ts"
 
 /**
  * Proposes the reported in-sync set if it has changed. Each partition has one command in flight at most, so that an
  * earlier report never overwrites a later one.
  */
-export const reviewInSync = (work: Work, tracked: Tracked): void => {
-  const isSickFollower = (node: number) =>
-    node !== tracked.image.leader && (isSick(work.image.brokers, node) || failureOf(work, tracked, node) !== undefined)
-  if (tracked.image.isr.some(isSickFollower)) tracked.inSync ??= tracked.image.isr
+export const reviewInSync = (work: ControllerContext, tracked: TrackedPartition): void => {
+  const isUnhealthyFollower = (node: number) =>
+    node !== tracked.image.leader &&
+    (isUnhealthy(work.image.brokers, node) || failureOf(work, tracked, node) !== undefined)
+  if (tracked.image.isr.some(isUnhealthyFollower)) tracked.inSync ??= tracked.image.isr
   if (tracked.inSync === undefined) return
   // Filter as `replay` does. Otherwise a set that `replay` shrinks would be proposed forever.
   const may = countedReplicas(tracked.image).filter((replica) => mayBeInSync(work.image.brokers, replica))
-  const isr = tracked.inSync.filter((node) => !isSickFollower(node) && may.some((replica) => replica.node === node))
+  const isr = tracked.inSync.filter(
+    (node) => !isUnhealthyFollower(node) && may.some((replica) => replica.node === node)
+  )
   tracked.inSync = isr
   if (tracked.reporting) return
   const { isr: committed } = tracked.image

@@ -1,21 +1,22 @@
 /**
  * Node liveness. Each node has a session that its heartbeats renew, and is fenced when the session expires. This module
- * also records in the metadata which nodes report a full or stalled disk (`metadata/SickNodes`).
+ * also records in the metadata which nodes report a full or stalled disk (`metadata/UnhealthyNodes`).
  *
  * | rule | implemented in |
  * |---|---|
- * | 16 every node gets a full session after activation; controller pauses do not count | `follow`, `woke` |
+ * | 16 every node gets a full session after activation; controller pauses do not count | `follow`, `compensateForPause` |
  * | 18, 20 only the newest incarnation, on its own directory, is accepted | `heartbeat` |
  *
  * It holds no elections itself. A committed fence or registration marks the node's partitions dirty, and `Elections`
  * then reviews them.
  */
+
+import { isLeaving } from "../metadata/DesiredMembership.ts"
 import type { BrokerImage } from "../metadata/MetadataImage.ts"
 import { replicasOn } from "../metadata/ReplayPartitions.ts"
-import { type DiskProblem, diskProblemOf, noteDiskProblem } from "../metadata/SickNodes.ts"
-import { isLeaving } from "../metadata/Standing.ts"
-import type { HeartbeatAnswer, NodeHeartbeat } from "./Messages.ts"
-import type { Work } from "./Work.ts"
+import { type DiskProblem, diskProblemOf, registrationWithDiskProblem } from "../metadata/UnhealthyNodes.ts"
+import type { ControllerContext } from "./ControllerContext.ts"
+import type { HeartbeatResponse, NodeHeartbeat } from "./Messages.ts"
 
 interface Session {
   /** The broker as last seen in the image. */
@@ -26,15 +27,15 @@ interface Session {
   /** Whether an operator has asked to move all leadership off the node. */
   drained: boolean
   /** Whether a command to fence the node, unfence it or record its disk state is in flight. */
-  commanded: boolean
+  commandInFlight: boolean
 }
 
 export class Liveness {
-  readonly #work: Work
+  readonly #work: ControllerContext
   readonly #sessions = new Map<number, Session>()
   #lastRunMs = 0
 
-  constructor(work: Work) {
+  constructor(work: ControllerContext) {
     this.#work = work
   }
 
@@ -60,7 +61,7 @@ export class Liveness {
       if (session?.broker === broker) continue
       moved.add(broker.nodeId)
       const fresh = session === undefined || session.broker.incarnation !== broker.incarnation
-      if (fresh) this.#sessions.set(broker.nodeId, this.#begin(nowMs, broker))
+      if (fresh) this.#sessions.set(broker.nodeId, this.#newSession(nowMs, broker))
       else {
         if (session.broker.fenced && !broker.fenced) session.deadlineMs = nowMs + this.#work.options.sessionMs
         session.broker = broker
@@ -69,13 +70,13 @@ export class Liveness {
     return moved
   }
 
-  #begin(nowMs: number, broker: BrokerImage): Session {
+  #newSession(nowMs: number, broker: BrokerImage): Session {
     const deadlineMs = nowMs + this.#work.options.sessionMs
-    return { broker, deadlineMs, stopping: false, drained: false, commanded: false }
+    return { broker, deadlineMs, stopping: false, drained: false, commandInFlight: false }
   }
 
   /** Renews the node's session and returns undefined, or returns the reason for rejecting the heartbeat. */
-  heartbeat(nowMs: number, heartbeat: NodeHeartbeat): Extract<HeartbeatAnswer, { _tag: "Refused" }> | undefined {
+  heartbeat(nowMs: number, heartbeat: NodeHeartbeat): Extract<HeartbeatResponse, { _tag: "Refused" }> | undefined {
     const session = this.#sessions.get(heartbeat.nodeId)
     if (session === undefined) return { _tag: "Refused", reason: "not-registered" }
     const { broker } = session
@@ -101,7 +102,7 @@ export class Liveness {
     this.#shorten(nodeId, nowMs + this.#work.options.disconnectedMs)
   }
 
-  gone(nowMs: number, nodeId: number): void {
+  onNodeExited(nowMs: number, nodeId: number): void {
     this.#shorten(nodeId, nowMs)
   }
 
@@ -134,7 +135,7 @@ export class Liveness {
   commandEnded(nowMs: number, nodeId: number, lost: boolean): void {
     const session = this.#sessions.get(nodeId)
     if (session === undefined) return
-    session.commanded = false
+    session.commandInFlight = false
     // A lost fence command is retried at the session's deadline. Other lost commands are retried on the next heartbeat.
     if (lost) session.deadlineMs = Math.max(session.deadlineMs, nowMs + this.#work.options.retryMs)
   }
@@ -144,7 +145,7 @@ export class Liveness {
    * interval means that this controller was paused. The pause then counts against no session (rule 16), because
    * heartbeats from that time may still be waiting in the sockets.
    */
-  woke(nowMs: number): void {
+  compensateForPause(nowMs: number): void {
     const pausedMs = nowMs - this.#lastRunMs
     if (nowMs - this.nextDeadline() > this.#work.options.heartbeatMs) {
       for (const session of this.#sessions.values()) session.deadlineMs += pausedMs
@@ -154,25 +155,25 @@ export class Liveness {
 
   expire(nowMs: number): void {
     for (const session of this.#sessions.values()) {
-      if (this.#expects(session) && session.deadlineMs <= nowMs) this.#fence(session, true)
+      if (this.#expectsHeartbeat(session) && session.deadlineMs <= nowMs) this.#fence(session, true)
     }
   }
 
   nextDeadline(): number {
     let next = Number.POSITIVE_INFINITY
     for (const session of this.#sessions.values()) {
-      if (this.#expects(session)) next = Math.min(next, session.deadlineMs)
+      if (this.#expectsHeartbeat(session)) next = Math.min(next, session.deadlineMs)
     }
     return next
   }
 
-  #expects(session: Session): boolean {
-    return !session.broker.fenced && !session.commanded
+  #expectsHeartbeat(session: Session): boolean {
+    return !session.broker.fenced && !session.commandInFlight
   }
 
   #fence(session: Session, fenced: boolean): void {
-    if (session.commanded) return
-    session.commanded = true
+    if (session.commandInFlight) return
+    session.commandInFlight = true
     const { nodeId, incarnation } = session.broker
     this.#work.proposeForNode(nodeId, { _tag: "FenceNode", nodeId, incarnation, fenced })
   }
@@ -181,9 +182,9 @@ export class Liveness {
     const { image } = this.#work
     const { nodeId } = session.broker
     // The disk state is recorded through a registration, which would bring back a node that is being unregistered.
-    if (session.commanded || (isLeaving(image, nodeId) && replicasOn(image, nodeId) === 0)) return
-    session.commanded = true
-    this.#work.proposeForNode(nodeId, noteDiskProblem(session.broker, problem))
+    if (session.commandInFlight || (isLeaving(image, nodeId) && replicasOn(image, nodeId) === 0)) return
+    session.commandInFlight = true
+    this.#work.proposeForNode(nodeId, registrationWithDiskProblem(session.broker, problem))
   }
 
   #drainChanged(nodeId: number): void {

@@ -3,8 +3,8 @@
  * id, never by topic name (rule 30).
  */
 import type { Command } from "../metadata/Command.ts"
-import type { DiskProblem } from "../metadata/SickNodes.ts"
-import type { Point } from "../replication/Point.ts"
+import type { DiskProblem } from "../metadata/UnhealthyNodes.ts"
+import type { OffsetAndEpoch } from "../replication/OffsetAndEpoch.ts"
 
 /**
  * A fact that a node reports about one of its replicas, with the epoch and config version under which it became true.
@@ -58,12 +58,12 @@ export interface NodeHeartbeat {
   readonly partitions: ReadonlyArray<PartitionReport>
 }
 
-export type HeartbeatAnswer =
+export type HeartbeatResponse =
   | { readonly _tag: "Accepted"; readonly fenced: boolean; readonly mayStop: boolean }
   /** `newer-incarnation`: another process has registered with this node id, so this process must exit (rule 20). */
   | { readonly _tag: "Refused"; readonly reason: "newer-incarnation" | "not-registered" | "not-controller" }
 
-export interface PromiseAnswer {
+export interface PromiseResponse {
   readonly topicId: string
   readonly partition: number
   /** The requested epoch. */
@@ -71,7 +71,7 @@ export interface PromiseAnswer {
   /** The directory id of the responding replica. */
   readonly directoryId: string
   readonly answer:
-    | { readonly _tag: "Position"; readonly position: Point }
+    | { readonly _tag: "Position"; readonly position: OffsetAndEpoch }
     | { readonly _tag: "Refused"; readonly promised: number }
     /** The node has not yet applied the metadata that the request is based on (rule 11). */
     | { readonly _tag: "NotYet" }
@@ -89,7 +89,7 @@ export interface PromiseRequest {
 }
 
 /** Asks the leader `nodeId` to pause appends and let `target` catch up to the last record (rule 14). */
-export interface HandOverRequest {
+export interface TransferRequest {
   readonly nodeId: number
   readonly topicId: string
   readonly partition: number
@@ -102,9 +102,9 @@ export interface ControllerReady {
   readonly commands: ReadonlyArray<{ readonly ticket: number; readonly command: Command }>
   /** At most one request per node. Requests may be lost; the controller retries. */
   readonly promises: ReadonlyArray<PromiseRequest>
-  readonly handOvers: ReadonlyArray<HandOverRequest>
+  readonly transfers: ReadonlyArray<TransferRequest>
 }
 
-export type OperatorAnswer =
+export type OperatorResponse =
   | { readonly _tag: "Started" }
   | { readonly _tag: "Refused"; readonly errorCode: number; readonly message: string }

@@ -8,12 +8,12 @@
  */
 import { assert } from "../base/Assert.ts"
 import type { PartitionImage, TopicImage } from "../metadata/MetadataImage.ts"
-import { isSettled } from "../metadata/Move.ts"
-import type { ReplicaId } from "../replication/Frame.ts"
+import { isSetConfirmed } from "../metadata/ReassignmentState.ts"
+import type { ReplicaId } from "../replication/AppendRequest.ts"
 import type { Election } from "./Elections.ts"
 import type { Failed } from "./Failures.ts"
 
-export interface HandOver {
+export interface Transfer {
   readonly target: number
   /** Whether the leader has paused appends and the target has every record. */
   ready: boolean
@@ -22,7 +22,7 @@ export interface HandOver {
 /** A requested reassignment that is not in the image yet. */
 export type Intent = { readonly _tag: "Reassign"; readonly target: ReadonlyArray<number> }
 
-export interface Tracked {
+export interface TrackedPartition {
   readonly topicId: string
   readonly partition: number
   /** The committed state of the partition. */
@@ -35,7 +35,7 @@ export interface Tracked {
    * The last config version that a leader confirmed. Every leader from then on commits under that replica set, also in
    * later epochs.
    */
-  settledVersion: number
+  confirmedVersion: number
   caughtUp: ReplicaId | undefined
   inSync: ReadonlyArray<number> | undefined
   // Reported by the leader of image.leaderEpoch.
@@ -57,7 +57,7 @@ export interface Tracked {
   forced: number
   forcedAtMs: number
 
-  handOver: HandOver | undefined
+  transfer: Transfer | undefined
   /** Whether an operator has requested a preferred leader election. */
   wantsPreferred: boolean
   /** When an operator's request for an unclean election expires. */
@@ -70,19 +70,19 @@ export interface Tracked {
 }
 
 export class PartitionTable {
-  readonly #topics = new Map<string, Array<Tracked>>()
-  readonly #ledBy = new Map<number, Set<Tracked>>()
+  readonly #topics = new Map<string, Array<TrackedPartition>>()
+  readonly #ledBy = new Map<number, Set<TrackedPartition>>()
 
-  get(topicId: string, partition: number): Tracked | undefined {
+  get(topicId: string, partition: number): TrackedPartition | undefined {
     return this.#topics.get(topicId)?.[partition]
   }
 
-  ofTopic(topicId: string): ReadonlyArray<Tracked> {
+  ofTopic(topicId: string): ReadonlyArray<TrackedPartition> {
     return this.#topics.get(topicId) ?? []
   }
 
   /** Yields all partitions in insertion order. */
-  *all(): Iterable<Tracked> {
+  *all(): Iterable<TrackedPartition> {
     for (const partitions of this.#topics.values()) yield* partitions
   }
 
@@ -90,19 +90,19 @@ export class PartitionTable {
    * Visits the partitions that have a replica on the node or are being reassigned to it, in insertion order. This is
    * not a generator, because fencing a node scans all partitions in one tick.
    */
-  forEachOn(node: number, visit: (tracked: Tracked) => void): void {
+  forEachOn(node: number, visit: (tracked: TrackedPartition) => void): void {
     for (const partitions of this.#topics.values()) {
-      for (const tracked of partitions) if (countsOn(tracked, node)) visit(tracked)
+      for (const tracked of partitions) if (involvesNode(tracked, node)) visit(tracked)
     }
   }
 
   /** Returns the partitions that the node leads according to the image. */
-  ledBy(node: number): ReadonlySet<Tracked> {
+  ledBy(node: number): ReadonlySet<TrackedPartition> {
     return this.#ledBy.get(node) ?? NONE
   }
 
   /** Starts tracking the topic's partitions, beginning at index `from`. */
-  add(topic: TopicImage, from: number): ReadonlyArray<Tracked> {
+  add(topic: TopicImage, from: number): ReadonlyArray<TrackedPartition> {
     const partitions = this.#topics.get(topic.topicId) ?? []
     assert(partitions.length === from, "partitions must be tracked from 0, without gaps")
     this.#topics.set(topic.topicId, partitions)
@@ -114,7 +114,7 @@ export class PartitionTable {
     return partitions.slice(from)
   }
 
-  remove(topicId: string): ReadonlyArray<Tracked> {
+  remove(topicId: string): ReadonlyArray<TrackedPartition> {
     const partitions = this.ofTopic(topicId)
     this.#topics.delete(topicId)
     for (const tracked of partitions) {
@@ -128,26 +128,26 @@ export class PartitionTable {
    * Updates an entry from the image and drops the reported facts that have become stale. Returns whether the epoch
    * changed.
    */
-  update(tracked: Tracked, image: PartitionImage): boolean {
+  update(tracked: TrackedPartition, image: PartitionImage): boolean {
     const before = tracked.image
     assert(image.leaderEpoch >= before.leaderEpoch, "a leader epoch must not decrease")
     assert(image.configVersion >= before.configVersion, "a config version must not decrease")
-    const epochMoved = image.leaderEpoch !== before.leaderEpoch
-    if (epochMoved || image.configVersion !== before.configVersion) {
+    const epochChanged = image.leaderEpoch !== before.leaderEpoch
+    if (epochChanged || image.configVersion !== before.configVersion) {
       tracked.confirmed = false
       tracked.caughtUp = undefined
       tracked.inSync = undefined
     }
     // Adding a learner raises the version but does not change the quorum.
-    const isNext = tracked.settledVersion === before.configVersion && image.configVersion === before.configVersion + 1
-    if (isSettled(image) || (isNext && countsAlike(before, image))) {
-      tracked.settledVersion = image.configVersion
+    const isNext = tracked.confirmedVersion === before.configVersion && image.configVersion === before.configVersion + 1
+    if (isSetConfirmed(image) || (isNext && hasSameCountedReplicas(before, image))) {
+      tracked.confirmedVersion = image.configVersion
     }
-    if (epochMoved) {
+    if (epochChanged) {
       tracked.serves = false
       tracked.lacking = false
       tracked.offline = false
-      tracked.handOver = undefined
+      tracked.transfer = undefined
       tracked.wantsPreferred = false
       tracked.wantsUncleanUntilMs = undefined
     }
@@ -157,7 +157,7 @@ export class PartitionTable {
       this.#ledBy.get(before.leader)?.delete(tracked)
       this.#index(tracked)
     }
-    return epochMoved
+    return epochChanged
   }
 
   clear(): void {
@@ -165,7 +165,7 @@ export class PartitionTable {
     this.#ledBy.clear()
   }
 
-  #index(tracked: Tracked): void {
+  #index(tracked: TrackedPartition): void {
     const { leader } = tracked.image
     if (leader === -1) return
     const led = this.#ledBy.get(leader)
@@ -178,25 +178,25 @@ export class PartitionTable {
  * Returns whether the node is a current or target replica. Targets count because a reassignment would wait forever for
  * an unregistered node.
  */
-export const countsOn = ({ image }: Tracked, node: number): boolean =>
+export const involvesNode = ({ image }: TrackedPartition, node: number): boolean =>
   image.replicas.includes(node) || image.target.includes(node)
 
-const NONE: ReadonlySet<Tracked> = new Set()
+const NONE: ReadonlySet<TrackedPartition> = new Set()
 
 /**
  * Returns whether two successive versions have the same counted replicas. Comparing sizes is enough, because they
  * differ by one replica at most (rule 17).
  */
-const countsAlike = (a: PartitionImage, b: PartitionImage): boolean =>
+const hasSameCountedReplicas = (a: PartitionImage, b: PartitionImage): boolean =>
   a.replicas.length - a.adding.length === b.replicas.length - b.adding.length
 
-const track = (topicId: string, image: PartitionImage): Tracked => ({
+const track = (topicId: string, image: PartitionImage): TrackedPartition => ({
   topicId,
   partition: image.partition,
   image,
   deleted: false,
   confirmed: false,
-  settledVersion: isSettled(image) ? image.configVersion : 0,
+  confirmedVersion: isSetConfirmed(image) ? image.configVersion : 0,
   caughtUp: undefined,
   inSync: undefined,
   serves: false,
@@ -208,7 +208,7 @@ const track = (topicId: string, image: PartitionImage): Tracked => ({
   leaderlessSinceMs: undefined,
   forced: 0,
   forcedAtMs: Number.NEGATIVE_INFINITY,
-  handOver: undefined,
+  transfer: undefined,
   wantsPreferred: false,
   wantsUncleanUntilMs: undefined,
   intent: undefined,

@@ -13,26 +13,26 @@
 import { assert } from "../base/Assert.ts"
 import type { PartitionOp } from "../metadata/Command.ts"
 import { nodesWithout } from "../metadata/KnownCommands.ts"
-import { NO_NODE, pendingOf } from "../metadata/Move.ts"
+import { NO_NODE, pendingOf } from "../metadata/ReassignmentState.ts"
 import { countedReplicas } from "../metadata/Replicas.ts"
-import type { ReplicaId } from "../replication/Frame.ts"
+import type { ReplicaId } from "../replication/AppendRequest.ts"
+import type { ControllerContext } from "./ControllerContext.ts"
 import { failureOf } from "./Failures.ts"
-import type { Intent, Tracked } from "./PartitionTable.ts"
+import type { Intent, TrackedPartition } from "./PartitionTable.ts"
 import { nextSetKeepsUp, nextStep, nodeToAnnounce, type Step } from "./ReassignmentPlan.ts"
 import { Revisit } from "./Revisit.ts"
-import type { Work } from "./Work.ts"
 
 export class Reassignment {
-  readonly #work: Work
+  readonly #work: ControllerContext
   /** Partitions with a learner whose node is up. */
-  readonly #learning = new Set<Tracked>()
-  readonly #waiting = new Set<Tracked>()
+  readonly #learning = new Set<TrackedPartition>()
+  readonly #waiting = new Set<TrackedPartition>()
   /** Removals that are waiting for every node to run a release that supports joint quorums. */
-  readonly #awaitingUpgrade = new Set<Tracked>()
-  readonly #retry: Revisit<Tracked>
+  readonly #awaitingUpgrade = new Set<TrackedPartition>()
+  readonly #retry: Revisit<TrackedPartition>
   readonly #isGivenUp: (replica: ReplicaId) => boolean
 
-  constructor(work: Work, isGivenUp: (replica: ReplicaId) => boolean) {
+  constructor(work: ControllerContext, isGivenUp: (replica: ReplicaId) => boolean) {
     this.#work = work
     this.#isGivenUp = isGivenUp
     this.#retry = new Revisit(work.options.retryMs)
@@ -45,23 +45,23 @@ export class Reassignment {
     this.#retry.clear()
   }
 
-  forget(tracked: Tracked): void {
+  forget(tracked: TrackedPartition): void {
     this.#retry.delete(tracked)
     this.#waiting.delete(tracked)
     this.#awaitingUpgrade.delete(tracked)
     this.#learning.delete(tracked)
   }
 
-  mustMoveLeader(tracked: Tracked): boolean {
+  mustMoveLeader(tracked: TrackedPartition): boolean {
     return this.#step(tracked)._tag === "MoveLeader"
   }
 
-  #step(tracked: Tracked): Step {
+  #step(tracked: TrackedPartition): Step {
     const work = this.#work
     return nextStep(tracked.image, work.image.brokers, this.#isGivenUp, (node) => failureOf(work, tracked, node))
   }
 
-  #isStopped(tracked: Tracked, node: number): boolean {
+  #isStopped(tracked: TrackedPartition, node: number): boolean {
     return failureOf(this.#work, tracked, node) === "stopped"
   }
 
@@ -70,20 +70,20 @@ export class Reassignment {
    * for the leader to notice: it has stopped, or its node now runs on another disk (rule 18). A node that was removed
    * while it was down may still return, so it gets the full time.
    */
-  #neverAnswers(tracked: Tracked, node: number): boolean {
-    const { image, settledVersion } = tracked
+  #neverResponds(tracked: TrackedPartition, node: number): boolean {
+    const { image, confirmedVersion } = tracked
     const isReplaced = (one: ReplicaId) =>
       one.node === node && this.#work.image.brokers.get(node)?.fenced === false && this.#isGivenUp(one)
     return (
       this.#isStopped(tracked, node) ||
-      (settledVersion === image.configVersion && countedReplicas(image).some(isReplaced))
+      (confirmedVersion === image.configVersion && countedReplicas(image).some(isReplaced))
     )
   }
 
   /**
    * Delays the retry of a learner that has just failed, so that repeated failures do not copy the log in a tight loop.
    */
-  #waitsForFailedLearner(tracked: Tracked): boolean {
+  #waitsForFailedLearner(tracked: TrackedPartition): boolean {
     const { nowMs, options } = this.#work
     const isRecent = (node: number) =>
       nowMs - (tracked.failed?.get(node)?.sinceMs ?? Number.NEGATIVE_INFINITY) < options.quorumBackoffMs
@@ -93,10 +93,10 @@ export class Reassignment {
   }
 
   /** Proposes the next step, if any. `healthy`: the partition has a leader and no open election. */
-  review(tracked: Tracked, healthy: boolean): void {
-    this.#followSlot(tracked)
+  review(tracked: TrackedPartition, healthy: boolean): void {
+    this.#updateSlot(tracked)
     if (tracked.changing || this.#retry.has(tracked)) return
-    if (tracked.intent !== undefined && this.#follow(tracked, tracked.intent)) return
+    if (tracked.intent !== undefined && this.#recordIntent(tracked, tracked.intent)) return
     if (!healthy) return
     const step = this.#step(tracked)
     const op = this.#next(tracked, step)
@@ -108,7 +108,7 @@ export class Reassignment {
    * leader has confirmed that version. The announcement is withdrawn if the plan changes or the new set lags, so that
    * the current set can commit again.
    */
-  #next(tracked: Tracked, step: Step): Partial<PartitionOp> | undefined {
+  #next(tracked: TrackedPartition, step: Step): Partial<PartitionOp> | undefined {
     const { image } = tracked
     const node = nodeToAnnounce(image, step)
     const pending = pendingOf(image)
@@ -128,7 +128,7 @@ export class Reassignment {
   }
 
   /** Allows only the steps that delete no copy of a record, for use until all nodes support joint quorums. */
-  #duringUpgrade(tracked: Tracked, step: Step): Partial<PartitionOp> | undefined {
+  #duringUpgrade(tracked: TrackedPartition, step: Step): Partial<PartitionOp> | undefined {
     const dropped = countedReplicas(tracked.image).find(({ node }) => step._tag === "Remove" && step.node === node)
     if (dropped === undefined || this.#isGivenUp(dropped) || this.#isStopped(tracked, dropped.node))
       return this.#propose(tracked, step)
@@ -140,7 +140,7 @@ export class Reassignment {
    * Updates the partition's reassignment slot. It holds no slot while it has no leader or its learner's node is down,
    * so that others can proceed.
    */
-  #followSlot(tracked: Tracked): void {
+  #updateSlot(tracked: TrackedPartition): void {
     const { adding, leader } = tracked.image
     const { brokers } = this.#work.image
     if (leader !== -1 && adding.some((node) => brokers.get(node)?.fenced === false)) this.#learning.add(tracked)
@@ -148,21 +148,21 @@ export class Reassignment {
   }
 
   /** Gives free slots to waiting partitions. A slot that a partition cannot use stays free for the next tick. */
-  endTurn(): void {
+  endTick(): void {
     if (this.#awaitingUpgrade.size > 0 && this.#isUpgraded()) {
       for (const tracked of this.#awaitingUpgrade) this.#work.dirty.add(tracked)
       this.#awaitingUpgrade.clear()
     }
-    let room = this.#work.options.reassignmentsMax - this.#learning.size
+    let freeSlots = this.#work.options.reassignmentsMax - this.#learning.size
     for (const tracked of this.#waiting) {
-      if (room-- <= 0) return
+      if (freeSlots-- <= 0) return
       this.#waiting.delete(tracked)
       this.#work.dirty.add(tracked)
     }
   }
 
   /** Proposes the requested target. Returns false if the image already has it. */
-  #follow(tracked: Tracked, intent: Intent): boolean {
+  #recordIntent(tracked: TrackedPartition, intent: Intent): boolean {
     const { image } = tracked
     const counted = countedReplicas(image).map(({ node }) => node)
     const wanted = intent.target
@@ -182,7 +182,7 @@ export class Reassignment {
   }
 
   /** Returns the operation for a step, or undefined until the leader has sent the reports that the step needs. */
-  #propose(tracked: Tracked, step: Step): Partial<PartitionOp> | undefined {
+  #propose(tracked: TrackedPartition, step: Step): Partial<PartitionOp> | undefined {
     const { image } = tracked
     switch (step._tag) {
       case "None":
@@ -201,7 +201,7 @@ export class Reassignment {
         assert(step.node !== image.leader, "the current leader must not be removed (rule 17)")
         // Abandoning is safe: the leader has every committed record, and every election in the remaining set will
         // include it.
-        const lacksQuorum = tracked.lacking || (tracked.serves && this.#neverAnswers(tracked, step.node))
+        const lacksQuorum = tracked.lacking || (tracked.serves && this.#neverResponds(tracked, step.node))
         if (!tracked.confirmed && !(step._tag === "Abandon" && lacksQuorum)) return undefined
         return {
           replicas: image.replicas.filter((node) => node !== step.node),
@@ -225,20 +225,20 @@ export class Reassignment {
       case "Finish":
         // Clear the target only once the set is confirmed. The next controller can then treat any partition without a
         // target as confirmed.
-        if (tracked.settledVersion !== image.configVersion) return undefined
+        if (tracked.confirmedVersion !== image.configVersion) return undefined
         // The counted replicas stay the same. This only sets the order of preference and marks the reassignment as
         // done.
         return { replicas: image.target, removing: [], target: [] }
     }
   }
 
-  #change(tracked: Tracked, op: Partial<PartitionOp>): void {
+  #change(tracked: TrackedPartition, op: Partial<PartitionOp>): void {
     tracked.changing = true
     this.#waiting.delete(tracked)
     this.#work.propose("Changes", tracked, op)
   }
 
-  commandEnded(tracked: Tracked, failed: boolean): void {
+  commandEnded(tracked: TrackedPartition, failed: boolean): void {
     tracked.changing = false
     if (tracked.deleted) return
     if (failed) this.#retry.add(this.#work.nowMs, tracked)

@@ -10,9 +10,9 @@
  * damaged.
  */
 import type { BrokerImage, PartitionImage } from "../metadata/MetadataImage.ts"
-import { originalOf } from "../metadata/Move.ts"
+import { originalOf } from "../metadata/ReassignmentState.ts"
 import { countedReplicas, isLive, majorityOf } from "../metadata/Replicas.ts"
-import type { ReplicaId } from "../replication/Frame.ts"
+import type { ReplicaId } from "../replication/AppendRequest.ts"
 import type { FailureState } from "./Failures.ts"
 
 export type Step =

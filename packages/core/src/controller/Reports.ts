@@ -7,12 +7,12 @@
  * one report of each kind is held per node and partition.
  */
 import { countedReplicas } from "../metadata/Replicas.ts"
-import type { Balance } from "./Balance.ts"
+import type { ControllerContext } from "./ControllerContext.ts"
 import type { Elections } from "./Elections.ts"
 import { noteFailure } from "./Failures.ts"
+import type { LeaderBalancer } from "./LeaderBalancer.ts"
 import type { NodeHeartbeat, PartitionReport } from "./Messages.ts"
-import type { Tracked } from "./PartitionTable.ts"
-import type { Work } from "./Work.ts"
+import type { TrackedPartition } from "./PartitionTable.ts"
 
 interface Ahead {
   readonly incarnation: number
@@ -21,12 +21,12 @@ interface Ahead {
 }
 
 export class Reports {
-  readonly #work: Work
+  readonly #work: ControllerContext
   readonly #elections: Elections
-  readonly #balance: Balance
+  readonly #balance: LeaderBalancer
   readonly #ahead = new Map<number, Ahead>()
 
-  constructor(work: Work, elections: Elections, balance: Balance) {
+  constructor(work: ControllerContext, elections: Elections, balance: LeaderBalancer) {
     this.#work = work
     this.#elections = elections
     this.#balance = balance
@@ -37,16 +37,16 @@ export class Reports {
   }
 
   /** Handles the reports of an accepted heartbeat. */
-  heard(heartbeat: NodeHeartbeat): void {
+  onHeartbeat(heartbeat: NodeHeartbeat): void {
     const isAhead = heartbeat.appliedOffset > this.#work.image.offset
     for (const report of heartbeat.partitions) {
-      if (isAhead && this.#speaksOfMore(report)) this.#keep(heartbeat, report)
+      if (isAhead && this.#isAheadOfImage(report)) this.#keep(heartbeat, report)
       else this.#handle(heartbeat.nodeId, report)
     }
   }
 
   /** Handles the held reports that the image has now caught up with. */
-  followed(): void {
+  onImageAdvanced(): void {
     for (const [nodeId, ahead] of this.#ahead) {
       if (ahead.appliedOffset > this.#work.image.offset) continue
       this.#ahead.delete(nodeId)
@@ -55,7 +55,7 @@ export class Reports {
     }
   }
 
-  #speaksOfMore(report: PartitionReport): boolean {
+  #isAheadOfImage(report: PartitionReport): boolean {
     const tracked = this.#work.partitions.get(report.topicId, report.partition)
     // An in-sync set may name a node that is still fenced in this image.
     if (tracked === undefined || report.report._tag === "InSync") return true
@@ -80,15 +80,15 @@ export class Reports {
       return
     }
     const { promised } = report.report._tag === "PromiseAhead" ? report.report : { promised: undefined }
-    const isNews =
+    const changed =
       promised === undefined
-        ? ofCurrentLeader(tracked, nodeId, report) && this.#fromLeader(tracked, report)
+        ? isFromCurrentLeader(tracked, nodeId, report) && this.#fromLeader(tracked, report)
         : this.#promiseAhead(tracked, nodeId, promised)
-    if (isNews) this.#work.dirty.add(tracked)
+    if (changed) this.#work.dirty.add(tracked)
   }
 
   /** Applies a report from the leader. Returns whether it changed anything, so that repeated reports cause no work. */
-  #fromLeader(tracked: Tracked, { report }: PartitionReport): boolean {
+  #fromLeader(tracked: TrackedPartition, { report }: PartitionReport): boolean {
     switch (report._tag) {
       case "InSync": {
         const before = tracked.inSync
@@ -97,7 +97,7 @@ export class Reports {
       }
       case "Confirmed":
         tracked.serves = true
-        tracked.settledVersion = tracked.image.configVersion
+        tracked.confirmedVersion = tracked.image.configVersion
         return this.#set(tracked, "confirmed", true)
       case "CaughtUp": {
         const { node, directoryId } = report
@@ -110,7 +110,7 @@ export class Reports {
       case "Offline":
         return this.#set(tracked, "offline", true)
       case "HandOver":
-        return this.#balance.answered(tracked, report.target, report.ready)
+        return this.#balance.onTransferResponse(tracked, report.target, report.ready)
       case "Serves":
         tracked.offline = false
         return this.#set(tracked, "serves", true)
@@ -119,7 +119,7 @@ export class Reports {
     }
   }
 
-  #set(tracked: Tracked, flag: "confirmed" | "lacking" | "offline" | "serves", value: boolean): boolean {
+  #set(tracked: TrackedPartition, flag: "confirmed" | "lacking" | "offline" | "serves", value: boolean): boolean {
     const before = tracked[flag]
     tracked[flag] = value
     return before !== value
@@ -129,14 +129,14 @@ export class Reports {
    * Handles a promise above the image's epoch (rule 12). Only the promise of a counted replica, on the disk that was
    * counted, is binding.
    */
-  #promiseAhead(tracked: Tracked, nodeId: number, promised: number): boolean {
+  #promiseAhead(tracked: TrackedPartition, nodeId: number, promised: number): boolean {
     const replica = countedReplicas(tracked.image).find((one) => one.node === nodeId)
     if (replica === undefined || this.#work.image.brokers.get(nodeId)?.directoryId !== replica.directoryId) return false
     return this.#elections.promiseAhead(tracked, promised)
   }
 }
 
-const ofCurrentLeader = (tracked: Tracked, nodeId: number, report: PartitionReport): boolean => {
+const isFromCurrentLeader = (tracked: TrackedPartition, nodeId: number, report: PartitionReport): boolean => {
   const { leader, leaderEpoch, configVersion } = tracked.image
   if (leader !== nodeId || report.epoch !== leaderEpoch) return false
   switch (report.report._tag) {

@@ -6,18 +6,18 @@
 import { assert } from "../base/Assert.ts"
 import { type DeadlineHandle, DeadlineHeap } from "../base/DeadlineHeap.ts"
 import type { ControllerOptions } from "./ControllerOptions.ts"
-import type { Tracked } from "./PartitionTable.ts"
+import type { TrackedPartition } from "./PartitionTable.ts"
 
 export interface Round {
   readonly attempt: number
   /** All partitions that ever joined the round. `Election.round` tells which are still in it. */
-  readonly members: Array<Tracked>
+  readonly members: Array<TrackedPartition>
   /** The number of remaining members. The round is over at 0. */
   open: number
   readonly endsMs: number
   /** When the grace period ends, or undefined if it has not started. */
   graceMs: number | undefined
-  settled: boolean
+  graceEnded: boolean
   handle: DeadlineHandle<Round> | undefined
 }
 
@@ -25,14 +25,14 @@ export class RoundClock {
   readonly #options: ControllerOptions
   readonly #heap = new DeadlineHeap<Round>()
   /** The number of elections in their first attempt. */
-  fresh = 0
+  firstAttempts = 0
 
   constructor(options: ControllerOptions) {
     this.#options = options
   }
 
   /** Starts a round. `jitter`, from 0 to 1, keeps two competing rounds from timing out in lockstep. */
-  begin(nowMs: number, attempt: number, jitter: number): Round {
+  start(nowMs: number, attempt: number, jitter: number): Round {
     const { electionTimeoutMs, electionTimeoutMsMax } = this.#options
     const timeoutMs = Math.min(electionTimeoutMs * 2 ** Math.min(attempt, 16), electionTimeoutMsMax)
     const endsMs = nowMs + timeoutMs * (1 + jitter / 4)
@@ -42,23 +42,23 @@ export class RoundClock {
       open: 0,
       endsMs,
       graceMs: undefined,
-      settled: false,
+      graceEnded: false,
       handle: undefined
     }
     round.handle = this.#heap.add(endsMs, round)
     return round
   }
 
-  enter(round: Round, tracked: Tracked): void {
+  enter(round: Round, tracked: TrackedPartition): void {
     round.members.push(tracked)
     round.open++
-    if (round.attempt === 0) this.fresh++
+    if (round.attempt === 0) this.firstAttempts++
   }
 
   leave(round: Round): void {
     assert(round.open > 0, "cannot leave an empty round")
     round.open--
-    if (round.attempt === 0) this.fresh--
+    if (round.attempt === 0) this.firstAttempts--
     if (round.open === 0 && round.handle !== undefined) this.#heap.remove(round.handle)
   }
 
@@ -76,14 +76,14 @@ export class RoundClock {
   expired(nowMs: number): { readonly round: Round; readonly ended: boolean } | undefined {
     const round = this.#heap.popExpired(nowMs)
     if (round === undefined) return undefined
-    round.settled ||= round.graceMs !== undefined
+    round.graceEnded ||= round.graceMs !== undefined
     const ended = nowMs >= round.endsMs
     round.handle = ended ? undefined : this.#heap.add(round.endsMs, round)
     return { round, ended }
   }
 
   clear(): void {
-    this.fresh = 0
+    this.firstAttempts = 0
     while (this.#heap.popExpired(Number.POSITIVE_INFINITY) !== undefined);
   }
 

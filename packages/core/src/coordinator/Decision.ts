@@ -23,7 +23,7 @@ export type Ticket = number
 /** The ticket value for "no request is waiting". */
 export const NO_TICKET: Ticket = -1
 
-export interface Answer<Response> {
+export interface TicketResponse<Response> {
   readonly ticket: Ticket
   readonly response: Response
 }
@@ -47,13 +47,13 @@ export interface Decision<Record, Response> {
    */
   readonly divisible: boolean
   /** The responses to send, in order, after the records are committed. */
-  readonly answers: ReadonlyArray<Answer<Response>>
+  readonly responses: ReadonlyArray<TicketResponse<Response>>
 }
 
 /** Builds one decision. State machines pass it down the call stack instead of returning lists at every level. */
-export class Turn<Record, Response> implements Decision<Record, Response> {
+export class DecisionBuilder<Record, Response> implements Decision<Record, Response> {
   readonly records: Array<Record> = []
-  readonly answers: Array<Answer<Response>> = []
+  readonly responses: Array<TicketResponse<Response>> = []
   divisible = false
   readonly now: number
 
@@ -66,8 +66,8 @@ export class Turn<Record, Response> implements Decision<Record, Response> {
   }
 
   /** Adds a response for `ticket`. `NO_TICKET` is ignored, so callers need not check whether a request is waiting. */
-  answer(ticket: Ticket, response: Response): void {
-    if (ticket !== NO_TICKET) this.answers.push({ ticket, response })
+  respond(ticket: Ticket, response: Response): void {
+    if (ticket !== NO_TICKET) this.responses.push({ ticket, response })
   }
 }
 
@@ -97,7 +97,7 @@ export interface CoordinatorMachine<Command, Record, Response> {
    * Returns false if the decision depends on another one that has since been rejected. It is then rejected too instead
    * of being written. A state machine without this method never depends on uncommitted state.
    */
-  readonly holds?: (decision: Decision<Record, Response>) => boolean
+  readonly isStillValid?: (decision: Decision<Record, Response>) => boolean
   readonly nextDeadline: () => number | undefined
   /** Handles the deadlines that have expired by `now`. */
   readonly tick: (now: number) => Decision<Record, Response>

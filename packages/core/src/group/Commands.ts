@@ -6,7 +6,7 @@
  * state machine copies any that it keeps.
  */
 import type { ErrorCode } from "../model/ErrorCode.ts"
-import type { Asker } from "../security/Authorizer.ts"
+import type { Requester } from "../security/Authorizer.ts"
 import type { TopicPartitions } from "./consumer/PartitionSets.ts"
 import type { ProducerIdentity } from "./GroupRecord.ts"
 
@@ -126,7 +126,7 @@ export interface ConsumerHeartbeatCommand {
   /** The partitions that the member owns. */
   readonly topicPartitions: ReadonlyArray<TopicPartitions> | null
   /** The client whose permissions determine which topics a regular expression can match. */
-  readonly asker: Asker
+  readonly asker: Requester
   readonly clientId: string
   /** For example `/127.0.0.1`. */
   readonly clientHost: string
@@ -316,7 +316,7 @@ export const consumerHeartbeatError = (errorCode: ErrorCode, errorMessage: strin
 })
 
 /** Returns the result for a command that the group, the coordinator or the log rejects entirely. */
-export const refusal = (command: GroupCommand, errorCode: ErrorCode): GroupResult => {
+export const rejection = (command: GroupCommand, errorCode: ErrorCode): GroupResult => {
   switch (command._tag) {
     case "Join":
       return joinError(errorCode, command.memberId)

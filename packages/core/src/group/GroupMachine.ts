@@ -12,7 +12,7 @@
  */
 import { assert } from "../base/Assert.ts"
 import { DeadlineHeap } from "../base/DeadlineHeap.ts"
-import { type CoordinatorMachine, type Decision, type Ticket, Turn } from "../coordinator/Decision.ts"
+import { type CoordinatorMachine, type Decision, DecisionBuilder, type Ticket } from "../coordinator/Decision.ts"
 import { ErrorCode } from "../model/ErrorCode.ts"
 import {
   type CommitCommand,
@@ -23,17 +23,17 @@ import {
   type HeartbeatCommand,
   type JoinCommand,
   type LeaveCommand,
-  refusal,
+  rejection,
   type SyncCommand
 } from "./Commands.ts"
 import { subscribedTopics } from "./ConsumerSubscription.ts"
 import { ClassicGroup, type GroupTimerEvent } from "./classic/ClassicGroup.ts"
 import { join, validateJoin } from "./classic/Join.ts"
-import { heardOf, heartbeat, leave, sessionExpired } from "./classic/Membership.ts"
+import { heartbeat, leave, recordHeartbeat, sessionExpired } from "./classic/Membership.ts"
 import {
   type ClassicContext,
   endSession,
-  type GroupTurn,
+  type GroupDecisionBuilder,
   joinPhaseExpired,
   prepareRebalance,
   removeMember,
@@ -98,85 +98,85 @@ export class GroupMachine implements CoordinatorMachine<GroupCommand, GroupRecor
   }
 
   loaded(now: number): GroupDecision {
-    const turn: GroupTurn = new Turn(now)
+    const builder: GroupDecisionBuilder = new DecisionBuilder(now)
     for (const groupId of [...this.#groups.keys()]) this.#dropIfUnused(groupId)
-    this.#consumers.loaded(turn)
+    this.#consumers.loaded(builder)
     for (const { group } of this.#groups.values()) {
       if (group.type !== "classic") continue
       for (const member of group.members.values()) {
-        renewSession(this.#context, turn, group, member.memberId, member.sessionTimeoutMs)
+        renewSession(this.#context, builder, group, member.memberId, member.sessionTimeoutMs)
       }
-      if (group.members.size > this.#config.membersMax) prepareRebalance(this.#context, turn, group)
+      if (group.members.size > this.#config.membersMax) prepareRebalance(this.#context, builder, group)
     }
-    return turn
+    return builder
   }
 
   decide(ticket: Ticket, command: GroupCommand, now: number): GroupDecision {
-    const turn: GroupTurn = new Turn(now)
+    const builder: GroupDecisionBuilder = new DecisionBuilder(now)
     switch (command._tag) {
       case "ExpireOffsets":
-        this.#expireOffsets(turn)
-        turn.answer(ticket, { _tag: "Done" })
-        return turn
+        this.#expireOffsets(builder)
+        builder.respond(ticket, { _tag: "Done" })
+        return builder
       case "TopicsDeleted":
-        this.#topicsDeleted(turn, command.topics)
-        turn.answer(ticket, { _tag: "Done" })
-        return turn
+        this.#topicsDeleted(builder, command.topics)
+        builder.respond(ticket, { _tag: "Done" })
+        return builder
       case "ConsumerHeartbeat":
-        this.#consumers.heartbeat(turn, ticket, command)
-        this.#consumers.restsOn(turn.records, command.groupId)
+        this.#consumers.heartbeat(builder, ticket, command)
+        this.#consumers.dependOnInFlight(builder.records, command.groupId)
         this.#dropIfUnused(command.groupId)
-        return turn
+        return builder
       case "TopicsChanged":
         this.#consumers.topicsChanged()
-        turn.answer(ticket, { _tag: "Done" })
-        return turn
+        builder.respond(ticket, { _tag: "Done" })
+        return builder
       case "Commit":
-        this.#commit(turn, ticket, command)
-        return turn
+        this.#commit(builder, ticket, command)
+        return builder
       case "EndTransaction":
-        turn.append({
+        builder.append({
           _tag: "TransactionEnd",
           groupId: "",
           producer: command.producer,
           value: { committed: command.committed, coordinatorEpoch: command.coordinatorEpoch }
         })
-        turn.answer(ticket, { _tag: "EndTransaction", errorCode: ErrorCode.NONE })
-        return turn
+        builder.respond(ticket, { _tag: "EndTransaction", errorCode: ErrorCode.NONE })
+        return builder
       case "DeleteGroup":
-        this.#deleteGroup(turn, ticket, command)
-        return turn
+        this.#deleteGroup(builder, ticket, command)
+        return builder
       case "DeleteOffsets":
-        this.#deleteOffsets(turn, ticket, command)
-        return turn
+        this.#deleteOffsets(builder, ticket, command)
+        return builder
       default:
-        this.#member(turn, ticket, command)
-        this.#consumers.restsOn(turn.records, command.groupId)
+        this.#member(builder, ticket, command)
+        this.#consumers.dependOnInFlight(builder.records, command.groupId)
         this.#dropIfUnused(command.groupId)
-        return turn
+        return builder
     }
   }
 
   replay(record: GroupRecord, now: number): GroupDecision {
-    const turn: GroupTurn = new Turn(now)
+    const builder: GroupDecisionBuilder = new DecisionBuilder(now)
     if (record._tag === "Offset") {
       this.#applyOffset(record)
-      return turn
+      return builder
     }
     if (record._tag === "TransactionEnd") {
       this.#endTransaction(record)
-      return turn
+      return builder
     }
     if (this.#consumers.confirm(record)) {
       this.#dropIfUnused(record.groupId)
-      return turn
+      return builder
     }
     const group = this.#groups.get(record.groupId)?.group
     if (record._tag !== "GroupMetadata" || group?.type === "consumer") {
       // This record was written while the group was still classic. The records that converted the group come later in
       // the log.
       assert(record._tag === "GroupMetadata", "a consumer group record must take effect before it is replayed")
-      return turn
+      return builder
     }
     if (record.value === null) {
       // Members may have joined while the tombstone was in flight. Their generation will be written again.
@@ -184,13 +184,13 @@ export class GroupMachine implements CoordinatorMachine<GroupCommand, GroupRecor
       this.#dropIfUnused(record.groupId)
     } else if (group !== undefined) {
       group.persisted = true
-      assignmentCommitted(this.#context, turn, group, record.value)
+      assignmentCommitted(this.#context, builder, group, record.value)
     }
-    return turn
+    return builder
   }
 
-  holds(decision: GroupDecision): boolean {
-    return this.#consumers.holds(decision.records)
+  isStillValid(decision: GroupDecision): boolean {
+    return this.#consumers.isStillValid(decision.records)
   }
 
   reject(
@@ -200,25 +200,25 @@ export class GroupMachine implements CoordinatorMachine<GroupCommand, GroupRecor
     error: ErrorCode,
     now: number
   ): GroupDecision {
-    const turn: GroupTurn = new Turn(now)
+    const builder: GroupDecisionBuilder = new DecisionBuilder(now)
     // Only OffsetCommit has an error code for "too large for the log".
-    const told =
+    const errorCode =
       error === ErrorCode.INVALID_COMMIT_OFFSET_SIZE && command?._tag !== "Commit"
         ? ErrorCode.UNKNOWN_SERVER_ERROR
         : error
-    for (const answer of decision.answers) {
-      if (answer.ticket !== ticket) turn.answer(answer.ticket, answer.response)
+    for (const response of decision.responses) {
+      if (response.ticket !== ticket) builder.respond(response.ticket, response.response)
     }
-    const answered = decision.answers.some((answer) => answer.ticket === ticket)
-    if (answered && command !== undefined) turn.answer(ticket, refusal(command, told))
-    this.#consumers.takeBack(turn, decision.records, told)
+    const responded = decision.responses.some((response) => response.ticket === ticket)
+    if (responded && command !== undefined) builder.respond(ticket, rejection(command, errorCode))
+    this.#consumers.rollBack(builder, decision.records, errorCode)
     for (const record of decision.records) {
       this.#dropIfUnused(record.groupId)
       if (record._tag !== "GroupMetadata" || record.value === null) continue
       const group = this.#groups.get(record.groupId)?.group
-      if (group?.type === "classic") assignmentLost(this.#context, turn, group, record.value, told)
+      if (group?.type === "classic") assignmentLost(this.#context, builder, group, record.value, errorCode)
     }
-    return turn
+    return builder
   }
 
   nextDeadline(): number | undefined {
@@ -227,55 +227,55 @@ export class GroupMachine implements CoordinatorMachine<GroupCommand, GroupRecor
   }
 
   tick(now: number): GroupDecision {
-    const turn: GroupTurn = new Turn(now)
-    turn.divisible = true
+    const builder: GroupDecisionBuilder = new DecisionBuilder(now)
+    builder.divisible = true
     for (let event = this.#timers.popExpired(now); event !== undefined; event = this.#timers.popExpired(now)) {
       const group = this.#groups.get(event.groupId)?.group
       assert(group?.type === "classic", `a timer outlived its group ${event.groupId}`)
-      if (event._tag === "Session") sessionExpired(this.#context, turn, group, event.memberId)
-      else if (event._tag === "JoinPhase") joinPhaseExpired(this.#context, turn, group)
-      else syncPhaseExpired(this.#context, turn, group)
+      if (event._tag === "Session") sessionExpired(this.#context, builder, group, event.memberId)
+      else if (event._tag === "JoinPhase") joinPhaseExpired(this.#context, builder, group)
+      else syncPhaseExpired(this.#context, builder, group)
       this.#dropIfUnused(event.groupId)
     }
-    for (let groupId = this.#consumers.tick(turn); groupId !== undefined; groupId = this.#consumers.tick(turn)) {
+    for (let groupId = this.#consumers.tick(builder); groupId !== undefined; groupId = this.#consumers.tick(builder)) {
       this.#dropIfUnused(groupId)
     }
-    return turn
+    return builder
   }
 
-  #member(turn: GroupTurn, ticket: Ticket, command: MemberCommand): void {
+  #member(builder: GroupDecisionBuilder, ticket: Ticket, command: MemberCommand): void {
     const error = command._tag === "Join" ? validateJoin(this.#context, command) : ErrorCode.NONE
     if (command.groupId === "" || error !== ErrorCode.NONE) {
-      turn.answer(ticket, refusal(command, error === ErrorCode.NONE ? ErrorCode.INVALID_GROUP_ID : error))
+      builder.respond(ticket, rejection(command, error === ErrorCode.NONE ? ErrorCode.INVALID_GROUP_ID : error))
       return
     }
     const creates = command._tag === "Join" && command.memberId === ""
     const group = this.#groups.get(command.groupId)?.group ?? (creates ? this.#create(command.groupId) : undefined)
     if (group === undefined) {
-      turn.answer(ticket, creates ? refusal(command, ErrorCode.COORDINATOR_NOT_AVAILABLE) : noSuchGroup(command))
+      builder.respond(ticket, creates ? rejection(command, ErrorCode.COORDINATOR_NOT_AVAILABLE) : noSuchGroup(command))
       return
     }
     if (group.type === "consumer") {
-      this.#consumers.member(turn, ticket, group, command)
+      this.#consumers.member(builder, ticket, group, command)
       return
     }
     switch (command._tag) {
       case "Join":
-        join(this.#context, turn, group, ticket, command)
+        join(this.#context, builder, group, ticket, command)
         return
       case "Sync":
-        sync(this.#context, turn, group, ticket, command)
+        sync(this.#context, builder, group, ticket, command)
         return
       case "Heartbeat":
-        turn.answer(ticket, { _tag: "Heartbeat", errorCode: heartbeat(this.#context, turn, group, command) })
+        builder.respond(ticket, { _tag: "Heartbeat", errorCode: heartbeat(this.#context, builder, group, command) })
         return
       case "Leave":
-        turn.answer(ticket, leave(this.#context, turn, group, command))
+        builder.respond(ticket, leave(this.#context, builder, group, command))
         return
     }
   }
 
-  #commit(turn: GroupTurn, ticket: Ticket, command: CommitCommand): void {
+  #commit(builder: GroupDecisionBuilder, ticket: Ticket, command: CommitCommand): void {
     const entry = this.#groups.get(command.groupId)
     const group = entry?.group
     const allowed =
@@ -283,60 +283,60 @@ export class GroupMachine implements CoordinatorMachine<GroupCommand, GroupRecor
         ? validateConsumerCommit(group, this.environment.topics(), command)
         : validateCommit(group, command)
     if (typeof allowed === "number" && allowed !== ErrorCode.NONE) {
-      turn.answer(ticket, refusal(command, allowed))
+      builder.respond(ticket, rejection(command, allowed))
       return
     }
     if (entry === undefined && this.#groups.size >= GROUPS_MAX) {
-      turn.answer(ticket, refusal(command, ErrorCode.COORDINATOR_NOT_AVAILABLE))
+      builder.respond(ticket, rejection(command, ErrorCode.COORDINATOR_NOT_AVAILABLE))
       return
     }
     // Commits are rejected while a group is completing a rebalance, so any member that gets here is alive.
-    if (group?.type === "classic") heardOf(this.#context, turn, group, command.memberId)
+    if (group?.type === "classic") recordHeartbeat(this.#context, builder, group, command.memberId)
     const check = typeof allowed === "number" ? undefined : allowed
-    const { records, errorCodes } = planCommit(this.#config, command, turn.now, check)
-    for (const record of records) turn.append(record)
-    turn.answer(ticket, { _tag: "Commit", errorCodes })
+    const { records, errorCodes } = planCommit(this.#config, command, builder.now, check)
+    for (const record of records) builder.append(record)
+    builder.respond(ticket, { _tag: "Commit", errorCodes })
   }
 
-  #deleteGroup(turn: GroupTurn, ticket: Ticket, { groupId }: DeleteGroupCommand): void {
+  #deleteGroup(builder: GroupDecisionBuilder, ticket: Ticket, { groupId }: DeleteGroupCommand): void {
     const entry = this.#groups.get(groupId)
     const group = entry?.group
-    turn.divisible = true
+    builder.divisible = true
     const { records, errorCode } = planGroupDeletion(groupId, group, entry?.offsets)
-    for (const record of records) turn.append(record)
+    for (const record of records) builder.append(record)
     if (group !== undefined && errorCode === ErrorCode.NONE) {
-      if (group.type === "consumer") this.#consumers.delete(turn, group)
-      else for (const memberId of [...group.pendingJoins]) removeMember(this.#context, turn, group, memberId)
+      if (group.type === "consumer") this.#consumers.delete(builder, group)
+      else for (const memberId of [...group.pendingJoins]) removeMember(this.#context, builder, group, memberId)
     }
-    turn.answer(ticket, { _tag: "DeleteGroup", errorCode })
+    builder.respond(ticket, { _tag: "DeleteGroup", errorCode })
   }
 
-  #deleteOffsets(turn: GroupTurn, ticket: Ticket, command: DeleteOffsetsCommand): void {
+  #deleteOffsets(builder: GroupDecisionBuilder, ticket: Ticket, command: DeleteOffsetsCommand): void {
     const entry = this.#groups.get(command.groupId)
     const { records, result } = planOffsetDeletion(entry?.group, entry?.offsets, command)
-    turn.divisible = true
-    for (const record of records) turn.append(record)
-    turn.answer(ticket, result)
+    builder.divisible = true
+    for (const record of records) builder.append(record)
+    builder.respond(ticket, result)
   }
 
-  #expireOffsets(turn: GroupTurn): void {
-    turn.divisible = true
+  #expireOffsets(builder: GroupDecisionBuilder): void {
+    builder.divisible = true
     for (const { group, offsets } of [...this.#groups.values()]) {
       if (group.type === "consumer") {
-        this.#consumers.expire(turn, group, offsets, this.#config.offsetsRetentionMs)
+        this.#consumers.expire(builder, group, offsets, this.#config.offsetsRetentionMs)
         continue
       }
-      const plan = planExpiry(group, offsets, subscribedTopics(group), turn.now, this.#config.offsetsRetentionMs)
-      for (const record of plan.records) turn.append(record)
+      const plan = planExpiry(group, offsets, subscribedTopics(group), builder.now, this.#config.offsetsRetentionMs)
+      for (const record of plan.records) builder.append(record)
     }
   }
 
-  #topicsDeleted(turn: GroupTurn, topics: ReadonlyArray<string>): void {
-    turn.divisible = true
+  #topicsDeleted(builder: GroupDecisionBuilder, topics: ReadonlyArray<string>): void {
+    builder.divisible = true
     for (const [groupId, { offsets }] of this.#groups) {
       for (const topic of topics) {
         for (const partition of offsets.heldOf(topic)) {
-          turn.append({ _tag: "Offset", groupId, topic, partition, value: null })
+          builder.append({ _tag: "Offset", groupId, topic, partition, value: null })
         }
       }
     }
@@ -350,7 +350,7 @@ export class GroupMachine implements CoordinatorMachine<GroupCommand, GroupRecor
   #applyOffset({ groupId, topic, partition, value, producer }: GroupRecord & { _tag: "Offset" }): void {
     const entry = this.#groups.get(groupId)
     if (producer !== undefined && value !== null) {
-      const { offsets } = entry ?? this.#make(groupId)
+      const { offsets } = entry ?? this.#addEntry(groupId)
       offsets.setPending(producer.producerId, topic, partition, value)
       this.#transactions.wrote(producer.producerId, groupId)
       return
@@ -358,15 +358,15 @@ export class GroupMachine implements CoordinatorMachine<GroupCommand, GroupRecor
     // As in Kafka, a group whose last offset is deleted stays until the next expiration check.
     if (entry !== undefined) entry.offsets.set(topic, partition, value)
     // A commit for an unknown group creates a simple group, which has offsets but no members.
-    else if (value !== null) this.#make(groupId).offsets.set(topic, partition, value)
+    else if (value !== null) this.#addEntry(groupId).offsets.set(topic, partition, value)
   }
 
   #create(groupId: string): Group | undefined {
-    return this.#groups.size >= GROUPS_MAX ? undefined : this.#make(groupId).group
+    return this.#groups.size >= GROUPS_MAX ? undefined : this.#addEntry(groupId).group
   }
 
-  #make(groupId: string): GroupEntry {
-    return this.#consumers.table.make(groupId)
+  #addEntry(groupId: string): GroupEntry {
+    return this.#consumers.table.create(groupId)
   }
 
   #dropIfUnused(groupId: string): void {
@@ -393,7 +393,7 @@ export class GroupMachine implements CoordinatorMachine<GroupCommand, GroupRecor
 /** Returns the result for a group that does not exist: UNKNOWN_MEMBER_ID, which LeaveGroup reports per member. */
 const noSuchGroup = (command: MemberCommand): GroupResult => {
   const errorCode = ErrorCode.UNKNOWN_MEMBER_ID
-  if (command._tag !== "Leave") return refusal(command, errorCode)
+  if (command._tag !== "Leave") return rejection(command, errorCode)
   const members = command.members.map((member) => ({ ...member, errorCode }))
   return { _tag: "Leave", errorCode: ErrorCode.NONE, members }
 }

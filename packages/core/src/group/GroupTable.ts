@@ -49,7 +49,7 @@ export class GroupTable {
     return this.entries.get(groupId)
   }
 
-  make(groupId: string): GroupEntry {
+  create(groupId: string): GroupEntry {
     const entry = { group: new ClassicGroup(groupId), offsets: new OffsetTable() }
     this.entries.set(groupId, entry)
     return entry
@@ -60,11 +60,11 @@ export class GroupTable {
     if (record._tag === "GroupMetadata") {
       if (entry === undefined && record.value === null) return NOTHING
       const group = record.value === null ? new ClassicGroup(record.groupId) : fromRecord(record.groupId, record.value)
-      return this.swap(entry ?? this.make(record.groupId), group)
+      return this.swap(entry ?? this.create(record.groupId), group)
     }
     // A consumer record tombstone changes nothing if the group has already become classic.
     if (record.value === null && entry?.group.type !== "consumer") return NOTHING
-    const own = entry ?? this.make(record.groupId)
+    const own = entry ?? this.create(record.groupId)
     const unswap = own.group.type === "consumer" ? NOTHING : this.swap(own, new ConsumerGroup(record.groupId))
     const group = own.group as ConsumerGroup
     const inverse = group.apply(record)

@@ -2,7 +2,7 @@
  * Relocates groups between `__consumer_offsets` partitions when the mapping from group id to partition changes.
  *
  * The caller feeds in the whole topic, partition by partition, and then gets the records to append. `copies` returns
- * the live records of the relocated groups, for their new partitions. `endings` returns tombstones for the old
+ * the live records of the relocated groups, for their new partitions. `tombstones` returns tombstones for the old
  * partitions. The caller makes the copies durable, records that the new mapping applies, and only then appends the
  * tombstones. So at any moment, the current mapping finds every record.
  *
@@ -23,7 +23,7 @@ export interface RelocatedRecord {
 export type PartitionRule = (groupId: string, partitions: number) => number
 
 /** Live records by key bytes, in the order of their last write, which is the order that compaction would leave. */
-type Living = Map<string, RelocatedRecord>
+type LiveRecords = Map<string, RelocatedRecord>
 
 const latin1 = new TextDecoder("latin1")
 
@@ -32,9 +32,9 @@ export class Relocation {
   readonly #before: PartitionRule
   readonly #after: PartitionRule
   /** Live records by old partition, then by new partition. */
-  readonly #living = new Map<number, Map<number, Living>>()
+  readonly #live = new Map<number, Map<number, LiveRecords>>()
   /** Existing copies, by new partition. */
-  readonly #found = new Map<number, Living>()
+  readonly #found = new Map<number, LiveRecords>()
 
   constructor(partitions: number, before: PartitionRule, after: PartitionRule) {
     this.#partitions = partitions
@@ -50,7 +50,9 @@ export class Relocation {
     const to = this.#after(groupId, this.#partitions)
     if (from === to || (partition !== from && partition !== to)) return
     const records =
-      partition === from ? at(at(this.#living, from, newTargets), to, newLiving) : at(this.#found, to, newLiving)
+      partition === from
+        ? at(at(this.#live, from, newTargets), to, newLiveRecords)
+        : at(this.#found, to, newLiveRecords)
     const name = latin1.decode(key)
     records.delete(name)
     if (value !== null) records.set(name, { key: key.slice(), value: value.slice(), timestamp })
@@ -59,35 +61,35 @@ export class Relocation {
   /** Returns the records to append to each partition so that the new mapping finds the same state as the old one. */
   copies(): ReadonlyMap<number, ReadonlyArray<RelocatedRecord>> {
     const result = new Map<number, Array<RelocatedRecord>>()
-    const living = new Set<string>()
-    for (const byTarget of this.#living.values())
-      for (const records of byTarget.values()) for (const name of records.keys()) living.add(name)
+    const live = new Set<string>()
+    for (const byTarget of this.#live.values())
+      for (const records of byTarget.values()) for (const name of records.keys()) live.add(name)
     for (const [to, found] of this.#found) {
-      const stale = [...found].filter(([name]) => !living.has(name)).map(([, record]) => record)
-      at(result, to, newList).push(...endingsOf(stale))
+      const stale = [...found].filter(([name]) => !live.has(name)).map(([, record]) => record)
+      at(result, to, newList).push(...tombstonesOf(stale))
     }
-    for (const byTarget of this.#living.values())
+    for (const byTarget of this.#live.values())
       for (const [to, records] of byTarget) for (const record of records.values()) at(result, to, newList).push(record)
     return result
   }
 
   /** Returns the tombstones to append to each partition so that only the new mapping finds the groups. */
-  endings(): ReadonlyMap<number, ReadonlyArray<RelocatedRecord>> {
+  tombstones(): ReadonlyMap<number, ReadonlyArray<RelocatedRecord>> {
     const result = new Map<number, ReadonlyArray<RelocatedRecord>>()
-    for (const [from, byTarget] of this.#living) {
-      const records = [...byTarget.values()].flatMap((living) => [...living.values()])
-      if (records.length > 0) result.set(from, endingsOf(records))
+    for (const [from, byTarget] of this.#live) {
+      const records = [...byTarget.values()].flatMap((live) => [...live.values()])
+      if (records.length > 0) result.set(from, tombstonesOf(records))
     }
     return result
   }
 }
 
 /** Creates tombstones in reverse write order, so that a group's members are deleted before the group. */
-const endingsOf = (records: ReadonlyArray<RelocatedRecord>): ReadonlyArray<RelocatedRecord> =>
+const tombstonesOf = (records: ReadonlyArray<RelocatedRecord>): ReadonlyArray<RelocatedRecord> =>
   records.map(({ key, timestamp }) => ({ key, value: null, timestamp })).reverse()
 
-const newTargets = (): Map<number, Living> => new Map()
-const newLiving = (): Living => new Map()
+const newTargets = (): Map<number, LiveRecords> => new Map()
+const newLiveRecords = (): LiveRecords => new Map()
 const newList = (): Array<RelocatedRecord> => []
 
 const at = <K, V>(map: Map<K, V>, key: K, make: () => V): V => {

@@ -22,8 +22,8 @@ import { CompressionFault } from "../record/Compression.ts"
 import { readMarker } from "../record/ControlRecord.ts"
 import * as RecordBatch from "../record/RecordBatch.ts"
 import { openRecords, type RecordReader } from "../record/Records.ts"
-import { type CompressionLevel, Left, rewritten, writeHeader } from "./CleanRewrite.ts"
-import { RECORDS_A_STEP, type Steps } from "./CleanSteps.ts"
+import { type CompressionLevel, RetainedRecords, rewritten, writeHeader } from "./CleanRewrite.ts"
+import { RECORDS_PER_STEP, type Steps } from "./CleanSteps.ts"
 import type { CleanTransactions } from "./CleanTransactions.ts"
 import type { OffsetMap } from "./OffsetMap.ts"
 
@@ -76,25 +76,26 @@ export function* gatherKeys(
 ): Steps<"gathered" | "full" | { readonly problem: string }> {
   if (RecordBatch.isControl(bytes, pos) || RecordBatch.recordsCount(bytes, pos) === 0) return "gathered"
   if (isAborted(bytes, pos, transactions)) return "gathered"
-  const reader = yield* unfolded(bytes, pos, decompressedBytesMax)
+  const reader = yield* openDecompressed(bytes, pos, decompressedBytesMax)
   if (reader instanceof CompressionFault) return { problem: reader.message }
   while (reader.next()) {
-    if (reader.index % RECORDS_A_STEP === RECORDS_A_STEP - 1) yield undefined
+    if (reader.index % RECORDS_PER_STEP === RECORDS_PER_STEP - 1) yield undefined
     if (reader.keyLength < 0) continue
     if (!keys.put(reader.bytes, reader.keyStart, reader.keyLength, reader.offset)) return "full"
   }
   return reader.malformed ? { problem: reader.problem } : "gathered"
 }
 
-function* unfolded(bytes: Uint8Array, pos: number, bytesMax: number): Steps<RecordReader | CompressionFault> {
+function* openDecompressed(bytes: Uint8Array, pos: number, bytesMax: number): Steps<RecordReader | CompressionFault> {
   const codec = RecordBatch.codecId(bytes, pos)
-  if (codec === RecordBatch.Codec.NONE || !RecordBatch.isCodec(codec)) return openRecords(bytes, pos, asItIs, bytesMax)
+  if (codec === RecordBatch.Codec.NONE || !RecordBatch.isCodec(codec))
+    return openRecords(bytes, pos, identity, bytesMax)
   const packed = bytes.subarray(pos + RecordBatch.RECORDS_AT, pos + RecordBatch.sizeInBytes(bytes, pos))
   const records = (yield { kind: "decompress", codec, bytes: packed, bytesMax })!
   return openRecords(bytes, pos, () => records, bytesMax)
 }
 
-const asItIs = (_: RecordBatch.Codec, bytes: Uint8Array) => bytes
+const identity = (_: RecordBatch.Codec, bytes: Uint8Array) => bytes
 
 /** Compacts the batch at `bytes[pos]`. `bytes` must contain the whole batch. */
 export function* cleanBatch(bytes: Uint8Array, pos: number, rules: CleanRules): Steps<CleanedBatch> {
@@ -106,7 +107,7 @@ export function* cleanBatch(bytes: Uint8Array, pos: number, rules: CleanRules): 
     : yield* cleanRecords(bytes, pos, rules)
   const left = cleaned._tag === "Rewritten" ? cleaned.bytes : bytes
   if (cleaned._tag !== "Gone" && RecordBatch.isTransactional(left, left === bytes ? pos : 0)) {
-    transactions.stays(RecordBatch.producerId(bytes, pos))
+    transactions.retainBatch(RecordBatch.producerId(bytes, pos))
   }
   return cleaned
 }
@@ -123,12 +124,12 @@ function* cleanMarker(bytes: Uint8Array, pos: number, rules: CleanRules): Steps<
     const horizon = RecordBatch.baseTimestamp(bytes, pos)
     const offset = RecordBatch.baseOffset(bytes, pos)
     if (rules.nowMillis < horizon || offset >= rules.heldByAll) return { _tag: "Kept", deleteHorizonMillis: horizon }
-    return rules.transactions.mayGo(marker, offset) ? GONE : KEPT
+    return rules.transactions.canRemove(marker, offset) ? GONE : KEPT
   }
   if (!isLast) return KEPT
-  const reader = yield* unfolded(bytes, pos, rules.decompressedBytesMax)
+  const reader = yield* openDecompressed(bytes, pos, rules.decompressedBytesMax)
   if (reader instanceof CompressionFault) return { _tag: "Broken", problem: reader.message }
-  const whole = new Left(reader)
+  const whole = new RetainedRecords(reader)
   while (reader.next()) whole.add(true)
   const deleteHorizonMillis = rules.nowMillis + rules.deleteRetentionMs
   const rewrittenBytes = yield* rewritten(bytes, pos, whole, deleteHorizonMillis, rules.compressionLevel)
@@ -137,13 +138,13 @@ function* cleanMarker(bytes: Uint8Array, pos: number, rules: CleanRules): Steps<
 
 function* cleanRecords(bytes: Uint8Array, pos: number, rules: CleanRules): Steps<CleanedBatch> {
   if (RecordBatch.recordsCount(bytes, pos) === 0) return emptied(bytes, pos, rules)
-  const reader = yield* unfolded(bytes, pos, rules.decompressedBytesMax)
+  const reader = yield* openDecompressed(bytes, pos, rules.decompressedBytesMax)
   if (reader instanceof CompressionFault) return { _tag: "Broken", problem: reader.message }
-  const left = new Left(reader)
+  const left = new RetainedRecords(reader)
   const horizon = RecordBatch.hasDeleteHorizon(bytes, pos) ? RecordBatch.baseTimestamp(bytes, pos) : NO_HORIZON
   while (reader.next()) {
-    left.add(stays(reader, rules, horizon))
-    if (reader.index % RECORDS_A_STEP === RECORDS_A_STEP - 1) yield undefined
+    left.add(isRetained(reader, rules, horizon))
+    if (reader.index % RECORDS_PER_STEP === RECORDS_PER_STEP - 1) yield undefined
   }
   if (reader.malformed) return { _tag: "Broken", problem: reader.problem }
   if (left.count === 0) return emptied(bytes, pos, rules)
@@ -159,7 +160,7 @@ function* cleanRecords(bytes: Uint8Array, pos: number, rules: CleanRules): Steps
   }
 }
 
-const stays = (record: RecordReader, rules: CleanRules, horizon: number): boolean => {
+const isRetained = (record: RecordReader, rules: CleanRules, horizon: number): boolean => {
   if (record.keyLength < 0) return false
   if (rules.keys.get(record.bytes, record.keyStart, record.keyLength) > record.offset) return false
   return record.valueLength >= 0 || rules.nowMillis < horizon || record.offset >= rules.heldByAll

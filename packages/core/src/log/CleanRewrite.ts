@@ -7,16 +7,16 @@ import { writeInt16, writeInt32, writeInt64 } from "../base/Bytes.ts"
 import { readVarint, readVarlong, type VarintCursor, varlongSize, writeVarint, writeVarlong } from "../base/Varint.ts"
 import * as RecordBatch from "../record/RecordBatch.ts"
 import type { RecordReader } from "../record/Records.ts"
-import { copyBytes, RECORDS_A_STEP, type Steps, updateCrc } from "./CleanSteps.ts"
+import { copyBytes, RECORDS_PER_STEP, type Steps, updateCrc } from "./CleanSteps.ts"
 
 /** Returns the topic's compression level for a codec, or undefined for the codec's default. */
 export type CompressionLevel = (codec: RecordBatch.Codec) => number | undefined
 
 /** The retained records of a batch, as ranges of its bytes. */
-export class Left {
+export class RetainedRecords {
   readonly reader: RecordReader
   /** start, end, start, end, … */
-  readonly stretches: Array<number> = []
+  readonly ranges: Array<number> = []
   count = 0
   bytes = 0
   tombstones = 0
@@ -33,15 +33,15 @@ export class Left {
 
   /** Retains or drops the current record. */
   add(stays: boolean): void {
-    const { reader, stretches } = this
+    const { reader, ranges } = this
     const start = this.#at
     this.#at = start + reader.sizeInBytes
     if (!stays) {
       this.whole = false
       return
     }
-    if (stretches.at(-1) === start) stretches[stretches.length - 1] = this.#at
-    else stretches.push(start, this.#at)
+    if (ranges.at(-1) === start) ranges[ranges.length - 1] = this.#at
+    else ranges.push(start, this.#at)
     this.count++
     this.bytes += reader.sizeInBytes
     if (reader.valueLength < 0) this.tombstones++
@@ -61,7 +61,7 @@ export const writeHeader = (batch: Uint8Array, count: number, baseTimestamp: num
 export function* rewritten(
   bytes: Uint8Array,
   pos: number,
-  left: Left,
+  left: RetainedRecords,
   horizon: number | undefined,
   levelOf: CompressionLevel
 ): Steps<Uint8Array> {
@@ -73,7 +73,7 @@ export function* rewritten(
     plain = yield* rebased(left, baseTimestamp - horizon, isPlain ? RecordBatch.HEADER_BYTES : 0)
   // Work in place: the decompressed buffer is not shared, and allocating many MiB would block the event loop for
   // milliseconds.
-  else plain = yield* isPlain ? copied(left) : movedTogether(left)
+  else plain = yield* isPlain ? copied(left) : packInPlace(left)
   const batch = isPlain ? plain : yield* packed(codec, plain, levelOf)
   batch.set(bytes.subarray(pos, pos + RecordBatch.HEADER_BYTES))
   writeHeader(batch, left.count, horizon ?? baseTimestamp, left.maxTimestamp)
@@ -92,7 +92,7 @@ function* packed(codec: RecordBatch.Codec, bytes: Uint8Array, levelOf: Compressi
 }
 
 /** Copies the retained records into a new buffer, leaving space for a header at the start. */
-function* copied(left: Left): Steps<Uint8Array> {
+function* copied(left: RetainedRecords): Steps<Uint8Array> {
   const plain = new Uint8Array(RecordBatch.HEADER_BYTES + left.bytes)
   yield* join(left, plain, RecordBatch.HEADER_BYTES)
   return plain
@@ -102,19 +102,19 @@ function* copied(left: Left): Steps<Uint8Array> {
  * Packs the retained records together in place, with no space for a header. This is safe because they only move toward
  * the front.
  */
-function* movedTogether(left: Left): Steps<Uint8Array> {
+function* packInPlace(left: RetainedRecords): Steps<Uint8Array> {
   yield* join(left, left.reader.bytes, 0)
   return left.reader.bytes.subarray(0, left.bytes)
 }
 
-function* join({ reader, stretches }: Left, into: Uint8Array, start: number): Steps<void> {
+function* join({ reader, ranges }: RetainedRecords, into: Uint8Array, start: number): Steps<void> {
   let at = start
-  for (let i = 0; i < stretches.length; i += 2) {
-    const from = stretches[i]!
-    const to = stretches[i + 1]!
+  for (let i = 0; i < ranges.length; i += 2) {
+    const from = ranges[i]!
+    const to = ranges[i + 1]!
     yield* copyBytes(reader.bytes, from, to, into, at)
     at += to - from
-    if (i % RECORDS_A_STEP === 0) yield undefined
+    if (i % RECORDS_PER_STEP === 0) yield undefined
   }
 }
 
@@ -122,13 +122,13 @@ const LENGTH_BYTES_MAX = 5
 const VARLONG_BYTES_MAX = 10
 
 /** Copies the retained records into a new buffer, adding `shift` to each timestamp delta. */
-function* rebased(left: Left, shift: number, start: number): Steps<Uint8Array> {
-  const { reader, stretches } = left
+function* rebased(left: RetainedRecords, shift: number, start: number): Steps<Uint8Array> {
+  const { reader, ranges } = left
   const into = new Uint8Array(start + left.bytes + left.count * (LENGTH_BYTES_MAX + VARLONG_BYTES_MAX))
   let at = start
   let count = 0
-  for (let i = 0; i < stretches.length; i += 2) {
-    const cursor: VarintCursor = { bytes: reader.bytes, pos: stretches[i]!, end: stretches[i + 1]! }
+  for (let i = 0; i < ranges.length; i += 2) {
+    const cursor: VarintCursor = { bytes: reader.bytes, pos: ranges[i]!, end: ranges[i + 1]! }
     while (cursor.pos < cursor.end) {
       const end = readVarint(cursor) + cursor.pos
       const attributesAt = cursor.pos++
@@ -139,7 +139,7 @@ function* rebased(left: Left, shift: number, start: number): Steps<Uint8Array> {
       yield* copyBytes(reader.bytes, cursor.pos, end, into, at)
       at += end - cursor.pos
       cursor.pos = end
-      if (++count % RECORDS_A_STEP === 0) yield undefined
+      if (++count % RECORDS_PER_STEP === 0) yield undefined
     }
   }
   return into.subarray(0, at)

@@ -13,18 +13,18 @@ import type { ProducerState } from "./ProducerState.ts"
 
 export class CleanTransactions {
   readonly #producers: ProducerState
-  readonly #notedTo: number
+  readonly #checkpointedTo: number
   readonly #fromStart: boolean
   /** Producers with retained records in a transaction that is open at the current position of the scan. */
-  readonly #left = new Set<number>()
+  readonly #withRetainedBatches = new Set<number>()
 
   /**
-   * `notedTo`: the offset below which a checkpoint records the log as clean. `fromStart`: whether the pass starts at
+   * `checkpointedTo`: the offset below which a checkpoint records the log as clean. `fromStart`: whether the pass starts at
    * the log start.
    */
-  constructor(producers: ProducerState, notedTo: number, fromStart: boolean) {
+  constructor(producers: ProducerState, checkpointedTo: number, fromStart: boolean) {
     this.#producers = producers
-    this.#notedTo = notedTo
+    this.#checkpointedTo = checkpointedTo
     this.#fromStart = fromStart
   }
 
@@ -33,17 +33,17 @@ export class CleanTransactions {
   }
 
   /** Records that a batch of the producer's transaction was retained. */
-  stays(producerId: number): void {
-    this.#left.add(producerId)
+  retainBatch(producerId: number): void {
+    this.#withRetainedBatches.add(producerId)
   }
 
   /** Handles the transaction's marker. Returns whether the marker is all that remains of the transaction. */
   ended(producerId: number): boolean {
-    return !this.#left.delete(producerId) && this.#fromStart
+    return !this.#withRetainedBatches.delete(producerId) && this.#fromStart
   }
 
   /** Returns whether an expired marker can be removed. It is kept if it is the only record of its producer's epoch. */
-  mayGo({ producerId, producerEpoch }: TransactionMarker, offset: number): boolean {
-    return offset < this.#notedTo && !this.#producers.isOnlyMarked(producerId, producerEpoch)
+  canRemove({ producerId, producerEpoch }: TransactionMarker, offset: number): boolean {
+    return offset < this.#checkpointedTo && !this.#producers.isOnlyMarked(producerId, producerEpoch)
   }
 }

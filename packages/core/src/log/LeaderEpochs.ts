@@ -130,7 +130,7 @@ export class LeaderEpochs {
    * Truncates to the position (`epoch`, `offset`). Keeps `epoch`, even if it starts at `offset`, and removes all later
    * epochs.
    */
-  truncateToPoint(epoch: number, offset: number): void {
+  truncateToPosition(epoch: number, offset: number): void {
     const kept = this.#countTo(epoch)
     assert(kept > 0 && this.#epochs[kept - 1] === epoch, "a log must be truncated at a position that it contains")
     assert(this.#starts[kept - 1]! <= offset, "a log must not be truncated before the start of the given epoch")

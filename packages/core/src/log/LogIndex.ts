@@ -54,7 +54,7 @@ export class LogIndex {
   }
 
   append(baseOffset: number, endOffset: number, address: number, length: number, maxTimestamp: number): void {
-    if (this.#tail === this.#capacity) this.#makeRoom()
+    if (this.#tail === this.#capacity) this.#ensureCapacity()
     if (this.#tail === this.#head) {
       this.#head = this.#tail = this.#risingFrom = 0
       this.#originOffset = baseOffset
@@ -114,7 +114,7 @@ export class LogIndex {
   }
 
   /** Returns the index of the batch that starts exactly at `baseOffset`, or -1. */
-  exactly(baseOffset: number): number {
+  indexOfExact(baseOffset: number): number {
     const i = this.indexOf(baseOffset)
     return i < this.size && this.baseOffset(i) === baseOffset ? i : -1
   }
@@ -158,7 +158,7 @@ export class LogIndex {
     return lowest
   }
 
-  #makeRoom(): void {
+  #ensureCapacity(): void {
     const used = this.size
     const capacity = this.#capacity
     // Reuse the buffer if at least half of it is free. Otherwise double its size.

@@ -20,7 +20,7 @@
  * **Bounds** No producer is evicted before it expires, because its next retry would then be stored twice without any
  * error. Instead, new producers are rejected once the node reaches its limit (`ProducerBudget`).
  *
- * **Memory** About 80 bytes for a producer with one batch, and 170 with five or more. Above `PRODUCERS_A_TABLE`,
+ * **Memory** About 80 bytes for a producer with one batch, and 170 with five or more. Above `PRODUCERS_PER_TABLE`,
  * producers are spread over `TABLES` tables, so that no single step (growth, expiry, one chunk of a snapshot) visits
  * them all.
  *
@@ -40,12 +40,12 @@ import { TransactionTable } from "./TransactionTable.ts"
 export const BATCHES_REMEMBERED = 5
 /** Kafka's default for `producer.id.expiration.ms`. */
 export const PRODUCER_EXPIRATION_MS = 86_400_000
-export const PRODUCERS_A_TABLE = 4096
+export const PRODUCERS_PER_TABLE = 4096
 /** The worst-case memory per producer: five batches plus the slack from table growth. */
 export const PRODUCER_BYTES = 170
 const TABLES = 256
 /** The number of tables that one `expire` call scans, which takes about 10 ms with ten million producers. */
-const TABLES_A_ROUND = 32
+const TABLES_PER_EXPIRY = 32
 
 const NO_EPOCH = -1
 
@@ -275,8 +275,8 @@ export class ProducerState {
       for (const row of table.rows()) {
         const before = table.batches(row)
         while (table.newest(row) !== NO_ROW && table.endOffset(table.newest(row)) > endOffset) table.dropNewest(row)
-        const isCut = table.batches(row) < before || marked.has(table.producerId(row))
-        if (!this.#rewind(table, row, isCut)) exact = false
+        const isTruncated = table.batches(row) < before || marked.has(table.producerId(row))
+        if (!this.#rewind(table, row, isTruncated)) exact = false
       }
     }
     return exact
@@ -287,14 +287,14 @@ export class ProducerState {
    * from the log. This also runs for producers that lost nothing, because a snapshot's tables may be newer than its
    * marks.
    */
-  #rewind(table: ProducerTable, row: number, isCut: boolean): boolean {
+  #rewind(table: ProducerTable, row: number, isTruncated: boolean): boolean {
     const producerId = table.producerId(row)
     const newest = table.newest(row)
     const marked = this.transactions.marks.epochOf(producerId)
     const epoch = Math.max(marked, newest === NO_ROW ? NO_EPOCH : table.batchEpoch(newest))
-    const lacksBatches = isCut && newest === NO_ROW && table.hasForgotten(row)
+    const lacksBatches = isTruncated && newest === NO_ROW && table.hasForgotten(row)
     const lacksMarks = marked === FORGOTTEN || (epoch === NO_EPOCH && this.transactions.firstOffsetOf(producerId) >= 0)
-    if (lacksMarks && !isCut) return true
+    if (lacksMarks && !isTruncated) return true
     if (newest === NO_ROW && epoch === NO_EPOCH) this.#remove(table, row)
     else table.setEpoch(row, epoch)
     return !lacksBatches && !lacksMarks
@@ -306,7 +306,7 @@ export class ProducerState {
    */
   expire(nowMillis: number): void {
     const { tables } = this
-    for (let i = Math.min(tables.length, TABLES_A_ROUND); i > 0; i--) {
+    for (let i = Math.min(tables.length, TABLES_PER_EXPIRY); i > 0; i--) {
       this.#nextExpired = (this.#nextExpired + 1) % tables.length
       const table = tables[this.#nextExpired]!
       for (const row of table.rows()) if (this.#isExpired(table, row, nowMillis)) this.#remove(table, row)
@@ -364,11 +364,11 @@ export class ProducerState {
   /** Replaces this state with an encoded state. The caller has verified the checksum, so a wrong length is a bug. */
   decode(bytes: Uint8Array): void {
     this.clear()
-    const behind = readInt32(bytes, 0) === WITH_TRANSACTIONS ? 8 + readInt32(bytes, 4) : 0
-    if (behind > 0) this.transactions.decode(bytes.subarray(8, behind))
-    this.add(bytes.subarray(behind + 4))
+    const producersAt = readInt32(bytes, 0) === WITH_TRANSACTIONS ? 8 + readInt32(bytes, 4) : 0
+    if (producersAt > 0) this.transactions.decode(bytes.subarray(8, producersAt))
+    this.add(bytes.subarray(producersAt + 4))
     assert(
-      this.#size === readInt32(bytes, behind),
+      this.#size === readInt32(bytes, producersAt),
       "an encoded producer state must contain as many producers as its count says"
     )
   }
@@ -406,7 +406,7 @@ export class ProducerState {
   /** Like `#tableOf`, but ensures that there is space for one more producer. */
   #tableFor(producerId: number): ProducerTable {
     this.#tables ??= [new ProducerTable()]
-    if (this.#tables.length === 1 && this.#tables[0]!.size === PRODUCERS_A_TABLE) this.#spread(this.#tables[0]!)
+    if (this.#tables.length === 1 && this.#tables[0]!.size === PRODUCERS_PER_TABLE) this.#spread(this.#tables[0]!)
     return this.#tableOf(producerId)!
   }
 

@@ -68,7 +68,7 @@ export class ProducerTable {
   add(producerId: number, epoch: number, lastAppendMillis: number): number {
     if (this.size === this.#buckets.length) this.#growBuckets()
     let row = this.#freeProducer
-    if (row === NO_ROW) row = this.#take(PRODUCER_WORDS)
+    if (row === NO_ROW) row = this.#allocate(PRODUCER_WORDS)
     else this.#freeProducer = this.#ints[2 * row + 5]!
     const bucket = this.#bucketOf(producerId)
     this.#words[row] = producerId
@@ -150,7 +150,7 @@ export class ProducerTable {
 
   addBatch(row: number, epoch: number, firstSequence: number, lastOffsetDelta: number, baseOffset: number): void {
     let batch = this.#freeBatch
-    if (batch === NO_ROW) batch = this.#take(BATCH_WORDS)
+    if (batch === NO_ROW) batch = this.#allocate(BATCH_WORDS)
     else this.#freeBatch = this.#ints[2 * batch + 5]!
     this.#words[batch] = baseOffset
     this.#ints[2 * batch + 2] = firstSequence
@@ -220,7 +220,7 @@ export class ProducerTable {
     return (hashOfProducer(producerId) >>> 8) & (this.#buckets.length - 1)
   }
 
-  #take(words: number): number {
+  #allocate(words: number): number {
     const row = this.#used
     if (row + words > this.#words.length) {
       const larger = new Float64Array(Math.ceil(this.#words.length * 1.5))

@@ -22,7 +22,7 @@ export interface LogSegment {
   /** -1 when no record has a timestamp. */
   maxTimestamp: number
   /** When the segment was first and last appended to. These give the age of records without timestamps. */
-  readonly begunMillis: number
+  readonly createdMillis: number
   changedMillis: number
   /** The number of entries that its offset index has or would have, and the bytes since the last entry. */
   indexEntries: number
@@ -89,7 +89,7 @@ export class SegmentRolls {
   ): void {
     const active = this.segments.at(-1)
     if (active === undefined || this.#mustRoll(active, baseOffset, endOffset, bytes, maxTimestamp, limits, nowMillis)) {
-      const times = { firstTimestamp: maxTimestamp, maxTimestamp, begunMillis: nowMillis, changedMillis: nowMillis }
+      const times = { firstTimestamp: maxTimestamp, maxTimestamp, createdMillis: nowMillis, changedMillis: nowMillis }
       this.segments.push({ baseOffset, endOffset, bytes, ...times, indexEntries: 0, bytesSinceIndex: bytes })
       return
     }
@@ -105,7 +105,7 @@ export class SegmentRolls {
   }
 
   /** Returns whether a segment starts exactly at `offset`. */
-  beginsAt(offset: number): boolean {
+  startsAt(offset: number): boolean {
     let low = 0
     let high = this.segments.length
     while (low < high) {
@@ -125,7 +125,7 @@ export class SegmentRolls {
    * Drops the segments that are flushed up to `offset`. Keeps the last segment, because the next batch may still belong
    * to it.
    */
-  settledTo(offset: number): void {
+  flushedTo(offset: number): void {
     this.#dropFirst(offset, this.segments.length - 1)
   }
 
@@ -144,13 +144,13 @@ export class SegmentRolls {
     limits: RollLimits,
     nowMillis: number
   ): boolean {
-    const { firstTimestamp, begunMillis } = active
+    const { firstTimestamp, createdMillis } = active
     // A gap left by lost data always falls between two segments.
     if (baseOffset !== active.endOffset) return true
     if (active.bytes + bytes > limits.segmentBytes) return true
     if (endOffset - 1 - active.baseOffset > RELATIVE_OFFSET_MAX) return true
     if ((active.indexEntries + 1) * INDEX_ENTRY_BYTES > limits.segmentIndexBytes) return true
-    const waited = firstTimestamp >= 0 ? maxTimestamp - firstTimestamp : nowMillis - begunMillis
+    const waited = firstTimestamp >= 0 ? maxTimestamp - firstTimestamp : nowMillis - createdMillis
     return waited > segmentMsMax(limits) - rollJitterMs(this.#seed, active.baseOffset, limits)
   }
 }

@@ -41,15 +41,15 @@ export class TransactionTable {
    */
   #open = new Map<number, number>()
   /** Ended transactions whose marker is not committed yet, in marker order. */
-  #unsettled: Array<Ended> = []
+  #unreplicated: Array<Ended> = []
   /** Aborted transactions in marker order. */
   #aborted: Array<AbortedTransaction> = []
   /** Internal: the producer and coordinator epochs set by markers. */
   readonly marks = new ProducerMarks()
   /** Batches below this offset were already applied, and are ignored if passed again. */
-  #toldTo = 0
-  /** Markers below this offset are committed and have been removed from `#unsettled`. */
-  #settledTo = 0
+  #appliedTo = 0
+  /** Markers below this offset are committed and have been removed from `#unreplicated`. */
+  #replicatedTo = 0
 
   /**
    * Incremented when aborted transactions are removed. If it changes during a read, the records read earlier must not
@@ -59,7 +59,7 @@ export class TransactionTable {
 
   /** Whether the partition has never had a transaction, which is true for nearly all partitions. */
   get isEmpty(): boolean {
-    return this.#toldTo === 0
+    return this.#appliedTo === 0
   }
   get openCount(): number {
     return this.#open.size
@@ -89,8 +89,8 @@ export class TransactionTable {
 
   /** Records a transactional batch at `baseOffset`. */
   wrote(producerId: number, baseOffset: number): void {
-    if (baseOffset < this.#toldTo) return
-    this.#toldTo = baseOffset + 1
+    if (baseOffset < this.#appliedTo) return
+    this.#appliedTo = baseOffset + 1
     if (!this.#open.has(producerId)) this.#open.set(producerId, baseOffset)
   }
 
@@ -99,21 +99,21 @@ export class TransactionTable {
    * transaction.
    */
   wroteUnnumbered(producerId: number, epoch: number, baseOffset: number, opens: boolean): void {
-    if (baseOffset < this.#toldTo) return
+    if (baseOffset < this.#appliedTo) return
     this.marks.add(producerId, baseOffset, epoch, this.coordinatorEpochOf(producerId))
     if (opens) this.wrote(producerId, baseOffset)
-    this.#toldTo = baseOffset + 1
+    this.#appliedTo = baseOffset + 1
   }
 
   /** Records a marker at `offset`. A marker without an open transaction has no effect on consumers. */
   ended({ producerId, producerEpoch, committed, coordinatorEpoch }: TransactionMarker, offset: number): void {
-    if (offset < this.#toldTo) return
-    this.#toldTo = offset + 1
+    if (offset < this.#appliedTo) return
+    this.#appliedTo = offset + 1
     this.marks.add(producerId, offset, producerEpoch, coordinatorEpoch)
     const firstOffset = this.#open.get(producerId)
     if (firstOffset === undefined) return
     this.#open.delete(producerId)
-    this.#unsettled.push({ producerId, firstOffset, markerOffset: offset })
+    this.#unreplicated.push({ producerId, firstOffset, markerOffset: offset })
     if (committed) return
     const oldest = this.#firstOpen()
     const lastStableOffset = oldest === NONE ? offset + 1 : oldest
@@ -130,11 +130,12 @@ export class TransactionTable {
    * holds them back.
    */
   firstUnstable(highWatermark: number): number {
-    let settled = 0
-    while (settled < this.#unsettled.length && this.#unsettled[settled]!.markerOffset < highWatermark) settled++
-    if (settled > 0) this.#settledTo = this.#unsettled.splice(0, settled).at(-1)!.markerOffset + 1
+    let replicated = 0
+    while (replicated < this.#unreplicated.length && this.#unreplicated[replicated]!.markerOffset < highWatermark)
+      replicated++
+    if (replicated > 0) this.#replicatedTo = this.#unreplicated.splice(0, replicated).at(-1)!.markerOffset + 1
     let first = this.#firstOpen()
-    for (const { firstOffset } of this.#unsettled) if (first === NONE || firstOffset < first) first = firstOffset
+    for (const { firstOffset } of this.#unreplicated) if (first === NONE || firstOffset < first) first = firstOffset
     return first
   }
 
@@ -168,15 +169,15 @@ export class TransactionTable {
     for (const { producerId, firstOffset } of this.#aborted.splice(this.#markedFrom(endOffset))) {
       if (firstOffset < endOffset) open.push([producerId, firstOffset])
     }
-    for (const { producerId, firstOffset, markerOffset } of this.#unsettled) {
+    for (const { producerId, firstOffset, markerOffset } of this.#unreplicated) {
       if (markerOffset >= endOffset && firstOffset < endOffset) open.push([producerId, firstOffset])
     }
-    this.#unsettled = this.#unsettled.filter(({ markerOffset }) => markerOffset < endOffset)
+    this.#unreplicated = this.#unreplicated.filter(({ markerOffset }) => markerOffset < endOffset)
     this.#open = new Map(open.sort(([, a], [, b]) => a - b))
-    this.#toldTo = Math.min(this.#toldTo, endOffset)
+    this.#appliedTo = Math.min(this.#appliedTo, endOffset)
     this.marks.truncateTo(endOffset)
-    const exact = endOffset >= this.#settledTo
-    this.#settledTo = Math.min(this.#settledTo, endOffset)
+    const exact = endOffset >= this.#replicatedTo
+    this.#replicatedTo = Math.min(this.#replicatedTo, endOffset)
     return exact
   }
 
@@ -194,7 +195,7 @@ export class TransactionTable {
    * every transaction that it lists as open has since ended, and its marker may be gone too.
    */
   cleanedTo(offset: number): void {
-    if (offset > this.#toldTo) this.#open.clear()
+    if (offset > this.#appliedTo) this.#open.clear()
     this.#forgetAborted(offset)
   }
 
@@ -208,22 +209,22 @@ export class TransactionTable {
   clear(): void {
     if (this.#aborted.length > 0) this.cleanings++
     this.#open.clear()
-    this.#unsettled = []
+    this.#unreplicated = []
     this.#aborted = []
     this.marks.clear()
-    this.#toldTo = 0
-    this.#settledTo = 0
+    this.#appliedTo = 0
+    this.#replicatedTo = 0
   }
 
   /**
    * Encodes the table. The header has four counts (i32: open, unreplicated and aborted transactions, and
-   * `ProducerMarks` pairs), then `#toldTo` and `#settledTo` (i64). The entries follow in the same order, each a
+   * `ProducerMarks` pairs), then `#appliedTo` and `#replicatedTo` (i64). The entries follow in the same order, each a
    * producer id (i64) and its offsets or the pair's number (i64).
    */
   encode(): Uint8Array {
     const parts = [
       Array.from(this.#open),
-      this.#unsettled.map((one) => [one.producerId, one.firstOffset, one.markerOffset]),
+      this.#unreplicated.map((one) => [one.producerId, one.firstOffset, one.markerOffset]),
       this.#aborted.map((one) => [one.producerId, one.firstOffset, one.lastOffset, one.lastStableOffset]),
       this.marks.encode()
     ]
@@ -231,8 +232,8 @@ export class TransactionTable {
     parts.forEach((part, i) => {
       writeInt32(bytes, i * 4, part.length)
     })
-    writeInt64(bytes, 16, this.#toldTo)
-    writeInt64(bytes, 24, this.#settledTo)
+    writeInt64(bytes, 16, this.#appliedTo)
+    writeInt64(bytes, 24, this.#replicatedTo)
     let at = HEADER_BYTES
     for (const entry of parts.flat()) {
       for (const number of entry) {
@@ -251,17 +252,17 @@ export class TransactionTable {
       at += 8
       return readInt64(bytes, at - 8)
     }
-    this.#toldTo = next()
-    this.#settledTo = next()
+    this.#appliedTo = next()
+    this.#replicatedTo = next()
     for (let i = readInt32(bytes, 0); i > 0; i--) this.#open.set(next(), next())
     for (let i = readInt32(bytes, 4); i > 0; i--) {
-      this.#unsettled.push({ producerId: next(), firstOffset: next(), markerOffset: next() })
+      this.#unreplicated.push({ producerId: next(), firstOffset: next(), markerOffset: next() })
     }
     for (let i = readInt32(bytes, 8); i > 0; i--) {
       this.#aborted.push({ producerId: next(), firstOffset: next(), lastOffset: next(), lastStableOffset: next() })
     }
     const pairs = Array.from({ length: readInt32(bytes, 12) }, () => [next(), next()] as const)
-    this.marks.decode(pairs, new Map(this.#unsettled.map((one) => [one.producerId, one.markerOffset])))
+    this.marks.decode(pairs, new Map(this.#unreplicated.map((one) => [one.producerId, one.markerOffset])))
     assert(at === bytes.length, "an encoded transaction table must have no trailing bytes")
   }
 

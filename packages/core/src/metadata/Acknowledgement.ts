@@ -8,7 +8,7 @@
  */
 import { unreachable } from "../base/Assert.ts"
 import type { Command } from "./Command.ts"
-import { STANDING_CONFIG } from "./Standing.ts"
+import { MEMBERSHIP_CONFIG } from "./DesiredMembership.ts"
 import { REPLICAS_CONFIG } from "./WantedReplicas.ts"
 
 export type MetadataAcks = "quorum" | "leader"
@@ -17,7 +17,7 @@ export const acksOf = (command: Command, policy: MetadataAcks): MetadataAcks => 
   switch (command._tag) {
     case "AlterConfigs":
       // Membership and replica counts are stored as configs, but must not be lost.
-      return command.changes.some(({ name }) => name === STANDING_CONFIG || name === REPLICAS_CONFIG)
+      return command.changes.some(({ name }) => name === MEMBERSHIP_CONFIG || name === REPLICAS_CONFIG)
         ? "quorum"
         : policy
     case "AlterClientQuotas":

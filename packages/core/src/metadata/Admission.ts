@@ -5,40 +5,43 @@
  *
  * These checks are not part of `replay`, whose rules must stay the same for stored logs and other releases. They
  * therefore see only applied commands, not commands in flight. To cover the gap, the controller marks a node as gone
- * before unregistering it, and moves any replica that slips through (`controller/Evacuation`).
+ * before unregistering it, and moves any replica that slips through (`controller/Decommission`).
  */
 import { ErrorCode } from "../model/ErrorCode.ts"
 import { type AlterConfigs, type Command, ConfigResource, type CreatePartitions, type CreateTopic } from "./Command.ts"
+import { desiredMembershipOf, MEMBERSHIP_CONFIG } from "./DesiredMembership.ts"
 import type { CommandResult, MetadataImage } from "./MetadataImage.ts"
 import { rejected } from "./Outcome.ts"
-import { STANDING_CONFIG, standingOf } from "./Standing.ts"
 
-export const refusedAdmission = (image: MetadataImage, command: Command): CommandResult | undefined => {
+export const rejectedAdmission = (image: MetadataImage, command: Command): CommandResult | undefined => {
   if (command._tag !== "CreateTopic" && command._tag !== "CreatePartitions" && command._tag !== "AlterConfigs")
     return undefined
   // A retried command gets its original result.
   if (command.commandId != null && image.appliedCommand(command.commandId) !== undefined) return undefined
-  return command._tag === "AlterConfigs" ? refusedRemoval(image, command) : refusedPlacement(image, command)
+  return command._tag === "AlterConfigs" ? rejectedRemoval(image, command) : rejectedPlacement(image, command)
 }
 
 /**
  * Rejects a delayed decommission request for a node that has already left. It would undo an `add-node` issued in the
  * meantime.
  */
-const refusedRemoval = (
+const rejectedRemoval = (
   image: MetadataImage,
   { resourceType, resource, changes }: AlterConfigs
 ): CommandResult | undefined => {
   const isRemoval =
     resourceType === ConfigResource.BROKER &&
-    changes.some(({ name, value }) => name === STANDING_CONFIG && value === "leaving")
+    changes.some(({ name, value }) => name === MEMBERSHIP_CONFIG && value === "leaving")
   if (!isRemoval || image.brokers.has(Number(resource))) return undefined
   return rejected(ErrorCode.BROKER_ID_NOT_REGISTERED, `Node ${resource} is not a member of this cluster.`).result
 }
 
 /** Rejects new partitions on a node that has left. A partition with no other replica would never get a leader. */
-const refusedPlacement = (image: MetadataImage, command: CreateTopic | CreatePartitions): CommandResult | undefined => {
-  const hasLeft = (node: number) => !image.brokers.has(node) || standingOf(image, node) === "gone"
+const rejectedPlacement = (
+  image: MetadataImage,
+  command: CreateTopic | CreatePartitions
+): CommandResult | undefined => {
+  const hasLeft = (node: number) => !image.brokers.has(node) || desiredMembershipOf(image, node) === "gone"
   for (const { replicas } of command.partitions) {
     const node = replicas.find(hasLeft)
     if (node === undefined) continue

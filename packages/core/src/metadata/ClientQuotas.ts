@@ -46,7 +46,7 @@ export interface QuotaClient {
   readonly ip: string
 }
 
-export interface QuotaInForce {
+export interface EffectiveQuota {
   readonly value: number
   /** The entity that defines the quota, with null names for defaults. */
   readonly entity: QuotaEntity
@@ -84,7 +84,7 @@ const pair = (user: string | null, clientId: string | null): QuotaEntity => [
  * user and client id, both defaults, default user, client id, default client id. `connection_creation_rate` is resolved
  * by address: ip, then default ip.
  */
-export const quotaOf = (image: MetadataImage, client: QuotaClient, key: QuotaKey): QuotaInForce | undefined => {
+export const quotaOf = (image: MetadataImage, client: QuotaClient, key: QuotaKey): EffectiveQuota | undefined => {
   const quotas = image.clientQuotas
   if (HashMap.isEmpty(quotas)) return undefined
   for (const names of key === "connection_creation_rate" ? IP_ORDER : ORDER) {

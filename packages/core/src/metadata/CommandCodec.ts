@@ -334,24 +334,24 @@ export class Row {
   }
 
   number(): number {
-    const value = this.#take()
+    const value = this.#nextValue()
     if (typeof value === "bigint") return Number(value)
     return typeof value === "number" ? value : this.#wrong("a number", value)
   }
 
   string(): string {
-    const value = this.#take()
+    const value = this.#nextValue()
     return typeof value === "string" ? value : this.#wrong("a string", value)
   }
 
   bytes(): Uint8Array {
-    const value = this.#take()
+    const value = this.#nextValue()
     // Copy the bytes, because the unpacked value is a view of the whole message.
     return value instanceof Uint8Array ? Uint8Array.from(value) : this.#wrong("bytes", value)
   }
 
   boolean(): boolean {
-    const value = this.#take()
+    const value = this.#nextValue()
     return typeof value === "boolean" ? value : this.#wrong("a boolean", value)
   }
 
@@ -362,28 +362,28 @@ export class Row {
   }
 
   struct<A>(read: (row: Row) => A): A {
-    return read(new Row(this.#take(), this.#what))
+    return read(new Row(this.#nextValue(), this.#what))
   }
 
   array<A>(read: (row: Row) => A): ReadonlyArray<A> {
-    const value = this.#take()
+    const value = this.#nextValue()
     if (!Array.isArray(value)) return this.#wrong("an array", value)
     return value.map((element) => read(new Row(element, this.#what)))
   }
 
   strings(): ReadonlyArray<string> {
-    const value = this.#take()
+    const value = this.#nextValue()
     const strings = Array.isArray(value) ? value : this.#wrong("an array", value)
     return strings.every((element) => typeof element === "string") ? strings : this.#wrong("strings", value)
   }
 
   numbers(): ReadonlyArray<number> {
-    const value = this.#take()
+    const value = this.#nextValue()
     const numbers = Array.isArray(value) ? value : this.#wrong("an array", value)
     return numbers.every((element) => typeof element === "number") ? numbers : this.#wrong("numbers", value)
   }
 
-  #take(): unknown {
+  #nextValue(): unknown {
     return this.#values[this.#next++]
   }
 

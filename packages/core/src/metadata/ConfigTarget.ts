@@ -10,17 +10,23 @@ import type { BrokerConfig } from "../config/BrokerConfig.ts"
 import { BROKER_CONFIGS } from "../config/BrokerConfigDefinitions.ts"
 import { brokerRulesProblem } from "../config/BrokerRules.ts"
 import { CLIENT_METRICS_CONFIGS, clientMetricsProblem } from "../config/ClientMetricsConfig.ts"
-import { type ConfigDefinition, invalidReason, isTooLong, shown, VALUE_BYTES_MAX } from "../config/ConfigDefinition.ts"
+import {
+  type ConfigDefinition,
+  displayText,
+  invalidReason,
+  isTooLong,
+  VALUE_BYTES_MAX
+} from "../config/ConfigDefinition.ts"
 import { GROUP_CONFIGS, groupConfigsProblem } from "../config/GroupConfig.ts"
 import { definitionOf } from "../config/ListenerConfig.ts"
-import { MOVE_RATES } from "../config/MoveRate.ts"
+import { THROTTLED_RATES } from "../config/ReassignmentThrottle.ts"
 import { runTimeProblem } from "../config/SettingRule.ts"
 import { brokerValueOf, TOPIC_CONFIGS, topicConfigsProblem } from "../config/TopicConfig.ts"
 import { ErrorCode } from "../model/ErrorCode.ts"
 import { ConfigResource } from "./Command.ts"
-import { type Decision, type Refusal, refuse, topicNameProblem } from "./Decide.ts"
+import { type Decision, type Rejection, reject, topicNameProblem } from "./Decide.ts"
 import type { MetadataImage } from "./MetadataImage.ts"
-import { ownConfigs } from "./WantedReplicas.ts"
+import { visibleConfigs } from "./WantedReplicas.ts"
 
 /** The maximum number of groups with their own configs. The same limit applies to client metrics subscriptions. */
 export const NAMED_RESOURCES_MAX = 10_000
@@ -41,7 +47,7 @@ export interface ConfigTarget {
   /** Returns the value of a key that has no override, or "" if it has no default. */
   readonly inherited: (name: string) => string
   /** Returns the reason why the values are invalid, if any. `set` lists the keys that the request sets. */
-  readonly problem: (values: ReadonlyMap<string, string>, set: ReadonlyArray<string>) => Refusal | undefined
+  readonly problem: (values: ReadonlyMap<string, string>, set: ReadonlyArray<string>) => Rejection | undefined
   /** Returns whether the key supports APPEND and SUBTRACT. */
   readonly isList: (name: string) => boolean
   /** Returns Kafka's error message for a list operation on a key that is not a list. */
@@ -68,30 +74,30 @@ export const targetOf = (
     case ConfigResource.CLIENT_METRICS:
       return clientMetricsTarget(resourceName, image)
     default:
-      return refuse(ErrorCode.INVALID_REQUEST, `Unknown resource type ${resourceType}`)
+      return reject(ErrorCode.INVALID_REQUEST, `Unknown resource type ${resourceType}`)
   }
 }
 
 const NONE: ReadonlyMap<string, string> = new Map()
 
-const invalidConfig = (message: string | undefined): Refusal | undefined =>
+const invalidConfig = (message: string | undefined): Rejection | undefined =>
   message === undefined ? undefined : { errorCode: ErrorCode.INVALID_CONFIG, message }
 
-const invalidRequest = (message: string): Refusal => ({ errorCode: ErrorCode.INVALID_REQUEST, message })
+const invalidRequest = (message: string): Rejection => ({ errorCode: ErrorCode.INVALID_REQUEST, message })
 
 const notAList = (name: string, operation: string): string =>
   `Can't ${operation} to key ${name} because its type is not LIST.`
 
 const topicTarget = (name: string, image: MetadataImage, broker: BrokerConfig): Decision<ConfigTarget> => {
-  if (name === "") return refuse(ErrorCode.INVALID_REQUEST, "Default topic resources are not allowed.")
+  if (name === "") return reject(ErrorCode.INVALID_REQUEST, "Default topic resources are not allowed.")
   const nameProblem = topicNameProblem(name)
-  if (nameProblem !== undefined) return refuse(ErrorCode.INVALID_TOPIC_EXCEPTION, nameProblem)
+  if (nameProblem !== undefined) return reject(ErrorCode.INVALID_TOPIC_EXCEPTION, nameProblem)
   const topic = image.topic(name)
-  if (topic === undefined) return refuse(ErrorCode.UNKNOWN_TOPIC_OR_PARTITION, `The topic '${name}' does not exist.`)
+  if (topic === undefined) return reject(ErrorCode.UNKNOWN_TOPIC_OR_PARTITION, `The topic '${name}' does not exist.`)
   return Result.succeed({
     resourceType: ConfigResource.TOPIC,
     resource: topic.topicId,
-    overrides: ownConfigs(topic.configs),
+    overrides: visibleConfigs(topic.configs),
     inherited: (key) => {
       const definition = TOPIC_CONFIGS.get(key)
       return definition === undefined ? "" : brokerValueOf(definition, broker)
@@ -106,7 +112,7 @@ const topicTarget = (name: string, image: MetadataImage, broker: BrokerConfig): 
 
 const groupTarget = (name: string, image: MetadataImage, broker: BrokerConfig): Decision<ConfigTarget> =>
   name === ""
-    ? refuse(ErrorCode.INVALID_REQUEST, "Default group resources are not allowed.")
+    ? reject(ErrorCode.INVALID_REQUEST, "Default group resources are not allowed.")
     : Result.succeed({
         ...namedTarget(ConfigResource.GROUP, name, image.groupConfigs, GROUP_CONFIGS),
         problem: (values) => tooMany(name, image.groupConfigs) ?? invalidConfig(groupConfigsProblem(values, broker))
@@ -114,7 +120,7 @@ const groupTarget = (name: string, image: MetadataImage, broker: BrokerConfig): 
 
 const clientMetricsTarget = (name: string, image: MetadataImage): Decision<ConfigTarget> =>
   name === ""
-    ? refuse(ErrorCode.INVALID_REQUEST, "Subscription name can't be empty")
+    ? reject(ErrorCode.INVALID_REQUEST, "Subscription name can't be empty")
     : Result.succeed({
         ...namedTarget(ConfigResource.CLIENT_METRICS, name, image.clientMetrics, CLIENT_METRICS_CONFIGS),
         problem: (values) => {
@@ -143,7 +149,7 @@ const namedTarget = (
   noList: notAList
 })
 
-const tooMany = (name: string, known: Named): Refusal | undefined =>
+const tooMany = (name: string, known: Named): Rejection | undefined =>
   HashMap.has(known, name) || HashMap.size(known) < NAMED_RESOURCES_MAX
     ? undefined
     : {
@@ -159,10 +165,10 @@ const brokerTarget = (name: string, image: MetadataImage, broker: BrokerConfig):
   const own = broker.text("node.id") ?? ""
   if (name !== "") {
     if (!/^[+-]?\d{1,10}$/.test(name)) {
-      return refuse(ErrorCode.INVALID_REQUEST, `Node id must be an integer, but it is: ${shown(name)}`)
+      return reject(ErrorCode.INVALID_REQUEST, `Node id must be an integer, but it is: ${displayText(name)}`)
     }
     if (Number(name) !== Number(own)) {
-      return refuse(ErrorCode.INVALID_REQUEST, `Unexpected broker id, expected ${own}, but received ${name}`)
+      return reject(ErrorCode.INVALID_REQUEST, `Unexpected broker id, expected ${own}, but received ${name}`)
     }
   }
   const resource = name === "" ? "" : own
@@ -190,16 +196,16 @@ const brokerTarget = (name: string, image: MetadataImage, broker: BrokerConfig):
   })
 }
 
-const fixedKeys = (resource: string, set: ReadonlyArray<string>): Refusal | undefined => {
-  const those = (is: (definition: ConfigDefinition | undefined) => boolean) =>
+const fixedKeys = (resource: string, set: ReadonlyArray<string>): Rejection | undefined => {
+  const keysWhere = (is: (definition: ConfigDefinition | undefined) => boolean) =>
     set.filter((name) => is(BROKER_CONFIGS.get(name))).join(", ")
-  const fixed = those((definition) => definition?.mutability === "read-only")
+  const fixed = keysWhere((definition) => definition?.mutability === "read-only")
   if (fixed !== "") return invalidRequest(`Cannot update these configs dynamically: [${fixed}]`)
-  const own = those((definition) => definition?.mutability === "per-broker")
+  const own = keysWhere((definition) => definition?.mutability === "per-broker")
   if (own !== "" && resource === "") {
     return invalidRequest(`Cannot update these configs at default cluster level, broker id must be specified: [${own}]`)
   }
-  const secret = those((definition) => definition?.type === "password")
+  const secret = keysWhere((definition) => definition?.type === "password")
   return secret === ""
     ? undefined
     : invalidRequest(
@@ -212,7 +218,7 @@ const ineffectiveKeys = (
   values: ReadonlyMap<string, string>,
   set: ReadonlyArray<string>,
   protocols: string | undefined
-): Refusal | undefined => {
+): Rejection | undefined => {
   const problems = set.flatMap((name) => runTimeProblem(name, values.get(name) ?? "", protocols) ?? [])
   return problems.length === 0 ? undefined : invalidRequest(problems.slice(0, PROBLEMS_SHOWN_MAX).join(" "))
 }
@@ -220,25 +226,28 @@ const ineffectiveKeys = (
 /**
  * Validates broker config values. Unknown keys are allowed: Kafka keeps them for plugins and treats them as sensitive.
  */
-const brokerValuesProblem = (values: ReadonlyMap<string, string>, set: ReadonlyArray<string>): Refusal | undefined => {
+const brokerValuesProblem = (
+  values: ReadonlyMap<string, string>,
+  set: ReadonlyArray<string>
+): Rejection | undefined => {
   if (values.size > BROKER_KEYS_MAX) {
     return invalidRequest(`A broker can have at most ${BROKER_KEYS_MAX} dynamic configs.`)
   }
   for (const [name, text] of values) {
-    const definition = set.includes(name) ? (MOVE_RATES.get(name) ?? definitionOf(name)) : BROKER_CONFIGS.get(name)
+    const definition = set.includes(name) ? (THROTTLED_RATES.get(name) ?? definitionOf(name)) : BROKER_CONFIGS.get(name)
     const reason = definition === undefined ? undefined : invalidReason(definition, text)
     if (reason !== undefined) return invalidRequest(reason)
   }
   return undefined
 }
 
-const tooLong = (values: ReadonlyMap<string, string>): Refusal | undefined => {
+const tooLong = (values: ReadonlyMap<string, string>): Rejection | undefined => {
   for (const [name, text] of values) {
     if (name === "" || name.length > KEY_LENGTH_MAX) {
-      return invalidRequest(`A config key must have 1 to ${KEY_LENGTH_MAX} characters: ${shown(name)}`)
+      return invalidRequest(`A config key must have 1 to ${KEY_LENGTH_MAX} characters: ${displayText(name)}`)
     }
     if (isTooLong(text)) {
-      return invalidRequest(`The value of ${shown(name)} is longer than ${VALUE_BYTES_MAX} bytes.`)
+      return invalidRequest(`The value of ${displayText(name)} is longer than ${VALUE_BYTES_MAX} bytes.`)
     }
   }
   return undefined

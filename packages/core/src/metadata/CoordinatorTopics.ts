@@ -50,7 +50,7 @@ export const withCoordinatorSettings = (request: TopicRequest, broker: BrokerCon
     ...request,
     numPartitions: numPartitions === -1 ? own.numPartitions : numPartitions,
     replicationFactor: replicationFactor === -1 ? own.replicationFactor : replicationFactor,
-    mayWait: request.mayWait ?? replicationFactor === -1,
+    allowFewerReplicas: request.allowFewerReplicas ?? replicationFactor === -1,
     configs
   }
 }

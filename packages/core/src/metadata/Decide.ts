@@ -11,19 +11,19 @@ import { topicConfigsProblem } from "../config/TopicConfig.ts"
 import { ErrorCode } from "../model/ErrorCode.ts"
 import type { CreatePartitions, CreateTopic, NewPartition, PartitionOp, PartitionOps } from "./Command.ts"
 import { withCoordinatorSettings } from "./CoordinatorTopics.ts"
+import { isLeaving } from "./DesiredMembership.ts"
 import type { BrokerImage, MetadataImage, TopicImage } from "./MetadataImage.ts"
 import { place } from "./Placement.ts"
-import { storesRecords } from "./SickNodes.ts"
-import { isLeaving } from "./Standing.ts"
+import { storesRecords } from "./UnhealthyNodes.ts"
 
-export interface Refusal {
+export interface Rejection {
   readonly errorCode: number
   readonly message: string
 }
 
-export type Decision<A> = Result.Result<A, Refusal>
+export type Decision<A> = Result.Result<A, Rejection>
 
-export const refuse = (errorCode: number, message: string): Result.Result<never, Refusal> =>
+export const reject = (errorCode: number, message: string): Result.Result<never, Rejection> =>
   Result.fail({ errorCode, message })
 
 /** The inputs to a decision other than the request. */
@@ -81,16 +81,16 @@ export interface TopicRequest {
    * Whether to create the topic even if there are fewer nodes than replicas. The missing replicas are added as nodes
    * join.
    */
-  readonly mayWait?: boolean
+  readonly allowFewerReplicas?: boolean
   /** Empty for automatic placement. */
   readonly assignments: ReadonlyArray<Assignment>
   readonly configs: ReadonlyArray<{ readonly name: string; readonly value: string | null }>
 }
 
 /** Validates a topic creation and chooses its replica assignments. */
-export const decideCreateTopic = (asked: TopicRequest, context: DecisionContext): Decision<CreateTopic> => {
+export const decideCreateTopic = (requested: TopicRequest, context: DecisionContext): Decision<CreateTopic> => {
   const { image } = context
-  const request = withCoordinatorSettings(asked, context.broker)
+  const request = withCoordinatorSettings(requested, context.broker)
   const named = checkName(request.name, image)
   if (Result.isFailure(named)) return Result.fail(named.failure)
   const configs = decideConfigs(request.configs, context.broker)
@@ -103,7 +103,9 @@ export const decideCreateTopic = (asked: TopicRequest, context: DecisionContext)
     topicId: request.topicId,
     internal: isInternalTopic(request.name),
     partitions: made,
-    configs: [...(request.mayWait === true ? reachable(configs.success, made) : configs.success)]
+    configs: [
+      ...(request.allowFewerReplicas === true ? withReachableMinInSync(configs.success, made) : configs.success)
+    ]
   }))
 }
 
@@ -111,7 +113,7 @@ export const decideCreateTopic = (asked: TopicRequest, context: DecisionContext)
  * Caps `min.insync.replicas` so that a topic that starts with too few replicas still accepts writes. This stays safe
  * when replicas are added, because an `acks=all` write always reaches a majority.
  */
-const reachable = (
+const withReachableMinInSync = (
   configs: ReadonlyMap<string, string>,
   [first]: ReadonlyArray<NewPartition>
 ): ReadonlyMap<string, string> => {
@@ -123,16 +125,16 @@ const reachable = (
 
 const checkName = (name: string, image: MetadataImage): Decision<void> => {
   const problem = topicNameProblem(name)
-  if (problem !== undefined) return refuse(ErrorCode.INVALID_TOPIC_EXCEPTION, problem)
+  if (problem !== undefined) return reject(ErrorCode.INVALID_TOPIC_EXCEPTION, problem)
   if (RESERVED_NAMES.has(name))
-    return refuse(ErrorCode.INVALID_REQUEST, `Creation of internal topic ${name} is prohibited.`)
+    return reject(ErrorCode.INVALID_REQUEST, `Creation of internal topic ${name} is prohibited.`)
   if (image.topic(name) !== undefined) {
-    return refuse(ErrorCode.TOPIC_ALREADY_EXISTS, `Topic '${name}' already exists.`)
+    return reject(ErrorCode.TOPIC_ALREADY_EXISTS, `Topic '${name}' already exists.`)
   }
   const colliding = image.collidingTopic(name)
   return colliding === undefined
     ? Result.void
-    : refuse(ErrorCode.INVALID_TOPIC_EXCEPTION, `Topic '${name}' collides with existing topic: ${colliding}`)
+    : reject(ErrorCode.INVALID_TOPIC_EXCEPTION, `Topic '${name}' collides with existing topic: ${colliding}`)
 }
 
 const decideConfigs = (
@@ -142,12 +144,12 @@ const decideConfigs = (
   const values = new Map<string, string>()
   for (const { name, value } of configs) {
     if (value === null) {
-      return refuse(ErrorCode.INVALID_CONFIG, `Null value not supported for topic configs: ${name}`)
+      return reject(ErrorCode.INVALID_CONFIG, `Null value not supported for topic configs: ${name}`)
     }
     values.set(name, value)
   }
   const problem = topicConfigsProblem(values, broker)
-  return problem === undefined ? Result.succeed(values) : refuse(ErrorCode.INVALID_CONFIG, problem)
+  return problem === undefined ? Result.succeed(values) : reject(ErrorCode.INVALID_CONFIG, problem)
 }
 
 // --- assignments
@@ -155,17 +157,17 @@ const decideConfigs = (
 const placedPartitions = (request: TopicRequest, context: DecisionContext): Decision<ReadonlyArray<NewPartition>> => {
   const { numPartitions, replicationFactor } = request
   if (replicationFactor === 0 || replicationFactor < -1) {
-    return refuse(
+    return reject(
       ErrorCode.INVALID_REPLICATION_FACTOR,
       "Replication factor must be larger than 0, or -1 to use the default value."
     )
   }
   if (numPartitions === 0 || numPartitions < -1) {
-    return refuse(ErrorCode.INVALID_PARTITIONS, "Number of partitions was set to an invalid non-positive value.")
+    return reject(ErrorCode.INVALID_PARTITIONS, "Number of partitions was set to an invalid non-positive value.")
   }
   const count = numPartitions === -1 ? context.broker.integer("num.partitions") : numPartitions
   const factor = replicationFactor === -1 ? context.broker.integer("default.replication.factor") : replicationFactor
-  const possible = request.mayWait === true ? Math.min(factor, placeable(context.image).length) : factor
+  const possible = request.allowFewerReplicas === true ? Math.min(factor, placeable(context.image).length) : factor
   return placeNew(context, count, possible, context.start)
 }
 
@@ -180,11 +182,11 @@ const placeNew = (
   start: number
 ): Decision<ReadonlyArray<NewPartition>> => {
   if (count > NEW_PARTITIONS_MAX) {
-    return refuse(ErrorCode.POLICY_VIOLATION, "Excessively large number of partitions per request.")
+    return reject(ErrorCode.POLICY_VIOLATION, "Excessively large number of partitions per request.")
   }
   const brokers = placeable(context.image)
   const cannot = (why: string) =>
-    refuse(ErrorCode.INVALID_REPLICATION_FACTOR, `Unable to replicate the partition ${factor} time(s): ${why}`)
+    reject(ErrorCode.INVALID_REPLICATION_FACTOR, `Unable to replicate the partition ${factor} time(s): ${why}`)
   if (brokers.every(({ fenced }) => fenced)) return cannot("All brokers are currently fenced.")
   if (factor > brokers.length) {
     return cannot(
@@ -198,13 +200,13 @@ const placeNew = (
 
 const assignedPartitions = (request: TopicRequest, image: MetadataImage): Decision<ReadonlyArray<NewPartition>> => {
   if (request.replicationFactor !== -1) {
-    return refuse(
+    return reject(
       ErrorCode.INVALID_REQUEST,
       "A manual partition assignment was specified, but replication factor was not set to -1."
     )
   }
   if (request.numPartitions !== -1) {
-    return refuse(
+    return reject(
       ErrorCode.INVALID_REQUEST,
       "A manual partition assignment was specified, but numPartitions was not set to -1."
     )
@@ -212,7 +214,7 @@ const assignedPartitions = (request: TopicRequest, image: MetadataImage): Decisi
   const byPartition = new Map<number, ReadonlyArray<number>>()
   for (const { partition, replicas } of request.assignments) {
     if (byPartition.has(partition)) {
-      return refuse(
+      return reject(
         ErrorCode.INVALID_REPLICA_ASSIGNMENT,
         `Found multiple manual partition assignments for partition ${partition}`
       )
@@ -223,7 +225,7 @@ const assignedPartitions = (request: TopicRequest, image: MetadataImage): Decisi
   for (let partition = 0; partition < byPartition.size; partition++) {
     const replicas = byPartition.get(partition)
     if (replicas === undefined) {
-      return refuse(ErrorCode.INVALID_REPLICA_ASSIGNMENT, "partitions should be a consecutive 0-based integer sequence")
+      return reject(ErrorCode.INVALID_REPLICA_ASSIGNMENT, "partitions should be a consecutive 0-based integer sequence")
     }
     ordered.push(replicas)
   }
@@ -239,10 +241,10 @@ const checkAssignments = (
   factor: number | undefined,
   image: MetadataImage
 ): Decision<ReadonlyArray<NewPartition>> => {
-  const bad = (message: string) => refuse(ErrorCode.INVALID_REPLICA_ASSIGNMENT, message)
+  const bad = (message: string) => reject(ErrorCode.INVALID_REPLICA_ASSIGNMENT, message)
   const made: Array<NewPartition> = []
   if (assignments.length > NEW_PARTITIONS_MAX) {
-    return refuse(ErrorCode.POLICY_VIOLATION, "Excessively large number of partitions per request.")
+    return reject(ErrorCode.POLICY_VIOLATION, "Excessively large number of partitions per request.")
   }
   for (const replicas of assignments) {
     if (replicas.length === 0) return bad("The manual partition assignment includes an empty replica list.")
@@ -283,22 +285,22 @@ export const decideCreatePartitions = (
   const { topic, count, assignments } = request
   const from = topic.partitions.length
   if (topic.internal) {
-    return refuse(
+    return reject(
       ErrorCode.INVALID_PARTITIONS,
       `Cannot add partitions to ${topic.name}. Groups and transactions are mapped to its ${from} partitions, ` +
         "so most of them would be lost if that number changed."
     )
   }
-  if (count === from) return refuse(ErrorCode.INVALID_PARTITIONS, `Topic already has ${from} partition(s).`)
+  if (count === from) return reject(ErrorCode.INVALID_PARTITIONS, `Topic already has ${from} partition(s).`)
   if (count < from) {
-    return refuse(
+    return reject(
       ErrorCode.INVALID_PARTITIONS,
       `The topic ${topic.name} currently has ${from} partition(s); ${count} would not be an increase.`
     )
   }
   const added = count - from
   if (assignments !== null && assignments.length !== added) {
-    return refuse(
+    return reject(
       ErrorCode.INVALID_REPLICA_ASSIGNMENT,
       `Attempted to add ${added} additional partition(s), but only ${assignments.length} assignment(s) were specified.`
     )
@@ -311,7 +313,7 @@ export const decideCreatePartitions = (
   return Result.map(made, (partitions) => ({ _tag: "CreatePartitions", topicId: topic.topicId, from, partitions }))
 }
 
-const OPS_A_COMMAND_MAX = 10_000
+const OPS_PER_COMMAND_MAX = 10_000
 
 /**
  * Returns elections for the partitions that have this node as their only replica and elected it before its current
@@ -343,8 +345,8 @@ export const decideElectionsAfterRestart = (image: MetadataImage, nodeId: number
       })
     }
   }
-  return Array.from({ length: Math.ceil(ops.length / OPS_A_COMMAND_MAX) }, (_, i) => ({
+  return Array.from({ length: Math.ceil(ops.length / OPS_PER_COMMAND_MAX) }, (_, i) => ({
     _tag: "PartitionOps",
-    ops: ops.slice(i * OPS_A_COMMAND_MAX, (i + 1) * OPS_A_COMMAND_MAX)
+    ops: ops.slice(i * OPS_PER_COMMAND_MAX, (i + 1) * OPS_PER_COMMAND_MAX)
   }))
 }

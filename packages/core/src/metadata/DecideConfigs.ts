@@ -5,17 +5,17 @@
  */
 import { Result } from "effect"
 import type { BrokerConfig } from "../config/BrokerConfig.ts"
-import { shown } from "../config/ConfigDefinition.ts"
+import { displayText } from "../config/ConfigDefinition.ts"
 import { ErrorCode } from "../model/ErrorCode.ts"
 import { type AlterConfigs, type ConfigChange, ConfigOp, ConfigResource } from "./Command.ts"
 import { type ConfigTarget, targetOf } from "./ConfigTarget.ts"
-import { type Decision, type Refusal, refuse } from "./Decide.ts"
+import { type Decision, type Rejection, reject } from "./Decide.ts"
+import { DESIRED_MEMBERSHIPS, isLeaving, MEMBERSHIP_CONFIG, membershipCommand } from "./DesiredMembership.ts"
 import type { MetadataImage } from "./MetadataImage.ts"
 import { changedConfigs } from "./ReplayConfigs.ts"
-import { isLeaving, STANDING_CONFIG, STANDINGS, standingCommand } from "./Standing.ts"
 
 /** The maximum number of keys per resource in one request. No resource type has nearly this many. */
-export const KEYS_A_RESOURCE_MAX = 1_000
+export const KEYS_PER_RESOURCE_MAX = 1_000
 
 interface Resource {
   readonly resourceType: number
@@ -37,12 +37,12 @@ export const decideAlterConfigs = (
   image: MetadataImage,
   broker: BrokerConfig
 ): Decision<AlterConfigs> => {
-  const standing = standingAsked(request)
-  if (standing !== undefined) return decideStanding(image, Number(request.resourceName), standing)
+  const standing = requestedMembership(request)
+  if (standing !== undefined) return decideMembership(image, Number(request.resourceName), standing)
   const problem = keysProblem(request.changes)
   if (problem !== undefined) return Result.fail(problem)
   return Result.flatMap(targetOf(request, image, broker), (target) =>
-    Result.flatMap(definiteChanges(request.changes, target), (changes) => commandOf(target, changes))
+    Result.flatMap(resolveChanges(request.changes, target), (changes) => commandOf(target, changes))
   )
 }
 
@@ -50,31 +50,31 @@ export const decideAlterConfigs = (
  * Returns the requested membership, if that is what the request sets. This is the only broker config that any node may
  * change, because the broker itself may be down for good.
  */
-const standingAsked = ({ resourceType, resourceName, changes }: ConfigsRequest): string | undefined => {
+const requestedMembership = ({ resourceType, resourceName, changes }: ConfigsRequest): string | undefined => {
   const [only, ...others] = changes
   if (resourceType !== ConfigResource.BROKER || !/^\d{1,9}$/.test(resourceName) || others.length > 0) return undefined
-  return only?.name === STANDING_CONFIG && only.op === ConfigOp.SET ? (only.value ?? undefined) : undefined
+  return only?.name === MEMBERSHIP_CONFIG && only.op === ConfigOp.SET ? (only.value ?? undefined) : undefined
 }
 
 /** Validates an operator's membership request. Only the controller may mark a node as gone. */
-const decideStanding = (image: MetadataImage, node: number, wanted: string): Decision<AlterConfigs> => {
-  const standing = STANDINGS.find((known) => known === wanted)
+const decideMembership = (image: MetadataImage, node: number, wanted: string): Decision<AlterConfigs> => {
+  const standing = DESIRED_MEMBERSHIPS.find((known) => known === wanted)
   if (standing === undefined || standing === "gone") {
-    return refuse(
+    return reject(
       ErrorCode.INVALID_REQUEST,
       `A node's membership must be member, voter, observer or leaving, but is ${wanted}.`
     )
   }
   if (standing === "leaving") {
     if (!image.brokers.has(node)) {
-      return refuse(ErrorCode.BROKER_ID_NOT_REGISTERED, `Node ${node} is not a member of this cluster.`)
+      return reject(ErrorCode.BROKER_ID_NOT_REGISTERED, `Node ${node} is not a member of this cluster.`)
     }
     const staying = image.liveBrokers().filter(({ nodeId }) => nodeId !== node && !isLeaving(image, nodeId))
     if (staying.length === 0) {
-      return refuse(ErrorCode.INVALID_REQUEST, `Node ${node} cannot leave, because no other live node would remain.`)
+      return reject(ErrorCode.INVALID_REQUEST, `Node ${node} cannot leave, because no other live node would remain.`)
     }
   }
-  return Result.succeed(standingCommand(node, standing))
+  return Result.succeed(membershipCommand(node, standing))
 }
 
 export const decideReplaceConfigs = (
@@ -96,11 +96,11 @@ export const decideReplaceConfigs = (
   })
 }
 
-const keysProblem = (keys: ReadonlyArray<{ readonly name: string }>): Refusal | undefined => {
-  if (keys.length > KEYS_A_RESOURCE_MAX) {
+const keysProblem = (keys: ReadonlyArray<{ readonly name: string }>): Rejection | undefined => {
+  if (keys.length > KEYS_PER_RESOURCE_MAX) {
     return {
       errorCode: ErrorCode.INVALID_REQUEST,
-      message: `A request can contain at most ${KEYS_A_RESOURCE_MAX} keys per resource, but this one has ${keys.length}.`
+      message: `A request can contain at most ${KEYS_PER_RESOURCE_MAX} keys per resource, but this one has ${keys.length}.`
     }
   }
   return new Set(keys.map(({ name }) => name)).size === keys.length
@@ -108,9 +108,9 @@ const keysProblem = (keys: ReadonlyArray<{ readonly name: string }>): Refusal | 
     : { errorCode: ErrorCode.INVALID_REQUEST, message: "Error due to duplicate config keys" }
 }
 
-const nullValue = (name: string): Refusal => ({
+const nullValue = (name: string): Rejection => ({
   errorCode: ErrorCode.INVALID_REQUEST,
-  message: `Null value not supported for : ${shown(name)}`
+  message: `Null value not supported for : ${displayText(name)}`
 })
 
 const commandOf = (target: ConfigTarget, changes: ReadonlyArray<ConfigChange>): Decision<AlterConfigs> => {
@@ -130,14 +130,14 @@ const commandOf = (target: ConfigTarget, changes: ReadonlyArray<ConfigChange>): 
 const isOperation = (op: number): op is ConfigOp => Object.values(ConfigOp).some((known) => known === op)
 
 /** Validates the operations, and turns an APPEND or SUBTRACT on an inherited list into a SET of the result. */
-const definiteChanges = (
+const resolveChanges = (
   changes: ConfigsRequest["changes"],
   target: ConfigTarget
 ): Decision<ReadonlyArray<ConfigChange>> => {
   const known: Array<ConfigChange> = []
   for (const { name, op, value } of changes) {
     if (!isOperation(op)) {
-      return refuse(ErrorCode.INVALID_REQUEST, `Unknown operation ${op} for the config ${shown(name)}.`)
+      return reject(ErrorCode.INVALID_REQUEST, `Unknown operation ${op} for the config ${displayText(name)}.`)
     }
     if (op === ConfigOp.DELETE) known.push({ name, op, value: null })
     else if (value === null) return Result.fail(nullValue(name))
@@ -151,9 +151,9 @@ const definiteChanges = (
       continue
     }
     if (!target.isList(name)) {
-      return refuse(
+      return reject(
         ErrorCode.INVALID_CONFIG,
-        target.noList(shown(name), op === ConfigOp.APPEND ? "APPEND" : "SUBTRACT")
+        target.noList(displayText(name), op === ConfigOp.APPEND ? "APPEND" : "SUBTRACT")
       )
     }
     if (target.overrides.has(name)) definite.push(change)

@@ -13,7 +13,7 @@
 import { assert } from "../base/Assert.ts"
 import type { Prng } from "../base/Prng.ts"
 
-const CHANCES = 2 ** 20
+const RANDOM_RANGE = 2 ** 20
 
 /**
  * Creates an incarnation number. `starts` is the directory's start count, which must be on disk before the number is
@@ -21,21 +21,21 @@ const CHANCES = 2 ** 20
  */
 export const incarnationOf = (starts: number, random: Prng): number => {
   assert(starts >= 1 && starts < 2 ** 32, "a directory's start count must be from 1 to 2^32-1")
-  return starts * CHANCES + random.below(CHANCES)
+  return starts * RANDOM_RANGE + random.below(RANDOM_RANGE)
 }
 
 /**
  * Returns the first request id for a process, chosen so that a response to an earlier incarnation matches none of its
  * requests.
  */
-export const firstIdOf = (incarnation: number): number => (Math.floor(incarnation / CHANCES) % 2 ** 20) * 2 ** 32
+export const firstIdOf = (incarnation: number): number => (Math.floor(incarnation / RANDOM_RANGE) % 2 ** 20) * 2 ** 32
 
 /**
- * Returns whether two incarnations have the same start count. Numbers below `CHANCES` are plain counts written by older
+ * Returns whether two incarnations have the same start count. Numbers below `RANDOM_RANGE` are plain counts written by older
  * versions.
  */
 export const isSameStart = (a: number, b: number): boolean =>
-  a === b || (a >= CHANCES && Math.floor(a / CHANCES) === Math.floor(b / CHANCES))
+  a === b || (a >= RANDOM_RANGE && Math.floor(a / RANDOM_RANGE) === Math.floor(b / RANDOM_RANGE))
 
 /**
  * Returns whether the claimed incarnation is stale compared to the known one, which means that an old copy of the disk

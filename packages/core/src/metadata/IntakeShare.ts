@@ -4,7 +4,7 @@
  * Replication is push-based, so the leaders enforce the limit. All leaders that are adding a replica to the node get an
  * equal share. They derive it from the metadata without coordinating, so an unused share is not redistributed.
  */
-import { INTAKE_RATE, rateOf } from "../config/MoveRate.ts"
+import { FOLLOWER_THROTTLED_RATE, rateOf } from "../config/ReassignmentThrottle.ts"
 import type { MetadataImage } from "./MetadataImage.ts"
 
 type Senders = ReadonlyMap<number, ReadonlySet<number>>
@@ -26,7 +26,7 @@ const sendersOf = (image: MetadataImage): Senders => {
 
 /** Returns one leader's share in bytes per second, or undefined if there is no limit. */
 export const intakeShare = (image: MetadataImage, node: number): number | undefined => {
-  const setFor = (name: string) => image.brokerConfigs.get(name)?.get(INTAKE_RATE.name)
+  const setFor = (name: string) => image.brokerConfigs.get(name)?.get(FOLLOWER_THROTTLED_RATE.name)
   const rate = rateOf(setFor(String(node)) ?? setFor(""))
   if (rate === undefined) return undefined
   const senders = known.get(image) ?? sendersOf(image)

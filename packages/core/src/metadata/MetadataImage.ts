@@ -10,12 +10,12 @@ import { HashMap, Option } from "effect"
 import type { Acl } from "../security/Acl.ts"
 import type { DelegationToken, ScramCredential, ScramMechanism } from "../security/Credentials.ts"
 import type { ClientQuota } from "./ClientQuotas.ts"
-import type { Move } from "./Move.ts"
+import type { ReassignmentState } from "./ReassignmentState.ts"
 
 export interface PartitionImage {
   readonly partition: number
   /** The log id of this partition's WAL records. It is assigned by `replay` and never reused. */
-  readonly stream: number
+  readonly logId: number
   /** The replica set in order of preference, including learners. */
   readonly replicas: ReadonlyArray<number>
   /**
@@ -47,7 +47,7 @@ export interface PartitionImage {
   /** The target replica set of a reassignment, in order of preference. Empty if there is no reassignment. */
   readonly target: ReadonlyArray<number>
   /** Present only while `target` is not empty. */
-  readonly move?: Move | undefined
+  readonly move?: ReassignmentState | undefined
   /**
    * The end offset of the command that elected this leader. A restarted node may lead only if it was elected after it
    * registered.
@@ -117,7 +117,7 @@ export interface MetadataFields {
   readonly topicsByName: HashMap.HashMap<string, TopicImage>
   readonly topicsById: HashMap.HashMap<string, TopicImage>
   /** Topic names with `.` replaced by `_`, because those two characters collide in Kafka's metric names. */
-  readonly foldedNames: HashMap.HashMap<string, string>
+  readonly normalizedNames: HashMap.HashMap<string, string>
   /** A plain map that is copied on change, because brokers are few and every Metadata request reads them. */
   readonly brokers: ReadonlyMap<number, BrokerImage>
   /** Keyed by broker id as text. The key "" holds the cluster-wide defaults. */
@@ -136,7 +136,7 @@ export interface MetadataFields {
   readonly delegationTokens: HashMap.HashMap<string, DelegationToken>
   readonly features: ReadonlyMap<string, number>
   readonly nextProducerId: number
-  readonly nextStream: number
+  readonly nextLogId: number
   readonly commands: HashMap.HashMap<string, AppliedCommand>
   /** The keys of `commands`, indexed by each command's end offset, for expiry. */
   readonly commandIds: HashMap.HashMap<number, string>
@@ -188,8 +188,8 @@ export class MetadataImage {
   get nextProducerId(): number {
     return this.fields.nextProducerId
   }
-  get nextStream(): number {
-    return this.fields.nextStream
+  get nextLogId(): number {
+    return this.fields.nextLogId
   }
   get topicCount(): number {
     return HashMap.size(this.fields.topicsById)
@@ -210,7 +210,7 @@ export class MetadataImage {
 
   /** Returns an existing topic name that differs from `name` only in `.` versus `_`. */
   collidingTopic(name: string): string | undefined {
-    const found = Option.getOrUndefined(HashMap.get(this.fields.foldedNames, foldedName(name)))
+    const found = Option.getOrUndefined(HashMap.get(this.fields.normalizedNames, normalizedName(name)))
     return found === name ? undefined : found
   }
 
@@ -242,7 +242,7 @@ export class MetadataImage {
   }
 }
 
-export const foldedName = (name: string): string => name.replaceAll(".", "_")
+export const normalizedName = (name: string): string => name.replaceAll(".", "_")
 
 /** Returns the image of an empty log. Log id 0 is reserved for the metadata log. */
 export const emptyImage = (clusterId: string): MetadataImage =>
@@ -251,7 +251,7 @@ export const emptyImage = (clusterId: string): MetadataImage =>
     clusterId,
     topicsByName: HashMap.empty(),
     topicsById: HashMap.empty(),
-    foldedNames: HashMap.empty(),
+    normalizedNames: HashMap.empty(),
     brokers: new Map(),
     brokerConfigs: new Map(),
     groupConfigs: HashMap.empty(),
@@ -262,7 +262,7 @@ export const emptyImage = (clusterId: string): MetadataImage =>
     delegationTokens: HashMap.empty(),
     features: new Map(),
     nextProducerId: 0,
-    nextStream: 1,
+    nextLogId: 1,
     commands: HashMap.empty(),
     commandIds: HashMap.empty(),
     firstCommand: 0

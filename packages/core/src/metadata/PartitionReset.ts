@@ -6,18 +6,18 @@
  */
 import { Result } from "effect"
 import { ErrorCode } from "../model/ErrorCode.ts"
-import type { ReplicaId } from "../replication/Frame.ts"
+import type { ReplicaId } from "../replication/AppendRequest.ts"
 import type { ResetPartition } from "./Command.ts"
-import { type Decision, refuse } from "./Decide.ts"
+import { type Decision, reject } from "./Decide.ts"
+import { isLeaving } from "./DesiredMembership.ts"
 import { nodesWithout } from "./KnownCommands.ts"
 import { EMPTY_DELTA } from "./MetadataDelta.ts"
 import type { MetadataImage, PartitionImage, TopicImage } from "./MetadataImage.ts"
-import { NO_NODE } from "./Move.ts"
 import { APPLIED, type Outcome, rejected } from "./Outcome.ts"
+import { NO_NODE } from "./ReassignmentState.ts"
 import { withTopic } from "./ReplayConfigs.ts"
 import { countedReplicas, isLive, learners, NO_LEARNERS } from "./Replicas.ts"
-import { isSick } from "./SickNodes.ts"
-import { isLeaving } from "./Standing.ts"
+import { isUnhealthy } from "./UnhealthyNodes.ts"
 
 export interface ResetPlan {
   readonly command: ResetPartition
@@ -71,12 +71,12 @@ export const decideReset = (
   partition: PartitionImage
 ): Decision<ResetPlan> => {
   const problem = obstacle(image, partition)
-  if (problem !== undefined) return refuse(ErrorCode.ELECTION_NOT_NEEDED, problem)
+  if (problem !== undefined) return reject(ErrorCode.ELECTION_NOT_NEEDED, problem)
   // Ignore the release of a node that is down and being removed: its removal cannot finish until this partition is
   // reset.
   const old = nodesWithout(image, { _tag: "ResetPartition" }).filter((node) => !isRemoved(image, node))
   if (old.length > 0) {
-    return refuse(
+    return reject(
       ErrorCode.UNSUPPORTED_VERSION,
       `These nodes do not support resetting a partition and must be upgraded first: ${old}.`
     )
@@ -84,12 +84,12 @@ export const decideReset = (
   const usable = image
     .liveBrokers()
     .map(({ nodeId }) => nodeId)
-    .filter((node) => !isLeaving(image, node) && !isSick(image.brokers, node))
+    .filter((node) => !isLeaving(image, node) && !isUnhealthy(image.brokers, node))
   const learner = survivingLearner(image, partition)?.node
   const node =
-    learner ?? wantedOf(partition).find((one) => usable.includes(one)) ?? usable[partition.stream % usable.length]
+    learner ?? wantedOf(partition).find((one) => usable.includes(one)) ?? usable[partition.logId % usable.length]
   if (node === undefined) {
-    return refuse(
+    return reject(
       ErrorCode.ELIGIBLE_LEADERS_NOT_AVAILABLE,
       "No healthy node can host the partition. Start or repair a node."
     )
@@ -142,7 +142,7 @@ export const resetPartition = (image: MetadataImage, command: ResetPartition, en
     addedAt: NO_LEARNERS,
     removing: wanted.includes(node) ? [] : [node],
     target: isComplete ? [] : wanted,
-    move: isComplete ? undefined : { original: wanted, pending: NO_NODE, settled: true },
+    move: isComplete ? undefined : { original: wanted, pending: NO_NODE, confirmed: true },
     electedAt: endOffset
   }
   const changed = { ...topic, partitions: topic.partitions.map((one) => (one === before ? after : one)) }

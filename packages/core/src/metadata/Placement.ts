@@ -40,7 +40,7 @@ export const place = (
   assert(live.length > 0, "placement needs a live broker as the leader")
   return Array.from({ length: count }, (_, p) => {
     const lap = Math.floor((start + p) / live.length)
-    const chosen = inTurn(replicasFrom(ring, live[(start + p) % live.length]!, replicationFactor), lap)
+    const chosen = rotateFollowers(replicasFrom(ring, live[(start + p) % live.length]!, replicationFactor), lap)
     const isr = chosen.filter(isLive).map(({ nodeId }) => nodeId)
     return { replicas: chosen.map(({ nodeId }) => nodeId), isr, leader: isr[0]! }
   })
@@ -51,7 +51,7 @@ const isLive = ({ fenced }: PlacedBroker): boolean => fenced !== true
 /**
  * Rotates the followers by `lap`. Skips the rotation if any replica is fenced, so that the live majority stays first.
  */
-const inTurn = (replicas: ReadonlyArray<PlacedBroker>, lap: number): ReadonlyArray<PlacedBroker> =>
+const rotateFollowers = (replicas: ReadonlyArray<PlacedBroker>, lap: number): ReadonlyArray<PlacedBroker> =>
   replicas.every(isLive)
     ? replicas.map((replica, i) => (i === 0 ? replica : replicas[1 + ((i - 1 + lap) % (replicas.length - 1))]!))
     : replicas

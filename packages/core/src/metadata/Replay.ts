@@ -17,9 +17,9 @@ import type { Command, CreatePartitions, CreateTopic, DeleteTopic } from "./Comm
 import { EMPTY_DELTA, type MetadataDelta } from "./MetadataDelta.ts"
 import {
   type CommandResult,
-  foldedName,
   type MetadataFields,
   type MetadataImage,
+  normalizedName,
   type TopicImage
 } from "./MetadataImage.ts"
 import { APPLIED, type Outcome, rejected } from "./Outcome.ts"
@@ -141,13 +141,13 @@ const createTopic = (image: MetadataImage, command: CreateTopic, endOffset: numb
     partitions: newPartitions(image, command.partitions, 0, endOffset),
     configs: new Map(command.configs)
   }
-  const { topicsByName, topicsById, foldedNames } = image.fields
+  const { topicsByName, topicsById, normalizedNames } = image.fields
   return {
     fields: {
       topicsByName: HashMap.set(topicsByName, topic.name, topic),
       topicsById: HashMap.set(topicsById, topic.topicId, topic),
-      foldedNames: HashMap.set(foldedNames, foldedName(topic.name), topic.name),
-      nextStream: image.nextStream + topic.partitions.length
+      normalizedNames: HashMap.set(normalizedNames, normalizedName(topic.name), topic.name),
+      nextLogId: image.nextLogId + topic.partitions.length
     },
     delta: { ...EMPTY_DELTA, topicsCreated: [topic] },
     result: APPLIED
@@ -159,12 +159,12 @@ const deleteTopic = (image: MetadataImage, command: DeleteTopic): Outcome => {
   if (topic === undefined) {
     return rejected(ErrorCode.UNKNOWN_TOPIC_ID, `There is no topic with the id ${command.topicId}.`)
   }
-  const { topicsByName, topicsById, foldedNames } = image.fields
+  const { topicsByName, topicsById, normalizedNames } = image.fields
   return {
     fields: {
       topicsByName: HashMap.remove(topicsByName, topic.name),
       topicsById: HashMap.remove(topicsById, topic.topicId),
-      foldedNames: HashMap.remove(foldedNames, foldedName(topic.name))
+      normalizedNames: HashMap.remove(normalizedNames, normalizedName(topic.name))
     },
     delta: { ...EMPTY_DELTA, topicsDeleted: [topic] },
     result: APPLIED
@@ -185,7 +185,7 @@ const createPartitions = (image: MetadataImage, command: CreatePartitions, endOf
   const added = newPartitions(image, command.partitions, command.from, endOffset)
   const changed = { ...topic, partitions: [...topic.partitions, ...added] }
   return {
-    fields: { ...withTopic(image, changed), nextStream: image.nextStream + added.length },
+    fields: { ...withTopic(image, changed), nextLogId: image.nextLogId + added.length },
     delta: { ...EMPTY_DELTA, partitionsAdded: [{ topic: changed, from: command.from }] },
     result: APPLIED
   }

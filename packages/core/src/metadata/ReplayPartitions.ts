@@ -17,8 +17,8 @@ import { assert } from "../base/Assert.ts"
 import type { NewPartition, PartitionOp, PartitionOps } from "./Command.ts"
 import { EMPTY_DELTA, type MetadataDelta } from "./MetadataDelta.ts"
 import type { BrokerImage, MetadataFields, MetadataImage, PartitionImage, TopicImage } from "./MetadataImage.ts"
-import { moveAfter, NO_NODE, pendingOf } from "./Move.ts"
 import type { Outcome } from "./Outcome.ts"
+import { NO_NODE, pendingOf, reassignmentAfter } from "./ReassignmentState.ts"
 import { addedAtOf, countedReplicas, mayBeInSync, NO_LEARNERS } from "./Replicas.ts"
 
 type Brokers = ReadonlyMap<number, BrokerImage>
@@ -34,7 +34,7 @@ export const newPartitions = (
 ): ReadonlyArray<PartitionImage> =>
   partitions.map((partition, i) => ({
     partition: from + i,
-    stream: image.nextStream + i,
+    logId: image.nextLogId + i,
     replicas: partition.replicas,
     directories: partition.replicas.map((node) => image.brokers.get(node)?.directoryId ?? ""),
     // A node that was fenced after the command was decided is not in sync (rule 30).
@@ -51,14 +51,14 @@ export const newPartitions = (
   }))
 
 export const partitionOps = (image: MetadataImage, command: PartitionOps, endOffset: number): Outcome => {
-  const refused: Array<readonly [string, number]> = []
+  const rejected: Array<readonly [string, number]> = []
   const touched = new Map<string, Array<PartitionImage>>()
   const changes: Array<readonly [topicId: string, partition: number]> = []
   for (const op of command.ops) {
     const partitions = touched.get(op.topicId) ?? [...(image.topicById(op.topicId)?.partitions ?? [])]
     const current = partitions[op.partition]
     if (current === undefined || !applies(op, current, image.brokers)) {
-      refused.push([op.topicId, op.partition])
+      rejected.push([op.topicId, op.partition])
       continue
     }
     partitions[op.partition] = changedPartition(op, current, image.brokers, endOffset)
@@ -72,7 +72,7 @@ export const partitionOps = (image: MetadataImage, command: PartitionOps, endOff
       ...EMPTY_DELTA,
       partitionsChanged: changes.map(([topicId, partition]) => ({ topic: topics.get(topicId)!, partition }))
     },
-    result: { _tag: "PartitionsChanged", refused }
+    result: { _tag: "PartitionsChanged", refused: rejected }
   }
 }
 
@@ -162,7 +162,7 @@ const changedPartition = (
   const before = countedOf(partition.replicas, partition.adding)
   const flipped = [...counted, ...before].find((node) => counted.includes(node) !== before.includes(node))
   const sameCounted = flipped === undefined
-  const move = moveAfter(partition, op, flipped)
+  const move = reassignmentAfter(partition, op, flipped)
   // A change of `pending` raises the version, so that a confirmation always refers to the current joint quorum.
   const samePending = (move?.pending ?? NO_NODE) === pendingOf(partition)
   // A replica that is removed and added again starts from scratch. The version distinguishes the two assignments.

@@ -4,7 +4,7 @@
  * added.
  */
 import { assert } from "../base/Assert.ts"
-import type { ReplicaId } from "../replication/Frame.ts"
+import type { ReplicaId } from "../replication/AppendRequest.ts"
 import type { BrokerImage, PartitionImage } from "./MetadataImage.ts"
 
 /** Returns the partition's voting replicas, in order of preference. */

@@ -1,6 +1,6 @@
 /**
  * The binary encoding of a whole metadata image: one positional msgpack array, `[version, clusterId, offset,
- * nextStream, nextProducerId, brokers, brokerConfigs, features, topics, commands, groupConfigs, clientMetrics,
+ * nextLogId, nextProducerId, brokers, brokerConfigs, features, topics, commands, groupConfigs, clientMetrics,
  * clientQuotas, acls, scramUsers, delegationTokens]`.
  *
  * Version 1 has no replica directories, version 2 ends after `commands`, and version 3 ends after `clientQuotas`. As
@@ -20,12 +20,12 @@ import {
   type BrokerImage,
   type CommandResult,
   emptyImage,
-  foldedName,
   MetadataImage,
+  normalizedName,
   type PartitionImage,
   type TopicImage
 } from "./MetadataImage.ts"
-import type { Move } from "./Move.ts"
+import type { ReassignmentState } from "./ReassignmentState.ts"
 import { NO_LEARNERS } from "./Replicas.ts"
 import { aclOf, packAcl, packScram, packToken, scramOf, tokenOf } from "./SecurityCodec.ts"
 
@@ -42,7 +42,7 @@ const rowOf = (image: MetadataImage, version: number): ReadonlyArray<unknown> =>
   version,
   image.clusterId,
   image.offset,
-  image.nextStream,
+  image.nextLogId,
   image.nextProducerId,
   [...image.brokers.values()].sort((a, b) => a.nodeId - b.nodeId).map(packBroker),
   sorted(image.brokerConfigs).map(packConfigs),
@@ -89,7 +89,7 @@ const packTopic = (topic: TopicImage): ReadonlyArray<unknown> => [
   topic.internal,
   sorted(topic.configs),
   topic.partitions.map((p) => [
-    p.stream,
+    p.logId,
     p.replicas,
     p.isr,
     p.leader,
@@ -102,7 +102,7 @@ const packTopic = (topic: TopicImage): ReadonlyArray<unknown> => [
     p.unclean,
     p.target,
     ...(p.adding.length === 0 ? [] : [p.addedAt]),
-    ...(p.move === undefined ? [] : [[p.move.original, p.move.pending, p.move.settled]])
+    ...(p.move === undefined ? [] : [[p.move.original, p.move.pending, p.move.confirmed]])
   ])
 ]
 
@@ -135,7 +135,7 @@ export const decodeSnapshot = (bytes: Uint8Array): MetadataImage => {
   }
   const empty = emptyImage(row.string())
   const offset = row.number()
-  const nextStream = row.number()
+  const nextLogId = row.number()
   const nextProducerId = row.number()
   const brokers = row.array(brokerOf)
   const brokerConfigs = row.array(configsOf)
@@ -158,7 +158,7 @@ export const decodeSnapshot = (bytes: Uint8Array): MetadataImage => {
   return new MetadataImage({
     ...empty.fields,
     offset,
-    nextStream,
+    nextLogId,
     nextProducerId,
     brokers: new Map(brokers.map((broker) => [broker.nodeId, broker])),
     brokerConfigs: new Map(brokerConfigs),
@@ -171,7 +171,7 @@ export const decodeSnapshot = (bytes: Uint8Array): MetadataImage => {
     features: new Map(features),
     topicsByName: HashMap.fromIterable(topics.map((topic) => [topic.name, topic])),
     topicsById: HashMap.fromIterable(topics.map((topic) => [topic.topicId, topic])),
-    foldedNames: HashMap.fromIterable(topics.map((topic) => [foldedName(topic.name), topic.name])),
+    normalizedNames: HashMap.fromIterable(topics.map((topic) => [normalizedName(topic.name), topic.name])),
     commands: HashMap.fromIterable(commands),
     commandIds: HashMap.fromIterable(commands.map(([id, { endOffset }]) => [endOffset, id])),
     firstCommand: commands[0]?.[1].endOffset ?? offset
@@ -223,7 +223,7 @@ const partitionOf = (
 ): PartitionImage => {
   const written = {
     partition,
-    stream: row.number(),
+    logId: row.number(),
     replicas: row.numbers(),
     isr: row.numbers(),
     leader: row.number(),
@@ -242,7 +242,11 @@ const partitionOf = (
   return { ...written, ...later, addedAt, ...(row.hasMore ? { move: row.struct(moveOf) } : {}) }
 }
 
-const moveOf = (row: Row): Move => ({ original: row.numbers(), pending: row.number(), settled: row.boolean() })
+const moveOf = (row: Row): ReassignmentState => ({
+  original: row.numbers(),
+  pending: row.number(),
+  confirmed: row.boolean()
+})
 
 const resultOf = (row: Row): CommandResult => {
   switch (row.number()) {

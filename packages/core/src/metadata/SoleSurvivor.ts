@@ -3,9 +3,9 @@
  * surviving node is the whole cluster.
  */
 import { HashMap } from "effect"
-import type { ReplicaId } from "../replication/Frame.ts"
+import type { ReplicaId } from "../replication/AppendRequest.ts"
+import { MEMBERSHIP_CONFIG } from "./DesiredMembership.ts"
 import type { MetadataImage, PartitionImage, TopicImage } from "./MetadataImage.ts"
-import { STANDING_CONFIG } from "./Standing.ts"
 import { REPLICAS_CONFIG, wantedReplicas } from "./WantedReplicas.ts"
 
 /**
@@ -45,8 +45,8 @@ const EPOCH_GAP = 1_000
  */
 const PRODUCER_ID_GAP = 1_000_000_000
 
-const stateOf = (placed: PartitionImage, { node, directoryId }: ReplicaId): ReplicaState => {
-  const { replicas, directories, adding, leader, isr } = placed
+const stateOf = (partitionImage: PartitionImage, { node, directoryId }: ReplicaId): ReplicaState => {
+  const { replicas, directories, adding, leader, isr } = partitionImage
   if (directories[replicas.indexOf(node)] !== directoryId) return "no-replica"
   if (adding.includes(node)) return "being-copied"
   if (replicas.length === 1) return "only-replica"
@@ -59,7 +59,11 @@ export const survivingPartitions = (image: MetadataImage, self: ReplicaId): Read
   [...image.topics()]
     .sort((a, b) => (a.name < b.name ? -1 : 1))
     .flatMap(({ name, partitions }) =>
-      partitions.map((placed) => ({ topic: name, partition: placed.partition, state: stateOf(placed, self) }))
+      partitions.map((partitionImage) => ({
+        topic: name,
+        partition: partitionImage.partition,
+        state: stateOf(partitionImage, self)
+      }))
     )
 
 /**
@@ -75,13 +79,13 @@ export const soleSurvivorImage = (
   const topics = [...image.topics()].map((topic) => ({
     ...topic,
     configs: withWantedReplicas(topic),
-    partitions: topic.partitions.map((placed) => placedOn(placed, self, offset))
+    partitions: topic.partitions.map((partitionImage) => placedOn(partitionImage, self, offset))
   }))
   const broker = image.brokers.get(self.node)
   // Reset the incarnation, because the directory may be an old copy with a lower start count than the old cluster had
   // seen.
   const own = broker && { ...broker, directoryId: self.directoryId, incarnation: 0, fenced: false }
-  const configs = new Map(image.brokerConfigs.get(String(self.node))).set(STANDING_CONFIG, "voter")
+  const configs = new Map(image.brokerConfigs.get(String(self.node))).set(MEMBERSHIP_CONFIG, "voter")
   return image.with({
     offset,
     clusterId,
@@ -106,16 +110,20 @@ const withWantedReplicas = (topic: TopicImage): TopicImage["configs"] => {
   return isKnown ? topic.configs : new Map(topic.configs).set(REPLICAS_CONFIG, String(count))
 }
 
-const placedOn = (placed: PartitionImage, { node, directoryId }: ReplicaId, offset: number): PartitionImage => ({
-  partition: placed.partition,
-  stream: placed.stream,
+const placedOn = (
+  partitionImage: PartitionImage,
+  { node, directoryId }: ReplicaId,
+  offset: number
+): PartitionImage => ({
+  partition: partitionImage.partition,
+  logId: partitionImage.logId,
   replicas: [node],
   directories: [directoryId],
   isr: [node],
   leader: node,
-  leaderEpoch: placed.leaderEpoch + EPOCH_GAP,
+  leaderEpoch: partitionImage.leaderEpoch + EPOCH_GAP,
   unclean: false,
-  configVersion: placed.configVersion + 1,
+  configVersion: partitionImage.configVersion + 1,
   adding: [],
   addedAt: [],
   removing: [],

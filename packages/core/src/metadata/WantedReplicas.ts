@@ -4,7 +4,7 @@
  *
  * The config is written when a node leaves and no other node can take its replicas. Kafka's internal topics are created
  * with as many replicas as there are nodes, and take their desired factor from the broker configs.
- * `controller/Widening` adds the missing replicas when nodes join. If an operator explicitly reduces a topic's
+ * `controller/ReplicationIncrease` adds the missing replicas when nodes join. If an operator explicitly reduces a topic's
  * replicas, that becomes the desired factor.
  */
 import type { BrokerConfig } from "../config/BrokerConfig.ts"
@@ -23,7 +23,7 @@ const INTERNAL: ReadonlyMap<string, string> = new Map([
 ])
 
 /** Like `wantedReplicas`, but falls back to the broker configs for Kafka's internal topics. */
-export const replicasInForce = (topic: TopicImage, broker: BrokerConfig): number => {
+export const effectiveWantedReplicas = (topic: TopicImage, broker: BrokerConfig): number => {
   const config = topic.configs.has(REPLICAS_CONFIG) ? undefined : INTERNAL.get(topic.name)
   return config === undefined ? wantedReplicas(topic) : broker.integer(config)
 }
@@ -36,5 +36,5 @@ export const wantedReplicasCommand = (topicId: string, count: number): AlterConf
 })
 
 /** Returns the topic configs that are visible to clients. */
-export const ownConfigs = (configs: ReadonlyMap<string, string>): ReadonlyMap<string, string> =>
+export const visibleConfigs = (configs: ReadonlyMap<string, string>): ReadonlyMap<string, string> =>
   configs.has(REPLICAS_CONFIG) ? new Map([...configs].filter(([name]) => name !== REPLICAS_CONFIG)) : configs

@@ -1,8 +1,8 @@
 /** Derives a replica's assignment, the input to its state machine, from the metadata image. */
 import type { MetadataImage, PartitionImage } from "../metadata/MetadataImage.ts"
-import { NO_NODE, pendingOf } from "../metadata/Move.ts"
+import { NO_NODE, pendingOf } from "../metadata/ReassignmentState.ts"
 import { countedReplicas, learners } from "../metadata/Replicas.ts"
-import { storesRecords } from "../metadata/SickNodes.ts"
+import { storesRecords } from "../metadata/UnhealthyNodes.ts"
 import type { Assignment } from "../replication/Assignment.ts"
 
 /**
@@ -40,7 +40,7 @@ export const assignmentOf = (
  * Returns whether two partition images give the same assignment. In-sync sets are ignored: a fence changes thousands of
  * them, and replicas need not know.
  */
-export const isPlacedAlike = (a: PartitionImage, b: PartitionImage): boolean =>
+export const hasSameAssignment = (a: PartitionImage, b: PartitionImage): boolean =>
   a.leaderEpoch === b.leaderEpoch &&
   a.configVersion === b.configVersion &&
   a.replicas === b.replicas &&

@@ -25,17 +25,17 @@ export class ControllerContact {
   }
 
   /**
-   * Records a response to the heartbeat sent at `askedMs`. `metadataOffset` is the controller's applied offset. Do not
+   * Records a response to the heartbeat sent at `sentMs`. `metadataOffset` is the controller's applied offset. Do not
    * call this while the node is fenced.
    */
-  answered(nowMs: number, askedMs: number, metadataOffset: number): void {
-    if (askedMs <= this.#provenMs) return
-    if (this.#isSilent(nowMs)) this.#missedEnd = metadataOffset
-    this.#provenMs = askedMs
+  onResponse(nowMs: number, sentMs: number, metadataOffset: number): void {
+    if (sentMs <= this.#provenMs) return
+    if (this.#isSessionExpired(nowMs)) this.#missedEnd = metadataOffset
+    this.#provenMs = sentMs
   }
 
   isLost(nowMs: number, appliedOffset: number): boolean {
-    return this.#isSilent(nowMs) || appliedOffset < this.#missedEnd
+    return this.#isSessionExpired(nowMs) || appliedOffset < this.#missedEnd
   }
 
   /** Returns whether another node may have taken over by now. */
@@ -43,7 +43,7 @@ export class ControllerContact {
     return nowMs - this.#provenMs > this.#doubtMs || this.isLost(nowMs, appliedOffset)
   }
 
-  #isSilent(nowMs: number): boolean {
+  #isSessionExpired(nowMs: number): boolean {
     return nowMs - this.#provenMs > this.#sessionMs
   }
 }

@@ -36,7 +36,7 @@ export interface ForwardingOptions {
   /** The delay before retrying a write that was rejected or found no leader. */
   readonly retryMs: number
   /** How long to wait for a response before sending a write again. */
-  readonly answerMs: number
+  readonly responseMs: number
   readonly writesMax: number
 }
 
@@ -44,7 +44,7 @@ interface Write {
   readonly id: number
   readonly command: Command
   readonly expiresMs: number
-  readonly answer: Written
+  readonly respond: Written
   /** The node that the write was last sent to, or undefined while it waits to be sent. */
   sentTo: Member | undefined
   retryMs: number
@@ -71,28 +71,28 @@ export class Forwarding {
     return this.#writes.size
   }
 
-  write(command: Command, expiresMs: number, answer: Written): void {
-    if (this.#writes.size >= this.#options.writesMax) return answer(ErrorCode.THROTTLING_QUOTA_EXCEEDED, null, -1)
+  write(command: Command, expiresMs: number, respond: Written): void {
+    if (this.#writes.size >= this.#options.writesMax) return respond(ErrorCode.THROTTLING_QUOTA_EXCEEDED, null, -1)
     const id = this.#next++
     const commandId = command.commandId ?? `${this.#host.node}.${this.#host.incarnation}.${id}`
     const state = { sentTo: undefined, retryMs: Number.POSITIVE_INFINITY, applied: false }
-    const write: Write = { id, command: { ...command, commandId }, expiresMs, answer, ...state }
+    const write: Write = { id, command: { ...command, commandId }, expiresMs, respond, ...state }
     this.#writes.set(id, write)
     this.#send(write)
   }
 
   #send(write: Write): void {
-    const { retryMs, answerMs } = this.#options
+    const { retryMs, responseMs } = this.#options
     const leader = this.#ports.leader()
     write.sentTo = leader
-    write.retryMs = this.#host.nowMs() + (leader === undefined ? retryMs : answerMs)
+    write.retryMs = this.#host.nowMs() + (leader === undefined ? retryMs : responseMs)
     if (this.#ports.leads()) {
       // No retry timer is needed for a write to this node's own log, because its outcome is always reported.
       write.retryMs = Number.POSITIVE_INFINITY
       this.#ports.writeHere(write.command, (...outcome) => this.#ended(write.id, ...outcome))
     } else if (leader !== undefined) {
       this.#host.cover("write forwarded")
-      this.#host.tell(leader.node, { _tag: "ForwardWrite", id: write.id, command: write.command })
+      this.#host.send(leader.node, { _tag: "ForwardWrite", id: write.id, command: write.command })
     }
   }
 
@@ -100,10 +100,10 @@ export class Forwarding {
     if (message._tag === "ForwardAnswer") {
       return this.#ended(message.id, message.errorCode, message.result, message.endOffset)
     }
-    const answer: Written = (errorCode, result, endOffset) =>
-      this.#host.tell(from, { _tag: "ForwardAnswer", id: message.id, errorCode, result, endOffset })
-    if (this.#ports.leads()) this.#ports.writeHere(message.command, answer)
-    else answer(ErrorCode.NOT_CONTROLLER, null, -1)
+    const respond: Written = (errorCode, result, endOffset) =>
+      this.#host.send(from, { _tag: "ForwardAnswer", id: message.id, errorCode, result, endOffset })
+    if (this.#ports.leads()) this.#ports.writeHere(message.command, respond)
+    else respond(ErrorCode.NOT_CONTROLLER, null, -1)
   }
 
   #ended(id: number, errorCode: ErrorCode, result: CommandResult | null, endOffset: number): void {
@@ -117,14 +117,14 @@ export class Forwarding {
     }
     // A node whose registration is rejected gets no more metadata, so it would wait forever.
     const isUnwanted = write.command._tag === "RegisterNode" && result?._tag === "Rejected"
-    if (errorCode !== ErrorCode.NONE || isUnwanted) return this.#settle(write, errorCode, result, endOffset)
+    if (errorCode !== ErrorCode.NONE || isUnwanted) return this.#complete(write, errorCode, result, endOffset)
     write.applied = true
     write.retryMs = Number.POSITIVE_INFINITY
-    this.#ports.whenApplied(endOffset, () => this.#settle(write, errorCode, result, endOffset))
+    this.#ports.whenApplied(endOffset, () => this.#complete(write, errorCode, result, endOffset))
   }
 
-  #settle(write: Write, errorCode: ErrorCode, result: CommandResult | null, endOffset: number): void {
-    if (this.#writes.delete(write.id)) write.answer(errorCode, result, endOffset)
+  #complete(write: Write, errorCode: ErrorCode, result: CommandResult | null, endOffset: number): void {
+    if (this.#writes.delete(write.id)) write.respond(errorCode, result, endOffset)
   }
 
   /** Resends the in-flight writes that were not sent to the new leader. */
@@ -140,7 +140,7 @@ export class Forwarding {
   tick(): void {
     const nowMs = this.#host.nowMs()
     for (const write of [...this.#writes.values()]) {
-      if (write.expiresMs <= nowMs) this.#settle(write, ErrorCode.REQUEST_TIMED_OUT, null, -1)
+      if (write.expiresMs <= nowMs) this.#complete(write, ErrorCode.REQUEST_TIMED_OUT, null, -1)
       else if (write.retryMs <= nowMs) this.#send(write)
     }
   }

@@ -33,11 +33,11 @@ export type HealthItem =
  * `replica.lag.time.max.ms` older.
  */
 export const partitionHealth = <D>(
-  { replica, placed }: HostedReplica<D>,
+  { replica, partitionImage }: HostedReplica<D>,
   fenced: ReadonlySet<number>,
   nowMs: number
 ): PartitionHealth => {
-  if (placed === undefined || replica.role !== "leader") return { rejectsWrites: true, behind: [] }
+  if (partitionImage === undefined || replica.role !== "leader") return { rejectsWrites: true, behind: [] }
   const inSync = replica.isr.filter((node) => !fenced.has(node))
   const isCurrent = (node: number): boolean => {
     const progress = replica.progress(node)
@@ -49,8 +49,8 @@ export const partitionHealth = <D>(
   }
   // A lost replica is removed before its replacement is added. In between, only the target shows that a replica is
   // missing.
-  const isShort = countedReplicas(placed).length < placed.target.length
-  const wanted = new Set([...placed.replicas, ...(isShort ? placed.target : [])])
+  const isShort = countedReplicas(partitionImage).length < partitionImage.target.length
+  const wanted = new Set([...partitionImage.replicas, ...(isShort ? partitionImage.target : [])])
   return {
     rejectsWrites: inSync.length < replica.quorum || replica.lacksReplicas,
     behind: [...wanted].filter((node) => !inSync.includes(node) || !isCurrent(node))

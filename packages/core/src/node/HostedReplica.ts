@@ -2,7 +2,7 @@
 import type { DeadlineHandle } from "../base/DeadlineHeap.ts"
 import type { PartitionReport } from "../controller/Messages.ts"
 import type { PartitionImage } from "../metadata/MetadataImage.ts"
-import type { Batch, Frame } from "../replication/Frame.ts"
+import type { AppendRequest, Batch } from "../replication/AppendRequest.ts"
 import type { Discard, ReplicaWrite, SaveState } from "../replication/Output.ts"
 import type { Replica, SendPlan } from "../replication/Replica.ts"
 import type { ReplicaFailure } from "./ReplicaFailure.ts"
@@ -26,7 +26,7 @@ export interface ReplicaShell<D> {
    */
   readonly write: (sequence: number, write: ReplicaWrite<D>) => void
   /** See `Outbox.save`. */
-  readonly save?: (discard: Discard, frame: Frame<D>) => SaveState
+  readonly save?: (discard: Discard, frame: AppendRequest<D>) => SaveState
   /** Returns the offset below which the log exists only in segment files. It is always a batch boundary. */
   readonly tailOffset: () => number
   /**
@@ -53,7 +53,7 @@ export interface ReplicaShell<D> {
   readonly leftEpoch: (epoch: number) => void
   readonly confirmed: (epoch: number, configVersion: number) => void
   /** Reports that a leadership transfer was aborted, so the leader accepts appends again. */
-  readonly goesOn?: () => void
+  readonly transferAborted?: () => void
   /**
    * Reports that the replica has failed. `defect` is the exception that its code threw, if any. The handler may call
    * `Hosting.fail`. If there is no handler, the exception propagates to the caller of `Hosting`.
@@ -67,7 +67,7 @@ export class HostedReplica<D, S extends ReplicaShell<D> = ReplicaShell<D>> {
   readonly replica: Replica<D>
   readonly shell: S
   /** The partition's metadata as last passed to the state machine. */
-  placed: PartitionImage | undefined
+  partitionImage: PartitionImage | undefined
   /**
    * The epoch that the replica leads, according to the events handled so far. The state machine itself may be further
    * ahead.

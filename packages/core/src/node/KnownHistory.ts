@@ -27,16 +27,16 @@ export interface HistoryPorts {
    * Returns a lookup for the latest epoch in this node's log of a partition (-1 for none), or undefined until the
    * partition logs are loaded.
    */
-  readonly latestEpoch: () => ((stream: number) => number) | undefined
+  readonly latestEpoch: () => ((logId: number) => number) | undefined
 }
 
 /** On `undecided`, drop the message. The leader sends it again. */
 export type Verdict = "consistent" | "undecided" | "forked"
 
-/** A partition whose local log contains the leader epoch of `placed`. */
+/** A partition whose local log contains the leader epoch of `partitionImage`. */
 interface Proof {
   readonly topicId: string
-  readonly placed: PartitionImage
+  readonly partitionImage: PartitionImage
 }
 
 /** Returns `image` with all following entries applied, whether committed or not. */
@@ -71,7 +71,7 @@ export class KnownHistory {
     if (index === undefined && theirs === undefined) return "consistent"
     const own = replayed(ports.image(), ports.entryAt)
     const proofs = proofsIn(own, latestEpoch)
-    const committedOffset = proofs.reduce((most, { placed }) => Math.max(most, placed.electedAt), 0)
+    const committedOffset = proofs.reduce((most, { partitionImage }) => Math.max(most, partitionImage.electedAt), 0)
     if (index !== undefined && index < committedOffset) return "forked"
     if (theirs === undefined) return "consistent"
     return lacksProven(theirs, proofs) || hasOtherStarts(theirs, own, committedOffset) ? "forked" : "consistent"
@@ -88,9 +88,11 @@ export class KnownHistory {
   }
 }
 
-const proofsIn = (image: MetadataImage, latestEpoch: (stream: number) => number): ReadonlyArray<Proof> =>
+const proofsIn = (image: MetadataImage, latestEpoch: (logId: number) => number): ReadonlyArray<Proof> =>
   [...image.topics()].flatMap(({ topicId, partitions }) =>
-    partitions.filter((one) => latestEpoch(one.stream) >= one.leaderEpoch).map((placed) => ({ topicId, placed }))
+    partitions
+      .filter((one) => latestEpoch(one.logId) >= one.leaderEpoch)
+      .map((partitionImage) => ({ topicId, partitionImage }))
   )
 
 /**
@@ -98,12 +100,12 @@ const proofsIn = (image: MetadataImage, latestEpoch: (stream: number) => number)
  * increase together, and a log id is assigned only once.
  */
 const lacksProven = (theirs: MetadataImage, proofs: ReadonlyArray<Proof>): boolean => {
-  const streams = new Set([...theirs.topics()].flatMap(({ partitions }) => partitions.map(({ stream }) => stream)))
-  return proofs.some(({ topicId, placed: { partition, stream, leaderEpoch, electedAt } }) => {
+  const streams = new Set([...theirs.topics()].flatMap(({ partitions }) => partitions.map(({ logId }) => logId)))
+  return proofs.some(({ topicId, partitionImage: { partition, logId, leaderEpoch, electedAt } }) => {
     if (electedAt > theirs.offset) return false
     const other = theirs.topicById(topicId)?.partitions[partition]
-    if (other === undefined) return stream >= theirs.nextStream || streams.has(stream)
-    if (other.stream !== stream || other.leaderEpoch < leaderEpoch) return true
+    if (other === undefined) return logId >= theirs.nextLogId || streams.has(logId)
+    if (other.logId !== logId || other.leaderEpoch < leaderEpoch) return true
     return other.leaderEpoch === leaderEpoch ? other.electedAt !== electedAt : other.electedAt <= electedAt
   })
 }

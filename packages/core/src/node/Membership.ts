@@ -4,8 +4,9 @@
  * Such a peer may ask to join. It may not write metadata, send admin requests to the controller or end transactions.
  * This does not replace the cluster secret: a process that knows the secret can claim the id of a member.
  */
+
+import { desiredMembershipOf } from "../metadata/DesiredMembership.ts"
 import type { MetadataImage } from "../metadata/MetadataImage.ts"
-import { standingOf } from "../metadata/Standing.ts"
 import type { PeerLanes } from "../peer/PeerMessage.ts"
 import type { Member } from "../raft/Entry.ts"
 
@@ -26,5 +27,7 @@ export const maySend = (view: MembershipView, from: number, message: PeerLanes["
   if (message._tag !== "ForwardWrite") return false
   // A node that an operator has added or removed may send its own registration, so that it gets a response.
   const { command } = message
-  return command._tag === "RegisterNode" && command.nodeId === from && standingOf(view.image(), from) !== undefined
+  return (
+    command._tag === "RegisterNode" && command.nodeId === from && desiredMembershipOf(view.image(), from) !== undefined
+  )
 }

@@ -15,7 +15,7 @@ export interface NodeHost {
    * Sends a one-way message. Messages arrive in order but may be lost. A message to this node is delivered after the
    * current input is handled.
    */
-  readonly tell: (to: number, message: ControlMessage) => void
+  readonly send: (to: number, message: ControlMessage) => void
   /** Records that a named state was reached. The simulator counts these for coverage; in production it does nothing. */
   readonly cover: (state: string) => void
 }

@@ -9,9 +9,9 @@
  *   controller also never clears a recorded disk problem, so a node that has recovered registers again to clear it.
  */
 import type { PartitionReport } from "../controller/Messages.ts"
+import { isLeaving } from "../metadata/DesiredMembership.ts"
 import type { MetadataImage } from "../metadata/MetadataImage.ts"
-import { type DiskProblem, isSick, isWritableWithout } from "../metadata/SickNodes.ts"
-import { isLeaving } from "../metadata/Standing.ts"
+import { type DiskProblem, isUnhealthy, isWritableWithout } from "../metadata/UnhealthyNodes.ts"
 
 export type Leadership = Omit<PartitionReport, "report">
 
@@ -45,7 +45,7 @@ export class OwnDisk {
   }
 
   /** Records that the controller has accepted a heartbeat. */
-  answered(nowMs: number, metadataOffset: number, knowsDisks: boolean): void {
+  onHeartbeatAccepted(nowMs: number, metadataOffset: number, knowsDisks: boolean): void {
     this.#isControllerOld = !knowsDisks
     if (this.#image().offset >= this.#due.offset) this.#due = { offset: metadataOffset, atMs: nowMs }
   }
@@ -68,10 +68,10 @@ export class OwnDisk {
    * Whether the node should register again to clear an old disk problem. Never true for a leaving node, whose
    * registration could undo its removal.
    */
-  get hasStaleNote(): boolean {
+  get hasStaleDiskProblem(): boolean {
     if (this.problem !== undefined || !this.#isControllerOld) return false
     const image = this.#image()
-    return isSick(image.brokers, this.#node) && !isLeaving(image, this.#node)
+    return isUnhealthy(image.brokers, this.#node) && !isLeaving(image, this.#node)
   }
 
   /** Returns the reports for the next heartbeat. */

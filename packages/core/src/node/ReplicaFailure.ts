@@ -47,7 +47,7 @@ export const isSpare = ({ replicas, adding, isr }: PartitionImage, node: number)
   isr.filter((other) => other !== node).length >= majorityOf(replicas.length - adding.length)
 
 /** Returns the failure of a replica that, as its leader has proven, lost records that it had acknowledged. */
-export const forgot = (offset: number): ReplicaFailure => ({
+export const lostAcknowledged = (offset: number): ReplicaFailure => ({
   kind: "incomplete",
   reason: `The log lacks records up to offset ${offset} that this replica had acknowledged: the data directory was restored from a snapshot, or the disk lost synced writes.`
 })

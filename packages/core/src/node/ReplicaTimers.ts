@@ -17,12 +17,12 @@ export class ReplicaTimers<D, S extends ReplicaShell<D>> {
   /** The replicas that have had an input since their deadline was last checked. */
   readonly #touched: Array<HostedReplica<D, S>> = []
 
-  readonly #broke: (hosted: HostedReplica<D, S>, defect: unknown) => void
+  readonly #onDefect: (hosted: HostedReplica<D, S>, defect: unknown) => void
 
-  constructor(options: ReplicaOptions, broke: (hosted: HostedReplica<D, S>, defect: unknown) => void) {
-    this.#broke = broke
-    const { lagTimeMaxMs, metadataWaitMs, handOverMs, retryMs, highWatermarkDelayMs } = options
-    this.#soonestMs = Math.min(lagTimeMaxMs, metadataWaitMs, handOverMs, retryMs, highWatermarkDelayMs)
+  constructor(options: ReplicaOptions, onDefect: (hosted: HostedReplica<D, S>, defect: unknown) => void) {
+    this.#onDefect = onDefect
+    const { lagTimeMaxMs, metadataWaitMs, transferMs, retryMs, highWatermarkDelayMs } = options
+    this.#soonestMs = Math.min(lagTimeMaxMs, metadataWaitMs, transferMs, retryMs, highWatermarkDelayMs)
   }
 
   touched(hosted: HostedReplica<D, S>): void {
@@ -32,24 +32,24 @@ export class ReplicaTimers<D, S extends ReplicaShell<D>> {
   }
 
   tick(nowMs: number): void {
-    this.#follow(nowMs)
+    this.#updateDeadlines(nowMs)
     for (let due = this.#deadlines.popExpired(nowMs); due !== undefined; due = this.#deadlines.popExpired(nowMs)) {
       due.deadline = undefined
       try {
         due.replica.tick(nowMs)
       } catch (defect) {
-        this.#broke(due, defect)
+        this.#onDefect(due, defect)
       }
       this.touched(due)
     }
   }
 
   next(nowMs: number): number {
-    this.#follow(nowMs)
+    this.#updateDeadlines(nowMs)
     return this.#deadlines.nextDeadline()
   }
 
-  #follow(nowMs: number): void {
+  #updateDeadlines(nowMs: number): void {
     const soonMs = nowMs + this.#soonestMs
     for (const hosted of this.#touched) {
       hosted.isTouched = false

@@ -3,7 +3,7 @@
  * replica's current state. Reports are derived from state every time, so a report that was lost or went to an old
  * controller is sent again.
  *
- * `Telling` chooses the replicas for each heartbeat: first those with changes, in bounded batches, then a few of the
+ * `ReportQueue` chooses the replicas for each heartbeat: first those with changes, in bounded batches, then a few of the
  * others. Reporting thousands of idle replicas every time would cost more than everything else.
  */
 import type { PartitionReport, Report } from "../controller/Messages.ts"
@@ -17,7 +17,7 @@ const sameMembers = (a: ReadonlyArray<number>, b: ReadonlyArray<number>): boolea
  * Returns whether the replica has promised an epoch above its own. Its partition may stall until a controller learns of
  * that (rule 12).
  */
-const isAhead = <D>({ replica }: HostedReplica<D>): boolean => replica.ahead > replica.epoch
+const isAhead = <D>({ replica }: HostedReplica<D>): boolean => replica.highestPromise > replica.epoch
 
 /** Returns whether a new controller needs this replica's reports immediately. */
 export const isUrgent = <D>(hosted: HostedReplica<D>): boolean => isAhead(hosted) || hosted.failure !== undefined
@@ -34,22 +34,22 @@ export const reportsOf = <D>(
   for (const { replica, reports: held, failure } of hosted) {
     // "Confirmed" implies "Serves".
     for (const one of held.values()) if (one.report._tag !== "Serves" || !replica.confirmed) reports.push(one)
-    const { topicId, partition, ahead: promised, epoch } = replica
+    const { topicId, partition, highestPromise: promised, epoch } = replica
     const image = metadata.topicById(topicId)?.partitions[partition]
     if (image === undefined) continue
-    const tell = (report: Report) =>
+    const add = (report: Report) =>
       reports.push({ topicId, partition, epoch: image.leaderEpoch, configVersion: image.configVersion, report })
     if (failure !== undefined) {
-      tell({ _tag: "Offline", reason: failure.kind, replica: replica.stopped ? "stopped" : "damaged" })
+      add({ _tag: "Offline", reason: failure.kind, replica: replica.stopped ? "stopped" : "damaged" })
     }
-    if (promised > image.leaderEpoch) tell({ _tag: "PromiseAhead", promised })
+    if (promised > image.leaderEpoch) add({ _tag: "PromiseAhead", promised })
     if (replica.role !== "leader" || epoch !== image.leaderEpoch) continue
     // This also reports a recovered node that never fell behind. Fenced nodes are ignored, because the controller would
     // not accept them.
-    const there = replica.isr.filter((node) => metadata.brokers.get(node)?.fenced !== true)
-    if (!sameMembers(there, image.isr)) tell({ _tag: "InSync", isr: replica.isr })
-    if (replica.confirmed) tell({ _tag: "Confirmed" })
-    for (const learner of replica.caughtUp) tell({ _tag: "CaughtUp", ...learner })
+    const unfenced = replica.isr.filter((node) => metadata.brokers.get(node)?.fenced !== true)
+    if (!sameMembers(unfenced, image.isr)) add({ _tag: "InSync", isr: replica.isr })
+    if (replica.confirmed) add({ _tag: "Confirmed" })
+    for (const learner of replica.caughtUp) add({ _tag: "CaughtUp", ...learner })
   }
   return reports
 }
@@ -58,11 +58,11 @@ export const reportsOf = <D>(
  * The maximum number of replicas per heartbeat. Each costs the controller about 10 µs, or four times that while the
  * code is cold, as in a failover.
  */
-const TOLD_MAX = 150
+const REPORTED_MAX = 150
 const REPEATED = 20
 
-export class Telling<H> {
-  readonly #untold = new Set<H>()
+export class ReportQueue<H> {
+  readonly #urgent = new Set<H>()
   readonly #routine = new Set<H>()
   readonly #all: () => Iterable<H>
   #repeating: Iterator<H> | undefined
@@ -73,11 +73,11 @@ export class Telling<H> {
 
   /** Whether a report should reach the controller before the next scheduled heartbeat. */
   get isUrgent(): boolean {
-    return this.#untold.size > 0
+    return this.#urgent.size > 0
   }
 
-  news(replica: H): void {
-    this.#untold.add(replica)
+  urgent(replica: H): void {
+    this.#urgent.add(replica)
   }
 
   /** Queues a report that is not urgent, for the next scheduled heartbeat. */
@@ -87,27 +87,27 @@ export class Telling<H> {
 
   forget(replica: H): void {
     this.#routine.delete(replica)
-    this.#untold.delete(replica)
+    this.#urgent.delete(replica)
   }
 
   /**
    * Queues all reports for a new controller. Most are spread over the scheduled heartbeats, because the controller has
    * a failover to handle first.
    */
-  everything(speaks: (replica: H) => boolean, isUrgent: (replica: H) => boolean = () => false): void {
+  queueAll(hasAnyReports: (replica: H) => boolean, isUrgent: (replica: H) => boolean = () => false): void {
     for (const replica of this.#all()) {
-      if (isUrgent(replica)) this.#untold.add(replica)
-      else if (speaks(replica)) this.#routine.add(replica)
+      if (isUrgent(replica)) this.#urgent.add(replica)
+      else if (hasAnyReports(replica)) this.#routine.add(replica)
     }
   }
 
   next(): ReadonlySet<H> {
-    const told = new Set<H>()
-    for (const waiting of [this.#untold, this.#routine]) {
+    const chosen = new Set<H>()
+    for (const waiting of [this.#urgent, this.#routine]) {
       for (const replica of waiting) {
-        if (told.size === TOLD_MAX) return told
+        if (chosen.size === REPORTED_MAX) return chosen
         this.forget(replica)
-        told.add(replica)
+        chosen.add(replica)
       }
     }
     for (let i = 0; i < REPEATED; i++) {
@@ -117,8 +117,8 @@ export class Telling<H> {
         this.#repeating = undefined
         break
       }
-      told.add(next.value)
+      chosen.add(next.value)
     }
-    return told
+    return chosen
   }
 }

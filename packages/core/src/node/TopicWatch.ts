@@ -17,7 +17,7 @@ export interface TopicWatchPorts {
   readonly leads: (topicId: string, partition: number) => boolean
 }
 
-type Question = Extract<ControllerMessage, { readonly _tag: "AskServing" }>
+type ServingRequest = Extract<ControllerMessage, { readonly _tag: "AskServing" }>
 
 interface Awaited {
   readonly id: number
@@ -28,18 +28,18 @@ interface Awaited {
   readonly asked: Map<number, number>
   readonly serving: Map<number, number>
   /** Whether a local replica has yet to start leading. */
-  isHeldUpHere: boolean
+  waitsForLocalReplica: boolean
   retryMs: number
 }
 
-interface Asked {
+interface PendingRequest {
   readonly from: number
-  readonly question: Question
+  readonly question: ServingRequest
   readonly expiresMs: number
 }
 
 /** The maximum number of pending requests from other nodes. Further requests are dropped, and their senders retry. */
-const ASKED_MAX = 4_096
+const PENDING_MAX = 4_096
 const RETRY_MS = 200
 
 export class TopicWatch {
@@ -47,7 +47,7 @@ export class TopicWatch {
   readonly #ports: TopicWatchPorts
   readonly #awaited = new Map<number, Awaited>()
   readonly #served = new WeakSet<TopicImage>()
-  #asked: Array<Asked> = []
+  #pending: Array<PendingRequest> = []
   #next: number
 
   /** `firstId` is the first request id of this process. */
@@ -69,26 +69,26 @@ export class TopicWatch {
       done,
       asked: new Map(),
       serving: new Map(),
-      isHeldUpHere: false,
+      waitsForLocalReplica: false,
       retryMs: nowMs + RETRY_MS
     }
     this.#awaited.set(awaited.id, awaited)
-    this.#look(awaited)
+    this.#check(awaited)
   }
 
-  #look(awaited: Awaited): void {
+  #check(awaited: Awaited): void {
     const { id, topicId, asked, serving } = awaited
     const image = this.#ports.image()
     const topic = image.topicById(topicId)
     if (topic === undefined || this.#served.has(topic)) return this.#end(awaited, true)
-    awaited.isHeldUpHere = !this.#leadsAll(topic)
-    let open = awaited.isHeldUpHere
+    awaited.waitsForLocalReplica = !this.#leadsAll(topic)
+    let open = awaited.waitsForLocalReplica
     for (const [node, epoch] of leadersOf(topic)) {
       if (node === this.#host.node || serving.get(node) === epoch) continue
       open = true
       if (asked.get(node) === epoch) continue
       asked.set(node, epoch)
-      this.#host.tell(node, { _tag: "AskServing", id, topicId, epoch, metadataOffset: image.offset })
+      this.#host.send(node, { _tag: "AskServing", id, topicId, epoch, metadataOffset: image.offset })
     }
     if (open) return
     this.#served.add(topic)
@@ -105,23 +105,23 @@ export class TopicWatch {
     )
   }
 
-  receive(from: number, message: Question | Extract<ControllerMessage, { readonly _tag: "Serving" }>): void {
+  receive(from: number, message: ServingRequest | Extract<ControllerMessage, { readonly _tag: "Serving" }>): void {
     if (message._tag === "Serving") {
       const awaited = this.#awaited.get(message.id)
       awaited?.serving.set(from, message.epoch)
-      if (awaited !== undefined) this.#look(awaited)
+      if (awaited !== undefined) this.#check(awaited)
       return
     }
-    if (this.#answer(from, message) || this.#asked.length >= ASKED_MAX) return
-    this.#asked.push({ from, question: message, expiresMs: this.#host.nowMs() + RETRY_MS })
+    if (this.#respond(from, message) || this.#pending.length >= PENDING_MAX) return
+    this.#pending.push({ from, question: message, expiresMs: this.#host.nowMs() + RETRY_MS })
   }
 
-  #answer(from: number, { id, topicId, epoch, metadataOffset }: Question): boolean {
+  #respond(from: number, { id, topicId, epoch, metadataOffset }: ServingRequest): boolean {
     const image = this.#ports.image()
     if (image.offset < metadataOffset) return false
     const topic = image.topicById(topicId)
     if (topic !== undefined && !this.#leadsAll(topic)) return false
-    this.#host.tell(from, { _tag: "Serving", id, epoch })
+    this.#host.send(from, { _tag: "Serving", id, epoch })
     return true
   }
 
@@ -129,26 +129,26 @@ export class TopicWatch {
   applied({ partitionsChanged, topicsDeleted }: MetadataDelta): void {
     if (this.#awaited.size === 0 || partitionsChanged.length + topicsDeleted.length === 0) return
     const changed = new Set([...topicsDeleted, ...partitionsChanged.map(({ topic }) => topic)].map((t) => t.topicId))
-    for (const awaited of [...this.#awaited.values()]) if (changed.has(awaited.topicId)) this.#look(awaited)
+    for (const awaited of [...this.#awaited.values()]) if (changed.has(awaited.topicId)) this.#check(awaited)
   }
 
   /** Rechecks pending requests after the image has advanced or a local replica may have started to lead. */
-  moved(): void {
-    if (this.#asked.length > 0) {
-      this.#asked = this.#asked.filter(({ from, question }) => !this.#answer(from, question))
+  recheck(): void {
+    if (this.#pending.length > 0) {
+      this.#pending = this.#pending.filter(({ from, question: request }) => !this.#respond(from, request))
     }
     if (this.#awaited.size === 0) return
-    for (const awaited of [...this.#awaited.values()]) if (awaited.isHeldUpHere) this.#look(awaited)
+    for (const awaited of [...this.#awaited.values()]) if (awaited.waitsForLocalReplica) this.#check(awaited)
   }
 
   tick(nowMs: number): void {
-    this.#asked = this.#asked.filter(({ expiresMs }) => expiresMs > nowMs)
+    this.#pending = this.#pending.filter(({ expiresMs }) => expiresMs > nowMs)
     for (const awaited of [...this.#awaited.values()]) {
       if (awaited.expiresMs <= nowMs) this.#end(awaited, false)
       else if (awaited.retryMs <= nowMs) {
         awaited.retryMs = nowMs + RETRY_MS
         awaited.asked.clear()
-        this.#look(awaited)
+        this.#check(awaited)
       }
     }
   }
@@ -156,7 +156,7 @@ export class TopicWatch {
   nextDeadline(): number {
     let next = Number.POSITIVE_INFINITY
     for (const { expiresMs, retryMs } of this.#awaited.values()) next = Math.min(next, expiresMs, retryMs)
-    for (const { expiresMs } of this.#asked) next = Math.min(next, expiresMs)
+    for (const { expiresMs } of this.#pending) next = Math.min(next, expiresMs)
     return next
   }
 }

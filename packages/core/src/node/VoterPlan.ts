@@ -7,8 +7,9 @@
  * will never return. No node is removed just for being unresponsive, and no voter is removed unless a majority of the
  * remaining voters is connected. A leader that has to leave transfers its leadership first.
  */
+
+import { desiredMembershipOf } from "../metadata/DesiredMembership.ts"
 import type { MetadataImage } from "../metadata/MetadataImage.ts"
-import { standingOf } from "../metadata/Standing.ts"
 import { type Configuration, type Member, sameMember } from "../raft/Entry.ts"
 import type { MembershipChange } from "../raft/Membership.ts"
 import { majority } from "../raft/Quorum.ts"
@@ -17,7 +18,7 @@ import { majority } from "../raft/Quorum.ts"
  * A node's desired role. `may vote`: a voter while there are few voters. `listens`: a learner. `out`: must be removed.
  * `stranger`: neither added nor removed.
  */
-export type VoterWish = "votes" | "may vote" | "listens" | "out" | "stranger"
+export type DesiredRole = "votes" | "may vote" | "listens" | "out" | "stranger"
 
 export type VoterChange = MembershipChange | { readonly _tag: "TransferLeadership"; readonly member: Member }
 
@@ -27,8 +28,8 @@ export type VoterChange = MembershipChange | { readonly _tag: "TransferLeadershi
 const VOTERS_WANTED = 5
 
 /** Returns a node's desired role. `isConfigured`: whether this node was started with that node's address. */
-export const voterWish = (image: MetadataImage, node: number, isConfigured: boolean): VoterWish => {
-  switch (standingOf(image, node)) {
+export const desiredRole = (image: MetadataImage, node: number, isConfigured: boolean): DesiredRole => {
+  switch (desiredMembershipOf(image, node)) {
     case "voter":
       return "votes"
     case "member":
@@ -53,25 +54,25 @@ export const voterWish = (image: MetadataImage, node: number, isConfigured: bool
 export const nextVoterChange = (
   configuration: Configuration,
   present: ReadonlyArray<Member>,
-  wishOf: (node: number) => VoterWish = () => "votes"
+  roleOf: (node: number) => DesiredRole = () => "votes"
 ): VoterChange | undefined => {
   const { voters, learners } = configuration
   for (const member of [...voters, ...learners]) {
-    const change = wishOf(member.node) === "out" ? removal(configuration, present, member) : undefined
+    const change = roleOf(member.node) === "out" ? removal(configuration, present, member) : undefined
     if (change !== undefined) return change
   }
   for (const member of present) {
-    const wish = wishOf(member.node)
-    if (wish === "stranger" || wish === "out") continue
+    const role = roleOf(member.node)
+    if (role === "stranger" || role === "out") continue
     if (voters.some((voter) => sameMember(voter, member))) {
-      const change = wish === "listens" ? removal(configuration, present, member) : undefined
+      const change = role === "listens" ? removal(configuration, present, member) : undefined
       if (change !== undefined) return change
       continue
     }
     const former = [...voters, ...learners].find((other) => other.node === member.node && !sameMember(other, member))
     if (former !== undefined) return { _tag: "RemoveMember", member: former }
     if (!learners.some((learner) => sameMember(learner, member))) return { _tag: "AddLearner", member }
-    if (wish === "votes" || (wish === "may vote" && voters.length < VOTERS_WANTED)) {
+    if (role === "votes" || (role === "may vote" && voters.length < VOTERS_WANTED)) {
       return { _tag: "PromoteLearner", member }
     }
   }
@@ -85,8 +86,8 @@ const removal = (
 ): VoterChange | undefined => {
   if (!voters.some((voter) => sameMember(voter, member))) return { _tag: "RemoveMember", member }
   const others = voters.filter((voter) => !sameMember(voter, member))
-  const there = present.filter((one) => others.some((voter) => sameMember(one, voter)))
-  if (others.length === 0 || there.length < majority(others.length)) return undefined
+  const connected = present.filter((one) => others.some((voter) => sameMember(one, voter)))
+  if (others.length === 0 || connected.length < majority(others.length)) return undefined
   if (!sameMember(member, present[0]!)) return { _tag: "RemoveMember", member }
-  return { _tag: "TransferLeadership", member: there[0]! }
+  return { _tag: "TransferLeadership", member: connected[0]! }
 }

@@ -69,7 +69,7 @@ const KINDS: ReadonlyArray<ConnectionKind> = ["calls", "replicas", "kafka", "tra
 /** The number of claim fields, both inside and outside the proof. In `Welcome`, `nextProof` follows them. */
 const CLAIM_FIELDS = 9
 const NONCE_BYTES_MIN = 16
-const SENTENCE_MAX = 500
+const MESSAGE_MAX = 500
 
 const packClaims = ({ version, node, directoryId, clusterId, holdsMetadata, nonce }: PeerClaims) => [
   version,
@@ -118,7 +118,7 @@ const malformed = (): never => {
 }
 const int = (value: unknown): number => (Number.isSafeInteger(value) ? (value as number) : malformed())
 const text = (value: unknown): string =>
-  typeof value === "string" && value.length <= SENTENCE_MAX ? value : malformed()
+  typeof value === "string" && value.length <= MESSAGE_MAX ? value : malformed()
 const bytes = (value: unknown): Uint8Array => (value instanceof Uint8Array ? Uint8Array.from(value) : malformed())
 const flag = (value: unknown): boolean => (typeof value === "boolean" ? value : malformed())
 
@@ -190,11 +190,11 @@ export const proofInput = (prover: "caller" | "called", caller: PeerClaims, call
  * Returns the reason to reject a peer, as a message for both nodes' logs, or undefined to accept it. Proofs are checked
  * separately.
  */
-export const misfit = (
+export const mismatchReason = (
   self: Omit<PeerClaims, "nonce">,
   peer: PeerClaims,
   /** The node id that the caller meant to reach, or undefined if this node is the caller. */
-  meant: number | undefined
+  intendedNode: number | undefined
 ): string | undefined => {
   if (peer.version !== self.version) {
     return (
@@ -202,10 +202,10 @@ export const misfit = (
       `${self.version}. Run compatible releases on all nodes.`
     )
   }
-  if (meant !== undefined && meant !== self.node) {
+  if (intendedNode !== undefined && intendedNode !== self.node) {
     return (
-      `Node ${peer.node} tried to reach node ${meant} but reached node ${self.node}. Correct the address in its ` +
-      `--peer ${meant}@host:port.`
+      `Node ${peer.node} tried to reach node ${intendedNode} but reached node ${self.node}. Correct the address in its ` +
+      `--peer ${intendedNode}@host:port.`
     )
   }
   if (peer.node === self.node) {

@@ -6,13 +6,13 @@
  * Responses are separate messages that identify their request, so that the simulator and the server can share the code
  * that sends and handles them (`core/node`).
  */
-import type { HeartbeatAnswer, NodeHeartbeat, PromiseAnswer, PromiseRequest } from "../controller/Messages.ts"
+import type { HeartbeatResponse, NodeHeartbeat, PromiseRequest, PromiseResponse } from "../controller/Messages.ts"
 import type { Command } from "../metadata/Command.ts"
 import type { CommandResult } from "../metadata/MetadataImage.ts"
 import type { ErrorCode } from "../model/ErrorCode.ts"
 import type { Member } from "../raft/Entry.ts"
 import type { Message } from "../raft/Message.ts"
-import type { ReplicaMessage } from "../replication/Frame.ts"
+import type { ReplicaMessage } from "../replication/AppendRequest.ts"
 
 /** The address at which a node listens for peers. */
 export interface PeerAddress {
@@ -38,7 +38,7 @@ export type ForwardMessage =
  * An admin request to the cluster. A successful response means that the work has started, not that it has finished: the
  * request is in the metadata, and any controller will continue it.
  */
-export type OperatorOrder =
+export type AdminRequest =
   | {
       readonly _tag: "Reassign"
       readonly topicId: string
@@ -58,7 +58,7 @@ export type ControllerMessage =
   | { readonly _tag: "Heartbeat"; readonly heartbeat: NodeHeartbeat }
   | {
       readonly _tag: "HeartbeatAnswer"
-      readonly answer: HeartbeatAnswer
+      readonly answer: HeartbeatResponse
       /** The requesting process's incarnation and send time, echoed from the heartbeat. */
       readonly incarnation: number
       readonly askedMs?: number
@@ -71,7 +71,7 @@ export type ControllerMessage =
       readonly knowsDisks?: boolean
     }
   | { readonly _tag: "Promise"; readonly request: PromiseRequest }
-  | { readonly _tag: "Promised"; readonly answers: ReadonlyArray<PromiseAnswer> }
+  | { readonly _tag: "Promised"; readonly answers: ReadonlyArray<PromiseResponse> }
   | {
       readonly _tag: "HandOver"
       readonly topicId: string
@@ -102,11 +102,11 @@ export type ControllerMessage =
       readonly peers: ReadonlyArray<PeerAddress>
       readonly verdict: "gone" | "unknown" | null
     }
-  | { readonly _tag: "Order"; readonly id: number; readonly order: OperatorOrder }
+  | { readonly _tag: "Order"; readonly id: number; readonly order: AdminRequest }
   | { readonly _tag: "OrderAnswer"; readonly id: number; readonly errorCode: ErrorCode }
 
 /** A producer's transaction, and the affected partitions on one node. */
-interface OfTransaction {
+interface TransactionScope {
   readonly producerId: number
   readonly producerEpoch: number
   readonly topics: ReadonlyArray<{ readonly name: string; readonly partitions: ReadonlyArray<number> }>
@@ -116,10 +116,10 @@ interface OfTransaction {
  * `Join` and `Verify` ask the coordinator to add the partitions to the transaction, or to confirm that they are in it.
  * `End` tells a partition leader to write the transaction's markers.
  */
-export type TransactionQuestion =
-  | (OfTransaction & { readonly _tag: "Join"; readonly transactionalId: string })
-  | (OfTransaction & { readonly _tag: "Verify"; readonly transactionalId: string })
-  | (OfTransaction & {
+export type TransactionRequest =
+  | (TransactionScope & { readonly _tag: "Join"; readonly transactionalId: string })
+  | (TransactionScope & { readonly _tag: "Verify"; readonly transactionalId: string })
+  | (TransactionScope & {
       readonly _tag: "End"
       readonly committed: boolean
       readonly coordinatorEpoch: number
@@ -129,7 +129,7 @@ export type TransactionQuestion =
 
 /** A transaction request or its response, which has one error code per partition, in request order. */
 export type TransactionMessage =
-  | { readonly _tag: "TransactionQuestion"; readonly id: number; readonly question: TransactionQuestion }
+  | { readonly _tag: "TransactionQuestion"; readonly id: number; readonly question: TransactionRequest }
   | { readonly _tag: "TransactionCodes"; readonly id: number; readonly errorCodes: ReadonlyArray<ErrorCode> }
 
 export type ControlMessage = ControllerMessage | ForwardMessage | TransactionMessage

@@ -7,11 +7,11 @@
 
 import * as Schema from "effect/Schema"
 import * as SchemaTransformation from "effect/SchemaTransformation"
-import type { HeartbeatAnswer, PartitionReport, PromiseAnswer } from "../controller/Messages.ts"
+import type { HeartbeatResponse, PartitionReport, PromiseResponse } from "../controller/Messages.ts"
 import type { Command } from "../metadata/Command.ts"
 import { decodeCommand, encodeCommand } from "../metadata/CommandCodec.ts"
 import type { CommandResult } from "../metadata/MetadataImage.ts"
-import { DISK_PROBLEMS } from "../metadata/SickNodes.ts"
+import { DISK_PROBLEMS } from "../metadata/UnhealthyNodes.ts"
 import { ErrorCode } from "../model/ErrorCode.ts"
 import type { Entry } from "../raft/Entry.ts"
 import type { Message } from "../raft/Message.ts"
@@ -90,7 +90,7 @@ const Heartbeat = Struct({
   partitions: List(ReportOfPartition)
 })
 
-const AnswerToHeartbeat = Union([
+const HeartbeatResponseSchema = Union([
   Struct({ _tag: Schema.tag("Accepted"), fenced: Flag, mayStop: Flag }),
   Struct({
     _tag: Schema.tag("Refused"),
@@ -98,7 +98,7 @@ const AnswerToHeartbeat = Union([
   })
 ])
 
-const AnswerToPromise = Struct({
+const PromiseResponseSchema = Struct({
   topicId: Text,
   partition: Int,
   epoch: Int,
@@ -111,7 +111,7 @@ const AnswerToPromise = Struct({
   ])
 })
 
-const PromiseQuestion = Struct({
+const PromiseRequestSchema = Struct({
   nodeId: Int,
   metadataOffset: Int,
   partitions: List(Struct({ topicId: Text, partition: Int, epoch: Int }))
@@ -140,7 +140,7 @@ const Result = Union([
 ])
 
 const ofPartition = { topicId: Text, partition: Int }
-const Order = Union([
+const AdminRequestSchema = Union([
   Struct({ _tag: Schema.tag("Reassign"), ...ofPartition, target: List(Int) }),
   Struct({ _tag: Schema.tag("CancelReassignment"), ...ofPartition }),
   Struct({ _tag: Schema.tag("ElectPreferred"), ...ofPartition }),
@@ -156,7 +156,7 @@ const ofTransaction = {
   producerEpoch: Int,
   topics: List(Struct({ name: Text, partitions: List(Int) }))
 }
-const Question = Union([
+const TransactionRequestSchema = Union([
   Struct({ _tag: Schema.tag("Join"), transactionalId: Text, ...ofTransaction }),
   Struct({ _tag: Schema.tag("Verify"), transactionalId: Text, ...ofTransaction }),
   Struct({
@@ -173,14 +173,14 @@ export const ControlMessageSchema = Union([
   Struct({ _tag: Schema.tag("Heartbeat"), heartbeat: Heartbeat }),
   Struct({
     _tag: Schema.tag("HeartbeatAnswer"),
-    answer: AnswerToHeartbeat,
+    answer: HeartbeatResponseSchema,
     incarnation: Int,
     askedMs: Schema.optionalKey(Schema.Finite),
     metadataOffset: Schema.optionalKey(Int),
     knowsDisks: Schema.optionalKey(Flag)
   }),
-  Struct({ _tag: Schema.tag("Promise"), request: PromiseQuestion }),
-  Struct({ _tag: Schema.tag("Promised"), answers: List(AnswerToPromise) }),
+  Struct({ _tag: Schema.tag("Promise"), request: PromiseRequestSchema }),
+  Struct({ _tag: Schema.tag("Promised"), answers: List(PromiseResponseSchema) }),
   Struct({ _tag: Schema.tag("HandOver"), topicId: Text, partition: Int, epoch: Int, target: Int }),
   Struct({ _tag: Schema.tag("AskServing"), id: Int, topicId: Text, epoch: Int, metadataOffset: Int }),
   Struct({ _tag: Schema.tag("Serving"), id: Int, epoch: Int }),
@@ -190,9 +190,9 @@ export const ControlMessageSchema = Union([
     peers: List(Address),
     verdict: NullOr(Schema.Literals(["gone", "unknown"]))
   }),
-  Struct({ _tag: Schema.tag("Order"), id: Int, order: Order }),
+  Struct({ _tag: Schema.tag("Order"), id: Int, order: AdminRequestSchema }),
   Struct({ _tag: Schema.tag("OrderAnswer"), id: Int, errorCode: KafkaError }),
-  Struct({ _tag: Schema.tag("TransactionQuestion"), id: Int, question: Question }),
+  Struct({ _tag: Schema.tag("TransactionQuestion"), id: Int, question: TransactionRequestSchema }),
   Struct({ _tag: Schema.tag("TransactionCodes"), id: Int, errorCodes: List(KafkaError) }),
   Struct({ _tag: Schema.tag("ForwardWrite"), id: Int, command: MetadataCommand }),
   Struct({ _tag: Schema.tag("ForwardAnswer"), id: Int, errorCode: KafkaError, result: NullOr(Result), endOffset: Int })
@@ -204,8 +204,8 @@ const held: ReadonlyArray<true> = [
   true satisfies Same<Message, typeof RaftMessage.Type>,
   true satisfies Same<Entry, typeof LogEntry.Type>,
   true satisfies Same<PartitionReport, typeof ReportOfPartition.Type>,
-  true satisfies Same<HeartbeatAnswer, typeof AnswerToHeartbeat.Type>,
-  true satisfies Same<PromiseAnswer, typeof AnswerToPromise.Type>,
+  true satisfies Same<HeartbeatResponse, typeof HeartbeatResponseSchema.Type>,
+  true satisfies Same<PromiseResponse, typeof PromiseResponseSchema.Type>,
   true satisfies Same<CommandResult, typeof Result.Type>,
   true satisfies Same<ControlMessage, typeof ControlMessageSchema.Type>
 ]

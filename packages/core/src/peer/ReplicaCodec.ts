@@ -12,17 +12,17 @@ import { unreachable } from "../base/Assert.ts"
 import { ProtocolError } from "../protocol/ProtocolError.ts"
 import { Reader } from "../protocol/Reader.ts"
 import type { Writer } from "../protocol/Writer.ts"
-import type { Batch, Frame, Marker, ReplicaId, ReplicaMessage } from "../replication/Frame.ts"
-import type { Point } from "../replication/Point.ts"
+import type { AppendRequest, Batch, EpochStartRecord, ReplicaId, ReplicaMessage } from "../replication/AppendRequest.ts"
+import type { OffsetAndEpoch } from "../replication/OffsetAndEpoch.ts"
 
 const TAGS = ["Frame", "Acknowledgement", "Mismatch", "Refusal", "NotYet"] as const
 
 /**
- * A value of the `Frame.bulk` byte. Older nodes read it as true, which has no effect on a request without epoch starts
+ * A value of the `AppendRequest.bulk` byte. Older nodes read it as true, which has no effect on a request without epoch starts
  * or batches.
  */
 const ACKNOWLEDGED = 2
-/** The position of the `Frame.bulk` byte, relative to the session field. */
+/** The position of the `AppendRequest.bulk` byte, relative to the session field. */
 const BULK_AT = 60
 
 const BATCH_HEADER_BYTES = 24
@@ -36,12 +36,12 @@ const writeId = (out: Writer, id: ReplicaId): void => {
 
 const readId = (input: Reader): ReplicaId => ({ node: input.int32(), directoryId: input.string() })
 
-const writePoint = (out: Writer, point: Point): void => {
+const writePosition = (out: Writer, point: OffsetAndEpoch): void => {
   out.int32(point.epoch)
   out.int64(point.offset)
 }
 
-const readPoint = (input: Reader): Point => ({ epoch: input.int32(), offset: input.int64() })
+const readPosition = (input: Reader): OffsetAndEpoch => ({ epoch: input.int32(), offset: input.int64() })
 
 /** Writes the sender and receiver of all following messages. Call this before the first message. */
 export const encodeReplicaEnds = (out: Writer, { from, to }: Pick<ReplicaMessage<Uint8Array>, "from" | "to">): void => {
@@ -60,16 +60,16 @@ export const encodeReplicaMessage = (out: Writer, message: ReplicaMessage<Uint8A
   out.int32(message.epoch)
   switch (message._tag) {
     case "Frame":
-      return writeFrame(out, message)
+      return writeAppendRequest(out, message)
     case "Acknowledgement":
       out.int32(message.session)
-      writePoint(out, message.verified)
+      writePosition(out, message.verified)
       out.int64(message.highWatermark)
       return out.int64(message.logStartOffset)
     case "Mismatch":
       out.int32(message.session)
-      writePoint(out, message.previous)
-      return writePoint(out, message.hint)
+      writePosition(out, message.previous)
+      return writePosition(out, message.hint)
     case "Refusal":
       return out.int32(message.promised)
     case "NotYet":
@@ -79,31 +79,31 @@ export const encodeReplicaMessage = (out: Writer, message: ReplicaMessage<Uint8A
   }
 }
 
-const writeFrame = (out: Writer, frame: Frame<Uint8Array>): void => {
-  out.int32(frame.session)
-  writePoint(out, frame.previous)
-  writePoint(out, frame.end)
-  out.int64(frame.logStartOffset)
-  out.int32(frame.logStartEpoch)
-  out.int64(frame.highWatermark)
-  out.int64(frame.heldByAll)
-  out.int32(frame.uncleanEpoch)
-  out.int8(frame.acknowledged ? ACKNOWLEDGED : Number(frame.bulk))
-  out.nullableByteString(frame.startState ?? null)
-  out.arrayLength(frame.markers.length)
-  for (const marker of frame.markers) {
-    writePoint(out, marker)
+const writeAppendRequest = (out: Writer, request: AppendRequest<Uint8Array>): void => {
+  out.int32(request.session)
+  writePosition(out, request.previous)
+  writePosition(out, request.end)
+  out.int64(request.logStartOffset)
+  out.int32(request.logStartEpoch)
+  out.int64(request.highWatermark)
+  out.int64(request.heldByAll)
+  out.int32(request.uncleanEpoch)
+  out.int8(request.acknowledged ? ACKNOWLEDGED : Number(request.bulk))
+  out.nullableByteString(request.startState ?? null)
+  out.arrayLength(request.markers.length)
+  for (const marker of request.markers) {
+    writePosition(out, marker)
     out.bool(marker.unclean)
   }
-  out.arrayLength(frame.batches.length)
-  for (const { epoch, baseOffset, endOffset, data } of frame.batches) {
+  out.arrayLength(request.batches.length)
+  for (const { epoch, baseOffset, endOffset, data } of request.batches) {
     out.int32(epoch)
     out.int64(baseOffset)
     out.int64(endOffset)
     out.int32(data.length)
   }
   // The batches follow all headers, so that the receiver gets them contiguously, as they will be in its log.
-  for (const { data } of frame.batches) {
+  for (const { data } of request.batches) {
     if (data.length <= COPIED_BYTES_MAX) out.copy(data)
     else out.slice(data)
   }
@@ -124,21 +124,21 @@ export const decodeReplicaMessages = (
   bytes: Uint8Array,
   start: number,
   end: number,
-  take: (message: ReplicaMessage<Uint8Array>) => void
+  onMessage: (message: ReplicaMessage<Uint8Array>) => void
 ): void => {
   const input = new Reader(bytes, start, end)
   const from = readId(input)
   const to = readId(input)
-  while (input.remaining > 0) take(readMessage(input, from, to))
+  while (input.remaining > 0) onMessage(readMessage(input, from, to))
 }
 
 /** Copies batches, for a caller that keeps them after the decode callback returns. */
 export const ownedBatches = (batches: ReadonlyArray<Batch<Uint8Array>>): ReadonlyArray<Batch<Uint8Array>> =>
   batches.map((batch) => ({ ...batch, data: new Uint8Array(batch.data) }))
 
-export const ownedFrame = (frame: Frame<Uint8Array>): Frame<Uint8Array> => ({
-  ...frame,
-  batches: ownedBatches(frame.batches)
+export const ownedAppendRequest = (request: AppendRequest<Uint8Array>): AppendRequest<Uint8Array> => ({
+  ...request,
+  batches: ownedBatches(request.batches)
 })
 
 /**
@@ -152,7 +152,7 @@ const readMessage = (input: Reader, from: ReplicaId, to: ReplicaId): ReplicaMess
   const epoch = input.int32()
   switch (tag) {
     case "Frame":
-      return readFrame(input, topicId, partition, from, to, epoch)
+      return readAppendRequest(input, topicId, partition, from, to, epoch)
     case "Acknowledgement":
       return {
         _tag: tag,
@@ -162,14 +162,14 @@ const readMessage = (input: Reader, from: ReplicaId, to: ReplicaId): ReplicaMess
         to,
         epoch,
         session: input.int32(),
-        verified: readPoint(input),
+        verified: readPosition(input),
         highWatermark: input.int64(),
         logStartOffset: input.int64()
       }
     case "Mismatch": {
       const session = input.int32()
-      const previous = readPoint(input)
-      return { _tag: tag, topicId, partition, from, to, epoch, session, previous, hint: readPoint(input) }
+      const previous = readPosition(input)
+      return { _tag: tag, topicId, partition, from, to, epoch, session, previous, hint: readPosition(input) }
     }
     case "Refusal":
       return { _tag: tag, topicId, partition, from, to, epoch, promised: input.int32() }
@@ -180,18 +180,18 @@ const readMessage = (input: Reader, from: ReplicaId, to: ReplicaId): ReplicaMess
   }
 }
 
-const readFrame = (
+const readAppendRequest = (
   input: Reader,
   topicId: string,
   partition: number,
   from: ReplicaId,
   to: ReplicaId,
   epoch: number
-): Frame<Uint8Array> => {
-  const markers: Array<Marker> = []
+): AppendRequest<Uint8Array> => {
+  const markers: Array<EpochStartRecord> = []
   const batches: Array<Batch<Uint8Array>> = []
   const kind = input.bytes[input.pos + BULK_AT]
-  const frame: Frame<Uint8Array> = {
+  const request: AppendRequest<Uint8Array> = {
     _tag: "Frame",
     topicId,
     partition,
@@ -199,8 +199,8 @@ const readFrame = (
     to,
     epoch,
     session: input.int32(),
-    previous: readPoint(input),
-    end: readPoint(input),
+    previous: readPosition(input),
+    end: readPosition(input),
     logStartOffset: input.int64(),
     logStartEpoch: input.int32(),
     highWatermark: input.int64(),
@@ -216,15 +216,15 @@ const readFrame = (
   }
   const count = input.arrayLength(BATCH_HEADER_BYTES)
   const headers = new Reader(input.bytes, input.pos, input.end)
-  input.take(count * BATCH_HEADER_BYTES)
+  input.advance(count * BATCH_HEADER_BYTES)
   for (let i = 0; i < count; i++) {
     const batchEpoch = headers.int32()
     const baseOffset = headers.int64()
     const endOffset = headers.int64()
     const length = headers.int32()
     if (length < 0) throw new ProtocolError("a batch has a negative length")
-    const at = input.take(length)
+    const at = input.advance(length)
     batches.push({ epoch: batchEpoch, baseOffset, endOffset, data: input.bytes.subarray(at, at + length) })
   }
-  return kind === ACKNOWLEDGED ? { ...frame, acknowledged: true } : frame
+  return kind === ACKNOWLEDGED ? { ...request, acknowledged: true } : request
 }

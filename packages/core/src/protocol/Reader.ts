@@ -98,35 +98,35 @@ export class Reader {
   }
 
   /** Advances by `length` bytes and returns their start position. */
-  take(length: number): number {
+  advance(length: number): number {
     const pos = this.pos
-    if (length > this.end - pos) this.short(length)
+    if (length > this.end - pos) this.failTruncated(length)
     this.pos = pos + length
     return pos
   }
 
   bool(): boolean {
-    return this.bytes[this.take(1)] !== 0
+    return this.bytes[this.advance(1)] !== 0
   }
 
   int8(): number {
-    return (this.bytes[this.take(1)]! << 24) >> 24
+    return (this.bytes[this.advance(1)]! << 24) >> 24
   }
 
   int16(): number {
-    const p = this.take(2)
+    const p = this.advance(2)
     const b = this.bytes
     return (((b[p]! << 8) | b[p + 1]!) << 16) >> 16
   }
 
   uint16(): number {
-    const p = this.take(2)
+    const p = this.advance(2)
     const b = this.bytes
     return (b[p]! << 8) | b[p + 1]!
   }
 
   int32(): number {
-    const p = this.take(4)
+    const p = this.advance(4)
     const b = this.bytes
     return (b[p]! << 24) | (b[p + 1]! << 16) | (b[p + 2]! << 8) | b[p + 3]!
   }
@@ -150,13 +150,13 @@ export class Reader {
   }
 
   float64(): number {
-    const p = this.take(8)
+    const p = this.advance(8)
     return new DataView(this.bytes.buffer, this.bytes.byteOffset + p, 8).getFloat64(0)
   }
 
   /** Reads a UUID and returns it in Kafka's text form: 22 characters of base64url. */
   uuid(): string {
-    const p = this.take(16)
+    const p = this.advance(16)
     const bytes = this.bytes
     const a = (bytes[p]! << 24) | (bytes[p + 1]! << 16) | (bytes[p + 2]! << 8) | bytes[p + 3]!
     const b = (bytes[p + 4]! << 24) | (bytes[p + 5]! << 16) | (bytes[p + 6]! << 8) | bytes[p + 7]!
@@ -178,25 +178,25 @@ export class Reader {
   }
 
   unsignedVarint(): number {
-    const first = this.bytes[this.take(1)]!
+    const first = this.bytes[this.advance(1)]!
     return first < 0x80 ? first : this.unsignedVarintRest(first)
   }
 
   string(): string {
     const length = this.int16()
-    if (length < 0) this.missing("string")
+    if (length < 0) this.failNull("string")
     return this.text(length)
   }
 
   nullableString(): string | null {
     const length = this.int16()
     if (length >= 0) return this.text(length)
-    return length === -1 ? null : this.badLength("string", length)
+    return length === -1 ? null : this.failBadLength("string", length)
   }
 
   compactString(): string {
     const length = this.unsignedVarint() - 1
-    if (length < 0) this.missing("string")
+    if (length < 0) this.failNull("string")
     return this.text(length)
   }
 
@@ -207,19 +207,19 @@ export class Reader {
 
   byteString(): Uint8Array {
     const length = this.int32()
-    if (length < 0) this.missing("bytes")
+    if (length < 0) this.failNull("bytes")
     return this.slice(length)
   }
 
   nullableByteString(): Uint8Array | null {
     const length = this.int32()
     if (length >= 0) return this.slice(length)
-    return length === -1 ? null : this.badLength("bytes", length)
+    return length === -1 ? null : this.failBadLength("bytes", length)
   }
 
   compactByteString(): Uint8Array {
     const length = this.unsignedVarint() - 1
-    if (length < 0) this.missing("bytes")
+    if (length < 0) this.failNull("bytes")
     return this.slice(length)
   }
 
@@ -231,13 +231,13 @@ export class Reader {
   /** Reads the length of an array whose elements are at least `elementBytes` long. Returns -1 for null. */
   nullableArrayLength(elementBytes: number): number {
     const length = this.int32()
-    if (length < -1) this.badLength("array", length)
+    if (length < -1) this.failBadLength("array", length)
     return this.boundedCount(length, elementBytes)
   }
 
   arrayLength(elementBytes: number): number {
     const length = this.int32()
-    if (length < 0) this.missing("array")
+    if (length < 0) this.failNull("array")
     return this.boundedCount(length, elementBytes)
   }
 
@@ -247,7 +247,7 @@ export class Reader {
 
   compactArrayLength(elementBytes: number): number {
     const length = this.unsignedVarint() - 1
-    if (length < 0) this.missing("array")
+    if (length < 0) this.failNull("array")
     return this.boundedCount(length, elementBytes)
   }
 
@@ -264,7 +264,7 @@ export class Reader {
   /** Reads the size of a tagged field and returns its end position. */
   tagEnd(): number {
     const size = this.unsignedVarint()
-    if (size > this.end - this.pos) this.short(size)
+    if (size > this.end - this.pos) this.failTruncated(size)
     return this.pos + size
   }
 
@@ -283,20 +283,20 @@ export class Reader {
   }
 
   private text(length: number): string {
-    const start = this.take(length)
+    const start = this.advance(length)
     return length <= SHORT_TEXT_MAX
       ? shortText(this.bytes, start, start + length)
       : utf8Text(this.bytes, start, start + length)
   }
 
   private slice(length: number): Uint8Array {
-    const start = this.take(length)
+    const start = this.advance(length)
     return this.bytes.subarray(start, start + length)
   }
 
   private boundedCount(count: number, elementBytes: number): number {
     if (count <= 0) return count
-    if (count * elementBytes > this.end - this.pos) this.short(count * elementBytes)
+    if (count * elementBytes > this.end - this.pos) this.failTruncated(count * elementBytes)
     this.elementsLeft -= count
     if (this.elementsLeft < 0) throw new ProtocolError(`a message can have at most ${this.elementsMax} array elements`)
     return count
@@ -305,27 +305,27 @@ export class Reader {
   private unsignedVarintRest(first: number): number {
     let value = first & 0x7f
     for (let shift = 7; shift < 28; shift += 7) {
-      const byte = this.bytes[this.take(1)]!
+      const byte = this.bytes[this.advance(1)]!
       value |= (byte & 0x7f) << shift
       if (byte < 0x80) return value
     }
-    const last = this.bytes[this.take(1)]!
+    const last = this.bytes[this.advance(1)]!
     if (last > 0x0f) throw new ProtocolError("an unsigned varint is longer than 32 bits")
     // The fifth byte reaches the sign bit.
     return (value | (last << 28)) >>> 0
   }
 
-  private short(wanted: number): never {
+  private failTruncated(wanted: number): never {
     throw new ProtocolError(
       `expected ${wanted} bytes at position ${this.pos}, but the message has only ${this.end - this.pos} left`
     )
   }
 
-  private missing(what: string): never {
+  private failNull(what: string): never {
     throw new ProtocolError(`expected a non-null ${what} at position ${this.pos}`)
   }
 
-  private badLength(what: string, length: number): never {
+  private failBadLength(what: string, length: number): never {
     throw new ProtocolError(`${what} length ${length} at position ${this.pos} is negative`)
   }
 }

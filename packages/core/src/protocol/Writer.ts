@@ -48,10 +48,10 @@ export class Writer {
   private bytes: Uint8Array
   private start = 0
   private pos = 0
-  private foreign: Array<Uint8Array> = []
-  /** The position of each external slice, relative to `start`. Invariant: ascending, and parallel to `foreign`. */
-  private cuts: Array<number> = []
-  private foreignBytes = 0
+  private external: Array<Uint8Array> = []
+  /** The position of each external slice, relative to `start`. Invariant: ascending, and parallel to `external`. */
+  private splitPoints: Array<number> = []
+  private externalBytes = 0
 
   constructor(chunkBytes = CHUNK_BYTES) {
     this.bytes = new Uint8Array(chunkBytes)
@@ -59,30 +59,30 @@ export class Writer {
 
   /** The size of the current message in bytes, including external slices. */
   get length(): number {
-    return this.pos - this.start + this.foreignBytes
+    return this.pos - this.start + this.externalBytes
   }
 
   /** Discards the unfinished message. */
   reset(): this {
     this.pos = this.start
-    if (this.foreign.length === 0) return this
-    this.foreign = []
-    this.cuts = []
-    this.foreignBytes = 0
+    if (this.external.length === 0) return this
+    this.external = []
+    this.splitPoints = []
+    this.externalBytes = 0
     return this
   }
 
   /** Returns the message as a list of parts, and prepares the writer for the next message. */
   finish(): Array<Uint8Array> {
-    const { bytes, start, cuts, foreign } = this
-    const parts: Array<Uint8Array> = foreign.length === 0 ? [bytes.subarray(start, this.pos)] : []
-    if (foreign.length > 0) {
+    const { bytes, start, splitPoints, external } = this
+    const parts: Array<Uint8Array> = external.length === 0 ? [bytes.subarray(start, this.pos)] : []
+    if (external.length > 0) {
       let from = start
-      for (let i = 0; i < foreign.length; i++) {
-        const cut = start + cuts[i]!
-        if (cut > from) parts.push(bytes.subarray(from, cut))
-        parts.push(foreign[i]!)
-        from = cut
+      for (let i = 0; i < external.length; i++) {
+        const splitPoint = start + splitPoints[i]!
+        if (splitPoint > from) parts.push(bytes.subarray(from, splitPoint))
+        parts.push(external[i]!)
+        from = splitPoint
       }
       if (this.pos > from) parts.push(bytes.subarray(from, this.pos))
     }
@@ -110,43 +110,43 @@ export class Writer {
   }
 
   bool(value: boolean): void {
-    const p = this.room(1)
+    const p = this.reserve(1)
     this.bytes[p] = value ? 1 : 0
   }
 
   int8(value: number): void {
     assert((value << 24) >> 24 === value, "an int8 field must hold an 8-bit integer")
-    const p = this.room(1)
+    const p = this.reserve(1)
     this.bytes[p] = value
   }
 
   int16(value: number): void {
     assert((value << 16) >> 16 === value, "an int16 field must hold a 16-bit integer")
-    const p = this.room(2)
+    const p = this.reserve(2)
     this.bytes[p] = value >> 8
     this.bytes[p + 1] = value
   }
 
   uint16(value: number): void {
     assert((value & 0xffff) === value, "a uint16 field must hold an unsigned 16-bit integer")
-    const p = this.room(2)
+    const p = this.reserve(2)
     this.bytes[p] = value >> 8
     this.bytes[p + 1] = value
   }
 
   int32(value: number): void {
     assert((value | 0) === value, "an int32 field must hold a 32-bit integer")
-    this.putInt32(this.room(4), value)
+    this.putInt32(this.reserve(4), value)
   }
 
   uint32(value: number): void {
     assert(value >>> 0 === value, "a uint32 field must hold an unsigned 32-bit integer")
-    this.putInt32(this.room(4), value)
+    this.putInt32(this.reserve(4), value)
   }
 
   /** Writes an int64. Also accepts a bigint, although it is typed as a number: see `Reader.int64`. */
   int64(value: number): void {
-    const p = this.room(8)
+    const p = this.reserve(8)
     if (typeof value === "number") {
       assert(Number.isSafeInteger(value), "an int64 given as a number must be a safe integer; use a bigint beyond 2^53")
       const high = Math.floor(value / 4294967296)
@@ -161,12 +161,12 @@ export class Writer {
   }
 
   float64(value: number): void {
-    const p = this.room(8)
+    const p = this.reserve(8)
     new DataView(this.bytes.buffer, this.bytes.byteOffset + p, 8).setFloat64(0, value)
   }
 
   uuid(value: string): void {
-    const p = this.room(16)
+    const p = this.reserve(16)
     const slot = (Math.imul(value.charCodeAt(3), 31) + Math.imul(value.charCodeAt(12), 7) + value.charCodeAt(19)) & 255
     const at = slot * 16
     if (uuidSlots[slot] !== value) {
@@ -178,13 +178,13 @@ export class Writer {
   }
 
   unsignedVarint(value: number): void {
-    const p = this.room(5)
+    const p = this.reserve(5)
     this.pos = this.putUnsignedVarint(p, value)
   }
 
   string(value: string): void {
     if (value.length <= SHORT_TEXT_MAX) {
-      const p = this.room(2 + value.length)
+      const p = this.reserve(2 + value.length)
       if (this.putAscii(value, p + 2)) {
         this.bytes[p] = 0
         this.bytes[p + 1] = value.length
@@ -205,7 +205,7 @@ export class Writer {
 
   compactString(value: string): void {
     if (value.length <= SHORT_TEXT_MAX) {
-      const p = this.room(1 + value.length)
+      const p = this.reserve(1 + value.length)
       if (this.putAscii(value, p + 1)) {
         this.bytes[p] = value.length + 1
         return
@@ -284,7 +284,7 @@ export class Writer {
   /** Starts a tagged field whose size is not yet known. Pass the result to `closeTag`. */
   openTag(tag: number): number {
     this.unsignedVarint(tag)
-    return this.room(1) - this.start
+    return this.reserve(1) - this.start
   }
 
   /**
@@ -295,10 +295,13 @@ export class Writer {
     const at = this.start + mark
     const size = this.pos - at - 1
     const prefix = unsignedVarintLength(size)
-    assert(this.cuts.length === 0 || this.cuts[this.cuts.length - 1]! <= mark, "a tagged field cannot hold records")
+    assert(
+      this.splitPoints.length === 0 || this.splitPoints[this.splitPoints.length - 1]! <= mark,
+      "a tagged field cannot hold records"
+    )
     if (prefix > 1) {
-      this.room(prefix - 1)
-      // `room` may have moved the message to a larger chunk, so recompute positions from `start`.
+      this.reserve(prefix - 1)
+      // `reserve` may have moved the message to a larger chunk, so recompute positions from `start`.
       this.bytes.copyWithin(this.start + mark + prefix, this.start + mark + 1, this.start + mark + 1 + size)
     }
     this.putUnsignedVarint(this.start + mark, size)
@@ -306,7 +309,7 @@ export class Writer {
 
   /** Overwrites the int32 at offset `at` in the message. It must come before any external slice. */
   patchInt32(at: number, value: number): void {
-    assert(this.cuts.length === 0 || at + 4 <= this.cuts[0]!, "only the head of a message can be patched")
+    assert(this.splitPoints.length === 0 || at + 4 <= this.splitPoints[0]!, "only the head of a message can be patched")
     this.putInt32(this.start + at, value)
   }
 
@@ -316,7 +319,7 @@ export class Writer {
       for (const slice of value.slices) this.copy(slice)
       return
     }
-    const p = this.room(value.length)
+    const p = this.reserve(value.length)
     this.bytes.set(value, p)
   }
 
@@ -327,13 +330,13 @@ export class Writer {
       for (const slice of value.slices) this.slice(slice)
       return
     }
-    this.foreign.push(value)
-    this.cuts.push(this.pos - this.start)
-    this.foreignBytes += value.length
+    this.external.push(value)
+    this.splitPoints.push(this.pos - this.start)
+    this.externalBytes += value.length
   }
 
   private utf8(value: string, length: number): void {
-    const p = this.room(length)
+    const p = this.reserve(length)
     const { written } = utf8.encodeInto(value, this.bytes.subarray(p, p + length))
     assert(written === length, "the encoded length of a string must match its computed UTF-8 length")
   }
@@ -374,7 +377,7 @@ export class Writer {
    * Reserves `length` bytes and returns their start position. It may replace `this.bytes`, so call it before reading
    * that field.
    */
-  private room(length: number): number {
+  private reserve(length: number): number {
     if (this.pos + length > this.bytes.length) this.grow(length)
     const pos = this.pos
     this.pos = pos + length

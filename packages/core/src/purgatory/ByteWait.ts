@@ -10,7 +10,7 @@
  * are counted and the remainder is divided again. So a reader costs O(partitions × log(missing bytes)) over its whole
  * wait, regardless of the number of appends.
  *
- * A partition contributes at most its `room` (`partitionMaxBytes`) to a reader. A share that can never be reached has
+ * A partition contributes at most its `capacity` (`partitionMaxBytes`) to a reader. A share that can never be reached has
  * no threshold.
  *
  * This module knows nothing about offsets, time or responses. `wake` is never late, but it can be early, because
@@ -52,8 +52,8 @@ export class ReadableBytes {
   }
 
   /** Internal to this module. */
-  add(mark: number, share: Share): DeadlineHandle<Share> {
-    return this.#shares.add(mark, share)
+  add(threshold: number, share: Share): DeadlineHandle<Share> {
+    return this.#shares.add(threshold, share)
   }
   /** Internal to this module. */
   remove(handle: DeadlineHandle<Share>): void {
@@ -64,27 +64,27 @@ export class ReadableBytes {
 /** One reader's share of the wait in one partition. */
 class Share {
   readonly wait: ByteWait
-  readonly place: ReadableBytes
+  readonly partition: ReadableBytes
   /** The number of bytes that this partition can still contribute. */
-  room: number
+  capacity: number
   /** The partition's byte total at the last count. */
   countedTo: number
   /** This share's part of the missing bytes. */
   bytes = 0
   handle: DeadlineHandle<Share> | undefined
 
-  constructor(wait: ByteWait, place: ReadableBytes, room: number) {
+  constructor(wait: ByteWait, partition: ReadableBytes, capacity: number) {
     this.wait = wait
-    this.place = place
-    this.room = room
-    this.countedTo = place.total
+    this.partition = partition
+    this.capacity = capacity
+    this.countedTo = partition.total
   }
 
   /** Counts the bytes that arrived since the last count, and returns how many of them the reader can use. */
   count(): number {
-    const counted = Math.min(this.place.total - this.countedTo, this.room)
-    this.countedTo = this.place.total
-    this.room -= counted
+    const counted = Math.min(this.partition.total - this.countedTo, this.capacity)
+    this.countedTo = this.partition.total
+    this.capacity -= counted
     return counted
   }
 
@@ -92,8 +92,8 @@ class Share {
   wakesAfter(bytes: number): void {
     this.remove()
     this.bytes = bytes
-    const reachable = bytes > 0 && bytes <= this.room
-    this.handle = this.place.add(reachable ? this.countedTo + bytes : Number.POSITIVE_INFINITY, this)
+    const reachable = bytes > 0 && bytes <= this.capacity
+    this.handle = this.partition.add(reachable ? this.countedTo + bytes : Number.POSITIVE_INFINITY, this)
   }
 
   reached(): void {
@@ -101,7 +101,7 @@ class Share {
   }
 
   remove(): void {
-    if (this.handle !== undefined) this.place.remove(this.handle)
+    if (this.handle !== undefined) this.partition.remove(this.handle)
     this.handle = undefined
   }
 }
@@ -111,7 +111,7 @@ export class ByteWait {
   readonly wake: () => void
   #missing = 0
   /** The reserve: the part of `#missing` that is not assigned to a share. */
-  #kept = 0
+  #reserve = 0
   #shares: Array<Share> = []
 
   constructor(wake: () => void) {
@@ -119,20 +119,20 @@ export class ByteWait {
   }
 
   /** The number of heap entries that this reader holds. */
-  get parked(): number {
+  get shareCount(): number {
     return this.#shares.length
   }
 
-  /** Adds a partition to wait on. `room` is the most that it can contribute. */
-  at(place: ReadableBytes, room: number): void {
-    this.#shares.push(new Share(this, place, Math.max(0, room)))
+  /** Adds a partition to wait on. `capacity` is the most that it can contribute. */
+  addPartition(partition: ReadableBytes, capacity: number): void {
+    this.#shares.push(new Share(this, partition, Math.max(0, capacity)))
   }
 
-  /** Starts waiting for `missing` bytes in the partitions added with `at`. */
-  park(missing: number): void {
+  /** Starts waiting for `missing` bytes in the partitions added with `addPartition`. */
+  waitFor(missing: number): void {
     assert(missing > 0, "a reader must be missing at least one byte to wait")
     this.#missing = missing
-    this.#deal()
+    this.#distribute()
   }
 
   /** Removes the reader from all heaps. The object can then be reused. */
@@ -146,34 +146,34 @@ export class ByteWait {
     share.handle = undefined
     const counted = share.count()
     this.#missing -= counted
-    this.#kept += share.bytes - counted
+    this.#reserve += share.bytes - counted
     if (this.#missing <= 0) {
       share.wakesAfter(0)
       return this.wake()
     }
-    if (this.#kept < 2) return this.#countAll(share)
-    const bytes = Math.ceil(this.#kept / 2)
-    this.#kept -= bytes
+    if (this.#reserve < 2) return this.#countAll(share)
+    const bytes = Math.ceil(this.#reserve / 2)
+    this.#reserve -= bytes
     share.wakesAfter(bytes)
   }
 
   #countAll(reached: Share): void {
     for (const share of this.#shares) this.#missing -= share.count()
-    if (this.#missing > 0) return this.#deal()
+    if (this.#missing > 0) return this.#distribute()
     reached.wakesAfter(0)
     this.wake()
   }
 
   /** Divides half of the missing bytes evenly among the shares, and keeps the other half in reserve. */
-  #deal(): void {
-    let room = 0
-    for (const share of this.#shares) room += share.room
+  #distribute(): void {
+    let capacity = 0
+    for (const share of this.#shares) capacity += share.capacity
     const parts = this.#shares.length
-    const reachable = room >= this.#missing
+    const reachable = capacity >= this.#missing
     // Rounding up to one byte is safe: until a one-byte share is reached, its partition has received nothing.
     const whole = parts === 1 ? this.#missing : Math.max(1, Math.floor(this.#missing / (2 * parts)))
     const bytes = reachable ? whole : 0
-    this.#kept = Math.max(0, this.#missing - bytes * parts)
+    this.#reserve = Math.max(0, this.#missing - bytes * parts)
     for (const share of this.#shares) share.wakesAfter(bytes)
   }
 }

@@ -19,7 +19,7 @@ import { type Configuration, type Member, sameMember } from "./Entry.ts"
 import { majority } from "./Quorum.ts"
 
 /** A configured voter's report of its own state. A voter that has not responded has no entry in the map. */
-export type BootstrapAnswer =
+export type BootstrapResponse =
   | { readonly _tag: "Empty"; readonly directoryId: string }
   /** The voter has a log or a vote, so a cluster exists or once existed. */
   | { readonly _tag: "Holds"; readonly directoryId: string }
@@ -31,7 +31,7 @@ export interface BootstrapState {
   /** The voters' node ids from the configuration. */
   readonly configuredVoters: ReadonlyArray<number>
   /** The responses by node id. Responses from nodes that are not configured voters are ignored. */
-  readonly answers: ReadonlyMap<number, BootstrapAnswer>
+  readonly answers: ReadonlyMap<number, BootstrapResponse>
   /** Whether an operator has requested the bootstrap. */
   readonly explicit: boolean
 }
@@ -63,10 +63,10 @@ export function decideBootstrap(state: BootstrapState): BootstrapDecision {
   const missing: Array<number> = []
   const voters: Array<Member> = []
   for (const node of configured) {
-    const answer = state.answers.get(node)
+    const response = state.answers.get(node)
     if (node === state.self.node) voters.push(state.self)
-    else if (answer === undefined) missing.push(node)
-    else voters.push({ node, directoryId: answer.directoryId })
+    else if (response === undefined) missing.push(node)
+    else voters.push({ node, directoryId: response.directoryId })
   }
   if (missing.length > 0) return { _tag: "Wait", missing }
   assert(voters.length === configured.length, "automatic bootstrap needs every configured voter (rule 18)")
@@ -82,7 +82,11 @@ export function decideBootstrap(state: BootstrapState): BootstrapDecision {
  * voters, and they are a majority. A starting cluster therefore waits for no election timeout, and rarely has two
  * candidates. If a leader does exist, the voters that hear from it reject the campaign.
  */
-export const asksFirst = ({ voters }: Configuration, self: number, isHere: (node: number) => boolean): boolean => {
-  const present = voters.filter(({ node }) => node === self || isHere(node))
+export const campaignsFirst = (
+  { voters }: Configuration,
+  self: number,
+  isConnected: (node: number) => boolean
+): boolean => {
+  const present = voters.filter(({ node }) => node === self || isConnected(node))
   return present.length >= majority(voters.length) && present.every(({ node }) => node >= self)
 }

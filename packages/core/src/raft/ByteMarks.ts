@@ -23,7 +23,7 @@ export class ByteMarks {
   }
 
   /** Drops the marks at or after `index`. */
-  cutFrom(index: number): void {
+  truncateFrom(index: number): void {
     while (this.#indexes.length > 0 && this.#indexes[this.#indexes.length - 1]! >= index) {
       this.#indexes.pop()
       this.#totals.pop()

@@ -27,29 +27,29 @@ export function becomeFollower(p: Participant, term: number, leader: Member | un
   }
   if (term > p.term || leader === undefined || p.leader === undefined || !sameMember(leader, p.leader)) {
     // The old leader may no longer lead, so fail the reads that were forwarded to it. Their callers retry.
-    for (const ticket of p.forwarded.takeAll()) p.readRefused(ticket)
-    p.forgetFollowed()
-    p.heardAtMs = Number.NEGATIVE_INFINITY
+    for (const ticket of p.forwarded.takeAll()) p.readRejected(ticket)
+    p.resetFollowing()
+    p.leaderContactMs = Number.NEGATIVE_INFINITY
   }
-  if (term > p.term) endHurry(p)
+  if (term > p.term) endFastRetry(p)
   if (term > p.term) p.persistence.setHardState({ term, vote: null })
   p.role = "follower"
   p.leader = leader
-  if (leader !== undefined) p.missed = undefined
+  if (leader !== undefined) p.lostLeader = undefined
   p.votes = []
 }
 
 /** Ends fast pre-vote retries, so that the winning candidate has time to write to its disk. */
-function endHurry(p: Participant): void {
-  if (p.nowMs >= p.hurriesUntilMs) return
-  p.hurriesUntilMs = Number.NEGATIVE_INFINITY
+function endFastRetry(p: Participant): void {
+  if (p.nowMs >= p.fastRetryUntilMs) return
+  p.fastRetryUntilMs = Number.NEGATIVE_INFINITY
   p.restartElectionTimer()
 }
 
 function leaveLeadership(p: Participant, leadership: Leadership): void {
   p.leadership = undefined
   for (const read of leadership.reads.takeAll()) {
-    if (read.from === undefined) p.readRefused(read.id)
+    if (read.from === undefined) p.readRejected(read.id)
     else p.send({ _tag: "ReadIndexResponse", from: p.self, to: read.from, term: p.term, id: read.id, index: null })
   }
 }
@@ -60,10 +60,10 @@ function leaveLeadership(p: Participant, leadership: Leadership): void {
  * same guarantee (rule 28). With leases on, it therefore outlasts the term: learning of a newer term does not revoke
  * what this voter's response gave the leader.
  */
-function hearsLeader(p: Participant): boolean {
+function hasRecentLeader(p: Participant): boolean {
   if (p.role === "leader") return true
-  if (p.options.lease && p.nowMs < p.loyalAtMs + p.options.electionTimeoutMs) return true
-  return p.leader !== undefined && p.nowMs < p.heardAtMs + p.options.electionTimeoutMs
+  if (p.options.lease && p.nowMs < p.anyLeaderContactMs + p.options.electionTimeoutMs) return true
+  return p.leader !== undefined && p.nowMs < p.leaderContactMs + p.options.electionTimeoutMs
 }
 
 /**
@@ -77,7 +77,7 @@ function mayHaveForgottenLeader(p: Participant): boolean {
 /** Handles an election timeout. A node without a vote (a learner, a removed node or an empty node) never campaigns. */
 export function electionTimedOut(p: Participant): void {
   p.restartElectionTimer()
-  p.missed = p.leader ?? p.missed
+  p.lostLeader = p.leader ?? p.lostLeader
   if (p.mayCampaign) beginPreVote(p)
 }
 
@@ -85,9 +85,9 @@ export function electionTimedOut(p: Participant): void {
  * The delay between successive voters' campaigns after a leader fails. It is long enough to win an election, so that
  * candidates do not interfere.
  */
-const TURN_MS = 25
+const STAGGER_MS = 25
 /** The delay before the first campaign, so that the other voters have also noticed the lost connection. */
-const NOTICED_MS = 5
+const FIRST_CAMPAIGN_MS = 5
 
 /**
  * Handles a broken connection to the leader. Its process has most likely exited, so the voters do not wait for an
@@ -99,12 +99,12 @@ const NOTICED_MS = 5
  */
 export function leaderDisconnected(p: Participant, leader: Member): void {
   if (p.options.lease || p.role !== "follower" || p.leader === undefined || !sameMember(p.leader, leader)) return
-  p.heardAtMs = Number.NEGATIVE_INFINITY
-  p.hurriesUntilMs = p.nowMs + p.options.electionTimeoutMs
-  const turn = p.membership.configuration.voters
+  p.leaderContactMs = Number.NEGATIVE_INFINITY
+  p.fastRetryUntilMs = p.nowMs + p.options.electionTimeoutMs
+  const rank = p.membership.configuration.voters
     .filter((voter) => !sameMember(voter, leader))
     .findIndex((voter) => sameMember(voter, p.self))
-  if (turn >= 0) p.electionDueMs = Math.min(p.electionDueMs, p.nowMs + NOTICED_MS + turn * TURN_MS)
+  if (rank >= 0) p.electionDueMs = Math.min(p.electionDueMs, p.nowMs + FIRST_CAMPAIGN_MS + rank * STAGGER_MS)
 }
 
 /**
@@ -113,7 +113,7 @@ export function leaderDisconnected(p: Participant, leader: Member): void {
  */
 export function campaign(p: Participant): void {
   if (p.role === "leader" || p.role === "candidate" || !p.mayCampaign) return
-  if (p.options.lease && p.hasOtherVoters && (hearsLeader(p) || mayHaveForgottenLeader(p))) return
+  if (p.options.lease && p.hasOtherVoters && (hasRecentLeader(p) || mayHaveForgottenLeader(p))) return
   beginPreVote(p)
 }
 
@@ -125,7 +125,7 @@ function beginPreVote(p: Participant): void {
   if (isElected(p)) return beginElection(p, false)
   // Retry soon: a voter that rejects this pre-vote may not have noticed the failure yet, and may be unable to win
   // itself.
-  if (p.nowMs < p.hurriesUntilMs) p.electionDueMs = Math.min(p.electionDueMs, p.nowMs + TURN_MS)
+  if (p.nowMs < p.fastRetryUntilMs) p.electionDueMs = Math.min(p.electionDueMs, p.nowMs + STAGGER_MS)
   const { lastIndex, lastTerm } = p.log
   for (const voter of p.membership.configuration.voters) {
     if (!sameMember(voter, p.self)) {
@@ -174,7 +174,7 @@ function becomeLeader(p: Participant): void {
   p.leader = p.self
   p.votes = []
   p.leadership = new Leadership(p.term, firstIndex, p.nowMs, p.options.electionTimeoutMs, new LeaderReads())
-  p.leadership.follow(p.membership.configuration, p.self, firstIndex)
+  p.leadership.updatePeers(p.membership.configuration, p.self, firstIndex)
   // Write the initial configuration as the very first entry, so that no snapshot precedes it. A node that joins with an
   // empty disk learns the voters only from the log, and could never campaign otherwise. A lone voter skips this,
   // because any node that joins it is added by a configuration entry.
@@ -189,18 +189,18 @@ function becomeLeader(p: Participant): void {
 
 export function onPreVote(p: Participant, m: PreVote): void {
   const granted =
-    m.term > p.term && !hearsLeader(p) && !mayHaveForgottenLeader(p) && p.log.isUpToDate(m.lastIndex, m.lastTerm)
+    m.term > p.term && !hasRecentLeader(p) && !mayHaveForgottenLeader(p) && p.log.isUpToDate(m.lastIndex, m.lastTerm)
   p.send({ _tag: "PreVoteResponse", from: p.self, to: m.from, term: granted ? m.term : p.term, granted })
-  if (!granted || p.role !== "preCandidate" || !givesWay(p, m)) return
+  if (!granted || p.role !== "preCandidate" || !yieldsTo(p, m)) return
   becomeFollower(p, p.term, undefined)
-  endHurry(p)
+  endFastRetry(p)
 }
 
 /**
  * Breaks the tie between two simultaneous pre-candidates, which would otherwise grant each other's pre-votes and then
  * split the vote. The more up-to-date log continues, or else the lower node id.
  */
-function givesWay(p: Participant, m: PreVote): boolean {
+function yieldsTo(p: Participant, m: PreVote): boolean {
   if (!p.membership.isVoter(m.from)) return false
   return m.lastTerm !== p.log.lastTerm || m.lastIndex !== p.log.lastIndex || m.from.node < p.self.node
 }
@@ -227,7 +227,7 @@ export function onVote(p: Participant, m: Vote): void {
     return
   }
   // Do not adopt the term either, because that would also depose the leader (dissertation 4.2.3).
-  if (mayHaveForgottenLeader(p) || (!m.transfer && hearsLeader(p))) return
+  if (mayHaveForgottenLeader(p) || (!m.transfer && hasRecentLeader(p))) return
   if (m.term > p.term) becomeFollower(p, m.term, undefined)
   const { vote } = p.persistence.hardState
   const free = vote === null ? p.leader === undefined : sameMember(vote, m.from)
@@ -260,6 +260,6 @@ export function onVoteResponse(p: Participant, m: VoteResponse): void {
 export function onTimeoutNow(p: Participant, m: TimeoutNow): void {
   if (m.term !== p.term || p.role !== "follower" || !p.isVoter || p.log.isIncomplete) return
   if (p.leader === undefined || !sameMember(p.leader, m.from)) return
-  p.missed = undefined
+  p.lostLeader = undefined
   beginElection(p, true)
 }

@@ -24,8 +24,8 @@ function follow(p: Participant, leader: Member): void {
     p.leader !== undefined && sameMember(p.leader, leader),
     "a term must have one leader at most (Raft section 5.2)"
   )
-  p.heardAtMs = p.nowMs
-  p.loyalAtMs = p.nowMs
+  p.leaderContactMs = p.nowMs
+  p.anyLeaderContactMs = p.nowMs
   p.restartElectionTimer()
 }
 
@@ -35,20 +35,20 @@ function follow(p: Participant, leader: Member): void {
  */
 export function onAppend(p: Participant, m: Append): void {
   if (m.term < p.term) {
-    refuseOldTerm(p, m.from)
+    rejectOldTerm(p, m.from)
     return
   }
   follow(p, m.from)
   const following = p.following
   if (m.round > following.round) following.round = m.round
-  if (!agreesBefore(p, m)) {
+  if (!matchesPrevious(p, m)) {
     const at = p.log.lastAtMost(m.previousIndex, m.previousTerm)
     assert(at !== undefined && at >= p.log.commitIndex, "logs must agree on committed entries (leader completeness)")
     following.owesAppend = true
     following.owedMismatch = { previousIndex: m.previousIndex, hintTerm: p.log.termAt(at)!, hintIndex: at }
-    return answerLeader(p)
+    return respondToLeader(p)
   }
-  const verifiedEnd = isOverloaded(p) ? m.previousIndex : takeEntries(p, m)
+  const verifiedEnd = isOverloaded(p) ? m.previousIndex : appendEntries(p, m)
   if (verifiedEnd > following.verifiedIndex) following.verifiedIndex = verifiedEnd
   // Rule 3: the commit index advances only over entries that this request has verified.
   const commit = Math.min(m.commit, verifiedEnd)
@@ -56,15 +56,15 @@ export function onAppend(p: Participant, m: Append): void {
   dropPassedAssembly(p)
   // `advance` acknowledges entries once they are durable. A new round is still acknowledged immediately, so that a slow
   // disk does not look like a failed node.
-  if (verifiedEnd <= p.persistence.persistedIndex || m.round > following.answeredRound) following.owesAppend = true
-  answerLeader(p)
+  if (verifiedEnd <= p.persistence.persistedIndex || m.round > following.acknowledgedRound) following.owesAppend = true
+  respondToLeader(p)
 }
 
 /**
  * Detects that this node has lost an entry that it acknowledged, because its directory was restored from a snapshot or
  * its disk lost synced writes.
  */
-export function noticeForgotten(p: Participant, { acknowledged, from, term }: Append): void {
+export function detectLostEntries(p: Participant, { acknowledged, from, term }: Append): void {
   if (acknowledged === undefined || term < p.term || acknowledged.index <= p.log.commitIndex) return
   if (p.log.termAt(acknowledged.index) === acknowledged.term) return
   p.log.forgotten = acknowledged
@@ -77,13 +77,13 @@ export function noticeForgotten(p: Participant, { acknowledged, from, term }: Ap
  * echoes no round: rounds are numbered per term, and if the sender leads the current term by now, it would mistake the
  * old round for a confirmation.
  */
-function refuseOldTerm(p: Participant, to: Member): void {
+function rejectOldTerm(p: Participant, to: Member): void {
   const { self: from, term } = p
   p.send({ _tag: "AppendResponse", from, to, term, round: 0, matchIndex: 0, mismatch: null })
 }
 
 /** Checks the log matching property (Raft section 5.3). The committed prefix is known to match. */
-function agreesBefore(p: Participant, m: Append): boolean {
+function matchesPrevious(p: Participant, m: Append): boolean {
   const term = p.log.termAt(m.previousIndex)
   if (m.previousIndex > p.log.commitIndex) return term === m.previousTerm
   assert(term === undefined || term === m.previousTerm, "logs must agree on committed entries (leader completeness)")
@@ -99,7 +99,7 @@ function isOverloaded(p: Participant): boolean {
 }
 
 /** Appends the request's entries, and returns the last index that the request verifies. */
-function takeEntries(p: Participant, m: Append): number {
+function appendEntries(p: Participant, m: Append): number {
   let index = m.previousIndex
   for (const entry of m.entries) {
     assert(
@@ -145,7 +145,7 @@ export function contradictedAt(p: Participant, m: Append | SnapshotChunk): numbe
 
 export function onSnapshotChunk(p: Participant, m: SnapshotChunk): void {
   if (m.term < p.term) {
-    refuseOldTerm(p, m.from)
+    rejectOldTerm(p, m.from)
     return
   }
   follow(p, m.from)
@@ -154,8 +154,8 @@ export function onSnapshotChunk(p: Participant, m: SnapshotChunk): void {
   const held = p.log.termAt(m.snapshotIndex)
   if (m.snapshotIndex <= p.log.commitIndex || held === m.snapshotTerm) alreadyHeld(p, m)
   else if (m.totalBytes <= p.options.snapshotBytesMax) assemble(p, m)
-  else following.refusedSnapshotBytes = m.totalBytes
-  answerLeader(p)
+  else following.rejectedSnapshotBytes = m.totalBytes
+  respondToLeader(p)
 }
 
 /**
@@ -215,7 +215,7 @@ function install(p: Participant, assembly: Assembly): void {
  * Sends the pending responses to the leader. Nothing is sent until the term is durable, and only durable entries are
  * acknowledged.
  */
-export function answerLeader(p: Participant): void {
+export function respondToLeader(p: Participant): void {
   if (p.role !== "follower" || p.leader === undefined || !p.persistence.hardStateDurable) return
   const { following, leader, term, self } = p
   const { persistedIndex } = p.persistence
@@ -232,12 +232,12 @@ export function answerLeader(p: Participant): void {
   }
   const matchIndex = Math.min(following.verifiedIndex, persistedIndex)
   assert(matchIndex <= p.log.lastIndex, "a follower must not acknowledge beyond the end of its log")
-  if (!following.owesAppend && matchIndex <= following.answeredMatch) return
+  if (!following.owesAppend && matchIndex <= following.acknowledgedMatch) return
   const mismatch = following.owedMismatch
   following.owesAppend = false
   following.owedMismatch = null
-  following.answeredMatch = Math.max(following.answeredMatch, matchIndex)
-  following.answeredRound = following.round
+  following.acknowledgedMatch = Math.max(following.acknowledgedMatch, matchIndex)
+  following.acknowledgedRound = following.round
   const response: AppendResponse = { _tag: "AppendResponse", ...envelope, matchIndex, mismatch }
   p.send(mismatch !== null && p.log.isIncomplete ? { ...response, forgot: true } : response)
 }

@@ -13,11 +13,11 @@ import type { LeaderReads } from "./Reads.ts"
 /** The number of rounds whose send time is remembered. Acknowledging an older round does not extend the lease. */
 const ROUNDS_REMEMBERED = 64
 
-export interface Handover {
+export interface PendingTransfer {
   readonly target: Member
   readonly deadlineMs: number
   /** Whether TimeoutNow has been sent. */
-  ordered: boolean
+  timeoutNowSent: boolean
 }
 
 export class Leadership {
@@ -36,7 +36,7 @@ export class Leadership {
   roundWanted = true
   heartbeatDueMs: number
   checkQuorumDueMs: number
-  handover: Handover | undefined = undefined
+  pendingTransfer: PendingTransfer | undefined = undefined
   /**
    * Whether TimeoutNow was sent in this term. Its receiver may then win an election at any later time, so there is no
    * lease for the rest of the term, even if the transfer is aborted (rule 28).
@@ -65,7 +65,7 @@ export class Leadership {
   }
 
   /** Updates the peers to match the configuration. Existing peers keep their progress. */
-  follow(configuration: Configuration, self: Member, next: number): void {
+  updatePeers(configuration: Configuration, self: Member, next: number): void {
     const peers: Array<Progress> = []
     for (const member of [...configuration.voters, ...configuration.learners]) {
       if (!sameMember(member, self)) peers.push(this.peer(member) ?? new Progress(member, next))
@@ -73,7 +73,7 @@ export class Leadership {
     this.peers = peers
   }
 
-  beginRound(nowMs: number): void {
+  startRound(nowMs: number): void {
     this.round++
     this.roundWanted = false
     this.#roundSentAtMs[this.round % ROUNDS_REMEMBERED] = nowMs
@@ -132,7 +132,7 @@ export class Leadership {
       if (sameMember(voter, self) || this.peer(voter)?.active === true) heard++
     }
     for (const peer of this.peers) {
-      if (!peer.active && !peer.silent) peer.becomeSilent()
+      if (!peer.active && !peer.unresponsive) peer.becomeUnresponsive()
       peer.active = false
     }
     return heard >= majority(configuration.voters.length)

@@ -20,7 +20,7 @@ export const ENTRY_OVERHEAD_BYTES = 32
 export const entryBytes = (entry: Entry): number => entry.payload.length + ENTRY_OVERHEAD_BYTES
 
 /** The latest locally durable snapshot, without its payload. */
-export interface SnapshotPoint {
+export interface SnapshotInfo {
   readonly index: number
   readonly term: number
   readonly configuration: Configuration
@@ -28,7 +28,7 @@ export interface SnapshotPoint {
 }
 
 export class RaftLog {
-  #snapshot: SnapshotPoint
+  #snapshot: SnapshotInfo
   /** Slot 0 holds `#slotFirst`; slots below `#cacheFirst` are empty and reclaimed in bulk. */
   #slots: Array<Entry | undefined> = []
   #slotFirst: number
@@ -36,11 +36,11 @@ export class RaftLog {
   #lastIndex: number
   #lastTerm: number
   /**
-   * The first index of each term, ascending. The first run starts at `#floor`, the lowest index whose term is known.
+   * The first index of each term, ascending. The first run starts at `#firstKnownIndex`, the lowest index whose term is known.
    */
   #runFirsts: Array<number>
   #runTerms: Array<number>
-  #floor: number
+  #firstKnownIndex: number
   #commitIndex: number
   #appliedIndex = 0
   #cacheBytes = 0
@@ -57,19 +57,19 @@ export class RaftLog {
    */
   forgotten: EntryId | undefined = undefined
 
-  constructor(snapshot: SnapshotPoint) {
+  constructor(snapshot: SnapshotInfo) {
     this.#snapshot = snapshot
     this.#slotFirst = snapshot.index + 1
     this.#cacheFirst = snapshot.index + 1
     this.#lastIndex = snapshot.index
     this.#lastTerm = snapshot.term
     this.#commitIndex = snapshot.index
-    this.#floor = snapshot.index
+    this.#firstKnownIndex = snapshot.index
     this.#runFirsts = [snapshot.index]
     this.#runTerms = [snapshot.term]
   }
 
-  get snapshot(): SnapshotPoint {
+  get snapshot(): SnapshotInfo {
     return this.#snapshot
   }
   /** The first index that can be sent to a peer or applied, or `lastIndex + 1` if nothing is cached. */
@@ -106,7 +106,7 @@ export class RaftLog {
 
   /** Returns the term at `index`, or undefined if the index was compacted or is beyond the end. */
   termAt(index: number): number | undefined {
-    if (index > this.#lastIndex || index < this.#floor) return undefined
+    if (index > this.#lastIndex || index < this.#firstKnownIndex) return undefined
     return this.#runTerms[this.#runOf(index)]!
   }
 
@@ -116,7 +116,7 @@ export class RaftLog {
 
   /** Returns whether a peer that has every entry below `next` can be served from the cache. */
   reaches(next: number): boolean {
-    return next - 1 >= this.#floor && next >= this.#cacheFirst && next <= this.#lastIndex + 1
+    return next - 1 >= this.#firstKnownIndex && next >= this.#cacheFirst && next <= this.#lastIndex + 1
   }
 
   /** Whether the log has yet to regain an acknowledged entry that it lost. */
@@ -144,7 +144,7 @@ export class RaftLog {
    */
   lastAtMost(index: number, term: number): number | undefined {
     let at = Math.min(index, this.#lastIndex)
-    while (at >= this.#floor) {
+    while (at >= this.#firstKnownIndex) {
       const run = this.#runOf(at)
       if (this.#runTerms[run]! <= term) return at
       at = this.#runFirsts[run]! - 1
@@ -181,7 +181,7 @@ export class RaftLog {
       this.#runFirsts.pop()
       this.#runTerms.pop()
     }
-    this.#marks.cutFrom(index)
+    this.#marks.truncateFrom(index)
     this.#lastIndex = index - 1
     this.#lastTerm = this.#runTerms[this.#runTerms.length - 1]!
   }
@@ -211,17 +211,17 @@ export class RaftLog {
       this.#cacheFirst++
     }
     this.#reclaim()
-    this.#raiseFloor()
+    this.#dropOldTerms()
   }
 
   /** Records that a newer local snapshot is durable. Cached entries are kept for peers that lag slightly. */
-  compacted(snapshot: SnapshotPoint): void {
+  compacted(snapshot: SnapshotInfo): void {
     assert(snapshot.index > this.#snapshot.index, "a snapshot must be newer than the one before")
     assert(snapshot.index <= this.#appliedIndex, "a snapshot must not include unapplied entries")
     assert(this.termAt(snapshot.index) === snapshot.term, "a snapshot must carry the term of its last entry")
     this.#snapshot = snapshot
     this.#snapshotBytes = this.#marks.takeUpTo(snapshot.index, this.#snapshotBytes)
-    this.#raiseFloor()
+    this.#dropOldTerms()
   }
 
   /** Replaces the whole log with a snapshot from the leader. */
@@ -236,12 +236,12 @@ export class RaftLog {
     this.#lastTerm = snapshot.term
     this.#runFirsts = [snapshot.index]
     this.#runTerms = [snapshot.term]
-    this.#floor = snapshot.index
+    this.#firstKnownIndex = snapshot.index
     this.#commitIndex = snapshot.index
     this.#committedBytes = this.#appendedBytes
     this.#appliedBytes = this.#appendedBytes
     this.#snapshotBytes = this.#appendedBytes
-    this.#marks.cutFrom(0)
+    this.#marks.truncateFrom(0)
   }
 
   #runOf(index: number): number {
@@ -268,15 +268,15 @@ export class RaftLog {
    * Discards terms that are no longer needed. They are needed from the snapshot on (for votes and commits), and from
    * the entry before the cache (for appends).
    */
-  #raiseFloor(): void {
-    const floor = Math.min(this.#snapshot.index, this.#cacheFirst - 1)
-    if (floor <= this.#floor) return
-    const run = this.#runOf(floor)
+  #dropOldTerms(): void {
+    const firstKnownIndex = Math.min(this.#snapshot.index, this.#cacheFirst - 1)
+    if (firstKnownIndex <= this.#firstKnownIndex) return
+    const run = this.#runOf(firstKnownIndex)
     if (run > 0) {
       this.#runFirsts.splice(0, run)
       this.#runTerms.splice(0, run)
     }
-    this.#runFirsts[0] = floor
-    this.#floor = floor
+    this.#runFirsts[0] = firstKnownIndex
+    this.#firstKnownIndex = firstKnownIndex
   }
 }

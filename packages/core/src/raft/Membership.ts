@@ -16,7 +16,7 @@ export type MembershipChange =
   | { readonly _tag: "PromoteLearner"; readonly member: Member }
   | { readonly _tag: "RemoveMember"; readonly member: Member }
 
-interface InForce {
+interface ConfigurationRecord {
   readonly fromIndex: number
   readonly configuration: Configuration
 }
@@ -34,8 +34,8 @@ export const sameConfiguration = (a: Configuration, b: Configuration): boolean =
 
 export class Membership {
   /** The configurations in log order. The first comes from the snapshot or the bootstrap. */
-  #history: Array<InForce>
-  #latest: InForce
+  #history: Array<ConfigurationRecord>
+  #latest: ConfigurationRecord
 
   constructor(fromIndex: number, configuration: Configuration) {
     this.#latest = { fromIndex, configuration }

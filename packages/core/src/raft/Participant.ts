@@ -17,11 +17,11 @@ import { Persistence } from "./Persistence.ts"
 import { Proposals } from "./Proposals.ts"
 import type { RaftOptions, Recovered, SnapshotSource } from "./RaftOptions.ts"
 import { ForwardedReads } from "./Reads.ts"
-import type { ProposalFate, ReadOutcome } from "./Ready.ts"
+import type { ProposalOutcome, ReadOutcome } from "./Ready.ts"
 import type { Assembly } from "./SnapshotAssembly.ts"
 
 /** The range from which the first id for forwarded reads is drawn. */
-const QUESTION_IDS = 2 ** 48
+const READ_REQUEST_IDS = 2 ** 48
 
 export type Role = "follower" | "preCandidate" | "candidate" | "leader"
 
@@ -31,8 +31,8 @@ export interface Following {
   verifiedIndex: number
   /** The latest round received. */
   round: number
-  answeredRound: number
-  answeredMatch: number
+  acknowledgedRound: number
+  acknowledgedMatch: number
   /** Responses that are waiting for the term and vote to be durable. A newer response replaces an older one. */
   owesAppend: boolean
   owedMismatch: AppendResponse["mismatch"]
@@ -42,20 +42,20 @@ export interface Following {
   /** The snapshot being received. */
   assembly: Assembly | undefined
   /** The size of this leader's last snapshot that exceeded `snapshotBytesMax`, or 0 if there was none. */
-  refusedSnapshotBytes: number
+  rejectedSnapshotBytes: number
 }
 
-const nobodyFollowed = (): Following => ({
+const initialFollowing = (): Following => ({
   verifiedIndex: 0,
   round: 0,
-  answeredRound: 0,
-  answeredMatch: 0,
+  acknowledgedRound: 0,
+  acknowledgedMatch: 0,
   owesAppend: false,
   owedMismatch: null,
   owedChunk: undefined,
   owedSnapshotIndex: 0,
   assembly: undefined,
-  refusedSnapshotBytes: 0
+  rejectedSnapshotBytes: 0
 })
 
 export class Participant {
@@ -76,27 +76,27 @@ export class Participant {
   role: Role = "follower"
   leader: Member | undefined
   /** When this node last heard from `leader`. */
-  heardAtMs = Number.NEGATIVE_INFINITY
+  leaderContactMs = Number.NEGATIVE_INFINITY
   /** When this node last heard from any leader, in any term. */
-  loyalAtMs = Number.NEGATIVE_INFINITY
+  anyLeaderContactMs = Number.NEGATIVE_INFINITY
   electionDueMs: number
   /** After the connection to the leader breaks, a failed pre-vote is retried quickly until this time. */
-  hurriesUntilMs = Number.NEGATIVE_INFINITY
+  fastRetryUntilMs = Number.NEGATIVE_INFINITY
   /** The unresponsive leader that made this participant campaign. */
-  missed: Member | undefined
+  lostLeader: Member | undefined
   /** The members that have granted the current pre-vote or vote. */
   votes: Array<Member> = []
-  following: Following = nobodyFollowed()
+  following: Following = initialFollowing()
   /** Invariant: defined exactly while `role` is "leader". */
   leadership: Leadership | undefined
 
-  /** The last index passed to the state machine. Invariant: appliedIndex <= handedIndex <= commitIndex. */
-  handedIndex = 0
+  /** The last index passed to the state machine. Invariant: appliedIndex <= deliveredIndex <= commitIndex. */
+  deliveredIndex = 0
   /** A snapshot to pass to the state machine, before any entry, once it is durable. */
   snapshotToApply: Snapshot | undefined
 
   messages: Array<Message> = []
-  fates: Array<ProposalFate> = []
+  fates: Array<ProposalOutcome> = []
   reads: Array<ReadOutcome> = []
 
   constructor(options: RaftOptions, recovered: Recovered, snapshots: SnapshotSource, random: Prng, nowMs: number) {
@@ -104,7 +104,7 @@ export class Participant {
     this.self = options.self
     this.random = random
     this.snapshots = snapshots
-    this.forwarded = new ForwardedReads(1 + random.below(QUESTION_IDS))
+    this.forwarded = new ForwardedReads(1 + random.below(READ_REQUEST_IDS))
     this.startedAtMs = nowMs
     this.nowMs = nowMs
     const { snapshot } = recovered
@@ -121,7 +121,7 @@ export class Participant {
     assert(recovered.hardState.term >= this.log.lastTerm, "the durable term must not be older than the durable log")
     this.electionDueMs = 0
     this.leader = undefined
-    this.missed = undefined
+    this.lostLeader = undefined
     this.leadership = undefined
     this.restartElectionTimer()
   }
@@ -164,7 +164,7 @@ export class Participant {
     this.messages.push(message)
   }
 
-  readRefused(ticket: number): void {
+  readRejected(ticket: number): void {
     this.reads.push({ ticket, index: null, lease: false })
   }
 
@@ -173,8 +173,8 @@ export class Participant {
   }
 
   /** Resets the follower state for a new term or leader, to which the old state does not apply. */
-  forgetFollowed(): void {
-    this.following = nobodyFollowed()
+  resetFollowing(): void {
+    this.following = initialFollowing()
   }
 
   /** Appends an entry. A configuration takes effect with its entry, committed or not (dissertation 4.1). */
@@ -195,7 +195,7 @@ export class Participant {
 
   /** Truncates the log, and rolls back any configuration in the removed entries. */
   truncateFrom(index: number): void {
-    assert(index > this.handedIndex, "an entry that was passed to the state machine must not be truncated")
+    assert(index > this.deliveredIndex, "an entry that was passed to the state machine must not be truncated")
     assert(index > this.following.verifiedIndex, "a leader must not contradict what it sent in this term")
     this.log.truncateFrom(index)
     this.persistence.truncatedFrom(index)

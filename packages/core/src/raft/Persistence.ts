@@ -14,7 +14,7 @@ import type { RaftLog } from "./Log.ts"
 import type { Message } from "./Message.ts"
 import type { Write } from "./Ready.ts"
 
-interface UnderWay {
+interface InflightWrite {
   readonly sequence: number
   /** The last index that this write makes durable, lowered by any later truncation. */
   lastIndex: number
@@ -30,7 +30,7 @@ export class Persistence {
   #takenSequence = 0
   #durableSequence = 0
   #persistedIndex: number
-  #underWay: Array<UnderWay> = []
+  #inflight: Array<InflightWrite> = []
   #held: Array<Message> = []
 
   constructor(hardState: HardState, persistedIndex: number) {
@@ -113,7 +113,7 @@ export class Persistence {
     const write: Write = { sequence, hardState, snapshot: this.#snapshot, entries }
     // A write with only a hard state makes no entry durable.
     const lastIndex = entries.length > 0 || this.#snapshot !== undefined ? last : 0
-    this.#underWay.push({ sequence, lastIndex })
+    this.#inflight.push({ sequence, lastIndex })
     this.#hardStateDirty = false
     this.#snapshot = undefined
     this.#unwrittenFirst = last + 1
@@ -126,16 +126,16 @@ export class Persistence {
     if (sequence <= this.#durableSequence) return
     this.#durableSequence = sequence
     let done = 0
-    for (const write of this.#underWay) {
+    for (const write of this.#inflight) {
       if (write.sequence > sequence) break
       if (write.lastIndex > this.#persistedIndex) this.#persistedIndex = write.lastIndex
       done++
     }
-    this.#underWay.splice(0, done)
+    this.#inflight.splice(0, done)
   }
 
   #lowerTo(index: number): void {
     if (this.#persistedIndex > index) this.#persistedIndex = index
-    for (const write of this.#underWay) if (write.lastIndex > index) write.lastIndex = index
+    for (const write of this.#inflight) if (write.lastIndex > index) write.lastIndex = index
   }
 }

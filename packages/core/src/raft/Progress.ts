@@ -25,9 +25,9 @@ export interface SnapshotSend {
   /**
    * The offset that the transfer last rewound to, so that a lost chunk causes one rewind and not one per later chunk.
    */
-  wentBackTo: number
+  rewoundTo: number
   /** When the transfer last rewound because the peer reported fewer bytes than before. */
-  begunAnewAtMs: number
+  restartedAtMs: number
   /** When the peer last acknowledged new bytes, or the transfer was last retried. */
   progressAtMs: number
 }
@@ -53,7 +53,7 @@ export class Progress {
   /** Whether the peer has responded since the last quorum check. */
   active = true
   /** Whether the peer missed a whole quorum check period. It then gets only heartbeats until it responds. */
-  silent = false
+  unresponsive = false
   /** The highest usable commit index that was sent to the peer. */
   commitSent = 0
   transfer: SnapshotSend | undefined = undefined
@@ -81,9 +81,9 @@ export class Progress {
   }
 
   /** Records a response from the peer. */
-  heard(round: number): void {
+  onResponse(round: number): void {
     this.active = true
-    this.silent = false
+    this.unresponsive = false
     if (round > this.acknowledgedRound) this.acknowledgedRound = round
   }
 
@@ -91,8 +91,8 @@ export class Progress {
    * Marks the peer as unresponsive after an election timeout. In-flight messages are assumed lost, and no new entries
    * are sent.
    */
-  becomeSilent(): void {
-    this.silent = true
+  becomeUnresponsive(): void {
+    this.unresponsive = true
     if (this.state === "snapshot") this.becomeSnapshot()
     else this.becomeProbe(this.match + 1)
   }

@@ -11,7 +11,7 @@
  * index) is enough.
  */
 import { assert } from "../base/Assert.ts"
-import type { ProposalFate } from "./Ready.ts"
+import type { ProposalOutcome } from "./Ready.ts"
 
 interface Proposal {
   readonly index: number
@@ -42,7 +42,7 @@ export class Proposals {
   /**
    * Records that the entry (index, term) is committed and is being applied. Returns its ticket if it was proposed here.
    */
-  committed(index: number, term: number, fates: Array<ProposalFate>): number | undefined {
+  committed(index: number, term: number, fates: Array<ProposalOutcome>): number | undefined {
     if (this.count === 0) return undefined
     this.#lose(term, fates)
     const first = this.#queue[this.#head]
@@ -54,7 +54,7 @@ export class Proposals {
   }
 
   /** Resolves the proposals affected by a snapshot that replaces everything up to (index, term). */
-  superseded(index: number, term: number, fates: Array<ProposalFate>): void {
+  superseded(index: number, term: number, fates: Array<ProposalOutcome>): void {
     const kept: Array<Proposal> = []
     for (let i = this.#head; i < this.#queue.length; i++) {
       const proposal = this.#queue[i]!
@@ -67,7 +67,7 @@ export class Proposals {
     this.#head = 0
   }
 
-  #lose(committedTerm: number, fates: Array<ProposalFate>): void {
+  #lose(committedTerm: number, fates: Array<ProposalOutcome>): void {
     while (this.#head < this.#queue.length) {
       const first = this.#queue[this.#head]!
       if (first.term >= committedTerm) return

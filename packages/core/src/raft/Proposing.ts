@@ -19,10 +19,10 @@ export type ProposeOutcome = "proposed" | "not-leader" | "busy" | "too-large" | 
 export type ChangeOutcome = ProposeOutcome | "pending" | "invalid" | "behind"
 export type TransferOutcome = "started" | "not-leader" | "invalid"
 
-function refusal(p: Participant, bytes: number): Exclude<ProposeOutcome, "proposed"> | undefined {
+function rejection(p: Participant, bytes: number): Exclude<ProposeOutcome, "proposed"> | undefined {
   const leadership = p.leadership
   if (leadership === undefined) return "not-leader"
-  if (leadership.handover !== undefined) return "transferring"
+  if (leadership.pendingTransfer !== undefined) return "transferring"
   if (bytes > p.options.uncommittedBytesMax) return "too-large"
   if (p.log.uncommittedBytes + bytes > p.options.uncommittedBytesMax) return "busy"
   if (p.proposals.count >= p.options.pendingProposalsMax) return "busy"
@@ -36,8 +36,8 @@ function appendOwn(p: Participant, ticket: number, kind: EntryKind, payload: Uin
 }
 
 export function propose(p: Participant, ticket: number, payload: Uint8Array): ProposeOutcome {
-  const refused = refusal(p, payload.length + ENTRY_OVERHEAD_BYTES)
-  if (refused !== undefined) return refused
+  const rejected = rejection(p, payload.length + ENTRY_OVERHEAD_BYTES)
+  if (rejected !== undefined) return rejected
   appendOwn(p, ticket, EntryKind.Command, payload)
   return "proposed"
 }
@@ -52,10 +52,10 @@ export function changeMembership(p: Participant, ticket: number, change: Members
   if (configuration === undefined) return "invalid"
   if (change._tag === "PromoteLearner" && !isCaughtUp(p, leadership.peer(change.member))) return "behind"
   const payload = encodeConfiguration(configuration)
-  const refused = refusal(p, payload.length + ENTRY_OVERHEAD_BYTES)
-  if (refused !== undefined) return refused
+  const rejected = rejection(p, payload.length + ENTRY_OVERHEAD_BYTES)
+  if (rejected !== undefined) return rejected
   appendOwn(p, ticket, EntryKind.Configuration, payload)
-  leadership.follow(p.membership.configuration, p.self, p.log.lastIndex)
+  leadership.updatePeers(p.membership.configuration, p.self, p.log.lastIndex)
   leadership.roundWanted = true
   restartTimers(p, leadership)
   return "proposed"
@@ -91,8 +91,8 @@ export function transferLeadership(p: Participant, target: Member): TransferOutc
   const leadership = p.leadership
   if (leadership === undefined) return "not-leader"
   if (sameMember(target, p.self) || !p.membership.isVoter(target)) return "invalid"
-  const under = leadership.handover
+  const under = leadership.pendingTransfer
   if (under !== undefined && sameMember(under.target, target)) return "started"
-  leadership.handover = { target, deadlineMs: p.nowMs + p.options.electionTimeoutMs, ordered: false }
+  leadership.pendingTransfer = { target, deadlineMs: p.nowMs + p.options.electionTimeoutMs, timeoutNowSent: false }
   return "started"
 }

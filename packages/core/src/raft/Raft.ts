@@ -31,11 +31,11 @@
  * | configurations apply on append (d. 4.1), valid changes, rule 18 | `Membership`, `Proposing`, `Participant.append` |
  * | learners (d. 4.2.1) | `Proposing.isCaughtUp` |
  * | a leader that removes itself (d. 4.2.2) | `Replication.retire`, `Participant.mayCampaign` |
- * | transfer (d. 3.10) | `Proposing.transferLeadership`, `Replication.orderCampaign`, `Election.onTimeoutNow` |
+ * | transfer (d. 3.10) | `Proposing.transferLeadership`, `Replication.sendTimeoutNow`, `Election.onTimeoutNow` |
  * | snapshots (7, d. 5) | `SnapshotTransfer` (leader), `Following` and `SnapshotAssembly` (follower) |
  * | ReadIndex (d. 6.4), lease (d. 6.4.1, rule 28) | `ReadIndexing`, `Reads` |
  * | asynchronous persistence (d. 10.2.1), truncating entries in flight | `Persistence` |
- * | lost acknowledged entries | `Following.noticeForgotten`, `RaftLog.isIncomplete`, `Progress.acknowledged` |
+ * | lost acknowledged entries | `Following.detectLostEntries`, `RaftLog.isIncomplete`, `Progress.acknowledged` |
  * | outcomes of proposals | `Proposals` |
  * | automatic bootstrap (rule 18) | `Bootstrap` |
  *
@@ -124,8 +124,8 @@ export class Raft {
     return this.#p.leader
   }
   /** On a leader, the previous leader if it became unresponsive and did not step down voluntarily. */
-  get missed(): Member | undefined {
-    return this.#p.missed
+  get lostLeader(): Member | undefined {
+    return this.#p.lostLeader
   }
   /** The send time of the last round that a majority acknowledged. Infinity if this leader is the only voter. */
   get confirmedAtMs(): number {
@@ -155,9 +155,9 @@ export class Raft {
     return snapshotWanted(this.#p)
   }
   /** Set if the current leader has sent a snapshot that is too large to accept. */
-  get refusedSnapshot(): { readonly bytes: number; readonly bytesMax: number } | undefined {
+  get rejectedSnapshot(): { readonly bytes: number; readonly bytesMax: number } | undefined {
     const { following, options } = this.#p
-    const bytes = following.refusedSnapshotBytes
+    const bytes = following.rejectedSnapshotBytes
     return bytes === 0 ? undefined : { bytes, bytesMax: options.snapshotBytesMax }
   }
   /** Whether this node is the leader and has committed an entry of its own term. */
@@ -215,8 +215,8 @@ export class Raft {
     if (leadership === undefined)
       return Math.min(p.mayCampaign ? p.electionDueMs : Number.POSITIVE_INFINITY, p.forwarded.deadlineMs)
     if (leadership.peers.length === 0) return Number.POSITIVE_INFINITY
-    const handoverDueMs = leadership.handover?.deadlineMs ?? Number.POSITIVE_INFINITY
-    return Math.min(leadership.heartbeatDueMs, leadership.checkQuorumDueMs, handoverDueMs)
+    const transferDueMs = leadership.pendingTransfer?.deadlineMs ?? Number.POSITIVE_INFINITY
+    return Math.min(leadership.heartbeatDueMs, leadership.checkQuorumDueMs, transferDueMs)
   }
 
   /** Handles expired timeouts. Messages and proposals do not wait for a tick. */
@@ -240,7 +240,8 @@ export class Raft {
         return
       }
     }
-    if (leadership.handover !== undefined && p.nowMs >= leadership.handover.deadlineMs) leadership.handover = undefined
+    if (leadership.pendingTransfer !== undefined && p.nowMs >= leadership.pendingTransfer.deadlineMs)
+      leadership.pendingTransfer = undefined
     if (p.nowMs < leadership.heartbeatDueMs) return
     leadership.roundWanted = true
     leadership.heartbeatDueMs = p.nowMs + p.options.heartbeatMs
@@ -267,19 +268,19 @@ export class Raft {
       case "Append":
         // Follow a leader even if it is not in this node's configuration yet (dissertation 4.1).
         if (message.term > p.term) Election.becomeFollower(p, message.term, message.from)
-        Following.noticeForgotten(p, message)
+        Following.detectLostEntries(p, message)
         return Following.onAppend(p, message)
       case "SnapshotChunk":
         if (message.term > p.term) Election.becomeFollower(p, message.term, message.from)
         return Following.onSnapshotChunk(p, message)
       case "AppendResponse":
-        return this.#isNews(message) ? undefined : Replication.onAppendResponse(p, message)
+        return this.#observeNewerTerm(message) ? undefined : Replication.onAppendResponse(p, message)
       case "SnapshotResponse":
-        return this.#isNews(message) ? undefined : Replication.onSnapshotResponse(p, message)
+        return this.#observeNewerTerm(message) ? undefined : Replication.onSnapshotResponse(p, message)
       case "ReadIndex":
-        return this.#isNews(message) ? undefined : ReadIndexing.onReadIndex(p, message)
+        return this.#observeNewerTerm(message) ? undefined : ReadIndexing.onReadIndex(p, message)
       case "ReadIndexResponse":
-        return this.#isNews(message) ? undefined : ReadIndexing.onReadIndexResponse(p, message)
+        return this.#observeNewerTerm(message) ? undefined : ReadIndexing.onReadIndexResponse(p, message)
     }
   }
 
@@ -287,7 +288,7 @@ export class Raft {
    * Returns whether the message has a newer term, and adopts that term if the sender is a member. A non-member's term
    * is ignored (rule 18).
    */
-  #isNews(message: Message): boolean {
+  #observeNewerTerm(message: Message): boolean {
     const p = this.#p
     if (message.term <= p.term) return false
     if (p.membership.isMember(message.from)) Election.becomeFollower(p, message.term, undefined)
@@ -371,20 +372,20 @@ export class Raft {
     const snapshot = p.snapshotToApply
     if (snapshot !== undefined) {
       if (persistedIndex < snapshot.index) return apply
-      assert(snapshot.index > p.handedIndex, "a snapshot must not roll back the state machine")
+      assert(snapshot.index > p.deliveredIndex, "a snapshot must not roll back the state machine")
       apply.push({ _tag: "Snapshot", snapshot })
-      p.handedIndex = snapshot.index
+      p.deliveredIndex = snapshot.index
       p.snapshotToApply = undefined
     }
     const last = Math.min(p.log.commitIndex, persistedIndex)
     let bytes = 0
-    for (let index = p.handedIndex + 1; index <= last; index++) {
+    for (let index = p.deliveredIndex + 1; index <= last; index++) {
       const entry = p.log.entryAt(index)
       assert(entry !== undefined && entry.index === index, "an entry must stay in memory until it is applied")
       bytes += entryBytes(entry)
       if (apply.length > 0 && bytes > APPLY_BYTES_MAX) break
       apply.push({ _tag: "Entry", entry, ticket: p.proposals.committed(index, entry.term, p.fates) })
-      p.handedIndex = index
+      p.deliveredIndex = index
     }
     return apply
   }
@@ -408,13 +409,13 @@ export class Raft {
     p.persistence.advance(sequence)
     if (p.persistence.hardStateDurable) Election.voteBecameDurable(p)
     if (p.leadership !== undefined) Replication.commitByQuorum(p)
-    else Following.answerLeader(p)
+    else Following.respondToLeader(p)
   }
 
   /** Reports that the state machine has applied everything up to `index`. */
   applied(index: number): void {
     const p = this.#p
-    assert(index <= p.handedIndex, "only entries returned by ready() can be applied")
+    assert(index <= p.deliveredIndex, "only entries returned by ready() can be applied")
     if (index <= p.log.appliedIndex) return
     p.log.appliedTo(index)
     p.log.evict(p.isAlone ? 0 : p.options.cacheBytesMax)
@@ -433,9 +434,9 @@ export class Raft {
     const p = this.#p
     const { index, term, configuration, totalBytes } = snapshot
     if (index <= p.log.snapshot.index) return
-    const inForce = p.membership.at(index)
+    const effective = p.membership.at(index)
     assert(
-      inForce !== undefined && sameConfiguration(inForce, configuration),
+      effective !== undefined && sameConfiguration(effective, configuration),
       "a snapshot must include the configuration in effect at its index"
     )
     p.log.compacted({ index, term, configuration, totalBytes })

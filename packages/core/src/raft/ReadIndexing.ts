@@ -25,10 +25,10 @@ export function readIndex(p: Participant, ticket: number): void {
     p.reads.push({ ticket, index: indexToRead(p, leadership), lease: true })
     return
   }
-  const unanswered = (leadership?.reads.count ?? 0) + p.forwarded.count
-  if (unanswered >= p.options.pendingReadsMax) return p.readRefused(ticket)
+  const pending = (leadership?.reads.count ?? 0) + p.forwarded.count
+  if (pending >= p.options.pendingReadsMax) return p.readRejected(ticket)
   if (leadership !== undefined) leadership.reads.add({ from: undefined, id: ticket })
-  else if (p.leader === undefined) p.readRefused(ticket)
+  else if (p.leader === undefined) p.readRejected(ticket)
   else p.forwarded.add(ticket, p.nowMs + p.options.electionTimeoutMs)
 }
 
@@ -40,7 +40,7 @@ export function onReadIndex(p: Participant, m: ReadIndex): void {
   const leadership = p.leadership
   if (m.term < p.term || leadership === undefined || leadership.reads.count >= p.options.pendingReadsMax) {
     p.send({ _tag: "ReadIndexResponse", from: p.self, to: m.from, term: p.term, id: m.id, index: null })
-  } else if (confirmsItself(p, m)) answer(p, { from: m.from, id: m.id }, indexToRead(p, leadership))
+  } else if (confirmsItself(p, m)) respond(p, { from: m.from, id: m.id }, indexToRead(p, leadership))
   else leadership.reads.add({ from: m.from, id: m.id })
 }
 
@@ -56,19 +56,19 @@ function confirmsItself(p: Participant, m: ReadIndex): boolean {
 
 export function onReadIndexResponse(p: Participant, m: ReadIndexResponse): void {
   if (m.term < p.term || p.leader === undefined || !sameMember(p.leader, m.from)) return
-  for (const ticket of p.forwarded.answered(m.id)) p.reads.push({ ticket, index: m.index, lease: false })
+  for (const ticket of p.forwarded.complete(m.id)) p.reads.push({ ticket, index: m.index, lease: false })
 }
 
 /** Sends the follower's pending reads to the leader, as one request per tick. */
 export function forwardReads(p: Participant): void {
   if (p.leader === undefined || p.role === "leader") return
-  const id = p.forwarded.ask()
+  const id = p.forwarded.nextRequestId()
   if (id !== undefined) p.send({ _tag: "ReadIndex", from: p.self, to: p.leader, term: p.term, id })
 }
 
 export function expireForwarded(p: Participant): void {
   if (p.forwarded.deadlineMs > p.nowMs) return
-  for (const ticket of p.forwarded.expired(p.nowMs)) p.readRefused(ticket)
+  for (const ticket of p.forwarded.expired(p.nowMs)) p.readRejected(ticket)
 }
 
 /**
@@ -87,13 +87,13 @@ export function attachReads(p: Participant, leadership: Leadership): void {
   leadership.readRound = leadership.round
 }
 
-export function answerConfirmed(p: Participant, leadership: Leadership): void {
+export function respondConfirmed(p: Participant, leadership: Leadership): void {
   if (leadership.reads.count === 0) return
   const round = leadership.confirmedRound(p.membership.configuration, p.self)
-  leadership.reads.confirmed(round, (read, index) => answer(p, read, index))
+  leadership.reads.confirmed(round, (read, index) => respond(p, read, index))
 }
 
-function answer(p: Participant, read: LeaderRead, index: number): void {
+function respond(p: Participant, read: LeaderRead, index: number): void {
   if (read.from === undefined) p.reads.push({ ticket: read.id, index, lease: false })
   else p.send({ _tag: "ReadIndexResponse", from: p.self, to: read.from, term: p.term, id: read.id, index })
 }

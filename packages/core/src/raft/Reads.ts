@@ -48,11 +48,11 @@ export class LeaderReads {
   }
 
   /** Completes, in order, the reads of all rounds up to the confirmed `round`. */
-  confirmed(round: number, answer: (read: LeaderRead, index: number) => void): void {
+  confirmed(round: number, respond: (read: LeaderRead, index: number) => void): void {
     let done = 0
     for (const one of this.#confirming) {
       if (one.round > round) break
-      answer(one.read, one.index)
+      respond(one.read, one.index)
       done++
     }
     if (done > 0) this.#confirming.splice(0, done)
@@ -76,7 +76,7 @@ interface Forwarded {
 /** The reads that this follower has forwarded or is about to forward. Reads from the same tick share one request. */
 export class ForwardedReads {
   #open: Forwarded | undefined
-  #asked: Array<Forwarded> = []
+  #sent: Array<Forwarded> = []
   #nextId: number
   #count = 0
 
@@ -93,7 +93,7 @@ export class ForwardedReads {
   }
   /** When the oldest request times out, in case the leader has failed or the message was lost. */
   get deadlineMs(): number {
-    return (this.#asked[0] ?? this.#open)?.deadlineMs ?? Number.POSITIVE_INFINITY
+    return (this.#sent[0] ?? this.#open)?.deadlineMs ?? Number.POSITIVE_INFINITY
   }
 
   add(ticket: number, deadlineMs: number): void {
@@ -103,26 +103,26 @@ export class ForwardedReads {
   }
 
   /** Returns the id of the request to send now, if there is one. */
-  ask(): number | undefined {
+  nextRequestId(): number | undefined {
     const open = this.#open
     if (open === undefined) return undefined
-    this.#asked.push(open)
+    this.#sent.push(open)
     this.#open = undefined
     return open.id
   }
 
   /** Removes a request and returns its tickets. Returns none if the request is no longer pending. */
-  answered(id: number): ReadonlyArray<number> {
-    const at = this.#asked.findIndex((one) => one.id === id)
+  complete(id: number): ReadonlyArray<number> {
+    const at = this.#sent.findIndex((one) => one.id === id)
     if (at < 0) return []
-    return this.#take(this.#asked.splice(at, 1))
+    return this.#take(this.#sent.splice(at, 1))
   }
 
   expired(nowMs: number): ReadonlyArray<number> {
     let count = 0
-    while (count < this.#asked.length && this.#asked[count]!.deadlineMs <= nowMs) count++
-    const late = this.#asked.splice(0, count)
-    if (this.#asked.length === 0 && this.#open !== undefined && this.#open.deadlineMs <= nowMs) {
+    while (count < this.#sent.length && this.#sent[count]!.deadlineMs <= nowMs) count++
+    const late = this.#sent.splice(0, count)
+    if (this.#sent.length === 0 && this.#open !== undefined && this.#open.deadlineMs <= nowMs) {
       late.push(this.#open)
       this.#open = undefined
     }
@@ -130,16 +130,16 @@ export class ForwardedReads {
   }
 
   takeAll(): ReadonlyArray<number> {
-    const all = this.#asked
+    const all = this.#sent
     if (this.#open !== undefined) all.push(this.#open)
-    this.#asked = []
+    this.#sent = []
     this.#open = undefined
     return this.#take(all)
   }
 
-  #take(questions: ReadonlyArray<Forwarded>): ReadonlyArray<number> {
+  #take(requests: ReadonlyArray<Forwarded>): ReadonlyArray<number> {
     const tickets: Array<number> = []
-    for (const question of questions) tickets.push(...question.tickets)
+    for (const request of requests) tickets.push(...request.tickets)
     this.#count -= tickets.length
     assert(this.#count >= 0, "a forwarded read must complete exactly once")
     return tickets

@@ -43,7 +43,7 @@ export type Apply =
  * `Superseded`: a snapshot replaced it, so Raft cannot tell whether it was applied. The application can, from its
  * command ids.
  */
-export interface ProposalFate {
+export interface ProposalOutcome {
   readonly ticket: number
   readonly fate: "Lost" | "Superseded"
 }
@@ -66,6 +66,6 @@ export interface Ready {
   readonly write: Write | undefined
   readonly messages: ReadonlyArray<Message>
   readonly apply: ReadonlyArray<Apply>
-  readonly fates: ReadonlyArray<ProposalFate>
+  readonly fates: ReadonlyArray<ProposalOutcome>
   readonly reads: ReadonlyArray<ReadOutcome>
 }

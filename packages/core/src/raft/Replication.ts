@@ -13,8 +13,8 @@ import { entryBytes } from "./Log.ts"
 import type { Append, AppendResponse, SnapshotResponse } from "./Message.ts"
 import type { Participant } from "./Participant.ts"
 import type { Progress } from "./Progress.ts"
-import { answerConfirmed, attachReads, readsWantRound } from "./ReadIndexing.ts"
-import { onChunkAnswered, sendChunks } from "./SnapshotTransfer.ts"
+import { attachReads, readsWantRound, respondConfirmed } from "./ReadIndexing.ts"
+import { onChunkResponse, sendChunks } from "./SnapshotTransfer.ts"
 
 /** Sends all of the leader's pending messages. */
 export function flush(p: Participant, leadership: Leadership): void {
@@ -22,22 +22,22 @@ export function flush(p: Participant, leadership: Leadership): void {
   const alone = leadership.peers.length === 0
   const broadcast = (leadership.roundWanted && !alone) || readsWantRound(p, leadership)
   if (broadcast) {
-    leadership.beginRound(p.nowMs)
+    leadership.startRound(p.nowMs)
     leadership.heartbeatDueMs = p.nowMs + p.options.heartbeatMs
     attachReads(p, leadership)
   }
   for (const peer of leadership.peers) sendTo(p, leadership, peer, broadcast)
-  if (leadership.handover !== undefined) orderCampaign(p, leadership)
-  answerConfirmed(p, leadership)
+  if (leadership.pendingTransfer !== undefined) sendTimeoutNow(p, leadership)
+  respondConfirmed(p, leadership)
 }
 
 function sendTo(p: Participant, leadership: Leadership, peer: Progress, broadcast: boolean): void {
   if (peer.state !== "snapshot" && !p.log.reaches(peer.next)) peer.becomeSnapshot()
-  const sent = !peer.silent && sendLog(p, leadership, peer)
+  const sent = !peer.unresponsive && sendLog(p, leadership, peer)
   if (sent) return
   // Send a new commit index immediately, even without entries, because the follower's readers are waiting for it.
-  const commitNews = peer.state === "replicate" && Math.min(p.log.commitIndex, peer.match) > peer.commitSent
-  if (broadcast || commitNews) sendAppend(p, leadership, peer, [])
+  const hasNewCommit = peer.state === "replicate" && Math.min(p.log.commitIndex, peer.match) > peer.commitSent
+  if (broadcast || hasNewCommit) sendAppend(p, leadership, peer, [])
 }
 
 /** Sends entries or snapshot chunks, as far as the peer's state allows. Returns whether anything was sent. */
@@ -70,10 +70,10 @@ function sendProbe(p: Participant, leadership: Leadership, peer: Progress): void
 }
 
 function sendEntries(p: Participant, leadership: Leadership, peer: Progress): boolean {
-  const room = p.options.inflightBytesMax - peer.inflightBytes
+  const space = p.options.inflightBytesMax - peer.inflightBytes
   // If nothing else is in flight, one entry is always allowed, however large.
-  if (peer.inflightBytes > 0 && room < entryBytes(p.log.entryAt(peer.next)!)) return false
-  const entries = takeFrom(p, peer.next, Math.min(p.options.appendBytesMax, room))
+  if (peer.inflightBytes > 0 && space < entryBytes(p.log.entryAt(peer.next)!)) return false
+  const entries = takeFrom(p, peer.next, Math.min(p.options.appendBytesMax, space))
   sendAppend(p, leadership, peer, entries)
   let bytes = 0
   for (const entry of entries) bytes += entryBytes(entry)
@@ -129,18 +129,18 @@ function noteAcknowledged(p: Participant, peer: Progress): void {
  * Records a response and returns its peer. Returns undefined for another term or a non-member, whose responses are
  * ignored (rule 18).
  */
-function answering(p: Participant, m: AppendResponse | SnapshotResponse): Progress | undefined {
+function respondingPeer(p: Participant, m: AppendResponse | SnapshotResponse): Progress | undefined {
   const leadership = p.leadership
   if (leadership === undefined || m.term !== p.term) return undefined
   const peer = leadership.peer(m.from)
   if (peer === undefined) return undefined
   assert(m.round <= leadership.round, "a round must be sent before it is acknowledged")
-  peer.heard(m.round)
+  peer.onResponse(m.round)
   return peer
 }
 
 export function onAppendResponse(p: Participant, m: AppendResponse): void {
-  const peer = answering(p, m)
+  const peer = respondingPeer(p, m)
   if (peer === undefined) return
   assert(m.matchIndex <= p.log.lastIndex, "a peer must not hold more of this leader's log than the leader")
   // A late duplicate of this response costs only a probe, because lowering the match index is always safe.
@@ -168,10 +168,10 @@ function onMismatch(p: Participant, peer: Progress, mismatch: NonNullable<Append
 }
 
 export function onSnapshotResponse(p: Participant, m: SnapshotResponse): void {
-  const peer = answering(p, m)
+  const peer = respondingPeer(p, m)
   if (peer === undefined) return
   const before = peer.match
-  if (onChunkAnswered(p, peer, m)) peer.becomeReplicate()
+  if (onChunkResponse(p, peer, m)) peer.becomeReplicate()
   noteAcknowledged(p, peer)
   if (peer.match > before) commitByQuorum(p)
 }
@@ -208,12 +208,12 @@ function retire(p: Participant, leadership: Leadership): void {
 }
 
 /** Sends TimeoutNow once the transfer's target has the whole log (dissertation 3.10). */
-function orderCampaign(p: Participant, leadership: Leadership): void {
-  const handover = leadership.handover
-  if (handover === undefined || handover.ordered) return
-  if (leadership.peer(handover.target)?.match !== p.log.lastIndex) return
-  handover.ordered = true
+function sendTimeoutNow(p: Participant, leadership: Leadership): void {
+  const transfer = leadership.pendingTransfer
+  if (transfer === undefined || transfer.timeoutNowSent) return
+  if (leadership.peer(transfer.target)?.match !== p.log.lastIndex) return
+  transfer.timeoutNowSent = true
   // Rule 28: give up the lease before TimeoutNow is sent.
   leadership.leaseGivenUp = true
-  p.send({ _tag: "TimeoutNow", from: p.self, to: handover.target, term: p.term })
+  p.send({ _tag: "TimeoutNow", from: p.self, to: transfer.target, term: p.term })
 }

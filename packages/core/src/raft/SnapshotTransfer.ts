@@ -15,7 +15,7 @@ import type { Progress, SnapshotSend } from "./Progress.ts"
  * Returns whether the latest snapshot helps the peer: it is ahead of the peer's log, and the entries after it are still
  * cached.
  */
-function newestServes(p: Participant, peer: Progress): boolean {
+function isLatestUseful(p: Participant, peer: Progress): boolean {
   const { index } = p.log.snapshot
   return index > peer.match && p.log.reaches(index + 1)
 }
@@ -25,7 +25,7 @@ export function snapshotWanted(p: Participant): boolean {
   const leadership = p.leadership
   if (leadership === undefined) return false
   for (const peer of leadership.peers) {
-    if (peer.state === "snapshot" && peer.transfer === undefined && !newestServes(p, peer)) return true
+    if (peer.state === "snapshot" && peer.transfer === undefined && !isLatestUseful(p, peer)) return true
   }
   return false
 }
@@ -33,10 +33,10 @@ export function snapshotWanted(p: Participant): boolean {
 /** Sends as many chunks as may be in flight. Returns whether anything was sent. */
 export function sendChunks(p: Participant, leadership: Leadership, peer: Progress): boolean {
   assert(peer.state === "snapshot", "chunks must be sent only to a peer that needs a snapshot")
-  peer.transfer ??= beginTransfer(p, peer)
+  peer.transfer ??= startTransfer(p, peer)
   const transfer = peer.transfer
   if (transfer === undefined) return false
-  if (p.nowMs - transfer.progressAtMs >= p.options.electionTimeoutMs) goBack(p, transfer, transfer.acknowledgedBytes)
+  if (p.nowMs - transfer.progressAtMs >= p.options.electionTimeoutMs) rewind(p, transfer, transfer.acknowledgedBytes)
   let sent = false
   while (!transfer.complete) {
     const size = Math.min(p.options.snapshotChunkBytes, transfer.totalBytes - transfer.nextOffset)
@@ -53,8 +53,8 @@ export function sendChunks(p: Participant, leadership: Leadership, peer: Progres
   return sent
 }
 
-function beginTransfer(p: Participant, peer: Progress): SnapshotSend | undefined {
-  if (!newestServes(p, peer)) return undefined
+function startTransfer(p: Participant, peer: Progress): SnapshotSend | undefined {
+  if (!isLatestUseful(p, peer)) return undefined
   const { index, term, configuration, totalBytes } = p.log.snapshot
   return {
     index,
@@ -64,8 +64,8 @@ function beginTransfer(p: Participant, peer: Progress): SnapshotSend | undefined
     acknowledgedBytes: 0,
     nextOffset: 0,
     complete: false,
-    wentBackTo: -1,
-    begunAnewAtMs: Number.NEGATIVE_INFINITY,
+    rewoundTo: -1,
+    restartedAtMs: Number.NEGATIVE_INFINITY,
     progressAtMs: p.nowMs
   }
 }
@@ -100,18 +100,18 @@ function sendChunk(
   })
 }
 
-function goBack(p: Participant, transfer: SnapshotSend, offset: number): void {
+function rewind(p: Participant, transfer: SnapshotSend, offset: number): void {
   // If the peer has all bytes but never confirmed the installation, resend the last chunk to get a new response.
   const lastChunk = Math.max(0, transfer.totalBytes - p.options.snapshotChunkBytes)
   transfer.acknowledgedBytes = offset === transfer.totalBytes ? lastChunk : offset
   transfer.nextOffset = transfer.acknowledgedBytes
   transfer.complete = false
-  transfer.wentBackTo = offset
+  transfer.rewoundTo = offset
   transfer.progressAtMs = p.nowMs
 }
 
 /** Handles the response to a chunk. Returns whether the peer has installed the snapshot. */
-export function onChunkAnswered(p: Participant, peer: Progress, m: SnapshotResponse): boolean {
+export function onChunkResponse(p: Participant, peer: Progress, m: SnapshotResponse): boolean {
   const transfer = peer.transfer
   if (m.installed) {
     assert(m.snapshotIndex <= p.log.lastIndex, "a peer must not hold more of this leader's log than the leader")
@@ -124,15 +124,15 @@ export function onChunkAnswered(p: Participant, peer: Progress, m: SnapshotRespo
     transfer.acknowledgedBytes = m.receivedBytes
     transfer.nextOffset = Math.max(transfer.nextOffset, m.receivedBytes)
     transfer.complete = transfer.nextOffset === transfer.totalBytes
-    transfer.wentBackTo = -1
+    transfer.rewoundTo = -1
     transfer.progressAtMs = p.nowMs
-  } else if (m.receivedBytes < transfer.nextOffset && m.receivedBytes !== transfer.wentBackTo) {
-    if (m.receivedBytes >= transfer.acknowledgedBytes) goBack(p, transfer, m.receivedBytes)
+  } else if (m.receivedBytes < transfer.nextOffset && m.receivedBytes !== transfer.rewoundTo) {
+    if (m.receivedBytes >= transfer.acknowledgedBytes) rewind(p, transfer, m.receivedBytes)
     // Fewer bytes than before: either the receiver restarted, or this response is late. Rewind at most once per
     // heartbeat interval, or each resent chunk could trigger more resends.
-    else if (p.nowMs - transfer.begunAnewAtMs >= p.options.heartbeatMs) {
-      transfer.begunAnewAtMs = p.nowMs
-      goBack(p, transfer, m.receivedBytes)
+    else if (p.nowMs - transfer.restartedAtMs >= p.options.heartbeatMs) {
+      transfer.restartedAtMs = p.nowMs
+      rewind(p, transfer, m.receivedBytes)
     }
   }
   return false

@@ -16,7 +16,14 @@ import { ErrorCode } from "../model/ErrorCode.ts"
 import { CompressionFault, type Compressor } from "./Compression.ts"
 import * as RecordBatch from "./RecordBatch.ts"
 import { RecordScan } from "./RecordScan.ts"
-import { type BatchRules, type Rejection, reject, rejectFault, type Unfolding, validateRecords } from "./Validation.ts"
+import {
+  type BatchRules,
+  type Decompression,
+  type Rejection,
+  reject,
+  rejectFault,
+  validateRecords
+} from "./Validation.ts"
 
 const { Codec } = RecordBatch
 
@@ -28,7 +35,7 @@ export interface StoredForm {
   readonly level: number | undefined
 }
 
-export interface Codecs extends Unfolding {
+export interface Codecs extends Decompression {
   readonly compress: Compressor
 }
 
@@ -60,11 +67,11 @@ export function acceptRecords(
   const code = validateRecords(batch, 0, records, start, records.length, rules, scan, rejection)
   if (code !== ErrorCode.NONE) return code
   const target = form.codec ?? codec
-  if (target === codec && scan.inOrder) return mendHeader(batch, rules) ? withCrc(batch) : batch
+  if (target === codec && scan.inOrder) return correctHeader(batch, rules) ? withCrc(batch) : batch
   const numbered = scan.inOrder ? records.subarray(start) : renumbered(records, start)
   const stored = rebuilt(batch, numbered, target, form.level, codecs, rules.maxMessageBytes)
   if (stored.length <= rules.maxMessageBytes) {
-    mendHeader(stored, rules)
+    correctHeader(stored, rules)
     return withCrc(stored)
   }
   return reject(
@@ -75,17 +82,17 @@ export function acceptRecords(
 }
 
 /** Corrects the header in place. Returns true if it changed anything, in which case the CRC is stale. */
-function mendHeader(batch: Uint8Array, rules: BatchRules): boolean {
-  let mended = false
+function correctHeader(batch: Uint8Array, rules: BatchRules): boolean {
+  let corrected = false
   if (RecordBatch.hasDeleteHorizon(batch, 0)) {
     const attributes = RecordBatch.attributes(batch, 0) & ~RecordBatch.DELETE_HORIZON_FLAG
     writeInt16(batch, RecordBatch.ATTRIBUTES_AT, attributes)
-    mended = true
+    corrected = true
   }
   // A LogAppendTime topic sets the timestamp when the batch is appended.
-  if (rules.timestampType !== "CreateTime") return mended
+  if (rules.timestampType !== "CreateTime") return corrected
   const largest = Math.max(RecordBatch.NO_TIMESTAMP, RecordBatch.baseTimestamp(batch, 0) + scan.timestampDeltaMax)
-  if (RecordBatch.maxTimestamp(batch, 0) === largest) return mended
+  if (RecordBatch.maxTimestamp(batch, 0) === largest) return corrected
   writeInt64(batch, RecordBatch.MAX_TIMESTAMP_AT, largest)
   return true
 }

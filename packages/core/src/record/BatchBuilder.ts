@@ -91,7 +91,7 @@ export class BatchBuilder {
     let length = fieldSize(key) + fieldSize(value) + varintSize(headers.length)
     for (let i = 0; i < headers.length; i++) length += fieldSize(headerKeys[i]!) + fieldSize(headers[i]!.value)
 
-    let pos = this.begin(offsetDelta, record.timestamp ?? this.baseTimestamp ?? RecordBatch.NO_TIMESTAMP, length)
+    let pos = this.startRecord(offsetDelta, record.timestamp ?? this.baseTimestamp ?? RecordBatch.NO_TIMESTAMP, length)
     const { bytes } = this
     pos = writeField(bytes, pos, key)
     pos = writeField(bytes, pos, value)
@@ -105,12 +105,12 @@ export class BatchBuilder {
 
   /** Appends a record from another batch with the next offset, still encoded as `RecordReader.content` returns it. */
   appendEncoded(timestamp: number, content: Uint8Array): void {
-    const pos = this.begin(this.lastOffsetDelta + 1, timestamp, content.length)
+    const pos = this.startRecord(this.lastOffsetDelta + 1, timestamp, content.length)
     this.bytes.set(content, pos)
   }
 
   /** Starts a record and returns the position at which the caller must write its `contentBytes`. */
-  private begin(offsetDelta: number, timestamp: number, contentBytes: number): number {
+  private startRecord(offsetDelta: number, timestamp: number, contentBytes: number): number {
     assert(
       offsetDelta > this.lastOffsetDelta && offsetDelta <= 0x7fff_ffff,
       "record offsets must increase within a batch"

@@ -25,9 +25,9 @@ export function largestTimestamp(
   let records = bytes.subarray(pos + RecordBatch.RECORDS_AT, end)
   if (codec !== RecordBatch.Codec.NONE) {
     if (decompress === undefined || !RecordBatch.isCodec(codec)) return claimed
-    const unfolded = decompress(codec, records, decompressedBytesMax)
-    if (unfolded instanceof CompressionFault) return claimed
-    records = unfolded
+    const decompressed = decompress(codec, records, decompressedBytesMax)
+    if (decompressed instanceof CompressionFault) return claimed
+    records = decompressed
   }
   const count = RecordBatch.recordsCount(bytes, pos)
   if (count <= 0 || !scan.scan(records, 0, records.length, count)) return claimed

@@ -72,11 +72,11 @@ function measureFrame(bytes: Uint8Array, bytesMax: number): Frame | CompressionF
   if ((blockSize & 0x8f) !== 0 || blockSize < 0x40) return corrupt("the block size is unknown")
   const blockBytesMax = 1 << (8 + 2 * (blockSize >> 4))
   let pos = 6
-  let announced: number | undefined
+  let declaredSize: number | undefined
   if ((flags & FLAG_CONTENT_SIZE) !== 0) {
     if (bytes.length < 15) return corrupt("it ends inside the frame header")
-    announced = word(bytes, 10) * TWO_32 + word(bytes, 6)
-    if (announced > bytesMax) return tooLarge(bytesMax)
+    declaredSize = word(bytes, 10) * TWO_32 + word(bytes, 6)
+    if (declaredSize > bytesMax) return tooLarge(bytesMax)
     pos = 14
   }
   if (((xxHash32(bytes, 4, pos) >>> 8) & 0xff) !== bytes[pos]) return corrupt("the header checksum is wrong")
@@ -108,7 +108,8 @@ function measureFrame(bytes: Uint8Array, bytesMax: number): Frame | CompressionF
     pos += 4
   }
   if (pos !== bytes.length) return corrupt("there are extra bytes after the frame")
-  if (announced !== undefined && announced !== size) return corrupt("its content does not match the declared size")
+  if (declaredSize !== undefined && declaredSize !== size)
+    return corrupt("its content does not match the declared size")
   return { blocks, bytes: size, checksum }
 }
 
@@ -197,11 +198,11 @@ export function lz4Compress(bytes: Uint8Array): Uint8Array {
   output[4] = FRAME_VERSION | FLAG_INDEPENDENT
   output[5] = 0x40
   output[6] = (xxHash32(output, 4, 6) >>> 8) & 0xff
-  const places = new Int32Array(1 << HASH_BITS)
+  const positions = new Int32Array(1 << HASH_BITS)
   let at = 7
   for (let start = 0; start < bytes.length; start += WINDOW_BYTES) {
     const end = Math.min(start + WINDOW_BYTES, bytes.length)
-    const compressed = compressBlock(bytes, start, end, output, at + 4, places.fill(-1)) - (at + 4)
+    const compressed = compressBlock(bytes, start, end, output, at + 4, positions.fill(-1)) - (at + 4)
     if (compressed < end - start) {
       setWord(output, at, compressed)
       at += 4 + compressed
@@ -232,7 +233,7 @@ function compressBlock(
   end: number,
   output: Uint8Array,
   at: number,
-  places: Int32Array
+  positions: Int32Array
 ): number {
   const matchStartEnd = end - MATCH_START_MARGIN
   const matchEnd = end - LAST_LITERALS
@@ -242,8 +243,8 @@ function compressBlock(
   while (pos < matchStartEnd) {
     const next = word(bytes, pos)
     const hash = Math.imul(next, 0x9e37_79b1) >>> (32 - HASH_BITS)
-    const candidate = places[hash]!
-    places[hash] = pos
+    const candidate = positions[hash]!
+    positions[hash] = pos
     // A block is no larger than the window, so every earlier position in it is within reach.
     if (candidate < 0 || word(bytes, candidate) !== next) {
       pos += misses++ >> 6

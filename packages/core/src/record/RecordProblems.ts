@@ -28,12 +28,12 @@ export function explainRecords(
   const compressed = RecordBatch.codecId(header, pos) !== RecordBatch.Codec.NONE
   const errors: Array<RecordError> = []
   let failed = 0
-  let untimely = false
+  let hasInvalidTimestamp = false
   while (reader.next()) {
     const problem = recordProblem(reader, compressed, rules)
     if (problem === undefined) continue
     failed++
-    untimely ||= problem.untimely
+    hasInvalidTimestamp ||= problem.hasInvalidTimestamp
     if (errors.length < RECORD_ERRORS_MAX) errors.push({ batchIndex: reader.index, message: problem.message })
   }
   if (reader.malformed) {
@@ -42,32 +42,32 @@ export function explainRecords(
   }
   if (failed === 0) return ErrorCode.NONE
   if (rejection !== undefined) {
-    const what = untimely
+    const what = hasInvalidTimestamp
       ? "invalid timestamp"
       : `${failed} record errors in total, the first being: ${errors[0]!.message}`
     rejection.message = `One or more records have been rejected due to ${what}`
     rejection.recordErrors.push(...errors)
   }
-  return untimely ? ErrorCode.INVALID_TIMESTAMP : ErrorCode.INVALID_RECORD
+  return hasInvalidTimestamp ? ErrorCode.INVALID_TIMESTAMP : ErrorCode.INVALID_RECORD
 }
 
 interface RecordProblem {
-  readonly untimely: boolean
+  readonly hasInvalidTimestamp: boolean
   readonly message: string
 }
 
 function recordProblem(reader: RecordReader, compressed: boolean, rules: BatchRules): RecordProblem | undefined {
   if (compressed && (reader.attributes & RecordBatch.CODEC_MASK) !== 0) {
-    return { untimely: false, message: "A record inside a compressed batch must not be compressed itself." }
+    return { hasInvalidTimestamp: false, message: "A record inside a compressed batch must not be compressed itself." }
   }
   if (rules.compacted && reader.keyLength < 0) {
-    return { untimely: false, message: "Compacted topic cannot accept message without key." }
+    return { hasInvalidTimestamp: false, message: "Compacted topic cannot accept message without key." }
   }
   if (rules.timestampType !== "CreateTime" || reader.timestamp === RecordBatch.NO_TIMESTAMP) return undefined
   const age = rules.now - reader.timestamp
   const inexact = reader.timestamp > Number.MAX_SAFE_INTEGER
   if (!(inexact || age > rules.timestampBeforeMaxMs || -age > rules.timestampAfterMaxMs)) return undefined
-  return { untimely: true, message: timeMessage(reader.timestamp, reader.offset, rules) }
+  return { hasInvalidTimestamp: true, message: timeMessage(reader.timestamp, reader.offset, rules) }
 }
 
 function timeMessage(timestamp: number, offset: number, rules: BatchRules): string {

@@ -143,12 +143,12 @@ export function snappyCompress(bytes: Uint8Array): Uint8Array {
   // Each block needs its length field plus the format's worst case of 32 + n + n / 6 bytes.
   const output = new Uint8Array(FRAME_HEADER.length + blocksCount * 36 + bytes.length + Math.ceil(bytes.length / 6))
   output.set(FRAME_HEADER)
-  const places = new Int32Array(1 << HASH_BITS)
+  const positions = new Int32Array(1 << HASH_BITS)
   let at = FRAME_HEADER.length
   for (let start = 0; start < bytes.length; start += BLOCK_BYTES) {
     const end = Math.min(start + BLOCK_BYTES, bytes.length)
     const content = writeUnsignedVarint(output, at + 4, end - start)
-    const blockEnd = compressBlock(bytes, start, end, output, content, places.fill(-1))
+    const blockEnd = compressBlock(bytes, start, end, output, content, positions.fill(-1))
     const blockBytes = blockEnd - at - 4
     output[at] = blockBytes >>> 24
     output[at + 1] = blockBytes >>> 16
@@ -166,7 +166,7 @@ function compressBlock(
   end: number,
   output: Uint8Array,
   at: number,
-  places: Int32Array
+  positions: Int32Array
 ): number {
   let pos = start
   let literalStart = start
@@ -174,8 +174,8 @@ function compressBlock(
   while (pos + 4 <= end) {
     const next = word(bytes, pos)
     const hash = Math.imul(next, 0x1e35_a7bd) >>> (32 - HASH_BITS)
-    const candidate = places[hash]!
-    places[hash] = pos
+    const candidate = positions[hash]!
+    positions[hash] = pos
     if (candidate < 0 || word(bytes, candidate) !== next) {
       pos += misses++ >> 5
       continue

@@ -2,7 +2,7 @@
  * Validates a produced batch before it is appended to a log, with Kafka's rules in Kafka's order.
  *
  * `validateHeader` checks the 61 header bytes and the CRC. `validateRecords` checks every record, which the caller must
- * decompress first. `validatePlace` checks the rules that depend on the log. Each returns the `ErrorCode` of the first
+ * decompress first. `validateForLog` checks the rules that depend on the log. Each returns the `ErrorCode` of the first
  * rule that fails (shown here by number):
  *
  * 1. Shape: exactly one batch (87) with magic 2 (87; 2 for an impossible magic or size).
@@ -45,7 +45,7 @@ export interface BatchRules {
 }
 
 /** The decompressor and its output limit. */
-export interface Unfolding {
+export interface Decompression {
   readonly decompress: Decompressor
   readonly decompressedBytesMax: number
 }
@@ -109,7 +109,8 @@ export function validateRecords(
     scan.scan(records, start, end, RecordBatch.recordsCount(header, pos)) &&
     !(compressed && (scan.attributes & RecordBatch.CODEC_MASK) !== 0) &&
     !(rules.compacted && scan.recordsWithoutKey > 0) &&
-    (rules.timestampType === "LogAppendTime" || areTimely(RecordBatch.baseTimestamp(header, pos), scan, rules))
+    (rules.timestampType === "LogAppendTime" ||
+      areTimestampsInRange(RecordBatch.baseTimestamp(header, pos), scan, rules))
   ) {
     return ErrorCode.NONE
   }
@@ -120,14 +121,14 @@ export function validateRecords(
  * Whether all timestamps are in range. A timestamp beyond 2^53 is inexact and cannot be re-encoded. A batch without
  * timestamps has -1, which is never too old.
  */
-function areTimely(base: number, scan: RecordScan, rules: BatchRules): boolean {
+function areTimestampsInRange(base: number, scan: RecordScan, rules: BatchRules): boolean {
   const last = base + scan.timestampDeltaMax
   if (last > Number.MAX_SAFE_INTEGER || last - rules.now > rules.timestampAfterMaxMs) return false
   return rules.now - (base + scan.timestampDeltaMin) <= rules.timestampBeforeMaxMs
 }
 
 /** Runs the checks that depend on the log. As in Kafka, they come after the record checks. */
-export function validatePlace(bytes: Uint8Array, pos: number, rules: BatchRules, rejection?: Rejection): ErrorCode {
+export function validateForLog(bytes: Uint8Array, pos: number, rules: BatchRules, rejection?: Rejection): ErrorCode {
   const size = RecordBatch.sizeInBytes(bytes, pos)
   if (rules.segmentBytes !== undefined && size > rules.segmentBytes) {
     return reject(

@@ -2,8 +2,8 @@
  * A replica's assignment: the part of a partition's metadata that its replicas need. A replica gets a role only through
  * an assignment.
  */
-import type { ReplicaId } from "./Frame.ts"
-import { sameReplica } from "./Seat.ts"
+import type { ReplicaId } from "./AppendRequest.ts"
+import { sameReplica } from "./ReplicaContext.ts"
 
 export interface Assignment {
   readonly epoch: number
@@ -63,10 +63,10 @@ export interface ReplicaOptions {
    * `NotYet`.
    */
   readonly metadataWaitMs: number
-  readonly handOverMs: number
+  readonly transferMs: number
   /** The maximum unacknowledged bytes per follower. */
   readonly inflightBytesMax: number
-  readonly inflightFramesMax: number
+  readonly inflightRequestsMax: number
   /** The maximum lag, in offsets, at which a learner may be promoted to a counted replica. */
   readonly caughtUpOffsets: number
   /**
@@ -88,9 +88,9 @@ export interface ReplicaOptions {
 export const defaultReplicaOptions: ReplicaOptions = {
   lagTimeMaxMs: 30_000,
   metadataWaitMs: 1_000,
-  handOverMs: 500,
+  transferMs: 500,
   inflightBytesMax: 8 * 1024 * 1024,
-  inflightFramesMax: 8,
+  inflightRequestsMax: 8,
   caughtUpOffsets: 1_000,
   caughtUpMs: 500,
   retryMs: 500,

@@ -70,5 +70,5 @@ export const heldJointly = (held: Held, next: ReadonlyArray<number>): Held => {
  * Returns the committed offset (rule 6). Once a majority has the epoch start record, everything before it is committed;
  * the record acts like the no-op entry of a Raft term (Raft section 5.4.2). Later records need Q replicas.
  */
-export const committedBy = (held: Held, markerOffset: number): number =>
-  held.byMajority === NOT_HELD ? NOT_HELD : Math.max(markerOffset, held.byQuorum)
+export const committedBy = (held: Held, epochStartOffset: number): number =>
+  held.byMajority === NOT_HELD ? NOT_HELD : Math.max(epochStartOffset, held.byQuorum)

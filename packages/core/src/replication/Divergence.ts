@@ -5,14 +5,14 @@
  *
  * These functions have no side effects. The follower truncates, resets or appends based on their results.
  */
-import type { Frame } from "./Frame.ts"
-import type { Markers } from "./Markers.ts"
-import { comparePoints, NOWHERE, type Point } from "./Point.ts"
+import type { AppendRequest } from "./AppendRequest.ts"
+import type { EpochStart } from "./EpochStart.ts"
+import { comparePositions, NO_POSITION, type OffsetAndEpoch } from "./OffsetAndEpoch.ts"
 import type { ReplicaLog } from "./ReplicaLog.ts"
 
 export interface Agreement {
   /** The last position that the request and the log share, scanning from the request's `previous`. */
-  readonly agreed: Point
+  readonly agreed: OffsetAndEpoch
   /**
    * Whether the request conflicts with the local entry after `agreed`, which is the only reason to truncate (rule 2).
    */
@@ -24,22 +24,22 @@ export interface Agreement {
  * counts as contained, because that prefix is committed and every later leader has it. The exception is an unclean
  * election in between (rule 21).
  */
-export function holdsPrevious<D>(log: ReplicaLog<D>, frame: Frame<D>): boolean {
-  if (log.contains(frame.previous)) return true
+export function holdsPrevious<D>(log: ReplicaLog<D>, request: AppendRequest<D>): boolean {
+  if (log.contains(request.previous)) return true
   const { start } = log
-  const before = comparePoints(frame.previous, start) < 0 && frame.previous.offset <= start.offset
-  return before && !log.markers.missUnclean(frame.uncleanEpoch)
+  const before = comparePositions(request.previous, start) < 0 && request.previous.offset <= start.offset
+  return before && !log.markers.lacksUnclean(request.uncleanEpoch)
 }
 
 /** Scans the request and the log side by side from `previous`, which the log must contain. */
-export function lastAgreed<D>(log: ReplicaLog<D>, frame: Frame<D>): Agreement {
+export function lastAgreed<D>(log: ReplicaLog<D>, request: AppendRequest<D>): Agreement {
   const { start } = log
   const logEnd = log.end.offset
-  let epoch = frame.previous.epoch
+  let epoch = request.previous.epoch
   for (let i = 0; ; i++) {
-    const marker = frame.markers[i]
+    const marker = request.markers[i]
     // The request has records of `epoch` up to this offset, where either the next epoch starts or the request ends.
-    const until = marker?.offset ?? frame.end.offset
+    const until = marker?.offset ?? request.end.offset
     if (epoch < start.epoch) {
       // This epoch was deleted locally, so only data beyond the local log start can conflict.
       if (until > start.offset) return { agreed: { epoch, offset: start.offset }, contradicted: true }
@@ -63,16 +63,21 @@ export function lastAgreed<D>(log: ReplicaLog<D>, frame: Frame<D>): Agreement {
  * Returns the hint for a mismatch: the largest local epoch <= the requested epoch, and its end offset. Each probe
  * therefore skips at least one epoch (rule 8).
  */
-export function hintFor<D>(log: ReplicaLog<D>, previous: Point): Point {
+export function hintFor<D>(log: ReplicaLog<D>, previous: OffsetAndEpoch): OffsetAndEpoch {
   const epoch = log.markers.largestTo(previous.epoch)
-  return epoch < 0 ? NOWHERE : { epoch, offset: log.markers.endOf(epoch, log.end.offset) }
+  return epoch < 0 ? NO_POSITION : { epoch, offset: log.markers.endOf(epoch, log.end.offset) }
 }
 
 /**
  * Returns the highest position in the leader's log that a follower with this hint may have, or the log start if there
  * is none (rules 7 and 8).
  */
-export function largestHeld(markers: Markers, start: Point, logEnd: number, hint: Point): Point {
+export function largestHeld(
+  markers: EpochStart,
+  start: OffsetAndEpoch,
+  logEnd: number,
+  hint: OffsetAndEpoch
+): OffsetAndEpoch {
   let epoch = markers.largestTo(hint.epoch)
   while (epoch >= 0) {
     const end = markers.endOf(epoch, logEnd)
@@ -84,22 +89,22 @@ export function largestHeld(markers: Markers, start: Point, logEnd: number, hint
 }
 
 /** Returns whether an append request is well formed: its entries are in order and within its bounds. */
-export function wellFormed<D>(frame: Frame<D>): boolean {
-  let epoch = frame.previous.epoch
-  let offset = frame.previous.offset
-  for (const marker of frame.markers) {
+export function wellFormed<D>(request: AppendRequest<D>): boolean {
+  let epoch = request.previous.epoch
+  let offset = request.previous.offset
+  for (const marker of request.markers) {
     if (marker.epoch <= epoch || marker.offset < offset) return false
     epoch = marker.epoch
     offset = marker.offset
   }
-  if (frame.end.epoch !== epoch || frame.end.offset < offset || epoch > frame.epoch) return false
-  let end = frame.previous.offset
-  for (let i = 0; i < frame.batches.length; i++) {
-    const batch = frame.batches[i]!
+  if (request.end.epoch !== epoch || request.end.offset < offset || epoch > request.epoch) return false
+  let end = request.previous.offset
+  for (let i = 0; i < request.batches.length; i++) {
+    const batch = request.batches[i]!
     // The first batch may start before `previous`; see `Batch`.
     if ((i > 0 && batch.baseOffset < end) || batch.endOffset <= Math.max(end, batch.baseOffset)) return false
-    if (batch.epoch > frame.end.epoch) return false
+    if (batch.epoch > request.end.epoch) return false
     end = batch.endOffset
   }
-  return end <= frame.end.offset
+  return end <= request.end.offset
 }

@@ -11,9 +11,9 @@
  * restarted from an empty log. Lowering it is always safe.
  */
 import { assert } from "../base/Assert.ts"
+import type { Acknowledgement, ReplicaId } from "./AppendRequest.ts"
 import type { ReplicaOptions } from "./Assignment.ts"
-import type { Acknowledgement, ReplicaId } from "./Frame.ts"
-import { comparePoints, maxPoint, NOWHERE, type Point } from "./Point.ts"
+import { comparePositions, maxPosition, NO_POSITION, type OffsetAndEpoch } from "./OffsetAndEpoch.ts"
 
 type Watermarks = { readonly highWatermark: number; readonly logStartOffset: number }
 
@@ -23,8 +23,8 @@ type Watermarks = { readonly highWatermark: number; readonly logStartOffset: num
  */
 const DOUBLINGS_MAX = 3
 
-interface InflightFrame {
-  readonly end: Point
+interface InflightAppend {
+  readonly end: OffsetAndEpoch
   readonly bytes: number
   /** The follower's minimum high watermark once it has this request (rule 3). */
   readonly highWatermark: number
@@ -43,15 +43,15 @@ export class FollowerProgress {
    * The leader's log end offset when this session started. Until a learner reaches it, other replicas may have
    * compacted away tombstones that the learner lacks (`Frame.heldByAll`).
    */
-  readonly begunAt: number
+  readonly sessionStartOffset: number
   /** Whether the replica is a voter. A learner receives the log but counts toward no quorum. */
   counted: boolean
   mode: "probe" | "replicate" = "probe"
   /** The position that is verified against this leader in its epoch, and durable on the follower (rule 1). */
-  match: Point | undefined
-  next: Point
+  match: OffsetAndEpoch | undefined
+  next: OffsetAndEpoch
   inflightBytes = 0
-  readonly inflight: Array<InflightFrame> = []
+  readonly inflight: Array<InflightAppend> = []
   /** The high watermark that the follower has acknowledged. A value that was only sent may have been lost. */
   highWatermarkHeld = -1
   /** The durable log start offset that the follower has acknowledged. */
@@ -69,35 +69,42 @@ export class FollowerProgress {
    * response.
    */
   lastCaughtUpMs: number
-  lastHeardMs: number
-  #lookedMs: number
+  lastResponseMs: number
+  #sampledMs: number
   #sentAtMs = Number.NEGATIVE_INFINITY
-  #unanswered = 0
+  #pending = 0
   /** The value of `match` when the follower last rejected data sent after it. */
-  #refusedAt: Point | undefined
-  #lookedFor: number
+  #rejectedAt: OffsetAndEpoch | undefined
+  #sampledLogEnd: number
 
-  constructor(replica: ReplicaId, session: number, counted: boolean, next: Point, inSync: boolean, nowMs: number) {
+  constructor(
+    replica: ReplicaId,
+    session: number,
+    counted: boolean,
+    next: OffsetAndEpoch,
+    inSync: boolean,
+    nowMs: number
+  ) {
     this.replica = replica
     this.session = session
     this.counted = counted
     this.next = next
-    this.begunAt = next.offset
+    this.sessionStartOffset = next.offset
     this.inSync = inSync
     this.lastCaughtUpMs = inSync ? nowMs : Number.NEGATIVE_INFINITY
-    this.lastHeardMs = nowMs
-    this.#lookedMs = nowMs
-    this.#lookedFor = next.offset
+    this.lastResponseMs = nowMs
+    this.#sampledMs = nowMs
+    this.#sampledLogEnd = next.offset
   }
 
   /** Returns whether there is something to send and a request may be sent now. */
-  hasWork(nowMs: number, logEnd: Point, log: Watermarks, options: ReplicaOptions): boolean {
+  hasWork(nowMs: number, logEnd: OffsetAndEpoch, log: Watermarks, options: ReplicaOptions): boolean {
     if (this.paused) return false
     if (this.mode === "probe") return this.inflight.length === 0
-    if (this.inflight.length >= options.inflightFramesMax || this.inflightBytes >= options.inflightBytesMax)
+    if (this.inflight.length >= options.inflightRequestsMax || this.inflightBytes >= options.inflightBytesMax)
       return false
-    if (comparePoints(this.next, logEnd) < 0) return true
-    return nowMs >= this.tellAtMs(log, options)
+    if (comparePositions(this.next, logEnd) < 0) return true
+    return nowMs >= this.watermarksDueMs(log, options)
   }
 
   /**
@@ -105,7 +112,7 @@ export class FollowerProgress {
    * it has both. The high watermark is delayed so that the next append can carry it. An extra request per append would
    * double the work of all replicas.
    */
-  tellAtMs({ highWatermark, logStartOffset }: Watermarks, options: ReplicaOptions): number {
+  watermarksDueMs({ highWatermark, logStartOffset }: Watermarks, options: ReplicaOptions): number {
     if (this.inflight.length > 0 || this.mode === "probe") return Number.POSITIVE_INFINITY
     const offset = this.match?.offset ?? 0
     if (this.logStartHeld < Math.min(logStartOffset, offset)) return Number.NEGATIVE_INFINITY
@@ -113,15 +120,15 @@ export class FollowerProgress {
     return this.#sentAtMs + options.highWatermarkDelayMs
   }
 
-  sent(nowMs: number, end: Point, bytes: number, log: Watermarks, options: ReplicaOptions): void {
-    assert(comparePoints(end, this.next) >= 0, "an append request must not end before it starts")
-    assert(this.inflight.length < options.inflightFramesMax, "the number of in-flight requests must be bounded")
+  sent(nowMs: number, end: OffsetAndEpoch, bytes: number, log: Watermarks, options: ReplicaOptions): void {
+    assert(comparePositions(end, this.next) >= 0, "an append request must not end before it starts")
+    assert(this.inflight.length < options.inflightRequestsMax, "the number of in-flight requests must be bounded")
     assert(
       this.mode === "replicate" || this.inflight.length === 0,
       "only one probe may be in flight at a time (rule 8)"
     )
     this.#sentAtMs = nowMs
-    if (this.inflight.length === 0) this.retryAtMs = nowMs + options.retryMs * 2 ** this.#unanswered
+    if (this.inflight.length === 0) this.retryAtMs = nowMs + options.retryMs * 2 ** this.#pending
     const highWatermark = Math.min(log.highWatermark, end.offset)
     this.inflight.push({ end, bytes, highWatermark, logStart: Math.min(log.logStartOffset, end.offset) })
     this.inflightBytes += bytes
@@ -133,31 +140,31 @@ export class FollowerProgress {
     // Use the latest value, not the maximum, because a follower that restarted may have lost it.
     this.highWatermarkHeld = message.highWatermark
     this.logStartHeld = message.logStartOffset
-    const news = this.match === undefined || comparePoints(verified, this.match) > 0
-    this.match = maxPoint(this.match ?? verified, verified)
+    const advanced = this.match === undefined || comparePositions(verified, this.match) > 0
+    this.match = maxPosition(this.match ?? verified, verified)
     while (this.inflight.length > 0 && this.#has(this.inflight[0]!, this.match)) {
       this.inflightBytes -= this.inflight.shift()!.bytes
     }
     assert(this.inflightBytes >= 0, "in-flight bytes must not be negative")
-    if (this.mode === "probe" && comparePoints(this.match, this.next) >= 0) {
+    if (this.mode === "probe" && comparePositions(this.match, this.next) >= 0) {
       this.#forget()
       this.mode = "replicate"
       this.next = this.match
     } else if (this.mode === "replicate") {
-      this.next = maxPoint(this.next, this.match)
+      this.next = maxPosition(this.next, this.match)
     }
     this.#sentAtMs = nowMs
     if (this.inflight.length === 0) this.retryAtMs = Number.POSITIVE_INFINITY
-    else if (news) this.retryAtMs = nowMs + options.retryMs
+    else if (advanced) this.retryAtMs = nowMs + options.retryMs
   }
 
-  #has(frame: InflightFrame, match: Point): boolean {
-    if (frame.highWatermark > this.highWatermarkHeld || frame.logStart > this.logStartHeld) return false
-    return comparePoints(frame.end, match) <= 0
+  #has(request: InflightAppend, match: OffsetAndEpoch): boolean {
+    if (request.highWatermark > this.highWatermarkHeld || request.logStart > this.logStartHeld) return false
+    return comparePositions(request.end, match) <= 0
   }
 
   /** Probes at an earlier position, because the follower does not have the previous one. */
-  probeFrom(next: Point): void {
+  probeFrom(next: OffsetAndEpoch): void {
     this.#forget()
     this.mode = "probe"
     this.next = next
@@ -166,25 +173,25 @@ export class FollowerProgress {
   /** Probes again after a timeout, with backoff. */
   retry(): void {
     this.probeAgain()
-    this.#unanswered = Math.min(this.#unanswered + 1, DOUBLINGS_MAX)
+    this.#pending = Math.min(this.#pending + 1, DOUBLINGS_MAX)
   }
 
   /**
    * Handles a mismatch for data sent after `match`. The first is probably a lost request, so probe immediately. If it
    * repeats at the same position, pause before retrying.
    */
-  refused(nowMs: number, options: ReplicaOptions): void {
-    const match = this.match ?? NOWHERE
-    const again = this.#refusedAt !== undefined && comparePoints(this.#refusedAt, match) === 0
-    this.#refusedAt = match
+  rejected(nowMs: number, options: ReplicaOptions): void {
+    const match = this.match ?? NO_POSITION
+    const again = this.#rejectedAt !== undefined && comparePositions(this.#rejectedAt, match) === 0
+    this.#rejectedAt = match
     if (again) this.pause(nowMs + options.retryMs)
     else this.probeAgain()
   }
 
   /** Returns whether the request is a probe at exactly `match`; see `Frame.acknowledged`. */
-  asksForMatch({ previous, end }: { readonly previous: Point; readonly end: Point }): boolean {
+  isProbeAtMatch({ previous, end }: { readonly previous: OffsetAndEpoch; readonly end: OffsetAndEpoch }): boolean {
     if (this.mode !== "probe" || this.match === undefined) return false
-    return comparePoints(previous, this.match) === 0 && comparePoints(previous, end) === 0
+    return comparePositions(previous, this.match) === 0 && comparePositions(previous, end) === 0
   }
 
   forgetMatch(): void {
@@ -209,9 +216,9 @@ export class FollowerProgress {
   }
 
   /** Records a response of any kind. */
-  answered(nowMs: number): void {
-    this.lastHeardMs = nowMs
-    this.#unanswered = 0
+  onResponse(nowMs: number): void {
+    this.lastResponseMs = nowMs
+    this.#pending = 0
   }
 
   /**
@@ -219,14 +226,14 @@ export class FollowerProgress {
    * steady load a follower never has the whole log, so this uses the last time at which the leader's log was no longer
    * than the follower's is now.
    */
-  heard(nowMs: number, holdsMarker: boolean, logEnd: number): void {
+  updateCaughtUp(nowMs: number, holdsEpochStart: boolean, logEnd: number): void {
     const offset = this.match?.offset ?? -1
-    if (!holdsMarker) return
+    if (!holdsEpochStart) return
     if (offset >= logEnd) this.lastCaughtUpMs = nowMs
-    else if (offset < this.#lookedFor) return
-    else this.lastCaughtUpMs = Math.max(this.lastCaughtUpMs, this.#lookedMs)
-    this.#lookedMs = nowMs
-    this.#lookedFor = logEnd
+    else if (offset < this.#sampledLogEnd) return
+    else this.lastCaughtUpMs = Math.max(this.lastCaughtUpMs, this.#sampledMs)
+    this.#sampledMs = nowMs
+    this.#sampledLogEnd = logEnd
   }
 
   #forget(): void {

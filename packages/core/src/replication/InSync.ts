@@ -9,12 +9,12 @@
  */
 import type { Assignment } from "./Assignment.ts"
 import type { FollowerProgress } from "./FollowerProgress.ts"
-import { type Seat, sameReplica } from "./Seat.ts"
+import { type ReplicaContext, sameReplica } from "./ReplicaContext.ts"
 
 type Followers = ReadonlyArray<FollowerProgress>
 
 export class InSyncSet<D> {
-  readonly #seat: Seat<D>
+  readonly #context: ReplicaContext<D>
   readonly #epoch: number
   readonly #known: boolean
   /**
@@ -27,11 +27,11 @@ export class InSyncSet<D> {
   #reportAtMs: number
 
   /** `known`: whether the initial set came from the image, so that it needs no report. */
-  constructor(nowMs: number, seat: Seat<D>, epoch: number, known: boolean) {
-    this.#seat = seat
+  constructor(nowMs: number, context: ReplicaContext<D>, epoch: number, known: boolean) {
+    this.#context = context
     this.#epoch = epoch
     this.#known = known
-    this.#reportAtMs = known ? Number.POSITIVE_INFINITY : nowMs + seat.options.lagTimeMaxMs
+    this.#reportAtMs = known ? Number.POSITIVE_INFINITY : nowMs + context.options.lagTimeMaxMs
   }
 
   get members(): ReadonlyArray<number> {
@@ -48,10 +48,10 @@ export class InSyncSet<D> {
    * catch up before it is in sync.
    */
   returned(nowMs: number, assignment: Assignment, followers: Followers, follower: FollowerProgress): void {
-    if (this.#leavesAt(follower, this.#seat.log.end.offset) === Number.POSITIVE_INFINITY) return
+    if (this.#leavesAt(follower, this.#context.log.end.offset) === Number.POSITIVE_INFINITY) return
     follower.inSync = false
     this.#stale = true
-    this.tick(nowMs, assignment, followers, this.#seat.log.end.offset)
+    this.tick(nowMs, assignment, followers, this.#context.log.end.offset)
   }
 
   /**
@@ -64,12 +64,12 @@ export class InSyncSet<D> {
     followers: Followers,
     offsetOf: (one: FollowerProgress) => number
   ): void {
-    const end = this.#seat.log.end.offset
+    const end = this.#context.log.end.offset
     for (const follower of followers) {
       if (!follower.counted || follower.inSync) continue
       const offset = offsetOf(follower)
       if (offset < 0) continue
-      follower.inSync = offset >= end || nowMs - follower.lastCaughtUpMs <= this.#seat.options.caughtUpMs
+      follower.inSync = offset >= end || nowMs - follower.lastCaughtUpMs <= this.#context.options.caughtUpMs
       this.#stale ||= follower.inSync
     }
     if (!this.#stale) return
@@ -100,7 +100,7 @@ export class InSyncSet<D> {
   #leavesAt(follower: FollowerProgress, end: number): number {
     const behind = follower.match?.epoch !== this.#epoch || follower.match.offset < end
     if (!follower.counted || !follower.inSync || !behind) return Number.POSITIVE_INFINITY
-    return follower.lastCaughtUpMs + this.#seat.options.lagTimeMaxMs
+    return follower.lastCaughtUpMs + this.#context.options.lagTimeMaxMs
   }
 
   #recount(assignment: Assignment, followers: Followers): void {
@@ -108,7 +108,7 @@ export class InSyncSet<D> {
     this.#members = assignment.counted
       .filter((replica) => {
         const follower = followers.find((one) => sameReplica(one.replica, replica))
-        return follower === undefined ? sameReplica(replica, this.#seat.self) : follower.counted && follower.inSync
+        return follower === undefined ? sameReplica(replica, this.#context.self) : follower.counted && follower.inSync
       })
       .map((replica) => replica.node)
   }
@@ -120,6 +120,6 @@ export class InSyncSet<D> {
     this.#reportAtMs = Number.POSITIVE_INFINITY
     // Rule 30: a report includes the config version that it applies to.
     const { configVersion } = assignment
-    this.#seat.event({ _tag: "InSync", epoch: this.#epoch, configVersion, isr })
+    this.#context.event({ _tag: "InSync", epoch: this.#epoch, configVersion, isr })
   }
 }

@@ -6,6 +6,7 @@
  * nothing learned in one epoch counts in another (rule 1).
  */
 import { assert } from "../base/Assert.ts"
+import type { Acknowledgement, AppendRequest, Batch, Mismatch, NotYet, ReplicaId } from "./AppendRequest.ts"
 import type { Assignment } from "./Assignment.ts"
 import {
   committedBy,
@@ -19,19 +20,18 @@ import {
 } from "./CommitQuorum.ts"
 import { largestHeld } from "./Divergence.ts"
 import { FollowerProgress } from "./FollowerProgress.ts"
-import type { Acknowledgement, Batch, Frame, Mismatch, NotYet, ReplicaId } from "./Frame.ts"
-import { HandOver } from "./HandOver.ts"
 import { InSyncSet } from "./InSync.ts"
-import { comparePoints, type Point } from "./Point.ts"
+import { LeadershipTransfer } from "./LeadershipTransfer.ts"
+import { comparePositions, type OffsetAndEpoch } from "./OffsetAndEpoch.ts"
 import { QuorumWatch } from "./QuorumWatch.ts"
-import { type Seat, sameReplica } from "./Seat.ts"
+import { type ReplicaContext, sameReplica } from "./ReplicaContext.ts"
 import type { SendPlan } from "./SendPlan.ts"
 
 export class Leader<D> {
   readonly epoch: number
   /** The offset at which this epoch starts. */
-  readonly markerOffset: number
-  readonly #seat: Seat<D>
+  readonly epochStartOffset: number
+  readonly #context: ReplicaContext<D>
   /** The other replicas in assignment order: counted replicas, then learners. */
   #followers: ReadonlyArray<FollowerProgress> = []
   /** One entry per counted replica. The leader's own entry is undefined. */
@@ -47,22 +47,22 @@ export class Leader<D> {
   #confirmTarget: number
   #confirmed = false
   /** The highest log start offset reported by a follower, which reflects deletions by earlier leaders. */
-  #startHeard = 0
+  #reportedStart = 0
   /** The last offset emitted in a `LogStart` event. */
   #heldStart = -1
   readonly #inSync: InSyncSet<D>
   readonly #watch: QuorumWatch<D>
-  readonly #handOver: HandOver<D>
+  readonly #transfer: LeadershipTransfer<D>
 
   /** The caller has checked that this replica may lead (rules 9 and 19). */
-  constructor(nowMs: number, seat: Seat<D>, assignment: Assignment) {
-    const { log } = seat
+  constructor(nowMs: number, context: ReplicaContext<D>, assignment: Assignment) {
+    const { log } = context
     const { epoch } = assignment
-    this.#seat = seat
+    this.#context = context
     this.epoch = epoch
     this.#assignment = assignment
     const before = log.end
-    this.markerOffset = epoch === 0 ? 0 : before.offset
+    this.epochStartOffset = epoch === 0 ? 0 : before.offset
     if (log.promised < epoch) log.promise(epoch, false)
     // CreateTopic is the election for epoch 0. Every log starts with that epoch, so its start record need not be
     // replicated.
@@ -70,14 +70,14 @@ export class Leader<D> {
       epoch === 0 ? before.epoch === 0 : before.epoch < epoch,
       "a leader must start an epoch that is not in its log yet"
     )
-    if (epoch > 0) log.appendMarker({ epoch, offset: before.offset, unclean: assignment.unclean })
+    if (epoch > 0) log.appendEpochStart({ epoch, offset: before.offset, unclean: assignment.unclean })
     this.#epochCommitted = epoch === 0
     this.#confirmTarget = log.end.offset
-    this.#inSync = new InSyncSet(nowMs, seat, epoch, epoch === 0 || assignment.isr !== undefined)
-    this.#watch = new QuorumWatch(seat, epoch)
-    this.#handOver = new HandOver(seat, epoch)
-    seat.event({ _tag: "Leads", epoch })
-    if (this.#epochCommitted) seat.event({ _tag: "EpochCommitted", epoch })
+    this.#inSync = new InSyncSet(nowMs, context, epoch, epoch === 0 || assignment.isr !== undefined)
+    this.#watch = new QuorumWatch(context, epoch)
+    this.#transfer = new LeadershipTransfer(context, epoch)
+    context.event({ _tag: "Leads", epoch })
+    if (this.#epochCommitted) context.event({ _tag: "EpochCommitted", epoch })
     this.#setFollowers(nowMs, before, assignment.isr ?? (epoch === 0 ? allOf(assignment) : []), 0)
     this.#advance(nowMs)
     this.#wakeAll(nowMs)
@@ -86,8 +86,8 @@ export class Leader<D> {
   get epochCommitted(): boolean {
     return this.#epochCommitted
   }
-  get parked(): boolean {
-    return this.#handOver.parked
+  get paused(): boolean {
+    return this.#transfer.paused
   }
   get confirmed(): boolean {
     return this.#confirmed
@@ -98,9 +98,9 @@ export class Leader<D> {
   get heldStart(): number {
     return this.#heldStart
   }
-  /** See `Frame.heldByAll`. It decreases when a replica is added. */
+  /** See `AppendRequest.heldByAll`. It decreases when a replica is added. */
   get heldByAll(): number {
-    let offset = this.#seat.log.watermarks.highWatermark
+    let offset = this.#context.log.watermarks.highWatermark
     for (const follower of this.#followers) offset = Math.min(offset, Math.max(0, this.#offsetOf(follower)))
     return offset
   }
@@ -126,11 +126,11 @@ export class Leader<D> {
    */
   lacksInSync(fenced: ReadonlySet<number> | undefined): boolean {
     const { isr } = this
-    let there = isr.length
+    let available = isr.length
     if (fenced !== undefined && fenced.size > 0) {
-      for (const node of isr) if (node !== this.#seat.self.node && fenced.has(node)) there--
+      for (const node of isr) if (node !== this.#context.self.node && fenced.has(node)) available--
     }
-    return there < this.#assignment.minInSync
+    return available < this.#assignment.minInSync
   }
 
   /**
@@ -152,20 +152,20 @@ export class Leader<D> {
     assert(assignment.epoch === this.epoch, "a leader must lead in one epoch only")
     if (assignment.configVersion > this.#assignment.configVersion) {
       this.#confirmed = false
-      this.#confirmTarget = this.#seat.log.end.offset
+      this.#confirmTarget = this.#context.log.end.offset
     }
     const versions = assignment.configVersion - this.#assignment.configVersion
     this.#assignment = assignment
-    this.#setFollowers(nowMs, this.#seat.log.end, [], versions)
+    this.#setFollowers(nowMs, this.#context.log.end, [], versions)
     this.#advance(nowMs)
     this.#wakeAll(nowMs)
   }
 
   /** Reserves `count` offsets at the log end. Returns the write's sequence number. */
   append(nowMs: number, count: number): number {
-    const { log } = this.#seat
+    const { log } = this.#context
     assert(log.promised === this.epoch, "an append must be made in an epoch at or above the promise (rule 9)")
-    assert(!this.parked, "an append must not be made while appends are paused")
+    assert(!this.paused, "an append must not be made while appends are paused")
     const before = log.end.offset
     for (const follower of this.#followers) if (this.#offsetOf(follower) >= before) follower.lastCaughtUpMs = nowMs
     const sequence = log.appendOwn(count)
@@ -175,7 +175,7 @@ export class Leader<D> {
   }
 
   /** Notifies the followers that the log start offset has advanced. */
-  started(nowMs: number): void {
+  onLogStartAdvanced(nowMs: number): void {
     this.#wakeAll(nowMs)
   }
 
@@ -186,44 +186,44 @@ export class Leader<D> {
   }
 
   acknowledge(nowMs: number, message: Acknowledgement): void {
-    const follower = this.#answering(nowMs, message)
+    const follower = this.#respondingFollower(nowMs, message)
     if (follower === undefined) return
-    const { log } = this.#seat
+    const { log } = this.#context
     const { verified } = message
     assert(
       verified.offset <= log.watermarks.logStartOffset || log.contains(verified),
       "a position verified against this leader must be in its log"
     )
-    follower.acknowledged(nowMs, message, this.#seat.options)
-    this.#startHeard = Math.max(this.#startHeard, message.logStartOffset)
-    follower.heard(nowMs, this.#offsetOf(follower) !== NOT_HELD, log.end.offset)
+    follower.acknowledged(nowMs, message, this.#context.options)
+    this.#reportedStart = Math.max(this.#reportedStart, message.logStartOffset)
+    follower.updateCaughtUp(nowMs, this.#offsetOf(follower) !== NOT_HELD, log.end.offset)
     this.#advance(nowMs)
     this.#wakeAll(nowMs)
   }
 
   mismatch(nowMs: number, message: Mismatch): void {
-    const follower = this.#answering(nowMs, message)
+    const follower = this.#respondingFollower(nowMs, message)
     if (follower === undefined) return
-    if (follower.match !== undefined && comparePoints(message.previous, follower.match) <= 0) {
+    if (follower.match !== undefined && comparePositions(message.previous, follower.match) <= 0) {
       // Ignore a response to an earlier request. The position has been verified since.
-      if (follower.mode !== "probe" || comparePoints(message.previous, follower.next) !== 0) return
+      if (follower.mode !== "probe" || comparePositions(message.previous, follower.next) !== 0) return
       // The replica was removed and added again with an empty log, and learned of it before this leader did. Its match
       // is no longer valid.
       follower.forgetMatch()
     }
-    if (follower.mode === "replicate") follower.refused(nowMs, this.#seat.options)
-    else if (comparePoints(message.previous, follower.next) === 0) {
-      const { log } = this.#seat
+    if (follower.mode === "replicate") follower.rejected(nowMs, this.#context.options)
+    else if (comparePositions(message.previous, follower.next) === 0) {
+      const { log } = this.#context
       const next = largestHeld(log.markers, log.start, log.end.offset, message.hint)
-      follower.probeFrom(comparePoints(next, follower.next) < 0 ? next : log.start)
+      follower.probeFrom(comparePositions(next, follower.next) < 0 ? next : log.start)
     } else return
     this.#wake(nowMs, follower)
   }
 
   notYet(nowMs: number, message: NotYet): void {
-    const follower = this.#answering(nowMs, message)
+    const follower = this.#respondingFollower(nowMs, message)
     if (follower === undefined) return
-    follower.pause(nowMs + this.#seat.options.retryMs)
+    follower.pause(nowMs + this.#context.options.retryMs)
   }
 
   disconnected(nowMs: number, node: number): void {
@@ -246,12 +246,12 @@ export class Leader<D> {
   planSend(nowMs: number, node: number, tailStartOffset: number): SendPlan | undefined {
     const follower = this.progress(node)
     if (follower === undefined) return undefined
-    const { log, options } = this.#seat
+    const { log, options } = this.#context
     follower.sendable = false
     if (!follower.hasWork(nowMs, log.end, log.watermarks, options)) return undefined
     const previous = this.#sendableFrom(follower.next)
     const from = previous.offset
-    const records = follower.mode === "replicate" && comparePoints(previous, follower.next) === 0
+    const records = follower.mode === "replicate" && comparePositions(previous, follower.next) === 0
     const end = log.end.offset
     const bulk = records && from < Math.min(tailStartOffset, end)
     const limit = !records ? from : bulk ? Math.min(tailStartOffset, end) : end
@@ -277,21 +277,21 @@ export class Leader<D> {
     bytes: number,
     batches: ReadonlyArray<Batch<D>>,
     startState: Uint8Array | undefined
-  ): Frame<D> | undefined {
+  ): AppendRequest<D> | undefined {
     const follower = this.progress(plan.node)
-    const { log, options, topicId, partition, self } = this.#seat
+    const { log, options, topicId, partition, self } = this.#context
     if (follower === undefined || plan.epoch !== this.epoch) return undefined
     if (!follower.hasWork(nowMs, log.end, log.watermarks, options)) return undefined
-    if (comparePoints(plan.previous, this.#sendableFrom(follower.next)) !== 0) return undefined
+    if (comparePositions(plan.previous, this.#sendableFrom(follower.next)) !== 0) return undefined
     assert(endOffset >= plan.from && endOffset <= plan.limit, "an append request must end within its plan")
     // The log start has passed the cursor. Probe at the log start, where a follower with a shorter log resets (rule 7).
-    if (comparePoints(plan.previous, follower.next) !== 0) follower.probeFrom(plan.previous)
+    if (comparePositions(plan.previous, follower.next) !== 0) follower.probeFrom(plan.previous)
     const { markers: planned } = plan
     const markers = planned.length === 0 ? planned : planned.filter((marker) => marker.offset <= endOffset)
-    const end: Point = { epoch: markers.at(-1)?.epoch ?? plan.previous.epoch, offset: endOffset }
+    const end: OffsetAndEpoch = { epoch: markers.at(-1)?.epoch ?? plan.previous.epoch, offset: endOffset }
     const { highWatermark, logStartOffset } = log.watermarks
     follower.sent(nowMs, end, bytes, log.watermarks, options)
-    const frame: Frame<D> = {
+    const request: AppendRequest<D> = {
       _tag: "Frame",
       topicId,
       partition,
@@ -311,13 +311,13 @@ export class Leader<D> {
       startState: plan.atStart ? startState : undefined,
       bulk: plan.bulk
     }
-    if (comparePoints(end, plan.previous) > 0) this.#wake(nowMs, follower)
-    return follower.asksForMatch(frame) ? { ...frame, acknowledged: true } : frame
+    if (comparePositions(end, plan.previous) > 0) this.#wake(nowMs, follower)
+    return follower.isProbeAtMatch(request) ? { ...request, acknowledged: true } : request
   }
 
-  handOver(nowMs: number, target: number): void {
-    this.#handOver.begin(nowMs, target)
-    this.#offerHandOver()
+  transfer(nowMs: number, target: number): void {
+    this.#transfer.start(nowMs, target)
+    this.#offerTransfer()
   }
 
   tick(nowMs: number): void {
@@ -325,21 +325,21 @@ export class Leader<D> {
       if (nowMs >= follower.retryAtMs) follower.retry()
       this.#wake(nowMs, follower)
     }
-    this.#inSync.tick(nowMs, this.#assignment, this.#followers, this.#seat.log.end.offset)
+    this.#inSync.tick(nowMs, this.#assignment, this.#followers, this.#context.log.end.offset)
     this.#watch.tick(nowMs, this.#assignment, this.#followers)
-    this.#handOver.tick(nowMs)
+    this.#transfer.tick(nowMs)
   }
 
   nextDeadline(): number {
     let deadline = Math.min(
-      this.#inSync.deadline(this.#assignment, this.#followers, this.#seat.log.end.offset),
+      this.#inSync.deadline(this.#assignment, this.#followers, this.#context.log.end.offset),
       this.#watch.deadline(this.#assignment, this.#followers),
-      this.#handOver.deadline
+      this.#transfer.deadline
     )
-    const { log, options } = this.#seat
+    const { log, options } = this.#context
     for (const follower of this.#followers) {
       deadline = Math.min(deadline, follower.retryAtMs)
-      if (!follower.sendable) deadline = Math.min(deadline, follower.tellAtMs(log.watermarks, options))
+      if (!follower.sendable) deadline = Math.min(deadline, follower.watermarksDueMs(log.watermarks, options))
     }
     return deadline
   }
@@ -348,12 +348,12 @@ export class Leader<D> {
    * Records a response and returns its follower. A response counts only if it is for this epoch and from the assigned
    * directory (rule 1).
    */
-  #answering(nowMs: number, message: Acknowledgement | Mismatch | NotYet): FollowerProgress | undefined {
+  #respondingFollower(nowMs: number, message: Acknowledgement | Mismatch | NotYet): FollowerProgress | undefined {
     if (message.epoch !== this.epoch) return undefined
     const follower = this.#followerOf(message.from)
     // A response with an earlier session comes from an earlier assignment of the replica, whose log is gone.
     if (follower === undefined || message.session !== follower.session) return undefined
-    follower.answered(nowMs)
+    follower.onResponse(nowMs)
     return follower
   }
 
@@ -368,7 +368,7 @@ export class Leader<D> {
   }
 
   #held(): Held {
-    const { durablePosition } = this.#seat.log.writes
+    const { durablePosition } = this.#context.log.writes
     const own = durablePosition.epoch === this.epoch ? durablePosition.offset : NOT_HELD
     for (let i = 0; i < this.#counted.length; i++) {
       const follower = this.#counted[i]
@@ -378,54 +378,54 @@ export class Leader<D> {
     const { pending } = this.#assignment
     if (pending === undefined) return held
     const next = this.#followers.filter(({ counted, replica }) => counted !== (replica.node === pending))
-    return heldJointly(held, [...next.map(this.#offsetOf), ...(pending === this.#seat.self.node ? [] : [own])])
+    return heldJointly(held, [...next.map(this.#offsetOf), ...(pending === this.#context.self.node ? [] : [own])])
   }
 
   /** Updates all state that depends on the replicas' positions. The high watermark never decreases (rule 6). */
   #advance(nowMs: number): void {
-    const { log } = this.#seat
+    const { log } = this.#context
     const held = this.#held()
-    const committed = committedBy(held, this.markerOffset)
+    const committed = committedBy(held, this.epochStartOffset)
     if (log.committed(committed)) {
-      this.#seat.event({ _tag: "HighWatermark", offset: log.watermarks.highWatermark })
+      this.#context.event({ _tag: "HighWatermark", offset: log.watermarks.highWatermark })
     }
-    this.#startWithAll()
+    this.#syncLogStart()
     if (!this.#epochCommitted && held.byMajority !== NOT_HELD) {
       this.#epochCommitted = true
       assert(
-        log.watermarks.highWatermark >= this.markerOffset,
+        log.watermarks.highWatermark >= this.epochStartOffset,
         "everything before an epoch must be committed with its epoch start record"
       )
-      this.#seat.event({ _tag: "EpochCommitted", epoch: this.epoch })
+      this.#context.event({ _tag: "EpochCommitted", epoch: this.epoch })
     }
     this.#confirm(held)
     // An unconfirmed version needs a quorum just as a record does, even if an earlier replica set committed the whole
     // log.
     const settled = this.#confirmed && log.watermarks.highWatermark === log.end.offset
-    if (settled) this.#watch.settled()
+    if (settled) this.#watch.allCommitted()
     else this.#watch.uncommitted(nowMs)
     this.#watch.heard(nowMs, this.#assignment, this.#followers)
     this.#inSync.update(nowMs, this.#assignment, this.#followers, this.#offsetOf)
     this.#offerLearners(nowMs)
-    this.#offerHandOver()
+    this.#offerTransfer()
   }
 
   /**
    * Adopts the followers' log start offset, up to the high watermark, so that records deleted on a majority stay
    * deleted. The majority that commits this epoch's start record has reported its log start by then.
    */
-  #startWithAll(): void {
-    const { log } = this.#seat
+  #syncLogStart(): void {
+    const { log } = this.#context
     // Nothing to do: a majority has this log start, and no follower has reported a higher one.
-    if (this.#heldStart === log.watermarks.logStartOffset && this.#startHeard <= this.#heldStart) return
-    log.startAt(Math.min(this.#startHeard, log.watermarks.highWatermark))
+    if (this.#heldStart === log.watermarks.logStartOffset && this.#reportedStart <= this.#heldStart) return
+    log.startAt(Math.min(this.#reportedStart, log.watermarks.highWatermark))
     for (let i = 0; i < this.#counted.length; i++) {
       this.#offsets[i] = this.#counted[i]?.logStartHeld ?? log.durableStart
     }
     const held = greatest(this.#offsets, majorityOf(this.#offsets.length))
     if (held <= this.#heldStart) return
     this.#heldStart = held
-    if (held > 0) this.#seat.event({ _tag: "LogStart", offset: held })
+    if (held > 0) this.#context.event({ _tag: "LogStart", offset: held })
   }
 
   /**
@@ -437,33 +437,33 @@ export class Leader<D> {
     if (this.#confirmed || !this.#epochCommitted || held.byMajority < this.#confirmTarget) return
     this.#confirmed = true
     const { configVersion } = this.#assignment
-    this.#seat.event({ _tag: "Confirmed", epoch: this.epoch, configVersion })
+    this.#context.event({ _tag: "Confirmed", epoch: this.epoch, configVersion })
   }
 
   #offerLearners(nowMs: number): void {
-    const end = this.#seat.log.end.offset
-    const { caughtUpOffsets, caughtUpMs } = this.#seat.options
+    const end = this.#context.log.end.offset
+    const { caughtUpOffsets, caughtUpMs } = this.#context.options
     for (const follower of this.#followers) {
       if (follower.counted) continue
       const offset = this.#offsetOf(follower)
       // Under load a learner always lags by the data in flight, which only reflects latency, so a short lag in time
       // also counts.
       const isClose = end - offset <= caughtUpOffsets || nowMs - follower.lastCaughtUpMs <= caughtUpMs
-      const close = offset >= follower.begunAt && isClose
+      const close = offset >= follower.sessionStartOffset && isClose
       if (close && !follower.caughtUp) {
         const { configVersion } = this.#assignment
-        this.#seat.event({ _tag: "CaughtUp", epoch: this.epoch, configVersion, replica: follower.replica })
+        this.#context.event({ _tag: "CaughtUp", epoch: this.epoch, configVersion, replica: follower.replica })
       }
       follower.caughtUp = close
     }
   }
 
-  #offerHandOver(): void {
-    const { target } = this.#handOver
+  #offerTransfer(): void {
+    const { target } = this.#transfer
     if (target === undefined) return
     const follower = this.progress(target)
-    if (follower === undefined || !follower.counted) this.#handOver.giveUp()
-    else if (this.#offsetOf(follower) === this.#seat.log.end.offset) this.#handOver.reached()
+    if (follower === undefined || !follower.counted) this.#transfer.abort()
+    else if (this.#offsetOf(follower) === this.#context.log.end.offset) this.#transfer.reached()
   }
 
   /**
@@ -471,13 +471,13 @@ export class Leader<D> {
    * remains but whose epoch is gone: the leader has forgotten the empty epochs before its log start, but a follower may
    * still have them.
    */
-  #sendableFrom(next: Point): Point {
-    const { log } = this.#seat
+  #sendableFrom(next: OffsetAndEpoch): OffsetAndEpoch {
+    const { log } = this.#context
     return log.contains(next) ? next : log.start
   }
 
-  #setFollowers(nowMs: number, next: Point, inSync: ReadonlyArray<number>, versions: number): void {
-    const { self } = this.#seat
+  #setFollowers(nowMs: number, next: OffsetAndEpoch, inSync: ReadonlyArray<number>, versions: number): void {
+    const { self } = this.#context
     const { counted, learners, configVersion } = this.#assignment
     assert(
       counted.some((replica) => sameReplica(replica, self)),
@@ -494,7 +494,7 @@ export class Leader<D> {
       .map(([replica, votes]) => {
         const old = known.find((follower) => sameReplica(follower.replica, replica))
         const follower =
-          old !== undefined && isSameLife(old, votes, versions)
+          old !== undefined && isSameSession(old, votes, versions)
             ? old
             : new FollowerProgress(replica, configVersion, votes, next, votes && inSync.includes(replica.node), nowMs)
         // Reset this so that it is reported again, because the controller needs a report for each (epoch,
@@ -519,10 +519,10 @@ export class Leader<D> {
   }
 
   #wake(nowMs: number, follower: FollowerProgress): void {
-    const { log, options } = this.#seat
+    const { log, options } = this.#context
     if (follower.sendable || !follower.hasWork(nowMs, log.end, log.watermarks, options)) return
     follower.sendable = true
-    this.#seat.event({ _tag: "Sendable", peer: follower.replica.node })
+    this.#context.event({ _tag: "Sendable", peer: follower.replica.node })
   }
 }
 
@@ -533,5 +533,5 @@ const allOf = ({ counted }: Assignment): ReadonlyArray<number> => counted.map(({
  * Each removal of a counted replica, each addition and each promotion takes its own version, so a single version cannot
  * hide two of them.
  */
-const isSameLife = (follower: FollowerProgress, votes: boolean, versions: number): boolean =>
+const isSameSession = (follower: FollowerProgress, votes: boolean, versions: number): boolean =>
   versions === 0 ? follower.counted === votes : versions === 1 && votes

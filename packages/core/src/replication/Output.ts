@@ -7,14 +7,14 @@
  * the shell copies the batch before handling any other input. Messages may be sent immediately, because the state
  * machine holds back any message that depends on a write until that write is durable.
  */
-import type { Batch, Frame, Marker, ReplicaMessage } from "./Frame.ts"
-import type { Point } from "./Point.ts"
+import type { AppendRequest, Batch, EpochStartRecord, ReplicaMessage } from "./AppendRequest.ts"
+import type { OffsetAndEpoch } from "./OffsetAndEpoch.ts"
 import type { Replica } from "./Replica.ts"
 
 export type ReplicaWrite<D> =
   /** From now on, the replica accepts, appends and sends nothing in an epoch below `epoch`. */
   | { readonly _tag: "Promise"; readonly epoch: number }
-  | { readonly _tag: "Marker"; readonly marker: Marker }
+  | { readonly _tag: "Marker"; readonly marker: EpochStartRecord }
   /**
    * Extends the log to `endOffset`. Offsets that no batch covers were compacted. Storage that does not allow gaps
    * covers them with empty filler batches (`core/log/CleanBatch`).
@@ -25,14 +25,14 @@ export type ReplicaWrite<D> =
    * producer state. The position is at the end of a batch or within a compacted range. In the latter case, the filler
    * batch is shortened to end there.
    */
-  | { readonly _tag: "Truncate"; readonly to: Point }
+  | { readonly _tag: "Truncate"; readonly to: OffsetAndEpoch }
   /**
-   * Drops the whole log and restarts it at this position (rule 7). `state` is the leader's `Frame.startState`. It is
+   * Drops the whole log and restarts it at this position (rule 7). `state` is the leader's `AppendRequest.startState`. It is
    * undefined if the log resets to its own start, for which the shell already has the state.
    */
   | {
       readonly _tag: "Reset"
-      readonly to: Point
+      readonly to: OffsetAndEpoch
       /** Whether an unclean election happened at or before `to`. The first epoch start record keeps this flag. */
       readonly unclean: boolean
       readonly state: Uint8Array | undefined
@@ -46,9 +46,9 @@ export type ReplicaWrite<D> =
    */
   | {
       readonly _tag: "Bulk"
-      readonly markers: ReadonlyArray<Marker>
+      readonly markers: ReadonlyArray<EpochStartRecord>
       readonly batches: ReadonlyArray<Batch<D>>
-      readonly end: Point
+      readonly end: OffsetAndEpoch
     }
 
 export type ReplicaEvent =
@@ -107,9 +107,9 @@ export type ReplicaEvent =
    */
   | { readonly _tag: "HandOver"; readonly epoch: number; readonly target: number; readonly ready: boolean }
   /** The promise is now durable, and `position` is the response to it. */
-  | { readonly _tag: "Promised"; readonly epoch: number; readonly position: Point }
+  | { readonly _tag: "Promised"; readonly epoch: number; readonly position: OffsetAndEpoch }
   /** This follower's log lacks a position that it acknowledged to the leader, so its directory has lost data. */
-  | { readonly _tag: "Forgot"; readonly acknowledged: Point }
+  | { readonly _tag: "Forgot"; readonly acknowledged: OffsetAndEpoch }
   /** There is data for a peer, which `planSend` will return. Emitted at most once per peer until the next plan. */
   | { readonly _tag: "Sendable"; readonly peer: number }
 
@@ -117,7 +117,7 @@ export type ReplicaEvent =
 export interface Discard {
   /** Equal to `end.offset` if the records were already deleted. */
   readonly fromOffset: number
-  readonly end: Point
+  readonly end: OffsetAndEpoch
   /**
    * Why the records are discarded:
    *
@@ -141,7 +141,7 @@ export interface Outbox<D> {
   readonly fenced?: ReadonlySet<number>
   write(replica: Replica<D>, sequence: number, write: ReplicaWrite<D>): void
   /** Called before a follower truncates records. Committed records are truncated only after they are saved. */
-  save?(replica: Replica<D>, discard: Discard, frame: Frame<D>): SaveState
+  save?(replica: Replica<D>, discard: Discard, request: AppendRequest<D>): SaveState
   send(replica: Replica<D>, message: ReplicaMessage<D>): void
   event(replica: Replica<D>, event: ReplicaEvent): void
 }

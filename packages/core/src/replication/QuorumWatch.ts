@@ -7,19 +7,19 @@
 import type { Assignment } from "./Assignment.ts"
 import { greatest, quorumOf } from "./CommitQuorum.ts"
 import type { FollowerProgress } from "./FollowerProgress.ts"
-import type { Seat } from "./Seat.ts"
+import type { ReplicaContext } from "./ReplicaContext.ts"
 
 type Followers = ReadonlyArray<FollowerProgress>
 
 export class QuorumWatch<D> {
-  readonly #seat: Seat<D>
+  readonly #context: ReplicaContext<D>
   readonly #epoch: number
   /** Since when something has been waiting to be committed, or undefined if nothing is. */
   #sinceMs: number | undefined
   #lacking = false
 
-  constructor(seat: Seat<D>, epoch: number) {
-    this.#seat = seat
+  constructor(context: ReplicaContext<D>, epoch: number) {
+    this.#context = context
     this.#epoch = epoch
   }
 
@@ -27,7 +27,7 @@ export class QuorumWatch<D> {
     this.#sinceMs ??= nowMs
   }
 
-  settled(): void {
+  allCommitted(): void {
     this.#sinceMs = undefined
     if (this.#lacking) this.#report(false)
   }
@@ -51,12 +51,12 @@ export class QuorumWatch<D> {
     const others = quorumOf(size, assignment.minInSync) - 1
     if (others <= 0) return Number.POSITIVE_INFINITY
     const heard: Array<number> = []
-    for (const one of followers) if (one.counted) heard.push(one.lastHeardMs)
-    return Math.max(since, greatest(heard, others)) + this.#seat.options.lagTimeMaxMs
+    for (const one of followers) if (one.counted) heard.push(one.lastResponseMs)
+    return Math.max(since, greatest(heard, others)) + this.#context.options.lagTimeMaxMs
   }
 
   #report(lacking: boolean): void {
     this.#lacking = lacking
-    this.#seat.event({ _tag: "Quorum", epoch: this.#epoch, lacking })
+    this.#context.event({ _tag: "Quorum", epoch: this.#epoch, lacking })
   }
 }

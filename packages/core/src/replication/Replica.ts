@@ -18,35 +18,35 @@
  * **Index of the rules** in docs/internals/replication.md
  * | rule | module |
  * |---|---|
- * | 1 verified positions | `Follower` (`#acknowledge`), `Leader` (`#answering`, `#offsetOf`), `WriteSequence` (`cut`) |
+ * | 1 verified positions | `Follower` (`#acknowledge`), `Leader` (`#respondingFollower`, `#offsetOf`), `WriteSequence` (`cut`) |
  * | 2 when to truncate | `Divergence` (`lastAgreed`), `Follower` (`#append`), `ReplicaLog` (`truncate`) |
  * | 3 a follower's high watermark | `Follower` (`#commit`), `ReplicaLog` (`committed`) |
- * | 4 epoch starts are sent at once | `Leader` (constructor), `FollowerProgress` (`hasWork`), `Point` |
+ * | 4 epoch starts are sent at once | `Leader` (constructor), `FollowerProgress` (`hasWork`), `OffsetAndEpoch` |
  * | 5 waiting requests fail when an epoch ends | `Replica` (`#leave`) |
  * | 6, 26 majority and commit quorum | `CommitQuorum`, `Leader` (`#advance`, `assign`) |
  * | 7 follower reset | `Follower` (`receive`, `#cut`), `Leader` (`#sendableFrom`), `Divergence` (`largestHeld`) |
  * | 8 probing | `FollowerProgress`, `Divergence` (`hintFor`, `largestHeld`), `Leader` (`mismatch`) |
- * | 9 promises bind every role | `Replica` (`promise`, `assign`, `#frame`), `Follower` (`receive`), `ReplicaLog` |
+ * | 9 promises bind every role | `Replica` (`promise`, `assign`, `#onAppendRequest`), `Follower` (`receive`), `ReplicaLog` |
  * | 10 the position in a promise response | `ReplicaLog` (`promise`), `WriteSequence` (`durable`) |
- * | 12, 13 open or abandoned elections | `Replica` (`#reportAhead`, `#refused`) |
+ * | 12, 13 open or abandoned elections | `Replica` (`#reportAhead`, `#onRejection`) |
  * | 14 leadership transfer | `HandOver` |
  * | 15 a leader without a quorum | `QuorumWatch` |
  * | 17 confirming a config version | `Leader` (`#confirm`) |
- * | 18, 19 identity and incarnation | `Replica` (`#roleIn`, `#frame`), `Leader` (`#answering`) |
- * | 21 unclean elections | `Markers` (`missUnclean`), `Follower` (`#cut`), `Watermarks` (`truncatedUncleanly`) |
+ * | 18, 19 identity and incarnation | `Replica` (`#roleIn`, `#onAppendRequest`), `Leader` (`#respondingFollower`) |
+ * | 21 unclean elections | `EpochStart` (`lacksUnclean`), `Follower` (`#cut`), `Watermarks` (`truncatedUncleanly`) |
  * | 22 rolling back producer state | the `Truncate` write |
  * | 23 committing an epoch | `Leader` (`#advance`), `serves` |
  * | 30 reports carry (epoch, configVersion) | `Leader`, `InSync` |
  */
 import { assert, unreachable } from "../base/Assert.ts"
+import type { AppendRequest, Batch, EpochStartRecord, Rejection, ReplicaId, ReplicaMessage } from "./AppendRequest.ts"
 import { type Assignment, type RecoveredReplica, type ReplicaOptions, sameAssignment } from "./Assignment.ts"
 import { Follower } from "./Follower.ts"
-import type { Batch, Frame, Marker, Refusal, ReplicaId, ReplicaMessage } from "./Frame.ts"
 import { Leader } from "./Leader.ts"
+import { comparePositions, type OffsetAndEpoch } from "./OffsetAndEpoch.ts"
 import type { Outbox, ReplicaEvent } from "./Output.ts"
-import { comparePoints, type Point } from "./Point.ts"
+import { type ReplicaContext, type ResponseBody, sameReplica } from "./ReplicaContext.ts"
 import { ReplicaLog } from "./ReplicaLog.ts"
-import { type AnswerBody, type Seat, sameReplica } from "./Seat.ts"
 import type { SendPlan } from "./SendPlan.ts"
 import type { Watermarks } from "./Watermarks.ts"
 
@@ -60,16 +60,16 @@ export type PromiseResult = { readonly _tag: "Pending" } | { readonly _tag: "Ref
 
 export interface ProgressView {
   readonly mode: "probe" | "replicate"
-  readonly match: Point | undefined
-  readonly next: Point
+  readonly match: OffsetAndEpoch | undefined
+  readonly next: OffsetAndEpoch
   readonly inflightBytes: number
   /** When the follower last had the leader's whole log. Meaningful only while it lacks records. */
   readonly lastCaughtUpMs: number
 }
 
 /** A held append request for an epoch or config version that is not in the local metadata yet. */
-interface Parked<D> {
-  readonly frame: Frame<D>
+interface HeldRequest<D> {
+  readonly request: AppendRequest<D>
   readonly untilMs: number
 }
 
@@ -77,7 +77,7 @@ export class Replica<D> {
   readonly self: ReplicaId
   readonly topicId: string
   readonly partition: number
-  readonly #seat: Seat<D>
+  readonly #context: ReplicaContext<D>
   readonly #log: ReplicaLog<D>
   readonly #outbox: Outbox<D>
   #assignment: Assignment | undefined
@@ -85,9 +85,9 @@ export class Replica<D> {
   #leader: Leader<D> | undefined
   #follower: Follower<D> | undefined
   /** Holding one request is enough, because a leader sends one probe at a time until the logs match. */
-  #parked: Parked<D> | undefined
+  #heldRequest: HeldRequest<D> | undefined
   /** The promise with which a follower rejected this leader in the current epoch. */
-  #refusedBy = -1
+  #rejectedBy = -1
   #stopped = false
 
   constructor(
@@ -105,15 +105,15 @@ export class Replica<D> {
     this.#log = new ReplicaLog(recovered, options.highWatermarkNoteOffsets, (sequence, write) =>
       outbox.write(this, sequence, write)
     )
-    this.#seat = {
+    this.#context = {
       topicId,
       partition,
       self,
       options,
       log: this.#log,
       event: (event) => outbox.event(this, event),
-      save: (discard, frame) => outbox.save?.(this, discard, frame) ?? "not-saved",
-      answer: (to, body) => this.#answer(to, body)
+      save: (discard, request) => outbox.save?.(this, discard, request) ?? "not-saved",
+      respond: (to, body) => this.#respond(to, body)
     }
   }
 
@@ -137,19 +137,19 @@ export class Replica<D> {
    * image reaches it (rule 12). A deposed leader reports it too, because the rejecting replica may have lost that
    * promise in a crash.
    */
-  get ahead(): number {
-    return Math.max(this.promised, this.#refusedBy)
+  get highestPromise(): number {
+    return Math.max(this.promised, this.#rejectedBy)
   }
   /** The log end position, including writes that are not durable yet. */
-  get position(): Point {
+  get position(): OffsetAndEpoch {
     return this.#log.end
   }
   /** The end of the part of the log that would survive a crash, or (-1, -1) while a reset is not durable. */
-  get durablePosition(): Point {
+  get durablePosition(): OffsetAndEpoch {
     return this.#log.writes.durablePosition
   }
   /** On a follower, the position verified against the leader of this epoch, whether durable or not. */
-  get verified(): Point | undefined {
+  get verified(): OffsetAndEpoch | undefined {
     return this.#follower?.verified
   }
   get logStartOffset(): number {
@@ -159,7 +159,7 @@ export class Replica<D> {
   get heldStartOffset(): number {
     return this.#leader?.heldStart ?? -1
   }
-  /** The offset up to which every replica is known to have the log; see `Frame.heldByAll`. */
+  /** The offset up to which every replica is known to have the log; see `AppendRequest.heldByAll`. */
   get heldByAll(): number {
     return this.#leader?.heldByAll ?? this.#follower?.heldByAll ?? 0
   }
@@ -178,14 +178,14 @@ export class Replica<D> {
     return this.#log.writes.last + 1
   }
   /** Returns the reason why `append` would be rejected now, if any. */
-  refusal(requireInSync: boolean): Extract<AppendResult, { _tag: "Refused" }>["reason"] | undefined {
+  rejection(requireInSync: boolean): Extract<AppendResult, { _tag: "Refused" }>["reason"] | undefined {
     const leader = this.#leader
     if (leader === undefined) return "not-leader"
-    if (leader.parked) return "parked"
+    if (leader.paused) return "parked"
     return requireInSync && leader.lacksInSync(this.#outbox.fenced) ? "not-enough-replicas" : undefined
   }
   /** The epoch start records, oldest first. */
-  get markers(): ReadonlyArray<Marker> {
+  get markers(): ReadonlyArray<EpochStartRecord> {
     return this.#log.markers.all()
   }
   epochAt(offset: number): number {
@@ -196,7 +196,7 @@ export class Replica<D> {
    * `Leads` on (rule 23).
    */
   get serves(): boolean {
-    return this.#leader?.epochCommitted === true && !this.#leader.parked
+    return this.#leader?.epochCommitted === true && !this.#leader.paused
   }
   /**
    * Whether this is a leader whose epoch start record is committed, so that coordinators may load and
@@ -237,14 +237,16 @@ export class Replica<D> {
   /**
    * Returns whether this leader has a request in flight to `node`, which has not yet acknowledged the log up to `end`.
    */
-  isAwaited(node: number, end: Point): boolean {
+  isAwaited(node: number, end: OffsetAndEpoch): boolean {
     const follower = this.#leader?.progress(node)
     if (follower === undefined || follower.inflight.length === 0) return false
-    return follower.match === undefined || comparePoints(follower.match, end) < 0
+    return follower.match === undefined || comparePositions(follower.match, end) < 0
   }
   /** The number of queued items: writes that are not durable, requests in flight, and a held request. */
   get memory(): number {
-    return this.#log.writes.pendingCount + (this.#leader?.inflightCount ?? 0) + (this.#parked === undefined ? 0 : 1)
+    return (
+      this.#log.writes.pendingCount + (this.#leader?.inflightCount ?? 0) + (this.#heldRequest === undefined ? 0 : 1)
+    )
   }
 
   get stopped(): boolean {
@@ -258,7 +260,7 @@ export class Replica<D> {
   setStopped(stopped: boolean): void {
     this.#stopped = stopped
     if (!stopped) return
-    this.#parked = undefined
+    this.#heldRequest = undefined
     this.#leave()
   }
 
@@ -273,10 +275,10 @@ export class Replica<D> {
     if (held?.epoch === assignment.epoch) this.#reassigned(nowMs, assignment)
     else this.#enter(nowMs, assignment)
     this.#reportAhead()
-    const parked = this.#parked
-    if (parked !== undefined && !this.isEarly(parked.frame)) {
-      this.#parked = undefined
-      this.#frame(nowMs, parked.frame)
+    const parked = this.#heldRequest
+    if (parked !== undefined && !this.isEarly(parked.request)) {
+      this.#heldRequest = undefined
+      this.#onAppendRequest(nowMs, parked.request)
     }
   }
 
@@ -291,7 +293,7 @@ export class Replica<D> {
     if (epoch < promised) return { _tag: "Refused", promised }
     if (epoch === promised) {
       const again = { epoch, position: this.#log.end }
-      if (this.#log.writes.askAgain(again)) this.#event({ _tag: "Promised", ...again })
+      if (this.#log.writes.repeatPromise(again)) this.#event({ _tag: "Promised", ...again })
       return { _tag: "Pending" }
     }
     this.#log.promise(epoch, true)
@@ -306,7 +308,7 @@ export class Replica<D> {
    * `requireInSync` (acks=all), the append is rejected if the in-sync set is smaller than `min.insync.replicas`.
    */
   append(nowMs: number, count: number, _bytes: number, requireInSync = false): AppendResult {
-    const reason = this.refusal(requireInSync)
+    const reason = this.rejection(requireInSync)
     if (reason !== undefined) return { _tag: "Refused", reason }
     const baseOffset = this.logEndOffset
     return { _tag: "Appended", baseOffset, sequence: this.#leader!.append(nowMs, count) }
@@ -318,7 +320,7 @@ export class Replica<D> {
     if (!sameReplica(message.to, this.self)) return
     switch (message._tag) {
       case "Frame":
-        return this.#stopped ? undefined : this.#frame(nowMs, message)
+        return this.#stopped ? undefined : this.#onAppendRequest(nowMs, message)
       case "Acknowledgement":
         return this.#leader?.acknowledge(nowMs, message)
       case "Mismatch":
@@ -326,7 +328,7 @@ export class Replica<D> {
       case "NotYet":
         return this.#leader?.notYet(nowMs, message)
       case "Refusal":
-        return this.#refused(message)
+        return this.#onRejection(message)
       default:
         return unreachable(message)
     }
@@ -364,7 +366,7 @@ export class Replica<D> {
     bytes: number,
     batches: ReadonlyArray<Batch<D>>,
     startState?: Uint8Array
-  ): Frame<D> | undefined {
+  ): AppendRequest<D> | undefined {
     return this.#leader?.confirmSend(nowMs, plan, endOffset, bytes, batches, startState)
   }
 
@@ -379,8 +381,8 @@ export class Replica<D> {
   }
 
   /** Pauses appends until `target` has every record (rule 14). */
-  handOver(nowMs: number, target: number): void {
-    this.#leader?.handOver(nowMs, target)
+  transfer(nowMs: number, target: number): void {
+    this.#leader?.transfer(nowMs, target)
   }
 
   /**
@@ -388,15 +390,19 @@ export class Replica<D> {
    * leader, which passes the new offset on to its followers.
    */
   startAt(nowMs: number, offset: number): void {
-    if (this.#log.startAt(offset) !== undefined) this.#leader?.started(nowMs)
+    if (this.#log.startAt(offset) !== undefined) this.#leader?.onLogStartAdvanced(nowMs)
   }
 
   tick(nowMs: number): void {
     this.#leader?.tick(nowMs)
-    const parked = this.#parked
+    const parked = this.#heldRequest
     if (parked !== undefined && nowMs >= parked.untilMs) {
-      this.#parked = undefined
-      this.#answer(parked.frame.from, { _tag: "NotYet", epoch: parked.frame.epoch, session: parked.frame.session })
+      this.#heldRequest = undefined
+      this.#respond(parked.request.from, {
+        _tag: "NotYet",
+        epoch: parked.request.epoch,
+        session: parked.request.session
+      })
     }
   }
 
@@ -404,20 +410,20 @@ export class Replica<D> {
   nextDeadline(): number {
     return Math.min(
       this.#leader?.nextDeadline() ?? Number.POSITIVE_INFINITY,
-      this.#parked?.untilMs ?? Number.POSITIVE_INFINITY
+      this.#heldRequest?.untilMs ?? Number.POSITIVE_INFINITY
     )
   }
 
   #enter(nowMs: number, assignment: Assignment): void {
     this.#leave()
-    this.#refusedBy = -1
+    this.#rejectedBy = -1
     switch (this.#roleIn(assignment)) {
       case "leader":
-        this.#leader = new Leader(nowMs, this.#seat, assignment)
+        this.#leader = new Leader(nowMs, this.#context, assignment)
         return
       case "follower":
         assert(assignment.leader !== null, "a follower must have a leader")
-        this.#follower = new Follower(this.#seat, assignment.leader, assignment.epoch)
+        this.#follower = new Follower(this.#context, assignment.leader, assignment.epoch)
     }
   }
 
@@ -458,22 +464,23 @@ export class Replica<D> {
     if (left !== undefined) this.#event({ _tag: "LeftEpoch", epoch: left.epoch })
   }
 
-  #frame(nowMs: number, frame: Frame<D>): void {
+  #onAppendRequest(nowMs: number, request: AppendRequest<D>): void {
     const { epoch } = this
     const { promised } = this.#log
     const newest = Math.max(promised, epoch)
     // Rule 9: reject anything below the promise, even from the leader in the metadata.
-    if (frame.epoch < newest) return this.#answer(frame.from, { _tag: "Refusal", epoch: frame.epoch, promised: newest })
-    if (this.isEarly(frame)) {
-      if (this.#parked !== undefined && isOlder(frame, this.#parked.frame)) return
+    if (request.epoch < newest)
+      return this.#respond(request.from, { _tag: "Refusal", epoch: request.epoch, promised: newest })
+    if (this.isEarly(request)) {
+      if (this.#heldRequest !== undefined && isOlder(request, this.#heldRequest.request)) return
       // Keep the first request's deadline, so that the leader's retries do not postpone the response.
-      const untilMs = this.#parked?.untilMs ?? nowMs + this.#seat.options.metadataWaitMs
-      this.#parked = { frame, untilMs }
+      const untilMs = this.#heldRequest?.untilMs ?? nowMs + this.#context.options.metadataWaitMs
+      this.#heldRequest = { request, untilMs }
       return
     }
     const follower = this.#follower
-    if (follower === undefined || !sameReplica(follower.leader, frame.from)) return
-    follower.receive(frame)
+    if (follower === undefined || !sameReplica(follower.leader, request.from)) return
+    follower.receive(request)
   }
 
   /**
@@ -481,26 +488,28 @@ export class Replica<D> {
    * version may mean that this replica was removed and added again, in which case its log will be reset and anything
    * that it acknowledged now would be lost. Only such requests are kept after `receive` returns.
    */
-  isEarly(frame: Frame<D>): boolean {
+  isEarly(request: AppendRequest<D>): boolean {
     const { epoch } = this
-    return frame.epoch > epoch || (frame.epoch === epoch && frame.session > (this.#assignment?.configVersion ?? -1))
+    return (
+      request.epoch > epoch || (request.epoch === epoch && request.session > (this.#assignment?.configVersion ?? -1))
+    )
   }
 
   /**
    * Handles a rejection. The leader steps down, reports the promise, and does not lead again in this epoch (rule 12).
    */
-  #refused(message: Refusal): void {
+  #onRejection(message: Rejection): void {
     const leader = this.#leader
     if (leader === undefined || message.epoch !== leader.epoch || message.promised <= leader.epoch) return
     if (!leader.knows(message.from)) return
     this.#leave()
-    this.#refusedBy = message.promised
+    this.#rejectedBy = message.promised
     this.#reportAhead()
   }
 
   /** Reports the promise to the controller until the image reaches that epoch (rule 12). */
   #reportAhead(): void {
-    const promised = this.ahead
+    const promised = this.highestPromise
     if (this.#assignment !== undefined && promised > this.epoch) this.#event({ _tag: "PromiseAhead", promised })
   }
 
@@ -508,10 +517,10 @@ export class Replica<D> {
     this.#outbox.event(this, event)
   }
 
-  #answer(to: ReplicaId, body: AnswerBody): void {
+  #respond(to: ReplicaId, body: ResponseBody): void {
     this.#outbox.send(this, { ...body, topicId: this.topicId, partition: this.partition, from: this.self, to })
   }
 }
 
-const isOlder = <D>(frame: Frame<D>, other: Frame<D>): boolean =>
-  frame.epoch < other.epoch || (frame.epoch === other.epoch && frame.session < other.session)
+const isOlder = <D>(request: AppendRequest<D>, other: AppendRequest<D>): boolean =>
+  request.epoch < other.epoch || (request.epoch === other.epoch && request.session < other.session)

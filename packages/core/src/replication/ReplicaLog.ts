@@ -11,27 +11,27 @@
  * - A high watermark is written after the data that it covers (rule 3).
  */
 import { assert } from "../base/Assert.ts"
+import type { Batch, EpochStartRecord } from "./AppendRequest.ts"
 import type { RecoveredReplica } from "./Assignment.ts"
-import type { Batch, Marker } from "./Frame.ts"
-import { Markers } from "./Markers.ts"
+import { EpochStart } from "./EpochStart.ts"
+import { comparePositions, type OffsetAndEpoch } from "./OffsetAndEpoch.ts"
 import type { ReplicaWrite } from "./Output.ts"
-import { comparePoints, type Point } from "./Point.ts"
 import { Watermarks } from "./Watermarks.ts"
-import { type PromiseAnswer, WriteSequence } from "./WriteSequence.ts"
+import { type PromiseResponse, WriteSequence } from "./WriteSequence.ts"
 
 /** Receives a write that has just been numbered. */
 export type WriteSink<D> = (sequence: number, write: ReplicaWrite<D>) => void
 
 export class ReplicaLog<D> {
-  readonly markers: Markers
+  readonly markers: EpochStart
   readonly watermarks: Watermarks
   readonly writes: WriteSequence
   readonly #sink: WriteSink<D>
   readonly #noteOffsets: number
   /** The cached log end position. It is read often and changes only with a write. */
-  #end: Point
+  #end: OffsetAndEpoch
   #promised: number
-  #notedHighWatermark: number
+  #writtenHighWatermark: number
   /**
    * The last write that moved the log start, and the log start that a crash would restore until that write is durable.
    */
@@ -39,7 +39,7 @@ export class ReplicaLog<D> {
   #startBefore: number
 
   constructor(recovered: RecoveredReplica, noteOffsets: number, sink: WriteSink<D>) {
-    this.markers = new Markers(recovered.markers)
+    this.markers = new EpochStart(recovered.markers)
     this.watermarks = new Watermarks(recovered.logStartOffset, recovered.highWatermark, recovered.logEndOffset)
     assert(
       this.markers.first.offset <= recovered.logStartOffset,
@@ -49,7 +49,7 @@ export class ReplicaLog<D> {
     this.#noteOffsets = noteOffsets
     // A log without a stored promise, such as files from another tool, has implicitly promised its latest epoch.
     this.#promised = Math.max(recovered.promised, this.markers.latestEpoch)
-    this.#notedHighWatermark = recovered.highWatermark
+    this.#writtenHighWatermark = recovered.highWatermark
     this.#startBefore = recovered.logStartOffset
     this.#end = this.#endNow()
     this.writes = new WriteSequence(this.end, recovered.lastSequence)
@@ -60,31 +60,31 @@ export class ReplicaLog<D> {
     return this.#promised
   }
   /** The log end position: the latest epoch and the log end offset. */
-  get end(): Point {
+  get end(): OffsetAndEpoch {
     return this.#end
   }
   /** The log start position: the log start offset and its epoch. */
-  get start(): Point {
+  get start(): OffsetAndEpoch {
     return { epoch: this.markers.first.epoch, offset: this.watermarks.logStartOffset }
   }
 
-  contains(point: Point): boolean {
+  contains(point: OffsetAndEpoch): boolean {
     return point.offset >= this.watermarks.logStartOffset && this.markers.contains(point, this.watermarks.logEndOffset)
   }
 
   /**
-   * Promises `epoch` and returns the write's sequence number. `answered`: whether a controller is waiting for the
+   * Promises `epoch` and returns the write's sequence number. `needsResponse`: whether a controller is waiting for the
    * position (rule 10).
    */
-  promise(epoch: number, answered: boolean): number {
+  promise(epoch: number, needsResponse: boolean): number {
     assert(epoch > this.#promised, "a promise must be higher than the current promise")
     this.#promised = epoch
     const position = this.end
-    const answer: PromiseAnswer | undefined = answered ? { epoch, position } : undefined
-    return this.#write({ _tag: "Promise", epoch }, answer)
+    const response: PromiseResponse | undefined = needsResponse ? { epoch, position } : undefined
+    return this.#write({ _tag: "Promise", epoch }, response)
   }
 
-  appendMarker(marker: Marker): void {
+  appendEpochStart(marker: EpochStartRecord): void {
     assert(
       marker.epoch <= this.#promised,
       "an epoch must not be newer than the promise, or older append requests would still be accepted"
@@ -115,7 +115,7 @@ export class ReplicaLog<D> {
   }
 
   /** Appends data from flushed segment files up to `end`, with the epoch start records in that range (rule 7). */
-  appendBulk(markers: ReadonlyArray<Marker>, batches: ReadonlyArray<Batch<D>>, end: Point): void {
+  appendBulk(markers: ReadonlyArray<EpochStartRecord>, batches: ReadonlyArray<Batch<D>>, end: OffsetAndEpoch): void {
     for (const marker of markers) {
       assert(marker.epoch <= this.#promised, "an epoch must not be newer than the promise")
       assert(
@@ -130,14 +130,14 @@ export class ReplicaLog<D> {
   }
 
   /** Removes everything after `to`, including later epochs that start at its offset (rule 2). */
-  truncate(to: Point, unclean: boolean): void {
+  truncate(to: OffsetAndEpoch, unclean: boolean): void {
     assert(this.contains(to), "a log must be truncated at a position that it contains")
-    assert(comparePoints(to, this.end) < 0, "a truncation must remove something")
+    assert(comparePositions(to, this.end) < 0, "a truncation must remove something")
     assert(unclean || to.offset >= this.watermarks.highWatermark, "committed records must not be truncated (rule 21)")
-    this.markers.cutTo(to)
+    this.markers.truncateTo(to)
     if (unclean) this.watermarks.truncatedUncleanly(to.offset)
     else this.watermarks.truncated(to.offset)
-    this.writes.cut(to)
+    this.writes.truncate(to)
     this.#highWatermarkFell()
     this.#write({ _tag: "Truncate", to }, undefined)
   }
@@ -146,7 +146,7 @@ export class ReplicaLog<D> {
    * Drops the whole log and restarts it at `to` (rule 7). `unclean`: whether `to` may be below the high watermark.
    * `uncleanBefore`: whether an unclean epoch started at or before `to`.
    */
-  reset(to: Point, unclean: boolean, uncleanBefore: boolean, state: Uint8Array | undefined): void {
+  reset(to: OffsetAndEpoch, unclean: boolean, uncleanBefore: boolean, state: Uint8Array | undefined): void {
     this.watermarks.reset(to.offset, unclean)
     this.markers.reset(to, uncleanBefore)
     this.writes.drop()
@@ -161,8 +161,8 @@ export class ReplicaLog<D> {
    */
   committed(offset: number): boolean {
     if (!this.watermarks.committed(offset)) return false
-    if (offset - this.#notedHighWatermark >= this.#noteOffsets) {
-      this.#notedHighWatermark = offset
+    if (offset - this.#writtenHighWatermark >= this.#noteOffsets) {
+      this.#writtenHighWatermark = offset
       this.#write({ _tag: "HighWatermark", offset }, undefined)
     }
     return true
@@ -186,15 +186,15 @@ export class ReplicaLog<D> {
     return this.writes.durableSequence >= this.#startSequence ? this.watermarks.logStartOffset : this.#startBefore
   }
 
-  #endNow(): Point {
+  #endNow(): OffsetAndEpoch {
     return { epoch: this.markers.latestEpoch, offset: this.watermarks.logEndOffset }
   }
 
   #highWatermarkFell(): void {
-    this.#notedHighWatermark = Math.min(this.#notedHighWatermark, this.watermarks.highWatermark)
+    this.#writtenHighWatermark = Math.min(this.#writtenHighWatermark, this.watermarks.highWatermark)
   }
 
-  #write(write: ReplicaWrite<D>, promise: PromiseAnswer | undefined): number {
+  #write(write: ReplicaWrite<D>, promise: PromiseResponse | undefined): number {
     this.#end = this.#endNow()
     const sequence = this.writes.enqueue(this.end, promise)
     this.#sink(sequence, write)

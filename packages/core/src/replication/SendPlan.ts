@@ -2,19 +2,19 @@
  * A plan for the leader's next request to one follower. `planSend` creates the plan, the shell reads the batches, and
  * `confirmSend` builds the request.
  */
-import type { Marker } from "./Frame.ts"
-import type { Point } from "./Point.ts"
+import type { EpochStartRecord } from "./AppendRequest.ts"
+import type { OffsetAndEpoch } from "./OffsetAndEpoch.ts"
 
 export interface SendPlan {
   readonly node: number
   readonly epoch: number
   /** The position that the request continues from. */
-  readonly previous: Point
+  readonly previous: OffsetAndEpoch
   /**
    * The epoch start records up to `limit`. The request includes those at or before the offset that the shell actually
    * read to.
    */
-  readonly markers: ReadonlyArray<Marker>
+  readonly markers: ReadonlyArray<EpochStartRecord>
   /** The offset from which to read whole batches. */
   readonly from: number
   /** The offset at which reading must stop. */

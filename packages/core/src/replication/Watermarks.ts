@@ -99,7 +99,7 @@ export class Watermarks {
     assert(offset <= this.#logEndOffset, "the high watermark must not pass the log end offset")
     if (offset <= this.#highWatermark) return false
     this.#highWatermark = offset
-    this.#settleStable()
+    this.#updateLastStable()
     return true
   }
 
@@ -107,7 +107,7 @@ export class Watermarks {
   unstableFrom(offset: number): void {
     assert(offset === -1 || offset <= this.#logEndOffset, "a transaction must start inside the log")
     this.#firstUnstableOffset = offset
-    this.#settleStable()
+    this.#updateLastStable()
   }
 
   /** Advances the log start to `offset`, and returns whether it moved. */
@@ -120,7 +120,7 @@ export class Watermarks {
     return true
   }
 
-  #settleStable(): void {
+  #updateLastStable(): void {
     const open = this.#firstUnstableOffset
     const stable = open === -1 ? this.#highWatermark : Math.min(open, this.#highWatermark)
     this.#lastStableOffset = Math.max(stable, this.#logStartOffset)

@@ -12,32 +12,32 @@
 
 import { assert } from "../base/Assert.ts"
 import { empty } from "../base/Lists.ts"
-import { comparePoints, minPoint, NOWHERE, type Point } from "./Point.ts"
+import { comparePositions, minPosition, NO_POSITION, type OffsetAndEpoch } from "./OffsetAndEpoch.ts"
 
 export const PENDING_MAX = 1024
 
-export interface PromiseAnswer {
+export interface PromiseResponse {
   readonly epoch: number
-  readonly position: Point
+  readonly position: OffsetAndEpoch
 }
 
-const NO_ANSWERS: ReadonlyArray<PromiseAnswer> = []
+const NO_RESPONSES: ReadonlyArray<PromiseResponse> = []
 
 interface PendingWrite {
   sequence: number
   /** The log end after this write, lowered by any later truncation. */
-  position: Point
-  promise: PromiseAnswer | undefined
+  position: OffsetAndEpoch
+  promise: PromiseResponse | undefined
 }
 
 export class WriteSequence {
   #last: number
   #durable: number
-  #durablePosition: Point
+  #durablePosition: OffsetAndEpoch
   readonly #pending: Array<PendingWrite> = []
 
   /** Writes are numbered from `last + 1`. */
-  constructor(recovered: Point, last = 0) {
+  constructor(recovered: OffsetAndEpoch, last = 0) {
     this.#last = last
     this.#durable = last
     this.#durablePosition = recovered
@@ -49,7 +49,7 @@ export class WriteSequence {
   get durableSequence(): number {
     return this.#durable
   }
-  get durablePosition(): Point {
+  get durablePosition(): OffsetAndEpoch {
     return this.#durablePosition
   }
   get pendingCount(): number {
@@ -57,7 +57,7 @@ export class WriteSequence {
   }
 
   /** Returns the sequence number for a new write, after which the log ends at `position`. */
-  enqueue(position: Point, promise: PromiseAnswer | undefined): number {
+  enqueue(position: OffsetAndEpoch, promise: PromiseResponse | undefined): number {
     this.#last++
     const newest = this.#pending.at(-1)
     if (newest !== undefined && this.#pending.length >= PENDING_MAX) {
@@ -74,7 +74,7 @@ export class WriteSequence {
    * Handles a repeated request for the current promise. Returns true if all writes are durable, so that the caller can
    * respond now. Otherwise queues the response.
    */
-  askAgain(promise: PromiseAnswer): boolean {
+  repeatPromise(promise: PromiseResponse): boolean {
     const newest = this.#pending.at(-1)
     if (newest === undefined) return true
     assert(
@@ -86,38 +86,38 @@ export class WriteSequence {
   }
 
   /** Records a truncation to `to`. The caller enqueues the truncation's own write. */
-  cut(to: Point): void {
-    for (const write of this.#pending) write.position = minPoint(write.position, to)
-    this.#durablePosition = minPoint(this.#durablePosition, to)
+  truncate(to: OffsetAndEpoch): void {
+    for (const write of this.#pending) write.position = minPosition(write.position, to)
+    this.#durablePosition = minPosition(this.#durablePosition, to)
   }
 
   /** Records that the log was dropped. None of it counts as durable until the reset is durable. */
   drop(): void {
-    for (const write of this.#pending) write.position = NOWHERE
-    this.#durablePosition = NOWHERE
+    for (const write of this.#pending) write.position = NO_POSITION
+    this.#durablePosition = NO_POSITION
   }
 
   /**
    * Records that all writes up to `sequence` are durable. Returns the promise responses that may now be sent, in order.
    */
-  durable(sequence: number): ReadonlyArray<PromiseAnswer> {
+  durable(sequence: number): ReadonlyArray<PromiseResponse> {
     assert(sequence <= this.#last, "a write must be made before it is durable")
-    if (sequence <= this.#durable) return NO_ANSWERS
+    if (sequence <= this.#durable) return NO_RESPONSES
     this.#durable = sequence
     let count = 0
-    let answers = NO_ANSWERS
+    let responses = NO_RESPONSES
     for (const write of this.#pending) {
       if (write.sequence > sequence) break
       count++
       assert(
-        comparePoints(write.position, this.#durablePosition) >= 0,
+        comparePositions(write.position, this.#durablePosition) >= 0,
         "the durable position must not decrease except by truncation"
       )
       this.#durablePosition = write.position
-      if (write.promise !== undefined) answers = [...answers, write.promise]
+      if (write.promise !== undefined) responses = [...responses, write.promise]
     }
     if (count === this.#pending.length) empty(this.#pending)
     else this.#pending.splice(0, count)
-    return answers
+    return responses
   }
 }

@@ -174,15 +174,15 @@ export const codeOf = <Code extends number>(codes: Readonly<Record<string, Code>
 }
 
 /** Returns a code's name as the chronik-effect CLI writes it, such as `describe-configs`. */
-export const wordOf = (codes: Readonly<Record<string, number>>, code: number): string =>
+export const cliNameOf = (codes: Readonly<Record<string, number>>, code: number): string =>
   nameOf(codes, code).toLowerCase().replaceAll("_", "-")
 
-export const aclInWords = (acl: Acl) => ({
+export const aclWithNames = (acl: Acl) => ({
   principal: acl.principal,
-  permission: wordOf(Permission, acl.permission),
-  operation: wordOf(Operation, acl.operation),
-  resourceType: wordOf(ResourceType, acl.resourceType),
+  permission: cliNameOf(Permission, acl.permission),
+  operation: cliNameOf(Operation, acl.operation),
+  resourceType: cliNameOf(ResourceType, acl.resourceType),
   resourceName: acl.resourceName,
-  patternType: wordOf(PatternType, acl.patternType),
+  patternType: cliNameOf(PatternType, acl.patternType),
   host: acl.host
 })

@@ -26,7 +26,7 @@ import { canonicalHost } from "./HostAddress.ts"
 import { NODE, type Principal, principalText } from "./Principal.ts"
 
 /** The principal and host that a request comes from. */
-export interface Asker {
+export interface Requester {
   readonly principal: Principal
   readonly host: string
 }
@@ -53,11 +53,11 @@ const NONE_FITS: Rule = { _tag: "NoneFits", allowed: false }
 /**
  * The maximum number of cached decisions. Clients choose the names, so the cache is cleared when it reaches this size.
  */
-const ANSWERS_MAX = 50_000
+const CACHED_DECISIONS_MAX = 50_000
 /**
  * Decisions for longer names are not cached, which also bounds the cache's memory. Every valid topic name is shorter.
  */
-const REMEMBERED_NAME_MAX = 256
+const CACHED_NAME_MAX = 256
 const RESOURCE_TYPES = 8
 
 /** ACLs by `aclKey`. This is a map because one topic can have ACLs for many thousands of users. */
@@ -80,8 +80,8 @@ export class Authorizer {
   readonly #unlisted: Rule
   #byType = new Map<number, Patterns>()
   /** Cached decisions by principal, host, operation and resource type, and resource name. */
-  #answers = new WeakMap<Principal, Map<string, Array<Map<string, boolean> | undefined>>>()
-  #answered = 0
+  #decisions = new WeakMap<Principal, Map<string, Array<Map<string, boolean> | undefined>>>()
+  #decisionCount = 0
 
   constructor({ superUsers, allowUnlisted }: AuthorizerOptions, acls: Iterable<Acl> = []) {
     this.#superUsers = superUsers
@@ -89,14 +89,14 @@ export class Authorizer {
     this.reset(acls)
   }
 
-  authorize(asker: Asker, operation: Operation, resourceType: ResourceType, name: string): boolean {
-    if (name.length > REMEMBERED_NAME_MAX) return this.explain(asker, operation, resourceType, name).allowed
-    const answers = this.#answersTo(asker, operation * RESOURCE_TYPES + resourceType)
-    const known = answers.get(name)
+  authorize(requester: Requester, operation: Operation, resourceType: ResourceType, name: string): boolean {
+    if (name.length > CACHED_NAME_MAX) return this.explain(requester, operation, resourceType, name).allowed
+    const decisions = this.#decisionsFor(requester, operation * RESOURCE_TYPES + resourceType)
+    const known = decisions.get(name)
     if (known !== undefined) return known
-    const { allowed } = this.explain(asker, operation, resourceType, name)
-    if (++this.#answered > ANSWERS_MAX) this.#forget()
-    else answers.set(name, allowed)
+    const { allowed } = this.explain(requester, operation, resourceType, name)
+    if (++this.#decisionCount > CACHED_DECISIONS_MAX) this.#clearCache()
+    else decisions.set(name, allowed)
     return allowed
   }
 
@@ -104,39 +104,39 @@ export class Authorizer {
    * Returns the cached decisions by resource name. A connection reuses its principal object, so the lookup builds no
    * key.
    */
-  #answersTo({ principal, host }: Asker, question: number): Map<string, boolean> {
-    let byHost = this.#answers.get(principal)
+  #decisionsFor({ principal, host }: Requester, slot: number): Map<string, boolean> {
+    let byHost = this.#decisions.get(principal)
     if (byHost === undefined) {
       byHost = new Map()
-      this.#answers.set(principal, byHost)
+      this.#decisions.set(principal, byHost)
     }
-    let questions = byHost.get(host)
-    if (questions === undefined) {
-      questions = []
-      byHost.set(host, questions)
+    let slots = byHost.get(host)
+    if (slots === undefined) {
+      slots = []
+      byHost.set(host, slots)
     }
-    const known = questions[question]
+    const known = slots[slot]
     if (known !== undefined) return known
-    const answers = new Map<string, boolean>()
-    questions[question] = answers
-    return answers
+    const decisions = new Map<string, boolean>()
+    slots[slot] = decisions
+    return decisions
   }
 
-  #forget(): void {
-    this.#answers = new WeakMap()
-    this.#answered = 0
+  #clearCache(): void {
+    this.#decisions = new WeakMap()
+    this.#decisionCount = 0
   }
 
   /** Returns the rule that decides the request. */
-  explain({ principal, host }: Asker, operation: Operation, resourceType: ResourceType, name: string): Rule {
-    const who = principalText(principal)
-    if (principal.type === NODE || this.#superUsers.has(who)) return SUPER_USER
+  explain({ principal, host }: Requester, operation: Operation, resourceType: ResourceType, name: string): Rule {
+    const principalName = principalText(principal)
+    if (principal.type === NODE || this.#superUsers.has(principalName)) return SUPER_USER
     let allowing: Acl | undefined
     let listed = false
-    for (const acls of this.#about(resourceType, name)) {
+    for (const acls of this.#aclsFor(resourceType, name)) {
       listed = true
       for (const acl of acls.values()) {
-        if (!concerns(acl, who, host) || !speaksOf(acl, operation)) continue
+        if (!appliesTo(acl, principalName, host) || !coversOperation(acl, operation)) continue
         if (acl.permission === Permission.DENY) return { _tag: "Acl", allowed: false, acl }
         allowing ??= acl
       }
@@ -149,19 +149,19 @@ export class Authorizer {
    * Whether the principal can perform the operation on at least one resource of the type. An idempotent producer needs
    * this to get its id.
    */
-  authorizeSome(asker: Asker, operation: Operation, resourceType: ResourceType): boolean {
-    const who = principalText(asker.principal)
-    if (asker.principal.type === NODE || this.#superUsers.has(who)) return true
+  authorizeSome(requester: Requester, operation: Operation, resourceType: ResourceType): boolean {
+    const principalName = principalText(requester.principal)
+    if (requester.principal.type === NODE || this.#superUsers.has(principalName)) return true
     const patterns = this.#byType.get(resourceType)
     // Unless there is a wildcard ACL, some name always has no ACLs.
     if (this.#unlisted.allowed && patterns?.literal.has(WILDCARD) !== true) return true
     if (patterns === undefined) return false
-    const speaks = (permission: Permission) => (acl: Acl) =>
+    const matcherFor = (permission: Permission) => (acl: Acl) =>
       acl.permission === permission &&
-      concerns(acl, who, asker.host) &&
+      appliesTo(acl, principalName, requester.host) &&
       (acl.operation === operation || acl.operation === Operation.ALL)
-    const denied = speaks(Permission.DENY)
-    const allowed = speaks(Permission.ALLOW)
+    const denied = matcherFor(Permission.DENY)
+    const allowed = matcherFor(Permission.ALLOW)
     if (hasOne(patterns.literal.get(WILDCARD), denied)) return false
     const deniedPrefix = (name: string): boolean => {
       for (const length of patterns.lengths.keys()) {
@@ -178,19 +178,19 @@ export class Authorizer {
   }
 
   /** Returns the operations that the principal can perform on the resource. */
-  operations(asker: Asker, resourceType: ResourceType, name: string): ReadonlyArray<Operation> {
-    return operationsOf(resourceType).filter((operation) => this.authorize(asker, operation, resourceType, name))
+  operations(requester: Requester, resourceType: ResourceType, name: string): ReadonlyArray<Operation> {
+    return operationsOf(resourceType).filter((operation) => this.authorize(requester, operation, resourceType, name))
   }
 
   reset(acls: Iterable<Acl>): void {
     this.#byType = new Map()
-    this.#forget()
+    this.#clearCache()
     for (const acl of acls) this.add(acl)
   }
 
   /** Adds an ACL that is not yet present. */
   add(acl: Acl): void {
-    this.#forget()
+    this.#clearCache()
     const patterns = this.#byType.get(acl.resourceType) ?? new Patterns()
     this.#byType.set(acl.resourceType, patterns)
     const byName = patterns.of(acl.patternType)
@@ -205,7 +205,7 @@ export class Authorizer {
 
   /** Removes an ACL, which must be present. */
   remove(acl: Acl): void {
-    this.#forget()
+    this.#clearCache()
     const patterns = this.#byType.get(acl.resourceType)
     const byName = patterns?.of(acl.patternType)
     const acls = byName?.get(acl.resourceName)
@@ -218,7 +218,7 @@ export class Authorizer {
   }
 
   /** Yields the ACLs that apply to the resource, one set per pattern. */
-  *#about(resourceType: number, name: string): Iterable<AclSet> {
+  *#aclsFor(resourceType: number, name: string): Iterable<AclSet> {
     const patterns = this.#byType.get(resourceType)
     if (patterns === undefined) return
     const own = patterns.literal.get(name)
@@ -243,8 +243,8 @@ const hasOne = (acls: AclSet | undefined, fits: (acl: Acl) => boolean): boolean 
   return false
 }
 
-const concerns = (acl: Acl, who: string, host: string): boolean =>
-  (acl.principal === who || acl.principal === WILDCARD_PRINCIPAL) &&
+const appliesTo = (acl: Acl, principalName: string, host: string): boolean =>
+  (acl.principal === principalName || acl.principal === WILDCARD_PRINCIPAL) &&
   (acl.host === WILDCARD || acl.host === host || canonicalHost(acl.host) === canonicalHost(host))
 
 const IMPLY_DESCRIBE: ReadonlySet<number> = new Set([
@@ -254,7 +254,7 @@ const IMPLY_DESCRIBE: ReadonlySet<number> = new Set([
   Operation.ALTER
 ])
 
-const speaksOf = (acl: Acl, operation: Operation): boolean => {
+const coversOperation = (acl: Acl, operation: Operation): boolean => {
   if (acl.operation === operation || acl.operation === Operation.ALL) return true
   if (acl.permission !== Permission.ALLOW) return false
   if (operation === Operation.DESCRIBE) return IMPLY_DESCRIBE.has(acl.operation)

@@ -33,5 +33,5 @@ export interface DelegationToken {
   readonly expiresMs: number
 }
 
-/** The folder in a data directory from which the broker imports new users (`LeftUser`). */
-export const LEFT_USERS = "new-users"
+/** The folder in a data directory from which the broker imports new users (`PendingUser`). */
+export const PENDING_USERS = "new-users"

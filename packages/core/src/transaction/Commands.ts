@@ -17,7 +17,7 @@ interface OfProducer extends ProducerIdentity {
   readonly transactionalId: string
 }
 
-export interface EnrolCommand extends OfProducer {
+export interface AddPartitionsCommand extends OfProducer {
   readonly _tag: "Enrol"
   readonly partitions: PartitionSet
   readonly clientVersion: number
@@ -30,29 +30,37 @@ export interface EndCommand extends OfProducer {
 }
 
 /** Reports that the transaction's marker has been written to all of its partitions. */
-export interface MarkedCommand extends OfProducer {
+export interface MarkersWrittenCommand extends OfProducer {
   readonly _tag: "Marked"
 }
 
 /** Expires transactional ids that have been unused for too long. */
-export interface ForgetCommand {
+export interface ExpireIdsCommand {
   readonly _tag: "Forget"
 }
 
-export type TransactionCommand = InitializeCommand | EnrolCommand | EndCommand | MarkedCommand | ForgetCommand
+export type TransactionCommand =
+  | InitializeCommand
+  | AddPartitionsCommand
+  | EndCommand
+  | MarkersWrittenCommand
+  | ExpireIdsCommand
 
 /** The result of a command. `producerId` and `producerEpoch` are -1 if they do not apply. */
 export interface TransactionResult extends ProducerIdentity {
   readonly errorCode: ErrorCode
 }
 
-const NOBODY: ProducerIdentity = { producerId: -1, producerEpoch: -1 }
+const NO_PRODUCER: ProducerIdentity = { producerId: -1, producerEpoch: -1 }
 
-export const answer = (errorCode: ErrorCode, producer: ProducerIdentity = NOBODY): TransactionResult => ({
+export const transactionResult = (
+  errorCode: ErrorCode,
+  producer: ProducerIdentity = NO_PRODUCER
+): TransactionResult => ({
   errorCode,
   producerId: producer.producerId,
   producerEpoch: producer.producerEpoch
 })
 
-export const refuse = (_command: TransactionCommand, errorCode: ErrorCode): TransactionResult =>
-  answer(errorCode === ErrorCode.NONE ? ErrorCode.UNKNOWN_SERVER_ERROR : errorCode)
+export const rejectedResult = (_command: TransactionCommand, errorCode: ErrorCode): TransactionResult =>
+  transactionResult(errorCode === ErrorCode.NONE ? ErrorCode.UNKNOWN_SERVER_ERROR : errorCode)

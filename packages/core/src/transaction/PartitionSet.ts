@@ -51,7 +51,7 @@ const merged = (a: ReadonlyArray<number>, b: ReadonlyArray<number>): ReadonlyArr
   return all
 }
 
-export const holds = (set: PartitionSet, topic: string, partition: number): boolean => {
+export const hasPartition = (set: PartitionSet, topic: string, partition: number): boolean => {
   const held = set.get(topic) ?? NONE
   let [low, high] = [0, held.length]
   while (low < high) {

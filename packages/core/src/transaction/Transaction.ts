@@ -35,7 +35,7 @@ export type TransactionState = (typeof TransactionState)[keyof typeof Transactio
 /**
  * The protocol version in which ending a transaction bumps the epoch. The coordinator also uses it for its own aborts.
  */
-export const RAISING_VERSION = 2
+export const TRANSACTIONS_V2 = 2
 
 export const NO_PRODUCER_ID = -1
 export const NO_EPOCH = -1
@@ -76,7 +76,7 @@ export interface ProducerIdentity {
 export const isExhausted = (epoch: number): boolean => epoch >= EPOCH_MAX - 1
 
 /** Whether no transaction is in progress, so the id can expire. */
-export const isAtRest = ({ state }: Transaction): boolean =>
+export const isIdle = ({ state }: Transaction): boolean =>
   state === TransactionState.Empty ||
   state === TransactionState.CompleteCommit ||
   state === TransactionState.CompleteAbort
@@ -100,13 +100,13 @@ export const initialize = (
   if (current === undefined) {
     const producerId = takeProducerId()
     if (producerId < 0) return ErrorCode.COORDINATOR_LOAD_IN_PROGRESS
-    return { ...begun(timeoutMs, now), producerId, previousProducerId: NO_PRODUCER_ID, producerEpoch: 0 }
+    return { ...initialFields(timeoutMs, now), producerId, previousProducerId: NO_PRODUCER_ID, producerEpoch: 0 }
   }
-  if (expected !== undefined && !mayBeginAgain(current, expected)) return ErrorCode.PRODUCER_FENCED
+  if (expected !== undefined && !mayReinitialize(current, expected)) return ErrorCode.PRODUCER_FENCED
   if (isEnding(current)) return ErrorCode.CONCURRENT_TRANSACTIONS
   if (current.state === TransactionState.Ongoing) return fence(current, now, takeProducerId)
   const { producerId, producerEpoch, lastProducerEpoch } = current
-  const rest = { ...begun(timeoutMs, now), previousProducerId: producerId }
+  const rest = { ...initialFields(timeoutMs, now), previousProducerId: producerId }
   if (isExhausted(producerEpoch) && (expected === undefined || expected.producerEpoch === producerEpoch)) {
     const fresh = takeProducerId()
     if (fresh < 0) return ErrorCode.COORDINATOR_LOAD_IN_PROGRESS
@@ -122,7 +122,7 @@ export const initialize = (
   return ErrorCode.PRODUCER_FENCED
 }
 
-const begun = (timeoutMs: number, now: number) => ({
+const initialFields = (timeoutMs: number, now: number) => ({
   state: TransactionState.Empty,
   nextProducerId: NO_PRODUCER_ID,
   lastProducerEpoch: NO_EPOCH,
@@ -133,20 +133,20 @@ const begun = (timeoutMs: number, now: number) => ({
   clientVersion: 0
 })
 
-const mayBeginAgain = (current: Transaction, expected: ProducerIdentity): boolean =>
+const mayReinitialize = (current: Transaction, expected: ProducerIdentity): boolean =>
   expected.producerId === current.producerId ||
   (expected.producerId === current.previousProducerId && isExhausted(expected.producerEpoch))
 
 /** Adds partitions to the transaction. The first partition starts it. */
-export const enrol = (
+export const addPartitions = (
   current: Transaction | undefined,
   producer: ProducerIdentity,
   partitions: PartitionSet,
   clientVersion: number,
   now: number
 ): Step => {
-  const refused = refusal(current, producer)
-  if (current === undefined || refused !== ErrorCode.NONE) return refused
+  const rejected = validateProducer(current, producer)
+  if (current === undefined || rejected !== ErrorCode.NONE) return rejected
   const joined = union(current.partitions, partitions)
   const open = current.state === TransactionState.Ongoing
   if (open && joined === current.partitions) return ErrorCode.NONE
@@ -162,7 +162,7 @@ export const enrol = (
 }
 
 /** Returns the error for a producer that cannot add to or verify the transaction, or NONE if it can. */
-export const refusal = (current: Transaction | undefined, producer: ProducerIdentity): ErrorCode => {
+export const validateProducer = (current: Transaction | undefined, producer: ProducerIdentity): ErrorCode => {
   if (current === undefined || current.producerId !== producer.producerId) return ErrorCode.INVALID_PRODUCER_ID_MAPPING
   if (current.producerEpoch !== producer.producerEpoch) return ErrorCode.PRODUCER_FENCED
   return isEnding(current) ? ErrorCode.CONCURRENT_TRANSACTIONS : ErrorCode.NONE
@@ -178,12 +178,12 @@ export const end = (
   takeProducerId: TakeProducerId
 ): Step => {
   if (current === undefined) return ErrorCode.INVALID_PRODUCER_ID_MAPPING
-  return clientVersion < RAISING_VERSION
-    ? endWithoutRaise(current, producer, committed, now)
-    : endWithRaise(current, producer, committed, now, takeProducerId)
+  return clientVersion < TRANSACTIONS_V2
+    ? endWithoutBump(current, producer, committed, now)
+    : endWithBump(current, producer, committed, now, takeProducerId)
 }
 
-const endWithoutRaise = (current: Transaction, producer: ProducerIdentity, committed: boolean, now: number): Step => {
+const endWithoutBump = (current: Transaction, producer: ProducerIdentity, committed: boolean, now: number): Step => {
   if (current.producerId !== producer.producerId) return ErrorCode.INVALID_PRODUCER_ID_MAPPING
   if (current.producerEpoch !== producer.producerEpoch) return ErrorCode.PRODUCER_FENCED
   if (current.state === TransactionState.Ongoing) {
@@ -199,7 +199,7 @@ const repeated = ({ state }: Transaction, committed: boolean): ErrorCode => {
   return state === completed(committed) ? ErrorCode.NONE : ErrorCode.INVALID_TXN_STATE
 }
 
-const endWithRaise = (
+const endWithBump = (
   current: Transaction,
   producer: ProducerIdentity,
   committed: boolean,
@@ -225,11 +225,11 @@ const endWithRaise = (
     return repeated(current, committed)
   }
   if (!isCurrent) return ErrorCode.PRODUCER_FENCED
-  if (current.state === TransactionState.Ongoing) return raised(current, committed, now, takeProducerId)
+  if (current.state === TransactionState.Ongoing) return bumped(current, committed, now, takeProducerId)
   // No partitions were added. An abort can still bump the epoch, because the producer does not know which writes
   // reached the partitions.
   if (committed) return ErrorCode.INVALID_TXN_STATE
-  const ended = raised({ ...current, startedAt: now }, false, now, takeProducerId)
+  const ended = bumped({ ...current, startedAt: now }, false, now, takeProducerId)
   return typeof ended === "number" ? ended : complete(ended, now)
 }
 
@@ -238,9 +238,9 @@ const endWithRaise = (
  * epoch.
  */
 export const fence = (current: Transaction, now: number, takeProducerId: TakeProducerId): Step =>
-  raised(current, false, now, takeProducerId)
+  bumped(current, false, now, takeProducerId)
 
-const raised = (current: Transaction, committed: boolean, now: number, takeProducerId: TakeProducerId): Step => {
+const bumped = (current: Transaction, committed: boolean, now: number, takeProducerId: TakeProducerId): Step => {
   const { producerEpoch } = current
   const nextProducerId = isExhausted(producerEpoch) ? takeProducerId() : NO_PRODUCER_ID
   if (isExhausted(producerEpoch) && nextProducerId < 0) return ErrorCode.CONCURRENT_TRANSACTIONS
@@ -252,7 +252,7 @@ const raised = (current: Transaction, committed: boolean, now: number, takeProdu
     producerEpoch: Math.min(producerEpoch + 1, EPOCH_MAX),
     lastProducerEpoch: producerEpoch,
     updatedAt: now,
-    clientVersion: RAISING_VERSION
+    clientVersion: TRANSACTIONS_V2
   }
 }
 
@@ -263,19 +263,19 @@ const completed = (committed: boolean): TransactionState =>
 
 /** Completes the transaction once all partitions have its marker. */
 export const complete = (current: Transaction, now: number): Transaction => {
-  const exchanged = current.nextProducerId !== NO_PRODUCER_ID
+  const rotated = current.nextProducerId !== NO_PRODUCER_ID
   return {
     ...current,
     state: completed(current.state === TransactionState.PrepareCommit),
-    producerId: exchanged ? current.nextProducerId : current.producerId,
+    producerId: rotated ? current.nextProducerId : current.producerId,
     previousProducerId: current.producerId,
     nextProducerId: NO_PRODUCER_ID,
-    producerEpoch: exchanged ? 0 : current.producerEpoch,
+    producerEpoch: rotated ? 0 : current.producerEpoch,
     partitions: NO_PARTITIONS,
     updatedAt: now
   }
 }
 
 /** Returns the id and epoch that the producer uses next, after an EndTxn that bumped the epoch. */
-export const continuation = ({ producerId, nextProducerId, producerEpoch }: Transaction): ProducerIdentity =>
+export const nextIdentity = ({ producerId, nextProducerId, producerEpoch }: Transaction): ProducerIdentity =>
   nextProducerId === NO_PRODUCER_ID ? { producerId, producerEpoch } : { producerId: nextProducerId, producerEpoch: 0 }

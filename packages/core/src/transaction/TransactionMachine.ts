@@ -5,7 +5,7 @@
  * requests for the same id build on the planned state, so many partitions can be added to a transaction in one batch. A
  * planned write can still fail. So a request that the planned state would reject gets the retriable
  * CONCURRENT_TRANSACTIONS instead, and a success that relies on the planned state writes that state again, so that both
- * fail together. After a failed write, all decisions that built on it are invalid (`holds`).
+ * fail together. After a failed write, all decisions that built on it are invalid (`isStillValid`).
  *
  * Once a commit or abort is in the log, the transaction's partitions need markers. `takeEndings` returns each such
  * transaction once per state machine instance. The server writes the markers, retrying as needed, and then sends
@@ -13,31 +13,31 @@
  */
 import { assert } from "../base/Assert.ts"
 import { type DeadlineHandle, DeadlineHeap } from "../base/DeadlineHeap.ts"
-import { type CoordinatorMachine, type Decision, type Ticket, Turn } from "../coordinator/Decision.ts"
+import { type CoordinatorMachine, type Decision, DecisionBuilder, type Ticket } from "../coordinator/Decision.ts"
 import { ErrorCode } from "../model/ErrorCode.ts"
 import {
-  answer,
+  type AddPartitionsCommand,
   type EndCommand,
-  type EnrolCommand,
   type InitializeCommand,
-  type MarkedCommand,
-  refuse,
+  type MarkersWrittenCommand,
+  rejectedResult,
   type TransactionCommand,
-  type TransactionResult
+  type TransactionResult,
+  transactionResult
 } from "./Commands.ts"
 import {
+  addPartitions,
   complete,
-  continuation,
   end,
-  enrol,
   fence,
   initialize,
-  isAtRest,
   isEnding,
+  isIdle,
   NO_TIMEOUT,
-  RAISING_VERSION,
+  nextIdentity,
   type Step,
   type TakeProducerId,
+  TRANSACTIONS_V2,
   type Transaction,
   TransactionState
 } from "./Transaction.ts"
@@ -46,7 +46,7 @@ import type { TransactionRecord } from "./TransactionRecord.ts"
 /** The maximum number of transactional ids per partition, the same as for groups. Each takes about 300 bytes. */
 export const TRANSACTIONAL_IDS_MAX = 100_000
 /** The delay before retrying a timeout abort that could not be written or had no producer id available. */
-const ABORT_AGAIN_MS = 100
+const ABORT_RETRY_MS = 100
 
 export interface TransactionConfig {
   readonly timeoutMsMax: () => number
@@ -58,7 +58,7 @@ export interface TransactionConfig {
   readonly cleanupIntervalMs: () => number
 }
 
-type TransactionTurn = Turn<TransactionRecord, TransactionResult>
+type TransactionDecisionBuilder = DecisionBuilder<TransactionRecord, TransactionResult>
 type TransactionDecision = Decision<TransactionRecord, TransactionResult>
 
 interface Entry {
@@ -121,29 +121,29 @@ export class TransactionMachine
   }
 
   loaded(now: number): TransactionDecision {
-    for (const entry of this.#entries.values()) this.#took(entry, now)
-    return new Turn(now)
+    for (const entry of this.#entries.values()) this.#onCommitted(entry, now)
+    return new DecisionBuilder(now)
   }
 
   decide(ticket: Ticket, command: TransactionCommand, now: number): TransactionDecision {
-    const turn: TransactionTurn = new Turn(now)
+    const builder: TransactionDecisionBuilder = new DecisionBuilder(now)
     switch (command._tag) {
       case "Initialize":
-        this.#initialize(turn, ticket, command)
-        return turn
+        this.#initialize(builder, ticket, command)
+        return builder
       case "Enrol":
-        this.#enrol(turn, ticket, command)
-        return turn
+        this.#addPartitions(builder, ticket, command)
+        return builder
       case "End":
-        this.#end(turn, ticket, command)
-        return turn
+        this.#end(builder, ticket, command)
+        return builder
       case "Marked":
-        this.#marked(turn, ticket, command)
-        return turn
+        this.#marked(builder, ticket, command)
+        return builder
       case "Forget":
-        this.#forget(turn)
-        turn.answer(ticket, answer(ErrorCode.NONE))
-        return turn
+        this.#expireIds(builder)
+        builder.respond(ticket, transactionResult(ErrorCode.NONE))
+        return builder
     }
   }
 
@@ -152,12 +152,12 @@ export class TransactionMachine
     assert(entry !== undefined, "a transactional id must have an entry once its record is decided")
     entry.committed = value ?? undefined
     if (value === null && entry.planned === undefined) this.#entries.delete(transactionalId)
-    this.#took(entry, now)
-    return new Turn(now)
+    this.#onCommitted(entry, now)
+    return new DecisionBuilder(now)
   }
 
-  holds(decision: TransactionDecision): boolean {
-    return decision.records.every((record) => this.#isHeld(record))
+  isStillValid(decision: TransactionDecision): boolean {
+    return decision.records.every((record) => this.#isStillPlanned(record))
   }
 
   reject(
@@ -167,10 +167,11 @@ export class TransactionMachine
     error: ErrorCode,
     now: number
   ): TransactionDecision {
-    const turn: TransactionTurn = new Turn(now)
-    for (const record of decision.records) if (this.#isHeld(record)) this.#giveUp(record.transactionalId, now)
-    if (command !== undefined) turn.answer(ticket, refuse(command, error))
-    return turn
+    const builder: TransactionDecisionBuilder = new DecisionBuilder(now)
+    for (const record of decision.records)
+      if (this.#isStillPlanned(record)) this.#discardPlan(record.transactionalId, now)
+    if (command !== undefined) builder.respond(ticket, rejectedResult(command, error))
+    return builder
   }
 
   nextDeadline(): number | undefined {
@@ -180,111 +181,123 @@ export class TransactionMachine
 
   /** Aborts transactions that have timed out. */
   tick(now: number): TransactionDecision {
-    const turn: TransactionTurn = new Turn(now)
-    turn.divisible = true
+    const builder: TransactionDecisionBuilder = new DecisionBuilder(now)
+    builder.divisible = true
     for (let entry = this.#timers.popExpired(now); entry !== undefined; entry = this.#timers.popExpired(now)) {
       entry.timer = undefined
       // The producer's request arrived just before the timeout and is not committed yet. The request takes precedence.
       if (entry.planned !== entry.committed || entry.planned?.state !== TransactionState.Ongoing) continue
       const aborted = fence(entry.planned, now, this.#takeProducerId)
-      if (typeof aborted === "number") this.#arm(entry, now, now + ABORT_AGAIN_MS)
-      else this.#plan(turn, entry, aborted)
+      if (typeof aborted === "number") this.#arm(entry, now, now + ABORT_RETRY_MS)
+      else this.#plan(builder, entry, aborted)
     }
-    return turn
+    return builder
   }
 
-  #initialize(turn: TransactionTurn, ticket: Ticket, command: InitializeCommand): void {
+  #initialize(builder: TransactionDecisionBuilder, ticket: Ticket, command: InitializeCommand): void {
     const { transactionalId, timeoutMs, expected } = command
-    if (transactionalId === "") return turn.answer(ticket, refuse(command, ErrorCode.INVALID_REQUEST))
+    if (transactionalId === "") return builder.respond(ticket, rejectedResult(command, ErrorCode.INVALID_REQUEST))
     if (timeoutMs <= 0 || timeoutMs > this.#config.timeoutMsMax()) {
-      return turn.answer(ticket, refuse(command, ErrorCode.INVALID_TRANSACTION_TIMEOUT))
+      return builder.respond(ticket, rejectedResult(command, ErrorCode.INVALID_TRANSACTION_TIMEOUT))
     }
     const known = this.#entries.get(transactionalId)
     if (known === undefined && this.#entries.size >= TRANSACTIONAL_IDS_MAX) {
-      return turn.answer(ticket, refuse(command, ErrorCode.COORDINATOR_NOT_AVAILABLE))
+      return builder.respond(ticket, rejectedResult(command, ErrorCode.COORDINATOR_NOT_AVAILABLE))
     }
-    const step = initialize(known?.planned, timeoutMs, expected, turn.now, this.#takeProducerId)
-    if (typeof step === "number") return turn.answer(ticket, refuse(command, this.#told(known, step)))
-    this.#plan(turn, known ?? this.#entry(transactionalId), step)
+    const step = initialize(known?.planned, timeoutMs, expected, builder.now, this.#takeProducerId)
+    if (typeof step === "number")
+      return builder.respond(ticket, rejectedResult(command, this.#clientError(known, step)))
+    this.#plan(builder, known ?? this.#entry(transactionalId), step)
     // An open transaction is aborted first. The bumped epoch is only for fencing, so the producer must retry to get its
     // own.
     const errorCode = isEnding(step) ? ErrorCode.CONCURRENT_TRANSACTIONS : ErrorCode.NONE
-    turn.answer(ticket, errorCode === ErrorCode.NONE ? answer(errorCode, step) : answer(errorCode))
+    builder.respond(
+      ticket,
+      errorCode === ErrorCode.NONE ? transactionResult(errorCode, step) : transactionResult(errorCode)
+    )
   }
 
-  #enrol(turn: TransactionTurn, ticket: Ticket, command: EnrolCommand): void {
-    if (command.transactionalId === "") return turn.answer(ticket, refuse(command, ErrorCode.INVALID_REQUEST))
+  #addPartitions(builder: TransactionDecisionBuilder, ticket: Ticket, command: AddPartitionsCommand): void {
+    if (command.transactionalId === "")
+      return builder.respond(ticket, rejectedResult(command, ErrorCode.INVALID_REQUEST))
     const entry = this.#entries.get(command.transactionalId)
-    const step = enrol(entry?.planned, command, command.partitions, command.clientVersion, turn.now)
-    turn.answer(ticket, answer(this.#follow(turn, entry, step)))
+    const step = addPartitions(entry?.planned, command, command.partitions, command.clientVersion, builder.now)
+    builder.respond(ticket, transactionResult(this.#applyStep(builder, entry, step)))
   }
 
-  #end(turn: TransactionTurn, ticket: Ticket, command: EndCommand): void {
+  #end(builder: TransactionDecisionBuilder, ticket: Ticket, command: EndCommand): void {
     const { transactionalId, committed, clientVersion } = command
-    if (transactionalId === "") return turn.answer(ticket, refuse(command, ErrorCode.INVALID_REQUEST))
+    if (transactionalId === "") return builder.respond(ticket, rejectedResult(command, ErrorCode.INVALID_REQUEST))
     const entry = this.#entries.get(transactionalId)
-    const step = end(entry?.planned, command, committed, clientVersion, turn.now, this.#takeProducerId)
-    const errorCode = this.#follow(turn, entry, step)
-    const tells = errorCode === ErrorCode.NONE && clientVersion >= RAISING_VERSION
-    turn.answer(ticket, tells ? answer(errorCode, continuation(entry!.planned!)) : answer(errorCode))
+    const step = end(entry?.planned, command, committed, clientVersion, builder.now, this.#takeProducerId)
+    const errorCode = this.#applyStep(builder, entry, step)
+    const returnsIdentity = errorCode === ErrorCode.NONE && clientVersion >= TRANSACTIONS_V2
+    builder.respond(
+      ticket,
+      returnsIdentity ? transactionResult(errorCode, nextIdentity(entry!.planned!)) : transactionResult(errorCode)
+    )
   }
 
-  #marked(turn: TransactionTurn, ticket: Ticket, { transactionalId, producerId, producerEpoch }: MarkedCommand): void {
+  #marked(
+    builder: TransactionDecisionBuilder,
+    ticket: Ticket,
+    { transactionalId, producerId, producerEpoch }: MarkersWrittenCommand
+  ): void {
     const entry = this.#entries.get(transactionalId)
     const ending = entry?.planned
     // Ignore a late report about the markers of an earlier transaction.
     if (ending?.producerId === producerId && ending.producerEpoch === producerEpoch && isEnding(ending)) {
-      this.#plan(turn, entry!, complete(ending, turn.now))
+      this.#plan(builder, entry!, complete(ending, builder.now))
     }
-    turn.answer(ticket, answer(ErrorCode.NONE))
+    builder.respond(ticket, transactionResult(ErrorCode.NONE))
   }
 
-  #forget(turn: TransactionTurn): void {
-    turn.divisible = true
-    const before = turn.now - this.#config.expirationMs()
+  #expireIds(builder: TransactionDecisionBuilder): void {
+    builder.divisible = true
+    const before = builder.now - this.#config.expirationMs()
     for (const entry of this.#entries.values()) {
       const { planned, committed } = entry
-      if (planned === undefined || planned !== committed || !isAtRest(planned) || planned.updatedAt > before) continue
-      this.#plan(turn, entry, undefined)
+      if (planned === undefined || planned !== committed || !isIdle(planned) || planned.updatedAt > before) continue
+      this.#plan(builder, entry, undefined)
     }
   }
 
   /** Plans the new state from a transition, or returns its error code. */
-  #follow(turn: TransactionTurn, entry: Entry | undefined, step: Step): ErrorCode {
+  #applyStep(builder: TransactionDecisionBuilder, entry: Entry | undefined, step: Step): ErrorCode {
     if (typeof step !== "number") {
-      this.#plan(turn, entry!, step)
+      this.#plan(builder, entry!, step)
       return ErrorCode.NONE
     }
-    if (step === ErrorCode.NONE && entry!.planned !== entry!.committed) this.#plan(turn, entry!, entry!.planned)
-    return this.#told(entry, step)
+    if (step === ErrorCode.NONE && entry!.planned !== entry!.committed) this.#plan(builder, entry!, entry!.planned)
+    return this.#clientError(entry, step)
   }
 
-  #told(entry: Entry | undefined, errorCode: ErrorCode): ErrorCode {
+  #clientError(entry: Entry | undefined, errorCode: ErrorCode): ErrorCode {
     const isPlan = entry !== undefined && entry.planned !== entry.committed
     return isPlan && errorCode !== ErrorCode.NONE ? ErrorCode.CONCURRENT_TRANSACTIONS : errorCode
   }
 
-  #plan(turn: TransactionTurn, entry: Entry, transaction: Transaction | undefined): void {
+  #plan(builder: TransactionDecisionBuilder, entry: Entry, transaction: Transaction | undefined): void {
     entry.planned = transaction
     const record = { transactionalId: entry.transactionalId, value: transaction ?? null }
     this.#generations.set(record, entry.generation)
-    turn.append(record)
+    builder.append(record)
   }
 
-  #isHeld(record: TransactionRecord): boolean {
+  #isStillPlanned(record: TransactionRecord): boolean {
     return this.#entries.get(record.transactionalId)?.generation === this.#generations.get(record)
   }
 
-  #giveUp(transactionalId: string, now: number): void {
+  #discardPlan(transactionalId: string, now: number): void {
     const entry = this.#entries.get(transactionalId)!
     entry.generation++
     entry.planned = entry.committed
     if (entry.committed === undefined) this.#entries.delete(transactionalId)
-    else this.#arm(entry, now, now + ABORT_AGAIN_MS)
+    else this.#arm(entry, now, now + ABORT_RETRY_MS)
   }
 
   /** Updates the pending markers and the timer after `committed` has changed. */
-  #took(entry: Entry, now: number): void {
+  #onCommitted(entry: Entry, now: number): void {
     const { committed, transactionalId } = entry
     if (committed !== undefined && isEnding(committed)) this.#endings.push({ transactionalId, transaction: committed })
     this.#arm(entry, now, 0)

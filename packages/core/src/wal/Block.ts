@@ -26,7 +26,7 @@
  */
 import { assert } from "../base/Assert.ts"
 
-export const FrameKind = {
+export const WalRecordKind = {
   Batch: 1,
   Metadata: 2,
   Vote: 3,
@@ -38,14 +38,14 @@ export const FrameKind = {
   Hosted: 9,
   Placed: 10
 } as const
-export type FrameKind = (typeof FrameKind)[keyof typeof FrameKind]
+export type WalRecordKind = (typeof WalRecordKind)[keyof typeof WalRecordKind]
 
 /** "CWAL" as a little-endian integer. */
 export const MAGIC = 0x4c415743
 export const VERSION = 1
 export const CLEAN_STOP = 1
 export const BLOCK_HEADER_BYTES = 64
-export const FRAME_HEADER_BYTES = 9
+export const RECORD_HEADER_BYTES = 9
 export const BLOCK_ALIGNMENT = 512
 /** The space reserved for headers in a chunk, so that the largest record always fits in an empty chunk. */
 export const CHUNK_OVERHEAD_BYTES = 4096
@@ -93,7 +93,7 @@ export interface BlockHeader {
   durableSequence: number
   address: number
   length: number
-  frames: number
+  recordCount: number
   previousCrc: number
   saltLow: number
   saltHigh: number
@@ -109,7 +109,7 @@ export const emptyHeader = (): BlockHeader => ({
   durableSequence: 0,
   address: 0,
   length: 0,
-  frames: 0,
+  recordCount: 0,
   previousCrc: 0,
   saltLow: 0,
   saltHigh: 0
@@ -137,7 +137,7 @@ export function encodeHeader(view: DataView, at: number, header: BlockHeader): v
   setUint64(view, at + 24, header.durableSequence)
   setUint64(view, at + 32, header.address)
   view.setUint32(at + 40, header.length, true)
-  view.setUint32(at + 44, header.frames, true)
+  view.setUint32(at + 44, header.recordCount, true)
   view.setUint32(at + 48, header.previousCrc, true)
   view.setUint32(at + 52, 0, true)
   view.setUint32(at + 56, header.saltLow, true)
@@ -154,33 +154,33 @@ export function decodeHeader(view: DataView, at: number, into: BlockHeader): voi
   into.durableSequence = getUint64(view, at + 24)
   into.address = getUint64(view, at + 32)
   into.length = view.getUint32(at + 40, true)
-  into.frames = view.getUint32(at + 44, true)
+  into.recordCount = view.getUint32(at + 44, true)
   into.previousCrc = view.getUint32(at + 48, true)
   into.saltLow = view.getUint32(at + 56, true)
   into.saltHigh = view.getUint32(at + 60, true)
 }
 
-export function encodeFrameHeader(bytes: Uint8Array, at: number, kind: number, stream: number, length: number): void {
+export function encodeRecordHeader(bytes: Uint8Array, at: number, kind: number, logId: number, length: number): void {
   bytes[at] = kind
-  bytes[at + 1] = stream
-  bytes[at + 2] = stream >>> 8
-  bytes[at + 3] = stream >>> 16
-  bytes[at + 4] = stream >>> 24
+  bytes[at + 1] = logId
+  bytes[at + 2] = logId >>> 8
+  bytes[at + 3] = logId >>> 16
+  bytes[at + 4] = logId >>> 24
   bytes[at + 5] = length
   bytes[at + 6] = length >>> 8
   bytes[at + 7] = length >>> 16
   bytes[at + 8] = length >>> 24
 }
 
-export const frameStream = (bytes: Uint8Array, at: number) =>
+export const recordLogId = (bytes: Uint8Array, at: number) =>
   (bytes[at + 1]! | (bytes[at + 2]! << 8) | (bytes[at + 3]! << 16) | (bytes[at + 4]! << 24)) >>> 0
 
-export const frameLength = (bytes: Uint8Array, at: number) =>
+export const recordLength = (bytes: Uint8Array, at: number) =>
   (bytes[at + 5]! | (bytes[at + 6]! << 8) | (bytes[at + 7]! << 16) | (bytes[at + 8]! << 24)) >>> 0
 
 /** Returns whether the block's CRC covers only the batch header of such a record. */
-export const leavesOut = (kind: number, length: number) =>
-  kind === FrameKind.Batch && length >= BATCH_COVERED_WHOLE_BELOW
+export const isExcludedFromCrc = (kind: number, length: number) =>
+  kind === WalRecordKind.Batch && length >= BATCH_COVERED_WHOLE_BELOW
 
 /** zlib's CRC-32. `seed` is the CRC of the preceding bytes. */
 export type Crc32 = (bytes: Uint8Array, seed?: number) => number

@@ -30,15 +30,15 @@ import {
   type Crc32,
   decodeHeader,
   emptyHeader,
-  FRAME_HEADER_BYTES,
-  FrameKind,
-  frameLength,
-  frameStream,
   type Geometry,
-  leavesOut,
+  isExcludedFromCrc,
   MAGIC,
+  RECORD_HEADER_BYTES,
+  recordLength,
+  recordLogId,
   segmentBytesOf,
-  VERSION
+  VERSION,
+  WalRecordKind
 } from "./Block.ts"
 
 export interface LogSource {
@@ -125,23 +125,23 @@ export class BlockReader {
    * Validates the block at `bytes[at]`, whose log address is `address`. `bytes` must not extend past the end of the
    * chunk.
    */
-  look(bytes: Uint8Array, at: number, address: number): Verdict {
-    const verdict = this.lookAtHeader(bytes, at, address)
+  inspect(bytes: Uint8Array, at: number, address: number): Verdict {
+    const verdict = this.inspectHeader(bytes, at, address)
     if (verdict !== "valid") return verdict
     const { header } = this
     const end = at + header.length
     if (header.length < BLOCK_HEADER_BYTES || end > bytes.length) return "broken"
-    const gapCount = this.#walk(bytes, at + BLOCK_HEADER_BYTES, end, header.frames)
+    const gapCount = this.#walk(bytes, at + BLOCK_HEADER_BYTES, end, header.recordCount)
     if (gapCount < 0) return "broken"
     if (blockCrc(bytes, at, end, this.#gaps, gapCount, this.#crc32) >>> 0 !== header.crc) return "broken"
     for (let i = 0; i < gapCount; i++) {
-      if (!batchFits(bytes, this.#gaps[2 * i]! - BATCH_HEADER_BYTES, this.#gaps[2 * i + 1]!)) return "broken"
+      if (!isValidBatch(bytes, this.#gaps[2 * i]! - BATCH_HEADER_BYTES, this.#gaps[2 * i + 1]!)) return "broken"
     }
     return "valid"
   }
 
   /** Validates only the header. The rest of the block may still be missing. */
-  lookAtHeader(bytes: Uint8Array, at: number, address: number): Verdict {
+  inspectHeader(bytes: Uint8Array, at: number, address: number): Verdict {
     if (at + BLOCK_HEADER_BYTES > bytes.length) return "absent"
     // Fast path: a search checks every sector of a chunk, and very few hold a header.
     if (bytes[at + 4] !== (MAGIC & 0xff)) return "absent"
@@ -161,18 +161,18 @@ export class BlockReader {
    * Checks that the records fill the block exactly, and collects the ranges excluded from the CRC. Returns their count,
    * or -1 if the check fails.
    */
-  #walk(bytes: Uint8Array, start: number, end: number, frames: number): number {
+  #walk(bytes: Uint8Array, start: number, end: number, recordCount: number): number {
     let at = start
     let gapCount = 0
     this.hasMetadata = false
-    for (let i = 0; i < frames; i++) {
-      if (at + FRAME_HEADER_BYTES > end) return -1
-      const length = frameLength(bytes, at)
-      const payload = at + FRAME_HEADER_BYTES
+    for (let i = 0; i < recordCount; i++) {
+      if (at + RECORD_HEADER_BYTES > end) return -1
+      const length = recordLength(bytes, at)
+      const payload = at + RECORD_HEADER_BYTES
       if (payload + length > end) return -1
       const kind = bytes[at]!
-      if (kind === FrameKind.Metadata || kind === FrameKind.Vote) this.hasMetadata = true
-      if (leavesOut(kind, length)) {
+      if (kind === WalRecordKind.Metadata || kind === WalRecordKind.Vote) this.hasMetadata = true
+      if (isExcludedFromCrc(kind, length)) {
         this.#gaps[2 * gapCount] = payload + BATCH_HEADER_BYTES
         this.#gaps[2 * gapCount + 1] = payload + length
         gapCount++
@@ -184,23 +184,23 @@ export class BlockReader {
 }
 
 /** Returns whether [start, end) is a complete v2 record batch with a valid CRC-32C. */
-function batchFits(bytes: Uint8Array, start: number, end: number): boolean {
+function isValidBatch(bytes: Uint8Array, start: number, end: number): boolean {
   const view = new DataView(bytes.buffer, bytes.byteOffset + start, BATCH_HEADER_BYTES)
   return view.getInt32(8) + 12 === end - start && view.getUint32(17) === crc32c(bytes, start + 21, end)
 }
 
 /** Visits the records of a valid block. `at` is the position of the payload in `bytes`. */
-export function visitFrames(
+export function visitRecords(
   bytes: Uint8Array,
   start: number,
   end: number,
-  visit: (kind: number, stream: number, at: number, length: number) => void
+  visit: (kind: number, logId: number, at: number, length: number) => void
 ): void {
   let at = start + BLOCK_HEADER_BYTES
   while (at < end) {
-    const length = frameLength(bytes, at)
-    visit(bytes[at]!, frameStream(bytes, at), at + FRAME_HEADER_BYTES, length)
-    at += FRAME_HEADER_BYTES + length
+    const length = recordLength(bytes, at)
+    visit(bytes[at]!, recordLogId(bytes, at), at + RECORD_HEADER_BYTES, length)
+    at += RECORD_HEADER_BYTES + length
   }
 }
 
@@ -252,7 +252,7 @@ class LogScan {
     }
     const { salt } = this.#source
     const hasStartedSince = salt !== undefined && saltOf(salt.low, salt.high) !== this.#salt
-    if (this.#damage === undefined && (!this.#clean || hasStartedSince)) this.#searchBehind()
+    if (this.#damage === undefined && (!this.#clean || hasStartedSince)) this.#searchAfterEnd()
     if (this.#damage !== undefined) return this.#damage
     const unproven = this.#unproven()
     return {
@@ -275,7 +275,7 @@ class LogScan {
   /** Follows the chain through one chunk. Returns false if the chunk's first block does not continue the chain. */
   #scanChunk(segment: number, chunk: number): boolean {
     const base = segment * this.#segmentBytes + chunk * this.#chunkBytes
-    const verdict = this.#reader.lookAtHeader(this.#source.peek(segment, chunk), 0, base)
+    const verdict = this.#reader.inspectHeader(this.#source.peek(segment, chunk), 0, base)
     if (verdict === "version" || verdict === "geometry") {
       this.#damage = this.#foreign(verdict, base)
       return false
@@ -285,15 +285,15 @@ class LogScan {
     if (!this.#continues()) return false
     const bytes = this.#source.chunk(segment, chunk)
     let end = 0
-    for (let at = 0; this.#take(bytes, at, base + at); at = alignUp(end)) end = at + this.#reader.header.length
+    for (let at = 0; this.#addToChain(bytes, at, base + at); at = alignUp(end)) end = at + this.#reader.header.length
     if (end === 0) return false
     this.#runs.push({ start: base, end: base + end })
     return true
   }
 
   /** Adds the block at `at` to the chain if it is the next block. */
-  #take(bytes: Uint8Array, at: number, address: number): boolean {
-    const verdict = this.#reader.look(bytes, at, address)
+  #addToChain(bytes: Uint8Array, at: number, address: number): boolean {
+    const verdict = this.#reader.inspect(bytes, at, address)
     const { header } = this.#reader
     const continues = (verdict === "valid" || verdict === "broken") && this.#continues()
     this.#tornBytes = verdict === "broken" && continues ? Math.min(header.length, this.#chunkBytes - at) : 0
@@ -348,7 +348,7 @@ class LogScan {
    * either at the end of the chain or, after a gap, at the start of the next chunk or segment, so those chunks are
    * always searched. Any other chunk is searched only if its first block belongs to this log.
    */
-  #searchBehind(): void {
+  #searchAfterEnd(): void {
     if (this.#sequence > 0) this.#missing = this.#sequence + 1
     let whole = 2
     const next = this.#source.segments.find((segment) => segment * this.#segmentBytes >= this.#end)
@@ -356,7 +356,7 @@ class LogScan {
       for (let chunk = 0; chunk < this.#chunks; chunk++) {
         const base = segment * this.#segmentBytes + chunk * this.#chunkBytes
         if (base + this.#chunkBytes <= this.#end) continue
-        const mine = this.#reader.lookAtHeader(this.#source.peek(segment, chunk), 0, base) === "valid"
+        const mine = this.#reader.inspectHeader(this.#source.peek(segment, chunk), 0, base) === "valid"
         if (mine || whole > 0 || (segment === next && chunk === 0))
           this.#searchChunk(this.#source.chunk(segment, chunk), base)
         if (this.#damage !== undefined) return
@@ -367,7 +367,7 @@ class LogScan {
 
   #searchChunk(bytes: Uint8Array, base: number): void {
     for (let at = Math.max(0, this.#end - base); at < bytes.length; at += BLOCK_ALIGNMENT) {
-      if (this.#reader.look(bytes, at, base + at) === "valid") this.#weigh(at)
+      if (this.#reader.inspect(bytes, at, base + at) === "valid") this.#checkLaterBlock(at)
       if (this.#damage !== undefined) return
     }
   }
@@ -376,7 +376,7 @@ class LogScan {
    * Evaluates a valid block after the end of the chain. If the chain is empty, the first block found bounds the missing
    * block's sequence number.
    */
-  #weigh(place: number): void {
+  #checkLaterBlock(place: number): void {
     const { header } = this.#reader
     if (place !== 0 && this.#salts.size > 0 && !this.#salts.has(saltOf(header.saltLow, header.saltHigh))) return
     if (this.#missing === 0) this.#missing = Math.max(1, header.sequence - 1)

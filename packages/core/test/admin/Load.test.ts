@@ -1,4 +1,4 @@
-import { type Look, loadBetween, quantile } from "@chronik-effect/core/admin/Load.ts"
+import { loadBetween, type MetricsSnapshot, quantile } from "@chronik-effect/core/admin/Load.ts"
 import { expect, it } from "vitest"
 
 const histogram = (name: string, labels: Readonly<Record<string, string>>, ...counts: ReadonlyArray<number>) => ({
@@ -15,7 +15,7 @@ const histogram = (name: string, labels: Readonly<Record<string, string>>, ...co
   ]
 })
 
-const look = (atMs: number, records: number, ...counts: ReadonlyArray<number>): Look => ({
+const look = (atMs: number, records: number, ...counts: ReadonlyArray<number>): MetricsSnapshot => ({
   atMs,
   metrics: [
     { name: "chronik_in_records_total", kind: "counter", help: "", samples: [{ labels: {}, value: records }] },

@@ -172,7 +172,7 @@ describe("broker configs", () => {
       ["no.such.key", "1"],
       ["log.segment.bytes", "2097152"]
     ])
-    expect(Result.isFailure(made) && made.failure.map((sentence) => sentence.split(":")[0])).toEqual([
+    expect(Result.isFailure(made) && made.failure.map((message) => message.split(":")[0])).toEqual([
       "Invalid value 0 for configuration num.partitions",
       "no.such.key is not a known broker config. Check the spelling or remove it."
     ])

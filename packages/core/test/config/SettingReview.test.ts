@@ -10,7 +10,7 @@ const review = (values: Record<string, string>, files: Record<string, string> = 
   reviewSettings(new Map(Object.entries(values)), {
     listeners: ["INSIDE", "OUTSIDE"].map((name) => ({ name, protocol: "SASL_PLAINTEXT" })),
     hasPeers: false,
-    surroundings: {
+    environment: {
       env: { SECRET: "from-env", EMPTY: "" },
       readText: (path) => (path in files ? Result.succeed(files[path]!) : Result.fail(`${path} is missing`))
     }

@@ -10,24 +10,24 @@
 
 import { Prng } from "../../src/base/Prng.ts"
 import { Controller, defaultControllerOptions } from "../../src/controller/Controller.ts"
-import type { PartitionReport, PromiseAnswer, PromiseRequest, Report } from "../../src/controller/Messages.ts"
+import type { PartitionReport, PromiseRequest, PromiseResponse, Report } from "../../src/controller/Messages.ts"
 import type { Command } from "../../src/metadata/Command.ts"
 import { KNOWN_COMMANDS } from "../../src/metadata/KnownCommands.ts"
 import { emptyImage, type MetadataImage, type PartitionImage } from "../../src/metadata/MetadataImage.ts"
 import { replay } from "../../src/metadata/Replay.ts"
 import { countedReplicas, learners, majorityOf } from "../../src/metadata/Replicas.ts"
-import { comparePoints, type Point } from "../../src/replication/Point.ts"
+import { comparePositions, type OffsetAndEpoch } from "../../src/replication/OffsetAndEpoch.ts"
 
 const TOPIC = "t"
-const ORIGIN: Point = { epoch: 0, offset: 0 }
+const ORIGIN: OffsetAndEpoch = { epoch: 0, offset: 0 }
 
 interface ModelReplica {
   promised: number
-  position: Point
+  position: OffsetAndEpoch
   /** The epoch that this process leads, and the offset of its epoch start record. */
   leads: number
   /** The promised epoch for which a replica rejected it while it was the leader. */
-  refusedBy: number
+  rejectedBy: number
   markerOffset: number
 }
 
@@ -46,23 +46,23 @@ interface ModelNode {
 
 type Letter =
   | { readonly _tag: "Ask"; readonly request: PromiseRequest }
-  | { readonly _tag: "Answer"; readonly nodeId: number; readonly answers: ReadonlyArray<PromiseAnswer> }
+  | { readonly _tag: "Answer"; readonly nodeId: number; readonly responses: ReadonlyArray<PromiseResponse> }
 
 export class ModelCluster {
   readonly random: Prng
   readonly images: Array<MetadataImage> = [emptyImage("c")]
   readonly nodes: Array<ModelNode> = []
   readonly partitions: number
-  readonly seen = { elections: 0, offline: 0, counted: 0, removed: 0, controllers: 0, commits: 0, refused: 0 }
+  readonly seen = { elections: 0, offline: 0, counted: 0, removed: 0, controllers: 0, commits: 0, rejected: 0 }
   readonly trace: Array<string> = []
   now = 0
   readonly #mayLoseHalf: boolean
   #controller: Controller
   #pending: Array<{ readonly ticket: number; readonly command: Command }> = []
   #letters: Array<Letter> = []
-  readonly #committed: Array<Point>
+  readonly #committed: Array<OffsetAndEpoch>
   /** The applied elections, each with its epoch and the leader's log. */
-  readonly #elected: Array<Array<{ readonly epoch: number; readonly position: Point }>>
+  readonly #elected: Array<Array<{ readonly epoch: number; readonly position: OffsetAndEpoch }>>
 
   /**
    * With `mayLoseHalf`, one of two replicas, or two of four, may lose their disks. The remaining replicas can elect a
@@ -118,7 +118,7 @@ export class ModelCluster {
     if (command._tag === "PartitionOps") {
       for (const { partition } of delta.partitionsChanged) this.#changed(this.partition(partition, before), partition)
     }
-    if (result._tag === "PartitionsChanged") this.seen.refused += result.refused.length
+    if (result._tag === "PartitionsChanged") this.seen.rejected += result.refused.length
     this.trace.push(JSON.stringify(command))
     this.#controller.applied(this.now, image, delta)
     return result
@@ -140,7 +140,7 @@ export class ModelCluster {
     // A disk that was replaced since is not the elected one. The partition has no leader until the next election.
     if (leader.directoryId !== after.directories[after.replicas.indexOf(after.leader)]) return
     this.#elected[p]!.push({ epoch: after.leaderEpoch, position })
-    if (comparePoints(position, this.#committed[p]!) < 0) {
+    if (comparePositions(position, this.#committed[p]!) < 0) {
       const held = `${position.epoch}/${position.offset}`
       const lost = this.#committed[p]!
       throw new Error(
@@ -173,8 +173,8 @@ export class ModelCluster {
       if (ready === undefined) break
       this.#pending.push(...ready.commands)
       for (const request of ready.promises) this.#letters.push({ _tag: "Ask", request })
-      for (const { nodeId, partition, epoch, target } of ready.handOvers)
-        this.#handOver(nodeId, partition, epoch, target)
+      for (const { nodeId, partition, epoch, target } of ready.transfers)
+        this.#transfer(nodeId, partition, epoch, target)
       if (!faults || this.random.chance(0.8)) this.#commit(faults)
     }
     if (!faults || this.random.chance(0.5)) this.#commit(faults)
@@ -228,7 +228,7 @@ export class ModelCluster {
       node.directoryId = `d${node.id}.${node.incarnation}`
       node.replicas = node.replicas.map(blank)
     }
-    for (const replica of node.replicas) Object.assign(replica, { leads: -1, refusedBy: -1 })
+    for (const replica of node.replicas) Object.assign(replica, { leads: -1, rejectedBy: -1 })
     this.#register(node)
   }
 
@@ -299,7 +299,7 @@ export class ModelCluster {
       const copy = follower.replicas[p]!
       if (copy.promised > epoch) {
         // Rule 12: a leader that is rejected, even by a learner, steps down and reports it.
-        replica.refusedBy = copy.promised
+        replica.rejectedBy = copy.promised
         return
       }
       copy.promised = epoch
@@ -321,9 +321,9 @@ export class ModelCluster {
     const offset = held[majorityOf(countedReplicas(partition).length) - 1]
     if (offset === undefined) return
     const point = { epoch, offset }
-    if (comparePoints(point, this.#committed[p]!) <= 0) return
+    if (comparePositions(point, this.#committed[p]!) <= 0) return
     for (const elected of this.#elected[p]!) {
-      if (elected.epoch <= epoch || comparePoints(elected.position, point) >= 0) continue
+      if (elected.epoch <= epoch || comparePositions(elected.position, point) >= 0) continue
       throw new Error(`partition ${p}: ${epoch}/${offset} was committed after ${elected.epoch} was elected without it`)
     }
     this.seen.commits++
@@ -352,7 +352,7 @@ export class ModelCluster {
     const { position } = this.nodes[partition.leader - 1]!.replicas[p]!
     const equal = ({ node, directoryId }: { readonly node: number; readonly directoryId: string }) =>
       this.nodes[node - 1]!.directoryId === directoryId &&
-      comparePoints(this.nodes[node - 1]!.replicas[p]!.position, position) === 0
+      comparePositions(this.nodes[node - 1]!.replicas[p]!.position, position) === 0
     const counted = countedReplicas(partition)
     const inSync = counted.filter(equal)
     say({ _tag: "InSync", isr: inSync.map(({ node }) => node) })
@@ -361,7 +361,7 @@ export class ModelCluster {
     for (const learner of learners(partition).filter(equal)) say({ _tag: "CaughtUp", ...learner })
   }
 
-  #handOver(nodeId: number, p: number, epoch: number, target: number): void {
+  #transfer(nodeId: number, p: number, epoch: number, target: number): void {
     const node = this.nodes[nodeId - 1]!
     if (!node.up || this.#led(node, p)?.leaderEpoch !== epoch) return
     const { position } = node.replicas[p]!
@@ -393,7 +393,7 @@ export class ModelCluster {
         this.#letters.push(letter)
         continue
       }
-      if (letter._tag === "Answer") this.#controller.promiseAnswered(this.now, letter.nodeId, letter.answers)
+      if (letter._tag === "Answer") this.#controller.onPromiseResponses(this.now, letter.nodeId, letter.responses)
       else this.#promise(letter.request)
     }
     if (this.#letters.length > 500) this.#letters.length = 500
@@ -403,7 +403,7 @@ export class ModelCluster {
     const node = this.nodes[nodeId - 1]!
     if (!node.up) return
     const { directoryId } = node
-    const answers = partitions.map(({ topicId, partition, epoch }): PromiseAnswer => {
+    const responses = partitions.map(({ topicId, partition, epoch }): PromiseResponse => {
       const about = { topicId, partition, epoch, directoryId }
       // Rule 11.
       if (this.images[node.applied]!.offset < metadataOffset) return { ...about, answer: { _tag: "NotYet" } }
@@ -413,7 +413,7 @@ export class ModelCluster {
       if (replica.leads < epoch) replica.leads = -1
       return { ...about, answer: { _tag: "Position", position: replica.position } }
     })
-    this.#letters.push({ _tag: "Answer", nodeId, answers })
+    this.#letters.push({ _tag: "Answer", nodeId, responses })
   }
 
   // --- healing
@@ -447,7 +447,7 @@ export class ModelCluster {
   }
 }
 
-const blank = (): ModelReplica => ({ promised: 0, refusedBy: -1, position: ORIGIN, leads: -1, markerOffset: 0 })
+const blank = (): ModelReplica => ({ promised: 0, rejectedBy: -1, position: ORIGIN, leads: -1, markerOffset: 0 })
 
 /** The newest epoch that the node knows to be promised. */
-const aheadOf = ({ promised, refusedBy }: ModelReplica): number => Math.max(promised, refusedBy)
+const aheadOf = ({ promised, rejectedBy }: ModelReplica): number => Math.max(promised, rejectedBy)

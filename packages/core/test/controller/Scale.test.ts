@@ -72,7 +72,7 @@ class Cluster {
 
   answer(asked: ReadonlyArray<ControllerReady>): void {
     for (const { nodeId, partitions } of asked.flatMap(({ promises }) => promises)) {
-      this.controller.promiseAnswered(
+      this.controller.onPromiseResponses(
         this.now,
         nodeId,
         partitions.map((one) => ({

@@ -12,13 +12,14 @@ import { Prng } from "../../src/base/Prng.ts"
 import { Controller, type ControllerOptions, defaultControllerOptions } from "../../src/controller/Controller.ts"
 import type {
   ControllerReady,
-  HeartbeatAnswer,
-  OperatorAnswer,
+  HeartbeatResponse,
+  OperatorResponse,
   PartitionReport,
-  PromiseAnswer,
+  PromiseResponse,
   Report
 } from "../../src/controller/Messages.ts"
 import { type Command, ConfigOp, ConfigResource, type PartitionOp } from "../../src/metadata/Command.ts"
+import { isLeaving, membershipCommand } from "../../src/metadata/DesiredMembership.ts"
 import { KNOWN_COMMANDS } from "../../src/metadata/KnownCommands.ts"
 import {
   type CommandResult,
@@ -26,9 +27,8 @@ import {
   type MetadataImage,
   type TopicImage
 } from "../../src/metadata/MetadataImage.ts"
-import { NO_NODE } from "../../src/metadata/Move.ts"
+import { NO_NODE } from "../../src/metadata/ReassignmentState.ts"
 import { replay } from "../../src/metadata/Replay.ts"
-import { isLeaving, standingCommand } from "../../src/metadata/Standing.ts"
 import { errorName } from "../../src/model/ErrorCode.ts"
 
 type Args = ReadonlyMap<string, string>
@@ -116,7 +116,7 @@ export class Scenario {
       case "compact":
         return this.#configure(words[0]!, POLICY, "compact")
       case "leave":
-        for (const word of words) this.#apply(standingCommand(Number(word), "leaving"))
+        for (const word of words) this.#apply(membershipCommand(Number(word), "leaving"))
         return
       case "unregister":
         for (const word of words) this.#apply({ _tag: "UnregisterNode", nodeId: Number(word) })
@@ -159,12 +159,12 @@ export class Scenario {
         for (const word of words) this.controller.disconnected(this.now, Number(word))
         return
       case "gone":
-        for (const word of words) this.controller.gone(this.now, Number(word))
+        for (const word of words) this.controller.onNodeExited(this.now, Number(word))
         return
       case "answer":
       case "refuse":
       case "not-yet":
-        return this.#answer(verb, words, args)
+        return this.#respond(verb, words, args)
       case "reassign":
         return this.#said(this.controller.reassign(this.now, ...this.#place(words[0]!), numbers(words[1]!)))
       case "cancel":
@@ -266,7 +266,7 @@ export class Scenario {
         `promise? ${nodeId}: ${partitions.map((p) => `${p.topicId}-${p.partition}@${p.epoch}`).join(" ")}`
       )
     }
-    for (const { nodeId, topicId, partition, epoch, target } of ready.handOvers) {
+    for (const { nodeId, topicId, partition, epoch, target } of ready.transfers) {
       this.#trace.push(`hand over? ${nodeId}: ${topicId}-${partition}@${epoch} to ${target}`)
     }
   }
@@ -296,7 +296,7 @@ export class Scenario {
 
   #heartbeat(nodeId: number, partitions: ReadonlyArray<PartitionReport>, args: Args): void {
     const node = this.#nodes.get(nodeId)
-    const answer: HeartbeatAnswer = this.controller.heartbeat(this.now, {
+    const response: HeartbeatResponse = this.controller.heartbeat(this.now, {
       nodeId,
       directoryId: args.get("dir") ?? node?.directoryId ?? "?",
       incarnation: Number(args.get("incarnation") ?? node?.incarnation ?? 1),
@@ -304,9 +304,9 @@ export class Scenario {
       wantsToStop: args.get("stop") === "yes",
       partitions
     })
-    if (answer._tag === "Refused") this.#trace.push(`${nodeId} refused: ${answer.reason}`)
-    else if (answer.fenced || answer.mayStop) {
-      this.#trace.push(`${nodeId}${answer.fenced ? " is fenced" : ""}${answer.mayStop ? " may stop" : ""}`)
+    if (response._tag === "Refused") this.#trace.push(`${nodeId} refused: ${response.reason}`)
+    else if (response.fenced || response.mayStop) {
+      this.#trace.push(`${nodeId}${response.fenced ? " is fenced" : ""}${response.mayStop ? " may stop" : ""}`)
     }
   }
 
@@ -348,9 +348,9 @@ export class Scenario {
   }
 
   /** `answer 2 3 t-0 at=1/10` lists nodes, then partitions. The epoch defaults to the last one requested. */
-  #answer(verb: string, words: ReadonlyArray<string>, args: Args): void {
+  #respond(verb: string, words: ReadonlyArray<string>, args: Args): void {
     const [epoch, offset] = (args.get("at") ?? "0/0").split("/").map(Number)
-    const said: PromiseAnswer["answer"] =
+    const said: PromiseResponse["answer"] =
       verb === "answer"
         ? { _tag: "Position", position: { epoch: epoch!, offset: offset! } }
         : verb === "refuse"
@@ -358,7 +358,7 @@ export class Scenario {
           : { _tag: "NotYet" }
     const places = words.filter((word) => word.includes("-")).map((word) => this.#place(word))
     for (const nodeId of words.filter((word) => !word.includes("-")).map(Number)) {
-      const answers = places.map(([topicId, partition]) => ({
+      const responses = places.map(([topicId, partition]) => ({
         topicId,
         partition,
         epoch: Number(
@@ -367,12 +367,12 @@ export class Scenario {
         directoryId: args.get("dir") ?? this.#nodes.get(nodeId)!.directoryId,
         answer: said
       }))
-      this.controller.promiseAnswered(this.now, nodeId, answers)
+      this.controller.onPromiseResponses(this.now, nodeId, responses)
     }
   }
 
-  #said(answer: OperatorAnswer): void {
-    this.#trace.push(answer._tag === "Started" ? "started" : errorName(answer.errorCode))
+  #said(response: OperatorResponse): void {
+    this.#trace.push(response._tag === "Started" ? "started" : errorName(response.errorCode))
   }
 
   #show(word: string): void {

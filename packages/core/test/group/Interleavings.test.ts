@@ -5,7 +5,7 @@
  */
 import fc from "fast-check"
 import { expect, test } from "vitest"
-import type { Answer, Decision } from "../../src/coordinator/Decision.ts"
+import type { Decision, TicketResponse } from "../../src/coordinator/Decision.ts"
 import type { GroupCommand, GroupResult } from "../../src/group/Commands.ts"
 import { defaultGroupConfig } from "../../src/group/GroupConfig.ts"
 import { GroupMachine } from "../../src/group/GroupMachine.ts"
@@ -149,10 +149,10 @@ class World {
   }
 
   take(decision: Decision<GroupRecord, GroupResult>): void {
-    this.answer(decision.answers)
+    this.respond(decision.responses)
     for (const record of decision.records) {
       this.log.push(record)
-      this.answer(this.machine.replay(record, this.now).answers)
+      this.respond(this.machine.replay(record, this.now).responses)
     }
   }
 
@@ -166,13 +166,13 @@ class World {
     const held = this.#held
     this.#held = []
     for (const { ticket, command, decision } of held) {
-      if (decision.records.length === 0) this.answer(decision.answers)
-      else this.answer(this.machine.reject(ticket, command, decision, ErrorCode.NOT_COORDINATOR, this.now).answers)
+      if (decision.records.length === 0) this.respond(decision.responses)
+      else this.respond(this.machine.reject(ticket, command, decision, ErrorCode.NOT_COORDINATOR, this.now).responses)
     }
   }
 
-  answer(answers: ReadonlyArray<Answer<GroupResult>>): void {
-    for (const { ticket, response } of answers) {
+  respond(responses: ReadonlyArray<TicketResponse<GroupResult>>): void {
+    for (const { ticket, response } of responses) {
       const asked = this.#asked.get(ticket)
       expect(asked, `ticket ${ticket} is answered once`).toBeDefined()
       this.#asked.delete(ticket)
@@ -227,7 +227,7 @@ class World {
     if (joining > 0 && this.#held.length === 0) expect(group.state).toBe("PreparingRebalance")
   }
 
-  get unanswered(): number {
+  get pending(): number {
     return this.#asked.size
   }
 }
@@ -255,7 +255,7 @@ test("any interleaving keeps the invariants, and no request waits forever", () =
       world.pass(1_000_000)
       world.commitLog()
       world.pass(1_000_000)
-      expect(world.unanswered).toBe(0)
+      expect(world.pending).toBe(0)
       expect(world.machine.classicGroup("g")?.members.size ?? 0).toBe(0)
       expect(world.machine.nextDeadline()).toBeUndefined()
     }),

@@ -2,7 +2,7 @@
  * Drives one group state machine as its shell would. Decisions become durable after each command, unless they are held
  * back until they commit or fail. Only `tick` advances time. The trace is a list of lines.
  */
-import { type Answer, type Decision, NO_TICKET } from "../../src/coordinator/Decision.ts"
+import { type Decision, NO_TICKET, type TicketResponse } from "../../src/coordinator/Decision.ts"
 import type { GroupCommand, GroupResult } from "../../src/group/Commands.ts"
 import type { GroupMachine } from "../../src/group/GroupMachine.ts"
 import type { GroupRecord } from "../../src/group/GroupRecord.ts"
@@ -55,8 +55,8 @@ export class MachineDriver {
     const held = this.#held ?? []
     this.#held = undefined
     for (const { ticket, command, decision } of held) {
-      if (decision.records.length === 0) this.#send(decision.answers)
-      else this.#send(this.machine.reject(ticket, command, decision, error, this.now).answers)
+      if (decision.records.length === 0) this.#send(decision.responses)
+      else this.#send(this.machine.reject(ticket, command, decision, error, this.now).responses)
     }
   }
 
@@ -88,12 +88,12 @@ export class MachineDriver {
       this.log.push(record)
       this.trace.push(`record ${showRecord(record)}`)
     }
-    this.#send(decision.answers)
-    for (const record of decision.records) this.#send(this.machine.replay(record, this.now).answers)
+    this.#send(decision.responses)
+    for (const record of decision.records) this.#send(this.machine.replay(record, this.now).responses)
   }
 
-  #send(answers: ReadonlyArray<Answer<GroupResult>>): void {
-    for (const { ticket, response } of answers) {
+  #send(responses: ReadonlyArray<TicketResponse<GroupResult>>): void {
+    for (const { ticket, response } of responses) {
       if (ticket === NO_TICKET) throw new Error("an answer for nobody")
       const asked = this.#tickets.get(ticket)
       if (asked === undefined) throw new Error(`ticket ${ticket} was answered twice`)

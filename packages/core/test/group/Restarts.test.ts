@@ -7,7 +7,7 @@
  */
 import fc from "fast-check"
 import { expect, test } from "vitest"
-import type { Answer, Decision } from "../../src/coordinator/Decision.ts"
+import type { Decision, TicketResponse } from "../../src/coordinator/Decision.ts"
 import type { GroupCommand, GroupResult } from "../../src/group/Commands.ts"
 import { defaultGroupConfig } from "../../src/group/GroupConfig.ts"
 import { GroupMachine } from "../../src/group/GroupMachine.ts"
@@ -227,15 +227,15 @@ class World {
   }
 
   #take(decision: Decision<GroupRecord, GroupResult>): void {
-    this.#answer(decision.answers)
+    this.#respond(decision.responses)
     for (const record of decision.records) {
       this.#log.push(record)
-      this.#answer(this.machine.replay(record, this.now).answers)
+      this.#respond(this.machine.replay(record, this.now).responses)
     }
   }
 
-  #answer(answers: ReadonlyArray<Answer<GroupResult>>): void {
-    for (const { ticket, response } of answers) {
+  #respond(responses: ReadonlyArray<TicketResponse<GroupResult>>): void {
+    for (const { ticket, response } of responses) {
       const asked = this.#asked.get(ticket)
       expect(asked, `ticket ${ticket} is answered once`).toBeDefined()
       this.#asked.delete(ticket)
@@ -305,7 +305,7 @@ class World {
     }
   }
 
-  get unanswered(): number {
+  get pending(): number {
     return this.#asked.size
   }
 }
@@ -359,7 +359,7 @@ test("after a crash, time alone completes every request and empties the group", 
         world.pass(1_000_000)
         world.commitLog()
       }
-      expect(world.unanswered).toBe(0)
+      expect(world.pending).toBe(0)
       expect(world.machine.classicGroup("g")?.members.size ?? 0).toBe(0)
       expect(world.machine.nextDeadline()).toBeUndefined()
     }),

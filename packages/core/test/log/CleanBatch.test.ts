@@ -12,7 +12,7 @@ import {
   gatherKeys as gatherSteps,
   NO_HORIZON
 } from "@chronik-effect/core/log/CleanBatch.ts"
-import { answerTo, runWhole, updateCrc, verifyCrc } from "@chronik-effect/core/log/CleanSteps.ts"
+import { runCodec, runToCompletion, updateCrc, verifyCrc } from "@chronik-effect/core/log/CleanSteps.ts"
 import { CleanTransactions } from "@chronik-effect/core/log/CleanTransactions.ts"
 import { OffsetMap } from "@chronik-effect/core/log/OffsetMap.ts"
 import { ProducerState } from "@chronik-effect/core/log/ProducerState.ts"
@@ -38,9 +38,9 @@ const compress: Compressor = (codec, bytes) =>
 const noTransactions = () => new CleanTransactions(new ProducerState(() => 1_000), 0, true)
 
 const cleanBatch = (bytes: Uint8Array, pos: number, by: CleanRules): CleanedBatch =>
-  runWhole(cleanSteps(bytes, pos, by), { compress, decompress })
+  runToCompletion(cleanSteps(bytes, pos, by), { compress, decompress })
 const gatherKeys = (bytes: Uint8Array, pos: number, keys: OffsetMap) =>
-  runWhole(gatherSteps(bytes, pos, keys, noTransactions(), BYTES_MAX), { compress, decompress })
+  runToCompletion(gatherSteps(bytes, pos, keys, noTransactions(), BYTES_MAX), { compress, decompress })
 
 const utf8 = (text: string) => new TextEncoder().encode(text)
 const text = (bytes: Uint8Array | null) => (bytes === null ? null : new TextDecoder().decode(bytes))
@@ -297,7 +297,7 @@ describe("the steps of a large batch", () => {
     while (next.done !== true) {
       if (next.value === undefined) pauses++
       else asked.push(next.value.kind)
-      next = steps.next(next.value && answerTo(next.value, { compress, decompress }))
+      next = steps.next(next.value && runCodec(next.value, { compress, decompress }))
     }
     expect(asked).toEqual(["decompress", "compress"])
     // Reads each record, and rewrites each with a different base timestamp.
@@ -308,10 +308,10 @@ describe("the steps of a large batch", () => {
   it("compute the same checksum as all at once", () => {
     const large = batch(0, [record("a", "v".repeat(700_000))])
     const stored = RecordBatch.crc(large, 0)
-    expect(runWhole(verifyCrc(large, 0), { compress, decompress })).toBe(true)
-    runWhole(updateCrc(large, 0), { compress, decompress })
+    expect(runToCompletion(verifyCrc(large, 0), { compress, decompress })).toBe(true)
+    runToCompletion(updateCrc(large, 0), { compress, decompress })
     expect(RecordBatch.crc(large, 0)).toBe(stored)
     large[400_000]! ^= 1
-    expect(runWhole(verifyCrc(large, 0), { compress, decompress })).toBe(false)
+    expect(runToCompletion(verifyCrc(large, 0), { compress, decompress })).toBe(false)
   })
 })

@@ -74,8 +74,8 @@ describe("planCleaning", () => {
   })
 
   it("begins at the first file when the log start has moved past what was cleaned", () => {
-    const cut = files(10, 10, 10).slice(1)
-    expect(planCleaning(cut, { ...STATE, cleanedOffset: 20 }, LIMITS, NOW)).toMatchObject({ dirtyFrom: 100 })
+    const truncation = files(10, 10, 10).slice(1)
+    expect(planCleaning(truncation, { ...STATE, cleanedOffset: 20 }, LIMITS, NOW)).toMatchObject({ dirtyFrom: 100 })
   })
 })
 

@@ -3,7 +3,7 @@
  * from the start finds every transaction ended, and completed transactions eventually leave no trace.
  */
 import { type CleanRules, cleanBatch, gatherKeys } from "@chronik-effect/core/log/CleanBatch.ts"
-import { runWhole } from "@chronik-effect/core/log/CleanSteps.ts"
+import { runToCompletion } from "@chronik-effect/core/log/CleanSteps.ts"
 import { CleanTransactions } from "@chronik-effect/core/log/CleanTransactions.ts"
 import { OffsetMap } from "@chronik-effect/core/log/OffsetMap.ts"
 import { ProducerState } from "@chronik-effect/core/log/ProducerState.ts"
@@ -78,9 +78,10 @@ class Log {
       decompressedBytesMax: BYTES_MAX
     }
     const below = this.batches.filter((batch) => RecordBatch.baseOffset(batch, 0) < endOffset)
-    if (fromStart) for (const batch of below) runWhole(gatherKeys(batch, 0, keys, transactions, BYTES_MAX), CODECS)
+    if (fromStart)
+      for (const batch of below) runToCompletion(gatherKeys(batch, 0, keys, transactions, BYTES_MAX), CODECS)
     this.batches = this.batches.flatMap((batch) => {
-      const cleaned = runWhole(cleanBatch(batch, 0, rules), CODECS)
+      const cleaned = runToCompletion(cleanBatch(batch, 0, rules), CODECS)
       if (cleaned._tag === "Broken") throw new Error(cleaned.problem)
       if (cleaned._tag === "Gone") return []
       return [cleaned._tag === "Rewritten" ? cleaned.bytes : batch]

@@ -74,12 +74,12 @@ describe("LeaderEpochs", () => {
 
   it("truncating at a position keeps its epoch's start record and removes later ones at the same offset", () => {
     const epochs = of(1, 0, 3, 10, 4, 10, 7, 30)
-    epochs.truncateToPoint(3, 10)
+    epochs.truncateToPosition(3, 10)
     expect(epochs.toPairs()).toEqual([1, 0, 3, 10])
-    epochs.truncateToPoint(1, 5)
+    epochs.truncateToPosition(1, 5)
     expect(epochs.toPairs()).toEqual([1, 0])
-    expect(() => epochs.truncateToPoint(2, 5)).toThrow("a position that it contains")
-    expect(() => of(1, 0, 3, 10).truncateToPoint(3, 9)).toThrow("before the start of the given epoch")
+    expect(() => epochs.truncateToPosition(2, 5)).toThrow("a position that it contains")
+    expect(() => of(1, 0, 3, 10).truncateToPosition(3, 9)).toThrow("before the start of the given epoch")
   })
 
   it("assigns forgotten offsets to the oldest remaining epoch", () => {

@@ -53,14 +53,14 @@ describe("LogIndex", () => {
         let offset = origin
         let address = origin + 17
         // A partition's data in the WAL spans less than 4 GiB, because older data is flushed to segment files first.
-        const makeRoomAt = (next: number): void => {
+        const makeSpaceAt = (next: number): void => {
           const drop = model.findLastIndex((one) => next - one.address >= 2 ** 32) + 1
           index.dropFirst(drop)
           model = model.slice(drop)
         }
         for (const now of script) {
           if (now.do === "append") {
-            makeRoomAt(address)
+            makeSpaceAt(address)
             const entry = { base: offset, end: offset + now.count, address, length: 70, timestamp: 2 ** 45 + offset }
             index.append(entry.base, entry.end, entry.address, entry.length, entry.timestamp)
             model.push(entry)
@@ -77,7 +77,7 @@ describe("LogIndex", () => {
             offset = model.at(-1)?.end ?? offset
           } else {
             for (let i = 0; i < now.count; i++) {
-              makeRoomAt(address)
+              makeSpaceAt(address)
               if (i >= model.length) break
               index.moveTo(i, address)
               model[i]!.address = address

@@ -1,5 +1,5 @@
 import { writeInt64 } from "@chronik-effect/core/base/Bytes.ts"
-import { PRODUCERS_A_TABLE, ProducerBudget, ProducerState } from "@chronik-effect/core/log/ProducerState.ts"
+import { PRODUCERS_PER_TABLE, ProducerBudget, ProducerState } from "@chronik-effect/core/log/ProducerState.ts"
 import { sequenceAfter } from "@chronik-effect/core/log/ProducerTable.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import { buildBatch } from "@chronik-effect/core/record/BatchBuilder.ts"
@@ -168,13 +168,13 @@ describe("ProducerState", () => {
         id: fc.integer({ min: 0, max: 20 }),
         epoch: fc.integer({ min: 0, max: 2 }),
         sequence: fc.integer({ min: 0, max: 9 }),
-        cut: fc.integer({ min: 0, max: 30 })
+        truncation: fc.integer({ min: 0, max: 30 })
       }),
       { maxLength: 60 }
     )
     const many = new ProducerState()
     const strangers = 1_000_000
-    for (let i = 0; i <= PRODUCERS_A_TABLE; i++) many.appended(batch(0, 0, 1, strangers + i), 0, 0, 0)
+    for (let i = 0; i <= PRODUCERS_PER_TABLE; i++) many.appended(batch(0, 0, 1, strangers + i), 0, 0, 0)
     const encoded = many.encode()
     const known = (state: ProducerState) => [...state.entries()].filter(({ producerId }) => producerId < strangers)
     const byId = (state: ProducerState) => known(state).sort((a, b) => a.producerId - b.producerId)
@@ -183,14 +183,14 @@ describe("ProducerState", () => {
         const one = new ProducerState()
         many.decode(encoded)
         let end = 1
-        for (const { id, epoch, sequence, cut } of script) {
+        for (const { id, epoch, sequence, truncation } of script) {
           const bytes = batch(epoch, sequence, 1, id)
           const check = one.check(bytes, 0, 0)
           expect(many.check(bytes, 0, 0)).toEqual(check)
           if (check.errorCode === ErrorCode.NONE && check.duplicate === undefined) {
             for (const state of [one, many]) state.appended(bytes, 0, end, 0)
             end++
-          } else if (cut > 28) {
+          } else if (truncation > 28) {
             end = Math.max(1, end - 3)
             expect(many.truncateTo(end)).toBe(one.truncateTo(end))
           }
@@ -250,7 +250,7 @@ describe("ProducerState", () => {
       }
     )
     fc.assert(
-      fc.property(batches, fc.integer({ min: 0, max: 30 }), (script, cut) => {
+      fc.property(batches, fc.integer({ min: 0, max: 30 }), (script, truncation) => {
         const next = new Map<number, { epoch: number; sequence: number }>()
         const whole = new ProducerState()
         const rest = new ProducerState()
@@ -260,9 +260,9 @@ describe("ProducerState", () => {
           next.set(producer, { epoch: now.epoch, sequence: now.sequence + 1 })
           const bytes = batch(now.epoch, now.sequence, 1, producer)
           whole.appended(bytes, 0, offset, 0)
-          if (offset < cut) rest.appended(bytes, 0, offset, 0)
+          if (offset < truncation) rest.appended(bytes, 0, offset, 0)
         })
-        if (!whole.truncateTo(cut)) return
+        if (!whole.truncateTo(truncation)) return
         expect(new Map([...whole.entries()].map((e) => [e.producerId, e]))).toEqual(
           new Map([...rest.entries()].map((e) => [e.producerId, e]))
         )

@@ -69,11 +69,11 @@ describe("SegmentRolls", () => {
   it("knows where segments begin, and forgets what is elsewhere", () => {
     const rolls = new SegmentRolls(1)
     for (let i = 0; i < 30; i++) rolls.add(i, i + 1, 100, 0, LIMITS, 0)
-    expect([0, 5, 10, 20, 30].filter((offset) => rolls.beginsAt(offset))).toEqual([0, 10, 20])
-    rolls.settledTo(15)
+    expect([0, 5, 10, 20, 30].filter((offset) => rolls.startsAt(offset))).toEqual([0, 10, 20])
+    rolls.flushedTo(15)
     expect(rolls.segments.map(({ baseOffset }) => baseOffset)).toEqual([10, 20])
     // The next batch still belongs to the last segment.
-    rolls.settledTo(30)
+    rolls.flushedTo(30)
     expect(rolls.segments.length).toBe(1)
     rolls.dropBelow(30)
     expect(rolls.endOffset).toBe(-1)

@@ -1,12 +1,12 @@
 import * as fc from "fast-check"
 import { expect, it } from "vitest"
 import { acksOf } from "../../src/metadata/Acknowledgement.ts"
-import { standingCommand } from "../../src/metadata/Standing.ts"
+import { membershipCommand } from "../../src/metadata/DesiredMembership.ts"
 import { wantedReplicasCommand } from "../../src/metadata/WantedReplicas.ts"
 import { command } from "./Arbitrary.ts"
 
 it("membership and replica counts need a quorum, though they are stored as configs", () => {
-  expect(acksOf(standingCommand(3, "leaving"), "leader")).toBe("quorum")
+  expect(acksOf(membershipCommand(3, "leaving"), "leader")).toBe("quorum")
   expect(acksOf(wantedReplicasCommand("id", 2), "leader")).toBe("quorum")
 })
 

@@ -40,7 +40,7 @@ const decide = (request: Partial<TopicRequest>, image: MetadataImage = one) =>
       configs: [],
       ...request
     },
-    { image, broker, start: image.nextStream - 1 }
+    { image, broker, start: image.nextLogId - 1 }
   )
 const code = (request: Partial<TopicRequest>, image?: MetadataImage) => {
   const decision = decide(request, image)
@@ -149,8 +149,8 @@ describe("creating a topic", () => {
       { replicas: [1, 2, 3], isr: [1, 2], leader: 1 }
     ])
     const messageOf = (factor: number, image: MetadataImage) => {
-      const refused = decide({ replicationFactor: factor }, image)
-      return Result.isFailure(refused) ? refused.failure.message : undefined
+      const rejected = decide({ replicationFactor: factor }, image)
+      return Result.isFailure(rejected) ? rejected.failure.message : undefined
     }
     expect(messageOf(4, away)).toBe(
       "Unable to replicate the partition 4 time(s): The target replication factor of 4 cannot be reached because only 3 broker(s) are registered."

@@ -1,8 +1,8 @@
 import { Result } from "effect"
 import { describe, expect, it } from "vitest"
 import { BrokerConfig, makeBrokerConfig } from "../../src/config/BrokerConfig.ts"
-import { isTooLong, shown, VALUE_BYTES_MAX } from "../../src/config/ConfigDefinition.ts"
-import { decideAlterConfigs, decideReplaceConfigs, KEYS_A_RESOURCE_MAX } from "../../src/metadata/DecideConfigs.ts"
+import { displayText, isTooLong, VALUE_BYTES_MAX } from "../../src/config/ConfigDefinition.ts"
+import { decideAlterConfigs, decideReplaceConfigs, KEYS_PER_RESOURCE_MAX } from "../../src/metadata/DecideConfigs.ts"
 import { emptyImage } from "../../src/metadata/MetadataImage.ts"
 import { replay } from "../../src/metadata/Replay.ts"
 import { ErrorCode } from "../../src/model/ErrorCode.ts"
@@ -27,13 +27,13 @@ const alter = (resourceType: number, resourceName: string, ...changes: ReadonlyA
     image,
     broker
   )
-const refusal = (decision: ReturnType<typeof alter>) => (Result.isFailure(decision) ? decision.failure : undefined)
+const rejection = (decision: ReturnType<typeof alter>) => (Result.isFailure(decision) ? decision.failure : undefined)
 const set = (name: string, value: string): Change => [name, 0, value]
 
 describe("a broker's configs", () => {
   it("may hold unknown keys, for plugins", () => {
-    expect(refusal(alter(4, "1", set("plugin.key", "x")))).toBeUndefined()
-    expect(refusal(alter(4, "", set("plugin.key", "x")))).toBeUndefined()
+    expect(rejection(alter(4, "1", set("plugin.key", "x")))).toBeUndefined()
+    expect(rejection(alter(4, "", set("plugin.key", "x")))).toBeUndefined()
   })
 
   it("may be removed whatever they are", () => {
@@ -44,10 +44,10 @@ describe("a broker's configs", () => {
   it("are this broker's, whose id may be written as any integer", () => {
     const decided = alter(4, "01", set("log.retention.ms", "5"))
     expect(Result.isSuccess(decided) && decided.success.resource).toBe("1")
-    expect(refusal(alter(4, "2", set("log.retention.ms", "5")))?.message).toBe(
+    expect(rejection(alter(4, "2", set("log.retention.ms", "5")))?.message).toBe(
       "Unexpected broker id, expected 1, but received 2"
     )
-    expect(refusal(alter(4, "one", set("log.retention.ms", "5")))?.message).toBe(
+    expect(rejection(alter(4, "one", set("log.retention.ms", "5")))?.message).toBe(
       "Node id must be an integer, but it is: one"
     )
   })
@@ -56,8 +56,8 @@ describe("a broker's configs", () => {
     [[set("log.cleaner.min.compaction.lag.ms", "10"), set("log.cleaner.max.compaction.lag.ms", "9")]],
     [[set("group.consumer.assignment.interval.ms", "15001")]]
   ])("never contradict each other: %o", (changes) => {
-    expect(refusal(alter(4, "", ...changes))).toMatchObject({ errorCode: ErrorCode.INVALID_REQUEST })
-    expect(refusal(alter(4, "", ...changes))?.message).toMatch(/must be greater than or equal to/)
+    expect(rejection(alter(4, "", ...changes))).toMatchObject({ errorCode: ErrorCode.INVALID_REQUEST })
+    expect(rejection(alter(4, "", ...changes))?.message).toMatch(/must be greater than or equal to/)
   })
 
   it("for one broker are validated together with the cluster-wide ones", () => {
@@ -87,29 +87,29 @@ describe("a broker's configs", () => {
   })
 
   it("cannot be secrets without a listener prefix", () => {
-    expect(refusal(alter(4, "1", set("ssl.keystore.password", "x")))?.message).toContain("only per-listener")
+    expect(rejection(alter(4, "1", set("ssl.keystore.password", "x")))?.message).toContain("only per-listener")
   })
 })
 
 describe("one request's changes to a resource", () => {
   it("are limited in the number of keys", () => {
     const keys = (count: number) => Array.from({ length: count }, (_, i): Change => [`k${i}`, 1, null])
-    expect(refusal(alter(2, "t", ...keys(KEYS_A_RESOURCE_MAX)))).toBeUndefined()
-    expect(refusal(alter(2, "t", ...keys(KEYS_A_RESOURCE_MAX + 1)))?.errorCode).toBe(ErrorCode.INVALID_REQUEST)
+    expect(rejection(alter(2, "t", ...keys(KEYS_PER_RESOURCE_MAX)))).toBeUndefined()
+    expect(rejection(alter(2, "t", ...keys(KEYS_PER_RESOURCE_MAX + 1)))?.errorCode).toBe(ErrorCode.INVALID_REQUEST)
   })
 
   it("are limited in the length of values and keys", () => {
     const long = "x".repeat(VALUE_BYTES_MAX + 1)
-    expect(refusal(alter(2, "t", set("leader.replication.throttled.replicas", long)))?.errorCode).toBe(
+    expect(rejection(alter(2, "t", set("leader.replication.throttled.replicas", long)))?.errorCode).toBe(
       ErrorCode.INVALID_CONFIG
     )
     for (const [type, name] of [
       [4, "1"],
       [16, "m"]
     ] as const) {
-      expect(refusal(alter(type, name, set("metrics", long)))?.errorCode).toBe(ErrorCode.INVALID_REQUEST)
-      expect(refusal(alter(type, name, set("k".repeat(250), "1")))?.errorCode).toBe(ErrorCode.INVALID_REQUEST)
-      expect(refusal(alter(type, name, set("", "1")))?.errorCode).toBe(ErrorCode.INVALID_REQUEST)
+      expect(rejection(alter(type, name, set("metrics", long)))?.errorCode).toBe(ErrorCode.INVALID_REQUEST)
+      expect(rejection(alter(type, name, set("k".repeat(250), "1")))?.errorCode).toBe(ErrorCode.INVALID_REQUEST)
+      expect(rejection(alter(type, name, set("", "1")))?.errorCode).toBe(ErrorCode.INVALID_REQUEST)
     }
   })
 
@@ -123,7 +123,7 @@ describe("one request's changes to a resource", () => {
       resourceName: "t",
       changes: [{ name: "leader.replication.throttled.replicas", op: 2, value: pairs(5_000) }]
     }
-    expect(refusal(decideAlterConfigs(more, grown, broker))?.errorCode).toBe(ErrorCode.INVALID_CONFIG)
+    expect(rejection(decideAlterConfigs(more, grown, broker))?.errorCode).toBe(ErrorCode.INVALID_CONFIG)
   })
 
   it("are measured in bytes, not characters", () => {
@@ -138,14 +138,14 @@ describe("one request's changes to a resource", () => {
     if (Result.isFailure(first)) throw new Error(first.failure.message)
     const full = replay(image, first.success, image.offset).image
     const more = { resourceType: 4, resourceName: "", changes: [{ name: "one.more", op: 0, value: "x" }] }
-    expect(refusal(decideAlterConfigs(more, full, broker))?.errorCode).toBe(ErrorCode.INVALID_REQUEST)
-    expect(refusal(decideAlterConfigs(more, image, broker))).toBeUndefined()
+    expect(rejection(decideAlterConfigs(more, full, broker))?.errorCode).toBe(ErrorCode.INVALID_REQUEST)
+    expect(rejection(decideAlterConfigs(more, image, broker))).toBeUndefined()
   })
 
   it("appear in messages shortened and without control characters", () => {
-    expect(shown("a\u0000\u001b[31m\u202eb\n")).toBe("a\\u0000\\u001b[31m\\u202eb\\u000a")
-    expect(shown("x".repeat(10_000)).length).toBeLessThan(300)
-    const message = refusal(alter(2, "t", set("compression.type", `${"z".repeat(5000)}\u0007`)))?.message ?? ""
+    expect(displayText("a\u0000\u001b[31m\u202eb\n")).toBe("a\\u0000\\u001b[31m\\u202eb\\u000a")
+    expect(displayText("x".repeat(10_000)).length).toBeLessThan(300)
+    const message = rejection(alter(2, "t", set("compression.type", `${"z".repeat(5000)}\u0007`)))?.message ?? ""
     expect(message.length).toBeLessThan(500)
   })
 })
@@ -169,16 +169,16 @@ describe("replacing a set", () => {
   })
 
   it("rejects null, duplicates and bad values", () => {
-    expect(refusal(replace([["retention.ms", null]]))?.errorCode).toBe(ErrorCode.INVALID_REQUEST)
+    expect(rejection(replace([["retention.ms", null]]))?.errorCode).toBe(ErrorCode.INVALID_REQUEST)
     expect(
-      refusal(
+      rejection(
         replace([
           ["retention.ms", "1"],
           ["retention.ms", "1"]
         ])
       )?.errorCode
     ).toBe(ErrorCode.INVALID_REQUEST)
-    expect(refusal(replace([["retention.ms", "x"]]))?.errorCode).toBe(ErrorCode.INVALID_CONFIG)
+    expect(rejection(replace([["retention.ms", "x"]]))?.errorCode).toBe(ErrorCode.INVALID_CONFIG)
   })
 })
 

@@ -1,10 +1,10 @@
 import type { Command } from "@chronik-effect/core/metadata/Command.ts"
+import { membershipCommand } from "@chronik-effect/core/metadata/DesiredMembership.ts"
 import { KNOWN_COMMANDS } from "@chronik-effect/core/metadata/KnownCommands.ts"
 import { emptyImage, type MetadataImage } from "@chronik-effect/core/metadata/MetadataImage.ts"
 import { decideReset } from "@chronik-effect/core/metadata/PartitionReset.ts"
 import { replay } from "@chronik-effect/core/metadata/Replay.ts"
 import { decodeSnapshot, encodeSnapshot } from "@chronik-effect/core/metadata/Snapshot.ts"
-import { standingCommand } from "@chronik-effect/core/metadata/Standing.ts"
 import { Result } from "effect"
 import { expect, it } from "vitest"
 
@@ -19,7 +19,7 @@ const register = (nodeId: number, incarnation = 1, directoryId = `d${nodeId}`, o
 const LATER = 2 ** 40
 const wipe = (node: number) => register(node, LATER, "new")
 const fence = (nodeId: number): Command => ({ _tag: "FenceNode", nodeId, incarnation: 1, fenced: true })
-const remove = (node: number) => [fence(node), standingCommand(node, "leaving")]
+const remove = (node: number) => [fence(node), membershipCommand(node, "leaving")]
 
 const clusterWith = (replicas: ReadonlyArray<number>): MetadataImage => {
   const partitions = [{ replicas, isr: replicas, leader: replicas[0]! }]
@@ -30,12 +30,12 @@ const clusterWith = (replicas: ReadonlyArray<number>): MetadataImage => {
 const partitionOf = (image: MetadataImage) => image.topic("t")!.partitions[0]!
 const decide = (image: MetadataImage) => decideReset(image, image.topic("t")!, partitionOf(image))
 const commandOf = (image: MetadataImage) => Result.getOrThrow(decide(image)).command
-const refusalOf = (image: MetadataImage) => Result.getOrThrow(Result.flip(decide(image))).message
+const rejectionOf = (image: MetadataImage) => Result.getOrThrow(Result.flip(decide(image))).message
 
 it("waits forevery replica, and then moves back to all of them", () => {
   const oneLost = after(clusterWith([1, 2]), wipe(1))
-  expect(refusalOf(oneLost)).toContain("Node 2 is running")
-  expect(refusalOf(after(oneLost, fence(2)))).toContain("Node 2 is down")
+  expect(rejectionOf(oneLost)).toContain("Node 2 is running")
+  expect(rejectionOf(after(oneLost, fence(2)))).toContain("Node 2 is down")
   const bothLost = after(oneLost, wipe(2))
   const reset = after(bothLost, commandOf(bothLost))
   expect(partitionOf(reset)).toMatchObject({ replicas: [1], directories: ["new"], target: [1, 2], leaderEpoch: 1 })
@@ -59,14 +59,14 @@ it("continues from the incomplete copy of a learner, and waits for a learner tha
   }
   const op = { ...unchanged, replicas: [1, 3], adding: [3], removing: [], target: [1, 3] }
   const image = after(clusterWith([1]), { _tag: "PartitionOps", ops: [op] }, wipe(1))
-  expect(refusalOf(after(image, fence(3)))).toContain("Node 3 is down")
+  expect(rejectionOf(after(image, fence(3)))).toContain("Node 3 is down")
   expect(partitionOf(after(image, commandOf(image)))).toMatchObject({ replicas: [3], adding: [], leader: 3 })
 })
 
 it("waits for nodes of an earlier release, except for the removed one", () => {
   const image = after(clusterWith([1]), register(1, 1, "d1", true), ...remove(1))
   expect(commandOf(image).node).not.toBe(1)
-  expect(refusalOf(after(image, register(2, 1, "d2", true)))).toContain("must be upgraded first")
+  expect(rejectionOf(after(image, register(2, 1, "d2", true)))).toContain("must be upgraded first")
 })
 
 it("suggests an unclean election only for a replica that has not failed", () => {

@@ -59,12 +59,12 @@ describe("replay", () => {
     expect(result).toEqual({ _tag: "Applied" })
     expect(delta.topicsCreated).toEqual([topic])
     expect(image.topicById(topicIdOf(0))).toBe(topic)
-    expect(topic.partitions.map((p) => [p.partition, p.stream, p.leaderEpoch, p.electedAt])).toEqual([
+    expect(topic.partitions.map((p) => [p.partition, p.logId, p.leaderEpoch, p.electedAt])).toEqual([
       [0, 1, 0, 1],
       [1, 2, 0, 1],
       [2, 3, 0, 1]
     ])
-    expect([image.offset, image.nextStream, image.topicCount]).toEqual([1, 4, 1])
+    expect([image.offset, image.nextLogId, image.topicCount]).toEqual([1, 4, 1])
   })
 
   it("rejects a command that another has overtaken, and changes only the offset", () => {
@@ -95,7 +95,7 @@ describe("replay", () => {
 
   it("lets a deleted name be reused, with a new topic id and log ids", () => {
     const image = replayAll([create("t", 0), { _tag: "DeleteTopic", topicId: topicIdOf(0) }, create("t", 1)])
-    expect(image.topic("t")).toMatchObject({ topicId: topicIdOf(1), partitions: [{ stream: 2 }] })
+    expect(image.topic("t")).toMatchObject({ topicId: topicIdOf(1), partitions: [{ logId: 2 }] })
     expect(image.topicById(topicIdOf(0))).toBe(undefined)
   })
 
@@ -141,12 +141,12 @@ describe("replay", () => {
       configVersion: 0
     })
     expect(elected.delta.partitionsChanged.map((change) => change.partition)).toEqual([0])
-    const refused = { _tag: "PartitionsChanged", refused: [[topicIdOf(0), 0]] }
-    expect(apply(elected.image, op({ isr: [1] })).result).toEqual(refused)
-    expect(apply(image, op({ expectedConfigVersion: 1 })).result).toEqual(refused)
+    const rejected = { _tag: "PartitionsChanged", rejected: [[topicIdOf(0), 0]] }
+    expect(apply(elected.image, op({ isr: [1] })).result).toEqual(rejected)
+    expect(apply(image, op({ expectedConfigVersion: 1 })).result).toEqual(rejected)
     // Rejects an epoch that does not increase, and a leader outside the replica set.
-    expect(apply(image, op({ election: to(2, 0) })).result).toEqual(refused)
-    expect(apply(image, op({ election: to(9, 1) })).result).toEqual(refused)
+    expect(apply(image, op({ election: to(2, 0) })).result).toEqual(rejected)
+    expect(apply(image, op({ election: to(9, 1) })).result).toEqual(rejected)
   })
 
   it("bumps the config version when the counted replicas change or a learner is added, but not when one is removed", () => {
@@ -208,9 +208,9 @@ describe("replay", () => {
     fc.assert(
       fc.property(commands, (list) => {
         const image = replayAll(list)
-        const streams = [...image.topics()].flatMap((topic) => topic.partitions.map((p) => p.stream))
+        const streams = [...image.topics()].flatMap((topic) => topic.partitions.map((p) => p.logId))
         expect(new Set(streams).size).toBe(streams.length)
-        expect(streams.every((stream) => stream > 0 && stream < image.nextStream)).toBe(true)
+        expect(streams.every((stream) => stream > 0 && stream < image.nextLogId)).toBe(true)
         for (const topic of image.topics()) {
           expect(image.topicById(topic.topicId)).toBe(topic)
           expect(image.collidingTopic(topic.name)).toBe(undefined)

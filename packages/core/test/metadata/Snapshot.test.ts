@@ -48,7 +48,7 @@ describe("snapshots", () => {
         expect(new Map(again.groupConfigs)).toEqual(new Map(image.groupConfigs))
         expect(new Map(again.clientMetrics)).toEqual(new Map(image.clientMetrics))
         expect(new Map(again.clientQuotas)).toEqual(new Map(image.clientQuotas))
-        expect(again.nextStream).toBe(image.nextStream)
+        expect(again.nextLogId).toBe(image.nextLogId)
         for (const topic of image.topics()) expect(again.topicById(topic.topicId)).toEqual(topic)
       })
     )
@@ -169,7 +169,7 @@ describe("the image of many topics", () => {
   it("never reuses a log id, even after deletions and a snapshot", () => {
     let image = replayAll([creation(1), creation(2), { _tag: "DeleteTopic", topicId: creation(2).topicId }])
     image = replay(decodeSnapshot(encodeSnapshot(image)), creation(3), image.offset).image
-    expect([1, 3].map((n) => image.topic(`topic-${n}`)!.partitions[0]!.stream)).toEqual([1, 3])
+    expect([1, 3].map((n) => image.topic(`topic-${n}`)!.partitions[0]!.logId)).toEqual([1, 3])
   })
 })
 

@@ -1,10 +1,10 @@
 import { expect, test } from "vitest"
 import type { Command } from "../../src/metadata/Command.ts"
+import { desiredMembershipOf, membershipCommand } from "../../src/metadata/DesiredMembership.ts"
 import { emptyImage } from "../../src/metadata/MetadataImage.ts"
 import { replay } from "../../src/metadata/Replay.ts"
 import { decodeSnapshot, encodeSnapshot } from "../../src/metadata/Snapshot.ts"
 import { soleSurvivorImage, survivingPartitions } from "../../src/metadata/SoleSurvivor.ts"
-import { standingCommand, standingOf } from "../../src/metadata/Standing.ts"
 import { wantedReplicas } from "../../src/metadata/WantedReplicas.ts"
 
 const SELF = { node: 1, directoryId: "d1" }
@@ -64,7 +64,7 @@ const COMMANDS: ReadonlyArray<Command> = [
     user: "a",
     changes: [{ mechanism: 1, credential: { salt: KEY, storedKey: KEY, serverKey: KEY, iterations: 4096 } }]
   },
-  standingCommand(1, "leaving")
+  membershipCommand(1, "leaving")
 ]
 const image = COMMANDS.reduce((before, command, i) => replay(before, command, i + 1).image, emptyImage("old"))
 
@@ -77,7 +77,11 @@ test("each partition is listed with the state of the survivor's replica", () => 
 test("the survivor holds every partition, stays in the cluster, and keeps ACLs and users", () => {
   const next = decodeSnapshot(encodeSnapshot(soleSurvivorImage(image, SELF, "new", 100)))
   expect(new Set(survivingPartitions(next, SELF).map(({ state }) => state))).toEqual(new Set(["only-replica"]))
-  expect([[...next.brokers.keys()], standingOf(next, 1), wantedReplicas(next.topic("t")!)]).toEqual([[1], "voter", 3])
+  expect([[...next.brokers.keys()], desiredMembershipOf(next, 1), wantedReplicas(next.topic("t")!)]).toEqual([
+    [1],
+    "voter",
+    3
+  ])
   expect([...next.acls].map(([, acl]) => acl.principal)).toEqual(["User:a"])
   expect(next.scramCredentials("a", 1)?.iterations).toBe(4096)
 })

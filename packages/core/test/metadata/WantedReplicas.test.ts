@@ -6,7 +6,7 @@ import { decideCreateTopic, type TopicRequest } from "../../src/metadata/Decide.
 import { decideAlterConfigs, decideReplaceConfigs } from "../../src/metadata/DecideConfigs.ts"
 import type { MetadataImage } from "../../src/metadata/MetadataImage.ts"
 import { replay } from "../../src/metadata/Replay.ts"
-import { replicasInForce, wantedReplicas, wantedReplicasCommand } from "../../src/metadata/WantedReplicas.ts"
+import { effectiveWantedReplicas, wantedReplicas, wantedReplicasCommand } from "../../src/metadata/WantedReplicas.ts"
 import { ErrorCode } from "../../src/model/ErrorCode.ts"
 import { replayAll, topicIdOf } from "./Arbitrary.ts"
 
@@ -36,29 +36,29 @@ const noted = (image: MetadataImage, count: number) =>
 
 describe("a topic's desired replication factor", () => {
   it("lets only a topic that may wait start with as many replicas as there are nodes", () => {
-    expect(made({ mayWait: true }).topic("t")!.partitions[0]!.replicas).toEqual([1, 2])
+    expect(made({ allowFewerReplicas: true }).topic("t")!.partitions[0]!.replicas).toEqual([1, 2])
     expect(() => made({})).toThrow()
-    expect(made({ mayWait: true, replicationFactor: 1 }).topic("t")!.partitions[0]!.replicas).toEqual([1])
+    expect(made({ allowFewerReplicas: true, replicationFactor: 1 }).topic("t")!.partitions[0]!.replicas).toEqual([1])
   })
 
   it("requires no more in-sync replicas than such a topic starts with", () => {
     const configs = [{ name: "min.insync.replicas", value: "2" }]
     const minimum = (image: MetadataImage) =>
-      made({ mayWait: true, configs }, image).topic("t")!.configs.get("min.insync.replicas")
+      made({ allowFewerReplicas: true, configs }, image).topic("t")!.configs.get("min.insync.replicas")
     expect([[1], [1, 2], [1, 2, 3]].map((nodes) => minimum(replayAll(nodes.map(register))))).toEqual(["1", "2", "2"])
   })
 
   it("comes from the configs for Kafka's internal topics, until it is changed", () => {
-    const offsets = made({ name: "__consumer_offsets", mayWait: true })
-    expect(replicasInForce(offsets.topic("__consumer_offsets")!, broker)).toBe(3)
-    expect(replicasInForce(noted(offsets, 1).topic("__consumer_offsets")!, broker)).toBe(1)
-    const other = made({ mayWait: true })
-    expect(replicasInForce(other.topic("t")!, broker)).toBe(0)
-    expect(replicasInForce(noted(other, 3).topic("t")!, broker)).toBe(3)
+    const offsets = made({ name: "__consumer_offsets", allowFewerReplicas: true })
+    expect(effectiveWantedReplicas(offsets.topic("__consumer_offsets")!, broker)).toBe(3)
+    expect(effectiveWantedReplicas(noted(offsets, 1).topic("__consumer_offsets")!, broker)).toBe(1)
+    const other = made({ allowFewerReplicas: true })
+    expect(effectiveWantedReplicas(other.topic("t")!, broker)).toBe(0)
+    expect(effectiveWantedReplicas(noted(other, 3).topic("t")!, broker)).toBe(3)
   })
 
   it("is hidden from clients, and does not block their changes", () => {
-    const image = noted(made({ mayWait: true }), 3)
+    const image = noted(made({ allowFewerReplicas: true }), 3)
     const topic = { resourceType: ConfigResource.TOPIC, resourceName: "t" }
     const set = (name: string, value: string) =>
       decideAlterConfigs({ ...topic, changes: [{ name, op: ConfigOp.SET, value }] }, image, broker)

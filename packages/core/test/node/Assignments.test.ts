@@ -6,7 +6,7 @@ const SELF = { node: 1, incarnation: 1 }
 const MIN_IN_SYNC = 2
 
 const partitionOf = (replicas: ReadonlyArray<number>, change: Partial<PartitionImage> = {}): PartitionImage => ({
-  ...{ partition: 0, stream: 1, replicas, directories: replicas.map((node) => `d${node}`), isr: [1] },
+  ...{ partition: 0, logId: 1, replicas, directories: replicas.map((node) => `d${node}`), isr: [1] },
   ...{
     leader: 1,
     leaderEpoch: 0,

@@ -1,16 +1,16 @@
 import { describe, expect, it } from "vitest"
-import { Telling } from "../../src/node/Reports.ts"
+import { ReportQueue } from "../../src/node/Reports.ts"
 
 const tellingOf = (count: number) => {
   const all = Array.from({ length: count }, (_, i) => i)
-  return { all, telling: new Telling<number>(() => all) }
+  return { all, telling: new ReportQueue<number>(() => all) }
 }
 
 describe("partition reports", () => {
   it("include urgent updates before the next heartbeat is due", () => {
     const { telling } = tellingOf(10_000)
     expect(telling.isUrgent).toBe(false)
-    telling.news(9_999)
+    telling.urgent(9_999)
     expect(telling.isUrgent).toBe(true)
     expect(telling.next().has(9_999)).toBe(true)
     expect(telling.isUrgent).toBe(false)
@@ -20,7 +20,7 @@ describe("partition reports", () => {
     const { all, telling } = tellingOf(200)
     for (const one of all) telling.routine(one)
     expect(telling.isUrgent).toBe(false)
-    telling.news(199)
+    telling.urgent(199)
     const told = [...telling.next(), ...telling.next()]
     expect([told[0], new Set(told).size]).toEqual([199, 200])
   })
@@ -28,7 +28,7 @@ describe("partition reports", () => {
   it("include every partition with something to report for a new controller, a heartbeat at a time", () => {
     const { all, telling } = tellingOf(10_000)
     const speaks = (one: number) => one % 4 === 0
-    telling.everything(speaks)
+    telling.queueAll(speaks)
     expect(telling.isUrgent).toBe(false)
     const slices = Array.from({ length: 17 }, () => [...telling.next()])
     expect(Math.max(...slices.map((slice) => slice.length))).toBeLessThanOrEqual(170)
@@ -48,7 +48,7 @@ describe("partition reports", () => {
 
   it("never include a removed partition", () => {
     const { telling } = tellingOf(0)
-    telling.news(5)
+    telling.urgent(5)
     telling.forget(5)
     expect([telling.isUrgent, telling.next().size]).toEqual([false, 0])
   })

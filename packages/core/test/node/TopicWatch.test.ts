@@ -39,7 +39,7 @@ const ELECTION: Command = {
   ]
 }
 
-type Sent = Parameters<NodeHost["tell"]>[1]
+type Sent = Parameters<NodeHost["send"]>[1]
 
 /** Two nodes whose metadata images and replicas the test controls. */
 class Node {
@@ -55,7 +55,7 @@ class Node {
       directoryId: `disk-${node}`,
       incarnation: 1,
       nowMs: () => this.nowMs,
-      tell: (_, message) => void this.sent.push(message),
+      send: (_, message) => void this.sent.push(message),
       cover: () => {}
     }
     this.watch = new TopicWatch(host, 0, { image: () => this.image, leads: () => this.leads })
@@ -66,7 +66,7 @@ class Node {
       const { image, delta } = replay(this.image, command, this.image.offset)
       this.image = image
       this.watch.applied(delta)
-      this.watch.moved()
+      this.watch.recheck()
     }
   }
 
@@ -93,7 +93,7 @@ describe("waiting until a new topic is served", () => {
     two.apply(registration(1), registration(2), TOPIC)
     expect([two.sent, served]).toEqual([[], []])
     two.leads = true
-    two.watch.moved()
+    two.watch.recheck()
     one.take(2, two.sent)
     expect(served).toEqual([true])
     expect(one.watch.nextDeadline()).toBe(Number.POSITIVE_INFINITY)
@@ -107,7 +107,7 @@ describe("waiting until a new topic is served", () => {
     one.take(2, two.sent)
     expect(served).toEqual([])
     one.leads = true
-    one.watch.moved()
+    one.watch.recheck()
     expect(served).toEqual([true])
   })
 

@@ -1,5 +1,5 @@
 import { describe, expect, it } from "vitest"
-import { nextVoterChange, type VoterWish } from "../../src/node/VoterPlan.ts"
+import { type DesiredRole, nextVoterChange } from "../../src/node/VoterPlan.ts"
 import type { Configuration, Member } from "../../src/raft/Entry.ts"
 
 const member = (node: number, directoryId = `d${node}`): Member => ({ node, directoryId })
@@ -9,7 +9,7 @@ const [ONE, TWO, THREE] = [member(1), member(2), member(3)]
 const changes = (
   start: Configuration,
   present: ReadonlyArray<Member>,
-  wishes: Readonly<Record<number, VoterWish>> = {}
+  wishes: Readonly<Record<number, DesiredRole>> = {}
 ): ReadonlyArray<string> => {
   const wishOf = (node: number) => wishes[node] ?? "votes"
   const told: Array<string> = []
@@ -50,7 +50,7 @@ describe("the plan for voters", () => {
 
   it("promotes eligible nodes, up to five, and ignores unknown nodes", () => {
     const seven = Array.from({ length: 7 }, (_, i) => member(i + 1))
-    const wishes: Record<number, VoterWish> = { 4: "may vote", 5: "may vote", 6: "may vote", 7: "stranger" }
+    const wishes: Record<number, DesiredRole> = { 4: "may vote", 5: "may vote", 6: "may vote", 7: "stranger" }
     expect(changes({ voters: [ONE, TWO, THREE], learners: [] }, seven, wishes)).toEqual([
       ...[4, 5].flatMap((node) => [`AddLearner ${node}/d${node}`, `PromoteLearner ${node}/d${node}`]),
       "AddLearner 6/d6"
@@ -58,7 +58,7 @@ describe("the plan for voters", () => {
   })
 
   it("demotes a voter to a learner, and removes decommissioned nodes whether up or down", () => {
-    const wishes: Record<number, VoterWish> = { 2: "listens", 3: "out" }
+    const wishes: Record<number, DesiredRole> = { 2: "listens", 3: "out" }
     const four = [ONE, TWO, THREE, member(4)]
     expect(changes({ voters: four, learners: [] }, [ONE, TWO, member(4)], wishes)).toEqual([
       "RemoveMember 3/d3",

@@ -5,7 +5,7 @@ import {
   decodeHandshake,
   encodeHandshake,
   type HandshakeMessage,
-  misfit,
+  mismatchReason,
   proofInput
 } from "../../src/peer/Handshake.ts"
 import { ProtocolError } from "../../src/protocol/ProtocolError.ts"
@@ -51,10 +51,10 @@ describe("the handshake between nodes", () => {
 
   it("lets a node without a cluster connect to any cluster, and no node to itself", () => {
     const self = claims(1, "c")
-    expect(misfit(self, claims(2), undefined)).toBeUndefined()
-    expect(misfit(self, claims(2, "c"), 1)).toBeUndefined()
-    expect(misfit(self, claims(2, "e"), 1)).toContain("belongs to cluster e")
-    expect(misfit(self, claims(1, "c"), 1)).toContain("Two nodes have the id 1")
-    expect(misfit(self, { ...claims(2), version: 99 }, 1)).toContain("uses version 99")
+    expect(mismatchReason(self, claims(2), undefined)).toBeUndefined()
+    expect(mismatchReason(self, claims(2, "c"), 1)).toBeUndefined()
+    expect(mismatchReason(self, claims(2, "e"), 1)).toContain("belongs to cluster e")
+    expect(mismatchReason(self, claims(1, "c"), 1)).toContain("Two nodes have the id 1")
+    expect(mismatchReason(self, { ...claims(2), version: 99 }, 1)).toContain("uses version 99")
   })
 })

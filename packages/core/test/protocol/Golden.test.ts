@@ -59,7 +59,7 @@ describe("golden frames", () => {
     expect(new Set(frames.map((frame) => frame.client))).toEqual(
       new Set(["java", "kafkajs", "kcat", "oracle", "platformatic"])
     )
-    const answered = new Set(frames.filter(({ kind }) => kind === "response").map((frame) => frame.api))
-    expect([...apis.values()].map((api) => api.name).filter((name) => !answered.has(name))).toEqual([])
+    const responded = new Set(frames.filter(({ kind }) => kind === "response").map((frame) => frame.api))
+    expect([...apis.values()].map((api) => api.name).filter((name) => !responded.has(name))).toEqual([])
   })
 })

@@ -77,7 +77,7 @@ describe("tagged fields", () => {
     const reader = new Reader(writer.finishBytes())
     expect(reader.unsignedVarint()).toBe(3)
     expect(reader.tagEnd()).toBe(reader.pos + size)
-    const content = reader.bytes.subarray(reader.take(size), reader.pos)
+    const content = reader.bytes.subarray(reader.advance(size), reader.pos)
     expect(content.every((byte) => byte === 9)).toBe(true)
     expect(reader.int8()).toBe(1)
   })

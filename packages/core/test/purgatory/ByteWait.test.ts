@@ -13,9 +13,9 @@ const parked = (places: ReadonlyArray<ReadableBytes>, missing: number, rooms: Re
     })
   }
   places.forEach((place, i) => {
-    reader.wait.at(place, rooms[i] ?? Number.POSITIVE_INFINITY)
+    reader.wait.addPartition(place, rooms[i] ?? Number.POSITIVE_INFINITY)
   })
-  reader.wait.park(missing)
+  reader.wait.waitFor(missing)
   return reader
 }
 
@@ -113,8 +113,8 @@ describe("ByteWait", () => {
     const reader = parked([place], 10, [])
     place.arrived(10)
     reader.wait.cancel()
-    reader.wait.at(place, 1000)
-    reader.wait.park(5)
+    reader.wait.addPartition(place, 1000)
+    reader.wait.waitFor(5)
     place.arrived(4)
     expect(reader.woken).toBe(1)
     place.arrived(1)

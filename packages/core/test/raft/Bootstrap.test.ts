@@ -1,8 +1,13 @@
 import { describe, expect, test } from "vitest"
-import { asksFirst, type BootstrapAnswer, type BootstrapState, decideBootstrap } from "../../src/raft/Bootstrap.ts"
+import {
+  type BootstrapResponse,
+  type BootstrapState,
+  campaignsFirst,
+  decideBootstrap
+} from "../../src/raft/Bootstrap.ts"
 
-const empty = (directoryId: string): BootstrapAnswer => ({ _tag: "Empty", directoryId })
-const holds = (directoryId: string): BootstrapAnswer => ({ _tag: "Holds", directoryId })
+const empty = (directoryId: string): BootstrapResponse => ({ _tag: "Empty", directoryId })
+const holds = (directoryId: string): BootstrapResponse => ({ _tag: "Holds", directoryId })
 
 const state = (over: Partial<BootstrapState>): BootstrapState => ({
   self: { node: 1, directoryId: "a" },
@@ -15,11 +20,11 @@ const state = (over: Partial<BootstrapState>): BootstrapState => ({
 
 describe("automatic bootstrap", () => {
   test("begins when all configured voters said that they are empty, with the same voters in the same order everywhere", () => {
-    const answers = new Map([
+    const responses = new Map([
       [3, empty("c")],
       [2, empty("b")]
     ])
-    const first = decideBootstrap(state({ answers }))
+    const first = decideBootstrap(state({ answers: responses }))
     const second = decideBootstrap(
       state({
         self: { node: 2, directoryId: "b" },
@@ -49,36 +54,36 @@ describe("automatic bootstrap", () => {
   })
 
   test("joins the cluster of any voter that has one, even against an explicit request", () => {
-    const answers = new Map([
+    const responses = new Map([
       [2, empty("b")],
       [3, holds("c")]
     ])
-    expect(decideBootstrap(state({ answers }))).toEqual({ _tag: "Join", node: 3 })
-    expect(decideBootstrap(state({ answers, explicit: true }))).toEqual({ _tag: "Join", node: 3 })
+    expect(decideBootstrap(state({ answers: responses }))).toEqual({ _tag: "Join", node: 3 })
+    expect(decideBootstrap(state({ answers: responses, explicit: true }))).toEqual({ _tag: "Join", node: 3 })
   })
 
   test("ignores reports from a node that is not a configured voter", () => {
-    const answers = new Map([
+    const responses = new Map([
       [2, empty("b")],
       [3, empty("c")],
       [9, holds("x")]
     ])
-    expect(decideBootstrap(state({ answers }))._tag).toBe("Bootstrap")
+    expect(decideBootstrap(state({ answers: responses }))._tag).toBe("Bootstrap")
   })
 
   test("a node that is not a configured voter never bootstraps a cluster", () => {
     const self = { node: 9, directoryId: "x" }
-    const answers = new Map([1, 2, 3].map((node) => [node, empty("e")] as const))
-    expect(decideBootstrap(state({ self, answers }))).toEqual({ _tag: "Wait", missing: [] })
-    expect(decideBootstrap(state({ self, answers, explicit: true }))).toEqual({ _tag: "Wait", missing: [] })
+    const responses = new Map([1, 2, 3].map((node) => [node, empty("e")] as const))
+    expect(decideBootstrap(state({ self, answers: responses }))).toEqual({ _tag: "Wait", missing: [] })
+    expect(decideBootstrap(state({ self, answers: responses, explicit: true }))).toEqual({ _tag: "Wait", missing: [] })
   })
 
   test("a node with data continues with it, whatever the others report", () => {
-    const answers = new Map([
+    const responses = new Map([
       [2, empty("b")],
       [3, holds("c")]
     ])
-    expect(decideBootstrap(state({ empty: false, answers, explicit: true }))).toEqual({ _tag: "Resume" })
+    expect(decideBootstrap(state({ empty: false, answers: responses, explicit: true }))).toEqual({ _tag: "Resume" })
   })
 
   test("a sole voter bootstraps immediately, and an explicit request bootstraps with this node alone", () => {
@@ -91,7 +96,7 @@ describe("automatic bootstrap", () => {
 describe("the first election of a start", () => {
   const voters = [3, 1, 2].map((node) => ({ node, directoryId: "d" }))
   const asking = (...here: ReadonlyArray<number>) =>
-    here.filter((self) => asksFirst({ voters, learners: [] }, self, (node) => here.includes(node)))
+    here.filter((self) => campaignsFirst({ voters, learners: [] }, self, (node) => here.includes(node)))
 
   test("is started by the first present voter, once a majority is present", () => {
     expect(asking(1)).toEqual([])

@@ -1,8 +1,8 @@
 import { expect, test } from "vitest"
 import { Proposals } from "../../src/raft/Proposals.ts"
-import type { ProposalFate } from "../../src/raft/Ready.ts"
+import type { ProposalOutcome } from "../../src/raft/Ready.ts"
 
-const fates = (): Array<ProposalFate> => []
+const fates = (): Array<ProposalOutcome> => []
 
 test("an entry gives its ticket back once, in order; entries of others give none", () => {
   const proposals = new Proposals()

@@ -10,12 +10,12 @@ import * as RecordBatch from "../../src/record/RecordBatch.ts"
 import { RECORD_ERRORS_MAX } from "../../src/record/RecordProblems.ts"
 import {
   type BatchRules,
+  type Decompression,
   makeRejection,
   type Rejection,
   rejectFault,
-  type Unfolding,
-  validateHeader,
-  validatePlace
+  validateForLog,
+  validateHeader
 } from "../../src/record/Validation.ts"
 import { compress, NOW, recordInput, rules } from "./batches.ts"
 
@@ -54,22 +54,22 @@ const withLength = (batch: Uint8Array, length: number) =>
   damaged(batch, (bytes) => writeInt32(bytes, RecordBatch.BATCH_LENGTH_AT, length))
 
 /** Runs the checks that the Produce handler runs, on a copy because `acceptRecords` corrects the header in place. */
-const validate = (bytes: Uint8Array, all: BatchRules & Unfolding, rejection: Rejection): ErrorCode => {
+const validate = (bytes: Uint8Array, all: BatchRules & Decompression, rejection: Rejection): ErrorCode => {
   const header = validateHeader(bytes, 0, bytes.length, all, rejection)
   if (header !== ErrorCode.NONE) return header
   const batch = bytes.slice(0, RecordBatch.sizeInBytes(bytes, 0))
   const stored = acceptRecords(batch, all, AS_PRODUCED, { ...all, compress }, rejection)
   if (stored instanceof CompressionFault) return rejectFault(stored, rejection)
-  return stored instanceof Uint8Array ? validatePlace(batch, 0, all, rejection) : stored
+  return stored instanceof Uint8Array ? validateForLog(batch, 0, all, rejection) : stored
 }
 
-const check = (bytes: Uint8Array, changes: Partial<BatchRules & Unfolding> = {}) => {
+const check = (bytes: Uint8Array, changes: Partial<BatchRules & Decompression> = {}) => {
   const rejection = makeRejection()
   const code = validate(bytes, { ...rules, ...changes }, rejection)
   expect(code === ErrorCode.NONE, rejection.message).toBe(rejection.message === "")
   return { code: errorName(code), message: rejection.message, recordErrors: rejection.recordErrors }
 }
-const asLz4: Unfolding["decompress"] = (_codec, bytes, bytesMax) => rules.decompress(Codec.LZ4, bytes, bytesMax)
+const asLz4: Decompression["decompress"] = (_codec, bytes, bytesMax) => rules.decompress(Codec.LZ4, bytes, bytesMax)
 const twice = buildBatch([record("a")], {
   codec: Codec.LZ4,
   compress: (codec, bytes) => compress(codec, compress(codec, bytes))
@@ -82,9 +82,9 @@ type Case = readonly [
   name: string,
   bytes: Uint8Array,
   code: keyof typeof ErrorCode,
-  changes?: Partial<BatchRules & Unfolding>
+  changes?: Partial<BatchRules & Decompression>
 ]
-const answers = (cases: ReadonlyArray<Case>) => {
+const responds = (cases: ReadonlyArray<Case>) => {
   for (const [name, bytes, code, changes] of cases) it(name, () => expect(check(bytes, changes).code).toBe(code))
 }
 
@@ -103,7 +103,7 @@ describe("error codes that Kafka 4.3.1 returned for the same bytes", () => {
   })
   const future = [record("a"), record("b", NOW + 3_600_001)]
 
-  answers([
+  responds([
     ["a plain batch", good, "NONE"],
     ["nothing", new Uint8Array(0), "INVALID_RECORD"],
     ["less than a length", good.subarray(0, 10), "INVALID_RECORD"],
@@ -165,7 +165,7 @@ describe("error codes that Kafka 4.3.1 returned for the same bytes", () => {
 })
 
 describe("error codes specific to chronik-effect", () => {
-  answers([
+  responds([
     ["producer's log append time on a create-time topic", withAttributes(good, 8), "INVALID_TIMESTAMP"],
     [
       "a producer id without epoch",
@@ -198,7 +198,7 @@ describe("error codes specific to chronik-effect", () => {
 })
 
 describe("with two faults, the earlier rule decides the error", () => {
-  answers([
+  responds([
     [
       "a codec before size until Produce 6",
       withAttributes(good, 5),

@@ -5,7 +5,7 @@ import { CompressionFault, type Decompressor } from "../../src/record/Compressio
 import { lz4Compress, lz4Decompress } from "../../src/record/Lz4.ts"
 import { Codec } from "../../src/record/RecordBatch.ts"
 import { snappyCompress, snappyDecompress } from "../../src/record/Snappy.ts"
-import type { BatchRules, Unfolding } from "../../src/record/Validation.ts"
+import type { BatchRules, Decompression } from "../../src/record/Validation.ts"
 
 const field = fc.option(fc.uint8Array({ maxLength: 40 }), { nil: null })
 
@@ -29,7 +29,7 @@ export const decompress: Decompressor = (codec, bytes, bytesMax) =>
 
 export const NOW = 1_800_000_000_000
 
-export const rules: BatchRules & Unfolding = {
+export const rules: BatchRules & Decompression = {
   apiVersion: 9,
   maxMessageBytes: 1_048_588,
   now: NOW,

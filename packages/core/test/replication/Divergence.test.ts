@@ -1,12 +1,12 @@
 import fc from "fast-check"
 import { describe, expect, it } from "vitest"
+import type { AppendRequest, EpochStartRecord } from "../../src/replication/AppendRequest.ts"
 import { hintFor, holdsPrevious, largestHeld, lastAgreed, wellFormed } from "../../src/replication/Divergence.ts"
-import type { Frame, Marker } from "../../src/replication/Frame.ts"
-import type { Point } from "../../src/replication/Point.ts"
+import type { OffsetAndEpoch } from "../../src/replication/OffsetAndEpoch.ts"
 import { ReplicaLog } from "../../src/replication/ReplicaLog.ts"
 
-const at = (epoch: number, offset: number): Point => ({ epoch, offset })
-const markersOf = (text: string): ReadonlyArray<Marker> =>
+const at = (epoch: number, offset: number): OffsetAndEpoch => ({ epoch, offset })
+const markersOf = (text: string): ReadonlyArray<EpochStartRecord> =>
   text === ""
     ? []
     : text.split(" ").map((one) => {
@@ -22,11 +22,11 @@ const logOf = (markers: string, logEndOffset: number, logStartOffset = 0, highWa
   )
 
 const frameOf = (
-  previous: Point,
+  previous: OffsetAndEpoch,
   markers: string,
   endOffset: number,
-  more: Partial<Frame<string>> = {}
-): Frame<string> => {
+  more: Partial<AppendRequest<string>> = {}
+): AppendRequest<string> => {
   const list = markersOf(markers)
   const epoch = list.at(-1)?.epoch ?? previous.epoch
   const replica = { node: 0, directoryId: "a" }
@@ -53,7 +53,7 @@ const frameOf = (
   }
 }
 
-const agreement = (log: ReplicaLog<string>, frame: Frame<string>) => {
+const agreement = (log: ReplicaLog<string>, frame: AppendRequest<string>) => {
   const { agreed, contradicted } = lastAgreed(log, frame)
   return `(${agreed.epoch},${agreed.offset})${contradicted ? " contradicted" : ""}`
 }
@@ -128,7 +128,7 @@ describe("Divergence", () => {
     fc.assert(
       fc.property(history, (list) => {
         const make = (bit: number, index: 1 | 2) => {
-          const markers: Array<Marker> = [{ epoch: 0, offset: 0, unclean: false }]
+          const markers: Array<EpochStartRecord> = [{ epoch: 0, offset: 0, unclean: false }]
           let end = 0
           let common = true
           for (const [i, step] of list.entries()) {

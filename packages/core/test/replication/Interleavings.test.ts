@@ -5,12 +5,12 @@
  */
 import fc from "fast-check"
 import { expect, test } from "vitest"
+import type { ReplicaId } from "../../src/replication/AppendRequest.ts"
 import { type Assignment, defaultReplicaOptions } from "../../src/replication/Assignment.ts"
 import { majorityOf } from "../../src/replication/CommitQuorum.ts"
-import type { ReplicaId } from "../../src/replication/Frame.ts"
+import { comparePositions, type OffsetAndEpoch } from "../../src/replication/OffsetAndEpoch.ts"
 import type { ReplicaEvent } from "../../src/replication/Output.ts"
-import { comparePoints, type Point } from "../../src/replication/Point.ts"
-import { sameReplica } from "../../src/replication/Seat.ts"
+import { sameReplica } from "../../src/replication/ReplicaContext.ts"
 import { type Node, World } from "./World.ts"
 
 const NAMES = ["A", "B", "C", "D", "E"]
@@ -25,7 +25,7 @@ interface Attempt {
   readonly expected: number
   readonly version: number
   readonly epoch: number
-  readonly answers: Map<number, { readonly id: ReplicaId; readonly position: Point }>
+  readonly responses: Map<number, { readonly id: ReplicaId; readonly position: OffsetAndEpoch }>
 }
 
 export class Model {
@@ -47,7 +47,7 @@ export class Model {
   readonly compacted = new Set<number>()
   readonly confirmed = new Set<string>()
   readonly leaders = new Map<number, string>()
-  readonly seen = { elections: 0, truncations: 0, resets: 0, changes: 0, refusals: 0, committed: 0 }
+  readonly seen = { elections: 0, truncations: 0, resets: 0, changes: 0, rejections: 0, committed: 0 }
 
   constructor(minInSync: number) {
     const options = {
@@ -63,7 +63,7 @@ export class Model {
         if (write._tag === "Reset") this.seen.resets++
       },
       send: (message) => {
-        if (message._tag === "Refusal") this.seen.refusals++
+        if (message._tag === "Refusal") this.seen.rejections++
       },
       event: (node, event) => this.#event(node, event)
     })
@@ -89,7 +89,8 @@ export class Model {
     }
     if (event._tag === "Promised") {
       for (const attempt of this.attempts) {
-        if (attempt?.epoch === event.epoch) attempt.answers.set(node.id.node, { id: node.id, position: event.position })
+        if (attempt?.epoch === event.epoch)
+          attempt.responses.set(node.id.node, { id: node.id, position: event.position })
       }
     }
   }
@@ -143,7 +144,7 @@ export class Model {
       const highest = Math.max(assignment.epoch, ...this.world.nodes.map((node) => node.replica?.promised ?? 0))
       const epoch = (extra % 2 === 0 ? highest : assignment.epoch) + 1
       const { epoch: expected, configVersion: version } = assignment
-      this.attempts[controller] = { expected, version, epoch, answers: new Map() }
+      this.attempts[controller] = { expected, version, epoch, responses: new Map() }
     }
     const attempt = this.attempts[controller]!
     for (const node of this.world.nodes) {
@@ -161,15 +162,15 @@ export class Model {
     const { assignment } = this.current
     if (attempt === undefined || attempt.expected !== assignment.epoch || attempt.version !== assignment.configVersion)
       return
-    const answers = [...attempt.answers.values()].filter(({ id }) =>
+    const responses = [...attempt.responses.values()].filter(({ id }) =>
       assignment.counted.some((one) => sameReplica(one, id))
     )
-    if (answers.length < majorityOf(assignment.counted.length)) return
-    answers.sort((a, b) => comparePoints(b.position, a.position))
+    if (responses.length < majorityOf(assignment.counted.length)) return
+    responses.sort((a, b) => comparePositions(b.position, a.position))
     this.seen.elections++
     // The directory that responded may be lost by now. In that case the epoch has no leader.
-    if (this.isPresent(answers[0]!.id)) this.#elected(attempt.epoch, this.world.nodes[answers[0]!.id.node]!)
-    const next = { ...assignment, epoch: attempt.epoch, leader: answers[0]!.id }
+    if (this.isPresent(responses[0]!.id)) this.#elected(attempt.epoch, this.world.nodes[responses[0]!.id.node]!)
+    const next = { ...assignment, epoch: attempt.epoch, leader: responses[0]!.id }
     this.entries.push({ assignment: next, electedAt: this.entries.length })
   }
 
@@ -285,8 +286,8 @@ export class Model {
 }
 
 /** Called very often: cheaper than `expect`. */
-function must(holds: boolean, sentence: string): void {
-  if (!holds) throw new Error(sentence)
+function must(holds: boolean, message: string): void {
+  if (!holds) throw new Error(message)
 }
 
 const markersText = (markers: ReadonlyArray<{ readonly epoch: number; readonly offset: number }>): string =>
@@ -355,14 +356,14 @@ function act(model: Model, temperament: number, [kind, a, b]: Step): void {
     case "disconnect":
       return node.live.disconnected(world.now, b % 5)
     case "startAt": {
-      const room = node.live.highWatermark - node.live.logStartOffset
-      if (room > 0) node.live.startAt(world.now, node.live.logStartOffset + 1 + (b % room))
+      const space = node.live.highWatermark - node.live.logStartOffset
+      if (space > 0) node.live.startAt(world.now, node.live.logStartOffset + 1 + (b % space))
       return
     }
     case "compact":
       return model.compact(node, b % (node.live.highWatermark + 1), a % 2 === 0)
     case "handOver":
-      return node.live.handOver(world.now, b % 5)
+      return node.live.transfer(world.now, b % 5)
     case "restart":
       return model.restart(node, b % 4, b % 8 === 0 && model.mayWipe(node))
     case "settle":
@@ -390,7 +391,7 @@ function deliverAt(model: Model, at: number): void {
   if (message !== undefined) model.world.deliver(message)
 }
 
-const total = { elections: 0, truncations: 0, resets: 0, changes: 0, refusals: 0, committed: 0, healed: 0 }
+const total = { elections: 0, truncations: 0, resets: 0, changes: 0, rejections: 0, committed: 0, healed: 0 }
 
 const steps = fc.array(fc.tuple(fc.nat(9999), fc.nat(999), fc.nat(999)), { size: "max", maxLength: 250 })
 

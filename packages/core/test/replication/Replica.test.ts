@@ -1,7 +1,7 @@
 import { describe, expect, it } from "vitest"
 import { type Assignment, defaultReplicaOptions, type ReplicaOptions } from "../../src/replication/Assignment.ts"
+import { ORIGIN } from "../../src/replication/OffsetAndEpoch.ts"
 import type { ReplicaEvent } from "../../src/replication/Output.ts"
-import { ORIGIN } from "../../src/replication/Point.ts"
 import { Replica } from "../../src/replication/Replica.ts"
 import { isFrame, type Message, type Node, World, type Write } from "./World.ts"
 
@@ -90,7 +90,7 @@ describe("Replica", () => {
   })
 
   it("limits in-flight bytes and requests per follower, and delays no other follower", () => {
-    const { world } = new Bench({ inflightBytesMax: 10, inflightFramesMax: 3 })
+    const { world } = new Bench({ inflightBytesMax: 10, inflightRequestsMax: 3 })
     const a = world.node("A")
     for (let i = 0; i < 8; i++) world.append(a, 6, false)
     a.sendable.clear()
@@ -117,8 +117,8 @@ describe("Replica", () => {
       const verified = { epoch: 0, offset: Math.max(0, ms - 5) * each }
       for (const { id } of [b!, c!]) {
         const { session } = id === learner ? { session: 1 } : { session: 0 }
-        const answer = { topicId: a!.live.topicId, partition: 0, from: id, to: a!.id, epoch: 0, session, verified }
-        a!.live.receive(ms, { _tag: "Acknowledgement", ...answer, highWatermark: 0, logStartOffset: 0 })
+        const response = { topicId: a!.live.topicId, partition: 0, from: id, to: a!.id, epoch: 0, session, verified }
+        a!.live.receive(ms, { _tag: "Acknowledgement", ...response, highWatermark: 0, logStartOffset: 0 })
       }
     }
     expect(a!.live.isr).toEqual([0, 1])
@@ -205,13 +205,13 @@ describe("Replica", () => {
     const bench = new Bench()
     const { world } = bench
     const a = world.node("A")
-    const refusal = { _tag: "Refusal", topicId: "t", partition: 0, to: a.id, epoch: 0, promised: 4 } as const
-    a.live.receive(0, { ...refusal, from: { node: 1, directoryId: "other" } })
-    a.live.receive(0, { ...refusal, from: world.node("B").id, promised: 0 })
-    a.live.receive(0, { ...refusal, from: world.node("B").id, epoch: 7 })
+    const rejection = { _tag: "Refusal", topicId: "t", partition: 0, to: a.id, epoch: 0, promised: 4 } as const
+    a.live.receive(0, { ...rejection, from: { node: 1, directoryId: "other" } })
+    a.live.receive(0, { ...rejection, from: world.node("B").id, promised: 0 })
+    a.live.receive(0, { ...rejection, from: world.node("B").id, epoch: 7 })
     expect(a.live.role).toBe("leader")
     const from = bench.events.length
-    a.live.receive(0, { ...refusal, from: world.node("B").id })
+    a.live.receive(0, { ...rejection, from: world.node("B").id })
     expect(bench.eventsOf("A", from)).toEqual(["LeftEpoch", "PromiseAhead"])
     // Not again in this epoch, whatever is assigned within it.
     a.live.assign(0, { ...bench.assignment, configVersion: 1 })

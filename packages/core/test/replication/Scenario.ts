@@ -102,8 +102,8 @@ export class Scenario {
     const number = (name: string, otherwise: number): number => Number(args.get(name) ?? otherwise)
     switch (verb) {
       case "append": {
-        const refused = world.append(node, numbers[0] ?? 1, args.get("acks") === "all")
-        if (refused !== undefined) this.#trace.push(`refused: ${refused}`)
+        const rejected = world.append(node, numbers[0] ?? 1, args.get("acks") === "all")
+        if (rejected !== undefined) this.#trace.push(`refused: ${rejected}`)
         return
       }
       case "send": {
@@ -133,7 +133,7 @@ export class Scenario {
       case "startAt":
         return node.live.startAt(world.now, numbers[0]!)
       case "handover":
-        return node.live.handOver(world.now, other!.id.node)
+        return node.live.transfer(world.now, other!.id.node)
       case "disconnect":
         return node.live.disconnected(world.now, other!.id.node)
       case "progress":

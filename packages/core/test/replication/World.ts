@@ -3,10 +3,16 @@
  * the randomized model decide when messages are delivered and metadata is applied. Nothing happens on its own.
  */
 import { utf8Bytes } from "../../src/base/Bytes.ts"
+import type {
+  AppendRequest,
+  Batch,
+  EpochStartRecord,
+  ReplicaId,
+  ReplicaMessage
+} from "../../src/replication/AppendRequest.ts"
 import type { Assignment, RecoveredReplica, ReplicaOptions } from "../../src/replication/Assignment.ts"
-import type { Batch, Frame, Marker, ReplicaId, ReplicaMessage } from "../../src/replication/Frame.ts"
+import { type OffsetAndEpoch, ORIGIN } from "../../src/replication/OffsetAndEpoch.ts"
 import type { Outbox, ReplicaEvent, ReplicaWrite } from "../../src/replication/Output.ts"
-import { ORIGIN, type Point } from "../../src/replication/Point.ts"
 import { Replica } from "../../src/replication/Replica.ts"
 
 /** A batch's content is its name. */
@@ -17,7 +23,7 @@ export type Message = ReplicaMessage<Content>
 
 /** A log built by applying writes. */
 export class LogModel {
-  markers: Array<Marker> = [{ ...ORIGIN, unclean: false }]
+  markers: Array<EpochStartRecord> = [{ ...ORIGIN, unclean: false }]
   batches: Array<Batch<Content>> = []
   start = 0
   end = 0
@@ -317,6 +323,7 @@ export class World {
   }
 }
 
-export const isFrame = (message: Message): message is Frame<Content> => message._tag === "Frame"
-export const pointText = (point: Point): string => (point.epoch < 0 ? "(none)" : `(${point.epoch},${point.offset})`)
+export const isFrame = (message: Message): message is AppendRequest<Content> => message._tag === "Frame"
+export const pointText = (point: OffsetAndEpoch): string =>
+  point.epoch < 0 ? "(none)" : `(${point.epoch},${point.offset})`
 export type { Assignment }

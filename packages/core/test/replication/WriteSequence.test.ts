@@ -1,5 +1,5 @@
 import { describe, expect, it } from "vitest"
-import { NOWHERE } from "../../src/replication/Point.ts"
+import { NO_POSITION } from "../../src/replication/OffsetAndEpoch.ts"
 import { PENDING_MAX, WriteSequence } from "../../src/replication/WriteSequence.ts"
 
 const at = (epoch: number, offset: number) => ({ epoch, offset })
@@ -8,7 +8,7 @@ describe("WriteSequence", () => {
   it("never marks records as durable that were truncated meanwhile", () => {
     const writes = new WriteSequence(at(1, 3))
     writes.enqueue(at(1, 10), undefined)
-    writes.cut(at(1, 5))
+    writes.truncate(at(1, 5))
     writes.enqueue(at(1, 5), undefined)
     writes.enqueue(at(2, 5), undefined)
     writes.durable(1)
@@ -19,13 +19,13 @@ describe("WriteSequence", () => {
 
   it("lowers the durable position, and reports nothing as durable until a reset is", () => {
     const writes = new WriteSequence(at(1, 10))
-    writes.cut(at(1, 5))
+    writes.truncate(at(1, 5))
     expect(writes.durablePosition).toEqual(at(1, 5))
     writes.enqueue(at(1, 9), undefined)
     writes.drop()
     writes.enqueue(at(4, 20), undefined)
     writes.durable(1)
-    expect(writes.durablePosition).toEqual(NOWHERE)
+    expect(writes.durablePosition).toEqual(NO_POSITION)
     writes.durable(2)
     expect(writes.durablePosition).toEqual(at(4, 20))
   })
@@ -37,11 +37,11 @@ describe("WriteSequence", () => {
     const second = { epoch: 3, position: at(1, 12) }
     writes.enqueue(at(1, 12), first)
     writes.enqueue(at(1, 12), second)
-    expect(writes.askAgain(second)).toBe(false)
+    expect(writes.repeatPromise(second)).toBe(false)
     expect(writes.durable(1)).toEqual([])
     expect(writes.durable(3)).toEqual([first, second])
     expect(writes.durable(2)).toEqual([])
-    expect(writes.askAgain(second)).toBe(true)
+    expect(writes.repeatPromise(second)).toBe(true)
     expect(() => writes.durable(4)).toThrow("before it is durable")
   })
 

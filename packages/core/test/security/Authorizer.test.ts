@@ -7,7 +7,7 @@ import {
   Permission,
   ResourceType
 } from "@chronik-effect/core/security/Acl.ts"
-import { type Asker, Authorizer } from "@chronik-effect/core/security/Authorizer.ts"
+import { Authorizer, type Requester } from "@chronik-effect/core/security/Authorizer.ts"
 import { userPrincipal } from "@chronik-effect/core/security/Principal.ts"
 import * as fc from "fast-check"
 import { describe, expect, it, vi } from "vitest"
@@ -16,12 +16,12 @@ import { acl } from "../metadata/Arbitrary.ts"
 const { ALLOW, DENY } = Permission
 const { TOPIC, CLUSTER } = ResourceType
 const none = { superUsers: new Set<string>(), allowUnlisted: false }
-const from = (name: string, host = "10.0.0.1"): Asker => ({ principal: userPrincipal(name), host })
+const from = (name: string, host = "10.0.0.1"): Requester => ({ principal: userPrincipal(name), host })
 
 /** A straightforward reference implementation of the rules over a list. */
 const plainly = (
   acls: ReadonlyArray<Acl>,
-  { principal, host }: Asker,
+  { principal, host }: Requester,
   operation: number,
   type: number,
   name: string,

@@ -5,10 +5,10 @@
  */
 import fc from "fast-check"
 import { expect, test } from "vitest"
-import type { Answer, Decision } from "../../src/coordinator/Decision.ts"
+import type { Decision, TicketResponse } from "../../src/coordinator/Decision.ts"
 import { ErrorCode } from "../../src/model/ErrorCode.ts"
 import type { TransactionCommand, TransactionResult } from "../../src/transaction/Commands.ts"
-import { holds, partitionSet } from "../../src/transaction/PartitionSet.ts"
+import { hasPartition, partitionSet } from "../../src/transaction/PartitionSet.ts"
 import { TransactionState } from "../../src/transaction/Transaction.ts"
 import { type Ending, TransactionMachine } from "../../src/transaction/TransactionMachine.ts"
 import {
@@ -31,7 +31,7 @@ interface Producer {
   producerId: number
   producerEpoch: number
   /** The acknowledged part of the open transaction. */
-  enrolled: Set<number>
+  verified: Set<number>
 }
 
 const TIMEOUT_MS = 500
@@ -65,7 +65,7 @@ class World {
       version,
       producerId: -1,
       producerEpoch: -1,
-      enrolled: new Set<number>()
+      verified: new Set<number>()
     }))
   }
 
@@ -98,27 +98,27 @@ class World {
         // Only a producer that retries its own request gets the same response.
         if (expected === undefined) expect(this.given.has(key), `${key} is given once`).toBe(false)
         this.given.add(key)
-        Object.assign(who, { producerId: result.producerId, producerEpoch: result.producerEpoch, enrolled: new Set() })
+        Object.assign(who, { producerId: result.producerId, producerEpoch: result.producerEpoch, verified: new Set() })
       })
     } else if (action === "enrol") {
       const partition = this.#partition++
       const partitions = partitionSet([["t", [partition]]])
       this.#ask({ _tag: "Enrol", transactionalId, ...held, partitions, clientVersion: version }, ({ errorCode }) => {
         if (errorCode === ErrorCode.PRODUCER_FENCED) who.producerId = -1
-        if (errorCode === ErrorCode.NONE && who.producerEpoch === producerEpoch) who.enrolled.add(partition)
+        if (errorCode === ErrorCode.NONE && who.producerEpoch === producerEpoch) who.verified.add(partition)
       })
     } else {
       const committed = action === "commit"
       this.#ask({ _tag: "End", transactionalId, ...held, committed, clientVersion: version }, (result) => {
-        const enrolled = [...who.enrolled]
+        const verified = [...who.verified]
         if (result.errorCode === ErrorCode.PRODUCER_FENCED) who.producerId = -1
-        if (result.errorCode !== ErrorCode.NONE || enrolled.length === 0) return
-        const key = `${producerId}/${producerEpoch}/${Math.min(...enrolled)}`
+        if (result.errorCode !== ErrorCode.NONE || verified.length === 0) return
+        const key = `${producerId}/${producerEpoch}/${Math.min(...verified)}`
         const earlier = this.promised.get(key)
         if (earlier !== undefined) expect(earlier.committed).toBe(committed)
-        this.promised.set(key, { committed, partitions: enrolled })
+        this.promised.set(key, { committed, partitions: verified })
         if (who.producerEpoch !== producerEpoch) return
-        who.enrolled = new Set()
+        who.verified = new Set()
         if (version === 2) Object.assign(who, { producerId: result.producerId, producerEpoch: result.producerEpoch })
       })
     }
@@ -142,9 +142,9 @@ class World {
     const held = this.#held
     this.#held = []
     for (const { ticket, command, decision } of held) {
-      if (!this.machine.holds(decision)) {
+      if (!this.machine.isStillValid(decision)) {
         this.#send(
-          this.machine.reject(ticket, command, decision, ErrorCode.COORDINATOR_NOT_AVAILABLE, this.now).answers
+          this.machine.reject(ticket, command, decision, ErrorCode.COORDINATOR_NOT_AVAILABLE, this.now).responses
         )
         continue
       }
@@ -152,7 +152,7 @@ class World {
         this.log.push(record)
         this.machine.replay(record, this.now)
       }
-      this.#send(decision.answers)
+      this.#send(decision.responses)
     }
     this.#endings.push(...this.machine.takeEndings())
   }
@@ -163,7 +163,9 @@ class World {
     const [failed] = first < 0 ? [] : this.#held.splice(first, 1)
     if (failed !== undefined) {
       const { ticket, command, decision } = failed
-      this.#send(this.machine.reject(ticket, command, decision, ErrorCode.COORDINATOR_NOT_AVAILABLE, this.now).answers)
+      this.#send(
+        this.machine.reject(ticket, command, decision, ErrorCode.COORDINATOR_NOT_AVAILABLE, this.now).responses
+      )
     }
     this.commit()
   }
@@ -200,8 +202,8 @@ class World {
     this.#endings.push(...this.machine.takeEndings())
   }
 
-  #send(answers: ReadonlyArray<Answer<TransactionResult>>): void {
-    for (const { ticket, response } of answers) {
+  #send(responses: ReadonlyArray<TicketResponse<TransactionResult>>): void {
+    for (const { ticket, response } of responses) {
       const told = this.#asked.get(ticket)
       expect(told, "each question is answered once").toBeDefined()
       this.#asked.delete(ticket)
@@ -252,7 +254,7 @@ test("the coordinator's guarantees hold in any order of events", () => {
         expect([TransactionState.Ongoing, TransactionState.PrepareAbort, TransactionState.PrepareCommit]).not.toContain(
           transaction.state
         )
-        expect(holds(transaction.partitions, "t", 0)).toBe(false)
+        expect(hasPartition(transaction.partitions, "t", 0)).toBe(false)
       }
     }),
     { numRuns: 500 }

@@ -1,6 +1,6 @@
 import fc from "fast-check"
 import { expect, test } from "vitest"
-import { countPartitions, holds, partitionSet, union } from "../../src/transaction/PartitionSet.ts"
+import { countPartitions, hasPartition, partitionSet, union } from "../../src/transaction/PartitionSet.ts"
 
 const topics = fc.array(fc.tuple(fc.constantFrom("a", "b", "c"), fc.array(fc.nat({ max: 20 }))))
 
@@ -13,7 +13,7 @@ test("a union holds the partitions of both sets in order, and is the same set if
       expect(union(both, added)).toBe(both)
       for (const topic of ["a", "b", "d"]) {
         for (let partition = -1; partition <= 21; partition++) {
-          expect(holds(both, topic, partition)).toBe(both.get(topic)?.includes(partition) ?? false)
+          expect(hasPartition(both, topic, partition)).toBe(both.get(topic)?.includes(partition) ?? false)
         }
       }
     })
@@ -25,5 +25,5 @@ test("a million partitions join and are looked up, which would time out with a l
   const set = partitionSet([["t", all.filter((i) => i % 2 === 0)]])
   const both = union(set, partitionSet([["t", all]]))
   expect(countPartitions(both)).toBe(1_000_000)
-  expect(all.every((partition) => holds(both, "t", partition))).toBe(true)
+  expect(all.every((partition) => hasPartition(both, "t", partition))).toBe(true)
 })

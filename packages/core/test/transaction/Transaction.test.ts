@@ -6,12 +6,12 @@ import { describe, expect, test } from "vitest"
 import { ErrorCode } from "../../src/model/ErrorCode.ts"
 import { partitionSet } from "../../src/transaction/PartitionSet.ts"
 import {
+  addPartitions,
   complete,
-  continuation,
   end,
-  enrol,
   fence,
   initialize,
+  nextIdentity,
   type Step,
   type Transaction,
   TransactionState
@@ -38,7 +38,7 @@ const before = (transaction: Transaction) => ({
 })
 const open = (version: number, epoch = 4) => {
   const empty = begin(epoch)
-  return of(enrol(empty, producer(empty), PARTITIONS, version, 2_000))
+  return of(addPartitions(empty, producer(empty), PARTITIONS, version, 2_000))
 }
 const ended = (committed: boolean, version: number) => {
   const ongoing = open(version)
@@ -100,13 +100,13 @@ describe("EndTxn", () => {
 
   test("bumps the epoch only for transactions v2, and returns the identity to continue with", () => {
     expect(producer(ended(true, 0))).toEqual({ producerId: ID, producerEpoch: 4 })
-    expect(continuation(ended(true, 2))).toEqual({ producerId: ID, producerEpoch: 5 })
+    expect(nextIdentity(ended(true, 2))).toEqual({ producerId: ID, producerEpoch: 5 })
   })
 
   test("the last epoch is followed by a new id, and a retry of that EndTxn is recognized", () => {
     const ongoing = open(2, 32_766)
     const ending = of(end(ongoing, producer(ongoing), true, 2, 3_000, takeProducerId))
-    expect(continuation(ending)).toEqual({ producerId: FRESH, producerEpoch: 0 })
+    expect(nextIdentity(ending)).toEqual({ producerId: FRESH, producerEpoch: 0 })
     expect(producer(ending)).toEqual({ producerId: ID, producerEpoch: 32_767 })
     expect(name(end(ending, producer(ongoing), true, 2, 4_000, takeProducerId))).toBe("CONCURRENT_TRANSACTIONS")
     const done = complete(ending, 4_000)
@@ -167,7 +167,7 @@ describe("AddPartitionsToTxn", () => {
   test("starts a transaction with the first partition and keeps its start time", () => {
     const ongoing = open(0)
     const more = of(
-      enrol(
+      addPartitions(
         ongoing,
         producer(ongoing),
         partitionSet([
@@ -183,7 +183,7 @@ describe("AddPartitionsToTxn", () => {
       ["orders", [0, 1, 2]],
       ["bills", [3]]
     ])
-    expect(name(enrol(more, producer(more), PARTITIONS, 0, 9_000))).toBe("NONE")
+    expect(name(addPartitions(more, producer(more), PARTITIONS, 0, 9_000))).toBe("NONE")
   })
 
   test.each([
@@ -191,14 +191,14 @@ describe("AddPartitionsToTxn", () => {
     [{ producerId: ID, producerEpoch: 3 }, "PRODUCER_FENCED"],
     [{ producerId: ID, producerEpoch: 5 }, "PRODUCER_FENCED"]
   ])("rejects %o with %s", (who, expected) => {
-    expect(name(enrol(open(0), who, PARTITIONS, 0, 9_000))).toBe(expected)
-    expect(name(enrol(undefined, who, PARTITIONS, 0, 9_000))).toBe("INVALID_PRODUCER_ID_MAPPING")
+    expect(name(addPartitions(open(0), who, PARTITIONS, 0, 9_000))).toBe(expected)
+    expect(name(addPartitions(undefined, who, PARTITIONS, 0, 9_000))).toBe("INVALID_PRODUCER_ID_MAPPING")
   })
 
   test("waits for the previous transaction to end", () => {
     const ending = ended(true, 0)
-    expect(name(enrol(ending, producer(ending), PARTITIONS, 0, 9_000))).toBe("CONCURRENT_TRANSACTIONS")
-    const next = of(enrol(complete(ending, 9_000), producer(ending), PARTITIONS, 0, 9_500))
+    expect(name(addPartitions(ending, producer(ending), PARTITIONS, 0, 9_000))).toBe("CONCURRENT_TRANSACTIONS")
+    const next = of(addPartitions(complete(ending, 9_000), producer(ending), PARTITIONS, 0, 9_500))
     expect([next.startedAt, [...next.partitions]]).toEqual([9_500, [...PARTITIONS]])
   })
 })

@@ -1,4 +1,4 @@
-import { FrameKind } from "@chronik-effect/core/wal/Block.ts"
+import { WalRecordKind } from "@chronik-effect/core/wal/Block.ts"
 import { describe, expect, it } from "vitest"
 import { batch, LogImage } from "./LogImage.ts"
 
@@ -11,10 +11,10 @@ describe("the bytes of a block", () => {
   it("never change", () => {
     const log = new LogImage({ chunkBytes: 16 << 20, segmentChunks: 4 })
     log.salt = { low: 0x01020304, high: 0x05060708 }
-    log.append([{ kind: FrameKind.Vote, stream: 0, payload: new Uint8Array([0xaa]) }])
+    log.append([{ kind: WalRecordKind.Vote, logId: 0, payload: new Uint8Array([0xaa]) }])
     const block = log.append([
-      { kind: FrameKind.Metadata, stream: 0, payload: new Uint8Array([1, 2, 3]) },
-      { kind: FrameKind.HighWatermark, stream: 0xfffefdfc, payload: new Uint8Array() }
+      { kind: WalRecordKind.Metadata, logId: 0, payload: new Uint8Array([1, 2, 3]) },
+      { kind: WalRecordKind.HighWatermark, logId: 0xfffefdfc, payload: new Uint8Array() }
     ])
     expect(hex(log.file(0).subarray(block.address, block.address + block.length))).toMatchInlineSnapshot(`
       "a1e94b3a4357414c0100000018040000
@@ -31,7 +31,7 @@ describe("the bytes of a block", () => {
       const log = new LogImage()
       const payload = batch(records)
       payload[flip]! ^= 1
-      log.append([{ kind: FrameKind.Batch, stream: 1, payload }])
+      log.append([{ kind: WalRecordKind.Batch, logId: 1, payload }])
       return log.crc
     }
     const large = new Uint8Array(4000)

@@ -7,11 +7,11 @@ import {
   BLOCK_HEADER_BYTES,
   blockCrc,
   emptyHeader,
-  encodeFrameHeader,
   encodeHeader,
-  FRAME_HEADER_BYTES,
+  encodeRecordHeader,
   type Geometry,
-  leavesOut,
+  isExcludedFromCrc,
+  RECORD_HEADER_BYTES,
   segmentBytesOf,
   VERSION
 } from "@chronik-effect/core/wal/Block.ts"
@@ -21,12 +21,12 @@ import {
   type Salt,
   type ScannedLog,
   scanLog,
-  visitFrames
+  visitRecords
 } from "@chronik-effect/core/wal/Scanner.ts"
 
 export interface Frame {
   readonly kind: number
-  readonly stream: number
+  readonly logId: number
   readonly payload: Uint8Array
 }
 
@@ -88,7 +88,7 @@ export class LogImage {
     options: { durable?: number; flags?: number; at?: number; sequence?: number; previousCrc?: number } = {}
   ): PlacedBlock {
     const length =
-      BLOCK_HEADER_BYTES + frames.reduce((sum, frame) => sum + FRAME_HEADER_BYTES + frame.payload.length, 0)
+      BLOCK_HEADER_BYTES + frames.reduce((sum, frame) => sum + RECORD_HEADER_BYTES + frame.payload.length, 0)
     let address = options.at ?? this.end
     const { chunkBytes } = this.geometry
     if ((address % chunkBytes) + length > chunkBytes) address = Math.ceil((address + 1) / chunkBytes) * chunkBytes
@@ -97,13 +97,13 @@ export class LogImage {
     const place = address % this.segmentBytes
     const gaps: Array<number> = []
     let at = place + BLOCK_HEADER_BYTES
-    for (const { kind, stream, payload } of frames) {
-      encodeFrameHeader(bytes, at, kind, stream, payload.length)
-      bytes.set(payload, at + FRAME_HEADER_BYTES)
-      if (leavesOut(kind, payload.length)) {
-        gaps.push(at + FRAME_HEADER_BYTES + BATCH_HEADER_BYTES, at + FRAME_HEADER_BYTES + payload.length)
+    for (const { kind, logId, payload } of frames) {
+      encodeRecordHeader(bytes, at, kind, logId, payload.length)
+      bytes.set(payload, at + RECORD_HEADER_BYTES)
+      if (isExcludedFromCrc(kind, payload.length)) {
+        gaps.push(at + RECORD_HEADER_BYTES + BATCH_HEADER_BYTES, at + RECORD_HEADER_BYTES + payload.length)
       }
-      at += FRAME_HEADER_BYTES + payload.length
+      at += RECORD_HEADER_BYTES + payload.length
     }
     const sequence = options.sequence ?? this.sequence + 1
     const header = {
@@ -158,8 +158,8 @@ export class LogImage {
       const view = new DataView(bytes.buffer)
       for (let at = run.start % this.segmentBytes; at < run.end - segment * this.segmentBytes; ) {
         const end = at + view.getUint32(at + 40, true)
-        visitFrames(bytes, at, end, (kind, stream, place, length) =>
-          frames.push({ kind, stream, payload: bytes.slice(place, place + length) })
+        visitRecords(bytes, at, end, (kind, logId, place, length) =>
+          frames.push({ kind, logId, payload: bytes.slice(place, place + length) })
         )
         at = alignUp(end)
       }

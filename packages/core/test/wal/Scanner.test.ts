@@ -1,18 +1,18 @@
-import { BLOCK_HEADER_BYTES, CLEAN_STOP, FrameKind } from "@chronik-effect/core/wal/Block.ts"
+import { BLOCK_HEADER_BYTES, CLEAN_STOP, WalRecordKind } from "@chronik-effect/core/wal/Block.ts"
 import type { ScannedLog } from "@chronik-effect/core/wal/Scanner.ts"
 import fc from "fast-check"
 import { describe, expect, it } from "vitest"
 import { batch, type Frame, LogImage, SMALL } from "./LogImage.ts"
 
 const metadata = (...bytes: Array<number>): Frame => ({
-  kind: FrameKind.Metadata,
-  stream: 0,
+  kind: WalRecordKind.Metadata,
+  logId: 0,
   payload: Uint8Array.from(bytes)
 })
 const filled = (kind: number, length: number, value = 7): Frame => ({
   kind,
-  stream: 3,
-  payload: kind === FrameKind.Batch ? batch(new Uint8Array(length).fill(value)) : new Uint8Array(length).fill(value)
+  logId: 3,
+  payload: kind === WalRecordKind.Batch ? batch(new Uint8Array(length).fill(value)) : new Uint8Array(length).fill(value)
 })
 
 const scanned = (log: LogImage): ScannedLog => {
@@ -28,11 +28,11 @@ const twoFlights = (log: LogImage, frames: ReadonlyArray<Frame>) =>
 
 const arbitraryFrame: fc.Arbitrary<Frame> = fc
   .record({
-    kind: fc.constantFrom(...Object.values(FrameKind)),
-    stream: fc.nat(0xffffffff),
+    kind: fc.constantFrom(...Object.values(WalRecordKind)),
+    logId: fc.nat(0xffffffff),
     payload: fc.oneof(fc.uint8Array({ maxLength: 40 }), fc.uint8Array({ minLength: 1990, maxLength: 3000 }))
   })
-  .map((frame) => (frame.kind === FrameKind.Batch ? { ...frame, payload: batch(frame.payload) } : frame))
+  .map((frame) => (frame.kind === WalRecordKind.Batch ? { ...frame, payload: batch(frame.payload) } : frame))
 
 describe("a log that was written", () => {
   it("is read back whole, whatever its records, chunks, segments and restarts", () => {
@@ -90,7 +90,7 @@ describe("a log that was written", () => {
 describe("a torn tail", () => {
   it("is truncated to whole blocks at every byte where the file may end", () => {
     const log = new LogImage()
-    for (const size of [10, 700, 2500, 30]) twoFlights(log, [filled(FrameKind.Batch, size), metadata(size & 255)])
+    for (const size of [10, 700, 2500, 30]) twoFlights(log, [filled(WalRecordKind.Batch, size), metadata(size & 255)])
     const whole = log.file(0)
     const last = log.blocks.at(-1)!
     for (let length = 0; length <= last.address + last.length; length++) {
@@ -102,8 +102,8 @@ describe("a torn tail", () => {
 
   it("is truncated at every sector of the last two group commits that may be unwritten", () => {
     const log = new LogImage()
-    for (const size of [10, 700, 1500]) twoFlights(log, [metadata(1), filled(FrameKind.Batch, size, size & 255)])
-    twoFlights(log, [filled(FrameKind.Batch, 2500)])
+    for (const size of [10, 700, 1500]) twoFlights(log, [metadata(1), filled(WalRecordKind.Batch, size, size & 255)])
+    twoFlights(log, [filled(WalRecordKind.Batch, 2500)])
     const whole = log.file(0).slice()
     const [, , third, fourth] = log.blocks
     for (const block of [third!, fourth!]) {
@@ -118,7 +118,7 @@ describe("a torn tail", () => {
   it("reports the intended length of the unfinished block", () => {
     const log = new LogImage()
     log.append([metadata(1)])
-    const torn = log.append([filled(FrameKind.Metadata, 2000)])
+    const torn = log.append([filled(WalRecordKind.Metadata, 2000)])
     log.file(0).fill(0, torn.address + 1024, torn.address + 1536)
     expect(scanned(log).tornBytes).toBe(torn.length)
   })
@@ -168,9 +168,9 @@ describe("damage (rule 33)", () => {
    */
   const fiveBlocks = () => {
     const log = new LogImage()
-    log.append([metadata(1, 2, 3), filled(FrameKind.Batch, 90)])
-    log.append([filled(FrameKind.Batch, 2100), metadata(9)])
-    log.append([filled(FrameKind.Promise, 30)])
+    log.append([metadata(1, 2, 3), filled(WalRecordKind.Batch, 90)])
+    log.append([filled(WalRecordKind.Batch, 2100), metadata(9)])
+    log.append([filled(WalRecordKind.Promise, 30)])
     log.append([metadata(4)])
     log.append([metadata(5)], { durable: 3 })
     return log
@@ -201,9 +201,9 @@ describe("damage (rule 33)", () => {
   it("is seen across chunks and segments, and when the first block of the head is the damaged one", () => {
     for (const victim of [0, 1, 2, 3, 4, 5]) {
       const log = new LogImage()
-      for (let i = 0; i < 4; i++) log.append([filled(FrameKind.Metadata, 5000, i)])
+      for (let i = 0; i < 4; i++) log.append([filled(WalRecordKind.Metadata, 5000, i)])
       log.restart()
-      for (let i = 4; i < 8; i++) log.append([filled(FrameKind.Metadata, 900, i)])
+      for (let i = 4; i < 8; i++) log.append([filled(WalRecordKind.Metadata, 900, i)])
       const { address } = log.blocks[victim]!
       const at = address % log.segmentBytes
       log.file(Math.floor(address / log.segmentBytes)).fill(0xee, at, at + 64)
@@ -213,7 +213,7 @@ describe("damage (rule 33)", () => {
 
   it("includes a segment file that is missing between two others, or lacks its start", () => {
     const log = new LogImage()
-    for (let i = 0; i < 6; i++) log.append([filled(FrameKind.Metadata, 6000, i)])
+    for (let i = 0; i < 6; i++) log.append([filled(WalRecordKind.Metadata, 6000, i)])
     const missing = new LogImage()
     missing.files.set(0, log.file(0))
     missing.files.set(2, log.file(2))
@@ -224,7 +224,7 @@ describe("damage (rule 33)", () => {
 
   it("is not a lowest segment that was released", () => {
     const log = new LogImage()
-    for (let i = 0; i < 6; i++) log.append([filled(FrameKind.Metadata, 6000, i)])
+    for (let i = 0; i < 6; i++) log.append([filled(WalRecordKind.Metadata, 6000, i)])
     log.files.delete(0)
     expect(log.read(scanned(log))).toEqual(framesOf(log, log.blocks.slice(2)))
   })
@@ -236,7 +236,7 @@ describe("damage (rule 33)", () => {
     forged.append([metadata(6)], { at: 1024 })
     const log = new LogImage()
     log.append([metadata(1)])
-    const torn = log.append([{ ...filled(FrameKind.Metadata, 3000), payload: forged.file(0).slice(585, 3000) }])
+    const torn = log.append([{ ...filled(WalRecordKind.Metadata, 3000), payload: forged.file(0).slice(585, 3000) }])
     log.file(0).set(forged.file(0).subarray(1024, 1536), 1024)
     log.file(0).fill(0, torn.address, torn.address + 512)
     expect(log.read(scanned(log))).toEqual([metadata(1)])

@@ -8,29 +8,29 @@
 import { printable } from "@chronik-effect/core/base/Printable.ts"
 import { apiName } from "@chronik-effect/core/protocol/ApiKeys.ts"
 import { nameOf, Operation, ResourceType } from "@chronik-effect/core/security/Acl.ts"
-import type { Asker } from "@chronik-effect/core/security/Authorizer.ts"
+import type { Requester } from "@chronik-effect/core/security/Authorizer.ts"
 import { principalText } from "@chronik-effect/core/security/Principal.ts"
 import { Effect } from "effect"
 
 /** The structured annotations of an audit line. */
-export type Facts = Readonly<Record<string, string>>
+export type AuditAnnotations = Readonly<Record<string, string>>
 
-export interface Refusal {
+export interface Denial {
   readonly operation: Operation
   readonly resourceType: ResourceType
   readonly name: string
 }
 
-const SILENT_MS = 60_000
-const TOLD_MAX = 10_000
+const REPEAT_INTERVAL_MS = 60_000
+const TRACKED_LINES_MAX = 10_000
 const TEXT_MAX = 2_000
 
 export class Audit {
-  readonly #write: (text: string, facts: Facts) => void
+  readonly #write: (text: string, annotations: AuditAnnotations) => void
   readonly #nowMs: () => number
-  readonly #told = new Map<string, number>()
+  readonly #loggedAtMs = new Map<string, number>()
 
-  constructor(write: (text: string, facts: Facts) => void, nowMs: () => number) {
+  constructor(write: (text: string, annotations: AuditAnnotations) => void, nowMs: () => number) {
     this.#write = write
     this.#nowMs = nowMs
   }
@@ -39,46 +39,46 @@ export class Audit {
    * Logs a request that changes something, and its outcome. With `isFrequent`, identical lines are logged once per
    * minute.
    */
-  did(
-    asker: Asker & { readonly clientId: string | null },
+  logChange(
+    requester: Requester & { readonly clientId: string | null },
     api: string,
     what: string,
     outcome: string,
     isFrequent = false
   ): void {
-    const who = cut(principalText(asker.principal))
-    const text = `${who} from ${asker.host}: ${api} ${cut(what)}: ${outcome}`
+    const who = sanitize(principalText(requester.principal))
+    const text = `${who} from ${requester.host}: ${api} ${sanitize(what)}: ${outcome}`
     if (isFrequent && !this.#isDue(text)) return
     this.#write(text, {
       principal: who,
-      host: asker.host,
-      client: cut(asker.clientId ?? ""),
+      host: requester.host,
+      client: sanitize(requester.clientId ?? ""),
       api,
-      what: cut(what),
+      what: sanitize(what),
       outcome
     })
   }
 
-  refused(asker: Asker, apiKey: number, { operation, resourceType, name }: Refusal): void {
-    const who = cut(principalText(asker.principal))
-    const wanted = `${nameOf(Operation, operation)} on ${nameOf(ResourceType, resourceType)} ${cut(name)}`
-    const text = `${who} from ${asker.host} was denied ${wanted}`
+  logDenial(requester: Requester, apiKey: number, { operation, resourceType, name }: Denial): void {
+    const who = sanitize(principalText(requester.principal))
+    const wanted = `${nameOf(Operation, operation)} on ${nameOf(ResourceType, resourceType)} ${sanitize(name)}`
+    const text = `${who} from ${requester.host} was denied ${wanted}`
     if (!this.#isDue(text)) return
     const api = apiName(apiKey)
-    this.#write(`${text} (${api})`, { principal: who, host: asker.host, api, what: wanted, outcome: "refused" })
+    this.#write(`${text} (${api})`, { principal: who, host: requester.host, api, what: wanted, outcome: "refused" })
   }
 
   #isDue(text: string): boolean {
     const now = this.#nowMs()
-    const told = this.#told.get(text)
-    if (told !== undefined && now < told + SILENT_MS) return false
-    if (this.#told.size >= TOLD_MAX) this.#told.clear()
-    this.#told.set(text, now)
+    const loggedAtMs = this.#loggedAtMs.get(text)
+    if (loggedAtMs !== undefined && now < loggedAtMs + REPEAT_INTERVAL_MS) return false
+    if (this.#loggedAtMs.size >= TRACKED_LINES_MAX) this.#loggedAtMs.clear()
+    this.#loggedAtMs.set(text, now)
     return true
   }
 }
 
-const cut = (text: string): string => {
+const sanitize = (text: string): string => {
   const escaped = printable(text.slice(0, TEXT_MAX + 1))
   return escaped.length > TEXT_MAX ? `${escaped.slice(0, TEXT_MAX)}…` : escaped
 }
@@ -87,7 +87,8 @@ export const makeAudit = Effect.gen(function* () {
   const clock = yield* Effect.clockWith(Effect.succeed)
   const runFork = Effect.runForkWith(yield* Effect.context<never>())
   return new Audit(
-    (text, facts) => void runFork(Effect.annotateLogs(Effect.logInfo(`audit: ${text}`), { ...facts, log: "audit" })),
+    (text, annotations) =>
+      void runFork(Effect.annotateLogs(Effect.logInfo(`audit: ${text}`), { ...annotations, log: "audit" })),
     () => clock.currentTimeMillisUnsafe()
   )
 })

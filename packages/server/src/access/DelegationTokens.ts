@@ -14,12 +14,12 @@ import { Effect, HashMap } from "effect"
 import { runtime } from "../io/Runtime.ts"
 import { tokenSecret } from "../io/StoredSecrets.ts"
 import { MetadataStore } from "../metadata/MetadataStore.ts"
-import { type Proposed, proposeSecurity } from "./SecurityChanges.ts"
+import { type ProposalResult, proposeSecurity } from "./SecurityChanges.ts"
 
 const TOKENS_MAX = 10_000
 
 /** A token together with its secret (the HMAC). */
-export interface KnownToken extends DelegationToken {
+export interface TokenWithSecret extends DelegationToken {
   readonly secret: Uint8Array
 }
 
@@ -28,10 +28,10 @@ export type Outcome<A> = A | ErrorCode
 /**
  * Whether the principal may send token requests. Anonymous clients and clients that authenticated with a token may not.
  */
-export const mayAskForTokens = (principal: Principal): boolean =>
+export const mayRequestTokens = (principal: Principal): boolean =>
   !principal.token && !samePrincipal(principal, anonymous)
 
-const hasEnded = (token: DelegationToken, nowMs: number): boolean => Math.min(token.maxMs, token.expiresMs) < nowMs
+const hasExpired = (token: DelegationToken, nowMs: number): boolean => Math.min(token.maxMs, token.expiresMs) < nowMs
 
 const isRenewer = (token: DelegationToken, who: string): boolean => token.owner === who || token.renewers.includes(who)
 
@@ -39,7 +39,7 @@ const isRenewer = (token: DelegationToken, who: string): boolean => token.owner 
  * Returns the timestamp for an error response, matching Kafka: -1 for errors that its broker raises, 0 for errors that
  * its controller raises.
  */
-export const refusedTime = (errorCode: ErrorCode): number =>
+export const rejectedTime = (errorCode: ErrorCode): number =>
   errorCode === ErrorCode.DELEGATION_TOKEN_REQUEST_NOT_ALLOWED ||
   errorCode === ErrorCode.DELEGATION_TOKEN_AUTHORIZATION_FAILED
     ? -1
@@ -87,33 +87,33 @@ export class DelegationTokens {
   }
 
   /** Returns the tokens that match the predicate. */
-  list(fits: (token: DelegationToken) => boolean): ReadonlyArray<KnownToken> {
+  list(matches: (token: DelegationToken) => boolean): ReadonlyArray<TokenWithSecret> {
     return [...HashMap.values(this.#image.delegationTokens)]
-      .filter(fits)
+      .filter(matches)
       .map((token) => ({ ...token, secret: this.#secretOf(token.tokenId) }))
   }
 
-  create(asked: NewToken): Effect.Effect<Outcome<KnownToken>> {
+  create(request: NewToken): Effect.Effect<Outcome<TokenWithSecret>> {
     const nowMs = this.#now()
-    const ended = this.list((token) => hasEnded(token, nowMs)).map(({ tokenId }) => tokenId)
-    if (HashMap.size(this.#image.delegationTokens) - ended.length >= TOKENS_MAX) {
+    const expired = this.list((token) => hasExpired(token, nowMs)).map(({ tokenId }) => tokenId)
+    if (HashMap.size(this.#image.delegationTokens) - expired.length >= TOKENS_MAX) {
       return Effect.succeed(ErrorCode.POLICY_VIOLATION)
     }
     const longest = this.#broker.integer("delegation.token.max.lifetime.ms")
-    const maxMs = nowMs + (asked.maxLifetimeMs > 0 ? Math.min(longest, asked.maxLifetimeMs) : longest)
+    const maxMs = nowMs + (request.maxLifetimeMs > 0 ? Math.min(longest, request.maxLifetimeMs) : longest)
     const token: DelegationToken = {
       tokenId: newTokenId(),
-      owner: asked.owner,
-      requester: asked.requester,
-      renewers: asked.renewers,
+      owner: request.owner,
+      requester: request.requester,
+      renewers: request.renewers,
       issuedMs: nowMs,
       maxMs,
       expiresMs: Math.min(maxMs, nowMs + this.#broker.integer("delegation.token.expiry.time.ms"))
     }
-    const cleaned: Effect.Effect<Proposed | undefined> =
-      ended.length === 0
+    const cleaned: Effect.Effect<ProposalResult | undefined> =
+      expired.length === 0
         ? Effect.succeed(undefined)
-        : this.#propose({ _tag: "RemoveDelegationTokens", tokenIds: ended })
+        : this.#propose({ _tag: "RemoveDelegationTokens", tokenIds: expired })
     return cleaned.pipe(
       Effect.andThen(this.#propose({ _tag: "PutDelegationToken", token })),
       Effect.map(({ errorCode }) =>
@@ -127,10 +127,10 @@ export class DelegationTokens {
     const token = this.#bySecret(secret)
     const nowMs = this.#now()
     if (token === undefined) return Effect.succeed(ErrorCode.DELEGATION_TOKEN_NOT_FOUND)
-    if (hasEnded(token, nowMs)) return Effect.succeed(ErrorCode.DELEGATION_TOKEN_EXPIRED)
+    if (hasExpired(token, nowMs)) return Effect.succeed(ErrorCode.DELEGATION_TOKEN_EXPIRED)
     if (!isRenewer(token, principalText(who))) return Effect.succeed(ErrorCode.DELEGATION_TOKEN_OWNER_MISMATCH)
     const longest = this.#broker.integer("delegation.token.expiry.time.ms")
-    return this.#until(token, nowMs + (periodMs > 0 ? Math.min(longest, periodMs) : longest))
+    return this.#setExpiry(token, nowMs + (periodMs > 0 ? Math.min(longest, periodMs) : longest))
   }
 
   /** Sets a token's expiry time. A negative period expires it immediately. */
@@ -145,11 +145,11 @@ export class DelegationTokens {
         ({ errorCode }) => (errorCode === ErrorCode.NONE ? { expiresMs: nowMs } : errorCode)
       )
     }
-    if (hasEnded(token, nowMs)) return Effect.succeed(ErrorCode.DELEGATION_TOKEN_EXPIRED)
-    return this.#until(token, nowMs + periodMs)
+    if (hasExpired(token, nowMs)) return Effect.succeed(ErrorCode.DELEGATION_TOKEN_EXPIRED)
+    return this.#setExpiry(token, nowMs + periodMs)
   }
 
-  #until(token: DelegationToken, untilMs: number): Effect.Effect<Outcome<{ readonly expiresMs: number }>> {
+  #setExpiry(token: DelegationToken, untilMs: number): Effect.Effect<Outcome<{ readonly expiresMs: number }>> {
     const expiresMs = Math.min(token.maxMs, untilMs)
     return Effect.map(this.#propose({ _tag: "PutDelegationToken", token: { ...token, expiresMs } }), ({ errorCode }) =>
       errorCode === ErrorCode.NONE ? { expiresMs } : errorCode
@@ -164,7 +164,7 @@ export class DelegationTokens {
     return undefined
   }
 
-  #propose(command: SecurityCommand): Effect.Effect<Proposed> {
+  #propose(command: SecurityCommand): Effect.Effect<ProposalResult> {
     return proposeSecurity(this.#store, command)
   }
 }

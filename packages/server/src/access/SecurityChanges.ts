@@ -6,9 +6,9 @@ import { nodesWithout } from "@chronik-effect/core/metadata/KnownCommands.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import { Effect } from "effect"
 import type { MetadataStore } from "../metadata/MetadataStore.ts"
-import { refusalOf } from "../metadata/TopicCreation.ts"
+import { rejectionOf } from "../metadata/TopicCreation.ts"
 
-export interface Proposed {
+export interface ProposalResult {
   readonly errorCode: ErrorCode
   readonly message: string | null
 }
@@ -17,7 +17,10 @@ export interface Proposed {
  * Proposes a change. Rejects it while any node runs a release that is too old to apply it, because that node would
  * stop.
  */
-export const proposeSecurity = (store: MetadataStore["Service"], command: SecurityCommand): Effect.Effect<Proposed> =>
+export const proposeSecurity = (
+  store: MetadataStore["Service"],
+  command: SecurityCommand
+): Effect.Effect<ProposalResult> =>
   Effect.suspend(() => {
     const old = store.shared === undefined ? [] : nodesWithout(store.image(), command)
     if (old.length > 0) {
@@ -35,7 +38,7 @@ export const proposeSecurity = (store: MetadataStore["Service"], command: Securi
           : { errorCode: ErrorCode.NONE, message: null }
       ),
       Effect.catchTag("MetadataError", (error) => {
-        const { errorCode, message } = refusalOf(error)
+        const { errorCode, message } = rejectionOf(error)
         return Effect.succeed({ errorCode: errorCode as ErrorCode, message })
       })
     )

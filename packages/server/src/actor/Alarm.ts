@@ -9,7 +9,7 @@
  * sockets and are read first. Otherwise a state machine would consider its peers dead only because it was stalled
  * itself.
  */
-import { nextRound } from "../io/Turn.ts"
+import { nextRound } from "../io/EventLoopTick.ts"
 import type { Deadline, Deadlines } from "./Deadlines.ts"
 
 /** More than the normal timer delay on a host that is not overloaded. */
@@ -18,26 +18,26 @@ const LATE_MS = 20
 export class Alarm {
   readonly #deadlines: Deadlines["Service"]
   readonly #nowMs: () => number
-  readonly #ring: () => void
+  readonly #onAlarm: () => void
   #deadline: Deadline | undefined
   #dueMs = Number.POSITIVE_INFINITY
-  /** Whether the alarm fired late and is waiting for the sockets to be read before it calls `ring`. */
+  /** Whether the alarm fired late and is waiting for the sockets to be read before it calls `onAlarm`. */
   #isHeld = false
 
   /**
-   * `nowMs` is the clock that the deadlines refer to. `ring` must not throw, and is expected to set the alarm again.
+   * `nowMs` is the clock that the deadlines refer to. `onAlarm` must not throw, and is expected to set the alarm again.
    */
-  constructor(deadlines: Deadlines["Service"], nowMs: () => number, ring: () => void) {
+  constructor(deadlines: Deadlines["Service"], nowMs: () => number, onAlarm: () => void) {
     this.#deadlines = deadlines
     this.#nowMs = nowMs
-    this.#ring = ring
+    this.#onAlarm = onAlarm
   }
 
   set(dueMs: number): void {
     if (dueMs >= this.#dueMs) return
     this.stop()
     this.#dueMs = dueMs
-    this.#deadline = this.#deadlines.add(Math.max(0, dueMs - this.#nowMs()), this.#rings)
+    this.#deadline = this.#deadlines.add(Math.max(0, dueMs - this.#nowMs()), this.#onTimer)
   }
 
   stop(): void {
@@ -47,24 +47,24 @@ export class Alarm {
     this.#isHeld = false
   }
 
-  readonly #rings = (): void => {
+  readonly #onTimer = (): void => {
     const isLate = this.#nowMs() - this.#dueMs > LATE_MS
     this.#deadline = undefined
     if (isLate) {
       // Keep the alarm due, so that `set` has no effect in the meantime.
       this.#dueMs = Number.NEGATIVE_INFINITY
       this.#isHeld = true
-      nextRound(this.#ringsNow)
-    } else this.#goOff()
+      nextRound(this.#fireIfHeld)
+    } else this.#fire()
   }
 
-  readonly #ringsNow = (): void => {
-    if (this.#isHeld) this.#goOff()
+  readonly #fireIfHeld = (): void => {
+    if (this.#isHeld) this.#fire()
   }
 
-  #goOff(): void {
+  #fire(): void {
     this.#isHeld = false
     this.#dueMs = Number.POSITIVE_INFINITY
-    this.#ring()
+    this.#onAlarm()
   }
 }

@@ -4,7 +4,7 @@
  * microtasks instead.
  */
 import { Effect, Queue, Scheduler } from "effect"
-import { afterCallback } from "../io/Turn.ts"
+import { afterCallback } from "../io/EventLoopTick.ts"
 
 const scheduler = new Scheduler.MixedScheduler("async", (task) => {
   let cancelled = false

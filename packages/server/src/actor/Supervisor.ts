@@ -35,7 +35,7 @@ const BACKOFF_MS_MAX = 1_000
 /** Restart counts of supervised fibers since the process started, by fiber name. Read by metrics and tests. */
 export const restarts: Map<string, number> = new Map()
 
-const counted = (name: string) => restarts.set(name, (restarts.get(name) ?? 0) + 1)
+const countRestart = (name: string) => restarts.set(name, (restarts.get(name) ?? 0) + 1)
 
 /** Starts `run` in the current scope under the given policy. If `run` succeeds, it is not restarted. */
 export const supervise = <E, R>(
@@ -62,7 +62,7 @@ export const supervise = <E, R>(
 
 const CAUSE_CHARACTERS_MAX = 300
 
-const tell = (events: EventLog, name: string, cause: Cause.Cause<unknown>, final: boolean): void => {
+const reportFailure = (events: EventLog, name: string, cause: Cause.Cause<unknown>, final: boolean): void => {
   const reason = Cause.pretty(cause).split("\n", 1)[0]!.slice(0, CAUSE_CHARACTERS_MAX)
   const outcome = final ? "will not be restarted" : "will be restarted"
   events.add(final ? "fiber-gave-up" : "fiber-restarted", `The fiber "${name}" failed and ${outcome}: ${reason}`, {
@@ -81,14 +81,14 @@ const watch = Effect.fnUntraced(function* <E, R>(
     if (Exit.isSuccess(exit)) return
     if (Cause.hasInterruptsOnly(exit.cause)) return yield* Effect.interrupt
     options.onDown?.(exit.cause)
-    counted(options.name)
+    countRestart(options.name)
     // Use the monotonic clock: a wall-clock jump must not make old failures look recent.
     const now = yield* Effect.clockWith((clock) => Effect.succeed(Number(clock.monotonicTimeNanosUnsafe()) / 1e6))
     while (failures.length > 0 && failures[0]! < now - WINDOW_MS) failures.shift()
     failures.push(now)
     const final = options.restart === "never" || (options.restart !== "always" && failures.length > options.restart.max)
     entry.failed(exit.cause, final)
-    tell(yield* Events, options.name, exit.cause, final)
+    reportFailure(yield* Events, options.name, exit.cause, final)
     yield* Effect.logError(
       `The fiber "${options.name}" failed and ${final ? "will not be restarted" : "will be restarted"}: ` +
         `${Cause.pretty(exit.cause)}`

@@ -3,7 +3,7 @@ import type { AclAsked, AclView } from "@chronik-effect/core/admin/AccessRpcs.ts
 import { InvalidInput } from "@chronik-effect/core/admin/AdminErrors.ts"
 import {
   type Acl,
-  aclInWords,
+  aclWithNames,
   codeOf,
   EVERY_ACL,
   Operation,
@@ -15,7 +15,7 @@ import {
 import { Effect } from "effect"
 import * as AclAdmin from "../client/kafka/AclAdmin.ts"
 import * as UserAdmin from "../client/kafka/UserAdmin.ts"
-import type { OwnKafka } from "./OwnKafka.ts"
+import type { InternalClient } from "./InternalClient.ts"
 
 const aclOf = ({ permission = "allow", patternType = "literal", host = WILDCARD, ...asked }: AclAsked): Acl => ({
   ...asked,
@@ -26,9 +26,9 @@ const aclOf = ({ permission = "allow", patternType = "literal", host = WILDCARD,
   permission: codeOf(Permission, permission)!
 })
 
-const viewsOf = (acls: ReadonlyArray<Acl>) => acls.map((acl) => aclInWords(acl) as AclView)
+const viewsOf = (acls: ReadonlyArray<Acl>) => acls.map((acl) => aclWithNames(acl) as AclView)
 
-export const accessHandlers = (kafka: OwnKafka) => ({
+export const accessHandlers = (kafka: InternalClient) => ({
   Users: () =>
     Effect.map(kafka(UserAdmin.listUsers), (users) =>
       users.map(({ name, credentials }) => ({ user: name, mechanisms: credentials.map(({ mechanism }) => mechanism) }))

@@ -18,16 +18,16 @@ export interface Caller {
 }
 
 export interface AdminCalls {
-  /** Handles the messages in order. Call `leave` when the responses are no longer needed. */
-  readonly enter: (caller: Caller, messages: ReadonlyArray<RpcMessage.FromClientEncoded>) => { leave: () => void }
+  /** Handles the messages in order. Call `disconnect` when the responses are no longer needed. */
+  readonly submit: (caller: Caller, messages: ReadonlyArray<RpcMessage.FromClientEncoded>) => { disconnect: () => void }
 }
 
 export const makeAdminCalls: Effect.Effect<AdminCalls, never, HandlerServices | Scope.Scope> = Effect.gen(function* () {
   const callers = new Map<number, Caller>()
   const disconnects = yield* Queue.make<number>()
-  let take!: (clientId: number, message: RpcMessage.FromClientEncoded) => Effect.Effect<void>
+  let receive!: (clientId: number, message: RpcMessage.FromClientEncoded) => Effect.Effect<void>
   const protocol = yield* RpcServer.Protocol.make((write) => {
-    take = write
+    receive = write
     return Effect.succeed({
       disconnects,
       send: (id, message) => callers.get(id)?.respond(message) ?? Effect.void,
@@ -53,12 +53,12 @@ export const makeAdminCalls: Effect.Effect<AdminCalls, never, HandlerServices | 
   const run = Effect.runForkWith(yield* Effect.context<never>())
   let next = 0
   return {
-    enter: (caller, messages) => {
+    submit: (caller, messages) => {
       const id = next++
       callers.set(id, caller)
-      run(Effect.forEach([...messages, { _tag: "Eof" } as const], (message) => take(id, message), { discard: true }))
+      run(Effect.forEach([...messages, { _tag: "Eof" } as const], (message) => receive(id, message), { discard: true }))
       return {
-        leave: () => {
+        disconnect: () => {
           if (callers.delete(id)) Queue.offerUnsafe(disconnects, id)
         }
       }

@@ -7,9 +7,9 @@ import { configHandlers } from "./ConfigHandlers.ts"
 import { devHandlers } from "./DevHandlers.ts"
 import { eventHandlers } from "./EventHandlers.ts"
 import { groupHandlers } from "./GroupHandlers.ts"
+import { makeInternalClient } from "./InternalClient.ts"
 import { memberHandlers } from "./MemberHandlers.ts"
 import { nodeHandlers } from "./NodeHandlers.ts"
-import { makeOwnKafka } from "./OwnKafka.ts"
 import { recordHandlers } from "./RecordHandlers.ts"
 import { statusHandlers } from "./StatusHandlers.ts"
 import { topicHandlers } from "./TopicHandlers.ts"
@@ -17,7 +17,7 @@ import { transactionHandlers } from "./TransactionHandlers.ts"
 import { traceHandlers } from "./traces/TraceHandlers.ts"
 
 export const handlers = Effect.gen(function* () {
-  const kafka = yield* makeOwnKafka
+  const kafka = yield* makeInternalClient
   return AdminRpcs.of({
     ...(yield* statusHandlers),
     ...clusterHandlers(kafka),

@@ -6,7 +6,7 @@
  * /api/<Call>  one call as plain JSON       /rpc    the same calls over effect/rpc, as NDJSON
  * /api         the list of calls            others  see `Routes.ts`
  * ```
- * It is loaded on the first connection. `door` holds the node's services once the node serves clients. Until then, the
+ * It is loaded on the first connection. `nodeRef` holds the node's services once the node serves clients. Until then, the
  * server reports only the node's state.
  */
 import { Cause, Context, Effect, Fiber, type Scope } from "effect"
@@ -15,45 +15,45 @@ import type { HttpExchange } from "../io/HttpPort.ts"
 import { NodeHealth } from "../observe/NodeHealth.ts"
 import { type AdminCalls, makeAdminCalls } from "./AdminCalls.ts"
 import type { HandlerServices } from "./AdminHandlers.ts"
-import { type Fault, fault, refuse, reply } from "./Answers.ts"
 import { type AdminKeys, type Exposure, type Guard, makeGuard } from "./Guard.ts"
 import { callOverJson, listCalls } from "./JsonCalls.ts"
+import { type Fault, fault, reply, sendError } from "./Responses.ts"
 import { type Route, type RouteServices, routeOf, routePaths } from "./Routes.ts"
 import { callOverRpc } from "./RpcCalls.ts"
 
 export type NodeServices = HandlerServices | RouteServices | Scope.Scope
 
-export interface Door {
+export interface NodeRef {
   node: Context.Context<NodeServices> | undefined
 }
 
 /** The expensive parts of the server. They are created on first use, once per run of the node. */
-interface Inside {
+interface NodeCalls {
   readonly node: Context.Context<NodeServices>
   readonly calls: Promise<AdminCalls>
 }
 
 const STARTING = "The node is starting or stopping. Try again in a moment."
 
-export const makeAdminServer = (keys: AdminKeys, door: Door): ((exchange: HttpExchange) => void) => {
+export const makeAdminServer = (keys: AdminKeys, nodeRef: NodeRef): ((exchange: HttpExchange) => void) => {
   const guard = makeGuard(keys)
-  let inside: Inside | undefined
-  const enter = (node: Context.Context<NodeServices>): Inside => {
-    if (inside?.node !== node) inside = { node, calls: Effect.runPromiseWith(node)(makeAdminCalls) }
-    return inside
+  let nodeCalls: NodeCalls | undefined
+  const callsOf = (node: Context.Context<NodeServices>): NodeCalls => {
+    if (nodeCalls?.node !== node) nodeCalls = { node, calls: Effect.runPromiseWith(node)(makeAdminCalls) }
+    return nodeCalls
   }
   return (exchange) => {
-    const answered = answer(exchange, guard, keys, door, enter).pipe(
+    const handled = respond(exchange, guard, keys, nodeRef, callsOf).pipe(
       Effect.catchCause((cause) =>
         Cause.hasInterruptsOnly(cause)
           ? Effect.void
           : Effect.andThen(
               Effect.logError(`An admin request failed: ${Cause.pretty(cause)}`),
-              Effect.sync(() => refuse(exchange, 500, "Defect", "Internal error. See the node's log for details."))
+              Effect.sync(() => sendError(exchange, 500, "Defect", "Internal error. See the node's log for details."))
             )
       )
     )
-    const fiber = door.node === undefined ? Effect.runFork(answered) : Effect.runForkWith(door.node)(answered)
+    const fiber = nodeRef.node === undefined ? Effect.runFork(handled) : Effect.runForkWith(nodeRef.node)(handled)
     exchange.onClosed(() => void Effect.runFork(Fiber.interrupt(fiber)))
   }
 }
@@ -66,29 +66,29 @@ const exposureOf = (path: string, route: Route | undefined): Exposure => {
   return path === "/metrics" ? "metrics" : "private"
 }
 
-const answer = (
+const respond = (
   exchange: HttpExchange,
   guard: Guard,
   { generated }: AdminKeys,
-  door: Door,
-  enter: (node: Context.Context<NodeServices>) => Inside
+  nodeRef: NodeRef,
+  callsOf: (node: Context.Context<NodeServices>) => NodeCalls
 ): Effect.Effect<void> =>
   Effect.suspend(() => {
     const { headers } = exchange
     const path = pathOf(exchange.url)
     const route = routeOf(path)
-    const refusal = guard(headers, exposureOf(path, route))
-    if (refusal !== undefined) return refused(exchange, refusal)
-    const { node } = door
+    const rejection = guard(headers, exposureOf(path, route))
+    if (rejection !== undefined) return sendFault(exchange, rejection)
+    const { node } = nodeRef
     if (path === "/health") return reply(exchange, 200, { status: "up", proof: generated?.prove(headers) })
     if (path === "/ready") return readiness(exchange, node)
-    if (node === undefined) return refused(exchange, fault(503, "Unavailable", STARTING))
-    if (route !== undefined) return Effect.provideContext(route.answer(exchange), node)
+    if (node === undefined) return sendFault(exchange, fault(503, "Unavailable", STARTING))
+    if (route !== undefined) return Effect.provideContext(route.respond(exchange), node)
     if (path === "/api") return reply(exchange, 200, listCalls())
     const call = path.startsWith("/api/") ? path.slice("/api/".length) : undefined
-    if (call === undefined && path !== "/rpc") return refused(exchange, fault(404, "NotFound", unknown(path)))
+    if (call === undefined && path !== "/rpc") return sendFault(exchange, fault(404, "NotFound", unknown(path)))
     return Effect.flatMap(
-      Effect.promise(() => enter(node).calls),
+      Effect.promise(() => callsOf(node).calls),
       (calls) => (call === undefined ? callOverRpc(exchange, calls) : callOverJson(exchange, call, calls))
     )
   })
@@ -97,7 +97,7 @@ const answer = (
  * Responds to a readiness probe. Probes need no key, so the response lists only the kinds of problems: their messages
  * name topics and files.
  */
-const readiness = (exchange: HttpExchange, node: Door["node"]): Effect.Effect<void> => {
+const readiness = (exchange: HttpExchange, node: NodeRef["node"]): Effect.Effect<void> => {
   if (node === undefined) return reply(exchange, 503, { status: "starting" })
   const { all, isUnavailable } = Context.get(node, NodeHealth)
   if (all.length === 0) return reply(exchange, 200, { status: "ready" })
@@ -108,8 +108,8 @@ const readiness = (exchange: HttpExchange, node: Door["node"]): Effect.Effect<vo
 /** Returns the path without the query, and without the trailing slash that some clients add. */
 const pathOf = (url: string): string => url.replace(/\?.*$/s, "").replace(/(.)\/$/, "$1")
 
-const refused = (exchange: HttpExchange, { status, _tag, message }: Fault): Effect.Effect<void> =>
-  Effect.sync(() => refuse(exchange, status, _tag, message))
+const sendFault = (exchange: HttpExchange, { status, _tag, message }: Fault): Effect.Effect<void> =>
+  Effect.sync(() => sendError(exchange, status, _tag, message))
 
 const unknown = (path: string): string => {
   const known = [...PROBES, ...routePaths(), "/api"]

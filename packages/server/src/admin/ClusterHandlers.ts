@@ -2,12 +2,12 @@
 import { Effect } from "effect"
 import * as ClusterAdmin from "../client/kafka/ClusterAdmin.ts"
 import { clusterHealth } from "../client/kafka/ClusterHealth.ts"
-import type { OwnKafka } from "./OwnKafka.ts"
+import type { InternalClient } from "./InternalClient.ts"
 
 /** The limit that the admin API documents. */
 const TROUBLE_MAX = 1_000
 
-export const clusterHandlers = (kafka: OwnKafka) => ({
+export const clusterHandlers = (kafka: InternalClient) => ({
   Cluster: () =>
     Effect.map(kafka(clusterHealth), ({ partitions, trouble, problems, unchecked: _, ...status }) => {
       const worstFirst = trouble.toSorted((a, b) => Number(b.rejectsWrites) - Number(a.rejectsWrites))
@@ -31,10 +31,11 @@ export const clusterHandlers = (kafka: OwnKafka) => ({
     kafka((client) =>
       Effect.gen(function* () {
         const all = partitions ?? (yield* client.placement(topic, true)).partitions.map((one) => one.partitionIndex)
-        if (replicas === null && partitions === undefined) return yield* ClusterAdmin.stopMoves(client, topic, all)
+        if (replicas === null && partitions === undefined)
+          return yield* ClusterAdmin.stopReassignments(client, topic, all)
         return yield* ClusterAdmin.reassign(client, topic, all, replicas)
       })
     ),
   ElectPreferred: () => kafka(ClusterAdmin.electPreferred),
-  ForgetNode: ({ node }: { readonly node: number }) => kafka((client) => ClusterAdmin.forgetNode(client, node))
+  ForgetNode: ({ node }: { readonly node: number }) => kafka((client) => ClusterAdmin.unregisterNode(client, node))
 })

@@ -1,7 +1,7 @@
 /** Admin handlers for configs, including the source of each value. */
 import { Effect } from "effect"
 import * as ConfigAdmin from "../client/kafka/ConfigAdmin.ts"
-import type { OwnKafka } from "./OwnKafka.ts"
+import type { InternalClient } from "./InternalClient.ts"
 
 type Source = "topic" | "broker" | "all brokers" | "node settings" | "group" | "default"
 
@@ -15,7 +15,7 @@ const SOURCES: Readonly<Record<number, Source>> = {
 }
 const TYPES = ["unknown", "boolean", "string", "int", "short", "long", "double", "list", "class", "password"]
 
-export const configHandlers = (kafka: OwnKafka) => ({
+export const configHandlers = (kafka: InternalClient) => ({
   Configs: (resource: ConfigAdmin.ConfigResource) =>
     Effect.map(
       kafka((client) => ConfigAdmin.describeConfigs(client, resource)),

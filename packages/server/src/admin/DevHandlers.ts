@@ -10,7 +10,7 @@ export const devHandlers = Effect.map(NodeConfig, ({ dev }) => ({
   DevNodes: () => (dev === undefined ? Effect.succeed(null) : Effect.promise(() => dev.nodes())),
   DevOrder: Effect.fnUntraced(function* (order: { readonly node: number; readonly action: DevAction }) {
     if (dev === undefined) return yield* new InvalidInput({ message: NO_DEV })
-    const { done, sentence } = yield* Effect.promise(() => dev.carry(order))
-    return done ? { sentence } : yield* new InvalidInput({ message: sentence })
+    const { done, sentence: message } = yield* Effect.promise(() => dev.execute(order))
+    return done ? { sentence: message } : yield* new InvalidInput({ message })
   })
 }))

@@ -4,11 +4,11 @@
 import type { ClusterEvent } from "@chronik-effect/core/admin/EventRpcs.ts"
 import { Effect, Stream } from "effect"
 import { NodeConfig } from "../config/NodeConfig.ts"
-import { monotonicMicros } from "../io/Turn.ts"
+import { monotonicMicros } from "../io/EventLoopTick.ts"
 import { Events, type LoggedEvent } from "../observe/EventLog.ts"
 import { type Followed, following } from "./Following.ts"
 
-interface EventsAsked {
+interface EventsRequest {
   readonly kinds?: ReadonlyArray<string> | undefined
   readonly last?: number | undefined
   readonly follow?: boolean | undefined
@@ -18,7 +18,7 @@ export const eventHandlers = Effect.gen(function* () {
   const { nodeId: node } = yield* NodeConfig
   const log = yield* Events
   const clock = yield* Effect.clockWith(Effect.succeed)
-  const told = ({ id, atMicros, kind, text, facts }: LoggedEvent): ClusterEvent => {
+  const toClusterEvent = ({ id, atMicros, kind, text, facts }: LoggedEvent): ClusterEvent => {
     const atMs = Math.round(clock.currentTimeMillisUnsafe() - (monotonicMicros() - atMicros) / 1_000)
     return { id, atMs, node, kind, text, ...facts }
   }
@@ -40,12 +40,12 @@ export const eventHandlers = Effect.gen(function* () {
   }
 
   return {
-    Events: ({ kinds, last = 0, follow: goesOn = true }: EventsAsked) =>
+    Events: ({ kinds, last = 0, follow: shouldFollow = true }: EventsRequest) =>
       Stream.suspend(() => {
         const from = log.back(last)
-        const events = goesOn ? following(followed, from) : Stream.fromArray(log.from(from).events)
+        const events = shouldFollow ? following(followed, from) : Stream.fromArray(log.from(from).events)
         const wanted = kinds === undefined ? events : Stream.filter(events, ({ kind }) => kinds.includes(kind))
-        return Stream.map(wanted, told)
+        return Stream.map(wanted, toClusterEvent)
       })
   }
 })

@@ -15,14 +15,14 @@ export interface Followed<A> {
 export const following = <A>({ listen, next, from }: Followed<A>, start: number): Stream.Stream<A> =>
   Stream.unwrap(
     Effect.gen(function* () {
-      const news = yield* Queue.sliding<void>(1)
+      const notifications = yield* Queue.sliding<void>(1)
       yield* Effect.acquireRelease(
-        Effect.sync(() => listen(() => Queue.offerUnsafe(news, undefined))),
+        Effect.sync(() => listen(() => Queue.offerUnsafe(notifications, undefined))),
         (stop) => Effect.sync(stop)
       )
       return Stream.paginate(start, (position) =>
         Effect.gen(function* () {
-          while (position === next()) yield* Queue.take(news)
+          while (position === next()) yield* Queue.take(notifications)
           const found = from(position)
           return [found, Option.some(next())] as const
         })

@@ -5,14 +5,14 @@ import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import { Effect } from "effect"
 import * as GroupAdmin from "../client/kafka/GroupAdmin.ts"
 import { groupPositions, lagOf, planReset, type ResetTarget } from "../client/kafka/GroupPositions.ts"
-import { type OwnKafka, pageOf } from "./OwnKafka.ts"
+import { type InternalClient, pageOf } from "./InternalClient.ts"
 
 /** The number of groups whose lag is computed concurrently. Each group requests the end offsets of its partitions. */
 const CONCURRENCY = 4
 /** The value that Kafka's protocol uses. */
 const UNKNOWN_OFFSET = -1
 
-interface ResetAsked {
+interface ResetRequest {
   readonly group: string
   readonly to: typeof ResetTo.Type
   readonly topics?:
@@ -28,7 +28,7 @@ const targetOf = (to: typeof ResetTo.Type): ResetTarget => {
   return "shift" in to ? { _tag: "Shift", by: to.shift } : { _tag: "Time", timestampMs: to.timeMs }
 }
 
-export const groupHandlers = (kafka: OwnKafka) => {
+export const groupHandlers = (kafka: InternalClient) => {
   const lagOfGroup = (group: string) =>
     Effect.map(
       kafka((client) => groupPositions(client, group)),
@@ -36,19 +36,19 @@ export const groupHandlers = (kafka: OwnKafka) => {
     )
 
   return {
-    Groups: (asked: {
+    Groups: (request: {
       readonly search?: string | undefined
       readonly limit?: number | undefined
       readonly lag?: boolean | undefined
     }) =>
       Effect.gen(function* () {
         const all = yield* kafka(GroupAdmin.listGroups)
-        const { page, leftOut } = pageOf(all, ({ groupId }) => groupId, asked)
+        const { page, leftOut } = pageOf(all, ({ groupId }) => groupId, request)
         const groups = yield* Effect.forEach(
           page,
           ({ groupId, groupType, groupState }) => {
             const summary = { group: groupId, type: groupType, state: groupState }
-            return asked.lag === true
+            return request.lag === true
               ? Effect.map(lagOfGroup(groupId), (lag) => ({ ...summary, lag }))
               : Effect.succeed(summary)
           },
@@ -80,12 +80,12 @@ export const groupHandlers = (kafka: OwnKafka) => {
           }))
         })
       ),
-    ResetGroup: ({ group, to, topics = [], dryRun = false }: ResetAsked) =>
+    ResetGroup: ({ group, to, topics = [], dryRun = false }: ResetRequest) =>
       Effect.gen(function* () {
         const scopes = topics.map(({ topic: name, partitions = [] }) => ({ name, partitions }))
         const plan = yield* kafka((client) => planReset(client, group, scopes, targetOf(to)))
         if (!dryRun && plan.length > 0) {
-          yield* refuseWithMembers(kafka, group)
+          yield* rejectWithMembers(kafka, group)
           yield* kafka((client) => GroupAdmin.setGroupOffsets(client, group, plan))
         }
         return plan.map(({ topic, partition, from, offset }) => ({ topic, partition, from: from ?? null, to: offset }))
@@ -97,7 +97,7 @@ export const groupHandlers = (kafka: OwnKafka) => {
 /**
  * Fails if the group has members. The broker would return UNKNOWN_MEMBER_ID, which does not tell the user what to do.
  */
-const refuseWithMembers = (kafka: OwnKafka, group: string) =>
+const rejectWithMembers = (kafka: InternalClient, group: string) =>
   Effect.gen(function* () {
     const members = yield* kafka((client) =>
       GroupAdmin.describeGroup(client, group).pipe(

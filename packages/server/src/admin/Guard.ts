@@ -9,7 +9,7 @@
 import type { AdminSetting } from "../config/NodeConfig.ts"
 import { keyedHash, nonce, sameHash } from "../io/Secret.ts"
 
-export interface Refusal {
+export interface Rejection {
   readonly status: number
   readonly _tag: "Forbidden" | "Unauthorized"
   readonly message: string
@@ -20,7 +20,7 @@ type Headers = Readonly<Record<string, string | ReadonlyArray<string> | undefine
 /** The loopback host names. */
 const OWN_HOST = /^(localhost|127(\.\d{1,3}){3}|\[::1\])(:\d+)?$/i
 
-const forbidden = (message: string): Refusal => ({ status: 403, _tag: "Forbidden", message })
+const forbidden = (message: string): Rejection => ({ status: 403, _tag: "Forbidden", message })
 
 /** Strips either scheme, because the page is served over https behind a proxy that terminates TLS. */
 const hostOf = (origin: string | ReadonlyArray<string>): string => String(origin).replace(/^https?:\/\//, "")
@@ -32,7 +32,7 @@ const hostOf = (origin: string | ReadonlyArray<string>): string => String(origin
 const followsLink = (headers: Headers): boolean =>
   headers.origin === undefined && headers["sec-fetch-mode"] === "navigate" && headers["sec-fetch-dest"] === "document"
 
-const foreignPage = (headers: Headers, isPublic: boolean): Refusal | undefined => {
+const foreignPage = (headers: Headers, isPublic: boolean): Rejection | undefined => {
   if (isPublic && followsLink(headers)) return undefined
   const { host, origin } = headers
   const site = headers["sec-fetch-site"]
@@ -48,7 +48,7 @@ const foreignPage = (headers: Headers, isPublic: boolean): Refusal | undefined =
  */
 export type Exposure = "public" | "metrics" | "private"
 
-export type Guard = (headers: Headers, exposure: Exposure) => Refusal | undefined
+export type Guard = (headers: Headers, exposure: Exposure) => Rejection | undefined
 
 export type AdminKeys = Pick<AdminSetting, "key" | "generated">
 
@@ -58,7 +58,7 @@ export const makeGuard = ({ key, generated }: AdminKeys): Guard => {
   const expected = (key === undefined ? generated?.accepted : [key])?.map(hashOf)
   const where =
     key === undefined ? " The node generated the key: see admin.key in its data directory, or its startup output." : ""
-  const wrongKey = (headers: Headers): Refusal | undefined => {
+  const wrongKey = (headers: Headers): Rejection | undefined => {
     if (expected === undefined) return undefined
     const given = /^Bearer +(\S+) *$/i.exec(String(headers.authorization ?? ""))?.[1]
     const hash = hashOf(new TextEncoder().encode(given))

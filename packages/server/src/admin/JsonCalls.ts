@@ -10,8 +10,8 @@ import { Effect, Result } from "effect"
 import { type RpcMessage, RpcSchema } from "effect/rpc"
 import type { HttpExchange } from "../io/HttpPort.ts"
 import type { AdminCalls } from "./AdminCalls.ts"
-import { type Fault, fault, json, LINES, refuse, reply } from "./Answers.ts"
 import { payloadOf } from "./JsonPayload.ts"
+import { type Fault, fault, json, LINES, reply, sendError } from "./Responses.ts"
 
 const STATUS: Readonly<Record<string, number>> = { InvalidInput: 400, NotFound: 404, Unavailable: 503 }
 
@@ -27,16 +27,16 @@ export const callOverJson = (exchange: HttpExchange, tag: string, calls: AdminCa
   Effect.gen(function* () {
     const payload = yield* payloadOf(exchange, tag)
     if (Result.isFailure(payload)) {
-      return refuse(exchange, payload.failure.status, payload.failure._tag, payload.failure.message)
+      return sendError(exchange, payload.failure.status, payload.failure._tag, payload.failure.message)
     }
     const outcome = yield* call(exchange, tag, payload.success, calls)
     if ("status" in outcome) {
       const { status, _tag, message } = outcome
-      if (!exchange.hasBegun()) return refuse(exchange, status, _tag, message)
+      if (!exchange.headersSent()) return sendError(exchange, status, _tag, message)
       return exchange.end(json({ failed: { _tag, message } }))
     }
     if (!isStream(tag)) return yield* reply(exchange, 200, outcome.value ?? null)
-    if (!exchange.hasBegun()) exchange.begin(200, LINES)
+    if (!exchange.headersSent()) exchange.begin(200, LINES)
     exchange.end()
   })
 
@@ -50,14 +50,14 @@ const call = (
     let invalid: Fault | undefined
     let outcome: Fault | { readonly value: unknown } = { value: undefined }
     if (isStream(tag)) exchange.keepAlive(200, LINES, "\n")
-    const { leave } = calls.enter(
+    const { disconnect } = calls.submit(
       {
         invalid: (message) => {
           invalid = fault(400, "InvalidInput", message)
         },
         respond: (message) => {
           if (message._tag === "Chunk") {
-            if (!exchange.hasBegun()) exchange.begin(200, LINES)
+            if (!exchange.headersSent()) exchange.begin(200, LINES)
             return exchange.write(message.values.map(json).join(""))
           }
           if (message._tag === "Exit") outcome = invalid ?? outcomeOf(message.exit)
@@ -68,7 +68,7 @@ const call = (
       },
       [{ _tag: "Request", id: 0, tag, payload, headers: [] }]
     )
-    return Effect.sync(leave)
+    return Effect.sync(disconnect)
   })
 
 const outcomeOf = (exit: RpcMessage.ResponseExitEncoded["exit"]): Fault | { readonly value: unknown } => {

@@ -7,22 +7,22 @@
 import { AdminRpcs, AdminViews } from "@chronik-effect/core/admin/AdminRpcs.ts"
 import { Effect, Result, Schema, SchemaAST } from "effect"
 import type { HttpExchange } from "../io/HttpPort.ts"
-import { type Fault, fault } from "./Answers.ts"
+import { type Fault, fault } from "./Responses.ts"
 
 /** Returns the payload in the JSON encoding that `effect/rpc` expects. */
 export const payloadOf = (exchange: HttpExchange, tag: string): Effect.Effect<Result.Result<unknown, Fault>> => {
   const rpc = AdminRpcs.requests.get(tag)
   if (rpc === undefined) {
-    return refused(404, "UnknownCall", `Unknown call "${tag}". GET /api lists all calls.`)
+    return rejected(404, "UnknownCall", `Unknown call "${tag}". GET /api lists all calls.`)
   }
   const schema = rpc.payloadSchema
   if (exchange.method === "GET") {
     if (AdminViews.requests.has(tag)) return fromQuery(exchange.url, schema)
-    return refused(405, "InvalidInput", `${tag} is not read-only, so it requires POST.`)
+    return rejected(405, "InvalidInput", `${tag} is not read-only, so it requires POST.`)
   }
-  if (exchange.method !== "POST") return refused(405, "InvalidInput", "The method must be GET or POST.")
+  if (exchange.method !== "POST") return rejected(405, "InvalidInput", "The method must be GET or POST.")
   if (!/^application\/json\b/i.test(String(exchange.headers["content-type"] ?? ""))) {
-    return refused(415, "InvalidInput", 'The payload must be JSON. Send it with "content-type: application/json".')
+    return rejected(415, "InvalidInput", 'The payload must be JSON. Send it with "content-type: application/json".')
   }
   return Effect.map(Effect.result(exchange.body), (body) =>
     Result.isFailure(body)
@@ -31,7 +31,7 @@ export const payloadOf = (exchange: HttpExchange, tag: string): Effect.Effect<Re
   )
 }
 
-const refused = (...refusal: Parameters<typeof fault>) => Effect.succeed(Result.fail(fault(...refusal)))
+const rejected = (...rejection: Parameters<typeof fault>) => Effect.succeed(Result.fail(fault(...rejection)))
 
 const isNothing = (schema: Schema.Top): boolean => SchemaAST.isVoid(schema.ast)
 

@@ -8,28 +8,28 @@ import { Effect } from "effect"
 import type { Rpc } from "effect/rpc"
 import { clusterStatus, type Spreading, spreadReplicas } from "../client/kafka/ClusterAdmin.ts"
 import * as MemberAdmin from "../client/kafka/MemberAdmin.ts"
-import type { OwnKafka } from "./OwnKafka.ts"
+import type { InternalClient } from "./InternalClient.ts"
 
-const counted = ({ moves, refused }: Spreading) => ({ moves: moves.length, refused })
+const counted = ({ moves, refused: rejected }: Spreading) => ({ moves: moves.length, refused: rejected })
 
-export const memberHandlers = (kafka: OwnKafka) => ({
+export const memberHandlers = (kafka: InternalClient) => ({
   Quorum: () => kafka(MemberAdmin.describeQuorum),
   AddNode: ({ node, observer }: Rpc.Payload<typeof AddNode>) =>
-    kafka((client) => MemberAdmin.setStanding(client, node, observer ? "observer" : "member")),
+    kafka((client) => MemberAdmin.setDesiredMembership(client, node, observer ? "observer" : "member")),
   RemoveNode: Effect.fnUntraced(function* ({ node, fewerReplicas }: Rpc.Payload<typeof RemoveNode>) {
     const problem = fewerReplicas
       ? undefined
       : MemberAdmin.removalProblem(yield* kafka(clusterStatus), node, "fewerReplicas")
     if (problem !== undefined) return yield* new InvalidInput({ message: problem })
-    yield* kafka((client) => MemberAdmin.setStanding(client, node, "leaving"))
+    yield* kafka((client) => MemberAdmin.setDesiredMembership(client, node, "leaving"))
   }),
   TransferLeadership: Effect.fnUntraced(function* ({ node }: { readonly node: number }) {
-    const [refused] = yield* kafka((client) => MemberAdmin.leadMetadata(client, node))
-    if (refused !== undefined) return yield* new InvalidInput({ message: refused.reason })
+    const [rejected] = yield* kafka((client) => MemberAdmin.transferController(client, node))
+    if (rejected !== undefined) return yield* new InvalidInput({ message: rejected.reason })
   }),
   SpreadReplicas: () => Effect.map(kafka(spreadReplicas), counted),
-  SetReplicationFactor: Effect.fnUntraced(function* (asked: Rpc.Payload<typeof SetReplicationFactor>) {
-    const { topic, replicationFactor: factor } = asked
+  SetReplicationFactor: Effect.fnUntraced(function* (request: Rpc.Payload<typeof SetReplicationFactor>) {
+    const { topic, replicationFactor: factor } = request
     yield* kafka((client) => client.placement(topic, true))
     const problem = MemberAdmin.factorProblem(yield* kafka(clusterStatus), topic, factor)
     if (problem !== undefined) return yield* new InvalidInput({ message: problem })

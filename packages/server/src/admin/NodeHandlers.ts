@@ -28,7 +28,7 @@ export const nodeHandlers = Effect.gen(function* () {
     }: {
       readonly search?: string | undefined
       readonly limit?: number | undefined
-    }) => Effect.sync(() => fibers.look({ search, limit: Math.max(0, limit) })),
+    }) => Effect.sync(() => fibers.list({ search, limit: Math.max(0, limit) })),
     Metrics: ({ search = "" }: { readonly search?: string | undefined }) =>
       Effect.map(Effect.provideContext(metricsPage, context), (page) => ({
         atMs: clock.currentTimeMillisUnsafe(),

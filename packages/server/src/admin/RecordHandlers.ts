@@ -8,13 +8,13 @@ import * as Admin from "../client/kafka/Admin.ts"
 import { decodeBase64 } from "../client/kafka/Base64.ts"
 import { makeProducer } from "../client/kafka/Produce.ts"
 import { type FoundRecord, firstOffset, type StartAt, TopicReader } from "../client/kafka/TopicReader.ts"
-import { adminErrorOf, type OwnKafka } from "./OwnKafka.ts"
+import { adminErrorOf, type InternalClient } from "./InternalClient.ts"
 
 const VALUE_BYTES_MAX = 65_536
 /** The number of partitions whose start offsets are looked up concurrently. */
 const CONCURRENCY = 16
 
-interface RecordsAsked {
+interface RecordsRequest {
   readonly topic: string
   readonly partitions?: ReadonlyArray<number> | undefined
   readonly from?: typeof ReadFrom.Type | undefined
@@ -38,8 +38,8 @@ const lenient = new TextDecoder()
  * Decodes UTF-8, or returns undefined if the bytes are invalid. Truncation may split a character; its remainder is
  * dropped.
  */
-const textOf = (bytes: Uint8Array, cut: boolean): string | undefined => {
-  for (let dropped = 0; dropped < (cut ? 4 : 1); dropped++) {
+const textOf = (bytes: Uint8Array, isTruncated: boolean): string | undefined => {
+  for (let dropped = 0; dropped < (isTruncated ? 4 : 1); dropped++) {
     try {
       return strict.decode(bytes.subarray(0, bytes.length - dropped))
     } catch {
@@ -97,25 +97,25 @@ const has = (record: FoundRecord, search: string): boolean => {
 /** The records found, and the partitions that have more to read. */
 type Page = readonly [ReadonlyArray<FoundRecord>, Option.Option<ReadonlyArray<number>>]
 
-const readTopic = (kafka: OwnKafka, asked: RecordsAsked) =>
+const readTopic = (kafka: InternalClient, request: RecordsRequest) =>
   Effect.gen(function* () {
-    const { topic, follow = false, valueBytesMax = VALUE_BYTES_MAX } = asked
-    const client = yield* kafka.another
+    const { topic, follow = false, valueBytesMax = VALUE_BYTES_MAX } = request
+    const client = yield* kafka.dedicated
     const known = (yield* client.placement(topic)).partitions.map((one) => one.partitionIndex)
-    const partitions = asked.partitions ?? known
+    const partitions = request.partitions ?? known
     const unknown = partitions.find((partition) => !known.includes(partition))
     if (unknown !== undefined) {
       const message = `Topic "${topic}" has no partition ${unknown}. Its partitions are 0 to ${known.length - 1}.`
       return yield* new InvalidInput({ message })
     }
-    const start = startOf(asked.from ?? (follow ? "latest" : "earliest"))
-    const each = <E>(look: (partition: number) => Effect.Effect<number, E>) =>
-      Effect.forEach(partitions, (partition) => Effect.map(look(partition), (found) => [partition, found] as const), {
+    const start = startOf(request.from ?? (follow ? "latest" : "earliest"))
+    const each = <E>(lookUp: (partition: number) => Effect.Effect<number, E>) =>
+      Effect.forEach(partitions, (partition) => Effect.map(lookUp(partition), (found) => [partition, found] as const), {
         concurrency: CONCURRENCY
       })
-    const ends = follow ? undefined : new Map(yield* each((one) => Admin.readableEnd(client, topic, one)))
+    const ends = follow ? undefined : new Map(yield* each((one) => Admin.lastStableOffset(client, topic, one)))
     const reader = new TopicReader(client, topic, new Map(yield* each((one) => firstOffset(client, topic, one, start))))
-    const search = asked.search?.toLowerCase() ?? ""
+    const search = request.search?.toLowerCase() ?? ""
     const endOf = (partition: number) => ends?.get(partition) ?? Number.POSITIVE_INFINITY
     const isOpen = (partition: number) => reader.positions.get(partition)! < endOf(partition)
     const end: Page = [[], Option.none()]
@@ -132,7 +132,7 @@ const readTopic = (kafka: OwnKafka, asked: RecordsAsked) =>
         return [wanted, isOver ? Option.none() : Option.some(open.filter(isOpen))] satisfies Page as Page
       })
     )
-    const limited = asked.limit === undefined ? records : Stream.take(records, Math.max(0, asked.limit))
+    const limited = request.limit === undefined ? records : Stream.take(records, Math.max(0, request.limit))
     return Stream.map(limited, (record) => viewOf(topic, record, valueBytesMax))
   })
 
@@ -161,28 +161,28 @@ const hasInvalidBase64 = (record: typeof RecordToWrite.Type): boolean =>
 /** The offset that means the high watermark in Kafka's protocol. */
 const ALL = -1
 
-interface DeletionAsked {
+interface DeletionRequest {
   readonly topic: string
   readonly partition: number
   readonly offset?: number | undefined
 }
 
-export const recordHandlers = (kafka: OwnKafka) => ({
-  DeleteRecords: ({ topic, partition, offset = ALL }: DeletionAsked) =>
+export const recordHandlers = (kafka: InternalClient) => ({
+  DeleteRecords: ({ topic, partition, offset = ALL }: DeletionRequest) =>
     Effect.map(
       kafka((client) => Admin.deleteRecords(client, topic, partition, offset)),
       (startOffset) => ({ startOffset })
     ),
-  Records: (asked: RecordsAsked) =>
-    Stream.unwrap(readTopic(kafka, asked)).pipe(
+  Records: (request: RecordsRequest) =>
+    Stream.unwrap(readTopic(kafka, request)).pipe(
       Stream.mapError((error) => (error._tag === "ClientError" ? adminErrorOf(error) : error))
     ),
-  Produce: (asked: { readonly topic: string; readonly records: ReadonlyArray<typeof RecordToWrite.Type> }) =>
-    asked.records.some(hasInvalidBase64)
+  Produce: (request: { readonly topic: string; readonly records: ReadonlyArray<typeof RecordToWrite.Type> }) =>
+    request.records.some(hasInvalidBase64)
       ? Effect.fail(new InvalidInput({ message: "A record has invalid base64. Nothing was written." }))
       : kafka((client) =>
           Effect.gen(function* () {
-            const { topic, records } = asked
+            const { topic, records } = request
             const now = yield* Clock.currentTimeMillis
             const { length: count } = (yield* client.placement(topic)).partitions
             const free = now % count

@@ -6,13 +6,13 @@
 import { Effect } from "effect"
 import type { HttpExchange } from "../io/HttpPort.ts"
 import { CONTENT_TYPE } from "../observe/MetricPage.ts"
-import { refuse } from "./Answers.ts"
 import { type MetricServices, metricsText } from "./metrics/Metrics.ts"
+import { sendError } from "./Responses.ts"
 
 export interface Route {
   /** Whether the route needs no admin key, because it reveals nothing about this node. */
   readonly isPublic?: boolean
-  readonly answer: (exchange: HttpExchange) => Effect.Effect<void, never, RouteServices>
+  readonly respond: (exchange: HttpExchange) => Effect.Effect<void, never, RouteServices>
 }
 
 /** The node services that the routes require. */
@@ -44,13 +44,13 @@ const CONSOLE_TYPES: Readonly<Record<string, string>> = {
 /** The web console. Its files are the same for every node; all data comes from admin calls. */
 const console: Route = {
   isPublic: true,
-  answer: (exchange) =>
+  respond: (exchange) =>
     Effect.map(
       Effect.promise(async () => (await import("./ConsoleFiles.ts")).consoleFiles()),
       (files) => {
         const path = exchange.url.replace(/\?.*$/s, "")
         const type = Object.hasOwn(CONSOLE_TYPES, path) ? CONSOLE_TYPES[path] : undefined
-        if (type === undefined) return refuse(exchange, 404, "NotFound", `The console has no file ${path}.`)
+        if (type === undefined) return sendError(exchange, 404, "NotFound", `The console has no file ${path}.`)
         exchange.begin(200, { ...CONSOLE_HEADERS, "content-type": `${type}; charset=utf-8` })
         exchange.end(files[path])
       }
@@ -58,7 +58,7 @@ const console: Route = {
 }
 
 const metrics: Route = {
-  answer: (exchange) =>
+  respond: (exchange) =>
     Effect.map(metricsText, (page) => {
       exchange.begin(200, METRIC_HEADERS)
       exchange.end(page)

@@ -5,20 +5,20 @@ import { Effect } from "effect"
 import { type RpcMessage, RpcSerialization } from "effect/rpc"
 import type { HttpExchange } from "../io/HttpPort.ts"
 import type { AdminCalls } from "./AdminCalls.ts"
-import { LINES, refuse } from "./Answers.ts"
+import { LINES, sendError } from "./Responses.ts"
 
 export const callOverRpc = (exchange: HttpExchange, calls: AdminCalls): Effect.Effect<void> =>
   Effect.gen(function* () {
-    if (exchange.method !== "POST") return refuse(exchange, 405, "InvalidInput", "The method must be POST.")
+    if (exchange.method !== "POST") return sendError(exchange, 405, "InvalidInput", "The method must be POST.")
     const body = yield* Effect.result(exchange.body)
-    if (body._tag === "Failure") return refuse(exchange, body.failure.status, "InvalidInput", body.failure.message)
+    if (body._tag === "Failure") return sendError(exchange, body.failure.status, "InvalidInput", body.failure.message)
     const parser = RpcSerialization.ndjson.makeUnsafe()
     const messages = messagesOf(parser, body.success)
     if (messages === undefined)
-      return refuse(exchange, 400, "InvalidInput", "The body must contain one JSON message per line.")
+      return sendError(exchange, 400, "InvalidInput", "The body must contain one JSON message per line.")
     exchange.begin(200, LINES)
     yield* Effect.callback<void>((resume) => {
-      const { leave } = calls.enter(
+      const { disconnect } = calls.submit(
         {
           respond: (message) => {
             const line = parser.encode(message)
@@ -28,7 +28,7 @@ export const callOverRpc = (exchange: HttpExchange, calls: AdminCalls): Effect.E
         },
         messages
       )
-      return Effect.sync(leave)
+      return Effect.sync(disconnect)
     })
     exchange.end()
   })

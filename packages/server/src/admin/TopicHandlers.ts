@@ -6,14 +6,14 @@ import * as Admin from "../client/kafka/Admin.ts"
 import type { KafkaClient } from "../client/kafka/KafkaClient.ts"
 import { MetadataStore } from "../metadata/MetadataStore.ts"
 import { Partitions } from "../replication/Partitions.ts"
-import { type OwnKafka, pageOf } from "./OwnKafka.ts"
+import { type InternalClient, pageOf } from "./InternalClient.ts"
 
 const CONCURRENCY = 16
 
 const lacksReplicas = ({ isr, replicas, adding }: PartitionImage): boolean =>
   isr.length < replicas.length - adding.length
 
-export const topicHandlers = Effect.fnUntraced(function* (kafka: OwnKafka) {
+export const topicHandlers = Effect.fnUntraced(function* (kafka: InternalClient) {
   const { image } = yield* MetadataStore
   const partitions = yield* Partitions
 
@@ -44,9 +44,9 @@ export const topicHandlers = Effect.fnUntraced(function* (kafka: OwnKafka) {
     })
 
   return {
-    Topics: (asked: { readonly search?: string | undefined; readonly limit?: number | undefined }) =>
+    Topics: (request: { readonly search?: string | undefined; readonly limit?: number | undefined }) =>
       Effect.sync(() => {
-        const { page, leftOut } = pageOf(image().topics(), ({ name }) => name, asked)
+        const { page, leftOut } = pageOf(image().topics(), ({ name }) => name, request)
         return { topics: page.map(summaryOf), leftOut }
       }),
     Topic: ({ topic: name }: { readonly topic: string }) =>
@@ -59,13 +59,13 @@ export const topicHandlers = Effect.fnUntraced(function* (kafka: OwnKafka) {
         const { topicId: id, internal, configs } = topic
         return { topic: name, id, internal, partitions: positions, configs: Object.fromEntries(configs) }
       }),
-    CreateTopic: (asked: {
+    CreateTopic: (request: {
       readonly topic: string
       readonly partitions?: number | undefined
       readonly replicationFactor?: number | undefined
       readonly configs?: Readonly<Record<string, string>> | undefined
     }) => {
-      const { topic: name, configs = {}, ...sizes } = asked
+      const { topic: name, configs = {}, ...sizes } = request
       return kafka((client) => Admin.createTopic(client, { name, ...sizes, configs: new Map(Object.entries(configs)) }))
     },
     DeleteTopic: ({ topic }: { readonly topic: string }) => kafka((client) => Admin.deleteTopic(client, topic)),

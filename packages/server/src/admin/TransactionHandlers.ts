@@ -4,7 +4,7 @@ import type { AbortTransaction, Transactions } from "@chronik-effect/core/admin/
 import { Effect } from "effect"
 import type { Rpc } from "effect/rpc"
 import * as TransactionAdmin from "../client/kafka/TransactionAdmin.ts"
-import { type OwnKafka, pageOf } from "./OwnKafka.ts"
+import { type InternalClient, pageOf } from "./InternalClient.ts"
 
 /** The default that the admin API documents. */
 const HANGING_MS = 15 * 60_000
@@ -15,10 +15,10 @@ const summaryOf = ({ transactionalId, transactionState, producerId }: Transactio
   producerId
 })
 
-export const transactionHandlers = (kafka: OwnKafka) => ({
-  Transactions: (asked: Rpc.Payload<typeof Transactions>) =>
+export const transactionHandlers = (kafka: InternalClient) => ({
+  Transactions: (request: Rpc.Payload<typeof Transactions>) =>
     Effect.map(kafka(TransactionAdmin.listTransactions), (all) => {
-      const { page, leftOut } = pageOf(all, (one) => one.transactionalId, asked)
+      const { page, leftOut } = pageOf(all, (one) => one.transactionalId, request)
       return { transactions: page.map(summaryOf), leftOut }
     }),
   Transaction: Effect.fnUntraced(function* ({ transactionalId }: { readonly transactionalId: string }) {

@@ -10,9 +10,9 @@ import { MetadataStore } from "../metadata/MetadataStore.ts"
 import { type EventLog, Events } from "../observe/EventLog.ts"
 import { announceProblems } from "./ProblemEvents.ts"
 
-const SINGLY_MAX = 10
+const INDIVIDUAL_EVENTS_MAX = 10
 
-interface Move {
+interface LeaderChange {
   readonly topic: string
   readonly partition: number
   readonly from: number
@@ -21,32 +21,32 @@ interface Move {
 
 const nodeName = (id: number): string => (id < 0 ? "none" : `node ${id}`)
 
-const movesIn = ({ partitionsChanged }: MetadataDelta, before: MetadataImage): ReadonlyArray<Move> => {
-  const moves: Array<Move> = []
+const leaderChangesIn = ({ partitionsChanged }: MetadataDelta, before: MetadataImage): ReadonlyArray<LeaderChange> => {
+  const changes: Array<LeaderChange> = []
   let was: TopicImage | undefined
   for (const { topic, partition } of partitionsChanged) {
     if (was?.topicId !== topic.topicId) was = before.topicById(topic.topicId)
     const from = was?.partitions[partition]?.leader
     const to = topic.partitions[partition]!.leader
-    if (from !== undefined && from !== to) moves.push({ topic: topic.name, partition, from, to })
+    if (from !== undefined && from !== to) changes.push({ topic: topic.name, partition, from, to })
   }
-  return moves
+  return changes
 }
 
-const tellMoves = (events: EventLog, moves: ReadonlyArray<Move>): void => {
-  if (moves.length <= SINGLY_MAX) {
-    for (const { topic, partition, from, to } of moves) {
+const reportLeaderChanges = (events: EventLog, changes: ReadonlyArray<LeaderChange>): void => {
+  if (changes.length <= INDIVIDUAL_EVENTS_MAX) {
+    for (const { topic, partition, from, to } of changes) {
       const text = `The leader of ${topic}-${partition} changed from ${nodeName(from)} to ${nodeName(to)}.`
       events.add("leader-changed", text, { topic, partition, subject: to })
     }
     return
   }
-  for (const [to, led] of Map.groupBy(moves, (move) => move.to)) {
+  for (const [to, led] of Map.groupBy(changes, (move) => move.to)) {
     events.add("leader-changed", `The leader of ${led.length} partitions changed to ${nodeName(to)}.`, { subject: to })
   }
 }
 
-const tellNode = (events: EventLog, before: BrokerImage | undefined, now: BrokerImage): void => {
+const reportNodeChange = (events: EventLog, before: BrokerImage | undefined, now: BrokerImage): void => {
   const subject = now.nodeId
   if (before?.incarnation !== now.incarnation) {
     const again = before === undefined ? "has joined" : "has restarted"
@@ -59,15 +59,15 @@ const tellNode = (events: EventLog, before: BrokerImage | undefined, now: Broker
 }
 
 /** Adds an event for each difference between `before` and `now`. */
-export const tellChanges = (
+export const reportChanges = (
   events: EventLog,
   delta: MetadataDelta,
   before: MetadataImage,
   now: MetadataImage
 ): void => {
-  tellMoves(events, movesIn(delta, before))
+  reportLeaderChanges(events, leaderChangesIn(delta, before))
   if (!delta.brokersChanged) return
-  for (const broker of now.brokers.values()) tellNode(events, before.brokers.get(broker.nodeId), broker)
+  for (const broker of now.brokers.values()) reportNodeChange(events, before.brokers.get(broker.nodeId), broker)
   for (const { nodeId: subject } of before.brokers.values()) {
     if (!now.brokers.has(subject)) {
       events.add("node-removed", `Node ${subject} was removed from the cluster.`, { subject })
@@ -82,7 +82,7 @@ export const layerClusterEvents = Layer.effectDiscard(
     yield* announceProblems
     let before = metadata.image()
     const unsubscribe = metadata.subscribe((delta, now) => {
-      tellChanges(events, delta, before, now)
+      reportChanges(events, delta, before, now)
       before = now
     })
     yield* Effect.addFinalizer(() => Effect.sync(unsubscribe))

@@ -26,7 +26,7 @@ const ClusterFileSchema = Schema.Struct({
 })
 export type ClusterFile = typeof ClusterFileSchema.Type
 
-export class ClusterFileRefused extends Data.TaggedError("ClusterFileRefused")<{
+export class ClusterFileRejected extends Data.TaggedError("ClusterFileRefused")<{
   readonly path: string
   readonly recovering?: boolean
 }> {
@@ -42,7 +42,7 @@ export class ClusterFileRefused extends Data.TaggedError("ClusterFileRefused")<{
 }
 
 /** The cluster has rejected this process or its data directory. */
-export class NodeRefused extends Data.TaggedError("NodeRefused")<{ readonly directory: string }> {
+export class NodeRejected extends Data.TaggedError("NodeRefused")<{ readonly directory: string }> {
   override get message() {
     return (
       `The cluster rejected this node: another process is running with the same node id, or ${this.directory} is ` +
@@ -78,7 +78,7 @@ const attempt = <A>(run: () => A): Effect.Effect<A, DiskError> =>
 /** Reads the file. Returns undefined if the directory was never part of a cluster with peers. */
 export const loadClusterFile: (
   directory: string
-) => Effect.Effect<ClusterFile | undefined, ClusterFileRefused | DiskError, Disk> = Effect.fnUntraced(function* (
+) => Effect.Effect<ClusterFile | undefined, ClusterFileRejected | DiskError, Disk> = Effect.fnUntraced(function* (
   directory: string
 ) {
   const disk = yield* Disk
@@ -87,7 +87,7 @@ export const loadClusterFile: (
   const text = new TextDecoder().decode(yield* attempt(() => readWhole(disk, path)))
   return yield* Effect.try({
     try: () => Schema.decodeUnknownSync(ClusterFileSchema)(JSON.parse(text)),
-    catch: () => new ClusterFileRefused({ path })
+    catch: () => new ClusterFileRejected({ path })
   })
 })
 
@@ -95,15 +95,15 @@ export const loadClusterFile: (
 export const readClusterFile: (
   directory: string,
   node: number
-) => Effect.Effect<ClusterFile | undefined, ClusterFileRefused | NodeRefused | NodeRemoved | DiskError, Disk> =
+) => Effect.Effect<ClusterFile | undefined, ClusterFileRejected | NodeRejected | NodeRemoved | DiskError, Disk> =
   Effect.fnUntraced(function* (directory: string, node: number) {
     const file = yield* loadClusterFile(directory)
     if (file === undefined) return undefined
     if (file.recovering === true) {
-      return yield* new ClusterFileRefused({ path: (yield* Disk).join(directory, CLUSTER_FILE), recovering: true })
+      return yield* new ClusterFileRejected({ path: (yield* Disk).join(directory, CLUSTER_FILE), recovering: true })
     }
     if (file.removed === true) return yield* new NodeRemoved({ directory, node })
-    return file.refused === true ? yield* new NodeRefused({ directory }) : file
+    return file.refused === true ? yield* new NodeRejected({ directory }) : file
   })
 
 /** Writes the file durably. */

@@ -3,11 +3,11 @@ import type { NodeHost } from "@chronik-effect/core/node/NodeHost.ts"
 import { Context, Effect, Layer } from "effect"
 import { Alarm } from "../actor/Alarm.ts"
 import { Deadlines } from "../actor/Deadlines.ts"
-import { afterCallback, monotonicMicros } from "../io/Turn.ts"
+import { afterCallback, monotonicMicros } from "../io/EventLoopTick.ts"
 import { PeerSwitch } from "../peer/PeerSwitch.ts"
 import { Peers } from "../peer/Peers.ts"
 import { NodeIdentity } from "../storage/directory/NodeIdentity.ts"
-import { SelfIdentity } from "./Formation.ts"
+import { SelfIdentity } from "./ClusterBootstrap.ts"
 
 export class ClusterHost extends Context.Service<
   ClusterHost,
@@ -28,7 +28,7 @@ export class ClusterHost extends Context.Service<
           directoryId,
           incarnation,
           nowMs,
-          tell: (to, message) => {
+          send: (to, message) => {
             // A message to this node bypasses the network, but is never delivered inside the callback that sent it.
             if (to === node) afterCallback(() => incoming.control(node, message))
             else peers.send(to, "control", message)

@@ -1,11 +1,11 @@
 /**
  * Startup of a cluster member whose write-ahead log, checkpoint or metadata is damaged.
  *
- * The node asks the cluster whether the other nodes have all of its data (`core/metadata/Refill`). If they do, the
+ * The node asks the cluster whether the other nodes have all of its data (`core/metadata/Rebuild`). If they do, the
  * directory becomes an empty disk of the same cluster (`storage/directory/DamagedFiles`). If not, the files stay and
  * startup fails.
  */
-import type { Obstacle } from "@chronik-effect/core/metadata/Refill.ts"
+import type { Obstacle } from "@chronik-effect/core/metadata/Rebuild.ts"
 import type { PeerAddress } from "@chronik-effect/core/peer/PeerMessage.ts"
 import { Clock, Data, Effect } from "effect"
 import { MetadataUnreadable } from "../metadata/RaftRecovery.ts"
@@ -14,12 +14,12 @@ import { CheckpointLost } from "../storage/directory/ExpectedFiles.ts"
 import { replaceNodeFile } from "../storage/directory/NodeFile.ts"
 import { NodeIdentity } from "../storage/directory/NodeIdentity.ts"
 import { WalCorrupt } from "../storage/wal/Wal.ts"
+import { SelfIdentity } from "./ClusterBootstrap.ts"
 import { readClusterFile, writeClusterFile } from "./ClusterFile.ts"
-import { SelfIdentity } from "./Formation.ts"
-import { writeRefillNote } from "./Refilling.ts"
-import { askAboutRefill, type RefillResponse } from "./RefillTunnel.ts"
+import { writeRebuildNote } from "./RebuildProgress.ts"
+import { type RebuildResponse, requestRebuildPlan } from "./RebuildTunnel.ts"
 
-export class RefillRefused extends Data.TaggedError("RefillRefused")<{
+export class RebuildRejected extends Data.TaggedError("RefillRefused")<{
   readonly damage: string
   readonly reason: string
 }> {
@@ -32,7 +32,7 @@ export class RefillRefused extends Data.TaggedError("RefillRefused")<{
 }
 
 /** Long enough for the other nodes to start after a power failure. */
-const PATIENCE_MS = 30_000
+const TIMEOUT_MS = 30_000
 const PAUSE_MS = 200
 
 const waiting = (reason: string): Obstacle => ({ reason, isFinal: false })
@@ -54,7 +54,7 @@ export const damageOf = (error: unknown): string | undefined => {
  * Replaces the damaged directory once the cluster agrees. Needs the directory lock and the peer port, so the failed
  * startup must have released them.
  */
-export const giveUpDirectory = Effect.fnUntraced(function* (
+export const abandonDirectory = Effect.fnUntraced(function* (
   directory: string,
   configured: ReadonlyArray<PeerAddress>,
   damage: string
@@ -66,35 +66,35 @@ export const giveUpDirectory = Effect.fnUntraced(function* (
   const own = yield* SelfIdentity
   own.current = { ...own.current, clusterId, holdsMetadata: true, founders: undefined }
   const links = yield* Peers
-  links.belong(clusterId)
+  links.setClusterId(clusterId)
   yield* Effect.logWarning(`${damage} Checking whether this node can be rebuilt from the other nodes.`)
-  const { offset, streams } = yield* awaitConsent(configured, damage)
+  const { offset, streams } = yield* awaitApproval(configured, damage)
   // A node that ran alone before it got peers has no cluster file. The file makes the emptied node join instead of
   // bootstrapping a new cluster.
   if (file === undefined) yield* writeClusterFile(directory, { clusterId, voters: [{ node, directoryId }] })
-  yield* writeRefillNote(directory, directoryId, { damage, clusterId, offset, streams })
+  yield* writeRebuildNote(directory, directoryId, { damage, clusterId, offset, streams })
   yield* replaceNodeFile(directory, identity)
   yield* Effect.logWarning(
     "The other nodes have all records. This node is moving its files aside and will rejoin with an empty disk."
   )
 })
 
-const awaitConsent = Effect.fnUntraced(function* (configured: ReadonlyArray<PeerAddress>, damage: string) {
+const awaitApproval = Effect.fnUntraced(function* (configured: ReadonlyArray<PeerAddress>, damage: string) {
   const { nodeId, directoryId } = yield* NodeIdentity
   const links = yield* Peers
   const startNanos = yield* Clock.monotonicTimeNanos
   const peers = new Map(configured.map((peer) => [peer.node, peer]))
   /** The controller's clock at its first response, by term. */
-  const firstAskedMs = new Map<number, number>()
-  const isConfirmed = ({ control }: RefillResponse): boolean => {
+  const firstResponseMs = new Map<number, number>()
+  const isConfirmed = ({ control }: RebuildResponse): boolean => {
     if (control === null) return false
-    if (!firstAskedMs.has(control.term)) firstAskedMs.set(control.term, control.nowMs)
-    return control.confirmedMs > firstAskedMs.get(control.term)!
+    if (!firstResponseMs.has(control.term)) firstResponseMs.set(control.term, control.nowMs)
+    return control.confirmedMs > firstResponseMs.get(control.term)!
   }
   while (true) {
     const others = [...peers.values()].filter(({ node }) => node !== nodeId)
     links.reach(others)
-    const asked = yield* Effect.forEach(others, ({ node }) => askAboutRefill(node, directoryId), {
+    const asked = yield* Effect.forEach(others, ({ node }) => requestRebuildPlan(node, directoryId), {
       concurrency: "unbounded"
     })
     const responses = asked.filter((response) => response !== undefined)
@@ -103,13 +103,13 @@ const awaitConsent = Effect.fnUntraced(function* (configured: ReadonlyArray<Peer
     const obstacle = controller === undefined ? NO_CONTROLLER : obstacleOf(controller, responses)
     if (obstacle === null) return controller!
     const waitedMs = Number((yield* Clock.monotonicTimeNanos) - startNanos) / 1e6
-    if (obstacle.isFinal || waitedMs >= PATIENCE_MS)
-      return yield* new RefillRefused({ damage, reason: obstacle.reason })
+    if (obstacle.isFinal || waitedMs >= TIMEOUT_MS)
+      return yield* new RebuildRejected({ damage, reason: obstacle.reason })
     yield* Effect.sleep(PAUSE_MS)
   }
 })
 
-const obstacleOf = (controller: RefillResponse, responses: ReadonlyArray<RefillResponse>): Obstacle | null => {
+const obstacleOf = (controller: RebuildResponse, responses: ReadonlyArray<RebuildResponse>): Obstacle | null => {
   for (const source of controller.sources) {
     const response = responses.find(({ node }) => node === source)
     if (response === undefined) {

@@ -3,10 +3,10 @@ import type { MetadataImage } from "@chronik-effect/core/metadata/MetadataImage.
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import { type HealthItem, type PartitionHealth, partitionHealth } from "@chronik-effect/core/node/HealthReport.ts"
 import type { Problem } from "@chronik-effect/core/node/Problem.ts"
-import { nextVoterChange, voterWish } from "@chronik-effect/core/node/VoterPlan.ts"
+import { desiredRole, nextVoterChange } from "@chronik-effect/core/node/VoterPlan.ts"
 import { Effect } from "effect"
 import { NodeConfig } from "../config/NodeConfig.ts"
-import { monotonicMicros } from "../io/Turn.ts"
+import { monotonicMicros } from "../io/EventLoopTick.ts"
 import type { SharedLog } from "../metadata/MetadataLog.ts"
 import { MetadataStore } from "../metadata/MetadataStore.ts"
 import { NodeHealth } from "../observe/NodeHealth.ts"
@@ -24,16 +24,17 @@ const areVotersChanging = (log: SharedLog, image: MetadataImage, nodeId: number)
   if (leader?.node !== nodeId) return false
   const others = image.liveBrokers().filter((broker) => broker.nodeId !== nodeId)
   const present = [leader, ...others.map(({ nodeId: node, directoryId }) => ({ node, directoryId }))]
-  return nextVoterChange(log.configuration(), present, (node) => voterWish(image, node, false)) !== undefined
+  return nextVoterChange(log.configuration(), present, (node) => desiredRole(image, node, false)) !== undefined
 }
 
 const healthOf = (partitions: Partitions["Service"], topic: string, number: number): PartitionHealth => {
   const partition = partitions.find(topic, number)
   if (partition?.closedWith !== ErrorCode.NONE) return { rejectsWrites: true, behind: [] }
-  const hosting = partitions.replication?.hosting
-  const hosted = hosting?.get(partition.topicId, number)
-  if (hosting === undefined || hosted === undefined) return { rejectsWrites: partition.lacksReplicas, behind: [] }
-  return partitionHealth(hosted, hosting.fenced, monotonicMicros() / 1000)
+  const hostedReplicas = partitions.replication?.hostedReplicas
+  const hosted = hostedReplicas?.get(partition.topicId, number)
+  if (hostedReplicas === undefined || hosted === undefined)
+    return { rejectsWrites: partition.lacksReplicas, behind: [] }
+  return partitionHealth(hosted, hostedReplicas.fenced, monotonicMicros() / 1000)
 }
 
 export const makeHealthReport: Effect.Effect<

@@ -24,7 +24,7 @@ export class LostHistory extends Context.Service<
     /**
      * Signals that the partition logs have been loaded. Until then, messages that would replace entries are dropped.
      */
-    readonly logsRead: (latestEpoch: (stream: number) => number) => void
+    readonly logsRead: (latestEpoch: (logId: number) => number) => void
     /** Completes when the histories have diverged and the node must exit. */
     readonly forked: Effect.Effect<HistoryForked>
   }
@@ -35,7 +35,7 @@ export class LostHistory extends Context.Service<
   )
 }
 
-const WENT_BACK =
+const ROLLED_BACK =
   "This node's metadata log lacks entries that it had acknowledged: its data directory was restored from a snapshot, or its disk lost synced writes. The node copies the entries again, and until then votes as if it had them."
 
 const make = Effect.fnUntraced(function* () {
@@ -48,7 +48,7 @@ const make = Effect.fnUntraced(function* () {
   // Without fsync, any subset of the last writes may survive a power failure, so a partition log proves nothing about
   // the metadata log.
   const isProof = durability === "durable"
-  let epochOf: ((stream: number) => number) | undefined = isProof ? undefined : () => -1
+  let epochOf: ((logId: number) => number) | undefined = isProof ? undefined : () => -1
   const history = new KnownHistory({ ...log, image, latestEpoch: () => epochOf })
   return LostHistory.of({
     step: (message) => {
@@ -58,7 +58,7 @@ const make = Effect.fnUntraced(function* () {
       if (verdict !== "consistent") return
       const knew = log.hasForgotten()
       log.step(message)
-      if (!knew && log.hasForgotten()) runFork(Effect.logWarning(WENT_BACK))
+      if (!knew && log.hasForgotten()) runFork(Effect.logWarning(ROLLED_BACK))
     },
     logsRead: (latestEpoch) => {
       if (isProof) epochOf = latestEpoch

@@ -1,5 +1,5 @@
 /**
- * Membership of the metadata log and peer discovery: the I/O shell around `core/node/Acquaintance` and
+ * Membership of the metadata log and peer discovery: the I/O shell around `core/node/PeerDiscovery` and
  * `core/node/VoterPlan`.
  *
  * Every node keeps connections to all nodes in the metadata, and announces itself to its known peers while it has no
@@ -7,9 +7,9 @@
  * at a time.
  */
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
-import { Acquaintance } from "@chronik-effect/core/node/Acquaintance.ts"
-import type { LogOrder } from "@chronik-effect/core/node/ControlDesk.ts"
-import { nextVoterChange, voterWish } from "@chronik-effect/core/node/VoterPlan.ts"
+import type { QuorumRequest } from "@chronik-effect/core/node/ControllerDriver.ts"
+import { PeerDiscovery } from "@chronik-effect/core/node/PeerDiscovery.ts"
+import { desiredRole, nextVoterChange } from "@chronik-effect/core/node/VoterPlan.ts"
 import type { Member } from "@chronik-effect/core/raft/Entry.ts"
 import { Deferred, Effect, Exit } from "effect"
 import { NodeConfig } from "../config/NodeConfig.ts"
@@ -21,13 +21,13 @@ import { Peers } from "../peer/Peers.ts"
 import { ClusterHost } from "./ClusterHost.ts"
 
 export interface Participants {
-  readonly acquaintance: Acquaintance
+  readonly discovery: PeerDiscovery
   /** Completes when the controller reports that this node was removed. */
   readonly removed: Effect.Effect<void>
 }
 
 /** The interval between membership checks. */
-const LOOK_MS = 200
+const CHECK_MS = 200
 /** The interval between attempts to transfer leadership. */
 const TRANSFER_MS = 2_000
 
@@ -39,27 +39,27 @@ export const makeParticipants = Effect.fnUntraced(function* (shared: SharedStore
   const { peers = [] } = yield* NodeConfig
   const run = Effect.runForkWith(yield* Effect.context<never>())
   const removed = Deferred.makeUnsafe<void>()
-  let hasSaid = false
+  let hasLogged = false
   const { log } = shared
   const { quorum } = yield* MetadataLog
-  const acquaintance = new Acquaintance(host, peers, {
+  const discovery = new PeerDiscovery(host, peers, {
     image: metadata.image,
-    controls: () => log.isSettledBelow(metadata.image().offset),
+    isController: () => log.leadsAndCommittedBelow(metadata.image().offset),
     leader: log.leader,
     participates: (node) => {
       const { voters, learners } = log.configuration()
       return [...voters, ...learners].some((member) => member.node === node)
     },
-    reach: links.reach,
-    turnedAway: (verdict) => {
+    connectTo: links.reach,
+    onRejected: (verdict) => {
       if (verdict === "gone") return Deferred.doneUnsafe(removed, Exit.void)
-      if (!hasSaid) run(Effect.logInfo(awaited(host.node)))
-      hasSaid = true
+      if (!hasLogged) run(Effect.logInfo(notMemberMessage(host.node)))
+      hasLogged = true
     },
-    stranger: (node) => void run(Effect.logInfo(asksIn(node)))
+    onUnknownNode: (node) => void run(Effect.logInfo(joinRequestMessage(node)))
   })
   const present = (): ReadonlyArray<Member> => {
-    const others = acquaintance.others().flatMap(({ node }) => {
+    const others = discovery.others().flatMap(({ node }) => {
       const peer = links.isConnected(node) ? identities.get(node) : undefined
       return peer === undefined ? [] : [{ node, directoryId: peer.directoryId }]
     })
@@ -69,9 +69,9 @@ export const makeParticipants = Effect.fnUntraced(function* (shared: SharedStore
   }
   let mayTransferMs = 0
   const alarm = host.alarm(() => {
-    acquaintance.tick()
-    if (log.isSettledBelow(metadata.image().offset)) {
-      const wishOf = (node: number) => voterWish(metadata.image(), node, acquaintance.isConfigured(node))
+    discovery.tick()
+    if (log.leadsAndCommittedBelow(metadata.image().offset)) {
+      const wishOf = (node: number) => desiredRole(metadata.image(), node, discovery.isConfigured(node))
       let change = nextVoterChange(log.configuration(), present(), wishOf)
       // The log accepts no entries during a leadership transfer, so a failing transfer must leave time for other
       // changes.
@@ -81,27 +81,31 @@ export const makeParticipants = Effect.fnUntraced(function* (shared: SharedStore
       // This is rejected while another change is in progress or a learner is lagging. The next check retries.
       if (change !== undefined) changeLog(shared, change, () => {})
     }
-    alarm.set(host.nowMs() + LOOK_MS)
+    alarm.set(host.nowMs() + CHECK_MS)
   })
   alarm.set(host.nowMs())
   yield* Effect.addFinalizer(() => Effect.sync(() => alarm.stop()))
-  return { acquaintance, removed: Deferred.await(removed) } satisfies Participants
+  return { discovery, removed: Deferred.await(removed) } satisfies Participants
 })
 
-const awaited = (node: number): string =>
+const notMemberMessage = (node: number): string =>
   `Node ${node} is not a member of the cluster yet. To add it, run "chronik-effect cluster add-node ${node}".`
 
-const asksIn = (node: number): string =>
+const joinRequestMessage = (node: number): string =>
   `Node ${node} wants to join this cluster. To add it, run "chronik-effect cluster add-node ${node}".`
 
-export const changeLog = (shared: SharedStore, order: LogOrder, answer: (errorCode: ErrorCode) => void): void => {
-  if (order._tag === "TransferLeadership") {
-    const started = shared.log.transferLeadership(order.member) === "started"
-    return answer(started ? ErrorCode.NONE : ErrorCode.INVALID_REQUEST)
+export const changeLog = (
+  shared: SharedStore,
+  request: QuorumRequest,
+  respond: (errorCode: ErrorCode) => void
+): void => {
+  if (request._tag === "TransferLeadership") {
+    const started = shared.log.transferLeadership(request.member) === "started"
+    return respond(started ? ErrorCode.NONE : ErrorCode.INVALID_REQUEST)
   }
-  const outcome = shared.changeMembership({ _tag: order._tag, member: order.member }, (committed) =>
-    answer(committed ? ErrorCode.NONE : ErrorCode.REQUEST_TIMED_OUT)
+  const outcome = shared.changeMembership({ _tag: request._tag, member: request.member }, (committed) =>
+    respond(committed ? ErrorCode.NONE : ErrorCode.REQUEST_TIMED_OUT)
   )
   if (outcome === "proposed") return
-  answer(outcome === "not-leader" ? ErrorCode.NOT_CONTROLLER : ErrorCode.INVALID_REQUEST)
+  respond(outcome === "not-leader" ? ErrorCode.NOT_CONTROLLER : ErrorCode.INVALID_REQUEST)
 }

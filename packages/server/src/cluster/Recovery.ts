@@ -25,12 +25,12 @@ import * as DiskNode from "../io/DiskNode.ts"
 import { recoverLog } from "../metadata/RaftRecovery.ts"
 import * as SnapshotFile from "../metadata/SnapshotFile.ts"
 import { MOVE_INTERRUPTED, NODE_FILE, readNodeFile } from "../storage/directory/NodeFile.ts"
-import { type FrameVisitor, WalCorrupt } from "../storage/wal/Wal.ts"
+import { WalCorrupt, type WalRecordVisitor } from "../storage/wal/Wal.ts"
 import { GEOMETRY } from "../storage/wal/WalLayer.ts"
 import { visitMetadata } from "../storage/wal/WalRecovery.ts"
 import { type ClusterFile, loadClusterFile, writeClusterFile } from "./ClusterFile.ts"
 
-export class RecoveryRefused extends Data.TaggedError("RecoveryRefused")<{ readonly message: string }> {}
+export class RecoveryRejected extends Data.TaggedError("RecoveryRefused")<{ readonly message: string }> {}
 
 export interface RecoveryOptions {
   readonly directory: string
@@ -45,7 +45,7 @@ export const recover = Effect.fnUntraced(function* (options: RecoveryOptions) {
   const disk = yield* Disk
   const identity = yield* readNodeFile(disk, disk.join(directory, NODE_FILE))
   if (identity.replaces !== undefined) {
-    return yield* new RecoveryRefused({ message: `${directory} cannot be recovered: ${MOVE_INTERRUPTED}` })
+    return yield* new RecoveryRejected({ message: `${directory} cannot be recovered: ${MOVE_INTERRUPTED}` })
   }
   const self = { node: identity.nodeId, directoryId: identity.directoryId }
   // A node that ran alone before it got peers has no cluster file.
@@ -81,7 +81,7 @@ const readMetadata = Effect.fnUntraced(function* (
   { clusterId, voters }: ClusterFile
 ) {
   const disk = yield* Disk
-  const metadata = (visit: FrameVisitor) => visitMetadata(disk, disk.join(directory, "wal"), geometry, visit)
+  const metadata = (visit: WalRecordVisitor) => visitMetadata(disk, disk.join(directory, "wal"), geometry, visit)
   const bootstrap = { voters, learners: [] }
   const log = yield* Effect.catchDefect(
     recoverLog({ recovered: { metadata } }, files, { bootstrap, isAlone: false }),
@@ -94,7 +94,7 @@ const readMetadata = Effect.fnUntraced(function* (
   // compare this term.
   const term = snapshot?.term ?? entries[0]?.term
   if (term === undefined) {
-    return yield* new RecoveryRefused({ message: `${directory} holds no metadata, so there is nothing to recover.` })
+    return yield* new RecoveryRejected({ message: `${directory} holds no metadata, so there is nothing to recover.` })
   }
   const changed = entries.findLast(({ kind }) => kind === EntryKind.Configuration)
   const configuration = (changed && decodeConfiguration(changed.payload)) ?? snapshot?.configuration ?? bootstrap
@@ -112,7 +112,7 @@ export const recoverDirectory = (options: RecoveryOptions) =>
     const disk = yield* Disk
     const { directory } = options
     if (!(yield* attemptDisk(() => disk.exists(disk.join(directory, NODE_FILE))))) {
-      return yield* new RecoveryRefused({ message: `${directory} is not a data directory: it has no ${NODE_FILE}.` })
+      return yield* new RecoveryRejected({ message: `${directory} is not a data directory: it has no ${NODE_FILE}.` })
     }
     yield* lockDirectory(directory)
     const report: RecoveryReport = yield* recover(options)

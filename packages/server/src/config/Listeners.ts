@@ -48,7 +48,7 @@ export const isOpen = (
 export const DEFAULT_LISTENER = "PLAINTEXT"
 
 /** Reserved names, under which nodes publish ports that are not for clients. */
-const TAKEN_NAMES: ReadonlySet<string> = new Set(["ADMIN", "PEER"])
+const RESERVED_NAMES: ReadonlySet<string> = new Set(["ADMIN", "PEER"])
 
 export const isSecurityProtocol = (text: string): text is SecurityProtocol =>
   (SECURITY_PROTOCOLS as ReadonlyArray<string>).includes(text)
@@ -70,8 +70,8 @@ export const listenersOf = (
   // As in Kafka, the protocol map also applies to the default listener. `checkProtocols` rejects an invalid protocol.
   const protocols = protocolMap(broker)
   const protocol = SECURITY_PROTOCOLS.find((one) => one === protocols.get(DEFAULT_LISTENER)) ?? "PLAINTEXT"
-  const alone: ListenerSetting = { name: DEFAULT_LISTENER, host, port, protocol, advertised }
-  const listeners = given.listeners ?? (text === undefined || text === "" ? [alone] : undefined)
+  const single: ListenerSetting = { name: DEFAULT_LISTENER, host, port, protocol, advertised }
+  const listeners = given.listeners ?? (text === undefined || text === "" ? [single] : undefined)
   const keyed = listeners === undefined ? keyedListeners(text!, broker) : checkProtocols(listeners, protocols)
   return Result.flatMap(keyed, (found) => {
     const told = given.listeners === undefined ? withAdvertised(found, broker) : Result.succeed(found)
@@ -161,10 +161,10 @@ const withAdvertised = (
   if (text === "") return Result.succeed(listeners)
   return Result.flatMap(entriesOf("advertised.listeners", text), (entries) => {
     const controllers = namesIn(broker.get("controller.listener.names"))
-    const stranger = entries.find(({ name }) => !controllers.has(name) && !listeners.some((one) => one.name === name))
-    if (stranger !== undefined) {
+    const unknown = entries.find(({ name }) => !controllers.has(name) && !listeners.some((one) => one.name === name))
+    if (unknown !== undefined) {
       return Result.fail(
-        `advertised.listeners contains ${stranger.name}, but there is no such listener. This node's listeners ` +
+        `advertised.listeners contains ${unknown.name}, but there is no such listener. This node's listeners ` +
           `are ${listeners.map(({ name }) => name).join(", ")}.`
       )
     }
@@ -181,7 +181,7 @@ const checked = (listeners: ReadonlyArray<ListenerSetting>): Result.Result<Reado
   if (listeners.length === 0)
     return Result.fail("There is no listener for clients. Add one, such as PLAINTEXT://0.0.0.0:9092.")
   for (const [i, { name, host, port }] of listeners.entries()) {
-    if (TAKEN_NAMES.has(name)) return Result.fail(`The listener name ${name} is reserved. Choose another name.`)
+    if (RESERVED_NAMES.has(name)) return Result.fail(`The listener name ${name} is reserved. Choose another name.`)
     const others = listeners.slice(0, i)
     if (others.some((other) => other.name === name)) {
       return Result.fail(`Two listeners are named ${name}. Give each a unique name.`)

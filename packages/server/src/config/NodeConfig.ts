@@ -13,7 +13,7 @@ import * as Data from "effect/Data"
 import * as Effect from "effect/Effect"
 import * as Layer from "effect/Layer"
 import * as Result from "effect/Result"
-import { surroundings } from "../io/Surroundings.ts"
+import { processEnvironment } from "../io/Environment.ts"
 import { reviewBroker } from "./BrokerReview.ts"
 import type { Advertised, ListenerSetting } from "./Listeners.ts"
 import { LiveStores } from "./LiveStores.ts"
@@ -72,9 +72,9 @@ export interface GeneratedKeys {
 /** The interface from a `cluster dev` node to the parent process that runs all nodes. */
 export interface DevCluster {
   /** Returns whether this node is partitioned from its peers. */
-  readonly isCut: () => boolean
+  readonly isPartitioned: () => boolean
   readonly nodes: () => Promise<ReadonlyArray<{ readonly node: number; readonly state: DevState }>>
-  readonly carry: (order: { readonly node: number; readonly action: DevAction }) => Promise<{
+  readonly execute: (order: { readonly node: number; readonly action: DevAction }) => Promise<{
     readonly done: boolean
     readonly sentence: string
   }>
@@ -169,7 +169,7 @@ export const makeNodeConfig = (
   if (defaultPartitions !== undefined && !named.has("num.partitions")) {
     named.set("num.partitions", String(defaultPartitions))
   }
-  const { listeners, ...review } = reviewBroker({ ...settings, broker: named }, surroundings)
+  const { listeners, ...review } = reviewBroker({ ...settings, broker: named }, processEnvironment)
   const broker = makeBrokerConfig(settings.peers === undefined ? "standalone" : "cluster", review.values)
   const problems = review.problems.map(({ message }) => message)
   if (Result.isFailure(broker)) problems.push(...broker.failure)

@@ -30,9 +30,9 @@ import { partitionLog } from "./CoordinatorLog.ts"
 import { type CoordinatorKind, CoordinatorShard } from "./CoordinatorShard.ts"
 
 /** How long a coordinator lookup waits for the topic to be created. */
-const TOPIC_PATIENCE_MS = 2_000
+const TOPIC_CREATION_TIMEOUT_MS = 2_000
 
-interface Held<Machine, Command, Record, Response> {
+interface HostedShard<Machine, Command, Record, Response> {
   readonly shard: CoordinatorShard<Machine, Command, Record, Response>
   readonly partition: Partition
   readonly leaderEpoch: number
@@ -69,19 +69,19 @@ export const makeCoordinatorRuntime = Effect.fnUntraced(function* <Machine, Comm
   const startedNanos = clock.monotonicTimeNanosUnsafe()
   const now = () => startedAt + Math.floor(Number(clock.monotonicTimeNanosUnsafe() - startedNanos) / 1e6)
 
-  const hosting = new Hosting(topic, nodeId, metadata, partitions, (partition) => {
+  const hostedShards = new HostedShards(topic, nodeId, metadata, partitions, (partition) => {
     const shard = new CoordinatorShard(partitionLog(partition), kind, deadlines, now)
     runFork(Scope.provide(shard.start, scope))
     return shard
   })
-  hosting.startAll()
-  const unsubscribe = metadata.subscribe((delta) => hosting.applied(delta))
-  const unfollow = partitions.onLeadership((partition) => hosting.leadershipMoved(partition))
+  hostedShards.startAll()
+  const unsubscribe = metadata.subscribe((delta) => hostedShards.applied(delta))
+  const unfollow = partitions.onLeadership((partition) => hostedShards.leadershipMoved(partition))
   yield* Effect.addFinalizer(() =>
     Effect.sync(() => {
       unsubscribe()
       unfollow()
-      hosting.closeAll(ErrorCode.COORDINATOR_NOT_AVAILABLE)
+      hostedShards.closeAll(ErrorCode.COORDINATOR_NOT_AVAILABLE)
     })
   )
 
@@ -89,22 +89,22 @@ export const makeCoordinatorRuntime = Effect.fnUntraced(function* <Machine, Comm
   const ready = ensureTopic(topic, metadata, partitions).pipe(
     oneAtATime.withPermits(1),
     Effect.timeoutOrElse({
-      duration: TOPIC_PATIENCE_MS,
+      duration: TOPIC_CREATION_TIMEOUT_MS,
       orElse: () => Effect.succeed<ErrorCode>(ErrorCode.COORDINATOR_NOT_AVAILABLE)
     })
   )
   const runtime: CoordinatorRuntime<Machine, Command, Record, Response> = {
-    ready: Effect.suspend(() => (hosting.serves() ? Effect.succeed<ErrorCode>(ErrorCode.NONE) : ready)),
-    shardOf: (key) => hosting.shardOf(key),
-    shardAt: (partition) => hosting.shardAt(partition),
-    shards: () => hosting.shards(),
-    leaderOf: (key) => hosting.leaderOf(key)
+    ready: Effect.suspend(() => (hostedShards.serves() ? Effect.succeed<ErrorCode>(ErrorCode.NONE) : ready)),
+    shardOf: (key) => hostedShards.shardOf(key),
+    shardAt: (partition) => hostedShards.shardAt(partition),
+    shards: () => hostedShards.shards(),
+    leaderOf: (key) => hostedShards.leaderOf(key)
   }
   return runtime
 })
 
 /** Placeholder settings. Core's `CoordinatorTopics` supplies the real ones. */
-const AS_IT_IS_MADE = { numPartitions: -1, replicationFactor: -1, assignments: [], configs: [] }
+const DEFAULT_TOPIC_SETTINGS = { numPartitions: -1, replicationFactor: -1, assignments: [], configs: [] }
 
 const ensureTopic = Effect.fnUntraced(function* (
   topic: string,
@@ -112,10 +112,10 @@ const ensureTopic = Effect.fnUntraced(function* (
   partitions: Partitions["Service"]
 ) {
   if (metadata.image().topic(topic) === undefined) {
-    const made = yield* createTopic(metadata, { name: topic, ...AS_IT_IS_MADE }, TOPIC_PATIENCE_MS)
+    const created = yield* createTopic(metadata, { name: topic, ...DEFAULT_TOPIC_SETTINGS }, TOPIC_CREATION_TIMEOUT_MS)
     // Another node may have created it first.
-    if (Result.isFailure(made) && made.failure.errorCode !== ErrorCode.TOPIC_ALREADY_EXISTS) {
-      yield* Effect.logWarning(`Cannot create the topic ${topic}: ${made.failure.message}`)
+    if (Result.isFailure(created) && created.failure.errorCode !== ErrorCode.TOPIC_ALREADY_EXISTS) {
+      yield* Effect.logWarning(`Cannot create the topic ${topic}: ${created.failure.message}`)
       return ErrorCode.COORDINATOR_NOT_AVAILABLE
     }
   }
@@ -125,15 +125,15 @@ const ensureTopic = Effect.fnUntraced(function* (
   return ErrorCode.NONE as ErrorCode
 })
 
-class Hosting<Machine, Command, Record, Response> {
+class HostedShards<Machine, Command, Record, Response> {
   readonly #topic: string
   readonly #nodeId: number
   readonly #metadata: MetadataStore["Service"]
   readonly #partitions: Partitions["Service"]
   readonly #makeShard: (partition: Partition) => CoordinatorShard<Machine, Command, Record, Response>
-  readonly #held = new Map<number, Held<Machine, Command, Record, Response>>()
+  readonly #shards = new Map<number, HostedShard<Machine, Command, Record, Response>>()
   /** The shards that have rejected a request since the node lost contact with the controller. */
-  readonly #silent = new Set<number>()
+  readonly #needsReload = new Set<number>()
   #closed = false
 
   constructor(
@@ -175,22 +175,23 @@ class Hosting<Machine, Command, Record, Response> {
     const image = this.#image()
     if (image === undefined) return ErrorCode.NOT_COORDINATOR
     const partition = this.#partitions.find(this.#topic, number)
-    if (partition?.leads === true && !partition.isSettled) return ErrorCode.COORDINATOR_LOAD_IN_PROGRESS
-    if (partition?.isCutOff === true) {
-      this.#silent.add(number)
+    if (partition?.leads === true && !partition.isEpochCommitted) return ErrorCode.COORDINATOR_LOAD_IN_PROGRESS
+    if (partition?.isIsolated === true) {
+      this.#needsReload.add(number)
       return ErrorCode.NOT_COORDINATOR
     }
     // The previous shard's writes may still be replicating. A new shard that loaded now would miss them.
-    const isWhole = partition === undefined || partition.highWatermark >= partition.logEndOffset
-    if (!isWhole && (!this.#held.has(number) || this.#silent.has(number))) return ErrorCode.COORDINATOR_LOAD_IN_PROGRESS
+    const isFullyCommitted = partition === undefined || partition.highWatermark >= partition.logEndOffset
+    if (!isFullyCommitted && (!this.#shards.has(number) || this.#needsReload.has(number)))
+      return ErrorCode.COORDINATOR_LOAD_IN_PROGRESS
     // Close the old shard only when the new one can start at once: there may be no further request, and sessions and
     // transactions must still time out.
-    if (this.#silent.has(number)) this.#close(number, ErrorCode.NOT_COORDINATOR)
+    if (this.#needsReload.has(number)) this.#close(number, ErrorCode.NOT_COORDINATOR)
     return this.#shard(image, number) ?? ErrorCode.NOT_COORDINATOR
   }
 
   shards(): ReadonlyArray<CoordinatorShard<Machine, Command, Record, Response>> {
-    return [...this.#held].sort(([a], [b]) => a - b).map(([, { shard }]) => shard)
+    return [...this.#shards].sort(([a], [b]) => a - b).map(([, { shard }]) => shard)
   }
 
   /** Starts the shards of all non-empty partitions, so that their sessions can time out and their groups are listed. */
@@ -202,11 +203,11 @@ class Hosting<Machine, Command, Record, Response> {
 
   applied(delta: MetadataDelta): void {
     if (delta.topicsDeleted.some(({ name }) => name === this.#topic)) {
-      for (const number of [...this.#held.keys()]) this.#close(number, ErrorCode.NOT_COORDINATOR)
+      for (const number of [...this.#shards.keys()]) this.#close(number, ErrorCode.NOT_COORDINATOR)
     }
     for (const { topic, partition } of delta.partitionsChanged) {
       if (topic.name !== this.#topic) continue
-      const held = this.#held.get(partition)
+      const held = this.#shards.get(partition)
       if (held !== undefined && this.#current(topic, partition, held)) continue
       if (held !== undefined) this.#close(partition, ErrorCode.NOT_COORDINATOR)
       this.#startIfUsed(topic, partition)
@@ -222,7 +223,7 @@ class Hosting<Machine, Command, Record, Response> {
 
   closeAll(errorCode: ErrorCode): void {
     this.#closed = true
-    for (const number of [...this.#held.keys()]) this.#close(number, errorCode)
+    for (const number of [...this.#shards.keys()]) this.#close(number, errorCode)
   }
 
   /**
@@ -230,13 +231,13 @@ class Hosting<Machine, Command, Record, Response> {
    * creates must stay registered.
    */
   #close(number: number, errorCode: ErrorCode): void {
-    const held = this.#held.get(number)
-    this.#held.delete(number)
-    this.#silent.delete(number)
+    const held = this.#shards.get(number)
+    this.#shards.delete(number)
+    this.#needsReload.delete(number)
     held?.shard.close(errorCode)
   }
 
-  #current(topic: TopicImage, number: number, held: Held<Machine, Command, Record, Response>): boolean {
+  #current(topic: TopicImage, number: number, held: HostedShard<Machine, Command, Record, Response>): boolean {
     const image = topic.partitions[number]
     return image?.leader === this.#nodeId && image.leaderEpoch === held.leaderEpoch
   }
@@ -247,15 +248,15 @@ class Hosting<Machine, Command, Record, Response> {
   }
 
   #shard(topic: TopicImage, number: number): CoordinatorShard<Machine, Command, Record, Response> | undefined {
-    const held = this.#held.get(number)
+    const held = this.#shards.get(number)
     if (held !== undefined) return held.shard
     const partition = this.#partitions.find(this.#topic, number)
     const image = topic.partitions[number]
-    const serves = partition?.closedWith === ErrorCode.NONE && partition.leads && partition.isSettled
+    const serves = partition?.closedWith === ErrorCode.NONE && partition.leads && partition.isEpochCommitted
     const leads = image?.leader === this.#nodeId && serves
     if (this.#closed || image === undefined || partition === undefined || !leads) return undefined
     const shard = this.#makeShard(partition)
-    this.#held.set(number, { shard, partition, leaderEpoch: image.leaderEpoch })
+    this.#shards.set(number, { shard, partition, leaderEpoch: image.leaderEpoch })
     return shard
   }
 }

@@ -19,12 +19,12 @@
  */
 import { assert } from "@chronik-effect/core/base/Assert.ts"
 import {
-  type Answer,
   type BatchOrigin,
   type CoordinatorMachine,
   type Decision,
   NO_TICKET,
-  type Ticket
+  type Ticket,
+  type TicketResponse
 } from "@chronik-effect/core/coordinator/Decision.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import { BatchBuilder } from "@chronik-effect/core/record/BatchBuilder.ts"
@@ -48,18 +48,18 @@ export interface CoordinatorKind<Machine, Command, Record, Response> {
   /** Called for each committed record, in order. Not called during loading. */
   readonly committed?: (record: Record) => void
   /** Called after each commit and after loading, to start any external work that the state machine has requested. */
-  readonly moved?: (machine: Machine, log: CoordinatorLog) => void
+  readonly onStateChanged?: (machine: Machine, log: CoordinatorLog) => void
   /** Returns the error response for a command that never reached the state machine. */
-  readonly refusal: (command: Command, errorCode: ErrorCode) => Response
+  readonly rejection: (command: Command, errorCode: ErrorCode) => Response
 }
 
 type Message<Machine, Command, Response> =
-  | { readonly _tag: "Ask"; readonly command: Command; readonly answer: Deferred.Deferred<Response> }
+  | { readonly _tag: "Ask"; readonly command: Command; readonly response: Deferred.Deferred<Response> }
   | { readonly _tag: "Tell"; readonly command: Command }
   | {
       readonly _tag: "Read"
-      readonly look: (machine: Machine) => void
-      readonly refuse: (errorCode: ErrorCode) => void
+      readonly view: (machine: Machine) => void
+      readonly reject: (errorCode: ErrorCode) => void
     }
   | { readonly _tag: "Wake" }
 
@@ -83,7 +83,7 @@ const MAILBOX_MAX = 16_384
 /** The maximum number of messages per round, which bounds how long the state machine blocks the event loop. */
 const ROUND_MAX = 1_024
 /** How long a request waits for a loading shard before the client is told to retry. */
-const LOADING_PATIENCE_MS = 250
+const LOADING_WAIT_MS = 250
 /** The backoff between load attempts, which doubles each time. */
 const RELOAD_MS_MIN = 50
 const RELOAD_MS_MAX = 1_000
@@ -101,7 +101,7 @@ export class CoordinatorShard<Machine, Command, Record, Response> {
   #machine: (Machine & CoordinatorMachine<Command, Record, Response>) | undefined
   #loaded = Deferred.makeUnsafe<void>()
   #closed: ErrorCode = ErrorCode.NONE
-  readonly #waiting = new Map<Ticket, { readonly command: Command; readonly answer: Deferred.Deferred<Response> }>()
+  readonly #waiting = new Map<Ticket, { readonly command: Command; readonly response: Deferred.Deferred<Response> }>()
   #nextTicket = 0
   #round: ReadonlyArray<Message<Machine, Command, Response>> = []
   #deadline: Deadline | undefined
@@ -142,14 +142,14 @@ export class CoordinatorShard<Machine, Command, Record, Response> {
 
   ask(command: Command): Effect.Effect<Response> {
     return Effect.suspend(() => {
-      const refused = this.#refused()
-      if (refused !== ErrorCode.NONE) return Effect.succeed(this.#kind.refusal(command, refused))
+      const rejected = this.#rejected()
+      if (rejected !== ErrorCode.NONE) return Effect.succeed(this.#kind.rejection(command, rejected))
       const ask = Effect.suspend(() => {
-        const answer = Deferred.makeUnsafe<Response>()
-        this.#offer({ _tag: "Ask", command, answer })
-        return Deferred.await(answer)
+        const response = Deferred.makeUnsafe<Response>()
+        this.#offer({ _tag: "Ask", command, response })
+        return Deferred.await(response)
       })
-      return this.#whenLoaded(ask, (errorCode) => this.#kind.refusal(command, errorCode))
+      return this.#whenLoaded(ask, (errorCode) => this.#kind.rejection(command, errorCode))
     })
   }
 
@@ -159,21 +159,21 @@ export class CoordinatorShard<Machine, Command, Record, Response> {
   }
 
   /** Reads the committed state. */
-  read<A>(look: (machine: Machine) => A, refuse: (errorCode: ErrorCode) => A): Effect.Effect<A> {
+  read<A>(view: (machine: Machine) => A, reject: (errorCode: ErrorCode) => A): Effect.Effect<A> {
     return Effect.suspend(() => {
-      const refused = this.#refused()
-      if (refused !== ErrorCode.NONE) return Effect.succeed(refuse(refused))
+      const rejected = this.#rejected()
+      if (rejected !== ErrorCode.NONE) return Effect.succeed(reject(rejected))
       const ask = Effect.suspend(() => {
-        const answer = Deferred.makeUnsafe<A>()
-        const done = (value: A) => void Deferred.doneUnsafe(answer, Exit.succeed(value))
+        const response = Deferred.makeUnsafe<A>()
+        const done = (value: A) => void Deferred.doneUnsafe(response, Exit.succeed(value))
         this.#offer({
           _tag: "Read",
-          look: (machine) => done(look(machine)),
-          refuse: (errorCode) => done(refuse(errorCode))
+          view: (machine) => done(view(machine)),
+          reject: (errorCode) => done(reject(errorCode))
         })
-        return Deferred.await(answer)
+        return Deferred.await(response)
       })
-      return this.#whenLoaded(ask, refuse)
+      return this.#whenLoaded(ask, reject)
     })
   }
 
@@ -183,23 +183,23 @@ export class CoordinatorShard<Machine, Command, Record, Response> {
     if (this.#closed !== ErrorCode.NONE) return
     this.#closed = errorCode
     this.#reset(errorCode)
-    for (const message of Effect.runSync(Queue.clear(this.#mailbox))) this.#refuse(message, errorCode)
+    for (const message of Effect.runSync(Queue.clear(this.#mailbox))) this.#reject(message, errorCode)
     Queue.offerUnsafe(this.#mailbox, { _tag: "Wake" })
   }
 
-  #refused(): ErrorCode {
+  #rejected(): ErrorCode {
     if (this.#closed !== ErrorCode.NONE) return this.#closed
     // This is the only error code that makes all clients back off and retry.
     return Queue.sizeUnsafe(this.#mailbox) >= MAILBOX_MAX ? ErrorCode.COORDINATOR_LOAD_IN_PROGRESS : ErrorCode.NONE
   }
 
-  #whenLoaded<A>(ask: Effect.Effect<A>, refuse: (errorCode: ErrorCode) => A): Effect.Effect<A> {
+  #whenLoaded<A>(ask: Effect.Effect<A>, reject: (errorCode: ErrorCode) => A): Effect.Effect<A> {
     if (this.#machine !== undefined) return ask
     return Deferred.await(this.#loaded).pipe(
-      Effect.timeoutOption(LOADING_PATIENCE_MS),
+      Effect.timeoutOption(LOADING_WAIT_MS),
       Effect.flatMap((loaded) => {
-        if (this.#closed !== ErrorCode.NONE) return Effect.succeed(refuse(this.#closed))
-        return Option.isSome(loaded) ? ask : Effect.succeed(refuse(ErrorCode.COORDINATOR_LOAD_IN_PROGRESS))
+        if (this.#closed !== ErrorCode.NONE) return Effect.succeed(reject(this.#closed))
+        return Option.isSome(loaded) ? ask : Effect.succeed(reject(ErrorCode.COORDINATOR_LOAD_IN_PROGRESS))
       })
     )
   }
@@ -210,7 +210,7 @@ export class CoordinatorShard<Machine, Command, Record, Response> {
    */
   #offer(message: Message<Machine, Command, Response>): void {
     if (this.#closed === ErrorCode.NONE) Queue.offerUnsafe(this.#mailbox, message)
-    else this.#refuse(message, this.#closed)
+    else this.#reject(message, this.#closed)
   }
 
   readonly #run = Effect.gen({ self: this }, function* (this: CoordinatorShard<Machine, Command, Record, Response>) {
@@ -220,10 +220,10 @@ export class CoordinatorShard<Machine, Command, Record, Response> {
       this.#schedule(machine)
       this.#round = yield* Queue.takeBetween(this.#mailbox, 1, ROUND_MAX)
       if (this.#closed !== ErrorCode.NONE) break
-      yield* this.#take(machine, this.#round)
+      yield* this.#runRound(machine, this.#round)
       this.#round = []
     }
-    for (const message of this.#round) this.#refuse(message, this.#closed)
+    for (const message of this.#round) this.#reject(message, this.#closed)
     this.#round = []
   })
 
@@ -273,7 +273,7 @@ export class CoordinatorShard<Machine, Command, Record, Response> {
     }
   )
 
-  readonly #take = Effect.fnUntraced(
+  readonly #runRound = Effect.fnUntraced(
     { self: this },
     function* (
       this: CoordinatorShard<Machine, Command, Record, Response>,
@@ -292,7 +292,7 @@ export class CoordinatorShard<Machine, Command, Record, Response> {
         decided.push(this.#decided(ticket, message.command, machine.decide(ticket, message.command, now)))
       }
       yield* this.#persist(machine, decided)
-      for (const message of round) if (message._tag === "Read") message.look(machine)
+      for (const message of round) if (message._tag === "Read") message.view(machine)
     }
   )
 
@@ -317,31 +317,31 @@ export class CoordinatorShard<Machine, Command, Record, Response> {
       machine: Machine & CoordinatorMachine<Command, Record, Response>,
       decided: ReadonlyArray<Decided<Command, Record, Response>>
     ) {
-      const room = this.log.batchBytesMax() - BATCH_OVERHEAD_BYTES
-      const holds = (at: number) => machine.holds?.(decided[at]!.decision) ?? true
+      const capacity = this.log.batchBytesMax() - BATCH_OVERHEAD_BYTES
+      const isStillValid = (at: number) => machine.isStillValid?.(decided[at]!.decision) ?? true
       let from = 0
       // Sending a response may close the shard.
       while (from < decided.length && this.#closed === ErrorCode.NONE) {
-        if (!holds(from)) {
-          this.#lost(machine, [decided[from++]!], ErrorCode.COORDINATOR_NOT_AVAILABLE)
+        if (!isStillValid(from)) {
+          this.#failDecisions(machine, [decided[from++]!], ErrorCode.COORDINATOR_NOT_AVAILABLE)
           continue
         }
         let bytes = decided[from]!.bytes
         let end = from + 1
         const joins = ({ origin, bytes: more }: Decided<Command, Record, Response>) =>
-          origin === undefined && decided[from]!.origin === undefined && bytes + more <= room
-        while (end < decided.length && joins(decided[end]!) && holds(end)) bytes += decided[end++]!.bytes
+          origin === undefined && decided[from]!.origin === undefined && bytes + more <= capacity
+        while (end < decided.length && joins(decided[end]!) && isStillValid(end)) bytes += decided[end++]!.bytes
         const part = decided.slice(from, end)
         from = end
-        if (bytes > room && part[0]!.decision.divisible) {
-          yield* this.#persistDivided(machine, part[0]!, room)
+        if (bytes > capacity && part[0]!.decision.divisible) {
+          yield* this.#persistDivided(machine, part[0]!, capacity)
           continue
         }
-        const outcome = bytes > room ? ErrorCode.MESSAGE_TOO_LARGE : yield* this.#append(part)
+        const outcome = bytes > capacity ? ErrorCode.MESSAGE_TOO_LARGE : yield* this.#append(part)
         // A closed shard has already failed all requests and discarded its state machine.
         if (this.#closed !== ErrorCode.NONE) return
         if (outcome === ErrorCode.NONE) this.#committed(machine, part)
-        else this.#lost(machine, part, outcome)
+        else this.#failDecisions(machine, part, outcome)
       }
     }
   )
@@ -356,26 +356,30 @@ export class CoordinatorShard<Machine, Command, Record, Response> {
       this: CoordinatorShard<Machine, Command, Record, Response>,
       machine: Machine & CoordinatorMachine<Command, Record, Response>,
       whole: Decided<Command, Record, Response>,
-      room: number
+      capacity: number
     ) {
       const { decision, encoded } = whole
       let from = 0
       while (from < encoded.length && this.#closed === ErrorCode.NONE) {
         let bytes = bytesOf(encoded[from]!)
         let end = from + 1
-        while (end < encoded.length && bytes + bytesOf(encoded[end]!) <= room) bytes += bytesOf(encoded[end++]!)
+        while (end < encoded.length && bytes + bytesOf(encoded[end]!) <= capacity) bytes += bytesOf(encoded[end++]!)
         const outcome =
-          bytes > room
+          bytes > capacity
             ? ErrorCode.MESSAGE_TOO_LARGE
             : yield* this.#append([{ ...whole, encoded: encoded.slice(from, end) }])
         if (this.#closed !== ErrorCode.NONE) return
         if (outcome !== ErrorCode.NONE) {
-          this.#lost(machine, [{ ...whole, decision: { ...decision, records: decision.records.slice(from) } }], outcome)
+          this.#failDecisions(
+            machine,
+            [{ ...whole, decision: { ...decision, records: decision.records.slice(from) } }],
+            outcome
+          )
           return
         }
-        const answers = end === encoded.length ? decision.answers : []
+        const responses = end === encoded.length ? decision.responses : []
         const records = decision.records.slice(from, end)
-        this.#committed(machine, [{ ...whole, decision: { ...decision, records, answers } }])
+        this.#committed(machine, [{ ...whole, decision: { ...decision, records, responses } }])
         from = end
       }
     }
@@ -400,39 +404,39 @@ export class CoordinatorShard<Machine, Command, Record, Response> {
     part: ReadonlyArray<Decided<Command, Record, Response>>
   ): void {
     const now = this.#now()
-    const answers: Array<Answer<Response>> = []
+    const responses: Array<TicketResponse<Response>> = []
     for (const { decision } of part) {
-      for (const answer of decision.answers) answers.push(answer)
+      for (const response of decision.responses) responses.push(response)
       for (const record of decision.records) {
-        for (const answer of machine.replay(record, now).answers) answers.push(answer)
+        for (const response of machine.replay(record, now).responses) responses.push(response)
         this.#kind.committed?.(record)
       }
     }
     // Sending resumes the waiters synchronously, so do it only after the state is fully updated.
-    this.#send(answers)
-    this.#kind.moved?.(machine, this.log)
+    this.#send(responses)
+    this.#kind.onStateChanged?.(machine, this.log)
   }
 
-  #lost(
+  #failDecisions(
     machine: Machine & CoordinatorMachine<Command, Record, Response>,
     part: ReadonlyArray<Decided<Command, Record, Response>>,
     errorCode: ErrorCode
   ): void {
-    const told = coordinatorError(errorCode)
-    const answers: Array<Answer<Response>> = []
+    const clientError = coordinatorError(errorCode)
+    const responses: Array<TicketResponse<Response>> = []
     for (const { ticket, command, decision } of part) {
-      const stands = decision.records.length === 0 && (machine.holds?.(decision) ?? true)
-      const kept = stands ? decision : machine.reject(ticket, command, decision, told, this.#now())
-      for (const answer of kept.answers) answers.push(answer)
+      const stands = decision.records.length === 0 && (machine.isStillValid?.(decision) ?? true)
+      const kept = stands ? decision : machine.reject(ticket, command, decision, clientError, this.#now())
+      for (const response of kept.responses) responses.push(response)
     }
-    this.#send(answers)
+    this.#send(responses)
   }
 
-  #send(answers: ReadonlyArray<Answer<Response>>): void {
-    for (const { ticket, response } of answers) {
+  #send(responses: ReadonlyArray<TicketResponse<Response>>): void {
+    for (const { ticket, response } of responses) {
       const waiter = this.#waiting.get(ticket)
       this.#waiting.delete(ticket)
-      if (waiter !== undefined) Deferred.doneUnsafe(waiter.answer, Exit.succeed(response))
+      if (waiter !== undefined) Deferred.doneUnsafe(waiter.response, Exit.succeed(response))
     }
   }
 
@@ -455,10 +459,10 @@ export class CoordinatorShard<Machine, Command, Record, Response> {
     this.#deadlineAt = Number.POSITIVE_INFINITY
   }
 
-  #refuse(message: Message<Machine, Command, Response>, errorCode: ErrorCode): void {
-    if (message._tag === "Read") message.refuse(errorCode)
+  #reject(message: Message<Machine, Command, Response>, errorCode: ErrorCode): void {
+    if (message._tag === "Read") message.reject(errorCode)
     else if (message._tag === "Ask") {
-      Deferred.doneUnsafe(message.answer, Exit.succeed(this.#kind.refusal(message.command, errorCode)))
+      Deferred.doneUnsafe(message.response, Exit.succeed(this.#kind.rejection(message.command, errorCode)))
     }
   }
 
@@ -473,10 +477,10 @@ export class CoordinatorShard<Machine, Command, Record, Response> {
     this.#round = []
     const waiting = [...this.#waiting.values()]
     this.#waiting.clear()
-    for (const { command, answer } of waiting) {
-      Deferred.doneUnsafe(answer, Exit.succeed(this.#kind.refusal(command, errorCode)))
+    for (const { command, response } of waiting) {
+      Deferred.doneUnsafe(response, Exit.succeed(this.#kind.rejection(command, errorCode)))
     }
-    for (const message of round) this.#refuse(message, errorCode)
+    for (const message of round) this.#reject(message, errorCode)
     if (this.#closed !== ErrorCode.NONE) Deferred.doneUnsafe(loaded, Exit.void)
   }
 }

@@ -17,7 +17,7 @@ export const DIRECTORY_STEPS: ReadonlyArray<MigrationStep<MetadataStore | Partit
   {
     from: 3,
     what: "removing consumer groups from their old partitions",
-    run: relocate((relocation) => relocation.endings())
+    run: relocate((relocation) => relocation.tombstones())
   },
   {
     from: 4,

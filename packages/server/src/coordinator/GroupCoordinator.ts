@@ -12,7 +12,7 @@ import {
   type EndTransactionCommand,
   type GroupCommand,
   type GroupResult,
-  refusal
+  rejection
 } from "@chronik-effect/core/group/Commands.ts"
 import type { ConsumerGroupDescription } from "@chronik-effect/core/group/consumer/ConsumerViews.ts"
 import type { GroupConfig } from "@chronik-effect/core/group/GroupConfig.ts"
@@ -43,7 +43,7 @@ import type { NodeConfig } from "../config/NodeConfig.ts"
 import { liveBrokerViews } from "../metadata/ClusterView.ts"
 import { MetadataStore } from "../metadata/MetadataStore.ts"
 import { type EventLog, Events } from "../observe/EventLog.ts"
-import { AskedOf } from "../observe/Recorder.ts"
+import { Dependency } from "../observe/Recorder.ts"
 import { RequestStages } from "../observe/RequestStages.ts"
 import type { Partitions } from "../replication/Partitions.ts"
 import { makeCoordinatorRuntime } from "./CoordinatorRuntime.ts"
@@ -64,7 +64,7 @@ export interface CoordinatorLocation {
 }
 
 /** The result of a read: a value or an error code. */
-export type Looked<A> =
+export type ReadResult<A> =
   | { readonly errorCode: typeof ErrorCode.NONE; readonly value: A }
   | { readonly errorCode: Exclude<ErrorCode, typeof ErrorCode.NONE>; readonly value?: undefined }
 
@@ -92,13 +92,13 @@ export class GroupCoordinator extends Context.Service<
      */
     readonly endTransaction: (partition: number, end: EndOfTransaction) => Effect.Effect<ErrorCode>
     /** Describes a classic group, or returns the reason why there is no such group. */
-    readonly describe: (groupId: string) => Effect.Effect<Looked<GroupDescription | { readonly missing: string }>>
+    readonly describe: (groupId: string) => Effect.Effect<ReadResult<GroupDescription | { readonly missing: string }>>
     /** Describes a consumer group. If there is no such group, the description carries the error. */
-    readonly describeConsumer: (groupId: string) => Effect.Effect<Looked<ConsumerGroupDescription>>
+    readonly describeConsumer: (groupId: string) => Effect.Effect<ReadResult<ConsumerGroupDescription>>
     readonly list: (
       states: ReadonlyArray<string>,
       types: ReadonlyArray<string>
-    ) => Effect.Effect<Looked<ReadonlyArray<GroupListing>>>
+    ) => Effect.Effect<ReadResult<ReadonlyArray<GroupListing>>>
     /** Summarizes this node's groups with their lag, omitting shards that are still loading. See `summarizeGroups`. */
     readonly summarize: (
       endOf: (topic: string, partition: number) => number | undefined
@@ -112,7 +112,7 @@ export class GroupCoordinator extends Context.Service<
       topics: ReadonlyArray<OffsetsOfTopic> | null,
       requireStable: boolean,
       reader?: OffsetReader
-    ) => Effect.Effect<Looked<ReadonlyArray<FetchedTopic>>>
+    ) => Effect.Effect<ReadResult<ReadonlyArray<FetchedTopic>>>
     /** Generates the unique part of a new classic member's id. */
     readonly uuid: () => string
     /** Generates a UUID in Kafka's text form, which is the whole id of a consumer group member. */
@@ -142,7 +142,7 @@ export const groupConfig = (broker: BrokerConfig): GroupConfig => ({
  * Logs a rebalance event. A classic group writes its record when the assignment is complete, and a consumer group when
  * it computes a new target.
  */
-const tellRebalance = (events: EventLog, { _tag, groupId: group, value }: GroupRecord): void => {
+const logRebalance = (events: EventLog, { _tag, groupId: group, value }: GroupRecord): void => {
   if (value === null) return
   if (_tag === "GroupMetadata" && value.members.length > 0) {
     const members = value.members.length === 1 ? "1 member" : `${value.members.length} members`
@@ -167,8 +167,8 @@ const groupKind = (
   encode: encodeGroupRecord,
   originOf,
   decode: decodeGroupRecord,
-  committed: (record) => tellRebalance(events, record),
-  refusal
+  committed: (record) => logRebalance(events, record),
+  rejection
 })
 
 const make = Effect.gen(function* () {
@@ -180,27 +180,29 @@ const make = Effect.gen(function* () {
   const kind = groupKind(metadata, expressions, authorizer, yield* Events)
   const runtime = yield* makeCoordinatorRuntime(OFFSETS_TOPIC, kind)
 
-  const everywhere = (command: GroupCommand) => {
+  const sendToAllShards = (command: GroupCommand) => {
     for (const shard of runtime.shards()) shard.tell(command)
   }
   yield* periodically(
     deadlines,
     () => metadata.brokerConfig().integer("offsets.retention.check.interval.ms"),
-    () => everywhere({ _tag: "ExpireOffsets" })
+    () => sendToAllShards({ _tag: "ExpireOffsets" })
   )
   const unsubscribe = metadata.subscribe(({ topicsCreated, topicsDeleted, partitionsAdded }) => {
-    if (topicsDeleted.length > 0) everywhere({ _tag: "TopicsDeleted", topics: topicsDeleted.map(({ name }) => name) })
-    if (topicsCreated.length + topicsDeleted.length + partitionsAdded.length > 0) everywhere({ _tag: "TopicsChanged" })
+    if (topicsDeleted.length > 0)
+      sendToAllShards({ _tag: "TopicsDeleted", topics: topicsDeleted.map(({ name }) => name) })
+    if (topicsCreated.length + topicsDeleted.length + partitionsAdded.length > 0)
+      sendToAllShards({ _tag: "TopicsChanged" })
   })
   yield* Effect.addFinalizer(() => Effect.sync(unsubscribe))
 
   const bytes = () => Uint8Array.from({ length: 16 }, () => Math.floor(random.nextDoubleUnsafe() * 256))
 
-  const look = <A>(groupId: string, view: (machine: GroupMachine) => A): Effect.Effect<Looked<A>> =>
+  const read = <A>(groupId: string, view: (machine: GroupMachine) => A): Effect.Effect<ReadResult<A>> =>
     Effect.suspend(() => {
       const shard = runtime.shardOf(groupId)
-      if (typeof shard === "number") return Effect.succeed(unseen(shard))
-      return shard.read<Looked<A>>((machine) => ({ errorCode: ErrorCode.NONE, value: view(machine) }), unseen)
+      if (typeof shard === "number") return Effect.succeed(readError(shard))
+      return shard.read<ReadResult<A>>((machine) => ({ errorCode: ErrorCode.NONE, value: view(machine) }), readError)
     })
 
   return GroupCoordinator.of({
@@ -209,26 +211,26 @@ const make = Effect.gen(function* () {
     ask: (command) =>
       Effect.suspend(() => {
         const shard = runtime.shardOf(command.groupId)
-        if (typeof shard === "number") return Effect.succeed(refusal(command, shard))
+        if (typeof shard === "number") return Effect.succeed(rejection(command, shard))
         const ask = Effect.flatMap(RequestStages, (stages) => {
-          stages.asked(AskedOf.coordinator)
-          return Effect.tap(shard.ask(command), () => Effect.sync(() => stages.told()))
+          stages.called(Dependency.coordinator)
+          return Effect.tap(shard.ask(command), () => Effect.sync(() => stages.returned()))
         })
-        return bringsRegularExpression(command) ? Effect.andThen(expressions.load, ask) : ask
+        return hasRegularExpression(command) ? Effect.andThen(expressions.load, ask) : ask
       }) as Effect.Effect<never>,
     endTransaction: (partition, end) => Effect.suspend(() => endTransaction(runtime.shardAt(partition), end)),
     describe: (groupId) =>
-      look(groupId, (machine) => describeGroup(machine, groupId) ?? { missing: noClassicGroup(machine, groupId) }),
-    describeConsumer: (groupId) => look(groupId, (machine) => describeConsumerGroup(machine, groupId)),
+      read(groupId, (machine) => describeGroup(machine, groupId) ?? { missing: noClassicGroup(machine, groupId) }),
+    describeConsumer: (groupId) => read(groupId, (machine) => describeConsumerGroup(machine, groupId)),
     list: (states, types) => Effect.suspend(() => listAll(runtime.shards(), states, types)),
     summarize: (endOf) => Effect.suspend(() => summarize(runtime.shards(), endOf)),
     fetchOffsets: (groupId, topics, requireStable, reader = NO_MEMBER) =>
       Effect.map(
-        look(groupId, (machine) => {
-          const refused = validateOffsetFetch(machine, groupId, reader.memberId, reader.memberEpoch)
-          return refused === ErrorCode.NONE ? fetchOffsets(machine, groupId, topics, requireStable) : refused
+        read(groupId, (machine) => {
+          const rejected = validateOffsetFetch(machine, groupId, reader.memberId, reader.memberEpoch)
+          return rejected === ErrorCode.NONE ? fetchOffsets(machine, groupId, topics, requireStable) : rejected
         }),
-        (looked) => (typeof looked.value === "number" ? unseen(looked.value) : (looked as Looked<never>))
+        (result) => (typeof result.value === "number" ? readError(result.value) : (result as ReadResult<never>))
       ),
     uuid: () => memberUuid(bytes()),
     kafkaUuid: () => uuidFromBytes(bytes(), 0),
@@ -257,9 +259,9 @@ const listAll = Effect.fnUntraced(function* (
 ) {
   const groups: Array<GroupListing> = []
   for (const shard of shards) {
-    const listed = yield* shard.read<Looked<ReadonlyArray<GroupListing>>>(
+    const listed = yield* shard.read<ReadResult<ReadonlyArray<GroupListing>>>(
       (machine) => ({ errorCode: ErrorCode.NONE, value: listGroups(machine, states, types) }),
-      unseen
+      readError
     )
     // Fail the whole request, because a partial list would look as if groups had been deleted.
     if (listed.value === undefined) return listed
@@ -284,7 +286,7 @@ const summarize = (
 
 const NO_MEMBER: OffsetReader = { memberId: null, memberEpoch: -1 }
 
-const bringsRegularExpression = (command: GroupCommand): boolean =>
+const hasRegularExpression = (command: GroupCommand): boolean =>
   command._tag === "ConsumerHeartbeat" && command.subscribedTopicRegex !== null && command.subscribedTopicRegex !== ""
 
 const usesRegularExpressions = (machine: GroupMachine): boolean => {
@@ -294,7 +296,7 @@ const usesRegularExpressions = (machine: GroupMachine): boolean => {
   return false
 }
 
-const unseen = (errorCode: ErrorCode): Looked<never> => ({
+const readError = (errorCode: ErrorCode): ReadResult<never> => ({
   errorCode: errorCode === ErrorCode.NONE ? ErrorCode.UNKNOWN_SERVER_ERROR : errorCode
 })
 

@@ -26,8 +26,8 @@ export const groupEnvironment = (
   return {
     topics: () => topicsOf(metadata.image()),
     compileRegex: expressions.compile,
-    mayDescribe: (asker, topic) =>
-      authorizer === undefined || authorizer.authorize(asker, Operation.DESCRIBE, ResourceType.TOPIC, topic),
+    mayDescribe: (requester, topic) =>
+      authorizer === undefined || authorizer.authorize(requester, Operation.DESCRIBE, ResourceType.TOPIC, topic),
     settingsOf: (groupId) => {
       const own = metadata.image().groupConfig(groupId)
       return own === undefined ? broker().settings : consumerGroupSettings(own, metadata.brokerConfig())

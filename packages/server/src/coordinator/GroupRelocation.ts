@@ -50,12 +50,12 @@ export const relocate = (changesOf: (relocation: Relocation) => Changes) =>
 
 const appendAll = Effect.fnUntraced(function* (log: CoordinatorLog, records: ReadonlyArray<RelocatedRecord>) {
   const builder = new BatchBuilder()
-  const room = log.batchBytesMax() - BATCH_OVERHEAD_BYTES
+  const capacity = log.batchBytesMax() - BATCH_OVERHEAD_BYTES
   for (let from = 0; from < records.length; ) {
     builder.reset()
     let bytes = 0
     let end = from
-    while (end < records.length && (end === from || bytes + bytesOf(records[end]!) <= room)) {
+    while (end < records.length && (end === from || bytes + bytesOf(records[end]!) <= capacity)) {
       bytes += bytesOf(records[end]!)
       builder.append(records[end++]!)
     }

@@ -7,10 +7,14 @@
  * accepted only if the coordinator confirms that the partition is part of the transaction.
  */
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
-import { refuse, type TransactionCommand, type TransactionResult } from "@chronik-effect/core/transaction/Commands.ts"
-import { holds } from "@chronik-effect/core/transaction/PartitionSet.ts"
+import {
+  rejectedResult,
+  type TransactionCommand,
+  type TransactionResult
+} from "@chronik-effect/core/transaction/Commands.ts"
+import { hasPartition } from "@chronik-effect/core/transaction/PartitionSet.ts"
 import type { ProducerIdentity } from "@chronik-effect/core/transaction/Transaction.ts"
-import { refusal } from "@chronik-effect/core/transaction/Transaction.ts"
+import { validateProducer } from "@chronik-effect/core/transaction/Transaction.ts"
 import { TransactionMachine } from "@chronik-effect/core/transaction/TransactionMachine.ts"
 import {
   decodeTransactionRecord,
@@ -33,13 +37,13 @@ import type { CoordinatorLog } from "./CoordinatorLog.ts"
 import { type CoordinatorRuntime, makeCoordinatorRuntime } from "./CoordinatorRuntime.ts"
 import { type CoordinatorLocation, locate, periodically } from "./GroupCoordinator.ts"
 import { ProducerIds } from "./ProducerIds.ts"
-import { bringEnding, byTopic, type EndingParts } from "./TransactionEndings.ts"
+import { byTopic, completeTransaction, type EndingParts } from "./TransactionEndings.ts"
 import { TransactionMarkers } from "./TransactionMarkers.ts"
 import { TransactionPeers } from "./TransactionPeers.ts"
 
 export const TRANSACTIONS_TOPIC = "__transaction_state"
 
-type Shaped<A> = { readonly errorCode: ErrorCode; readonly value?: A }
+type ReadResult<A> = { readonly errorCode: ErrorCode; readonly value?: A }
 
 export class TransactionCoordinator extends Context.Service<
   TransactionCoordinator,
@@ -61,10 +65,10 @@ export class TransactionCoordinator extends Context.Service<
     readonly verify: (
       transactionalId: string,
       producer: ProducerIdentity
-    ) => Effect.Effect<Shaped<(topic: string, partition: number) => boolean>>
+    ) => Effect.Effect<ReadResult<(topic: string, partition: number) => boolean>>
     /** Describes a transaction. NONE without a value means that the id does not exist. */
-    readonly describe: (transactionalId: string) => Effect.Effect<Shaped<TransactionDescription>>
-    readonly list: (filter: TransactionFilter) => Effect.Effect<Shaped<ReadonlyArray<TransactionDescription>>>
+    readonly describe: (transactionalId: string) => Effect.Effect<ReadResult<TransactionDescription>>
+    readonly list: (filter: TransactionFilter) => Effect.Effect<ReadResult<ReadonlyArray<TransactionDescription>>>
   }
 >()("chronik/TransactionCoordinator") {
   static readonly layer: Layer.Layer<
@@ -114,12 +118,18 @@ const makeEndings = Effect.fnUntraced(function* (ask: Ask, ending: Map<string, D
         if (ending.get(transactionalId) === done) ending.delete(transactionalId)
         Deferred.doneUnsafe(done, Effect.void)
       })
-      const brought = Effect.onExit(
-        bringEnding({ ...parts, isCurrent: () => ending.get(transactionalId) === done }, taken, log.leaderEpoch()),
+      const markersWritten = Effect.onExit(
+        completeTransaction(
+          { ...parts, isCurrent: () => ending.get(transactionalId) === done },
+          taken,
+          log.leaderEpoch()
+        ),
         // After a defect, the fiber restarts and remains the current one for this id.
         (exit) => (Exit.isSuccess(exit) || Cause.hasInterruptsOnly(exit.cause) ? over : Effect.void)
       )
-      runFork(Scope.provide(supervise({ name, part: "transactions", waits: WAITS, restart: "always" }, brought), scope))
+      runFork(
+        Scope.provide(supervise({ name, part: "transactions", waits: WAITS, restart: "always" }, markersWritten), scope)
+      )
     }
   }
 })
@@ -139,8 +149,8 @@ const makeRuntime = Effect.fnUntraced(function* (ask: Ask, ending: Map<string, D
     prepare: () => Effect.void,
     encode: encodeTransactionRecord,
     decode: decodeTransactionRecord,
-    refusal: refuse,
-    moved: yield* makeEndings(ask, ending)
+    rejection: rejectedResult,
+    onStateChanged: yield* makeEndings(ask, ending)
   })
   yield* periodically(
     deadlines,
@@ -158,18 +168,18 @@ const make = Effect.gen(function* () {
   const ask: Ask = (command) =>
     Effect.suspend(() => {
       const shard = runtime.shardOf(command.transactionalId)
-      return typeof shard === "number" ? Effect.succeed(refuse(command, shard)) : shard.ask(command)
+      return typeof shard === "number" ? Effect.succeed(rejectedResult(command, shard)) : shard.ask(command)
     })
   const endings = new Map<string, Deferred.Deferred<void>>()
   const runtime = yield* makeRuntime(ask, endings)
-  const look = <A>(
+  const read = <A>(
     transactionalId: string,
-    view: (machine: TransactionMachine) => Shaped<A>
-  ): Effect.Effect<Shaped<A>> =>
+    view: (machine: TransactionMachine) => ReadResult<A>
+  ): Effect.Effect<ReadResult<A>> =>
     Effect.suspend(() => {
       const shard = runtime.shardOf(transactionalId)
       if (typeof shard === "number") return Effect.succeed({ errorCode: shard })
-      return shard.read<Shaped<A>>(view, (errorCode) => ({ errorCode }))
+      return shard.read<ReadResult<A>>(view, (errorCode) => ({ errorCode }))
     })
 
   return TransactionCoordinator.of({
@@ -182,15 +192,15 @@ const make = Effect.gen(function* () {
     },
     ask,
     verify: (transactionalId, producer) =>
-      look(transactionalId, (machine) => {
+      read(transactionalId, (machine) => {
         const transaction = machine.get(transactionalId)
-        const errorCode = transactionalId === "" ? ErrorCode.INVALID_REQUEST : refusal(transaction, producer)
+        const errorCode = transactionalId === "" ? ErrorCode.INVALID_REQUEST : validateProducer(transaction, producer)
         if (errorCode !== ErrorCode.NONE) return { errorCode }
         const { partitions } = transaction!
-        return { errorCode, value: (topic, partition) => holds(partitions, topic, partition) }
+        return { errorCode, value: (topic, partition) => hasPartition(partitions, topic, partition) }
       }),
     describe: (transactionalId) =>
-      look(transactionalId, (machine) => {
+      read(transactionalId, (machine) => {
         const value = describeTransaction(machine, transactionalId)
         return value === undefined ? { errorCode: ErrorCode.NONE } : { errorCode: ErrorCode.NONE, value }
       }),
@@ -201,7 +211,7 @@ const make = Effect.gen(function* () {
 const listAll = Effect.fnUntraced(function* (runtime: Runtime, filter: TransactionFilter, now: () => number) {
   const all: Array<TransactionDescription> = []
   for (const shard of runtime.shards()) {
-    const listed = yield* shard.read<Shaped<ReadonlyArray<TransactionDescription>>>(
+    const listed = yield* shard.read<ReadResult<ReadonlyArray<TransactionDescription>>>(
       (machine) => ({ errorCode: ErrorCode.NONE, value: listTransactions(machine, filter, now()) }),
       (errorCode) => ({ errorCode })
     )

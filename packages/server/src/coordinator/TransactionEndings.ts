@@ -12,7 +12,7 @@
  */
 import type { MetadataImage } from "@chronik-effect/core/metadata/MetadataImage.ts"
 import { ErrorCode, errorName } from "@chronik-effect/core/model/ErrorCode.ts"
-import type { MarkedCommand, TransactionResult } from "@chronik-effect/core/transaction/Commands.ts"
+import type { MarkersWrittenCommand, TransactionResult } from "@chronik-effect/core/transaction/Commands.ts"
 import { TransactionState } from "@chronik-effect/core/transaction/Transaction.ts"
 import type { Ending } from "@chronik-effect/core/transaction/TransactionMachine.ts"
 import { Duration, Effect } from "effect"
@@ -35,7 +35,7 @@ export interface EndingParts {
     partitions: ReadonlyArray<TopicPartition>,
     end: EndOfTransaction
   ) => Effect.Effect<ReadonlyArray<ErrorCode>>
-  readonly ask: (command: MarkedCommand) => Effect.Effect<TransactionResult>
+  readonly ask: (command: MarkersWrittenCommand) => Effect.Effect<TransactionResult>
   /** Whether no newer fiber on this node has started writing markers for the same transactional id. */
   readonly isCurrent: () => boolean
 }
@@ -54,7 +54,7 @@ export const byTopic = (partitions: ReadonlyArray<TopicPartition>) => {
 const BACKOFF_MS_MIN = 10
 const BACKOFF_MS_MAX = 1_000
 
-export const bringEnding = Effect.fnUntraced(function* (
+export const completeTransaction = Effect.fnUntraced(function* (
   parts: EndingParts,
   { transactionalId, transaction }: Ending,
   coordinatorEpoch: number
@@ -76,7 +76,10 @@ export const bringEnding = Effect.fnUntraced(function* (
   while (parts.isCurrent() && all.some(isUnknown) && !(yield* parts.caughtUp)) {
     yield* Effect.sleep(Duration.millis(BACKOFF_MS_MIN))
   }
-  const isReplaced = yield* Effect.match(bringTo(parts, all, end), { onFailure: () => true, onSuccess: () => false })
+  const isReplaced = yield* Effect.match(writeMarkersTo(parts, all, end), {
+    onFailure: () => true,
+    onSuccess: () => false
+  })
   if (isReplaced)
     return yield* Effect.logInfo(`Transaction ${transactionalId} has a new coordinator, which will complete it.`)
   for (let backoffMs = BACKOFF_MS_MIN; parts.isCurrent(); backoffMs = Math.min(backoffMs * 2, BACKOFF_MS_MAX)) {
@@ -120,7 +123,7 @@ const groupsOf = ({ image, nodeId }: EndingParts, partitions: ReadonlyArray<Topi
  * Writes markers until all partitions have one. Once the partitions are split into groups, each group retries
  * independently.
  */
-const bringTo = (
+const writeMarkersTo = (
   parts: EndingParts,
   partitions: ReadonlyArray<TopicPartition>,
   end: EndOfTransaction
@@ -130,7 +133,7 @@ const bringTo = (
     for (let backoffMs = BACKOFF_MS_MIN; parts.isCurrent(); backoffMs = Math.min(backoffMs * 2, BACKOFF_MS_MAX)) {
       const groups = groupsOf(parts, left)
       if (groups.length > 1) {
-        const each = (group: Group) => bringTo(parts, group.partitions, end)
+        const each = (group: Group) => writeMarkersTo(parts, group.partitions, end)
         return yield* Effect.forEach(groups, each, { concurrency: "unbounded", discard: true })
       }
       const [group] = groups

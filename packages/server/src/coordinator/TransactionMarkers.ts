@@ -3,7 +3,7 @@
  * the group state machine, which writes the marker itself.
  */
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
-import type { TransactionQuestion } from "@chronik-effect/core/peer/PeerMessage.ts"
+import type { TransactionRequest } from "@chronik-effect/core/peer/PeerMessage.ts"
 import { buildMarkerBatch } from "@chronik-effect/core/record/ControlRecord.ts"
 import { Context, Effect, Layer } from "effect"
 import type { AppendFailed } from "../replication/Append.ts"
@@ -11,7 +11,7 @@ import { Partitions } from "../replication/Partitions.ts"
 import { GroupCoordinator, OFFSETS_TOPIC } from "./GroupCoordinator.ts"
 import type { TopicPartition } from "./TransactionEndings.ts"
 
-export type EndOfTransaction = Omit<Extract<TransactionQuestion, { readonly _tag: "End" }>, "_tag" | "topics">
+export type EndOfTransaction = Omit<Extract<TransactionRequest, { readonly _tag: "End" }>, "_tag" | "topics">
 
 export class TransactionMarkers extends Context.Service<
   TransactionMarkers,
@@ -33,7 +33,7 @@ export class TransactionMarkers extends Context.Service<
       const clock = yield* Effect.clockWith(Effect.succeed)
       const write = (topic: string, number: number, end: EndOfTransaction): Effect.Effect<ErrorCode> =>
         Effect.suspend(() => {
-          if (topic === OFFSETS_TOPIC) return Effect.map(groups.endTransaction(number, end), inWordsOfPartitions)
+          if (topic === OFFSETS_TOPIC) return Effect.map(groups.endTransaction(number, end), partitionError)
           const partition = partitions.serving(topic, number)
           if (typeof partition === "number") return Effect.succeed(partition)
           const batch = buildMarkerBatch({ ...end, timestamp: clock.currentTimeMillisUnsafe() })
@@ -55,7 +55,7 @@ export class TransactionMarkers extends Context.Service<
  * Maps coordinator errors to partition errors. The sender deals only with partitions, so a group coordinator that is
  * not ready is reported as not being the leader.
  */
-const inWordsOfPartitions = (errorCode: ErrorCode): ErrorCode => {
+const partitionError = (errorCode: ErrorCode): ErrorCode => {
   switch (errorCode) {
     case ErrorCode.COORDINATOR_NOT_AVAILABLE:
     case ErrorCode.COORDINATOR_LOAD_IN_PROGRESS:

@@ -5,12 +5,12 @@
  * A request that times out fails with a retriable error code. All requests are idempotent, so they can be retried.
  *
  * Handling a request can wait for the disk and for other nodes, so each runs on its own fiber, and a partition without
- * a quorum does not block the others. Each sending node can have at most `ANSWERS_MAX` requests in progress. Further
+ * a quorum does not block the others. Each sending node can have at most `INCOMING_REQUESTS_MAX` requests in progress. Further
  * requests are rejected immediately with COORDINATOR_NOT_AVAILABLE. Both the sender and the handling fiber give up
- * after `ANSWER_MS`.
+ * after `REQUEST_TIMEOUT_MS`.
  */
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
-import type { TransactionMessage, TransactionQuestion } from "@chronik-effect/core/peer/PeerMessage.ts"
+import type { TransactionMessage, TransactionRequest } from "@chronik-effect/core/peer/PeerMessage.ts"
 import { Context, Deferred, Effect, Layer, Scope } from "effect"
 import { supervise } from "../actor/Supervisor.ts"
 import { PeerSwitch } from "../peer/PeerSwitch.ts"
@@ -20,35 +20,35 @@ type Codes = ReadonlyArray<ErrorCode>
 
 export interface TransactionPeersShape {
   /** Sends a request to a node. Returns one error code per partition, in request order. */
-  readonly ask: (node: number, question: TransactionQuestion) => Effect.Effect<Codes>
+  readonly ask: (node: number, question: TransactionRequest) => Effect.Effect<Codes>
   /** Sets the handler for requests from other nodes. */
-  readonly serve: (answer: (question: TransactionQuestion) => Effect.Effect<Codes>) => Effect.Effect<void>
+  readonly serve: (respond: (question: TransactionRequest) => Effect.Effect<Codes>) => Effect.Effect<void>
 }
 
-const countOf = ({ topics }: TransactionQuestion): number =>
+const countOf = ({ topics }: TransactionRequest): number =>
   topics.reduce((sum, { partitions }) => sum + partitions.length, 0)
 
 /** The default for a standalone node, where no other node can lead a partition. */
-const ALONE: TransactionPeersShape = {
+const STANDALONE: TransactionPeersShape = {
   ask: (_node, question) =>
     Effect.succeed(Array.from({ length: countOf(question) }, () => ErrorCode.NOT_LEADER_OR_FOLLOWER)),
   serve: () => Effect.void
 }
 
 /** The request timeout. It is longer than a typical disk stall and shorter than a client's timeout. */
-const ANSWER_MS = 2_000
-const QUESTIONS_MAX = 10_000
+const REQUEST_TIMEOUT_MS = 2_000
+const OUTGOING_REQUESTS_MAX = 10_000
 /**
  * The maximum number of requests in progress for one node. Each is for a transaction's first batch in a partition, or
  * for its markers.
  */
-export const ANSWERS_MAX = 2_048
+export const INCOMING_REQUESTS_MAX = 2_048
 
-const refused = (question: TransactionQuestion): Codes =>
+const rejected = (question: TransactionRequest): Codes =>
   Array.from({ length: countOf(question) }, () => ErrorCode.COORDINATOR_NOT_AVAILABLE)
 
 export const TransactionPeers = Context.Reference<TransactionPeersShape>("chronik/TransactionPeers", {
-  defaultValue: () => ALONE
+  defaultValue: () => STANDALONE
 })
 
 /** The implementation for a node in a cluster. */
@@ -61,72 +61,72 @@ export const layerTransactionPeers: Layer.Layer<never, never, PeerSwitch | Peers
     // Seed the request ids from the clock, so that a response meant for a previous process run matches no request.
     const clock = yield* Effect.clockWith(Effect.succeed)
     let next = clock.currentTimeMillisUnsafe() * 1000
-    const answer = yield* answering((node, id, errorCodes) => {
+    const respond = yield* makeRequestHandler((node, id, errorCodes) => {
       peers.send(node, "control", { _tag: "TransactionCodes", id, errorCodes })
     })
-    let answers = (question: TransactionQuestion): Effect.Effect<Codes> => ALONE.ask(0, question)
+    let handler = (question: TransactionRequest): Effect.Effect<Codes> => STANDALONE.ask(0, question)
 
     incoming.transactions = (from: number, message: TransactionMessage) => {
-      if (message._tag === "TransactionQuestion") return answer(from, message, answers)
-      const asked = waiting.get(message.id)
-      if (asked !== undefined) Deferred.doneUnsafe(asked, Effect.succeed(message.errorCodes))
+      if (message._tag === "TransactionQuestion") return respond(from, message, handler)
+      const pending = waiting.get(message.id)
+      if (pending !== undefined) Deferred.doneUnsafe(pending, Effect.succeed(message.errorCodes))
     }
 
-    const ask = (node: number, question: TransactionQuestion): Effect.Effect<Codes> =>
+    const ask = (node: number, question: TransactionRequest): Effect.Effect<Codes> =>
       Effect.suspend(() => {
-        const failed = () => refused(question)
-        if (waiting.size >= QUESTIONS_MAX) return Effect.succeed(failed())
+        const failed = () => rejected(question)
+        if (waiting.size >= OUTGOING_REQUESTS_MAX) return Effect.succeed(failed())
         const id = next++
-        const answered = Deferred.makeUnsafe<Codes>()
-        waiting.set(id, answered)
+        const responded = Deferred.makeUnsafe<Codes>()
+        waiting.set(id, responded)
         peers.send(node, "control", { _tag: "TransactionQuestion", id, question })
-        return Deferred.await(answered).pipe(
+        return Deferred.await(responded).pipe(
           Effect.map((codes) => (codes.length === countOf(question) ? codes : failed())),
-          Effect.timeoutOrElse({ duration: ANSWER_MS, orElse: () => Effect.succeed(failed()) }),
+          Effect.timeoutOrElse({ duration: REQUEST_TIMEOUT_MS, orElse: () => Effect.succeed(failed()) }),
           Effect.ensuring(Effect.sync(() => waiting.delete(id)))
         )
       })
     return {
       ask,
-      serve: (answer) =>
+      serve: (respond) =>
         Effect.sync(() => {
-          answers = answer
+          handler = respond
         })
     }
   })
 )
 
-type Asked = Extract<TransactionMessage, { readonly _tag: "TransactionQuestion" }>
+type IncomingRequest = Extract<TransactionMessage, { readonly _tag: "TransactionQuestion" }>
 
 const WAITS = { deferred: "records to be committed", time: "another node" }
 
 /** Creates the handler for requests from other nodes. It starts one supervised fiber per request, up to the limit. */
-const answering = (reply: (node: number, id: number, errorCodes: Codes) => void) =>
+const makeRequestHandler = (reply: (node: number, id: number, errorCodes: Codes) => void) =>
   Effect.gen(function* () {
     const scope = yield* Effect.scope
     const runFork = Effect.runForkWith(yield* Effect.context<never>())
     /** The number of requests in progress, by sending node. */
-    const underWay = new Map<number, number>()
+    const inProgress = new Map<number, number>()
     return (
       from: number,
-      { id, question }: Asked,
-      answers: (question: TransactionQuestion) => Effect.Effect<Codes>
+      { id, question }: IncomingRequest,
+      handler: (question: TransactionRequest) => Effect.Effect<Codes>
     ) => {
-      const before = underWay.get(from) ?? 0
-      if (before >= ANSWERS_MAX) return reply(from, id, refused(question))
-      underWay.set(from, before + 1)
-      const answered = Effect.suspend(() => answers(question)).pipe(
-        Effect.timeoutOrElse({ duration: ANSWER_MS, orElse: () => Effect.succeed(refused(question)) }),
+      const before = inProgress.get(from) ?? 0
+      if (before >= INCOMING_REQUESTS_MAX) return reply(from, id, rejected(question))
+      inProgress.set(from, before + 1)
+      const responded = Effect.suspend(() => handler(question)).pipe(
+        Effect.timeoutOrElse({ duration: REQUEST_TIMEOUT_MS, orElse: () => Effect.succeed(rejected(question)) }),
         Effect.map((errorCodes) => reply(from, id, errorCodes)),
-        Effect.ensuring(Effect.sync(() => underWay.set(from, underWay.get(from)! - 1)))
+        Effect.ensuring(Effect.sync(() => inProgress.set(from, inProgress.get(from)! - 1)))
       )
       const options = {
         name: `transaction request from node ${from}`,
         part: "transactions",
         waits: WAITS,
         restart: "never",
-        onDown: () => reply(from, id, refused(question))
+        onDown: () => reply(from, id, rejected(question))
       } as const
-      runFork(Scope.provide(supervise(options, answered), scope))
+      runFork(Scope.provide(supervise(options, responded), scope))
     }
   })

@@ -11,7 +11,7 @@
  * timeout starts only after this wait.
  *
  * Each request has one `PendingProduce`. It waits for all appends and retains the frame's bytes until they are copied.
- * It is also the only exit: `#answer` runs once, triggered by the last partition or by the timeout, whatever the value
+ * It is also the only exit: `#respond` runs once, triggered by the last partition or by the timeout, whatever the value
  * of acks.
  *
  * A request with acks=0 gets no response. If it fails, the connection is closed, as in Kafka.
@@ -32,10 +32,10 @@ import { producerEpoch, producerId } from "@chronik-effect/core/record/RecordBat
 import type { ProducerIdentity } from "@chronik-effect/core/transaction/Transaction.ts"
 import { Effect } from "effect"
 import { type Deadline, Deadlines } from "../actor/Deadlines.ts"
-import { type Enrolled, TransactionEnrolment } from "../coordinator/TransactionEnrolment.ts"
+import { TransactionVerification, type VerificationResult } from "../coordinator/TransactionVerification.ts"
 import type { AcceptJob, CodecResult } from "../io/CodecJobs.ts"
 import { type CodecThreadFailed, codecThread } from "../io/CodecThread.ts"
-import { monotonicMicros, nextRound } from "../io/Turn.ts"
+import { monotonicMicros, nextRound } from "../io/EventLoopTick.ts"
 import { MetadataStore } from "../metadata/MetadataStore.ts"
 import type { Request } from "../network/RequestHandler.ts"
 import { type MeasureSet, Measures } from "../observe/Measures.ts"
@@ -45,31 +45,31 @@ import { Append, type AppendWaiter } from "../replication/Append.ts"
 import { BatchProposer } from "../replication/BatchProposer.ts"
 import type { Partition } from "../replication/Partition.ts"
 import { Partitions } from "../replication/Partitions.ts"
-import { makeRecordAccess, type RecordAccess, type Refusal, writeRefusal } from "./access/RecordAccess.ts"
+import { makeRecordAccess, type RecordAccess, type TopicAccessCheck, writeAccessCheck } from "./access/RecordAccess.ts"
 import { CurrentLeaders } from "./CurrentLeaders.ts"
 import type { HotHandler } from "./Handler.ts"
 import {
   acceptBatch,
-  acceptedAside,
-  REQUEST_UNFOLDED_BYTES_MAX,
-  type RefusedBatch,
+  acceptedOffThread,
+  type DecompressionBudget,
+  REQUEST_DECOMPRESSED_BYTES_MAX,
+  type RejectedBatch,
   seemsTransactional,
-  TURN_UNFOLDED_BYTES_MAX,
-  type UnfoldingBudget
+  TICK_DECOMPRESSED_BYTES_MAX
 } from "./IncomingBatch.ts"
-import { type CatchUp, isMiss, makeCatchUp } from "./Misses.ts"
+import { type CatchUp, isUnknownTopic, makeCatchUp } from "./MetadataCatchUp.ts"
 import { bodyOf } from "./RequestBody.ts"
 
-type TopicAnswer = Partially<ProduceResponse["responses"][number]>
-type PartitionAnswer = {
-  -readonly [K in keyof NonNullable<TopicAnswer["partitionResponses"]>[number]]: NonNullable<
-    TopicAnswer["partitionResponses"]
+type TopicResponse = Partially<ProduceResponse["responses"][number]>
+type PartitionResponse = {
+  -readonly [K in keyof NonNullable<TopicResponse["partitionResponses"]>[number]]: NonNullable<
+    TopicResponse["partitionResponses"]
   >[number][K]
 }
 
 interface Services {
   readonly partitions: Partitions["Service"]
-  readonly enrolment: TransactionEnrolment["Service"]
+  readonly verification: TransactionVerification["Service"]
   readonly runFork: (effect: Effect.Effect<void>) => void
   readonly proposer: BatchProposer["Service"]
   readonly deadlines: Deadlines["Service"]
@@ -92,7 +92,7 @@ const LEADERS_FROM = 10
 const PENDING = -2
 
 /** Creates a partition response with all fields set, so that all responses share one hidden class. */
-const unanswered = (index: number): PartitionAnswer => ({
+const pendingResponse = (index: number): PartitionResponse => ({
   index,
   errorCode: ErrorCode.NONE,
   baseOffset: PENDING,
@@ -115,7 +115,7 @@ const WITHOUT_LOG_START: ReadonlySet<ErrorCode> = new Set([
 ])
 
 /** The messages for failed transaction verifications. */
-const NOT_ENROLLED: ReadonlyMap<ErrorCode, string> = new Map([
+const VERIFICATION_MESSAGES: ReadonlyMap<ErrorCode, string> = new Map([
   [ErrorCode.INVALID_TXN_STATE, "The partition was not added to the producer's transaction."],
   [
     ErrorCode.NOT_ENOUGH_REPLICAS,
@@ -125,15 +125,15 @@ const NOT_ENROLLED: ReadonlyMap<ErrorCode, string> = new Map([
 ])
 
 /** A batch that waits for an earlier batch to be processed. */
-interface Arrived {
+interface QueuedBatch {
   readonly partition: Partition
   readonly records: Uint8Array | null
-  readonly answer: PartitionAnswer
+  readonly response: PartitionResponse
 }
 
-class PendingProduce implements AppendWaiter, UnfoldingBudget {
-  hereBytes = TURN_UNFOLDED_BYTES_MAX
-  bytes = REQUEST_UNFOLDED_BYTES_MAX
+class PendingProduce implements AppendWaiter, DecompressionBudget {
+  inlineBytes = TICK_DECOMPRESSED_BYTES_MAX
+  bytes = REQUEST_DECOMPRESSED_BYTES_MAX
   readonly #services: Services
   readonly #request: Request
   readonly #acks: number
@@ -141,14 +141,14 @@ class PendingProduce implements AppendWaiter, UnfoldingBudget {
   readonly #timeoutMs: number
   #nowMillis = 0
   /** The batches queued behind a suspended batch, in order. Undefined if the request was never suspended. */
-  #arrived: Array<Arrived> | undefined
-  #arrivedTaken = 0
+  #queued: Array<QueuedBatch> | undefined
+  #nextQueued = 0
   /** The coordinator's verification result for each partition in which this request starts the transaction. */
-  #enrolled: ReadonlyMap<Partition, Enrolled> | undefined
+  #verified: ReadonlyMap<Partition, VerificationResult> | undefined
   #suspended = false
-  #topics: ReadonlyArray<TopicAnswer & { readonly partitionResponses: ReadonlyArray<PartitionAnswer> }> = []
+  #topics: ReadonlyArray<TopicResponse & { readonly partitionResponses: ReadonlyArray<PartitionResponse> }> = []
   #outstanding = 1
-  #answered = false
+  #responded = false
   #deadline: Deadline | undefined
   #failed: ErrorCode = ErrorCode.NONE
   #ledElsewhere = false
@@ -156,7 +156,7 @@ class PendingProduce implements AppendWaiter, UnfoldingBudget {
   /** The append that completed last. */
   #last: Append | undefined
   /** Returns the error for a topic that the client may not write. Undefined if it may write all topics. */
-  #refusal: Refusal | undefined
+  #rejection: TopicAccessCheck | undefined
 
   constructor(services: Services, request: Request, body: ProduceRequest) {
     this.#services = services
@@ -172,7 +172,7 @@ class PendingProduce implements AppendWaiter, UnfoldingBudget {
    */
   begin(body: ProduceRequest): void {
     const { catchUp } = this.#services
-    if (catchUp === undefined || !this.#misses(body)) return this.start(body)
+    if (catchUp === undefined || !this.#hasUnknownPartition(body)) return this.start(body)
     this.#request.retain()
     catchUp(() => {
       this.start(body)
@@ -180,9 +180,9 @@ class PendingProduce implements AppendWaiter, UnfoldingBudget {
     })
   }
 
-  #misses({ topicData }: ProduceRequest): boolean {
+  #hasUnknownPartition({ topicData }: ProduceRequest): boolean {
     for (const { name, topicId, partitionData } of topicData) {
-      for (const { index } of partitionData) if (isMiss(this.#find(name, topicId, index))) return true
+      for (const { index } of partitionData) if (isUnknownTopic(this.#find(name, topicId, index))) return true
     }
     return false
   }
@@ -194,35 +194,35 @@ class PendingProduce implements AppendWaiter, UnfoldingBudget {
 
   start(body: ProduceRequest): void {
     const { quotas, access } = this.#services
-    if (access !== undefined) this.#refusal = writeRefusal(access, this.#request.connection, body)
+    if (access !== undefined) this.#rejection = writeAccessCheck(access, this.#request.connection, body)
     if (quotas.active.produce)
       this.#throttleMs = quotas.produced(this.#request, this.#request.end - this.#request.start)
     this.#nowMillis = this.#services.nowMillis()
-    if (this.#transactionalId !== null) this.#enrol(this.#transactionalId, body)
+    if (this.#transactionalId !== null) this.#verifyTransaction(this.#transactionalId, body)
     this.#topics = body.topicData.map((topic) => ({
       name: topic.name,
       topicId: topic.topicId,
       partitionResponses: topic.partitionData.map((data) => {
-        const answer = unanswered(data.index)
-        this.#partition(topic.name, topic.topicId, data.index, data.records, answer)
-        return answer
+        const response = pendingResponse(data.index)
+        this.#partition(topic.name, topic.topicId, data.index, data.records, response)
+        return response
       })
     }))
-    if (this.#acks === 0) return this.#finishUnanswered()
-    if (this.#arrived === undefined) this.#allTaken()
+    if (this.#acks === 0) return this.#finishWithoutResponse()
+    if (this.#queued === undefined) this.#allSubmitted()
   }
 
   /**
    * Verifies the transaction. Its first batch in a partition, and everything behind that batch, waits for the
    * coordinator's response.
    */
-  #enrol(transactionalId: string, body: ProduceRequest): void {
+  #verifyTransaction(transactionalId: string, body: ProduceRequest): void {
     const begins: Array<Partition> = []
     let producer: ProducerIdentity | undefined
     for (const { name, topicId, partitionData } of body.topicData) {
       for (const { index, records } of partitionData) {
         if (records === null || !seemsTransactional(records)) continue
-        if (this.#mayNot(name, topicId) !== ErrorCode.NONE) continue
+        if (this.#accessError(name, topicId) !== ErrorCode.NONE) continue
         const id = producerId(records, 0)
         const epoch = producerEpoch(records, 0)
         producer ??= { producerId: id, producerEpoch: epoch }
@@ -236,28 +236,28 @@ class PendingProduce implements AppendWaiter, UnfoldingBudget {
     if (producer === undefined || begins.length === 0) return
     this.#suspend()
     const { apiVersion } = this.#request
-    const { enrolment, runFork } = this.#services
-    const asking = { joins: apiVersion >= JOINS_FROM, knowsAbortable: apiVersion >= ABORTABLE_FROM }
-    const told = Effect.map(enrolment.ask(transactionalId, producer, begins, asking), (enrolled) => {
-      this.#enrolled = new Map(begins.map((partition, i) => [partition, enrolled[i]!]))
-      this.#goOn()
+    const { verification, runFork } = this.#services
+    const options = { joins: apiVersion >= JOINS_FROM, knowsAbortable: apiVersion >= ABORTABLE_FROM }
+    const verify = Effect.map(verification.ask(transactionalId, producer, begins, options), (verified) => {
+      this.#verified = new Map(begins.map((partition, i) => [partition, verified[i]!]))
+      this.#resume()
     })
     // Yield first, so that all batches of the request are queued before the result arrives.
-    runFork(Effect.andThen(Effect.yieldNow, told))
+    runFork(Effect.andThen(Effect.yieldNow, verify))
   }
 
   /** Rejects every batch of the request, as Kafka does. An authorization error takes precedence. */
   #rejectMixedProducers(): void {
-    const unauthorized = this.#refusal
-    this.#refusal = (topic) => {
+    const unauthorized = this.#rejection
+    this.#rejection = (topic) => {
       const errorCode = unauthorized?.(topic) ?? ErrorCode.NONE
       return errorCode === ErrorCode.NONE ? ErrorCode.INVALID_PRODUCER_ID_MAPPING : errorCode
     }
   }
 
   /** Called when every batch has been appended or rejected. Only the wait for the commit remains. */
-  #allTaken(): void {
-    if (--this.#outstanding === 0) return this.#answer()
+  #allSubmitted(): void {
+    if (--this.#outstanding === 0) return this.#respond()
     this.#deadline = this.#services.deadlines.add(this.#timeoutMs, () => this.#timedOut())
   }
 
@@ -268,129 +268,135 @@ class PendingProduce implements AppendWaiter, UnfoldingBudget {
   }
 
   appended(append: Append, errorCode: ErrorCode): void {
-    const answer = append.tag as PartitionAnswer
+    const response = append.tag as PartitionResponse
     if (errorCode === ErrorCode.NONE) {
-      answer.baseOffset = append.baseOffset
-      if (append.storedTime >= 0) answer.logAppendTimeMs = append.storedTime
+      response.baseOffset = append.baseOffset
+      if (append.storedTime >= 0) response.logAppendTimeMs = append.storedTime
       this.#last = append
     } else {
-      this.#refuse(answer, errorCode)
-      if (errorCode === ErrorCode.POLICY_VIOLATION) answer.errorMessage = TOO_MANY_PRODUCERS
-      if (errorCode === ErrorCode.UNKNOWN_PRODUCER_ID) answer.errorMessage = SEQUENCE_OF_ENDED_TRANSACTION
+      this.#reject(response, errorCode)
+      if (errorCode === ErrorCode.POLICY_VIOLATION) response.errorMessage = TOO_MANY_PRODUCERS
+      if (errorCode === ErrorCode.UNKNOWN_PRODUCER_ID) response.errorMessage = SEQUENCE_OF_ENDED_TRANSACTION
     }
     this.#outstanding--
-    if (this.#acks === 0) return this.#recordUnanswered()
-    if (this.#outstanding === 0) this.#answer()
+    if (this.#acks === 0) return this.#recordWithoutResponse()
+    if (this.#outstanding === 0) this.#respond()
   }
 
-  #mayNot(topic: string, topicId: string): ErrorCode {
-    return this.#refusal === undefined ? ErrorCode.NONE : this.#refusal({ topic, topicId })
+  #accessError(topic: string, topicId: string): ErrorCode {
+    return this.#rejection === undefined ? ErrorCode.NONE : this.#rejection({ topic, topicId })
   }
 
-  #partition(name: string, topicId: string, index: number, records: Uint8Array | null, answer: PartitionAnswer): void {
-    const refused = this.#mayNot(name, topicId)
-    if (refused !== ErrorCode.NONE) return this.#refuse(answer, refused)
+  #partition(
+    name: string,
+    topicId: string,
+    index: number,
+    records: Uint8Array | null,
+    response: PartitionResponse
+  ): void {
+    const rejected = this.#accessError(name, topicId)
+    if (rejected !== ErrorCode.NONE) return this.#reject(response, rejected)
     const partition = this.#find(name, topicId, index)
-    if (typeof partition === "number") return this.#refuse(answer, partition)
+    if (typeof partition === "number") return this.#reject(response, partition)
     if (partition.internal && this.#request.clientId !== "__admin_client") {
-      return this.#refuse(answer, ErrorCode.INVALID_TOPIC_EXCEPTION)
+      return this.#reject(response, ErrorCode.INVALID_TOPIC_EXCEPTION)
     }
-    answer.logStartOffset = partition.logStartOffset
-    if (this.#suspended) this.#arrived!.push({ partition, records, answer })
-    else this.#take(partition, records, answer)
+    response.logStartOffset = partition.logStartOffset
+    if (this.#suspended) this.#queued!.push({ partition, records, response })
+    else this.#validate(partition, records, response)
   }
 
-  #take(partition: Partition, records: Uint8Array | null, answer: PartitionAnswer): void {
+  #validate(partition: Partition, records: Uint8Array | null, response: PartitionResponse): void {
     const { apiVersion } = this.#request
     const accepted = acceptBatch(records, partition.settings, apiVersion, this.#nowMillis, this.#transactionalId, this)
     if (!(accepted instanceof Uint8Array) && "kind" in accepted) {
       this.#suspend()
-      return codecThread.submit(accepted, (result) => this.#takenAside(partition, answer, accepted, result))
+      return codecThread.submit(accepted, (result) => this.#validatedOffThread(partition, response, accepted, result))
     }
-    this.#taken(partition, answer, accepted)
-    if (this.hereBytes > 0) return
+    this.#validated(partition, response, accepted)
+    if (this.inlineBytes > 0) return
     this.#suspend()
-    nextRound(() => this.#goOn())
+    nextRound(() => this.#resume())
   }
 
-  #taken(partition: Partition, answer: PartitionAnswer, accepted: Uint8Array | RefusedBatch): void {
-    if (!(accepted instanceof Uint8Array)) return this.#refuseBatch(answer, accepted)
-    if (partition.settings.timestampType === "LogAppendTime") answer.logAppendTimeMs = this.#nowMillis
-    this.#append(partition, accepted, answer)
+  #validated(partition: Partition, response: PartitionResponse, accepted: Uint8Array | RejectedBatch): void {
+    if (!(accepted instanceof Uint8Array)) return this.#rejectBatch(response, accepted)
+    if (partition.settings.timestampType === "LogAppendTime") response.logAppendTimeMs = this.#nowMillis
+    this.#append(partition, accepted, response)
   }
 
-  #takenAside(
+  #validatedOffThread(
     partition: Partition,
-    answer: PartitionAnswer,
+    response: PartitionResponse,
     job: AcceptJob,
     result: CodecResult | CodecThreadFailed
   ): void {
     this.#nowMillis = this.#services.nowMillis()
-    this.#taken(partition, answer, acceptedAside(job, result, partition.settings, this.#nowMillis, this))
-    this.#goOn()
+    this.#validated(partition, response, acceptedOffThread(job, result, partition.settings, this.#nowMillis, this))
+    this.#resume()
   }
 
-  /** Pauses the rest of this request, and the connection's later requests, until `#goOn` is called. */
+  /** Pauses the rest of this request, and the connection's later requests, until `#resume` is called. */
   #suspend(): void {
     this.#suspended = true
-    if (this.#arrived !== undefined) return
-    this.#arrived = []
+    if (this.#queued !== undefined) return
+    this.#queued = []
     this.#request.retain()
     this.#request.connection.hold()
   }
 
-  #goOn(): void {
-    const arrived = this.#arrived!
+  #resume(): void {
+    const queued = this.#queued!
     this.#suspended = false
-    this.hereBytes = TURN_UNFOLDED_BYTES_MAX
+    this.inlineBytes = TICK_DECOMPRESSED_BYTES_MAX
     this.#nowMillis = this.#services.nowMillis()
-    while (this.#arrivedTaken < arrived.length) {
-      const { partition, records, answer } = arrived[this.#arrivedTaken++]!
-      this.#take(partition, records, answer)
+    while (this.#nextQueued < queued.length) {
+      const { partition, records, response } = queued[this.#nextQueued++]!
+      this.#validate(partition, records, response)
       if (this.#suspended) return
     }
     const { connection } = this.#request
     this.#request.release()
-    if (this.#acks !== 0) this.#allTaken()
-    connection.letGo()
+    if (this.#acks !== 0) this.#allSubmitted()
+    connection.unhold()
   }
 
-  #append(partition: Partition, batch: Uint8Array, answer: PartitionAnswer): void {
-    if (partition.lacksReplicas && this.#acks === -1) return this.#putOff(partition, batch, answer)
-    const enrolled = this.#enrolled?.get(partition)
-    if (enrolled !== undefined && enrolled.errorCode !== ErrorCode.NONE) {
-      const errorCode = inWordsOfProduce(enrolled.errorCode, this.#request.apiVersion >= JOINS_FROM)
-      this.#putOff(partition, batch, answer, errorCode)
-      answer.logStartOffset = -1
-      answer.errorMessage = NOT_ENROLLED.get(errorCode) ?? null
+  #append(partition: Partition, batch: Uint8Array, response: PartitionResponse): void {
+    if (partition.lacksReplicas && this.#acks === -1) return this.#rejectRetriable(partition, batch, response)
+    const verified = this.#verified?.get(partition)
+    if (verified !== undefined && verified.errorCode !== ErrorCode.NONE) {
+      const errorCode = toProduceError(verified.errorCode, this.#request.apiVersion >= JOINS_FROM)
+      this.#rejectRetriable(partition, batch, response, errorCode)
+      response.logStartOffset = -1
+      response.errorMessage = VERIFICATION_MESSAGES.get(errorCode) ?? null
       return
     }
     this.#outstanding++
     this.#request.retain()
-    const append = new Append(this, answer, batch, 0, batch.length, this.#acks)
-    if (enrolled !== undefined) append.enrolment = enrolled.enrolment
+    const append = new Append(this, response, batch, 0, batch.length, this.#acks)
+    if (verified !== undefined) append.verification = verified.verification
     partition.append(append)
   }
 
   /** Rejects a batch with a retriable error. The producer will send it again. */
-  #putOff(
+  #rejectRetriable(
     partition: Partition,
     batch: Uint8Array,
-    answer: PartitionAnswer,
+    response: PartitionResponse,
     errorCode: ErrorCode = ErrorCode.NOT_ENOUGH_REPLICAS
   ): void {
-    partition.putOff(batch)
-    this.#refuse(answer, errorCode)
+    partition.noteRejected(batch)
+    this.#reject(response, errorCode)
   }
 
-  #refuse(answer: PartitionAnswer, errorCode: ErrorCode): void {
-    answer.errorCode = errorCode
-    answer.baseOffset = -1
-    answer.logAppendTimeMs = -1
-    if (WITHOUT_LOG_START.has(errorCode)) answer.logStartOffset = -1
+  #reject(response: PartitionResponse, errorCode: ErrorCode): void {
+    response.errorCode = errorCode
+    response.baseOffset = -1
+    response.logAppendTimeMs = -1
+    if (WITHOUT_LOG_START.has(errorCode)) response.logStartOffset = -1
     this.#failed = errorCode
     if (errorCode === ErrorCode.NOT_LEADER_OR_FOLLOWER) this.#ledElsewhere = true
-    if (this.#acks === 0 && this.#answered) this.#closeUnanswered()
+    if (this.#acks === 0 && this.#responded) this.#closeOnError()
   }
 
   /**
@@ -401,20 +407,20 @@ class PendingProduce implements AppendWaiter, UnfoldingBudget {
     if (this.#request.apiVersion < LEADERS_FROM) return undefined
     const leaders = new CurrentLeaders(this.#services.image(), this.#request.connection.listener)
     for (const { name = "", topicId = ZERO_UUID, partitionResponses } of this.#topics) {
-      for (const answer of partitionResponses) {
-        if (answer.errorCode !== ErrorCode.NOT_LEADER_OR_FOLLOWER) continue
-        const currentLeader = leaders.of({ name, topicId }, answer.index!)
-        if (currentLeader !== undefined) answer.currentLeader = currentLeader
+      for (const response of partitionResponses) {
+        if (response.errorCode !== ErrorCode.NOT_LEADER_OR_FOLLOWER) continue
+        const currentLeader = leaders.of({ name, topicId }, response.index!)
+        if (currentLeader !== undefined) response.currentLeader = currentLeader
       }
     }
     return leaders.endpoints
   }
 
-  #refuseBatch(answer: PartitionAnswer, refused: RefusedBatch): void {
-    this.#refuse(answer, refused.errorCode)
-    if (refused.beforeLog) answer.logStartOffset = -1
-    answer.errorMessage = refused.message
-    answer.recordErrors = refused.recordErrors.map((e) => ({
+  #rejectBatch(response: PartitionResponse, rejected: RejectedBatch): void {
+    this.#reject(response, rejected.errorCode)
+    if (rejected.beforeLog) response.logStartOffset = -1
+    response.errorMessage = rejected.message
+    response.recordErrors = rejected.recordErrors.map((e) => ({
       batchIndex: e.batchIndex,
       batchIndexErrorMessage: e.message
     }))
@@ -422,32 +428,32 @@ class PendingProduce implements AppendWaiter, UnfoldingBudget {
 
   #timedOut(): void {
     for (const { partitionResponses } of this.#topics) {
-      for (const answer of partitionResponses) {
-        if (answer.baseOffset === PENDING) this.#refuse(answer, ErrorCode.REQUEST_TIMED_OUT)
+      for (const response of partitionResponses) {
+        if (response.baseOffset === PENDING) this.#reject(response, ErrorCode.REQUEST_TIMED_OUT)
       }
     }
-    this.#answer()
+    this.#respond()
   }
 
   /**
    * Finishes a request with acks=0. The client expects no response, so a closed connection is its only sign of failure.
    */
-  #finishUnanswered(): void {
-    this.#answered = true
-    if (this.#failed !== ErrorCode.NONE) return this.#closeUnanswered()
+  #finishWithoutResponse(): void {
+    this.#responded = true
+    if (this.#failed !== ErrorCode.NONE) return this.#closeOnError()
     this.#request.respondNothing()
-    this.#recordUnanswered()
+    this.#recordWithoutResponse()
   }
 
   /**
    * Records a request with acks=0 once all of its batches are in the log's memory, which may be in a later event-loop
    * tick.
    */
-  #recordUnanswered(): void {
-    if (this.#answered && this.#outstanding === 1) this.#record(monotonicMicros())
+  #recordWithoutResponse(): void {
+    if (this.#responded && this.#outstanding === 1) this.#record(monotonicMicros())
   }
 
-  #closeUnanswered(): void {
+  #closeOnError(): void {
     const { clientId, connection } = this.#request
     connection.close(
       `a produce request with acks=0 from client ${clientId ?? "(unnamed)"} failed with ` +
@@ -455,9 +461,9 @@ class PendingProduce implements AppendWaiter, UnfoldingBudget {
     )
   }
 
-  #answer(): void {
-    if (this.#answered) return
-    this.#answered = true
+  #respond(): void {
+    if (this.#responded) return
+    this.#responded = true
     const { measures, proposer, deadlines, quotas } = this.#services
     const request = this.#request
     if (quotas.active.time) this.#throttleMs = Math.max(this.#throttleMs, quotas.timeThrottleMs(request))
@@ -482,7 +488,7 @@ class PendingProduce implements AppendWaiter, UnfoldingBudget {
     const { recorder, measures } = this.#services
     const last = this.#last
     // The recorder finds the WAL block by its address later, when the trace is requested.
-    recorder.answered(
+    recorder.responded(
       this.#request,
       doneMicros,
       this.#failed,
@@ -491,13 +497,13 @@ class PendingProduce implements AppendWaiter, UnfoldingBudget {
       0,
       last === undefined || this.#acks === 0 ? 0 : doneMicros,
       0,
-      last === undefined ? -1 : last.stream,
+      last === undefined ? -1 : last.logId,
       last === undefined ? -1 : last.endOffset,
       last === undefined ? -1 : last.address,
       this.#topics
     )
-    measures.answered(ProduceApi.key, doneMicros - this.#request.receivedAtMicros)
-    measures.refused(ProduceApi.key, this.#failed)
+    measures.responded(ProduceApi.key, doneMicros - this.#request.receivedAtMicros)
+    measures.rejected(ProduceApi.key, this.#failed)
   }
 }
 
@@ -507,7 +513,7 @@ export const make = Effect.gen(function* () {
   const runFork = Effect.runForkWith(yield* Effect.context<never>())
   const services: Services = {
     partitions: yield* Partitions,
-    enrolment: yield* TransactionEnrolment,
+    verification: yield* TransactionVerification,
     runFork: (effect) => void runFork(Effect.forkIn(effect, scope)),
     proposer: yield* BatchProposer,
     deadlines: yield* Deadlines,
@@ -531,7 +537,7 @@ export const make = Effect.gen(function* () {
 })
 
 /** Maps coordinator errors to errors that make a producer retry without looking for another leader. */
-const inWordsOfProduce = (errorCode: ErrorCode, joins: boolean): ErrorCode => {
+const toProduceError = (errorCode: ErrorCode, joins: boolean): ErrorCode => {
   switch (errorCode) {
     case ErrorCode.CONCURRENT_TRANSACTIONS:
       return joins ? errorCode : ErrorCode.NOT_ENOUGH_REPLICAS
@@ -549,7 +555,7 @@ const respondInvalidAcks = (request: Request, body: ProduceRequest): void => {
     name: topic.name,
     topicId: topic.topicId,
     partitionResponses: topic.partitionData.map((data) => ({
-      ...unanswered(data.index),
+      ...pendingResponse(data.index),
       baseOffset: -1,
       errorCode: ErrorCode.INVALID_REQUIRED_ACKS
     }))

@@ -11,10 +11,10 @@
  * **Limits:** as in Kafka, `min.bytes` is capped at `max.bytes`, so a fetch never waits for more than it can return. If
  * the per-partition limits add up to less than `min.bytes`, the fetch waits until it times out.
  *
- * **Bounds:** a response holds at most `ANSWER_BYTES_MAX` bytes, whatever the client allows, but always at least one
+ * **Bounds:** a response holds at most `RESPONSE_BYTES_MAX` bytes, whatever the client allows, but always at least one
  * whole batch. At most `COLD_READS_MAX` reads run in the thread pool. The response bytes per event-loop iteration are
  * limited too, so that responses are sent, or dropped if clients do not read them, before more are built
- * (`AnswerRounds`).
+ * (`ResponseBudget`).
  *
  * **Quotas:** if a client has exhausted its quota, or this response would exhaust it, the client immediately gets an
  * empty response that states how long its connection will be muted (KIP-219). This applies to every version. A
@@ -33,7 +33,7 @@ import { ByteWait } from "@chronik-effect/core/purgatory/ByteWait.ts"
 import { Cause, Effect, type Scope, Semaphore } from "effect"
 import { type Deadline, Deadlines } from "../actor/Deadlines.ts"
 import { NodeConfig } from "../config/NodeConfig.ts"
-import { monotonicMicros, Turn, type Turnable } from "../io/Turn.ts"
+import { type EndOfTickTask, EventLoopTick, monotonicMicros } from "../io/EventLoopTick.ts"
 import { MetadataStore } from "../metadata/MetadataStore.ts"
 import type { Connection, Request } from "../network/RequestHandler.ts"
 import { type MeasureSet, Measures } from "../observe/Measures.ts"
@@ -42,22 +42,22 @@ import { ClientQuotas } from "../quota/ClientQuotas.ts"
 import type { Partition } from "../replication/Partition.ts"
 import { Partitions } from "../replication/Partitions.ts"
 import { BUFFERS_KEPT } from "../storage/log/SegmentFileBuffers.ts"
-import { AnswerRounds } from "./AnswerRounds.ts"
-import { makeRecordAccess, type RecordAccess, readRefusal } from "./access/RecordAccess.ts"
+import { makeRecordAccess, type RecordAccess, readAccessCheck } from "./access/RecordAccess.ts"
 import { closestReplicas } from "./ClosestReplica.ts"
 import { CurrentLeaders } from "./CurrentLeaders.ts"
-import { answerWith, isLedElsewhere } from "./FetchAnswer.ts"
-import { type Look, type Looking, lookAll, releaseLooks } from "./FetchLook.ts"
+import { type PartitionRead, type ReadOptions, readPartitions, releaseReads } from "./FetchRead.ts"
+import { buildFetchResult, isLedElsewhere } from "./FetchResult.ts"
 import { type FetchContext, FetchSessions, type FetchTarget } from "./FetchSessions.ts"
 import type { HotHandler } from "./Handler.ts"
-import { type CatchUp, isMiss, makeCatchUp } from "./Misses.ts"
+import { type CatchUp, isUnknownTopic, makeCatchUp } from "./MetadataCatchUp.ts"
 import { bodyOf } from "./RequestBody.ts"
+import { ResponseBudget } from "./ResponseBudget.ts"
 
 /**
  * Kafka caps a response at 55 MiB. This cap is lower, because a response stays in the broker's memory until a slow
  * client has read it.
  */
-const ANSWER_BYTES_MAX = 16 * 1024 * 1024
+const RESPONSE_BYTES_MAX = 16 * 1024 * 1024
 const READ_COMMITTED = 1
 /** The first version that can fetch from the closest replica (KIP-392). */
 const CLOSEST_FROM = 11
@@ -72,13 +72,13 @@ const SESSION_EVICTION_MS = 120_000
 interface Services {
   readonly partitions: Partitions["Service"]
   readonly deadlines: Deadlines["Service"]
-  readonly parked: ParkedFetches
-  readonly turn: Turn
-  readonly rounds: AnswerRounds
+  readonly delayed: DelayedFetches
+  readonly turn: EventLoopTick
+  readonly budget: ResponseBudget
   readonly coldReads: Semaphore.Semaphore
   readonly quotas: ClientQuotas["Service"]
   readonly sessions: FetchSessions
-  readonly answerBytesMax: number
+  readonly responseBytesMax: number
   readonly image: () => MetadataImage
   readonly closestIn: ReturnType<typeof closestReplicas>
   readonly measures: MeasureSet
@@ -88,52 +88,52 @@ interface Services {
   readonly access: RecordAccess | undefined
 }
 
-const refusalsOf = ({ access }: Services, { connection }: Request, isReplica: boolean) =>
-  access === undefined ? undefined : () => readRefusal(access, connection, isReplica)
+const rejectionsOf = ({ access }: Services, { connection }: Request, isReplica: boolean) =>
+  access === undefined ? undefined : () => readAccessCheck(access, connection, isReplica)
 
-class PendingFetch implements Turnable {
+class PendingFetch implements EndOfTickTask {
   readonly #services: Services
   readonly #request: Request
   readonly #context: FetchContext
-  readonly #looking: Looking
+  readonly #readOptions: ReadOptions
   readonly #minBytes: number
   #wait: ByteWait | undefined
   #deadline: Deadline | undefined
   #woken = false
-  #parkedMicros = 0
+  #delayedMicros = 0
   /** When the delayed fetch stopped waiting. */
   #foundMicros = 0
-  #answered = false
+  #responded = false
 
   constructor(services: Services, request: Request, body: FetchRequest, context: FetchContext) {
-    let maxBytes = Math.min(body.maxBytes, services.answerBytesMax)
+    let maxBytes = Math.min(body.maxBytes, services.responseBytesMax)
     if (services.quotas.active.fetch) maxBytes = Math.min(maxBytes, services.quotas.fetchBytesMax(request))
     this.#services = services
     this.#request = request
     this.#context = context
     this.#minBytes = Math.min(body.minBytes, maxBytes)
-    this.#looking = {
+    this.#readOptions = {
       partitions: services.partitions,
       runFork: services.runFork,
       byId: request.apiVersion >= 13,
       closest: request.apiVersion >= CLOSEST_FROM ? services.closestIn(body.rackId) : undefined,
       committedOnly: body.isolationLevel === READ_COMMITTED,
       maxBytes,
-      refusals: refusalsOf(services, request, Math.max(body.replicaId, body.replicaState.replicaId) >= 0)
+      accessCheck: rejectionsOf(services, request, Math.max(body.replicaId, body.replicaState.replicaId) >= 0)
     }
   }
 
   start(maxWaitMs: number): void {
-    if (this.#services.rounds.hasRoom) this.#begin(maxWaitMs)
-    else this.#inItsRound(() => this.#begin(maxWaitMs))
+    if (this.#services.budget.hasCapacity) this.#run(maxWaitMs)
+    else this.#withinBudget(() => this.#run(maxWaitMs))
   }
 
   /**
    * Runs `look` once the response budget allows it. That may be outside the connection's callback, so a defect is
    * caught here and closes the connection instead of crashing the process.
    */
-  #inItsRound(look: () => void): void {
-    this.#services.rounds.run(() => {
+  #withinBudget(look: () => void): void {
+    this.#services.budget.run(() => {
       try {
         look()
       } catch (cause) {
@@ -143,132 +143,135 @@ class PendingFetch implements Turnable {
   }
 
   #failed(reason: string): void {
-    this.#answered = true
-    this.#unpark()
+    this.#responded = true
+    this.#cancelDelay()
     this.#request.close(`a fetch request failed because of a bug in the broker; please report it: ${reason}`)
   }
 
-  #begin(maxWaitMs: number): void {
+  #run(maxWaitMs: number): void {
     if (!this.#request.connection.isOpen) return this.#request.respondNothing()
     const { quotas } = this.#services
     const pauseMs = quotas.active.fetch ? quotas.fetchThrottleMs(this.#request) : 0
     if (pauseMs > 0) return this.#throttled(pauseMs)
     const { catchUp } = this.#services
-    const looks = this.#look()
-    if (catchUp === undefined || !looks.some(({ errorCode }) => isMiss(errorCode)))
-      return this.#settle(looks, maxWaitMs)
-    releaseLooks(looks)
-    catchUp(() => this.#inItsRound(() => this.#settle(this.#look(), maxWaitMs)))
+    const reads = this.#read()
+    if (catchUp === undefined || !reads.some(({ errorCode }) => isUnknownTopic(errorCode)))
+      return this.#respondOrDelay(reads, maxWaitMs)
+    releaseReads(reads)
+    catchUp(() => this.#withinBudget(() => this.#respondOrDelay(this.#read(), maxWaitMs)))
   }
 
   /** Responds with the data that was found, or delays the fetch. */
-  #settle(looks: ReadonlyArray<Look>, maxWaitMs: number): void {
+  #respondOrDelay(reads: ReadonlyArray<PartitionRead>, maxWaitMs: number): void {
     if (!this.#request.connection.isOpen) {
-      releaseLooks(looks)
+      releaseReads(reads)
       return this.#request.respondNothing()
     }
-    const missing = this.#missing(looks)
-    if (maxWaitMs <= 0 || missing <= 0) return this.#answer(looks)
-    this.#deadline = this.#services.deadlines.add(maxWaitMs, () => this.#inItsRound(() => this.#answer(this.#look())))
-    this.#services.parked.add(this.#request.connection, this)
-    this.#parkedMicros = monotonicMicros()
-    this.#park(looks, missing)
+    const missing = this.#missing(reads)
+    if (maxWaitMs <= 0 || missing <= 0) return this.#complete(reads)
+    this.#deadline = this.#services.deadlines.add(maxWaitMs, () =>
+      this.#withinBudget(() => this.#complete(this.#read()))
+    )
+    this.#services.delayed.add(this.#request.connection, this)
+    this.#delayedMicros = monotonicMicros()
+    this.#delay(reads, missing)
   }
 
-  /** Waits for `missing` more bytes in the partitions of `looks`. */
-  #park(looks: ReadonlyArray<Look>, missing: number): void {
-    releaseLooks(looks)
+  /** Waits for `missing` more bytes in the partitions of `reads`. */
+  #delay(reads: ReadonlyArray<PartitionRead>, missing: number): void {
+    releaseReads(reads)
     const wait = this.#wait ?? new ByteWait(() => this.#wake())
     this.#wait = wait
-    for (const { partition, target, counts } of looks) {
+    for (const { partition, target, countedBytes } of reads) {
       // The first batch is returned whole however small the limit is, so a single new byte always justifies another
       // read.
-      if (partition !== undefined) wait.at(partition.readable(this.#looking.committedOnly), roomOf(target, counts))
+      if (partition !== undefined)
+        wait.addPartition(partition.readable(this.#readOptions.committedOnly), remainingBytes(target, countedBytes))
     }
-    wait.park(missing)
+    wait.waitFor(missing)
   }
 
   /** Called by a partition that has changed, in the middle of processing its mailbox. */
   #wake(): void {
-    if (this.#woken || this.#answered) return
+    if (this.#woken || this.#responded) return
     this.#woken = true
     this.#services.turn.add(this)
   }
 
   /** Cancels the fetch because its connection has closed. */
   abandon(): void {
-    if (this.#answered) return
-    this.#answered = true
-    this.#unpark()
+    if (this.#responded) return
+    this.#responded = true
+    this.#cancelDelay()
     this.#request.respondNothing()
   }
 
-  turn(): void {
-    this.#inItsRound(() => this.#lookAgain())
+  onTickEnd(): void {
+    this.#withinBudget(() => this.#readAgain())
   }
 
-  #lookAgain(): void {
+  #readAgain(): void {
     this.#woken = false
-    if (this.#answered) return
-    const looks = this.#look()
-    const missing = this.#missing(looks)
-    if (missing <= 0) return this.#answer(looks)
+    if (this.#responded) return
+    const reads = this.#read()
+    const missing = this.#missing(reads)
+    if (missing <= 0) return this.#complete(reads)
     this.#wait?.cancel()
-    this.#park(looks, missing)
+    this.#delay(reads, missing)
   }
 
-  #look(): ReadonlyArray<Look> {
-    const looks = lookAll(this.#looking, this.#context.targets, this.#request.maySendAhead)
+  #read(): ReadonlyArray<PartitionRead> {
+    const reads = readPartitions(this.#readOptions, this.#context.targets, this.#request.maySendAhead)
     // A file span is valid only during this callback, but a cold read finishes later. If both occur, read again without
     // spans.
-    if (!looks.some(({ read }) => read?.span) || !looks.some(({ read }) => read?.cold)) return looks
-    releaseLooks(looks)
-    return lookAll(this.#looking, this.#context.targets)
+    if (!reads.some(({ read }) => read?.span) || !reads.some(({ read }) => read?.cold)) return reads
+    releaseReads(reads)
+    return readPartitions(this.#readOptions, this.#context.targets)
   }
 
   /** Returns how many more bytes the fetch needs. The result is 0 or less if it should respond now. */
-  #missing(looks: ReadonlyArray<Look>): number {
-    if (looks.length === 0) return 0
+  #missing(reads: ReadonlyArray<PartitionRead>): number {
+    if (reads.length === 0) return 0
     let missing = this.#minBytes
-    for (const look of looks) missing -= look.counts
+    for (const look of reads) missing -= look.countedBytes
     return missing
   }
 
-  #unpark(): void {
+  #cancelDelay(): void {
     this.#wait?.cancel()
     if (this.#deadline === undefined) return
     this.#services.deadlines.remove(this.#deadline)
-    this.#services.parked.remove(this.#request.connection, this)
+    this.#services.delayed.remove(this.#request.connection, this)
     this.#deadline = undefined
   }
 
-  #answer(looks: ReadonlyArray<Look>): void {
-    if (this.#answered) return releaseLooks(looks)
-    this.#answered = true
-    if (this.#parkedMicros !== 0) this.#foundMicros = monotonicMicros()
-    this.#unpark()
-    if (looks.every((look) => look.read?.cold === undefined)) return this.#respond(looks)
+  #complete(reads: ReadonlyArray<PartitionRead>): void {
+    if (this.#responded) return releaseReads(reads)
+    this.#responded = true
+    if (this.#delayedMicros !== 0) this.#foundMicros = monotonicMicros()
+    this.#cancelDelay()
+    if (reads.every((look) => look.read?.cold === undefined)) return this.#respond(reads)
     const { coldReads, runFork } = this.#services
-    runFork(coldReads.withPermits(1)(Effect.suspend(() => this.#respondCold(looks))))
+    runFork(coldReads.withPermits(1)(Effect.suspend(() => this.#respondCold(reads))))
   }
 
   /** Responds after reading, in the thread pool, the bytes that are probably not in the page cache. */
-  #respondCold(looks: ReadonlyArray<Look>): Effect.Effect<void> {
+  #respondCold(reads: ReadonlyArray<PartitionRead>): Effect.Effect<void> {
     if (!this.#request.connection.isOpen) {
-      releaseLooks(looks)
+      releaseReads(reads)
       return Effect.sync(() => this.#request.respondNothing())
     }
-    const warmed = Effect.forEach(looks, (look) => {
+    const warmed = Effect.forEach(reads, (look) => {
       const cold = look.read?.cold
       if (look.partition === undefined || look.read === undefined || cold === undefined) return Effect.succeed(look)
       return look.partition.store.readCold(cold).pipe(
-        Effect.map((read): Look => ({ ...look, read })),
+        Effect.map((read): PartitionRead => ({ ...look, read })),
         Effect.catchCause((cause) =>
           Effect.as(
             Effect.logError(
               `A cold fetch from ${look.partition?.topic}-${look.partition?.partition} failed: ${Cause.pretty(cause)}`
             ),
-            { ...look, read: undefined, errorCode: ErrorCode.KAFKA_STORAGE_ERROR } as Look
+            { ...look, read: undefined, errorCode: ErrorCode.KAFKA_STORAGE_ERROR } as PartitionRead
           )
         )
       )
@@ -285,51 +288,51 @@ class PendingFetch implements Turnable {
   #measure(bytes: number, errorCode: ErrorCode, partition: Partition | undefined): void {
     const { measures, recorder } = this.#services
     const now = monotonicMicros()
-    const [parked, found] = [this.#parkedMicros, this.#foundMicros]
-    const stream = partition === undefined ? -1 : partition.stream
-    recorder.answered(this.#request, now, errorCode, parked, found, 0, 0, found - parked, stream, -1, -1)
-    measures.answered(FetchApi.key, now - this.#request.receivedAtMicros)
-    measures.refused(FetchApi.key, errorCode)
-    measures.fetched(bytes, this.#parkedMicros === 0 ? 0 : now - this.#parkedMicros)
+    const [delayed, found] = [this.#delayedMicros, this.#foundMicros]
+    const stream = partition === undefined ? -1 : partition.logId
+    recorder.responded(this.#request, now, errorCode, delayed, found, 0, 0, found - delayed, stream, -1, -1)
+    measures.responded(FetchApi.key, now - this.#request.receivedAtMicros)
+    measures.rejected(FetchApi.key, errorCode)
+    measures.fetched(bytes, this.#delayedMicros === 0 ? 0 : now - this.#delayedMicros)
   }
 
   /** Sends an empty response that tells the client to retry after `pauseMs`. */
   #throttled(pauseMs: number): void {
     const { apiVersion, correlationId } = this.#request
     const { sessionId, incremental } = this.#context
-    this.#answered = true
+    this.#responded = true
     this.#services.sessions.drop(this.#context)
-    const answer = { sessionId: incremental ? sessionId : 0, throttleTimeMs: pauseMs, responses: [] }
-    this.#request.respond(encodeResponseFrame(FetchApi, apiVersion, correlationId, answer))
+    const response = { sessionId: incremental ? sessionId : 0, throttleTimeMs: pauseMs, responses: [] }
+    this.#request.respond(encodeResponseFrame(FetchApi, apiVersion, correlationId, response))
   }
 
-  /** Returns how long the client must be throttled before it may receive the data in `looks`. */
-  #pauseMs(looks: ReadonlyArray<Look>): number {
+  /** Returns how long the client must be throttled before it may receive the data in `reads`. */
+  #pauseMs(reads: ReadonlyArray<PartitionRead>): number {
     let bytes = 0
-    for (const { read } of looks) bytes += read?.bytes ?? 0
+    for (const { read } of reads) bytes += read?.bytes ?? 0
     return this.#services.quotas.fetched(this.#request, bytes)
   }
 
-  #respond(looks: ReadonlyArray<Look>): void {
+  #respond(reads: ReadonlyArray<PartitionRead>): void {
     const { quotas } = this.#services
-    const pauseMs = quotas.active.fetch ? this.#pauseMs(looks) : 0
+    const pauseMs = quotas.active.fetch ? this.#pauseMs(reads) : 0
     if (pauseMs > 0) {
-      releaseLooks(looks)
+      releaseReads(reads)
       return this.#throttled(pauseMs)
     }
     const request = this.#request
     const leaders =
-      request.apiVersion >= LEADERS_FROM && looks.some(isLedElsewhere)
+      request.apiVersion >= LEADERS_FROM && reads.some(isLedElsewhere)
         ? new CurrentLeaders(this.#services.image(), request.connection.listener)
         : undefined
-    const { responses, leases, spans, bytes, errorCode } = answerWith(
-      looks,
+    const { responses, leases, spans, bytes, errorCode } = buildFetchResult(
+      reads,
       this.#context,
-      this.#looking.committedOnly,
+      this.#readOptions.committedOnly,
       leaders
     )
-    this.#services.rounds.answered(bytes)
-    this.#measure(bytes, errorCode, looks[0]?.partition)
+    this.#services.budget.charge(bytes)
+    this.#measure(bytes, errorCode, reads[0]?.partition)
     const { sessionId } = this.#context
     const parts = encodeResponseFrame(FetchApi, request.apiVersion, request.correlationId, {
       sessionId,
@@ -343,10 +346,10 @@ class PendingFetch implements Turnable {
 }
 
 /** Returns how many more bytes a partition can contribute: its own limit minus the bytes that are already available. */
-const roomOf = (target: FetchTarget, counts: number): number => Math.max(target.maxBytes, 1) - counts
+const remainingBytes = (target: FetchTarget, counts: number): number => Math.max(target.maxBytes, 1) - counts
 
 /** The delayed fetches by connection, so that they can be canceled when the connection closes. */
-class ParkedFetches {
+class DelayedFetches {
   readonly #byConnection = new Map<number, Set<PendingFetch>>()
 
   add(connection: Connection, fetch: PendingFetch): void {
@@ -366,7 +369,7 @@ class ParkedFetches {
 }
 
 /** Returns Kafka's response to an invalid isolation level. Kafka has no specific error code for it. */
-const noSuchIsolation = (body: FetchRequest) => ({
+const invalidIsolationResponse = (body: FetchRequest) => ({
   errorCode: ErrorCode.UNKNOWN_SERVER_ERROR,
   responses: body.topics.map(({ topic, topicId, partitions }) => ({
     topic,
@@ -388,14 +391,14 @@ export const make = Effect.gen(function* () {
   const context = yield* Effect.context<Scope.Scope>()
   const random = new Prng(clock.currentTimeMillisUnsafe())
   const sessions = new FetchSessions(broker.integer(SESSION_SLOTS), SESSION_EVICTION_MS, () => random.uint32() >>> 1)
-  const turn = new Turn()
+  const turn = new EventLoopTick()
   const { image } = yield* MetadataStore
   const services: Services = {
     partitions: yield* Partitions,
     deadlines: yield* Deadlines,
-    parked: new ParkedFetches(),
+    delayed: new DelayedFetches(),
     turn,
-    rounds: new AnswerRounds(turn),
+    budget: new ResponseBudget(turn),
     coldReads: yield* Semaphore.make(COLD_READS_MAX),
     quotas: yield* ClientQuotas,
     sessions,
@@ -405,17 +408,19 @@ export const make = Effect.gen(function* () {
     image,
     access: yield* makeRecordAccess,
     closestIn: closestReplicas(broker, image),
-    answerBytesMax: Math.min(broker.integer("fetch.max.bytes"), ANSWER_BYTES_MAX),
+    responseBytesMax: Math.min(broker.integer("fetch.max.bytes"), RESPONSE_BYTES_MAX),
     runFork: (effect) => void Effect.runForkWith(context)(Effect.forkScoped(effect))
   }
   const handler: HotHandler = {
     api: FetchApi,
-    closed: (connection) => services.parked.abandon(connection),
+    closed: (connection) => services.delayed.abandon(connection),
     handleHot: (request) => {
       const version = request.apiVersion
       const body = codecOf(FetchRequest, version).decode(bodyOf(request))
       if (body.isolationLevel !== 0 && body.isolationLevel !== READ_COMMITTED) {
-        return request.respond(encodeResponseFrame(FetchApi, version, request.correlationId, noSuchIsolation(body)))
+        return request.respond(
+          encodeResponseFrame(FetchApi, version, request.correlationId, invalidIsolationResponse(body))
+        )
       }
       const opened = sessions.open(
         body.sessionId,

@@ -31,8 +31,10 @@ import { Partitions } from "../replication/Partitions.ts"
 import type { Handler } from "./Handler.ts"
 import { leaderEpochError } from "./LeaderEpochCheck.ts"
 
-type Asked = ListOffsetsRequest["topics"][number]["partitions"][number]
-type Answer = NonNullable<NonNullable<Partially<ListOffsetsResponse>["topics"]>[number]["partitions"]>[number]
+type PartitionRequest = ListOffsetsRequest["topics"][number]["partitions"][number]
+type PartitionResponse = NonNullable<
+  NonNullable<Partially<ListOffsetsResponse>["topics"]>[number]["partitions"]
+>[number]
 
 const LATEST = -1
 const EARLIEST = -2
@@ -62,25 +64,25 @@ export const make = Effect.gen(function* () {
     api: ListOffsetsApi,
     handle: Effect.fnUntraced(function* (request, { apiVersion }) {
       const repeated = repeatedPartitions(request)
-      const answered = new Set<string>()
-      const topics = yield* Effect.forEach(request.topics, ({ name, partitions: asked }) =>
+      const responded = new Set<string>()
+      const topics = yield* Effect.forEach(request.topics, ({ name, partitions: requested }) =>
         Effect.map(
-          Effect.forEach(asked.filter(oncePerPartition(name, answered)), (one) => {
+          Effect.forEach(requested.filter(oncePerPartition(name, responded)), (one) => {
             if (repeated.has(`${name}/${one.partitionIndex}`)) {
-              return Effect.succeed(refused(one.partitionIndex, ErrorCode.INVALID_REQUEST))
+              return Effect.succeed(rejected(one.partitionIndex, ErrorCode.INVALID_REQUEST))
             }
             if (request.isolationLevel !== 0 && request.isolationLevel !== READ_COMMITTED) {
-              return Effect.succeed(refused(one.partitionIndex, ErrorCode.UNKNOWN_SERVER_ERROR))
+              return Effect.succeed(rejected(one.partitionIndex, ErrorCode.UNKNOWN_SERVER_ERROR))
             }
             if (!isKnown(one.timestamp, apiVersion)) {
-              return Effect.succeed(refused(one.partitionIndex, ErrorCode.UNSUPPORTED_VERSION))
+              return Effect.succeed(rejected(one.partitionIndex, ErrorCode.UNSUPPORTED_VERSION))
             }
             const partition = partitions.readable(name, one.partitionIndex)
-            if (typeof partition === "number") return Effect.succeed(refused(one.partitionIndex, partition))
+            if (typeof partition === "number") return Effect.succeed(rejected(one.partitionIndex, partition))
             const listed = listOne(partition, one, request.isolationLevel === READ_COMMITTED)
-            return apiVersion < NOT_AVAILABLE_SINCE ? Effect.map(listed, inOldWords) : listed
+            return apiVersion < NOT_AVAILABLE_SINCE ? Effect.map(listed, toLegacyError) : listed
           }),
-          (answers) => ({ name, partitions: answers })
+          (responses) => ({ name, partitions: responses })
         )
       )
       return { throttleTimeMs: 0, topics: apiVersion < EPOCH_SINCE ? topics.map(withoutEpochs) : topics }
@@ -91,17 +93,17 @@ export const make = Effect.gen(function* () {
 
 const NOT_AVAILABLE_SINCE = 5
 
-const inOldWords = (answer: Answer): Answer =>
-  answer.errorCode === ErrorCode.OFFSET_NOT_AVAILABLE
-    ? { ...answer, errorCode: ErrorCode.LEADER_NOT_AVAILABLE }
-    : answer
+const toLegacyError = (response: PartitionResponse): PartitionResponse =>
+  response.errorCode === ErrorCode.OFFSET_NOT_AVAILABLE
+    ? { ...response, errorCode: ErrorCode.LEADER_NOT_AVAILABLE }
+    : response
 
 /** The first version whose response has leader epochs. They must not be set in earlier versions. */
 const EPOCH_SINCE = 4
 
-const withoutEpochs = ({ name, partitions }: { name: string; partitions: ReadonlyArray<Answer> }) => ({
+const withoutEpochs = ({ name, partitions }: { name: string; partitions: ReadonlyArray<PartitionResponse> }) => ({
   name,
-  partitions: partitions.map((answer) => ({ ...answer, leaderEpoch: -1 }))
+  partitions: partitions.map((response) => ({ ...response, leaderEpoch: -1 }))
 })
 
 const repeatedPartitions = (request: ListOffsetsRequest): ReadonlySet<string> => {
@@ -119,14 +121,14 @@ const repeatedPartitions = (request: ListOffsetsRequest): ReadonlySet<string> =>
 
 const oncePerPartition =
   (topic: string, seen: Set<string>) =>
-  ({ partitionIndex }: Asked): boolean => {
+  ({ partitionIndex }: PartitionRequest): boolean => {
     const key = `${topic}/${partitionIndex}`
     if (seen.has(key)) return false
     seen.add(key)
     return true
   }
 
-const refused = (partitionIndex: number, errorCode: ErrorCode): Answer => ({
+const rejected = (partitionIndex: number, errorCode: ErrorCode): PartitionResponse => ({
   partitionIndex,
   errorCode,
   timestamp: -1,
@@ -134,7 +136,7 @@ const refused = (partitionIndex: number, errorCode: ErrorCode): Answer => ({
   leaderEpoch: -1
 })
 
-const found = (partition: Partition, offset: number, timestamp: number, leaderEpoch: number): Answer => ({
+const found = (partition: Partition, offset: number, timestamp: number, leaderEpoch: number): PartitionResponse => ({
   partitionIndex: partition.partition,
   errorCode: ErrorCode.NONE,
   timestamp,
@@ -145,18 +147,22 @@ const found = (partition: Partition, offset: number, timestamp: number, leaderEp
 const epochOfStart = ({ logStartOffset, logEndOffset, leaderEpoch, store }: Partition): number =>
   logStartOffset === logEndOffset ? leaderEpoch : store.epochs.epochAt(logStartOffset)
 
-const listOne = (partition: Partition, asked: Asked, committedOnly: boolean): Effect.Effect<Answer> => {
-  const stale = leaderEpochError(asked.currentLeaderEpoch, partition.epoch)
-  if (stale !== ErrorCode.NONE) return Effect.succeed(refused(asked.partitionIndex, stale))
-  if (!partition.leads) return Effect.succeed(refused(asked.partitionIndex, ErrorCode.NOT_LEADER_OR_FOLLOWER))
-  const { timestamp } = asked
+const listOne = (
+  partition: Partition,
+  requested: PartitionRequest,
+  committedOnly: boolean
+): Effect.Effect<PartitionResponse> => {
+  const stale = leaderEpochError(requested.currentLeaderEpoch, partition.epoch)
+  if (stale !== ErrorCode.NONE) return Effect.succeed(rejected(requested.partitionIndex, stale))
+  if (!partition.leads) return Effect.succeed(rejected(requested.partitionIndex, ErrorCode.NOT_LEADER_OR_FOLLOWER))
+  const { timestamp } = requested
   const end = committedOnly ? partition.lastStableOffset : partition.highWatermark
   const nothing = found(partition, -1, -1, -1)
   // A new leader does not yet know how far the previous leaders had committed (KIP-207).
-  const notAvailable = refused(asked.partitionIndex, ErrorCode.OFFSET_NOT_AVAILABLE)
+  const notAvailable = rejected(requested.partitionIndex, ErrorCode.OFFSET_NOT_AVAILABLE)
   switch (timestamp) {
     case LATEST:
-      if (!partition.isSettled) return Effect.succeed(notAvailable)
+      if (!partition.isEpochCommitted) return Effect.succeed(notAvailable)
       return Effect.succeed(found(partition, end, -1, partition.leaderEpoch))
     case EARLIEST:
     case EARLIEST_LOCAL:
@@ -165,22 +171,22 @@ const listOne = (partition: Partition, asked: Asked, committedOnly: boolean): Ef
     case EARLIEST_PENDING_UPLOAD:
       return Effect.succeed(nothing)
   }
-  if (timestamp === MAX_TIMESTAMP && !partition.isSettled) return Effect.succeed(notAvailable)
-  const isKnownWhole = partition.isSettled
+  if (timestamp === MAX_TIMESTAMP && !partition.isEpochCommitted) return Effect.succeed(notAvailable)
+  const isEndKnown = partition.isEpochCommitted
   const search =
     timestamp === MAX_TIMESTAMP ? partition.store.maxTimestamp(end) : partition.store.offsetForTimestamp(timestamp, end)
   return search.pipe(
     Effect.map((hit) => {
       if (hit !== undefined) return found(partition, hit.offset, hit.timestamp, hit.leaderEpoch)
       // A client that gets "no offset" starts at the end, and would skip the records that are about to be committed.
-      return isKnownWhole ? nothing : notAvailable
+      return isEndKnown ? nothing : notAvailable
     }),
     Effect.catchCause((cause) =>
       Effect.as(
         Effect.logError(
           `A timestamp lookup in ${partition.topic}-${partition.partition} failed: ${Cause.pretty(cause)}`
         ),
-        refused(asked.partitionIndex, ErrorCode.KAFKA_STORAGE_ERROR)
+        rejected(requested.partitionIndex, ErrorCode.KAFKA_STORAGE_ERROR)
       )
     )
   )

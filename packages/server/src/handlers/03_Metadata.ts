@@ -32,7 +32,7 @@ import {
   brokersWithout,
   CLUSTER_OPERATIONS,
   nodeIds,
-  OPERATIONS_NOT_ASKED,
+  OPERATIONS_NOT_REQUESTED,
   partitionView,
   TOPIC_OPERATIONS
 } from "../metadata/ClusterView.ts"
@@ -43,7 +43,7 @@ import { Partitions } from "../replication/Partitions.ts"
 import { isById } from "./access/TopicGuards.ts"
 import type { Handler, RequestContext } from "./Handler.ts"
 
-type TopicAnswer = MetadataResponse["topics"][number]
+type TopicResponse = MetadataResponse["topics"][number]
 
 /** The result of looking up a requested topic: the topic, or the error for its name or id. */
 type Found =
@@ -61,19 +61,19 @@ export const make = Effect.gen(function* () {
   const starting = StartingTopics.make(store, partitions.awaitServing, yield* Effect.clockWith(Effect.succeed))
   const create = yield* makeAutoCreation(store, (yield* AccessControl).audit)
 
-  const unlessBehind = behindOf(store)
+  const lookUpCurrent = currentLookupOf(store)
 
   const byName = (name: string, mayCreate: () => boolean, context: RequestContext): Effect.Effect<Found> =>
     Effect.flatMap(
-      unlessBehind(() => store.image().topic(name)),
+      lookUpCurrent(() => store.image().topic(name)),
       (known) => {
         if (known !== undefined) return whenServing(known)
         const problem = topicNameProblem(name)
         if (problem !== undefined) return Effect.succeed(missing(name, ZERO_UUID, ErrorCode.INVALID_TOPIC_EXCEPTION))
         if (!mayCreate()) return Effect.succeed(missing(name, ZERO_UUID, ErrorCode.UNKNOWN_TOPIC_OR_PARTITION))
         return Effect.flatMap(create(name, context), (errorCode) => {
-          const made = store.image().topic(name)
-          return made === undefined ? Effect.succeed(missing(name, ZERO_UUID, errorCode)) : whenServing(made)
+          const created = store.image().topic(name)
+          return created === undefined ? Effect.succeed(missing(name, ZERO_UUID, errorCode)) : whenServing(created)
         })
       }
     )
@@ -83,7 +83,7 @@ export const make = Effect.gen(function* () {
       // The entry has neither a name nor an id, or it has an id in a version that does not support lookup by id.
       if (topicId === ZERO_UUID) return Effect.succeed(missing("", ZERO_UUID, ErrorCode.INVALID_REQUEST))
       return Effect.flatMap(
-        unlessBehind(() => store.image().topicById(topicId)),
+        lookUpCurrent(() => store.image().topicById(topicId)),
         (known) =>
           known === undefined ? Effect.succeed(missing(null, topicId, ErrorCode.UNKNOWN_TOPIC_ID)) : whenServing(known)
       )
@@ -100,8 +100,8 @@ export const make = Effect.gen(function* () {
 
   const find = (request: MetadataRequest, context: RequestContext): Effect.Effect<ReadonlyArray<Found>> => {
     const { apiVersion } = context
-    const asked = request.topics
-    if (asked === null || (apiVersion === 0 && asked.length === 0)) {
+    const requested = request.topics
+    if (requested === null || (apiVersion === 0 && requested.length === 0)) {
       return Effect.sync(() => Array.from(store.image().topics(), (topic) => ({ topic, serves: true })))
     }
     const broker = store.brokerConfig()
@@ -109,7 +109,7 @@ export const make = Effect.gen(function* () {
     let creations = isAllowed ? Math.floor(NEW_PARTITIONS_MAX / Math.max(1, broker.integer("num.partitions"))) : 0
     const mayCreate = () => creations-- > 0
     return Effect.forEach(
-      distinct(asked, apiVersion),
+      distinct(requested, apiVersion),
       ({ name, topicId }) => (name === null ? byId(topicId) : byName(name, mayCreate, context)),
       { concurrency: CREATIONS_AT_ONCE }
     )
@@ -129,7 +129,7 @@ export const make = Effect.gen(function* () {
  * Wraps a lookup so that a miss is retried with current metadata. Another node may have just created the topic
  * (replication rule 24).
  */
-const behindOf =
+const currentLookupOf =
   (store: MetadataStore["Service"]) =>
   <A>(known: () => A | undefined): Effect.Effect<A | undefined> =>
     Effect.suspend(() => {
@@ -147,14 +147,16 @@ const responseTo = (
 ): MetadataResponse => {
   const live = nodeIds(brokers)
   const hidden = apiVersion >= LISTENER_NOT_FOUND_FROM ? brokersWithout(image, listener) : undefined
-  const operations = request.includeTopicAuthorizedOperations ? TOPIC_OPERATIONS : OPERATIONS_NOT_ASKED
+  const operations = request.includeTopicAuthorizedOperations ? TOPIC_OPERATIONS : OPERATIONS_NOT_REQUESTED
   return {
     throttleTimeMs: 0,
     brokers: brokers.map(({ nodeId, endpoint, rack }) => ({ nodeId, host: endpoint.host, port: endpoint.port, rack })),
     clusterId: image.clusterId,
     controllerId,
-    topics: found.map((one) => answerOf(one, live, hidden, operations)),
-    clusterAuthorizedOperations: request.includeClusterAuthorizedOperations ? CLUSTER_OPERATIONS : OPERATIONS_NOT_ASKED,
+    topics: found.map((one) => responseOf(one, live, hidden, operations)),
+    clusterAuthorizedOperations: request.includeClusterAuthorizedOperations
+      ? CLUSTER_OPERATIONS
+      : OPERATIONS_NOT_REQUESTED,
     errorCode: ErrorCode.NONE
   }
 }
@@ -168,9 +170,9 @@ const makeAutoCreation = Effect.fnUntraced(function* (store: MetadataStore["Serv
   const creating = new Map<string, Deferred.Deferred<ErrorCode>>()
   const attempt = (name: string, context: RequestContext) =>
     createTopic(store, { name, numPartitions: -1, replicationFactor: -1, assignments: [], configs: [] }).pipe(
-      Effect.map((made) => {
-        if (Result.isFailure(made)) return answerTo(made.failure.errorCode)
-        audit?.did(context, MetadataApi.name, `${name} (created automatically)`, "done")
+      Effect.map((created) => {
+        if (Result.isFailure(created)) return toMetadataError(created.failure.errorCode)
+        audit?.logChange(context, MetadataApi.name, `${name} (created automatically)`, "done")
         return ErrorCode.NONE
       })
     )
@@ -198,7 +200,7 @@ const makeAutoCreation = Effect.fnUntraced(function* (store: MetadataStore["Serv
  * Maps a creation error to a Metadata error. An invalid name is final, and Kafka's client retries the other two codes.
  * If another request created the topic meanwhile, the caller finds the topic and ignores this code.
  */
-const answerTo = (errorCode: number): ErrorCode => {
+const toMetadataError = (errorCode: number): ErrorCode => {
   switch (errorCode) {
     case ErrorCode.INVALID_TOPIC_EXCEPTION:
     case ErrorCode.INVALID_REQUEST:
@@ -211,11 +213,11 @@ const answerTo = (errorCode: number): ErrorCode => {
 }
 
 const distinct = (
-  asked: NonNullable<MetadataRequest["topics"]>,
+  requested: NonNullable<MetadataRequest["topics"]>,
   apiVersion: number
 ): ReadonlyArray<{ readonly name: string | null; readonly topicId: string }> => {
   const found = new Map<string, { readonly name: string | null; readonly topicId: string }>()
-  for (const { name, topicId } of asked) {
+  for (const { name, topicId } of requested) {
     if (isById(topicId, apiVersion)) found.set(`id ${topicId}`, { name: null, topicId })
     else found.set(`name ${name}`, { name, topicId: ZERO_UUID })
   }
@@ -229,12 +231,12 @@ const missing = (name: string | null, topicId: string, errorCode: ErrorCode): Fo
   errorCode
 })
 
-const answerOf = (
+const responseOf = (
   found: Found,
   live: ReadonlySet<number>,
   hidden: ReadonlySet<number> | undefined,
   operations: number
-): TopicAnswer => {
+): TopicResponse => {
   if (found.topic === undefined) {
     return {
       errorCode: found.errorCode,
@@ -242,7 +244,7 @@ const answerOf = (
       topicId: found.topicId,
       isInternal: found.name !== null && isInternalTopic(found.name),
       partitions: [],
-      topicAuthorizedOperations: OPERATIONS_NOT_ASKED
+      topicAuthorizedOperations: OPERATIONS_NOT_REQUESTED
     }
   }
   const { topic, serves } = found

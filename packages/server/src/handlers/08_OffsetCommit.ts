@@ -18,7 +18,7 @@ import { Effect } from "effect"
 import { GroupCoordinator } from "../coordinator/GroupCoordinator.ts"
 import { MetadataStore } from "../metadata/MetadataStore.ts"
 import type { Handler } from "./Handler.ts"
-import { answerOffsets, type PlannedOffsets, planOffsets } from "./OffsetsToCommit.ts"
+import { offsetResponses, type PlannedOffsets, planOffsets } from "./OffsetsToCommit.ts"
 
 const GROUP_NOT_FOUND_FROM = 9
 const MEMBER_EPOCHS_FROM = 9
@@ -31,7 +31,7 @@ export const make = Effect.gen(function* () {
     api: OffsetCommitApi,
     handle: (request, { apiVersion }) => {
       const planned = planOffsets(request.topics, metadata.image(), apiVersion >= BY_ID_FROM)
-      if (planned.offsets.length === 0) return Effect.succeed(answer(planned, [], apiVersion))
+      if (planned.offsets.length === 0) return Effect.succeed(respond(planned, [], apiVersion))
       const { groupId, memberId, groupInstanceId, generationIdOrMemberEpoch, retentionTimeMs } = request
       return Effect.map(
         groups.ask({
@@ -44,16 +44,16 @@ export const make = Effect.gen(function* () {
           retentionTimeMs,
           offsets: planned.offsets
         }),
-        ({ errorCodes }) => answer(planned, errorCodes, apiVersion)
+        ({ errorCodes }) => respond(planned, errorCodes, apiVersion)
       )
     }
   }
   return handler
 })
 
-const answer = (planned: PlannedOffsets, errorCodes: ReadonlyArray<ErrorCode>, apiVersion: number) => ({
+const respond = (planned: PlannedOffsets, errorCodes: ReadonlyArray<ErrorCode>, apiVersion: number) => ({
   throttleTimeMs: 0,
-  topics: answerOffsets(planned, (slot) => inVersion(errorCodes[slot] ?? ErrorCode.UNKNOWN_SERVER_ERROR, apiVersion))
+  topics: offsetResponses(planned, (slot) => inVersion(errorCodes[slot] ?? ErrorCode.UNKNOWN_SERVER_ERROR, apiVersion))
 })
 
 const inVersion = (errorCode: ErrorCode, apiVersion: number): ErrorCode =>

@@ -25,23 +25,23 @@ const TOP_LEVEL_ERROR_FROM = 2
 const MANY_GROUPS_FROM = 8
 const BY_ID_FROM = 10
 
-type AskedGroup = OffsetFetchRequest["groups"][number]
+type RequestedGroup = OffsetFetchRequest["groups"][number]
 
 export const make = Effect.gen(function* () {
   const groups = yield* GroupCoordinator
   const metadata = yield* MetadataStore
 
-  const fetchGroup = (asked: AskedGroup, requireStable: boolean, byId: boolean) =>
+  const fetchGroup = (requested: RequestedGroup, requireStable: boolean, byId: boolean) =>
     Effect.suspend(() => {
       const image = metadata.image()
-      const topics = asked.topics === null ? null : asked.topics.map((topic) => resolve(topic, image, byId))
+      const topics = requested.topics === null ? null : requested.topics.map((topic) => resolve(topic, image, byId))
       const known = topics?.filter((topic) => topic !== undefined) ?? null
       // In versions without the member fields they default to null and -1, the same values that an admin tool sends.
-      const { groupId, memberId, memberEpoch } = asked
+      const { groupId, memberId, memberEpoch } = requested
       const reader = { memberId, memberEpoch }
       return Effect.map(groups.fetchOffsets(groupId, known, requireStable, reader), ({ errorCode, value }) => {
         if (value === undefined) return { groupId, errorCode, topics: [] }
-        return { groupId, errorCode, topics: byId ? withIds(asked.topics, value, image) : value }
+        return { groupId, errorCode, topics: byId ? withIds(requested.topics, value, image) : value }
       })
     })
 
@@ -51,18 +51,18 @@ export const make = Effect.gen(function* () {
       if (apiVersion >= MANY_GROUPS_FROM) {
         const byId = apiVersion >= BY_ID_FROM
         return Effect.map(
-          forEachGroup(request.groups, (asked) => fetchGroup(asked, request.requireStable, byId)),
-          (answers) => ({ throttleTimeMs: 0, groups: answers })
+          forEachGroup(request.groups, (requested) => fetchGroup(requested, request.requireStable, byId)),
+          (responses) => ({ throttleTimeMs: 0, groups: responses })
         )
       }
       const image = metadata.image()
-      const topics = request.topics?.map((asked) => resolveName(asked, image))
+      const topics = request.topics?.map((requested) => resolveName(requested, image))
       return Effect.map(
         groups.fetchOffsets(request.groupId, topics ?? null, request.requireStable),
         ({ errorCode, value }) => ({
           throttleTimeMs: 0,
           errorCode,
-          topics: value ?? (apiVersion < TOP_LEVEL_ERROR_FROM ? refusedTopics(topics ?? [], errorCode) : [])
+          topics: value ?? (apiVersion < TOP_LEVEL_ERROR_FROM ? rejectedTopics(topics ?? [], errorCode) : [])
         })
       )
     }
@@ -81,13 +81,13 @@ const resolveName = (
 
 /** Resolves a requested topic. Returns undefined if no topic has the requested id. */
 const resolve = (
-  asked: NonNullable<AskedGroup["topics"]>[number],
+  requested: NonNullable<RequestedGroup["topics"]>[number],
   image: MetadataImage,
   byId: boolean
 ): OffsetsOfTopic | undefined => {
-  if (!byId) return resolveName(asked, image)
-  const { partitionIndexes } = asked
-  const topic = image.topicById(asked.topicId)
+  if (!byId) return resolveName(requested, image)
+  const { partitionIndexes } = requested
+  const topic = image.topicById(requested.topicId)
   return topic === undefined ? undefined : { name: topic.name, topicId: topic.topicId, partitionIndexes }
 }
 
@@ -96,28 +96,28 @@ const resolve = (
  * those that still exist.
  */
 const withIds = (
-  asked: AskedGroup["topics"],
+  requested: RequestedGroup["topics"],
   fetched: ReadonlyArray<FetchedTopic>,
   image: MetadataImage
 ): ReadonlyArray<FetchedTopic> => {
-  if (asked === null) {
+  if (requested === null) {
     return fetched.flatMap((topic) => {
       const known = image.topic(topic.name)
       return known === undefined ? [] : [{ ...topic, topicId: known.topicId }]
     })
   }
   let next = 0
-  return asked.map(({ topicId, partitionIndexes }) =>
+  return requested.map(({ topicId, partitionIndexes }) =>
     image.topicById(topicId) === undefined
-      ? refusedTopic({ name: "", topicId, partitionIndexes }, ErrorCode.UNKNOWN_TOPIC_ID)
+      ? rejectedTopic({ name: "", topicId, partitionIndexes }, ErrorCode.UNKNOWN_TOPIC_ID)
       : fetched[next++]!
   )
 }
 
-const refusedTopics = (topics: ReadonlyArray<OffsetsOfTopic>, errorCode: ErrorCode): ReadonlyArray<FetchedTopic> =>
-  topics.map((topic) => refusedTopic(topic, errorCode))
+const rejectedTopics = (topics: ReadonlyArray<OffsetsOfTopic>, errorCode: ErrorCode): ReadonlyArray<FetchedTopic> =>
+  topics.map((topic) => rejectedTopic(topic, errorCode))
 
-const refusedTopic = ({ name, topicId, partitionIndexes }: OffsetsOfTopic, errorCode: ErrorCode): FetchedTopic => ({
+const rejectedTopic = ({ name, topicId, partitionIndexes }: OffsetsOfTopic, errorCode: ErrorCode): FetchedTopic => ({
   name,
   topicId,
   partitions: partitionIndexes.map((partitionIndex) => ({

@@ -24,11 +24,11 @@ export const make = Effect.gen(function* () {
     api: SyncGroupApi,
     handle: (request, { apiVersion }) => {
       const named = request.protocolType !== null && request.protocolName !== null
-      const answer =
+      const response =
         apiVersion >= PROTOCOL_MANDATORY_FROM && !named
           ? Effect.succeed(syncError(ErrorCode.INCONSISTENT_GROUP_PROTOCOL))
           : groups.ask(commandOf(request))
-      return Effect.map(answer, ({ _tag, ...result }) => ({ throttleTimeMs: 0, ...result }))
+      return Effect.map(response, ({ _tag, ...result }) => ({ throttleTimeMs: 0, ...result }))
     }
   }
   return handler

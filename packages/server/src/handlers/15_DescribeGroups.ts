@@ -13,7 +13,7 @@ import {
 } from "@chronik-effect/core/protocol/messages/15_DescribeGroups.ts"
 import { Effect } from "effect"
 import { GroupCoordinator } from "../coordinator/GroupCoordinator.ts"
-import { OPERATIONS_NOT_ASKED } from "../metadata/ClusterView.ts"
+import { OPERATIONS_NOT_REQUESTED } from "../metadata/ClusterView.ts"
 import { forEachGroup } from "./ForEachGroup.ts"
 import type { Handler } from "./Handler.ts"
 
@@ -29,7 +29,7 @@ export const make = Effect.gen(function* () {
   const handler: Handler<DescribeGroupsRequest, DescribeGroupsResponse> = {
     api: DescribeGroupsApi,
     handle: (request, { apiVersion }) => {
-      const authorizedOperations = request.includeAuthorizedOperations ? GROUP_OPERATIONS : OPERATIONS_NOT_ASKED
+      const authorizedOperations = request.includeAuthorizedOperations ? GROUP_OPERATIONS : OPERATIONS_NOT_REQUESTED
       const describe = (groupId: string) =>
         Effect.map(groups.describe(groupId), ({ errorCode, value }) => {
           if (value === undefined) return { ...nothing(groupId), errorCode }
@@ -40,10 +40,13 @@ export const make = Effect.gen(function* () {
             ...dead,
             errorCode: ErrorCode.GROUP_ID_NOT_FOUND,
             errorMessage: value.missing,
-            authorizedOperations: OPERATIONS_NOT_ASKED
+            authorizedOperations: OPERATIONS_NOT_REQUESTED
           }
         })
-      return Effect.map(forEachGroup(request.groups, describe), (answers) => ({ throttleTimeMs: 0, groups: answers }))
+      return Effect.map(forEachGroup(request.groups, describe), (responses) => ({
+        throttleTimeMs: 0,
+        groups: responses
+      }))
     }
   }
   return handler

@@ -1,6 +1,6 @@
 /**
  * SaslHandshake (key 17) on a connection that needs no authentication or is already authenticated: returns
- * ILLEGAL_SASL_STATE, as Kafka does. Authentication itself is in `security/Login`.
+ * ILLEGAL_SASL_STATE, as Kafka does. Authentication itself is in `security/SaslSession`.
  */
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import {

@@ -58,7 +58,7 @@ export const make = (served: ReadonlyArray<Api>, features: ReadonlyArray<Feature
           if (!ApiVersionsApi.serves(context.apiVersion)) {
             return empty(ErrorCode.UNSUPPORTED_VERSION, [rangeOf(ApiVersionsApi)])
           }
-          const errorCode = refusal(request, context, store.image().clusterId, nodeId)
+          const errorCode = rejection(request, context, store.image().clusterId, nodeId)
           if (errorCode !== ErrorCode.NONE) return empty(errorCode, [])
           return {
             ...empty(ErrorCode.NONE, apiKeys),
@@ -73,7 +73,7 @@ export const make = (served: ReadonlyArray<Api>, features: ReadonlyArray<Feature
 
 const rangeOf = (api: Api) => ({ apiKey: api.key, minVersion: api.minVersion, maxVersion: api.maxVersion })
 
-const refusal = (
+const rejection = (
   request: ApiVersionsRequest,
   context: RequestContext,
   clusterId: string,

@@ -15,7 +15,7 @@
 import { ZERO_UUID } from "@chronik-effect/core/base/Uuid.ts"
 import type { BrokerConfig } from "@chronik-effect/core/config/BrokerConfig.ts"
 import type { CreateTopic } from "@chronik-effect/core/metadata/Command.ts"
-import { NEW_PARTITIONS_MAX, type Refusal } from "@chronik-effect/core/metadata/Decide.ts"
+import { NEW_PARTITIONS_MAX, type Rejection } from "@chronik-effect/core/metadata/Decide.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import {
   CreateTopicsApi,
@@ -30,8 +30,8 @@ import { ClientQuotas, type MutationQuota } from "../quota/ClientQuotas.ts"
 import { Partitions } from "../replication/Partitions.ts"
 import type { Handler } from "./Handler.ts"
 
-type AskedTopic = CreateTopicsRequest["topics"][number]
-type TopicAnswer = CreateTopicsResponse["topics"][number]
+type RequestedTopic = CreateTopicsRequest["topics"][number]
+type TopicResponse = CreateTopicsResponse["topics"][number]
 
 /**
  * The maximum number of concurrent creations per request. The metadata store can queue the proposals of many such
@@ -45,21 +45,21 @@ export const make = Effect.gen(function* () {
   const quotas = yield* ClientQuotas
 
   const create = Effect.fnUntraced(function* (
-    asked: AskedTopic,
+    requested: RequestedTopic,
     timeoutMs: number,
     validateOnly: boolean,
     quota: MutationQuota
   ) {
-    const decision = yield* decide(store, requestOf(asked))
-    if (Result.isFailure(decision)) return refused(asked.name, decision.failure)
+    const decision = yield* decide(store, requestOf(requested))
+    if (Result.isFailure(decision)) return rejected(requested.name, decision.failure)
     const command = decision.success
-    if (!quota.take(command.partitions.length)) return refused(asked.name, QUOTA_EXCEEDED)
+    if (!quota.take(command.partitions.length)) return rejected(requested.name, QUOTA_EXCEEDED)
     if (validateOnly) return created(command, store.brokerConfig())
     const made = yield* commit(store, command, timeoutMs)
-    if (Result.isFailure(made)) return refused(asked.name, made.failure)
+    if (Result.isFailure(made)) return rejected(requested.name, made.failure)
     return yield* partitions.awaitServing(command.topicId).pipe(
       Effect.map(() => created(command, store.brokerConfig())),
-      Effect.timeoutOrElse({ duration: timeoutMs, orElse: () => Effect.succeed(notServing(asked.name, timeoutMs)) })
+      Effect.timeoutOrElse({ duration: timeoutMs, orElse: () => Effect.succeed(notServing(requested.name, timeoutMs)) })
     )
   })
 
@@ -74,13 +74,13 @@ export const make = Effect.gen(function* () {
         once,
         (topic) =>
           tooMany
-            ? Effect.succeed(refused(topic.name, TOO_MANY))
+            ? Effect.succeed(rejected(topic.name, TOO_MANY))
             : create(topic, timeoutMs, request.validateOnly, quota),
         { concurrency: CREATIONS_AT_ONCE }
       ).pipe(
         Effect.map((topics) => ({
           throttleTimeMs: quota.throttleMs(),
-          topics: [...topics, ...twice.map((name) => refused(name, DUPLICATE))]
+          topics: [...topics, ...twice.map((name) => rejected(name, DUPLICATE))]
         }))
       )
     }
@@ -88,20 +88,20 @@ export const make = Effect.gen(function* () {
   return handler
 })
 
-const QUOTA_EXCEEDED: Refusal = {
+const QUOTA_EXCEEDED: Rejection = {
   errorCode: ErrorCode.THROTTLING_QUOTA_EXCEEDED,
   message: "The controller_mutation_rate quota is exceeded. Retry after the throttle time."
 }
-const DUPLICATE: Refusal = { errorCode: ErrorCode.INVALID_REQUEST, message: "Duplicate topic name." }
+const DUPLICATE: Rejection = { errorCode: ErrorCode.INVALID_REQUEST, message: "Duplicate topic name." }
 
-const TOO_MANY: Refusal = {
+const TOO_MANY: Rejection = {
   errorCode: ErrorCode.POLICY_VIOLATION,
   message: "Excessively large number of partitions per request."
 }
 
 const byOccurrence = (
-  topics: ReadonlyArray<AskedTopic>
-): { readonly once: ReadonlyArray<AskedTopic>; readonly twice: ReadonlyArray<string> } => {
+  topics: ReadonlyArray<RequestedTopic>
+): { readonly once: ReadonlyArray<RequestedTopic>; readonly twice: ReadonlyArray<string> } => {
   const times = new Map<string, number>()
   for (const { name } of topics) times.set(name, (times.get(name) ?? 0) + 1)
   return {
@@ -114,7 +114,7 @@ const byOccurrence = (
  * Returns the total number of requested partitions. Each topic counts as at least one, so the limit also bounds the
  * number of topics.
  */
-const partitionsOf = (topics: ReadonlyArray<AskedTopic>, broker: BrokerConfig): number => {
+const partitionsOf = (topics: ReadonlyArray<RequestedTopic>, broker: BrokerConfig): number => {
   const fallback = broker.integer("num.partitions")
   return topics.reduce((sum, { numPartitions, assignments }) => {
     const count = numPartitions === -1 && assignments.length === 0 ? fallback : numPartitions
@@ -122,37 +122,37 @@ const partitionsOf = (topics: ReadonlyArray<AskedTopic>, broker: BrokerConfig): 
   }, 0)
 }
 
-const requestOf = (asked: AskedTopic): NewTopic => ({
-  name: asked.name,
-  numPartitions: asked.numPartitions,
-  replicationFactor: asked.replicationFactor,
-  assignments: asked.assignments.map(({ partitionIndex, brokerIds }) => ({
+const requestOf = (requested: RequestedTopic): NewTopic => ({
+  name: requested.name,
+  numPartitions: requested.numPartitions,
+  replicationFactor: requested.replicationFactor,
+  assignments: requested.assignments.map(({ partitionIndex, brokerIds }) => ({
     partition: partitionIndex,
     replicas: brokerIds
   })),
-  configs: asked.configs
+  configs: requested.configs
 })
 
-const refused = (name: string, refusal: Refusal): TopicAnswer => ({
+const rejected = (name: string, rejection: Rejection): TopicResponse => ({
   name,
   topicId: ZERO_UUID,
-  errorCode: refusal.errorCode,
-  errorMessage: refusal.message,
+  errorCode: rejection.errorCode,
+  errorMessage: rejection.message,
   topicConfigErrorCode: ErrorCode.NONE,
   numPartitions: -1,
   replicationFactor: -1,
   configs: []
 })
 
-const notServing = (name: string, timeoutMs: number): TopicAnswer =>
-  refused(name, {
+const notServing = (name: string, timeoutMs: number): TopicResponse =>
+  rejected(name, {
     errorCode: ErrorCode.REQUEST_TIMED_OUT,
     message:
       `The topic was created, but not all of its partitions were ready after ${timeoutMs} ms. Refresh the ` +
       "topic's metadata."
   })
 
-const created = (command: CreateTopic, broker: BrokerConfig): TopicAnswer => ({
+const created = (command: CreateTopic, broker: BrokerConfig): TopicResponse => ({
   name: command.name,
   topicId: command.topicId,
   errorCode: ErrorCode.NONE,

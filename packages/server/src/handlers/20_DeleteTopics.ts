@@ -17,21 +17,21 @@ import {
 } from "@chronik-effect/core/protocol/messages/20_DeleteTopics.ts"
 import { Effect } from "effect"
 import { MetadataStore, PROPOSE_TIMEOUT_MS } from "../metadata/MetadataStore.ts"
-import { refusalOf } from "../metadata/TopicCreation.ts"
+import { rejectionOf } from "../metadata/TopicCreation.ts"
 import { ClientQuotas, type MutationQuota } from "../quota/ClientQuotas.ts"
 import type { Handler } from "./Handler.ts"
 
-type TopicAnswer = DeleteTopicsResponse["responses"][number]
+type TopicResponse = DeleteTopicsResponse["responses"][number]
 
-interface Asked {
+interface RequestedTopic {
   readonly name: string | null
   readonly topicId: string
 }
 
 /** A requested topic that was found, or the error result if it was not. */
 type Resolved =
-  | { readonly topic: TopicImage; readonly answer?: undefined }
-  | { readonly topic?: undefined; readonly answer: TopicAnswer }
+  | { readonly topic: TopicImage; readonly response?: undefined }
+  | { readonly topic?: undefined; readonly response: TopicResponse }
 
 /**
  * The maximum number of concurrent deletions per request. The metadata store can queue the proposals of many such
@@ -43,19 +43,19 @@ export const make = Effect.gen(function* () {
   const store = yield* MetadataStore
   const quotas = yield* ClientQuotas
 
-  const remove = (topic: TopicImage, timeoutMs: number, quota: MutationQuota): Effect.Effect<TopicAnswer> => {
+  const remove = (topic: TopicImage, timeoutMs: number, quota: MutationQuota): Effect.Effect<TopicResponse> => {
     if (!quota.take(topic.partitions.length)) return Effect.succeed(quotaExceeded(topic))
     return store.propose({ _tag: "DeleteTopic", topicId: topic.topicId }, timeoutMs).pipe(
       Effect.map((result) =>
         result._tag === "Rejected"
-          ? answer(topic, ErrorCode.UNKNOWN_TOPIC_OR_PARTITION, "Another request has already deleted the topic.")
-          : answer(topic, ErrorCode.NONE, null)
+          ? respond(topic, ErrorCode.UNKNOWN_TOPIC_OR_PARTITION, "Another request has already deleted the topic.")
+          : respond(topic, ErrorCode.NONE, null)
       ),
       Effect.catchTag("MetadataError", (error) =>
         Effect.sync(() => {
-          if (store.image().topicById(topic.topicId) === undefined) return answer(topic, ErrorCode.NONE, null)
-          const refusal = refusalOf(error)
-          return answer(topic, refusal.errorCode, refusal.message)
+          if (store.image().topicById(topic.topicId) === undefined) return respond(topic, ErrorCode.NONE, null)
+          const rejection = rejectionOf(error)
+          return respond(topic, rejection.errorCode, rejection.message)
         })
       )
     )
@@ -67,15 +67,15 @@ export const make = Effect.gen(function* () {
       Effect.suspend(() => {
         const { apiVersion } = client
         const quota = quotas.mutations(client, apiVersion >= 5)
-        const asked: ReadonlyArray<Asked> =
+        const requested: ReadonlyArray<RequestedTopic> =
           apiVersion >= 6 ? request.topics : request.topicNames.map((name) => ({ name, topicId: ZERO_UUID }))
         const timeoutMs = request.timeoutMs > 0 ? request.timeoutMs : PROPOSE_TIMEOUT_MS
         const resolved: ReadonlyArray<Resolved> = store.brokerConfig().boolean("delete.topic.enable")
-          ? resolve(asked, store.image())
-          : asked.map((one) => ({ answer: disabled(one, apiVersion) }))
+          ? resolve(requested, store.image())
+          : requested.map((one) => ({ response: disabled(one, apiVersion) }))
         return Effect.forEach(
           resolved,
-          (one) => (one.topic === undefined ? Effect.succeed(one.answer) : remove(one.topic, timeoutMs, quota)),
+          (one) => (one.topic === undefined ? Effect.succeed(one.response) : remove(one.topic, timeoutMs, quota)),
           { concurrency: DELETIONS_AT_ONCE }
         ).pipe(Effect.map((responses) => ({ throttleTimeMs: quota.throttleMs(), responses })))
       })
@@ -83,32 +83,32 @@ export const make = Effect.gen(function* () {
   return handler
 })
 
-const answer = (topic: Asked, errorCode: number, errorMessage: string | null): TopicAnswer => ({
+const respond = (topic: RequestedTopic, errorCode: number, errorMessage: string | null): TopicResponse => ({
   name: topic.name,
   topicId: topic.topicId,
   errorCode,
   errorMessage
 })
 
-const quotaExceeded = (topic: Asked): TopicAnswer =>
-  answer(
+const quotaExceeded = (topic: RequestedTopic): TopicResponse =>
+  respond(
     topic,
     ErrorCode.THROTTLING_QUOTA_EXCEEDED,
     "The controller_mutation_rate quota is exceeded. Retry after the throttle time."
   )
 
-const disabled = (asked: Asked, apiVersion: number): TopicAnswer =>
-  answer(
-    asked,
+const disabled = (requested: RequestedTopic, apiVersion: number): TopicResponse =>
+  respond(
+    requested,
     apiVersion >= 3 ? ErrorCode.TOPIC_DELETION_DISABLED : ErrorCode.INVALID_REQUEST,
     "Topic deletion is disabled: set delete.topic.enable=true to allow it."
   )
 
-const resolve = (asked: ReadonlyArray<Asked>, image: MetadataImage): ReadonlyArray<Resolved> => {
-  const names = counted(asked.map(({ name }) => name))
-  const ids = counted(asked.map(({ topicId }) => (topicId === ZERO_UUID ? null : topicId)))
-  const answered = new Set<string>()
-  return asked.flatMap((one): ReadonlyArray<Resolved> => {
+const resolve = (requested: ReadonlyArray<RequestedTopic>, image: MetadataImage): ReadonlyArray<Resolved> => {
+  const names = counted(requested.map(({ name }) => name))
+  const ids = counted(requested.map(({ topicId }) => (topicId === ZERO_UUID ? null : topicId)))
+  const responded = new Set<string>()
+  return requested.flatMap((one): ReadonlyArray<Resolved> => {
     const found = lookUp(one, image)
     const key = one.name ?? one.topicId
     const byName = one.name !== null
@@ -116,14 +116,14 @@ const resolve = (asked: ReadonlyArray<Asked>, image: MetadataImage): ReadonlyArr
     // An entry with both a name and an id, or with neither, identifies no topic, so it is never a duplicate.
     if (isAmbiguous(one)) return [found]
     if (twice) {
-      if (answered.has(key)) return []
-      answered.add(key)
-      return [{ answer: answer(one, ErrorCode.INVALID_REQUEST, `Duplicate topic ${byName ? "name" : "id"}.`) }]
+      if (responded.has(key)) return []
+      responded.add(key)
+      return [{ response: respond(one, ErrorCode.INVALID_REQUEST, `Duplicate topic ${byName ? "name" : "id"}.`) }]
     }
     if (found.topic === undefined || !(byName ? ids.has(found.topic.topicId) : names.has(found.topic.name))) {
       return [found]
     }
-    return byName ? [{ answer: answer(found.topic, ErrorCode.INVALID_REQUEST, TWO_WAYS) }] : []
+    return byName ? [{ response: respond(found.topic, ErrorCode.INVALID_REQUEST, TWO_WAYS) }] : []
   })
 }
 
@@ -135,16 +135,19 @@ const counted = (values: ReadonlyArray<string | null>): ReadonlyMap<string, numb
   return times
 }
 
-const isAmbiguous = ({ name, topicId }: Asked): boolean => (name !== null) === (topicId !== ZERO_UUID)
+const isAmbiguous = ({ name, topicId }: RequestedTopic): boolean => (name !== null) === (topicId !== ZERO_UUID)
 
-const lookUp = (asked: Asked, image: MetadataImage): Resolved => {
-  const bad = (errorCode: ErrorCode, message: string): Resolved => ({ answer: answer(asked, errorCode, message) })
-  const byId = asked.topicId !== ZERO_UUID
-  if (asked.name !== null && byId) {
+const lookUp = (requested: RequestedTopic, image: MetadataImage): Resolved => {
+  const bad = (errorCode: ErrorCode, message: string): Resolved => ({
+    response: respond(requested, errorCode, message)
+  })
+  const byId = requested.topicId !== ZERO_UUID
+  if (requested.name !== null && byId) {
     return bad(ErrorCode.INVALID_REQUEST, "You may not specify both topic name and topic id.")
   }
-  if (asked.name === null && !byId) return bad(ErrorCode.INVALID_REQUEST, "Neither topic name nor id were specified.")
-  const topic = asked.name === null ? image.topicById(asked.topicId) : image.topic(asked.name)
+  if (requested.name === null && !byId)
+    return bad(ErrorCode.INVALID_REQUEST, "Neither topic name nor id were specified.")
+  const topic = requested.name === null ? image.topicById(requested.topicId) : image.topic(requested.name)
   if (topic !== undefined) return { topic }
   return byId
     ? bad(ErrorCode.UNKNOWN_TOPIC_ID, "This server does not host this topic ID.")

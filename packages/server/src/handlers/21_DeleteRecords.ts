@@ -24,8 +24,8 @@ import type { Partition } from "../replication/Partition.ts"
 import { Partitions } from "../replication/Partitions.ts"
 import type { Handler } from "./Handler.ts"
 
-type Asked = DeleteRecordsRequest["topics"][number]["partitions"][number]
-type Answer = DeleteRecordsResponse["topics"][number]["partitions"][number]
+type RequestedPartition = DeleteRecordsRequest["topics"][number]["partitions"][number]
+type Response = DeleteRecordsResponse["topics"][number]["partitions"][number]
 
 const HIGH_WATERMARK = -1
 const NO_WATERMARK = -1
@@ -36,58 +36,72 @@ export const make = Effect.gen(function* () {
     api: DeleteRecordsApi,
     handle: ({ topics, timeoutMs }) =>
       Effect.forEach(
-        lastWords(topics),
-        ([name, asked]) =>
-          Effect.forEach(asked.values(), (one) => cut(partitions.serving(name, one.partitionIndex), one, timeoutMs), {
-            concurrency: "unbounded"
-          }).pipe(Effect.map((answers) => ({ name, partitions: answers }))),
+        lastEntries(topics),
+        ([name, requested]) =>
+          Effect.forEach(
+            requested.values(),
+            (one) => deleteFrom(partitions.serving(name, one.partitionIndex), one, timeoutMs),
+            {
+              concurrency: "unbounded"
+            }
+          ).pipe(Effect.map((responses) => ({ name, partitions: responses }))),
         { concurrency: "unbounded" }
-      ).pipe(Effect.map((answers) => ({ throttleTimeMs: 0, topics: answers })))
+      ).pipe(Effect.map((responses) => ({ throttleTimeMs: 0, topics: responses })))
   }
   return handler
 })
 
 /** Groups the request by topic and partition. If a partition is listed several times, the last entry wins. */
-const lastWords = (topics: DeleteRecordsRequest["topics"]): ReadonlyMap<string, ReadonlyMap<number, Asked>> => {
-  const words = new Map<string, Map<number, Asked>>()
+const lastEntries = (
+  topics: DeleteRecordsRequest["topics"]
+): ReadonlyMap<string, ReadonlyMap<number, RequestedPartition>> => {
+  const entries = new Map<string, Map<number, RequestedPartition>>()
   for (const { name, partitions } of topics) {
-    const asked = words.get(name) ?? new Map<number, Asked>()
-    words.set(name, asked)
-    for (const one of partitions) asked.set(one.partitionIndex, one)
+    const requested = entries.get(name) ?? new Map<number, RequestedPartition>()
+    entries.set(name, requested)
+    for (const one of partitions) requested.set(one.partitionIndex, one)
   }
-  return words
+  return entries
 }
 
-const refused = ({ partitionIndex }: Asked, errorCode: ErrorCode): Answer => ({
+const rejected = ({ partitionIndex }: RequestedPartition, errorCode: ErrorCode): Response => ({
   partitionIndex,
   lowWatermark: NO_WATERMARK,
   errorCode
 })
 
-const refusalOf = (partition: Partition, offset: number): ErrorCode => {
+const rejectionOf = (partition: Partition, offset: number): ErrorCode => {
   if (partition.internal) return ErrorCode.INVALID_TOPIC_EXCEPTION
   if (!partition.settings.deletes) return ErrorCode.POLICY_VIOLATION
   if (offset < HIGH_WATERMARK || offset > partition.highWatermark) return ErrorCode.OFFSET_OUT_OF_RANGE
   return ErrorCode.NONE
 }
 
-const cut = (partition: Partition | ErrorCode, asked: Asked, timeoutMs: number): Effect.Effect<Answer> => {
-  if (typeof partition === "number") return Effect.succeed(refused(asked, partition))
-  const refusal = refusalOf(partition, asked.offset)
-  if (refusal !== ErrorCode.NONE) return Effect.succeed(refused(asked, refusal))
-  const offset = asked.offset === HIGH_WATERMARK ? partition.highWatermark : asked.offset
+const deleteFrom = (
+  partition: Partition | ErrorCode,
+  requested: RequestedPartition,
+  timeoutMs: number
+): Effect.Effect<Response> => {
+  if (typeof partition === "number") return Effect.succeed(rejected(requested, partition))
+  const rejection = rejectionOf(partition, requested.offset)
+  if (rejection !== ErrorCode.NONE) return Effect.succeed(rejected(requested, rejection))
+  const offset = requested.offset === HIGH_WATERMARK ? partition.highWatermark : requested.offset
   return partition.deleteRecords(offset).pipe(
     Effect.map(
-      (lowWatermark): Answer => ({ partitionIndex: asked.partitionIndex, lowWatermark, errorCode: ErrorCode.NONE })
+      (lowWatermark): Response => ({
+        partitionIndex: requested.partitionIndex,
+        lowWatermark,
+        errorCode: ErrorCode.NONE
+      })
     ),
     Effect.timeoutOrElse({
       // A request with timeout 0 still waits for its fsync. In Kafka the timeout covers only the wait for followers.
       duration: timeoutMs > 0 ? timeoutMs : PROPOSE_TIMEOUT_MS,
-      orElse: () => Effect.succeed(refused(asked, ErrorCode.REQUEST_TIMED_OUT))
+      orElse: () => Effect.succeed(rejected(requested, ErrorCode.REQUEST_TIMED_OUT))
     }),
     Effect.catchTags({
-      AppendFailed: ({ errorCode }) => Effect.succeed(refused(asked, errorCode)),
-      WalFailed: () => Effect.succeed(refused(asked, ErrorCode.KAFKA_STORAGE_ERROR))
+      AppendFailed: ({ errorCode }) => Effect.succeed(rejected(requested, errorCode)),
+      WalFailed: () => Effect.succeed(rejected(requested, ErrorCode.KAFKA_STORAGE_ERROR))
     })
   )
 }

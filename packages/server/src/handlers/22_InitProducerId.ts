@@ -33,15 +33,19 @@ export const make = Effect.gen(function* () {
       const { transactionalId, transactionTimeoutMs: timeoutMs, producerId, producerEpoch } = request
       // The producer id and epoch must be both set or both unset.
       const isHalf = (producerId === -1) !== (producerEpoch === -1)
-      if (isHalf || transactionalId === "") return Effect.succeed(refused(ErrorCode.INVALID_REQUEST))
+      if (isHalf || transactionalId === "") return Effect.succeed(rejected(ErrorCode.INVALID_REQUEST))
       if (transactionalId === null) {
-        return unlessWithoutIds(
-          Effect.map(producerIds.take, (fresh) => ({ ...refused(ErrorCode.NONE), producerId: fresh, producerEpoch: 0 }))
+        return retryIfNoIds(
+          Effect.map(producerIds.take, (fresh) => ({
+            ...rejected(ErrorCode.NONE),
+            producerId: fresh,
+            producerEpoch: 0
+          }))
         )
       }
       const expected = producerId === -1 ? undefined : { producerId, producerEpoch }
       const asked = transactions.ask({ _tag: "Initialize", transactionalId, timeoutMs, expected })
-      return unlessWithoutIds(
+      return retryIfNoIds(
         // Reserve producer ids first. The coordinator does not wait for them, and its error would make the client back
         // off.
         Effect.andThen(
@@ -62,7 +66,7 @@ export const make = Effect.gen(function* () {
  * Maps a failure to allocate ids to the only error that every client retries. Without a transactional id, the client
  * has no coordinator to look up.
  */
-const unlessWithoutIds = <A>(answer: Effect.Effect<A, MetadataError>) =>
-  Effect.catchTag(answer, "MetadataError", () => Effect.succeed(refused(ErrorCode.COORDINATOR_LOAD_IN_PROGRESS)))
+const retryIfNoIds = <A>(response: Effect.Effect<A, MetadataError>) =>
+  Effect.catchTag(response, "MetadataError", () => Effect.succeed(rejected(ErrorCode.COORDINATOR_LOAD_IN_PROGRESS)))
 
-const refused = (errorCode: ErrorCode) => ({ throttleTimeMs: 0, errorCode, producerId: -1, producerEpoch: -1 })
+const rejected = (errorCode: ErrorCode) => ({ throttleTimeMs: 0, errorCode, producerId: -1, producerEpoch: -1 })

@@ -18,25 +18,25 @@ import { Partitions } from "../replication/Partitions.ts"
 import type { Handler } from "./Handler.ts"
 import { endOfEpoch, leaderEpochError } from "./LeaderEpochCheck.ts"
 
-type AskedPartition = OffsetForLeaderEpochRequest["topics"][number]["partitions"][number]
+type RequestedPartition = OffsetForLeaderEpochRequest["topics"][number]["partitions"][number]
 
 export const make = Effect.gen(function* () {
   const partitions = yield* Partitions
 
-  const answer = (topic: string, asked: AskedPartition) => {
-    const refused = (errorCode: ErrorCode) => ({
-      partition: asked.partition,
+  const respond = (topic: string, requested: RequestedPartition) => {
+    const rejected = (errorCode: ErrorCode) => ({
+      partition: requested.partition,
       errorCode,
       leaderEpoch: -1,
       endOffset: -1
     })
-    const partition = partitions.serving(topic, asked.partition)
-    if (typeof partition === "number") return refused(partition)
-    const stale = leaderEpochError(asked.currentLeaderEpoch, partition.leaderEpoch)
-    if (stale !== ErrorCode.NONE) return refused(stale)
-    const found = endOfEpoch(partition, asked.leaderEpoch)
+    const partition = partitions.serving(topic, requested.partition)
+    if (typeof partition === "number") return rejected(partition)
+    const stale = leaderEpochError(requested.currentLeaderEpoch, partition.leaderEpoch)
+    if (stale !== ErrorCode.NONE) return rejected(stale)
+    const found = endOfEpoch(partition, requested.leaderEpoch)
     return {
-      partition: asked.partition,
+      partition: requested.partition,
       errorCode: ErrorCode.NONE,
       leaderEpoch: found.leaderEpoch,
       endOffset: found.endOffset
@@ -50,7 +50,7 @@ export const make = Effect.gen(function* () {
         throttleTimeMs: 0,
         topics: request.topics.map((topic) => ({
           topic: topic.topic,
-          partitions: topic.partitions.map((asked) => answer(topic.topic, asked))
+          partitions: topic.partitions.map((requested) => respond(topic.topic, requested))
         }))
       }))
   }

@@ -31,46 +31,46 @@ export const make = Effect.gen(function* () {
   const coordinator = yield* TransactionCoordinator
   const metadata = yield* MetadataStore
 
-  const verified = (asked: Transaction): Effect.Effect<TopicResults> =>
-    Effect.map(coordinator.verify(asked.transactionalId, asked), ({ errorCode, value: takesPart }) =>
-      resultsOf(asked, (topic, partition) => {
+  const verified = (transaction: Transaction): Effect.Effect<TopicResults> =>
+    Effect.map(coordinator.verify(transaction.transactionalId, transaction), ({ errorCode, value: takesPart }) =>
+      resultsOf(transaction, (topic, partition) => {
         if (takesPart === undefined) return errorCode
         return takesPart(topic, partition) ? ErrorCode.NONE : ErrorCode.TRANSACTION_ABORTABLE
       })
     )
 
-  const added = (asked: Transaction): Effect.Effect<TopicResults> => {
-    const { transactionalId, producerId, producerEpoch, topics } = asked
+  const added = (transaction: Transaction): Effect.Effect<TopicResults> => {
+    const { transactionalId, producerId, producerEpoch, topics } = transaction
     const partitions = partitionSet(topics.map(({ name, partitions: numbers }) => [name, numbers]))
     const producer = { transactionalId, producerId, producerEpoch }
     return Effect.map(coordinator.ask({ _tag: "Enrol", ...producer, partitions, clientVersion: 0 }), ({ errorCode }) =>
-      resultsOf(asked, () => errorCode)
+      resultsOf(transaction, () => errorCode)
     )
   }
 
   /** Adds or verifies all of the partitions, or none of them. */
-  const answered = (asked: Transaction): Effect.Effect<TopicResults> => {
-    const isThere = existsIn(metadata.image())
-    if (asked.topics.every(({ name, partitions }) => partitions.every((partition) => isThere(name, partition)))) {
-      return asked.verifyOnly ? verified(asked) : added(asked)
+  const resultsFor = (transaction: Transaction): Effect.Effect<TopicResults> => {
+    const exists = existsIn(metadata.image())
+    if (transaction.topics.every(({ name, partitions }) => partitions.every((partition) => exists(name, partition)))) {
+      return transaction.verifyOnly ? verified(transaction) : added(transaction)
     }
-    const told = (topic: string, partition: number) =>
-      isThere(topic, partition) ? ErrorCode.OPERATION_NOT_ATTEMPTED : ErrorCode.UNKNOWN_TOPIC_OR_PARTITION
-    return Effect.succeed(resultsOf(asked, told))
+    const errorOf = (topic: string, partition: number) =>
+      exists(topic, partition) ? ErrorCode.OPERATION_NOT_ATTEMPTED : ErrorCode.UNKNOWN_TOPIC_OR_PARTITION
+    return Effect.succeed(resultsOf(transaction, errorOf))
   }
 
   const handler: Handler<AddPartitionsToTxnRequest, AddPartitionsToTxnResponse> = {
     api: AddPartitionsToTxnApi,
     handle: (request, { apiVersion }) => {
       if (apiVersion < BATCHED_FROM) {
-        const asked: Transaction = {
+        const transaction: Transaction = {
           transactionalId: request.v3AndBelowTransactionalId,
           producerId: request.v3AndBelowProducerId,
           producerEpoch: request.v3AndBelowProducerEpoch,
           verifyOnly: false,
           topics: request.v3AndBelowTopics
         }
-        return Effect.map(answered(asked), (results) => ({
+        return Effect.map(resultsFor(transaction), (results) => ({
           throttleTimeMs: 0,
           errorCode: ErrorCode.NONE,
           resultsByTransaction: [],
@@ -78,9 +78,9 @@ export const make = Effect.gen(function* () {
         }))
       }
       return Effect.map(
-        Effect.forEach(request.transactions, (asked) =>
-          Effect.map(answered(asked), (topicResults) => ({
-            transactionalId: asked.transactionalId,
+        Effect.forEach(request.transactions, (transaction) =>
+          Effect.map(resultsFor(transaction), (topicResults) => ({
+            transactionalId: transaction.transactionalId,
             topicResults
           }))
         ),

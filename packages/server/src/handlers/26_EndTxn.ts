@@ -7,7 +7,7 @@
  * @see KIP-98, KIP-890
  */
 import { EndTxnApi, type EndTxnRequest, type EndTxnResponse } from "@chronik-effect/core/protocol/messages/26_EndTxn.ts"
-import { RAISING_VERSION } from "@chronik-effect/core/transaction/Transaction.ts"
+import { TRANSACTIONS_V2 } from "@chronik-effect/core/transaction/Transaction.ts"
 import { Effect } from "effect"
 import { TransactionCoordinator } from "../coordinator/TransactionCoordinator.ts"
 import type { Handler } from "./Handler.ts"
@@ -21,7 +21,7 @@ export const make = Effect.gen(function* () {
   const handler: Handler<EndTxnRequest, EndTxnResponse> = {
     api: EndTxnApi,
     handle: ({ transactionalId, producerId, producerEpoch, committed }, { apiVersion }) => {
-      const clientVersion = apiVersion >= RAISES_FROM ? RAISING_VERSION : 0
+      const clientVersion = apiVersion >= RAISES_FROM ? TRANSACTIONS_V2 : 0
       const command = { _tag: "End", transactionalId, producerId, producerEpoch, committed, clientVersion } as const
       return Effect.map(coordinator.ask(command), (result) => ({
         throttleTimeMs: 0,

@@ -47,11 +47,11 @@ export const make = Effect.gen(function* () {
                 ),
               AT_ONCE
             )
-            return Effect.map(written, (answered) => ({ producerId, topics: answered }))
+            return Effect.map(written, (responded) => ({ producerId, topics: responded }))
           },
           AT_ONCE
         ),
-        (answered) => ({ markers: answered })
+        (responded) => ({ markers: responded })
       )
   }
   return handler

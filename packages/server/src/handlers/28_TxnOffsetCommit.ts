@@ -14,14 +14,14 @@ import {
   type TxnOffsetCommitRequest,
   type TxnOffsetCommitResponse
 } from "@chronik-effect/core/protocol/messages/28_TxnOffsetCommit.ts"
-import { RAISING_VERSION } from "@chronik-effect/core/transaction/Transaction.ts"
+import { TRANSACTIONS_V2 } from "@chronik-effect/core/transaction/Transaction.ts"
 import { Effect } from "effect"
 import { NodeConfig } from "../config/NodeConfig.ts"
 import { GroupCoordinator, OFFSETS_TOPIC } from "../coordinator/GroupCoordinator.ts"
-import { TransactionEnrolment } from "../coordinator/TransactionEnrolment.ts"
+import { TransactionVerification } from "../coordinator/TransactionVerification.ts"
 import { MetadataStore } from "../metadata/MetadataStore.ts"
 import type { Handler } from "./Handler.ts"
-import { answerOffsets, planOffsets } from "./OffsetsToCommit.ts"
+import { offsetResponses, planOffsets } from "./OffsetsToCommit.ts"
 
 const ABORTABLE_FROM = 4
 const JOINS_FROM = 5
@@ -29,7 +29,7 @@ const BY_ID_FROM = 6
 
 export const make = Effect.gen(function* () {
   const groups = yield* GroupCoordinator
-  const enrolment = yield* TransactionEnrolment
+  const verification = yield* TransactionVerification
   const metadata = yield* MetadataStore
   const { nodeId } = yield* NodeConfig
 
@@ -39,25 +39,25 @@ export const make = Effect.gen(function* () {
       const { transactionalId, groupId, producerId, producerEpoch } = request
       const planned = planOffsets(request.topics, metadata.image(), apiVersion >= BY_ID_FROM)
       const { offsets } = planned
-      const answer = (codeOf: (slot: number) => ErrorCode): TxnOffsetCommitResponse => ({
+      const respond = (codeOf: (slot: number) => ErrorCode): TxnOffsetCommitResponse => ({
         throttleTimeMs: 0,
-        topics: answerOffsets(planned, codeOf)
+        topics: offsetResponses(planned, codeOf)
       })
-      const refused = (errorCode: ErrorCode) => answer(() => errorCode)
-      if (groupId === "") return Effect.succeed(refused(ErrorCode.INVALID_GROUP_ID))
-      if (offsets.length === 0) return Effect.succeed(refused(ErrorCode.NONE))
+      const rejected = (errorCode: ErrorCode) => respond(() => errorCode)
+      if (groupId === "") return Effect.succeed(rejected(ErrorCode.INVALID_GROUP_ID))
+      if (offsets.length === 0) return Effect.succeed(rejected(ErrorCode.NONE))
       return Effect.gen(function* () {
         const topic = metadata.image().topic(OFFSETS_TOPIC)
-        if (topic === undefined) return refused(ErrorCode.NOT_COORDINATOR)
+        if (topic === undefined) return rejected(ErrorCode.NOT_COORDINATOR)
         const partition = coordinatorPartition(groupId, topic.partitions.length)
         // Check this first, so that a request to the wrong node does not add the partition to the transaction.
-        if (topic.partitions[partition]!.leader !== nodeId) return refused(ErrorCode.NOT_COORDINATOR)
+        if (topic.partitions[partition]!.leader !== nodeId) return rejected(ErrorCode.NOT_COORDINATOR)
         const producer = { producerId, producerEpoch }
         const joins = apiVersion >= JOINS_FROM
-        const asking = { joins, knowsAbortable: apiVersion >= ABORTABLE_FROM }
+        const options = { joins, knowsAbortable: apiVersion >= ABORTABLE_FROM }
         const asked = [{ topic: OFFSETS_TOPIC, partition }]
-        const [enrolled] = yield* enrolment.ask(transactionalId, producer, asked, asking)
-        if (enrolled!.errorCode !== ErrorCode.NONE) return refused(inWordsOfGroups(enrolled!.errorCode, joins))
+        const [verified] = yield* verification.ask(transactionalId, producer, asked, options)
+        if (verified!.errorCode !== ErrorCode.NONE) return rejected(toGroupError(verified!.errorCode, joins))
         const { errorCodes } = yield* groups.ask({
           _tag: "Commit",
           groupId,
@@ -66,9 +66,9 @@ export const make = Effect.gen(function* () {
           groupInstanceId: request.groupInstanceId,
           retentionTimeMs: -1,
           offsets,
-          producer: { ...producer, transactionVersion: joins ? RAISING_VERSION : 0 }
+          producer: { ...producer, transactionVersion: joins ? TRANSACTIONS_V2 : 0 }
         })
-        return answer((slot) => errorCodes[slot] ?? ErrorCode.UNKNOWN_SERVER_ERROR)
+        return respond((slot) => errorCodes[slot] ?? ErrorCode.UNKNOWN_SERVER_ERROR)
       })
     }
   }
@@ -76,7 +76,7 @@ export const make = Effect.gen(function* () {
 })
 
 /** Maps errors of the transaction coordinator to errors that make a client retry at the group coordinator. */
-const inWordsOfGroups = (errorCode: ErrorCode, joins: boolean): ErrorCode => {
+const toGroupError = (errorCode: ErrorCode, joins: boolean): ErrorCode => {
   switch (errorCode) {
     case ErrorCode.CONCURRENT_TRANSACTIONS:
       return joins ? errorCode : ErrorCode.COORDINATOR_LOAD_IN_PROGRESS

@@ -15,7 +15,7 @@ import { type Acl, matches } from "@chronik-effect/core/security/Acl.ts"
 import { Effect, HashMap } from "effect"
 import { AccessControl } from "../access/AccessControl.ts"
 import { MetadataStore } from "../metadata/MetadataStore.ts"
-import { fieldsOfAcl, filterOfFields, NO_AUTHORIZER, refuseUnknown } from "./AclFields.ts"
+import { fieldsOfAcl, filterOfFields, NO_AUTHORIZER, rejectUnknown } from "./AclFields.ts"
 import type { Handler } from "./Handler.ts"
 
 export const make = Effect.gen(function* () {
@@ -25,7 +25,7 @@ export const make = Effect.gen(function* () {
     api: DescribeAclsApi,
     handle: (request) => {
       const { resourceTypeFilter, patternTypeFilter, operation, permissionType } = request
-      refuseUnknown(resourceTypeFilter, patternTypeFilter, operation, permissionType)
+      rejectUnknown(resourceTypeFilter, patternTypeFilter, operation, permissionType)
       if (authorizer === undefined) return Effect.succeed({ throttleTimeMs: 0, ...NO_AUTHORIZER, resources: [] })
       const filter = filterOfFields(request)
       const found = [...HashMap.values(image().acls)].filter((acl) => matches(filter, acl))

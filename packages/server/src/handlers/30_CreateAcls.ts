@@ -16,7 +16,7 @@ import { unenforceable } from "../access/OpenPeerPort.ts"
 import { proposeSecurity } from "../access/SecurityChanges.ts"
 import { NodeConfig } from "../config/NodeConfig.ts"
 import { MetadataStore } from "../metadata/MetadataStore.ts"
-import { aclOfFields, aclProblem, NO_AUTHORIZER, refuseUnknown } from "./AclFields.ts"
+import { aclOfFields, aclProblem, NO_AUTHORIZER, rejectUnknown } from "./AclFields.ts"
 import type { Handler } from "./Handler.ts"
 
 /** The maximum number of ACLs. Every node scans all of them when ACLs change or are listed. */
@@ -30,28 +30,28 @@ export const make = Effect.gen(function* () {
     api: CreateAclsApi,
     handle: ({ creations }) => {
       for (const { resourceType, resourcePatternType, operation, permissionType } of creations) {
-        refuseUnknown(resourceType, resourcePatternType, operation, permissionType)
+        rejectUnknown(resourceType, resourcePatternType, operation, permissionType)
       }
-      const answer = (results: CreateAclsResponse["results"]) => ({ throttleTimeMs: 0, results })
-      if (authorizer === undefined) return Effect.succeed(answer(creations.map(() => NO_AUTHORIZER)))
+      const respond = (results: CreateAclsResponse["results"]) => ({ throttleTimeMs: 0, results })
+      if (authorizer === undefined) return Effect.succeed(respond(creations.map(() => NO_AUTHORIZER)))
       const acls = creations.map(({ resourcePatternType, ...fields }) =>
         aclOfFields({ ...fields, patternType: resourcePatternType })
       )
       const problems = acls.map((acl) => aclProblem(acl) ?? unenforceable(config, acl))
       const wanted = acls.filter((_, i) => problems[i] === undefined)
-      const refusedWith = (errorCode: ErrorCode, errorMessage: string | null) =>
+      const rejectedWith = (errorCode: ErrorCode, errorMessage: string | null) =>
         problems.map((problem) =>
           problem === undefined
             ? { errorCode, errorMessage }
             : { errorCode: ErrorCode.INVALID_REQUEST, errorMessage: problem }
         )
-      if (wanted.length === 0) return Effect.succeed(answer(refusedWith(ErrorCode.NONE, null)))
+      if (wanted.length === 0) return Effect.succeed(respond(rejectedWith(ErrorCode.NONE, null)))
       if (HashMap.size(store.image().acls) + wanted.length > ACLS_MAX) {
         const full = `A cluster can have at most ${ACLS_MAX} ACLs. Use prefixed ACLs, or delete some.`
-        return Effect.succeed(answer(refusedWith(ErrorCode.POLICY_VIOLATION, full)))
+        return Effect.succeed(respond(rejectedWith(ErrorCode.POLICY_VIOLATION, full)))
       }
       return Effect.map(proposeSecurity(store, { _tag: "CreateAcls", acls: wanted }), ({ errorCode, message }) =>
-        answer(refusedWith(errorCode, message))
+        respond(rejectedWith(errorCode, message))
       )
     }
   }

@@ -15,7 +15,7 @@ import { Effect, HashMap } from "effect"
 import { AccessControl } from "../access/AccessControl.ts"
 import { proposeSecurity } from "../access/SecurityChanges.ts"
 import { MetadataStore } from "../metadata/MetadataStore.ts"
-import { fieldsOfAcl, filterOfFields, NO_AUTHORIZER, refuseUnknown } from "./AclFields.ts"
+import { fieldsOfAcl, filterOfFields, NO_AUTHORIZER, rejectUnknown } from "./AclFields.ts"
 import type { Handler } from "./Handler.ts"
 
 export const make = Effect.gen(function* () {
@@ -25,7 +25,7 @@ export const make = Effect.gen(function* () {
     api: DeleteAclsApi,
     handle: ({ filters }) => {
       for (const { resourceTypeFilter, patternTypeFilter, operation, permissionType } of filters) {
-        refuseUnknown(resourceTypeFilter, patternTypeFilter, operation, permissionType)
+        rejectUnknown(resourceTypeFilter, patternTypeFilter, operation, permissionType)
       }
       if (authorizer === undefined) {
         const filterResults = filters.map(() => ({ ...NO_AUTHORIZER, matchingAcls: [] }))
@@ -36,7 +36,7 @@ export const make = Effect.gen(function* () {
         const filter = filterOfFields(fields)
         return acls.filter((acl) => matches(filter, acl))
       })
-      const told = (errorCode: ErrorCode, errorMessage: string | null): DeleteAclsResponse => ({
+      const responseOf = (errorCode: ErrorCode, errorMessage: string | null): DeleteAclsResponse => ({
         throttleTimeMs: 0,
         filterResults: found.map((matching) => ({
           errorCode,
@@ -47,10 +47,10 @@ export const make = Effect.gen(function* () {
               : []
         }))
       })
-      const gone = [...new Set(found.flat())]
-      if (gone.length === 0) return Effect.succeed(told(ErrorCode.NONE, null))
-      return Effect.map(proposeSecurity(store, { _tag: "DeleteAcls", acls: gone }), ({ errorCode, message }) =>
-        told(errorCode, message)
+      const toDelete = [...new Set(found.flat())]
+      if (toDelete.length === 0) return Effect.succeed(responseOf(ErrorCode.NONE, null))
+      return Effect.map(proposeSecurity(store, { _tag: "DeleteAcls", acls: toDelete }), ({ errorCode, message }) =>
+        responseOf(errorCode, message)
       )
     }
   }

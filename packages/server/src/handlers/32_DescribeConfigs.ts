@@ -14,8 +14,8 @@
  * - A request for only the broker key `HEALTH_KEY` returns the node's health report instead (`core/node/HealthReport`).
  */
 import { ConfigSource } from "@chronik-effect/core/config/BrokerConfig.ts"
-import { shown } from "@chronik-effect/core/config/ConfigDefinition.ts"
-import { configsInForce } from "@chronik-effect/core/config/TopicSettings.ts"
+import { displayText } from "@chronik-effect/core/config/ConfigDefinition.ts"
+import { effectiveConfigs } from "@chronik-effect/core/config/TopicSettings.ts"
 import { ConfigResource } from "@chronik-effect/core/metadata/Command.ts"
 import { topicNameProblem } from "@chronik-effect/core/metadata/Decide.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
@@ -43,7 +43,7 @@ import { MetadataStore } from "../metadata/MetadataStore.ts"
 import type { Handler } from "./Handler.ts"
 
 type Resource = DescribeConfigsRequest["resources"][number]
-type ResourceAnswer = DescribeConfigsResponse["results"][number]
+type ResourceResponse = DescribeConfigsResponse["results"][number]
 type Described =
   | { readonly entries: ReadonlyArray<ConfigEntry> }
   | { readonly errorCode: ErrorCode; readonly message: string }
@@ -91,8 +91,8 @@ export const make = Effect.gen(function* () {
       Effect.sync(() => ({
         throttleTimeMs: 0,
         results:
-          tooManyResources(request.resources)?.map((refused) => ({ ...refused, configs: [] })) ??
-          request.resources.map((resource) => answerOf(resource, describe(resource), request))
+          tooManyResources(request.resources)?.map((rejected) => ({ ...rejected, configs: [] })) ??
+          request.resources.map((resource) => responseOf(resource, describe(resource), request))
       }))
   }
   return handler
@@ -115,18 +115,18 @@ const describeTopic = (store: MetadataStore["Service"], name: string): Described
   const topic = store.image().topic(name)
   return topic === undefined
     ? { errorCode: ErrorCode.UNKNOWN_TOPIC_OR_PARTITION, message: `The topic '${name}' does not exist.` }
-    : { entries: topicEntries(configsInForce(topic), store.brokerConfig()) }
+    : { entries: topicEntries(effectiveConfigs(topic), store.brokerConfig()) }
 }
 
 /** Returns the error for a name that is not this node's id, or undefined if it is. */
 const otherNode = (name: string, nodeId: number, expected: string): Described | undefined => {
-  if (!/^[+-]?\d{1,10}$/.test(name)) return invalid(`Broker id must be an integer, but it is: ${shown(name)}`)
+  if (!/^[+-]?\d{1,10}$/.test(name)) return invalid(`Broker id must be an integer, but it is: ${displayText(name)}`)
   return Number(name) === nodeId ? undefined : invalid(`Unexpected broker id, ${expected} but received ${name}`)
 }
 
 const invalid = (message: string): Described => ({ errorCode: ErrorCode.INVALID_REQUEST, message })
 
-const answerOf = (resource: Resource, described: Described, request: DescribeConfigsRequest): ResourceAnswer => {
+const responseOf = (resource: Resource, described: Described, request: DescribeConfigsRequest): ResourceResponse => {
   const { resourceType, resourceName, configurationKeys } = resource
   if (!("entries" in described)) {
     return { errorCode: described.errorCode, errorMessage: described.message, resourceType, resourceName, configs: [] }

@@ -20,7 +20,7 @@ import { PartitionStores } from "../storage/log/PartitionStores.ts"
 import type { Handler } from "./Handler.ts"
 
 /** How many partitions to process before yielding to the event loop. */
-const PARTITIONS_A_TURN = 10_000
+const PARTITIONS_PER_TICK = 10_000
 
 export const make = Effect.gen(function* () {
   const partitions = yield* Partitions
@@ -37,17 +37,17 @@ export const make = Effect.gen(function* () {
     let seen = 0
     for (const { path, topics: moved } of dirs) {
       for (const { name, partitions: indexes } of moved) {
-        const answers = topics.get(name) ?? new Map<number, ErrorCode>()
-        topics.set(name, answers)
+        const responses = topics.get(name) ?? new Map<number, ErrorCode>()
+        topics.set(name, responses)
         for (const index of indexes) {
-          answers.set(index, errorCodeOf(path, name, index))
-          if (++seen % PARTITIONS_A_TURN === 0) yield* Effect.yieldNow
+          responses.set(index, errorCodeOf(path, name, index))
+          if (++seen % PARTITIONS_PER_TICK === 0) yield* Effect.yieldNow
         }
       }
     }
-    const results = Array.from(topics, ([topicName, answers]) => ({
+    const results = Array.from(topics, ([topicName, responses]) => ({
       topicName,
-      partitions: Array.from(answers, ([partitionIndex, errorCode]) => ({ partitionIndex, errorCode }))
+      partitions: Array.from(responses, ([partitionIndex, errorCode]) => ({ partitionIndex, errorCode }))
     }))
     return { throttleTimeMs: 0, results }
   })

@@ -23,12 +23,12 @@ import { Partitions } from "../replication/Partitions.ts"
 import { PartitionStores } from "../storage/log/PartitionStores.ts"
 import type { Handler } from "./Handler.ts"
 
-type TopicAnswer = DescribeLogDirsResponse["results"][number]["topics"][number]
+type TopicResponse = DescribeLogDirsResponse["results"][number]["topics"][number]
 
 /**
  * How many partitions to measure before yielding to the event loop. Measuring a partition scans its batches in the WAL.
  */
-const PARTITIONS_A_TURN = 256
+const PARTITIONS_PER_TICK = 256
 const UNKNOWN_BYTES = -1
 
 export const make = Effect.gen(function* () {
@@ -37,26 +37,26 @@ export const make = Effect.gen(function* () {
   const { disk, dataDirectory } = context
 
   const describe = Effect.fnUntraced(function* (asked: Iterable<Partition>) {
-    const topics = new Map<string, Array<TopicAnswer["partitions"][number]>>()
+    const topics = new Map<string, Array<TopicResponse["partitions"][number]>>()
     let seen = 0
     for (const partition of asked) {
-      const answers = topics.get(partition.topic) ?? []
-      topics.set(partition.topic, answers)
-      answers.push({
+      const responses = topics.get(partition.topic) ?? []
+      topics.set(partition.topic, responses)
+      responses.push({
         partitionIndex: partition.partition,
         partitionSize: partition.store.sizeBytes,
         offsetLag: Math.max(0, partition.highWatermark - partition.logEndOffset),
         isFutureKey: false
       })
-      if (++seen % PARTITIONS_A_TURN === 0) yield* Effect.yieldNow
+      if (++seen % PARTITIONS_PER_TICK === 0) yield* Effect.yieldNow
     }
-    return [...topics].map(([name, answers]): TopicAnswer => ({ name, partitions: answers }))
+    return [...topics].map(([name, responses]): TopicResponse => ({ name, partitions: responses }))
   })
 
   const handler: Handler<DescribeLogDirsRequest, DescribeLogDirsResponse> = {
     api: DescribeLogDirsApi,
     handle: ({ topics }) =>
-      Effect.map(describe([...(topics === null ? partitions.all() : named(partitions, topics))]), (answers) => {
+      Effect.map(describe([...(topics === null ? partitions.all() : named(partitions, topics))]), (responses) => {
         const space = disk.space(dataDirectory)
         return {
           throttleTimeMs: 0,
@@ -65,7 +65,7 @@ export const make = Effect.gen(function* () {
             {
               errorCode: ErrorCode.NONE,
               logDir: disk.absolute(dataDirectory),
-              topics: answers,
+              topics: responses,
               totalBytes: space?.totalBytes ?? UNKNOWN_BYTES,
               usableBytes: space?.usableBytes ?? UNKNOWN_BYTES,
               isCordoned: false

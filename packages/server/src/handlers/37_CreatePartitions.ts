@@ -17,7 +17,7 @@ import {
   type Decision,
   decideCreatePartitions,
   NEW_PARTITIONS_MAX,
-  type Refusal
+  type Rejection
 } from "@chronik-effect/core/metadata/Decide.ts"
 import type { MetadataImage } from "@chronik-effect/core/metadata/MetadataImage.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
@@ -28,13 +28,13 @@ import {
 } from "@chronik-effect/core/protocol/messages/37_CreatePartitions.ts"
 import { Effect, Result } from "effect"
 import { MetadataStore, PROPOSE_TIMEOUT_MS } from "../metadata/MetadataStore.ts"
-import { refusalOf } from "../metadata/TopicCreation.ts"
+import { rejectionOf } from "../metadata/TopicCreation.ts"
 import { ClientQuotas } from "../quota/ClientQuotas.ts"
 import { Partitions } from "../replication/Partitions.ts"
 import type { Handler } from "./Handler.ts"
 
-type AskedTopic = CreatePartitionsRequest["topics"][number]
-type TopicAnswer = CreatePartitionsResponse["results"][number]
+type RequestedTopic = CreatePartitionsRequest["topics"][number]
+type TopicResponse = CreatePartitionsResponse["results"][number]
 
 /**
  * The maximum number of concurrent changes per request. The metadata store can queue the proposals of many such
@@ -47,40 +47,40 @@ export const make = Effect.gen(function* () {
   const partitions = yield* Partitions
   const quotas = yield* ClientQuotas
 
-  const decide = (asked: AskedTopic): Decision<CreatePartitions> => {
+  const decide = (requested: RequestedTopic): Decision<CreatePartitions> => {
     const image = store.image()
-    const topic = image.topic(asked.name)
+    const topic = image.topic(requested.name)
     if (topic === undefined) {
       return Result.fail({
         errorCode: ErrorCode.UNKNOWN_TOPIC_OR_PARTITION,
-        message: `The topic '${asked.name}' does not exist.`
+        message: `The topic '${requested.name}' does not exist.`
       })
     }
-    const assignments = asked.assignments === null ? null : asked.assignments.map(({ brokerIds }) => brokerIds)
+    const assignments = requested.assignments === null ? null : requested.assignments.map(({ brokerIds }) => brokerIds)
     // Continue the round-robin placement from the topic's own starting position, which differs between topics.
-    const start = topic.partitions[0]!.stream - 1 + topic.partitions.length
+    const start = topic.partitions[0]!.logId - 1 + topic.partitions.length
     return decideCreatePartitions(
-      { topic, count: asked.count, assignments },
+      { topic, count: requested.count, assignments },
       { image, broker: store.brokerConfig(), start }
     )
   }
 
-  const apply = (name: string, command: CreatePartitions, timeoutMs: number): Effect.Effect<TopicAnswer> =>
+  const apply = (name: string, command: CreatePartitions, timeoutMs: number): Effect.Effect<TopicResponse> =>
     store.propose(command, timeoutMs).pipe(
       Effect.flatMap((result) =>
         result._tag === "Rejected"
-          ? Effect.succeed(answer(name, result))
+          ? Effect.succeed(respond(name, result))
           : partitions
               .awaitServing(command.topicId)
               .pipe(
-                Effect.as(answer(name, DONE)),
-                Effect.timeoutOrElse({ duration: timeoutMs, orElse: () => Effect.succeed(answer(name, NOT_SERVING)) })
+                Effect.as(respond(name, DONE)),
+                Effect.timeoutOrElse({ duration: timeoutMs, orElse: () => Effect.succeed(respond(name, NOT_SERVING)) })
               )
       ),
       Effect.catchTag("MetadataError", (error) =>
         Effect.sync(() => {
           const count = store.image().topicById(command.topicId)?.partitions.length ?? 0
-          return answer(name, count === command.from + command.partitions.length ? DONE : refusalOf(error))
+          return respond(name, count === command.from + command.partitions.length ? DONE : rejectionOf(error))
         })
       )
     )
@@ -93,17 +93,18 @@ export const make = Effect.gen(function* () {
       const times = new Map<string, number>()
       for (const { name } of request.topics) times.set(name, (times.get(name) ?? 0) + 1)
       const once = request.topics.filter(({ name }) => times.get(name) === 1)
-      const twice = [...times].filter(([, count]) => count > 1).map(([name]) => answer(name, DUPLICATE))
+      const twice = [...times].filter(([, count]) => count > 1).map(([name]) => respond(name, DUPLICATE))
       const tooMany = addedBy(once, store.image()) > NEW_PARTITIONS_MAX
       return Effect.forEach(
         once,
-        (asked) => {
-          if (tooMany) return Effect.succeed(answer(asked.name, TOO_MANY))
-          const decision = decide(asked)
-          if (Result.isFailure(decision)) return Effect.succeed(answer(asked.name, decision.failure))
-          if (!quota.take(decision.success.partitions.length)) return Effect.succeed(answer(asked.name, QUOTA_EXCEEDED))
-          if (request.validateOnly) return Effect.succeed(answer(asked.name, DONE))
-          return apply(asked.name, decision.success, timeoutMs)
+        (requested) => {
+          if (tooMany) return Effect.succeed(respond(requested.name, TOO_MANY))
+          const decision = decide(requested)
+          if (Result.isFailure(decision)) return Effect.succeed(respond(requested.name, decision.failure))
+          if (!quota.take(decision.success.partitions.length))
+            return Effect.succeed(respond(requested.name, QUOTA_EXCEEDED))
+          if (request.validateOnly) return Effect.succeed(respond(requested.name, DONE))
+          return apply(requested.name, decision.success, timeoutMs)
         },
         { concurrency: CHANGES_AT_ONCE }
       ).pipe(Effect.map((results) => ({ throttleTimeMs: quota.throttleMs(), results: [...twice, ...results] })))
@@ -112,7 +113,7 @@ export const make = Effect.gen(function* () {
   return handler
 })
 
-type Outcome = Refusal | { readonly errorCode: number; readonly message: null }
+type Outcome = Rejection | { readonly errorCode: number; readonly message: null }
 
 const DONE: Outcome = { errorCode: ErrorCode.NONE, message: null }
 const NOT_SERVING: Outcome = {
@@ -129,13 +130,13 @@ const TOO_MANY: Outcome = {
 }
 const DUPLICATE: Outcome = { errorCode: ErrorCode.INVALID_REQUEST, message: "Duplicate topic name." }
 
-const addedBy = (topics: ReadonlyArray<AskedTopic>, image: MetadataImage): number =>
+const addedBy = (topics: ReadonlyArray<RequestedTopic>, image: MetadataImage): number =>
   topics.reduce((sum, { name, count }) => {
     const topic = image.topic(name)
     return topic === undefined ? sum : sum + Math.max(0, count - topic.partitions.length)
   }, 0)
 
-const answer = (name: string, outcome: Outcome): TopicAnswer => ({
+const respond = (name: string, outcome: Outcome): TopicResponse => ({
   name,
   errorCode: outcome.errorCode,
   errorMessage: outcome.message

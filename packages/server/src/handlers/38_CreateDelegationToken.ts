@@ -17,7 +17,12 @@ import { Operation, ResourceType } from "@chronik-effect/core/security/Acl.ts"
 import { NODE, type Principal, principalText, samePrincipal, USER } from "@chronik-effect/core/security/Principal.ts"
 import { Effect } from "effect"
 import { AccessControl } from "../access/AccessControl.ts"
-import { type KnownToken, makeDelegationTokens, mayAskForTokens, refusedTime } from "../access/DelegationTokens.ts"
+import {
+  makeDelegationTokens,
+  mayRequestTokens,
+  rejectedTime,
+  type TokenWithSecret
+} from "../access/DelegationTokens.ts"
 import type { Handler, RequestContext } from "./Handler.ts"
 
 const REQUESTER_FROM = 3
@@ -26,8 +31,8 @@ export const make = Effect.gen(function* () {
   const tokens = yield* makeDelegationTokens
   const { authorizer, audit } = yield* AccessControl
 
-  const refusal = (owner: Principal, request: CreateDelegationTokenRequest, asker: RequestContext): ErrorCode => {
-    if (!mayAskForTokens(asker.principal)) return ErrorCode.DELEGATION_TOKEN_REQUEST_NOT_ALLOWED
+  const rejection = (owner: Principal, request: CreateDelegationTokenRequest, asker: RequestContext): ErrorCode => {
+    if (!mayRequestTokens(asker.principal)) return ErrorCode.DELEGATION_TOKEN_REQUEST_NOT_ALLOWED
     const name = principalText(owner)
     // ACLs do not apply to nodes, so a token must never have a node as its owner. Check the full principal text,
     // because the type that the client sent may contain a colon.
@@ -35,7 +40,7 @@ export const make = Effect.gen(function* () {
     const [operation, resourceType] = [Operation.CREATE_TOKENS, ResourceType.USER]
     const forOthers = !samePrincipal(owner, asker.principal)
     if (forOthers && authorizer?.authorize(asker, operation, resourceType, name) === false) {
-      audit?.refused(asker, CreateDelegationTokenApi.key, { operation, resourceType, name })
+      audit?.logDenial(asker, CreateDelegationTokenApi.key, { operation, resourceType, name })
       return ErrorCode.DELEGATION_TOKEN_AUTHORIZATION_FAILED
     }
     if (request.renewers.some(({ principalType }) => principalType !== USER)) return ErrorCode.INVALID_PRINCIPAL_TYPE
@@ -48,21 +53,21 @@ export const make = Effect.gen(function* () {
       const { principal } = context
       const { ownerPrincipalName: name, ownerPrincipalType: type } = request
       const owner: Principal = name === null || name === "" ? principal : { type: type ?? USER, name, token: false }
-      const answer = (errorCode: ErrorCode, token?: KnownToken) => ({
+      const respond = (errorCode: ErrorCode, token?: TokenWithSecret) => ({
         errorCode,
         principalType: owner.type,
         principalName: owner.name,
         ...(context.apiVersion >= REQUESTER_FROM
           ? { tokenRequesterPrincipalType: principal.type, tokenRequesterPrincipalName: principal.name }
           : {}),
-        issueTimestampMs: token?.issuedMs ?? refusedTime(errorCode),
-        expiryTimestampMs: token?.expiresMs ?? refusedTime(errorCode),
-        maxTimestampMs: token?.maxMs ?? refusedTime(errorCode),
+        issueTimestampMs: token?.issuedMs ?? rejectedTime(errorCode),
+        expiryTimestampMs: token?.expiresMs ?? rejectedTime(errorCode),
+        maxTimestampMs: token?.maxMs ?? rejectedTime(errorCode),
         tokenId: token?.tokenId ?? "",
         hmac: token?.secret ?? new Uint8Array(0)
       })
-      const refused = refusal(owner, request, context)
-      if (refused !== ErrorCode.NONE) return Effect.succeed(answer(refused))
+      const rejected = rejection(owner, request, context)
+      if (rejected !== ErrorCode.NONE) return Effect.succeed(respond(rejected))
       const asked = {
         owner: principalText(owner),
         requester: principalText(principal),
@@ -70,7 +75,7 @@ export const make = Effect.gen(function* () {
         maxLifetimeMs: request.maxLifetimeMs
       }
       return Effect.map(tokens.create(asked), (made) =>
-        typeof made === "number" ? answer(made) : answer(ErrorCode.NONE, made)
+        typeof made === "number" ? respond(made) : respond(ErrorCode.NONE, made)
       )
     }
   }

@@ -12,7 +12,7 @@ import {
   type ExpireDelegationTokenResponse
 } from "@chronik-effect/core/protocol/messages/40_ExpireDelegationToken.ts"
 import { Effect } from "effect"
-import { makeDelegationTokens, mayAskForTokens, refusedTime } from "../access/DelegationTokens.ts"
+import { makeDelegationTokens, mayRequestTokens, rejectedTime } from "../access/DelegationTokens.ts"
 import type { Handler } from "./Handler.ts"
 
 export const make = Effect.gen(function* () {
@@ -20,11 +20,11 @@ export const make = Effect.gen(function* () {
   const handler: Handler<ExpireDelegationTokenRequest, ExpireDelegationTokenResponse> = {
     api: ExpireDelegationTokenApi,
     handle: ({ hmac, expiryTimePeriodMs }, { principal }) => {
-      const refused = (errorCode: ErrorCode) => ({ errorCode, expiryTimestampMs: refusedTime(errorCode) })
-      if (!mayAskForTokens(principal)) return Effect.succeed(refused(ErrorCode.DELEGATION_TOKEN_REQUEST_NOT_ALLOWED))
-      if (!tokens.enabled) return Effect.succeed(refused(ErrorCode.DELEGATION_TOKEN_AUTH_DISABLED))
+      const rejected = (errorCode: ErrorCode) => ({ errorCode, expiryTimestampMs: rejectedTime(errorCode) })
+      if (!mayRequestTokens(principal)) return Effect.succeed(rejected(ErrorCode.DELEGATION_TOKEN_REQUEST_NOT_ALLOWED))
+      if (!tokens.enabled) return Effect.succeed(rejected(ErrorCode.DELEGATION_TOKEN_AUTH_DISABLED))
       return Effect.map(tokens.expire(hmac, principal, expiryTimePeriodMs), (done) =>
-        typeof done === "number" ? refused(done) : { errorCode: ErrorCode.NONE, expiryTimestampMs: done.expiresMs }
+        typeof done === "number" ? rejected(done) : { errorCode: ErrorCode.NONE, expiryTimestampMs: done.expiresMs }
       )
     }
   }

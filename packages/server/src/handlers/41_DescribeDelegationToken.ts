@@ -16,7 +16,7 @@ import type { DelegationToken } from "@chronik-effect/core/security/Credentials.
 import { principalText } from "@chronik-effect/core/security/Principal.ts"
 import { Effect } from "effect"
 import { AccessControl } from "../access/AccessControl.ts"
-import { type KnownToken, makeDelegationTokens, mayAskForTokens } from "../access/DelegationTokens.ts"
+import { makeDelegationTokens, mayRequestTokens, type TokenWithSecret } from "../access/DelegationTokens.ts"
 import type { Handler, RequestContext } from "./Handler.ts"
 
 const REQUESTER_FROM = 3
@@ -25,7 +25,7 @@ export const make = Effect.gen(function* () {
   const tokens = yield* makeDelegationTokens
   const { authorizer } = yield* AccessControl
 
-  const sees = (token: DelegationToken, asker: RequestContext): boolean => {
+  const maySee = (token: DelegationToken, asker: RequestContext): boolean => {
     const who = principalText(asker.principal)
     if (token.owner === who || token.renewers.includes(who) || authorizer === undefined) return true
     return (
@@ -37,16 +37,16 @@ export const make = Effect.gen(function* () {
   const handler: Handler<DescribeDelegationTokenRequest, DescribeDelegationTokenResponse> = {
     api: DescribeDelegationTokenApi,
     handle: ({ owners }, context) => {
-      const refused = (errorCode: ErrorCode) => Effect.succeed({ errorCode, tokens: [] })
-      if (!mayAskForTokens(context.principal)) return refused(ErrorCode.DELEGATION_TOKEN_REQUEST_NOT_ALLOWED)
-      if (!tokens.enabled) return refused(ErrorCode.DELEGATION_TOKEN_AUTH_DISABLED)
-      const asked = owners?.map(({ principalType, principalName }) => `${principalType}:${principalName}`)
-      const isAsked = ({ owner, renewers }: DelegationToken) =>
-        asked === undefined || asked.some((name) => name === owner || renewers.includes(name))
-      const found = tokens.list((token) => isAsked(token) && sees(token, context))
+      const rejected = (errorCode: ErrorCode) => Effect.succeed({ errorCode, tokens: [] })
+      if (!mayRequestTokens(context.principal)) return rejected(ErrorCode.DELEGATION_TOKEN_REQUEST_NOT_ALLOWED)
+      if (!tokens.enabled) return rejected(ErrorCode.DELEGATION_TOKEN_AUTH_DISABLED)
+      const requested = owners?.map(({ principalType, principalName }) => `${principalType}:${principalName}`)
+      const isRequested = ({ owner, renewers }: DelegationToken) =>
+        requested === undefined || requested.some((name) => name === owner || renewers.includes(name))
+      const found = tokens.list((token) => isRequested(token) && maySee(token, context))
       return Effect.succeed({
         errorCode: ErrorCode.NONE,
-        tokens: found.map((token) => told(token, context.apiVersion))
+        tokens: found.map((token) => describeToken(token, context.apiVersion))
       })
     }
   }
@@ -58,7 +58,7 @@ const named = (principal: string) => {
   return { principalType: principal.slice(0, colon), principalName: principal.slice(colon + 1) }
 }
 
-const told = (token: KnownToken, version: number) => {
+const describeToken = (token: TokenWithSecret, version: number) => {
   const requester = named(token.requester)
   return {
     ...named(token.owner),

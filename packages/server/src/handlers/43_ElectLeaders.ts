@@ -23,7 +23,7 @@ import {
 } from "@chronik-effect/core/protocol/messages/43_ElectLeaders.ts"
 import { ResetElection } from "@chronik-effect/core/protocol/ResetElection.ts"
 import { Effect } from "effect"
-import { ControllerOrders, ORDERS_AT_ONCE } from "../metadata/ControllerOrders.ts"
+import { ControllerRequests, REQUESTS_AT_ONCE } from "../metadata/ControllerRequests.ts"
 import { MetadataStore } from "../metadata/MetadataStore.ts"
 import { resetPartition } from "../metadata/PartitionResets.ts"
 import type { Handler } from "./Handler.ts"
@@ -38,20 +38,20 @@ const isReset = (type: number): boolean => type === ResetElection.PLAN || type =
 
 export const make = Effect.gen(function* () {
   const store = yield* MetadataStore
-  const orders = yield* Effect.serviceOption(ControllerOrders)
+  const controller = yield* Effect.serviceOption(ControllerRequests)
   const elect = (topic: string, partition: number, electionType: number, timeoutMs: number) =>
     Effect.suspend(() => {
       if (isReset(electionType)) {
         const reset = resetPartition(store, topic, partition, electionType === ResetElection.EXECUTE)
         return Effect.map(reset, ({ errorCode, message }) => result(partition, errorCode as ErrorCode, message))
       }
-      const judged = judge(store.image(), topic, partition, electionType)
+      const checked = precheck(store.image(), topic, partition, electionType)
       const isWanted =
-        judged.errorCode === ErrorCode.PREFERRED_LEADER_NOT_AVAILABLE ||
-        judged.errorCode === ErrorCode.ELIGIBLE_LEADERS_NOT_AVAILABLE
-      if (!isWanted || orders._tag === "None") return Effect.succeed(judged)
-      const election = electionType === PREFERRED ? HAND_OVER : WITHOUT_QUORUM
-      return carryOut(store, orders.value, election, topic, partition, timeoutMs)
+        checked.errorCode === ErrorCode.PREFERRED_LEADER_NOT_AVAILABLE ||
+        checked.errorCode === ErrorCode.ELIGIBLE_LEADERS_NOT_AVAILABLE
+      if (!isWanted || controller._tag === "None") return Effect.succeed(checked)
+      const election = electionType === PREFERRED ? PREFERRED_ELECTION : UNCLEAN_ELECTION
+      return runElection(store, controller.value, election, topic, partition, timeoutMs)
     })
   const handler: Handler<ElectLeadersRequest, ElectLeadersResponse> = {
     api: ElectLeadersApi,
@@ -59,11 +59,11 @@ export const make = Effect.gen(function* () {
       Effect.gen(function* () {
         const isKnown = isReset(electionType) ? topicPartitions !== null : [PREFERRED, UNCLEAN].includes(electionType)
         if (!isKnown) return unknownType(electionType, topicPartitions)
-        const asked = topicPartitions ?? everything(store.image())
-        const replicaElectionResults = yield* Effect.forEach(asked, ({ topic, partitions }) =>
+        const requested = topicPartitions ?? everything(store.image())
+        const replicaElectionResults = yield* Effect.forEach(requested, ({ topic, partitions }) =>
           Effect.map(
             Effect.forEach(partitions, (partition) => elect(topic, partition, electionType, timeoutMs), {
-              concurrency: ORDERS_AT_ONCE
+              concurrency: REQUESTS_AT_ONCE
             }),
             (results) => ({
               topic,
@@ -90,37 +90,37 @@ const everything = (image: MetadataImage): NonNullable<ElectLeadersRequest["topi
 interface Election {
   readonly order: "ElectPreferred" | "ElectUnclean"
   readonly isDone: (partition: PartitionImage) => boolean
-  readonly refused: string
+  readonly rejected: string
   readonly late: string
 }
 
-const HAND_OVER: Election = {
+const PREFERRED_ELECTION: Election = {
   order: "ElectPreferred",
   isDone: ({ leader, replicas }) => leader === replicas[0],
-  refused: "The preferred replica cannot become the leader now: it is down or lagging.",
+  rejected: "The preferred replica cannot become the leader now: it is down or lagging.",
   late: "The preferred replica has not become the leader yet."
 }
 
-const WITHOUT_QUORUM: Election = {
+const UNCLEAN_ELECTION: Election = {
   order: "ElectUnclean",
   isDone: ({ leader }) => leader !== -1,
-  refused: "No replica can become the leader now. Start a node that has a replica of this partition on its disk.",
+  rejected: "No replica can become the leader now. Start a node that has a replica of this partition on its disk.",
   late: "No replica has become the leader yet."
 }
 
-const carryOut = Effect.fnUntraced(function* (
+const runElection = Effect.fnUntraced(function* (
   store: MetadataStore["Service"],
-  { order }: ControllerOrders["Service"],
+  { request }: ControllerRequests["Service"],
   election: Election,
   topic: string,
   partition: number,
   timeoutMs: number
 ) {
   const { topicId } = store.image().topic(topic)!
-  const errorCode = yield* order({ _tag: election.order, topicId, partition })
+  const errorCode = yield* request({ _tag: election.order, topicId, partition })
   if (errorCode === ErrorCode.ELECTION_NOT_NEEDED)
     return result(partition, errorCode, "The partition's leader was already elected.")
-  if (errorCode !== ErrorCode.NONE) return result(partition, errorCode, election.refused)
+  if (errorCode !== ErrorCode.NONE) return result(partition, errorCode, election.rejected)
   const done = yield* Effect.timeoutOption(elected(store, election, topicId, partition), timeoutMs)
   return done._tag === "Some"
     ? result(partition, ErrorCode.NONE, null)
@@ -135,22 +135,22 @@ const elected = (
 ): Effect.Effect<void> =>
   Effect.callback((resume) => {
     let unsubscribe = () => {}
-    const look = () => {
+    const check = () => {
       const found = store.image().topicById(topicId)?.partitions[partition]
       // A deleted topic needs no leader.
       if (found !== undefined && !isDone(found)) return
       unsubscribe()
       resume(Effect.void)
     }
-    unsubscribe = store.subscribe(look)
-    look()
+    unsubscribe = store.subscribe(check)
+    check()
     return Effect.sync(unsubscribe)
   })
 
-const unknownType = (electionType: number, asked: ElectLeadersRequest["topicPartitions"]) => ({
+const unknownType = (electionType: number, requested: ElectLeadersRequest["topicPartitions"]) => ({
   throttleTimeMs: 0,
   errorCode: ErrorCode.INVALID_REQUEST,
-  replicaElectionResults: (asked ?? []).map(({ topic, partitions }) => ({
+  replicaElectionResults: (requested ?? []).map(({ topic, partitions }) => ({
     topic,
     partitionResult: partitions.map((partitionId) =>
       result(
@@ -162,7 +162,7 @@ const unknownType = (electionType: number, asked: ElectLeadersRequest["topicPart
   }))
 })
 
-const judge = (image: MetadataImage, topic: string, partitionId: number, electionType: number): PartitionResult => {
+const precheck = (image: MetadataImage, topic: string, partitionId: number, electionType: number): PartitionResult => {
   const found = image.topic(topic)
   if (found === undefined) {
     return result(partitionId, ErrorCode.UNKNOWN_TOPIC_OR_PARTITION, `The topic '${topic}' does not exist.`)

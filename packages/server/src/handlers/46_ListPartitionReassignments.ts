@@ -15,7 +15,7 @@ import { Effect } from "effect"
 import { MetadataStore } from "../metadata/MetadataStore.ts"
 import type { Handler } from "./Handler.ts"
 
-type TopicAnswer = ListPartitionReassignmentsResponse["topics"][number]
+type TopicResponse = ListPartitionReassignmentsResponse["topics"][number]
 
 export const make = Effect.gen(function* () {
   const store = yield* MetadataStore
@@ -24,28 +24,28 @@ export const make = Effect.gen(function* () {
     handle: ({ topics }) =>
       Effect.sync(() => {
         const image = store.image()
-        const asked: Array<TopicAnswer> = []
+        const results: Array<TopicResponse> = []
         if (topics === null) {
-          for (const topic of image.topics()) asked.push(underWay(topic, topic.partitions))
+          for (const topic of image.topics()) results.push(inProgress(topic, topic.partitions))
         } else {
           for (const { name, partitionIndexes } of topics) {
             const topic = image.topic(name)
             const named = partitionIndexes.flatMap((index) => topic?.partitions[index] ?? [])
-            if (topic !== undefined) asked.push(underWay(topic, named))
+            if (topic !== undefined) results.push(inProgress(topic, named))
           }
         }
         return {
           throttleTimeMs: 0,
           errorCode: ErrorCode.NONE,
           errorMessage: null,
-          topics: asked.filter(({ partitions }) => partitions.length > 0)
+          topics: results.filter(({ partitions }) => partitions.length > 0)
         }
       })
   }
   return handler
 })
 
-const underWay = ({ name }: TopicImage, partitions: ReadonlyArray<PartitionImage>): TopicAnswer => ({
+const inProgress = ({ name }: TopicImage, partitions: ReadonlyArray<PartitionImage>): TopicResponse => ({
   name,
   partitions: partitions
     .filter(({ target, adding, removing }) => target.length + adding.length + removing.length > 0)

@@ -18,7 +18,7 @@ import { GroupCoordinator } from "../coordinator/GroupCoordinator.ts"
 import { MetadataStore } from "../metadata/MetadataStore.ts"
 import type { Handler } from "./Handler.ts"
 
-type AnsweredPartition = OffsetDeleteResponse["topics"][number]["partitions"][number]
+type RespondedPartition = OffsetDeleteResponse["topics"][number]["partitions"][number]
 
 export const make = Effect.gen(function* () {
   const groups = yield* GroupCoordinator
@@ -26,18 +26,18 @@ export const make = Effect.gen(function* () {
   const handler: Handler<OffsetDeleteRequest, OffsetDeleteResponse> = {
     api: OffsetDeleteApi,
     handle: ({ groupId, topics }) => {
-      const { answered, existing } = split(topics, metadata.image())
+      const { responded, existing } = split(topics, metadata.image())
       return Effect.map(groups.ask({ _tag: "DeleteOffsets", groupId, topics: existing }), (result) => {
         if (result.errorCode !== ErrorCode.NONE) return { errorCode: result.errorCode, throttleTimeMs: 0, topics: [] }
         for (const { topic, partitions } of result.topics) {
           for (const { partition, errorCode } of partitions) {
-            answered.get(topic)!.push({ partitionIndex: partition, errorCode })
+            responded.get(topic)!.push({ partitionIndex: partition, errorCode })
           }
         }
         return {
           errorCode: ErrorCode.NONE,
           throttleTimeMs: 0,
-          topics: Array.from(answered, ([name, partitions]) => ({ name, partitions }))
+          topics: Array.from(responded, ([name, partitions]) => ({ name, partitions }))
         }
       })
     }
@@ -50,21 +50,21 @@ const split = (
   image: MetadataImage
 ): {
   /** The partitions that the handler has rejected, by topic, in request order. */
-  readonly answered: Map<string, Array<AnsweredPartition>>
+  readonly responded: Map<string, Array<RespondedPartition>>
   readonly existing: ReadonlyArray<OffsetsToDelete>
 } => {
-  const answered = new Map<string, Array<AnsweredPartition>>()
+  const responded = new Map<string, Array<RespondedPartition>>()
   const existing: Array<OffsetsToDelete> = []
   for (const { name, partitions } of topics) {
-    const refused = answered.get(name) ?? []
-    answered.set(name, refused)
+    const rejected = responded.get(name) ?? []
+    responded.set(name, rejected)
     const topic = image.topic(name)
     const known: Array<number> = []
     for (const { partitionIndex } of partitions) {
       if (topic?.partitions[partitionIndex] !== undefined) known.push(partitionIndex)
-      else refused.push({ partitionIndex, errorCode: ErrorCode.UNKNOWN_TOPIC_OR_PARTITION })
+      else rejected.push({ partitionIndex, errorCode: ErrorCode.UNKNOWN_TOPIC_OR_PARTITION })
     }
     if (known.length > 0) existing.push({ topic: name, partitions: known })
   }
-  return { answered, existing }
+  return { responded, existing }
 }

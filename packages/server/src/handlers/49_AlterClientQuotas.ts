@@ -20,16 +20,16 @@ import {
 } from "@chronik-effect/core/protocol/messages/49_AlterClientQuotas.ts"
 import { Effect } from "effect"
 import { MetadataStore } from "../metadata/MetadataStore.ts"
-import { refusalOf } from "../metadata/TopicCreation.ts"
-import { type AskedEntity, changesOf, entityOf } from "./ClientQuotaEntities.ts"
+import { rejectionOf } from "../metadata/TopicCreation.ts"
+import { changesOf, entityOf, type RequestedEntity } from "./ClientQuotaEntities.ts"
 import type { Handler } from "./Handler.ts"
 
 type Entry = AlterClientQuotasRequest["entries"][number]
-type EntryAnswer = AlterClientQuotasResponse["entries"][number]
+type EntryResponse = AlterClientQuotasResponse["entries"][number]
 
 /** A validated entry, which gets one result. Duplicates of an entity share the first entry. */
-interface Judged {
-  readonly entity: ReadonlyArray<AskedEntity>
+interface ValidatedEntry {
+  readonly entity: ReadonlyArray<RequestedEntity>
   readonly apply: { readonly entity: QuotaEntity; readonly changes: ReadonlyArray<QuotaChange> } | undefined
   errorMessage: string | null
 }
@@ -37,11 +37,15 @@ interface Judged {
 export const make = Effect.gen(function* () {
   const store = yield* MetadataStore
 
-  const apply = (judged: Judged): Effect.Effect<EntryAnswer> => {
-    if (judged.apply === undefined || judged.apply.changes.length === 0) return Effect.succeed(answer(judged))
-    return store.propose({ _tag: "AlterClientQuotas", ...judged.apply }).pipe(
-      Effect.map((result) => (result._tag === "Rejected" ? { ...answer(judged), ...refused(result) } : answer(judged))),
-      Effect.catchTag("MetadataError", (error) => Effect.succeed({ ...answer(judged), ...refused(refusalOf(error)) }))
+  const apply = (validated: ValidatedEntry): Effect.Effect<EntryResponse> => {
+    if (validated.apply === undefined || validated.apply.changes.length === 0) return Effect.succeed(respond(validated))
+    return store.propose({ _tag: "AlterClientQuotas", ...validated.apply }).pipe(
+      Effect.map((result) =>
+        result._tag === "Rejected" ? { ...respond(validated), ...rejected(result) } : respond(validated)
+      ),
+      Effect.catchTag("MetadataError", (error) =>
+        Effect.succeed({ ...respond(validated), ...rejected(rejectionOf(error)) })
+      )
     )
   }
 
@@ -49,22 +53,22 @@ export const make = Effect.gen(function* () {
     api: AlterClientQuotasApi,
     handle: ({ entries, validateOnly }) =>
       Effect.suspend(() => {
-        const judged = judgeAll(entries)
-        return Effect.forEach(judged, (one) => (validateOnly ? Effect.succeed(answer(one)) : apply(one)), {
+        const validated = validateAll(entries)
+        return Effect.forEach(validated, (one) => (validateOnly ? Effect.succeed(respond(one)) : apply(one)), {
           concurrency: "unbounded"
         })
-      }).pipe(Effect.map((answers) => ({ throttleTimeMs: 0, entries: answers })))
+      }).pipe(Effect.map((responses) => ({ throttleTimeMs: 0, entries: responses })))
   }
   return handler
 })
 
-const judgeAll = (entries: ReadonlyArray<Entry>): ReadonlyArray<Judged> => {
-  const judged: Array<Judged> = []
-  const byEntity = new Map<string, Judged>()
+const validateAll = (entries: ReadonlyArray<Entry>): ReadonlyArray<ValidatedEntry> => {
+  const validated: Array<ValidatedEntry> = []
+  const byEntity = new Map<string, ValidatedEntry>()
   for (const { entity, ops } of entries) {
     const named = entityOf(entity)
     if (typeof named === "string") {
-      judged.push({ entity, apply: undefined, errorMessage: named })
+      validated.push({ entity, apply: undefined, errorMessage: named })
       continue
     }
     const before = byEntity.get(entityKey(named))
@@ -74,23 +78,23 @@ const judgeAll = (entries: ReadonlyArray<Entry>): ReadonlyArray<Judged> => {
     }
     const keys = new Set(ops.map(({ key }) => key))
     const changes = keys.size < ops.length ? "The entry lists a key twice." : changesOf(named, ops)
-    const one: Judged = {
+    const one: ValidatedEntry = {
       entity: named.map(([entityType, entityName]) => ({ entityType, entityName })),
       apply: typeof changes === "string" ? undefined : { entity: named, changes },
       errorMessage: typeof changes === "string" ? changes : null
     }
     byEntity.set(entityKey(named), one)
-    judged.push(one)
+    validated.push(one)
   }
-  return judged
+  return validated
 }
 
-const refused = (refusal: { readonly errorCode: number; readonly message: string }) => ({
-  errorCode: refusal.errorCode,
-  errorMessage: refusal.message
+const rejected = (rejection: { readonly errorCode: number; readonly message: string }) => ({
+  errorCode: rejection.errorCode,
+  errorMessage: rejection.message
 })
 
-const answer = ({ entity, errorMessage }: Judged): EntryAnswer => ({
+const respond = ({ entity, errorMessage }: ValidatedEntry): EntryResponse => ({
   errorCode: errorMessage === null ? ErrorCode.NONE : ErrorCode.INVALID_REQUEST,
   errorMessage,
   entity: entity.map(({ entityType, entityName }) => ({ entityType, entityName }))

@@ -10,7 +10,7 @@
  * - A user who is listed twice gets one result, with DUPLICATE_RESOURCE.
  * - A request that lists more than 10,000 users fails with INVALID_REQUEST.
  */
-import { shown } from "@chronik-effect/core/config/ConfigDefinition.ts"
+import { displayText } from "@chronik-effect/core/config/ConfigDefinition.ts"
 import type { MetadataImage } from "@chronik-effect/core/metadata/MetadataImage.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import {
@@ -22,7 +22,7 @@ import { Effect, HashMap, Option } from "effect"
 import { MetadataStore } from "../metadata/MetadataStore.ts"
 import type { Handler } from "./Handler.ts"
 
-type UserAnswer = DescribeUserScramCredentialsResponse["results"][number]
+type UserResponse = DescribeUserScramCredentialsResponse["results"][number]
 
 const USERS_MAX = 10_000
 
@@ -46,19 +46,19 @@ export const make = Effect.gen(function* () {
         throttleTimeMs: 0,
         errorCode: ErrorCode.NONE,
         errorMessage: "",
-        results: asked.map((user) => answerOf(image(), user, times.get(user) ?? 1))
+        results: asked.map((user) => responseOf(image(), user, times.get(user) ?? 1))
       })
     }
   }
   return handler
 })
 
-const answerOf = (image: MetadataImage, user: string, times: number): UserAnswer => {
+const responseOf = (image: MetadataImage, user: string, times: number): UserResponse => {
   if (times > 1) {
     return {
       user,
       errorCode: ErrorCode.DUPLICATE_RESOURCE,
-      errorMessage: `Cannot describe SCRAM credentials for the same user twice in a single request: ${shown(user)}`,
+      errorMessage: `Cannot describe SCRAM credentials for the same user twice in a single request: ${displayText(user)}`,
       credentialInfos: []
     }
   }
@@ -67,7 +67,7 @@ const answerOf = (image: MetadataImage, user: string, times: number): UserAnswer
     return {
       user,
       errorCode: ErrorCode.RESOURCE_NOT_FOUND,
-      errorMessage: `Attempt to describe a user credential that does not exist: ${shown(user)}`,
+      errorMessage: `Attempt to describe a user credential that does not exist: ${displayText(user)}`,
       credentialInfos: []
     }
   }

@@ -29,33 +29,33 @@ import type { Handler } from "./Handler.ts"
 
 type Upsertion = AlterUserScramCredentialsRequest["upsertions"][number]
 type Deletion = AlterUserScramCredentialsRequest["deletions"][number]
-type UserAnswer = AlterUserScramCredentialsResponse["results"][number]
+type UserResponse = AlterUserScramCredentialsResponse["results"][number]
 
-interface Wrong {
+interface Invalid {
   readonly errorCode: ErrorCode
   readonly errorMessage: string
 }
 
 type Changes = AlterScramCredentials["changes"]
 /** A user's changes, or the reason why they are invalid. */
-type Judged = Changes | Wrong
+type Validated = Changes | Invalid
 
 export const make = Effect.gen(function* () {
   const store = yield* MetadataStore
-  const apply = (user: string, judged: Judged): Effect.Effect<UserAnswer> =>
-    "errorCode" in judged
-      ? Effect.succeed({ user, ...judged })
+  const apply = (user: string, validated: Validated): Effect.Effect<UserResponse> =>
+    "errorCode" in validated
+      ? Effect.succeed({ user, ...validated })
       : Effect.map(
-          proposeSecurity(store, { _tag: "AlterScramCredentials", user, changes: judged }),
+          proposeSecurity(store, { _tag: "AlterScramCredentials", user, changes: validated }),
           ({ errorCode, message }) => ({ user, errorCode, errorMessage: message })
         )
   const handler: Handler<AlterUserScramCredentialsRequest, AlterUserScramCredentialsResponse> = {
     api: AlterUserScramCredentialsApi,
     handle: (request) => {
       // Validate synchronously, because the request's bytes are released when this function returns.
-      const judged = judgeAll(request)
+      const validated = validateAll(request)
       return Effect.map(
-        Effect.forEach(judged, ([user, change]) => apply(user, change), { concurrency: "unbounded" }),
+        Effect.forEach(validated, ([user, change]) => apply(user, change), { concurrency: "unbounded" }),
         (results) => ({ throttleTimeMs: 0, results })
       )
     }
@@ -63,26 +63,26 @@ export const make = Effect.gen(function* () {
   return handler
 })
 
-const judgeAll = ({ deletions, upsertions }: AlterUserScramCredentialsRequest): ReadonlyMap<string, Judged> => {
-  const judged = new Map<string, Judged>()
+const validateAll = ({ deletions, upsertions }: AlterUserScramCredentialsRequest): ReadonlyMap<string, Validated> => {
+  const validated = new Map<string, Validated>()
   for (const change of [...deletions, ...upsertions]) {
-    const before = judged.get(change.name) ?? []
+    const before = validated.get(change.name) ?? []
     if ("errorCode" in before) continue
-    const next = judge(change)
+    const next = validate(change)
     const isTwice = before.some(({ mechanism }) => mechanism === change.mechanism)
-    judged.set(change.name, isTwice ? TWICE : "errorCode" in next ? next : [...before, next])
+    validated.set(change.name, isTwice ? TWICE : "errorCode" in next ? next : [...before, next])
   }
-  return judged
+  return validated
 }
 
-const TWICE: Wrong = {
+const TWICE: Invalid = {
   errorCode: ErrorCode.DUPLICATE_RESOURCE,
   errorMessage: "A user credential cannot be altered twice in the same request"
 }
 
-const unacceptable = (errorMessage: string): Wrong => ({ errorCode: ErrorCode.UNACCEPTABLE_CREDENTIAL, errorMessage })
+const unacceptable = (errorMessage: string): Invalid => ({ errorCode: ErrorCode.UNACCEPTABLE_CREDENTIAL, errorMessage })
 
-const judge = (change: Upsertion | Deletion): Changes[number] | Wrong => {
+const validate = (change: Upsertion | Deletion): Changes[number] | Invalid => {
   const mechanism = Object.values(ScramMechanism).find((known) => known === change.mechanism)
   if (change.name === "") return unacceptable("Username must not be empty")
   if (mechanism === undefined) {

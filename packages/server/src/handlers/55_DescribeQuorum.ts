@@ -25,8 +25,8 @@ import { MetadataStore } from "../metadata/MetadataStore.ts"
 import type { NodeAccess } from "../security/NodeClient.ts"
 import type { Handler } from "./Handler.ts"
 
-type PartitionAnswer = Partially<DescribeQuorumResponse["topics"][number]["partitions"][number]>
-type ReplicaState = NonNullable<PartitionAnswer["currentVoters"]>[number]
+type PartitionResponse = Partially<DescribeQuorumResponse["topics"][number]["partitions"][number]>
+type ReplicaState = NonNullable<PartitionResponse["currentVoters"]>[number]
 
 const METADATA_TOPIC = "__cluster_metadata"
 const UNKNOWN = -1
@@ -49,11 +49,11 @@ export const make = Effect.gen(function* () {
     )
   )
   const clock = yield* Effect.clockWith(Effect.succeed)
-  const answerHere = ({ topics }: DescribeQuorumRequest, apiVersion: number): Partially<DescribeQuorumResponse> => {
+  const localResponse = ({ topics }: DescribeQuorumRequest, apiVersion: number): Partially<DescribeQuorumResponse> => {
     const quorum = log.quorum()
     const nowMs = clock.currentTimeMillisUnsafe()
     const isKnown = (topic: string, partition: number) => topic === METADATA_TOPIC && partition === 0
-    const asksForIt = topics.some(({ topicName, partitions }) =>
+    const includesMetadataLog = topics.some(({ topicName, partitions }) =>
       partitions.some(({ partitionIndex }) => isKnown(topicName, partitionIndex))
     )
     return {
@@ -61,21 +61,23 @@ export const make = Effect.gen(function* () {
       topics: topics.map(({ topicName, partitions }) => ({
         topicName,
         partitions: partitions.map(({ partitionIndex }) =>
-          isKnown(topicName, partitionIndex) ? answerOf(quorum, nowMs, apiVersion) : unknown(partitionIndex, apiVersion)
+          isKnown(topicName, partitionIndex)
+            ? responseOf(quorum, nowMs, apiVersion)
+            : unknown(partitionIndex, apiVersion)
         )
       })),
-      ...(apiVersion < DIRECTORIES_FROM || !asksForIt ? {} : { nodes: nodesOf(quorum, store) })
+      ...(apiVersion < DIRECTORIES_FROM || !includesMetadataLog ? {} : { nodes: nodesOf(quorum, store) })
     }
   }
   const handler: Handler<DescribeQuorumRequest, DescribeQuorumResponse> = {
     api: DescribeQuorumApi,
     handle: (request, { apiVersion, clientId }) =>
       Effect.suspend(() => {
-        const here = Effect.sync(() => answerHere(request, apiVersion))
+        const here = Effect.sync(() => localResponse(request, apiVersion))
         const leader = log.quorum().leader?.node
         const broker = allBrokerViews(store.image()).find((broker) => broker.nodeId === leader)
         if (leader === nodeId || broker === undefined || clientId === FORWARDER) return here
-        return askLeader({ nodeId: broker.nodeId, ...broker.endpoint }, access, request, apiVersion).pipe(
+        return forwardToLeader({ nodeId: broker.nodeId, ...broker.endpoint }, access, request, apiVersion).pipe(
           Effect.catch(() => here)
         )
       })
@@ -83,7 +85,7 @@ export const make = Effect.gen(function* () {
   return handler
 })
 
-const askLeader = Effect.fnUntraced(function* (
+const forwardToLeader = Effect.fnUntraced(function* (
   leader: Parameters<NodeAccess["reach"]>[0],
   makeAccess: Effect.Effect<NodeAccess>,
   request: DescribeQuorumRequest,
@@ -97,7 +99,7 @@ const askLeader = Effect.fnUntraced(function* (
   return yield* connection.requestIn(DescribeQuorumApi, apiVersion, request)
 }, Effect.scoped)
 
-const answerOf = (quorum: QuorumState, nowMs: number, apiVersion: number): PartitionAnswer => {
+const responseOf = (quorum: QuorumState, nowMs: number, apiVersion: number): PartitionResponse => {
   const { leader, configuration } = quorum
   const leaderEnd = leader === undefined ? undefined : quorum.endOffsetOf(leader)
   const stateOf = (member: Member): ReplicaState => {
@@ -122,7 +124,7 @@ const answerOf = (quorum: QuorumState, nowMs: number, apiVersion: number): Parti
   }
 }
 
-const unknown = (partitionIndex: number, apiVersion: number): PartitionAnswer => ({
+const unknown = (partitionIndex: number, apiVersion: number): PartitionResponse => ({
   partitionIndex,
   errorCode: ErrorCode.UNKNOWN_TOPIC_OR_PARTITION,
   ...(apiVersion < DIRECTORIES_FROM ? {} : { errorMessage: `Only partition 0 of ${METADATA_TOPIC} has a quorum.` })

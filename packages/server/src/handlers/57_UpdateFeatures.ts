@@ -30,7 +30,7 @@ export const make = (features: ReadonlyArray<Feature> = FEATURES) =>
   Effect.gen(function* () {
     const store = yield* MetadataStore
     const judge = (update: Update): string | undefined => {
-      const reason = refusal(features, store.image().features, update)
+      const reason = rejection(features, store.image().features, update)
       if (reason === undefined) return undefined
       return `Invalid update version ${update.maxVersionLevel} for feature ${update.feature}. ${reason}`
     }
@@ -38,30 +38,30 @@ export const make = (features: ReadonlyArray<Feature> = FEATURES) =>
       api: UpdateFeaturesApi,
       handle: ({ featureUpdates, validateOnly, timeoutMs }) =>
         Effect.gen(function* () {
-          const refused = featureUpdates.map(judge).find((reason) => reason !== undefined)
-          if (refused !== undefined) return answer(featureUpdates, ErrorCode.INVALID_UPDATE_VERSION, refused)
+          const rejected = featureUpdates.map(judge).find((reason) => reason !== undefined)
+          if (rejected !== undefined) return respond(featureUpdates, ErrorCode.INVALID_UPDATE_VERSION, rejected)
           if (!validateOnly) {
             for (const { feature, maxVersionLevel } of featureUpdates) {
               yield* store.propose({ _tag: "SetFeature", name: feature, level: maxVersionLevel })
             }
           }
-          return answer(featureUpdates, ErrorCode.NONE, null)
+          return respond(featureUpdates, ErrorCode.NONE, null)
         }).pipe(
           Effect.timeoutOrElse({
             duration: timeoutMs,
             orElse: () =>
               Effect.succeed(
-                answer(featureUpdates, ErrorCode.REQUEST_TIMED_OUT, "Timed out waiting for the metadata log.")
+                respond(featureUpdates, ErrorCode.REQUEST_TIMED_OUT, "Timed out waiting for the metadata log.")
               )
           }),
-          Effect.catch((error) => Effect.succeed(answer(featureUpdates, ErrorCode.REQUEST_TIMED_OUT, error.message)))
+          Effect.catch((error) => Effect.succeed(respond(featureUpdates, ErrorCode.REQUEST_TIMED_OUT, error.message)))
         )
     }
     return handler
   })
 
 /** Returns the reason why an update is invalid, in Kafka's wording if Kafka has the same check. */
-const refusal = (
+const rejection = (
   features: ReadonlyArray<Feature>,
   levels: ReadonlyMap<string, number>,
   { feature: name, maxVersionLevel: wanted, allowDowngrade, upgradeType }: Update
@@ -86,7 +86,7 @@ const refusal = (
   return undefined
 }
 
-const answer = (
+const respond = (
   updates: ReadonlyArray<Update>,
   errorCode: ErrorCode,
   errorMessage: string | null

@@ -13,7 +13,7 @@ import {
 } from "@chronik-effect/core/protocol/messages/60_DescribeCluster.ts"
 import { Effect } from "effect"
 import { makeClientView } from "../metadata/ClientView.ts"
-import { CLUSTER_OPERATIONS, OPERATIONS_NOT_ASKED } from "../metadata/ClusterView.ts"
+import { CLUSTER_OPERATIONS, OPERATIONS_NOT_REQUESTED } from "../metadata/ClusterView.ts"
 import { MetadataStore } from "../metadata/MetadataStore.ts"
 import type { Handler } from "./Handler.ts"
 
@@ -29,7 +29,7 @@ export const make = Effect.gen(function* () {
     handle: (request, { listener }) =>
       Effect.sync(() => {
         const image = store.image()
-        if (request.endpointType !== BROKERS) return refused(request.endpointType)
+        if (request.endpointType !== BROKERS) return rejected(request.endpointType)
         const { all, live, controllerId } = viewFor(listener)
         const shown = request.includeFencedBrokers ? all : live
         return {
@@ -48,14 +48,14 @@ export const make = Effect.gen(function* () {
           })),
           clusterAuthorizedOperations: request.includeClusterAuthorizedOperations
             ? CLUSTER_OPERATIONS
-            : OPERATIONS_NOT_ASKED
+            : OPERATIONS_NOT_REQUESTED
         }
       })
   }
   return handler
 })
 
-const refused = (endpointType: number): DescribeClusterResponse => ({
+const rejected = (endpointType: number): DescribeClusterResponse => ({
   throttleTimeMs: 0,
   errorCode: endpointType === CONTROLLERS ? ErrorCode.MISMATCHED_ENDPOINT_TYPE : ErrorCode.UNSUPPORTED_ENDPOINT_TYPE,
   errorMessage:
@@ -66,5 +66,5 @@ const refused = (endpointType: number): DescribeClusterResponse => ({
   clusterId: "",
   controllerId: -1,
   brokers: [],
-  clusterAuthorizedOperations: OPERATIONS_NOT_ASKED
+  clusterAuthorizedOperations: OPERATIONS_NOT_REQUESTED
 })

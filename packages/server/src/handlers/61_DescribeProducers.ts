@@ -20,7 +20,7 @@ import { Partitions } from "../replication/Partitions.ts"
 import { PartitionStores } from "../storage/log/PartitionStores.ts"
 import type { Handler } from "./Handler.ts"
 
-type Answer = DescribeProducersResponse["topics"][number]["partitions"][number]
+type Response = DescribeProducersResponse["topics"][number]["partitions"][number]
 
 /**
  * The maximum number of producers returned per partition. The API has no pagination, so a partition with more returns
@@ -32,19 +32,19 @@ export const make = Effect.gen(function* () {
   const partitions = yield* Partitions
   const { context } = yield* PartitionStores
 
-  const describe = (topic: string, partitionIndex: number): Answer => {
-    const refused = (errorCode: ErrorCode, errorMessage: string | null): Answer => ({
+  const describe = (topic: string, partitionIndex: number): Response => {
+    const rejected = (errorCode: ErrorCode, errorMessage: string | null): Response => ({
       partitionIndex,
       errorCode,
       errorMessage,
       activeProducers: []
     })
     const problem = topicNameProblem(topic)
-    if (problem !== undefined) return refused(ErrorCode.INVALID_TOPIC_EXCEPTION, problem)
+    if (problem !== undefined) return rejected(ErrorCode.INVALID_TOPIC_EXCEPTION, problem)
     const partition = partitions.readable(topic, partitionIndex)
     if (typeof partition === "number") {
       const message = partitions.knows(topic) ? null : "This server does not host this topic-partition."
-      return refused(partition, message)
+      return rejected(partition, message)
     }
     const { transactions } = partition.store.producers
     const described: Array<ActiveProducer> = []

@@ -15,7 +15,7 @@ import { Effect } from "effect"
 import { MetadataStore } from "../metadata/MetadataStore.ts"
 import type { Handler } from "./Handler.ts"
 
-const answer = (errorCode: number, errorMessage: string | null): UnregisterBrokerResponse => ({
+const respond = (errorCode: number, errorMessage: string | null): UnregisterBrokerResponse => ({
   throttleTimeMs: 0,
   errorCode,
   errorMessage
@@ -28,13 +28,13 @@ export const make = Effect.gen(function* () {
     handle: ({ brokerId }) =>
       Effect.suspend(() => {
         if (store.image().brokers.get(brokerId)?.fenced === false) {
-          return Effect.succeed(answer(ErrorCode.INVALID_REQUEST, `Node ${brokerId} is up. Stop it first.`))
+          return Effect.succeed(respond(ErrorCode.INVALID_REQUEST, `Node ${brokerId} is up. Stop it first.`))
         }
         return store.propose({ _tag: "UnregisterNode", nodeId: brokerId }).pipe(
           Effect.map((result) =>
-            result._tag === "Rejected" ? answer(result.errorCode, result.message) : answer(ErrorCode.NONE, null)
+            result._tag === "Rejected" ? respond(result.errorCode, result.message) : respond(ErrorCode.NONE, null)
           ),
-          Effect.catch((error) => Effect.succeed(answer(ErrorCode.REQUEST_TIMED_OUT, error.message)))
+          Effect.catch((error) => Effect.succeed(respond(ErrorCode.REQUEST_TIMED_OUT, error.message)))
         )
       })
   }

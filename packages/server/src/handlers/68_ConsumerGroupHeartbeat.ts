@@ -27,7 +27,7 @@ export const make = Effect.gen(function* () {
   const handler: Handler<ConsumerGroupHeartbeatRequest, ConsumerGroupHeartbeatResponse> = {
     api: ConsumerGroupHeartbeatApi,
     handle: (request, { apiVersion, clientId, clientHost, principal, host }) => {
-      const answer = servesConsumerGroups(metadata)
+      const response = servesConsumerGroups(metadata)
         ? groups.ask({
             _tag: "ConsumerHeartbeat",
             ...request,
@@ -40,7 +40,7 @@ export const make = Effect.gen(function* () {
         : Effect.succeed(
             consumerHeartbeatError(ErrorCode.UNSUPPORTED_VERSION, "The consumer group protocol is disabled.")
           )
-      return Effect.map(answer, ({ _tag, assignment, ...result }) => ({
+      return Effect.map(response, ({ _tag, assignment, ...result }) => ({
         throttleTimeMs: 0,
         ...result,
         assignment: assignment === null ? null : { topicPartitions: assignment }

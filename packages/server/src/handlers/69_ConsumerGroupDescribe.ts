@@ -15,7 +15,7 @@ import {
 } from "@chronik-effect/core/protocol/messages/69_ConsumerGroupDescribe.ts"
 import { Effect } from "effect"
 import { GroupCoordinator } from "../coordinator/GroupCoordinator.ts"
-import { OPERATIONS_NOT_ASKED } from "../metadata/ClusterView.ts"
+import { OPERATIONS_NOT_REQUESTED } from "../metadata/ClusterView.ts"
 import { MetadataStore } from "../metadata/MetadataStore.ts"
 import { GROUP_OPERATIONS } from "./15_DescribeGroups.ts"
 import { servesConsumerGroups } from "./68_ConsumerGroupHeartbeat.ts"
@@ -28,17 +28,19 @@ export const make = Effect.gen(function* () {
 
   const describe = (groupId: string, operations: number) => {
     if (!servesConsumerGroups(metadata)) {
-      return Effect.succeed(refused(groupId, ErrorCode.UNSUPPORTED_VERSION, "The consumer group protocol is disabled."))
+      return Effect.succeed(
+        rejected(groupId, ErrorCode.UNSUPPORTED_VERSION, "The consumer group protocol is disabled.")
+      )
     }
-    if (groupId === "") return Effect.succeed(refused(groupId, ErrorCode.INVALID_GROUP_ID, null))
+    if (groupId === "") return Effect.succeed(rejected(groupId, ErrorCode.INVALID_GROUP_ID, null))
     return Effect.map(groups.describeConsumer(groupId), ({ errorCode, value }) => {
-      if (value === undefined) return refused(groupId, errorCode, null)
+      if (value === undefined) return rejected(groupId, errorCode, null)
       const members = value.members.map(({ assignment, targetAssignment, ...member }) => ({
         ...member,
         assignment: { topicPartitions: assignment },
         targetAssignment: { topicPartitions: targetAssignment }
       }))
-      const authorizedOperations = value.errorCode === ErrorCode.NONE ? operations : OPERATIONS_NOT_ASKED
+      const authorizedOperations = value.errorCode === ErrorCode.NONE ? operations : OPERATIONS_NOT_REQUESTED
       return { ...value, members, authorizedOperations }
     })
   }
@@ -46,17 +48,17 @@ export const make = Effect.gen(function* () {
   const handler: Handler<ConsumerGroupDescribeRequest, ConsumerGroupDescribeResponse> = {
     api: ConsumerGroupDescribeApi,
     handle: ({ groupIds, includeAuthorizedOperations }) => {
-      const operations = includeAuthorizedOperations ? GROUP_OPERATIONS : OPERATIONS_NOT_ASKED
+      const operations = includeAuthorizedOperations ? GROUP_OPERATIONS : OPERATIONS_NOT_REQUESTED
       return Effect.map(
         forEachGroup(groupIds, (groupId) => describe(groupId, operations)),
-        (answers) => ({ throttleTimeMs: 0, groups: answers })
+        (responses) => ({ throttleTimeMs: 0, groups: responses })
       )
     }
   }
   return handler
 })
 
-const refused = (groupId: string, errorCode: ErrorCode, errorMessage: string | null) => ({
+const rejected = (groupId: string, errorCode: ErrorCode, errorMessage: string | null) => ({
   errorCode,
   errorMessage,
   groupId,
@@ -65,5 +67,5 @@ const refused = (groupId: string, errorCode: ErrorCode, errorMessage: string | n
   assignmentEpoch: 0,
   assignorName: "",
   members: [],
-  authorizedOperations: OPERATIONS_NOT_ASKED
+  authorizedOperations: OPERATIONS_NOT_REQUESTED
 })

@@ -20,11 +20,11 @@ import {
 } from "@chronik-effect/core/protocol/messages/75_DescribeTopicPartitions.ts"
 import { Effect } from "effect"
 import { makeClientView } from "../metadata/ClientView.ts"
-import { nodeIds, OPERATIONS_NOT_ASKED, partitionView, TOPIC_OPERATIONS } from "../metadata/ClusterView.ts"
+import { nodeIds, OPERATIONS_NOT_REQUESTED, partitionView, TOPIC_OPERATIONS } from "../metadata/ClusterView.ts"
 import { MetadataStore } from "../metadata/MetadataStore.ts"
 import type { Handler } from "./Handler.ts"
 
-type TopicAnswer = DescribeTopicPartitionsResponse["topics"][number]
+type TopicResponse = DescribeTopicPartitionsResponse["topics"][number]
 type Cursor = NonNullable<DescribeTopicPartitionsResponse["nextCursor"]>
 
 export const make = Effect.gen(function* () {
@@ -35,7 +35,7 @@ export const make = Effect.gen(function* () {
     handle: (request, { listener }) =>
       Effect.sync(() => {
         const image = store.image()
-        if (!isPlace(request)) return invalid(request)
+        if (!hasValidCursor(request)) return invalid(request)
         const most = store.brokerConfig().integer("max.request.partition.size.limit")
         const limit = Math.max(1, Math.min(most, request.responsePartitionLimit))
         const live = nodeIds(viewFor(listener).live)
@@ -46,7 +46,7 @@ export const make = Effect.gen(function* () {
 })
 
 /** Whether the cursor is absent or points into the requested topics. */
-const isPlace = ({ cursor, topics }: DescribeTopicPartitionsRequest): boolean =>
+const hasValidCursor = ({ cursor, topics }: DescribeTopicPartitionsRequest): boolean =>
   cursor === null ||
   (cursor.partitionIndex >= 0 && (topics.length === 0 || topics.some(({ name }) => name === cursor.topicName)))
 
@@ -65,19 +65,19 @@ const page = (
   cursor: DescribeTopicPartitionsRequest["cursor"],
   limit: number
 ): Pick<DescribeTopicPartitionsResponse, "topics" | "nextCursor"> => {
-  const topics: Array<TopicAnswer> = []
-  let room = limit
+  const topics: Array<TopicResponse> = []
+  let remaining = limit
   for (const name of names) {
-    if (room === 0) return { topics, nextCursor: cursorAt(name, 0) }
+    if (remaining === 0) return { topics, nextCursor: cursorAt(name, 0) }
     const topic = image.topic(name)
     if (topic === undefined) {
       topics.push(unknown(name))
       continue
     }
     const from = cursor?.topicName === name ? cursor.partitionIndex : 0
-    const shown = topic.partitions.slice(from, from + room)
-    topics.push(answerOf(topic, shown, live))
-    room -= shown.length
+    const shown = topic.partitions.slice(from, from + remaining)
+    topics.push(responseOf(topic, shown, live))
+    remaining -= shown.length
     if (from + shown.length < topic.partitions.length) {
       return { topics, nextCursor: cursorAt(name, from + shown.length) }
     }
@@ -87,7 +87,11 @@ const page = (
 
 const cursorAt = (topicName: string, partitionIndex: number): Cursor => ({ topicName, partitionIndex })
 
-const answerOf = (topic: TopicImage, partitions: TopicImage["partitions"], live: ReadonlySet<number>): TopicAnswer => ({
+const responseOf = (
+  topic: TopicImage,
+  partitions: TopicImage["partitions"],
+  live: ReadonlySet<number>
+): TopicResponse => ({
   errorCode: ErrorCode.NONE,
   name: topic.name,
   topicId: topic.topicId,
@@ -100,7 +104,7 @@ const answerOf = (topic: TopicImage, partitions: TopicImage["partitions"], live:
   topicAuthorizedOperations: TOPIC_OPERATIONS
 })
 
-const failed = (name: string, errorCode: ErrorCode, operations: number): TopicAnswer => ({
+const failed = (name: string, errorCode: ErrorCode, operations: number): TopicResponse => ({
   errorCode,
   name,
   topicId: ZERO_UUID,
@@ -109,7 +113,7 @@ const failed = (name: string, errorCode: ErrorCode, operations: number): TopicAn
   topicAuthorizedOperations: operations
 })
 
-const unknown = (name: string): TopicAnswer =>
+const unknown = (name: string): TopicResponse =>
   failed(
     name,
     topicNameProblem(name) === undefined ? ErrorCode.UNKNOWN_TOPIC_OR_PARTITION : ErrorCode.INVALID_TOPIC_EXCEPTION,
@@ -118,6 +122,6 @@ const unknown = (name: string): TopicAnswer =>
 
 const invalid = (request: DescribeTopicPartitionsRequest): DescribeTopicPartitionsResponse => ({
   throttleTimeMs: 0,
-  topics: request.topics.map(({ name }) => failed(name, ErrorCode.INVALID_REQUEST, OPERATIONS_NOT_ASKED)),
+  topics: request.topics.map(({ name }) => failed(name, ErrorCode.INVALID_REQUEST, OPERATIONS_NOT_REQUESTED)),
   nextCursor: null
 })

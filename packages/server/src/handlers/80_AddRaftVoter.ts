@@ -16,7 +16,7 @@ import {
 import { Effect } from "effect"
 import { MetadataLog } from "../metadata/MetadataLog.ts"
 import { MetadataStore } from "../metadata/MetadataStore.ts"
-import { changeStanding, otherCluster, told, voterIn } from "../metadata/VoterOrders.ts"
+import { changeDesiredMembership, otherCluster, voterIn, voterResponse } from "../metadata/VoterRequests.ts"
 import type { Handler } from "./Handler.ts"
 
 export const make = Effect.gen(function* () {
@@ -31,9 +31,11 @@ export const make = Effect.gen(function* () {
         if (other !== undefined) return Effect.succeed(other)
         if (voters.some(({ node }) => node === voterId)) {
           const { voter, set } = voterIn({ node: voterId, directoryId: voterDirectoryId }, voters)
-          return Effect.succeed(told(ErrorCode.DUPLICATE_VOTER, `The voter id for ${voter} is already part of ${set}.`))
+          return Effect.succeed(
+            voterResponse(ErrorCode.DUPLICATE_VOTER, `The voter id for ${voter} is already part of ${set}.`)
+          )
         }
-        return changeStanding(store, voterId, "voter", timeoutMs, ({ voters: now }) =>
+        return changeDesiredMembership(store, voterId, "voter", timeoutMs, ({ voters: now }) =>
           now.some(({ node }) => node === voterId)
         )
       })

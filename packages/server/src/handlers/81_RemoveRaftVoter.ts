@@ -14,11 +14,11 @@ import {
 import { Effect } from "effect"
 import { MetadataLog } from "../metadata/MetadataLog.ts"
 import { MetadataStore } from "../metadata/MetadataStore.ts"
-import { changeStanding, otherCluster, told, voterIn } from "../metadata/VoterOrders.ts"
+import { changeDesiredMembership, otherCluster, voterIn, voterResponse } from "../metadata/VoterRequests.ts"
 import type { Handler } from "./Handler.ts"
 
 /** The request has no timeout field. */
-const PATIENCE_MS = 10_000
+const TIMEOUT_MS = 10_000
 
 export const make = Effect.gen(function* () {
   const log = yield* MetadataLog
@@ -35,9 +35,9 @@ export const make = Effect.gen(function* () {
         // for both cases.
         if (!known || voters.length === 1) {
           const { voter, set } = voterIn({ node: voterId, directoryId: voterDirectoryId }, voters)
-          return Effect.succeed(told(ErrorCode.VOTER_NOT_FOUND, `Cannot remove voter ${voter} from ${set}`))
+          return Effect.succeed(voterResponse(ErrorCode.VOTER_NOT_FOUND, `Cannot remove voter ${voter} from ${set}`))
         }
-        return changeStanding(store, voterId, "observer", PATIENCE_MS, ({ voters: now }) =>
+        return changeDesiredMembership(store, voterId, "observer", TIMEOUT_MS, ({ voters: now }) =>
           now.every(({ node }) => node !== voterId)
         )
       })

@@ -29,7 +29,7 @@ const UNKNOWN = 0
  * Throws if any code is 0 (UNKNOWN), which closes the connection. Kafka does the same, but keeps the connection for
  * other codes that it does not recognize.
  */
-export const refuseUnknown = (...codes: ReadonlyArray<number>): void => {
+export const rejectUnknown = (...codes: ReadonlyArray<number>): void => {
   if (codes.includes(UNKNOWN)) throw new ProtocolError("an ACL field that needs a value has the code 0 (UNKNOWN)")
 }
 
@@ -91,5 +91,5 @@ export const aclProblem = (acl: Acl): string | undefined => {
   }
   if (!isOneOf(Operation, operation)) return `Invalid operation ${nameOf(Operation, operation)}`
   if (!isOneOf(Permission, permission)) return `Invalid permissionType ${nameOf(Permission, permission)}`
-  return Result.match(parsePrincipal(principal), { onFailure: (sentence) => sentence, onSuccess: () => undefined })
+  return Result.match(parsePrincipal(principal), { onFailure: (message) => message, onSuccess: () => undefined })
 }

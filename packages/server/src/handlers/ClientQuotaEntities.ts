@@ -13,12 +13,12 @@ import {
 } from "@chronik-effect/core/metadata/ClientQuotas.ts"
 import type { QuotaChange } from "@chronik-effect/core/metadata/Command.ts"
 
-export interface AskedEntity {
+export interface RequestedEntity {
   readonly entityType: string
   readonly entityName: string | null
 }
 
-export interface AskedChange {
+export interface RequestedChange {
   readonly key: string
   readonly value: number
   readonly remove: boolean
@@ -33,10 +33,10 @@ export const isEntityType = (type: string): type is QuotaEntityType =>
   type === "user" || type === "client-id" || type === "ip"
 
 /** Returns the entity, or an error message. If a type is listed twice, the last entry wins. */
-export const entityOf = (asked: ReadonlyArray<AskedEntity>): QuotaEntity | string => {
-  if (asked.length === 0) return "A quota needs an entity: a user, a client-id, both, or an ip."
+export const entityOf = (requested: ReadonlyArray<RequestedEntity>): QuotaEntity | string => {
+  if (requested.length === 0) return "A quota needs an entity: a user, a client-id, both, or an ip."
   const parts = new Map<QuotaEntityType, string | null>()
-  for (const { entityType, entityName } of asked) {
+  for (const { entityType, entityName } of requested) {
     if (!isEntityType(entityType)) return `Unknown entity type '${entityType}'. Use user, client-id or ip.`
     if (entityName === "") return `The ${entityType} name must not be empty. Use null for the default.`
     parts.set(entityType, entityName)
@@ -54,18 +54,18 @@ export const entityOf = (asked: ReadonlyArray<AskedEntity>): QuotaEntity | strin
  */
 export const changesOf = (
   entity: QuotaEntity,
-  asked: ReadonlyArray<AskedChange>
+  requested: ReadonlyArray<RequestedChange>
 ): ReadonlyArray<QuotaChange> | string => {
   const changes: Array<QuotaChange> = []
-  for (const { key, value, remove } of asked) {
-    const wrong = remove ? undefined : wrongValue(entity, key, value)
+  for (const { key, value, remove } of requested) {
+    const wrong = remove ? undefined : valueProblem(entity, key, value)
     if (wrong !== undefined) return wrong
     changes.push({ key, value: remove ? null : value })
   }
   return changes
 }
 
-const wrongValue = (entity: QuotaEntity, key: string, value: number): string | undefined => {
+const valueProblem = (entity: QuotaEntity, key: string, value: number): string | undefined => {
   const byAddress = entity[0]?.[0] === "ip"
   if (!isQuotaKey(key) || byAddress !== (key === "connection_creation_rate")) {
     return `'${key}' is not a valid quota for this entity.`

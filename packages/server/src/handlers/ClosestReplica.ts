@@ -31,7 +31,7 @@ const closest = (image: MetadataImage, partition: Partition, offset: number, rac
   let held = -1
   for (const replica of described.isr) {
     const broker = image.brokers.get(replica)
-    const end = partition.heldBy(replica)
+    const end = partition.matchOffsetOf(replica)
     if (broker?.fenced !== false || !isInRack(replica) || end < offset || end <= held) continue
     node = replica
     held = end

@@ -16,16 +16,16 @@ import { encodeResponseFrame } from "@chronik-effect/core/protocol/Frame.ts"
 import { codecOf } from "@chronik-effect/core/protocol/Message.ts"
 import { ProtocolError } from "@chronik-effect/core/protocol/ProtocolError.ts"
 import { Cause, Effect, Layer, Scope } from "effect"
-import { monotonicMicros } from "../io/Turn.ts"
+import { monotonicMicros } from "../io/EventLoopTick.ts"
 import { type Request, RequestHandler } from "../network/RequestHandler.ts"
 import { loopWatch } from "../observe/LoopWatch.ts"
 import { type MeasureSet, Measures } from "../observe/Measures.ts"
 import { FlightRecorder, type Recorder } from "../observe/Recorder.ts"
 import { RequestStages, Stages } from "../observe/RequestStages.ts"
 import { ClientQuotas } from "../quota/ClientQuotas.ts"
-import { firstErrorIn } from "./AnswerErrors.ts"
 import type { AnyHandler, HotHandler, RequestContext } from "./Handler.ts"
 import { bodyOf } from "./RequestBody.ts"
+import { firstErrorIn } from "./ResponseErrors.ts"
 
 export interface Handlers {
   readonly hot: ReadonlyArray<HotHandler>
@@ -53,15 +53,17 @@ const make = Effect.fnUntraced(function* <E, R>(handlers: Effect.Effect<Handlers
     request.stalledMicros = loopWatch.lateMicros(request.receivedAtMicros)
     loopWatch.touch()
     const { apiKey, apiVersion } = request
-    const quick = hotByKey[apiKey]
-    if (quick?.api.serves(apiVersion) === true) return attempt(request, quick.handleHot)
+    const hotHandler = hotByKey[apiKey]
+    if (hotHandler?.api.serves(apiVersion) === true) return attempt(request, hotHandler.handleHot)
     const handler = byKey[apiKey]
-    const known = quick ?? handler
-    if (known === undefined) return request.close(unserved(request, `API key ${apiKey}`))
+    const known = hotHandler ?? handler
+    if (known === undefined) return request.close(unsupportedMessage(request, `API key ${apiKey}`))
     if (handler !== undefined && (handler === apiVersions || handler.api.serves(apiVersion))) {
-      return attempt(request, () => run(answer(handler, request, quotas, measures, recorder)))
+      return attempt(request, () => run(runHandler(handler, request, quotas, measures, recorder)))
     }
-    request.close(unserved(request, `version ${apiVersion} of ${known.api.name}`) + olderBrokers(known.api, apiVersion))
+    request.close(
+      unsupportedMessage(request, `version ${apiVersion} of ${known.api.name}`) + oldVersionHint(known.api, apiVersion)
+    )
   }
   const handleTimed = (request: Request): void => {
     const started = monotonicMicros()
@@ -78,7 +80,7 @@ const make = Effect.fnUntraced(function* <E, R>(handlers: Effect.Effect<Handlers
   })
 })
 
-const unserved = (request: Request, what: string): string =>
+const unsupportedMessage = (request: Request, what: string): string =>
   `${what}, requested by client ${request.clientId ?? "(unnamed)"}, is not supported; ApiVersions lists the ` +
   "supported APIs and versions"
 
@@ -86,7 +88,7 @@ const unserved = (request: Request, what: string): string =>
  * Returns a hint for a version that is too old. Many clients have a copied setting that pins an old broker version, and
  * then report only a timeout.
  */
-const olderBrokers = (api: AnyHandler["api"], version: number): string =>
+const oldVersionHint = (api: AnyHandler["api"], version: number): string =>
   version >= 0 && version < api.maxVersion
     ? ". Kafka 4 does not support it either: use a newer client, or remove the client setting that pins an older " +
       "broker version (api_version, broker.version.fallback, protocolVersion)"
@@ -107,7 +109,7 @@ const attempt = (request: Request, work: (request: Request) => void): void => {
   }
 }
 
-const answer = (
+const runHandler = (
   handler: AnyHandler,
   request: Request,
   quotas: ClientQuotas["Service"],
@@ -129,20 +131,20 @@ const answer = (
   // As in Kafka, the body of an ApiVersions request with an unknown version is ignored.
   const known = handler.api.serves(request.apiVersion)
   const body: unknown = known ? codecOf(handler.api.request, version).decode(bodyOf(request)) : {}
-  const respond = (told: object): void => {
-    request.respond(encodeResponseFrame(handler.api, version, request.correlationId, told))
-    const errorCode = firstErrorIn(told)
+  const respond = (response: object): void => {
+    request.respond(encodeResponseFrame(handler.api, version, request.correlationId, response))
+    const errorCode = firstErrorIn(response)
     const now = monotonicMicros()
-    const { askedMicros, toldMicros, askedOf } = stages
-    measures.refused(handler.api.key, errorCode)
-    measures.answered(handler.api.key, now - request.receivedAtMicros)
-    recorder.answered(request, now, errorCode, begunMicros, askedMicros, toldMicros, askedOf, 0, -1, -1, -1)
+    const { calledMicros, returnedMicros, dependency } = stages
+    measures.rejected(handler.api.key, errorCode)
+    measures.responded(handler.api.key, now - request.receivedAtMicros)
+    recorder.responded(request, now, errorCode, begunMicros, calledMicros, returnedMicros, dependency, 0, -1, -1, -1)
   }
   return handler.handle(body as never, context).pipe(
     // Encode before `catchCause`, so that a value that does not fit its field closes the connection instead of silently
     // ending the fiber.
     Effect.map((value) => throttled(value as Throttled, request, quotas)),
-    Effect.map((told) => respond(told)),
+    Effect.map((response) => respond(response)),
     Effect.provideService(RequestStages, stages),
     Effect.catchCause((cause) => {
       request.close(`the ${handler.api.name} handler failed because of a bug in the broker; please report it`)

@@ -29,10 +29,10 @@ export interface FetchTarget {
   currentLeaderEpoch: number
   lastFetchedEpoch: number
   /** The value in the session's last response, or -1 before the first response. */
-  toldHighWatermark: number
-  toldLogStartOffset: number
+  sentHighWatermark: number
+  sentLogStartOffset: number
   /** Whether the last response had an error for this partition. If so, the next response includes the partition. */
-  toldError: boolean
+  sentError: boolean
 }
 
 export interface FetchTopicRequest {
@@ -118,7 +118,7 @@ export class FetchSessions {
     nowMillis: number
   ): FetchContext | ErrorCode {
     if (sessionEpoch === 0 || sessionEpoch === -1) {
-      if (sessionId !== 0) this.#end(sessionId)
+      if (sessionId !== 0) this.#close(sessionId)
       const targets = new Map<string, FetchTarget>()
       merge(targets, topics)
       const session = sessionEpoch === 0 ? this.#add(targets, usesTopicIds, nowMillis) : undefined
@@ -137,11 +137,11 @@ export class FetchSessions {
     }
     this.#targets += session.targets.size - before
     if (this.#targets > this.#targetsMax && session.targets.size > before) {
-      this.#end(session.id)
+      this.#close(session.id)
       return ErrorCode.FETCH_SESSION_ID_NOT_FOUND
     }
     if (session.targets.size > 0) return incremental(session)
-    this.#end(session.id)
+    this.#close(session.id)
     // The partitions in the request get one last result, although the request also removed them.
     const named = new Map<string, FetchTarget>()
     merge(named, topics)
@@ -150,10 +150,10 @@ export class FetchSessions {
 
   /** Closes a new session whose id is not sent to the client, because it could never be used. */
   drop(context: FetchContext): void {
-    if (!context.incremental) this.#end(context.sessionId)
+    if (!context.incremental) this.#close(context.sessionId)
   }
 
-  #end(id: number): void {
+  #close(id: number): void {
     this.#targets -= this.#sessions.get(id)?.targets.size ?? 0
     this.#sessions.delete(id)
   }
@@ -174,7 +174,7 @@ export class FetchSessions {
   #evict(nowMillis: number): boolean {
     const oldest = this.#sessions.values().next().value
     if (oldest === undefined || nowMillis - oldest.usedMillis < this.#evictAfterMillis) return false
-    this.#end(oldest.id)
+    this.#close(oldest.id)
     return true
   }
 
@@ -190,33 +190,33 @@ const keyOf = (topic: string, topicId: string, partition: number): string =>
 
 const merge = (targets: Map<string, FetchTarget>, topics: ReadonlyArray<FetchTopicRequest>): void => {
   for (const { topic, topicId, partitions } of topics) {
-    for (const asked of partitions) {
-      const key = keyOf(topic, topicId, asked.partition)
+    for (const requested of partitions) {
+      const key = keyOf(topic, topicId, requested.partition)
       const known = targets.get(key)
-      if (known === undefined) targets.set(key, targetOf(topic, topicId, asked))
+      if (known === undefined) targets.set(key, targetOf(topic, topicId, requested))
       else {
-        known.fetchOffset = asked.fetchOffset
-        known.logStartOffset = asked.logStartOffset
-        known.maxBytes = asked.partitionMaxBytes
-        known.currentLeaderEpoch = asked.currentLeaderEpoch
-        known.lastFetchedEpoch = asked.lastFetchedEpoch
+        known.fetchOffset = requested.fetchOffset
+        known.logStartOffset = requested.logStartOffset
+        known.maxBytes = requested.partitionMaxBytes
+        known.currentLeaderEpoch = requested.currentLeaderEpoch
+        known.lastFetchedEpoch = requested.lastFetchedEpoch
       }
     }
   }
 }
 
-const targetOf = (topic: string, topicId: string, asked: FetchTopicRequest["partitions"][number]): FetchTarget => ({
+const targetOf = (topic: string, topicId: string, requested: FetchTopicRequest["partitions"][number]): FetchTarget => ({
   topic,
   topicId,
-  partition: asked.partition,
-  fetchOffset: asked.fetchOffset,
-  logStartOffset: asked.logStartOffset,
-  maxBytes: asked.partitionMaxBytes,
-  currentLeaderEpoch: asked.currentLeaderEpoch,
-  lastFetchedEpoch: asked.lastFetchedEpoch,
-  toldHighWatermark: -1,
-  toldLogStartOffset: -1,
-  toldError: false
+  partition: requested.partition,
+  fetchOffset: requested.fetchOffset,
+  logStartOffset: requested.logStartOffset,
+  maxBytes: requested.partitionMaxBytes,
+  currentLeaderEpoch: requested.currentLeaderEpoch,
+  lastFetchedEpoch: requested.lastFetchedEpoch,
+  sentHighWatermark: -1,
+  sentLogStartOffset: -1,
+  sentError: false
 })
 
 const full = (sessionId: number, targets: Map<string, FetchTarget>): FetchContext => ({

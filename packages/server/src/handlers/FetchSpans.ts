@@ -15,7 +15,7 @@ let untouched = new Uint8Array(0)
 export class FetchSpans {
   readonly #spans = new Map<Uint8Array, FileSpan>()
 
-  standIn(span: FileSpan): Uint8Array {
+  placeholder(span: FileSpan): Uint8Array {
     if (untouched.length < span.length) untouched = new Uint8Array(2 ** Math.ceil(Math.log2(span.length)))
     const bytes = untouched.subarray(0, span.length)
     this.#spans.set(bytes, span)

@@ -7,19 +7,19 @@
 import { Effect } from "effect"
 
 /** About 1 ms of work. */
-const GROUPS_A_TURN = 64
+const GROUPS_PER_TICK = 64
 
 /** Returns the results in the order of `groups`. */
-export const forEachGroup = Effect.fnUntraced(function* <Group, Answer>(
+export const forEachGroup = Effect.fnUntraced(function* <Group, A>(
   groups: Iterable<Group>,
-  ask: (group: Group) => Effect.Effect<Answer>
-): Effect.fn.Return<ReadonlyArray<Answer>> {
-  const asked = [...groups]
-  const answers: Array<Answer> = []
-  for (let from = 0; from < asked.length; from += GROUPS_A_TURN) {
+  call: (group: Group) => Effect.Effect<A>
+): Effect.fn.Return<ReadonlyArray<A>> {
+  const all = [...groups]
+  const results: Array<A> = []
+  for (let from = 0; from < all.length; from += GROUPS_PER_TICK) {
     if (from > 0) yield* Effect.yieldNow
-    const some = yield* Effect.forEach(asked.slice(from, from + GROUPS_A_TURN), ask, { concurrency: "unbounded" })
-    for (const answer of some) answers.push(answer)
+    const some = yield* Effect.forEach(all.slice(from, from + GROUPS_PER_TICK), call, { concurrency: "unbounded" })
+    for (const result of some) results.push(result)
   }
-  return answers
+  return results
 })

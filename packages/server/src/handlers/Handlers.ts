@@ -66,13 +66,13 @@ import * as RemoveRaftVoter from "./81_RemoveRaftVoter.ts"
 import { guarded } from "./access/Guards.ts"
 import * as Dispatcher from "./Dispatcher.ts"
 import type { AnyHandler } from "./Handler.ts"
-import { askedAgain, upToDate } from "./Misses.ts"
+import { retryOnUnknownTopic, withCurrentMetadata } from "./MetadataCatchUp.ts"
 
 /**
  * How long a Metadata request waits for current metadata. It is short, because clients also send these requests during
  * a failover.
  */
-const METADATA_PATIENCE_MS = 100
+const METADATA_WAIT_MS = 100
 
 /** The handlers for ACLs, credentials and delegation tokens. */
 const security = Effect.gen(function* () {
@@ -95,7 +95,7 @@ const security = Effect.gen(function* () {
 })
 
 /** Wraps each handler in its authorization guard, and then in `wait`. */
-const behind = <E, R>(
+const wrapAll = <E, R>(
   handlers: ReadonlyArray<AnyHandler>,
   wait: (handler: AnyHandler) => Effect.Effect<AnyHandler, E, R>
 ) => Effect.forEach(handlers, (handler) => Effect.flatMap(guarded(handler), wait))
@@ -158,10 +158,10 @@ const handlers = Effect.gen(function* () {
   ]
   const { administration: ofSecurity, credentials } = yield* security
   const forked = [
-    ...(yield* behind([yield* Metadata.make], upToDate(METADATA_PATIENCE_MS))),
-    ...(yield* behind([...administration, ...ofSecurity], upToDate())),
-    ...(yield* behind(records, askedAgain)),
-    ...(yield* behind([...others, ...credentials], Effect.succeed))
+    ...(yield* wrapAll([yield* Metadata.make], withCurrentMetadata(METADATA_WAIT_MS))),
+    ...(yield* wrapAll([...administration, ...ofSecurity], withCurrentMetadata())),
+    ...(yield* wrapAll(records, retryOnUnknownTopic)),
+    ...(yield* wrapAll([...others, ...credentials], Effect.succeed))
   ]
   const apiVersions = yield* ApiVersions.make([...hot, ...forked].map((handler) => handler.api))
   return { hot, forked, apiVersions }

@@ -6,7 +6,7 @@
  * an unreadable batch is rejected while its producer still has the data.
  *
  * Small batches are decompressed inline. Work that could block the event loop for too long goes to the codec thread:
- * `acceptBatch` then returns a job, and `acceptedAside` interprets the job's result.
+ * `acceptBatch` then returns a job, and `acceptedOffThread` interprets the job's result.
  */
 import type { CompressionType, TopicSettings } from "@chronik-effect/core/config/TopicSettings.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
@@ -27,15 +27,15 @@ import {
   type BatchRules,
   makeRejection,
   type RecordError,
+  validateForLog,
   validateHeader,
-  validatePlace,
   ZSTD_PRODUCE_VERSION_MIN
 } from "@chronik-effect/core/record/Validation.ts"
 import type { AcceptJob, CodecResult } from "../io/CodecJobs.ts"
 import { CodecThreadFailed } from "../io/CodecThread.ts"
 import { compress, contentBytes, decompress } from "../io/Compression.ts"
 
-export interface RefusedBatch {
+export interface RejectedBatch {
   /** Whether the request was too malformed to look up the partition. The response then has no log start offset. */
   readonly beforeLog: boolean
   readonly errorCode: ErrorCode
@@ -44,50 +44,50 @@ export interface RefusedBatch {
 }
 
 /**
- * How many more bytes a request may decompress. The caller creates one budget per request, and resets `hereBytes` in
+ * How many more bytes a request may decompress. The caller creates one budget per request, and resets `inlineBytes` in
  * each event-loop tick.
  */
-export interface UnfoldingBudget {
-  hereBytes: number
+export interface DecompressionBudget {
+  inlineBytes: number
   bytes: number
 }
 
 /** The maximum decompressed size of a batch. The largest batch that the broker accepts is 16 MiB. */
-export const BATCH_UNFOLDED_BYTES_MAX: number = 128 * 1024 * 1024
+export const BATCH_DECOMPRESSED_BYTES_MAX: number = 128 * 1024 * 1024
 /**
  * The maximum decompressed size of all batches in a request. It limits how long one request can occupy the codec
  * thread.
  */
-export const REQUEST_UNFOLDED_BYTES_MAX: number = 1024 * 1024 * 1024
+export const REQUEST_DECOMPRESSED_BYTES_MAX: number = 1024 * 1024 * 1024
 /** How much a request may decompress per event-loop tick: about 1 ms of work. */
-export const TURN_UNFOLDED_BYTES_MAX: number = 512 * 1024
+export const TICK_DECOMPRESSED_BYTES_MAX: number = 512 * 1024
 /** Larger batches are decompressed in the codec thread. */
-const HERE_UNFOLDED_BYTES_MAX = 256 * 1024
+const INLINE_DECOMPRESSED_BYTES_MAX = 256 * 1024
 /** The inline limit for batches that must be compressed, which takes ten times as long as decompressing. */
-const HERE_COMPRESSED_BYTES_MAX = 16 * 1024
+const INLINE_COMPRESSED_BYTES_MAX = 16 * 1024
 /** Validating more records than this takes over 1 ms, whatever their size. */
-const HERE_RECORDS_MAX = 50_000
+const INLINE_RECORDS_MAX = 50_000
 
 /** Kafka reports a missing transactional id as an authorization failure. */
-const NO_TRANSACTIONAL_ID: RefusedBatch = {
+const NO_TRANSACTIONAL_ID: RejectedBatch = {
   beforeLog: true,
   errorCode: ErrorCode.TRANSACTIONAL_ID_AUTHORIZATION_FAILED,
   message: "The record batch is transactional, but the request has no transactional id.",
   recordErrors: []
 }
 
-const NO_RECORDS: RefusedBatch = {
+const NO_RECORDS: RejectedBatch = {
   beforeLog: true,
   errorCode: ErrorCode.INVALID_RECORD,
   message: "The request has no records for this partition.",
   recordErrors: []
 }
 
-const UNFOLDS_TOO_FAR: RefusedBatch = {
+const DECOMPRESSED_TOO_LARGE: RejectedBatch = {
   beforeLog: false,
   errorCode: ErrorCode.MESSAGE_TOO_LARGE,
   message:
-    `The batches in this request decompress to more than ${REQUEST_UNFOLDED_BYTES_MAX} bytes. Send fewer batches ` +
+    `The batches in this request decompress to more than ${REQUEST_DECOMPRESSED_BYTES_MAX} bytes. Send fewer batches ` +
     "per request.",
   recordErrors: []
 }
@@ -108,56 +108,56 @@ export const acceptBatch = (
   apiVersion: number,
   nowMillis: number,
   transactionalId: string | null,
-  budget: UnfoldingBudget
-): Uint8Array | RefusedBatch | AcceptJob => {
+  budget: DecompressionBudget
+): Uint8Array | RejectedBatch | AcceptJob => {
   if (records === null) return NO_RECORDS
   if (transactionalId === null && seemsTransactional(records)) return NO_TRANSACTIONAL_ID
   rulesOf(settings, apiVersion, nowMillis)
   let errorCode = validateHeader(records, 0, records.length, rules, rejection)
-  if (errorCode !== ErrorCode.NONE) return refused(errorCode, isMisshapen(records, errorCode, apiVersion))
+  if (errorCode !== ErrorCode.NONE) return rejected(errorCode, isMalformed(records, errorCode, apiVersion))
   const size = sizeInBytes(records, 0)
   const batch = size === records.length ? records : records.subarray(0, size)
-  errorCode = validatePlace(batch, 0, rules, rejection)
-  const place = errorCode === ErrorCode.NONE ? undefined : refused(errorCode)
+  errorCode = validateForLog(batch, 0, rules, rejection)
+  const place = errorCode === ErrorCode.NONE ? undefined : rejected(errorCode)
   const codec = codecId(batch, 0)
   const target = CODEC_OF[settings.compressionType]
   form.codec = target === codec ? undefined : target
   form.level = levelOf(settings, target)
-  if (codec !== Codec.NONE && budget.bytes <= 0) return UNFOLDS_TOO_FAR
+  if (codec !== Codec.NONE && budget.bytes <= 0) return DECOMPRESSED_TOO_LARGE
   const compresses = form.codec !== undefined && form.codec !== Codec.NONE
-  const bytesMax = compresses ? HERE_COMPRESSED_BYTES_MAX : HERE_UNFOLDED_BYTES_MAX
+  const bytesMax = compresses ? INLINE_COMPRESSED_BYTES_MAX : INLINE_DECOMPRESSED_BYTES_MAX
   const large =
     (codec !== Codec.NONE || compresses) &&
     (size > bytesMax || contentBytes(codec as Codec, batch.subarray(HEADER_BYTES)) > bytesMax)
-  if (large || recordsCount(batch, 0) > HERE_RECORDS_MAX) return place ?? jobOf(batch)
+  if (large || recordsCount(batch, 0) > INLINE_RECORDS_MAX) return place ?? jobOf(batch)
   codecs.decompressedBytesMax = bytesMax
-  codecs.unfoldedBytes = 0
+  codecs.decompressedBytes = 0
   const accepted = acceptRecords(batch, rules, form, codecs, rejection)
-  budget.hereBytes -= codecs.unfoldedBytes
-  budget.bytes -= codecs.unfoldedBytes
+  budget.inlineBytes -= codecs.decompressedBytes
+  budget.bytes -= codecs.decompressedBytes
   if (accepted instanceof CompressionFault) return place ?? jobOf(batch)
   // As in Kafka, errors in the records take precedence over the error in `place`.
   if (accepted instanceof Uint8Array) return place ?? stamped(accepted, settings, nowMillis)
-  return refused(accepted)
+  return rejected(accepted)
 }
 
 /**
  * Returns the batch to store, or a rejection, from the codec thread's result. If the records are unchanged, the result
  * is only a corrected header, which is written into the original batch.
  */
-export const acceptedAside = (
+export const acceptedOffThread = (
   job: AcceptJob,
   result: CodecResult | CodecThreadFailed,
   settings: TopicSettings,
   nowMillis: number,
-  budget: UnfoldingBudget
-): Uint8Array | RefusedBatch => {
+  budget: DecompressionBudget
+): Uint8Array | RejectedBatch => {
   if (result instanceof CodecThreadFailed) {
     const message = `Cannot decompress the record batch right now (${result.reason}). Try again.`
     return { beforeLog: false, errorCode: ErrorCode.KAFKA_STORAGE_ERROR, message, recordErrors: [] }
   }
-  budget.bytes -= result.unfoldedBytes ?? 0
-  if (result.refused !== undefined) return { beforeLog: false, ...result.refused }
+  budget.bytes -= result.decompressedBytes ?? 0
+  if (result.rejected !== undefined) return { beforeLog: false, ...result.rejected }
   const bytes = result.bytes!
   if (bytes.length > HEADER_BYTES) return stamped(bytes, settings, nowMillis)
   job.bytes.set(bytes)
@@ -176,7 +176,7 @@ export const seemsTransactional = (records: Uint8Array): boolean =>
   records.length >= HEADER_BYTES && magic(records, 0) === MAGIC && isTransactional(records, 0)
 
 /** Builds a rejection from the shared `rejection` object, and replaces that object for the next call. */
-const refused = (errorCode: ErrorCode, beforeLog = false): RefusedBatch => {
+const rejected = (errorCode: ErrorCode, beforeLog = false): RejectedBatch => {
   const { message, recordErrors } = rejection
   rejection = makeRejection()
   return { beforeLog, errorCode, message, recordErrors }
@@ -186,12 +186,14 @@ const refused = (errorCode: ErrorCode, beforeLog = false): RefusedBatch => {
  * Whether the records are anything but one whole batch with magic 2 and a codec that the request version supports.
  * Kafka checks this before it looks up the log. A trailing fragment of another batch is allowed.
  */
-const isMisshapen = (records: Uint8Array, errorCode: ErrorCode, apiVersion: number): boolean => {
+const isMalformed = (records: Uint8Array, errorCode: ErrorCode, apiVersion: number): boolean => {
   if (errorCode === ErrorCode.UNSUPPORTED_COMPRESSION_TYPE || records.length < HEADER_BYTES) return true
   if (errorCode === ErrorCode.UNKNOWN_SERVER_ERROR && apiVersion < ZSTD_PRODUCE_VERSION_MIN) return true
   const size = sizeInBytes(records, 0)
-  const behind = records.length - size
-  return magic(records, 0) !== MAGIC || behind < 0 || (behind >= HEADER_BYTES && behind >= sizeInBytes(records, size))
+  const trailing = records.length - size
+  return (
+    magic(records, 0) !== MAGIC || trailing < 0 || (trailing >= HEADER_BYTES && trailing >= sizeInBytes(records, size))
+  )
 }
 
 // Scratch objects that all calls share. This is safe because no call suspends, and none keeps a reference to them.
@@ -211,12 +213,12 @@ const rules: { -readonly [K in keyof BatchRules]: BatchRules[K] } = {
 
 const form: { -readonly [K in keyof StoredForm]: StoredForm[K] } = { codec: undefined, level: undefined }
 
-const decompressHere: Decompressor = (codec, bytes, bytesMax) => {
+const decompressInline: Decompressor = (codec, bytes, bytesMax) => {
   const content = decompress(codec, bytes, bytesMax)
-  codecs.unfoldedBytes = content instanceof CompressionFault ? 0 : content.length
+  codecs.decompressedBytes = content instanceof CompressionFault ? 0 : content.length
   return content
 }
-const codecs = { compress, decompress: decompressHere, decompressedBytesMax: 0, unfoldedBytes: 0 }
+const codecs = { compress, decompress: decompressInline, decompressedBytesMax: 0, decompressedBytes: 0 }
 
 const rulesOf = (settings: TopicSettings, apiVersion: number, now: number): void => {
   rules.apiVersion = apiVersion
@@ -239,5 +241,5 @@ const jobOf = (bytes: Uint8Array): AcceptJob => ({
   bytes,
   rules: { ...rules },
   form: { ...form },
-  bytesMax: BATCH_UNFOLDED_BYTES_MAX
+  bytesMax: BATCH_DECOMPRESSED_BYTES_MAX
 })

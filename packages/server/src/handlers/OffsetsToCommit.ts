@@ -9,7 +9,7 @@ import type { OffsetToCommit } from "@chronik-effect/core/group/Commands.ts"
 import type { MetadataImage } from "@chronik-effect/core/metadata/MetadataImage.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 
-interface AskedTopic {
+interface RequestedTopic {
   readonly name: string
   readonly topicId: string
   readonly partitions: ReadonlyArray<{
@@ -44,9 +44,13 @@ export interface PlannedOffsets {
  * Splits the request into errors and offsets to commit. Each offset is stored with its topic id, even if the client
  * used the name.
  */
-export const planOffsets = (asked: ReadonlyArray<AskedTopic>, image: MetadataImage, byId: boolean): PlannedOffsets => {
+export const planOffsets = (
+  requested: ReadonlyArray<RequestedTopic>,
+  image: MetadataImage,
+  byId: boolean
+): PlannedOffsets => {
   const offsets: Array<OffsetToCommit> = []
-  const topics = asked.map((one): PlannedTopic => {
+  const topics = requested.map((one): PlannedTopic => {
     const topic = byId ? image.topicById(one.topicId) : image.topic(one.name)
     const missing = byId && topic === undefined ? ErrorCode.UNKNOWN_TOPIC_ID : ErrorCode.UNKNOWN_TOPIC_OR_PARTITION
     const partitions = one.partitions.map((wanted) => {
@@ -68,7 +72,7 @@ export const planOffsets = (asked: ReadonlyArray<AskedTopic>, image: MetadataIma
 }
 
 /** Builds the topics of the response. `codeOf` returns the coordinator's error code for the offset at an index. */
-export const answerOffsets = ({ topics }: PlannedOffsets, codeOf: (slot: number) => ErrorCode) =>
+export const offsetResponses = ({ topics }: PlannedOffsets, codeOf: (slot: number) => ErrorCode) =>
   topics.map(({ name, topicId, partitions }) => ({
     name,
     topicId,

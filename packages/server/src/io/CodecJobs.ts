@@ -37,9 +37,9 @@ export interface CodecResult {
   readonly bytes?: Uint8Array
   readonly fault?: CodecFault
   /** The reason why a batch was rejected. */
-  readonly refused?: Rejection & { readonly errorCode: ErrorCode }
+  readonly rejected?: Rejection & { readonly errorCode: ErrorCode }
   /** The number of bytes that were decompressed for this job. */
-  readonly unfoldedBytes?: number
+  readonly decompressedBytes?: number
 }
 
 export function doCodecJob(job: CodecJob): CodecResult {
@@ -52,20 +52,20 @@ export function doCodecJob(job: CodecJob): CodecResult {
 }
 
 function doAccept({ bytes, rules, form, bytesMax }: AcceptJob): CodecResult {
-  let unfoldedBytes = 0
+  let decompressedBytes = 0
   const codecs = {
     compress,
     decompress: (codec: Codec, content: Uint8Array, limit: number) => {
       const records = decompress(codec, content, limit)
-      unfoldedBytes = records instanceof CompressionFault ? limit : records.length
+      decompressedBytes = records instanceof CompressionFault ? limit : records.length
       return records
     },
     decompressedBytesMax: bytesMax
   }
   const rejection = makeRejection()
   const stored = acceptRecords(bytes, rules, form, codecs, rejection)
-  if (stored === bytes) return { bytes: bytes.slice(0, HEADER_BYTES), unfoldedBytes }
-  if (stored instanceof Uint8Array) return { bytes: stored, unfoldedBytes }
+  if (stored === bytes) return { bytes: bytes.slice(0, HEADER_BYTES), decompressedBytes }
+  if (stored instanceof Uint8Array) return { bytes: stored, decompressedBytes }
   const errorCode = stored instanceof CompressionFault ? rejectFault(stored, rejection) : stored
-  return { refused: { ...rejection, errorCode }, unfoldedBytes }
+  return { rejected: { ...rejection, errorCode }, decompressedBytes }
 }

@@ -15,7 +15,7 @@ import { CompressionFault } from "@chronik-effect/core/record/Compression.ts"
 import type { Codec } from "@chronik-effect/core/record/RecordBatch.ts"
 import { Data, Effect } from "effect"
 import { type CodecJob, type CodecResult, doCodecJob } from "./CodecJobs.ts"
-import type { CodecAnswer } from "./CodecThreadMain.ts"
+import type { CodecResponse } from "./CodecThreadMain.ts"
 import { codecThreadSource } from "./CodecThreadSource.ts"
 import { runtime } from "./Runtime.ts"
 
@@ -28,7 +28,7 @@ export class CodecThreadFailed extends Data.TaggedError("CodecThreadFailed")<{ r
 
 type Done = (result: CodecResult | CodecThreadFailed) => void
 
-interface Waiting {
+interface PendingJob {
   readonly job: CodecJob
   readonly done: Done
   /** Whether the job has already failed once. The retry in a new thread is the last attempt. */
@@ -45,9 +45,9 @@ const AHEAD_BYTES_MAX = 1024 * 1024
 export class CodecThread {
   readonly #start: () => Worker
   #worker: Worker | undefined
-  #waiting: Array<Waiting> = []
-  #underWay: Array<Waiting> = []
-  #underWayBytes = 0
+  #waiting: Array<PendingJob> = []
+  #inFlight: Array<PendingJob> = []
+  #inFlightBytes = 0
   #idle: NodeJS.Timeout | undefined
 
   /** `start` is a parameter so that tests can replace it. */
@@ -57,7 +57,7 @@ export class CodecThread {
 
   /** The number of unfinished jobs. */
   get pending(): number {
-    return this.#waiting.length + this.#underWay.length
+    return this.#waiting.length + this.#inFlight.length
   }
 
   /**
@@ -67,7 +67,7 @@ export class CodecThread {
    */
   submit(job: CodecJob, done: Done): void {
     this.#waiting.push({ job, done, retried: false })
-    this.#handOver()
+    this.#dispatch()
   }
 
   /** Stops the thread, which fails the jobs in progress. The next job starts a new thread. */
@@ -77,18 +77,18 @@ export class CodecThread {
     await worker?.terminate()
   }
 
-  #handOver(): void {
+  #dispatch(): void {
     while (this.#waiting.length > 0) {
       const { bytes } = this.#waiting[0]!.job
-      if (this.#underWay.length > 0 && this.#underWayBytes + bytes.length > AHEAD_BYTES_MAX) return
+      if (this.#inFlight.length > 0 && this.#inFlightBytes + bytes.length > AHEAD_BYTES_MAX) return
       const next = this.#waiting.shift()!
       const worker = this.#ready()
       if (worker === undefined) {
-        runtime.nextRound(() => doHere(next))
+        runtime.nextRound(() => runInline(next))
         continue
       }
-      this.#underWay.push(next)
-      this.#underWayBytes += bytes.length
+      this.#inFlight.push(next)
+      this.#inFlightBytes += bytes.length
       // Do not use `slice`: on a Buffer it returns a view, so the caller's memory would be transferred to the thread.
       const copy = new Uint8Array(bytes)
       worker.postMessage({ ...next.job, bytes: copy }, [copy.buffer])
@@ -100,7 +100,7 @@ export class CodecThread {
     clearTimeout(this.#idle)
     if (!runtime.hasThreads) return undefined
     if (this.#worker !== undefined) {
-      if (this.#underWay.length === 0) this.#worker.ref()
+      if (this.#inFlight.length === 0) this.#worker.ref()
       return this.#worker
     }
     let worker: Worker
@@ -110,8 +110,8 @@ export class CodecThread {
       // Node's permission model forbids threads, so the job runs on the event loop, as small jobs do.
       return undefined
     }
-    worker.on("message", (answer: CodecAnswer) => {
-      if (this.#worker === worker) this.#answered(answer)
+    worker.on("message", (response: CodecResponse) => {
+      if (this.#worker === worker) this.#onResponse(response)
     })
     worker.on("error", (error) => this.#lost(worker, error instanceof Error ? error.message : String(error)))
     worker.on("exit", (code) => this.#lost(worker, `it exited with code ${code}`))
@@ -119,32 +119,32 @@ export class CodecThread {
     return worker
   }
 
-  #answered({ result, trouble }: CodecAnswer): void {
-    const first = this.#underWay[0]!
+  #onResponse({ result, failure }: CodecResponse): void {
+    const first = this.#inFlight[0]!
     if (result === undefined && !first.retried) return this.#retry(first)
-    this.#underWay.shift()
-    this.#underWayBytes -= first.job.bytes.length
-    this.#handOver()
-    if (this.#underWay.length === 0) this.#rest()
-    first.done(result ?? new CodecThreadFailed({ reason: trouble ?? "it returned no result" }))
+    this.#inFlight.shift()
+    this.#inFlightBytes -= first.job.bytes.length
+    this.#dispatch()
+    if (this.#inFlight.length === 0) this.#markIdle()
+    first.done(result ?? new CodecThreadFailed({ reason: failure ?? "it returned no result" }))
   }
 
   /**
    * Moves all jobs in progress to a new thread. Terminating the old thread frees any memory left over from earlier
    * jobs.
    */
-  #retry(first: Waiting): void {
+  #retry(first: PendingJob): void {
     const worker = this.#worker!
     first.retried = true
-    this.#waiting.unshift(...this.#underWay)
-    this.#underWay = []
-    this.#underWayBytes = 0
+    this.#waiting.unshift(...this.#inFlight)
+    this.#inFlight = []
+    this.#inFlightBytes = 0
     this.#worker = undefined
-    void worker.terminate().then(() => this.#handOver())
+    void worker.terminate().then(() => this.#dispatch())
   }
 
   /** Marks the thread as idle: the process may exit, and the thread exits after a while. */
-  #rest(): void {
+  #markIdle(): void {
     this.#worker?.unref()
     this.#idle = setTimeout(() => void this.close(), IDLE_MS_MAX)
     this.#idle.unref()
@@ -154,23 +154,23 @@ export class CodecThread {
     if (worker === undefined || this.#worker !== worker) return
     clearTimeout(this.#idle)
     this.#worker = undefined
-    const [first] = this.#underWay
+    const [first] = this.#inFlight
     if (first !== undefined && !first.retried && !closed) {
       first.retried = true
-      this.#waiting.unshift(...this.#underWay)
-      this.#underWay = []
-      this.#underWayBytes = 0
-      return this.#handOver()
+      this.#waiting.unshift(...this.#inFlight)
+      this.#inFlight = []
+      this.#inFlightBytes = 0
+      return this.#dispatch()
     }
-    const failed = this.#underWay
-    this.#underWay = []
-    this.#underWayBytes = 0
+    const failed = this.#inFlight
+    this.#inFlight = []
+    this.#inFlightBytes = 0
     for (const { done } of failed) done(new CodecThreadFailed({ reason }))
-    this.#handOver()
+    this.#dispatch()
   }
 }
 
-function doHere({ job, done }: Waiting): void {
+function runInline({ job, done }: PendingJob): void {
   done(doCodecJob(job))
 }
 
@@ -194,7 +194,7 @@ const run = (job: CodecJob): Effect.Effect<Uint8Array | CompressionFault, CodecT
   })
 
 /** Like `decompress` in `Compression.ts`, but runs in the codec thread. `bytes` must not change until it completes. */
-export const decompressAside = (
+export const decompressInThread = (
   codec: Codec,
   bytes: Uint8Array,
   bytesMax: number
@@ -202,7 +202,7 @@ export const decompressAside = (
   run({ kind: "decompress", codec, bytes, bytesMax })
 
 /** Like `compress` in `Compression.ts`, but runs in the codec thread. `bytes` must not change until it completes. */
-export const compressAside = (
+export const compressInThread = (
   codec: Codec,
   bytes: Uint8Array,
   level?: number

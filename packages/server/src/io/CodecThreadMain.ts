@@ -6,24 +6,24 @@
 import { isMarkedAsUntransferable, parentPort } from "node:worker_threads"
 import { type CodecJob, type CodecResult, doCodecJob } from "./CodecJobs.ts"
 
-export interface CodecAnswer {
+export interface CodecResponse {
   readonly result: CodecResult | undefined
   /** Why the job could not run. This says nothing about the input data. */
-  readonly trouble: string | undefined
+  readonly failure: string | undefined
 }
 
 parentPort?.on("message", (job: CodecJob) => {
-  const answer = answerOf(job)
-  const memory = answer.result?.bytes?.buffer
+  const response = responseOf(job)
+  const memory = response.result?.bytes?.buffer
   // Small buffers share Node's buffer pool, which must stay in this thread, so they are copied instead of transferred.
   const moves = memory instanceof ArrayBuffer && !isMarkedAsUntransferable(memory)
-  parentPort?.postMessage(answer, moves ? [memory] : [])
+  parentPort?.postMessage(response, moves ? [memory] : [])
 })
 
-function answerOf(job: CodecJob): CodecAnswer {
+function responseOf(job: CodecJob): CodecResponse {
   try {
-    return { result: doCodecJob(job), trouble: undefined }
+    return { result: doCodecJob(job), failure: undefined }
   } catch (error) {
-    return { result: undefined, trouble: error instanceof Error ? error.message : String(error) }
+    return { result: undefined, failure: error instanceof Error ? error.message : String(error) }
   }
 }

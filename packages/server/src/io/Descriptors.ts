@@ -11,7 +11,7 @@ const SEGMENT_FILES_MAX = 512
  * The fixed share: 25 for an idle process, 21 for the WAL, and the rest for briefly open files (snapshots, indexes,
  * cleaned files).
  */
-const OWN = 80
+const RESERVED_DESCRIPTORS = 80
 
 export interface DescriptorShares {
   readonly limit: number
@@ -23,5 +23,5 @@ export interface DescriptorShares {
 export const shareDescriptors = (limit: number | undefined): DescriptorShares | undefined => {
   if (limit === undefined) return undefined
   const segmentFiles = Math.max(8, Math.min(SEGMENT_FILES_MAX, Math.floor(limit / 4)))
-  return { limit, segmentFiles, connections: Math.max(8, limit - OWN - segmentFiles) }
+  return { limit, segmentFiles, connections: Math.max(8, limit - RESERVED_DESCRIPTORS - segmentFiles) }
 }

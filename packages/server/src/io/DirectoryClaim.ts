@@ -20,7 +20,7 @@ import * as fs from "node:fs"
 import * as os from "node:os"
 import * as path from "node:path"
 import { Effect, type Scope } from "effect"
-import { ask, close, LockImpossible, listen } from "./LockSocket.ts"
+import { close, LockImpossible, listen, probe } from "./LockSocket.ts"
 import { makeDirectory } from "./MakeDirectory.ts"
 import { runtime } from "./Runtime.ts"
 import { codeOf, reasonOf } from "./Thrown.ts"
@@ -41,17 +41,17 @@ export interface ClaimOptions {
 }
 
 const FOLDER = "lock"
-const BEAT_MS = 1_000
+const HEARTBEAT_MS = 1_000
 const randomName = (bytes: number): string => Buffer.from(runtime.randomBytes(bytes)).toString("hex")
 
 /** A claim from another host is dead after this long without a change. */
-const SILENT_MS = 10_000
+const CLAIM_TIMEOUT_MS = 10_000
 /**
  * How long a successful check of this process's claim stays valid. If the claim has heartbeats, each heartbeat is a
  * check.
  */
-const PROVED_MS = 100
-const PROVED_MS_BEATING = 3_000
+const VERIFIED_MS = 100
+const VERIFIED_MS_WITH_HEARTBEAT = 3_000
 /** The longest path that fits into a socket address on every platform, leaving space for the terminator. */
 const SOCKET_PATH_BYTES_MAX = 100
 
@@ -77,7 +77,7 @@ export const claimDirectory: (
   function* (directory: string, options: ClaimOptions = {}) {
     const failed = (cause: unknown) => new LockImpossible({ directory, reason: reasonOf(cause) })
     const folder = path.join(directory, FOLDER)
-    const machine = options.machine ?? thisMachine()
+    const machine = options.machine ?? thisHost()
     const shared = yield* Effect.try({
       try: () => {
         makeDirectory(folder)
@@ -104,7 +104,7 @@ export const claimDirectory: (
       // If the previous claimant resumed at the last moment, it has either updated its file by now or will see the new
       // claim.
       if (claimant !== undefined && own.beats && claimant.machine !== machine) {
-        if (yield* changes(folder, number, 2 * BEAT_MS)) {
+        if (yield* changes(folder, number, 2 * HEARTBEAT_MS)) {
           fs.rmSync(path.join(folder, String(next)), { force: true })
           return { heldBy: claimant.pid }
         }
@@ -125,7 +125,7 @@ export const claimDirectory: (
 const listenIn = (directory: string, folder: string, name: string) =>
   Effect.gen(function* () {
     const server = yield* Effect.acquireRelease(
-      reaching(folder, `${name}.new`, (at) => listen(directory, at)).pipe(
+      withShortPath(folder, `${name}.new`, (at) => listen(directory, at)).pipe(
         // Shared folders of virtual machines and some network file systems do not support sockets, so rely on
         // heartbeats.
         Effect.catch(() => Effect.undefined)
@@ -147,7 +147,7 @@ const listenIn = (directory: string, folder: string, name: string) =>
  * Calls `use` with a short path to the socket. Socket addresses are limited in length, so a long path goes through a
  * descriptor or a symlink.
  */
-const reaching = <A, E>(
+const withShortPath = <A, E>(
   folder: string,
   name: string,
   use: (at: string) => Effect.Effect<A, E>
@@ -180,21 +180,21 @@ const isAlive = Effect.fnUntraced(function* (
   shared: boolean
 ) {
   const { socket } = claimant
-  if (socket !== null && (yield* reaching(folder, socket, ask)).alive) return true
+  if (socket !== null && (yield* withShortPath(folder, socket, probe)).alive) return true
   // A refused connection proves that the claimant is dead only if its sockets are visible from this host.
   if (socket !== null && (!shared || claimant.machine === own.machine)) return false
   yield* Effect.logInfo(
     `The data directory was last used by process ${claimant.pid}, which is on another host or cannot be ` +
-      `reached. Waiting up to ${SILENT_MS / 1000} s for its heartbeat.`
+      `reached. Waiting up to ${CLAIM_TIMEOUT_MS / 1000} s for its heartbeat.`
   )
-  return yield* changes(folder, number, SILENT_MS)
+  return yield* changes(folder, number, CLAIM_TIMEOUT_MS)
 })
 
 /** Returns whether the claim file changes within `withinMs`. */
 const changes = Effect.fnUntraced(function* (folder: string, number: number, withinMs: number) {
   const before = textOf(folder, number)
-  for (let waited = 0; waited < withinMs; waited += BEAT_MS / 2) {
-    yield* Effect.sleep(BEAT_MS / 2)
+  for (let waited = 0; waited < withinMs; waited += HEARTBEAT_MS / 2) {
+    yield* Effect.sleep(HEARTBEAT_MS / 2)
     if (textOf(folder, number) !== before) return true
   }
   return false
@@ -253,48 +253,49 @@ const sweep = (folder: string, number: number, id: string): void => {
 const hold = (folder: string, number: number, own: Claimant): Effect.Effect<DirectoryClaim, never, Scope.Scope> =>
   Effect.map(
     Effect.acquireRelease(
-      Effect.sync(() => new Held(folder, number, own)),
+      Effect.sync(() => new HeldClaim(folder, number, own)),
       (held) => Effect.sync(() => held.release())
     ),
     (held) => ({ lost: () => held.lost() })
   )
 
-class Held {
+class HeldClaim {
   readonly #file: string
   readonly #next: string
   readonly #own: Claimant
   readonly #inode: number | undefined
-  readonly #provedMs: number
+  readonly #verifiedMs: number
   readonly #timer: NodeJS.Timeout | undefined
   #lost: string | undefined
   #beat = 0
-  #provedAt = performance.now()
+  #verifiedAt = performance.now()
   /** Wall-clock time of the last check. The monotonic clock may not advance while the host is suspended. */
-  #provedWall = Date.now()
+  #verifiedWall = Date.now()
 
   constructor(folder: string, number: number, own: Claimant) {
     this.#file = path.join(folder, String(number))
     this.#next = path.join(folder, String(number + 1))
     this.#own = own
     this.#inode = this.#inodeNow()
-    this.#provedMs = own.beats ? PROVED_MS_BEATING : PROVED_MS
-    this.#timer = own.beats ? setInterval(() => this.#prove(), BEAT_MS).unref() : undefined
+    this.#verifiedMs = own.beats ? VERIFIED_MS_WITH_HEARTBEAT : VERIFIED_MS
+    this.#timer = own.beats ? setInterval(() => this.#verify(), HEARTBEAT_MS).unref() : undefined
   }
 
   lost(): string | undefined {
-    const isProved =
-      performance.now() - this.#provedAt < this.#provedMs && Math.abs(Date.now() - this.#provedWall) < this.#provedMs
-    if (this.#lost === undefined && !isProved) this.#prove()
+    const isVerified =
+      performance.now() - this.#verifiedAt < this.#verifiedMs &&
+      Math.abs(Date.now() - this.#verifiedWall) < this.#verifiedMs
+    if (this.#lost === undefined && !isVerified) this.#verify()
     return this.#lost
   }
 
   release(): void {
     clearInterval(this.#timer)
-    this.#prove()
+    this.#verify()
     if (this.#lost === undefined) fs.rmSync(this.#file, { force: true })
   }
 
-  #prove(): void {
+  #verify(): void {
     if (this.#lost !== undefined) return
     try {
       const text = fs.readFileSync(this.#file, "utf8")
@@ -309,8 +310,8 @@ class Held {
         return
       }
     }
-    this.#provedAt = performance.now()
-    this.#provedWall = Date.now()
+    this.#verifiedAt = performance.now()
+    this.#verifiedWall = Date.now()
   }
 
   /**
@@ -327,7 +328,7 @@ class Held {
   }
 }
 
-const thisMachine = (): string => {
+const thisHost = (): string => {
   try {
     // The boot id identifies the running kernel. It is the same in all containers and changes on each boot.
     return fs.readFileSync("/proc/sys/kernel/random/boot_id", "utf8").trim()

@@ -16,7 +16,7 @@ import * as os from "node:os"
 import * as path from "node:path"
 import { Data, Effect, type Scope } from "effect"
 import { claimDirectory, type DirectoryClaim } from "./DirectoryClaim.ts"
-import { ask, close, LockImpossible, listen } from "./LockSocket.ts"
+import { close, LockImpossible, listen, probe } from "./LockSocket.ts"
 import { isBoundByOthers } from "./SocketOwner.ts"
 import { codeOf, reasonOf } from "./Thrown.ts"
 
@@ -87,7 +87,7 @@ const acquire = Effect.fnUntraced(function* (directory: string, address: LockAdd
       )
       return undefined
     }
-    const holder = yield* ask(address.name)
+    const holder = yield* probe(address.name)
     if (holder.alive) return yield* new DirectoryLocked({ directory, pid: holder.pid })
     if (address.kind === "file" && !(yield* clearStale(address.name))) yield* Effect.sleep(ATTEMPT_AGAIN_AFTER)
   }
@@ -122,7 +122,7 @@ const clearStale = (name: string): Effect.Effect<boolean> =>
     Effect.sync(() => unless("EEXIST", () => fs.mkdirSync(`${name}.takeover`))),
     Effect.fnUntraced(function* (mine: boolean) {
       if (!mine) return false
-      const holder = yield* ask(name)
+      const holder = yield* probe(name)
       if (!holder.alive) unless("ENOENT", () => fs.unlinkSync(name))
       return true
     }),

@@ -13,16 +13,16 @@ import { codeOf } from "./Thrown.ts"
 /** Windows journals directory entries itself. */
 const directoriesSync = process.platform !== "win32"
 
-const NOT_OFFERED = new Set(["EINVAL", "ENOTSUP", "EOPNOTSUPP", "ENOSYS", "EBADF"])
+const UNSUPPORTED_CODES = new Set(["EINVAL", "ENOTSUP", "EOPNOTSUPP", "ENOSYS", "EBADF"])
 
-let without: string | undefined
+let firstUnsynced: string | undefined
 
 /** Returns the first directory whose file system did not support syncing. One is enough for the warning. */
-export const directoryWithoutSync = (): string | undefined => without
+export const directoryWithoutSync = (): string | undefined => firstUnsynced
 
-const excused = (at: string, cause: unknown): boolean => {
-  if (!NOT_OFFERED.has(codeOf(cause) ?? "")) return false
-  without ??= at
+const isUnsupported = (at: string, cause: unknown): boolean => {
+  if (!UNSUPPORTED_CODES.has(codeOf(cause) ?? "")) return false
+  firstUnsynced ??= at
   return true
 }
 
@@ -33,7 +33,7 @@ export const syncDirectory = (at: string): void => {
   try {
     fs.fsyncSync(descriptor)
   } catch (cause) {
-    if (!excused(at, cause)) throw cause
+    if (!isUnsupported(at, cause)) throw cause
   } finally {
     fs.closeSync(descriptor)
   }
@@ -45,7 +45,7 @@ export const syncDirectoryLater = (at: string, done: (cause: unknown) => void): 
   fs.open(at, "r", (openCause, descriptor) => {
     if (openCause !== null) return done(openCause)
     fs.fsync(descriptor, (cause) =>
-      fs.close(descriptor, (closeCause) => done(cause === null || excused(at, cause) ? closeCause : cause))
+      fs.close(descriptor, (closeCause) => done(cause === null || isUnsupported(at, cause) ? closeCause : cause))
     )
   })
 }

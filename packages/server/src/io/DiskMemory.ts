@@ -125,7 +125,7 @@ class MemoryFile implements DiskFile {
   close(): void {}
 }
 
-const refused = (operation: DiskOperation, path: string, code: string) => new DiskError({ operation, path, code })
+const diskError = (operation: DiskOperation, path: string, code: string) => new DiskError({ operation, path, code })
 
 /** Creates an independent disk. Two layers share files only if they share this value. */
 export const make = (): Disk["Service"] => {
@@ -142,7 +142,7 @@ export const make = (): Disk["Service"] => {
     open: (path, mode) => {
       if (mode === "create") files.set(path, new MemoryPages())
       const pages = files.get(path)
-      if (pages === undefined) throw refused("open", path, "ENOENT")
+      if (pages === undefined) throw diskError("open", path, "ENOENT")
       return new MemoryFile(path, pages)
     },
     exists: (path) => files.has(path) || directories.has(path),
@@ -164,7 +164,7 @@ export const make = (): Disk["Service"] => {
         files.set(to, pages)
         return
       }
-      if (!directories.delete(from)) throw refused("rename", from, "ENOENT")
+      if (!directories.delete(from)) throw diskError("rename", from, "ENOENT")
       directories.add(to)
       for (const name of [...files.keys()].filter(under(from))) {
         files.set(to + name.slice(from.length), files.get(name)!)

@@ -18,14 +18,14 @@ import { codeOf } from "./Thrown.ts"
 
 const ZEROES = new Uint8Array(1 << 20)
 
-const refused = (operation: DiskOperation, at: string, cause: unknown) =>
+const diskError = (operation: DiskOperation, at: string, cause: unknown) =>
   new DiskError({ operation, path: at, code: codeOf(cause) ?? String(cause) })
 
 const attempt = <A>(operation: DiskOperation, at: string, run: () => A): A => {
   try {
     return run()
   } catch (cause) {
-    throw refused(operation, at, cause)
+    throw diskError(operation, at, cause)
   }
 }
 
@@ -53,7 +53,7 @@ class NodeDiskFile implements DiskFile {
         written += n
       }
     } catch (cause) {
-      throw refused(operation, this.path, cause)
+      throw diskError(operation, this.path, cause)
     }
     if (written < length) throw new DiskError({ operation, path: this.path, code: "ESHORT" })
   }
@@ -66,7 +66,7 @@ class NodeDiskFile implements DiskFile {
     done: (error: DiskError | undefined) => void
   ): void {
     fs.write(this.#descriptor, bytes, start, length, position, (cause, written) => {
-      if (cause !== null) done(refused("write", this.path, cause))
+      if (cause !== null) done(diskError("write", this.path, cause))
       else done(written < length ? new DiskError({ operation: "write", path: this.path, code: "ESHORT" }) : undefined)
     })
   }
@@ -80,7 +80,7 @@ class NodeDiskFile implements DiskFile {
         got += n
       }
     } catch (cause) {
-      throw refused("read", this.path, cause)
+      throw diskError("read", this.path, cause)
     }
     return got
   }
@@ -94,7 +94,7 @@ class NodeDiskFile implements DiskFile {
   ): void {
     const next = (got: number): void =>
       fs.read(this.#descriptor, into, at + got, length - got, position + got, (cause, n) => {
-        if (cause !== null) done(refused("read", this.path, cause), 0)
+        if (cause !== null) done(diskError("read", this.path, cause), 0)
         else if (n === 0 || got + n === length) done(undefined, got + n)
         else next(got + n)
       })
@@ -123,7 +123,7 @@ class NodeDiskFile implements DiskFile {
         Math.min(ZEROES.length, length - from),
         position + from,
         (cause, written) => {
-          if (cause !== null) done(refused("allocate", this.path, cause))
+          if (cause !== null) done(diskError("allocate", this.path, cause))
           else if (written === 0) done(new DiskError({ operation: "allocate", path: this.path, code: "ESHORT" }))
           else next(from + written)
         }
@@ -134,7 +134,7 @@ class NodeDiskFile implements DiskFile {
 
   datasync(done: (error: DiskError | undefined) => void): void {
     this.#syncs ??= new FileSyncs(this.#descriptor)
-    this.#syncs.sync((cause) => done(cause === null ? undefined : refused("datasync", this.path, cause)))
+    this.#syncs.sync((cause) => done(cause === null ? undefined : diskError("datasync", this.path, cause)))
   }
 
   datasyncNow(): void {
@@ -182,7 +182,7 @@ const disk = Disk.of({
       return fs.readdirSync(at).sort()
     } catch (cause) {
       if (["ENOENT", "ENOTDIR"].includes(codeOf(cause) ?? "")) return []
-      throw refused("list", at, cause)
+      throw diskError("list", at, cause)
     }
   },
   makeDirectory: (at, mode) => attempt("makeDirectory", at, () => makeDirectory(at, mode)),
@@ -191,13 +191,13 @@ const disk = Disk.of({
   removeLater: (at, done) => {
     const remove = () =>
       fs.rm(at, { recursive: true, force: true }, (cause) =>
-        done(cause === null ? undefined : refused("remove", at, cause))
+        done(cause === null ? undefined : diskError("remove", at, cause))
       )
     fs.stat(at, (cause, stats) => (cause === null && stats.isFile() ? shorten(at, stats.size, remove) : remove()))
   },
   syncDirectory: (at) => attempt("syncDirectory", at, () => syncDirectory(at)),
   syncDirectoryLater: (at, done) =>
-    syncDirectoryLater(at, (cause) => done(cause === null ? undefined : refused("syncDirectory", at, cause))),
+    syncDirectoryLater(at, (cause) => done(cause === null ? undefined : diskError("syncDirectory", at, cause))),
   space: (at) => {
     try {
       const { bsize, blocks, bavail } = fs.statfsSync(at)

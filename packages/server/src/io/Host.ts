@@ -20,7 +20,7 @@ export const memoryBytes = (): number => {
   return limit > 0 ? Math.min(limit, totalmem()) : totalmem()
 }
 
-export interface ProcessUse {
+export interface ProcessUsage {
   readonly residentBytes: number
   readonly heapBytes: number
   /** Buffers and other memory outside the heap. */
@@ -32,7 +32,7 @@ export interface ProcessUse {
   readonly openFiles: number | undefined
 }
 
-export const processUse = (): ProcessUse => {
+export const processUsage = (): ProcessUsage => {
   const { rss, heapUsed, external } = process.memoryUsage()
   const { user, system } = process.cpuUsage()
   return {

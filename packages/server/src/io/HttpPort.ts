@@ -24,9 +24,9 @@ export interface HttpExchange {
   /** The request headers, by lowercase name. */
   readonly headers: Readonly<Record<string, string | ReadonlyArray<string> | undefined>>
   /** The request body. It can be read only once. */
-  readonly body: Effect.Effect<string, BodyRefused>
+  readonly body: Effect.Effect<string, BodyRejected>
   /** Whether the status has been sent and can no longer be changed. */
-  readonly hasBegun: () => boolean
+  readonly headersSent: () => boolean
   readonly begin: (status: number, headers: Readonly<Record<string, string>>) => void
   /**
    * Keeps a long-idle response alive. Whenever nothing has been written for a while, it sends the headers or a `beat`,
@@ -40,7 +40,7 @@ export interface HttpExchange {
   readonly onClosed: (callback: () => void) => void
 }
 
-export class BodyRefused extends Data.TaggedError("BodyRefused")<{
+export class BodyRejected extends Data.TaggedError("BodyRefused")<{
   readonly status: number
   readonly message: string
 }> {}
@@ -71,13 +71,13 @@ export const UNREAD_MS_MAX = 10_000
  * The headers of a response are sent after this much idle time, so that the client knows that its request was accepted.
  */
 const BEGIN_MS = 200
-const BEAT_MS = 15_000
+const HEARTBEAT_MS = 15_000
 
 /** Binds the port. Closing the scope closes the port and all its connections. */
 export const listenHttp = (
   { tls, ...options }: ListenOptions & { readonly tls?: TlsServer | undefined },
   load: LoadExchanges,
-  report: (sentence: string) => void
+  report: (message: string) => void
 ): Effect.Effect<HttpPort, ListenError, Scope.Scope> =>
   Effect.gen(function* () {
     const connections = new Connections()
@@ -90,14 +90,14 @@ export const listenHttp = (
       http ??= makeServer(load, connections)
       http.then(
         (made) => {
-          const serve = (shown: net.Socket) => {
-            track(shown)
-            made.emit("connection", shown)
-            shown.resume()
+          const serve = (httpSocket: net.Socket) => {
+            track(httpSocket)
+            made.emit("connection", httpSocket)
+            httpSocket.resume()
           }
           if (socket.destroyed) return
           if (tls === undefined) serve(socket)
-          else whenAsked(socket, (isTls) => (isTls ? tls.wrap(socket, serve) : serve(socket)))
+          else detectTls(socket, (isTls) => (isTls ? tls.wrap(socket, serve) : serve(socket)))
         },
         (error: unknown) => {
           http = undefined
@@ -170,20 +170,20 @@ class Connections {
 const TLS_HANDSHAKE = 0x16
 
 /** Peeks at the first byte to detect a TLS handshake. */
-const whenAsked = (socket: net.Socket, begin: (isTls: boolean) => void): void => {
-  const look = () => {
+const detectTls = (socket: net.Socket, begin: (isTls: boolean) => void): void => {
+  const check = () => {
     const first = socket.read() as Uint8Array | null
     if (first === null) return
-    socket.off("readable", look)
+    socket.off("readable", check)
     socket.unshift(first)
     begin(first[0] === TLS_HANDSHAKE)
   }
-  socket.on("readable", look)
+  socket.on("readable", check)
 }
 
 async function makeServer(load: LoadExchanges, connections: Connections): Promise<Server> {
   const { createServer } = await import("node:http")
-  const take = await load()
+  const handle = await load()
   const server = createServer(
     {
       maxHeaderSize: HEADER_BYTES_MAX,
@@ -193,7 +193,7 @@ async function makeServer(load: LoadExchanges, connections: Connections): Promis
     },
     (request, response) => {
       connections.requested(request, response)
-      take(exchangeOf(request, response))
+      handle(exchangeOf(request, response))
     }
   )
   // This server never listens itself, but the event makes it enforce its timeouts on slow connections.
@@ -208,7 +208,7 @@ const exchangeOf = (request: IncomingMessage, response: ServerResponse): HttpExc
     url: request.url ?? "/",
     headers: request.headers,
     body: bodyOf(request),
-    hasBegun: () => response.headersSent,
+    headersSent: () => response.headersSent,
     begin: (status, headers) => void response.writeHead(status, headers),
     keepAlive: (status, headers, beat) => keepAlive(response, status, headers, beat),
     write: (text) => written(response, text),
@@ -224,19 +224,19 @@ const keepAlive = (
   beat: string
 ): void => {
   let sent = 0
-  const look = () => {
+  const check = () => {
     if (response.writableEnded || response.destroyed) return
     const before = sent
     sent = response.socket?.bytesWritten ?? 0
     if (!response.headersSent) response.writeHead(status, headers).flushHeaders()
     else if (sent === before && !response.writableNeedDrain) response.write(beat)
-    timer = setTimeout(look, BEAT_MS).unref()
+    timer = setTimeout(check, HEARTBEAT_MS).unref()
   }
-  let timer = setTimeout(look, BEGIN_MS).unref()
+  let timer = setTimeout(check, BEGIN_MS).unref()
   response.once("close", () => clearTimeout(timer))
 }
 
-const bodyOf = (request: IncomingMessage): Effect.Effect<string, BodyRefused> =>
+const bodyOf = (request: IncomingMessage): Effect.Effect<string, BodyRejected> =>
   Effect.callback((resume) => {
     const chunks: Array<Uint8Array> = []
     let bytes = 0
@@ -248,9 +248,9 @@ const bodyOf = (request: IncomingMessage): Effect.Effect<string, BodyRefused> =>
     request.on("end", () => {
       if (bytes <= BODY_BYTES_MAX) return resume(Effect.succeed(Buffer.concat(chunks).toString("utf8")))
       const message = `The request body has ${bytes} bytes, but the limit is ${BODY_BYTES_MAX}.`
-      resume(Effect.fail(new BodyRefused({ status: 413, message })))
+      resume(Effect.fail(new BodyRejected({ status: 413, message })))
     })
-    request.on("error", (error) => resume(Effect.fail(new BodyRefused({ status: 400, message: error.message }))))
+    request.on("error", (error) => resume(Effect.fail(new BodyRejected({ status: 400, message: error.message }))))
   })
 
 const written = (response: ServerResponse, text: string | Uint8Array): Effect.Effect<void> =>

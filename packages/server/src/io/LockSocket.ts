@@ -19,7 +19,7 @@ export class LockImpossible extends Data.TaggedError("LockImpossible")<{
   }
 }
 
-const ANSWER_WITHIN_MS = 500
+const RESPONSE_WITHIN_MS = 500
 
 /** Listens on `name`. Returns undefined if the name is in use. */
 export const listen = (directory: string, name: string): Effect.Effect<net.Server | undefined, LockImpossible> =>
@@ -53,7 +53,7 @@ export interface Holder {
  * Probes the lock's holder. It is dead only if the connection is refused or the socket is missing; a timeout means that
  * it is busy.
  */
-export const ask = (name: string): Effect.Effect<Holder> =>
+export const probe = (name: string): Effect.Effect<Holder> =>
   Effect.callback<Holder>((resume) => {
     const socket = net.connect(name)
     let text = ""
@@ -62,7 +62,7 @@ export const ask = (name: string): Effect.Effect<Holder> =>
       const pid = Number.parseInt(text, 10)
       resume(Effect.succeed({ alive, pid: Number.isSafeInteger(pid) ? pid : undefined }))
     }
-    socket.setTimeout(ANSWER_WITHIN_MS, () => end(true))
+    socket.setTimeout(RESPONSE_WITHIN_MS, () => end(true))
     socket.on("data", (chunk) => {
       text += chunk.toString("latin1")
     })

@@ -40,7 +40,7 @@ export interface FeedEvents extends SocketEvents {
   /** Called when the handshake has completed. Data follows. */
   readonly onSecured?: (peer: { readonly subject: string | undefined }) => void
   /** Called when the handshake has failed. `reason` is a sentence fragment, or empty if there is nothing to report. */
-  readonly onInsecure?: (reason: string) => void
+  readonly onHandshakeFailed?: (reason: string) => void
 }
 
 export interface NetSocket {
@@ -105,7 +105,7 @@ export type Listen = (options: ListenOptions) => Effect.Effect<Listening, Listen
  */
 export const listen: Listen = (options) => Effect.flatMap(Ports, (bindPort) => bindPort(options))
 
-const bindHere: Listen = (options) =>
+const bindLocal: Listen = (options) =>
   Effect.suspend(() => {
     const server = net.createServer({ pauseOnConnect: true, noDelay: true, keepAlive: true })
     const listening = gate(server, options)
@@ -135,7 +135,7 @@ export const bind = (
   )
 
 /** The function that binds ports. It uses this host's ports, unless a simulated network replaces it. */
-export const Ports: Context.Reference<Listen> = Context.Reference("chronik/io/Ports", { defaultValue: () => bindHere })
+export const Ports: Context.Reference<Listen> = Context.Reference("chronik/io/Ports", { defaultValue: () => bindLocal })
 
 const IPV4 = /^\d{1,3}(\.\d{1,3}){3}$/
 
@@ -162,10 +162,10 @@ function gate(server: net.Server, options: ListenOptions) {
   const port: Listening = {
     host: options.host,
     port: options.port,
-    accept: (taker, failureTaker) => {
-      onSocket = taker
-      onFailure = failureTaker
-      for (const socket of early.splice(0)) taker(socket)
+    accept: (socketHandler, failureHandler) => {
+      onSocket = socketHandler
+      onFailure = failureHandler
+      for (const socket of early.splice(0)) socketHandler(socket)
     },
     stopAccepting: () => {
       server.close()

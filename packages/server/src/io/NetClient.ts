@@ -108,7 +108,7 @@ export type Connect = (
 export const connectSocket: Connect = (options, handlers) =>
   Effect.flatMap(Addresses, (connect) => connect(options, handlers))
 
-const connectHere: Connect = (options, handlers) =>
+const connectTcp: Connect = (options, handlers) =>
   Effect.callback((resume) => {
     const { host, port, timeoutMs, tls, names } = options
     const lookup = names !== undefined && net.isIP(host) === 0 ? lookupIn(names) : undefined
@@ -153,7 +153,7 @@ const connectTls = (target: net.TcpNetConnectOpts & { readonly host: string }, t
 
 /** The function that opens connections. It uses this host's network, unless a simulated network replaces it. */
 export const Addresses: Context.Reference<Connect> = Context.Reference("chronik/io/Addresses", {
-  defaultValue: () => connectHere
+  defaultValue: () => connectTcp
 })
 
 /** Below this size, one copy is cheaper than a vectored write. */

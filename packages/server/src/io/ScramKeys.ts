@@ -31,21 +31,24 @@ export const scramCredential = (
 const xor = (a: Uint8Array, b: Uint8Array): Uint8Array => a.map((byte, i) => byte ^ b[i]!)
 
 /**
- * Returns whether a client's proof matches the credential. `said` is the AuthMessage: the messages exchanged so far.
+ * Returns whether a client's proof matches the credential. `authMessage` is the AuthMessage: the messages exchanged so far.
  */
 export const provesPassword = (
   mechanism: ScramMechanism,
   { storedKey }: ScramCredential,
-  said: string,
+  authMessage: string,
   proof: Uint8Array
 ): boolean => {
   const digest = digestOf(mechanism)
-  const signature = hmac(digest, storedKey, said)
+  const signature = hmac(digest, storedKey, authMessage)
   return proof.length === signature.length && sameHash(hashOf(digest, xor(proof, signature)), storedKey)
 }
 
-export const serverSignature = (mechanism: ScramMechanism, { serverKey }: ScramCredential, said: string): Uint8Array =>
-  hmac(digestOf(mechanism), serverKey, said)
+export const serverSignature = (
+  mechanism: ScramMechanism,
+  { serverKey }: ScramCredential,
+  authMessage: string
+): Uint8Array => hmac(digestOf(mechanism), serverKey, authMessage)
 
 /** Computes the client's proof, and the signature to expect from a server that also knows the password. */
 export const clientProof = (
@@ -53,11 +56,14 @@ export const clientProof = (
   password: string,
   salt: Uint8Array,
   iterations: number,
-  said: string
+  authMessage: string
 ): Effect.Effect<{ readonly proof: Uint8Array; readonly serverSignature: Uint8Array }> =>
   Effect.map(derivedKey(digestOf(mechanism), password, salt, iterations), (salted) => {
     const digest = digestOf(mechanism)
     const { storedKey, serverKey } = credentialOfSalted(mechanism, salted, salt, iterations)
     const clientKey = hmac(digest, salted, "Client Key")
-    return { proof: xor(clientKey, hmac(digest, storedKey, said)), serverSignature: hmac(digest, serverKey, said) }
+    return {
+      proof: xor(clientKey, hmac(digest, storedKey, authMessage)),
+      serverSignature: hmac(digest, serverKey, authMessage)
+    }
   })

@@ -41,7 +41,7 @@ const freeRegions: ReadonlyArray<Array<Uint8Array>> = SIZE_CLASSES.map(() => [])
 let crcBytes = 0
 let freeOrdinaryBytes = 0
 
-function takeRegion(sizeClass: number): Uint8Array {
+function acquireRegion(sizeClass: number): Uint8Array {
   const region = freeRegions[sizeClass]!.pop()
   if (region !== undefined) {
     if (!isCrcMemory(region)) freeOrdinaryBytes -= region.length
@@ -54,7 +54,7 @@ function takeRegion(sizeClass: number): Uint8Array {
   return crcMemory(bytes)
 }
 
-function giveRegion(sizeClass: number, region: Uint8Array): void {
+function releaseRegion(sizeClass: number, region: Uint8Array): void {
   if (!isCrcMemory(region)) {
     if (freeOrdinaryBytes + region.length > FREE_BYTES_MAX) return
     freeOrdinaryBytes += region.length
@@ -103,7 +103,7 @@ export class Slabs {
   private closed = false
 
   constructor() {
-    this.receive = takeRegion(SLAB_CLASS).fill(0)
+    this.receive = acquireRegion(SLAB_CLASS).fill(0)
     this.receiveTarget = this.receive.subarray(RECEIVE_LEAD_BYTES)
     this.current = this.newSlab(SLAB_CLASS)
     this.current.bytes.fill(0)
@@ -137,7 +137,7 @@ export class Slabs {
   }
 
   /** Acquires a dedicated slab of at least `bytes` bytes. */
-  take(bytes: number): Slab {
+  acquire(bytes: number): Slab {
     const sizeClass = SIZE_CLASSES.findIndex((size) => size >= bytes)
     const slab = this.newSlab(sizeClass, bytes)
     this.bytesInUse += slab.bytes.length
@@ -148,14 +148,14 @@ export class Slabs {
   reclaim(slab: Slab): void {
     slab.used = 0
     if (slab === this.current) {
-      if (this.closed) giveRegion(slab.sizeClass, slab.bytes)
+      if (this.closed) releaseRegion(slab.sizeClass, slab.bytes)
       return
     }
     this.bytesInUse -= slab.bytes.length
     assert(this.bytesInUse >= 0, "more memory was released than acquired")
     if (slab.sizeClass === SLAB_CLASS && this.freeSlabs.length < FREE_SLABS_MAX && !this.closed)
       this.freeSlabs.push(slab)
-    else if (slab.sizeClass !== NO_CLASS) giveRegion(slab.sizeClass, slab.bytes)
+    else if (slab.sizeClass !== NO_CLASS) releaseRegion(slab.sizeClass, slab.bytes)
     this.onFree()
   }
 
@@ -165,13 +165,13 @@ export class Slabs {
    */
   close(): void {
     this.closed = true
-    giveRegion(SLAB_CLASS, this.receive)
-    if (this.current.references === 0) giveRegion(SLAB_CLASS, this.current.bytes)
-    for (const slab of this.freeSlabs) giveRegion(SLAB_CLASS, slab.bytes)
+    releaseRegion(SLAB_CLASS, this.receive)
+    if (this.current.references === 0) releaseRegion(SLAB_CLASS, this.current.bytes)
+    for (const slab of this.freeSlabs) releaseRegion(SLAB_CLASS, slab.bytes)
     this.freeSlabs.length = 0
   }
 
   private newSlab(sizeClass: number, bytes = 0): Slab {
-    return new Slab(this, sizeClass, sizeClass === NO_CLASS ? new Uint8Array(bytes) : takeRegion(sizeClass))
+    return new Slab(this, sizeClass, sizeClass === NO_CLASS ? new Uint8Array(bytes) : acquireRegion(sizeClass))
   }
 }

@@ -32,17 +32,17 @@ export interface TlsSettings {
   /** Throws if `next` must not replace `current`. */
   readonly checkRenewal?: (current: TlsFiles, next: TlsFiles) => void
   readonly clients: ClientCertificates
-  readonly warn: (sentence: string) => void
+  readonly warn: (message: string) => void
 }
 
-const GIVE_PEM = "Provide the certificate chain and key as PEM, and set ssl.key.password if the key is encrypted."
+const PEM_REMEDY = "Provide the certificate chain and key as PEM, and set ssl.key.password if the key is encrypted."
 
-export class CertificateRefused extends Data.TaggedError("CertificateRefused")<{
+export class CertificateRejected extends Data.TaggedError("CertificateRefused")<{
   readonly reason: string
   readonly remedy?: string
 }> {
   override get message() {
-    return `The certificate of this node cannot be used: ${this.reason} ${this.remedy ?? GIVE_PEM}`
+    return `The certificate of this node cannot be used: ${this.reason} ${this.remedy ?? PEM_REMEDY}`
   }
 }
 
@@ -65,54 +65,56 @@ export interface TlsServer {
   readonly wrap: (socket: net.Socket, secured: (socket: TLSSocket) => void) => void
 }
 
-const LOOK_MICROS = 1_000_000
+const RELOAD_CHECK_MICROS = 1_000_000
 const QUIET_MICROS = 1_000_000
 
 type Outcome = (socket: TLSSocket | undefined, reason: string) => void
 
-/** Creates a TLS server. Throws `CertificateRefused`. */
+/** Creates a TLS server. Throws `CertificateRejected`. */
 export const makeTlsServer = ({ read, generation, checkRenewal, clients, warn }: TlsSettings): TlsServer => {
   const { createSecureContext, createServer } = process.getBuiltinModule("node:tls")
-  const demands = { requestCert: clients !== "none", rejectUnauthorized: clients === "required" }
-  let shown = createOrRefuse(read)
-  const server = createOrRefuse(() => createServer({ ...shown, ...demands }))
+  const clientAuth = { requestCert: clients !== "none", rejectUnauthorized: clients === "required" }
+  let presented = createOrReject(read)
+  const server = createOrReject(() => createServer({ ...presented, ...clientAuth }))
   let seen = generation?.()
-  let told = ""
-  let lookedMicros = runtime.micros()
-  const lookAgain = () => {
+  let lastWarning = ""
+  let checkedMicros = runtime.micros()
+  const reloadIfChanged = () => {
     const now = runtime.micros()
-    if (now - lookedMicros < LOOK_MICROS && seen === generation?.()) return
+    if (now - checkedMicros < RELOAD_CHECK_MICROS && seen === generation?.()) return
     seen = generation?.()
-    lookedMicros = now
+    checkedMicros = now
     try {
       const fresh = read()
-      if (JSON.stringify(fresh) === JSON.stringify(shown)) return
-      checkRenewal?.(shown, fresh)
+      if (JSON.stringify(fresh) === JSON.stringify(presented)) return
+      checkRenewal?.(presented, fresh)
       server.setSecureContext(fresh)
-      shown = fresh
-      told = ""
+      presented = fresh
+      lastWarning = ""
     } catch (error) {
-      const { reason } = refusalOf(error)
+      const { reason } = rejectionOf(error)
       // Warn only once, although a missing file is checked repeatedly.
-      if (reason === told) return
-      told = reason
+      if (reason === lastWarning) return
+      lastWarning = reason
       warn(`The certificate has changed but cannot be used, so the previous one is still in use: ${reason}`)
     }
   }
   /** Pending handshakes, keyed by remote address, because Node does not say which plain socket a TLS socket wraps. */
   const pending = new Map<string, Outcome>()
   const addressOf = (socket: net.Socket) => `${socket.remoteAddress} ${socket.remotePort}`
-  const settle = (socket: TLSSocket, refusal: string | undefined) => {
+  const settle = (socket: TLSSocket, rejection: string | undefined) => {
     const outcome = pending.get(addressOf(socket))
     pending.delete(addressOf(socket))
     if (outcome === undefined) socket.destroy()
-    else outcome(refusal === undefined ? socket : undefined, refusal ?? "")
+    else outcome(rejection === undefined ? socket : undefined, rejection ?? "")
   }
-  server.on("secureConnection", (socket) => settle(socket, isWrong(socket, clients) ? notTaken(socket) : undefined))
-  server.on("tlsClientError", (error, socket) => settle(socket, sentenceOf(error)))
-  server.on("tlsClientError", tellingRefusals(warn))
+  server.on("secureConnection", (socket) =>
+    settle(socket, hasUntrustedCertificate(socket, clients) ? rejectionReason(socket) : undefined)
+  )
+  server.on("tlsClientError", (error, socket) => settle(socket, messageOf(error)))
+  server.on("tlsClientError", logRejections(warn))
   const handshake = (socket: net.Socket, outcome: Outcome) => {
-    lookAgain()
+    reloadIfChanged()
     const address = addressOf(socket)
     pending.set(address, outcome)
     socket.on("close", () => pending.delete(address))
@@ -121,11 +123,11 @@ export const makeTlsServer = ({ read, generation, checkRenewal, clients, warn }:
   return {
     secure: (socket) => new SecuredSocket(socket, handshake),
     settings: () => {
-      lookAgain()
-      return shown
+      reloadIfChanged()
+      return presented
     },
     check: (files) => {
-      checkRenewal?.(shown, files)
+      checkRenewal?.(presented, files)
       createSecureContext(files)
     },
     wrap: (socket, secured) =>
@@ -135,40 +137,42 @@ export const makeTlsServer = ({ read, generation, checkRenewal, clients, warn }:
   }
 }
 
-const notTaken = (socket: TLSSocket): string => `its certificate was rejected: ${socket.authorizationError}`
+const rejectionReason = (socket: TLSSocket): string => `its certificate was rejected: ${socket.authorizationError}`
 
 /**
  * Logs rejected client certificates, at most once per second. If certificates are required, Node closes such a
  * connection without notifying the client, and only the underlying socket still knows the address.
  */
-const tellingRefusals = (warn: TlsSettings["warn"]) => {
+const logRejections = (warn: TlsSettings["warn"]) => {
   let quietUntilMicros = 0
   return (_error: Error, socket: TLSSocket & { readonly _parent?: net.Socket }): void => {
     if (!socket.authorizationError || runtime.micros() < quietUntilMicros) return
     quietUntilMicros = runtime.micros() + QUIET_MICROS
-    warn(`A connection from ${socket._parent?.remoteAddress ?? "an unknown address"} was closed: ${notTaken(socket)}.`)
+    warn(
+      `A connection from ${socket._parent?.remoteAddress ?? "an unknown address"} was closed: ${rejectionReason(socket)}.`
+    )
   }
 }
 
 /** Returns whether the client presented an untrusted certificate, even if a certificate was optional. */
-const isWrong = (socket: TLSSocket, clients: ClientCertificates): boolean =>
+const hasUntrustedCertificate = (socket: TLSSocket, clients: ClientCertificates): boolean =>
   clients !== "none" && !socket.authorized && socket.getPeerX509Certificate() !== undefined
 
-const createOrRefuse = <A>(make: () => A): A => {
+const createOrReject = <A>(make: () => A): A => {
   try {
     return make()
   } catch (error) {
-    throw refusalOf(error)
+    throw rejectionOf(error)
   }
 }
 
-export const refusalOf = (error: unknown): CertificateRefused =>
-  error instanceof CertificateRefused
+export const rejectionOf = (error: unknown): CertificateRejected =>
+  error instanceof CertificateRejected
     ? error
-    : new CertificateRefused({ reason: `${reasonOf(error).replace(/\.$/, "")}.` })
+    : new CertificateRejected({ reason: `${reasonOf(error).replace(/\.$/, "")}.` })
 
 /** Translates common OpenSSL errors into plain messages. */
-const sentenceOf = (error: Error): string => {
+const messageOf = (error: Error): string => {
   switch (codeOf(error)) {
     case "ERR_SSL_WRONG_VERSION_NUMBER":
     case "ERR_SSL_PACKET_LENGTH_TOO_LONG":
@@ -220,15 +224,16 @@ class SecuredSocket implements NetSocket {
     }
     raw.on("error", () => {})
     raw.on("close", ended)
-    const refuse = (reason: string) => {
-      events.onInsecure?.(reason)
+    const reject = (reason: string) => {
+      events.onHandshakeFailed?.(reason)
       raw.destroy()
     }
     this.#handshake(raw, (socket, reason) => {
-      if (socket === undefined) return refuse(reason)
-      const shown = socket.authorized ? socket.getPeerX509Certificate() : undefined
-      const subject = shown && subjectOf(shown.raw)
-      if (shown !== undefined && subject === undefined) return refuse("the subject of its certificate is not valid DER")
+      if (socket === undefined) return reject(reason)
+      const presented = socket.authorized ? socket.getPeerX509Certificate() : undefined
+      const subject = presented && subjectOf(presented.raw)
+      if (presented !== undefined && subject === undefined)
+        return reject("the subject of its certificate is not valid DER")
       this.#socket = socket
       socket.on("error", () => {})
       socket.on("end", events.onEnd)

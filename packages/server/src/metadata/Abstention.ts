@@ -4,7 +4,7 @@
  * A node with a full disk can still write metadata, so it campaigns as a last resort: if all disks are full, an operator needs a
  * controller to delete a topic.
  */
-import type { DiskProblem } from "@chronik-effect/core/metadata/SickNodes.ts"
+import type { DiskProblem } from "@chronik-effect/core/metadata/UnhealthyNodes.ts"
 import type { Message } from "@chronik-effect/core/raft/Message.ts"
 
 /** Several election timeouts: enough time for a healthy voter to win, if any can. */

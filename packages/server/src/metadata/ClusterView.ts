@@ -17,7 +17,7 @@ import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 export const TOPIC_OPERATIONS = bits(3, 4, 5, 6, 7, 8, 10, 11)
 export const CLUSTER_OPERATIONS = bits(5, 7, 8, 9, 10, 11, 12)
 /** The value of an authorized operations field that the client did not request. */
-export const OPERATIONS_NOT_ASKED = -2147483648
+export const OPERATIONS_NOT_REQUESTED = -2147483648
 
 function bits(...operations: ReadonlyArray<number>): number {
   return operations.reduce((sum, operation) => sum | (1 << operation), 0)
@@ -58,7 +58,7 @@ export const brokersWithout = (image: MetadataImage, listener: string): Readonly
       .map(({ nodeId }) => nodeId)
   )
 
-const NOBODY: ReadonlySet<number> = new Set()
+const NO_NODES: ReadonlySet<number> = new Set()
 
 export const nodeIds = (brokers: ReadonlyArray<BrokerView>): ReadonlySet<number> =>
   new Set(brokers.map((broker) => broker.nodeId))
@@ -81,7 +81,7 @@ export interface PartitionView {
 export const partitionView = (
   partition: PartitionImage,
   live: ReadonlySet<number>,
-  hidden: ReadonlySet<number> = NOBODY
+  hidden: ReadonlySet<number> = NO_NODES
 ): PartitionView => {
   const led = live.has(partition.leader)
   const missing = hidden.has(partition.leader) ? ErrorCode.LISTENER_NOT_FOUND : ErrorCode.LEADER_NOT_AVAILABLE

@@ -6,11 +6,11 @@
  * response.
  */
 import type { AlterConfigs } from "@chronik-effect/core/metadata/Command.ts"
-import type { Decision, Refusal } from "@chronik-effect/core/metadata/Decide.ts"
+import type { Decision, Rejection } from "@chronik-effect/core/metadata/Decide.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import { Effect, Result } from "effect"
 import type { MetadataStore } from "./MetadataStore.ts"
-import { refusalOf } from "./TopicCreation.ts"
+import { rejectionOf } from "./TopicCreation.ts"
 
 /** The maximum number of resources in a config request. It is enough for all topics of a large cluster. */
 export const RESOURCES_MAX = 10_000
@@ -26,7 +26,7 @@ export interface ConfigResourceName {
   readonly resourceName: string
 }
 
-export interface ResourceAnswer extends ConfigResourceName {
+export interface ResourceResponse extends ConfigResourceName {
   readonly errorCode: number
   readonly errorMessage: string | null
 }
@@ -42,27 +42,27 @@ export const alterEach = <R extends ConfigResourceName>(
   resources: ReadonlyArray<R>,
   validateOnly: boolean,
   decide: (resource: R) => Decision<AlterConfigs | null>
-): Effect.Effect<ReadonlyArray<ResourceAnswer>> => {
+): Effect.Effect<ReadonlyArray<ResourceResponse>> => {
   const { unique, twice } = byOccurrence(resources)
   return Effect.forEach(
     unique,
     (resource) =>
       Effect.suspend(() => {
         const decision = decide(resource)
-        if (Result.isFailure(decision)) return Effect.succeed(refused(resource, decision.failure))
+        if (Result.isFailure(decision)) return Effect.succeed(rejected(resource, decision.failure))
         // An empty change needs no log entry.
         const command = decision.success
         if (validateOnly || command === null || command.changes.length === 0) return Effect.succeed(changed(resource))
         return commit(store, resource, command)
       }),
     { concurrency: PROPOSALS_AT_ONCE }
-  ).pipe(Effect.map((answers) => [...twice.map((resource) => refused(resource, TWICE)), ...answers]))
+  ).pipe(Effect.map((responses) => [...twice.map((resource) => rejected(resource, TWICE)), ...responses]))
 }
 
-const commit = (store: Store, resource: ConfigResourceName, command: AlterConfigs): Effect.Effect<ResourceAnswer> =>
+const commit = (store: Store, resource: ConfigResourceName, command: AlterConfigs): Effect.Effect<ResourceResponse> =>
   store.propose(command).pipe(
-    Effect.map((result) => (result._tag === "Rejected" ? refused(resource, result) : changed(resource))),
-    Effect.catchTag("MetadataError", (error) => Effect.succeed(refused(resource, refusalOf(error))))
+    Effect.map((result) => (result._tag === "Rejected" ? rejected(resource, result) : changed(resource))),
+    Effect.catchTag("MetadataError", (error) => Effect.succeed(rejected(resource, rejectionOf(error))))
   )
 
 /**
@@ -71,7 +71,7 @@ const commit = (store: Store, resource: ConfigResourceName, command: AlterConfig
  */
 export const tooManyResources = (
   resources: ReadonlyArray<ConfigResourceName>
-): ReadonlyArray<ResourceAnswer> | undefined =>
+): ReadonlyArray<ResourceResponse> | undefined =>
   resources.length <= RESOURCES_MAX
     ? undefined
     : resources.map(({ resourceType, resourceName }, i) => ({
@@ -85,7 +85,7 @@ export const tooManyResources = (
             : null
       }))
 
-const TWICE: Refusal = { errorCode: ErrorCode.INVALID_REQUEST, message: "Each resource must appear at most once." }
+const TWICE: Rejection = { errorCode: ErrorCode.INVALID_REQUEST, message: "Each resource must appear at most once." }
 
 const byOccurrence = <R extends ConfigResourceName>(
   resources: ReadonlyArray<R>
@@ -99,14 +99,14 @@ const byOccurrence = <R extends ConfigResourceName>(
   }
 }
 
-const changed = ({ resourceType, resourceName }: ConfigResourceName): ResourceAnswer => ({
+const changed = ({ resourceType, resourceName }: ConfigResourceName): ResourceResponse => ({
   resourceType,
   resourceName,
   errorCode: ErrorCode.NONE,
   errorMessage: null
 })
 
-export const refused = (
+export const rejected = (
   { resourceType, resourceName }: ConfigResourceName,
-  { errorCode, message }: Refusal
-): ResourceAnswer => ({ resourceType, resourceName, errorCode, errorMessage: message })
+  { errorCode, message }: Rejection
+): ResourceResponse => ({ resourceType, resourceName, errorCode, errorMessage: message })

@@ -14,7 +14,7 @@ import { CLIENT_METRICS_CONFIGS } from "@chronik-effect/core/config/ClientMetric
 import { CONFIG_TYPE_ID, type ConfigDefinition } from "@chronik-effect/core/config/ConfigDefinition.ts"
 import { GROUP_CONFIGS } from "@chronik-effect/core/config/GroupConfig.ts"
 import { definitionOf } from "@chronik-effect/core/config/ListenerConfig.ts"
-import { MOVE_RATES } from "@chronik-effect/core/config/MoveRate.ts"
+import { THROTTLED_RATES } from "@chronik-effect/core/config/ReassignmentThrottle.ts"
 import { brokerValueOf, TOPIC_CONFIGS, topicConfigValue } from "@chronik-effect/core/config/TopicConfig.ts"
 
 export interface ConfigEntry {
@@ -156,7 +156,7 @@ const entry = (
 }
 
 const unlistedEntry = (name: string, sources: ReadonlyArray<SourcedValue>): ConfigEntry => {
-  const definition = MOVE_RATES.get(name) ?? definitionOf(name)
+  const definition = THROTTLED_RATES.get(name) ?? definitionOf(name)
   return definition === undefined
     ? unknownEntry(name, sources)
     : entry(definition, sources[0]?.value ?? null, sources, false)

@@ -10,10 +10,10 @@ import type { Member, Snapshot } from "@chronik-effect/core/raft/Entry.ts"
 import type { Message } from "@chronik-effect/core/raft/Message.ts"
 import type { Raft } from "@chronik-effect/core/raft/Raft.ts"
 import type { RaftOptions } from "@chronik-effect/core/raft/RaftOptions.ts"
-import type { ProposalFate, ReadOutcome } from "@chronik-effect/core/raft/Ready.ts"
+import type { ProposalOutcome, ReadOutcome } from "@chronik-effect/core/raft/Ready.ts"
 import { Deferred, Effect, Exit, Queue } from "effect"
 import type { Alarm } from "../actor/Alarm.ts"
-import { nextRound } from "../io/Turn.ts"
+import { nextRound } from "../io/EventLoopTick.ts"
 import type { WalFailed } from "../storage/wal/Wal.ts"
 import type { CommittedEntry, ShellPorts } from "./RaftShell.ts"
 import type * as SnapshotFile from "./SnapshotFile.ts"
@@ -32,7 +32,7 @@ export interface LogSink {
   /** Called with a snapshot from the leader, which replaces all state that was applied before. */
   readonly restored?: (snapshot: Snapshot) => void
   /** Reports this node's proposals that will not be delivered through `committed`. */
-  readonly fates?: (fates: ReadonlyArray<ProposalFate>) => void
+  readonly fates?: (fates: ReadonlyArray<ProposalOutcome>) => void
   readonly reads?: (reads: ReadonlyArray<ReadOutcome>) => void
   /** Called when the log gets a new leader or loses its leader. */
   readonly leaderChanged?: () => void
@@ -59,7 +59,7 @@ interface OutletPeers {
   readonly network: LogNetwork
   readonly saves: Queue.Enqueue<Save>
   /** Logs an error. */
-  readonly report: (sentence: string) => void
+  readonly report: (message: string) => void
 }
 
 const mebibytes = (bytes: number): string => `${Math.ceil(bytes / 1024 ** 2)} MiB`
@@ -71,8 +71,8 @@ export class Outlet implements ShellPorts {
   #recovered: { snapshot: SnapshotFile.StoredSnapshot | undefined; entries: Array<CommittedEntry> } | undefined
   #sink: LogSink | undefined
   #failure: WalFailed | undefined
-  #refused = false
-  #room: Deferred.Deferred<void, WalFailed> | undefined
+  #rejected = false
+  #capacity: Deferred.Deferred<void, WalFailed> | undefined
   readonly #peers: OutletPeers | undefined
   #raft: Raft | undefined
   #alarm: Alarm | undefined
@@ -81,7 +81,7 @@ export class Outlet implements ShellPorts {
    * The last term in which an oversized snapshot was reported. The leader keeps offering it, so it is reported once per
    * term.
    */
-  #refusedInTerm = 0
+  #reportedInTerm = 0
   /** The newest snapshot. It is kept only if there are peers that may request it. */
   #snapshot: SnapshotFile.StoredSnapshot | undefined
   snapshotOffset = 0
@@ -159,7 +159,7 @@ export class Outlet implements ShellPorts {
     Queue.offerUnsafe(saves, { snapshot, saved })
   }
 
-  fates(fates: ReadonlyArray<ProposalFate>): void {
+  fates(fates: ReadonlyArray<ProposalOutcome>): void {
     assert(this.#peers !== undefined, "a sole voter must never lose a proposal while it runs")
     this.#sink?.fates?.(fates)
   }
@@ -168,27 +168,27 @@ export class Outlet implements ShellPorts {
     this.#sink?.reads?.(reads)
   }
 
-  pause(goOn: () => void): boolean {
+  pause(resume: () => void): boolean {
     if (this.#sink === undefined) return false
-    nextRound(goOn)
+    nextRound(resume)
     return true
   }
 
-  rests(nextDeadlineMs: number): void {
+  idle(nextDeadlineMs: number): void {
     this.#alarm?.set(nextDeadlineMs)
-    if (this.#raft !== undefined) this.#reportRefusal(this.#raft)
+    if (this.#raft !== undefined) this.#reportRejection(this.#raft)
     const leader = this.#raft?.leader
     if (leader === this.#leader) return
     this.#leader = leader
     this.#sink?.leaderChanged?.()
   }
 
-  #reportRefusal({ refusedSnapshot, term, leader }: Raft): void {
-    if (refusedSnapshot === undefined || leader === undefined || term === this.#refusedInTerm) return
-    this.#refusedInTerm = term
+  #reportRejection({ rejectedSnapshot, term, leader }: Raft): void {
+    if (rejectedSnapshot === undefined || leader === undefined || term === this.#reportedInTerm) return
+    this.#reportedInTerm = term
     this.#peers?.report(
       `This node cannot follow the metadata log: it needs the snapshot of node ${leader.node}, which is ` +
-        `${mebibytes(refusedSnapshot.bytes)}, but the limit is ${mebibytes(refusedSnapshot.bytesMax)}. Delete ` +
+        `${mebibytes(rejectedSnapshot.bytes)}, but the limit is ${mebibytes(rejectedSnapshot.bytesMax)}. Delete ` +
         "unneeded topics, ACLs or configs. The node resumes automatically once a snapshot is small enough."
     )
   }
@@ -203,27 +203,27 @@ export class Outlet implements ShellPorts {
 
   failed(error: WalFailed): void {
     this.#failure = error
-    if (this.#room !== undefined) Deferred.doneUnsafe(this.#room, Exit.fail(error))
+    if (this.#capacity !== undefined) Deferred.doneUnsafe(this.#capacity, Exit.fail(error))
     this.#sink?.failed(error.message)
   }
 
-  refuse(): "no-room" {
-    this.#refused = true
+  reject(): "no-room" {
+    this.#rejected = true
     return "no-room"
   }
 
   progressed(): void {
-    const room = this.#room
-    this.#refused = false
-    this.#room = undefined
-    if (room !== undefined) Deferred.doneUnsafe(room, Exit.void)
+    const space = this.#capacity
+    this.#rejected = false
+    this.#capacity = undefined
+    if (space !== undefined) Deferred.doneUnsafe(space, Exit.void)
   }
 
-  readonly room: Effect.Effect<void, WalFailed> = Effect.suspend(() => {
+  readonly space: Effect.Effect<void, WalFailed> = Effect.suspend(() => {
     if (this.#failure !== undefined) return Effect.fail(this.#failure)
-    if (!this.#refused) return Effect.void
-    this.#room ??= Deferred.makeUnsafe<void, WalFailed>()
-    return Deferred.await(this.#room)
+    if (!this.#rejected) return Effect.void
+    this.#capacity ??= Deferred.makeUnsafe<void, WalFailed>()
+    return Deferred.await(this.#capacity)
   })
 }
 

@@ -5,9 +5,9 @@
  * The only logger is `root`. Its level cannot be deleted, and list operations are not supported.
  */
 import { ConfigSource } from "@chronik-effect/core/config/BrokerConfig.ts"
-import { shown } from "@chronik-effect/core/config/ConfigDefinition.ts"
+import { displayText } from "@chronik-effect/core/config/ConfigDefinition.ts"
 import { ConfigOp } from "@chronik-effect/core/metadata/Command.ts"
-import { type Decision, refuse } from "@chronik-effect/core/metadata/Decide.ts"
+import { type Decision, reject } from "@chronik-effect/core/metadata/Decide.ts"
 import type { ConfigsRequest } from "@chronik-effect/core/metadata/DecideConfigs.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import { Result } from "effect"
@@ -38,27 +38,27 @@ export const changeLevels = (
   validateOnly: boolean
 ): Decision<null> => {
   const node = nodeProblem(resourceName, nodeId)
-  if (node !== undefined) return refuse(ErrorCode.INVALID_REQUEST, node)
+  if (node !== undefined) return reject(ErrorCode.INVALID_REQUEST, node)
   if (new Set(changes.map(({ name }) => name)).size < changes.length) {
-    return refuse(ErrorCode.INVALID_REQUEST, "Error due to duplicate config keys")
+    return reject(ErrorCode.INVALID_REQUEST, "Error due to duplicate config keys")
   }
   for (const { name, op, value } of changes) {
     if (op === ConfigOp.APPEND || op === ConfigOp.SUBTRACT) {
       const operation = op === ConfigOp.APPEND ? "APPEND" : "SUBTRACT"
-      return refuse(ErrorCode.INVALID_REQUEST, `${operation} operation is not allowed for the BROKER_LOGGER resource`)
+      return reject(ErrorCode.INVALID_REQUEST, `${operation} operation is not allowed for the BROKER_LOGGER resource`)
     }
     if (op !== ConfigOp.SET && op !== ConfigOp.DELETE) {
-      return refuse(ErrorCode.INVALID_REQUEST, `Unknown operation ${op} for the logger ${shown(name)}.`)
+      return reject(ErrorCode.INVALID_REQUEST, `Unknown operation ${op} for the logger ${displayText(name)}.`)
     }
-    if (name !== ROOT_LOGGER) return refuse(ErrorCode.INVALID_CONFIG, `Logger ${shown(name)} does not exist!`)
+    if (name !== ROOT_LOGGER) return reject(ErrorCode.INVALID_CONFIG, `Logger ${displayText(name)} does not exist!`)
     if (op === ConfigOp.DELETE) {
-      return refuse(ErrorCode.INVALID_REQUEST, "Removing the log level of the root logger is not allowed")
+      return reject(ErrorCode.INVALID_REQUEST, "Removing the log level of the root logger is not allowed")
     }
-    if (value === null) return refuse(ErrorCode.INVALID_REQUEST, `Null value not supported for : ${name}`)
+    if (value === null) return reject(ErrorCode.INVALID_REQUEST, `Null value not supported for : ${name}`)
     if (!SETTABLE_LEVELS.includes(value)) {
-      return refuse(
+      return reject(
         ErrorCode.INVALID_CONFIG,
-        `Cannot set the log level of ${name} to ${shown(value)} as it is not a supported log level. Valid log levels are ${SETTABLE_LEVELS.join(", ")}`
+        `Cannot set the log level of ${name} to ${displayText(value)} as it is not a supported log level. Valid log levels are ${SETTABLE_LEVELS.join(", ")}`
       )
     }
   }
@@ -67,6 +67,6 @@ export const changeLevels = (
 }
 
 const nodeProblem = (name: string, nodeId: number): string | undefined => {
-  if (!/^[+-]?\d{1,10}$/.test(name)) return `Node id must be an integer, but it is: ${shown(name)}`
+  if (!/^[+-]?\d{1,10}$/.test(name)) return `Node id must be an integer, but it is: ${displayText(name)}`
   return Number(name) === nodeId ? undefined : `Unexpected node id. Expected ${nodeId}, but received ${name}`
 }

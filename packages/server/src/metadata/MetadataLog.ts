@@ -26,9 +26,9 @@ import { Alarm } from "../actor/Alarm.ts"
 import { Deadlines } from "../actor/Deadlines.ts"
 import { type SupervisedOptions, supervise } from "../actor/Supervisor.ts"
 import { Disk, type DiskError } from "../io/Disk.ts"
+import { monotonicMicros } from "../io/EventLoopTick.ts"
 import { reasonOf } from "../io/Thrown.ts"
-import { monotonicMicros } from "../io/Turn.ts"
-import { isShortage } from "../storage/settling/SettlerSync.ts"
+import { isShortage } from "../storage/flush/FlusherSync.ts"
 import { Wal, type WalFailed } from "../storage/wal/Wal.ts"
 import { Abstention } from "./Abstention.ts"
 import {
@@ -40,7 +40,7 @@ import {
   type Save,
   storedOf
 } from "./LogOutlet.ts"
-import { ENTRY_HEADER_BYTES } from "./RaftFrames.ts"
+import { ENTRY_HEADER_BYTES } from "./RaftRecords.ts"
 import { MetadataUnreadable, recoverLog } from "./RaftRecovery.ts"
 import { RaftShell } from "./RaftShell.ts"
 import { type QuorumState, quorumOf, type SharedLog, sharedOf } from "./SharedLog.ts"
@@ -55,7 +55,7 @@ export const START_BLOCKS = 2
  * The election timeout is long enough for a briefly busy leader to keep its role. A crashed leader is detected much
  * earlier, because its connections close.
  */
-const PATIENCE = { electionTimeoutMs: 500, heartbeatMs: 100 }
+const TIMEOUTS = { electionTimeoutMs: 500, heartbeatMs: 100 }
 
 export class MetadataLog extends Context.Service<
   MetadataLog,
@@ -68,7 +68,7 @@ export class MetadataLog extends Context.Service<
     readonly attach: (sink: LogSink) => void
     /**
      * Appends an entry. The sink receives it with its ticket once it is committed, and proposals commit in order. After
-     * `no-room`, wait for `room` and retry. Only a shared log returns `not-leader`.
+     * `no-room`, wait for `capacity` and retry. Only a shared log returns `not-leader`.
      */
     readonly propose: (payload: Uint8Array, ticket: number) => "proposed" | "no-room" | "too-large" | "not-leader"
     /** Undefined on a standalone node. */
@@ -76,8 +76,8 @@ export class MetadataLog extends Context.Service<
     /** Returns this node's view of the log's leader and members. */
     readonly quorum: () => QuorumState
     /** Completes when a rejected proposal should be retried. The retry may be rejected again. */
-    readonly room: Effect.Effect<void, WalFailed>
-    /** Called by the WAL when more of the metadata log is durable. Register this service for `METADATA_STREAM`. */
+    readonly capacity: Effect.Effect<void, WalFailed>
+    /** Called by the WAL when more of the metadata log is durable. Register this service for `METADATA_LOG_ID`. */
     readonly durable: () => void
     /** Called by the WAL when it fails. */
     readonly failed: (error: WalFailed) => void
@@ -140,13 +140,13 @@ const makeSingle = Effect.fnUntraced(function* (directory: string, self: Member)
   const log = yield* recoverLog(wal, files, { bootstrap: { voters: [self], learners: [] }, isAlone: true })
   const seed = yield* Random.nextIntBetween(0, 2 ** 32 - 1)
   const raft = new Raft(defaultRaftOptions(self), log.recovered, { read: noPeer }, new Prng(seed), nowMillis())
-  yield* refuseOthers(raft, self)
+  yield* requireSoleMember(raft, self)
   const stalls = yield* Queue.sliding<void>(1)
   const outlet = new Outlet(stalls, log.snapshot)
   const shell = new RaftShell(raft, wal, log, outlet, nowMillis)
   yield* lead(shell, wal)
   assert(shell.raft.nextDeadline() === Number.POSITIVE_INFINITY, "a sole voter that leads must have no deadline")
-  yield* supervise(LOG_FIBER, writeWhenThereIsRoom(shell, wal, stalls))
+  yield* supervise(LOG_FIBER, resumeStalledWrites(shell, wal, stalls))
   return serviceOf(shell, outlet, wal, files, log.snapshot)
 })
 
@@ -167,14 +167,14 @@ const makeShared = Effect.fnUntraced(function* (options: {
   const stalls = yield* Queue.sliding<void>(1)
   const saves = yield* Queue.unbounded<Save>()
   const runFork = Effect.runForkWith(yield* Effect.context<never>())
-  const report = (sentence: string) => void runFork(Effect.logError(sentence))
+  const report = (message: string) => void runFork(Effect.logError(message))
   const abstention = new Abstention(wal.problem, nowMillis)
   const send: LogNetwork["send"] = (message) => {
     if (abstention.maySend(message)) network.send(message)
   }
   const outlet = new Outlet(stalls, log.snapshot, { network: { send }, saves, report })
   const source = { read: (index: number, at: number, maxBytes: number) => outlet.readSnapshot(index, at, maxBytes) }
-  const raftOptions = { ...defaultRaftOptions(self), ...PATIENCE, ...network.options }
+  const raftOptions = { ...defaultRaftOptions(self), ...TIMEOUTS, ...network.options }
   const raft = new Raft(raftOptions, log.recovered, source, new Prng(seed), nowMillis())
   const shell = new RaftShell(raft, wal, log, outlet, nowMillis)
   const alarm = new Alarm(deadlines, nowMillis, () => shell.tick())
@@ -183,7 +183,7 @@ const makeShared = Effect.fnUntraced(function* (options: {
   const others = raft.configuration.voters.some((voter) => !sameMember(voter, self))
   if (isAlone && !others) yield* lead(shell, wal)
   else shell.start()
-  yield* supervise(LOG_FIBER, writeWhenThereIsRoom(shell, wal, stalls))
+  yield* supervise(LOG_FIBER, resumeStalledWrites(shell, wal, stalls))
   const shared = sharedOf(shell, log.recovered.entries, abstention, nowMillis)
   const service = serviceOf(shell, outlet, wal, files, log.snapshot, shared)
   yield* supervise(
@@ -196,7 +196,7 @@ const makeShared = Effect.fnUntraced(function* (options: {
     },
     Effect.forever(
       Effect.flatMap(Queue.take(saves), ({ snapshot, saved }) =>
-        Effect.tap(whenThereIsRoom(files.save(storedOf(snapshot))), () =>
+        Effect.tap(retryWhileDiskFull(files.save(storedOf(snapshot))), () =>
           Effect.sync(() => {
             outlet.keep(storedOf(snapshot))
             saved()
@@ -209,7 +209,7 @@ const makeShared = Effect.fnUntraced(function* (options: {
 })
 
 /** Retries the save while the disk is full, as the log does for entries. */
-const whenThereIsRoom = (save: Effect.Effect<void, DiskError>): Effect.Effect<void, DiskError> =>
+const retryWhileDiskFull = (save: Effect.Effect<void, DiskError>): Effect.Effect<void, DiskError> =>
   Effect.catchIf(save, isShortage, (error) =>
     Effect.andThen(
       Effect.logWarning(
@@ -227,7 +227,7 @@ const serviceOf = (
   recovered: SnapshotFile.StoredSnapshot | undefined,
   shared?: SharedLog
 ): MetadataLog["Service"] => {
-  const { places } = shell
+  const { addresses } = shell
   if (recovered !== undefined) outlet.keep(recovered)
   return MetadataLog.of({
     shared,
@@ -235,15 +235,15 @@ const serviceOf = (
     takeRecovered: () => outlet.takeRecovered(),
     attach: (to) => outlet.attach(to),
     propose: (payload, ticket) => {
-      if (ENTRY_HEADER_BYTES + payload.length > wal.frameBytesMax) return "too-large"
+      if (ENTRY_HEADER_BYTES + payload.length > wal.recordBytesMax) return "too-large"
       const outcome = shell.propose(payload, ticket)
       if (outcome === "not-leader" || outcome === "transferring") {
         assert(shared !== undefined, "a sole voter must stay the leader while it runs")
         return "not-leader"
       }
-      return outcome === "busy" ? outlet.refuse() : outcome
+      return outcome === "busy" ? outlet.reject() : outcome
     },
-    room: outlet.room,
+    capacity: outlet.space,
     durable: () => {
       shell.durable()
       outlet.progressed()
@@ -272,9 +272,9 @@ const serviceOf = (
         })
       }),
     snapshotOffset: () => outlet.snapshotOffset,
-    bytesSinceSnapshot: () => places.bytes,
+    bytesSinceSnapshot: () => addresses.bytes,
     endOffsetBelow: (address) => {
-      const last = places.lastBelow(address)
+      const last = addresses.lastBelow(address)
       return last === undefined ? outlet.snapshotOffset : last + 1
     },
     keepVote: (address) => keepVote(shell, wal, address)
@@ -287,7 +287,7 @@ const nowMillis = (): number => monotonicMicros() / 1000
  * Fails unless this node is the log's only member. It cannot lead alone if there are other members, and cannot lead at
  * all if it is not a member (rule 18).
  */
-const refuseOthers = (raft: Raft, self: Member): Effect.Effect<void, MetadataUnreadable> => {
+const requireSoleMember = (raft: Raft, self: Member): Effect.Effect<void, MetadataUnreadable> => {
   const { voters, learners } = raft.configuration
   const [voter] = voters
   if (voters.length === 1 && learners.length === 0 && sameMember(voter!, self)) return Effect.void
@@ -308,8 +308,8 @@ const refuseOthers = (raft: Raft, self: Member): Effect.Effect<void, MetadataUnr
 const lead = Effect.fnUntraced(function* (shell: RaftShell, wal: Wal["Service"]) {
   shell.campaign()
   while (!shell.isReady) {
-    assert(shell.writesUnderWay > 0, "a sole voter must wait only for its own writes")
-    yield* shell.isStalled ? wal.room : wal.flushed
+    assert(shell.pendingWrites > 0, "a sole voter must wait only for its own writes")
+    yield* shell.isStalled ? wal.awaitSpace : wal.awaitDurable
     shell.resume()
     shell.durable()
   }
@@ -319,15 +319,11 @@ const lead = Effect.fnUntraced(function* (shell: RaftShell, wal: Wal["Service"])
  * Resumes blocked writes when the WAL has space. Rejected proposers are woken once those writes are durable. The loop
  * ends if the WAL fails, which the WAL itself reports through `failed`.
  */
-const writeWhenThereIsRoom = (
-  shell: RaftShell,
-  wal: Wal["Service"],
-  stalls: Queue.Dequeue<void>
-): Effect.Effect<void> =>
+const resumeStalledWrites = (shell: RaftShell, wal: Wal["Service"], stalls: Queue.Dequeue<void>): Effect.Effect<void> =>
   Effect.forever(
     Effect.gen(function* () {
       yield* Queue.take(stalls)
-      yield* wal.room
+      yield* wal.awaitSpace
       shell.resume()
     })
   ).pipe(Effect.catchTag("WalFailed", () => Effect.void))
@@ -337,7 +333,7 @@ const keepVote = (shell: RaftShell, wal: Wal["Service"], address: number): Effec
     const kept = shell.keepVote(address)
     // A write in progress may have replaced the entries below the address. Wait for it, or a restart would find neither
     // version.
-    if (kept === "durable" && shell.writesUnderWay === 0) return Effect.void
-    if (kept !== "no-room") return wal.flushed
-    return Effect.andThen(wal.room, keepVote(shell, wal, address))
+    if (kept === "durable" && shell.pendingWrites === 0) return Effect.void
+    if (kept !== "no-room") return wal.awaitDurable
+    return Effect.andThen(wal.awaitSpace, keepVote(shell, wal, address))
   })

@@ -13,7 +13,7 @@ import type { CommandResult, MetadataImage } from "@chronik-effect/core/metadata
 import { replay } from "@chronik-effect/core/metadata/Replay.ts"
 import { decodeSnapshot } from "@chronik-effect/core/metadata/Snapshot.ts"
 import type { Snapshot } from "@chronik-effect/core/raft/Entry.ts"
-import type { ProposalFate } from "@chronik-effect/core/raft/Ready.ts"
+import type { ProposalOutcome } from "@chronik-effect/core/raft/Ready.ts"
 import { Data, Deferred, Effect, Exit } from "effect"
 import type { MetadataLog } from "./MetadataLog.ts"
 import type { CommittedEntry } from "./RaftShell.ts"
@@ -73,7 +73,7 @@ export class State {
   #offsetWaiters: Array<{ readonly endOffset: number; readonly wake: () => void }> = []
   /** Called after each batch of entries is applied and its waiters are woken. */
   applied: (() => void) | undefined
-  #awaitsRoom = false
+  #awaitsCapacity = false
   #stopped: string | undefined
 
   constructor(image: MetadataImage, config: BrokerConfig) {
@@ -85,7 +85,7 @@ export class State {
     return this.#waiters.size + this.#unproposed.length + this.#unapplied.length + this.#offsetWaiters.length
   }
 
-  refusal(): MetadataError | undefined {
+  rejection(): MetadataError | undefined {
     if (this.#stopped !== undefined) return stoppedError(this.#stopped)
     if (this.#waiters.size < WAITERS_MAX) return undefined
     return new MetadataError({
@@ -100,15 +100,15 @@ export class State {
     return waiter
   }
 
-  leave(waiter: Waiter): void {
+  unregister(waiter: Waiter): void {
     this.#waiters.delete(waiter.ticket)
   }
 
-  take(event: Event): void {
+  enqueue(event: Event): void {
     if (event._tag === "Propose") this.#unproposed.push(event.waiter)
     else if (event._tag === "Committed") this.#unapplied.push(...event.entries)
     else if (event._tag === "Restored") this.#unapplied.push(event.snapshot)
-    else this.#awaitsRoom = false
+    else this.#awaitsCapacity = false
   }
 
   /**
@@ -118,24 +118,24 @@ export class State {
   proposeWaiting(log: MetadataLog["Service"]): boolean {
     let done = 0
     let wait = false
-    const refused: Array<readonly [Waiter, MetadataError]> = []
+    const rejected: Array<readonly [Waiter, MetadataError]> = []
     for (const waiter of this.#unproposed) {
       // Skip a proposal whose caller has given up. It was never in the log, so it can be dropped.
       if (this.#waiters.has(waiter.ticket)) {
         const outcome = log.propose(waiter.payload, waiter.ticket)
         if (outcome === "no-room") {
-          wait = !this.#awaitsRoom
-          this.#awaitsRoom = true
+          wait = !this.#awaitsCapacity
+          this.#awaitsCapacity = true
           break
         }
-        if (outcome === "too-large") refused.push([waiter, tooLarge(waiter)])
-        else if (outcome === "not-leader") refused.push([waiter, notLeader()])
-        else if (waiter.acks === "leader") log.shared?.answerEarly(() => this.#answerEarly(waiter))
+        if (outcome === "too-large") rejected.push([waiter, tooLarge(waiter)])
+        else if (outcome === "not-leader") rejected.push([waiter, notLeader()])
+        else if (waiter.acks === "leader") log.shared?.respondEarly(() => this.#respondEarly(waiter))
       }
       done++
     }
     this.#unproposed.splice(0, done)
-    for (const [waiter, error] of refused) this.#end(waiter, Exit.fail(error), -1)
+    for (const [waiter, error] of rejected) this.#end(waiter, Exit.fail(error), -1)
     return wait
   }
 
@@ -143,7 +143,7 @@ export class State {
    * Responds before the commit (rule 27). The command is applied to a temporary image, so nothing needs to be undone if
    * the entry is lost. A rejection waits for the commit, because earlier entries may change the result.
    */
-  #answerEarly(waiter: Waiter): void {
+  #respondEarly(waiter: Waiter): void {
     if (!this.#waiters.has(waiter.ticket)) return
     const { result } = replay(this.image, decodeCommand(waiter.payload), this.image.offset)
     if (result._tag === "Applied") this.#end(waiter, Exit.succeed(result), 0)
@@ -212,7 +212,7 @@ export class State {
   }
 
   /** Fails the proposals that were lost, or whose outcome this node cannot know. */
-  lost(fates: ReadonlyArray<ProposalFate>): void {
+  lost(fates: ReadonlyArray<ProposalOutcome>): void {
     for (const { ticket, fate } of fates) {
       const waiter = this.#waiters.get(ticket)
       if (waiter !== undefined) this.#end(waiter, Exit.fail(fate === "Lost" ? notLeader() : timedOut(0)), -1)

@@ -23,9 +23,9 @@ import { Cause, Context, Deferred, Effect, Exit, Layer, Queue, Semaphore } from 
 import { supervise } from "../actor/Supervisor.ts"
 import { NodeConfig } from "../config/NodeConfig.ts"
 import type { DiskError } from "../io/Disk.ts"
-import { monotonicMicros } from "../io/Turn.ts"
+import { monotonicMicros } from "../io/EventLoopTick.ts"
 import { type MeasureSet, Measures } from "../observe/Measures.ts"
-import { AskedOf } from "../observe/Recorder.ts"
+import { Dependency } from "../observe/Recorder.ts"
 import { RequestStages } from "../observe/RequestStages.ts"
 import type { WalFailed } from "../storage/wal/Wal.ts"
 import { type ListenerAddress, staticBrokerConfig } from "./BrokerSettings.ts"
@@ -47,7 +47,7 @@ export { MetadataError, type MetadataListener, PROPOSE_TIMEOUT_MS } from "./Meta
 
 import { MetadataUnreadable } from "./RaftRecovery.ts"
 
-const DEFECTS_A_MINUTE_MAX = 3
+const DEFECTS_PER_MINUTE_MAX = 3
 
 export interface MetadataStoreOptions {
   /** The cluster id from `node.json`. A snapshot of another cluster is rejected. */
@@ -91,7 +91,7 @@ export class MetadataStore extends Context.Service<
      * snapshot covers all metadata entries in the segment, and copies the node's vote to the WAL's head unless it is
      * already in a later segment.
      */
-    readonly settle: (segment: { readonly endAddress: number }) => Effect.Effect<void, DiskError | WalFailed>
+    readonly releaseSegment: (segment: { readonly endAddress: number }) => Effect.Effect<void, DiskError | WalFailed>
     /** Completes with the reason when the store can no longer accept proposals. The node then stops. */
     readonly failure: Effect.Effect<string>
     /** Returns the number of pending waiters and entries, which is 0 when the store is idle. */
@@ -144,7 +144,7 @@ const make = Effect.fnUntraced(function* ({ clusterId, listeners, host }: Metada
       part: "metadata",
       waits: { queue: "proposals and committed entries" },
       mailbox: () => Queue.sizeUnsafe(mailbox),
-      restart: { max: DEFECTS_A_MINUTE_MAX },
+      restart: { max: DEFECTS_PER_MINUTE_MAX },
       onGiveUp: (cause) => Effect.sync(() => stop(`applying the metadata log failed: ${Cause.pretty(cause)}`))
     },
     run(state, log, mailbox, snapshotDue)
@@ -164,7 +164,7 @@ const make = Effect.fnUntraced(function* ({ clusterId, listeners, host }: Metada
     awaitOffset: (endOffset) => Effect.suspend(() => state.reached(endOffset)),
     subscribe: (listener) => state.subscribe(listener),
     brokerConfig: () => state.brokerConfig(),
-    settle: (segment) =>
+    releaseSegment: (segment) =>
       appliedBelow(state, log, segment.endAddress).pipe(
         Effect.flatMap(snapshot),
         Effect.andThen(log.keepVote(segment.endAddress))
@@ -220,11 +220,11 @@ const makeSnapshots = Effect.fnUntraced(function* (
 const timed = <A, E>(measures: MeasureSet, proposal: Effect.Effect<A, E>): Effect.Effect<A, E> =>
   Effect.flatMap(RequestStages, (stages) => {
     const started = monotonicMicros()
-    stages.asked(AskedOf.metadata)
+    stages.called(Dependency.metadata)
     return Effect.tap(proposal, () =>
       Effect.sync(() => {
         measures.proposals.record(monotonicMicros() - started)
-        stages.told()
+        stages.returned()
       })
     )
   })
@@ -236,15 +236,15 @@ const propose = (
   timeoutMs: number
 ): Effect.Effect<CommandResult, MetadataError> =>
   Effect.suspend(() => {
-    const refused = state.refusal()
-    if (refused !== undefined) return Effect.fail(refused)
-    const answer = Deferred.makeUnsafe<CommandResult, MetadataError>()
+    const rejected = state.rejection()
+    if (rejected !== undefined) return Effect.fail(rejected)
+    const response = Deferred.makeUnsafe<CommandResult, MetadataError>()
     // Register before proposing, because the entry may be applied before this fiber runs again.
-    const waiter = state.register(encodeCommand(command), (exit) => Deferred.doneUnsafe(answer, exit))
+    const waiter = state.register(encodeCommand(command), (exit) => Deferred.doneUnsafe(response, exit))
     Queue.offerUnsafe(mailbox, { _tag: "Propose", waiter })
-    return Deferred.await(answer).pipe(
+    return Deferred.await(response).pipe(
       Effect.timeoutOrElse({ duration: timeoutMs, orElse: () => Effect.fail(timedOut(timeoutMs)) }),
-      Effect.ensuring(Effect.sync(() => state.leave(waiter)))
+      Effect.ensuring(Effect.sync(() => state.unregister(waiter)))
     )
   })
 
@@ -262,11 +262,11 @@ const run = Effect.fnUntraced(function* (
   while (true) {
     for (const problem of state.applyCommitted()) yield* Effect.logError(problem)
     if (state.proposeWaiting(log)) {
-      yield* Effect.forkChild(Effect.andThen(log.room, Queue.offer(mailbox, { _tag: "Room" })))
+      yield* Effect.forkChild(Effect.andThen(log.capacity, Queue.offer(mailbox, { _tag: "Room" })))
     }
     if (log.bytesSinceSnapshot() > snapshotBytes || log.shared?.snapshotWanted())
       Queue.offerUnsafe(snapshotDue, undefined)
-    for (const event of yield* Queue.takeAll(mailbox)) state.take(event)
+    for (const event of yield* Queue.takeAll(mailbox)) state.enqueue(event)
   }
 })
 

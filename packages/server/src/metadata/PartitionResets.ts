@@ -1,10 +1,10 @@
 /** Plans and executes the reset of a partition whose replicas are all lost (`core/metadata/PartitionReset`). */
-import type { Refusal } from "@chronik-effect/core/metadata/Decide.ts"
+import type { Rejection } from "@chronik-effect/core/metadata/Decide.ts"
 import { decideReset } from "@chronik-effect/core/metadata/PartitionReset.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import { Effect, Result } from "effect"
 import type { MetadataStore } from "./MetadataStore.ts"
-import { refusalOf } from "./TopicCreation.ts"
+import { rejectionOf } from "./TopicCreation.ts"
 
 /** Plans the reset, and executes it if `execute` is set. On success the message describes the data loss. */
 export const resetPartition = Effect.fnUntraced(function* (
@@ -12,7 +12,7 @@ export const resetPartition = Effect.fnUntraced(function* (
   name: string,
   number: number,
   execute: boolean
-): Effect.fn.Return<Refusal> {
+): Effect.fn.Return<Rejection> {
   const image = store.image()
   const topic = image.topic(name)
   const partition = topic?.partitions[number]
@@ -24,7 +24,7 @@ export const resetPartition = Effect.fnUntraced(function* (
   const { command, description } = decision.success
   if (execute) {
     const result = yield* Effect.result(store.propose(command))
-    if (Result.isFailure(result)) return refusalOf(result.failure)
+    if (Result.isFailure(result)) return rejectionOf(result.failure)
     if (result.success._tag === "Rejected") return result.success
     yield* Effect.logWarning(`Partition ${name}-${number} was reset on request. ${description}`)
   }

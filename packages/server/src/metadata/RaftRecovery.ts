@@ -15,11 +15,11 @@ import {
   sameMember
 } from "@chronik-effect/core/raft/Entry.ts"
 import type { Recovered } from "@chronik-effect/core/raft/RaftOptions.ts"
-import { FrameKind } from "@chronik-effect/core/wal/Block.ts"
+import { WalRecordKind } from "@chronik-effect/core/wal/Block.ts"
 import { Data, Effect } from "effect"
 import type { Wal } from "../storage/wal/Wal.ts"
-import { EntryPlaces } from "./EntryPlaces.ts"
-import { METADATA_STREAM, readCutFrame, readEntryFrame, readVoteFrame } from "./RaftFrames.ts"
+import { EntryAddresses } from "./EntryAddresses.ts"
+import { METADATA_LOG_ID, readEntryRecord, readTruncationRecord, readVoteRecord } from "./RaftRecords.ts"
 import { type SnapshotFiles, type StoredSnapshot, snapshotOf } from "./SnapshotFile.ts"
 
 /** The metadata cannot be recovered from disk. The node does not start, because it would lose topics. */
@@ -33,7 +33,7 @@ export interface RecoveredLog {
   readonly recovered: Recovered
   /** The file behind `recovered.snapshot`. */
   readonly snapshot: StoredSnapshot | undefined
-  readonly places: EntryPlaces
+  readonly addresses: EntryAddresses
   /** The WAL address of the last Vote record, or -1 if there is none. */
   readonly voteAddress: number
 }
@@ -58,25 +58,25 @@ export const recoverLog: (
   for (const { path } of damaged) {
     yield* Effect.logWarning(`The metadata snapshot ${path} is damaged and is not used.`)
   }
-  const frames = new Frames(snapshot === undefined ? 0 : snapshot.endOffset - 1)
-  wal.recovered.metadata((kind, stream, address, payload, at, length) => {
-    if (stream !== METADATA_STREAM) return
-    if (kind === FrameKind.Metadata) {
-      const cut = readCutFrame(payload, at)
-      if (cut === undefined) frames.entry(readEntryFrame(payload, at, length), address, length)
-      else frames.cut(cut)
+  const builder = new LogBuilder(snapshot === undefined ? 0 : snapshot.endOffset - 1)
+  wal.recovered.metadata((kind, logId, address, payload, at, length) => {
+    if (logId !== METADATA_LOG_ID) return
+    if (kind === WalRecordKind.Metadata) {
+      const cut = readTruncationRecord(payload, at)
+      if (cut === undefined) builder.entry(readEntryRecord(payload, at, length), address, length)
+      else builder.cut(cut)
     }
-    if (kind === FrameKind.Vote) frames.vote(readVoteFrame(payload, at, length), address)
+    if (kind === WalRecordKind.Vote) builder.vote(readVoteRecord(payload, at, length), address)
   })
-  if (frames.gapAt !== undefined) return yield* lost(frames.endIndex, frames.gapAt)
+  if (builder.gapAt !== undefined) return yield* lost(builder.endIndex, builder.gapAt)
   // These entries were replaced by a snapshot from the leader, but the truncation record did not reach the disk.
-  if ((frames.entries[0]?.term ?? 0) < (snapshot?.term ?? 0)) frames.cut(frames.entries[0]?.index ?? 0)
+  if ((builder.entries[0]?.term ?? 0) < (snapshot?.term ?? 0)) builder.cut(builder.entries[0]?.index ?? 0)
   // The file name of a damaged snapshot still shows how far the metadata log had reached.
   for (const { endOffset } of damaged) {
-    if (endOffset > frames.endIndex) return yield* lost(frames.endIndex, endOffset)
+    if (endOffset > builder.endIndex) return yield* lost(builder.endIndex, endOffset)
   }
-  const lastTerm = frames.entries.at(-1)?.term ?? snapshot?.term ?? 0
-  let { hardState } = frames
+  const lastTerm = builder.entries.at(-1)?.term ?? snapshot?.term ?? 0
+  let { hardState } = builder
   if (lastTerm > hardState.term) {
     if (!options.isAlone) return yield* voteLost(lastTerm, hardState.term)
     yield* Effect.logWarning(
@@ -89,19 +89,19 @@ export const recoverLog: (
     recovered: {
       hardState,
       snapshot: snapshot === undefined ? undefined : snapshotOf(snapshot),
-      entries: frames.entries,
+      entries: builder.entries,
       bootstrap: options.bootstrap
     },
     snapshot,
-    places: frames.places,
-    voteAddress: frames.voteAddress
+    addresses: builder.addresses,
+    voteAddress: builder.voteAddress
   }
 })
 
 /** Rebuilds the log from its records, in WAL order. */
-class Frames {
+class LogBuilder {
   readonly entries: Array<Entry> = []
-  readonly places = new EntryPlaces()
+  readonly addresses = new EntryAddresses()
   hardState: HardState = INITIAL_HARD_STATE
   voteAddress = -1
   /**
@@ -128,18 +128,18 @@ class Frames {
     }
     this.gapAt = undefined
     this.entries.splice(Math.max(0, index - this.#snapshotIndex - 1))
-    this.places.cut(index)
+    this.addresses.truncate(index)
     if (index <= this.#snapshotIndex) return
     assert((this.entries.at(-1)?.term ?? 0) <= entry.term, "terms in the metadata log must never decrease")
     this.entries.push(entry)
-    this.places.add(index, address, length)
+    this.addresses.add(index, address, length)
   }
 
   /** Removes the entries at and after `index`, because a snapshot from the leader replaced the log. */
   cut(index: number): void {
     if (this.gapAt !== undefined && this.gapAt >= index) this.gapAt = undefined
     this.entries.splice(Math.max(0, index - this.#snapshotIndex - 1))
-    this.places.cut(index)
+    this.addresses.truncate(index)
   }
 
   vote(state: HardState, address: number): void {

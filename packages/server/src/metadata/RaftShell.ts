@@ -31,18 +31,18 @@ import {
 } from "@chronik-effect/core/raft/Entry.ts"
 import type { Message } from "@chronik-effect/core/raft/Message.ts"
 import type { Raft } from "@chronik-effect/core/raft/Raft.ts"
-import type { Apply, ProposalFate, ReadOutcome, Write } from "@chronik-effect/core/raft/Ready.ts"
-import { FrameKind } from "@chronik-effect/core/wal/Block.ts"
+import type { Apply, ProposalOutcome, ReadOutcome, Write } from "@chronik-effect/core/raft/Ready.ts"
+import { WalRecordKind } from "@chronik-effect/core/wal/Block.ts"
 import type { Wal } from "../storage/wal/Wal.ts"
-import type { EntryPlaces } from "./EntryPlaces.ts"
+import type { EntryAddresses } from "./EntryAddresses.ts"
 import {
-  CUT_FRAME_BYTES,
   encodeHardState,
-  entryFrameBytes,
-  METADATA_STREAM,
-  writeCutFrame,
-  writeEntryFrame
-} from "./RaftFrames.ts"
+  entryRecordBytes,
+  METADATA_LOG_ID,
+  TRUNCATION_RECORD_BYTES,
+  writeEntryRecord,
+  writeTruncationRecord
+} from "./RaftRecords.ts"
 import type { RecoveredLog } from "./RaftRecovery.ts"
 
 export interface CommittedEntry {
@@ -64,19 +64,19 @@ export interface ShellPorts {
   readonly save: (snapshot: Snapshot, saved: () => void) => void
   /** Sends the messages to the peers immediately, in order. */
   readonly send: (messages: ReadonlyArray<Message>) => void
-  readonly fates: (fates: ReadonlyArray<ProposalFate>) => void
+  readonly fates: (fates: ReadonlyArray<ProposalOutcome>) => void
   readonly reads: (reads: ReadonlyArray<ReadOutcome>) => void
   /** Called when the WAL has no space for a record. Call `resume` when it has space again. */
   readonly stalled: () => void
   /** Called when the state machine has broken an invariant. Nothing more is committed. */
   readonly broken: (reason: string) => void
   /**
-   * Pauses applying, and calls `goOn` after other work has run. Returns false if there is no other work yet and
+   * Pauses applying, and calls `resume` after other work has run. Returns false if there is no other work yet and
    * applying should continue immediately.
    */
-  readonly pause: (goOn: () => void) => boolean
+  readonly pause: (resume: () => void) => boolean
   /** Called when the state machine is idle, with the time at which `tick` must be called. */
-  readonly rests: (nextDeadlineMs: number) => void
+  readonly idle: (nextDeadlineMs: number) => void
 }
 
 /** A write whose records are in the WAL but not yet known to be durable. */
@@ -95,11 +95,11 @@ interface Header {
 /** How long to apply entries before yielding. Elections and heartbeats must not wait for the commands of a failover. */
 const SLICE_MS = 5
 
-type ShellWal = Pick<Wal["Service"], "reserve" | "chunkAt" | "placeAt" | "durableAddress" | "segmentBytes">
+type ShellWal = Pick<Wal["Service"], "reserve" | "chunkAt" | "positionAt" | "durableAddress" | "segmentBytes">
 
 export class RaftShell {
   readonly raft: Raft
-  readonly places: EntryPlaces
+  readonly addresses: EntryAddresses
   readonly #wal: ShellWal
   readonly #ports: ShellPorts
   readonly #now: () => number
@@ -111,7 +111,7 @@ export class RaftShell {
   #voteWritten = false
   readonly #written: Array<Written> = []
   /** The proposals that may be acknowledged before they are committed, in order. */
-  readonly #early: Array<{ readonly index: number; readonly term: number; readonly answer: () => void }> = []
+  readonly #early: Array<{ readonly index: number; readonly term: number; readonly respond: () => void }> = []
   /** The last hard state in the WAL, and its address. The address is -1 if there is none. */
   #hardState: HardState
   #voteAddress: number
@@ -124,7 +124,7 @@ export class RaftShell {
    * The header of the last entry that went to the applier. The state machine discards it when it receives a snapshot
    * from the leader.
    */
-  #lastHanded: { readonly index: number; readonly header: Header } | undefined
+  #lastDelivered: { readonly index: number; readonly header: Header } | undefined
   /** The time spent applying since the last yield, summed over all inputs, because one socket read can deliver many. */
   #appliedMs = 0
   #applies = true
@@ -134,7 +134,7 @@ export class RaftShell {
   /** `now` returns monotonic time in milliseconds. */
   constructor(raft: Raft, wal: ShellWal, log: RecoveredLog, ports: ShellPorts, now: () => number) {
     this.raft = raft
-    this.places = log.places
+    this.addresses = log.addresses
     this.#wal = wal
     this.#ports = ports
     this.#now = now
@@ -150,7 +150,7 @@ export class RaftShell {
   }
 
   /** The number of writes that are not durable yet, whether they are queued or already in the WAL. */
-  get writesUnderWay(): number {
+  get pendingWrites(): number {
     return this.#unwritten.length + this.#written.length
   }
 
@@ -178,12 +178,12 @@ export class RaftShell {
   }
 
   /** Runs any other input on the state machine and returns its result. */
-  ask<A>(input: (raft: Raft, nowMs: number) => A): A | undefined {
-    let answer: A | undefined
+  runInput<A>(input: (raft: Raft, nowMs: number) => A): A | undefined {
+    let response: A | undefined
     this.#input(() => {
-      answer = input(this.raft, this.#now())
+      response = input(this.raft, this.#now())
     })
-    return answer
+    return response
   }
 
   #input(input: () => void): void {
@@ -206,14 +206,14 @@ export class RaftShell {
   }
 
   /**
-   * Calls `answer` when the entry that was just proposed is durable on this node, unless it is committed by then or
+   * Calls `respond` when the entry that was just proposed is durable on this node, unless it is committed by then or
    * this node has lost its leadership.
    */
-  answerEarly(answer: () => void): void {
-    this.#early.push({ index: this.raft.lastIndex, term: this.raft.term, answer })
+  respondEarly(respond: () => void): void {
+    this.#early.push({ index: this.raft.lastIndex, term: this.raft.term, respond })
   }
 
-  #answerDurable(): void {
+  #respondDurable(): void {
     const { raft } = this
     for (let next = this.#early[0]; next !== undefined; next = this.#early[0]) {
       const isOpen = raft.role === "leader" && raft.term === next.term && raft.commitIndex < next.index
@@ -221,7 +221,7 @@ export class RaftShell {
       this.#early.shift()
       if (!isOpen) continue
       raft.announced(next.index)
-      next.answer()
+      next.respond()
     }
   }
 
@@ -236,7 +236,7 @@ export class RaftShell {
     this.#written.splice(0, count)
     this.#guarded(() => this.raft.advance(sequence))
     this.#run()
-    this.#answerDurable()
+    this.#respondDurable()
   }
 
   /** Retries the queued writes, because the WAL may have space again. */
@@ -263,13 +263,13 @@ export class RaftShell {
    * yet.
    */
   formerHeaderAt(index: number): Header | undefined {
-    return this.#lastHanded?.index === index ? this.#lastHanded.header : undefined
+    return this.#lastDelivered?.index === index ? this.#lastDelivered.header : undefined
   }
 
   /** Reports that a snapshot up to `index` is durable, so the log may drop the entries that it covers. */
   snapshotSaved(index: number, totalBytes: number): void {
     const { term, configuration } = this.headerAt(index)
-    this.places.covered(index)
+    this.addresses.dropThrough(index)
     if (this.#ended) return
     this.#guarded(() => this.raft.snapshotSaved({ index, term, configuration, totalBytes }))
     this.#run()
@@ -287,7 +287,7 @@ export class RaftShell {
     return this.#putVote(this.#hardState, 0) < 0 ? "no-room" : "written"
   }
 
-  readonly #goOn = (): void => {
+  readonly #resumeApplying = (): void => {
     this.#appliedMs = 0
     this.#applies = true
     this.#run()
@@ -309,7 +309,7 @@ export class RaftShell {
       }
     })
     this.#running = false
-    this.#ports.rests(this.raft.nextDeadline())
+    this.#ports.idle(this.raft.nextDeadline())
   }
 
   /** Runs `body`, and stops the shell if it throws. After a defect, the state machine's output cannot be trusted. */
@@ -357,7 +357,7 @@ export class RaftShell {
     this.#snapshotSaved = false
     this.#ports.save(snapshot, () => {
       this.#snapshotSaved = true
-      this.places.cut(0)
+      this.addresses.truncate(0)
       this.resume()
     })
     return this.#snapshotSaved
@@ -378,7 +378,7 @@ export class RaftShell {
       this.#voteWritten = true
     }
     if (snapshot !== undefined && this.#entriesWritten === 0) {
-      end = this.#putCut(snapshot.index + 1, entries.length === 0 ? sequence : 0)
+      end = this.#putTruncation(snapshot.index + 1, entries.length === 0 ? sequence : 0)
       if (end < 0) return -1
     }
     while (this.#entriesWritten < entries.length) {
@@ -390,12 +390,12 @@ export class RaftShell {
     return end
   }
 
-  #putEntry(entry: Entry, news: number): number {
-    const length = entryFrameBytes(entry)
-    const address = this.#wal.reserve(FrameKind.Metadata, METADATA_STREAM, length, news)
+  #putEntry(entry: Entry, writeSequence: number): number {
+    const length = entryRecordBytes(entry)
+    const address = this.#wal.reserve(WalRecordKind.Metadata, METADATA_LOG_ID, length, writeSequence)
     if (address < 0) return -1
-    writeEntryFrame(this.#wal.chunkAt(address), this.#wal.placeAt(address), entry)
-    this.places.add(entry.index, address, length)
+    writeEntryRecord(this.#wal.chunkAt(address), this.#wal.positionAt(address), entry)
+    this.addresses.add(entry.index, address, length)
     return address + length
   }
 
@@ -403,19 +403,19 @@ export class RaftShell {
    * Writes a record that removes the entries from `index` on, so that entries replaced by a snapshot do not reappear at
    * the next startup.
    */
-  #putCut(index: number, news: number): number {
-    const address = this.#wal.reserve(FrameKind.Metadata, METADATA_STREAM, CUT_FRAME_BYTES, news)
+  #putTruncation(index: number, writeSequence: number): number {
+    const address = this.#wal.reserve(WalRecordKind.Metadata, METADATA_LOG_ID, TRUNCATION_RECORD_BYTES, writeSequence)
     if (address < 0) return -1
-    writeCutFrame(this.#wal.chunkAt(address), this.#wal.placeAt(address), index)
-    return address + CUT_FRAME_BYTES
+    writeTruncationRecord(this.#wal.chunkAt(address), this.#wal.positionAt(address), index)
+    return address + TRUNCATION_RECORD_BYTES
   }
 
-  #putVote(state: HardState, news: number): number {
+  #putVote(state: HardState, writeSequence: number): number {
     assert(state.term >= this.#hardState.term, "the term must never decrease")
     const bytes = encodeHardState(state)
-    const address = this.#wal.reserve(FrameKind.Vote, METADATA_STREAM, bytes.length, news)
+    const address = this.#wal.reserve(WalRecordKind.Vote, METADATA_LOG_ID, bytes.length, writeSequence)
     if (address < 0) return -1
-    this.#wal.chunkAt(address).set(bytes, this.#wal.placeAt(address))
+    this.#wal.chunkAt(address).set(bytes, this.#wal.positionAt(address))
     this.#hardState = state
     this.#voteAddress = address
     return address + bytes.length
@@ -425,7 +425,7 @@ export class RaftShell {
     const sinceMs = this.#now()
     this.#apply(apply)
     this.#appliedMs += this.#now() - sinceMs
-    if (this.#appliedMs > SLICE_MS && this.#ports.pause(this.#goOn)) this.#applies = false
+    if (this.#appliedMs > SLICE_MS && this.#ports.pause(this.#resumeApplying)) this.#applies = false
   }
 
   #apply(apply: ReadonlyArray<Apply>): void {
@@ -438,7 +438,7 @@ export class RaftShell {
         if (last === this.#recoveredIndex) continue
         assert(entries.length === 0, "a snapshot must be applied before the entries that follow it")
         this.raft.applied(last)
-        this.#lastHanded = undefined
+        this.#lastDelivered = undefined
         this.#ports.restored(one.snapshot)
       } else {
         const { index, kind, payload } = one.entry
@@ -450,7 +450,7 @@ export class RaftShell {
     // immediately.
     this.raft.applied(last)
     if (entries.length === 0) return
-    this.#lastHanded = { index: last, header: this.headerAt(last) }
+    this.#lastDelivered = { index: last, header: this.headerAt(last) }
     this.#ports.committed(entries)
   }
 }

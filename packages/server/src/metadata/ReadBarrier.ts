@@ -8,7 +8,7 @@
  */
 import type { ReadOutcome } from "@chronik-effect/core/raft/Ready.ts"
 import type { Alarm } from "../actor/Alarm.ts"
-import { afterCallback } from "../io/Turn.ts"
+import { afterCallback } from "../io/EventLoopTick.ts"
 
 /** The delay before a rejected request is retried. A leader change triggers the retry earlier. */
 const RETRY_MS = 25
@@ -16,7 +16,7 @@ const RETRY_MS = 25
 export interface BarrierPorts {
   readonly nowMs: () => number
   readonly alarm: (ring: () => void) => Alarm
-  /** Sends a ReadIndex request. Its outcome always arrives through `answered`. */
+  /** Sends a ReadIndex request. Its outcome always arrives through `receive`. */
   readonly readIndex: (ticket: number) => void
   readonly whenApplied: (endOffset: number, wake: () => void) => void
 }
@@ -32,31 +32,31 @@ export class ReadBarrier {
   readonly #retry: Alarm
   readonly #waiting = new Set<Reader>()
   /** The waiting readers that no request in flight covers. */
-  readonly #unasked = new Set<Reader>()
-  readonly #questions = new Map<number, ReadonlyArray<Reader>>()
+  readonly #unsent = new Set<Reader>()
+  readonly #requests = new Map<number, ReadonlyArray<Reader>>()
   #nextTicket = 0
 
   constructor(ports: BarrierPorts) {
     this.#ports = ports
     this.#expiry = ports.alarm(() => this.#expire())
-    this.#retry = ports.alarm(this.#ask)
+    this.#retry = ports.alarm(this.#sendRequest)
   }
 
   /** Calls `done` once. Its argument is false if the commit index could not be confirmed in time. */
   wait(timeoutMs: number, done: Reader["done"]): void {
     const reader = { expiresMs: this.#ports.nowMs() + timeoutMs, done }
     this.#waiting.add(reader)
-    this.#unasked.add(reader)
+    this.#unsent.add(reader)
     this.#expiry.set(reader.expiresMs)
-    if (this.#unasked.size === 1) afterCallback(this.#ask)
+    if (this.#unsent.size === 1) afterCallback(this.#sendRequest)
   }
 
-  answered(outcomes: ReadonlyArray<ReadOutcome>): void {
+  receive(outcomes: ReadonlyArray<ReadOutcome>): void {
     for (const { ticket, index } of outcomes) {
-      const readers = this.#questions.get(ticket) ?? []
-      this.#questions.delete(ticket)
+      const readers = this.#requests.get(ticket) ?? []
+      this.#requests.delete(ticket)
       if (index === null) {
-        for (const reader of readers) if (this.#waiting.has(reader)) this.#unasked.add(reader)
+        for (const reader of readers) if (this.#waiting.has(reader)) this.#unsent.add(reader)
         this.#retry.set(this.#ports.nowMs() + RETRY_MS)
       } else {
         this.#ports.whenApplied(index + 1, () => {
@@ -67,7 +67,7 @@ export class ReadBarrier {
   }
 
   leaderChanged(): void {
-    if (this.#unasked.size > 0) afterCallback(this.#ask)
+    if (this.#unsent.size > 0) afterCallback(this.#sendRequest)
   }
 
   stop(): void {
@@ -75,11 +75,11 @@ export class ReadBarrier {
     this.#retry.stop()
   }
 
-  readonly #ask = (): void => {
-    if (this.#unasked.size === 0) return
+  readonly #sendRequest = (): void => {
+    if (this.#unsent.size === 0) return
     const ticket = this.#nextTicket++
-    this.#questions.set(ticket, [...this.#unasked])
-    this.#unasked.clear()
+    this.#requests.set(ticket, [...this.#unsent])
+    this.#unsent.clear()
     this.#ports.readIndex(ticket)
   }
 
@@ -92,7 +92,7 @@ export class ReadBarrier {
   }
 
   #end(reader: Reader, isCurrent: boolean): void {
-    this.#unasked.delete(reader)
+    this.#unsent.delete(reader)
     if (this.#waiting.delete(reader)) reader.done(isCurrent)
   }
 }

@@ -26,26 +26,26 @@ export interface SharedLog {
   /** While this node leads, returns the send time of the last request by which a majority confirmed its leadership. */
   readonly confirmedMs: () => number
   /** Returns the previous leader, if it was replaced because it stopped responding. */
-  readonly missed: () => Member | undefined
+  readonly unresponsiveLeader: () => Member | undefined
   /** Reports that the connection to a node has broken. */
   readonly disconnected: (node: number) => void
   readonly configuration: () => Configuration
   /** Whether this node leads and everything that earlier leaders committed is below `endOffset`. */
-  readonly isSettledBelow: (endOffset: number) => boolean
+  readonly leadsAndCommittedBelow: (endOffset: number) => boolean
   readonly step: (message: Message) => void
   /** Starts an election now. Voters that are in contact with a leader reject it. */
   readonly campaign: () => void
   /** Starts a ReadIndex request. The outcome arrives through `LogSink.reads`. */
   readonly readIndex: (ticket: number) => void
   readonly leaseHolds: () => boolean
-  /** Implements `metadata.acks=leader` for the entry that was just proposed. See `RaftShell.answerEarly`. */
-  readonly answerEarly: (answer: () => void) => void
+  /** Implements `metadata.acks=leader` for the entry that was just proposed. See `RaftShell.respondEarly`. */
+  readonly respondEarly: (respond: () => void) => void
   readonly changeMembership: (ticket: number, change: MembershipChange) => ReturnType<Raft["changeMembership"]>
   readonly transferLeadership: (to: Member) => ReturnType<Raft["transferLeadership"]>
   /**
    * Returns the commands that were in the log when it was opened, committed or not. Only the first call returns them.
    */
-  readonly takeFound: () => ReadonlyArray<Uint8Array>
+  readonly takeRecoveredCommands: () => ReadonlyArray<Uint8Array>
   /** See `Raft`. */
   readonly entryAt: (index: number) => Entry | undefined
   readonly contradictedAt: (message: Message) => number | undefined
@@ -67,21 +67,22 @@ export const sharedOf = (
     leader: () => raft.leader,
     term: () => raft.term,
     confirmedMs: () => raft.confirmedAtMs,
-    missed: () => raft.missed,
-    disconnected: (node) => void shell.ask((machine, nowMs) => machine.disconnected(nowMs, node)),
+    unresponsiveLeader: () => raft.lostLeader,
+    disconnected: (node) => void shell.runInput((machine, nowMs) => machine.disconnected(nowMs, node)),
     configuration: () => raft.configuration,
-    isSettledBelow: (endOffset) => raft.leaderReady && raft.commitIndex < endOffset,
+    leadsAndCommittedBelow: (endOffset) => raft.leaderReady && raft.commitIndex < endOffset,
     step: (message) => {
       if (abstention.mayReceive(message)) shell.step(message)
     },
-    campaign: () => void shell.ask((machine, nowMs) => machine.campaign(nowMs)),
-    readIndex: (ticket) => void shell.ask((machine, nowMs) => machine.readIndex(nowMs, ticket)),
-    answerEarly: (answer) => shell.answerEarly(answer),
+    campaign: () => void shell.runInput((machine, nowMs) => machine.campaign(nowMs)),
+    readIndex: (ticket) => void shell.runInput((machine, nowMs) => machine.readIndex(nowMs, ticket)),
+    respondEarly: (respond) => shell.respondEarly(respond),
     leaseHolds: () => raft.leaseHolds(nowMillis()),
     changeMembership: (ticket, change) =>
-      shell.ask((machine, nowMs) => machine.changeMembership(nowMs, ticket, change)) ?? "not-leader",
-    transferLeadership: (to) => shell.ask((machine, nowMs) => machine.transferLeadership(nowMs, to)) ?? "not-leader",
-    takeFound: () => {
+      shell.runInput((machine, nowMs) => machine.changeMembership(nowMs, ticket, change)) ?? "not-leader",
+    transferLeadership: (to) =>
+      shell.runInput((machine, nowMs) => machine.transferLeadership(nowMs, to)) ?? "not-leader",
+    takeRecoveredCommands: () => {
       const commands = found.filter(({ kind }) => kind === EntryKind.Command).map(({ payload }) => payload)
       found = []
       return commands

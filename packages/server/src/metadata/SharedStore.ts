@@ -7,7 +7,7 @@
 
 import { assert } from "@chronik-effect/core/base/Assert.ts"
 import { acksOf, type MetadataAcks } from "@chronik-effect/core/metadata/Acknowledgement.ts"
-import { refusedAdmission } from "@chronik-effect/core/metadata/Admission.ts"
+import { rejectedAdmission } from "@chronik-effect/core/metadata/Admission.ts"
 import type { Command } from "@chronik-effect/core/metadata/Command.ts"
 import { encodeCommand } from "@chronik-effect/core/metadata/CommandCodec.ts"
 import { firstIdOf } from "@chronik-effect/core/metadata/Incarnation.ts"
@@ -36,7 +36,7 @@ export interface SharedStore {
   readonly proposeHere: (command: Command, ended: Written) => void
   readonly propose: (command: Command, timeoutMs: number) => Effect.Effect<CommandResult, MetadataError>
   /** Like `propose`, but with a callback instead of a fiber. */
-  readonly write: (command: Command, timeoutMs: number, answer: Written) => void
+  readonly write: (command: Command, timeoutMs: number, respond: Written) => void
   /** Proposes a change of the log's membership. `ended` is called only if the outcome is `proposed`. */
   readonly changeMembership: (change: MembershipChange, ended: (committed: boolean) => void) => ChangeOutcome
   /**
@@ -45,14 +45,14 @@ export interface SharedStore {
    */
   readonly current: (timeoutMs: number) => Effect.Effect<boolean>
   /** Sets the single listener that is called when the log's leader changes or entries are applied. */
-  readonly onNews: (listener: () => void) => void
+  readonly onChange: (listener: () => void) => void
   readonly reads: (reads: ReadonlyArray<ReadOutcome>) => void
   readonly leaderChanged: () => void
   readonly stop: () => void
 }
 
 const RETRY_MS = 25
-const ANSWER_MS = 400
+const RESPONSE_MS = 400
 const WRITES_MAX = 16_384
 
 const codeOf = (error: MetadataError): ErrorCode => {
@@ -84,8 +84,8 @@ const failureOf = (errorCode: ErrorCode, timeoutMs: number): MetadataError => {
 const proposerOf =
   (state: State, mailbox: Queue.Enqueue<Event>, policy: MetadataAcks): SharedStore["proposeHere"] =>
   (command, ended) => {
-    const refused = state.refusal()
-    if (refused !== undefined) return ended(codeOf(refused), null, -1)
+    const rejected = state.rejection()
+    if (rejected !== undefined) return ended(codeOf(rejected), null, -1)
     const end: Waiter["end"] = (exit, endOffset) => {
       if (Exit.isSuccess(exit)) return ended(ErrorCode.NONE, exit.value, endOffset)
       const error = exit.cause.reasons.find((reason) => reason._tag === "Fail")
@@ -103,10 +103,10 @@ const admitting =
   (state: State, log: SharedLog, propose: SharedStore["proposeHere"]): SharedStore["proposeHere"] =>
   (command, ended) => {
     const { image } = state
-    const refusal = refusedAdmission(image, command)
-    if (refusal === undefined) return propose(command, ended)
+    const rejection = rejectedAdmission(image, command)
+    if (rejection === undefined) return propose(command, ended)
     // A new leader may not know about an existing node yet, so it cannot reject the command.
-    if (log.isSettledBelow(image.offset)) ended(ErrorCode.NONE, refusal, image.offset)
+    if (log.leadsAndCommittedBelow(image.offset)) ended(ErrorCode.NONE, rejection, image.offset)
     else ended(ErrorCode.NOT_CONTROLLER, null, -1)
   }
 
@@ -124,7 +124,7 @@ export const makeShared = (
   const whenApplied = (endOffset: number, wake: () => void) => state.whenReached(endOffset, wake)
   const forwarding = new Forwarding(
     host,
-    { firstId: firstIdOf(host.incarnation), retryMs: RETRY_MS, answerMs: ANSWER_MS, writesMax: WRITES_MAX },
+    { firstId: firstIdOf(host.incarnation), retryMs: RETRY_MS, responseMs: RESPONSE_MS, writesMax: WRITES_MAX },
     {
       leads: log.leads,
       leader: log.leader,
@@ -132,13 +132,13 @@ export const makeShared = (
       whenApplied
     }
   )
-  const write = (command: Command, timeoutMs: number, answer: Written): void => {
-    forwarding.write(command, host.nowMs() + timeoutMs, answer)
+  const write = (command: Command, timeoutMs: number, respond: Written): void => {
+    forwarding.write(command, host.nowMs() + timeoutMs, respond)
     alarm.set(forwarding.nextDeadline())
   }
   const barrier = new ReadBarrier({ nowMs: host.nowMs, alarm: host.alarm, readIndex: log.readIndex, whenApplied })
-  let news = (): void => {}
-  state.applied = () => news()
+  let changed = (): void => {}
+  state.applied = () => changed()
   return {
     log,
     receive: (from, message) => {
@@ -158,20 +158,20 @@ export const makeShared = (
     changeMembership: (change, ended) => {
       const waiter = state.register(new Uint8Array(0), (exit) => ended(Exit.isSuccess(exit)))
       const outcome = log.changeMembership(waiter.ticket, change)
-      if (outcome !== "proposed") state.leave(waiter)
+      if (outcome !== "proposed") state.unregister(waiter)
       return outcome
     },
     current: (timeoutMs) =>
       Effect.callback((resume) => barrier.wait(timeoutMs, (isCurrent) => resume(Effect.succeed(isCurrent)))),
-    onNews: (listener) => {
-      news = listener
+    onChange: (listener) => {
+      changed = listener
     },
-    reads: (outcomes) => barrier.answered(outcomes),
+    reads: (outcomes) => barrier.receive(outcomes),
     leaderChanged: () => {
       barrier.leaderChanged()
       forwarding.leaderChanged()
       alarm.set(forwarding.nextDeadline())
-      news()
+      changed()
     },
     stop: () => {
       alarm.stop()

@@ -6,7 +6,7 @@ import type { BrokerConfig } from "@chronik-effect/core/config/BrokerConfig.ts"
 import { parseListenerKey } from "@chronik-effect/core/config/ListenerConfig.ts"
 import { isStoreKey } from "@chronik-effect/core/config/SettingRule.ts"
 import { type AlterConfigs, ConfigResource } from "@chronik-effect/core/metadata/Command.ts"
-import { type Decision, refuse } from "@chronik-effect/core/metadata/Decide.ts"
+import { type Decision, reject } from "@chronik-effect/core/metadata/Decide.ts"
 import type { MetadataImage } from "@chronik-effect/core/metadata/MetadataImage.ts"
 import { changedConfigs } from "@chronik-effect/core/metadata/ReplayConfigs.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
@@ -49,9 +49,9 @@ export const withUsableStores = (
     // The file is read on the event loop: a pipe or a device would block it.
     const odd = ofStores.find(({ name, value }) => name.endsWith(".location") && value && !isSmallFile(value))
     if (odd !== undefined) {
-      return refuse(ErrorCode.INVALID_REQUEST, `${odd.name} must name a file of at most 4 MiB on this node.`)
+      return reject(ErrorCode.INVALID_REQUEST, `${odd.name} must name a file of at most 4 MiB on this node.`)
     }
     const values = storeValuesOf(changedConfigs(broker.dynamicOwn, ofStores, () => ""))
     const [problem] = [...stores.checks].flatMap((check) => check(values) ?? [])
-    return problem === undefined ? decision : refuse(ErrorCode.INVALID_REQUEST, problem)
+    return problem === undefined ? decision : reject(ErrorCode.INVALID_REQUEST, problem)
   })

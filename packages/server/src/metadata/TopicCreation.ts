@@ -10,7 +10,7 @@ import type { CreateTopic } from "@chronik-effect/core/metadata/Command.ts"
 import {
   type Decision,
   decideCreateTopic,
-  type Refusal,
+  type Rejection,
   type TopicRequest
 } from "@chronik-effect/core/metadata/Decide.ts"
 import type { CommandResult, MetadataImage, TopicImage } from "@chronik-effect/core/metadata/MetadataImage.ts"
@@ -33,7 +33,7 @@ export const decide = (store: MetadataStore["Service"], request: NewTopic): Effe
     const image = store.image()
     return decideCreateTopic(
       { ...request, topicId },
-      { image, broker: store.brokerConfig(), start: image.nextStream - 1 + store.partitionsInFlight() }
+      { image, broker: store.brokerConfig(), start: image.nextLogId - 1 + store.partitionsInFlight() }
     )
   })
 
@@ -53,7 +53,7 @@ export const commit = (
     Effect.catchTag("MetadataError", (error) =>
       Effect.sync(() => {
         const topic = store.image().topicById(command.topicId)
-        return topic === undefined ? Result.fail(refusalOf(error)) : Result.succeed(topic)
+        return topic === undefined ? Result.fail(rejectionOf(error)) : Result.succeed(topic)
       })
     )
   )
@@ -82,7 +82,7 @@ export const createTopic = (
   )
 
 /** Maps a failed proposal to the error that the client receives. */
-export const refusalOf = (error: MetadataError): Refusal => {
+export const rejectionOf = (error: MetadataError): Rejection => {
   switch (error.reason) {
     case "timeout":
     case "busy":

@@ -10,7 +10,7 @@ import { type AdminSetting, advertisedAddress, NodeConfig } from "../config/Node
 import { routableAddress } from "../io/Host.ts"
 import { type HttpPort, type LoadExchanges, listenHttp } from "../io/HttpPort.ts"
 import type { ListenError } from "../io/Net.ts"
-import type { CertificateRefused, TlsServer } from "../io/TlsServer.ts"
+import type { CertificateRejected, TlsServer } from "../io/TlsServer.ts"
 import type { AdminAddress } from "../observe/StartReport.ts"
 import { hasCertificate, makeCertificates } from "./Certificates.ts"
 
@@ -30,7 +30,9 @@ export class AdminPort extends Context.Service<
     readonly startedAtMs: number
   }
 >()("chronik/AdminPort") {
-  static readonly layer = (load: LoadExchanges): Layer.Layer<AdminPort, ListenError | CertificateRefused, NodeConfig> =>
+  static readonly layer = (
+    load: LoadExchanges
+  ): Layer.Layer<AdminPort, ListenError | CertificateRejected, NodeConfig> =>
     Layer.effect(
       AdminPort,
       Effect.gen(function* () {
@@ -65,7 +67,7 @@ const bindPort = Effect.fnUntraced(function* (
 ) {
   const run = Effect.runForkWith(yield* Effect.context<never>())
   const listenOn = (wanted: number): Effect.Effect<AdminAddress & HttpPort, ListenError, Scope.Scope> =>
-    listenHttp({ host, port: wanted, tls }, load, (sentence) => void run(Effect.logWarning(sentence)))
+    listenHttp({ host, port: wanted, tls }, load, (message) => void run(Effect.logWarning(message)))
   if (exactly) return yield* listenOn(port)
   return yield* Effect.catchIf(
     listenOn(port),

@@ -12,10 +12,10 @@ import type { StoreValues } from "../config/LiveStores.ts"
 import type { NodeConfigShape } from "../config/NodeConfig.ts"
 import type { ClientTls } from "../io/NetClient.ts"
 import {
-  CertificateRefused,
+  CertificateRejected,
   type ClientCertificates,
   makeTlsServer,
-  refusalOf,
+  rejectionOf,
   type TlsFiles,
   type TlsServer
 } from "../io/TlsServer.ts"
@@ -69,7 +69,7 @@ const listenerOfPeers = (config: NodeConfigShape): string | undefined => {
 export const makeCertificates = (
   config: NodeConfigShape,
   clients: ClientCertificates = "none"
-): Effect.Effect<Certificates, CertificateRefused> =>
+): Effect.Effect<Certificates, CertificateRejected> =>
   clients === "required" ? peerCertificates(config) : certificatesOf(config, firstWithTls(config) ?? "", clients)
 
 const peerCertificates = Effect.fnUntraced(function* (config: NodeConfigShape) {
@@ -83,11 +83,11 @@ const peerCertificates = Effect.fnUntraced(function* (config: NodeConfigShape) {
   const candidates = listeners[1] === preferred.toUpperCase() ? listeners.toReversed() : listeners
   const chosen = yield* Effect.try({
     try: () => strictestListener(config, liveStores.values, listeners, candidates),
-    catch: refusalOf
+    catch: rejectionOf
   })
   liveStores.checks.add((values) => {
     const tried = Result.try(() => strictestListener(config, values, listeners, [chosen]))
-    return Result.isFailure(tried) ? refusalOf(tried.failure).message : undefined
+    return Result.isFailure(tried) ? rejectionOf(tried.failure).message : undefined
   })
   return yield* certificatesOf(config, chosen, "required", listeners)
 })
@@ -95,7 +95,7 @@ const peerCertificates = Effect.fnUntraced(function* (config: NodeConfigShape) {
 export const makeListenerCertificates = (
   config: NodeConfigShape,
   listener: Listener
-): Effect.Effect<Certificates, CertificateRefused> =>
+): Effect.Effect<Certificates, CertificateRejected> =>
   certificatesOf(config, listener.name, clientAuthOf(config.broker, listener))
 
 /**
@@ -112,17 +112,17 @@ const certificatesOf = Effect.fnUntraced(function* (
   const { liveStores } = config
   const view = listenerView(config.broker, listener)
   const mapping = subjectMapping(view.text("ssl.principal.mapping.rules") ?? "DEFAULT")
-  if (Result.isFailure(mapping)) return yield* new CertificateRefused({ reason: mapping.failure, remedy: "" })
+  if (Result.isFailure(mapping)) return yield* new CertificateRejected({ reason: mapping.failure, remedy: "" })
   let reader: { readonly values: StoreValues; readonly read: () => TlsFiles } | undefined
   const read = () => {
     const { values } = liveStores
     if (values !== reader?.values) reader = { values, read: storeReader(config, listener, values) }
     return reader.read()
   }
-  const warn = (sentence: string) => void run(Effect.logWarning(sentence))
+  const warn = (message: string) => void run(Effect.logWarning(message))
   const server = yield* Effect.try({
     try: () => makeTlsServer({ read, clients, warn, checkRenewal: checkValidity, generation: () => liveStores.values }),
-    catch: refusalOf
+    catch: rejectionOf
   })
   const ownOf = (values: StoreValues) => [...values].filter(([key]) => key.startsWith(listenerKey(listener, "")))
   liveStores.checks.add((values) => {
@@ -132,7 +132,7 @@ const certificatesOf = Effect.fnUntraced(function* (
       checkChange(view, server.settings(), next)
       server.check(next)
     })
-    return Result.isFailure(tried) ? refusalOf(tried.failure).message : undefined
+    return Result.isFailure(tried) ? rejectionOf(tried.failure).message : undefined
   })
   // By default the CA and the cluster secret identify a node, because certificates rarely list the peers' addresses.
   const anyName = !checkedAs.some((name) =>

@@ -10,11 +10,11 @@
  */
 import { assert } from "@chronik-effect/core/base/Assert.ts"
 import { anonymous, type Principal } from "@chronik-effect/core/security/Principal.ts"
+import { type EndOfTickTask, monotonicMicros } from "../io/EventLoopTick.ts"
 import type { FeedEvents, NetSocket, SocketEvents } from "../io/Net.ts"
 import type { Lease, Slab } from "../io/Slabs.ts"
-import { monotonicMicros, type Turnable } from "../io/Turn.ts"
 import type { Recorded } from "../observe/Recorder.ts"
-import type { Visitor } from "./Doorkeeper.ts"
+import type { AuthenticatingConnection } from "./Authenticator.ts"
 import { IncomingRequest, type RequestOwner, RequestState } from "./IncomingRequest.ts"
 import { type FrameOwner, Input } from "./Input.ts"
 import { Output, releaseAll } from "./Output.ts"
@@ -34,7 +34,7 @@ export interface ConnectionHandler {
   readonly closed: (connection: HandlerConnection) => void
 }
 
-export class Connection implements RequestOwner, SocketEvents, FrameOwner, Turnable, Visitor {
+export class Connection implements RequestOwner, SocketEvents, FrameOwner, EndOfTickTask, AuthenticatingConnection {
   readonly id: number
   readonly remoteAddress: string
   readonly remotePort: number
@@ -46,7 +46,7 @@ export class Connection implements RequestOwner, SocketEvents, FrameOwner, Turna
   receive: (request: Request) => void
   frameBytesMax: number
   bareTokens = false
-  onGone: (() => void) | undefined = undefined
+  onClosed: (() => void) | undefined = undefined
   /** Called when the TLS handshake is complete. */
   onSecured: FeedEvents["onSecured"] & {} = () => {}
   private readonly socket: NetSocket
@@ -67,13 +67,13 @@ export class Connection implements RequestOwner, SocketEvents, FrameOwner, Turna
   /**
    * Whether the connection is closing gracefully: it reads no more requests, and closes once all responses are sent.
    */
-  private ending = false
+  private closing = false
   private finished = false
-  private inTurn = false
+  private isFlushScheduled = false
   private active = true
   private idleSweeps = 0
   /** The flight recorder's entry for the request whose response the client is not reading. */
-  private untaken: Recorded | undefined = undefined
+  private unreadResponse: Recorded | undefined = undefined
 
   constructor(id: number, socket: NetSocket, listener: string, traffic: Traffic, handler: ConnectionHandler) {
     this.id = id
@@ -137,7 +137,7 @@ export class Connection implements RequestOwner, SocketEvents, FrameOwner, Turna
 
   // ---- responses out ------------------------------------------------------------------------------------------------
 
-  answer(request: IncomingRequest, parts: ReadonlyArray<Uint8Array>, leases: ReadonlyArray<Lease> | undefined): void {
+  respond(request: IncomingRequest, parts: ReadonlyArray<Uint8Array>, leases: ReadonlyArray<Lease> | undefined): void {
     assert(request.state === RequestState.PENDING, "a request must get exactly one response")
     if (!this.isOpen) {
       request.ended()
@@ -146,9 +146,9 @@ export class Connection implements RequestOwner, SocketEvents, FrameOwner, Turna
     }
     if (request === this.first) {
       this.output.stage(parts, leases)
-      this.leave(request)
-      this.leaveHeld()
-      this.endOfTurn()
+      this.dequeue(request)
+      this.stageHeld()
+      this.scheduleFlush()
       return
     }
     const held = keptParts(parts, leases)
@@ -166,60 +166,60 @@ export class Connection implements RequestOwner, SocketEvents, FrameOwner, Turna
     this.traffic.stats.bytesOut += bytes
   }
 
-  private leaveHeld(): void {
+  private stageHeld(): void {
     for (let request = this.first; request?.state === RequestState.HELD; request = this.first) {
       this.output.hold(-request.heldBytes)
       this.output.stage(request.heldParts, request.heldLeases)
-      this.leave(request)
+      this.dequeue(request)
     }
   }
 
-  private leave(request: IncomingRequest): void {
+  private dequeue(request: IncomingRequest): void {
     this.first = request.next
     if (this.first === undefined) this.last = undefined
     this.inFlight--
     request.ended()
   }
 
-  private endOfTurn(): void {
-    if (this.inTurn) return
-    this.inTurn = true
+  private scheduleFlush(): void {
+    if (this.isFlushScheduled) return
+    this.isFlushScheduled = true
     this.traffic.turn.add(this)
   }
 
   /**
    * Runs at the end of each event-loop tick in which a response was staged or sent, or the connection was unblocked.
    */
-  turn(): void {
-    this.inTurn = false
+  onTickEnd(): void {
+    this.isFlushScheduled = false
     if (!this.isOpen) return
     try {
       this.output.flush()
       if (this.output.isStuck && !this.traffic.stuck.has(this)) {
         this.traffic.stuck.add(this)
-        this.untaken = this.traffic.recorder.untaken(this.id)
+        this.unreadResponse = this.traffic.recorder.unreadResponse(this.id)
         this.traffic.shedStuck()
       }
       if (!this.isOpen) return
-      if (this.ending) this.finishIfAnswered()
-      else if (this.paused && this.mayHandle()) this.goOn()
+      if (this.closing) this.finishIfDrained()
+      else if (this.paused && this.mayHandle()) this.resumeInput()
     } catch (cause) {
       this.fail(cause)
     }
   }
 
   /** Records that the client has read the stuck response or has disconnected. */
-  private taken(): void {
-    if (this.untaken === undefined) return
-    this.traffic.recorder.taken(this.untaken, monotonicMicros())
-    this.untaken = undefined
+  private responseRead(): void {
+    if (this.unreadResponse === undefined) return
+    this.traffic.recorder.responseRead(this.unreadResponse, monotonicMicros())
+    this.unreadResponse = undefined
   }
 
   private readonly drained = (): void => {
-    this.taken()
+    this.responseRead()
     this.traffic.stuck.delete(this)
     this.active = true
-    this.endOfTurn()
+    this.scheduleFlush()
   }
 
   /** Marks the connection as authenticated and lifts the limits for unauthenticated clients. */
@@ -235,7 +235,7 @@ export class Connection implements RequestOwner, SocketEvents, FrameOwner, Turna
     const { limits } = this.traffic
     return (
       this.isOpen &&
-      !this.ending &&
+      !this.closing &&
       !this.muted &&
       !this.held &&
       this.inFlight < limits.requestsInFlightMax &&
@@ -254,8 +254,8 @@ export class Connection implements RequestOwner, SocketEvents, FrameOwner, Turna
     return needed
   }
 
-  private goOn(): void {
-    this.input.takeBacklog()
+  private resumeInput(): void {
+    this.input.handleBacklog()
     if (!this.isOpen || this.pauseIfNeeded()) return
     this.read()
   }
@@ -277,7 +277,7 @@ export class Connection implements RequestOwner, SocketEvents, FrameOwner, Turna
   }
 
   resume(): void {
-    if (this.isOpen && this.paused && this.mayHandle()) this.goOn()
+    if (this.isOpen && this.paused && this.mayHandle()) this.resumeInput()
   }
 
   get mayRead(): boolean {
@@ -288,29 +288,29 @@ export class Connection implements RequestOwner, SocketEvents, FrameOwner, Turna
     assert(!this.held, "only one request at a time may hold a connection")
     this.held = true
     this.halt()
-    this.traffic.yields(this)
+    this.traffic.yieldPrivilege(this)
   }
 
-  readonly letGo = (): void => {
+  readonly unhold = (): void => {
     this.held = false
-    this.endOfTurn()
+    this.scheduleFlush()
   }
 
   readonly mute = (): void => {
     if (!this.isOpen || this.finished) return
     this.muted = true
     this.halt()
-    this.traffic.yields(this)
+    this.traffic.yieldPrivilege(this)
   }
 
   readonly unmute = (): void => {
     if (!this.muted) return
     this.muted = false
-    this.endOfTurn()
+    this.scheduleFlush()
   }
 
   /** Called when the TLS handshake has failed. */
-  readonly onInsecure = (reason: string): void => this.close(reason === "" ? null : reason)
+  readonly onHandshakeFailed = (reason: string): void => this.close(reason === "" ? null : reason)
 
   // ---- closing ------------------------------------------------------------------------------------------------------
 
@@ -321,14 +321,14 @@ export class Connection implements RequestOwner, SocketEvents, FrameOwner, Turna
   readonly onClose = (): void => {
     this.close(null)
     this.output.socketClosed()
-    this.onGone?.()
+    this.onClosed?.()
     this.handler.closed(this)
   }
 
   readonly close = (reason: string | null): void => {
     if (!this.isOpen) return
     this.isOpen = false
-    this.taken()
+    this.responseRead()
     if (reason !== null) this.log("closed", reason)
     this.socket.destroy()
     this.traffic.forget(this)
@@ -340,13 +340,13 @@ export class Connection implements RequestOwner, SocketEvents, FrameOwner, Turna
     this.input.drop()
   }
 
-  readonly closeWhenAnswered = (reason: string | null): void => {
-    if (!this.isOpen || this.ending) return
+  readonly closeGracefully = (reason: string | null): void => {
+    if (!this.isOpen || this.closing) return
     if (reason !== null) this.log("closed", reason)
-    this.ending = true
+    this.closing = true
     this.idleSweeps = 0
     this.halt()
-    this.endOfTurn()
+    this.scheduleFlush()
   }
 
   shed(reason: string): void {
@@ -381,7 +381,7 @@ export class Connection implements RequestOwner, SocketEvents, FrameOwner, Turna
     this.close(this.output.isStuck ? "the client has not read its responses for connections.max.idle.ms" : null)
   }
 
-  private finishIfAnswered(): void {
+  private finishIfDrained(): void {
     if (this.finished || this.first !== undefined || !this.output.isEmpty) return
     // Keep reading and discard the input. Closing with unread bytes makes the kernel send a reset, which can overtake
     // the responses.

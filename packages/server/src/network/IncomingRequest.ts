@@ -14,7 +14,7 @@ import type { RequestHeader } from "./RequestHeader.ts"
 
 /** The part of a connection that its requests use. */
 export interface RequestOwner extends Connection {
-  readonly answer: (
+  readonly respond: (
     request: IncomingRequest,
     parts: ReadonlyArray<Uint8Array>,
     leases: ReadonlyArray<Lease> | undefined
@@ -82,7 +82,7 @@ export class IncomingRequest implements Request {
   }
 
   respond(parts: ReadonlyArray<Uint8Array>, leases?: ReadonlyArray<Lease>): void {
-    this.connection.answer(this, parts, leases)
+    this.connection.respond(this, parts, leases)
   }
 
   get maySendAhead(): boolean {
@@ -97,7 +97,7 @@ export class IncomingRequest implements Request {
   }
 
   respondNothing(): void {
-    this.connection.answer(this, NO_PARTS, undefined)
+    this.connection.respond(this, NO_PARTS, undefined)
   }
 
   close(reason: string): void {

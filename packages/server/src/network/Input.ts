@@ -13,8 +13,8 @@
  * **Ownership:** `stash`, `assembly` and `backlog` each hold one reference to their slab.
  */
 import { assert } from "@chronik-effect/core/base/Assert.ts"
+import { monotonicMicros } from "../io/EventLoopTick.ts"
 import { RECEIVE_LEAD_BYTES, type Slab } from "../io/Slabs.ts"
-import { monotonicMicros } from "../io/Turn.ts"
 import { otherProtocol } from "./OtherProtocols.ts"
 import type { Participant, Traffic } from "./Traffic.ts"
 
@@ -103,14 +103,14 @@ export class Input {
       receive.set(this.stash.bytes.subarray(0, this.stashBytes), start)
       this.dropStash()
     }
-    if (start < end && this.owner.isOpen) this.take(receive, start, end)
+    if (start < end && this.owner.isOpen) this.consume(receive, start, end)
   }
 
   /**
    * Handles the complete frames in `bytes[start, end)` and saves the rest. `bytes` is borrowed, so everything is
    * copied.
    */
-  private take(bytes: Uint8Array, start: number, end: number): void {
+  private consume(bytes: Uint8Array, start: number, end: number): void {
     if (!this.owner.mayHandle()) {
       this.keepBacklog(bytes, start, end)
       return
@@ -174,22 +174,22 @@ export class Input {
     if (length < 0) return
     const need = LENGTH_BYTES + length
     if (need <= STASHED_FRAME_BYTES_MAX && have <= RECEIVE_LEAD_BYTES) {
-      this.stash = this.traffic.slabs.take(have)
+      this.stash = this.traffic.slabs.acquire(have)
       this.stash.bytes.set(bytes.subarray(start, end))
       this.stashBytes = have
       return
     }
     this.assemblyNeed = need
     this.assemblyBytes = 0
-    const trusted = need <= TRUSTED_FRAME_BYTES_MAX && this.traffic.mayTrustClaims
+    const trusted = need <= TRUSTED_FRAME_BYTES_MAX && this.traffic.mayPreallocate
     this.growAssembly(trusted ? need : Math.min(need, Math.max(STASHED_FRAME_BYTES_MAX, have * ASSEMBLY_GROWTH)))
     this.assembly!.bytes.set(bytes.subarray(start, end))
     this.assemblyBytes = have
   }
 
-  private growAssembly(room: number): void {
+  private growAssembly(capacity: number): void {
     const old = this.assembly
-    this.assembly = this.traffic.slabs.take(room)
+    this.assembly = this.traffic.slabs.acquire(capacity)
     if (old !== undefined) {
       this.assembly.bytes.set(old.bytes.subarray(0, this.assemblyBytes))
       old.release()
@@ -238,7 +238,7 @@ export class Input {
   private keepBacklog(bytes: Uint8Array, start: number, end: number): void {
     const old = this.backlog
     const kept = old === undefined ? 0 : this.backlogEnd - this.backlogStart
-    const backlog = this.traffic.slabs.take(kept + end - start)
+    const backlog = this.traffic.slabs.acquire(kept + end - start)
     if (old !== undefined) {
       backlog.bytes.set(old.bytes.subarray(this.backlogStart, this.backlogEnd))
       old.release()
@@ -253,7 +253,7 @@ export class Input {
    * Handles the backlog's frames in place. An assembled frame can be larger than the ring's slabs, so it is not copied
    * into one.
    */
-  takeBacklog(): void {
+  handleBacklog(): void {
     const backlog = this.backlog
     if (backlog === undefined) return
     const end = this.backlogEnd

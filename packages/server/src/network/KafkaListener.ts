@@ -19,10 +19,10 @@ import type { ListenError, NetSocket } from "../io/Net.ts"
 import type { ClientSocket, ClientSocketHandlers } from "../io/NetClient.ts"
 import { openPipe } from "../io/Pipe.ts"
 import { FlightRecorder } from "../observe/Recorder.ts"
+import { type Authenticator, CurrentAuthenticator } from "./Authenticator.ts"
 import type { Certificates } from "./Certificates.ts"
 import { Connection, type ConnectionHandler } from "./Connection.ts"
 import { ConnectionRate, type ConnectionRates, NO_RATES, type Timers } from "./ConnectionRate.ts"
-import { type Doorkeeper, Doorkeepers } from "./Doorkeeper.ts"
 import { KafkaPort, type KafkaPortOptions } from "./KafkaPort.ts"
 import { RequestHandler } from "./RequestHandler.ts"
 import { Traffic, type TrafficLimits, type TrafficStats } from "./Traffic.ts"
@@ -52,9 +52,9 @@ export interface KafkaListenerOptions extends Partial<Omit<TrafficLimits, "idleS
   /** How long a client may hold the node's receive memory without sending anything before it is disconnected. */
   readonly stuckMs?: number
   /** How long a new connection has to authenticate. */
-  readonly strangerMs?: number
+  readonly authenticationTimeoutMs?: number
   /** The maximum number of unauthenticated connections. Beyond it, the oldest is closed. */
-  readonly strangersMax?: number
+  readonly unauthenticatedMax?: number
   /** How long shutdown waits for pending responses. */
   readonly drainMs?: number
 }
@@ -64,11 +64,11 @@ export const listenerDefaults: Required<KafkaListenerOptions> = {
   connectionRates: () => NO_RATES,
   connectionsMaxIdleMs: 600_000,
   stuckMs: 10_000,
-  strangerMs: 10_000,
-  strangersMax: 2_500,
+  authenticationTimeoutMs: 10_000,
+  unauthenticatedMax: 2_500,
   drainMs: 5_000,
   requestBytesMax: 104_857_600,
-  strangerBytesMax: 524_288,
+  unauthenticatedBytesMax: 524_288,
   requestsInFlightMax: 1024,
   inFlightBytesMax: 128 * 1024 * 1024,
   outputBytesMax: 16 * 1024 * 1024,
@@ -81,7 +81,7 @@ const WARNINGS_PER_SWEEP_MAX = 5
 /**
  * A descriptor shortage is logged again only after the connection count has dropped below this fraction of the limit.
  */
-const SAID_AGAIN_BELOW = 0.9
+const LOG_AGAIN_BELOW = 0.9
 /** How long clients have to close their half of the connection after the last response of a shutdown. */
 const LINGER_MS = 250
 
@@ -96,7 +96,7 @@ export class KafkaListener extends Context.Service<
      * Opens an in-process connection that is already authenticated as `principal`. It counts as a connection of the
      * first listener.
      */
-    readonly connectInside: (principal: Principal, handlers: ClientSocketHandlers) => ClientSocket
+    readonly connectInProcess: (principal: Principal, handlers: ClientSocketHandlers) => ClientSocket
     /** Live counters, read by metrics. */
     readonly stats: TrafficStats
     /** Returns the bytes of receive memory in use, which is 0 when no request is in flight. */
@@ -137,9 +137,9 @@ const make = Effect.fnUntraced(function* (given: KafkaListenerOptions) {
     yield* FlightRecorder
   )
   const rate = new ConnectionRate(options.connectionRates, yield* makeTimers)
-  const connections = new Connections(traffic, handler, options.connectionLimits, rate, yield* Doorkeepers, {
-    most: options.strangersMax,
-    sweeps: Math.ceil(options.strangerMs / sweepMs)
+  const connections = new Connections(traffic, handler, options.connectionLimits, rate, yield* CurrentAuthenticator, {
+    most: options.unauthenticatedMax,
+    sweeps: Math.ceil(options.authenticationTimeoutMs / sweepMs)
   })
   const shutdown = yield* Effect.cached(shutDown(port, connections, options.drainMs))
   yield* Effect.addFinalizer(() =>
@@ -155,7 +155,7 @@ const make = Effect.fnUntraced(function* (given: KafkaListenerOptions) {
   return KafkaListener.of({
     host: port.host,
     port: port.port,
-    connectInside: (principal, handlers) =>
+    connectInProcess: (principal, handlers) =>
       openPipe(handlers, (socket) => connections.add(socket, { name: port.listeners[0]!.name, principal })),
     stats: traffic.stats,
     receivedBytesInUse: () => traffic.slabs.bytesInUse,
@@ -174,14 +174,14 @@ const makeTimers: Effect.Effect<Timers, never, Scope.Scope> = Effect.gen(functio
 })
 
 /** The origin of a connection: a listener, or the node itself. */
-interface Way {
+interface Origin {
   readonly name: string
   readonly protocol?: SecurityProtocol
   readonly principal?: Principal
   readonly certificates?: Certificates | undefined
 }
 
-interface StrangerLimits {
+interface UnauthenticatedLimits {
   readonly most: number
   readonly sweeps: number
 }
@@ -194,34 +194,34 @@ class Connections implements ConnectionHandler {
   private readonly notify: ConnectionHandler["closed"]
   private readonly admit: (typeof RequestHandler.Service)["admit"]
   /** Connections that a quota rejected. They are closed after a delay, to slow down their clients. */
-  private readonly turnedAway: Set<NetSocket> = new Set()
+  private readonly delayedCloses: Set<NetSocket> = new Set()
   private readonly limits: () => ConnectionLimits
   private readonly rate: ConnectionRate
   /** The number of open connections per client address. */
   private readonly byAddress = new Map<string, number>()
   private readonly byListener = new Map<string, number>()
-  private saidDescriptors = false
+  private hasLoggedDescriptors = false
   private lastId = 0
   /** The connections that have not finished sending their responses. */
-  private readonly owing: Set<unknown> = new Set()
-  private onSettled: (() => void) | undefined = undefined
+  private readonly undrained: Set<unknown> = new Set()
+  private onDrained: (() => void) | undefined = undefined
   private onEmpty: (() => void) | undefined = undefined
 
-  private readonly doorkeeper: Doorkeeper | undefined
+  private readonly authenticator: Authenticator | undefined
   /** The unauthenticated connections, oldest first, each with its age in sweeps. */
-  private readonly strangers: Map<Connection, number> = new Map()
-  private readonly strangerLimits: StrangerLimits
+  private readonly unauthenticated: Map<Connection, number> = new Map()
+  private readonly unauthenticatedLimits: UnauthenticatedLimits
 
   constructor(
     traffic: Traffic,
     handler: typeof RequestHandler.Service,
     limits: () => ConnectionLimits,
     rate: ConnectionRate,
-    doorkeeper: Doorkeeper | undefined,
-    strangerLimits: StrangerLimits
+    authenticator: Authenticator | undefined,
+    unauthenticatedLimits: UnauthenticatedLimits
   ) {
-    this.doorkeeper = doorkeeper
-    this.strangerLimits = strangerLimits
+    this.authenticator = authenticator
+    this.unauthenticatedLimits = unauthenticatedLimits
     this.traffic = traffic
     this.handle = handler.handle
     this.notify = handler.closed
@@ -231,50 +231,52 @@ class Connections implements ConnectionHandler {
   }
 
   /** Handles a new network connection. It is added as soon as the connection rates allow it. */
-  arrive(socket: NetSocket, way: Way): void {
-    const refusal = this.refusalFor(socket.remoteAddress, way.name)
-    if (refusal !== undefined) this.refuse(socket, refusal)
-    else if (!this.rate.offer(way.name, { start: () => this.add(socket, way), destroy: () => socket.destroy() })) {
-      this.refuse(socket, "max.connection.creation.rate is exceeded, and too many connections are already waiting.")
+  arrive(socket: NetSocket, origin: Origin): void {
+    const rejection = this.rejectionFor(socket.remoteAddress, origin.name)
+    if (rejection !== undefined) this.reject(socket, rejection)
+    else if (
+      !this.rate.offer(origin.name, { start: () => this.add(socket, origin), destroy: () => socket.destroy() })
+    ) {
+      this.reject(socket, "max.connection.creation.rate is exceeded, and too many connections are already waiting.")
     }
   }
 
-  private refuse(socket: NetSocket, reason: string): void {
-    this.traffic.stats.connectionsRefused++
+  private reject(socket: NetSocket, reason: string): void {
+    this.traffic.stats.connectionsRejected++
     if (reason !== "") this.traffic.warn("rejected", `Rejected a connection from ${socket.remoteAddress}: ${reason}`)
     socket.destroy()
   }
 
-  readonly add = (socket: NetSocket, way: Way): void => {
-    const refusal = this.refusalFor(socket.remoteAddress, way.name)
-    if (refusal !== undefined) {
-      this.refuse(socket, refusal)
+  readonly add = (socket: NetSocket, origin: Origin): void => {
+    const rejection = this.rejectionFor(socket.remoteAddress, origin.name)
+    if (rejection !== undefined) {
+      this.reject(socket, rejection)
       return
     }
-    if (this.admit !== undefined && !this.admit(socket.remoteAddress, () => this.turnAway(socket))) {
-      this.traffic.stats.connectionsRefused++
-      this.turnedAway.add(socket)
+    if (this.admit !== undefined && !this.admit(socket.remoteAddress, () => this.closeDelayed(socket))) {
+      this.traffic.stats.connectionsRejected++
+      this.delayedCloses.add(socket)
       return
     }
     this.traffic.stats.connectionsAccepted++
-    const shown = way.certificates?.server.secure(socket) ?? socket
-    const connection = new Connection(++this.lastId, shown, way.name, this.traffic, this)
-    if (way.principal !== undefined) connection.principal = way.principal
-    else if (way.protocol !== undefined && way.protocol !== "PLAINTEXT") this.meet(connection, way)
+    const shown = origin.certificates?.server.secure(socket) ?? socket
+    const connection = new Connection(++this.lastId, shown, origin.name, this.traffic, this)
+    if (origin.principal !== undefined) connection.principal = origin.principal
+    else if (origin.protocol !== undefined && origin.protocol !== "PLAINTEXT") this.authenticate(connection, origin)
     this.all.add(connection)
     this.byAddress.set(socket.remoteAddress, (this.byAddress.get(socket.remoteAddress) ?? 0) + 1)
-    this.byListener.set(way.name, (this.byListener.get(way.name) ?? 0) + 1)
-    this.owing.add(connection)
+    this.byListener.set(origin.name, (this.byListener.get(origin.name) ?? 0) + 1)
+    this.undrained.add(connection)
     shown.start(connection)
   }
 
   /** Starts authenticating a connection, by SASL or by its client certificate. */
-  private meet(connection: Connection, { protocol, certificates }: Way): void {
-    const { doorkeeper, strangers, traffic } = this
-    connection.frameBytesMax = Math.min(traffic.limits.strangerBytesMax, traffic.limits.requestBytesMax)
+  private authenticate(connection: Connection, { protocol, certificates }: Origin): void {
+    const { authenticator, unauthenticated, traffic } = this
+    connection.frameBytesMax = Math.min(traffic.limits.unauthenticatedBytesMax, traffic.limits.requestBytesMax)
     if (protocol !== undefined && usesSasl(protocol)) {
       connection.receive =
-        doorkeeper?.greet(connection, this.handle, traffic.warn) ??
+        authenticator?.accept(connection, this.handle, traffic.warn) ??
         (() => connection.close("SASL authentication is not available on this node"))
     } else {
       connection.onSecured = ({ subject }) => {
@@ -286,19 +288,19 @@ class Connections implements ConnectionHandler {
         else connection.admit(principal)
       }
     }
-    strangers.set(connection, 0)
-    if (strangers.size <= this.strangerLimits.most) return
-    const [first] = strangers.keys()
+    unauthenticated.set(connection, 0)
+    if (unauthenticated.size <= this.unauthenticatedLimits.most) return
+    const [first] = unauthenticated.keys()
     first!.close("there are too many unauthenticated connections, and this was the oldest")
   }
 
-  readonly admitted: ConnectionHandler["admitted"] = (connection) => void this.strangers.delete(connection)
+  readonly admitted: ConnectionHandler["admitted"] = (connection) => void this.unauthenticated.delete(connection)
 
   /** Runs the periodic idle and authentication timeouts. */
   sweep(): void {
     for (const connection of this.all) connection.sweep()
-    for (const [connection, sweeps] of this.strangers) {
-      if (sweeps < this.strangerLimits.sweeps) this.strangers.set(connection, sweeps + 1)
+    for (const [connection, sweeps] of this.unauthenticated) {
+      if (sweeps < this.unauthenticatedLimits.sweeps) this.unauthenticated.set(connection, sweeps + 1)
       else connection.close("the client did not authenticate in time")
     }
   }
@@ -307,9 +309,9 @@ class Connections implements ConnectionHandler {
    * Returns the reason why a new connection is rejected, or undefined if it is allowed. An empty string rejects it
    * without logging.
    */
-  private refusalFor(address: string, listener: string): string | undefined {
+  private rejectionFor(address: string, listener: string): string | undefined {
     const { connectionsMax, connectionsPerIpMax, overrides, listenerMax, descriptors } = this.limits()
-    const open = this.all.size + this.turnedAway.size + this.rate.waiting
+    const open = this.all.size + this.delayedCloses.size + this.rate.waiting
     if (open >= connectionsMax) return `the limit max.connections=${connectionsMax} is reached.`
     const override = overrides?.size ? overrides.get(canonicalHost(address)) : undefined
     if ((this.byAddress.get(address) ?? 0) >= (override ?? connectionsPerIpMax)) {
@@ -322,15 +324,15 @@ class Connections implements ConnectionHandler {
     const ownMax = listenerMax?.(listener) ?? connectionsMax
     if ((this.byListener.get(listener) ?? 0) >= ownMax)
       return `the limit max.connections=${ownMax} of listener ${listener} is reached.`
-    if (descriptors === undefined || open < descriptors.connections * SAID_AGAIN_BELOW) this.saidDescriptors = false
+    if (descriptors === undefined || open < descriptors.connections * LOG_AGAIN_BELOW) this.hasLoggedDescriptors = false
     if (descriptors === undefined || open < descriptors.connections) return undefined
-    if (this.saidDescriptors) return ""
-    this.saidDescriptors = true
+    if (this.hasLoggedDescriptors) return ""
+    this.hasLoggedDescriptors = true
     return `${open} connections are open, and the rest of this process's ${descriptors.limit} file descriptors is reserved for data files. Raise "ulimit -n" (LimitNOFILE for a systemd service), or lower connections.max.idle.ms to close idle connections sooner. Further rejections are not logged until the number of connections drops.`
   }
 
-  private turnAway(socket: NetSocket): void {
-    this.turnedAway.delete(socket)
+  private closeDelayed(socket: NetSocket): void {
+    this.delayedCloses.delete(socket)
     socket.destroy()
   }
 
@@ -342,27 +344,27 @@ class Connections implements ConnectionHandler {
     )
 
   /**
-   * Closes each connection once its responses are sent. Calls `onSettled` when all responses are sent, and `onEmpty`
+   * Closes each connection once its responses are sent. Calls `onDrained` when all responses are sent, and `onEmpty`
    * when all sockets have closed.
    */
-  end(onSettled: () => void, onEmpty: () => void): void {
-    this.onSettled = onSettled
+  end(onDrained: () => void, onEmpty: () => void): void {
+    this.onDrained = onDrained
     this.onEmpty = onEmpty
     this.rate.destroyWaiting()
-    for (const socket of this.turnedAway) this.turnAway(socket)
-    for (const connection of this.all) connection.closeWhenAnswered(null)
+    for (const socket of this.delayedCloses) this.closeDelayed(socket)
+    for (const connection of this.all) connection.closeGracefully(null)
     this.report()
   }
 
   readonly finished: ConnectionHandler["finished"] = (connection) => {
-    this.owing.delete(connection)
+    this.undrained.delete(connection)
     this.report()
   }
 
   readonly closed: ConnectionHandler["closed"] = (connection) => {
     if (this.all.delete(connection as Connection)) this.forget(connection)
-    this.owing.delete(connection)
-    this.strangers.delete(connection as Connection)
+    this.undrained.delete(connection)
+    this.unauthenticated.delete(connection as Connection)
     try {
       this.notify(connection)
     } catch (cause) {
@@ -379,21 +381,21 @@ class Connections implements ConnectionHandler {
   }
 
   private report(): void {
-    if (this.owing.size === 0) this.onSettled?.()
+    if (this.undrained.size === 0) this.onDrained?.()
     if (this.all.size === 0) this.onEmpty?.()
   }
 }
 
 const shutDown = Effect.fnUntraced(function* (port: KafkaPort["Service"], connections: Connections, drainMs: number) {
   for (const { socket } of port.listeners) socket.stopAccepting()
-  const settled = Deferred.makeUnsafe<void>()
+  const drained = Deferred.makeUnsafe<void>()
   const empty = Deferred.makeUnsafe<void>()
   connections.end(
-    () => Deferred.doneUnsafe(settled, Exit.void),
+    () => Deferred.doneUnsafe(drained, Exit.void),
     () => Deferred.doneUnsafe(empty, Exit.void)
   )
   // Finalizers are uninterruptible, so the waits must be made interruptible for the timeouts to work.
-  yield* Effect.timeoutOption(Effect.interruptible(Deferred.await(settled)), Duration.millis(drainMs))
+  yield* Effect.timeoutOption(Effect.interruptible(Deferred.await(drained)), Duration.millis(drainMs))
   yield* Effect.timeoutOption(Effect.interruptible(Deferred.await(empty)), Duration.millis(LINGER_MS))
   for (const connection of connections.all) connection.close(null)
   yield* Deferred.await(empty)

@@ -32,9 +32,9 @@ export class Output {
   private length = 0
   private chunks: Array<Uint8Array> = []
   private stagedBytes = 0
-  private airBytes = 0
+  private socketBytes = 0
   private stagedLeases: Array<Lease> = []
-  private airLeases: ReadonlyArray<Lease> = []
+  private socketLeases: ReadonlyArray<Lease> = []
 
   constructor(socket: NetSocket, stats: TrafficStats, onDrained: () => void) {
     this.socket = socket
@@ -95,8 +95,8 @@ export class Output {
       return
     }
     this.isStuck = true
-    this.airBytes = bytes
-    this.airLeases = leases
+    this.socketBytes = bytes
+    this.socketLeases = leases
     this.buffer = NO_BUFFER
     this.socket.whenSent(this.sent)
   }
@@ -108,9 +108,9 @@ export class Output {
    */
   drop(): void {
     const leases = this.stagedLeases
-    this.hold(-this.stagedBytes - this.airBytes)
+    this.hold(-this.stagedBytes - this.socketBytes)
     this.stagedBytes = 0
-    this.airBytes = 0
+    this.socketBytes = 0
     this.chunks = []
     this.stagedLeases = []
     this.buffer = NO_BUFFER
@@ -119,10 +119,10 @@ export class Output {
 
   /** Releases the bytes that were passed to the socket, which no longer reads them. */
   socketClosed(): void {
-    const leases = this.airLeases
-    this.hold(-this.airBytes)
-    this.airBytes = 0
-    this.airLeases = []
+    const leases = this.socketLeases
+    this.hold(-this.socketBytes)
+    this.socketBytes = 0
+    this.socketLeases = []
     this.isStuck = false
     releaseAll(leases)
   }
@@ -135,7 +135,7 @@ export class Output {
 
   private copy(part: Uint8Array): void {
     const bytes = part.length
-    if (this.buffer.length - this.length < bytes && !this.makeRoom(bytes)) {
+    if (this.buffer.length - this.length < bytes && !this.ensureCapacity(bytes)) {
       this.pushSmall()
       this.chunks.push(part.slice())
       return
@@ -145,7 +145,7 @@ export class Output {
   }
 
   /** Makes space for `bytes` in the buffer. Returns false if they are too large for it. */
-  private makeRoom(bytes: number): boolean {
+  private ensureCapacity(bytes: number): boolean {
     const wanted = this.length - this.from + bytes
     if (wanted > BUFFER_BYTES_MAX && bytes > BUFFER_BYTES_MAX / 4) return false
     // Bytes that are already in `chunks` are views of the old buffer and stay there.

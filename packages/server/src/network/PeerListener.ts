@@ -5,7 +5,7 @@
 import { listenerKey } from "@chronik-effect/core/config/ListenerConfig.ts"
 import type { StoreValues } from "../config/LiveStores.ts"
 import type { NodeConfigShape } from "../config/NodeConfig.ts"
-import { CertificateRefused, type TlsFiles } from "../io/TlsServer.ts"
+import { CertificateRejected, type TlsFiles } from "../io/TlsServer.ts"
 import { storeReader } from "./Stores.ts"
 
 /** Whether `list` is a subset of `allowed`. An undefined list allows everything. */
@@ -19,7 +19,7 @@ const ACCEPTED: ReadonlyArray<readonly [key: string, of: (files: TlsFiles) => Re
 ]
 
 /**
- * Returns the first candidate that is at least as strict as all `listeners`. Throws `CertificateRefused` if there is
+ * Returns the first candidate that is at least as strict as all `listeners`. Throws `CertificateRejected` if there is
  * none.
  */
 export const strictestListener = (
@@ -35,7 +35,7 @@ export const strictestListener = (
   if (strictest !== undefined) return strictest
   const keys = new Set(candidates.flatMap((name) => weakerKeys(name).map(([key]) => key)))
   const pairs = [...keys].map((key) => listeners.map((name) => listenerKey(name, key)).join(" and "))
-  throw new CertificateRefused({
+  throw new CertificateRejected({
     reason: `the peer port replaces both ${listeners.join(" and ")}, and would accept connections that one of them rejects.`,
     remedy: `Give the same value to ${pairs.join(", and to ")}.`
   })

@@ -7,7 +7,7 @@ import { Effect, Layer } from "effect"
 import type { NodeConfigShape } from "../config/NodeConfig.ts"
 import { Ports } from "../io/Net.ts"
 import { Addresses } from "../io/NetClient.ts"
-import { CertificateRefused } from "../io/TlsServer.ts"
+import { CertificateRejected } from "../io/TlsServer.ts"
 import { makeCertificates } from "./Certificates.ts"
 
 export const peersUseTls = ({ broker }: NodeConfigShape): boolean =>
@@ -19,12 +19,12 @@ const NO_AUTHORITY = "TLS between nodes needs a trust store to verify their cert
  * Adds TLS to listening and connecting. Provide this layer only to the code that opens and accepts connections between
  * nodes.
  */
-export const layerPeerSecurity = (config: NodeConfigShape): Layer.Layer<never, CertificateRefused> =>
+export const layerPeerSecurity = (config: NodeConfigShape): Layer.Layer<never, CertificateRejected> =>
   Layer.unwrap(
     Effect.gen(function* () {
       const [bindPlain, connectPlain] = [yield* Ports, yield* Addresses]
       const { server, asClient } = yield* makeCertificates(config, "required")
-      if (asClient().authorities === undefined) return yield* new CertificateRefused({ reason: NO_AUTHORITY })
+      if (asClient().authorities === undefined) return yield* new CertificateRejected({ reason: NO_AUTHORITY })
       return Layer.merge(
         Layer.succeed(Ports, (options) =>
           Effect.map(bindPlain(options), (port) => ({

@@ -43,18 +43,18 @@ export interface Connection {
   readonly mute: () => void
   readonly unmute: () => void
   /**
-   * Like `mute`, for a request that must take effect before later requests are handled. `letGo` ends the hold. Only one
+   * Like `mute`, for a request that must take effect before later requests are handled. `unhold` ends the hold. Only one
    * request at a time may hold a connection.
    */
   readonly hold: () => void
-  readonly letGo: () => void
+  readonly unhold: () => void
   /**
    * Closes the connection immediately and discards unwritten responses. A non-null reason is logged, with rate
    * limiting.
    */
   readonly close: (reason: string | null) => void
   /** Stops reading requests, and closes the connection once all pending responses have been sent. */
-  readonly closeWhenAnswered: (reason: string | null) => void
+  readonly closeGracefully: (reason: string | null) => void
 }
 
 /** One request. It must be ended by exactly one call of `respond`, `respondNothing` or `close`. */

@@ -2,7 +2,12 @@
  * Converts the `ssl.*` settings of one listener into options for Node's TLS. The files are read again when they change.
  */
 import { BrokerConfig } from "@chronik-effect/core/config/BrokerConfig.ts"
-import { authoritiesFrom, keysFromJava, keysFromPkcs12, storeFormat } from "@chronik-effect/core/config/KeyStores.ts"
+import {
+  jksConversionHint,
+  pkcs12ConversionHint,
+  storeFormat,
+  trustStoreConversionHint
+} from "@chronik-effect/core/config/KeyStores.ts"
 import { listenerKey, listenerView } from "@chronik-effect/core/config/ListenerConfig.ts"
 import type { StoreValues } from "../config/LiveStores.ts"
 import type { NodeConfigShape } from "../config/NodeConfig.ts"
@@ -10,13 +15,13 @@ import { bytesOfFile } from "../io/FileText.ts"
 import { readJavaStore } from "../io/JavaStores.ts"
 import { anchorsOf, identityOf, isValidNow, namesOf, WRONG_PASSWORD } from "../io/Pem.ts"
 import { reasonOf } from "../io/Thrown.ts"
-import { CertificateRefused, type TlsFiles } from "../io/TlsServer.ts"
+import { CertificateRejected, type TlsFiles } from "../io/TlsServer.ts"
 
 const GIVE_PASSWORD = "Set ssl.key.password for a PEM key, or ssl.keystore.password for a key store."
 const CHECK_TRUST_STORE = "Check ssl.truststore.location and ssl.truststore.password."
 
-const refuse = (reason: string, remedy?: string) =>
-  new CertificateRefused({ reason, ...(remedy === undefined ? {} : { remedy }) })
+const reject = (reason: string, remedy?: string) =>
+  new CertificateRejected({ reason, ...(remedy === undefined ? {} : { remedy }) })
 
 /** A source of keys or certificates: inline PEM in a setting, or a file. */
 interface Source {
@@ -34,7 +39,7 @@ const sourceOf = (
   file = view.text(location)
 ): Source | undefined => {
   if (view.dynamicOwn.get(location) && view.dynamicOwn.get(inline)) {
-    throw refuse(`the listener has both ${inline} and ${location}.`, "Remove one of them.")
+    throw reject(`the listener has both ${inline} and ${location}.`, "Remove one of them.")
   }
   const text = view.dynamicOwn.get(location) && !view.dynamicOwn.has(inline) ? undefined : view.text(inline)
   if (!text) return file ? { name: file, bytes: bytesOfFile(file) } : undefined
@@ -48,15 +53,15 @@ const readIdentity = (view: BrokerConfig, chain: Source, key: Source) => {
   const [storePassword, keyPassword] = [view.text("ssl.keystore.password"), view.text("ssl.key.password")]
   const bytes = chain.bytes()
   const format = storeFormat(bytes)
-  if (format === undefined) throw refuse(`${chain.name} is not a PEM, PKCS12 or JKS file.`)
+  if (format === undefined) throw reject(`${chain.name} is not a PEM, PKCS12 or JKS file.`)
   try {
     if (format === "PEM") return identityOf(String(bytes), String(key.bytes()), keyPassword || storePassword || "")
     const store = readJavaStore(format, bytes, storePassword || (format === "PKCS12" && keyPassword) || "")
     return identityOf(store.certificates, store.key(keyPassword || storePassword || "") ?? "", "")
   } catch (error) {
-    if (isWrongPassword(error)) throw refuse(`${chain.name}: ${WRONG_PASSWORD}.`, GIVE_PASSWORD)
-    const convert = format === "JKS" ? keysFromJava(chain.name) : keysFromPkcs12(chain.name)
-    throw refuse(`${chain.name}: ${reasonOf(error)}.`, format === "PEM" ? undefined : `${convert}.`)
+    if (isWrongPassword(error)) throw reject(`${chain.name}: ${WRONG_PASSWORD}.`, GIVE_PASSWORD)
+    const convert = format === "JKS" ? jksConversionHint(chain.name) : pkcs12ConversionHint(chain.name)
+    throw reject(`${chain.name}: ${reasonOf(error)}.`, format === "PEM" ? undefined : `${convert}.`)
   }
 }
 
@@ -67,8 +72,9 @@ const readAnchors = (view: BrokerConfig, source: Source): string => {
   try {
     return anchorsOf(format === "PEM" ? String(bytes) : readJavaStore(format, bytes, password).trusted)
   } catch (error) {
-    const convert = format === "PEM" || isWrongPassword(error) ? "" : ` ${authoritiesFrom(format, source.name)}.`
-    throw refuse(
+    const convert =
+      format === "PEM" || isWrongPassword(error) ? "" : ` ${trustStoreConversionHint(format, source.name)}.`
+    throw reject(
       `the trust store ${source.name} cannot be read: ${reasonOf(error).replace(/[.?]$/, "")}.`,
       CHECK_TRUST_STORE + convert
     )
@@ -97,7 +103,7 @@ const protocolsOf = (view: BrokerConfig): TlsFiles => {
   // Disable TLS 1.3 if none of its suites is listed. OpenSSL would otherwise use its default suites for that version.
   const has13 = has("TLSv1.3") && (suites.length === 0 || suites.some((name) => name.startsWith("TLS_")))
   if (!has13 && !has("TLSv1.2")) {
-    throw refuse("ssl.cipher.suites has no TLS 1.3 suite.", "Add TLS_AES_256_GCM_SHA384, or enable TLSv1.2.")
+    throw reject("ssl.cipher.suites has no TLS 1.3 suite.", "Add TLS_AES_256_GCM_SHA384, or enable TLSv1.2.")
   }
   return {
     minVersion: has("TLSv1.2") ? "TLSv1.2" : "TLSv1.3",
@@ -123,7 +129,7 @@ export const storeReader = (config: NodeConfigShape, listener: string, live: Sto
   return () => {
     if (chain === undefined || key === undefined) {
       const own = listener === "" ? "" : ` or ${listenerKey(listener, "ssl.keystore.location")}`
-      throw refuse(
+      throw reject(
         `no certificate is configured. Set its file with --tls-cert${own}. "chronik-effect cert dev" creates a ` +
           "certificate for testing."
       )
@@ -139,25 +145,25 @@ export const storeReader = (config: NodeConfigShape, listener: string, live: Sto
 /** Throws if a certificate that is expired, or not yet valid, would replace a valid one. */
 export const checkValidity = (current: TlsFiles, next: TlsFiles): void => {
   if (!isValidNow(next.cert!) && isValidNow(current.cert!)) {
-    throw refuse("the new certificate is expired or not valid yet.", "Use a certificate that is currently valid.")
+    throw reject("the new certificate is expired or not valid yet.", "Use a certificate that is currently valid.")
   }
 }
 
 /** Validates stores that are changed at run time. The checks of subject and alternative names match Kafka's. */
 export const checkChange = (view: BrokerConfig, current: TlsFiles, next: TlsFiles): void => {
   if (current.ca !== undefined && next.ca === undefined) {
-    throw refuse("without a trust store the listener would trust the public CAs.", "Set another trust store.")
+    throw reject("without a trust store the listener would trust the public CAs.", "Set another trust store.")
   }
   const [before, after] = [namesOf(current.cert!), namesOf(next.cert!)]
   if (before.subject !== after.subject && !view.boolean("ssl.allow.dn.changes")) {
-    throw refuse(
+    throw reject(
       "the new certificate has a different subject.",
       "To allow that, start the node with ssl.allow.dn.changes=true."
     )
   }
   const lost = before.alternatives.filter((name) => !after.alternatives.includes(name))
   if (lost.length > 0 && !view.boolean("ssl.allow.san.changes")) {
-    throw refuse(
+    throw reject(
       `the new certificate lacks ${lost.join(", ")}.`,
       "To allow that, start the node with ssl.allow.san.changes=true."
     )

@@ -11,15 +11,16 @@
  * This module deliberately has no clock. The listener's fiber calls `sweep` at a fixed period, and idleness is measured
  * in sweeps.
  */
+
+import { EventLoopTick } from "../io/EventLoopTick.ts"
 import { SLAB_BYTES, Slabs } from "../io/Slabs.ts"
-import { Turn } from "../io/Turn.ts"
 import { Recorder } from "../observe/Recorder.ts"
 
 export interface TrafficLimits {
   /** `socket.request.max.bytes`. A larger frame closes its connection. */
   readonly requestBytesMax: number
   /** `sasl.server.max.receive.size`: the frame size limit before authentication. */
-  readonly strangerBytesMax: number
+  readonly unauthenticatedBytesMax: number
   /** The maximum number of pending requests per connection. Further requests stay unread. */
   readonly requestsInFlightMax: number
   /** The maximum received bytes in memory, for all connections together. */
@@ -46,7 +47,7 @@ export class TrafficStats {
   connectionsPaused = 0
   outputBytes = 0
   connectionsAccepted = 0
-  connectionsRefused = 0
+  connectionsRejected = 0
   requests = 0
   bytesIn = 0
   bytesOut = 0
@@ -70,7 +71,7 @@ export interface Participant {
 
 export class Traffic {
   readonly slabs = new Slabs()
-  readonly turn = new Turn()
+  readonly turn = new EventLoopTick()
   readonly stats = new TrafficStats()
   readonly limits: TrafficLimits
   /** Logs a warning, rate-limited by kind. */
@@ -135,7 +136,7 @@ export class Traffic {
    * Whether incomplete frames hold so little memory that a frame of ordinary size may be allocated in full up front,
    * which saves copies.
    */
-  get mayTrustClaims(): boolean {
+  get mayPreallocate(): boolean {
     return this.assemblingBytes < this.limits.inFlightBytesMax / 4
   }
 
@@ -201,10 +202,10 @@ export class Traffic {
     if (crowded) this.choosePrivileged()
     else this.privileged = undefined
     // Each resumed connection may fill a slab before the limit is checked again.
-    let room = Math.max(1, Math.floor((inFlightBytesMax - this.handledBytes) / SLAB_BYTES))
+    let slots = Math.max(1, Math.floor((inFlightBytesMax - this.handledBytes) / SLAB_BYTES))
     for (const participant of this.waiting) {
       if (crowded && this.assembling.has(participant)) continue
-      if (room-- === 0) {
+      if (slots-- === 0) {
         this.scheduleResume()
         return
       }
@@ -215,7 +216,7 @@ export class Traffic {
   }
 
   /** Passes the privilege to the next connection if the privileged connection is muted or held. */
-  yields(participant: Participant): void {
+  yieldPrivilege(participant: Participant): void {
     if (participant !== this.privileged) return
     this.privileged = undefined
     this.choosePrivileged()

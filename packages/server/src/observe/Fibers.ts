@@ -11,7 +11,7 @@
  * first, and counts the rest.
  */
 import { Cause, Context, Deferred, Fiber, Latch, Queue, Semaphore, type Supervisor } from "effect"
-import { monotonicMicros } from "../io/Turn.ts"
+import { monotonicMicros } from "../io/EventLoopTick.ts"
 
 const GIVEN_UP_MAX = 100
 const CAUSE_CHARACTERS_MAX = 2_000
@@ -20,9 +20,9 @@ const CAUSE_CHARACTERS_MAX = 2_000
 export type WaitKind = "queue" | "deferred" | "latch" | "semaphore" | "fibers" | "time"
 
 /** Descriptions of a fiber's waits, such as `{ queue: "appends", deferred: "space in the log" }`. */
-export type WaitWords = Partial<Record<WaitKind, string>>
+export type WaitDescriptions = Partial<Record<WaitKind, string>>
 
-const WORDS: Record<WaitKind, string> = {
+const DEFAULT_DESCRIPTIONS: Record<WaitKind, string> = {
   queue: "messages",
   deferred: "an event",
   latch: "a signal",
@@ -35,7 +35,7 @@ export interface FiberOptions {
   readonly name: string
   /** The component of the node that the fiber belongs to. Default: the component of its parent. */
   readonly part?: string | undefined
-  readonly waits?: WaitWords | undefined
+  readonly waits?: WaitDescriptions | undefined
   /** Returns the number of messages in the fiber's mailbox. */
   readonly mailbox?: (() => number) | undefined
 }
@@ -147,7 +147,7 @@ export class FiberEntry implements Supervisor.Supervisor {
       part: this.part,
       parent: this.parent,
       status,
-      waitsFor: status === "waiting" ? (this.options.waits?.[kind] ?? WORDS[kind]) : null,
+      waitsFor: status === "waiting" ? (this.options.waits?.[kind] ?? DEFAULT_DESCRIPTIONS[kind]) : null,
       sinceMs: status === "running" ? 0 : ago(this.#sinceMicros),
       mailbox: this.options.mailbox === undefined ? null : this.mailbox,
       restarts: this.restarts,
@@ -218,7 +218,7 @@ export class FiberRegistry {
   }
 
   /** Lists fibers. `search` is a case-insensitive substring of the name. */
-  look(options: { readonly limit: number; readonly search?: string | undefined }): FibersView {
+  list(options: { readonly limit: number; readonly search?: string | undefined }): FibersView {
     const search = options.search?.toLowerCase() ?? ""
     const found = [...this.#givenUp, ...this.#live].filter((entry) => entry.options.name.toLowerCase().includes(search))
     const ordered = found

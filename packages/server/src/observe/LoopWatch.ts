@@ -8,8 +8,9 @@
  * **Precision** A stall is measured from when the timer was due until it fired. It may have started up to `PERIOD_MS`
  * earlier.
  */
-import { after, afterReading, type CollectionKind, watchCollections } from "../io/Pulse.ts"
-import { monotonicMicros } from "../io/Turn.ts"
+
+import { monotonicMicros } from "../io/EventLoopTick.ts"
+import { after, afterReading, type CollectionKind, watchCollections } from "../io/ProcessProbes.ts"
 import { durations, type Histogram } from "./Histogram.ts"
 import { PAUSE_MICROS_MIN, PauseRing } from "./Pauses.ts"
 
@@ -36,7 +37,7 @@ export class LoopWatch {
    * The start of the last stall, until the data that arrived during it has been read. Timers run before sockets are
    * polled.
    */
-  #stoodFrom: number | undefined
+  #stalledSince: number | undefined
 
   /** Keeps the timer running. It is called for each request. */
   touch(): void {
@@ -51,7 +52,7 @@ export class LoopWatch {
   lateMicros(nowMicros: number): number {
     if (!this.#running) return 0
     if (nowMicros - this.#dueMicros >= PAUSE_MICROS_MIN) return nowMicros - this.#dueMicros
-    return this.#stoodFrom === undefined ? 0 : nowMicros - this.#stoodFrom
+    return this.#stalledSince === undefined ? 0 : nowMicros - this.#stalledSince
   }
 
   get isRunning(): boolean {
@@ -77,7 +78,7 @@ export class LoopWatch {
   }
 
   readonly #read = (): void => {
-    this.#stoodFrom = undefined
+    this.#stalledSince = undefined
   }
 
   readonly #tick = (): void => {
@@ -86,7 +87,7 @@ export class LoopWatch {
     this.delays.record(late)
     this.pauses.add("event-loop", this.#dueMicros, now)
     if (late >= PAUSE_MICROS_MIN) {
-      this.#stoodFrom = this.#dueMicros
+      this.#stalledSince = this.#dueMicros
       afterReading(this.#read)
     }
     this.#quietTicks = this.#touched ? 0 : this.#quietTicks + 1

@@ -20,13 +20,13 @@ export const STALL_MICROS = 250_000
 
 export class MeasureSet {
   /** Whether to record. Only benchmarks turn it off, to measure the overhead. */
-  on = true
+  enabled = true
   /** The stalls that may have affected the node's requests, for traces. */
   readonly pauses = new Pauses(loopWatch.pauses)
   /** The time from writing a block until it is durable. */
   readonly walSync = durations()
   readonly walBytes = new Histogram(9, 24)
-  readonly walFrames = new Histogram(0, 14)
+  readonly walRecords = new Histogram(0, 14)
   /** The number of fsyncs that took longer than `STALL_MICROS`. */
   walStalls = 0
   /** The time from the arrival of a produce request until its last batch is in the in-memory log. */
@@ -37,7 +37,7 @@ export class MeasureSet {
   /** The time from locally durable until committed, which is the wait for the other replicas. */
   readonly produceCommit = durations()
   /** The time that delayed fetches waited for enough data. */
-  readonly fetchParked = durations()
+  readonly fetchDelayed = durations()
   fetchedBytes = 0
   /** The time from proposing a metadata command until this node has applied it. */
   readonly proposals = durations()
@@ -55,11 +55,11 @@ export class MeasureSet {
 
   /** Records that a WAL block is durable. Times are from `monotonicMicros`. */
   committed(writtenMicros: number, durableMicros: number, bytes: number, frames: number): void {
-    if (!this.on) return
+    if (!this.enabled) return
     const syncMicros = durableMicros - writtenMicros
     this.walSync.record(syncMicros)
     this.walBytes.record(bytes)
-    this.walFrames.record(frames)
+    this.walRecords.record(frames)
     if (syncMicros > STALL_MICROS) this.walStalls++
     this.pauses.disk(writtenMicros, durableMicros)
     loopWatch.touch()
@@ -67,7 +67,7 @@ export class MeasureSet {
 
   /** Records the stages of a produce request that was written. All times are from the same clock. */
   produced(received: number, appended: number, written: number, durable: number, committed: number): void {
-    if (!this.on || appended === 0) return
+    if (!this.enabled || appended === 0) return
     this.produceAppend.record(appended - received)
     // The times are those of the block that completed the request. If the request completed for another reason, they
     // belong to a different block.
@@ -77,16 +77,16 @@ export class MeasureSet {
     this.produceCommit.record(committed - durable)
   }
 
-  /** Records a completed fetch. `parkedMicros` is 0 if it found enough data at once. */
-  fetched(bytes: number, parkedMicros: number): void {
-    if (!this.on) return
+  /** Records a completed fetch. `delayedMicros` is 0 if it found enough data at once. */
+  fetched(bytes: number, delayedMicros: number): void {
+    if (!this.enabled) return
     this.fetchedBytes += bytes
-    if (parkedMicros > 0) this.fetchParked.record(parkedMicros)
+    if (delayedMicros > 0) this.fetchDelayed.record(delayedMicros)
   }
 
   /** Records the time from the arrival of a request until its response. */
-  answered(apiKey: number, micros: number): void {
-    if (!this.on) return
+  responded(apiKey: number, micros: number): void {
+    if (!this.enabled) return
     const key = apiKey < API_KEYS ? apiKey : API_KEYS - 1
     const known = this.#requests[key]
     if (known !== undefined) return known.record(micros)
@@ -95,13 +95,13 @@ export class MeasureSet {
     first.record(micros)
   }
 
-  left(partition: { readonly appendedBytes: number; readonly appendedRecords: number }): void {
+  partitionRemoved(partition: { readonly appendedBytes: number; readonly appendedRecords: number }): void {
     this.pastBytes += partition.appendedBytes
     this.pastRecords += partition.appendedRecords
   }
 
   /** Counts an error response, and ignores NONE. Memory is bounded by the number of error codes. */
-  refused(apiKey: number, errorCode: number): void {
+  rejected(apiKey: number, errorCode: number): void {
     if (errorCode === 0) return
     const known = this.#errors.get(apiKey)
     if (known === undefined) this.#errors.set(apiKey, new Map([[errorCode, 1]]))

@@ -61,7 +61,7 @@ export class Pauses {
 
   /** Returns the pauses that overlap the interval, sorted by start time. */
   between(fromMicros: number, toMicros: number): ReadonlyArray<Pause> {
-    const disk = this.#disk.between(fromMicros, toMicros).flatMap((pause) => this.#diskAlone(pause))
+    const disk = this.#disk.between(fromMicros, toMicros).flatMap((pause) => this.#withoutLoopStall(pause))
     return [...this.#process.between(fromMicros, toMicros), ...disk].sort((a, b) => a.fromMicros - b.fromMicros)
   }
 
@@ -69,13 +69,13 @@ export class Pauses {
    * Trims a disk stall that ended with an event loop stall. The disk's completion was noticed late, so that time
    * belongs to the event loop.
    */
-  #diskAlone(pause: Pause): ReadonlyArray<Pause> {
+  #withoutLoopStall(pause: Pause): ReadonlyArray<Pause> {
     const { fromMicros, toMicros } = pause
-    const heardLate = this.#process
+    const loopStall = this.#process
       .between(fromMicros, toMicros + SLACK_MICROS)
       .find(({ kind, toMicros: end }) => kind === "event-loop" && end + SLACK_MICROS >= toMicros)
-    if (heardLate === undefined) return [pause]
-    const known = heardLate.fromMicros
+    if (loopStall === undefined) return [pause]
+    const known = loopStall.fromMicros
     return known - fromMicros < 2 * PAUSE_MICROS_MIN ? [] : [{ ...pause, toMicros: known }]
   }
 }

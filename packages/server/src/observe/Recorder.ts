@@ -14,8 +14,8 @@
  * `admin/` builds traces and their texts from these rows on demand.
  */
 import { Context } from "effect"
-import { monotonicMicros } from "../io/Turn.ts"
-import { LogFlights } from "./LogFlights.ts"
+import { monotonicMicros } from "../io/EventLoopTick.ts"
+import { CommitHistory } from "./CommitHistory.ts"
 import { At, COLUMNS, Hour, type Kept, minuteEndOf, Ring } from "./Rows.ts"
 
 const REQUESTS = 2_048
@@ -25,7 +25,7 @@ const ACK_COLUMNS = 4
 /** API keys are small numbers. */
 const KEY_MASK = 127
 /** How many requests to search back for the one whose response the client is not reading. */
-const LOOKED_BACK_MAX = 1_024
+const SEARCH_BACK_MAX = 1_024
 
 export interface RecordedRequest {
   readonly connection: { readonly id: number }
@@ -65,13 +65,13 @@ export type Produced = ReadonlyArray<{
 }>
 
 /** The component that a request called. Stored in the fourth column for APIs other than Produce and Fetch. */
-export const AskedOf = { nobody: 0, metadata: 1, coordinator: 2 } as const
-export type AskedOf = (typeof AskedOf)[keyof typeof AskedOf]
+export const Dependency = { none: 0, metadata: 1, coordinator: 2 } as const
+export type Dependency = (typeof Dependency)[keyof typeof Dependency]
 
 export class Recorder {
   /** Whether to record. Only benchmarks turn it off, to measure the overhead. */
-  on = true
-  readonly flights = new LogFlights()
+  enabled = true
+  readonly commits = new CommitHistory()
   readonly #requests = new Ring(REQUESTS)
   readonly #clients: Array<string | null> = new Array(REQUESTS).fill(null)
   readonly #hours: Array<Hour<Extra> | undefined> = new Array(KEY_MASK + 1).fill(undefined)
@@ -95,21 +95,21 @@ export class Recorder {
   // --- Recording
 
   /** Records a completed request. `waitedMicros` is the time that it waited at the client's request. */
-  answered(
+  responded(
     request: RecordedRequest,
-    answeredMicros: number,
+    respondedMicros: number,
     errorCode: number,
     first: number,
     second: number,
     third: number,
     fourth: number,
     waitedMicros: number,
-    stream: number,
+    logId: number,
     endOffset: number,
     address: number,
     produced?: Produced
   ): void {
-    if (!this.on) return
+    if (!this.enabled) return
     const ring = this.#requests
     const { rows } = ring
     const sequence = ring.count++
@@ -127,18 +127,18 @@ export class Recorder {
     rows[at + 7] = second
     rows[at + 8] = third
     rows[at + 9] = fourth
-    rows[at + 10] = answeredMicros
+    rows[at + 10] = respondedMicros
     rows[at + 11] = 0
     rows[at + 12] = errorCode
-    rows[at + 13] = stream
+    rows[at + 13] = logId
     rows[at + 14] = endOffset
     rows[at + 15] = address
     rows[at + 16] = stalledMicros
     // The client id rarely changes. Skipping the store then avoids the garbage collector's write barrier.
     if (this.#clients[place] !== clientId) this.#clients[place] = clientId
-    const micros = answeredMicros - receivedAtMicros + stalledMicros - waitedMicros
-    if (errorCode !== 0 || answeredMicros >= this.#minuteEnd || micros > this.#slowEnough[apiKey & KEY_MASK]!) {
-      this.#offer(at, apiKey & KEY_MASK, micros, answeredMicros)
+    const micros = respondedMicros - receivedAtMicros + stalledMicros - waitedMicros
+    if (errorCode !== 0 || respondedMicros >= this.#minuteEnd || micros > this.#slowEnough[apiKey & KEY_MASK]!) {
+      this.#offer(at, apiKey & KEY_MASK, micros, respondedMicros)
     }
     if (this.#listeners.length > 0) for (const listener of this.#listeners) listener(produced)
   }
@@ -152,48 +152,48 @@ export class Recorder {
     const hour = this.#hours[key] ?? new Hour<Extra>()
     this.#hours[key] = hour
     hour.offer(micros, this.#requests.rows[at + At.errorCode] !== 0, nowMicros, this.#keep)
-    this.#slowEnough[key] = Math.min(hour.slowEnough, this.slowMicros)
-    if (micros > this.slowMicros) this.onSlow?.(this.#look(this.#requests.rows, at), micros)
+    this.#slowEnough[key] = Math.min(hour.slowThreshold, this.slowMicros)
+    if (micros > this.slowMicros) this.onSlow?.(this.#read(this.#requests.rows, at), micros)
   }
 
   #keptAt = 0
   /** One shared function, because a closure per row would allocate. */
   readonly #keep = (kept: Kept<Extra>): void => {
-    const { row, clientId, acknowledged } = this.#look(this.#requests.rows, this.#keptAt)
+    const { row, clientId, acknowledged } = this.#read(this.#requests.rows, this.#keptAt)
     kept.row.set(row)
     kept.extra = { clientId, acknowledged }
   }
 
   /**
-   * Returns the newest request of a connection whose client is not reading its responses. Pass the result to `taken`
+   * Returns the newest request of a connection whose client is not reading its responses. Pass the result to `responseRead`
    * later.
    */
-  untaken(connection: number): Recorded | undefined {
+  unreadResponse(connection: number): Recorded | undefined {
     const { rows, count } = this.#requests
-    for (let i = count - 1; i >= Math.max(0, count - LOOKED_BACK_MAX); i--) {
+    for (let i = count - 1; i >= Math.max(0, count - SEARCH_BACK_MAX); i--) {
       const at = (i % REQUESTS) * COLUMNS
-      if (rows[at + At.connection] === connection) return this.#look(rows, at)
+      if (rows[at + At.connection] === connection) return this.#read(rows, at)
     }
     return undefined
   }
 
   /** Records that the client has read the response or has disconnected. */
-  taken(untaken: Recorded, nowMicros: number): void {
-    const { row, clientId, acknowledged } = untaken
+  responseRead(unreadResponse: Recorded, nowMicros: number): void {
+    const { row, clientId, acknowledged } = unreadResponse
     row[At.sent] = nowMicros
     const sequence = row[At.sequence]!
     if (sequence >= this.#requests.oldest) {
       this.#requests.rows[(sequence % REQUESTS) * COLUMNS + At.sent] = nowMicros
     }
-    this.#hours[row[At.apiKey]! & KEY_MASK]?.offer(nowMicros - row[At.answered]!, false, nowMicros, (kept) => {
+    this.#hours[row[At.apiKey]! & KEY_MASK]?.offer(nowMicros - row[At.responded]!, false, nowMicros, (kept) => {
       kept.row.set(row)
       kept.extra = { clientId, acknowledged }
     })
   }
 
   /** Records that a leader's batch is in this follower's log, but not yet on disk. */
-  replicated(stream: number, endOffset: number, bytes: number, address: number, nowMicros: number): void {
-    if (!this.on) return
+  replicated(logId: number, endOffset: number, bytes: number, address: number, nowMicros: number): void {
+    if (!this.enabled) return
     const ring = this.#replicated
     const { rows } = ring
     const sequence = ring.count++
@@ -201,15 +201,15 @@ export class Recorder {
     rows[at + At.sequence] = sequence
     rows[at + At.bytes] = bytes
     rows[at + At.received] = nowMicros
-    rows[at + At.stream] = stream
+    rows[at + At.logId] = logId
     rows[at + At.endOffset] = endOffset
     rows[at + At.address] = address
   }
 
   /** Records that a WAL block is durable, and with it everything below `endAddress`. */
-  landed(endAddress: number, writtenMicros: number, durableMicros: number): void {
-    if (!this.on) return
-    this.flights.landed(endAddress, writtenMicros, durableMicros)
+  committed(endAddress: number, writtenMicros: number, durableMicros: number): void {
+    if (!this.enabled) return
+    this.commits.committed(endAddress, writtenMicros, durableMicros)
     const { rows, count, oldest } = this.#replicated
     let next = Math.max(this.#durableReplicated, oldest)
     for (; next < count; next++) {
@@ -228,11 +228,11 @@ export class Recorder {
   }
 
   /** Records that a follower has acknowledged a partition's log up to `endOffset`. */
-  acknowledged(stream: number, node: number, endOffset: number, nowMicros: number): void {
-    if (!this.on) return
+  acknowledged(logId: number, node: number, endOffset: number, nowMicros: number): void {
+    if (!this.enabled) return
     const { rows } = this.#acknowledged
     const at = (this.#acknowledged.count++ % ACKNOWLEDGED) * ACK_COLUMNS
-    rows[at] = stream
+    rows[at] = logId
     rows[at + 1] = node
     rows[at + 2] = endOffset
     rows[at + 3] = nowMicros
@@ -241,14 +241,14 @@ export class Recorder {
   // --- Reading
 
   /** Returns a copy of a row, joined with its group commit and its acknowledgments. */
-  #look(rows: Float64Array, at: number): Recorded {
+  #read(rows: Float64Array, at: number): Recorded {
     const row = rows.slice(at, at + COLUMNS)
     const address = row[At.address]!
-    const flight = address < 0 ? undefined : this.flights.of(address)
+    const commit = address < 0 ? undefined : this.commits.of(address)
     // A group commit that completed after the response was not part of the request.
-    if (flight !== undefined && flight.durableMicros <= row[At.answered]!) {
-      row[At.second] = flight.writtenMicros
-      row[At.third] = flight.durableMicros
+    if (commit !== undefined && commit.durableMicros <= row[At.responded]!) {
+      row[At.second] = commit.writtenMicros
+      row[At.third] = commit.durableMicros
     }
     const sequence = row[At.sequence]!
     return {
@@ -266,7 +266,7 @@ export class Recorder {
       const at = (i % ACKNOWLEDGED) * ACK_COLUMNS
       const atMicros = rows[at + 3]!
       if (atMicros < row[At.first]!) break
-      if (rows[at] === row[At.stream] && rows[at + 2]! >= row[At.endOffset]!) first.set(rows[at + 1]!, atMicros)
+      if (rows[at] === row[At.logId] && rows[at + 2]! >= row[At.endOffset]!) first.set(rows[at + 1]!, atMicros)
     }
     return [...first].map(([node, atMicros]) => ({ node, atMicros }))
   }
@@ -280,7 +280,7 @@ export class Recorder {
     const out: Array<Recorded> = []
     for (let i = count - 1; i >= Math.max(oldest, count - n); i--) {
       const at = (i % REQUESTS) * COLUMNS
-      if (isWanted(rows.subarray(at, at + COLUMNS))) out.push(this.#look(rows, at))
+      if (isWanted(rows.subarray(at, at + COLUMNS))) out.push(this.#read(rows, at))
     }
     return out
   }
@@ -298,17 +298,17 @@ export class Recorder {
   }
 
   /** Returns the row of the follower write that brought a log up to `endOffset`, if it is still retained. */
-  replicatedRow(stream: number, endOffset: number): Float64Array | undefined {
+  replicatedRow(logId: number, endOffset: number): Float64Array | undefined {
     const { rows, count, oldest } = this.#replicated
     let found: Float64Array | undefined
     for (let i = count - 1; i >= oldest; i--) {
       const at = (i % REPLICATED) * COLUMNS
-      if (rows[at + At.stream] !== stream) continue
+      if (rows[at + At.logId] !== logId) continue
       if (rows[at + At.endOffset]! < endOffset) return found
       found = rows.slice(at, at + COLUMNS)
     }
     const kept = this.#replicatedHour.kept("slow", monotonicMicros())
-    return found ?? kept.find(({ row }) => row[At.stream] === stream && row[At.endOffset] === endOffset)?.row
+    return found ?? kept.find(({ row }) => row[At.logId] === logId && row[At.endOffset] === endOffset)?.row
   }
 
   /** Calls the listener on each request, until the returned function is called. */

@@ -3,23 +3,23 @@
  * read when the response is ready.
  */
 import { Context } from "effect"
-import { monotonicMicros } from "../io/Turn.ts"
-import { AskedOf } from "./Recorder.ts"
+import { monotonicMicros } from "../io/EventLoopTick.ts"
+import { Dependency } from "./Recorder.ts"
 
 export class Stages {
-  askedMicros = 0
-  toldMicros = 0
-  askedOf: AskedOf = AskedOf.nobody
+  calledMicros = 0
+  returnedMicros = 0
+  dependency: Dependency = Dependency.none
 
   /** Records the start of a call. A request is timed from its first call to its last response. */
-  asked(of: AskedOf): void {
-    if (this.askedMicros !== 0) return
-    this.askedMicros = monotonicMicros()
-    this.askedOf = of
+  called(of: Dependency): void {
+    if (this.calledMicros !== 0) return
+    this.calledMicros = monotonicMicros()
+    this.dependency = of
   }
 
-  told(): void {
-    this.toldMicros = monotonicMicros()
+  returned(): void {
+    this.returnedMicros = monotonicMicros()
   }
 }
 

@@ -18,12 +18,12 @@ export const At = {
   second: 7,
   third: 8,
   fourth: 9,
-  answered: 10,
+  responded: 10,
   /** When the client had read the response. Set only if it did not read it at once. */
   sent: 11,
   errorCode: 12,
   /** The partition's log id in the WAL, or -1. */
-  stream: 13,
+  logId: 13,
   endOffset: 14,
   /** The WAL address of the append, or -1. */
   address: 15,
@@ -78,7 +78,7 @@ class Minute<Extra> {
   }
 
   /** The latency that a row must exceed to be kept. */
-  get slowEnough(): number {
+  get slowThreshold(): number {
     return this.slowCount < KEPT_MAX ? -1 : this.#micros[this.#fastest]!
   }
 
@@ -94,7 +94,7 @@ class Minute<Extra> {
     return keptAt(this.slow, place)
   }
 
-  placeOfFailed(): Kept<Extra> | undefined {
+  failedSlot(): Kept<Extra> | undefined {
     return this.failedCount === KEPT_MAX ? undefined : keptAt(this.failed, this.failedCount++)
   }
 }
@@ -118,13 +118,13 @@ export class Hour<Extra> {
     const minute = this.#current !== undefined && nowMicros < this.#until ? this.#current : this.#next(nowMicros)
     const slow = minute.place(micros)
     if (slow !== undefined) keep(slow)
-    const place = failed ? minute.placeOfFailed() : undefined
+    const place = failed ? minute.failedSlot() : undefined
     if (place !== undefined) keep(place)
   }
 
   /** The latency that a row must exceed to be kept as slow in the current minute. */
-  get slowEnough(): number {
-    return this.#current?.slowEnough ?? -1
+  get slowThreshold(): number {
+    return this.#current?.slowThreshold ?? -1
   }
 
   #next(nowMicros: number): Minute<Extra> {

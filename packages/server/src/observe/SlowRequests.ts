@@ -8,17 +8,17 @@ import { At } from "./Rows.ts"
 
 const SLOW_MICROS = 1_000_000
 /** The minimum time between events. When a disk stalls, all requests are slow, and one event is enough. */
-const SILENT_MICROS = 1_000_000
+const EVENT_INTERVAL_MICROS = 1_000_000
 /** These requests wait for other group members by design. */
-const PATIENT: ReadonlySet<number> = new Set([JoinGroupApi.key, SyncGroupApi.key])
+const WAITING_APIS: ReadonlySet<number> = new Set([JoinGroupApi.key, SyncGroupApi.key])
 
-export const tellSlowRequests = (recorder: Recorder, events: EventLog): void => {
-  let told = Number.NEGATIVE_INFINITY
+export const reportSlowRequests = (recorder: Recorder, events: EventLog): void => {
+  let lastReportedMicros = Number.NEGATIVE_INFINITY
   recorder.slowMicros = SLOW_MICROS
   recorder.onSlow = ({ row }, micros) => {
     const key = row[At.apiKey]!
-    if (PATIENT.has(key) || row[At.answered]! < told + SILENT_MICROS) return
-    told = row[At.answered]!
+    if (WAITING_APIS.has(key) || row[At.responded]! < lastReportedMicros + EVENT_INTERVAL_MICROS) return
+    lastReportedMicros = row[At.responded]!
     const api = apiName(key)
     events.add("slow-request", `${api} took ${(micros / 1_000_000).toFixed(2)} s. Run "trace --slowest" to see why.`, {
       api,

@@ -7,7 +7,7 @@ import {
   claimsWith,
   decodeHandshake,
   type HandshakeMessage,
-  misfit,
+  mismatchReason,
   type PeerClaims,
   proofInput
 } from "@chronik-effect/core/peer/Handshake.ts"
@@ -52,22 +52,26 @@ export type Step =
   /** `answer` is the message for the other side. It is undefined if the rejection came from that side. */
   | { readonly _tag: "Refused"; readonly sentence: string; readonly answer: HandshakeMessage | undefined }
 
-const refuse = (sentence: string): Step => ({ _tag: "Refused", sentence, answer: { _tag: "Refused", sentence } })
+const reject = (message: string): Step => ({
+  _tag: "Refused",
+  sentence: message,
+  answer: { _tag: "Refused", sentence: message }
+})
 /**
  * Completes the handshake after checking the peer again. This node may have learned its cluster id since it sent claims
  * that matched any cluster.
  */
-const done = (credentials: Credentials, peer: PeerClaims, answer: HandshakeMessage | undefined): Step => {
-  const sentence = misfit({ ...credentials.identity(), version: PEER_PROTOCOL_VERSION }, peer, undefined)
-  return sentence === undefined ? { _tag: "Done", peer, answer } : refuse(sentence)
+const done = (credentials: Credentials, peer: PeerClaims, response: HandshakeMessage | undefined): Step => {
+  const message = mismatchReason({ ...credentials.identity(), version: PEER_PROTOCOL_VERSION }, peer, undefined)
+  return message === undefined ? { _tag: "Done", peer, answer: response } : reject(message)
 }
 
-const OUT_OF_TURN = refuse(
+const UNEXPECTED_MESSAGE = reject(
   "Received an unexpected message during the peer handshake. Is another program using that port?"
 )
 
 /** The side that opened the connection. */
-export class Caller {
+export class HandshakeInitiator {
   readonly #credentials: Credentials
   readonly #self: PeerIdentity
   readonly #claims: PeerClaims
@@ -93,17 +97,17 @@ export class Caller {
     if (message._tag === "Accepted" && this.#peer !== undefined) {
       return done(this.#credentials, this.#peer, undefined)
     }
-    if (message._tag !== "Welcome" || this.#peer !== undefined) return OUT_OF_TURN
+    if (message._tag !== "Welcome" || this.#peer !== undefined) return UNEXPECTED_MESSAGE
     const { claims, proof, nextProof = proof } = message
-    const sentence = misfit({ ...this.#self, version: PEER_PROTOCOL_VERSION }, claims, undefined)
-    if (sentence !== undefined) return refuse(sentence)
+    const text = mismatchReason({ ...this.#self, version: PEER_PROTOCOL_VERSION }, claims, undefined)
+    if (text !== undefined) return reject(text)
     const secrets = secretsOf(this.#credentials)
     const shared = secrets.findLastIndex((one) => {
       const expected = proofOf(one, "called", this.#claims, claims)
       return sameHash(proof, expected) || sameHash(nextProof, expected)
     })
     if (shared < 0) {
-      return refuse(secretsDiffer(this.#self, claims, secret !== undefined, proof.length > 0))
+      return reject(secretsDiffer(this.#self, claims, secret !== undefined, proof.length > 0))
     }
     this.#peer = claims
     const own = proofOf(secrets[shared], "caller", this.#claims, claims)
@@ -112,7 +116,7 @@ export class Caller {
 }
 
 /** The side that accepted the connection. */
-export class Called {
+export class HandshakeAcceptor {
   readonly #credentials: Credentials
   readonly #self: PeerIdentity
   readonly #claims: PeerClaims
@@ -134,17 +138,17 @@ export class Called {
     const secrets = secretsOf(this.#credentials)
     if (message._tag === "Hello" && this.#peer === undefined) {
       const { claims } = message
-      const sentence = misfit({ ...this.#self, version: PEER_PROTOCOL_VERSION }, claims, message.to)
-      if (sentence !== undefined) return refuse(sentence)
+      const text = mismatchReason({ ...this.#self, version: PEER_PROTOCOL_VERSION }, claims, message.to)
+      if (text !== undefined) return reject(text)
       this.#peer = claims
       this.kind = message.kind
       const [proof, nextProof] = secrets.map((one) => proofOf(one, "called", claims, this.#claims))
       return { _tag: "Answer", message: { _tag: "Welcome", claims: this.#claims, proof: proof!, nextProof } }
     }
-    if (message._tag !== "Proof" || this.#peer === undefined) return OUT_OF_TURN
+    if (message._tag !== "Proof" || this.#peer === undefined) return UNEXPECTED_MESSAGE
     const peer = this.#peer
     if (!secrets.some((one) => sameHash(message.proof, proofOf(one, "caller", peer, this.#claims)))) {
-      return refuse(secretsDiffer(this.#self, this.#peer, secret !== undefined, message.proof.length > 0))
+      return reject(secretsDiffer(this.#self, this.#peer, secret !== undefined, message.proof.length > 0))
     }
     return done(this.#credentials, this.#peer, { _tag: "Accepted" })
   }

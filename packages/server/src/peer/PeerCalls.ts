@@ -34,12 +34,12 @@ export interface Calls {
 export const makeCalls = (deliver: Deliver): Effect.Effect<Calls, never, Scope.Scope> =>
   Effect.gen(function* () {
     const codecFor = yield* payloadCodec
-    const protocol = yield* RpcClient.Protocol.make((answer) =>
+    const protocol = yield* RpcClient.Protocol.make((respond) =>
       Effect.succeed({
         send: (clientId: number, request: RpcMessage.FromClientEncoded) => {
           if (request._tag !== "Request") return Effect.void
           deliver(new Uint8Array(packr.pack([request.tag, request.payload])))
-          return answer(clientId, { _tag: "Exit", requestId: request.id, exit: { _tag: "Success", value: undefined } })
+          return respond(clientId, { _tag: "Exit", requestId: request.id, exit: { _tag: "Success", value: undefined } })
         },
         supportsAck: false,
         supportsTransferables: false,
@@ -59,7 +59,7 @@ export const makeCalls = (deliver: Deliver): Effect.Effect<Calls, never, Scope.S
 export interface Received {
   readonly raft: (from: number, message: PeerLanes["raft"]) => void
   readonly control: (from: number, message: PeerLanes["control"]) => void
-  readonly refused: (from: number, sentence: string) => void
+  readonly rejected: (from: number, message: string) => void
 }
 
 /**
@@ -96,7 +96,7 @@ export const serveCalls = (
     yield* RpcServer.make(PeerRpcs, {
       disableTracing: true,
       disableFatalDefects: true,
-      onInvalidRequest: ({ clientId, message }) => Effect.sync(() => received.refused(clientId, message))
+      onInvalidRequest: ({ clientId, message }) => Effect.sync(() => received.rejected(clientId, message))
     }).pipe(
       Effect.provideService(RpcServer.Protocol, protocol),
       Effect.provide(handlers),

@@ -9,10 +9,10 @@
 import { printable } from "@chronik-effect/core/base/Printable.ts"
 import { encodeHandshake, type LinkKind } from "@chronik-effect/core/peer/Handshake.ts"
 import { Deferred, Duration, Effect, Exit, Random } from "effect"
+import type { EndOfTickTask, EventLoopTick } from "../io/EventLoopTick.ts"
 import { NameCache } from "../io/NameCache.ts"
 import { type ClientSocket, type ClientSocketHandlers, type ConnectFailed, connectSocket } from "../io/NetClient.ts"
-import type { Turn, Turnable } from "../io/Turn.ts"
-import { Caller, type Credentials, type Step } from "./PeerAuthentication.ts"
+import { type Credentials, HandshakeInitiator, type Step } from "./PeerAuthentication.ts"
 import { FrameType, frame, IncomingFrames } from "./PeerFrames.ts"
 import type { PeerAddress, PeerIdentity } from "./Peers.ts"
 
@@ -20,12 +20,12 @@ export interface LinkParts {
   readonly peer: PeerAddress
   readonly kind: LinkKind
   readonly credentials: Credentials
-  readonly turn: Turn
+  readonly turn: EventLoopTick
   readonly unsentBytesMax: number
   readonly opened: (peer: PeerIdentity) => void
   readonly broken: () => void
   /** Called when the connection is refused because nothing listens at the peer's address. */
-  readonly refused: () => void
+  readonly connectionRefused: () => void
 }
 
 const CONNECT_MS_MAX = 1_000
@@ -36,13 +36,13 @@ const SILENCE_MS_MAX = 3_000
  * The delay before reconnecting after an established connection broke. It is short, because a refused connection shows
  * that the peer's process has exited.
  */
-const LOOK_MS = 5
+const RECONNECT_MS = 5
 const RETRY_MS_MIN = 50
 const RETRY_MS_MAX = 1_000
 
 const PING = frame(FrameType.Ping, [])
 
-export class PeerLink implements Turnable {
+export class PeerLink implements EndOfTickTask {
   readonly #parts: LinkParts
   readonly #names = new NameCache()
   #socket: ClientSocket | undefined
@@ -51,13 +51,13 @@ export class PeerLink implements Turnable {
   #sent: Array<() => void> = []
   #stagedBytes = 0
   #scheduled = false
-  #answered = true
+  #responded = true
   /** Set while the link waits before its next attempt. */
   #pause: Deferred.Deferred<void> | undefined
-  /** Whether `hurry` was called during the current attempt. */
+  /** Whether `retryNow` was called during the current attempt. */
   #isExpected = false
   /** The last reason for a failure that was logged. It is not logged again. */
-  #said = ""
+  #lastLogged = ""
 
   constructor(parts: LinkParts) {
     this.#parts = parts
@@ -99,18 +99,18 @@ export class PeerLink implements Turnable {
     return true
   }
 
-  turn(): void {
+  onTickEnd(): void {
     this.#scheduled = false
     const parts = this.#staged
-    const told = this.#sent
+    const callbacks = this.#sent
     this.#staged = []
     this.#sent = []
     this.#stagedBytes = 0
     const done =
-      told.length === 0
+      callbacks.length === 0
         ? undefined
         : () => {
-            for (const sent of told) sent()
+            for (const sent of callbacks) sent()
           }
     if (this.#socket === undefined || parts.length === 0) done?.()
     else this.#socket.write(parts, done)
@@ -121,15 +121,15 @@ export class PeerLink implements Turnable {
     let failures = 0
     while (true) {
       this.#isExpected = false
-      const reason = yield* this.#live().pipe(Effect.onExit(() => Effect.sync(() => this.#close())))
-      failures = reason.stood ? 0 : failures + 1
-      if (reason.sentence !== this.#said) {
-        this.#said = reason.sentence
+      const reason = yield* this.#runOnce().pipe(Effect.onExit(() => Effect.sync(() => this.#close())))
+      failures = reason.wasOpen ? 0 : failures + 1
+      if (reason.sentence !== this.#lastLogged) {
+        this.#lastLogged = reason.sentence
         const { node, host, port } = this.#parts.peer
         yield* Effect.logWarning(`No connection to node ${node} at ${host}:${port}; retrying. ${reason.sentence}`)
       }
       const most = Math.min(RETRY_MS_MIN * 2 ** failures, RETRY_MS_MAX)
-      const pauseMs = reason.stood ? LOOK_MS : RETRY_MS_MIN + (most - RETRY_MS_MIN) * (yield* Random.next)
+      const pauseMs = reason.wasOpen ? RECONNECT_MS : RETRY_MS_MIN + (most - RETRY_MS_MIN) * (yield* Random.next)
       if (this.#isExpected) continue
       this.#pause = Deferred.makeUnsafe<void>()
       yield* Effect.timeoutOption(Deferred.await(this.#pause), Duration.millis(pauseMs))
@@ -140,38 +140,38 @@ export class PeerLink implements Turnable {
   /**
    * Signals that the peer is up. A waiting link retries immediately, and a link that is connecting skips its next wait.
    */
-  hurry(): void {
+  retryNow(): void {
     if (this.#pause !== undefined) Deferred.doneUnsafe(this.#pause, Exit.void)
     else this.#isExpected = !this.#open
   }
 
   /** Runs one connection from connect to close, and returns the reason why it ended. */
-  #live(): Effect.Effect<{ readonly stood: boolean; readonly sentence: string }> {
+  #runOnce(): Effect.Effect<{ readonly wasOpen: boolean; readonly sentence: string }> {
     const { peer, kind, credentials } = this.#parts
     return Effect.gen({ self: this }, function* () {
       const over = Deferred.makeUnsafe<string>()
       const welcomed = Deferred.makeUnsafe<PeerIdentity>()
-      const end = (sentence: string) => void Deferred.doneUnsafe(over, Effect.succeed(sentence))
-      const caller = new Caller(credentials, peer.node)
+      const end = (message: string) => void Deferred.doneUnsafe(over, Effect.succeed(message))
+      const caller = new HandshakeInitiator(credentials, peer.node)
       const frames = new IncomingFrames((type, bytes, start, stop) => {
-        this.#answered = true
+        this.#responded = true
         if (type === FrameType.Handshake) this.#handshake(caller.receive(bytes.slice(start, stop)), end, welcomed)
       })
       const connected = yield* Effect.result(
         this.connect({
-          data: (bytes) => take(frames, bytes, end),
+          data: (bytes) => feedFrames(frames, bytes, end),
           closed: (reason) => end(`The connection ended: ${reason}.`)
         })
       )
       if (connected._tag === "Failure") {
-        if (connected.failure.code === "ECONNREFUSED") this.#parts.refused()
-        return { stood: false, sentence: connected.failure.message }
+        if (connected.failure.code === "ECONNREFUSED") this.#parts.connectionRefused()
+        return { wasOpen: false, sentence: connected.failure.message }
       }
       this.#socket = connected.success
       this.#socket.write(frame(FrameType.Handshake, [encodeHandshake(caller.hello(kind))]))
       const greeted = yield* Effect.raceFirst(
         Effect.map(Deferred.await(welcomed), (identity) => ({ identity, sentence: "" })),
-        Effect.map(Deferred.await(over), (sentence) => ({ identity: undefined, sentence }))
+        Effect.map(Deferred.await(over), (message) => ({ identity: undefined, sentence: message }))
       ).pipe(
         Effect.timeoutOrElse({
           duration: HANDSHAKE_MS_MAX,
@@ -182,19 +182,19 @@ export class PeerLink implements Turnable {
             })
         })
       )
-      if (greeted.identity === undefined) return { stood: false, sentence: greeted.sentence }
+      if (greeted.identity === undefined) return { wasOpen: false, sentence: greeted.sentence }
       this.#open = true
       this.#isExpected = false
-      this.#said = ""
+      this.#lastLogged = ""
       this.#parts.opened(greeted.identity)
-      const sentence = yield* Effect.raceFirst(Deferred.await(over), this.#watch())
-      return { stood: true, sentence }
+      const message = yield* Effect.raceFirst(Deferred.await(over), this.#watch())
+      return { wasOpen: true, sentence: message }
     })
   }
 
-  #handshake(step: Step, end: (sentence: string) => void, welcomed: Deferred.Deferred<PeerIdentity>): void {
-    const answer = step._tag === "Answer" ? step.message : step.answer
-    if (answer !== undefined) this.#socket?.write(frame(FrameType.Handshake, [encodeHandshake(answer)]))
+  #handshake(step: Step, end: (message: string) => void, welcomed: Deferred.Deferred<PeerIdentity>): void {
+    const response = step._tag === "Answer" ? step.message : step.answer
+    if (response !== undefined) this.#socket?.write(frame(FrameType.Handshake, [encodeHandshake(response)]))
     if (step._tag === "Refused") end(printable(step.sentence))
     else if (step._tag === "Done") Deferred.doneUnsafe(welcomed, Effect.succeed(step.peer))
   }
@@ -203,24 +203,24 @@ export class PeerLink implements Turnable {
   #watch(): Effect.Effect<string> {
     return Effect.gen({ self: this }, function* () {
       let silentMs = 0
-      this.#answered = true
+      this.#responded = true
       while (silentMs < SILENCE_MS_MAX) {
-        if (this.#answered) silentMs = 0
-        this.#answered = false
+        if (this.#responded) silentMs = 0
+        this.#responded = false
         this.#socket?.write(PING)
         yield* Effect.sleep(Duration.millis(PING_MS))
-        if (!this.#answered) silentMs += PING_MS
+        if (!this.#responded) silentMs += PING_MS
       }
       return `The node is down: it has not responded for ${SILENCE_MS_MAX} ms.`
     })
   }
 
   #close(): void {
-    const stood = this.#open
+    const wasOpen = this.#open
     this.#open = false
     this.#socket?.close()
     this.#socket = undefined
-    if (stood) this.#parts.broken()
+    if (wasOpen) this.#parts.broken()
   }
 }
 
@@ -228,7 +228,7 @@ export class PeerLink implements Turnable {
  * Copies a received chunk into the frame buffer. The copy is cheap, because an outbound connection receives little
  * data.
  */
-export const take = (frames: IncomingFrames, bytes: Uint8Array, end: (sentence: string) => void): void => {
+export const feedFrames = (frames: IncomingFrames, bytes: Uint8Array, end: (message: string) => void): void => {
   try {
     for (let at = 0; at < bytes.length; ) {
       const target = frames.target()

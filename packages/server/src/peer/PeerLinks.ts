@@ -8,11 +8,11 @@ import type { PeerLane, PeerLanes } from "@chronik-effect/core/peer/PeerMessage.
 import { decodeReplicaMessages } from "@chronik-effect/core/peer/ReplicaCodec.ts"
 import { Context, Duration, Effect, Exit, Layer, Scope } from "effect"
 import { supervise } from "../actor/Supervisor.ts"
+import { EventLoopTick, monotonicMicros } from "../io/EventLoopTick.ts"
 import { type ListenError, listen } from "../io/Net.ts"
 import { Addresses, type Connect, ConnectFailed } from "../io/NetClient.ts"
-import { monotonicMicros, Turn } from "../io/Turn.ts"
-import type { WaitWords } from "../observe/Fibers.ts"
-import { PeerAccepted } from "./PeerAccepted.ts"
+import type { WaitDescriptions } from "../observe/Fibers.ts"
+import { InboundPeer } from "./InboundPeer.ts"
 import type { Credentials } from "./PeerAuthentication.ts"
 import { type Calls, makeCalls, serveCalls } from "./PeerCalls.ts"
 import { PeerLink } from "./PeerLink.ts"
@@ -25,7 +25,7 @@ import {
   type TunnelService
 } from "./Peers.ts"
 import { openTunnel } from "./PeerTunnel.ts"
-import { ReplicaFlight } from "./ReplicaFlight.ts"
+import { ReplicaRequests } from "./ReplicaRequests.ts"
 
 export interface PeerLinksOptions extends Credentials {
   readonly host: string
@@ -34,13 +34,13 @@ export interface PeerLinksOptions extends Credentials {
 }
 
 /** The descriptions of what a connection's fiber waits for. */
-const LINK_WAITS: WaitWords = { fibers: "the peer", time: "the delay before reconnecting" }
+const LINK_WAITS: WaitDescriptions = { fibers: "the peer", time: "the delay before reconnecting" }
 /** The maximum unsent bytes per connection to a peer that does not read. */
 const UNSENT_CALLS_MAX = 16 * 1024 * 1024
 const UNSENT_REPLICAS_MAX = 64 * 1024 * 1024
 /** The same warning is logged at most once in this period, because a rejected peer retries several times per second. */
 const REPEATED_MS = 60_000
-const SENTENCES_MAX = 256
+const MESSAGES_MAX = 256
 /**
  * An inbound connection that receives nothing, not even a ping, or that does not authenticate, is closed after one to
  * two of these periods.
@@ -49,37 +49,37 @@ const SILENCE_MS = 10_000
 /** The maximum number of inbound connections that have not authenticated yet. */
 export const UNAUTHENTICATED_MAX = 32
 
-const nobody = (): void => {}
-const DEAF: PeerHandler = {
-  receive: nobody,
-  connected: nobody,
-  disconnected: nobody,
-  gone: nobody,
-  drained: nobody
+const noop = (): void => {}
+const NO_HANDLER: PeerHandler = {
+  receive: noop,
+  connected: noop,
+  disconnected: noop,
+  exited: noop,
+  drained: noop
 }
 
 /** The outbound connections to one peer. */
-interface Reached {
+interface Outbound {
   readonly address: PeerAddress
   readonly scope: Scope.Closeable
   /** The peer's identity on each open connection. */
-  readonly standing: ReadonlyMap<LinkKind, PeerIdentity>
+  readonly identities: ReadonlyMap<LinkKind, PeerIdentity>
   readonly calls: PeerLink
   readonly replicas: PeerLink
-  readonly flight: ReplicaFlight
+  readonly requests: ReplicaRequests
   readonly lanes: Calls
 }
 
 class PeerLinks {
-  handler = DEAF
+  handler = NO_HANDLER
   tunnels: TunnelService = () => undefined
-  readonly reached = new Map<number, Reached>()
-  readonly accepted = new Set<PeerAccepted>()
+  readonly outbound = new Map<number, Outbound>()
+  readonly accepted = new Set<InboundPeer>()
   /** The peers that refused the last connection attempt. */
-  readonly #refused = new Set<number>()
+  readonly #notListening = new Set<number>()
   readonly #credentials: Credentials
   readonly #scope: Scope.Scope
-  readonly #turn = new Turn()
+  readonly #turn = new EventLoopTick()
   readonly #run: (effect: Effect.Effect<unknown>) => void
 
   constructor(credentials: Credentials, scope: Scope.Scope, run: (effect: Effect.Effect<unknown>) => void) {
@@ -89,10 +89,10 @@ class PeerLinks {
   }
 
   send<Lane extends PeerLane>(to: number, lane: Lane, message: PeerLanes[Lane], sent?: () => void): void {
-    const peer = this.reached.get(to)
+    const peer = this.outbound.get(to)
     if (peer === undefined) return sent?.()
     if (lane === "replica") {
-      peer.flight.send(message as PeerLanes["replica"], sent)
+      peer.requests.send(message as PeerLanes["replica"], sent)
       return
     }
     if (peer.calls.open) {
@@ -104,52 +104,52 @@ class PeerLinks {
 
   reach(peers: ReadonlyArray<PeerAddress>): void {
     const wanted = new Map(peers.map((peer) => [peer.node, peer]))
-    const left: Array<Reached> = []
-    for (const [node, reached] of this.reached) {
+    const left: Array<Outbound> = []
+    for (const [node, outbound] of this.outbound) {
       const next = wanted.get(node)
-      if (next !== undefined && next.host === reached.address.host && next.port === reached.address.port) {
+      if (next !== undefined && next.host === outbound.address.host && next.port === outbound.address.port) {
         wanted.delete(node)
       } else {
-        this.reached.delete(node)
-        this.#refused.delete(node)
-        left.push(reached)
+        this.outbound.delete(node)
+        this.#notListening.delete(node)
+        left.push(outbound)
       }
     }
     for (const peer of wanted.values()) this.#open(peer)
-    this.#leave(left)
+    this.#close(left)
   }
 
-  belong(clusterId: string): void {
+  setClusterId(clusterId: string): void {
     const isForeign = (peer: PeerIdentity | undefined) => peer?.clusterId != null && peer.clusterId !== clusterId
-    const foreign = [...this.reached.values()].filter(({ standing }) => [...standing.values()].some(isForeign))
+    const foreign = [...this.outbound.values()].filter(({ identities }) => [...identities.values()].some(isForeign))
     this.#reopen(foreign)
     for (const connection of this.accepted) if (isForeign(connection.peer)) connection.close()
   }
 
-  greetAgain(peer: number): void {
-    const reached = this.reached.get(peer)
-    if (reached !== undefined) this.#reopen([reached])
+  reconnect(peer: number): void {
+    const outbound = this.outbound.get(peer)
+    if (outbound !== undefined) this.#reopen([outbound])
   }
 
-  #reopen(peers: ReadonlyArray<Reached>): void {
+  #reopen(peers: ReadonlyArray<Outbound>): void {
     for (const { address } of peers) {
-      this.reached.delete(address.node)
+      this.outbound.delete(address.node)
       this.#open(address)
     }
-    this.#leave(peers)
+    this.#close(peers)
   }
 
   /**
    * Closes the connections to these peers. Call it last: the handler is notified synchronously and may call `reach`
    * again.
    */
-  #leave(peers: ReadonlyArray<Reached>): void {
+  #close(peers: ReadonlyArray<Outbound>): void {
     for (const { scope } of peers) this.#run(Scope.close(scope, Exit.void))
   }
 
   #open(address: PeerAddress): void {
     const scope = Scope.forkUnsafe(this.#scope)
-    const standing = new Map<LinkKind, PeerIdentity>()
+    const identities = new Map<LinkKind, PeerIdentity>()
     const link = (kind: LinkKind, unsentBytesMax: number) =>
       new PeerLink({
         peer: address,
@@ -158,25 +158,25 @@ class PeerLinks {
         turn: this.#turn,
         unsentBytesMax,
         opened: (identity) => {
-          this.#refused.delete(address.node)
-          standing.set(kind, identity)
-          if (standing.size === 2) this.handler.connected(identity)
+          this.#notListening.delete(address.node)
+          identities.set(kind, identity)
+          if (identities.size === 2) this.handler.connected(identity)
         },
         broken: () => {
-          standing.delete(kind)
+          identities.delete(kind)
           this.handler.disconnected(address.node)
         },
-        refused: () => {
-          this.#refused.add(address.node)
-          if (this.hasEnded(address.node)) this.handler.gone(address.node)
+        connectionRefused: () => {
+          this.#notListening.add(address.node)
+          if (this.hasExited(address.node)) this.handler.exited(address.node)
         }
       })
     const calls = link("calls", UNSENT_CALLS_MAX)
     const replicas = link("replicas", UNSENT_REPLICAS_MAX)
-    const flight = new ReplicaFlight(replicas, this.#turn, () => this.handler.disconnected(address.node))
+    const requests = new ReplicaRequests(replicas, this.#turn, () => this.handler.disconnected(address.node))
     const start = Effect.gen({ self: this }, function* () {
       const lanes = yield* makeCalls((bytes) => void calls.send([bytes], undefined))
-      this.reached.set(address.node, { address, scope, standing, calls, replicas, flight, lanes })
+      this.outbound.set(address.node, { address, scope, identities, calls, replicas, requests, lanes })
       yield* supervise(
         { name: `calls to node ${address.node}`, part: "peers", waits: LINK_WAITS, restart: "always" },
         calls.run
@@ -189,8 +189,8 @@ class PeerLinks {
     this.#run(Scope.provide(start, scope))
   }
 
-  hasEnded(peer: number): boolean {
-    if (!this.#refused.has(peer)) return false
+  hasExited(peer: number): boolean {
+    if (!this.#notListening.has(peer)) return false
     // A peer with an open connection to this node is up, even if it listens at another address.
     for (const connection of this.accepted) if (connection.peer?.node === peer && !connection.isTunnel) return false
     return true
@@ -200,7 +200,7 @@ class PeerLinks {
    * Returns an error message if a node with the same id but another directory is already connected. The first node
    * stays, so that a mistyped node id cannot push a node and its data out of the cluster.
    */
-  twinOf({ node, directoryId }: PeerIdentity): string | undefined {
+  duplicateIdError({ node, directoryId }: PeerIdentity): string | undefined {
     for (const { peer, isTunnel } of this.accepted) {
       if (isTunnel || peer?.node !== node || peer.directoryId === directoryId) continue
       return (
@@ -215,7 +215,7 @@ class PeerLinks {
    * Closes a peer's older connection of the same kind, so that a restarted peer does not have to wait for it to time
    * out.
    */
-  replace(peer: number, kind: LinkKind, by: PeerAccepted): void {
+  replace(peer: number, kind: LinkKind, by: InboundPeer): void {
     for (const other of this.accepted)
       if (other !== by && other.peer?.node === peer && other.kind === kind) other.close()
   }
@@ -224,17 +224,17 @@ class PeerLinks {
    * Reconnects to a peer immediately. A peer that has just started usually connects to this node before this node's
    * next retry.
    */
-  hurry(peer: number): void {
-    const reached = this.reached.get(peer)
-    reached?.calls.hurry()
-    reached?.replicas.hurry()
+  retryNow(peer: number): void {
+    const outbound = this.outbound.get(peer)
+    outbound?.calls.retryNow()
+    outbound?.replicas.retryNow()
   }
 
   /**
    * Adds an inbound connection. Over the limit, the address with the most unauthenticated connections loses its oldest,
    * so that one host cannot lock out the nodes.
    */
-  add(connection: PeerAccepted): void {
+  add(connection: InboundPeer): void {
     this.accepted.add(connection)
     const waiting = [...this.accepted].filter(({ peer }) => peer === undefined)
     if (waiting.length <= UNAUTHENTICATED_MAX) return
@@ -250,7 +250,7 @@ class PeerLinks {
    */
   sweep(): void {
     for (const connection of this.accepted) {
-      if (connection.heard) connection.heard = false
+      if (connection.isActive) connection.isActive = false
       else if (!connection.isTunnel) connection.close()
     }
   }
@@ -258,16 +258,16 @@ class PeerLinks {
 
 /** Creates the `PeerTunnels` service. `connect` uses TLS if the nodes do. */
 const tunnelsOf = (links: PeerLinks, credentials: Credentials, connect: Connect): PeerTunnels["Service"] => {
-  const identityOf = (peer: number) => links.reached.get(peer)?.standing.get("calls")
+  const identityOf = (peer: number) => links.outbound.get(peer)?.identities.get("calls")
   return {
     isUnsupportedBy: (peer) => identityOf(peer) !== undefined && identityOf(peer)?.tunnels !== true,
     open: (peer, kind, handlers) =>
       Effect.suspend(() => {
-        const reached = links.reached.get(peer)
-        if (reached !== undefined && identityOf(peer)?.tunnels === true) {
-          return Effect.provideService(openTunnel(reached.calls, kind, credentials, handlers), Addresses, connect)
+        const outbound = links.outbound.get(peer)
+        if (outbound !== undefined && identityOf(peer)?.tunnels === true) {
+          return Effect.provideService(openTunnel(outbound.calls, kind, credentials, handlers), Addresses, connect)
         }
-        const { host, port } = reached?.address ?? { host: `node ${peer}`, port: 0 }
+        const { host, port } = outbound?.address ?? { host: `node ${peer}`, port: 0 }
         return Effect.fail(new ConnectFailed({ host, port, code: `node ${peer} is not connected to this node` }))
       }),
     serve: (service) => {
@@ -276,15 +276,15 @@ const tunnelsOf = (links: PeerLinks, credentials: Credentials, connect: Connect)
   }
 }
 
-const saidOnce = (say: (sentence: string) => void): ((sentence: string) => void) => {
-  const saidMs = new Map<string, number>()
-  return (sentence) => {
+const deduplicated = (log: (message: string) => void): ((message: string) => void) => {
+  const loggedMs = new Map<string, number>()
+  return (message) => {
     const nowMs = monotonicMicros() / 1_000
-    if (nowMs - (saidMs.get(sentence) ?? Number.NEGATIVE_INFINITY) < REPEATED_MS) return
-    saidMs.delete(sentence)
-    saidMs.set(sentence, nowMs)
-    for (const [oldest] of saidMs) if (saidMs.size > SENTENCES_MAX) saidMs.delete(oldest)
-    say(sentence)
+    if (nowMs - (loggedMs.get(message) ?? Number.NEGATIVE_INFINITY) < REPEATED_MS) return
+    loggedMs.delete(message)
+    loggedMs.set(message, nowMs)
+    for (const [oldest] of loggedMs) if (loggedMs.size > MESSAGES_MAX) loggedMs.delete(oldest)
+    log(message)
   }
 }
 
@@ -293,20 +293,20 @@ const make = (options: PeerLinksOptions) =>
     const scope = yield* Effect.scope
     const run = Effect.runForkWith(yield* Effect.context<never>())
     const links = new PeerLinks(options, scope, (effect) => void run(effect))
-    const warn = saidOnce((sentence) => void run(Effect.logWarning(printable(sentence))))
+    const warn = deduplicated((message) => void run(Effect.logWarning(printable(message))))
     const listening = yield* listen({ host: options.host, port: options.port })
     const call = yield* serveCalls({
       raft: (from, message) => links.handler.receive(from, "raft", message),
       control: (from, message) => links.handler.receive(from, "control", message),
-      refused: (from, sentence) => warn(`Cannot decode a call from node ${from}: ${sentence}`)
+      rejected: (from, message) => warn(`Cannot decode a call from node ${from}: ${message}`)
     })
     listening.accept((socket) => {
-      const connection: PeerAccepted = new PeerAccepted(socket, options, {
-        refuses: (peer) => links.twinOf(peer),
+      const connection: InboundPeer = new InboundPeer(socket, options, {
+        rejects: (peer) => links.duplicateIdError(peer),
         opened: (peer, kind) => {
           links.replace(peer.node, kind, connection)
           links.handler.introduced?.(peer)
-          links.hurry(peer.node)
+          links.retryNow(peer.node)
         },
         tunnel: (from, kind, handlers) => links.tunnels(from, kind, handlers),
         message: (from, kind, bytes, start, end) => {
@@ -333,7 +333,7 @@ const make = (options: PeerLinksOptions) =>
     )
     yield* Effect.addFinalizer(() =>
       Effect.sync(() => {
-        links.handler = DEAF
+        links.handler = NO_HANDLER
         listening.stopAccepting()
         for (const connection of links.accepted) connection.close()
       })
@@ -345,20 +345,20 @@ const make = (options: PeerLinksOptions) =>
 
 const peersOf = (links: PeerLinks, port: number): Peers["Service"] => ({
   send: (to, lane, message, sent) => links.send(to, lane, message, sent),
-  unsentBytes: (to) => links.reached.get(to)?.replicas.unsentBytes ?? 0,
+  unsentBytes: (to) => links.outbound.get(to)?.replicas.unsentBytes ?? 0,
   isConnected: (to) => {
-    const peer = links.reached.get(to)
+    const peer = links.outbound.get(to)
     return peer?.calls.open === true && peer.replicas.open
   },
-  hasEnded: (to) => links.hasEnded(to),
+  hasExited: (to) => links.hasExited(to),
   handle: (handler) => {
     links.handler = handler
-    for (const { standing } of links.reached.values())
-      if (standing.size === 2) handler.connected([...standing.values()][1]!)
+    for (const { identities } of links.outbound.values())
+      if (identities.size === 2) handler.connected([...identities.values()][1]!)
   },
   reach: (peers) => links.reach(peers),
-  belong: (clusterId) => links.belong(clusterId),
-  greetAgain: (peer) => links.greetAgain(peer),
+  setClusterId: (clusterId) => links.setClusterId(clusterId),
+  reconnect: (peer) => links.reconnect(peer),
   port
 })
 

@@ -14,7 +14,7 @@ import type {
 import { Context, Effect, Layer } from "effect"
 import { type PeerHandler, type PeerIdentity, Peers } from "./Peers.ts"
 
-const nobody = (): void => {}
+const noop = (): void => {}
 
 export class PeerSwitch extends Context.Service<
   PeerSwitch,
@@ -28,16 +28,16 @@ export class PeerSwitch extends Context.Service<
     accepts: (from: number, message: PeerLanes["control"]) => boolean
     connected: () => void
     disconnected: (peer: number) => void
-    gone: (peer: number) => void
+    exited: (peer: number) => void
     /** Called when a peer's identity is added to `identities`. */
-    greeted: () => void
+    identified: () => void
     /** Called when a peer has connected to this node and was added to `senders`. */
     introduced: () => void
     /**
      * The pre-vote requests that arrived before Raft started, by node. Without them, a new cluster would have to wait
      * until they are sent again.
      */
-    readonly earlyQuestions: Map<number, PeerLanes["raft"]>
+    readonly earlyPreVotes: Map<number, PeerLanes["raft"]>
     /** Each peer's identity from the latest outbound connection, by node. */
     readonly identities: ReadonlyMap<number, PeerIdentity>
     /** Each peer's identity from the latest inbound connection, by node. */
@@ -51,22 +51,22 @@ export class PeerSwitch extends Context.Service<
     Effect.map(Peers, (peers) => {
       const identities = new Map<number, PeerIdentity>()
       const senders = new Map<number, PeerIdentity>()
-      const earlyQuestions = new Map<number, PeerLanes["raft"]>()
+      const earlyPreVotes = new Map<number, PeerLanes["raft"]>()
       const parts: PeerSwitch["Service"] = {
         raft: (message) => {
-          if (message._tag === "PreVote") earlyQuestions.set(message.from.node, message)
+          if (message._tag === "PreVote") earlyPreVotes.set(message.from.node, message)
         },
-        earlyQuestions,
-        replicas: nobody,
-        forwards: nobody,
-        controls: nobody,
-        transactions: nobody,
+        earlyPreVotes,
+        replicas: noop,
+        forwards: noop,
+        controls: noop,
+        transactions: noop,
         accepts: () => true,
-        connected: nobody,
-        disconnected: nobody,
-        gone: nobody,
-        greeted: nobody,
-        introduced: nobody,
+        connected: noop,
+        disconnected: noop,
+        exited: noop,
+        identified: noop,
+        introduced: noop,
         identities,
         senders,
         control: (from, message) => {
@@ -91,7 +91,7 @@ export class PeerSwitch extends Context.Service<
         },
         connected: (peer) => {
           identities.set(peer.node, peer)
-          parts.greeted()
+          parts.identified()
           parts.connected()
         },
         introduced: (peer) => {
@@ -99,8 +99,8 @@ export class PeerSwitch extends Context.Service<
           parts.introduced()
         },
         disconnected: (peer) => parts.disconnected(peer),
-        gone: (peer) => parts.gone(peer),
-        drained: nobody
+        exited: (peer) => parts.exited(peer),
+        drained: noop
       }
       peers.handle(handler)
       return parts

@@ -7,9 +7,9 @@
 import { encodeHandshake, type TunnelKind } from "@chronik-effect/core/peer/Handshake.ts"
 import { Deferred, Effect } from "effect"
 import { type ClientSocket, type ClientSocketHandlers, ConnectFailed } from "../io/NetClient.ts"
-import { Caller, type Credentials } from "./PeerAuthentication.ts"
+import { type Credentials, HandshakeInitiator } from "./PeerAuthentication.ts"
 import { FRAME_BYTES_MAX, FrameType, frame, IncomingFrames } from "./PeerFrames.ts"
-import { HANDSHAKE_MS_MAX, type PeerLink, take } from "./PeerLink.ts"
+import { feedFrames, HANDSHAKE_MS_MAX, type PeerLink } from "./PeerLink.ts"
 
 /** Opens a tunnel. `link` is an existing link to the same peer, and supplies its address. */
 export const openTunnel = Effect.fnUntraced(function* (
@@ -19,11 +19,11 @@ export const openTunnel = Effect.fnUntraced(function* (
   handlers: ClientSocketHandlers
 ): Effect.fn.Return<ClientSocket, ConnectFailed> {
   const { node, host, port } = link.peer
-  const caller = new Caller(credentials, node)
+  const caller = new HandshakeInitiator(credentials, node)
   const accepted = Deferred.makeUnsafe<void, ConnectFailed>()
   let isOpen = false
-  const fail = (sentence: string) => {
-    Deferred.doneUnsafe(accepted, Effect.fail(new ConnectFailed({ host, port, code: sentence.replace(/\.$/, "") })))
+  const fail = (message: string) => {
+    Deferred.doneUnsafe(accepted, Effect.fail(new ConnectFailed({ host, port, code: message.replace(/\.$/, "") })))
     socket.close()
   }
   const frames = new IncomingFrames((type, bytes, start, end) => {
@@ -36,7 +36,7 @@ export const openTunnel = Effect.fnUntraced(function* (
     Deferred.doneUnsafe(accepted, Effect.void)
   })
   const socket: ClientSocket = yield* link.connect({
-    data: (bytes) => take(frames, bytes, fail),
+    data: (bytes) => feedFrames(frames, bytes, fail),
     closed: (reason) => (isOpen ? handlers.closed(reason) : fail(reason))
   })
   socket.write(frame(FrameType.Handshake, [encodeHandshake(caller.hello(kind))]))

@@ -68,7 +68,7 @@ export class PeerTunnels extends Context.Service<
  */
 export interface PeerHandler {
   /**
-   * Receives a message. The batches of a `replica` message are valid only during this call. Use `ownedFrame` to copy
+   * Receives a message. The batches of a `replica` message are valid only during this call. Use `ownedAppendRequest` to copy
    * them.
    */
   readonly receive: <Lane extends PeerLane>(from: number, lane: Lane, message: PeerLanes[Lane]) => void
@@ -85,7 +85,7 @@ export interface PeerHandler {
    * Called when the peer's process has exited: its port refuses connections and it has no open connection to this node.
    * Called again for each further attempt.
    */
-  readonly gone: (peer: number) => void
+  readonly exited: (peer: number) => void
   /** Called after all messages from one socket read were delivered, so that their responses can be sent together. */
   readonly drained: () => void
 }
@@ -105,8 +105,8 @@ export class Peers extends Context.Service<
      */
     readonly unsentBytes: (to: number) => number
     readonly isConnected: (to: number) => boolean
-    /** Whether the peer's process is still known to have exited (see `gone`). */
-    readonly hasEnded: (to: number) => boolean
+    /** Whether the peer's process is still known to have exited (see `exited`). */
+    readonly hasExited: (to: number) => boolean
     /**
      * Sets the receiver of all messages. Earlier messages are lost, as on a broken connection. Called once, at startup.
      */
@@ -120,9 +120,9 @@ export class Peers extends Context.Service<
      * Reports that this node now knows its cluster id. Existing connections with nodes of another cluster are closed,
      * and new handshakes check the id.
      */
-    readonly belong: (clusterId: string) => void
+    readonly setClusterId: (clusterId: string) => void
     /** Reopens the connections to a peer to refresh its identity, which it sends only in the handshake. */
-    readonly greetAgain: (peer: number) => void
+    readonly reconnect: (peer: number) => void
     /** The port on which this node listens for its peers. */
     readonly port: number
   }

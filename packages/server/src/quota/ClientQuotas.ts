@@ -26,13 +26,13 @@ const PERCENT_MICROS = 10_000
 const PAUSE_MS_MAX = 0x7fffffff
 
 /** The parts of a request that quotas use. */
-export interface Asker {
+export interface QuotaRequest {
   readonly clientId: string | null
   readonly connection: Connection
 }
 
 /** The identity that usage is charged to: the principal and the client id. */
-export interface ClientOfQuota {
+export interface QuotaIdentity {
   readonly clientId: string | null
   readonly principal: Principal
 }
@@ -63,28 +63,28 @@ export class ClientQuotas extends Context.Service<
   {
     readonly active: ActiveQuotas
     /** Charges a produce request. Returns the throttle time, and mutes the connection for that long. */
-    readonly produced: (asker: Asker, bytes: number) => number
+    readonly produced: (request: QuotaRequest, bytes: number) => number
     /** Returns the size of the largest fetch response that can ever fit the quota. */
-    readonly fetchBytesMax: (asker: Asker) => number
+    readonly fetchBytesMax: (request: QuotaRequest) => number
     /**
      * Returns the throttle time of a client that is already over its fetch quota, and mutes the connection for that
      * long.
      */
-    readonly fetchThrottleMs: (asker: Asker) => number
+    readonly fetchThrottleMs: (request: QuotaRequest) => number
     /**
      * Charges a fetch response. If the result is greater than 0, the response must not be sent, and the connection is
      * muted for that long.
      */
-    readonly fetched: (asker: Asker, bytes: number) => number
+    readonly fetched: (request: QuotaRequest, bytes: number) => number
     /** Charges a request's time on the event loop, and mutes the connection if the client is over its quota. */
-    readonly processed: (asker: Asker, micros: number) => void
+    readonly processed: (request: QuotaRequest, micros: number) => void
     /** Returns the throttle time for CPU usage that a response must report. */
-    readonly timeThrottleMs: (asker: Asker) => number
+    readonly timeThrottleMs: (request: QuotaRequest) => number
     /**
      * Returns the mutation quota for one request. `strict` is true if the request version supports
      * THROTTLING_QUOTA_EXCEEDED.
      */
-    readonly mutations: (client: ClientOfQuota, strict: boolean) => MutationQuota
+    readonly mutations: (client: QuotaIdentity, strict: boolean) => MutationQuota
     /** Whether a new connection is within its address's quota. If not, `close` is called after the throttle time. */
     readonly admit: (remoteAddress: string, close: () => void) => boolean
     /** Stops reading from the connection for `pauseMs`. */
@@ -137,43 +137,45 @@ class Quotas {
     for (const each of [this.produce, this.fetch, this.time, this.mutation, this.connections]) each.changed()
   }
 
-  readonly produced: ClientQuotas["Service"]["produced"] = (asker, bytes) => {
-    const meter = this.produce.of(asker.connection.principal.name, asker.clientId ?? "")
+  readonly produced: ClientQuotas["Service"]["produced"] = (request, bytes) => {
+    const meter = this.produce.of(request.connection.principal.name, request.clientId ?? "")
     if (meter === undefined) return 0
     meter.bucket.take(bytes, this.#nowMs())
-    return this.#muteFor(asker, this.#pause(meter))
+    return this.#muteFor(request, this.#pause(meter))
   }
 
-  readonly fetchBytesMax: ClientQuotas["Service"]["fetchBytesMax"] = (asker) =>
-    Math.floor(this.fetch.of(asker.connection.principal.name, asker.clientId ?? "")?.burst ?? Number.MAX_SAFE_INTEGER)
+  readonly fetchBytesMax: ClientQuotas["Service"]["fetchBytesMax"] = (request) =>
+    Math.floor(
+      this.fetch.of(request.connection.principal.name, request.clientId ?? "")?.burst ?? Number.MAX_SAFE_INTEGER
+    )
 
-  readonly fetchThrottleMs: ClientQuotas["Service"]["fetchThrottleMs"] = (asker) => {
-    const meter = this.fetch.of(asker.connection.principal.name, asker.clientId ?? "")
-    return meter === undefined ? 0 : this.#muteFor(asker, this.#pause(meter))
+  readonly fetchThrottleMs: ClientQuotas["Service"]["fetchThrottleMs"] = (request) => {
+    const meter = this.fetch.of(request.connection.principal.name, request.clientId ?? "")
+    return meter === undefined ? 0 : this.#muteFor(request, this.#pause(meter))
   }
 
-  readonly fetched: ClientQuotas["Service"]["fetched"] = (asker, bytes) => {
-    const meter = this.fetch.of(asker.connection.principal.name, asker.clientId ?? "")
+  readonly fetched: ClientQuotas["Service"]["fetched"] = (request, bytes) => {
+    const meter = this.fetch.of(request.connection.principal.name, request.clientId ?? "")
     if (meter === undefined) return 0
     meter.bucket.take(bytes, this.#nowMs())
     const pauseMs = this.#pause(meter)
     // Let a batch that is larger than the burst pass, or the client could never fetch it.
     if (pauseMs === 0 || bytes > meter.burst) return 0
     meter.bucket.take(-bytes, this.#nowMs())
-    return this.#muteFor(asker, pauseMs)
+    return this.#muteFor(request, pauseMs)
   }
 
-  readonly processed: ClientQuotas["Service"]["processed"] = (asker, micros) => {
-    this.time.of(asker.connection.principal.name, asker.clientId ?? "")?.bucket.take(micros, this.#nowMs())
-    this.#muteFor(asker, this.timeThrottleMs(asker))
+  readonly processed: ClientQuotas["Service"]["processed"] = (request, micros) => {
+    this.time.of(request.connection.principal.name, request.clientId ?? "")?.bucket.take(micros, this.#nowMs())
+    this.#muteFor(request, this.timeThrottleMs(request))
   }
 
   /**
    * As in Kafka, the throttle time for CPU usage is capped at one window. The next request is throttled again if
    * necessary.
    */
-  readonly timeThrottleMs: ClientQuotas["Service"]["timeThrottleMs"] = (asker) => {
-    const meter = this.time.of(asker.connection.principal.name, asker.clientId ?? "")
+  readonly timeThrottleMs: ClientQuotas["Service"]["timeThrottleMs"] = (request) => {
+    const meter = this.time.of(request.connection.principal.name, request.clientId ?? "")
     return meter === undefined ? 0 : Math.min(this.#windowMs, this.#pause(meter))
   }
 
@@ -197,8 +199,8 @@ class Quotas {
     return Math.min(PAUSE_MS_MAX, bucket.throttleMs(this.#nowMs()))
   }
 
-  #muteFor(asker: Asker, pauseMs: number): number {
-    this.muted.mute(asker.connection, pauseMs)
+  #muteFor(request: QuotaRequest, pauseMs: number): number {
+    this.muted.mute(request.connection, pauseMs)
     return pauseMs
   }
 }
@@ -262,16 +264,16 @@ const spansOf = (store: MetadataStore["Service"]): Spans => {
  * afterward.
  */
 const mutationQuota = ({ bucket }: Meter, strict: boolean, nowMs: () => number): MutationQuota => {
-  let refused = false
+  let rejected = false
   return {
     take: (partitions) => {
       if (strict && bucket.throttleMs(nowMs()) > 0) {
-        refused = true
+        rejected = true
         return false
       }
       bucket.take(partitions, nowMs())
       return true
     },
-    throttleMs: () => (strict && !refused ? 0 : bucket.throttleMs(nowMs()))
+    throttleMs: () => (strict && !rejected ? 0 : bucket.throttleMs(nowMs()))
   }
 }

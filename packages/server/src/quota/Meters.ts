@@ -81,13 +81,13 @@ export class Meters {
       known.burst = burst
       return known
     }
-    if (this.#byBucket.size >= METERS_MAX) this.#makeRoom()
+    if (this.#byBucket.size >= METERS_MAX) this.#evict()
     const meter = { bucket: new TokenBucket(perSecond, burst, this.#nowMs()), burst }
     this.#byBucket.set(quota.bucket, meter)
     return meter
   }
 
-  #makeRoom(): void {
+  #evict(): void {
     const now = this.#nowMs()
     for (const [bucket, meter] of this.#byBucket) if (meter.bucket.isFull(now)) this.#byBucket.delete(bucket)
     // Evict many buckets at once. Scanning all of them for each new client would take quadratic time.

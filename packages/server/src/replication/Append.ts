@@ -12,7 +12,7 @@
  */
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import { Data, Deferred, type Effect, Exit } from "effect"
-import type { Enrolment } from "./PartitionTransactions.ts"
+import type { Verification } from "./PartitionTransactions.ts"
 
 /**
  * Receives the outcome of an append. Called on the partition's or the batch proposer's fiber, so it must not throw or
@@ -46,16 +46,16 @@ export class Append {
   /** For a duplicate on a log-append-time topic, the timestamp of the original batch. Otherwise -1. */
   storedTime = -1
   /** For the first batch of a transaction, the verification that the partition is part of that transaction. */
-  enrolment: Enrolment | undefined = undefined
+  verification: Verification | undefined = undefined
   /**
    * Whether the broker itself wrote this batch. Its writer must learn of a rejection immediately: it then reloads its
    * state from the log, and would miss anything appended after that.
    */
-  isOwn = false
+  isInternal = false
   /** For a coordinator's own transactional batch, the transaction version. -1 for a producer's batch. */
   coordinatorVersion = -1
   /** The id of the log that the batch was appended to. */
-  stream = 0
+  logId = 0
   /** The batch's address in the write-ahead log, or -1 if it was not written there (a duplicate, for example). */
   address = -1
 

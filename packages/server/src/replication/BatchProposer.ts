@@ -11,12 +11,12 @@
  */
 import { Context, Deferred, Effect, Exit, Layer, Queue } from "effect"
 import { type SupervisedOptions, supervise } from "../actor/Supervisor.ts"
-import { monotonicMicros } from "../io/Turn.ts"
+import { monotonicMicros } from "../io/EventLoopTick.ts"
 import { FlightRecorder } from "../observe/Recorder.ts"
 import { type BatchNotification, WalEvents, type WalFailed } from "../storage/wal/Wal.ts"
 
 /** The owner of a log in the WAL: a partition, or the metadata log (log id 0). */
-export interface StreamOwner {
+export interface LogOwner {
   /** Called when the log is durable on this node up to `endOffset` (exclusive). */
   readonly durable: (endOffset: number) => void
   /** Called when the WAL has failed. Nothing more will become durable. */
@@ -40,8 +40,8 @@ export interface ProposerStats {
 export class BatchProposer extends Context.Service<
   BatchProposer,
   {
-    readonly register: (stream: number, owner: StreamOwner) => void
-    readonly unregister: (stream: number) => void
+    readonly register: (logId: number, owner: LogOwner) => void
+    readonly unregister: (logId: number) => void
     /** Registers a listener that is called when the WAL has sealed a segment. */
     readonly onSealed: (listener: (sequence: number) => void) => void
     readonly times: Readonly<PassTimes>
@@ -56,15 +56,15 @@ export class BatchProposer extends Context.Service<
  * fiber usually processes the notification within that call; if it has not, the arrays are copied.
  */
 class Proposal {
-  streams: ArrayLike<number>
+  logIds: ArrayLike<number>
   endOffsets: ArrayLike<number>
   readonly count: number
   readonly writtenMicros: number
   readonly durableMicros: number
-  taken = false
+  isProcessed = false
 
   constructor(notification: BatchNotification) {
-    this.streams = notification.streams
+    this.logIds = notification.logIds
     this.endOffsets = notification.endOffsets
     this.count = notification.count
     this.writtenMicros = notification.writtenAtMicros
@@ -72,8 +72,8 @@ class Proposal {
   }
 
   keep(): void {
-    if (this.taken) return
-    this.streams = Array.prototype.slice.call(this.streams, 0, this.count)
+    if (this.isProcessed) return
+    this.logIds = Array.prototype.slice.call(this.logIds, 0, this.count)
     this.endOffsets = Array.prototype.slice.call(this.endOffsets, 0, this.count)
   }
 }
@@ -82,7 +82,7 @@ class Proposal {
  * Notifies one owner and returns its defect, if any. A defect in one owner must not keep the others from being
  * notified.
  */
-const inform = (owner: StreamOwner, endOffset: number): unknown => {
+const notifyDurable = (owner: LogOwner, endOffset: number): unknown => {
   try {
     owner.durable(endOffset)
     return undefined
@@ -91,8 +91,8 @@ const inform = (owner: StreamOwner, endOffset: number): unknown => {
   }
 }
 
-/** Like `inform`, but reports the failure of the WAL. */
-const tell = (owner: StreamOwner, error: WalFailed): unknown => {
+/** Like `notifyDurable`, but reports the failure of the WAL. */
+const notifyFailed = (owner: LogOwner, error: WalFailed): unknown => {
   try {
     owner.failed(error)
     return undefined
@@ -111,7 +111,7 @@ const PROPOSER_FIBER: SupervisedOptions = {
 const make = Effect.gen(function* () {
   const runFork = Effect.runForkWith(yield* Effect.context<never>())
   const recorder = yield* FlightRecorder
-  const owners = new Map<number, StreamOwner>()
+  const owners = new Map<number, LogOwner>()
   const sealedListeners: Array<(sequence: number) => void> = []
   const mailbox = yield* Queue.unbounded<Proposal>()
   const failure = Deferred.makeUnsafe<WalFailed>()
@@ -120,7 +120,7 @@ const make = Effect.gen(function* () {
 
   const propose = (proposal: Proposal): ReadonlyArray<unknown> => {
     const defects: Array<unknown> = []
-    proposal.taken = true
+    proposal.isProcessed = true
     times.writtenMicros = proposal.writtenMicros
     times.durableMicros = proposal.durableMicros
     times.committedMicros = monotonicMicros()
@@ -129,8 +129,8 @@ const make = Effect.gen(function* () {
     for (let i = 0; i < proposal.count; i++) {
       const endOffset = proposal.endOffsets[i]!
       // Relocated batches and control records have no offset to report.
-      const owner = endOffset > 0 ? owners.get(proposal.streams[i]!) : undefined
-      const defect = owner === undefined ? undefined : inform(owner, endOffset)
+      const owner = endOffset > 0 ? owners.get(proposal.logIds[i]!) : undefined
+      const defect = owner === undefined ? undefined : notifyDurable(owner, endOffset)
       if (defect !== undefined) defects.push(defect)
     }
     return defects
@@ -150,7 +150,7 @@ const make = Effect.gen(function* () {
   const events = WalEvents.of({
     committed: (notification: BatchNotification) => {
       const proposal = new Proposal(notification)
-      recorder.landed(notification.endAddress, notification.writtenAtMicros, notification.durableAtMicros)
+      recorder.committed(notification.endAddress, notification.writtenAtMicros, notification.durableAtMicros)
       Queue.offerUnsafe(mailbox, proposal)
       // Wake the fiber now instead of on the next tick. Waiting between the fsync and the response gains nothing.
       Queue.flushUnsafe(mailbox)
@@ -160,7 +160,7 @@ const make = Effect.gen(function* () {
       // Complete this first, so that the node stops however the owners react.
       Deferred.doneUnsafe(failure, Exit.succeed(error))
       for (const owner of owners.values()) {
-        const defect = tell(owner, error)
+        const defect = notifyFailed(owner, error)
         if (defect !== undefined)
           runFork(Effect.logError("A log could not be notified of the write-ahead log's failure", defect))
       }
@@ -170,8 +170,8 @@ const make = Effect.gen(function* () {
     }
   })
   const proposer = BatchProposer.of({
-    register: (stream, owner) => void owners.set(stream, owner),
-    unregister: (stream) => void owners.delete(stream),
+    register: (logId, owner) => void owners.set(logId, owner),
+    unregister: (logId) => void owners.delete(logId),
     onSealed: (listener) => void sealedListeners.push(listener),
     times,
     stats,

@@ -13,13 +13,13 @@ import type { StoreContext } from "../storage/log/SegmentsContext.ts"
 import type { Partition } from "./Partition.ts"
 import type { Replication } from "./Replication.ts"
 
-interface Place {
+interface PartitionRef {
   readonly topic: string
   readonly topicId: string
   readonly partition: number
 }
 
-const keyOf = ({ topic, partition }: Place): ProblemKey => ({ kind: "replica-failed", topic, partition })
+const keyOf = ({ topic, partition }: PartitionRef): ProblemKey => ({ kind: "replica-failed", topic, partition })
 
 const REPLACED =
   "The replica will be rebuilt from the leader as soon as the other replicas are healthy and can do without it."
@@ -45,9 +45,9 @@ const isReplaced = ({ replicas, adding, target }: PartitionImage, node: number):
 const hasLostSource = ({ replicas, unclean, electedAt }: PartitionImage, node: number, at: number): boolean =>
   electedAt > at && (unclean || (replicas.length === 1 && replicas[0] === node))
 
-const placeOf = (image: MetadataImage, stream: number): Place | undefined => {
+const partitionOfLog = (image: MetadataImage, logId: number): PartitionRef | undefined => {
   for (const { name, topicId, partitions } of image.topics()) {
-    const partition = partitions.findIndex((one) => one.stream === stream)
+    const partition = partitions.findIndex((one) => one.logId === logId)
     if (partition >= 0) return { topic: name, topicId, partition }
   }
   return undefined
@@ -59,9 +59,9 @@ export class FailedReplicas {
   readonly #health: ProblemList
   /** Failed replicas, and partitions whose old files are kept, by log id. */
   readonly #failed = new Map<number, Partition>()
-  readonly #kept = new Map<number, Place>()
+  readonly #kept = new Map<number, PartitionRef>()
   /** Replicas that cannot be created, by log id. */
-  readonly #blocked = new Map<number, Place>()
+  readonly #blocked = new Map<number, PartitionRef>()
 
   constructor(node: number, context: StoreContext, health: ProblemList) {
     this.#node = node
@@ -74,19 +74,19 @@ export class FailedReplicas {
     const { failure } = partition.store
     if (failure === undefined) this.#forget(partition)
     else {
-      this.#failed.set(partition.stream, partition)
+      this.#failed.set(partition.logId, partition)
       const message = `${failure.reason} ${outlook(failure, partition.replicas)}`
       if (!this.#context.isStarting) this.#health.report({ ...keyOf(partition), message })
     }
-    const hosted = replication?.hosting.get(partition.topicId, partition.partition)
+    const hosted = replication?.hostedReplicas.get(partition.topicId, partition.partition)
     if (replication === undefined || hosted?.shell.partition !== partition) return
-    if (failure === undefined) replication.hosting.repaired(hosted)
-    else replication.hosting.fail(hosted, failure)
+    if (failure === undefined) replication.hostedReplicas.repaired(hosted)
+    else replication.hostedReplicas.fail(hosted, failure)
     replication.wake()
   }
 
-  block(stream: number, place: Place, { message: cause }: DiskError): void {
-    this.#blocked.set(stream, place)
+  block(logId: number, place: PartitionRef, { message: cause }: DiskError): void {
+    this.#blocked.set(logId, place)
     const message =
       `The replica cannot be created, because its old directory cannot be moved aside. ${cause} Fix the mount or ` +
       "the permissions, then restart the node."
@@ -94,37 +94,37 @@ export class FailedReplicas {
   }
 
   /** Clears the problem once the replica exists or no longer belongs on this node. */
-  unblock(stream: number): void {
-    const place = this.#blocked.get(stream)
+  unblock(logId: number): void {
+    const place = this.#blocked.get(logId)
     if (place === undefined) return
-    this.#blocked.delete(stream)
-    if (!this.#failed.has(stream)) this.#health.clear(keyOf(place))
+    this.#blocked.delete(logId)
+    if (!this.#failed.has(logId)) this.#health.clear(keyOf(place))
   }
 
   /** Called after each metadata change, and once at startup. */
   applied(image: MetadataImage): void {
     for (const partition of this.#failed.values()) if (partition.store.deleted) this.#forget(partition)
-    for (const [stream, { topicId, partition }] of this.#blocked) {
-      if (!image.topicById(topicId)?.partitions[partition]?.replicas.includes(this.#node)) this.unblock(stream)
+    for (const [logId, { topicId, partition }] of this.#blocked) {
+      if (!image.topicById(topicId)?.partitions[partition]?.replicas.includes(this.#node)) this.unblock(logId)
     }
-    for (const [stream, { at, path }] of this.#context.keptLogs) {
-      const place = this.#kept.get(stream) ?? placeOf(image, stream)
-      const placed = place && image.topicById(place.topicId)?.partitions[place.partition]
+    for (const [logId, { at, path }] of this.#context.keptLogs) {
+      const place = this.#kept.get(logId) ?? partitionOfLog(image, logId)
+      const assignment = place && image.topicById(place.topicId)?.partitions[place.partition]
       // Startup first applies an old metadata image, in which the failed replica is still a full member.
-      const isDone = image.offset >= at && (placed === undefined || isReplaced(placed, this.#node))
-      if (place !== undefined) this.#keep(stream, place, path)
-      if (place !== undefined && placed !== undefined && hasLostSource(placed, this.#node, at)) {
-        salvageKeptLog(this.#context, stream, `${place.topic}-${place.partition}`)
-      } else if (isDone) deleteKeptLog(this.#context, stream)
+      const isDone = image.offset >= at && (assignment === undefined || isReplaced(assignment, this.#node))
+      if (place !== undefined) this.#keep(logId, place, path)
+      if (place !== undefined && assignment !== undefined && hasLostSource(assignment, this.#node, at)) {
+        salvageKeptLog(this.#context, logId, `${place.topic}-${place.partition}`)
+      } else if (isDone) deleteKeptLog(this.#context, logId)
       else continue
-      this.#kept.delete(stream)
-      if (place !== undefined && !this.#failed.has(stream)) this.#health.clear(keyOf(place))
+      this.#kept.delete(logId)
+      if (place !== undefined && !this.#failed.has(logId)) this.#health.clear(keyOf(place))
     }
   }
 
-  #keep(stream: number, place: Place, path: string): void {
-    this.#kept.set(stream, place)
-    if (this.#failed.has(stream) || this.#blocked.has(stream)) return
+  #keep(logId: number, place: PartitionRef, path: string): void {
+    this.#kept.set(logId, place)
+    if (this.#failed.has(logId) || this.#blocked.has(logId)) return
     const message =
       `The replica failed and is being rebuilt from the leader. Its old files stay in ${path} until the rebuild ` +
       "is complete."
@@ -132,8 +132,8 @@ export class FailedReplicas {
   }
 
   #forget(partition: Partition): void {
-    this.#failed.delete(partition.stream)
-    const isPending = this.#context.keptLogs.has(partition.stream) || this.#blocked.has(partition.stream)
+    this.#failed.delete(partition.logId)
+    const isPending = this.#context.keptLogs.has(partition.logId) || this.#blocked.has(partition.logId)
     if (!isPending) this.#health.clear(keyOf(partition))
   }
 }

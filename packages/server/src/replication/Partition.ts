@@ -21,7 +21,7 @@
  */
 import { assert } from "@chronik-effect/core/base/Assert.ts"
 import type { TopicSettings } from "@chronik-effect/core/config/TopicSettings.ts"
-import { ReturningBatches } from "@chronik-effect/core/log/ReturningBatches.ts"
+import { ExpectedRetries } from "@chronik-effect/core/log/ExpectedRetries.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import { brokenBy } from "@chronik-effect/core/node/ReplicaFailure.ts"
 import type { ReadableBytes } from "@chronik-effect/core/purgatory/ByteWait.ts"
@@ -34,10 +34,10 @@ import { supervise } from "../actor/Supervisor.ts"
 import type { PartitionStore, Read } from "../storage/log/PartitionStore.ts"
 import type { Wal, WalFailed } from "../storage/wal/Wal.ts"
 import { Append, AppendFailed, type AppendWaiter, DeferredAppend } from "./Append.ts"
-import { ParkedReaders } from "./ParkedReaders.ts"
 import { PartitionTransactions } from "./PartitionTransactions.ts"
 import type { Pause } from "./Pause.ts"
 import { WaiterQueue } from "./WaiterQueue.ts"
+import { WaitingReaders } from "./WaitingReaders.ts"
 
 /** A log change other than an append (DeleteRecords, retention). It runs on the fiber, between appends. */
 export interface Control {
@@ -46,18 +46,18 @@ export interface Control {
 }
 
 /** A replicated partition's handle to its state machine, and to the shell that must be notified of appends. */
-export interface Charge {
+export interface ReplicaHandle {
   readonly replica: Replica<Uint8Array>
   /** Returns the state machine's monotonic time in milliseconds. */
   readonly nowMs: () => number
   /** Whether state machine writes are waiting for WAL space. An append must not overtake them. */
-  readonly isHeldUp: () => boolean
+  readonly hasQueuedWrites: () => boolean
   /** Completes when those writes are in the WAL. Until then, any free space is reserved for them. */
   readonly written: Effect.Effect<void>
   /** Whether this node has lost contact with the controller, so that another node may be the leader by now. */
-  readonly isCutOff: () => boolean
+  readonly isIsolated: () => boolean
   /** Whether another node may already be the leader and have newer producer state than this one. */
-  readonly isDoubted: () => boolean
+  readonly mayBeDeposed: () => boolean
   /** Holds appends while this node temporarily cannot accept them. */
   readonly pause: Pause
   readonly appended: () => void
@@ -73,7 +73,7 @@ export interface PartitionParts {
   readonly inSyncReplicas: number
   /** Whether this is an internal topic, which clients may read but not write. */
   readonly internal: boolean
-  readonly stream: number
+  readonly logId: number
   readonly store: PartitionStore
   readonly settings: TopicSettings
   readonly wal: Wal["Service"]
@@ -87,7 +87,7 @@ export class Partition {
   readonly topic: string
   readonly topicId: string
   readonly partition: number
-  readonly stream: number
+  readonly logId: number
   readonly store: PartitionStore
   /** The partition's watermarks. They belong to the state machine, if there is one. */
   watermarks: Watermarks
@@ -112,19 +112,19 @@ export class Partition {
   readonly #wal: Wal["Service"]
   readonly #nowMicros: () => number
   readonly #nowMillis: () => number
-  readonly #returning = new ReturningBatches()
+  readonly #returning = new ExpectedRetries()
   readonly #waiters = new WaiterQueue()
   /** With a state machine, the acks=1 appends, which wait only for this node's disk. */
-  readonly #local = new WaiterQueue()
-  #charge: Charge | undefined
-  /** Whether the next append is waiting for `Charge.pause` to end, as opposed to waiting for space. */
+  readonly #localWaiters = new WaiterQueue()
+  #replicaHandle: ReplicaHandle | undefined
+  /** Whether the next append is waiting for `ReplicaHandle.pause` to end, as opposed to waiting for space. */
   #isPaused = false
   /** DeleteRecords requests that are waiting for a majority to advance the log start offset. */
-  #starts: Array<{ readonly offset: number; readonly held: Deferred.Deferred<number, AppendFailed> }> = []
+  #logStartWaiters: Array<{ readonly offset: number; readonly held: Deferred.Deferred<number, AppendFailed> }> = []
   #namedMicros = 0
   /** Whether the epoch that this node leads is committed (replication rule 23). */
   #epochCommitted = true
-  #readers: ParkedReaders | undefined
+  #readers: WaitingReaders | undefined
   #mailbox: Queue.Queue<Append | Control> | undefined
   /**
    * The number of messages that are in the mailbox or still being processed. While it is not 0, new messages queue
@@ -141,7 +141,7 @@ export class Partition {
     this.topic = parts.topic
     this.topicId = parts.topicId
     this.partition = parts.partition
-    this.stream = parts.stream
+    this.logId = parts.logId
     this.store = parts.store
     this.internal = parts.internal
     this.leaderEpoch = parts.leaderEpoch
@@ -155,7 +155,7 @@ export class Partition {
     // Recovery has verified every batch below the log end on this node's disk, and this node is the whole quorum.
     this.watermarks = new Watermarks(parts.store.logStartOffset, parts.store.logEndOffset, parts.store.logEndOffset)
     this.transactions = new PartitionTransactions(parts.store.producers)
-    this.transactions.settle(this.watermarks)
+    this.transactions.updateLastStableOffset(this.watermarks)
   }
 
   get logStartOffset(): number {
@@ -172,7 +172,7 @@ export class Partition {
   }
   /** The offset below which every replica has the log. */
   get heldByAll(): number {
-    return this.#charge === undefined ? Number.POSITIVE_INFINITY : this.#charge.replica.heldByAll
+    return this.#replicaHandle === undefined ? Number.POSITIVE_INFINITY : this.#replicaHandle.replica.heldByAll
   }
   /** NONE while the partition is serving; otherwise the error code that every append gets. */
   get closedWith(): ErrorCode {
@@ -180,40 +180,40 @@ export class Partition {
   }
   /** Whether this node is the leader. Only the leader accepts records. */
   get leads(): boolean {
-    return this.#charge === undefined || this.#charge.replica.role === "leader"
+    return this.#replicaHandle === undefined || this.#replicaHandle.replica.role === "leader"
   }
   /**
    * Whether this node is a follower that can serve committed records (KIP-392). False while it is isolated from the
    * cluster, because its readers would wait for records that other replicas have long had.
    */
   get follows(): boolean {
-    return this.#charge?.replica.role === "follower" && !this.isCutOff
+    return this.#replicaHandle?.replica.role === "follower" && !this.isIsolated
   }
   /** The latest leader epoch known on this node, regardless of which node leads. */
   get epoch(): number {
-    return Math.max(this.leaderEpoch, this.#charge?.replica.epoch ?? -1)
+    return Math.max(this.leaderEpoch, this.#replicaHandle?.replica.epoch ?? -1)
   }
   /**
    * Whether the controller has been unreachable for a session timeout. Another node may then be the leader and have
    * newer state.
    */
-  get isCutOff(): boolean {
-    return this.#charge?.isCutOff() === true
+  get isIsolated(): boolean {
+    return this.#replicaHandle?.isIsolated() === true
   }
   /** On the leader, returns the offset up to which a follower durably has the same log, or -1 if that is unknown. */
-  heldBy(node: number): number {
-    return this.#charge?.replica.progress(node)?.match?.offset ?? -1
+  matchOffsetOf(node: number): number {
+    return this.#replicaHandle?.replica.progress(node)?.match?.offset ?? -1
   }
   /**
    * Whether this leader knows everything that earlier leaders committed. Only then may it report the log end offset,
    * and may coordinators load the log.
    */
-  get isSettled(): boolean {
+  get isEpochCommitted(): boolean {
     return this.#epochCommitted
   }
   /** Whether too few replicas are in sync for acks=all. The minimum is capped at the topic's replication factor. */
   get lacksReplicas(): boolean {
-    if (this.#charge !== undefined) return this.#charge.replica.refusal(true) === "not-enough-replicas"
+    if (this.#replicaHandle !== undefined) return this.#replicaHandle.replica.rejection(true) === "not-enough-replicas"
     return this.inSyncReplicas < Math.min(this.settings.minInsyncReplicas, this.replicas)
   }
 
@@ -225,26 +225,26 @@ export class Partition {
    * the CPU cache, and each append saves an event-loop tick and a fiber wake-up.
    */
   append(message: Append): void {
-    if (this.#closed !== ErrorCode.NONE) return refuse(message, this.#closed)
+    if (this.#closed !== ErrorCode.NONE) return reject(message, this.#closed)
     if (this.#queued > 0) {
-      if (this.#isPaused && message.isOwn) return refuse(message, ErrorCode.NOT_LEADER_OR_FOLLOWER)
+      if (this.#isPaused && message.isInternal) return reject(message, ErrorCode.NOT_LEADER_OR_FOLLOWER)
       return this.#offer(message)
     }
     try {
       if (!this.#appendNow(message, this.#nowMicros())) this.#offer(message)
     } catch (defect) {
-      refuse(message, ErrorCode.UNKNOWN_SERVER_ERROR)
-      this.broke(defect)
+      reject(message, ErrorCode.UNKNOWN_SERVER_ERROR)
+      this.failWithDefect(defect)
     }
   }
 
   /** Fails the replica after this partition's code has thrown, because its state can no longer be trusted. */
-  broke(defect: unknown): void {
+  failWithDefect(defect: unknown): void {
     const stack = defect instanceof Error ? defect.stack : undefined
     if (stack !== undefined) this.store.context.report(`Internal error in ${this.topic}-${this.partition}: ${stack}`)
     this.store.fail(brokenBy(defect))
     // In a cluster, clients are sent to the next leader instead.
-    if (this.#charge === undefined) this.close(ErrorCode.KAFKA_STORAGE_ERROR)
+    if (this.#replicaHandle === undefined) this.close(ErrorCode.KAFKA_STORAGE_ERROR)
   }
 
   /**
@@ -256,16 +256,16 @@ export class Partition {
       const waiter = new DeferredAppend()
       const append = new Append(waiter, undefined, batch, 0, batch.length, -1)
       append.coordinatorVersion = transactionVersion
-      append.isOwn = true
+      append.isInternal = true
       this.append(append)
       return waiter.await
     })
 
   /** Records that a producer's batch was temporarily rejected, so that the batches sent after it cannot overtake it. */
-  putOff(batch: Uint8Array, start = 0): void {
+  noteRejected(batch: Uint8Array, start = 0): void {
     const id = producerId(batch, start)
     if (id !== NO_PRODUCER_ID && this.store.producers.epochOf(id) < 0)
-      this.#returning.refused(batch, start, this.#nowMicros() / 1000)
+      this.#returning.rejected(batch, start, this.#nowMicros() / 1000)
   }
 
   /** Runs `change` on the partition's fiber, between appends. */
@@ -284,41 +284,42 @@ export class Partition {
     try {
       if (this.watermarks.committed(endOffset)) this.committed(this.watermarks.highWatermark)
     } catch (defect) {
-      this.broke(defect)
+      this.failWithDefect(defect)
     }
   }
 
   // --- replicated partitions
 
   /** Hands control to the state machine. Call it before the first append. */
-  putInCharge(charge: Charge): void {
-    assert(this.#charge === undefined, "a partition must have only one state machine")
-    this.#charge = charge
+  attachReplica(handle: ReplicaHandle): void {
+    assert(this.#replicaHandle === undefined, "a partition must have only one state machine")
+    this.#replicaHandle = handle
     this.#epochCommitted = false
-    this.watermarks = charge.replica.watermarks
+    this.watermarks = handle.replica.watermarks
   }
 
   /** Called when the high watermark has advanced to `offset`. */
   committed(offset: number): void {
-    this.transactions.settle(this.watermarks)
-    const short = this.#charge?.replica.lacksReplicas === true
+    this.transactions.updateLastStableOffset(this.watermarks)
+    const short = this.#replicaHandle?.replica.lacksReplicas === true
     this.#waiters.completeBelow(offset, short ? ErrorCode.NOT_ENOUGH_REPLICAS_AFTER_APPEND : ErrorCode.NONE)
     this.#readers?.moved(offset, this.watermarks.lastStableOffset, this.store.index)
   }
 
   /** Called when more of the log is durable on this node's own disk. */
-  durableHere(): void {
+  locallyDurable(): void {
     try {
-      if (this.#local.size > 0) this.#local.completeBelow(this.#charge!.replica.durablePosition.offset)
+      if (this.#localWaiters.size > 0)
+        this.#localWaiters.completeBelow(this.#replicaHandle!.replica.durablePosition.offset)
     } catch (defect) {
-      this.broke(defect)
+      this.failWithDefect(defect)
     }
   }
 
-  leadsIn(epoch: number): void {
+  becameLeader(epoch: number): void {
     this.#namedMicros = this.#nowMicros()
     this.leaderEpoch = Math.max(this.leaderEpoch, epoch)
-    this.transactions.settle(this.watermarks)
+    this.transactions.updateLastStableOffset(this.watermarks)
     this.wakeReaders()
   }
 
@@ -336,24 +337,25 @@ export class Partition {
     this.#returning.clear()
     this.transactions.deposed()
     this.#waiters.failAll(ErrorCode.NOT_LEADER_OR_FOLLOWER)
-    this.#local.failAll(ErrorCode.NOT_LEADER_OR_FOLLOWER)
-    this.#failStarts(ErrorCode.NOT_LEADER_OR_FOLLOWER)
-    this.#charge?.pause.look()
+    this.#localWaiters.failAll(ErrorCode.NOT_LEADER_OR_FOLLOWER)
+    this.#failLogStartWaiters(ErrorCode.NOT_LEADER_OR_FOLLOWER)
+    this.#replicaHandle?.pause.wake()
     this.wakeReaders()
     if (led) this.onLeadership()
   }
 
   /** Resumes appends after the leadership transfer that they were waiting for has been abandoned. */
-  goOn(): void {
-    this.#charge?.pause.look()
+  resumeAppends(): void {
+    this.#replicaHandle?.pause.wake()
   }
 
   /** Advances the log start offset. Records below `offset` are no longer served. */
   startAt(offset: number): void {
-    if (this.#charge !== undefined) {
+    if (this.#replicaHandle !== undefined) {
       // Followers get their log start offset from the leader. The state machine writes it in both roles.
-      if (this.leads && offset > this.logStartOffset) this.#charge.replica.startAt(this.#charge.nowMs(), offset)
-      return this.#charge.appended()
+      if (this.leads && offset > this.logStartOffset)
+        this.#replicaHandle.replica.startAt(this.#replicaHandle.nowMs(), offset)
+      return this.#replicaHandle.appended()
     }
     if (!this.watermarks.startsAt(offset)) return
     this.store.startAt(offset)
@@ -369,50 +371,52 @@ export class Partition {
       if (this.#closed !== ErrorCode.NONE) return Effect.fail(new AppendFailed({ errorCode: this.#closed }))
       assert(offset <= this.highWatermark, "records beyond the high watermark must not be deleted")
       this.startAt(offset)
-      return this.#charge === undefined ? this.#logStartNoted : this.#startHeld(this.#charge.replica, offset)
+      return this.#replicaHandle === undefined
+        ? this.#logStartNoted
+        : this.#awaitLogStartHeld(this.#replicaHandle.replica, offset)
     })
   }
 
   /** Waits until a majority has the new log start offset. After that, no failover can bring the records back. */
-  #startHeld(replica: Replica<Uint8Array>, offset: number): Effect.Effect<number, AppendFailed> {
+  #awaitLogStartHeld(replica: Replica<Uint8Array>, offset: number): Effect.Effect<number, AppendFailed> {
     if (replica.heldStartOffset >= offset) return Effect.succeed(this.logStartOffset)
     const held = Deferred.makeUnsafe<number, AppendFailed>()
-    this.#starts.push({ offset, held })
+    this.#logStartWaiters.push({ offset, held })
     return Deferred.await(held)
   }
 
   /** Called when a majority has advanced its log start to `offset`. */
   logStartHeld(offset: number): void {
-    const done = this.#starts.filter((start) => start.offset <= offset)
-    this.#starts = this.#starts.filter((start) => start.offset > offset)
+    const done = this.#logStartWaiters.filter((start) => start.offset <= offset)
+    this.#logStartWaiters = this.#logStartWaiters.filter((start) => start.offset > offset)
     for (const { held } of done) Deferred.doneUnsafe(held, Exit.succeed(this.logStartOffset))
   }
 
-  #failStarts(errorCode: ErrorCode): void {
-    const failed = this.#starts
-    this.#starts = []
+  #failLogStartWaiters(errorCode: ErrorCode): void {
+    const failed = this.#logStartWaiters
+    this.#logStartWaiters = []
     for (const { held } of failed) Deferred.doneUnsafe(held, Exit.fail(new AppendFailed({ errorCode })))
   }
 
   readonly #logStartNoted = Effect.gen({ self: this }, function* (this: Partition) {
     while (!this.store.noteLogStart()) {
       if (this.#wal.full()) return yield* new AppendFailed({ errorCode: ErrorCode.KAFKA_STORAGE_ERROR })
-      yield* this.#wal.room
+      yield* this.#wal.awaitSpace
     }
     const start = this.logStartOffset
     // Wait even if the log start did not move: the request that moved it may not have completed yet.
-    yield* this.#wal.flushed
+    yield* this.#wal.awaitDurable
     return start
   })
 
   /** Returns the wait list for a reader that has read everything that is currently readable. */
   readable(committedOnly: boolean): ReadableBytes {
-    this.#readers ??= new ParkedReaders()
+    this.#readers ??= new WaitingReaders()
     return this.#readers.at(committedOnly ? this.lastStableOffset : this.highWatermark, committedOnly)
   }
 
   /** The number of fetches that are waiting for this partition. */
-  get parkedReaders(): number {
+  get waitingReaders(): number {
     return this.#readers?.waiting ?? 0
   }
 
@@ -426,19 +430,19 @@ export class Partition {
     assert(errorCode !== ErrorCode.NONE, "a partition must be closed with an error code")
     if (this.#closed !== ErrorCode.NONE) return
     this.#closed = errorCode
-    this.#refuseTaken(errorCode)
-    this.#charge?.pause.look()
+    this.#rejectDequeued(errorCode)
+    this.#replicaHandle?.pause.wake()
     if (this.#mailbox !== undefined) {
       for (const message of Effect.runSync(Queue.clear(this.#mailbox))) {
-        if (message._tag === "Append") refuse(message, errorCode)
+        if (message._tag === "Append") reject(message, errorCode)
         this.#queued--
       }
       // Otherwise each deleted partition would leave a fiber that waits for messages until the node stops.
       Queue.shutdownUnsafe(this.#mailbox)
     }
     this.#waiters.failAll(errorCode)
-    this.#local.failAll(errorCode)
-    this.#failStarts(errorCode)
+    this.#localWaiters.failAll(errorCode)
+    this.#failLogStartWaiters(errorCode)
     this.wakeReaders()
   }
 
@@ -458,7 +462,7 @@ export class Partition {
         waits: { queue: "appends", deferred: "space in the write-ahead log" },
         mailbox: () => this.#queued,
         restart: "never",
-        onDown: (cause) => this.#died(cause)
+        onDown: (cause) => this.#onFiberFailure(cause)
       },
       this.#loop(mailbox)
     )
@@ -469,7 +473,9 @@ export class Partition {
    * Waits until the next append can proceed. The WAL may have space while older state machine writes are still queued,
    * so waiting only for space would spin.
    */
-  readonly #room = Effect.suspend(() => (this.#charge?.isHeldUp() ? this.#charge.written : this.#wal.room))
+  readonly #awaitSpace = Effect.suspend(() =>
+    this.#replicaHandle?.hasQueuedWrites() ? this.#replicaHandle.written : this.#wal.awaitSpace
+  )
 
   readonly #loop = Effect.fnUntraced(
     { self: this },
@@ -481,7 +487,7 @@ export class Partition {
           const message = this.#batch[this.#taken]!
           if (message._tag === "Control") yield* message.run
           else if (!this.#appendNow(message, now)) {
-            yield* this.#isPaused ? this.#charge!.pause.wait : this.#room
+            yield* this.#isPaused ? this.#replicaHandle!.pause.wait : this.#awaitSpace
             continue
           }
           this.#taken++
@@ -496,18 +502,18 @@ export class Partition {
    * Handles the fiber's failure. Only the append that threw gets a non-retriable error. A WAL failure does not mark
    * this replica as failed.
    */
-  #died(cause: Cause.Cause<unknown>): void {
+  #onFiberFailure(cause: Cause.Cause<unknown>): void {
     const message = this.#batch[this.#taken++]
-    if (message?._tag === "Append") refuse(message, ErrorCode.UNKNOWN_SERVER_ERROR)
+    if (message?._tag === "Append") reject(message, ErrorCode.UNKNOWN_SERVER_ERROR)
     if (message !== undefined) this.#queued--
-    if (Cause.hasDies(cause)) this.broke(Cause.squash(cause))
+    if (Cause.hasDies(cause)) this.failWithDefect(Cause.squash(cause))
     this.close(ErrorCode.KAFKA_STORAGE_ERROR)
   }
 
-  #refuseTaken(errorCode: ErrorCode): void {
+  #rejectDequeued(errorCode: ErrorCode): void {
     for (let i = this.#taken; i < this.#batch.length; i++) {
       const message = this.#batch[i]!
-      if (message._tag === "Append") refuse(message, errorCode)
+      if (message._tag === "Append") reject(message, errorCode)
       this.#queued--
     }
     this.#batch = []
@@ -516,46 +522,47 @@ export class Partition {
   /** Runs the serial section. Returns false if the ring is full, in which case the same message is retried. */
   #appendNow(message: Append, nowMicros: number): boolean {
     const { bytes, start, end } = message
-    if (this.#closed !== ErrorCode.NONE) return refused(message, this.#closed)
-    const charge = this.#charge
-    if (charge !== undefined) {
-      if (this.#mustWait(charge, message)) return false
-      const errorCode = this.#refusalOfMachine(charge, message)
-      if (errorCode !== ErrorCode.NONE) return refused(message, errorCode)
-      if (charge.isHeldUp()) return false
+    if (this.#closed !== ErrorCode.NONE) return rejected(message, this.#closed)
+    const handle = this.#replicaHandle
+    if (handle !== undefined) {
+      if (this.#mustWait(handle, message)) return false
+      const errorCode = this.#replicaRejection(handle, message)
+      if (errorCode !== ErrorCode.NONE) return rejected(message, errorCode)
+      if (handle.hasQueuedWrites()) return false
     }
-    const numbered = producerId(bytes, start) !== NO_PRODUCER_ID
-    if (numbered && this.#answersProducer(message)) return true
+    const hasProducerId = producerId(bytes, start) !== NO_PRODUCER_ID
+    if (hasProducerId && this.#rejectOrDeduplicate(message)) return true
     const baseOffset = this.watermarks.logEndOffset
     const endOffset = baseOffset + lastOffsetDelta(bytes, start) + 1
     const length = end - start
-    const news = charge === undefined ? endOffset : charge.replica.nextSequence
-    const epoch = charge === undefined ? this.leaderEpoch : charge.replica.epoch
-    const address = this.store.append(bytes, start, end, baseOffset, epoch, news)
-    if (address < 0) return this.#wal.full() ? refused(message, ErrorCode.KAFKA_STORAGE_ERROR) : false
-    if (numbered) this.store.producers.appended(bytes, start, baseOffset, this.#nowMillis())
-    if (charge === undefined) this.watermarks.appended(baseOffset, endOffset)
+    const writeSequence = handle === undefined ? endOffset : handle.replica.nextSequence
+    const epoch = handle === undefined ? this.leaderEpoch : handle.replica.epoch
+    const address = this.store.append(bytes, start, end, baseOffset, epoch, writeSequence)
+    if (address < 0) return this.#wal.full() ? rejected(message, ErrorCode.KAFKA_STORAGE_ERROR) : false
+    if (hasProducerId) this.store.producers.appended(bytes, start, baseOffset, this.#nowMillis())
+    if (handle === undefined) this.watermarks.appended(baseOffset, endOffset)
     else {
-      const appended = charge.replica.append(charge.nowMs(), endOffset - baseOffset, length, message.acks === -1)
+      const appended = handle.replica.append(handle.nowMs(), endOffset - baseOffset, length, message.acks === -1)
       assert(
-        appended._tag === "Appended" && appended.baseOffset === baseOffset && appended.sequence === news,
+        appended._tag === "Appended" && appended.baseOffset === baseOffset && appended.sequence === writeSequence,
         "the state machine must accept the batch that was written to the log"
       )
-      charge.appended()
+      handle.appended()
     }
-    if (numbered) {
+    if (hasProducerId) {
       this.transactions.appended(producerId(bytes, start))
-      if (this.#returning.size > 0) this.#returning.settled(producerId(bytes, start))
-      this.transactions.settle(this.watermarks)
+      if (this.#returning.size > 0) this.#returning.remove(producerId(bytes, start))
+      this.transactions.updateLastStableOffset(this.watermarks)
     }
     this.appendedBytes += length
     this.appendedRecords += endOffset - baseOffset
     message.baseOffset = baseOffset
     message.endOffset = endOffset
     message.appendedMicros = nowMicros
-    message.stream = this.stream
+    message.logId = this.logId
     message.address = address
-    if (message.acks !== 0) (charge !== undefined && message.acks === 1 ? this.#local : this.#waiters).push(message)
+    if (message.acks !== 0)
+      (handle !== undefined && message.acks === 1 ? this.#localWaiters : this.#waiters).push(message)
     message.waiter.copied(message)
     return true
   }
@@ -564,16 +571,17 @@ export class Partition {
    * Checks the batch against its producer's state. Returns true if it was rejected or is a duplicate, in which case it
    * is not appended.
    */
-  #answersProducer(message: Append): boolean {
+  #rejectOrDeduplicate(message: Append): boolean {
     const { bytes, start, coordinatorVersion } = message
     let errorCode: ErrorCode
-    if (coordinatorVersion >= 0) errorCode = this.transactions.refusalOfCoordinator(bytes, start, coordinatorVersion)
+    if (coordinatorVersion >= 0) errorCode = this.transactions.checkCoordinatorBatch(bytes, start, coordinatorVersion)
     else {
       const check = this.store.producers.check(bytes, start, this.#nowMillis())
       const { duplicate } = check
       errorCode = check.errorCode
-      if (duplicate !== undefined) return this.#answerDuplicate(message, duplicate.baseOffset, duplicate.endOffset)
-      if (errorCode === ErrorCode.NONE) errorCode = this.transactions.refusalOfBatch(bytes, start, message.enrolment)
+      if (duplicate !== undefined) return this.#completeDuplicate(message, duplicate.baseOffset, duplicate.endOffset)
+      if (errorCode === ErrorCode.NONE)
+        errorCode = this.transactions.checkProducerBatch(bytes, start, message.verification)
       if (
         errorCode === ErrorCode.NONE &&
         this.#returning.size > 0 &&
@@ -584,34 +592,34 @@ export class Partition {
     if (errorCode === ErrorCode.NONE) return false
     // Many clients treat these errors as fatal, so a node must not return them if it may have missed batches sent to a
     // newer leader.
-    const isKnown = coordinatorVersion >= 0 || this.#charge?.isDoubted() !== true
-    return refused(message, isKnown ? errorCode : ErrorCode.NOT_LEADER_OR_FOLLOWER)
+    const isKnown = coordinatorVersion >= 0 || this.#replicaHandle?.mayBeDeposed() !== true
+    return rejected(message, isKnown ? errorCode : ErrorCode.NOT_LEADER_OR_FOLLOWER)
   }
 
   /** Returns whether the append should wait, because it may be accepted shortly. See `Pause`. */
-  #mustWait({ replica, isCutOff, pause }: Charge, { acks, isOwn }: Append): boolean {
-    const reason = replica.refusal(acks === -1)
-    const isPaused = reason === "parked" || (reason === undefined && isCutOff() && this.#wal.problem() === undefined)
-    this.#isPaused = isPaused && !isOwn && pause.mayWait()
+  #mustWait({ replica, isIsolated, pause }: ReplicaHandle, { acks, isInternal }: Append): boolean {
+    const reason = replica.rejection(acks === -1)
+    const isPaused = reason === "parked" || (reason === undefined && isIsolated() && this.#wal.problem() === undefined)
+    this.#isPaused = isPaused && !isInternal && pause.mayWait()
     if (!isPaused) pause.end()
     return this.#isPaused
   }
 
-  #refusalOfMachine(charge: Charge, { bytes, start, acks }: Append): ErrorCode {
-    const reason = charge.replica.refusal(acks === -1)
+  #replicaRejection(handle: ReplicaHandle, { bytes, start, acks }: Append): ErrorCode {
+    const reason = handle.replica.rejection(acks === -1)
     if (reason === "not-leader") return ErrorCode.NOT_LEADER_OR_FOLLOWER
-    const isSick = this.#wal.problem() !== undefined
-    if (reason === undefined && !charge.isCutOff() && !isSick) return ErrorCode.NONE
-    this.putOff(bytes, start)
-    if (isSick) return ErrorCode.KAFKA_STORAGE_ERROR
-    return reason === undefined ? ErrorCode.NOT_LEADER_OR_FOLLOWER : REFUSALS[reason]
+    const isUnhealthy = this.#wal.problem() !== undefined
+    if (reason === undefined && !handle.isIsolated() && !isUnhealthy) return ErrorCode.NONE
+    this.noteRejected(bytes, start)
+    if (isUnhealthy) return ErrorCode.KAFKA_STORAGE_ERROR
+    return reason === undefined ? ErrorCode.NOT_LEADER_OR_FOLLOWER : REJECTIONS[reason]
   }
 
   /**
    * Handles a retry of a batch that is already in the log. It completes with the original, which may not be durable
    * yet.
    */
-  #answerDuplicate(message: Append, baseOffset: number, endOffset: number): boolean {
+  #completeDuplicate(message: Append, baseOffset: number, endOffset: number): boolean {
     message.baseOffset = baseOffset
     message.endOffset = endOffset
     message.waiter.copied(message)
@@ -619,11 +627,11 @@ export class Partition {
       const time = storedTime(this.store, baseOffset, endOffset)
       if (typeof time !== "number") {
         // Data in segment files is committed, so only the timestamp lookup has to be awaited.
-        const answered = Effect.map(time, (found) => {
+        const responded = Effect.map(time, (found) => {
           message.storedTime = found
           message.waiter.appended(message, ErrorCode.NONE)
         })
-        this.#run!(answered)
+        this.#run!(responded)
         return true
       }
       message.storedTime = time
@@ -639,7 +647,7 @@ export class Partition {
  * gone. A damaged file is no reason to reject a batch that is already stored; the damage is reported to readers.
  */
 const storedTime = (store: PartitionStore, baseOffset: number, endOffset: number): number | Effect.Effect<number> => {
-  const inWal = store.index.exactly(baseOffset)
+  const inWal = store.index.indexOfExact(baseOffset)
   if (inWal >= 0) return store.index.maxTimestamp(inWal)
   try {
     const read = store.read(baseOffset, endOffset, 1, true)
@@ -657,19 +665,19 @@ const timeIn = (read: Read): number => {
   return time
 }
 
-const REFUSALS = {
+const REJECTIONS = {
   // The append has waited long enough, so the client should look for the new leader.
   parked: ErrorCode.NOT_LEADER_OR_FOLLOWER,
   "not-enough-replicas": ErrorCode.NOT_ENOUGH_REPLICAS
 } as const
 
-const refuse = (message: Append, errorCode: ErrorCode): void => {
+const reject = (message: Append, errorCode: ErrorCode): void => {
   message.waiter.copied(message)
   message.waiter.appended(message, errorCode)
 }
 
-const refused = (message: Append, errorCode: ErrorCode): true => {
-  refuse(message, errorCode)
+const rejected = (message: Append, errorCode: ErrorCode): true => {
+  reject(message, errorCode)
   return true
 }
 

@@ -19,22 +19,22 @@ import {
   producerId,
   sizeInBytes
 } from "@chronik-effect/core/record/RecordBatch.ts"
+import type { AppendRequest, Batch } from "@chronik-effect/core/replication/AppendRequest.ts"
 import type { RecoveredReplica } from "@chronik-effect/core/replication/Assignment.ts"
-import type { Batch, Frame } from "@chronik-effect/core/replication/Frame.ts"
+import type { OffsetAndEpoch } from "@chronik-effect/core/replication/OffsetAndEpoch.ts"
 import type { Discard, ReplicaWrite, SaveState } from "@chronik-effect/core/replication/Output.ts"
-import type { Point } from "@chronik-effect/core/replication/Point.ts"
 import type { SendPlan } from "@chronik-effect/core/replication/SendPlan.ts"
 import { Cause, Effect } from "effect"
 import { DiskError } from "../io/Disk.ts"
-import { monotonicMicros } from "../io/Turn.ts"
+import { monotonicMicros } from "../io/EventLoopTick.ts"
 import type { Recorder } from "../observe/Recorder.ts"
 import { type PartitionStore, Read } from "../storage/log/PartitionStore.ts"
-import { saveGivenProducers } from "../storage/log/PartitionStoreSnapshots.ts"
+import { saveLeaderProducers } from "../storage/log/PartitionStoreSnapshots.ts"
 import { StorageError } from "../storage/log/SegmentsContext.ts"
 import type { Wal } from "../storage/wal/Wal.ts"
-import { type HistoryReader, type HistoryReads, PIECE_BYTES } from "./HistoryReads.ts"
-import type { MoveThrottle } from "./MoveThrottle.ts"
+import { type CatchUpReader, type CatchUpThrottle, CHUNK_BYTES } from "./CatchUpThrottle.ts"
 import type { Partition } from "./Partition.ts"
+import type { ReassignmentThrottle } from "./ReassignmentThrottle.ts"
 import type { Attempt, ReplicaWrites } from "./ReplicaWrites.ts"
 import type { SavedRecords } from "./SavedRecords.ts"
 
@@ -45,11 +45,11 @@ export interface ReplicaParts {
   readonly runFork: (effect: Effect.Effect<void>) => void
   /** Called when data that could not be read for the peer immediately is available. */
   readonly readable: (replica: PartitionReplica, peer: number) => void
-  readonly history: HistoryReads
+  readonly history: CatchUpThrottle
   readonly saved?: SavedRecords
   /** Whether another replica of the partition is out of sync or unreachable. */
   readonly isDegraded?: (partition: Partition) => boolean
-  readonly throttle?: MoveThrottle<PartitionReplica>
+  readonly throttle?: ReassignmentThrottle<PartitionReplica>
   /** Returns the bytes that this replica's state machine has sent to the peer and that are not yet acknowledged. */
   readonly unconfirmedBytes: (replica: PartitionReplica, peer: number) => number
   readonly drop: (partition: Partition, at: number) => void
@@ -70,7 +70,7 @@ const NOTE_MS = 100
 
 const NOTHING: LogRead<Uint8Array> = { batches: [], bytes: 0 }
 
-export class PartitionReplica implements ReplicaShell<Uint8Array>, HistoryReader {
+export class PartitionReplica implements ReplicaShell<Uint8Array>, CatchUpReader {
   readonly partition: Partition
   readonly #store: PartitionStore
   readonly #parts: ReplicaParts
@@ -96,13 +96,13 @@ export class PartitionReplica implements ReplicaShell<Uint8Array>, HistoryReader
     const { writes } = this.#parts
     if (write._tag !== "Batches" && write._tag !== "Bulk") return this.#put(sequence, write)
     const { batches } = write
-    let taken = 0
+    let appended = 0
     if (write._tag === "Batches" && !writes.isWaiting && !this.#isBroken) {
-      taken = this.#appendNext(write, sequence)
-      if (taken > 0 && batches[taken - 1]!.endOffset === write.endOffset) return
+      appended = this.#appendNext(write, sequence)
+      if (appended > 0 && batches[appended - 1]!.endOffset === write.endOffset) return
     }
     // The remaining batches may have to wait, and their bytes are only borrowed, so copy them.
-    this.#put(sequence, { ...write, batches: ownedBatches(batches.slice(taken)) })
+    this.#put(sequence, { ...write, batches: ownedBatches(batches.slice(appended)) })
   }
 
   /**
@@ -132,13 +132,13 @@ export class PartitionReplica implements ReplicaShell<Uint8Array>, HistoryReader
     { batches, endOffset }: Extract<ReplicaWrite<Uint8Array>, { _tag: "Batches" }>,
     sequence: number
   ): number {
-    let taken = 0
+    let appended = 0
     for (const batch of batches) {
       if (batch.baseOffset !== this.#store.logEndOffset) break
       if (!this.#appendOne(batch, batch.endOffset === endOffset ? sequence : 0)) break
-      taken++
+      appended++
     }
-    return taken
+    return appended
   }
 
   /** Returns a retryable attempt for the write. A retry does not repeat the steps that have already been written. */
@@ -200,21 +200,21 @@ export class PartitionReplica implements ReplicaShell<Uint8Array>, HistoryReader
    * Truncates the log. Truncating within a compacted range removes its whole filler batch, so the part before the
    * truncation point is appended again.
    */
-  #truncate({ epoch, offset }: Point): boolean {
+  #truncate({ epoch, offset }: OffsetAndEpoch): boolean {
     const store = this.#store
     if (!store.truncateTo(offset, epoch)) return false
     return store.logEndOffset >= offset || this.#appendOne(filler(store.logEndOffset, offset, epoch), 0)
   }
 
   /** Appends a batch exactly as it is in the leader's log. Its bytes already contain the offsets and the epoch. */
-  #appendOne({ baseOffset, endOffset, data }: Batch<Uint8Array>, news: number): boolean {
+  #appendOne({ baseOffset, endOffset, data }: Batch<Uint8Array>, writeSequence: number): boolean {
     const { nowMillis, recorder } = this.#parts
-    const address = this.#store.append(data, 0, data.length, baseOffset, partitionLeaderEpoch(data, 0), news)
+    const address = this.#store.append(data, 0, data.length, baseOffset, partitionLeaderEpoch(data, 0), writeSequence)
     if (address < 0) return false
-    recorder.replicated(this.#store.stream, endOffset, data.length, address, monotonicMicros())
+    recorder.replicated(this.#store.logId, endOffset, data.length, address, monotonicMicros())
     if (producerId(data, 0) !== NO_PRODUCER_ID) {
       this.#store.producers.appended(data, 0, baseOffset, nowMillis())
-      this.partition.transactions.settle(this.partition.watermarks)
+      this.partition.transactions.updateLastStableOffset(this.partition.watermarks)
     }
     return true
   }
@@ -226,7 +226,7 @@ export class PartitionReplica implements ReplicaShell<Uint8Array>, HistoryReader
   }
 
   /** Drops the whole log and restarts it at `to`. */
-  #reset(to: Point, unclean: boolean, state: Uint8Array | undefined): boolean {
+  #reset(to: OffsetAndEpoch, unclean: boolean, state: Uint8Array | undefined): boolean {
     const store = this.#store
     if (!store.truncateTo(store.logStartOffset)) return false
     store.startAt(to.offset)
@@ -244,7 +244,7 @@ export class PartitionReplica implements ReplicaShell<Uint8Array>, HistoryReader
    */
   #saveProducers(): void {
     try {
-      saveGivenProducers(this.#store)
+      saveLeaderProducers(this.#store)
     } catch (error) {
       if (!(error instanceof DiskError)) throw error
       const { topic, partition } = this.partition
@@ -256,7 +256,7 @@ export class PartitionReplica implements ReplicaShell<Uint8Array>, HistoryReader
     }
   }
 
-  save(discard: Discard, frame: Frame<Uint8Array>): SaveState {
+  save(discard: Discard, frame: AppendRequest<Uint8Array>): SaveState {
     return this.#parts.saved?.save(this.#store, discard, frame) ?? "not-saved"
   }
 
@@ -277,23 +277,23 @@ export class PartitionReplica implements ReplicaShell<Uint8Array>, HistoryReader
       if (warm.from === from) return logRead(warm.read, limit)
       release(warm.read)
     }
-    const isHistory = from < this.partition.highWatermark
+    const isCatchUp = from < this.partition.highWatermark
     const { history, throttle } = this.#parts
-    if (isHistory && (throttle?.holdsBack(this, node) || !history.mayRead(this, node))) return undefined
-    const newest = isHistory ? undefined : this.#newest(from, limit)
+    if (isCatchUp && (throttle?.isThrottled(this, node) || !history.mayRead(this, node))) return undefined
+    const newest = isCatchUp ? undefined : this.#newest(from, limit)
     if (newest !== undefined) return newest
     // A follower rejects a damaged batch, so the leader verifies data that it has to resend.
     const isRepeated = from <= (this.#readFrom.get(node) ?? -1)
     this.#readFrom.set(node, from)
-    const read = this.#readNow(from, limit, Math.min(plan.maxBytes, PIECE_BYTES), isHistory || isRepeated)
-    if (isHistory) history.wasRead(this, node, read.bytes)
+    const read = this.#readNow(from, limit, Math.min(plan.maxBytes, CHUNK_BYTES), isCatchUp || isRepeated)
+    if (isCatchUp) history.wasRead(this, node, read.bytes)
     if (read.cold !== undefined) {
-      const asked = { from, read: undefined }
-      this.#warm.set(node, asked)
-      this.#fetch(plan, read.cold, () => this.#warm.get(node) === asked)
+      const pendingRead = { from, read: undefined }
+      this.#warm.set(node, pendingRead)
+      this.#fetch(plan, read.cold, () => this.#warm.get(node) === pendingRead)
       return undefined
     }
-    if (isHistory) throttle?.wasRead(this, node, read.bytes)
+    if (isCatchUp) throttle?.wasRead(this, node, read.bytes)
     if (read.bytes > 0) return logRead(read, limit)
     // The state machine has records that have not reached the store yet.
     release(read)
@@ -337,7 +337,7 @@ export class PartitionReplica implements ReplicaShell<Uint8Array>, HistoryReader
   }
 
   unconfirmedBytes(peer: number): number {
-    return this.#parts.unconfirmedBytes(this, peer) + (this.#warm.has(peer) ? PIECE_BYTES : 0)
+    return this.#parts.unconfirmedBytes(this, peer) + (this.#warm.has(peer) ? CHUNK_BYTES : 0)
   }
 
   /**
@@ -420,7 +420,7 @@ export class PartitionReplica implements ReplicaShell<Uint8Array>, HistoryReader
   }
 
   leads(epoch: number): void {
-    this.partition.leadsIn(epoch)
+    this.partition.becameLeader(epoch)
   }
 
   epochCommitted(): void {
@@ -434,8 +434,8 @@ export class PartitionReplica implements ReplicaShell<Uint8Array>, HistoryReader
 
   confirmed(): void {}
 
-  goesOn(): void {
-    this.partition.goOn()
+  transferAborted(): void {
+    this.partition.resumeAppends()
   }
 
   logStartHeld(offset: number): void {
@@ -443,7 +443,7 @@ export class PartitionReplica implements ReplicaShell<Uint8Array>, HistoryReader
   }
 
   failed(failure: ReplicaFailure, defect?: unknown): void {
-    if (defect !== undefined) this.partition.broke(defect)
+    if (defect !== undefined) this.partition.failWithDefect(defect)
     else this.#store.fail(failure)
   }
 

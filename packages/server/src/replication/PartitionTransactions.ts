@@ -3,27 +3,27 @@
  * may read.
  *
  * A transaction's first batch in this partition is accepted only after its coordinator has confirmed that the partition
- * is part of the transaction. Otherwise no marker would ever end it. The caller holds an `Enrolment` during that
+ * is part of the transaction. Otherwise no marker would ever end it. The caller holds an `Verification` during that
  * verification, and a marker that arrives before the batch invalidates it.
  *
  * @see KIP-890
  */
 import type { ProducerState } from "@chronik-effect/core/log/ProducerState.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
-import type { TransactionQuestion } from "@chronik-effect/core/peer/PeerMessage.ts"
+import type { TransactionRequest } from "@chronik-effect/core/peer/PeerMessage.ts"
 import { readMarker } from "@chronik-effect/core/record/ControlRecord.ts"
 import * as RecordBatch from "@chronik-effect/core/record/RecordBatch.ts"
 import type { Watermarks } from "@chronik-effect/core/replication/Watermarks.ts"
 
 /** From this version on, ending a transaction bumps the producer epoch, and the marker carries the new epoch. */
-const RAISING_VERSION = 2
+const EPOCH_BUMP_VERSION = 2
 const EPOCH_MAX = 32_767
 
 /**
  * A token showing that the coordinator has confirmed, or is about to confirm, that the partition is part of the
  * producer's transaction.
  */
-export interface Enrolment {
+export interface Verification {
   readonly producerId: number
   /**
    * Whether the first batch adds the partition to the transaction, as it does for producers that use a new epoch per
@@ -35,7 +35,7 @@ export interface Enrolment {
 export class PartitionTransactions {
   readonly #producers: ProducerState
   /** The verifications in progress, by producer id. */
-  readonly #enrolments = new Map<number, Enrolment>()
+  readonly #verifications = new Map<number, Verification>()
 
   constructor(producers: ProducerState) {
     this.#producers = producers
@@ -54,31 +54,33 @@ export class PartitionTransactions {
   }
 
   /** Starts a verification. Call it before contacting the coordinator. Concurrent callers share one token. */
-  enrolling({ producerId, _tag }: Pick<TransactionQuestion, "producerId" | "_tag">): Enrolment {
-    let enrolment = this.#enrolments.get(producerId)
-    if (enrolment === undefined) {
-      enrolment = { producerId, joins: _tag === "Join" }
-      this.#enrolments.set(producerId, enrolment)
+  startVerification({ producerId, _tag }: Pick<TransactionRequest, "producerId" | "_tag">): Verification {
+    let verification = this.#verifications.get(producerId)
+    if (verification === undefined) {
+      verification = { producerId, joins: _tag === "Join" }
+      this.#verifications.set(producerId, verification)
     }
-    return enrolment
+    return verification
   }
 
   /** Discards a verification that no append will use. */
-  gaveUp(enrolment: Enrolment): void {
-    if (this.#enrolments.get(enrolment.producerId) === enrolment) this.#enrolments.delete(enrolment.producerId)
+  abandonVerification(verification: Verification): void {
+    if (this.#verifications.get(verification.producerId) === verification)
+      this.#verifications.delete(verification.producerId)
   }
 
   /** Returns the error for a producer's batch that is in sequence, or NONE. */
-  refusalOfBatch(bytes: Uint8Array, at: number, enrolment: Enrolment | undefined): ErrorCode {
+  checkProducerBatch(bytes: Uint8Array, at: number, verification: Verification | undefined): ErrorCode {
     const producerId = RecordBatch.producerId(bytes, at)
     // Reject this in any epoch, because a newer epoch would fence the marker that ends the open transaction.
     if (!RecordBatch.isTransactional(bytes, at))
       return this.isOpen(producerId) ? ErrorCode.INVALID_TXN_STATE : ErrorCode.NONE
     if (this.hasBegun(producerId, RecordBatch.producerEpoch(bytes, at))) return ErrorCode.NONE
-    if (enrolment === undefined || this.#enrolments.get(producerId) !== enrolment) return ErrorCode.INVALID_TXN_STATE
+    if (verification === undefined || this.#verifications.get(producerId) !== verification)
+      return ErrorCode.INVALID_TXN_STATE
     // Each transaction has its own epoch and starts at sequence 0, so an earlier batch is still to come.
     const isNew = this.#producers.epochOf(producerId) < 0
-    const isLate = enrolment.joins && isNew && RecordBatch.baseSequence(bytes, at) !== 0
+    const isLate = verification.joins && isNew && RecordBatch.baseSequence(bytes, at) !== 0
     return isLate ? ErrorCode.OUT_OF_ORDER_SEQUENCE_NUMBER : ErrorCode.NONE
   }
 
@@ -86,41 +88,41 @@ export class PartitionTransactions {
    * Returns the error for a coordinator's batch, or NONE. The batch is a marker or a transactional offset commit;
    * neither has a sequence number.
    */
-  refusalOfCoordinator(bytes: Uint8Array, at: number, version: number): ErrorCode {
+  checkCoordinatorBatch(bytes: Uint8Array, at: number, version: number): ErrorCode {
     const producerId = RecordBatch.producerId(bytes, at)
     const epoch = RecordBatch.producerEpoch(bytes, at)
     const current = this.#producers.epochOf(producerId)
     if (epoch < current) return ErrorCode.INVALID_PRODUCER_EPOCH
     const marker = readMarker(bytes, at)
     if (marker === undefined) {
-      const takesPart = this.isOpen(producerId) || this.#enrolments.has(producerId)
+      const takesPart = this.isOpen(producerId) || this.#verifications.has(producerId)
       return takesPart ? ErrorCode.NONE : ErrorCode.INVALID_TXN_STATE
     }
     // A transaction cannot be ended with the epoch it was written with. If no transaction is open, the marker is a
     // retry.
-    const raises = version >= RAISING_VERSION && epoch < EPOCH_MAX
-    if (raises && epoch === current && this.isOpen(producerId)) return ErrorCode.INVALID_PRODUCER_EPOCH
+    const bumpsEpoch = version >= EPOCH_BUMP_VERSION && epoch < EPOCH_MAX
+    if (bumpsEpoch && epoch === current && this.isOpen(producerId)) return ErrorCode.INVALID_PRODUCER_EPOCH
     const known = this.#producers.transactions.coordinatorEpochOf(producerId)
     if (marker.coordinatorEpoch < known) return ErrorCode.TRANSACTION_COORDINATOR_FENCED
-    this.#enrolments.delete(producerId)
+    this.#verifications.delete(producerId)
     return ErrorCode.NONE
   }
 
   /** Discards all verifications when another node becomes the leader. Their callers must verify again there. */
   deposed(): void {
-    this.#enrolments.clear()
+    this.#verifications.clear()
   }
 
   /** Called when one of the producer's batches has been appended. */
   appended(producerId: number): void {
-    if (this.#enrolments.size > 0) this.#enrolments.delete(producerId)
+    if (this.#verifications.size > 0) this.#verifications.delete(producerId)
   }
 
   /**
    * Updates the last stable offset after the log or the high watermark has moved. read_committed consumers stop at the
    * first unstable transaction.
    */
-  settle(watermarks: Watermarks): void {
+  updateLastStableOffset(watermarks: Watermarks): void {
     const { transactions } = this.#producers
     if (transactions.isEmpty) return
     const first = transactions.firstUnstable(watermarks.highWatermark)

@@ -5,11 +5,11 @@
  * before its waiters wake, so a caller that learns of a topic finds its partitions already serving.
  *
  * The produce path looks partitions up by topic name and number, using plain maps and no Effect. In a cluster,
- * `core/node/Hosting` decides which partitions of a topic are on this node, and its state machines decide which of them
+ * `core/node/HostedReplicas` decides which partitions of a topic are on this node, and its state machines decide which of them
  * this node leads.
  */
 import { assert } from "@chronik-effect/core/base/Assert.ts"
-import { moveBytesPerSecond } from "@chronik-effect/core/config/MoveRate.ts"
+import { reassignmentBytesPerSecond } from "@chronik-effect/core/config/ReassignmentThrottle.ts"
 import { type TopicSettings, topicSettings } from "@chronik-effect/core/config/TopicSettings.ts"
 import { intakeShare } from "@chronik-effect/core/metadata/IntakeShare.ts"
 import type { MetadataDelta } from "@chronik-effect/core/metadata/MetadataDelta.ts"
@@ -20,7 +20,7 @@ import { defaultReplicaOptions } from "@chronik-effect/core/replication/Assignme
 import { Context, Deferred, Effect, Exit, Layer, Queue, Scope } from "effect"
 import { NodeConfig } from "../config/NodeConfig.ts"
 import { DiskError } from "../io/Disk.ts"
-import { monotonicMicros } from "../io/Turn.ts"
+import { monotonicMicros } from "../io/EventLoopTick.ts"
 import { MetadataStore } from "../metadata/MetadataStore.ts"
 import { type MeasureSet, Measures } from "../observe/Measures.ts"
 import { NodeHealth } from "../observe/NodeHealth.ts"
@@ -28,14 +28,14 @@ import { FlightRecorder } from "../observe/Recorder.ts"
 import { Peers } from "../peer/Peers.ts"
 import { PartitionStores } from "../storage/log/PartitionStores.ts"
 import { Wal } from "../storage/wal/Wal.ts"
+import { AppendQueue } from "./AppendQueue.ts"
 import { BatchProposer } from "./BatchProposer.ts"
+import { CatchUpThrottle } from "./CatchUpThrottle.ts"
 import { FailedReplicas } from "./FailedReplicas.ts"
-import { FrameQueue } from "./FrameQueue.ts"
-import { HistoryReads } from "./HistoryReads.ts"
-import { MoveThrottle } from "./MoveThrottle.ts"
-import { type Charge, Partition } from "./Partition.ts"
+import { Partition, type ReplicaHandle } from "./Partition.ts"
 import { PartitionReplica, type ReplicaParts, recoveredReplica } from "./PartitionReplica.ts"
 import { Pause } from "./Pause.ts"
+import { ReassignmentThrottle } from "./ReassignmentThrottle.ts"
 import { makeReplicaSteps, type ReplicaSteps } from "./ReplicaSteps.ts"
 import { Replication, type ReplicationHost } from "./Replication.ts"
 import { ReplicaWrites } from "./ReplicaWrites.ts"
@@ -57,7 +57,7 @@ export class Partitions extends Context.Service<
     readonly readableById: (topicId: string, partition: number) => Partition | ErrorCode
     /**
      * Registers a listener for when this node starts or stops leading a partition with a committed epoch; see
-     * `Partition.isSettled`. It is not called for existing leaderships. Returns a function that unsubscribes.
+     * `Partition.isEpochCommitted`. It is not called for existing leaderships. Returns a function that unsubscribes.
      */
     readonly onLeadership: (listener: (partition: Partition) => void) => () => void
     readonly knows: (topic: string) => boolean
@@ -82,10 +82,10 @@ interface HostedTopic {
   readonly partitions: Array<Partition | undefined>
 }
 
-const here = (topic: HostedTopic): ReadonlyArray<Partition> =>
+const localPartitionsOf = (topic: HostedTopic): ReadonlyArray<Partition> =>
   topic.partitions.filter((partition) => partition !== undefined)
 
-class Hosted {
+class LocalPartitions {
   readonly byName = new Map<string, HostedTopic>()
   readonly byId = new Map<string, HostedTopic>()
   readonly awaited = new Map<string, Deferred.Deferred<void>>()
@@ -141,12 +141,12 @@ class Hosted {
     this.#failures.applied(image)
   }
 
-  #replicate({ hosting }: Replication, delta: MetadataDelta, image: MetadataImage, whole: boolean): void {
+  #replicate({ hostedReplicas }: Replication, delta: MetadataDelta, image: MetadataImage, whole: boolean): void {
     // Deliver the events that occurred under the previous metadata image before switching to the new one.
-    hosting.handleEvents()
-    if (whole) hosting.restored(image)
-    else hosting.applied(image, delta)
-    hosting.handleEvents()
+    hostedReplicas.handleEvents()
+    if (whole) hostedReplicas.restored(image)
+    else hostedReplicas.applied(image, delta)
+    hostedReplicas.handleEvents()
     this.replication!.wake()
   }
 
@@ -173,7 +173,7 @@ class Hosted {
       topic: topic.name,
       topicId: topic.topicId,
       partition: image.partition,
-      stream: image.stream,
+      logId: image.logId,
       settings: () => hosted.settings
     })
     const partition = new Partition(
@@ -185,7 +185,7 @@ class Hosted {
         replicas: image.replicas.length - image.adding.length,
         inSyncReplicas: image.isr.length,
         internal: topic.internal,
-        stream: image.stream,
+        logId: image.logId,
         store,
         settings: hosted.settings,
         wal: this.#wal,
@@ -199,14 +199,14 @@ class Hosted {
       lastStableOffset: () => partition.lastStableOffset,
       heldByAll: () => partition.heldByAll,
       startAt: (offset) => partition.startAt(offset),
-      refuseAppends: () => store.fail({ kind: "broken", reason: `Cannot write to ${store.segments.directory}.` }),
+      rejectAppends: () => store.fail({ kind: "broken", reason: `Cannot write to ${store.segments.directory}.` }),
       failureChanged: () => this.#failureChanged(partition)
     }
     if (this.replication === undefined && store.failure !== undefined) this.#failureChanged(partition)
     const failed = () => partition.close(ErrorCode.KAFKA_STORAGE_ERROR)
-    this.#proposer.register(image.stream, { durable: (endOffset) => partition.durable(endOffset), failed })
+    this.#proposer.register(image.logId, { durable: (endOffset) => partition.durable(endOffset), failed })
     partition.onLeadership = () => {
-      if (partition.isSettled) this.#measures.takeovers.record(partition.takeoverMicros)
+      if (partition.isEpochCommitted) this.#measures.takeovers.record(partition.takeoverMicros)
       this.#steps.leadership(partition)
       for (const listener of this.leadership) listener(partition)
     }
@@ -223,12 +223,12 @@ class Hosted {
   tryOpen(topic: TopicImage, image: PartitionImage): Partition | undefined {
     try {
       const partition = this.open(topic, image)
-      this.#failures.unblock(image.stream)
+      this.#failures.unblock(image.logId)
       return partition
     } catch (error) {
       if (!(error instanceof DiskError)) throw error
       this.#failures.block(
-        image.stream,
+        image.logId,
         { topic: topic.name, topicId: topic.topicId, partition: image.partition },
         error
       )
@@ -243,14 +243,18 @@ class Hosted {
   }
 
   /** Attaches the state machine, which from now on is notified of durable writes instead of the partition. */
-  putInCharge(hosted: HostedReplica<Uint8Array, PartitionReplica>, replication: Replication, charge: Charge): void {
+  attachReplica(
+    hosted: HostedReplica<Uint8Array, PartitionReplica>,
+    replication: Replication,
+    handle: ReplicaHandle
+  ): void {
     const { partition } = hosted.shell
-    partition.putInCharge(charge)
+    partition.attachReplica(handle)
     if (partition.store.failure !== undefined) this.#failureChanged(partition)
-    this.#proposer.register(partition.stream, {
+    this.#proposer.register(partition.logId, {
       durable: (sequence) => {
-        replication.hosting.durable(hosted, sequence)
-        partition.durableHere()
+        replication.hostedReplicas.durable(hosted, sequence)
+        partition.locallyDurable()
         replication.wake()
       },
       failed: () => partition.close(ErrorCode.KAFKA_STORAGE_ERROR)
@@ -261,12 +265,12 @@ class Hosted {
   leave(partition: Partition, at: number, writes: ReplicaWrites): void {
     const hosted = this.byId.get(partition.topicId)
     partition.close(hosted === undefined ? ErrorCode.UNKNOWN_TOPIC_OR_PARTITION : ErrorCode.NOT_LEADER_OR_FOLLOWER)
-    this.#proposer.unregister(partition.stream)
-    this.#measures.left(partition)
+    this.#proposer.unregister(partition.logId)
+    this.#measures.partitionRemoved(partition)
     if (hosted === undefined) return this.#stores.delete(partition.store)
     hosted.partitions[partition.partition] = undefined
     this.#stores.drop(partition.store, at)
-    writes.put(() => this.#stores.noteDropped(partition.stream, at))
+    writes.put(() => this.#stores.noteDropped(partition.logId, at))
   }
 
   #drop(topic: TopicImage): void {
@@ -274,13 +278,13 @@ class Hosted {
     if (hosted === undefined) return
     this.byId.delete(topic.topicId)
     if (this.byName.get(topic.name) === hosted) this.byName.delete(topic.name)
-    for (const { stream } of topic.partitions) this.#stores.forget(stream)
+    for (const { logId } of topic.partitions) this.#stores.forget(logId)
     // In a cluster, the state machines stop first.
     if (this.replication !== undefined) return
-    for (const partition of here(hosted)) {
+    for (const partition of localPartitionsOf(hosted)) {
       partition.close(ErrorCode.UNKNOWN_TOPIC_OR_PARTITION)
-      this.#proposer.unregister(partition.stream)
-      this.#measures.left(partition)
+      this.#proposer.unregister(partition.logId)
+      this.#measures.partitionRemoved(partition)
       this.#stores.delete(partition.store)
     }
   }
@@ -307,7 +311,7 @@ class Hosted {
     const hosted = this.byId.get(topic.topicId)
     if (hosted === undefined) return
     hosted.settings = topicSettings(topic, this.#metadata.brokerConfig())
-    for (const partition of here(hosted)) {
+    for (const partition of localPartitionsOf(hosted)) {
       partition.settings = hosted.settings
       if (hosted.settings.compacts) this.#stores.context.uncleaned.add(partition.store)
     }
@@ -328,47 +332,47 @@ const servingOf = (
 }
 
 /** This node's connection to the cluster. */
-interface Among {
+interface ClusterContext {
   readonly host: ReplicationHost
   readonly peers: Peers["Service"]
 }
 
-const chargeOf = (
+const replicaHandleOf = (
   hosted: HostedReplica<Uint8Array, PartitionReplica>,
   replication: Replication,
   nowMs: () => number,
   writes: ReplicaWrites,
   pauseMsMax: number
-): Charge => ({
+): ReplicaHandle => ({
   replica: hosted.replica,
   nowMs,
-  isHeldUp: () => writes.isWaiting,
+  hasQueuedWrites: () => writes.isWaiting,
   written: writes.written,
-  isCutOff: () => replication.isCutOff(),
-  isDoubted: () => replication.isDoubted(),
+  isIsolated: () => replication.isIsolated(),
+  mayBeDeposed: () => replication.mayBeDeposed(),
   pause: new Pause(pauseMsMax, nowMs, replication.pauses),
   appended: () => {
-    replication.hosting.touched(hosted)
+    replication.hostedReplicas.touched(hosted)
     replication.wake()
   }
 })
 
-const makeThrottle = Effect.fnUntraced(function* (hosted: Hosted, { nowMs, alarm }: ReplicationHost) {
+const makeThrottle = Effect.fnUntraced(function* (hosted: LocalPartitions, { nowMs, alarm }: ReplicationHost) {
   const metadata = yield* MetadataStore
-  const throttle = new MoveThrottle<PartitionReplica>({
+  const throttle = new ReassignmentThrottle<PartitionReplica>({
     nowMs,
     alarm,
-    bytesPerSecond: () => moveBytesPerSecond(metadata.brokerConfig()),
+    bytesPerSecond: () => reassignmentBytesPerSecond(metadata.brokerConfig()),
     bytesPerSecondTo: (peer) => intakeShare(metadata.image(), peer),
     isLearner: ({ partition: { topicId, partition } }, peer) =>
-      hosted.replication?.hosting.get(topicId, partition)?.placed?.adding.includes(peer) === true
+      hosted.replication?.hostedReplicas.get(topicId, partition)?.partitionImage?.adding.includes(peer) === true
   })
   yield* Effect.addFinalizer(() => Effect.sync(() => throttle.stop()))
   return throttle
 })
 
 /** Creates the replica state machines of a cluster node, on top of its local logs. */
-const makeReplication = Effect.fnUntraced(function* (hosting: Hosted, { host, peers }: Among) {
+const makeReplication = Effect.fnUntraced(function* (hostedReplicas: LocalPartitions, { host, peers }: ClusterContext) {
   const metadata = yield* MetadataStore
   const stores = yield* PartitionStores
   const wal = yield* Wal
@@ -376,8 +380,8 @@ const makeReplication = Effect.fnUntraced(function* (hosting: Hosted, { host, pe
   const runFork = Effect.runForkWith(yield* Effect.context<never>())
   const scope = yield* Effect.scope
   const writes = new ReplicaWrites(wal, yield* Queue.unbounded<void>())
-  const frames = new FrameQueue(wal, writes, yield* Queue.unbounded<void>())
-  const history = new HistoryReads()
+  const frames = new AppendQueue(wal, writes, yield* Queue.unbounded<void>())
+  const history = new CatchUpThrottle()
   const recorder = yield* FlightRecorder
   // This is how long the cluster takes to detect a failed node and elect another leader.
   const pauseMsMax = metadata.brokerConfig().integer("broker.session.timeout.ms")
@@ -391,9 +395,9 @@ const makeReplication = Effect.fnUntraced(function* (hosting: Hosted, { host, pe
     history,
     saved: yield* makeSavedRecords(stores.context, writes, frames),
     isDegraded: ({ inSyncReplicas, replicas }) => inSyncReplicas < replicas,
-    throttle: yield* makeThrottle(hosting, host),
+    throttle: yield* makeThrottle(hostedReplicas, host),
     unconfirmedBytes: (shell, peer) => replication.unconfirmedBytes(shell, peer),
-    drop: (partition, at) => hosting.leave(partition, at, writes)
+    drop: (partition, at) => hostedReplicas.leave(partition, at, writes)
   }
   const replication: Replication = new Replication({
     host,
@@ -407,20 +411,24 @@ const makeReplication = Effect.fnUntraced(function* (hosting: Hosted, { host, pe
     },
     image: metadata.image(),
     recorder,
-    report: (sentence) => void runFork(Effect.logError(sentence)),
+    report: (message) => void runFork(Effect.logError(message)),
     ports: {
       open: (topic, partition) => {
-        const opened = hosting.tryOpen(topic, partition)
+        const opened = hostedReplicas.tryOpen(topic, partition)
         if (opened === undefined) return undefined
         const shell = new PartitionReplica(opened, parts)
         return { shell, recovered: recoveredReplica(shell.partition.store) }
       },
       opened: (hosted) =>
-        hosting.putInCharge(hosted, replication, chargeOf(hosted, replication, host.nowMs, writes, pauseMsMax)),
-      since: (_, { stream }) => stores.hostedAt(stream),
+        hostedReplicas.attachReplica(
+          hosted,
+          replication,
+          replicaHandleOf(hosted, replication, host.nowMs, writes, pauseMsMax)
+        ),
+      since: (_, { logId }) => stores.hostedAt(logId),
       // This is the log's first WAL record. It supersedes anything left by an earlier incarnation of the log.
-      began: ({ shell }, at) => writes.put(() => shell.partition.store.noteHosted(at)),
-      ended: () => {},
+      created: ({ shell }, at) => writes.put(() => shell.partition.store.noteHosted(at)),
+      dropped: () => {},
       reaches: peers.isConnected,
       minInSync: (topic) => topicSettings(topic, metadata.brokerConfig()).minInsyncReplicas
     }
@@ -431,7 +439,7 @@ const makeReplication = Effect.fnUntraced(function* (hosting: Hosted, { host, pe
   return replication
 })
 
-const make = Effect.fnUntraced(function* (among: Among | undefined) {
+const make = Effect.fnUntraced(function* (cluster: ClusterContext | undefined) {
   const { nodeId } = yield* NodeConfig
   const metadata = yield* MetadataStore
   const stores = yield* PartitionStores
@@ -440,7 +448,7 @@ const make = Effect.fnUntraced(function* (among: Among | undefined) {
   const context = yield* Effect.context<never>()
   const clock = yield* Effect.clockWith(Effect.succeed)
   const runFork = Effect.runForkWith(context)
-  const hosting = new Hosted(
+  const hostedReplicas = new LocalPartitions(
     yield* Wal,
     yield* BatchProposer,
     metadata,
@@ -451,55 +459,60 @@ const make = Effect.fnUntraced(function* (among: Among | undefined) {
     yield* makeReplicaSteps,
     failures
   )
-  if (among !== undefined) hosting.replication = yield* makeReplication(hosting, among)
-  for (const topic of metadata.image().topics()) hosting.host(topic)
-  hosting.replication?.hosting.restored(metadata.image())
+  if (cluster !== undefined) hostedReplicas.replication = yield* makeReplication(hostedReplicas, cluster)
+  for (const topic of metadata.image().topics()) hostedReplicas.host(topic)
+  hostedReplicas.replication?.hostedReplicas.restored(metadata.image())
   failures.applied(metadata.image())
-  const unsubscribe = metadata.subscribe((delta, image, whole) => hosting.applied(delta, image, whole))
+  const unsubscribe = metadata.subscribe((delta, image, whole) => hostedReplicas.applied(delta, image, whole))
   yield* Effect.addFinalizer(() =>
     Effect.sync(() => {
       unsubscribe()
-      for (const topic of hosting.byId.values()) {
-        for (const partition of here(topic)) partition.close(ErrorCode.NOT_LEADER_OR_FOLLOWER)
+      for (const topic of hostedReplicas.byId.values()) {
+        for (const partition of localPartitionsOf(topic)) partition.close(ErrorCode.NOT_LEADER_OR_FOLLOWER)
       }
     })
   )
   return Partitions.of({
-    find: (topic, partition) => hosting.byName.get(topic)?.partitions[partition],
-    findById: (topicId, partition) => hosting.byId.get(topicId)?.partitions[partition],
+    find: (topic, partition) => hostedReplicas.byName.get(topic)?.partitions[partition],
+    findById: (topicId, partition) => hostedReplicas.byId.get(topicId)?.partitions[partition],
     serving: (topic, partition) =>
-      servingOf(hosting.byName.get(topic), partition, ErrorCode.UNKNOWN_TOPIC_OR_PARTITION),
-    servingById: (topicId, partition) => servingOf(hosting.byId.get(topicId), partition, ErrorCode.UNKNOWN_TOPIC_ID),
+      servingOf(hostedReplicas.byName.get(topic), partition, ErrorCode.UNKNOWN_TOPIC_OR_PARTITION),
+    servingById: (topicId, partition) =>
+      servingOf(hostedReplicas.byId.get(topicId), partition, ErrorCode.UNKNOWN_TOPIC_ID),
     readable: (topic, partition) =>
-      servingOf(hosting.byName.get(topic), partition, ErrorCode.UNKNOWN_TOPIC_OR_PARTITION, true),
+      servingOf(hostedReplicas.byName.get(topic), partition, ErrorCode.UNKNOWN_TOPIC_OR_PARTITION, true),
     readableById: (topicId, partition) =>
-      servingOf(hosting.byId.get(topicId), partition, ErrorCode.UNKNOWN_TOPIC_ID, true),
-    replication: hosting.replication,
+      servingOf(hostedReplicas.byId.get(topicId), partition, ErrorCode.UNKNOWN_TOPIC_ID, true),
+    replication: hostedReplicas.replication,
     onLeadership: (listener) => {
-      hosting.leadership.add(listener)
-      return () => void hosting.leadership.delete(listener)
+      hostedReplicas.leadership.add(listener)
+      return () => void hostedReplicas.leadership.delete(listener)
     },
-    knows: (topic) => hosting.byName.has(topic),
-    knowsId: (topicId) => hosting.byId.has(topicId),
+    knows: (topic) => hostedReplicas.byName.has(topic),
+    knowsId: (topicId) => hostedReplicas.byId.has(topicId),
     awaitServing: (topicId) =>
       Effect.andThen(
-        awaitServing(hosting, metadata, topicId),
-        Effect.suspend(() => hosting.replication?.awaitLeaders(topicId) ?? Effect.void)
+        awaitServing(hostedReplicas, metadata, topicId),
+        Effect.suspend(() => hostedReplicas.replication?.awaitLeaders(topicId) ?? Effect.void)
       ),
     all: function* () {
-      for (const topic of hosting.byId.values()) yield* here(topic)
+      for (const topic of hostedReplicas.byId.values()) yield* localPartitionsOf(topic)
     },
-    replicasCreated: () => hosting.created
+    replicasCreated: () => hostedReplicas.created
   })
 })
 
-const awaitServing = (hosting: Hosted, metadata: MetadataStore["Service"], topicId: string): Effect.Effect<void> =>
+const awaitServing = (
+  hostedReplicas: LocalPartitions,
+  metadata: MetadataStore["Service"],
+  topicId: string
+): Effect.Effect<void> =>
   Effect.suspend(() => {
-    if (hosting.byId.has(topicId) || metadata.image().topicById(topicId) === undefined) return Effect.void
-    let waiter = hosting.awaited.get(topicId)
+    if (hostedReplicas.byId.has(topicId) || metadata.image().topicById(topicId) === undefined) return Effect.void
+    let waiter = hostedReplicas.awaited.get(topicId)
     if (waiter === undefined) {
       waiter = Deferred.makeUnsafe<void>()
-      hosting.awaited.set(topicId, waiter)
+      hostedReplicas.awaited.set(topicId, waiter)
     }
     return Deferred.await(waiter)
   })

@@ -13,7 +13,7 @@ export class Pause {
   readonly #nowMs: () => number
   readonly #waiting: Set<Pause>
   #untilMs: number | undefined
-  #news: Deferred.Deferred<void> | undefined
+  #wakeUp: Deferred.Deferred<void> | undefined
 
   /** `waiting` is the node-wide set of pauses that have a waiting append. */
   constructor(waitMsMax: number, nowMs: () => number, waiting: Set<Pause>) {
@@ -34,17 +34,17 @@ export class Pause {
   }
 
   /** Wakes the waiting append so that it checks again. */
-  look(): void {
-    if (this.#news !== undefined) Deferred.doneUnsafe(this.#news, Exit.void)
+  wake(): void {
+    if (this.#wakeUp !== undefined) Deferred.doneUnsafe(this.#wakeUp, Exit.void)
   }
 
   /** Completes when it is worth checking again, or when the time limit is reached. */
   readonly wait: Effect.Effect<void> = Effect.suspend(() => {
-    const news = Deferred.makeUnsafe<void>()
-    this.#news = news
+    const wakeUp = Deferred.makeUnsafe<void>()
+    this.#wakeUp = wakeUp
     this.#waiting.add(this)
     const leftMs = Math.max(0, (this.#untilMs ?? 0) - this.#nowMs())
-    return Deferred.await(news).pipe(
+    return Deferred.await(wakeUp).pipe(
       Effect.timeoutOption(Duration.millis(leftMs)),
       Effect.ensuring(Effect.sync(() => this.#waiting.delete(this))),
       Effect.asVoid
@@ -56,6 +56,6 @@ export class Pause {
  * Wakes each pause once. Iterates over a copy, because a pause that still cannot proceed immediately adds itself to
  * `waiting` again.
  */
-export const lookAgain = (waiting: ReadonlySet<Pause>): void => {
-  for (const pause of [...waiting]) pause.look()
+export const wakeAll = (waiting: ReadonlySet<Pause>): void => {
+  for (const pause of [...waiting]) pause.wake()
 }

@@ -19,9 +19,9 @@ export const makeReplicaSteps = Effect.gen(function* () {
     applied: ({ name }: TopicImage, offset: number) =>
       debug(() => `Applied the creation of topic ${name} at metadata offset ${offset}.`),
     created: ({ topic, partition }: Partition) => debug(() => `Created the replica of ${topic}-${partition}.`),
-    leadership: ({ topic, partition, isSettled, leaderEpoch, takeoverMicros }: Partition) =>
+    leadership: ({ topic, partition, isEpochCommitted, leaderEpoch, takeoverMicros }: Partition) =>
       debug(() =>
-        isSettled
+        isEpochCommitted
           ? `This node leads ${topic}-${partition} in epoch ${leaderEpoch}, ` +
             `${(takeoverMicros / 1_000).toFixed(1)} ms after it was elected.`
           : `This node no longer leads ${topic}-${partition}.`

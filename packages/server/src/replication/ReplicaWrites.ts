@@ -24,7 +24,7 @@ export class ReplicaWrites {
   readonly #wal: Wal["Service"]
   #written: Deferred.Deferred<void> | undefined
   /** Called when queued writes have reached the WAL. */
-  onRoom: () => void = () => {}
+  onSpace: () => void = () => {}
 
   constructor(wal: Wal["Service"], stalls: Queue.Queue<void>) {
     this.#wal = wal
@@ -55,7 +55,7 @@ export class ReplicaWrites {
     } finally {
       this.#waiting.splice(0, done)
     }
-    if (done > 0) this.onRoom()
+    if (done > 0) this.onSpace()
     const written = this.#written
     if (written === undefined || (this.isWaiting && this.#wal.problem() === undefined)) return
     this.#written = undefined
@@ -75,8 +75,8 @@ export class ReplicaWrites {
         Effect.forever(
           Effect.gen({ self: this }, function* (this: ReplicaWrites) {
             if (!this.isWaiting) yield* Queue.take(this.#stalls)
-            this.#wal.insist()
-            yield* this.#wal.room
+            this.#wal.demandSpace()
+            yield* this.#wal.awaitSpace
             this.#resume()
             if (this.isWaiting && this.#wal.full()) yield* Effect.sleep(FULL_DISK_RETRY_MS)
           })

@@ -1,68 +1,68 @@
 /**
- * Runs this node's replicas in a cluster: drives `core/node/Hosting` with real logs, sockets and time.
+ * Runs this node's replicas in a cluster: drives `core/node/HostedReplicas` with real logs, sockets and time.
  *
  * Inputs (metadata, messages, durable writes, appends) go into the state machines as they arrive. Their outputs are
  * processed once, at the end of the event-loop tick, so the append requests of all partitions for one peer are sent
  * together, as are the responses to one leader.
  *
- * A peer that does not read costs a bounded number of bytes; beyond that, nothing more is read for it (`HistoryReads`).
- * Append requests that cannot be accepted yet wait in `FrameQueue`.
+ * A peer that does not read costs a bounded number of bytes; beyond that, nothing more is read for it (`CatchUpThrottle`).
+ * Append requests that cannot be accepted yet wait in `AppendQueue`.
  */
 
 import type { MetadataImage } from "@chronik-effect/core/metadata/MetadataImage.ts"
-import { frameProblem } from "@chronik-effect/core/node/FrameCheck.ts"
-import { Hosting, type HostingPorts } from "@chronik-effect/core/node/Hosting.ts"
+import { appendProblem } from "@chronik-effect/core/node/AppendCheck.ts"
+import { HostedReplicas, type HostedReplicasPorts } from "@chronik-effect/core/node/HostedReplicas.ts"
 import type { NodeHost } from "@chronik-effect/core/node/NodeHost.ts"
-import { ownedFrame } from "@chronik-effect/core/peer/ReplicaCodec.ts"
+import { ownedAppendRequest } from "@chronik-effect/core/peer/ReplicaCodec.ts"
+import type { Acknowledgement, AppendRequest, ReplicaMessage } from "@chronik-effect/core/replication/AppendRequest.ts"
 import type { ReplicaOptions } from "@chronik-effect/core/replication/Assignment.ts"
-import type { Acknowledgement, Frame, ReplicaMessage } from "@chronik-effect/core/replication/Frame.ts"
 import { Effect } from "effect"
 import type { Alarm } from "../actor/Alarm.ts"
-import { monotonicMicros, Turn, type Turnable } from "../io/Turn.ts"
+import { type EndOfTickTask, EventLoopTick, monotonicMicros } from "../io/EventLoopTick.ts"
 import type { Recorder } from "../observe/Recorder.ts"
 import type { Peers } from "../peer/Peers.ts"
-import type { FrameQueue } from "./FrameQueue.ts"
-import type { HistoryReads } from "./HistoryReads.ts"
+import type { AppendQueue } from "./AppendQueue.ts"
+import type { CatchUpThrottle } from "./CatchUpThrottle.ts"
 import type { PartitionReplica } from "./PartitionReplica.ts"
-import { lookAgain, type Pause } from "./Pause.ts"
+import { type Pause, wakeAll } from "./Pause.ts"
 import type { ReplicaWrites } from "./ReplicaWrites.ts"
 
 /**
  * Updates from many partitions within this interval share one message and one timer. An example is a high watermark
  * that no record has carried.
  */
-const GRAIN_MS = 10
+const COALESCE_MS = 10
 
 export interface ReplicationHost extends NodeHost {
-  readonly alarm: (ring: () => void) => Alarm
+  readonly alarm: (onAlarm: () => void) => Alarm
 }
 
 export interface ReplicationParts {
   readonly host: ReplicationHost
   readonly peers: Peers["Service"]
   readonly writes: ReplicaWrites
-  readonly frames: FrameQueue
-  readonly history: HistoryReads
+  readonly frames: AppendQueue
+  readonly history: CatchUpThrottle
   readonly options: ReplicaOptions
   readonly image: MetadataImage
-  readonly report: (sentence: string) => void
+  readonly report: (message: string) => void
   readonly recorder: Recorder
-  readonly ports: Omit<HostingPorts<Uint8Array, PartitionReplica>, "send">
+  readonly ports: Omit<HostedReplicasPorts<Uint8Array, PartitionReplica>, "send">
 }
 
-export class Replication implements Turnable {
-  readonly hosting: Hosting<Uint8Array, PartitionReplica>
-  readonly #frames: FrameQueue
-  readonly #history: HistoryReads
+export class Replication implements EndOfTickTask {
+  readonly hostedReplicas: HostedReplicas<Uint8Array, PartitionReplica>
+  readonly #frames: AppendQueue
+  readonly #history: CatchUpThrottle
   readonly #alarm: Alarm
-  readonly #turn = new Turn()
-  readonly #report: (sentence: string) => void
+  readonly #tick = new EventLoopTick()
+  readonly #report: (message: string) => void
   readonly #recorder: Recorder
   /** The peers that have sent damaged records since they connected. Each is reported once. */
   readonly #damaged = new Set<number>()
   #scheduled = false
   /** Called after the state machines have finished processing new input, when their reports may have changed. */
-  onRest: () => void = () => {}
+  onIdle: () => void = () => {}
   /** Completes when all partitions of the topic are served by their leaders, on any node (rule 24). */
   awaitLeaders: (topicId: string) => Effect.Effect<void> = () => Effect.void
   /** The pauses of partitions whose appends are waiting until this node may accept them. */
@@ -71,9 +71,9 @@ export class Replication implements Turnable {
    * Whether the controller has been unreachable for a session timeout. The node then accepts no records, regardless of
    * its state machines (rule 25).
    */
-  isCutOff: () => boolean = () => false
+  isIsolated: () => boolean = () => false
   /** Whether other nodes may already lead this node's partitions, although it is not considered isolated yet. */
-  isDoubted: () => boolean = () => false
+  mayBeDeposed: () => boolean = () => false
 
   constructor({ host, peers, writes, frames, history, options, image, report, recorder, ports }: ReplicationParts) {
     this.#report = report
@@ -81,30 +81,30 @@ export class Replication implements Turnable {
     this.#frames = frames
     this.#history = history
     // Send the output of one event-loop tick together.
-    this.#turn.polling = true
+    this.#tick.polling = true
     const send = (message: ReplicaMessage<Uint8Array>, sent: (() => void) | undefined) =>
       peers.send(message.to.node, "replica", message, sent)
-    this.hosting = new Hosting(host, options, { ...ports, send }, image)
+    this.hostedReplicas = new HostedReplicas(host, options, { ...ports, send }, image)
     this.#alarm = host.alarm(() => {
-      this.hosting.tick()
+      this.hostedReplicas.tick()
       this.wake()
     })
-    writes.onRoom = () => this.wake()
-    frames.take = (frame) => {
-      if (!this.#isSound(frame)) return
-      const isKept = this.hosting.get(frame.topicId, frame.partition)?.replica.isEarly(frame) === true
-      this.#take(isKept ? ownedFrame(frame) : frame)
+    writes.onSpace = () => this.wake()
+    frames.accept = (request) => {
+      if (!this.#isValid(request)) return
+      const isKept = this.hostedReplicas.get(request.topicId, request.partition)?.replica.isEarly(request) === true
+      this.#deliver(isKept ? ownedAppendRequest(request) : request)
     }
   }
 
   receive(message: ReplicaMessage<Uint8Array>): void {
     if (message._tag === "Frame") this.#frames.receive(message)
-    else this.#take(message)
+    else this.#deliver(message)
   }
 
-  #take(message: ReplicaMessage<Uint8Array>): void {
+  #deliver(message: ReplicaMessage<Uint8Array>): void {
     if (message._tag === "Acknowledgement") this.#record(message)
-    this.hosting.receive(message)
+    this.hostedReplicas.receive(message)
     this.wake()
   }
 
@@ -113,21 +113,21 @@ export class Replication implements Turnable {
    * immediately.
    */
   #record({ topicId, partition, from, verified }: Acknowledgement): void {
-    const hosted = this.hosting.get(topicId, partition)
+    const hosted = this.hostedReplicas.get(topicId, partition)
     if (hosted === undefined) return
-    this.#recorder.acknowledged(hosted.shell.partition.stream, from.node, verified.offset, monotonicMicros())
+    this.#recorder.acknowledged(hosted.shell.partition.logId, from.node, verified.offset, monotonicMicros())
   }
 
   /** Validates an append request. The leader resends a dropped request, as it does after a broken connection. */
-  #isSound(frame: Frame<Uint8Array>): boolean {
-    const problem = frameProblem(frame)
-    const { node } = frame.from
+  #isValid(request: AppendRequest<Uint8Array>): boolean {
+    const problem = appendProblem(request)
+    const { node } = request.from
     if (problem === undefined) return true
     if (!this.#damaged.has(node)) {
       this.#damaged.add(node)
       this.#report(
-        `Rejected damaged records from node ${node} for partition ${frame.partition} of topic ` +
-          `${frame.topicId}: ${problem}. Check that node's memory and disk, and the network between the nodes.`
+        `Rejected damaged records from node ${node} for partition ${request.partition} of topic ` +
+          `${request.topicId}: ${problem}. Check that node's memory and disk, and the network between the nodes.`
       )
     }
     return false
@@ -135,40 +135,40 @@ export class Replication implements Turnable {
 
   disconnected(peer: number): void {
     this.#damaged.delete(peer)
-    this.hosting.disconnected(peer)
+    this.hostedReplicas.disconnected(peer)
     this.wake()
   }
 
   /** Called when data that could not be read for the peer immediately is available. */
   readable(shell: PartitionReplica, peer: number): void {
-    const hosted = this.hosting.get(shell.partition.topicId, shell.partition.partition)
-    if (hosted?.shell === shell) this.hosting.sendable(hosted, peer)
+    const hosted = this.hostedReplicas.get(shell.partition.topicId, shell.partition.partition)
+    if (hosted?.shell === shell) this.hostedReplicas.sendable(hosted, peer)
     this.wake()
   }
 
   /** Returns the bytes sent to the peer for this replica that are not yet acknowledged. */
   unconfirmedBytes({ partition: { topicId, partition } }: PartitionReplica, peer: number): number {
-    return this.hosting.get(topicId, partition)?.replica.progress(peer)?.inflightBytes ?? 0
+    return this.hostedReplicas.get(topicId, partition)?.replica.progress(peer)?.inflightBytes ?? 0
   }
 
   /** Schedules the state machines' outputs to be processed at the end of the tick. Call it after giving them input. */
   wake(): void {
     if (this.#scheduled) return
     this.#scheduled = true
-    this.#turn.add(this)
+    this.#tick.add(this)
   }
 
-  turn(): void {
+  onTickEnd(): void {
     this.#scheduled = false
-    this.#history.look()
-    if (this.hosting.pump()) this.onRest()
-    this.#alarm.set(this.hosting.nextDeadline(GRAIN_MS))
+    this.#history.wakeWaiting()
+    if (this.hostedReplicas.pump()) this.onIdle()
+    this.#alarm.set(this.hostedReplicas.nextDeadline(COALESCE_MS))
   }
 
   /** Called on contact with the controller. Resumes the appends that were waiting for it. */
   contacted(): void {
-    if (this.pauses.size === 0 || this.isCutOff()) return
-    lookAgain(this.pauses)
+    if (this.pauses.size === 0 || this.isIsolated()) return
+    wakeAll(this.pauses)
   }
 
   stop(): void {

@@ -12,7 +12,7 @@ import type { PartitionStore } from "../storage/log/PartitionStore.ts"
 import { StorageError } from "../storage/log/SegmentsContext.ts"
 
 const NAME = /^(\d+)\.\d+-\d+\.(\d+)\.log$/
-const PIECE_BYTES = 1 << 20
+const CHUNK_BYTES = 1 << 20
 
 export interface SavedFile {
   readonly path: string
@@ -74,7 +74,7 @@ const copy = Effect.fnUntraced(function* (store: PartitionStore, file: DiskFile,
   const { fromOffset, endOffset, mayWrite } = options
   let position = 0
   for (let offset = fromOffset; offset < endOffset; ) {
-    const { bytes, nextOffset } = yield* readPiece(store, offset, endOffset)
+    const { bytes, nextOffset } = yield* readChunk(store, offset, endOffset)
     if (bytes.length === 0)
       return yield* new StorageError({ path: file.path, reason: "the log changed while it was being saved" })
     if (!mayWrite(bytes.length))
@@ -86,9 +86,9 @@ const copy = Effect.fnUntraced(function* (store: PartitionStore, file: DiskFile,
   yield* diskCallback((done) => file.datasync(done))
 })
 
-const readPiece = Effect.fnUntraced(function* (store: PartitionStore, offset: number, endOffset: number) {
+const readChunk = Effect.fnUntraced(function* (store: PartitionStore, offset: number, endOffset: number) {
   const warm = yield* Effect.try({
-    try: () => store.read(offset, endOffset, PIECE_BYTES, true),
+    try: () => store.read(offset, endOffset, CHUNK_BYTES, true),
     catch: (error) => {
       if (error instanceof StorageError) return error
       throw error

@@ -9,17 +9,17 @@
  *   to save them does not block the replica.
  */
 import type { Problem } from "@chronik-effect/core/node/Problem.ts"
-import { ownedFrame } from "@chronik-effect/core/peer/ReplicaCodec.ts"
-import type { Frame } from "@chronik-effect/core/replication/Frame.ts"
+import { ownedAppendRequest } from "@chronik-effect/core/peer/ReplicaCodec.ts"
+import type { AppendRequest } from "@chronik-effect/core/replication/AppendRequest.ts"
+import { comparePositions } from "@chronik-effect/core/replication/OffsetAndEpoch.ts"
 import type { Discard, SaveState } from "@chronik-effect/core/replication/Output.ts"
-import { comparePoints } from "@chronik-effect/core/replication/Point.ts"
 import { Effect, Queue } from "effect"
 import { supervise } from "../actor/Supervisor.ts"
 import { attemptDisk, type Disk } from "../io/Disk.ts"
 import { NodeHealth, type ProblemList } from "../observe/NodeHealth.ts"
 import type { PartitionStore } from "../storage/log/PartitionStore.ts"
 import type { StoreContext } from "../storage/log/SegmentsContext.ts"
-import type { FrameQueue } from "./FrameQueue.ts"
+import type { AppendQueue } from "./AppendQueue.ts"
 import type { ReplicaWrites } from "./ReplicaWrites.ts"
 import { listSaved, removeUnfinished, type SavedFile, saveRecords } from "./SavedFiles.ts"
 
@@ -38,7 +38,7 @@ const SAVES_AT_ONCE = 8
 export interface Save {
   readonly store: PartitionStore
   readonly discard: Discard
-  frame: Frame<Uint8Array> | undefined
+  request: AppendRequest<Uint8Array> | undefined
   state: SaveState
 }
 
@@ -47,7 +47,7 @@ interface Parts {
   /** Completes when the stores hold everything that the replicas have written. */
   readonly written: Effect.Effect<void>
   /** Delivers an append request to its replica again. */
-  readonly redeliver: (frame: Frame<Uint8Array>) => void
+  readonly redeliver: (request: AppendRequest<Uint8Array>) => void
   readonly truncatedBytesMax: number
 }
 
@@ -72,16 +72,16 @@ export class SavedRecords {
   }
 
   /** See `ReplicaShell.save`. The request's bytes are borrowed. */
-  save(store: PartitionStore, discard: Discard, frame: Frame<Uint8Array>): SaveState {
+  save(store: PartitionStore, discard: Discard, request: AppendRequest<Uint8Array>): SaveState {
     if (discard.fromOffset === discard.end.offset) return "saved"
     const known = this.#saves.get(store)
     if (known !== undefined && known.state !== "saving" && covers(known.discard, discard)) {
       this.#saves.delete(store)
       return known.state
     }
-    if (known?.state === "saving") known.frame = ownedFrame(frame)
+    if (known?.state === "saving") known.request = ownedAppendRequest(request)
     else {
-      const save: Save = { store, discard, frame: ownedFrame(frame), state: "saving" }
+      const save: Save = { store, discard, request: ownedAppendRequest(request), state: "saving" }
       this.#saves.set(store, save)
       Queue.offerUnsafe(this.#queue, save)
     }
@@ -107,7 +107,7 @@ export class SavedRecords {
     const isConflict = reason === "committed"
     const what = `Offsets ${fromOffset} to ${end.offset - 1} of ${topic}-${partition}`
     const folder = this.#folder(isConflict ? CONFLICTS_FOLDER : TRUNCATED_FOLDER)
-    const mayWrite = (bytes: number) => isConflict || this.#hasRoom(bytes)
+    const mayWrite = (bytes: number) => isConflict || this.#hasSpace(bytes)
     const saving = saveRecords(store, { folder, fromOffset, endOffset: end.offset, mayWrite })
     return Effect.matchEffect(Effect.andThen(this.#parts.written, saving), {
       onSuccess: ({ path }) => {
@@ -133,16 +133,16 @@ export class SavedRecords {
   }
 
   /** Charges the bytes against the limit until the next check finds the actual sizes. */
-  #hasRoom(bytes: number): boolean {
+  #hasSpace(bytes: number): boolean {
     this.#truncatedBytes += bytes + FILE_BYTES
     return this.#truncatedBytes <= this.#parts.truncatedBytesMax
   }
 
   #finish(save: Save, state: SaveState): void {
-    const frame = save.frame!
+    const request = save.request!
     save.state = state
-    save.frame = undefined
-    this.#parts.redeliver(frame)
+    save.request = undefined
+    this.#parts.redeliver(request)
   }
 
   /** Checks both folders. Returns the time until the next check, or undefined if there is nothing to watch. */
@@ -206,7 +206,9 @@ const none = () => Effect.succeed<ReadonlyArray<Save>>([])
 
 /** Returns whether a save covers the wanted range. Logs with the same end position are identical. */
 const covers = (saved: Discard, wanted: Discard): boolean =>
-  saved.fromOffset <= wanted.fromOffset && comparePoints(saved.end, wanted.end) === 0 && saved.reason === wanted.reason
+  saved.fromOffset <= wanted.fromOffset &&
+  comparePositions(saved.end, wanted.end) === 0 &&
+  saved.reason === wanted.reason
 
 const sizeOf = (disk: Disk["Service"], path: string): number => {
   const file = disk.open(path, "read")
@@ -231,12 +233,12 @@ const unsavedMessage = (error: string): string =>
 export const makeSavedRecords = Effect.fnUntraced(function* (
   context: StoreContext,
   { written }: ReplicaWrites,
-  frames: FrameQueue
+  frames: AppendQueue
 ) {
   const parts: Parts = {
     context,
     written,
-    redeliver: (frame) => frames.receive(frame),
+    redeliver: (request) => frames.receive(request),
     truncatedBytesMax: TRUNCATED_BYTES_MAX
   }
   const saved = new SavedRecords(parts, yield* NodeHealth, yield* Queue.unbounded<Save>())

@@ -11,13 +11,13 @@ export interface KeySetOptions {
   readonly url: string
   readonly refreshMs: number
   readonly nowMs: () => number
-  readonly warn: (sentence: string) => void
+  readonly warn: (message: string) => void
 }
 
 const RETRY_MS_MAX = 10_000
 
 /** Describes an error. `fetch` gives the reason for a failure only in the error's cause. */
-export const whyNot = (error: unknown, url: string): string => {
+export const describeKeyError = (error: unknown, url: string): string => {
   const cause = typeof error === "object" && error !== null && "cause" in error ? error.cause : undefined
   if (!(cause instanceof Error)) return reasonOf(error)
   const isUntrusted = /CERT|ISSUER|LEAF_SIGNATURE/.test(codeOf(cause) ?? "")
@@ -31,7 +31,8 @@ export const openKeySet = async ({ url, refreshMs, nowMs, warn }: KeySetOptions)
   const { createLocalJWKSet, createRemoteJWKSet } = await import("jose")
   let isFailing = false
   const failed = (error: unknown) => {
-    if (!isFailing) warn(`The key set ${url} cannot be refreshed, so its last keys stay in use: ${whyNot(error, url)}`)
+    if (!isFailing)
+      warn(`The key set ${url} cannot be refreshed, so its last keys stay in use: ${describeKeyError(error, url)}`)
     isFailing = true
   }
   const address = new URL(url)

@@ -13,11 +13,11 @@ export interface Identity {
   /**
    * Whether the credential is still valid. Once the user is removed or has a new password, the connection is closed.
    */
-  readonly holds: () => boolean
+  readonly isValid: () => boolean
 }
 
 export interface Step {
-  readonly answer: Uint8Array
+  readonly response: Uint8Array
   /** Set when authentication is complete. */
   readonly identity?: Identity
 }
@@ -26,7 +26,7 @@ export interface Step {
  * An authentication failure. `message` is sent to the client and must reveal nothing that an unauthenticated client
  * should not know.
  */
-export class LoginRefused extends Data.TaggedError("LoginRefused")<{
+export class LoginRejected extends Data.TaggedError("LoginRefused")<{
   readonly message: string
   /** The detailed reason, for the log. */
   readonly reason: string
@@ -34,12 +34,12 @@ export class LoginRefused extends Data.TaggedError("LoginRefused")<{
 
 /** One authentication attempt, starting at its first token. */
 export interface Exchange {
-  readonly next: (token: Uint8Array) => Effect.Effect<Step, LoginRefused>
+  readonly next: (token: Uint8Array) => Effect.Effect<Step, LoginRejected>
 }
 
 export interface Mechanism {
   readonly name: string
-  readonly begin: () => Exchange
+  readonly start: () => Exchange
 }
 
 /** Returns the principal of a client that authenticated with this user name. */

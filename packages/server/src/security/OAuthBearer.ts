@@ -8,8 +8,8 @@
 import type { BrokerConfig } from "@chronik-effect/core/config/BrokerConfig.ts"
 import { userPrincipal } from "@chronik-effect/core/security/Principal.ts"
 import { Effect } from "effect"
-import { type KeySetOptions, openKeySet, whyNot } from "./KeySet.ts"
-import { type Exchange, type Identity, LoginRefused, type Mechanism, textOf } from "./Mechanism.ts"
+import { describeKeyError, type KeySetOptions, openKeySet } from "./KeySet.ts"
+import { type Exchange, type Identity, LoginRejected, type Mechanism, textOf } from "./Mechanism.ts"
 
 /** The settings that determine which tokens are accepted. */
 export interface TokenRules {
@@ -37,12 +37,12 @@ export const tokenRules = (broker: BrokerConfig): TokenRules | undefined => {
 
 type Check = (token: string) => Promise<Identity>
 
-type Surroundings = Pick<KeySetOptions, "nowMs" | "warn">
+type Environment = Pick<KeySetOptions, "nowMs" | "warn">
 
 /** Creates the token check. The library uses Node's own cryptography and is loaded when the first token arrives. */
-const makeCheck = async (rules: TokenRules, surroundings: Surroundings): Promise<Check> => {
+const makeCheck = async (rules: TokenRules, environment: Environment): Promise<Check> => {
   const { jwtVerify } = await import("jose")
-  const keys = await openKeySet({ ...surroundings, url: rules.keys, refreshMs: rules.keysMaxAgeMs })
+  const keys = await openKeySet({ ...environment, url: rules.keys, refreshMs: rules.keysMaxAgeMs })
   return async (token) => {
     const { payload } = await jwtVerify(token, keys, {
       clockTolerance: rules.clockSkewSeconds,
@@ -57,7 +57,7 @@ const makeCheck = async (rules: TokenRules, surroundings: Surroundings): Promise
     const name = payload[rules.nameClaim]
     if (typeof name !== "string" || name === "")
       throw new Error(`its claim ${rules.nameClaim} is not a non-empty string`)
-    return { principal: userPrincipal(name), expiresMs: payload.exp! * 1_000, holds: () => true }
+    return { principal: userPrincipal(name), expiresMs: payload.exp! * 1_000, isValid: () => true }
   }
 }
 
@@ -75,28 +75,28 @@ class Bearer implements Exchange {
       const [header = "", ...pairs] = textOf(message).split("\u0001")
       const token = pairs.find((pair) => /^auth=bearer /i.test(pair))?.slice("auth=Bearer ".length)
       if (token === undefined || !header.startsWith("n,")) {
-        return yield* refused("the client's first message is not valid OAUTHBEARER")
+        return yield* rejected("the client's first message is not valid OAUTHBEARER")
       }
       const found = yield* Effect.result(
         Effect.tryPromise({
           try: async () => (await this.#check())(token.trim()),
-          catch: (error) => whyNot(error, this.#keys)
+          catch: (error) => describeKeyError(error, this.#keys)
         })
       )
-      if (found._tag === "Failure") return yield* refused(`the token was rejected: ${found.failure}`)
+      if (found._tag === "Failure") return yield* rejected(`the token was rejected: ${found.failure}`)
       const identity = found.success
       const wanted = /^n,a=([^,]+)/.exec(header)?.[1]
       if (wanted !== undefined && wanted !== identity.principal.name) {
-        return yield* refused(`${identity.principal.name} tried to act as ${wanted}`)
+        return yield* rejected(`${identity.principal.name} tried to act as ${wanted}`)
       }
-      return { answer: new Uint8Array(0), identity }
+      return { response: new Uint8Array(0), identity }
     })
 }
 
-const refused = (reason: string) =>
-  new LoginRefused({ message: "Authentication failed: the token was rejected.", reason })
+const rejected = (reason: string) =>
+  new LoginRejected({ message: "Authentication failed: the token was rejected.", reason })
 
-export const oauthBearer = (rules: TokenRules, surroundings: Surroundings): Mechanism => {
+export const oauthBearer = (rules: TokenRules, environment: Environment): Mechanism => {
   let check: Promise<Check> | undefined
-  return { name: "OAUTHBEARER", begin: () => new Bearer(() => (check ??= makeCheck(rules, surroundings)), rules.keys) }
+  return { name: "OAUTHBEARER", start: () => new Bearer(() => (check ??= makeCheck(rules, environment)), rules.keys) }
 }

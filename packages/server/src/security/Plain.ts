@@ -3,11 +3,11 @@
  * read both.
  */
 import { Effect } from "effect"
-import { LoginRefused, type Mechanism, principalOf, textOf } from "./Mechanism.ts"
+import { LoginRejected, type Mechanism, principalOf, textOf } from "./Mechanism.ts"
 import type { Users } from "./Users.ts"
 
 const WRONG = "Authentication failed: the user name or the password is wrong."
-const refused = (reason: string, message = WRONG) => new LoginRefused({ message, reason })
+const rejected = (reason: string, message = WRONG) => new LoginRejected({ message, reason })
 
 /**
  * Creates the mechanism. `only` is set if the listener has its own list of users. The cluster's users are then not
@@ -15,26 +15,26 @@ const refused = (reason: string, message = WRONG) => new LoginRefused({ message,
  */
 export const plain = (users: Users, only?: ReadonlyMap<string, string>): Mechanism => ({
   name: "PLAIN",
-  begin: () => ({
+  start: () => ({
     next: (token) =>
       Effect.gen(function* () {
         const [authorizationId = "", user = "", password = "", ...rest] = textOf(token).split("\0")
         if (user === "" || password === "" || rest.length > 0) {
-          return yield* refused(
+          return yield* rejected(
             "the client sent no user name or no password",
             "Authentication failed: a user name and a password are required."
           )
         }
         const found = yield* users.check(user, password)
         if (found === undefined || only?.has(user) === false)
-          return yield* refused(`wrong password, or unknown user "${user}"`)
+          return yield* rejected(`wrong password, or unknown user "${user}"`)
         if (authorizationId !== "" && authorizationId !== user) {
-          return yield* refused(
+          return yield* rejected(
             `"${user}" tried to act as "${authorizationId}"`,
             "Authentication failed: a client cannot act as another user."
           )
         }
-        return { answer: new Uint8Array(0), identity: { principal: principalOf(user), holds: found.holds } }
+        return { response: new Uint8Array(0), identity: { principal: principalOf(user), isValid: found.isValid } }
       })
   })
 })

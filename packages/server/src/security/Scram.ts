@@ -13,7 +13,7 @@ import {
   bytesOf,
   type Exchange,
   type Identity,
-  LoginRefused,
+  LoginRejected,
   type Mechanism,
   principalOf,
   type Step,
@@ -24,7 +24,7 @@ import type { Claim, Users } from "./Users.ts"
 const NONCE_BYTES = 24
 
 /** The state of the exchange after the server has sent its challenge. */
-interface Asked {
+interface Challenged {
   readonly first: ScramFirst
   readonly nonce: string
   readonly challenge: string
@@ -35,7 +35,7 @@ class Scram implements Exchange {
   readonly #name: string
   readonly #mechanism: ScramMechanism
   readonly #users: Users
-  #asked: Asked | undefined
+  #challenged: Challenged | undefined
 
   constructor(name: string, mechanism: ScramMechanism, users: Users) {
     this.#name = name
@@ -43,23 +43,23 @@ class Scram implements Exchange {
     this.#users = users
   }
 
-  readonly next = (token: Uint8Array): Effect.Effect<Step, LoginRefused> =>
+  readonly next = (token: Uint8Array): Effect.Effect<Step, LoginRejected> =>
     Effect.flatMap(
-      this.#asked === undefined
-        ? this.#ask(textOf(token))
-        : Effect.sync(() => this.#check(this.#asked!, textOf(token))),
-      (step) => (step instanceof LoginRefused ? Effect.fail(step) : Effect.succeed(step))
+      this.#challenged === undefined
+        ? this.#start(textOf(token))
+        : Effect.sync(() => this.#check(this.#challenged!, textOf(token))),
+      (step) => (step instanceof LoginRejected ? Effect.fail(step) : Effect.succeed(step))
     )
 
-  #refused(reason: string): LoginRefused {
-    return new LoginRefused({ message: `Authentication failed: wrong credentials for ${this.#name}.`, reason })
+  #rejected(reason: string): LoginRejected {
+    return new LoginRejected({ message: `Authentication failed: wrong credentials for ${this.#name}.`, reason })
   }
 
-  #ask(text: string): Effect.Effect<Step | LoginRefused> {
+  #start(text: string): Effect.Effect<Step | LoginRejected> {
     const first = parseScramFirst(text)
-    if (first === undefined) return Effect.succeed(this.#refused("the client's first message is not valid SCRAM"))
+    if (first === undefined) return Effect.succeed(this.#rejected("the client's first message is not valid SCRAM"))
     if (first.authorizationId !== "" && first.authorizationId !== first.user) {
-      return Effect.succeed(this.#refused(`"${first.user}" tried to act as "${first.authorizationId}"`))
+      return Effect.succeed(this.#rejected(`"${first.user}" tried to act as "${first.authorizationId}"`))
     }
     return Effect.map(this.#claimOf(first), (claim) => this.#challenge(first, claim))
   }
@@ -68,8 +68,8 @@ class Scram implements Exchange {
     const nonce = first.nonce + Buffer.from(runtime.randomBytes(NONCE_BYTES)).toString("base64url")
     const { salt, iterations } = claim.credential ?? this.#users.decoy(first.user, this.#mechanism)
     const challenge = `r=${nonce},s=${Buffer.from(salt).toString("base64")},i=${iterations}`
-    this.#asked = { first, nonce, challenge, claim }
-    return { answer: bytesOf(challenge) }
+    this.#challenged = { first, nonce, challenge, claim }
+    return { response: bytesOf(challenge) }
   }
 
   #claimOf({ user, token }: ScramFirst): Effect.Effect<Claim> {
@@ -77,29 +77,29 @@ class Scram implements Exchange {
     return Effect.map(this.#users.scram(user, this.#mechanism), (found) => ({
       credential: found?.credential,
       principal: principalOf(user),
-      holds: found?.holds ?? (() => false)
+      isValid: found?.isValid ?? (() => false)
     }))
   }
 
-  #check({ first, nonce, challenge, claim }: Asked, text: string): Step | LoginRefused {
+  #check({ first, nonce, challenge, claim }: Challenged, text: string): Step | LoginRejected {
     const final = parseScramFinal(text)
     // librdkafka before 2.6.1 repeats its own nonce. The proof covers the server's nonce in either case.
     if (final === undefined || (final.nonce !== nonce && final.nonce !== first.nonce + nonce)) {
-      return this.#refused("the client's final message does not match its first message")
+      return this.#rejected("the client's final message does not match its first message")
     }
-    const said = `${first.bare},${challenge},${final.withoutProof}`
-    const { credential, principal, expiresMs, holds } = claim
+    const authMessage = `${first.bare},${challenge},${final.withoutProof}`
+    const { credential, principal, expiresMs, isValid } = claim
     const proof = Uint8Array.from(Buffer.from(final.proof, "base64"))
-    if (credential === undefined || !provesPassword(this.#mechanism, credential, said, proof)) {
-      return this.#refused(`wrong password, or unknown user "${first.user}"`)
+    if (credential === undefined || !provesPassword(this.#mechanism, credential, authMessage, proof)) {
+      return this.#rejected(`wrong password, or unknown user "${first.user}"`)
     }
-    const signature = Buffer.from(serverSignature(this.#mechanism, credential, said)).toString("base64")
-    const identity: Identity = { principal, expiresMs, holds }
-    return { answer: bytesOf(`v=${signature}`), identity }
+    const signature = Buffer.from(serverSignature(this.#mechanism, credential, authMessage)).toString("base64")
+    const identity: Identity = { principal, expiresMs, isValid }
+    return { response: bytesOf(`v=${signature}`), identity }
   }
 }
 
 export const scram = (name: string, mechanism: ScramMechanism, users: Users): Mechanism => ({
   name,
-  begin: () => new Scram(name, mechanism, users)
+  start: () => new Scram(name, mechanism, users)
 })

@@ -22,10 +22,10 @@ import { keyedHash, sameHash } from "../io/Secret.ts"
 import { tokenSecret } from "../io/StoredSecrets.ts"
 import { bytesOf } from "./Mechanism.ts"
 
-export interface Found {
+export interface FoundCredential {
   readonly credential: ScramCredential
   /** Whether the credential is still valid. False once the user is removed or has a new password. */
-  readonly holds: () => boolean
+  readonly isValid: () => boolean
 }
 
 /** The identity that a client gets if it proves that it knows the secret. Without a credential, no proof succeeds. */
@@ -34,7 +34,7 @@ export interface Claim {
   readonly principal: Principal
   /** The expiry time, in Unix milliseconds. */
   readonly expiresMs?: number | undefined
-  readonly holds: () => boolean
+  readonly isValid: () => boolean
 }
 
 /** The settings and the clock for checking delegation tokens. */
@@ -56,7 +56,7 @@ export class Users {
   readonly #deriving = Semaphore.makeUnsafe(1)
   readonly #secret = runtime.randomBytes(32)
   /** The hashes of verified passwords, by credential. */
-  readonly #known = new WeakMap<ScramCredential, Uint8Array>()
+  readonly #verified = new WeakMap<ScramCredential, Uint8Array>()
 
   readonly #saltSecret: Uint8Array
   /** A cache of `#usualIterations`, valid until the users change. */
@@ -76,23 +76,23 @@ export class Users {
   }
 
   /** Returns a user's SCRAM credential, or undefined if the user does not exist or has none for this mechanism. */
-  scram(user: string, mechanism: ScramMechanism): Effect.Effect<Found | undefined> {
+  scram(user: string, mechanism: ScramMechanism): Effect.Effect<FoundCredential | undefined> {
     return Effect.suspend(() => {
       const password = this.#fixed.get(user)
       return password === undefined
-        ? Effect.succeed(this.#kept(user, mechanism))
-        : Effect.map(this.#ofFixed(user, password, mechanism), (credential) => ({ credential, holds: always }))
+        ? Effect.succeed(this.#stored(user, mechanism))
+        : Effect.map(this.#ofFixed(user, password, mechanism), (credential) => ({ credential, isValid: always }))
     })
   }
 
-  #kept(user: string, mechanism: ScramMechanism): Found | undefined {
+  #stored(user: string, mechanism: ScramMechanism): FoundCredential | undefined {
     const credential = this.#image().scramCredentials(user, mechanism)
     if (credential === undefined) return undefined
-    const holds = () => {
+    const isValid = () => {
       const now = this.#image().scramCredentials(user, mechanism)
       return now !== undefined && (now === credential || sameHash(now.storedKey, credential.storedKey))
     }
-    return { credential, holds }
+    return { credential, isValid }
   }
 
   /** Returns the credential of a static user. It is derived on first use. */
@@ -140,25 +140,25 @@ export class Users {
    * Verifies a password. Returns undefined for an unknown user or a wrong password, and takes equally long in both
    * cases.
    */
-  check(user: string, password: string): Effect.Effect<Pick<Found, "holds"> | undefined> {
-    return Effect.suspend((): Effect.Effect<Pick<Found, "holds"> | undefined> => {
+  check(user: string, password: string): Effect.Effect<Pick<FoundCredential, "isValid"> | undefined> {
+    return Effect.suspend((): Effect.Effect<Pick<FoundCredential, "isValid"> | undefined> => {
       const fixed = this.#fixed.get(user)
       if (fixed !== undefined) {
-        return Effect.succeed(sameHash(this.#hashOf(fixed), this.#hashOf(password)) ? { holds: always } : undefined)
+        return Effect.succeed(sameHash(this.#hashOf(fixed), this.#hashOf(password)) ? { isValid: always } : undefined)
       }
       const { SCRAM_SHA_256, SCRAM_SHA_512 } = ScramMechanism
-      const mechanism = this.#kept(user, SCRAM_SHA_256) === undefined ? SCRAM_SHA_512 : SCRAM_SHA_256
-      const found = this.#kept(user, mechanism)
+      const mechanism = this.#stored(user, SCRAM_SHA_256) === undefined ? SCRAM_SHA_512 : SCRAM_SHA_256
+      const found = this.#stored(user, mechanism)
       if (found === undefined) {
         const { salt, iterations } = this.decoy(user, SCRAM_SHA_256)
         return Effect.as(this.#derive(SCRAM_SHA_256, password, salt, iterations), undefined)
       }
       const { credential } = found
-      const known = this.#known.get(credential)
+      const known = this.#verified.get(credential)
       if (known !== undefined && sameHash(known, this.#hashOf(password))) return Effect.succeed(found)
       return Effect.map(this.#derive(mechanism, password, credential.salt, credential.iterations), (made) => {
         if (!sameHash(made.storedKey, credential.storedKey)) return undefined
-        this.#known.set(credential, this.#hashOf(password))
+        this.#verified.set(credential, this.#hashOf(password))
         return found
       })
     })
@@ -177,15 +177,15 @@ export class Users {
         return token === undefined || endOf(token) < nowMs() || token.owner.startsWith(`${NODE}:`) ? undefined : token
       }
       const token = current()
-      const holds = () => current() !== undefined
-      if (token === undefined) return Effect.succeed({ credential: undefined, principal: anonymous, holds })
+      const isValid = () => current() !== undefined
+      if (token === undefined) return Effect.succeed({ credential: undefined, principal: anonymous, isValid })
       const principal = { ...Result.getOrElse(parsePrincipal(token.owner), () => anonymous), token: true }
       const password = Buffer.from(tokenSecret(secretKey, tokenId)).toString("base64")
       return Effect.map(this.#derive(mechanism, password, newSalt(), SCRAM_ITERATIONS_MIN), (credential) => ({
         credential,
         principal,
         expiresMs: endOf(token),
-        holds
+        isValid
       }))
     })
   }

@@ -56,9 +56,9 @@ describe("the admin port", () => {
     ["/rpc", {}, 405, "POST"],
     ["/rpc", { method: "POST", body: "nonsense" }, 400, "one JSON message per line"],
     ["/rpc", { method: "POST", body: "x".repeat(1024 * 1024 + 1) }, 413, "the limit is 1048576"]
-  ])("rejects %s with a message (%#)", async (path, asked, status, sentence) => {
-    const answer = await ask(node, path, asked)
-    expect(answer).toMatchObject({ status, json: { message: expect.stringContaining(sentence) } })
+  ])("rejects %s with a message (%#)", async (path, asked, status, message) => {
+    const response = await ask(node, path, asked)
+    expect(response).toMatchObject({ status, json: { message: expect.stringContaining(message) } })
   })
 
   it.each([
@@ -69,8 +69,8 @@ describe("the admin port", () => {
     [{ host: "evil.example" }, "evil.example"]
   ])("rejects a cross-origin request with %j", async (headers, named) => {
     for (const path of ["/api/Status", "/rpc", "/health"]) {
-      const answer = await ask(node, path, { headers })
-      expect(answer).toMatchObject({ status: 403, json: { message: expect.stringContaining(named) } })
+      const response = await ask(node, path, { headers })
+      expect(response).toMatchObject({ status: 403, json: { message: expect.stringContaining(named) } })
     }
   })
 
@@ -111,8 +111,8 @@ describe("an admin port with a token", () => {
   it.each([undefined, "Bearer wrong", `Basic ${KEY}`, "Bearer ", `Bearer ${KEY}x`])("rejects %j", async (given) => {
     const headers = given === undefined ? {} : { authorization: given }
     for (const path of ["/api/Status", "/rpc", "/api", "/metrics", "/nothing"]) {
-      const answer = await ask(node, path, { headers })
-      expect(answer).toMatchObject({ status: 401, json: { message: expect.stringContaining("admin key") } })
+      const response = await ask(node, path, { headers })
+      expect(response).toMatchObject({ status: 401, json: { message: expect.stringContaining("admin key") } })
     }
   })
 

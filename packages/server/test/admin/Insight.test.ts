@@ -13,15 +13,15 @@ beforeAll(async () => {
 afterAll(() => node.close())
 
 const done = async (tag: string, payload: unknown): Promise<unknown> => {
-  const answer = await call(node, tag, payload)
-  expect(answer, answer.text).toMatchObject({ status: 200 })
-  const isLines = answer.headers["content-type"]?.startsWith("application/x-ndjson")
+  const response = await call(node, tag, payload)
+  expect(response, response.text).toMatchObject({ status: 200 })
+  const isLines = response.headers["content-type"]?.startsWith("application/x-ndjson")
   return isLines === true
-    ? answer.text
+    ? response.text
         .split("\n")
         .filter((line) => line !== "")
         .map((line) => JSON.parse(line))
-    : (answer.json ?? [])
+    : (response.json ?? [])
 }
 
 /**
@@ -83,10 +83,10 @@ describe("records", () => {
     ["Records", { topic: "nobody" }, 404, "nobody"],
     ["Records", { topic: "orders", partitions: [7] }, 400, "no partition 7"],
     ["Produce", { topic: "nobody", records: [] }, 404, "nobody"]
-  ])("%s %j is rejected", async (tag, payload, status, sentence) => {
+  ])("%s %j is rejected", async (tag, payload, status, message) => {
     expect(await call(node, tag, payload)).toMatchObject({
       status,
-      json: { message: expect.stringContaining(sentence) }
+      json: { message: expect.stringContaining(message) }
     })
   })
 })

@@ -11,7 +11,7 @@ export const startNode = (
 ): Promise<RunningNode> =>
   startStandalone({ ...defaultNodeConfig, kafkaPort: 0, durability: "ephemeral", logLevel: "none", ...values })
 
-export interface Answer {
+export interface Response {
   readonly status: number
   readonly headers: http.IncomingHttpHeaders
   readonly text: string
@@ -25,7 +25,7 @@ export interface Asked {
 }
 
 /** Avoids `fetch`, which does not let the caller choose `Host` and `Origin`. */
-export const ask = (node: RunningNode, path: string, { method, headers, body }: Asked = {}): Promise<Answer> =>
+export const ask = (node: RunningNode, path: string, { method, headers, body }: Asked = {}): Promise<Response> =>
   new Promise((resolve, reject) => {
     const { host, port } = node.report.admin!
     const request = http.request({ host, port, path, method: method ?? "GET", headers, agent: false }, (response) => {
@@ -44,7 +44,7 @@ export const ask = (node: RunningNode, path: string, { method, headers, body }: 
     request.end(body)
   })
 
-export const call = (node: RunningNode, tag: string, payload: unknown): Promise<Answer> =>
+export const call = (node: RunningNode, tag: string, payload: unknown): Promise<Response> =>
   ask(node, `/api/${tag}`, {
     method: "POST",
     headers: { "content-type": "application/json" },

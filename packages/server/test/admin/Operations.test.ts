@@ -17,9 +17,9 @@ const using = <A>(use: (client: KafkaClient) => Effect.Effect<A, unknown>): Prom
   Effect.runPromise(Effect.scoped(Effect.flatMap(makeKafkaClient({ bootstrap: node.bootstrap }), use)))
 
 const done = async (tag: string, payload: unknown): Promise<unknown> => {
-  const answer = await call(node, tag, payload)
-  expect(answer, answer.text).toMatchObject({ status: 200 })
-  return answer.json
+  const response = await call(node, tag, payload)
+  expect(response, response.text).toMatchObject({ status: 200 })
+  return response.json
 }
 
 describe("topics and configs", () => {
@@ -57,10 +57,10 @@ describe("topics and configs", () => {
     ["AlterConfigs", { kind: "topic", name: "orders", set: { "segment.ms": "x" } }, 400, "INVALID_CONFIG"],
     ["Configs", { kind: "planet", name: "mars" }, 400, "kind"],
     ["Group", { group: "nobody" }, 404, "nobody"]
-  ])("%s %j is rejected", async (tag, payload, status, sentence) => {
+  ])("%s %j is rejected", async (tag, payload, status, message) => {
     expect(await call(node, tag, payload)).toMatchObject({
       status,
-      json: { message: expect.stringContaining(sentence) }
+      json: { message: expect.stringContaining(message) }
     })
   })
 

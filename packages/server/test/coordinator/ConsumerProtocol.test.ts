@@ -33,10 +33,10 @@ class Member {
 
   beat(more: object = {}, version = 1) {
     const request = { groupId: this.groupId, memberId: this.id, memberEpoch: this.epoch, ...more }
-    return Effect.map(this.#call(68, version, request), (answer) => {
-      if (answer.errorCode === ErrorCode.NONE) this.epoch = answer.memberEpoch
-      if (answer.assignment !== null) this.owned = answer.assignment.topicPartitions
-      return answer
+    return Effect.map(this.#call(68, version, request), (response) => {
+      if (response.errorCode === ErrorCode.NONE) this.epoch = response.memberEpoch
+      if (response.assignment !== null) this.owned = response.assignment.topicPartitions
+      return response
     })
   }
 
@@ -150,8 +150,8 @@ describe("ConsumerGroupHeartbeat", () => {
         Effect.gen(function* () {
           yield* call(10, 3, { key: "g", keyType: 0 })
           const a = new Member(call, "a")
-          const refused = yield* a.join({ ...byRegex, subscribedTopicRegex: "(" })
-          expect(refused).toMatchObject({
+          const rejected = yield* a.join({ ...byRegex, subscribedTopicRegex: "(" })
+          expect(rejected).toMatchObject({
             errorCode: ErrorCode.INVALID_REGULAR_EXPRESSION,
             errorMessage: "SubscribedTopicRegex `(` is not a valid regular expression: missing closing )."
           })
@@ -235,8 +235,8 @@ describe("the other APIs of groups", () => {
         ])
         expect((yield* call(15, 5, { groups: ["g"] })).groups).toMatchObject([{ errorCode: 0, groupState: "Dead" }])
         const list = (typesFilter: ReadonlyArray<string>, statesFilter: ReadonlyArray<string> = []) =>
-          Effect.map(call(16, 5, { typesFilter, statesFilter }), (answer) =>
-            answer.groups.map((group: { readonly groupId: string }) => group.groupId).sort()
+          Effect.map(call(16, 5, { typesFilter, statesFilter }), (response) =>
+            response.groups.map((group: { readonly groupId: string }) => group.groupId).sort()
           )
         expect(yield* list([])).toEqual(["classic", "g"])
         expect(yield* list(["CONSUMER"])).toEqual(["g"])
@@ -261,7 +261,7 @@ describe("the other APIs of groups", () => {
               topics: [{ name: "t", topicId: TOPIC_ID, partitions: [{ partitionIndex: 0, committedOffset: 5 }] }],
               ...more
             }),
-            (answer) => answer.topics[0].partitions[0].errorCode
+            (response) => response.topics[0].partitions[0].errorCode
           )
         expect(yield* commit({})).toBe(ErrorCode.NONE)
         expect(yield* commit({}, 10)).toBe(ErrorCode.NONE)
@@ -284,9 +284,9 @@ describe("the other APIs of groups", () => {
                 { groupId: "none", topics: null }
               ]
             }),
-            (answer) => {
-              expect(answer.groups[1]).toMatchObject({ errorCode: 0, topics: [] })
-              const [{ errorCode, topics }] = answer.groups
+            (response) => {
+              expect(response.groups[1]).toMatchObject({ errorCode: 0, topics: [] })
+              const [{ errorCode, topics }] = response.groups
               return errorCode === ErrorCode.NONE ? topics[0].partitions[0].committedOffset : -errorCode
             }
           )

@@ -19,7 +19,7 @@ const heartbeat = { groupId: "g", memberId: "m", generationId: 1 }
 
 const shards = () =>
   Context.get(Context.empty(), Fibers)
-    .look({ search: `coordinator ${OFFSETS_TOPIC}`, limit: 100 })
+    .list({ search: `coordinator ${OFFSETS_TOPIC}`, limit: 100 })
     .fibers.map(({ name }) => name)
 
 /** Whether the node has lost contact with the controller. */

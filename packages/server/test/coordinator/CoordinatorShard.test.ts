@@ -10,7 +10,7 @@ import type {
   JoinResult,
   SyncResult
 } from "@chronik-effect/core/group/Commands.ts"
-import { refusal } from "@chronik-effect/core/group/Commands.ts"
+import { rejection } from "@chronik-effect/core/group/Commands.ts"
 import { defaultGroupConfig } from "@chronik-effect/core/group/GroupConfig.ts"
 import { GroupMachine } from "@chronik-effect/core/group/GroupMachine.ts"
 import { describeGroup, fetchOffsets } from "@chronik-effect/core/group/GroupViews.ts"
@@ -34,7 +34,7 @@ const kind = {
   prepare: () => Effect.void,
   encode: encodeGroupRecord,
   decode: decodeGroupRecord,
-  refusal
+  rejection
 }
 type Shard = CoordinatorShard<GroupMachine, GroupCommand, Parameters<typeof encodeGroupRecord>[0], GroupResult>
 
@@ -143,8 +143,8 @@ describe("a coordinator's shard", () => {
           log.failAfter(1, outcome)
           log.release()
           const errorCode = outcome === ErrorCode.NONE ? outcome : ErrorCode.COORDINATOR_NOT_AVAILABLE
-          const answers = yield* Effect.forEach(round, Fiber.join)
-          expect(answers).toMatchObject([{ errorCode }, { errorCode }, { errorCode: ErrorCode.NONE }])
+          const responses = yield* Effect.forEach(round, Fiber.join)
+          expect(responses).toMatchObject([{ errorCode }, { errorCode }, { errorCode: ErrorCode.NONE }])
         })
     )
   }
@@ -183,8 +183,8 @@ describe("a coordinator's shard", () => {
       const huge = commit(1, {
         offsets: Array.from({ length: 50 }, (_, partition) => ({ ...commit(1).offsets[0]!, partition }))
       })
-      const refused = (yield* shard.ask(huge)) as CommitResult
-      expect(new Set(refused.errorCodes)).toEqual(new Set([ErrorCode.INVALID_COMMIT_OFFSET_SIZE]))
+      const rejected = (yield* shard.ask(huge)) as CommitResult
+      expect(new Set(rejected.errorCodes)).toEqual(new Set([ErrorCode.INVALID_COMMIT_OFFSET_SIZE]))
       expect(log.records).toBe(8)
     })
   )
@@ -238,10 +238,10 @@ describe("a coordinator's shard", () => {
       const log = new MemoryLog()
       const shard = yield* open(log)
       yield* shard.ask(commit(1))
-      log.refuseWith = ErrorCode.KAFKA_STORAGE_ERROR
+      log.rejectWith = ErrorCode.KAFKA_STORAGE_ERROR
       expect(((yield* shard.ask(commit(2))) as CommitResult).errorCodes).toEqual([ErrorCode.NOT_COORDINATOR])
       expect(yield* offsetOf(shard)).toBe(1)
-      log.refuseWith = ErrorCode.NONE
+      log.rejectWith = ErrorCode.NONE
       yield* shard.ask(commit(3))
       expect(yield* offsetOf(shard)).toBe(3)
     })

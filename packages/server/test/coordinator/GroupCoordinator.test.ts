@@ -278,7 +278,7 @@ describe("offsets", () => {
           memberId: "m",
           topics: [{ name: "t", partitions: [offset] }]
         }
-        const code = (answer: any) => answer.topics[0].partitions[0].errorCode
+        const code = (response: any) => response.topics[0].partitions[0].errorCode
         expect(code(yield* call(8, 8, request))).toBe(ErrorCode.ILLEGAL_GENERATION)
         expect(code(yield* call(8, 9, request))).toBe(ErrorCode.GROUP_ID_NOT_FOUND)
       })
@@ -386,10 +386,10 @@ describe("deletion", () => {
               partitions: partitions.map((partitionIndex) => ({ partitionIndex }))
             }))
           })
-        const refused = (errorCode: ErrorCode) => ({ errorCode, throttleTimeMs: 0, topics: [] })
-        expect(yield* remove("none", ["t", 0])).toEqual(refused(ErrorCode.GROUP_ID_NOT_FOUND))
-        expect(yield* remove("none", ["nope", 0])).toEqual(refused(ErrorCode.GROUP_ID_NOT_FOUND))
-        expect(yield* remove("", ["t", 0])).toEqual(refused(ErrorCode.INVALID_GROUP_ID))
+        const rejected = (errorCode: ErrorCode) => ({ errorCode, throttleTimeMs: 0, topics: [] })
+        expect(yield* remove("none", ["t", 0])).toEqual(rejected(ErrorCode.GROUP_ID_NOT_FOUND))
+        expect(yield* remove("none", ["nope", 0])).toEqual(rejected(ErrorCode.GROUP_ID_NOT_FOUND))
+        expect(yield* remove("", ["t", 0])).toEqual(rejected(ErrorCode.INVALID_GROUP_ID))
         yield* call(8, 8, { groupId: "g", topics: [{ name: "t", partitions: [offset(0), offset(1)] }] })
         expect((yield* remove("g", ["t", 0, 3, 9], ["nope", 0], ["t", 2])).topics).toEqual([
           {
@@ -407,7 +407,7 @@ describe("deletion", () => {
           { partitionIndex: 1, committedOffset: 1 }
         ])
         yield* enter(call, "connect")
-        expect(yield* remove("g")).toEqual(refused(ErrorCode.NONE))
+        expect(yield* remove("g")).toEqual(rejected(ErrorCode.NONE))
       })
     )
   })

@@ -203,10 +203,10 @@ export const withGroups = <A>(
         const frame = encode(api.request, apiVersion, request)
         const decoded = codecOf(api.request, apiVersion).decode(new Reader(frame))
         const context = callerOf(apiVersion, "c")
-        const answer = handle(decoded as never, context)
+        const response = handle(decoded as never, context)
         // The frame belongs to the listener again once `handle` has returned.
         frame.fill(0xee)
-        return Effect.map(answer, (response) =>
+        return Effect.map(response, (response) =>
           codecOf(api.response, apiVersion).decode(new Reader(encode(api.response, apiVersion, response as object)))
         )
       })

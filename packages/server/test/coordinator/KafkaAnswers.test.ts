@@ -21,9 +21,9 @@ const showBytes = (_: string, value: unknown) => (value instanceof Uint8Array ? 
 
 const conversation = (call: Call, lines: Array<string>) =>
   Effect.gen(function* () {
-    const show = (label: string, answer: unknown) =>
+    const show = (label: string, response: unknown) =>
       void lines.push(
-        `${label} ${JSON.stringify(answer, showBytes)}`
+        `${label} ${JSON.stringify(response, showBytes)}`
           .replace(/c-[0-9a-f-]{36}/g, "c-ID")
           .replace(/i1-[0-9a-f-]{36}/g, "i1-ID")
           .replace(/"throttleTimeMs":0,?/g, "")

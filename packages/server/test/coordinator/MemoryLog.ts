@@ -9,8 +9,8 @@ export class MemoryLog implements CoordinatorLog {
   readonly name = "memory-0"
   readonly batches: Array<Uint8Array> = []
   bytesMax = 1024 * 1024
-  refuseWith: ErrorCode = ErrorCode.NONE
-  /** The number of appends that succeed before `refuseWith` takes effect. */
+  rejectWith: ErrorCode = ErrorCode.NONE
+  /** The number of appends that succeed before `rejectWith` takes effect. */
   #allowed = 0
   /** Whether the next append dies with a defect. */
   dies = false
@@ -32,8 +32,8 @@ export class MemoryLog implements CoordinatorLog {
             this.dies = false
             throw new Error("the log has a bug")
           }
-          if (this.refuseWith !== ErrorCode.NONE && this.#allowed-- <= 0)
-            return Effect.fail(new AppendFailed({ errorCode: this.refuseWith }))
+          if (this.rejectWith !== ErrorCode.NONE && this.#allowed-- <= 0)
+            return Effect.fail(new AppendFailed({ errorCode: this.rejectWith }))
           if (sizeInBytes(batch, 0) > this.bytesMax) throw new Error("the batch is larger than the log allows")
           this.batches.push(batch)
           return Effect.succeed(this.batches.length)
@@ -56,7 +56,7 @@ export class MemoryLog implements CoordinatorLog {
 
   failAfter(appends: number, errorCode: ErrorCode): void {
     this.#allowed = appends
-    this.refuseWith = errorCode
+    this.rejectWith = errorCode
   }
 
   hold(): void {

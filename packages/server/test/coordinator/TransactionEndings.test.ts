@@ -9,7 +9,7 @@ import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import { type Transaction, TransactionState } from "@chronik-effect/core/transaction/Transaction.ts"
 import { Deferred, Effect, Fiber } from "effect"
 import { expect, it } from "vitest"
-import { bringEnding, type EndingParts, type TopicPartition } from "../../src/coordinator/TransactionEndings.ts"
+import { completeTransaction, type EndingParts, type TopicPartition } from "../../src/coordinator/TransactionEndings.ts"
 
 const HERE = 1
 const OTHER = 2
@@ -33,10 +33,10 @@ const ending = (partitions: Transaction["partitions"]) => ({
   }
 })
 
-/** Partitions in `refusing` reject their first marker, like partitions that have just lost their leader. */
+/** Partitions in `rejecting` reject their first marker, like partitions that have just lost their leader. */
 const partsOf = (
   image: MetadataImage,
-  refusing: Set<string>,
+  rejecting: Set<string>,
   write: (one: TopicPartition) => Effect.Effect<ErrorCode>
 ) => {
   const marked: Array<string> = []
@@ -49,7 +49,7 @@ const partsOf = (
         partitions,
         (one) => {
           const name = `${one.topic}-${one.partition}`
-          if (refusing.delete(name)) return Effect.succeed(ErrorCode.NOT_LEADER_OR_FOLLOWER)
+          if (rejecting.delete(name)) return Effect.succeed(ErrorCode.NOT_LEADER_OR_FOLLOWER)
           return Effect.tap(write(one), () => Effect.sync(() => marked.push(name)))
         },
         { concurrency: "unbounded" }
@@ -75,7 +75,7 @@ it("partitions get their markers while one on this node waits for its other repl
             })
       )
       const taken = ending(new Map(Object.entries({ pair: [0], orders: [0, 1] })))
-      const brought = yield* Effect.forkChild(bringEnding(parts, taken, 3))
+      const brought = yield* Effect.forkChild(completeTransaction(parts, taken, 3))
       yield* Deferred.await(others)
       expect(fiberIsDone(brought)).toBe(false)
       Deferred.doneUnsafe(back, Effect.void)
@@ -97,6 +97,6 @@ it("a partition that this node has not heard of yet gets its marker, and a delet
     ["young", [0]],
     ["deleted", [0]]
   ])
-  await Effect.runPromise(bringEnding({ ...parts, image: () => image, caughtUp }, ending(partitions), 1))
+  await Effect.runPromise(completeTransaction({ ...parts, image: () => image, caughtUp }, ending(partitions), 1))
   expect(marked).toEqual(["young-0"])
 })

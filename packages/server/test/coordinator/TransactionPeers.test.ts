@@ -3,12 +3,12 @@
  * overload a node.
  */
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
-import type { TransactionQuestion } from "@chronik-effect/core/peer/PeerMessage.ts"
+import type { TransactionRequest } from "@chronik-effect/core/peer/PeerMessage.ts"
 import { Context, Deferred, Effect, Exit, Fiber, Layer, Scope } from "effect"
 import { TestClock } from "effect/testing"
 import { expect, it } from "vitest"
 import {
-  ANSWERS_MAX,
+  INCOMING_REQUESTS_MAX,
   layerTransactionPeers,
   TransactionPeers,
   type TransactionPeersShape
@@ -19,8 +19,8 @@ import { type PeerHandler, Peers } from "../../src/peer/Peers.ts"
 
 const OTHER = 2
 const NONE = [ErrorCode.NONE]
-const REFUSED = [ErrorCode.COORDINATOR_NOT_AVAILABLE]
-const about = (transactionalId: string): TransactionQuestion => ({
+const REJECTED = [ErrorCode.COORDINATOR_NOT_AVAILABLE]
+const about = (transactionalId: string): TransactionRequest => ({
   _tag: "Verify",
   transactionalId,
   producerId: 1,
@@ -37,13 +37,13 @@ const loop = Layer.effect(
       send: (to, lane, message) => handler?.receive(to, lane, message),
       unsentBytes: () => 0,
       isConnected: () => true,
-      hasEnded: () => false,
+      hasExited: () => false,
       handle: (taken) => {
         handler = taken
       },
       reach: () => {},
-      belong: () => {},
-      greetAgain: () => {},
+      setClusterId: () => {},
+      reconnect: () => {},
       port: 0
     })
   })
@@ -64,12 +64,12 @@ it("a request that waits for the disk blocks no other, and one over the limit is
           ? Effect.as(Deferred.await(disk), NONE)
           : Effect.succeed(NONE)
       )
-      const slow = yield* Effect.forEach(Array.from({ length: ANSWERS_MAX - 1 }), () =>
+      const slow = yield* Effect.forEach(Array.from({ length: INCOMING_REQUESTS_MAX - 1 }), () =>
         Effect.forkScoped(peers.ask(OTHER, about("slow")), { startImmediately: true })
       )
       expect(yield* peers.ask(OTHER, about("quick"))).toEqual(NONE)
       slow.push(yield* Effect.forkScoped(peers.ask(OTHER, about("slow")), { startImmediately: true }))
-      expect(yield* peers.ask(OTHER, about("quick"))).toEqual(REFUSED)
+      expect(yield* peers.ask(OTHER, about("quick"))).toEqual(REJECTED)
       Deferred.doneUnsafe(disk, Exit.void)
       for (const fiber of slow) expect(yield* Fiber.join(fiber)).toEqual(NONE)
       expect(yield* peers.ask(OTHER, about("quick"))).toEqual(NONE)
@@ -81,9 +81,9 @@ it("no request waits forever, and an abandoned request frees its slot", () =>
     Effect.gen(function* () {
       yield* peers.serve(() => Effect.never)
       const ask = () => Effect.forkScoped(peers.ask(OTHER, about("any")), { startImmediately: true })
-      const first = yield* Effect.forEach(Array.from({ length: ANSWERS_MAX }), ask)
+      const first = yield* Effect.forEach(Array.from({ length: INCOMING_REQUESTS_MAX }), ask)
       yield* TestClock.adjust("2 seconds")
-      for (const fiber of first) expect(yield* Fiber.join(fiber)).toEqual(REFUSED)
+      for (const fiber of first) expect(yield* Fiber.join(fiber)).toEqual(REJECTED)
       yield* peers.serve(() => Effect.succeed(NONE))
       expect(yield* peers.ask(OTHER, about("any"))).toEqual(NONE)
     })
@@ -93,23 +93,23 @@ it("a defect in a handler becomes an error response", () =>
   withPeers((peers) =>
     Effect.gen(function* () {
       yield* peers.serve(() => Effect.die(new Error("a planted defect")))
-      expect(yield* peers.ask(OTHER, about("any"))).toEqual(REFUSED)
+      expect(yield* peers.ask(OTHER, about("any"))).toEqual(REJECTED)
     })
   ))
 
 it("a node that stops leaves no response pending", async () => {
   const fibers = Context.get(Context.empty(), Fibers)
-  const answers = () =>
+  const responds = () =>
     fibers
-      .look({ limit: 100, search: "transaction request from node" })
+      .list({ limit: 100, search: "transaction request from node" })
       .fibers.filter(({ status }) => status === "waiting").length
   const scope = Scope.makeUnsafe()
   const services = await Effect.runPromise(Layer.build(layer).pipe(Scope.provide(scope)))
   const peers = Context.get(services as Context.Context<never>, TransactionPeers)
   await Effect.runPromise(peers.serve(() => Effect.never))
   const asked = Effect.runFork(peers.ask(OTHER, about("any")))
-  expect(answers()).toBe(1)
+  expect(responds()).toBe(1)
   await Effect.runPromise(Scope.close(scope, Exit.void))
-  expect(answers()).toBe(0)
+  expect(responds()).toBe(0)
   await Effect.runPromise(Fiber.interrupt(asked))
 })

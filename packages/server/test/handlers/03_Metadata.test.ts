@@ -17,16 +17,16 @@ describe("Metadata", () => {
       Effect.gen(function* () {
         const handler = yield* make
         for (const version of versionsOf(MetadataApi)) {
-          const answer = yield* ask(handler, version, named("a"))
-          expect(answer.brokers, `v${version}`).toEqual([{ nodeId: 1, host: "127.0.0.1", port: 9092, rack: null }])
-          const topic = answer.topics[0]!
+          const response = yield* ask(handler, version, named("a"))
+          expect(response.brokers, `v${version}`).toEqual([{ nodeId: 1, host: "127.0.0.1", port: 9092, rack: null }])
+          const topic = response.topics[0]!
           expect(topic.partitions.map((p) => [p.partitionIndex, p.leaderId, p.isrNodes, p.errorCode])).toEqual([
             [0, 1, [1], 0],
             [1, 1, [1], 0]
           ])
           expect(topic.topicId).toBe(version >= 10 ? topicId(1) : ZERO_UUID)
-          if (version >= 1) expect(answer.controllerId).toBe(1)
-          if (version >= 2) expect(answer.clusterId).toBe("test-cluster")
+          if (version >= 1) expect(response.controllerId).toBe(1)
+          if (version >= 2) expect(response.clusterId).toBe("test-cluster")
         }
       })
     )
@@ -42,12 +42,12 @@ describe("Metadata", () => {
           [12, ZERO_UUID],
           [13, ZERO_UUID]
         ] as const) {
-          const answer = yield* ask(handler, version, { topics: [{ name: null, topicId: id }, { name: "a" }] })
-          expect(answer.topics.map((t) => [t.name, t.errorCode])).toEqual([
+          const response = yield* ask(handler, version, { topics: [{ name: null, topicId: id }, { name: "a" }] })
+          expect(response.topics.map((t) => [t.name, t.errorCode])).toEqual([
             ["", ErrorCode.INVALID_REQUEST],
             ["a", 0]
           ])
-          expect(answer.brokers).toHaveLength(1)
+          expect(response.brokers).toHaveLength(1)
         }
       })
     )
@@ -71,13 +71,13 @@ describe("Metadata", () => {
     onCluster({ commands: BASE }, () =>
       Effect.gen(function* () {
         const handler = yield* make
-        const answer = yield* ask(handler, 12, {
+        const response = yield* ask(handler, 12, {
           topics: [
             { topicId: topicId(2), name: null },
             { topicId: topicId(9), name: null }
           ]
         })
-        expect(answer.topics.map((t) => [t.name, t.topicId, t.errorCode])).toEqual([
+        expect(response.topics.map((t) => [t.name, t.topicId, t.errorCode])).toEqual([
           ["b", topicId(2), ErrorCode.NONE],
           [null, topicId(9), ErrorCode.UNKNOWN_TOPIC_ID]
         ])
@@ -111,9 +111,9 @@ describe("Metadata", () => {
       },
       () =>
         Effect.gen(function* () {
-          const answer = yield* ask(yield* make, 12, named("t"))
-          expect(answer.brokers.map((b) => b.nodeId)).toEqual([1])
-          expect(answer.topics[0]!.partitions[0]).toMatchObject({
+          const response = yield* ask(yield* make, 12, named("t"))
+          expect(response.brokers.map((b) => b.nodeId)).toEqual([1])
+          expect(response.topics[0]!.partitions[0]).toMatchObject({
             errorCode: ErrorCode.LEADER_NOT_AVAILABLE,
             leaderId: -1,
             offlineReplicas: [2]
@@ -153,9 +153,9 @@ describe("auto-creation", () => {
   it.effect("returns the created topic immediately, with the broker's default partition count", () =>
     onCluster({ config: { defaultPartitions: 4 } }, ({ store, serving }) =>
       Effect.gen(function* () {
-        const answer = yield* ask(yield* make, 6, named("new"))
-        expect(answer.topics).toMatchObject([{ errorCode: 0, name: "new", partitions: [{}, {}, {}, {}] }])
-        expect(answer.topics[0]!.partitions.every((p) => p.leaderId === 1)).toBe(true)
+        const response = yield* ask(yield* make, 6, named("new"))
+        expect(response.topics).toMatchObject([{ errorCode: 0, name: "new", partitions: [{}, {}, {}, {}] }])
+        expect(response.topics[0]!.partitions.every((p) => p.leaderId === 1)).toBe(true)
         expect(store.image().topic("new")!.partitions).toHaveLength(4)
         expect(serving.waits).toBe(1)
       })
@@ -180,8 +180,8 @@ describe("auto-creation", () => {
   it.effect("is off if the broker disables it, even for versions that cannot forbid it", () =>
     onCluster({ config: { broker: new Map([["auto.create.topics.enable", "false"]]) } }, ({ store }) =>
       Effect.gen(function* () {
-        const answer = yield* ask(yield* make, 0, named("new"))
-        expect(answer.topics[0]!.errorCode).toBe(ErrorCode.UNKNOWN_TOPIC_OR_PARTITION)
+        const response = yield* ask(yield* make, 0, named("new"))
+        expect(response.topics[0]!.errorCode).toBe(ErrorCode.UNKNOWN_TOPIC_OR_PARTITION)
         expect(store.image().topicCount).toBe(0)
       })
     )
@@ -192,7 +192,7 @@ describe("auto-creation", () => {
       Effect.gen(function* () {
         const handler = yield* make
         const asked = named("a", "b c", "b", "c", "d", "e", "f")
-        const codes = (answer: MetadataResponse) => answer.topics.map((t) => t.errorCode)
+        const codes = (response: MetadataResponse) => response.topics.map((t) => t.errorCode)
         // Neither an invalid name nor an existing topic counts against the limit.
         expect(codes(yield* ask(handler, 9, asked))).toEqual([0, 17, 0, 0, 0, 3, 3])
         expect(store.image().topicCount).toBe(4)
@@ -206,10 +206,10 @@ describe("auto-creation", () => {
       Effect.gen(function* () {
         const handler = yield* make
         const before = log.proposed.length
-        const answers = yield* Effect.forEach(Array.from({ length: 128 }), () => ask(handler, 9, named("same")), {
+        const responses = yield* Effect.forEach(Array.from({ length: 128 }), () => ask(handler, 9, named("same")), {
           concurrency: "unbounded"
         })
-        expect(answers.every((answer) => answer.topics[0]!.errorCode === 0)).toBe(true)
+        expect(responses.every((response) => response.topics[0]!.errorCode === 0)).toBe(true)
         expect(log.proposed.length - before).toBe(1)
       })
     )
@@ -266,8 +266,8 @@ describe("the first response about a new topic", () => {
   it.effect("returns INVALID_REPLICATION_FACTOR if the broker's default cannot be met", () =>
     onCluster({ config: { broker: new Map([["default.replication.factor", "3"]]) } }, ({ store }) =>
       Effect.gen(function* () {
-        const answer = yield* ask(yield* make, 12, { ...named("fresh"), allowAutoTopicCreation: true })
-        expect(answer.topics[0]!.errorCode).toBe(ErrorCode.INVALID_REPLICATION_FACTOR)
+        const response = yield* ask(yield* make, 12, { ...named("fresh"), allowAutoTopicCreation: true })
+        expect(response.topics[0]!.errorCode).toBe(ErrorCode.INVALID_REPLICATION_FACTOR)
         expect(store.image().topicCount).toBe(0)
       })
     )

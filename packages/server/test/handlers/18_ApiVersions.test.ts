@@ -17,9 +17,9 @@ describe("ApiVersions", () => {
       Effect.gen(function* () {
         const handler = yield* make(SERVED)
         for (const version of versionsOf(ApiVersionsApi)) {
-          const answer = yield* ask(handler, version, CLIENT)
-          expect(answer.errorCode).toBe(ErrorCode.NONE)
-          expect(answer.apiKeys).toEqual([
+          const response = yield* ask(handler, version, CLIENT)
+          expect(response.errorCode).toBe(ErrorCode.NONE)
+          expect(response.apiKeys).toEqual([
             { apiKey: 3, minVersion: 0, maxVersion: MetadataApi.maxVersion },
             { apiKey: 18, minVersion: 0, maxVersion: ApiVersionsApi.maxVersion },
             { apiKey: 19, minVersion: CreateTopicsApi.minVersion, maxVersion: CreateTopicsApi.maxVersion }
@@ -35,9 +35,9 @@ describe("ApiVersions", () => {
         const handler = yield* make(SERVED)
         const context = callerOf(99, null)
         // The dispatcher passes an empty body, because the body of an unknown version cannot be read.
-        const answer = yield* handler.handle({} as never, context)
-        expect(answer.errorCode).toBe(35)
-        expect(answer.apiKeys).toEqual([{ apiKey: 18, minVersion: 0, maxVersion: ApiVersionsApi.maxVersion }])
+        const response = yield* handler.handle({} as never, context)
+        expect(response.errorCode).toBe(35)
+        expect(response.apiKeys).toEqual([{ apiKey: 18, minVersion: 0, maxVersion: ApiVersionsApi.maxVersion }])
       })
     )
   )
@@ -47,8 +47,11 @@ describe("ApiVersions", () => {
       Effect.gen(function* () {
         const handler = yield* make(SERVED)
         for (const clientSoftwareName of ["", "-a", "a-", "a b", "ä", "a/b"]) {
-          const answer = yield* ask(handler, 3, { ...CLIENT, clientSoftwareName })
-          expect([answer.errorCode, answer.apiKeys.length], clientSoftwareName).toEqual([ErrorCode.INVALID_REQUEST, 0])
+          const response = yield* ask(handler, 3, { ...CLIENT, clientSoftwareName })
+          expect([response.errorCode, response.apiKeys.length], clientSoftwareName).toEqual([
+            ErrorCode.INVALID_REQUEST,
+            0
+          ])
           expect((yield* ask(handler, 2, {})).errorCode).toBe(ErrorCode.NONE)
         }
         expect((yield* ask(handler, 3, { ...CLIENT, clientSoftwareVersion: "" })).errorCode).toBe(
@@ -85,7 +88,7 @@ describe("ApiVersions", () => {
       Effect.gen(function* () {
         const handler = yield* make(SERVED)
         const code = (clusterId: string | null, nodeId: number) =>
-          Effect.map(ask(handler, 5, { ...CLIENT, clusterId, nodeId }), (answer) => answer.errorCode)
+          Effect.map(ask(handler, 5, { ...CLIENT, clusterId, nodeId }), (response) => response.errorCode)
         expect(yield* code("test-cluster", 1)).toBe(ErrorCode.NONE)
         expect(yield* code(null, -1)).toBe(ErrorCode.NONE)
         expect(yield* code("other", 1)).toBe(ErrorCode.REBOOTSTRAP_REQUIRED)

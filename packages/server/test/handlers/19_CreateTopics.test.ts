@@ -21,19 +21,19 @@ describe("CreateTopics", () => {
         const handler = yield* make
         for (const version of versionsOf(CreateTopicsApi)) {
           const asked = topic(`v${version}`, { numPartitions: 3, configs: [{ name: "retention.ms", value: "7" }] })
-          const answer = (yield* ask(handler, version, request(asked))).topics[0]!
-          expect([answer.errorCode, answer.errorMessage], `v${version}`).toEqual([0, null])
+          const response = (yield* ask(handler, version, request(asked))).topics[0]!
+          expect([response.errorCode, response.errorMessage], `v${version}`).toEqual([0, null])
           const made = store.image().topic(`v${version}`)!
           expect(made.partitions).toHaveLength(3)
-          expect(answer.topicId).toBe(version >= 7 ? made.topicId : ZERO_UUID)
+          expect(response.topicId).toBe(version >= 7 ? made.topicId : ZERO_UUID)
           if (version < 5) continue
-          expect([answer.numPartitions, answer.replicationFactor]).toEqual([3, 1])
-          expect(answer.configs!.map((config) => config.name)).toEqual([...TOPIC_CONFIGS.keys()].sort())
-          expect(answer.configs!.find((config) => config.name === "retention.ms")).toMatchObject({
+          expect([response.numPartitions, response.replicationFactor]).toEqual([3, 1])
+          expect(response.configs!.map((config) => config.name)).toEqual([...TOPIC_CONFIGS.keys()].sort())
+          expect(response.configs!.find((config) => config.name === "retention.ms")).toMatchObject({
             value: "7",
             configSource: 1
           })
-          expect(answer.configs!.find((config) => config.name === "segment.bytes")).toMatchObject({
+          expect(response.configs!.find((config) => config.name === "segment.bytes")).toMatchObject({
             value: "1073741824",
             configSource: 5
           })
@@ -76,8 +76,8 @@ describe("CreateTopics", () => {
   it.effect("rejects a repeated name once, last, with INVALID_REQUEST, and creates the others", () =>
     onCluster({}, ({ store }) =>
       Effect.gen(function* () {
-        const answer = yield* ask(yield* make, 7, request(topic("a"), topic("twice"), topic("twice"), topic("b")))
-        expect(answer.topics.map((t) => [t.name, t.errorCode])).toEqual([
+        const response = yield* ask(yield* make, 7, request(topic("a"), topic("twice"), topic("twice"), topic("b")))
+        expect(response.topics.map((t) => [t.name, t.errorCode])).toEqual([
           ["a", 0],
           ["b", 0],
           ["twice", ErrorCode.INVALID_REQUEST]
@@ -108,11 +108,11 @@ describe("CreateTopics", () => {
             ErrorCode.INVALID_REPLICA_ASSIGNMENT
           ]
         ]
-        const answer = yield* ask(yield* make, 7, request(...cases.map(([asked]) => asked), topic("good")))
-        expect(answer.topics.map((t) => t.errorCode)).toEqual([...cases.map(([, errorCode]) => errorCode), 0])
-        for (const refused of answer.topics.slice(0, -1)) {
-          expect(refused.errorMessage!.length).toBeGreaterThan(10)
-          expect([refused.numPartitions, refused.replicationFactor, refused.topicId]).toEqual([-1, -1, ZERO_UUID])
+        const response = yield* ask(yield* make, 7, request(...cases.map(([asked]) => asked), topic("good")))
+        expect(response.topics.map((t) => t.errorCode)).toEqual([...cases.map(([, errorCode]) => errorCode), 0])
+        for (const rejected of response.topics.slice(0, -1)) {
+          expect(rejected.errorMessage!.length).toBeGreaterThan(10)
+          expect([rejected.numPartitions, rejected.replicationFactor, rejected.topicId]).toEqual([-1, -1, ZERO_UUID])
         }
         expect(store.image().topicCount).toBe(2)
       })
@@ -131,12 +131,12 @@ describe("CreateTopics", () => {
             { partitionIndex: 0, brokerIds: [2, 1] }
           ]
         })
-        const answer = yield* ask(
+        const response = yield* ask(
           handler,
           7,
           request(given, topic("default", { numPartitions: -1, replicationFactor: -1 }))
         )
-        expect(answer.topics.map((t) => [t.numPartitions, t.replicationFactor])).toEqual([
+        expect(response.topics.map((t) => [t.numPartitions, t.replicationFactor])).toEqual([
           [2, 2],
           [2, 1]
         ])
@@ -160,9 +160,9 @@ describe("CreateTopics", () => {
           Array.from({ length: 10_001 }, (_, n) => topic(`t${n}`))
         ]
         for (const topics of cases) {
-          const answer = yield* ask(handler, 7, request(...topics))
-          expect(new Set(answer.topics.map((t) => t.errorCode))).toEqual(new Set([ErrorCode.POLICY_VIOLATION]))
-          expect(answer.topics).toHaveLength(topics.length)
+          const response = yield* ask(handler, 7, request(...topics))
+          expect(new Set(response.topics.map((t) => t.errorCode))).toEqual(new Set([ErrorCode.POLICY_VIOLATION]))
+          expect(response.topics).toHaveLength(topics.length)
         }
         expect(store.image().topicCount).toBe(0)
       })
@@ -179,7 +179,7 @@ describe("CreateTopics", () => {
         expect(store.image().topicCount).toBe(0)
         expect(log.proposed.length).toBe(before)
         const made = yield* ask(handler, 7, asked)
-        const comparable = (answer: typeof made) => answer.topics.map((t) => ({ ...t, topicId: "" }))
+        const comparable = (response: typeof made) => response.topics.map((t) => ({ ...t, topicId: "" }))
         expect(comparable(checked)).toEqual(comparable(made))
       })
     )

@@ -19,8 +19,8 @@ describe("DeleteTopics", () => {
           for (const version of versionsOf(DeleteTopicsApi)) {
             const name = `v${version}`
             const asked = version >= 6 ? { topics: [{ name }] } : { topicNames: [name] }
-            const answer = yield* ask(handler, version, { ...asked, timeoutMs: 1_000 })
-            expect(answer.responses.map((r) => [r.name, r.errorCode])).toEqual([[name, 0]])
+            const response = yield* ask(handler, version, { ...asked, timeoutMs: 1_000 })
+            expect(response.responses.map((r) => [r.name, r.errorCode])).toEqual([[name, 0]])
             expect(store.image().topic(name)).toBe(undefined)
           }
           expect(store.image().topicCount).toBe(0)
@@ -31,8 +31,8 @@ describe("DeleteTopics", () => {
   it.effect("deletes by id, and returns the deleted topic's name and id", () =>
     onCluster({ commands: BASE }, () =>
       Effect.gen(function* () {
-        const answer = yield* ask(yield* make, 6, { topics: [{ name: null, topicId: topicId(2) }] })
-        expect(answer.responses).toMatchObject([{ name: "b", topicId: topicId(2), errorCode: 0 }])
+        const response = yield* ask(yield* make, 6, { topics: [{ name: null, topicId: topicId(2) }] })
+        expect(response.responses).toMatchObject([{ name: "b", topicId: topicId(2), errorCode: 0 }])
       })
     )
   )
@@ -40,7 +40,7 @@ describe("DeleteTopics", () => {
   it.effect("rejects unknown, ambiguous and repeated topics, each individually", () =>
     onCluster({ commands: BASE }, ({ store }) =>
       Effect.gen(function* () {
-        const answer = yield* ask(yield* make, 6, {
+        const response = yield* ask(yield* make, 6, {
           topics: [
             { name: "nope" },
             { name: null, topicId: topicId(9) },
@@ -51,7 +51,7 @@ describe("DeleteTopics", () => {
             { name: "c" }
           ]
         })
-        expect(answer.responses.map((r) => r.errorCode)).toEqual([
+        expect(response.responses.map((r) => r.errorCode)).toEqual([
           ErrorCode.UNKNOWN_TOPIC_OR_PARTITION,
           ErrorCode.UNKNOWN_TOPIC_ID,
           ErrorCode.INVALID_REQUEST,
@@ -67,7 +67,7 @@ describe("DeleteTopics", () => {
   it.effect("responds once for a topic that is named twice, whether it exists or not, and does not delete it", () =>
     onCluster({ commands: BASE }, ({ store }) =>
       Effect.gen(function* () {
-        const answer = yield* ask(yield* make, 6, {
+        const response = yield* ask(yield* make, 6, {
           topics: [
             { name: "a" },
             { name: "a" },
@@ -79,7 +79,7 @@ describe("DeleteTopics", () => {
             { name: null, topicId: topicId(9) }
           ]
         })
-        expect(answer.responses.map((r) => [r.name, r.errorCode, r.errorMessage])).toEqual([
+        expect(response.responses.map((r) => [r.name, r.errorCode, r.errorMessage])).toEqual([
           ["a", ErrorCode.INVALID_REQUEST, "Duplicate topic name."],
           ["nope", ErrorCode.INVALID_REQUEST, "Duplicate topic name."],
           [null, ErrorCode.INVALID_REQUEST, "Duplicate topic id."],
@@ -95,7 +95,7 @@ describe("DeleteTopics", () => {
       Effect.gen(function* () {
         const handler = yield* make
         const code = (version: number) =>
-          Effect.map(ask(handler, version, { topicNames: ["a"] }), (answer) => answer.responses[0]!.errorCode)
+          Effect.map(ask(handler, version, { topicNames: ["a"] }), (response) => response.responses[0]!.errorCode)
         expect(yield* code(2)).toBe(ErrorCode.INVALID_REQUEST)
         expect(yield* code(3)).toBe(ErrorCode.TOPIC_DELETION_DISABLED)
         expect(store.image().topicCount).toBe(3)

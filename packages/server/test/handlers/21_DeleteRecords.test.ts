@@ -21,8 +21,8 @@ const layerOf = (deleteRecords: Partition["deleteRecords"]) => {
 const cut = (timeoutMs: number) =>
   Effect.gen(function* () {
     const topics = [{ name: "t", partitions: [{ partitionIndex: 3, offset: 5 }] }]
-    const answer = yield* ask(yield* make, 2, { topics, timeoutMs })
-    const { partitionIndex, lowWatermark, errorCode } = answer.topics[0]!.partitions[0]!
+    const response = yield* ask(yield* make, 2, { topics, timeoutMs })
+    const { partitionIndex, lowWatermark, errorCode } = response.topics[0]!.partitions[0]!
     return [partitionIndex, lowWatermark, errorCode]
   })
 

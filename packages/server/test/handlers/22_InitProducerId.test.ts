@@ -12,8 +12,8 @@ it.effect("while no producer ids are available, producers are told to retry, not
     const { handle } = yield* make
     for (const transactionalId of [null, "t"]) {
       const request = { transactionalId, transactionTimeoutMs: 60_000, producerId: -1, producerEpoch: -1 }
-      const answer = yield* handle({ ...request, enable2Pc: false, keepPreparedTxn: false }, callerOf(5))
-      expect(answer).toMatchObject({ errorCode: ErrorCode.COORDINATOR_LOAD_IN_PROGRESS, producerId: -1 })
+      const response = yield* handle({ ...request, enable2Pc: false, keepPreparedTxn: false }, callerOf(5))
+      expect(response).toMatchObject({ errorCode: ErrorCode.COORDINATOR_LOAD_IN_PROGRESS, producerId: -1 })
     }
   }).pipe(
     Effect.provideService(ProducerIds, {

@@ -55,12 +55,12 @@ describe("DescribeConfigs of a topic", () => {
           changes: [{ name: "log.retention.ms", op: 0, value: "9" }]
         })
         const handler = yield* make
-        const answer = yield* ask(handler, 4, {
+        const response = yield* ask(handler, 4, {
           ...of(2, "t", ["retention.ms"]),
           includeSynonyms: true,
           includeDocumentation: true
         })
-        const [config] = answer.results[0]!.configs
+        const [config] = response.results[0]!.configs
         expect(config!.synonyms).toEqual([
           { name: "retention.ms", value: "7", source: 1 },
           { name: "log.retention.ms", value: "9", source: 3 },
@@ -79,7 +79,7 @@ describe("DescribeConfigs of a topic", () => {
       Effect.gen(function* () {
         const handler = yield* make
         const names = (keys: ReadonlyArray<string> | null) =>
-          Effect.map(ask(handler, 4, of(2, "t", keys)), (answer) => answer.results[0]!.configs.map((c) => c.name))
+          Effect.map(ask(handler, 4, of(2, "t", keys)), (response) => response.results[0]!.configs.map((c) => c.name))
         expect((yield* names([])).length).toBe(TOPIC_CONFIGS.size)
         expect((yield* names(null)).length).toBe(TOPIC_CONFIGS.size)
         expect(yield* names(["segment.ms", "no.such"])).toEqual(["segment.ms"])
@@ -92,7 +92,7 @@ describe("DescribeConfigs of a topic", () => {
       Effect.gen(function* () {
         const handler = yield* make
         const code = (type: number, name: string) =>
-          Effect.map(ask(handler, 4, of(type, name)), (answer) => answer.results[0]!.errorCode)
+          Effect.map(ask(handler, 4, of(type, name)), (response) => response.results[0]!.errorCode)
         expect(yield* code(2, "nope")).toBe(ErrorCode.UNKNOWN_TOPIC_OR_PARTITION)
         expect(yield* code(2, "a b")).toBe(ErrorCode.INVALID_TOPIC_EXCEPTION)
         expect(yield* code(99, "x")).toBe(ErrorCode.INVALID_REQUEST)
@@ -226,11 +226,11 @@ describe("DescribeConfigs, compatibility with Kafka", () => {
           resource: "1",
           changes: [{ name: "plugin.key", op: 0, value: "hush" }]
         })
-        const answer = yield* ask(yield* make, 4, { ...of(4, "1", ["plugin.key"]), includeSynonyms: true })
-        expect(answer.results[0]!.configs).toMatchObject([
+        const response = yield* ask(yield* make, 4, { ...of(4, "1", ["plugin.key"]), includeSynonyms: true })
+        expect(response.results[0]!.configs).toMatchObject([
           { name: "plugin.key", value: null, isSensitive: true, readOnly: true, configType: 0, configSource: 2 }
         ])
-        expect(JSON.stringify(answer)).not.toContain("hush")
+        expect(JSON.stringify(response)).not.toContain("hush")
       })
     )
   )

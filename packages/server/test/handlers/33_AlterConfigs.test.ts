@@ -21,10 +21,10 @@ describe("AlterConfigs", () => {
       Effect.gen(function* () {
         const handler = yield* make
         for (const version of versionsOf(AlterConfigsApi)) {
-          const answer = yield* ask(handler, version, {
+          const response = yield* ask(handler, version, {
             resources: [of(2, "t", ["cleanup.policy", "compact"], ["segment.ms", String(version + 1)])]
           })
-          expect(answer.responses).toEqual([{ errorCode: 0, errorMessage: null, resourceType: 2, resourceName: "t" }])
+          expect(response.responses).toEqual([{ errorCode: 0, errorMessage: null, resourceType: 2, resourceName: "t" }])
           expect(Object.fromEntries(store.image().topic("t")!.configs)).toEqual({
             "cleanup.policy": "compact",
             "segment.ms": String(version + 1)
@@ -80,9 +80,9 @@ describe("AlterConfigs", () => {
     onCluster({ commands: BASE }, ({ store, log }) =>
       Effect.gen(function* () {
         const before = log.proposed.length
-        const answer = yield* ask(yield* make, 2, { resources: [resource] })
-        expect(answer.responses.map((r) => r.errorCode)).toEqual([errorCode])
-        expect(answer.responses[0]!.errorMessage).toBeTruthy()
+        const response = yield* ask(yield* make, 2, { resources: [resource] })
+        expect(response.responses.map((r) => r.errorCode)).toEqual([errorCode])
+        expect(response.responses[0]!.errorMessage).toBeTruthy()
         expect(log.proposed.length).toBe(before)
         expect(store.image().topic("t")!.configs.size).toBe(1)
       })
@@ -92,8 +92,8 @@ describe("AlterConfigs", () => {
   it.effect("responds to each entry of a resource that is named twice, and applies neither", () =>
     onCluster({ commands: BASE }, ({ store }) =>
       Effect.gen(function* () {
-        const answer = yield* ask(yield* make, 2, { resources: [of(2, "u"), of(2, "t"), of(2, "t")] })
-        expect(answer.responses.map((r) => [r.resourceName, r.errorCode])).toEqual([
+        const response = yield* ask(yield* make, 2, { resources: [of(2, "u"), of(2, "t"), of(2, "t")] })
+        expect(response.responses.map((r) => [r.resourceName, r.errorCode])).toEqual([
           ["t", ErrorCode.INVALID_REQUEST],
           ["t", ErrorCode.INVALID_REQUEST],
           ["u", ErrorCode.NONE]
@@ -107,11 +107,11 @@ describe("AlterConfigs", () => {
     onCluster({ commands: BASE }, ({ log }) =>
       Effect.gen(function* () {
         const before = log.proposed.length
-        const answer = yield* ask(yield* make, 2, {
+        const response = yield* ask(yield* make, 2, {
           validateOnly: true,
           resources: [of(2, "t", ["retention.ms", "1"]), of(2, "u", ["retention.ms", "x"])]
         })
-        expect(answer.responses.map((r) => r.errorCode)).toEqual([0, ErrorCode.INVALID_CONFIG])
+        expect(response.responses.map((r) => r.errorCode)).toEqual([0, ErrorCode.INVALID_CONFIG])
         expect(log.proposed.length).toBe(before)
       })
     )

@@ -19,8 +19,8 @@ describe("CreatePartitions", () => {
       Effect.gen(function* () {
         const handler = yield* make
         for (const version of versionsOf(CreatePartitionsApi)) {
-          const answer = yield* ask(handler, version, { topics: [more("a", version + 2)], timeoutMs: 1_000 })
-          expect(answer.results).toEqual([{ name: "a", errorCode: 0, errorMessage: null }])
+          const response = yield* ask(handler, version, { topics: [more("a", version + 2)], timeoutMs: 1_000 })
+          expect(response.results).toEqual([{ name: "a", errorCode: 0, errorMessage: null }])
           expect(store.image().topic("a")!.partitions).toHaveLength(version + 2)
         }
         expect(serving.waits).toBe(4)
@@ -31,10 +31,10 @@ describe("CreatePartitions", () => {
   it.effect("rejects a count that does not grow, unknown or repeated topics, and invalid assignments", () =>
     onCluster({ commands: BASE }, ({ store }) =>
       Effect.gen(function* () {
-        const answer = yield* ask(yield* make, 3, {
+        const response = yield* ask(yield* make, 3, {
           topics: [more("nope", 2), more("a", 1), more("b", 3, [[1]]), more("b2", 2), more("b2", 3)]
         })
-        expect(answer.results.map((r) => [r.name, r.errorCode])).toEqual([
+        expect(response.results.map((r) => [r.name, r.errorCode])).toEqual([
           ["b2", ErrorCode.INVALID_REQUEST],
           ["nope", ErrorCode.UNKNOWN_TOPIC_OR_PARTITION],
           ["a", ErrorCode.INVALID_PARTITIONS],
@@ -50,8 +50,8 @@ describe("CreatePartitions", () => {
     () =>
       onCluster({ commands: [...BASE, { ...creation("__consumer_offsets", 3), internal: true }] }, ({ store }) =>
         Effect.gen(function* () {
-          const answer = yield* ask(yield* make, 3, { topics: [more("__consumer_offsets", 100)], timeoutMs: 1_000 })
-          expect(answer.results).toMatchObject([{ errorCode: ErrorCode.INVALID_PARTITIONS }])
+          const response = yield* ask(yield* make, 3, { topics: [more("__consumer_offsets", 100)], timeoutMs: 1_000 })
+          expect(response.results).toMatchObject([{ errorCode: ErrorCode.INVALID_PARTITIONS }])
           expect(store.image().topic("__consumer_offsets")!.partitions).toHaveLength(1)
         })
       )
@@ -60,8 +60,8 @@ describe("CreatePartitions", () => {
   it.effect("honors validateOnly", () =>
     onCluster({ commands: BASE }, ({ store }) =>
       Effect.gen(function* () {
-        const answer = yield* ask(yield* make, 3, { topics: [more("a", 5), more("b", 0)], validateOnly: true })
-        expect(answer.results.map((r) => r.errorCode)).toEqual([0, ErrorCode.INVALID_PARTITIONS])
+        const response = yield* ask(yield* make, 3, { topics: [more("a", 5), more("b", 0)], validateOnly: true })
+        expect(response.results.map((r) => r.errorCode)).toEqual([0, ErrorCode.INVALID_PARTITIONS])
         expect(store.image().topic("a")!.partitions).toHaveLength(1)
       })
     )
@@ -71,14 +71,17 @@ describe("CreatePartitions", () => {
     onCluster({ commands: BASE }, ({ store }) =>
       Effect.gen(function* () {
         const handler = yield* make
-        const answers = yield* Effect.forEach(
+        const responses = yield* Effect.forEach(
           [1, 2],
           () => ask(handler, 3, { topics: [more("a", 3)], timeoutMs: 1_000 }),
           {
             concurrency: "unbounded"
           }
         )
-        expect(answers.map((answer) => answer.results[0]!.errorCode).sort()).toEqual([0, ErrorCode.INVALID_PARTITIONS])
+        expect(responses.map((response) => response.results[0]!.errorCode).sort()).toEqual([
+          0,
+          ErrorCode.INVALID_PARTITIONS
+        ])
         expect(store.image().topic("a")!.partitions).toHaveLength(3)
       })
     )

@@ -95,10 +95,10 @@ describe("delegation tokens", () => {
     onCluster({}, () =>
       Effect.gen(function* () {
         const { create, renew, expire } = yield* apis
-        const refused = { errorCode: ErrorCode.DELEGATION_TOKEN_AUTH_DISABLED, expiryTimestampMs: 0 }
-        expect(yield* create(alice)).toMatchObject({ ...refused, issueTimestampMs: 0, maxTimestampMs: 0 })
-        expect(yield* renew(new Uint8Array(1), alice)).toMatchObject(refused)
-        expect(yield* expire(new Uint8Array(1), alice)).toMatchObject(refused)
+        const rejected = { errorCode: ErrorCode.DELEGATION_TOKEN_AUTH_DISABLED, expiryTimestampMs: 0 }
+        expect(yield* create(alice)).toMatchObject({ ...rejected, issueTimestampMs: 0, maxTimestampMs: 0 })
+        expect(yield* renew(new Uint8Array(1), alice)).toMatchObject(rejected)
+        expect(yield* expire(new Uint8Array(1), alice)).toMatchObject(rejected)
         const early = { errorCode: ErrorCode.DELEGATION_TOKEN_REQUEST_NOT_ALLOWED, expiryTimestampMs: -1 }
         expect(yield* renew(new Uint8Array(1), anonymous)).toMatchObject(early)
       })

@@ -42,8 +42,8 @@ describe("ElectLeaders", () => {
         return yield* ask(yield* make, version, { ...type, topicPartitions, timeoutMs: 1000 })
       })
     )
-  const told = (answer: Effect.Success<ReturnType<typeof elect>>) =>
-    answer.replicaElectionResults.map(({ topic, partitionResult }) => [
+  const told = (response: Effect.Success<ReturnType<typeof elect>>) =>
+    response.replicaElectionResults.map(({ topic, partitionResult }) => [
       topic,
       ...partitionResult.map(({ partitionId, errorCode }) => `${partitionId}: ${errorCode}`)
     ])
@@ -51,11 +51,11 @@ describe("ElectLeaders", () => {
   it.effect("an active leader needs no election, in every version", () =>
     Effect.gen(function* () {
       for (const version of [0, 1, 2]) {
-        const answer = yield* elect(version, PREFERRED, [["a", [0, 1, 0]]])
-        expect(told(answer)).toEqual([
+        const response = yield* elect(version, PREFERRED, [["a", [0, 1, 0]]])
+        expect(told(response)).toEqual([
           ["a", `0: ${ELECTION_NOT_NEEDED}`, `1: ${ELECTION_NOT_NEEDED}`, `0: ${ELECTION_NOT_NEEDED}`]
         ])
-        expect(answer.errorCode).toBe(0)
+        expect(response.errorCode).toBe(0)
       }
       expect(told(yield* elect(2, UNCLEAN, [["second", [0]]]))).toEqual([["second", `0: ${ELECTION_NOT_NEEDED}`]])
     })
@@ -96,9 +96,9 @@ describe("ElectLeaders", () => {
         ["", `0: ${UNKNOWN_TOPIC_OR_PARTITION}`]
       ])
       for (const type of [2, -1]) {
-        const answer = yield* elect(2, type, [["a", [0]]])
-        expect(answer.errorCode).toBe(INVALID_REQUEST)
-        expect(told(answer)).toEqual([["a", `0: ${INVALID_REQUEST}`]])
+        const response = yield* elect(2, type, [["a", [0]]])
+        expect(response.errorCode).toBe(INVALID_REQUEST)
+        expect(told(response)).toEqual([["a", `0: ${INVALID_REQUEST}`]])
       }
     })
   )

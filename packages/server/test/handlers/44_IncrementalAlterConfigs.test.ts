@@ -41,14 +41,14 @@ describe("IncrementalAlterConfigs", () => {
   it.effect("applies each resource's changes atomically and independently", () =>
     onCluster({ commands: BASE }, ({ store }) =>
       Effect.gen(function* () {
-        const answer = yield* ask(yield* make, 1, {
+        const response = yield* ask(yield* make, 1, {
           resources: [
             of("t", ["retention.ms", 0, "5"], ["segment.bytes", 0, "1"]),
             of("u", ["retention.ms", 0, "6"]),
             of("nope", ["retention.ms", 0, "6"])
           ]
         })
-        expect(answer.responses.map((r) => r.errorCode)).toEqual([
+        expect(response.responses.map((r) => r.errorCode)).toEqual([
           ErrorCode.INVALID_CONFIG,
           ErrorCode.NONE,
           ErrorCode.UNKNOWN_TOPIC_OR_PARTITION
@@ -62,10 +62,10 @@ describe("IncrementalAlterConfigs", () => {
   it.effect("rejects a resource that is named twice, and applies neither entry", () =>
     onCluster({ commands: BASE }, ({ store }) =>
       Effect.gen(function* () {
-        const answer = yield* ask(yield* make, 1, {
+        const response = yield* ask(yield* make, 1, {
           resources: [of("t", ["retention.ms", 0, "1"]), of("t", ["retention.ms", 0, "2"]), of("u")]
         })
-        expect(answer.responses.map((r) => [r.resourceName, r.errorCode])).toEqual([
+        expect(response.responses.map((r) => [r.resourceName, r.errorCode])).toEqual([
           ["t", ErrorCode.INVALID_REQUEST],
           ["t", ErrorCode.INVALID_REQUEST],
           ["u", ErrorCode.NONE]
@@ -79,11 +79,11 @@ describe("IncrementalAlterConfigs", () => {
     onCluster({ commands: BASE }, ({ store, log }) =>
       Effect.gen(function* () {
         const before = log.proposed.length
-        const answer = yield* ask(yield* make, 1, {
+        const response = yield* ask(yield* make, 1, {
           validateOnly: true,
           resources: [of("t", ["retention.ms", 0, "1"]), of("u", ["retention.ms", 0, "x"])]
         })
-        expect(answer.responses.map((r) => r.errorCode)).toEqual([0, ErrorCode.INVALID_CONFIG])
+        expect(response.responses.map((r) => r.errorCode)).toEqual([0, ErrorCode.INVALID_CONFIG])
         expect(log.proposed.length).toBe(before)
         expect(store.image().topic("t")!.configs.size).toBe(0)
       })
@@ -98,10 +98,10 @@ describe("IncrementalAlterConfigs", () => {
           resourceName,
           configs: [{ name, configOperation: 0, value: "2000000" }]
         })
-        const answer = yield* ask(yield* make, 1, {
+        const response = yield* ask(yield* make, 1, {
           resources: [alter("1", "message.max.bytes"), alter("", "node.id")]
         })
-        expect(answer.responses.map((r) => r.errorCode)).toEqual([0, ErrorCode.INVALID_REQUEST])
+        expect(response.responses.map((r) => r.errorCode)).toEqual([0, ErrorCode.INVALID_REQUEST])
         expect(store.brokerConfig().integer("message.max.bytes")).toBe(2_000_000)
       })
     )
@@ -116,7 +116,7 @@ describe("IncrementalAlterConfigs", () => {
             ask(handler, 1, {
               resources: [{ ...of("r"), resourceType, configs: [{ name, configOperation: op, value }] }]
             }),
-            (answer) => answer.responses[0]!.errorCode
+            (response) => response.responses[0]!.errorCode
           )
         expect(yield* alter(32, "consumer.session.timeout.ms", 0, "50000")).toBe(0)
         expect(store.image().groupConfig("r")).toEqual(new Map([["consumer.session.timeout.ms", "50000"]]))
@@ -142,7 +142,7 @@ describe("IncrementalAlterConfigs", () => {
               validateOnly,
               resources: [{ resourceType: 8, resourceName: node, configs: [{ name, configOperation: op, value }] }]
             }),
-            (answer) => answer.responses[0]!.errorCode
+            (response) => response.responses[0]!.errorCode
           )
         expect(yield* level("root", 0, "DEBUG", "1", true)).toBe(0)
         expect(levels.name()).toBe("INFO")
@@ -167,8 +167,8 @@ describe("IncrementalAlterConfigs", () => {
     onCluster({ commands: BASE }, ({ log }) =>
       Effect.gen(function* () {
         const before = log.proposed.length
-        const answer = yield* ask(yield* make, 1, { resources: [of("t"), of("u", ["no.such.key", 1, null])] })
-        expect(answer.responses.map((r) => r.errorCode)).toEqual([0, 0])
+        const response = yield* ask(yield* make, 1, { resources: [of("t"), of("u", ["no.such.key", 1, null])] })
+        expect(response.responses.map((r) => r.errorCode)).toEqual([0, 0])
         expect(log.proposed.length).toBe(before)
       })
     )

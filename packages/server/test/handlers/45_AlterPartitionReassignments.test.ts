@@ -3,7 +3,7 @@ import { wantedReplicas, wantedReplicasCommand } from "@chronik-effect/core/meta
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import { make } from "@chronik-effect/server/handlers/45_AlterPartitionReassignments.ts"
 import { make as makeList } from "@chronik-effect/server/handlers/46_ListPartitionReassignments.ts"
-import { ControllerOrders } from "@chronik-effect/server/metadata/ControllerOrders.ts"
+import { ControllerRequests } from "@chronik-effect/server/metadata/ControllerRequests.ts"
 import { describe, expect, it } from "@effect/vitest"
 import { Effect } from "effect"
 import { creation, registration, topicId } from "../metadata/MetadataHarness.ts"
@@ -61,10 +61,10 @@ describe("AlterPartitionReassignments", () => {
           const handler = yield* make
           for (const version of [0, 1]) {
             const partitions = [{ partitionIndex, replicas: replicas === null ? null : [...replicas] }]
-            const answer = yield* ask(handler, version, { topics: [{ name, partitions }] })
-            expect(answer.errorCode).toBe(NONE)
-            expect(answer.responses.map(({ name }) => name)).toEqual([name])
-            expect(answer.responses[0]!.partitions.map((p) => [p.partitionIndex, p.errorCode])).toEqual([
+            const response = yield* ask(handler, version, { topics: [{ name, partitions }] })
+            expect(response.errorCode).toBe(NONE)
+            expect(response.responses.map(({ name }) => name)).toEqual([name])
+            expect(response.responses[0]!.partitions.map((p) => [p.partitionIndex, p.errorCode])).toEqual([
               [partitionIndex, expected]
             ])
           }
@@ -103,10 +103,10 @@ describe("an operator's assignment for a topic that is short of replicas", () =>
     onCluster({ commands: [...BASE, wantedReplicasCommand(topicId(1), 3)] }, ({ store }) =>
       Effect.gen(function* () {
         const partitions = [{ partitionIndex: 0, replicas: [...replicas] }]
-        const answer = yield* ask(yield* make, 1, { topics: [{ name: "a", partitions }] })
-        expect(answer.responses[0]!.partitions[0]!.errorCode).toBe(NONE)
+        const response = yield* ask(yield* make, 1, { topics: [{ name: "a", partitions }] })
+        expect(response.responses[0]!.partitions[0]!.errorCode).toBe(NONE)
         return wantedReplicas(store.image().topic("a")!)
-      }).pipe(Effect.provideService(ControllerOrders, { order: () => Effect.succeed(NONE) }))
+      }).pipe(Effect.provideService(ControllerRequests, { request: () => Effect.succeed(NONE) }))
     )
 
   it.effect("becomes the desired count, or the missing replicas would be added automatically", () =>

@@ -79,7 +79,7 @@ describe("DescribeClientQuotas", () => {
     onCluster({ commands: BASE }, () =>
       Effect.gen(function* () {
         const handler = yield* make
-        const refused: ReadonlyArray<ReadonlyArray<Component>> = [
+        const rejected: ReadonlyArray<ReadonlyArray<Component>> = [
           [["", 2]],
           [["user", 3]],
           [["user", -1]],
@@ -95,10 +95,10 @@ describe("DescribeClientQuotas", () => {
             ["user", 2]
           ]
         ]
-        for (const of of refused) {
+        for (const of of rejected) {
           for (const version of [0, 1]) {
-            const answer = yield* ask(handler, version, { components: components(of), strict: false })
-            expect([of, answer.errorCode, answer.entries]).toEqual([of, ErrorCode.INVALID_REQUEST, null])
+            const response = yield* ask(handler, version, { components: components(of), strict: false })
+            expect([of, response.errorCode, response.entries]).toEqual([of, ErrorCode.INVALID_REQUEST, null])
           }
         }
         const unknown = yield* ask(handler, 1, { components: components([["tenant", 2]]), strict: false })

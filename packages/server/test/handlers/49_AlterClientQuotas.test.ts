@@ -15,8 +15,8 @@ const entry = (entity: ReadonlyArray<Part>, ops: ReadonlyArray<Change>) => ({
   entity: entity.map(([entityType, entityName]) => ({ entityType, entityName })),
   ops: ops.map(([key, value]) => ({ key, value: value === "remove" ? 0 : value, remove: value === "remove" }))
 })
-const codes = (answer: { readonly entries: ReadonlyArray<{ readonly errorCode: number }> }) =>
-  answer.entries.map(({ errorCode }) => errorCode)
+const codes = (response: { readonly entries: ReadonlyArray<{ readonly errorCode: number }> }) =>
+  response.entries.map(({ errorCode }) => errorCode)
 const { INVALID_REQUEST, NONE, REQUEST_TIMED_OUT } = ErrorCode
 const RATE = "producer_byte_rate"
 
@@ -27,7 +27,7 @@ describe("AlterClientQuotas", () => {
         const alter = yield* make
         const show = yield* makeDescribe
         for (const version of versionsOf(AlterClientQuotasApi)) {
-          const answer = yield* ask(alter, version, {
+          const response = yield* ask(alter, version, {
             entries: [
               entry(
                 [
@@ -42,7 +42,7 @@ describe("AlterClientQuotas", () => {
               entry([["ip", "10.0.0.1"]], [["connection_creation_rate", 7]])
             ]
           })
-          expect(answer.entries).toEqual([
+          expect(response.entries).toEqual([
             {
               errorCode: NONE,
               errorMessage: null,
@@ -102,7 +102,7 @@ describe("AlterClientQuotas", () => {
     onCluster({}, ({ store }) =>
       Effect.gen(function* () {
         const alter = yield* make
-        const refused: ReadonlyArray<readonly [ReadonlyArray<Part>, ReadonlyArray<Change>]> = [
+        const rejected: ReadonlyArray<readonly [ReadonlyArray<Part>, ReadonlyArray<Change>]> = [
           [[], [[RATE, 1]]],
           [[["user", ""]], [[RATE, 1]]],
           [[["tenant", "t"]], [[RATE, 1]]],
@@ -150,10 +150,10 @@ describe("AlterClientQuotas", () => {
             ]
           ]
         ]
-        for (const [entity, ops] of refused) {
-          const answer = yield* ask(alter, 1, { entries: [entry(entity, ops)] })
-          expect([entity, codes(answer)]).toEqual([entity, [INVALID_REQUEST]])
-          expect(answer.entries[0]!.errorMessage).toMatch(/\.$/)
+        for (const [entity, ops] of rejected) {
+          const response = yield* ask(alter, 1, { entries: [entry(entity, ops)] })
+          expect([entity, codes(response)]).toEqual([entity, [INVALID_REQUEST]])
+          expect(response.entries[0]!.errorMessage).toMatch(/\.$/)
         }
         expect(HashMap.size(store.image().clientQuotas)).toBe(0)
       })
@@ -165,7 +165,7 @@ describe("AlterClientQuotas", () => {
       Effect.gen(function* () {
         const alter = yield* make
         const rate: ReadonlyArray<Change> = [["connection_creation_rate", 1]]
-        const answer = yield* ask(alter, 1, {
+        const response = yield* ask(alter, 1, {
           entries: [
             ...["127.0.0.1", "::", "::1", "fe80::1:2", "1:2:3:4:5:6:7:8", "::ffff:10.0.0.1"].map((ip) =>
               entry([["ip", ip]], rate)
@@ -187,8 +187,8 @@ describe("AlterClientQuotas", () => {
             entry([["user", "nothing"]], [])
           ]
         })
-        expect(codes(answer)).toEqual(Array.from({ length: 9 }, () => NONE))
-        expect(answer.entries[7]!.entity).toEqual([{ entityType: "user", entityName: "c" }])
+        expect(codes(response)).toEqual(Array.from({ length: 9 }, () => NONE))
+        expect(response.entries[7]!.entity).toEqual([{ entityType: "user", entityName: "c" }])
       })
     )
   )
@@ -196,14 +196,14 @@ describe("AlterClientQuotas", () => {
   it.effect("applies the first entry of a repeated entity and reports that, without affecting others", () =>
     onCluster({}, ({ store }) =>
       Effect.gen(function* () {
-        const answer = yield* ask(yield* make, 1, {
+        const response = yield* ask(yield* make, 1, {
           entries: [
             entry([["user", "twice"]], [[RATE, 60]]),
             entry([["user", "twice"]], [[RATE, 61]]),
             entry([["user", "once"]], [[RATE, 62]])
           ]
         })
-        expect(codes(answer)).toEqual([INVALID_REQUEST, NONE])
+        expect(codes(response)).toEqual([INVALID_REQUEST, NONE])
         const rate = (user: string) => quotaOf(store.image(), { user, clientId: "", ip: "" }, RATE)?.value
         expect([rate("twice"), rate("once")]).toEqual([60, 62])
       })

@@ -16,12 +16,12 @@ describe("DescribeQuorum", () => {
           const topics = [
             { topicName: "__cluster_metadata", partitions: [{ partitionIndex: 0 }, { partitionIndex: 1 }] }
           ]
-          const answer = yield* ask(handler, version, { topics })
-          const [quorum, other] = answer.topics[0]!.partitions
+          const response = yield* ask(handler, version, { topics })
+          const [quorum, other] = response.topics[0]!.partitions
           expect(quorum).toMatchObject({ errorCode: ErrorCode.NONE, leaderId: 1, leaderEpoch: 3, observers: [] })
           expect(quorum!.currentVoters).toMatchObject([{ replicaId: 1, logEndOffset: quorum!.highWatermark }])
           expect(other!.errorCode).toBe(ErrorCode.UNKNOWN_TOPIC_OR_PARTITION)
-          if (version === 2) expect(answer.nodes.map(({ nodeId }) => nodeId)).toEqual([1])
+          if (version === 2) expect(response.nodes.map(({ nodeId }) => nodeId)).toEqual([1])
         }
       })
     )

@@ -10,8 +10,8 @@ const CLIENT = { clientSoftwareName: "test", clientSoftwareVersion: "1" }
 const SAFE_DOWNGRADE = 2
 
 const levels = Effect.gen(function* () {
-  const answer = yield* ask(yield* ApiVersions.make([]), 4, CLIENT)
-  return Object.fromEntries(answer.finalizedFeatures.map(({ name, maxVersionLevel }) => [name, maxVersionLevel]))
+  const response = yield* ask(yield* ApiVersions.make([]), 4, CLIENT)
+  return Object.fromEntries(response.finalizedFeatures.map(({ name, maxVersionLevel }) => [name, maxVersionLevel]))
 })
 
 describe("UpdateFeatures", () => {
@@ -43,9 +43,9 @@ describe("UpdateFeatures", () => {
         const before = yield* levels
         const off = { feature: "group.version", maxVersionLevel: 0, upgradeType: SAFE_DOWNGRADE }
         expect((yield* ask(handler, 2, { featureUpdates: [off], validateOnly: true })).errorCode).toBe(ErrorCode.NONE)
-        const refused = yield* ask(handler, 1, { featureUpdates: [off, { feature: "none", maxVersionLevel: 1 }] })
+        const rejected = yield* ask(handler, 1, { featureUpdates: [off, { feature: "none", maxVersionLevel: 1 }] })
         const reason = { errorCode: ErrorCode.INVALID_UPDATE_VERSION, errorMessage: expect.stringContaining("none") }
-        expect(refused).toMatchObject({ ...reason, results: [] })
+        expect(rejected).toMatchObject({ ...reason, results: [] })
         expect(yield* levels).toEqual(before)
       })
     )

@@ -18,10 +18,10 @@ describe("DescribeCluster", () => {
       Effect.gen(function* () {
         const handler = yield* make
         for (const version of versionsOf(DescribeClusterApi)) {
-          const answer = yield* ask(handler, version, {})
-          expect(answer).toMatchObject({ errorCode: 0, clusterId: "test-cluster", controllerId: 1 })
-          expect(answer.brokers).toMatchObject([{ brokerId: 1, host: "127.0.0.1", port: 9092, isFenced: false }])
-          expect(answer.clusterAuthorizedOperations).toBe(-2147483648)
+          const response = yield* ask(handler, version, {})
+          expect(response).toMatchObject({ errorCode: 0, clusterId: "test-cluster", controllerId: 1 })
+          expect(response.brokers).toMatchObject([{ brokerId: 1, host: "127.0.0.1", port: 9092, isFenced: false }])
+          expect(response.clusterAuthorizedOperations).toBe(-2147483648)
         }
         expect((yield* ask(handler, 0, { includeClusterAuthorizedOperations: true })).clusterAuthorizedOperations).toBe(
           8096
@@ -33,8 +33,8 @@ describe("DescribeCluster", () => {
   it.effect("shows fenced brokers when asked", () =>
     onCluster({ commands: FENCED }, () =>
       Effect.gen(function* () {
-        const answer = yield* ask(yield* make, 2, { includeFencedBrokers: true })
-        expect(answer.brokers.map((b) => [b.brokerId, b.isFenced])).toEqual([
+        const response = yield* ask(yield* make, 2, { includeFencedBrokers: true })
+        expect(response.brokers.map((b) => [b.brokerId, b.isFenced])).toEqual([
           [1, false],
           [2, true]
         ])

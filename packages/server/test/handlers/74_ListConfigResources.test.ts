@@ -25,8 +25,8 @@ describe("ListConfigResources", () => {
       Effect.gen(function* () {
         const handler = yield* make
         const names = (version: number, resourceTypes: ReadonlyArray<number>) =>
-          Effect.map(ask(handler, version, version === 0 ? {} : { resourceTypes }), (answer) =>
-            answer.configResources.map((r) => `${r.resourceType} ${r.resourceName}`)
+          Effect.map(ask(handler, version, version === 0 ? {} : { resourceTypes }), (response) =>
+            response.configResources.map((r) => `${r.resourceType} ${r.resourceName}`)
           )
         expect(yield* names(0, [])).toEqual(["16 m"])
         expect(yield* names(1, [])).toEqual(["2 t", "2 u", "4 1", "8 1", "16 m", "32 g"])
@@ -41,8 +41,8 @@ describe("ListConfigResources", () => {
       Effect.gen(function* () {
         const handler = yield* make
         for (const resourceTypes of [[1], [2, 64], [-1]]) {
-          const answer = yield* ask(handler, 1, { resourceTypes })
-          expect(answer).toMatchObject({ errorCode: ErrorCode.UNSUPPORTED_VERSION, configResources: [] })
+          const response = yield* ask(handler, 1, { resourceTypes })
+          expect(response).toMatchObject({ errorCode: ErrorCode.UNSUPPORTED_VERSION, configResources: [] })
         }
       })
     )

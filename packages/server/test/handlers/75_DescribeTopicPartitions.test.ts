@@ -7,31 +7,31 @@ import { creation, registration, topicId } from "../metadata/MetadataHarness.ts"
 import { ask, onCluster } from "./ClusterHarness.ts"
 
 const BASE = [registration(1), creation("b", 2, 3), creation("a", 1, 2), creation("c", 3, 1)]
-const shape = (answer: {
+const shape = (response: {
   topics: ReadonlyArray<{
     name: string | null
     errorCode: number
     partitions: ReadonlyArray<{ partitionIndex: number }>
   }>
-}) => answer.topics.map((t) => [t.name, t.errorCode, t.partitions.map((p) => p.partitionIndex)])
+}) => response.topics.map((t) => [t.name, t.errorCode, t.partitions.map((p) => p.partitionIndex)])
 
 describe("DescribeTopicPartitions", () => {
   it.effect("lists all topics by name with everything about them", () =>
     onCluster({ commands: BASE }, () =>
       Effect.gen(function* () {
-        const answer = yield* ask(yield* make, 0, {})
-        expect(shape(answer)).toEqual([
+        const response = yield* ask(yield* make, 0, {})
+        expect(shape(response)).toEqual([
           ["a", 0, [0, 1]],
           ["b", 0, [0, 1, 2]],
           ["c", 0, [0]]
         ])
-        expect(answer.nextCursor).toBe(null)
-        expect(answer.topics[0]).toMatchObject({
+        expect(response.nextCursor).toBe(null)
+        expect(response.topics[0]).toMatchObject({
           topicId: topicId(1),
           isInternal: false,
           topicAuthorizedOperations: 3576
         })
-        expect(answer.topics[0]!.partitions[0]).toMatchObject({
+        expect(response.topics[0]!.partitions[0]).toMatchObject({
           leaderId: 1,
           leaderEpoch: 0,
           isrNodes: [1],
@@ -50,14 +50,14 @@ describe("DescribeTopicPartitions", () => {
           const seen: Array<string> = []
           let cursor: DescribeTopicPartitionsResponse["nextCursor"] = null
           do {
-            const answer: DescribeTopicPartitionsResponse = yield* ask(handler, 0, {
+            const response: DescribeTopicPartitionsResponse = yield* ask(handler, 0, {
               responsePartitionLimit: limit,
               cursor
             })
-            const page = answer.topics.flatMap((t) => t.partitions.map((p) => `${t.name}-${p.partitionIndex}`))
+            const page = response.topics.flatMap((t) => t.partitions.map((p) => `${t.name}-${p.partitionIndex}`))
             expect(page.length, `limit ${limit}`).toBeLessThanOrEqual(Math.max(limit, 1))
             seen.push(...page)
-            cursor = answer.nextCursor
+            cursor = response.nextCursor
           } while (cursor !== null)
           expect(seen, `limit ${limit}`).toEqual(["a-0", "a-1", "b-0", "b-1", "b-2", "c-0"])
         }
@@ -104,11 +104,11 @@ describe("DescribeTopicPartitions", () => {
   it.effect("rejects a cursor at a topic that was not requested", () =>
     onCluster({ commands: BASE }, () =>
       Effect.gen(function* () {
-        const answer = yield* ask(yield* make, 0, {
+        const response = yield* ask(yield* make, 0, {
           topics: [{ name: "a" }, { name: "c" }],
           cursor: { topicName: "b", partitionIndex: 0 }
         })
-        expect(shape(answer)).toEqual([
+        expect(shape(response)).toEqual([
           ["a", ErrorCode.INVALID_REQUEST, []],
           ["c", ErrorCode.INVALID_REQUEST, []]
         ])
@@ -119,9 +119,9 @@ describe("DescribeTopicPartitions", () => {
   it.effect("gives no more partitions than the broker allows", () =>
     onCluster({ commands: BASE, config: { broker: new Map([["max.request.partition.size.limit", "2"]]) } }, () =>
       Effect.gen(function* () {
-        const answer = yield* ask(yield* make, 0, { topics: [], responsePartitionLimit: 2000 })
-        expect(shape(answer)).toEqual([["a", 0, [0, 1]]])
-        expect(answer.nextCursor).toEqual({ topicName: "b", partitionIndex: 0 })
+        const response = yield* ask(yield* make, 0, { topics: [], responsePartitionLimit: 2000 })
+        expect(shape(response)).toEqual([["a", 0, [0, 1]]])
+        expect(response.nextCursor).toEqual({ topicName: "b", partitionIndex: 0 })
       })
     )
   )
@@ -129,11 +129,11 @@ describe("DescribeTopicPartitions", () => {
   it.effect("rejects a cursor before the first partition", () =>
     onCluster({ commands: BASE }, () =>
       Effect.gen(function* () {
-        const answer = yield* ask(yield* make, 0, {
+        const response = yield* ask(yield* make, 0, {
           topics: [{ name: "a" }],
           cursor: { topicName: "a", partitionIndex: -1 }
         })
-        expect(shape(answer)).toEqual([["a", ErrorCode.INVALID_REQUEST, []]])
+        expect(shape(response)).toEqual([["a", ErrorCode.INVALID_REQUEST, []]])
       })
     )
   )

@@ -20,7 +20,7 @@ it.effect("AddRaftVoter and RemoveRaftVoter reject what Apache Kafka rejects, wi
           ask(remove, 0, { ...named, clusterId: "another" }),
           ask(remove, 0, { ...named, clusterId: null })
         ],
-        (answer) => Effect.map(answer, ({ errorCode }) => errorCode)
+        (response) => Effect.map(response, ({ errorCode }) => errorCode)
       )
       const { INCONSISTENT_CLUSTER_ID, DUPLICATE_VOTER, VOTER_NOT_FOUND } = ErrorCode
       expect(codes).toEqual([INCONSISTENT_CLUSTER_ID, DUPLICATE_VOTER, INCONSISTENT_CLUSTER_ID, VOTER_NOT_FOUND])

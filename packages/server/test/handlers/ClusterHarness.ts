@@ -15,7 +15,7 @@ import { MetadataStore } from "@chronik-effect/server/metadata/MetadataStore.ts"
 import { ClientQuotas } from "@chronik-effect/server/quota/ClientQuotas.ts"
 import { Partitions } from "@chronik-effect/server/replication/Partitions.ts"
 import { Effect, Layer, type Scope } from "effect"
-import { LogByHand, layerByHand, registration } from "../metadata/MetadataHarness.ts"
+import { layerManual, ManualLog, registration } from "../metadata/MetadataHarness.ts"
 import { callerOf } from "./Caller.ts"
 
 /** The behavior of a topic's partitions. By default they are ready immediately. */
@@ -48,7 +48,7 @@ export class Serving {
 
 export interface World {
   readonly store: MetadataStore["Service"]
-  readonly log: LogByHand
+  readonly log: ManualLog
   readonly serving: Serving
 }
 
@@ -59,11 +59,11 @@ export const onCluster = <A, E>(
     world: World
   ) => Effect.Effect<A, E, MetadataStore | NodeConfig | Partitions | LogLevels | ClientQuotas | Scope.Scope>
 ): Effect.Effect<A, unknown> => {
-  const log = new LogByHand()
+  const log = new ManualLog()
   const serving = new Serving()
   const logLevels = Layer.succeed(LogLevels, makeLogLevels("info"))
   const cluster = ClientQuotas.layer.pipe(
-    Layer.provideMerge(layerByHand(log, options.config)),
+    Layer.provideMerge(layerManual(log, options.config)),
     Layer.provideMerge(Deadlines.layer)
   )
   return Effect.gen(function* () {

@@ -8,7 +8,7 @@ import { expect, it } from "@effect/vitest"
 import { Effect } from "effect"
 import * as ListOffsets from "../../src/handlers/02_ListOffsets.ts"
 import * as OffsetForLeaderEpoch from "../../src/handlers/23_OffsetForLeaderEpoch.ts"
-import { lookAll } from "../../src/handlers/FetchLook.ts"
+import { readPartitions } from "../../src/handlers/FetchRead.ts"
 import type { FetchTarget } from "../../src/handlers/FetchSessions.ts"
 import { Partitions } from "../../src/replication/Partitions.ts"
 import { callerOf } from "./Caller.ts"
@@ -45,20 +45,25 @@ const lookFrom = (from: Partial<FetchTarget>, epochs = partition.store.epochs) =
     maxBytes: 1,
     currentLeaderEpoch: 6,
     lastFetchedEpoch: 5,
-    toldHighWatermark: -1,
-    toldLogStartOffset: -1,
-    toldError: false,
+    sentHighWatermark: -1,
+    sentLogStartOffset: -1,
+    sentError: false,
     ...from
   }
   const read = () => ({ slices: [], bytes: 1, nextOffset: 90, cold: undefined })
   const found = { ...partition, read, store: { ...partition.store, epochs } }
   const all = { readable: () => found } as unknown as Partitions["Service"]
   const looking = { partitions: all, runFork: () => {}, byId: false, committedOnly: false, maxBytes: 1 }
-  return lookAll({ ...looking, closest: undefined, refusals: undefined }, [target])[0]
+  return readPartitions({ ...looking, closest: undefined, accessCheck: undefined }, [target])[0]
 }
 
 it("a fetch beyond its high watermark waits, and is not reported as diverging", () => {
-  expect(lookFrom({})).toMatchObject({ errorCode: ErrorCode.NONE, diverging: undefined, read: undefined, counts: 0 })
+  expect(lookFrom({})).toMatchObject({
+    errorCode: ErrorCode.NONE,
+    diverging: undefined,
+    read: undefined,
+    countedBytes: 0
+  })
 })
 
 it("a consumer that names an epoch with no records here, and has read none of it, continues", () => {
@@ -82,8 +87,8 @@ it.effect("the epoch before its own ends with the log", () =>
     const { handle } = yield* OffsetForLeaderEpoch.make
     const ask = (leaderEpoch: number) => ({ partition: 0, currentLeaderEpoch: 6, leaderEpoch })
     const topics = [{ topic: "t", partitions: [ask(5), ask(6)] }]
-    const answer = yield* handle({ replicaId: -1, topics }, callerOf(4))
-    expect(answer.topics![0]!.partitions).toMatchObject([
+    const response = yield* handle({ replicaId: -1, topics }, callerOf(4))
+    expect(response.topics![0]!.partitions).toMatchObject([
       { leaderEpoch: 5, endOffset: 110 },
       { leaderEpoch: 6, endOffset: 110 }
     ])

@@ -9,8 +9,8 @@ import {
   CodecThread,
   CodecThreadFailed,
   codecThread,
-  compressAside,
-  decompressAside
+  compressInThread,
+  decompressInThread
 } from "../../src/io/CodecThread.ts"
 import { compress } from "../../src/io/Compression.ts"
 
@@ -30,8 +30,8 @@ describe("the codec thread", () => {
     const codecs = [Codec.GZIP, Codec.SNAPPY, Codec.LZ4, Codec.ZSTD]
     const both = (codec: Codec) =>
       Effect.gen(function* () {
-        const small = yield* compressAside(codec, text)
-        const large = yield* decompressAside(codec, small, text.length)
+        const small = yield* compressInThread(codec, text)
+        const large = yield* decompressInThread(codec, small, text.length)
         order.push(`${codec}`)
         return Buffer.compare(large as Uint8Array, text)
       })
@@ -43,8 +43,8 @@ describe("the codec thread", () => {
   it("returns corrupt or oversized input as a value, and leaves the caller's bytes unchanged", async () => {
     const small = compress(Codec.ZSTD, text)
     const before = small.slice()
-    const tooLarge = await Effect.runPromise(decompressAside(Codec.ZSTD, small, 1000))
-    const broken = await Effect.runPromise(decompressAside(Codec.GZIP, small, text.length))
+    const tooLarge = await Effect.runPromise(decompressInThread(Codec.ZSTD, small, 1000))
+    const broken = await Effect.runPromise(decompressInThread(Codec.GZIP, small, text.length))
     expect(tooLarge).toBeInstanceOf(CompressionFault)
     expect(tooLarge).toMatchObject({ kind: "tooLarge" })
     expect(broken).toMatchObject({ _tag: "CompressionFault", kind: "corrupt" })
@@ -74,10 +74,10 @@ describe("the codec thread", () => {
   it("retries a job in a fresh thread after running out of memory", async () => {
     let started = 0
     const thread = new CodecThread(() => {
-      const answer =
+      const response =
         ++started === 1 ? "{ trouble: 'no memory' }" : "{ result: { bytes: new Uint8Array([job.bytes[0]]) } }"
       const program = `const { parentPort } = require("node:worker_threads")
-        parentPort.on("message", (job) => parentPort.postMessage(${answer}))`
+        parentPort.on("message", (job) => parentPort.postMessage(${response}))`
       return new Worker(program, { eval: true })
     })
     const results = await Promise.all([submit(thread, Uint8Array.of(1)), submit(thread, Uint8Array.of(2))])

@@ -183,7 +183,7 @@ describe("batches of real clients", () => {
       ["message.timestamp.after.max.ms", "0"]
     ])
     const settings = topicSettings({ configs }, defaultBrokerConfig())
-    const budget = { hereBytes: BYTES_MAX, bytes: BYTES_MAX }
+    const budget = { inlineBytes: BYTES_MAX, bytes: BYTES_MAX }
     expect(acceptBatch(bytes, settings, 9, RecordBatch.maxTimestamp(bytes, 0), null, budget)).toBe(bytes)
   })
 })

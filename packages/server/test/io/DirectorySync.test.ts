@@ -11,12 +11,12 @@ const real = { fsync: fs.fsync, fsyncSync: fs.fsyncSync }
 const disk = Effect.runSync(Disk.pipe(Effect.provide(layer)))
 
 /** A file system on which syncing a directory fails with `code`. */
-const refuse = (code: string): void => {
-  const refusal = Object.assign(new Error(code), { code })
+const reject = (code: string): void => {
+  const rejection = Object.assign(new Error(code), { code })
   fs.fsyncSync = () => {
-    throw refusal
+    throw rejection
   }
-  const fsync = (_: number, done: fs.NoParamCallback) => void setImmediate(done, refusal)
+  const fsync = (_: number, done: fs.NoParamCallback) => void setImmediate(done, rejection)
   Object.assign(fs, { fsync })
   syncBuiltinESMExports()
 }
@@ -39,7 +39,7 @@ const later = () =>
 
 describe("the sync of a directory", () => {
   it.each(["EIO", "ENOSPC", "EDQUOT"])("that fails with %s is a failure", async (code) => {
-    refuse(code)
+    reject(code)
     expect([now(), await later()]).toEqual([code, code])
     expect(directoryWithoutSync()).toBeUndefined()
   })
@@ -47,7 +47,7 @@ describe("the sync of a directory", () => {
   it.each(["EINVAL", "ENOTSUP", "ENOSYS", "EBADF"])(
     "that the file system does not support (%s) does not prevent startup",
     async (code) => {
-      refuse(code)
+      reject(code)
       expect([now(), await later()]).toEqual(["synced", "synced"])
       expect(directoryWithoutSync()).toBe(os.tmpdir())
     }

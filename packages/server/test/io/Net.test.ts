@@ -54,12 +54,12 @@ describe.each(["onread", "data"] as const)("sockets that read by %s", (receive) 
       await until("one more comes", () => reader.have === 301)
       reader.takes = true
       client.write(sent.subarray(301, 600))
-      let answered = ""
+      let responded = ""
       client.on("data", (chunk) => {
-        answered += String(chunk)
+        responded += String(chunk)
       })
       reader.socket.write(Buffer.from("paused"))
-      await until("the answer comes", () => answered === "paused")
+      await until("the answer comes", () => responded === "paused")
       expect(reader.have).toBe(301)
       reader.socket.resumeReading()
       await until("the rest comes", () => reader.have === 600)

@@ -33,7 +33,7 @@ it("never changes held bytes, and reclaims all of them", () => {
       held.push({ slab, at: slab.used - length, length, value })
     } else if (random.below(4) === 0) {
       const length = 1 + random.below(random.below(20) === 0 ? 5 * MIB : 70_000)
-      const slab = slabs.take(length)
+      const slab = slabs.acquire(length)
       expect(slab.bytes.length).toBeGreaterThanOrEqual(length)
       slab.bytes.fill(value, 0, length)
       held.push({ slab, at: 0, length, value })
@@ -58,7 +58,7 @@ it("receives into the memory in which batches are checked in place", () => {
   const slabs = new Slabs()
   const slab = slabs.stage(new Uint8Array(100), 0, 100)
   expect(isCrcMemory(slab.bytes)).toBe(true)
-  const large = slabs.take(900_000)
+  const large = slabs.acquire(900_000)
   expect(isCrcMemory(large.bytes)).toBe(true)
   large.release()
   slab.release()
@@ -69,7 +69,7 @@ it("reuses memory after a close, so that many listeners need no more than one", 
   const buffers = new Set<Uint8Array>()
   for (let i = 0; i < 500; i++) {
     const slabs = new Slabs()
-    const large = slabs.take(4 * MIB)
+    const large = slabs.acquire(4 * MIB)
     const staged = slabs.stage(new Uint8Array(10), 0, 10)
     buffers.add(large.bytes).add(slabs.receive).add(staged.bytes)
     if (i % 2 === 0) slabs.close()
@@ -82,7 +82,7 @@ it("reuses memory after a close, so that many listeners need no more than one", 
 
 it("rejects a double release", () => {
   const slabs = new Slabs()
-  const slab = slabs.take(10)
+  const slab = slabs.acquire(10)
   slab.release()
   expect(() => slab.release()).toThrow("only once per reference")
   expect(() => slab.retain()).toThrow("without references")

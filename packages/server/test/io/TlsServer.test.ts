@@ -13,7 +13,7 @@ it("keeps the previous certificate while the new one is unusable, and logs that 
   const server = makeTlsServer({
     read: () => read(),
     clients: "none",
-    warn: (sentence) => void warnings.push(sentence)
+    warn: (message) => void warnings.push(message)
   })
   const looks = async (until: () => void) => {
     await vi.waitFor(
@@ -46,7 +46,7 @@ it("logs why it rejected a certificate if one is required", async () => {
   const { wrap } = makeTlsServer({
     read: () => ({ cert: fresh.get("node"), key: fresh.get("node"), ca: old.get("ca.pem") }),
     clients: "required",
-    warn: (sentence) => warnings.push(sentence)
+    warn: (message) => warnings.push(message)
   })
   await using server = createServer((socket) => wrap(socket, () => warnings.push("let in")))
   await once(server.listen(0, "127.0.0.1"), "listening")

@@ -6,7 +6,7 @@ import { NodeConfig, type NodeConfigValues } from "@chronik-effect/server/config
 import { Disk } from "@chronik-effect/server/io/Disk.ts"
 import { type LogSink, MetadataLog } from "@chronik-effect/server/metadata/MetadataLog.ts"
 import { MetadataStore } from "@chronik-effect/server/metadata/MetadataStore.ts"
-import { METADATA_STREAM } from "@chronik-effect/server/metadata/RaftFrames.ts"
+import { METADATA_LOG_ID } from "@chronik-effect/server/metadata/RaftRecords.ts"
 import type { CommittedEntry } from "@chronik-effect/server/metadata/RaftShell.ts"
 import { Wal, WalEvents, type WalOptions } from "@chronik-effect/server/storage/wal/Wal.ts"
 import * as WalLayer from "@chronik-effect/server/storage/wal/WalLayer.ts"
@@ -45,7 +45,7 @@ export const startNode = (
     const events = WalEvents.of({
       committed: (n) => {
         blocks++
-        for (let i = 0; i < n.count; i++) if (n.streams[i] === METADATA_STREAM && n.endOffsets[i]! > 0) log?.durable()
+        for (let i = 0; i < n.count; i++) if (n.logIds[i] === METADATA_LOG_ID && n.endOffsets[i]! > 0) log?.durable()
       },
       failed: (error) => log?.failed(error),
       sealed: (sequence) => log?.sealed(sequence)
@@ -84,13 +84,13 @@ export const startNode = (
   })
 
 /** An in-memory log. `commit` delivers the proposed commands. With `auto`, that happens immediately. */
-export class LogByHand {
+export class ManualLog {
   auto = true
-  hasRoom = true
+  hasSpace = true
   readonly proposed: Array<CommittedEntry> = []
   #sink: LogSink | undefined
   #committed = 0
-  #room = Deferred.makeUnsafe<void>()
+  #space = Deferred.makeUnsafe<void>()
   readonly service: MetadataLog["Service"]
 
   constructor() {
@@ -101,12 +101,12 @@ export class LogByHand {
       },
       propose: (payload, ticket) => {
         if (payload.length > 1_000_000) return "too-large"
-        if (!this.hasRoom) return "no-room"
+        if (!this.hasSpace) return "no-room"
         this.proposed.push({ index: this.proposed.length, payload, ticket })
         if (this.auto) queueMicrotask(() => this.commit())
         return "proposed"
       },
-      room: Effect.suspend(() => Deferred.await(this.#room)),
+      capacity: Effect.suspend(() => Deferred.await(this.#space)),
       durable: () => {},
       failed: (error) => this.#sink?.failed(error.message),
       sealed: () => {},
@@ -139,15 +139,15 @@ export class LogByHand {
     this.#sink?.committed([entry])
   }
 
-  makeRoom(): void {
-    this.hasRoom = true
-    Deferred.doneUnsafe(this.#room, Exit.void)
-    this.#room = Deferred.makeUnsafe()
+  makeSpace(): void {
+    this.hasSpace = true
+    Deferred.doneUnsafe(this.#space, Exit.void)
+    this.#space = Deferred.makeUnsafe()
   }
 }
 
-export const layerByHand = (
-  log: LogByHand,
+export const layerManual = (
+  log: ManualLog,
   config: Partial<NodeConfigValues> = {}
 ): Layer.Layer<MetadataStore | NodeConfig, unknown> =>
   MetadataStore.layer({ clusterId: CLUSTER }).pipe(

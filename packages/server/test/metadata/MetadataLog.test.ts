@@ -3,7 +3,7 @@ import type { Command } from "@chronik-effect/core/metadata/Command.ts"
 import { emptyImage, type MetadataImage } from "@chronik-effect/core/metadata/MetadataImage.ts"
 import { replay } from "@chronik-effect/core/metadata/Replay.ts"
 import { encodeSnapshot } from "@chronik-effect/core/metadata/Snapshot.ts"
-import { FrameKind } from "@chronik-effect/core/wal/Block.ts"
+import { WalRecordKind } from "@chronik-effect/core/wal/Block.ts"
 import type { Disk } from "@chronik-effect/server/io/Disk.ts"
 import * as DiskMemory from "@chronik-effect/server/io/DiskMemory.ts"
 import { START_BLOCKS } from "@chronik-effect/server/metadata/MetadataLog.ts"
@@ -50,7 +50,8 @@ const quietly = <A, E, R>(body: Effect.Effect<A, E, R>) =>
   Effect.provideService(body, References.MinimumLogLevel, "None")
 const snapshotNames = (disk: Disk["Service"]) => disk.list(SNAPSHOTS)
 /** Called as the flusher would for a WAL segment whose records all precede the log's end. */
-const settleAll = (node: MetadataNode) => node.store.settle({ endAddress: node.wal.segments().at(-1)!.endAddress })
+const settleAll = (node: MetadataNode) =>
+  node.store.releaseSegment({ endAddress: node.wal.segments().at(-1)!.endAddress })
 
 describe("a restart", () => {
   it.live("restores exactly the previous state after a clean shutdown", () =>
@@ -82,7 +83,7 @@ describe("a restart", () => {
           const first = yield* startNode(disk.service)
           const snapshotAfter = random.between(0, HISTORY.length)
           const crashAt = disk.operations + random.between(1, 40)
-          let answered = 0
+          let responded = 0
           let survivor: DiskFaulty | undefined
           disk.onOperation = () => {
             if (disk.operations === crashAt) survivor = disk.crash(seed)
@@ -93,7 +94,7 @@ describe("a restart", () => {
               (command, n) =>
                 Effect.gen(function* () {
                   yield* first.store.propose(command, 60_000)
-                  if (survivor === undefined) answered++
+                  if (survivor === undefined) responded++
                   if (n === snapshotAfter) yield* settleAll(first)
                 }),
               { concurrency: random.between(1, 4), discard: true }
@@ -106,9 +107,9 @@ describe("a restart", () => {
           const second = yield* startNode(survivor.service)
           // The first entry of the second term follows the commands.
           const count = second.store.image().offset - FIRST_COMMAND - 1
-          expect(count, `seed ${seed}`).toBeGreaterThanOrEqual(answered)
+          expect(count, `seed ${seed}`).toBeGreaterThanOrEqual(responded)
           expect(bytesOf(second), `seed ${seed}`).toBe(prefixes[count])
-          ends.add(`${answered} ${count}`)
+          ends.add(`${responded} ${count}`)
           yield* second.close
         }
         // The crashes hit different points, including between a write and its response.
@@ -165,7 +166,7 @@ describe("snapshots", () => {
       const before = bytesOf(node)
       yield* node.close
       const again = yield* startNode(disk)
-      expect(framesOf(again, FrameKind.Metadata).length).toBeLessThan(12)
+      expect(framesOf(again, WalRecordKind.Metadata).length).toBeLessThan(12)
       expect(bytesOf(again)).toBe(before)
       yield* again.close
     })
@@ -218,8 +219,8 @@ describe("snapshots", () => {
         yield* node.close
         for (const name of disk.list("/data/wal")) disk.remove(`/data/wal/${name}`)
         flipByte(disk, `${SNAPSHOTS}/${snapshotNames(disk).at(-1)}`, 40)
-        const refused = yield* Effect.flip(startNode(disk))
-        expect((refused as { message: string }).message).toContain(`entries 1 to ${HISTORY.length + 1} are neither in`)
+        const rejected = yield* Effect.flip(startNode(disk))
+        expect((rejected as { message: string }).message).toContain(`entries 1 to ${HISTORY.length + 1} are neither in`)
       })
     )
   )
@@ -251,9 +252,9 @@ describe("snapshots", () => {
         yield* recycle(node)
         yield* node.close
         for (const name of snapshotNames(disk)) flipByte(disk, `${SNAPSHOTS}/${name}`, 40)
-        const refused = yield* Effect.flip(startNode(disk))
-        expect(refused).toMatchObject({ _tag: "MetadataUnreadable" })
-        expect(String((refused as { message: string }).message)).toMatch(
+        const rejected = yield* Effect.flip(startNode(disk))
+        expect(rejected).toMatchObject({ _tag: "MetadataUnreadable" })
+        expect(String((rejected as { message: string }).message)).toMatch(
           /entries 1 to \d+ are neither in an intact snapshot/
         )
       })
@@ -267,8 +268,8 @@ describe("snapshots", () => {
       yield* node.store.propose(creation("t", 1))
       yield* settleAll(node)
       yield* node.close
-      const refused = yield* Effect.flip(startNode(disk, { clusterId: "other" }))
-      expect((refused as { message: string }).message).toContain("belongs to cluster test-cluster")
+      const rejected = yield* Effect.flip(startNode(disk, { clusterId: "other" }))
+      expect((rejected as { message: string }).message).toContain("belongs to cluster test-cluster")
     })
   )
 
@@ -279,14 +280,14 @@ describe("snapshots", () => {
       yield* node.store.propose(creation("a", 1))
       yield* settleAll(node)
       yield* node.store.propose(creation("b", 2))
-      disk.refuse = (operation, path) => (operation === "datasync" && path.includes("metadata") ? "EIO" : undefined)
-      const refused = yield* Effect.exit(settleAll(node))
-      expect(Exit.isFailure(refused)).toBe(true)
+      disk.reject = (operation, path) => (operation === "datasync" && path.includes("metadata") ? "EIO" : undefined)
+      const rejected = yield* Effect.exit(settleAll(node))
+      expect(Exit.isFailure(rejected)).toBe(true)
       expect(snapshotNames(disk.service).filter((name) => name.endsWith(".snapshot"))).toEqual([
         "00000000000000000003.snapshot"
       ])
       expect(node.log.snapshotOffset()).toBe(3)
-      disk.refuse = () => undefined
+      disk.reject = () => undefined
       yield* settleAll(node)
       expect(node.log.snapshotOffset()).toBe(4)
       yield* node.close
@@ -312,7 +313,7 @@ describe("the quorum of one", () => {
       const disk = DiskMemory.make()
       for (let life = 1; life <= 3; life++) yield* Effect.flatMap(startNode(disk), (node) => node.close)
       const node = yield* startNode(disk)
-      const found = framesOf(node, FrameKind.Vote, FrameKind.Metadata)
+      const found = framesOf(node, WalRecordKind.Vote, WalRecordKind.Metadata)
       expect(found.map(({ kind, term }) => `${kind} ${term}`)).toEqual(["3 1", "2 1", "3 2", "2 2", "3 3", "2 3"])
       yield* node.close
     })
@@ -324,9 +325,9 @@ describe("the quorum of one", () => {
       const node = yield* startNode(disk)
       yield* settleAll(node)
       yield* node.close
-      const refused = yield* Effect.flip(startNode(disk, { self: { node: 1, directoryId: "directory-2" } }))
-      expect(refused).toMatchObject({ _tag: "MetadataUnreadable" })
-      expect((refused as { message: string }).message).toContain("has the members 1 (directory-1)")
+      const rejected = yield* Effect.flip(startNode(disk, { self: { node: 1, directoryId: "directory-2" } }))
+      expect(rejected).toMatchObject({ _tag: "MetadataUnreadable" })
+      expect((rejected as { message: string }).message).toContain("has the members 1 (directory-1)")
     })
   )
 
@@ -344,7 +345,7 @@ describe("the quorum of one", () => {
         expect(bytesOf(again)).toBe(before)
         yield* again.close
         const third = yield* startNode(disk)
-        expect(framesOf(third, FrameKind.Vote).map(({ term }) => term)).toEqual([2])
+        expect(framesOf(third, WalRecordKind.Vote).map(({ term }) => term)).toEqual([2])
         yield* third.close
       })
     )

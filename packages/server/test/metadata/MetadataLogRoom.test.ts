@@ -1,5 +1,5 @@
 import { encodeCommand } from "@chronik-effect/core/metadata/CommandCodec.ts"
-import { FrameKind } from "@chronik-effect/core/wal/Block.ts"
+import { WalRecordKind } from "@chronik-effect/core/wal/Block.ts"
 import * as DiskMemory from "@chronik-effect/server/io/DiskMemory.ts"
 import { WalFailed } from "@chronik-effect/server/storage/wal/Wal.ts"
 import { describe, expect, it } from "@effect/vitest"
@@ -22,7 +22,7 @@ describe("a vote in a segment that is recycled (rule 31)", () => {
       const [head] = node.wal.segments()
       yield* node.close
       const again = yield* startNode(disk)
-      const votes = framesOf(again, FrameKind.Vote)
+      const votes = framesOf(again, WalRecordKind.Vote)
       expect(votes.length).toBeGreaterThan(0)
       expect(votes.every(({ term, address }) => term === 1 && address >= head!.startAddress)).toBe(true)
       yield* again.close
@@ -42,7 +42,7 @@ describe("a vote in a segment that is recycled (rule 31)", () => {
           yield* Effect.exit(node.close)
           const again = yield* startNode(survivor.service)
           // A power failure may restore the recycled segment's name, but never loses the copy.
-          const vote = framesOf(again, FrameKind.Vote).at(-1)!
+          const vote = framesOf(again, WalRecordKind.Vote).at(-1)!
           expect(vote.term).toBe(1)
           expect(vote.address).toBeGreaterThanOrEqual(head!.startAddress)
           expect(again.store.image().offset).toBe(3)
@@ -78,11 +78,11 @@ describe("a rejected writer", () => {
   it.live("is woken once earlier writes are durable, and notified if the log fails", () =>
     Effect.gen(function* () {
       const node = yield* startNode(smallDisk(), { wal: { segmentsMax: 3 } })
-      yield* node.log.room
+      yield* node.log.capacity
       yield* fillLog(node)
       const propose = (n: number) => node.log.propose(encodeCommand(creation(`t${n}`, n)), 1_000 + n)
       expect(["proposed", "no-room"]).toEqual([propose(1), propose(2)])
-      const woken = yield* Effect.forkChild(node.log.room, { startImmediately: true })
+      const woken = yield* Effect.forkChild(node.log.capacity, { startImmediately: true })
       expect(woken.pollUnsafe()).toBe(undefined)
       yield* recycle(node)
       yield* Fiber.join(woken)
@@ -90,7 +90,7 @@ describe("a rejected writer", () => {
       expect(propose(2)).toBe("proposed")
       node.log.failed(new WalFailed({ reason: "EIO" }))
       expect(propose(3)).toBe("no-room")
-      expect(yield* Effect.flip(node.log.room)).toMatchObject({ _tag: "WalFailed" })
+      expect(yield* Effect.flip(node.log.capacity)).toMatchObject({ _tag: "WalFailed" })
       yield* node.close
     })
   )

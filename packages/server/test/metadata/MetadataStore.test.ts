@@ -7,15 +7,15 @@ import { describe, expect, it } from "@effect/vitest"
 import { Effect, Exit, Fiber } from "effect"
 import { TestClock } from "effect/testing"
 import { startCountingCalls } from "../../../../test/support/CallCount.ts"
-import { creation, LogByHand, layerByHand, registration, startNode, topicId } from "./MetadataHarness.ts"
+import { creation, layerManual, ManualLog, registration, startNode, topicId } from "./MetadataHarness.ts"
 
-const byHand = <A, E>(
-  body: (store: MetadataStore["Service"], log: LogByHand) => Effect.Effect<A, E>
+const manual = <A, E>(
+  body: (store: MetadataStore["Service"], log: ManualLog) => Effect.Effect<A, E>
 ): Effect.Effect<A, unknown> => {
-  const log = new LogByHand()
+  const log = new ManualLog()
   return Effect.gen(function* () {
     return yield* body(yield* MetadataStore, log)
-  }).pipe(Effect.provide(layerByHand(log)))
+  }).pipe(Effect.provide(layerManual(log)))
 }
 
 const turns = (count: number) => Effect.repeat(Effect.yieldNow, { times: count })
@@ -101,7 +101,7 @@ describe("proposals over the WAL", () => {
 
 describe("waiters", () => {
   it.effect("time out after 2 s when the log never commits, and leave nothing behind", () =>
-    byHand((store, log) =>
+    manual((store, log) =>
       Effect.gen(function* () {
         log.auto = false
         const waiting = yield* Effect.forkChild(Effect.flip(store.propose(creation("t", 1))), {
@@ -122,14 +122,14 @@ describe("waiters", () => {
   )
 
   it.effect("that give up before the log has space are never proposed", () =>
-    byHand((store, log) =>
+    manual((store, log) =>
       Effect.gen(function* () {
-        log.hasRoom = false
+        log.hasSpace = false
         const stays = yield* Effect.forkChild(store.propose(creation("b", 2), 60_000), { startImmediately: true })
         const givesUp = yield* Effect.forkChild(store.propose(creation("a", 1)), { startImmediately: true })
         yield* turns(5)
         yield* Fiber.interrupt(givesUp)
-        log.makeRoom()
+        log.makeSpace()
         expect(yield* Fiber.join(stays)).toEqual({ _tag: "Applied" })
         expect(log.proposed).toHaveLength(1)
         expect(store.image().topic("a")).toBe(undefined)
@@ -139,7 +139,7 @@ describe("waiters", () => {
   )
 
   it.effect("wake after the listeners, which are called in the order of the log", () =>
-    byHand((store) =>
+    manual((store) =>
       Effect.gen(function* () {
         const seen: Array<string> = []
         const end = store.subscribe((delta, image) => {
@@ -160,7 +160,7 @@ describe("waiters", () => {
   )
 
   it.effect("for an offset wake when it is applied, whichever node proposed it", () =>
-    byHand((store, log) =>
+    manual((store, log) =>
       Effect.gen(function* () {
         const waiting = yield* Effect.forkChild(store.awaitOffset(1), { startImmediately: true })
         log.inject(encodeCommand(creation("elsewhere", 1)))
@@ -173,7 +173,7 @@ describe("waiters", () => {
   )
 
   it.effect("are rejected at once when the command does not fit an entry", () =>
-    byHand((store) =>
+    manual((store) =>
       Effect.gen(function* () {
         const large = { ...creation("t", 1), configs: [["retention.ms", "1".repeat(1_100_000)]] as const }
         expect(yield* Effect.flip(store.propose(large))).toMatchObject({ reason: "too-large" })
@@ -185,7 +185,7 @@ describe("waiters", () => {
 
 describe("the owner fiber", () => {
   it.effect("continues when a listener throws", () =>
-    byHand((store) =>
+    manual((store) =>
       Effect.gen(function* () {
         const heard: Array<number> = []
         store.subscribe(() => {
@@ -200,7 +200,7 @@ describe("the owner fiber", () => {
   )
 
   it.effect("stops the node on an entry that cannot be applied, and never skips it", () =>
-    byHand((store, log) =>
+    manual((store, log) =>
       Effect.gen(function* () {
         log.inject(encodeCommand(creation("before", 1)))
         log.inject(pack([99, 1, null]))
@@ -218,7 +218,7 @@ describe("the owner fiber", () => {
 
 describe("the broker configuration", () => {
   it.effect("is the static config overridden by the log's per-broker and cluster-wide values", () => {
-    const log = new LogByHand()
+    const log = new ManualLog()
     const set = (resource: string, value: string) =>
       ({
         _tag: "AlterConfigs",
@@ -239,7 +239,7 @@ describe("the broker configuration", () => {
       expect(store.brokerConfig()).toBe(store.brokerConfig())
     }).pipe(
       Effect.provide(
-        layerByHand(log, { nodeId: 7, defaultPartitions: 4, broker: new Map([["log.retention.ms", "3"]]) })
+        layerManual(log, { nodeId: 7, defaultPartitions: 4, broker: new Map([["log.retention.ms", "3"]]) })
       )
     )
   })

@@ -1,6 +1,6 @@
 /** Inspects a node's WAL, fills it, and recycles it as the flusher would. For tests of the metadata log. */
-import { FrameKind } from "@chronik-effect/core/wal/Block.ts"
-import { METADATA_STREAM, readEntryFrame, readVoteFrame } from "@chronik-effect/server/metadata/RaftFrames.ts"
+import { WalRecordKind } from "@chronik-effect/core/wal/Block.ts"
+import { METADATA_LOG_ID, readEntryRecord, readVoteRecord } from "@chronik-effect/server/metadata/RaftRecords.ts"
 import { expect } from "@effect/vitest"
 import { Effect } from "effect"
 import { DiskFaulty } from "../support/DiskFaulty.ts"
@@ -16,8 +16,8 @@ interface FoundFrame {
 export const framesOf = (node: MetadataNode, ...kinds: ReadonlyArray<number>): ReadonlyArray<FoundFrame> => {
   const found: Array<FoundFrame> = []
   node.wal.recovered.frames((kind, stream, address, payload, at, length) => {
-    if (stream !== METADATA_STREAM || !kinds.includes(kind)) return
-    const read = kind === FrameKind.Vote ? readVoteFrame : readEntryFrame
+    if (stream !== METADATA_LOG_ID || !kinds.includes(kind)) return
+    const read = kind === WalRecordKind.Vote ? readVoteRecord : readEntryRecord
     found.push({ kind, term: read(payload, at, length).term, address })
   })
   return found
@@ -25,9 +25,9 @@ export const framesOf = (node: MetadataNode, ...kinds: ReadonlyArray<number>): R
 
 /** Writes a WAL record of another log. Returns false if there is no space. */
 const fillSome = (node: MetadataNode, length: number): boolean => {
-  const address = node.wal.reserve(FrameKind.HighWatermark, 7, length, 0)
+  const address = node.wal.reserve(WalRecordKind.HighWatermark, 7, length, 0)
   if (address < 0) return false
-  const place = node.wal.placeAt(address)
+  const place = node.wal.positionAt(address)
   node.wal.chunkAt(address).fill(0, place, place + length)
   return true
 }
@@ -36,8 +36,8 @@ const fillSome = (node: MetadataNode, length: number): boolean => {
 export const fillSegment = (node: MetadataNode) =>
   Effect.gen(function* () {
     while (!node.wal.segments().some((segment) => segment.sealed)) {
-      if (!fillSome(node, 8 * 1024)) yield* node.wal.room
-      yield* node.wal.flushed
+      if (!fillSome(node, 8 * 1024)) yield* node.wal.awaitSpace
+      yield* node.wal.awaitDurable
     }
   })
 
@@ -51,11 +51,11 @@ export const smallDisk = () => {
 /** Fills a `smallDisk` until even the smallest WAL record does not fit and no pending work can free space. */
 export const fillLog = (node: MetadataNode) =>
   Effect.gen(function* () {
-    let refusals = 0
-    while (refusals < 200) {
-      yield* node.wal.flushed
+    let rejections = 0
+    while (rejections < 200) {
+      yield* node.wal.awaitDurable
       const isPlaced = fillSome(node, 8 * 1024) || fillSome(node, 1)
-      refusals = isPlaced ? 0 : refusals + 1
+      rejections = isPlaced ? 0 : rejections + 1
       yield* Effect.yieldNow
     }
     // The fourth segment is created from the reserve.
@@ -68,7 +68,7 @@ export const recycle = (node: MetadataNode) =>
     const sealed = node.wal.segments().filter((segment) => segment.sealed)
     expect(sealed.length).toBeGreaterThan(0)
     for (const segment of sealed) {
-      yield* node.store.settle(segment)
+      yield* node.store.releaseSegment(segment)
       node.wal.release(segment.sequence)
     }
     yield* recycled(node)

@@ -1,15 +1,15 @@
 import { type Configuration, type Entry, EntryKind, type HardState } from "@chronik-effect/core/raft/Entry.ts"
-import { FrameKind } from "@chronik-effect/core/wal/Block.ts"
+import { WalRecordKind } from "@chronik-effect/core/wal/Block.ts"
 import * as DiskMemory from "@chronik-effect/server/io/DiskMemory.ts"
 import {
   encodeHardState,
-  entryFrameBytes,
-  METADATA_STREAM,
-  writeEntryFrame
-} from "@chronik-effect/server/metadata/RaftFrames.ts"
+  entryRecordBytes,
+  METADATA_LOG_ID,
+  writeEntryRecord
+} from "@chronik-effect/server/metadata/RaftRecords.ts"
 import { type RecoveredLog, recoverLog } from "@chronik-effect/server/metadata/RaftRecovery.ts"
 import * as SnapshotFile from "@chronik-effect/server/metadata/SnapshotFile.ts"
-import type { FrameVisitor, Wal } from "@chronik-effect/server/storage/wal/Wal.ts"
+import type { Wal, WalRecordVisitor } from "@chronik-effect/server/storage/wal/Wal.ts"
 import { describe, expect, it } from "@effect/vitest"
 import { Effect } from "effect"
 
@@ -31,15 +31,15 @@ const entries = (first: number, last: number, term: number) =>
 const vote = (term: number, member = SELF): HardState => ({ term, vote: member })
 
 /** Returns a log's WAL records, 100 addresses apart, followed by some that do not belong to Raft. */
-const visitAll = (frames: ReadonlyArray<Frame>, visit: FrameVisitor): void => {
+const visitAll = (frames: ReadonlyArray<Frame>, visit: WalRecordVisitor): void => {
   frames.forEach((frame, n) => {
-    const kind = "index" in frame ? FrameKind.Metadata : FrameKind.Vote
-    const bytes = "index" in frame ? new Uint8Array(entryFrameBytes(frame)) : encodeHardState(frame)
-    if ("index" in frame) writeEntryFrame(bytes, 0, frame)
-    visit(kind, METADATA_STREAM, 100 * n, bytes, 0, bytes.length)
+    const kind = "index" in frame ? WalRecordKind.Metadata : WalRecordKind.Vote
+    const bytes = "index" in frame ? new Uint8Array(entryRecordBytes(frame)) : encodeHardState(frame)
+    if ("index" in frame) writeEntryRecord(bytes, 0, frame)
+    visit(kind, METADATA_LOG_ID, 100 * n, bytes, 0, bytes.length)
   })
-  visit(FrameKind.Batch, 3, 100 * frames.length, new Uint8Array(80), 0, 80)
-  visit(FrameKind.HighWatermark, METADATA_STREAM, 100 * frames.length + 90, new Uint8Array(8), 0, 8)
+  visit(WalRecordKind.Batch, 3, 100 * frames.length, new Uint8Array(80), 0, 80)
+  visit(WalRecordKind.HighWatermark, METADATA_LOG_ID, 100 * frames.length + 90, new Uint8Array(8), 0, 8)
 }
 
 const recover = (
@@ -52,7 +52,7 @@ const recover = (
     for (const [index, term] of snapshots) {
       yield* files.save({ endOffset: index + 1, term, configuration: BOOTSTRAP, payload: new Uint8Array([index]) })
     }
-    const found = { metadata: (visit: FrameVisitor) => visitAll(frames, visit), cleanStop: false, tornBytes: 0 }
+    const found = { metadata: (visit: WalRecordVisitor) => visitAll(frames, visit), cleanStop: false, tornBytes: 0 }
     return yield* recoverLog({ recovered: found } as Wal["Service"], files, { bootstrap: BOOTSTRAP, isAlone })
   })
 
@@ -79,8 +79,14 @@ describe("recovery", () => {
       expect(log.recovered.entries[2]).toEqual(entry(3, 2))
       expect(log.recovered.hardState).toEqual(vote(2))
       expect(log.voteAddress).toBe(300)
-      expect([100, 101, 400, 401, 900].map((address) => log.places.lastBelow(address))).toEqual([undefined, 1, 2, 3, 3])
-      expect(log.places.bytes).toBe(3 * entryFrameBytes(entry(1, 1)))
+      expect([100, 101, 400, 401, 900].map((address) => log.addresses.lastBelow(address))).toEqual([
+        undefined,
+        1,
+        2,
+        3,
+        3
+      ])
+      expect(log.addresses.bytes).toBe(3 * entryRecordBytes(entry(1, 1)))
     })
   )
 
@@ -88,8 +94,8 @@ describe("recovery", () => {
     Effect.gen(function* () {
       const log = yield* recover([vote(1), ...entries(1, 5, 1), vote(2), ...entries(3, 4, 2)])
       expect(pointsOf(log)).toEqual(["1@1", "2@1", "3@2", "4@2"])
-      expect(log.places.lastBelow(600)).toBe(2)
-      expect(log.places.lastBelow(1_000)).toBe(4)
+      expect(log.addresses.lastBelow(600)).toBe(2)
+      expect(log.addresses.lastBelow(1_000)).toBe(4)
     })
   )
 
@@ -103,7 +109,7 @@ describe("recovery", () => {
         configuration: BOOTSTRAP,
         payload: new Uint8Array([2])
       })
-      expect(log.places.lastBelow(300)).toBe(undefined)
+      expect(log.addresses.lastBelow(300)).toBe(undefined)
     })
   )
 
@@ -111,7 +117,7 @@ describe("recovery", () => {
     Effect.gen(function* () {
       const log = yield* recover([vote(1), ...entries(1, 6, 1), vote(2), ...entries(3, 4, 2)], [[4, 2]])
       expect(pointsOf(log)).toEqual([])
-      expect(log.places.lastBelow(10_000)).toBe(undefined)
+      expect(log.addresses.lastBelow(10_000)).toBe(undefined)
       const longer = yield* recover([vote(1), ...entries(1, 6, 1), vote(2), ...entries(3, 5, 2)], [[4, 2]])
       expect(pointsOf(longer)).toEqual(["5@2"])
     })
@@ -135,15 +141,15 @@ describe("recovery", () => {
 
   it.effect("rejects a gap, and says which entries are missing", () =>
     Effect.gen(function* () {
-      const refused = yield* Effect.flip(recover([vote(1), ...entries(6, 8, 1)], [[2, 1]]))
-      expect(refused.message).toContain("entries 3 to 5 are neither in an intact snapshot")
+      const rejected = yield* Effect.flip(recover([vote(1), ...entries(6, 8, 1)], [[2, 1]]))
+      expect(rejected.message).toContain("entries 3 to 5 are neither in an intact snapshot")
     })
   )
 
   it.effect("rejects entries of a term with no stored vote", () =>
     Effect.gen(function* () {
-      const refused = yield* Effect.flip(recover([vote(2), ...entries(1, 2, 2), entry(3, 5)]))
-      expect(refused.message).toContain("entries from term 5, but the last vote in the write-ahead log is from term 2")
+      const rejected = yield* Effect.flip(recover([vote(2), ...entries(1, 2, 2), entry(3, 5)]))
+      expect(rejected.message).toContain("entries from term 5, but the last vote in the write-ahead log is from term 2")
       const bySnapshot = yield* Effect.flip(recover([vote(2)], [[7, 3]]))
       expect(bySnapshot.message).toContain("entries from term 3")
     })

@@ -2,9 +2,9 @@ import { Prng } from "@chronik-effect/core/base/Prng.ts"
 import { type Configuration, EntryKind } from "@chronik-effect/core/raft/Entry.ts"
 import { Raft } from "@chronik-effect/core/raft/Raft.ts"
 import { defaultRaftOptions } from "@chronik-effect/core/raft/RaftOptions.ts"
-import { FrameKind } from "@chronik-effect/core/wal/Block.ts"
-import { EntryPlaces } from "@chronik-effect/server/metadata/EntryPlaces.ts"
-import { METADATA_STREAM, readEntryFrame, readVoteFrame } from "@chronik-effect/server/metadata/RaftFrames.ts"
+import { WalRecordKind } from "@chronik-effect/core/wal/Block.ts"
+import { EntryAddresses } from "@chronik-effect/server/metadata/EntryAddresses.ts"
+import { METADATA_LOG_ID, readEntryRecord, readVoteRecord } from "@chronik-effect/server/metadata/RaftRecords.ts"
 import type { RecoveredLog } from "@chronik-effect/server/metadata/RaftRecovery.ts"
 import { type CommittedEntry, RaftShell, type ShellPorts } from "@chronik-effect/server/metadata/RaftShell.ts"
 import { describe, expect, it } from "vitest"
@@ -14,19 +14,19 @@ const BOOTSTRAP: Configuration = { voters: [SELF], learners: [] }
 const SEGMENT_BYTES = 1_000
 
 /** A WAL whose durability and free space the test controls. Its records are contiguous, without blocks. */
-class WalByHand {
+class ManualWal {
   readonly segmentBytes = SEGMENT_BYTES
   /** The number of WAL records that still fit. */
-  room = Number.POSITIVE_INFINITY
+  space = Number.POSITIVE_INFINITY
   readonly #bytes = new Uint8Array(64 * 1024)
   readonly #reserved: Array<{ readonly kind: number; readonly address: number; readonly length: number }> = []
   #end = 0
   #durable = 0
 
   reserve(kind: number, stream: number, length: number, _endOffset: number): number {
-    expect(stream).toBe(METADATA_STREAM)
-    if (this.room === 0) return -1
-    this.room--
+    expect(stream).toBe(METADATA_LOG_ID)
+    if (this.space === 0) return -1
+    this.space--
     const address = this.#end
     this.#reserved.push({ kind, address, length })
     this.#end += length
@@ -35,7 +35,7 @@ class WalByHand {
   chunkAt(): Uint8Array {
     return this.#bytes
   }
-  placeAt(address: number): number {
+  positionAt(address: number): number {
     return address
   }
   durableAddress(): number {
@@ -56,8 +56,8 @@ class WalByHand {
   /** Describes each WAL record as recovery would read it: `vote 1`, `noop 1@1`, `command 2@1`. */
   get found(): ReadonlyArray<string> {
     return this.#reserved.map(({ kind, address, length }) => {
-      if (kind === FrameKind.Vote) return `vote ${readVoteFrame(this.#bytes, address, length).term}`
-      const { index, term, kind: entryKind } = readEntryFrame(this.#bytes, address, length)
+      if (kind === WalRecordKind.Vote) return `vote ${readVoteRecord(this.#bytes, address, length).term}`
+      const { index, term, kind: entryKind } = readEntryRecord(this.#bytes, address, length)
       return `${entryKind === EntryKind.Noop ? "noop" : "command"} ${index}@${term}`
     })
   }
@@ -68,7 +68,7 @@ class WalByHand {
 
 interface Shell {
   readonly shell: RaftShell
-  readonly wal: WalByHand
+  readonly wal: ManualWal
   readonly raft: Raft
   /** The applier's input, one list per call. */
   readonly handed: Array<ReadonlyArray<string>>
@@ -82,7 +82,7 @@ type OnCommitted = (entries: ReadonlyArray<CommittedEntry>, time: Shell["time"])
 const nothing: RecoveredLog = {
   recovered: { hardState: { term: 0, vote: null }, snapshot: undefined, entries: [], bootstrap: BOOTSTRAP },
   snapshot: undefined,
-  places: new EntryPlaces(),
+  addresses: new EntryAddresses(),
   voteAddress: -1
 }
 
@@ -90,7 +90,7 @@ const describeEntry = ({ index, payload, ticket }: CommittedEntry) =>
   payload === undefined ? `${index}` : `${index} ticket ${ticket}`
 
 const makeShell = (onCommitted: OnCommitted = () => {}): Shell => {
-  const wal = new WalByHand()
+  const wal = new ManualWal()
   const raft = new Raft(defaultRaftOptions(SELF), nothing.recovered, { read: () => undefined }, new Prng(1), 0)
   const handed: Array<ReadonlyArray<string>> = []
   const told: Array<string> = []
@@ -108,12 +108,12 @@ const makeShell = (onCommitted: OnCommitted = () => {}): Shell => {
       told.push(`saves ${index}`)
       saved()
     },
-    rests: () => {},
+    idle: () => {},
     pause: (goOn) => time.paused.push(goOn) > 0,
     stalled: () => void told.push("stalled"),
     broken: (reason) => void told.push(`broken: ${reason.split("\n")[0]}`)
   }
-  const shell = new RaftShell(raft, wal, { ...nothing, places: new EntryPlaces() }, ports, () => time.nowMs)
+  const shell = new RaftShell(raft, wal, { ...nothing, addresses: new EntryAddresses() }, ports, () => time.nowMs)
   return { shell, wal, raft, handed, told, time }
 }
 
@@ -140,22 +140,22 @@ describe("a start", () => {
     wal.sync()
     shell.durable()
     expect(wal.found).toEqual(["vote 1", "noop 1@1"])
-    expect([shell.isReady, shell.writesUnderWay]).toEqual([false, 1])
+    expect([shell.isReady, shell.pendingWrites]).toEqual([false, 1])
     wal.sync()
     shell.durable()
-    expect([shell.isReady, shell.writesUnderWay]).toEqual([true, 0])
+    expect([shell.isReady, shell.pendingWrites]).toEqual([true, 0])
     expect(handed).toEqual([["1"]])
     expect(raft.nextDeadline()).toBe(Number.POSITIVE_INFINITY)
   })
 
   it("continues if the WAL had no space for its first entry", () => {
     const { shell, wal, told } = makeShell()
-    wal.room = 1
+    wal.space = 1
     shell.campaign()
     wal.sync()
     shell.durable()
-    expect([told, shell.isStalled, shell.writesUnderWay]).toEqual([["stalled"], true, 1])
-    wal.room = 1
+    expect([told, shell.isStalled, shell.pendingWrites]).toEqual([["stalled"], true, 1])
+    wal.space = 1
     shell.resume()
     expect([wal.found, shell.isStalled]).toEqual([["vote 1", "noop 1@1"], false])
     expect(shell.isReady).toBe(false)
@@ -196,14 +196,14 @@ describe("a proposal", () => {
 
   it("is rejected while an earlier one waits for space, which then resumes where it stopped", () => {
     const { shell, wal, handed, told } = makeLeader()
-    wal.room = 1
+    wal.space = 1
     expect(shell.propose(payload(1), 1)).toBe("proposed")
     expect(shell.propose(payload(2), 2)).toBe("proposed")
     expect(shell.propose(payload(3), 3)).toBe("busy")
     expect(told).toEqual(["stalled"])
     shell.resume()
     expect(told).toEqual(["stalled", "stalled"])
-    wal.room = 5
+    wal.space = 5
     shell.resume()
     expect(shell.propose(payload(4), 4)).toBe("proposed")
     wal.sync()
@@ -252,7 +252,7 @@ describe("a proposal", () => {
     expect(raft.appliedIndex).toBe(101)
     expect(raft.memory.cacheBytes).toBe(0)
     expect(raft.memory.pendingProposals).toBe(0)
-    expect(shell.writesUnderWay).toBe(0)
+    expect(shell.pendingWrites).toBe(0)
   })
 })
 
@@ -302,10 +302,10 @@ describe("the vote (rule 31)", () => {
   it("is retried if there was no space, and nothing else waits for the copy", () => {
     const { shell, wal, told } = makeLeader()
     wal.fillSegment()
-    wal.room = 0
+    wal.space = 0
     expect(shell.keepVote(SEGMENT_BYTES)).toBe("no-room")
-    expect([told, shell.isStalled, shell.writesUnderWay]).toEqual([[], false, 0])
-    wal.room = 1
+    expect([told, shell.isStalled, shell.pendingWrites]).toEqual([[], false, 0])
+    wal.space = 1
     expect(shell.keepVote(SEGMENT_BYTES)).toBe("written")
   })
 
@@ -332,8 +332,8 @@ describe("a snapshot", () => {
     expect(shell.headerAt(3)).toEqual({ term: 1, configuration: BOOTSTRAP })
     expect(() => shell.headerAt(5)).toThrow("must cover only applied entries")
     shell.snapshotSaved(3, 100)
-    expect(shell.places.lastBelow(100_000)).toBe(4)
-    expect(shell.places.lastBelow(wal.addressOf(4))).toBe(undefined)
+    expect(shell.addresses.lastBelow(100_000)).toBe(4)
+    expect(shell.addresses.lastBelow(wal.addressOf(4))).toBe(undefined)
     expect(raft.firstIndex).toBe(4)
     expect(shell.headerAt(4)).toEqual({ term: 1, configuration: BOOTSTRAP })
   })
@@ -366,15 +366,15 @@ describe("a leader's snapshot", () => {
     expect([told[0], raft.persistedIndex]).toEqual(["saves 7", 0])
     wal.sync()
     shell.durable()
-    expect([raft.persistedIndex, shell.writesUnderWay]).toEqual([7, 0])
+    expect([raft.persistedIndex, shell.pendingWrites]).toEqual([7, 0])
   })
 
   it("waits for space for its term", () => {
     const { shell, wal, told } = makeShell()
-    wal.room = 0
+    wal.space = 0
     shell.step(chunk)
     expect(new Set(told)).toEqual(new Set(["stalled"]))
-    wal.room = 2
+    wal.space = 2
     shell.resume()
     wal.sync()
     shell.durable()

@@ -5,7 +5,7 @@ import * as AlterConfigs from "@chronik-effect/server/handlers/33_AlterConfigs.t
 import * as CreatePartitions from "@chronik-effect/server/handlers/37_CreatePartitions.ts"
 import * as IncrementalAlterConfigs from "@chronik-effect/server/handlers/44_IncrementalAlterConfigs.ts"
 import { MetadataError } from "@chronik-effect/server/metadata/MetadataStore.ts"
-import { refusalOf } from "@chronik-effect/server/metadata/TopicCreation.ts"
+import { rejectionOf } from "@chronik-effect/server/metadata/TopicCreation.ts"
 import { WalFailed } from "@chronik-effect/server/storage/wal/Wal.ts"
 import { describe, expect, it } from "@effect/vitest"
 import { Effect } from "effect"
@@ -58,6 +58,6 @@ describe("a change that does not get into the metadata log", () => {
     ["too-large", ErrorCode.POLICY_VIOLATION],
     ["stopped", ErrorCode.NOT_CONTROLLER]
   ] as const)("is answered for its reason: %s", (reason, errorCode) => {
-    expect(refusalOf(new MetadataError({ reason, message: "why" }))).toEqual({ errorCode, message: "why" })
+    expect(rejectionOf(new MetadataError({ reason, message: "why" }))).toEqual({ errorCode, message: "why" })
   })
 })

@@ -15,7 +15,7 @@ async function settled({ listener, handler }: Rig): Promise<void> {
   expect(listener.stats.connectionsPaused).toBe(0)
 }
 
-const correlationIds = (client: Client) => client.answers.map((answer) => answer.correlationId)
+const correlationIds = (client: Client) => client.responses.map((response) => response.correlationId)
 
 describe.each(["onread", "data"] as const)("a connection that reads by %s", (receive) => {
   let rig: Rig
@@ -34,7 +34,7 @@ describe.each(["onread", "data"] as const)("a connection that reads by %s", (rec
     const { handler, connect } = await start()
     const client = await connect()
     const random = new Prng(7)
-    const commands = [Command.ANSWER, Command.HOLD, Command.NOTHING, Command.RETAIN, Command.LEASED]
+    const commands = [Command.RESPONSE, Command.HOLD, Command.NOTHING, Command.RETAIN, Command.LEASED]
     const frames: Array<Buffer> = []
     const expected: Array<number> = []
     for (let id = 0; id < 600; id++) {
@@ -49,10 +49,10 @@ describe.each(["onread", "data"] as const)("a connection that reads by %s", (rec
       handler.held.splice(random.below(handler.held.length), 1)[0]!()
       if (random.below(10) === 0) await new Promise((resolve) => setImmediate(resolve))
     }
-    await until("all answers are here", () => client.answers.length === expected.length)
+    await until("all answers are here", () => client.responses.length === expected.length)
     expect(correlationIds(client)).toEqual(expected)
-    for (const answer of client.answers) {
-      expect(answer.crc).toBe(crcOf(frames[answer.correlationId]!.subarray(HEAD_BYTES)))
+    for (const response of client.responses) {
+      expect(response.crc).toBe(crcOf(frames[response.correlationId]!.subarray(HEAD_BYTES)))
     }
   })
 
@@ -60,9 +60,9 @@ describe.each(["onread", "data"] as const)("a connection that reads by %s", (rec
     const { listener, connect } = await start()
     const client = await connect()
     const frames = [
-      requestFrame(1, Command.ANSWER, { clientId: null }),
-      requestFrame(2, Command.ANSWER, { payload: new Uint8Array(40).fill(3) }),
-      requestFrame(3, Command.ANSWER, { apiKey: 18, apiVersion: 3, tags: new Uint8Array([1, 5, 2, 9, 9]) })
+      requestFrame(1, Command.RESPONSE, { clientId: null }),
+      requestFrame(2, Command.RESPONSE, { payload: new Uint8Array(40).fill(3) }),
+      requestFrame(3, Command.RESPONSE, { apiKey: 18, apiVersion: 3, tags: new Uint8Array([1, 5, 2, 9, 9]) })
     ]
     const stream = Buffer.concat(frames)
     let received = 0
@@ -76,10 +76,10 @@ describe.each(["onread", "data"] as const)("a connection that reads by %s", (rec
       await sendAndWait(stream.subarray(split))
     }
     for (let i = 0; i < stream.length; i++) await sendAndWait(stream.subarray(i, i + 1))
-    await until("all answers are here", () => client.answers.length === stream.length * 3)
+    await until("all answers are here", () => client.responses.length === stream.length * 3)
     const payloads = frames.map((frame, i) => crcOf(frame.subarray(frame.length - [1, 40, 1][i]!)))
-    client.answers.forEach((answer, i) => {
-      expect(answer).toEqual({ correlationId: 1 + (i % 3), crc: payloads[i % 3], size: 4 })
+    client.responses.forEach((response, i) => {
+      expect(response).toEqual({ correlationId: 1 + (i % 3), crc: payloads[i % 3], size: 4 })
     })
   })
 
@@ -93,14 +93,14 @@ describe.each(["onread", "data"] as const)("a connection that reads by %s", (rec
       for (let at = 0; at < size; at += 97) payload[at] = at + i
       return payload
     })
-    const stream = Buffer.concat(payloads.map((payload, id) => requestFrame(id, Command.ANSWER, { payload })))
+    const stream = Buffer.concat(payloads.map((payload, id) => requestFrame(id, Command.RESPONSE, { payload })))
     for (let at = 0; at < stream.length; ) {
       const end = Math.min(stream.length, at + 1 + random.below([10, 5000, 100_000, 3 * MIB][random.below(4)]!))
       await new Promise((resolve) => client.socket.write(stream.subarray(at, end), resolve))
       at = end
     }
-    await until("all answers are here", () => client.answers.length === payloads.length)
-    expect(client.answers.map((answer) => answer.crc)).toEqual(payloads.map(crcOf))
+    await until("all answers are here", () => client.responses.length === payloads.length)
+    expect(client.responses.map((response) => response.crc)).toEqual(payloads.map(crcOf))
   })
 
   it("keeps the bytes of a retained request while others come and go", async () => {
@@ -110,11 +110,11 @@ describe.each(["onread", "data"] as const)("a connection that reads by %s", (rec
     client.send(...payloads.map((payload, id) => requestFrame(id, Command.RETAIN, { payload })))
     await until("all requests are seen", () => handler.held.length === payloads.length)
     const other = await connect()
-    for (let i = 0; i < 20; i++) other.send(requestFrame(i, Command.ANSWER, { payload: new Uint8Array(100 * KIB) }))
-    await until("the others are answered", () => other.answers.length === 20)
+    for (let i = 0; i < 20; i++) other.send(requestFrame(i, Command.RESPONSE, { payload: new Uint8Array(100 * KIB) }))
+    await until("the others are answered", () => other.responses.length === 20)
     for (const finish of handler.held) finish()
-    await until("all answers are here", () => client.answers.length === payloads.length)
-    expect(client.answers.map((answer) => answer.crc)).toEqual(payloads.map(crcOf))
+    await until("all answers are here", () => client.responses.length === payloads.length)
+    expect(client.responses.map((response) => response.crc)).toEqual(payloads.map(crcOf))
   })
 
   it("reads no more than the allowed number of in-flight requests", async () => {
@@ -124,12 +124,12 @@ describe.each(["onread", "data"] as const)("a connection that reads by %s", (rec
     client.send(
       ...Array.from({ length: 50 }, (_, id) => requestFrame(id, Command.HOLD, id % 7 === 5 ? { payload } : {}))
     )
-    for (let answered = 0; answered < 50; answered++) {
-      await until("the next request is seen", () => handler.seen.length >= Math.min(50, answered + 4))
-      expect(handler.seen.length - answered).toBeLessThanOrEqual(4)
-      handler.seen.at(answered)!.respond([answerFrame(answered)])
+    for (let responded = 0; responded < 50; responded++) {
+      await until("the next request is seen", () => handler.seen.length >= Math.min(50, responded + 4))
+      expect(handler.seen.length - responded).toBeLessThanOrEqual(4)
+      handler.seen.at(responded)!.respond([respondToAppend(responded)])
     }
-    await until("all answers are here", () => client.answers.length === 50)
+    await until("all answers are here", () => client.responses.length === 50)
     expect(correlationIds(client)).toEqual(Array.from({ length: 50 }, (_, id) => id))
     expect(listener.stats.pauses).toBeGreaterThan(0)
   })
@@ -142,14 +142,14 @@ describe.each(["onread", "data"] as const)("a connection that reads by %s", (rec
     await until("it is paused", () => listener.stats.connectionsPaused === 1)
     const other = await connect()
     for (let id = 0; id < 50; id++) {
-      other.send(requestFrame(id, Command.ANSWER))
-      await until("the other is answered", () => other.answers.length === id + 1)
+      other.send(requestFrame(id, Command.RESPONSE))
+      await until("the other is answered", () => other.responses.length === id + 1)
     }
     expect(listener.stats.outputBytes).toBeLessThanOrEqual(5 * MIB + KIB)
     expect(handler.leasesOut).toBeGreaterThan(0)
     expect(handler.seen.length).toBeLessThan(100)
     slow.socket.resume()
-    await until("all answers are here", () => slow.answers.length === 100)
+    await until("all answers are here", () => slow.responses.length === 100)
     expect(correlationIds(slow)).toEqual(Array.from({ length: 100 }, (_, id) => id))
   })
 
@@ -158,14 +158,14 @@ describe.each(["onread", "data"] as const)("a connection that reads by %s", (rec
     const slow = await connect()
     slow.socket.pause()
     const request = Buffer.concat(
-      Array.from({ length: 1000 }, (_, id) => requestFrame(id, Command.ANSWER, { size: 1000 }))
+      Array.from({ length: 1000 }, (_, id) => requestFrame(id, Command.RESPONSE, { size: 1000 }))
     )
     const sent = 40
     for (let i = 0; i < sent; i++) slow.socket.write(request)
     await until("it is paused", () => listener.stats.connectionsPaused === 1)
     expect(listener.stats.outputBytes).toBeLessThanOrEqual(6 * MIB + 2 * KIB)
     slow.socket.resume()
-    await until("all answers are here", () => slow.answers.length === sent * 1000)
+    await until("all answers are here", () => slow.responses.length === sent * 1000)
     expect(correlationIds(slow)).toEqual(Array.from({ length: sent * 1000 }, (_, i) => i % 1000))
   })
 
@@ -183,8 +183,8 @@ describe.each(["onread", "data"] as const)("a connection that reads by %s", (rec
     await until("the bound holds", () => listener.stats.outputBytes <= 24 * MIB)
     await until("it is logged", () => logged.some((line) => line.includes("is not reading its responses")))
     const other = await connect()
-    other.send(requestFrame(1, Command.ANSWER))
-    await until("others are served", () => other.answers.length === 1)
+    other.send(requestFrame(1, Command.RESPONSE))
+    await until("others are served", () => other.responses.length === 1)
   })
 
   it("drops in-flight work when a peer disconnects", async () => {
@@ -195,7 +195,7 @@ describe.each(["onread", "data"] as const)("a connection that reads by %s", (rec
       requestFrame(2, Command.RETAIN),
       requestFrame(3, Command.LEASED, { size: MIB })
     )
-    client.send(requestFrame(4, Command.ANSWER, { payload: new Uint8Array(2 * MIB) }).subarray(0, MIB))
+    client.send(requestFrame(4, Command.RESPONSE, { payload: new Uint8Array(2 * MIB) }).subarray(0, MIB))
     await until("the requests are seen", () => handler.seen.length === 3 && listener.receivedBytesInUse() > 0)
     client.socket.resetAndDestroy()
     await until("it is closed", () => handler.closedIds.length === 1)
@@ -206,13 +206,13 @@ describe.each(["onread", "data"] as const)("a connection that reads by %s", (rec
 
   it("closes the one connection whose handling fails, or that the handler closes", async () => {
     const { handler, listener, connect, logged } = await start()
-    const [failing, refused, other] = [await connect(), await connect(), await connect()]
-    failing!.send(requestFrame(1, Command.THROW), requestFrame(2, Command.ANSWER))
-    refused!.send(requestFrame(1, Command.CLOSE))
-    await until("both are closed", () => failing!.isClosed && refused!.isClosed)
-    other!.send(requestFrame(9, Command.ANSWER))
-    await until("the third is served", () => other!.answers.length === 1)
-    expect(failing!.answers).toEqual([])
+    const [failing, rejected, other] = [await connect(), await connect(), await connect()]
+    failing!.send(requestFrame(1, Command.THROW), requestFrame(2, Command.RESPONSE))
+    rejected!.send(requestFrame(1, Command.CLOSE))
+    await until("both are closed", () => failing!.isClosed && rejected!.isClosed)
+    other!.send(requestFrame(9, Command.RESPONSE))
+    await until("the third is served", () => other!.responses.length === 1)
+    expect(failing!.responses).toEqual([])
     expect(handler.seen.length).toBe(3)
     expect(listener.stats.closedFailed).toBe(1)
     await until("it is logged", () => logged.some((line) => line.includes("scripted failure")))
@@ -224,14 +224,14 @@ describe.each(["onread", "data"] as const)("a connection that reads by %s", (rec
     client.send(requestFrame(1, Command.HOLD))
     await until("it is seen", () => handler.held.length === 1)
     const request = handler.seen[0]!
-    request.respond([answerFrame(1)])
-    expect(() => request.respond([answerFrame(1)])).toThrow("exactly one response")
+    request.respond([respondToAppend(1)])
+    expect(() => request.respond([respondToAppend(1)])).toThrow("exactly one response")
     expect(() => request.release()).toThrow("once per retain")
-    await until("it is answered", () => client.answers.length === 1)
+    await until("it is answered", () => client.responses.length === 1)
   })
 })
 
-function answerFrame(correlationId: number): Uint8Array {
+function respondToAppend(correlationId: number): Uint8Array {
   const frame = Buffer.alloc(12)
   frame.writeInt32BE(8, 0)
   frame.writeInt32BE(correlationId, 4)

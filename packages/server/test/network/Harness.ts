@@ -10,7 +10,7 @@ import { Effect, Exit, Layer, Logger, Scope } from "effect"
 import { KafkaListener, type KafkaListenerOptions } from "../../src/network/KafkaListener.ts"
 import { type Connection, type Lease, type Request, RequestHandler } from "../../src/network/RequestHandler.ts"
 
-export const Command = { ANSWER: 0, HOLD: 1, NOTHING: 2, THROW: 3, CLOSE: 4, RETAIN: 5, LEASED: 6 } as const
+export const Command = { RESPONSE: 0, HOLD: 1, NOTHING: 2, THROW: 3, CLOSE: 4, RETAIN: 5, LEASED: 6 } as const
 
 export class ScriptedHandler {
   /** Responses that are held back. */
@@ -28,7 +28,7 @@ export class ScriptedHandler {
       case Command.HOLD: {
         // The request's bytes are released after this call, so everything that the response needs is read now.
         const script = read(request)
-        this.held.push(() => this.answer(request, script, false))
+        this.held.push(() => this.respond(request, script, false))
         return
       }
       case Command.NOTHING:
@@ -42,12 +42,12 @@ export class ScriptedHandler {
       case Command.RETAIN:
         request.retain()
         this.held.push(() => {
-          this.answer(request, read(request), true)
+          this.respond(request, read(request), true)
           request.release()
         })
         return
       default:
-        this.answer(request, read(request), request.bytes[request.start] === Command.LEASED)
+        this.respond(request, read(request), request.bytes[request.start] === Command.LEASED)
     }
   }
 
@@ -57,7 +57,7 @@ export class ScriptedHandler {
     this.closedIds.push(connection.id)
   }
 
-  private answer(request: Request, { size, crc }: Script, leased: boolean): void {
+  private respond(request: Request, { size, crc }: Script, leased: boolean): void {
     const frame = new Uint8Array(8 + size)
     const view = new DataView(frame.buffer)
     view.setInt32(0, 4 + size)
@@ -87,7 +87,7 @@ export class ScriptedHandler {
 }
 
 /** A flipped bit in a request must not ask for gigabytes. */
-const ANSWER_BYTES_MAX = 4 * 1024 * 1024
+const RESPONSE_BYTES_MAX = 4 * 1024 * 1024
 
 interface Script {
   readonly size: number
@@ -96,7 +96,7 @@ interface Script {
 
 function read({ bytes, start, end }: Request): Script {
   const size = new DataView(bytes.buffer, bytes.byteOffset).getUint32(start + 1)
-  return { size: Math.min(Math.max(4, size), ANSWER_BYTES_MAX), crc: crc32c(bytes, start + 5, end) }
+  return { size: Math.min(Math.max(4, size), RESPONSE_BYTES_MAX), crc: crc32c(bytes, start + 5, end) }
 }
 
 export interface Rig {
@@ -136,7 +136,7 @@ export async function startRig(options: KafkaListenerOptions & { receive?: "onre
 }
 
 /** A response as a client received it. */
-export interface Answer {
+export interface Response {
   readonly correlationId: number
   readonly crc: number
   readonly size: number
@@ -144,7 +144,7 @@ export interface Answer {
 
 export class Client {
   readonly socket: net.Socket
-  readonly answers: Array<Answer> = []
+  readonly responses: Array<Response> = []
   isClosed = false
   private rest: Buffer = Buffer.alloc(0)
 
@@ -179,7 +179,7 @@ export class Client {
       if (bytes.length < 4 + length) break
       for (const filler of bytes.subarray(12, 4 + length))
         if (filler !== 0) throw new Error("an answer was overwritten")
-      this.answers.push({ correlationId: bytes.readInt32BE(4), crc: bytes.readUInt32BE(8), size: length - 4 })
+      this.responses.push({ correlationId: bytes.readInt32BE(4), crc: bytes.readUInt32BE(8), size: length - 4 })
       bytes = bytes.subarray(4 + length)
     }
     this.rest = Buffer.from(bytes)

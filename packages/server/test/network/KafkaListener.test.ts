@@ -32,15 +32,15 @@ describe.each(["onread", "data"] as const)("the listener whose connections read 
     for (let i = 0; i < 1000; i += 50) {
       clients.push(...(await Promise.all(Array.from({ length: 50 }, () => connect()))))
     }
-    const halfFrame = requestFrame(1, Command.ANSWER, { payload: new Uint8Array(20_000) }).subarray(0, 9000)
+    const halfFrame = requestFrame(1, Command.RESPONSE, { payload: new Uint8Array(20_000) }).subarray(0, 9000)
     clients.forEach((client, i) => {
       if (i % 4 === 1) client.send(halfFrame)
-      if (i % 4 === 3) client.send(requestFrame(1, Command.HOLD), requestFrame(2, Command.ANSWER))
+      if (i % 4 === 3) client.send(requestFrame(1, Command.HOLD), requestFrame(2, Command.RESPONSE))
     })
     const busy = clients.filter((_, i) => i % 2 === 0)
     for (let round = 1; round <= 5; round++) {
-      for (const client of busy) client.send(requestFrame(round, Command.ANSWER), requestFrame(round, Command.LEASED))
-      await until("all are answered", () => busy.every((client) => client.answers.length === round * 2))
+      for (const client of busy) client.send(requestFrame(round, Command.RESPONSE), requestFrame(round, Command.LEASED))
+      await until("all are answered", () => busy.every((client) => client.responses.length === round * 2))
     }
     expect(listener.stats.connectionsOpen).toBe(1000)
     expect(listener.receivedBytesInUse()).toBeLessThanOrEqual(250 * 16 * 1024)
@@ -49,7 +49,7 @@ describe.each(["onread", "data"] as const)("the listener whose connections read 
   it("closes only the connection that sends garbage", async () => {
     const { listener, connect, logged } = await start()
     const good = await connect()
-    const valid = requestFrame(1, Command.ANSWER)
+    const valid = requestFrame(1, Command.RESPONSE)
     const withLength = (length: number) => {
       const frame = Buffer.from(valid)
       frame.writeInt32BE(length, 0)
@@ -61,7 +61,7 @@ describe.each(["onread", "data"] as const)("the listener whose connections read 
       return frame
     }
     const flexible = (tags: ReadonlyArray<number>) =>
-      requestFrame(1, Command.ANSWER, { apiKey: 18, apiVersion: 3, tags: new Uint8Array([...tags]) }).subarray(0)
+      requestFrame(1, Command.RESPONSE, { apiKey: 18, apiVersion: 3, tags: new Uint8Array([...tags]) }).subarray(0)
     const rubbish = [
       withLength(-1),
       withLength(0x7fff_ffff),
@@ -81,10 +81,10 @@ describe.each(["onread", "data"] as const)("the listener whose connections read 
       const client = await connect()
       client.send(bytes)
       await until(`it is closed: ${bytes.toString("hex")}`, () => client.isClosed)
-      expect(client.answers).toEqual([])
+      expect(client.responses).toEqual([])
     }
-    good.send(requestFrame(5, Command.ANSWER))
-    await until("the good one is served", () => good.answers.length === 1)
+    good.send(requestFrame(5, Command.RESPONSE))
+    await until("the good one is served", () => good.responses.length === 1)
     expect(listener.stats.closedMalformed).toBe(rubbish.length)
     await until("some are logged", () => logged.filter((line) => line.includes("Closed connection")).length > 0)
     expect(logged.length).toBeLessThan(rubbish.length)
@@ -95,7 +95,7 @@ describe.each(["onread", "data"] as const)("the listener whose connections read 
     const random = new Prng(2026)
     const good = await connect()
     const valid = Buffer.concat([
-      requestFrame(1, Command.ANSWER, { apiKey: 18, apiVersion: 3, tags: new Uint8Array([1, 2, 1, 7]) }),
+      requestFrame(1, Command.RESPONSE, { apiKey: 18, apiVersion: 3, tags: new Uint8Array([1, 2, 1, 7]) }),
       requestFrame(2, Command.RETAIN, { payload: new Uint8Array(300) }),
       requestFrame(3, Command.LEASED, { size: 5000 })
     ])
@@ -113,9 +113,9 @@ describe.each(["onread", "data"] as const)("the listener whose connections read 
     for (let batch = 0; batch < 40; batch++) {
       const clients = await Promise.all(Array.from({ length: 50 }, () => connect()))
       for (const client of clients) client.socket.end(hostile())
-      good.send(requestFrame(batch, Command.ANSWER))
+      good.send(requestFrame(batch, Command.RESPONSE))
       await until("they are gone", () => listener.stats.connectionsOpen === 1)
-      await until("the good one is served", () => good.answers.length === batch + 1)
+      await until("the good one is served", () => good.responses.length === batch + 1)
       for (const finish of handler.held.splice(0)) finish()
     }
     expect(listener.stats.connectionsAccepted).toBe(2001)
@@ -139,7 +139,7 @@ describe.each(["onread", "data"] as const)("the listener whose connections read 
       handler.held.shift()!()
       done++
     }
-    await until("all are answered", () => clients.every((client) => client.answers.length === 4))
+    await until("all are answered", () => clients.every((client) => client.responses.length === 4))
     // Each connection may have had one read in flight, and one connection a frame, when the limit was reached.
     expect(highest).toBeLessThanOrEqual(8 * MIB + 12 * 1.25 * MIB)
   })
@@ -149,16 +149,16 @@ describe.each(["onread", "data"] as const)("the listener whose connections read 
     const { listener, connect } = await start({ inFlightBytesMax: inFlightBytesMaxOf(broker) })
     const clients = [await connect(), await connect(), await connect()]
     const frames = [10, MIB, 10].map((bytes, id) =>
-      requestFrame(id, Command.ANSWER, { payload: new Uint8Array(bytes) })
+      requestFrame(id, Command.RESPONSE, { payload: new Uint8Array(bytes) })
     )
     for (const client of clients) client.send(...frames)
-    await until("all are answered", () => clients.every((client) => client.answers.length === 3))
+    await until("all are answered", () => clients.every((client) => client.responses.length === 3))
     expect(listener.stats.pauses).toBeGreaterThan(0)
   })
 
   it("does not let half-sent frames starve the others", async () => {
     const { listener, connect, logged } = await start({ inFlightBytesMax: 4 * MIB, stuckMs: 40 })
-    const large = requestFrame(1, Command.ANSWER, { payload: new Uint8Array(3 * MIB) })
+    const large = requestFrame(1, Command.RESPONSE, { payload: new Uint8Array(3 * MIB) })
     const halves: Array<Client> = []
     for (let i = 0; i < 4; i++) {
       const client = await connect()
@@ -169,9 +169,9 @@ describe.each(["onread", "data"] as const)("the listener whose connections read 
     // The first connection never continues, but the last does.
     halves[3]!.send(large.subarray(2 * MIB))
     const other = await connect()
-    other.send(requestFrame(7, Command.ANSWER))
-    await until("the small one is served", () => other.answers.length === 1)
-    await until("the one that goes on is served", () => halves[3]!.answers.length === 1)
+    other.send(requestFrame(7, Command.RESPONSE))
+    await until("the small one is served", () => other.responses.length === 1)
+    await until("the one that goes on is served", () => halves[3]!.responses.length === 1)
     expect(listener.stats.closedStuck).toBeGreaterThan(0)
     await until("it is logged", () => logged.some((line) => line.includes("does not finish sending")))
   })
@@ -185,7 +185,7 @@ describe.each(["onread", "data"] as const)("the listener whose connections read 
     expect(listener.stats.closedIdle).toBe(1)
     expect(waiting.isClosed).toBe(false)
     handler.held[0]!()
-    await until("it is answered", () => waiting.answers.length === 1)
+    await until("it is answered", () => waiting.responses.length === 1)
     await until("then it is idle too", () => waiting.isClosed)
   })
 
@@ -196,12 +196,12 @@ describe.each(["onread", "data"] as const)("the listener whose connections read 
     const [first] = [await connect(), await connect()]
     const third = await connect()
     await until("the third is closed", () => third.isClosed)
-    expect(listener.stats.connectionsRefused).toBe(1)
+    expect(listener.stats.connectionsRejected).toBe(1)
     first.socket.destroy()
     await until("there is room again", () => listener.stats.connectionsOpen === 1)
     const fourth = await connect()
-    fourth.send(requestFrame(1, Command.ANSWER))
-    await until("it is served", () => fourth.answers.length === 1)
+    fourth.send(requestFrame(1, Command.RESPONSE))
+    await until("it is served", () => fourth.responses.length === 1)
   })
 
   it("reserves descriptors for files, logs that once, and accepts again when there is capacity", async () => {
@@ -211,16 +211,16 @@ describe.each(["onread", "data"] as const)("the listener whose connections read 
     })
     const clients = []
     for (let i = 0; i < descriptors.connections; i++) clients.push(await connect())
-    const refused = [await connect(), await connect(), await connect()]
-    await until("they are closed", () => refused.every((client) => client.isClosed))
+    const rejected = [await connect(), await connect(), await connect()]
+    await until("they are closed", () => rejected.every((client) => client.isClosed))
     const said = () => logged.filter((line) => line.includes("ulimit -n")).length
     await until("it is logged", () => said() > 0)
-    expect([said(), listener.stats.connectionsRefused]).toEqual([1, 3])
+    expect([said(), listener.stats.connectionsRejected]).toEqual([1, 3])
     clients[0]!.socket.destroy()
     await until("there is room again", () => listener.stats.connectionsOpen < clients.length)
     const next = await connect()
-    next.send(requestFrame(1, Command.ANSWER))
-    await until("it is served", () => next.answers.length === 1)
+    next.send(requestFrame(1, Command.RESPONSE))
+    await until("it is served", () => next.responses.length === 1)
   })
 
   it("rejects connections of one address beyond their limit, which may change meanwhile", async () => {
@@ -234,15 +234,15 @@ describe.each(["onread", "data"] as const)("the listener whose connections read 
     await until("it is logged", () => logged.some((line) => line.includes("max.connections.per.ip=1")))
     connectionsPerIpMax = 2
     const third = await connect()
-    third.send(requestFrame(1, Command.ANSWER))
-    await until("it is served", () => third.answers.length === 1)
+    third.send(requestFrame(1, Command.RESPONSE))
+    await until("it is served", () => third.responses.length === 1)
     first.socket.destroy()
     third.socket.destroy()
     await until("both are forgotten", () => listener.stats.connectionsOpen === 0)
     connectionsPerIpMax = 1
     const fourth = await connect()
-    fourth.send(requestFrame(1, Command.ANSWER))
-    await until("it is served", () => fourth.answers.length === 1)
+    fourth.send(requestFrame(1, Command.RESPONSE))
+    await until("it is served", () => fourth.responses.length === 1)
   })
 
   it("keeps an unadmitted connection waiting, unserved, until it is told to close it", async () => {
@@ -255,19 +255,19 @@ describe.each(["onread", "data"] as const)("the listener whose connections read 
       return closers.length > 2
     }
     const [first, second] = [await connect(), await connect()]
-    first.send(requestFrame(1, Command.ANSWER))
+    first.send(requestFrame(1, Command.RESPONSE))
     await until("both have come", () => closers.length === 2)
     // They count toward max.connections, so a third is rejected before it is inspected.
     const third = await connect()
     await until("the third is closed", () => third.isClosed)
     expect([closers.length, first.isClosed, handler.seen.length]).toEqual([2, false, 0])
-    expect([listener.stats.connectionsRefused, listener.stats.connectionsOpen]).toEqual([3, 0])
+    expect([listener.stats.connectionsRejected, listener.stats.connectionsOpen]).toEqual([3, 0])
     closers[0]!()
     await until("it is closed", () => first.isClosed)
-    expect([first.answers.length, second.isClosed]).toEqual([0, false])
+    expect([first.responses.length, second.isClosed]).toEqual([0, false])
     const fourth = await connect()
-    fourth.send(requestFrame(1, Command.ANSWER))
-    await until("it is served", () => fourth.answers.length === 1)
+    fourth.send(requestFrame(1, Command.RESPONSE))
+    await until("it is served", () => fourth.responses.length === 1)
     await stop()
     await until("the one that waits is closed", () => second.isClosed)
     closers[1]!()
@@ -281,15 +281,15 @@ describe.each(["onread", "data"] as const)("the listener whose connections read 
     const { connection } = handler.seen[0]!
     connection.mute()
     connection.mute()
-    client.send(requestFrame(2, Command.ANSWER), requestFrame(3, Command.ANSWER, { size: 200_000 }))
-    other.send(requestFrame(9, Command.ANSWER))
-    await until("the other is served", () => other.answers.length === 1)
+    client.send(requestFrame(2, Command.RESPONSE), requestFrame(3, Command.RESPONSE, { size: 200_000 }))
+    other.send(requestFrame(9, Command.RESPONSE))
+    await until("the other is served", () => other.responses.length === 1)
     handler.held[0]!()
-    await until("it is answered", () => client.answers.length === 1)
+    await until("it is answered", () => client.responses.length === 1)
     expect(handler.seen.map(({ correlationId }) => correlationId)).toEqual([1, 9])
     connection.unmute()
-    await until("all are answered", () => client.answers.length === 3)
-    expect(client.answers.map(({ correlationId }) => correlationId)).toEqual([1, 2, 3])
+    await until("all are answered", () => client.responses.length === 3)
+    expect(client.responses.map(({ correlationId }) => correlationId)).toEqual([1, 2, 3])
     connection.unmute()
   })
 
@@ -301,25 +301,25 @@ describe.each(["onread", "data"] as const)("the listener whose connections read 
     await until("they are seen", () => held.length === 3)
     const { connection } = handler.seen[0]!
     const handle = handler.held.push.bind(handler.held)
-    handler.held.push = (answer) => {
+    handler.held.push = (respond) => {
       connection.mute()
-      return handle(answer)
+      return handle(respond)
     }
     client.send(requestFrame(4, Command.HOLD), requestFrame(5, Command.HOLD))
     await until("one more is seen", () => held.length === 4)
-    for (const answer of held.splice(0)) answer()
-    await until("what was handed out is answered", () => client.answers.length === 4)
+    for (const respond of held.splice(0)) respond()
+    await until("what was handed out is answered", () => client.responses.length === 4)
     connection.unmute()
     await until("the next is seen", () => handler.seen.length === 5)
-    for (const answer of held.splice(0)) answer()
-    await until("it is answered", () => client.answers.length === 5)
+    for (const respond of held.splice(0)) respond()
+    await until("it is answered", () => client.responses.length === 5)
   })
 
   it("closes a muted connection that is idle: its peer may be gone", async () => {
     const { handler, listener, connect } = await start({ connectionsMaxIdleMs: 40 })
     const client = await connect()
-    client.send(requestFrame(1, Command.ANSWER))
-    await until("it is answered", () => client.answers.length === 1)
+    client.send(requestFrame(1, Command.RESPONSE))
+    await until("it is answered", () => client.responses.length === 1)
     handler.seen[0]!.connection.mute()
     await until("it is closed", () => client.isClosed)
     expect(listener.stats.closedIdle).toBe(1)
@@ -329,16 +329,16 @@ describe.each(["onread", "data"] as const)("the listener whose connections read 
   it("sends in-flight responses at shutdown, then closes", async () => {
     const { handler, listener, connect, stop } = await start()
     const [client, silent] = [await connect(), await connect()]
-    client.send(requestFrame(1, Command.HOLD, { size: 300_000 }), requestFrame(2, Command.ANSWER))
+    client.send(requestFrame(1, Command.HOLD, { size: 300_000 }), requestFrame(2, Command.RESPONSE))
     await until("both are seen", () => handler.seen.length === 2)
     const stopped = stop()
     await until("the idle one is ended", () => silent.isClosed)
-    client.send(requestFrame(3, Command.ANSWER))
+    client.send(requestFrame(3, Command.RESPONSE))
     await expect(Client.connect(listener.port)).rejects.toThrow("ECONNREFUSED")
     handler.held[0]!()
     await stopped
     await until("it is closed", () => client.isClosed)
-    expect(client.answers.map((answer) => answer.correlationId)).toEqual([1, 2])
+    expect(client.responses.map((response) => response.correlationId)).toEqual([1, 2])
     expect(listener.stats.connectionsOpen).toBe(0)
   })
 
@@ -350,13 +350,13 @@ describe.each(["onread", "data"] as const)("the listener whose connections read 
     await stop()
     await until("it is closed", () => client.isClosed)
     handler.held[0]!()
-    expect(client.answers).toEqual([])
+    expect(client.responses).toEqual([])
   })
 
   it("tells the handler where a request comes from", async () => {
     const { handler, connect } = await start()
     const client = await connect()
-    client.send(requestFrame(1, Command.ANSWER), requestFrame(2, Command.ANSWER, { clientId: null }))
+    client.send(requestFrame(1, Command.RESPONSE), requestFrame(2, Command.RESPONSE, { clientId: null }))
     await until("both are seen", () => handler.seen.length === 2)
     const { connection, clientId, receivedAtMicros } = handler.seen[0]!
     const { port } = client.socket.address() as net.AddressInfo
@@ -372,10 +372,10 @@ it("serves the connections that arrived between binding and accepting", async ()
   await Effect.gen(function* () {
     const port = yield* KafkaPort
     const early = yield* Effect.promise(() => Client.connect(port.port))
-    early.send(requestFrame(1, Command.ANSWER))
+    early.send(requestFrame(1, Command.RESPONSE))
     yield* Effect.gen(function* () {
       yield* KafkaListener
-      yield* Effect.promise(() => until("it is served", () => early.answers.length === 1))
+      yield* Effect.promise(() => until("it is served", () => early.responses.length === 1))
     }).pipe(Effect.provide(KafkaListener.layerOnPort()), Effect.provideService(RequestHandler, handler))
     early.socket.destroy()
   }).pipe(Effect.provide(KafkaPort.layer({ host: "127.0.0.1", port: 0 })), Effect.runPromise)

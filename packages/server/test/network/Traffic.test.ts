@@ -3,7 +3,7 @@ import { type Participant, Traffic } from "../../src/network/Traffic.ts"
 
 const LIMITS = {
   requestBytesMax: 1000,
-  strangerBytesMax: 1024,
+  unauthenticatedBytesMax: 1024,
   requestsInFlightMax: 10,
   inFlightBytesMax: 100,
   outputBytesMax: 1000,
@@ -37,9 +37,9 @@ describe("half-received frames that fill the memory", () => {
     traffic.assembles(second, 80)
     expect([traffic.mustWait(second), traffic.isPrivileged(first)]).toEqual([true, true])
     first.mayRead = false
-    traffic.yields(second)
+    traffic.yieldPrivilege(second)
     expect(traffic.isPrivileged(first)).toBe(true)
-    traffic.yields(first)
+    traffic.yieldPrivilege(first)
     expect([traffic.isPrivileged(second), second.resumed]).toEqual([true, 1])
   })
 })

@@ -13,7 +13,7 @@ const withFibers = <A, E>(test: (fibers: FiberRegistry) => Effect.Effect<A, E, S
 }
 
 const states = (fibers: FiberRegistry) =>
-  fibers.look({ limit: 10 }).fibers.map(({ name, parent, status, waitsFor }) => [name, parent, status, waitsFor])
+  fibers.list({ limit: 10 }).fibers.map(({ name, parent, status, waitsFor }) => [name, parent, status, waitsFor])
 
 it.effect("shows what each fiber waits for, using the fiber's own description if it has one", () =>
   withFibers((fibers) =>
@@ -45,7 +45,7 @@ it.effect("a fiber that is started by another one has it as its parent, and its 
         { name: "mother", part: "family", restart: "always" },
         Effect.scoped(Effect.andThen(child, Effect.never))
       )
-      const seen = fibers.look({ limit: 10 }).fibers.map(({ name, parent, part }) => [name, parent, part])
+      const seen = fibers.list({ limit: 10 }).fibers.map(({ name, parent, part }) => [name, parent, part])
       expect(seen).toEqual([
         ["mother", null, "family"],
         ["child", "mother", "family"]
@@ -61,7 +61,7 @@ it.effect("counts restarts and keeps the last cause, even for a fiber that was g
       yield* supervise({ name: "writer", part: "desk", restart: { max: 2 } }, dying)
       expect(states(fibers)).toEqual([["writer", null, "restarting", null]])
       yield* TestClock.adjust("1 second")
-      const { fibers: seen, parts } = fibers.look({ limit: 10 })
+      const { fibers: seen, parts } = fibers.list({ limit: 10 })
       expect(seen).toMatchObject([{ name: "writer", status: "given up", restarts: 2 }])
       expect(seen[0]!.lastFailure!.cause).toContain("no more ink")
       expect(parts).toEqual([{ part: "desk", fibers: 0, mailbox: 0, restarts: 2 }])
@@ -78,14 +78,14 @@ it.effect("is bounded: a snapshot has the most relevant fibers and a count of th
         const mailbox = () => (i === 37 ? 5 : 0)
         yield* Scope.provide(supervise({ name: `partition t-${i}`, restart: "always", mailbox }, Effect.never), scope)
       }
-      const { fibers: seen, leftOut } = fibers.look({ limit: 3 })
+      const { fibers: seen, leftOut } = fibers.list({ limit: 3 })
       expect([seen.map(({ name }) => name), leftOut]).toEqual([
         ["partition t-37", "partition t-0", "partition t-1"],
         47
       ])
-      expect(fibers.look({ limit: 100, search: "T-4" }).fibers).toHaveLength(11)
+      expect(fibers.list({ limit: 100, search: "T-4" }).fibers).toHaveLength(11)
       yield* Scope.close(scope, Exit.void)
-      expect([fibers.size, fibers.look({ limit: 10 }).fibers]).toEqual([0, []])
+      expect([fibers.size, fibers.list({ limit: 10 }).fibers]).toEqual([0, []])
     })
   )
 )

@@ -8,7 +8,7 @@ const now = 100 * MINUTE + 5
 interface Given {
   readonly id: number
   readonly micros: number
-  readonly answered?: number
+  readonly responded?: number
   readonly apiKey?: number
   readonly errorCode?: number
   readonly waited?: number
@@ -18,7 +18,7 @@ interface Given {
 }
 
 const record = (recorder: Recorder, given: Given): void => {
-  const { id, micros, answered = now, apiKey = 0, errorCode = 0, waited = 0 } = given
+  const { id, micros, responded = now, apiKey = 0, errorCode = 0, waited = 0 } = given
   const request = {
     connection: { id: 3 },
     apiKey,
@@ -26,11 +26,11 @@ const record = (recorder: Recorder, given: Given): void => {
     clientId: "shop",
     start: 10,
     end: 522,
-    receivedAtMicros: answered - micros,
+    receivedAtMicros: responded - micros,
     stalledMicros: 0
   }
-  const { appended = answered, address = -1, endOffset = -1 } = given
-  recorder.answered(request, answered, errorCode, appended, 0, 0, answered, waited, 7, endOffset, address)
+  const { appended = responded, address = -1, endOffset = -1 } = given
+  recorder.responded(request, responded, errorCode, appended, 0, 0, responded, waited, 7, endOffset, address)
 }
 
 const ids = (rows: ReadonlyArray<Recorded>) => rows.map(({ row }) => row[At.correlationId])
@@ -67,19 +67,19 @@ describe("the flight recorder", () => {
 
   it("keeps a minute for an hour, and uses its memory again", () => {
     const recorder = new Recorder()
-    record(recorder, { id: 1, micros: 100, answered: now - 61 * MINUTE })
-    record(recorder, { id: 2, micros: 100, answered: now - 30 * MINUTE })
+    record(recorder, { id: 1, micros: 100, responded: now - 61 * MINUTE })
+    record(recorder, { id: 2, micros: 100, responded: now - 30 * MINUTE })
     expect(ids(recorder.kept("slow", undefined, now))).toEqual([2])
-    record(recorder, { id: 3, micros: 1, answered: now - MINUTE })
-    record(recorder, { id: 4, micros: 1, answered: now })
+    record(recorder, { id: 3, micros: 1, responded: now - MINUTE })
+    record(recorder, { id: 4, micros: 1, responded: now })
     expect(sorted(recorder.kept("slow", undefined, now))).toEqual([2, 3, 4])
   })
 
   it("joins a produce with its block and with the acknowledgments of the replicas", () => {
     const recorder = new Recorder()
     const appended = now - 900
-    recorder.landed(1_000, now - 950, now - 920)
-    recorder.landed(2_000, now - 800, now - 600)
+    recorder.committed(1_000, now - 950, now - 920)
+    recorder.committed(2_000, now - 800, now - 600)
     recorder.acknowledged(7, 2, 41, now - 550)
     recorder.acknowledged(7, 2, 42, now - 500)
     recorder.acknowledged(8, 3, 99, now - 400)
@@ -94,7 +94,7 @@ describe("the flight recorder", () => {
     ])
     // A retained trace keeps it too, long after the ring buffers are overwritten.
     for (let i = 0; i < 20_000; i++) {
-      recorder.landed(3_000 + i, now, now)
+      recorder.committed(3_000 + i, now, now)
       recorder.acknowledged(9, 2, i, now)
     }
     expect(recorder.kept("slow", undefined, now)[0]).toEqual(found)
@@ -103,9 +103,9 @@ describe("the flight recorder", () => {
   it("records how long a client left its response unread", () => {
     const recorder = new Recorder()
     record(recorder, { id: 1, micros: 10 })
-    const untaken = recorder.untaken(3)!
-    expect(recorder.untaken(4)).toBeUndefined()
-    recorder.taken(untaken, now + 700)
+    const untaken = recorder.unreadResponse(3)!
+    expect(recorder.unreadResponse(4)).toBeUndefined()
+    recorder.responseRead(untaken, now + 700)
     expect(recorder.last(1)[0]!.row[At.sent]).toBe(now + 700)
     expect(recorder.kept("slow", undefined, now).some(({ row }) => row[At.sent] === now + 700)).toBe(true)
   })
@@ -114,7 +114,7 @@ describe("the flight recorder", () => {
     const recorder = new Recorder()
     recorder.replicated(7, 10, 512, 100, now)
     recorder.replicated(7, 20, 512, 600, now + 10)
-    recorder.landed(600, now + 20, now + 30)
+    recorder.committed(600, now + 20, now + 30)
     expect(recorder.replicatedRow(7, 10)![At.third]).toBe(now + 30)
     expect(recorder.replicatedRow(7, 20)![At.third]).toBe(0)
     expect(recorder.replicatedRow(7, 21)).toBeUndefined()
@@ -123,7 +123,7 @@ describe("the flight recorder", () => {
 
   it("writes nothing when it is off", () => {
     const recorder = new Recorder()
-    recorder.on = false
+    recorder.enabled = false
     record(recorder, { id: 1, micros: 10 })
     expect(recorder.count).toBe(0)
     expect(recorder.last(10)).toEqual([])

@@ -1,7 +1,7 @@
 import { pack, unpack } from "@chronik-effect/core/metadata/CommandCodec.ts"
 import { encodeHandshake, type HandshakeMessage } from "@chronik-effect/core/peer/Handshake.ts"
 import { expect, it } from "vitest"
-import { Called, Caller, type Credentials } from "../../src/peer/PeerAuthentication.ts"
+import { type Credentials, HandshakeAcceptor, HandshakeInitiator } from "../../src/peer/PeerAuthentication.ts"
 
 interface Side {
   readonly secret?: string
@@ -19,7 +19,7 @@ const credentials = (node: number, { secret, previous }: Side): Credentials => (
 const OLD_WELCOME_FIELDS = 10
 
 const connects = (from: Side, to: Side): boolean => {
-  const [caller, called] = [new Caller(credentials(1, from), 2), new Called(credentials(2, to))]
+  const [caller, called] = [new HandshakeInitiator(credentials(1, from), 2), new HandshakeAcceptor(credentials(2, to))]
   const deliver = (message: HandshakeMessage) => {
     const fields = unpack(encodeHandshake(message)) as Array<unknown>
     return pack(from.isOld === true ? fields.slice(0, OLD_WELCOME_FIELDS) : fields)
@@ -45,7 +45,7 @@ it.each([
 it("accepts no third secret, and no peer without one, while it changes between two", () => {
   const during = { secret: "new", previous: "old" }
   expect([...bothWays({ secret: "third" }, during), ...bothWays({}, during)]).toEqual([false, false, false, false])
-  const called = new Called(credentials(2, during))
-  called.receive(encodeHandshake(new Caller(credentials(1, {}), 2).hello("calls")))
+  const called = new HandshakeAcceptor(credentials(2, during))
+  called.receive(encodeHandshake(new HandshakeInitiator(credentials(1, {}), 2).hello("calls")))
   expect(called.receive(encodeHandshake({ _tag: "Proof", proof: new Uint8Array(0) }))._tag).toBe("Refused")
 })

@@ -2,7 +2,7 @@
 import { createServer } from "node:net"
 import { Clock, Deferred, Effect, Exit, Fiber } from "effect"
 import { expect, it } from "vitest"
-import { Turn } from "../../src/io/Turn.ts"
+import { EventLoopTick } from "../../src/io/EventLoopTick.ts"
 import { PeerLink } from "../../src/peer/PeerLink.ts"
 
 const HOST = "127.0.0.1"
@@ -20,7 +20,7 @@ it("a peer that is reported as up during a failing attempt is retried immediatel
   if (address === null || typeof address === "string") throw new Error("no port")
   const { port } = address
   await close()
-  let refusals = 0
+  let rejections = 0
   const link = new PeerLink({
     peer: { node: 2, host: HOST, port },
     kind: "calls",
@@ -28,21 +28,21 @@ it("a peer that is reported as up during a failing attempt is retried immediatel
       identity: () => ({ node: 1, directoryId: "d1", clusterId: null, holdsMetadata: false }),
       secret: undefined
     },
-    turn: new Turn(),
+    turn: new EventLoopTick(),
     unsentBytesMax: 0,
     opened: () => {},
     broken: () => {},
-    refused: () => {
-      if (refusals++ === 0) void listen(port)
+    connectionRefused: () => {
+      if (rejections++ === 0) void listen(port)
     }
   })
   // The clock is frozen, so the link's own backoff never expires.
   const real = await Effect.runPromise(Effect.clockWith(Effect.succeed))
   const clock: Clock.Clock = Object.create(real, { sleep: { value: () => Effect.never } })
   const running = Effect.runFork(Effect.provideService(link.run, Clock.Clock, clock))
-  link.hurry()
+  link.retryNow()
   await Effect.runPromise(Deferred.await(called))
-  expect(refusals).toBe(1)
+  expect(rejections).toBe(1)
   await Effect.runPromise(Fiber.interrupt(running))
   await close()
 })

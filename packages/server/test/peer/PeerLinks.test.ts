@@ -46,7 +46,7 @@ class TestNode {
       this.disconnected.push(peer)
       this.#look()
     },
-    gone: (peer) => {
+    exited: (peer) => {
       this.gone.push(peer)
       this.#look()
     },
@@ -230,12 +230,12 @@ describe("peers", () => {
     ["other secrets", { secret: "a" }, { secret: "b" }, "The cluster secrets of node 1 and node 2 differ"],
     ["one secret", { secret: "a" }, {}, "Only node 1 has a cluster secret: give node 2 the same"],
     ["two clusters", { clusterId: "X" }, { clusterId: "Y" }, "Node 1 belongs to cluster X and node 2 to cluster Y"]
-  ])("rejects %s with a message on both sides", async (_, a, b, sentence) => {
+  ])("rejects %s with a message on both sides", async (_, a, b, message) => {
     const [one, two] = [await TestNode.start(1, a), await TestNode.start(2, b)]
     await withNodes([one, two], async () => {
       one.reach([2, two])
-      const says = (node: TestNode) => () => node.log.some((line) => line.includes(sentence))
-      if (sentence.startsWith("Node 1")) {
+      const says = (node: TestNode) => () => node.log.some((line) => line.includes(message))
+      if (message.startsWith("Node 1")) {
         // The accepting node detects the mismatch, and the connecting node logs its message.
         await two.until(says(two))
         await one.until(says(one))
@@ -295,7 +295,7 @@ describe("peers", () => {
       one.peers.handle({ ...one.handler, disconnected: () => one.reach([3, three], [4, four]) })
       one.reach([3, three])
       const links = (node: number) =>
-        Context.get(Context.empty(), Fibers).look({ limit: 9, search: `to node ${node}` }).fibers.length
+        Context.get(Context.empty(), Fibers).list({ limit: 9, search: `to node ${node}` }).fibers.length
       expect([links(2), links(3), links(4)]).toEqual([0, 2, 2])
     })
   })

@@ -8,7 +8,7 @@ import { ClientQuotas } from "@chronik-effect/server/quota/ClientQuotas.ts"
 import { describe, expect, it } from "@effect/vitest"
 import { Effect, Layer, type Scope } from "effect"
 import { TestClock } from "effect/testing"
-import { LogByHand, layerByHand } from "../metadata/MetadataHarness.ts"
+import { layerManual, ManualLog } from "../metadata/MetadataHarness.ts"
 
 /** A connection that only remembers whether it is muted. */
 class Client implements Connection {
@@ -30,11 +30,11 @@ class Client implements Connection {
     this.isMuted = false
   }
   readonly hold = () => {}
-  readonly letGo = () => {}
+  readonly unhold = () => {}
   readonly close = () => {
     this.isOpen = false
   }
-  readonly closeWhenAnswered = this.close
+  readonly closeGracefully = this.close
   readonly connection = this
 
   constructor(clientId: string | null, principal: Principal = anonymous) {
@@ -61,7 +61,7 @@ const onNode = <A>(
     return yield* body(yield* ClientQuotas, store)
   }).pipe(
     Effect.provide(
-      ClientQuotas.layer.pipe(Layer.provideMerge(layerByHand(new LogByHand())), Layer.provideMerge(Deadlines.layer))
+      ClientQuotas.layer.pipe(Layer.provideMerge(layerManual(new ManualLog())), Layer.provideMerge(Deadlines.layer))
     ),
     Effect.scoped
   )

@@ -5,12 +5,12 @@ import { type BatchNotification, WalEvents, WalFailed } from "@chronik-effect/se
 import { Context, Effect, Layer } from "effect"
 import { describe, expect, it } from "vitest"
 import { DiskFaulty } from "../support/DiskFaulty.ts"
-import { Answers, batchOf, run, startNode, turns, until } from "./PartitionHarness.ts"
+import { batchOf, Responses, run, startNode, turns, until } from "./PartitionHarness.ts"
 
-const notification = (streams: Array<number>, endOffsets: Array<number>): BatchNotification => ({
+const notification = (logIds: Array<number>, endOffsets: Array<number>): BatchNotification => ({
   sequence: 1,
-  count: streams.length,
-  streams,
+  count: logIds.length,
+  logIds,
   endOffsets,
   endAddress: 0,
   writtenAtMicros: 10,
@@ -37,14 +37,14 @@ describe("BatchProposer", () => {
         const partitions = [1, 2, 3, 4].map((stream) => node.partition(stream))
         yield* turns(20)
         const { proposals, frames } = node.proposer.stats
-        const answers = new Answers()
+        const responses = new Responses()
         for (let round = 1; round <= 5; round++) {
           disk.manualSyncs = true
-          for (let i = 0; i < 64; i++) answers.send(partitions[i % 4]!, `${round}/${i}`, batchOf(1))
+          for (let i = 0; i < 64; i++) responses.send(partitions[i % 4]!, `${round}/${i}`, batchOf(1))
           yield* until("a sync under way", () => disk.pendingSyncs.length > 0)
           disk.manualSyncs = false
           disk.finishSync()
-          yield* until("all answers", () => answers.told.length === 64 * round)
+          yield* until("all answers", () => responses.told.length === 64 * round)
         }
         expect(node.proposer.stats.frames - frames).toBe(320)
         expect(node.proposer.stats.proposals - proposals).toBe(5)
@@ -60,19 +60,19 @@ describe("BatchProposer", () => {
         const partition = node.partition(1)
         yield* turns(20)
         const { proposals } = node.proposer.stats
-        const answers = new Answers()
+        const responses = new Responses()
         disk.manualSyncs = true
         for (let i = 0; i < 64; i++) {
-          answers.send(partition, `${i}`, batchOf(1))
+          responses.send(partition, `${i}`, batchOf(1))
           yield* turns(2)
         }
         // Two group commits are in flight, and the other sixty-odd batches share the third.
         expect(disk.pendingSyncs.length).toBe(2)
         disk.manualSyncs = false
         while (disk.pendingSyncs.length > 0) disk.finishSync()
-        yield* until("all answers", () => answers.told.length === 64)
+        yield* until("all answers", () => responses.told.length === 64)
         expect(node.proposer.stats.proposals - proposals).toBe(3)
-        expect(answers.told).toEqual(Array.from({ length: 64 }, (_, i) => `${i}: at ${i}`))
+        expect(responses.told).toEqual(Array.from({ length: 64 }, (_, i) => `${i}: at ${i}`))
       })
     ))
 
@@ -162,13 +162,13 @@ describe("BatchProposer", () => {
         const partitions = [1, 2].map((stream) => node.partition(stream))
         yield* turns(20)
         disk.manualSyncs = true
-        const answers = new Answers()
-        for (let i = 0; i < 10; i++) answers.send(partitions[i % 2]!, `${i}`, batchOf(1))
+        const responses = new Responses()
+        for (let i = 0; i < 10; i++) responses.send(partitions[i % 2]!, `${i}`, batchOf(1))
         yield* until("a sync under way", () => disk.pendingSyncs.length > 0)
         disk.finishSync(0, "EIO")
         yield* node.proposer.failure
         yield* turns(10)
-        expect(answers.told.map((line) => line.slice(line.indexOf(":") + 2))).toEqual(
+        expect(responses.told.map((line) => line.slice(line.indexOf(":") + 2))).toEqual(
           Array.from({ length: 10 }, () => `error ${ErrorCode.KAFKA_STORAGE_ERROR}`)
         )
         disk.manualSyncs = false

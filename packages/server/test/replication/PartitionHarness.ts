@@ -52,12 +52,12 @@ export const startNode = (
     return {
       wal,
       proposer,
-      partition: (stream, leaderEpoch = 0) => {
+      partition: (logId, leaderEpoch = 0) => {
         const identity = {
           topic: "t",
-          topicId: `topic${stream}`.padEnd(22, "A"),
-          partition: stream,
-          stream,
+          topicId: `topic${logId}`.padEnd(22, "A"),
+          partition: logId,
+          logId,
           settings: () => SETTINGS
         }
         const parts = {
@@ -73,7 +73,7 @@ export const startNode = (
           nowMillis: () => 1_000
         }
         const partition = new Partition(parts, (start) => void runFork(Scope.provide(start, scope)))
-        proposer.register(stream, {
+        proposer.register(logId, {
           durable: (endOffset) => partition.durable(endOffset),
           failed: () => partition.close(56)
         })
@@ -87,7 +87,7 @@ export const run = <A>(effect: Effect.Effect<A, unknown, Scope.Scope>): Promise<
   Effect.runPromise(Effect.scoped(effect).pipe(Effect.provide(Logger.layer([]))))
 
 /** Append results in the order of notification, as `sender: code@offset`. */
-export class Answers {
+export class Responses {
   readonly told: Array<string> = []
   copied = 0
 

@@ -1,9 +1,9 @@
 import { ProducerState } from "@chronik-effect/core/log/ProducerState.ts"
 import { setBaseOffset, setPartitionLeaderEpoch } from "@chronik-effect/core/record/RecordBatch.ts"
-import type { Batch } from "@chronik-effect/core/replication/Frame.ts"
+import type { Batch } from "@chronik-effect/core/replication/AppendRequest.ts"
 import type { ReplicaWrite } from "@chronik-effect/core/replication/Output.ts"
 import { Recorder } from "@chronik-effect/server/observe/Recorder.ts"
-import { HistoryReads } from "@chronik-effect/server/replication/HistoryReads.ts"
+import { CatchUpThrottle } from "@chronik-effect/server/replication/CatchUpThrottle.ts"
 import type { Partition } from "@chronik-effect/server/replication/Partition.ts"
 import { PartitionReplica, recoveredReplica } from "@chronik-effect/server/replication/PartitionReplica.ts"
 import { ReplicaWrites } from "@chronik-effect/server/replication/ReplicaWrites.ts"
@@ -35,7 +35,7 @@ const replicaOn = (world: World, readable: () => void = () => {}) =>
     const writes = new ReplicaWrites(world.wal, yield* Queue.unbounded<void>())
     yield* writes.run
     const nobody = (): void => {}
-    const history = new HistoryReads()
+    const history = new CatchUpThrottle()
     const runFork = (effect: Effect.Effect<void>) => void Effect.runForkWith(context)(effect)
     const told = { runFork, readable, unconfirmedBytes: () => 0, drop: nobody }
     const parts = { wal: world.wal, writes, history, recorder: new Recorder(), nowMillis: () => 0, ...told }
@@ -72,7 +72,7 @@ describe("a replica's log", () => {
           const world = yield* start(disk.service)
           const { store, replica, write } = yield* replicaOn(world)
           write({ _tag: "Batches", batches: [batchAt(0, 2), batchAt(10, 3)], endOffset: 20 })
-          yield* world.wal.flushed
+          yield* world.wal.awaitDurable
           expect(sent(replica, 0, 20)).toEqual([
             [0, 2],
             [2, 10],
@@ -82,7 +82,7 @@ describe("a replica's log", () => {
           write({ _tag: "Truncate", to: { epoch: 0, offset: 16 } })
           write({ _tag: "Marker", marker: { epoch: 4, offset: 16, unclean: false } })
           write({ _tag: "Batches", batches: [batchAt(16, 1, 4)], endOffset: 17 })
-          yield* world.wal.flushed
+          yield* world.wal.awaitDurable
           expect(sent(replica, 10, 17)).toEqual([
             [10, 13],
             [13, 16],
@@ -97,7 +97,7 @@ describe("a replica's log", () => {
             [0, 0],
             [4, 16]
           ])
-          expect(store.stream).toBe(1)
+          expect(store.logId).toBe(1)
           yield* again.close
         })
       )
@@ -109,13 +109,13 @@ describe("a replica's log", () => {
         Effect.gen(function* () {
           const world = yield* start(new DiskFaulty(3).service)
           const { store, write, writes } = yield* replicaOn(world)
-          let hasRoom = false
-          writes.put(() => hasRoom)
+          let hasSpace = false
+          writes.put(() => hasSpace)
           const batch = batchAt(0, 2)
           const came = batch.data.slice()
           write({ _tag: "Batches", batches: [batch], endOffset: 2 })
           batch.data[batch.data.length - 2]! ^= 0xff
-          hasRoom = true
+          hasSpace = true
           yield* writes.written
           expect(store.read(0, 2, 1_000, true).slices).toEqual([came])
           yield* world.close
@@ -130,16 +130,16 @@ describe("a replica's log", () => {
           const disk = new DiskFaulty(3)
           const world = yield* start(disk.service)
           const { store, write, writes } = yield* replicaOn(world)
-          let hasRoom = false
-          writes.put(() => hasRoom)
+          let hasSpace = false
+          writes.put(() => hasSpace)
           write({ _tag: "Promise", epoch: 4 })
           write({ _tag: "Marker", marker: { epoch: 4, offset: 0, unclean: false } })
           write({ _tag: "Batches", batches: [batchAt(0, 2, 4)], endOffset: 2 })
           world.stores.drop(store, 2)
           yield* world.stores.checkpoint
-          hasRoom = true
+          hasSpace = true
           yield* writes.written
-          yield* world.wal.flushed
+          yield* world.wal.awaitDurable
           // This also holds before the drop record has found space in the WAL.
           const next = disk.crash(1)
           yield* world.close
@@ -164,7 +164,7 @@ describe("a replica's log", () => {
           const leader = new ProducerState()
           leader.appended(batch, 0, 48, 0)
           write({ _tag: "Reset", to: { epoch: 3, offset: 50 }, unclean: false, state: leader.encode() })
-          yield* world.wal.flushed
+          yield* world.wal.awaitDurable
           const duplicate = { errorCode: 0, duplicate: { baseOffset: 48, endOffset: 50 } }
           expect(store.producers.check(batch, 0, 0)).toEqual(duplicate)
           const next = disk.crash(1)
@@ -187,7 +187,7 @@ describe("a replica's log", () => {
           write({ _tag: "Batches", batches: [batchAt(0, 5)], endOffset: 5 })
           write({ _tag: "Reset", to: { epoch: 3, offset: 55 }, unclean: true, state: undefined })
           write({ _tag: "Batches", batches: [batchAt(50, 10, 3), batchAt(60, 1, 3)], endOffset: 61 })
-          yield* world.wal.flushed
+          yield* world.wal.awaitDurable
           expect([store.logStartOffset, store.logEndOffset]).toEqual([55, 61])
           expect(sent(replica, 55, 61)).toEqual([
             [50, 60],
@@ -201,7 +201,7 @@ describe("a replica's log", () => {
 
   /** Five records in a segment file that has not been read recently, and a follower that lacks them. */
   const withColdFile = (
-    refuse: DiskFaulty["refuse"],
+    reject: DiskFaulty["reject"],
     use: (replica: PartitionReplica, told: { readable: number }, leased: () => number) => Effect.Effect<void>
   ) =>
     run(
@@ -211,10 +211,10 @@ describe("a replica's log", () => {
         const told = { readable: 0 }
         const { store, replica, write } = yield* replicaOn(world, () => void told.readable++)
         write({ _tag: "Batches", batches: [batchAt(0, 5)], endOffset: 5 })
-        yield* world.wal.flushed
-        world.settler.begin()
-        yield* world.settler.settleNow(store)
-        disk.refuse = refuse
+        yield* world.wal.awaitDurable
+        world.flusher.start()
+        yield* world.flusher.flushNow(store)
+        disk.reject = reject
         expect(sent(replica, 0, 5)).toBeUndefined()
         yield* use(replica, told, () => world.stores.context.buffers.leased)
         yield* world.close

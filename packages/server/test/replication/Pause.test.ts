@@ -3,12 +3,12 @@ import type { Assignment } from "@chronik-effect/core/replication/Assignment.ts"
 import { defaultReplicaOptions } from "@chronik-effect/core/replication/Assignment.ts"
 import { Replica } from "@chronik-effect/core/replication/Replica.ts"
 import type { Partition } from "@chronik-effect/server/replication/Partition.ts"
-import { lookAgain, Pause } from "@chronik-effect/server/replication/Pause.ts"
+import { Pause, wakeAll } from "@chronik-effect/server/replication/Pause.ts"
 import { ReplicaWrites } from "@chronik-effect/server/replication/ReplicaWrites.ts"
 import { Effect, Queue } from "effect"
 import { describe, expect, it } from "vitest"
 import { DiskFaulty } from "../support/DiskFaulty.ts"
-import { Answers, batchOf, run, startNode, turns, until } from "./PartitionHarness.ts"
+import { batchOf, Responses, run, startNode, turns, until } from "./PartitionHarness.ts"
 
 const SELF = { node: 1, directoryId: "here" }
 const OTHER = { node: 2, directoryId: "there" }
@@ -33,11 +33,11 @@ const lead = (waitMsMax: number) =>
       doubted: false,
       isGivenUp: false,
       waiting: new Waiting(),
-      answers: new Answers(),
+      responses: new Responses(),
       partition
     }
     const writes = new ReplicaWrites(node.wal, yield* Queue.unbounded<void>())
-    const asked = { isHeldUp: 0 }
+    const asked = { hasQueuedWrites: 0 }
     const replica: Replica<Uint8Array> = new Replica(
       SELF,
       partition.topicId,
@@ -49,7 +49,7 @@ const lead = (waitMsMax: number) =>
         highWatermark: 0,
         promised: 0
       },
-      { ...defaultReplicaOptions, handOverMs: 20 },
+      { ...defaultReplicaOptions, transferMs: 20 },
       {
         write: () => {},
         send: () => {},
@@ -72,21 +72,21 @@ const lead = (waitMsMax: number) =>
     }
     replica.assign(0, assignment)
     const nowMs = () => performance.now()
-    partition.putInCharge({
+    partition.attachReplica({
       replica,
       nowMs,
-      isHeldUp: () => {
-        asked.isHeldUp++
+      hasQueuedWrites: () => {
+        asked.hasQueuedWrites++
         return writes.isWaiting
       },
       written: writes.written,
-      isCutOff: () => world.cutOff,
-      isDoubted: () => world.doubted,
+      isIsolated: () => world.cutOff,
+      mayBeDeposed: () => world.doubted,
       pause: new Pause(waitMsMax, nowMs, world.waiting),
       appended: () => {}
     })
     node.proposer.register(1, { durable: (sequence) => replica.durable(0, sequence), failed: () => {} })
-    const send = (sender: string) => world.answers.send(partition, sender, batchOf(1))
+    const send = (sender: string) => world.responses.send(partition, sender, batchOf(1))
     return { ...world, world, writes, asked, replica, assignment, send }
   })
 
@@ -95,17 +95,17 @@ const LONG_MS = 600_000
 it("a leader's appends wait for older writes without requesting them repeatedly", () =>
   run(
     Effect.gen(function* () {
-      const { writes, asked, answers, send } = yield* lead(LONG_MS)
-      let hasRoom = false
-      writes.put(() => hasRoom)
+      const { writes, asked, responses, send } = yield* lead(LONG_MS)
+      let hasSpace = false
+      writes.put(() => hasSpace)
       send("a")
       yield* turns(50)
-      expect(answers.told).toEqual([])
-      expect(asked.isHeldUp).toBeLessThan(5)
-      hasRoom = true
+      expect(responses.told).toEqual([])
+      expect(asked.hasQueuedWrites).toBeLessThan(5)
+      hasSpace = true
       yield* writes.run
-      yield* until("it is answered", () => answers.told.length === 1)
-      expect(answers.told).toEqual(["a: at 0"])
+      yield* until("it is answered", () => responses.told.length === 1)
+      expect(responses.told).toEqual(["a: at 0"])
     })
   ))
 
@@ -113,21 +113,21 @@ describe("a leader that temporarily cannot accept records", () => {
   it("accepts them in order once it is in contact with the controller again", () =>
     run(
       Effect.gen(function* () {
-        const { world, answers, send } = yield* lead(LONG_MS)
+        const { world, responses, send } = yield* lead(LONG_MS)
         send("a")
         world.cutOff = true
         send("b")
         send("c")
         yield* until("somebody waits", () => world.waiting.size === 1)
-        yield* until("what came before is answered", () => answers.told.length === 1)
+        yield* until("what came before is answered", () => responses.told.length === 1)
         yield* turns(20)
-        expect(answers.told).toEqual(["a: at 0"])
+        expect(responses.told).toEqual(["a: at 0"])
         world.cutOff = false
         // It queues behind the waiting appends, although nothing blocks it.
         send("d")
-        lookAgain(world.waiting)
-        yield* until("all are answered", () => answers.told.length === 4)
-        expect(answers.told).toEqual(["a: at 0", "b: at 1", "c: at 2", "d: at 3"])
+        wakeAll(world.waiting)
+        yield* until("all are answered", () => responses.told.length === 4)
+        expect(responses.told).toEqual(["a: at 0", "b: at 1", "c: at 2", "d: at 3"])
         expect(world.waiting.size).toBe(0)
       })
     ))
@@ -135,92 +135,92 @@ describe("a leader that temporarily cannot accept records", () => {
   it("rejects all waiting appends after a timeout, and then new ones immediately until the pause ends", () =>
     run(
       Effect.gen(function* () {
-        const { world, answers, send } = yield* lead(20)
+        const { world, responses, send } = yield* lead(20)
         world.cutOff = true
         send("a")
         send("b")
-        yield* Effect.promise(() => untilLater(() => answers.told.length === 2))
+        yield* Effect.promise(() => untilLater(() => responses.told.length === 2))
         send("c")
-        expect(answers.told).toEqual(["a: error 6", "b: error 6", "c: error 6"])
+        expect(responses.told).toEqual(["a: error 6", "b: error 6", "c: error 6"])
         world.cutOff = false
         send("d")
-        yield* until("it is answered", () => answers.told.length === 4)
-        expect(answers.told[3]).toBe("d: at 0")
+        yield* until("it is answered", () => responses.told.length === 4)
+        expect(responses.told[3]).toBe("d: at 0")
         // The next pause may last as long as the first.
         world.cutOff = true
         send("e")
-        expect(answers.told.length).toBe(4)
+        expect(responses.told.length).toBe(4)
       })
     ))
 
   it("returns no final error to a producer that may have continued on the next leader", () =>
     run(
       Effect.gen(function* () {
-        const { world, answers, partition } = yield* lead(LONG_MS)
+        const { world, responses, partition } = yield* lead(LONG_MS)
         const send = (sender: string, sequence: number) =>
-          answers.send(partition, sender, batchOf(1, 40, { id: 5, sequence }))
+          responses.send(partition, sender, batchOf(1, 40, { id: 5, sequence }))
         send("a", 0)
-        yield* until("it is in the log", () => answers.told.length === 1)
+        yield* until("it is in the log", () => responses.told.length === 1)
         world.doubted = true
         send("b", 7)
-        yield* until("it is answered", () => answers.told.length === 2)
+        yield* until("it is answered", () => responses.told.length === 2)
         world.doubted = false
         send("c", 7)
-        yield* until("all are answered", () => answers.told.length === 3)
-        expect(answers.told).toEqual(["a: at 0", "b: error 6", "c: error 45"])
+        yield* until("all are answered", () => responses.told.length === 3)
+        expect(responses.told).toEqual(["a: at 0", "b: error 6", "c: error 45"])
       })
     ))
 
   it("rejects them as soon as another node leads", () =>
     run(
       Effect.gen(function* () {
-        const { world, answers, send, replica, assignment } = yield* lead(LONG_MS)
+        const { world, responses, send, replica, assignment } = yield* lead(LONG_MS)
         world.cutOff = true
         send("a")
         send("b")
         yield* until("somebody waits", () => world.waiting.size === 1)
         replica.assign(1, { ...assignment, epoch: 1, leader: OTHER, counted: [SELF, OTHER] })
-        yield* until("all are answered", () => answers.told.length === 2)
-        expect(answers.told).toEqual(["a: error 6", "b: error 6"])
+        yield* until("all are answered", () => responses.told.length === 2)
+        expect(responses.told).toEqual(["a: error 6", "b: error 6"])
       })
     ))
 
   it("rejects the broker's own appends immediately, so that their writer reloads from the log", () =>
     run(
       Effect.gen(function* () {
-        const { world, answers, partition, send } = yield* lead(LONG_MS)
+        const { world, responses, partition, send } = yield* lead(LONG_MS)
         world.cutOff = true
-        const refused = yield* Effect.flip(partition.appendBatch(batchOf(1)))
-        expect(refused.errorCode).toBe(ErrorCode.NOT_LEADER_OR_FOLLOWER)
+        const rejected = yield* Effect.flip(partition.appendBatch(batchOf(1)))
+        expect(rejected.errorCode).toBe(ErrorCode.NOT_LEADER_OR_FOLLOWER)
         // This also holds where a client's appends would wait.
         send("a")
         const behind = yield* Effect.flip(partition.appendBatch(batchOf(1)))
         expect(behind.errorCode).toBe(ErrorCode.NOT_LEADER_OR_FOLLOWER)
-        expect(answers.told).toEqual([])
+        expect(responses.told).toEqual([])
       })
     ))
 
   it("holds them during a leadership transfer, and accepts them if it is abandoned", () =>
     run(
       Effect.gen(function* () {
-        const { world, answers, partition, send, replica, assignment } = yield* lead(LONG_MS)
+        const { world, responses, partition, send, replica, assignment } = yield* lead(LONG_MS)
         replica.assign(1, { ...assignment, configVersion: 1, counted: [SELF, OTHER] })
-        replica.handOver(1, 2)
+        replica.transfer(1, 2)
         send("a")
         yield* until("somebody waits", () => world.waiting.size === 1)
-        expect(answers.told).toEqual([])
+        expect(responses.told).toEqual([])
         // Contact with the controller in the meantime does not end a leadership transfer, and each waiter checks once.
         const before = world.waiting.begun
-        lookAgain(world.waiting)
+        wakeAll(world.waiting)
         yield* turns(20)
         expect(world.waiting.begun).toBe(before + 1)
         expect(world.waiting.size).toBe(1)
         // The other partition gets no response.
         replica.tick(100)
         expect(world.isGivenUp).toBe(true)
-        partition.goOn()
+        partition.resumeAppends()
         yield* until("it is in the log", () => replica.logEndOffset === 1)
-        expect(answers.told).toEqual([])
+        expect(responses.told).toEqual([])
       })
     ))
 })

@@ -8,13 +8,17 @@ it("a write that would fit waits behind the one that does not", () =>
   Effect.runPromise(
     Effect.scoped(
       Effect.gen(function* () {
-        const room = Deferred.makeUnsafe<void>()
+        const space = Deferred.makeUnsafe<void>()
         const rested = Deferred.makeUnsafe<void>()
         const writes = new ReplicaWrites(
-          { room: Deferred.await(room), problem: () => undefined, insist: () => {} } as unknown as Wal["Service"],
+          {
+            space: Deferred.await(space),
+            problem: () => undefined,
+            demandSpace: () => {}
+          } as unknown as Wal["Service"],
           yield* Queue.unbounded<void>()
         )
-        writes.onRoom = () => Deferred.doneUnsafe(rested, Effect.void)
+        writes.onSpace = () => Deferred.doneUnsafe(rested, Effect.void)
         yield* writes.run
         const written: Array<string> = []
         let free = 1
@@ -28,7 +32,7 @@ it("a write that would fit waits behind the one that does not", () =>
         writes.put(write("small", 1))
         expect([written, writes.isWaiting]).toEqual([[], true])
         free = 4
-        Deferred.doneUnsafe(room, Effect.void)
+        Deferred.doneUnsafe(space, Effect.void)
         yield* Deferred.await(rested)
         expect([written, writes.isWaiting]).toEqual([["large", "small"], false])
       })

@@ -1,4 +1,4 @@
-import type { Frame } from "@chronik-effect/core/replication/Frame.ts"
+import type { AppendRequest } from "@chronik-effect/core/replication/AppendRequest.ts"
 import type { Discard } from "@chronik-effect/core/replication/Output.ts"
 import * as DiskMemory from "@chronik-effect/server/io/DiskMemory.ts"
 import { ProblemList } from "@chronik-effect/server/observe/NodeHealth.ts"
@@ -15,7 +15,7 @@ import { TestClock } from "effect/testing"
 import { appendWaiting, DATA, makeBatch, openStream, start } from "../storage/log/PartitionStoreWorld.ts"
 
 /** `SavedRecords` only passes it back. */
-const FRAME = { _tag: "Frame", batches: [] } as unknown as Frame<Uint8Array>
+const FRAME = { _tag: "Frame", batches: [] } as unknown as AppendRequest<Uint8Array>
 
 /** `truncated/` has space for two saved copies of the record. */
 const setUp = Effect.gen(function* () {
@@ -23,11 +23,11 @@ const setUp = Effect.gen(function* () {
   const world = yield* Effect.acquireRelease(start(disk), ({ close }) => close)
   const store = openStream(world, 1)
   yield* appendWaiting(world, store, makeBatch({ records: 1, bytes: 20_000 }))
-  const redelivered = yield* Queue.unbounded<Frame<Uint8Array>>()
+  const redelivered = yield* Queue.unbounded<AppendRequest<Uint8Array>>()
   const parts = {
     context: store.context,
     written: Effect.void,
-    redeliver: (frame: Frame<Uint8Array>) => void Queue.offerUnsafe(redelivered, frame),
+    redeliver: (frame: AppendRequest<Uint8Array>) => void Queue.offerUnsafe(redelivered, frame),
     truncatedBytesMax: 80_000
   }
   const saved = new SavedRecords(parts, new ProblemList(), yield* Queue.unbounded<Save>())

@@ -18,7 +18,7 @@ it("keeps its keys during an outage, and drops a withdrawn key at the next refre
     url,
     refreshMs: 1_000,
     nowMs: () => nowMs,
-    warn: (sentence) => warnings.push(sentence)
+    warn: (message) => warnings.push(message)
   })
   const isAcceptedLater = () => {
     nowMs += 1_000

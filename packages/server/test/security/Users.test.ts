@@ -12,7 +12,7 @@ import { Deferred, Effect } from "effect"
 import { expect, it, onTestFinished, vi } from "vitest"
 import { connectAdmin } from "../../../cli/src/admin/promises.ts"
 import { startBroker } from "../../../cli/src/testing.ts"
-import { logIn } from "../../src/client/kafka/ClientLogin.ts"
+import { authenticate } from "../../src/client/kafka/ClientLogin.ts"
 import { connect } from "../../src/client/kafka/Connection.ts"
 import * as ScramKeys from "../../src/io/ScramKeys.ts"
 import { Users } from "../../src/security/Users.ts"
@@ -62,7 +62,7 @@ it("rejects a SCRAM authentication whose user is removed between the challenge a
       clientProof(...challenge)
     )
   )
-  const login = Effect.flatMap(open(broker.port), (one) => logIn(one, { user: "alice", password: "secret" }))
+  const login = Effect.flatMap(open(broker.port), (one) => authenticate(one, { user: "alice", password: "secret" }))
   await expect(Effect.runPromise(Effect.scoped(login))).rejects.toThrow("the credentials have changed")
 })
 
@@ -73,7 +73,7 @@ it("issues no delegation token for a node", async () => {
   })
   const codes = Effect.gen(function* () {
     const connection = yield* open(broker.port)
-    yield* logIn(connection, { user: "alice", password: "secret" })
+    yield* authenticate(connection, { user: "alice", password: "secret" })
     return yield* Effect.forEach(["User", "Node", "Node:1"], (ownerPrincipalType) =>
       Effect.map(
         connection.request(CreateDelegationTokenApi, { ownerPrincipalType, ownerPrincipalName: "1", renewers: [] }),

@@ -6,7 +6,7 @@
  * without a later directory sync may be lost, in order or independently. As in real kernels, a failed sync loses its
  * data, and the next sync reports success.
  *
- * **Errors.** `refuse` is called before each operation and may return an error code. `ESHORT` on a write leaves its
+ * **Errors.** `reject` is called before each operation and may return an error code. `ESHORT` on a write leaves its
  * first half. `capacityBytes` limits the space that `allocate` and growing writes may use.
  *
  * Syncs complete after a seeded number of event-loop ticks, or only through `finishSync` if `manualSyncs` is set.
@@ -51,7 +51,7 @@ const parentOf = (path: string) => path.slice(0, Math.max(0, path.lastIndexOf("/
 
 export class DiskFaulty {
   readonly service: Disk["Service"]
-  refuse: (operation: DiskOperation, path: string) => string | undefined = () => undefined
+  reject: (operation: DiskOperation, path: string) => string | undefined = () => undefined
   manualSyncs = false
   capacityBytes = Number.POSITIVE_INFINITY
   /** The number of writes, allocations, sync starts, sync completions and name changes. */
@@ -154,7 +154,7 @@ export class DiskFaulty {
   }
 
   #ask(operation: DiskOperation, path: string): void {
-    const code = this.#dead ? "EIO" : this.refuse(operation, path)
+    const code = this.#dead ? "EIO" : this.reject(operation, path)
     if (code !== undefined) throw this.#error(operation, path, code)
   }
 
@@ -168,7 +168,7 @@ export class DiskFaulty {
   }
 
   #write(operation: DiskOperation, path: string, inode: Inode, position: number, bytes: Uint8Array): void {
-    const code = this.#dead ? "EIO" : this.refuse(operation, path)
+    const code = this.#dead ? "EIO" : this.reject(operation, path)
     if (code !== undefined && code !== "ESHORT") throw this.#error(operation, path, code)
     const growth = Math.max(0, position + bytes.length - inode.now.size)
     if (this.#used + growth > this.capacityBytes) throw this.#error(operation, path, "ENOSPC")
@@ -191,7 +191,7 @@ export class DiskFaulty {
     const end = (turns: number): void => {
       if (turns > 0) return void setImmediate(() => end(turns - 1))
       const index = this.pendingSyncs.indexOf(sync)
-      if (index >= 0) this.finishSync(index, this.refuse("datasync", path))
+      if (index >= 0) this.finishSync(index, this.reject("datasync", path))
     }
     setImmediate(() => end(this.#random.below(4)))
   }
@@ -222,7 +222,7 @@ export class DiskFaulty {
         return inode.now.read(into, at, length, position)
       },
       readLater: (into, at, length, position, done) => {
-        const code = this.#dead ? "EIO" : this.refuse("read", path)
+        const code = this.#dead ? "EIO" : this.reject("read", path)
         setImmediate(() => {
           if (code !== undefined) done(this.#error("read", path, code), 0)
           else done(undefined, inode.now.read(into, at, length, position))
@@ -318,7 +318,7 @@ export class DiskFaulty {
         this.#syncNames(path)
       },
       syncDirectoryLater: (path, done) => {
-        const code = this.#dead ? "EIO" : this.refuse("syncDirectory", path)
+        const code = this.#dead ? "EIO" : this.reject("syncDirectory", path)
         setImmediate(() => {
           if (this.#dead || code !== undefined) return done(this.#error("syncDirectory", path, code ?? "EIO"))
           this.#syncNames(path)

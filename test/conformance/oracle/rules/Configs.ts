@@ -2,7 +2,7 @@
  * Differences in configs.
  */
 import type { Difference, Value } from "../Compare.ts"
-import { asks, codeList, type Rule } from "../Rule.ts"
+import { anyStruct, codeList, type Rule } from "../Rule.ts"
 
 const TOPIC_OR_BROKER_CONFIG = /(^|\.)configs(\[\]|\.)/
 
@@ -18,7 +18,7 @@ const [BROKER, LOGGER, GROUP] = [4, 8, 32]
 const TYPES: ReadonlySet<unknown> = new Set([2, BROKER, LOGGER, 16, GROUP])
 
 /** Name prefixes of the broker configs that chronik-effect does not have. */
-export const NOT_HERE = [
+export const UNSUPPORTED_PREFIXES = [
   "sasl.kerberos.",
   "sasl.login.",
   "sasl.mechanism.",
@@ -59,7 +59,7 @@ export const NOT_HERE = [
 ] as const
 
 /** Configs that depend on a node's addresses, directories and startup settings. */
-const OF_THE_NODE: ReadonlySet<string> = new Set([
+const NODE_SPECIFIC: ReadonlySet<string> = new Set([
   "advertised.listeners",
   "controller.listener.names",
   "inter.broker.listener.name",
@@ -123,7 +123,7 @@ export const configRules: ReadonlyArray<Rule> = [
       "`UNKNOWN_SERVER_ERROR`, or the error of another invalid key of the same resource.",
     when: ({ kafkaAround }, request) =>
       kafkaAround.at(-1)?.errorCode !== 0 &&
-      asks(request, ({ configOperation }) => Number(configOperation) < 0 || Number(configOperation) > 3),
+      anyStruct(request, ({ configOperation }) => Number(configOperation) < 0 || Number(configOperation) > 3),
     reason: "The fault is in the request, not in the server. Kafka checks several keys in hash map order."
   },
   {
@@ -133,7 +133,7 @@ export const configRules: ReadonlyArray<Rule> = [
     when: (difference) =>
       isOf(BROKER, difference) &&
       difference.ours === undefined &&
-      NOT_HERE.some((beginning) => nameOf(difference).startsWith(beginning)),
+      UNSUPPORTED_PREFIXES.some((beginning) => nameOf(difference).startsWith(beginning)),
     reason:
       "They configure features that chronik-effect does not have. A config that has no effect would be misleading."
   },
@@ -149,8 +149,8 @@ export const configRules: ReadonlyArray<Rule> = [
   {
     api: "DescribeConfigs",
     path: TOPIC_OR_BROKER_CONFIG,
-    what: `The values of these configs differ: ${codeList(OF_THE_NODE)}.`,
-    when: (difference) => isOf(BROKER, difference) && OF_THE_NODE.has(nameOf(difference)),
+    what: `The values of these configs differ: ${codeList(NODE_SPECIFIC)}.`,
+    when: (difference) => isOf(BROKER, difference) && NODE_SPECIFIC.has(nameOf(difference)),
     reason: "The two brokers in the test have different addresses, directories and startup settings."
   },
   {
@@ -181,7 +181,8 @@ export const configRules: ReadonlyArray<Rule> = [
     what:
       "If a resource has an unknown type, Kafka rejects all resources in the request. chronik-effect rejects " +
       "only that resource.",
-    when: (_, request) => asks(request, ({ resourceType }) => resourceType !== undefined && !TYPES.has(resourceType)),
+    when: (_, request) =>
+      anyStruct(request, ({ resourceType }) => resourceType !== undefined && !TYPES.has(resourceType)),
     reason: "The other resources are valid, and each has its own error code."
   },
   {
@@ -192,7 +193,7 @@ export const configRules: ReadonlyArray<Rule> = [
       "`INVALID_CONFIG`. chronik-effect accepts the request.",
     when: ({ kafkaAround }, request) =>
       kafkaAround.at(-1)?.errorCode === 40 &&
-      asks(request, (each) => each.resourceType === BROKER && each.resourceName === ""),
+      anyStruct(request, (each) => each.resourceType === BROKER && each.resourceName === ""),
     reason: "Kafka needs that config for eligible leader replicas, which chronik-effect does not have."
   },
   {

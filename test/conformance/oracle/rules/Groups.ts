@@ -1,7 +1,7 @@
 /**
  * Differences in consumer groups.
  */
-import { asks, type Rule } from "../Rule.ts"
+import { anyStruct, type Rule } from "../Rule.ts"
 
 const byExpression = (text: unknown): boolean => typeof text === "string" && text.includes("expression")
 
@@ -31,7 +31,7 @@ export const groupRules: ReadonlyArray<Rule> = [
       "For a member epoch without a member id, Kafka returns `UNKNOWN_SERVER_ERROR`. chronik-effect returns " +
       "`UNKNOWN_MEMBER_ID`.",
     when: ({ kafka }, request) =>
-      kafka === -1 && asks(request, ({ memberId, memberEpoch }) => memberId === null && Number(memberEpoch) >= 0),
+      kafka === -1 && anyStruct(request, ({ memberId, memberEpoch }) => memberId === null && Number(memberEpoch) >= 0),
     reason: "Kafka's error comes from an exception on the missing id."
   },
   {

@@ -3,7 +3,7 @@
  */
 import * as RecordBatch from "@chronik-effect/core/record/RecordBatch.ts"
 import { type BatchView, batchesOf } from "../Batches.ts"
-import { asks, attributesOf, type Rule, sentBatches } from "../Rule.ts"
+import { anyStruct, attributesOf, type Rule, sentBatches } from "../Rule.ts"
 
 const isBeginningOf = (part: ReadonlyArray<BatchView>, whole: ReadonlyArray<BatchView>): boolean =>
   part.length > 0 &&
@@ -99,7 +99,7 @@ export const recordRules: ReadonlyArray<Rule> = [
     api: "OffsetForLeaderEpoch",
     path: /^topics\.partitions\.(leaderEpoch|endOffset)$/,
     what: "For an epoch below -1, Kafka returns that epoch and the first offset. chronik-effect returns -1.",
-    when: (_, request) => asks(request, ({ leaderEpoch }) => Number(leaderEpoch) < -1),
+    when: (_, request) => anyStruct(request, ({ leaderEpoch }) => Number(leaderEpoch) < -1),
     reason: "No leader has such an epoch, so no client requests it."
   },
   {
@@ -111,7 +111,7 @@ export const recordRules: ReadonlyArray<Rule> = [
       "remaining record with the largest timestamp, if there is one.",
     when: ({ path, kafka, ours }, request) =>
       (ours === -1 || (path.endsWith("offset") ? Number(kafka) < Number(ours) : Number(kafka) > Number(ours))) &&
-      asks(request, ({ timestamp }) => timestamp === -3),
+      anyStruct(request, ({ timestamp }) => timestamp === -3),
     reason: "A deleted record is before the log start offset. A client that seeks to it gets `OFFSET_OUT_OF_RANGE`."
   },
   {
@@ -142,7 +142,7 @@ export const recordRules: ReadonlyArray<Rule> = [
     when: (_, request) =>
       Number(request.isolationLevel) > 1 ||
       Number(request.maxBytes) < 0 ||
-      asks(request, ({ partitionMaxBytes }) => Number(partitionMaxBytes) < 0),
+      anyStruct(request, ({ partitionMaxBytes }) => Number(partitionMaxBytes) < 0),
     reason:
       "No client sends such values. In Kafka, they cause an exception, which fails the partition (size limit) " +
       "or the whole request (isolation level)."

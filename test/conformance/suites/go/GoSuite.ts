@@ -2,7 +2,7 @@
  * The suites for the Go clients franz-go and sarama. Each is a small program that is built into the cache.
  */
 import { join } from "node:path"
-import { addTold, toldCases } from "../External.ts"
+import { addReported, caseFilter } from "../External.ts"
 import { folder, installed, must, run } from "../Programs.ts"
 import { type Case, Cases, type Context, type Suite } from "../Suite.ts"
 
@@ -24,8 +24,8 @@ const prepare = async (context: Context): Promise<string | undefined> => {
 const runClient = (context: Context, program: string): Promise<ReadonlyArray<Case>> =>
   context.withBroker({ partitions: 4, config: { "group.initial.rebalance.delay.ms": "0" } }, async (broker) => {
     const cases = new Cases(context)
-    const options = { timeoutMs: SECONDS_MAX * 1000, env: toldCases(context) }
-    addTold(cases, await run(join(binaries(context), program), [broker.bootstrap], options))
+    const options = { timeoutMs: SECONDS_MAX * 1000, env: caseFilter(context) }
+    addReported(cases, await run(join(binaries(context), program), [broker.bootstrap], options))
     return cases.all
   })
 

@@ -4,7 +4,7 @@
  * Some classes moved between 3.9 and 4.x. Callers use the newer name.
  */
 import { existsSync } from "node:fs"
-import { account, background, type Finished, must, type Running, type RunOptions, run } from "../Programs.ts"
+import { background, describeFailure, type Finished, must, type Running, type RunOptions, run } from "../Programs.ts"
 import type { BrokerAddress } from "../Suite.ts"
 import type { KafkaVersion } from "./Jars.ts"
 
@@ -85,10 +85,10 @@ export class JavaTools {
    * Runs a tool that must print a matching error. The exit code is ignored, because some tools exit with 0 after an
    * error.
    */
-  async refuses(expected: RegExp, tool: string, ...args: ReadonlyArray<string>): Promise<void> {
+  async rejects(expected: RegExp, tool: string, ...args: ReadonlyArray<string>): Promise<void> {
     const finished = await this.attempt(tool, ["--bootstrap-server", this.bootstrap, ...args])
     if (!expected.test(`${finished.stdout}\n${finished.stderr}`)) {
-      throw new Error(`expected ${expected}, but ${account(finished)}`)
+      throw new Error(`expected ${expected}, but ${describeFailure(finished)}`)
     }
   }
 

@@ -28,7 +28,7 @@ export const clusterCases = async (cases: Cases, tools: JavaTools): Promise<void
   await cases.add("LeaderElectionCommand finds that every leader is the preferred one", async () => {
     const told = await tools.admin(ELECTION, "--election-type", "preferred", "--topic", "clustered", "--partition", "0")
     match(told, /Valid replica already elected for partitions.*clustered-0/)
-    await tools.refuses(
+    await tools.rejects(
       /does not exist|UnknownTopicOrPartition/,
       ELECTION,
       "--election-type",
@@ -55,10 +55,10 @@ export const clusterCases = async (cases: Cases, tools: JavaTools): Promise<void
   })
 
   await cases.add("AclCommand reports that there is no authorizer", async () => {
-    await tools.refuses(/SecurityDisabledException|No Authorizer is configured/, ACL, "--list")
+    await tools.rejects(/SecurityDisabledException|No Authorizer is configured/, ACL, "--list")
     const rule = ["--allow-principal", "User:alice", "--operation", "Read", "--topic", "clustered"]
-    await tools.refuses(/SecurityDisabledException|No Authorizer is configured/, ACL, "--add", ...rule)
-    await tools.refuses(/SecurityDisabledException|No Authorizer is configured/, ACL, "--remove", "--force", ...rule)
+    await tools.rejects(/SecurityDisabledException|No Authorizer is configured/, ACL, "--add", ...rule)
+    await tools.rejects(/SecurityDisabledException|No Authorizer is configured/, ACL, "--remove", "--force", ...rule)
   })
 
   await cases.add("TransactionsCommand shows the producers of a partition", async () => {

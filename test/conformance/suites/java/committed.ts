@@ -39,7 +39,7 @@ export const readers = (tools: JavaTools, topic: string): Readers => {
       return (await tools.attempt(CONSUMER, [...reader("read_committed"), ...limits], options)).stdout
     },
     written: async (line) => {
-      await curious.says(new RegExp(`^${line}$`, "m"), STEP_MS_MAX)
+      await curious.waitForOutput(new RegExp(`^${line}$`, "m"), STEP_MS_MAX)
     },
     end: async () => (await curious.end()).match(/^\w+\t\w+$/gm)?.length ?? 0
   }

@@ -30,9 +30,9 @@ export const configCases = async (cases: Cases, tools: JavaTools, brokerId: stri
   })
 
   await cases.add("ConfigCommand rejects invalid topic configs", async () => {
-    await tools.refuses(/no\.such/, CONFIG, "--alter", ...topic, "--add-config", "no.such=1")
-    await tools.refuses(/retention\.ms/, CONFIG, "--alter", ...topic, "--add-config", "retention.ms=often")
-    await tools.refuses(
+    await tools.rejects(/no\.such/, CONFIG, "--alter", ...topic, "--add-config", "no.such=1")
+    await tools.rejects(/retention\.ms/, CONFIG, "--alter", ...topic, "--add-config", "retention.ms=often")
+    await tools.rejects(
       /does not exist|[Uu]nknown/,
       CONFIG,
       "--alter",
@@ -74,7 +74,7 @@ const brokerConfigs = async (cases: Cases, tools: JavaTools, brokerId: string): 
     const all = await config("--describe", "--all", ...broker)
     match(all, /num\.partitions=/)
     match(all, /group\.max\.session\.timeout\.ms=1800000/)
-    await tools.refuses(
+    await tools.rejects(
       /[Rr]ead.?only|Cannot update|not dynamically|Invalid/,
       CONFIG,
       "--alter",
@@ -96,7 +96,7 @@ const groupConfigs = async (cases: Cases, tools: JavaTools): Promise<void> => {
     doesNotMatch(await tools.admin(CONFIG, "--describe", ...group), /consumer\.session\.timeout\.ms=50000/)
   })
   await cases.add("ConfigCommand rejects a group config that is out of range", () =>
-    tools.refuses(
+    tools.rejects(
       /consumer\.session\.timeout\.ms/,
       CONFIG,
       "--alter",

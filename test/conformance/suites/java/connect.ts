@@ -43,7 +43,7 @@ const configure = async (port: number, config: Readonly<Record<string, string>>)
   const request = { method: "PUT", headers: { "content-type": "application/json" }, body: JSON.stringify(config) }
   for (;;) {
     const told = await fetch(`http://127.0.0.1:${port}/connectors/copier/config`, request).then(
-      async (answer) => (answer.ok ? undefined : `${answer.status} ${await answer.text()}`),
+      async (response) => (response.ok ? undefined : `${response.status} ${await response.text()}`),
       (error: unknown) => String(error)
     )
     if (told === undefined) return

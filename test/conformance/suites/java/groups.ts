@@ -12,8 +12,8 @@ const LINES = Array.from({ length: 10 }, (_, i) => `line ${i}`)
 export const groupCases = async (cases: Cases, tools: JavaTools): Promise<void> => {
   await tools.admin(TOPIC, "--create", "--topic", "grouped", "--partitions", "1")
   await tools.produce("grouped", LINES)
-  await aLife(cases, tools, "classic")
-  if (tools.modern) await aLife(cases, tools, "consumer")
+  await lifecycleCases(cases, tools, "classic")
+  if (tools.modern) await lifecycleCases(cases, tools, "consumer")
   await resets(cases, tools)
   await deletions(cases, tools)
 }
@@ -44,7 +44,11 @@ const committed = async (tools: JavaTools, group: string, topic: string): Promis
   column(await tools.admin(GROUP, "--describe", "--group", group, "--offsets"), "CURRENT-OFFSET", group, topic)[0]
 
 /** Checks the command's output for a group while it has a member, and after the member has left. */
-export const aLife = async (cases: Cases, tools: JavaTools, protocol: "classic" | "consumer"): Promise<void> => {
+export const lifecycleCases = async (
+  cases: Cases,
+  tools: JavaTools,
+  protocol: "classic" | "consumer"
+): Promise<void> => {
   const group = `lived-${protocol}`
   const command = (...args: ReadonlyArray<string>) => tools.admin(GROUP, ...args, "--group", group)
   const ofProtocol = tools.modern && protocol === "consumer"
@@ -65,7 +69,7 @@ export const aLife = async (cases: Cases, tools: JavaTools, protocol: "classic" 
       ...(tools.modern ? ["--group-protocol", protocol] : [])
     ])
     try {
-      await member.says(/"name":"offsets_committed".*"success":true/)
+      await member.waitForOutput(/"name":"offsets_committed".*"success":true/)
       match(
         await command("--describe", "--members", "--verbose"),
         new RegExp(`${group}\\s+\\S+\\s+/127\\.0\\.0\\.1\\s+\\S+\\s+1\\s`)
@@ -79,8 +83,8 @@ export const aLife = async (cases: Cases, tools: JavaTools, protocol: "classic" 
       deepEqual(column(offsets, "LOG-END-OFFSET", group), ["10"])
       deepEqual(column(offsets, "LAG", group), ["0"])
       match(offsets, /\/127\.0\.0\.1/)
-      await tools.refuses(/not empty|is not inactive|NonEmpty|non-empty/i, GROUP, "--delete", "--group", group)
-      await tools.refuses(
+      await tools.rejects(/not empty|is not inactive|NonEmpty|non-empty/i, GROUP, "--delete", "--group", group)
+      await tools.rejects(
         /subscribed to it|actively subscribed|GroupSubscribedToTopic/i,
         GROUP,
         "--delete-offsets",
@@ -160,7 +164,7 @@ const deletions = async (cases: Cases, tools: JavaTools): Promise<void> => {
       /Deletion of requested consumer groups \('doomed'\) was successful/
     )
     equal((await tools.admin(GROUP, "--list")).split("\n").includes("doomed"), false)
-    await tools.refuses(/does not exist|not found|GroupIdNotFound/i, GROUP, "--delete", "--group", "doomed")
-    await tools.refuses(/does not exist|not found/i, GROUP, "--describe", "--group", "doomed")
+    await tools.rejects(/does not exist|not found|GroupIdNotFound/i, GROUP, "--delete", "--group", "doomed")
+    await tools.rejects(/does not exist|not found/i, GROUP, "--describe", "--group", "doomed")
   })
 }

@@ -97,7 +97,7 @@ const reassignments = async (cases: Cases, tools: JavaTools, describe: () => Pro
         partitions: [{ topic: "moved", partition, replicas }]
       })
       await withJson(plan([9]), (path) =>
-        tools.refuses(
+        tools.rejects(
           /Unknown broker id|INVALID_REPLICA_ASSIGNMENT/,
           REASSIGN,
           "--execute",
@@ -106,7 +106,7 @@ const reassignments = async (cases: Cases, tools: JavaTools, describe: () => Pro
         )
       )
       await withJson(plan([1], 7), (path) =>
-        tools.refuses(/moved-7|does not exist|not found/, REASSIGN, "--execute", "--reassignment-json-file", path)
+        tools.rejects(/moved-7|does not exist|not found/, REASSIGN, "--execute", "--reassignment-json-file", path)
       )
       await withJson(plan([2, 3]), async (path) =>
         match(
@@ -169,7 +169,7 @@ const state = async (cases: Cases, tools: JavaTools): Promise<void> => {
 
   await cases.add("FeatureCommand describes and changes features", async () => {
     match(await tools.admin(FEATURES, "describe"), /Feature: metadata\.version\s+SupportedMinVersion/)
-    await tools.refuses(/no\.such|not supported|[Uu]nknown/, FEATURES, "upgrade", "--feature", "no.such=1")
+    await tools.rejects(/no\.such|not supported|[Uu]nknown/, FEATURES, "upgrade", "--feature", "no.such=1")
     const version = await tools.admin(FEATURES, "describe")
     const level = /Feature: group\.version.*FinalizedVersionLevel:\s*(\d+)/.exec(version)?.[1]
     match(
@@ -183,7 +183,7 @@ const state = async (cases: Cases, tools: JavaTools): Promise<void> => {
     const checking = tools.start("org.apache.kafka.tools.ReplicaVerificationTool", [
       ...["--broker-list", tools.bootstrap, "--topics-include", "moved", "--report-interval-ms", "1000", "--time", "-2"]
     ])
-    const told = await checking.says(/max lag is 0 for partition/).finally(() => checking.end())
+    const told = await checking.waitForOutput(/max lag is 0 for partition/).finally(() => checking.end())
     match(told, /max lag is 0 for partition/)
   })
 }

@@ -97,7 +97,7 @@ const verifiableCases = async (cases: Cases, tools: JavaTools): Promise<void> =>
       ...["--bootstrap-server", tools.bootstrap, "--topic", "verified", "--group-id", "verifying"],
       ...["--reset-policy", "earliest", "--max-messages", "1500"]
     ])
-    await consumer.says(/"name":"shutdown_complete"/)
+    await consumer.waitForOutput(/"name":"shutdown_complete"/)
     const counts = [...(await consumer.end()).matchAll(/"name":"records_consumed","count":(\d+)/g)].map((found) =>
       Number(found[1])
     )

@@ -51,6 +51,6 @@ export const securityCases = async (cases: Cases, tools: JavaTools): Promise<voi
     match(described, /SCRAM-SHA-512=iterations=4096/)
     await tools.admin(CONFIG, "--alter", ...user, "--delete-config", "SCRAM-SHA-256")
     doesNotMatch(await tools.admin(CONFIG, "--describe", ...user), /SCRAM-SHA-256/)
-    await tools.refuses(/does not exist/, CONFIG, "--alter", ...user, "--delete-config", "SCRAM-SHA-256")
+    await tools.rejects(/does not exist/, CONFIG, "--alter", ...user, "--delete-config", "SCRAM-SHA-256")
   })
 }

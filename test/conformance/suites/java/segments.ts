@@ -28,8 +28,8 @@ const commitOffsets = async (bootstrap: string): Promise<void> => {
       committedMetadata: `round ${round}`
     }))
     const request = { groupId: "dumped", generationIdOrMemberEpoch: -1, topics: [{ name: "offsets", partitions }] }
-    const answer = await peer.call(OffsetCommitApi, 8, request)
-    const codes = new Set(answer.topics.flatMap((topic) => topic.partitions.map((partition) => partition.errorCode)))
+    const response = await peer.call(OffsetCommitApi, 8, request)
+    const codes = new Set(response.topics.flatMap((topic) => topic.partitions.map((partition) => partition.errorCode)))
     equal([...codes].join(), "0", "the error codes of a commit")
   }
 }
@@ -41,7 +41,7 @@ const logFiles = (dataDir: string, topic: string): ReadonlyArray<string> =>
     .flatMap((name) => readdirSync(join(dataDir, "topics", name)).map((file) => join(dataDir, "topics", name, file)))
     .filter((path) => path.endsWith(".log") && statSync(path).size > 0)
 
-const settled = async (dataDir: string, topic: string): Promise<string> => {
+const flushedLogFile = async (dataDir: string, topic: string): Promise<string> => {
   const deadline = performance.now() + SETTLED_MS_MAX
   for (;;) {
     const file = logFiles(dataDir, topic)[0]
@@ -52,7 +52,7 @@ const settled = async (dataDir: string, topic: string): Promise<string> => {
 }
 
 /** Checks that the dumped batches are valid and contiguous from offset 0. Returns their sizes. */
-const batchesTold = (told: string): ReadonlyArray<number> => {
+const dumpedBatchSizes = (told: string): ReadonlyArray<number> => {
   match(told, /Log starting offset: 0/)
   let next = 0
   const sizes: Array<number> = []
@@ -78,7 +78,7 @@ const largeBatchCase = (cases: Cases, tools: JavaTools, dataDir: string) =>
       ...["--producer-props", `bootstrap.servers=${tools.bootstrap}`, "acks=all", "compression.type=none"],
       ...["batch.size=600000", "linger.ms=200"]
     ])
-    const sizes = batchesTold(await tools.run(DUMP, ["--files", await settled(dataDir, "large")]))
+    const sizes = dumpedBatchSizes(await tools.run(DUMP, ["--files", await flushedLogFile(dataDir, "large")]))
     equal(sizes.filter((size) => size >= 256 * 1024).length > 10, true, `batches of ${sizes.join(", ")} bytes`)
   })
 
@@ -95,14 +95,14 @@ export const segmentCases = async (cases: Cases, tools: JavaTools, broker: Broke
   ])
 
   await cases.add("DumpLogSegments reads the segment files, batch by batch", async () => {
-    const told = await tools.run(DUMP, ["--files", await settled(dataDir, "dumped")])
-    equal(batchesTold(told).length > 100, true, told.slice(0, 2000))
+    const told = await tools.run(DUMP, ["--files", await flushedLogFile(dataDir, "dumped")])
+    equal(dumpedBatchSizes(told).length > 100, true, told.slice(0, 2000))
   })
 
   await largeBatchCase(cases, tools, dataDir)
 
   await cases.add("DumpLogSegments passes its sanity check on the indexes", async () => {
-    const log = await settled(dataDir, "dumped")
+    const log = await flushedLogFile(dataDir, "dumped")
     for (const kind of ["index", "timeindex"]) {
       const file = log.replace(/log$/, kind)
       const told = await tools.run(DUMP, ["--index-sanity-check", "--files", file])
@@ -114,7 +114,11 @@ export const segmentCases = async (cases: Cases, tools: JavaTools, broker: Broke
   })
 
   await cases.add("DumpLogSegments decodes __consumer_offsets", async () => {
-    const told = await tools.run(DUMP, ["--offsets-decoder", "--files", await settled(dataDir, "__consumer_offsets")])
+    const told = await tools.run(DUMP, [
+      "--offsets-decoder",
+      "--files",
+      await flushedLogFile(dataDir, "__consumer_offsets")
+    ])
     match(told, /"group":"dumped","topic":"offsets","partition":99/)
     match(told, new RegExp(`"offset":${COMMITS},.*"metadata":"round ${COMMITS}"`))
   })

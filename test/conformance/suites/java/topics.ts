@@ -28,12 +28,12 @@ export const topicCases = async (cases: Cases, tools: JavaTools): Promise<void> 
   await cases.add("TopicCommand lists topics, and rejects invalid commands", async () => {
     const listed = (await topic("--list")).split("\n")
     deepEqual(listed.includes("made"), true)
-    await tools.refuses(/already exists/, TOPIC, "--create", "--topic", "made")
+    await tools.rejects(/already exists/, TOPIC, "--create", "--topic", "made")
     await topic("--create", "--topic", "made", "--if-not-exists")
-    await tools.refuses(/Topic '(Optional\[)?absent\]?' does not exist/, TOPIC, "--describe", "--topic", "absent")
+    await tools.rejects(/Topic '(Optional\[)?absent\]?' does not exist/, TOPIC, "--describe", "--topic", "absent")
     const tooWide = ["--create", "--topic", "wide", "--replication-factor", String(tools.nodes + 2)]
-    await tools.refuses(/[Rr]eplication factor/, TOPIC, ...tooWide)
-    await tools.refuses(
+    await tools.rejects(/[Rr]eplication factor/, TOPIC, ...tooWide)
+    await tools.rejects(
       /unknown.*no\.such\.config|Unknown topic config name/i,
       TOPIC,
       "--create",
@@ -47,7 +47,7 @@ export const topicCases = async (cases: Cases, tools: JavaTools): Promise<void> 
   await cases.add("TopicCommand adds partitions, but cannot remove any", async () => {
     await topic("--alter", "--topic", "made", "--partitions", "5")
     match(await topic("--describe", "--topic", "made"), /PartitionCount: 5/)
-    await tools.refuses(
+    await tools.rejects(
       /5 partition\(s\)|would not be an increase|higher than the requested/,
       TOPIC,
       "--alter",
@@ -66,7 +66,7 @@ export const topicCases = async (cases: Cases, tools: JavaTools): Promise<void> 
   await cases.add("TopicCommand deletes a topic", async () => {
     await topic("--delete", "--topic", "made")
     deepEqual((await topic("--list")).split("\n").includes("made"), false)
-    await tools.refuses(/Topic '(Optional\[)?made\]?' does not exist/, TOPIC, "--delete", "--topic", "made")
+    await tools.rejects(/Topic '(Optional\[)?made\]?' does not exist/, TOPIC, "--delete", "--topic", "made")
   })
   await offsetCases(cases, tools)
 }

@@ -3,9 +3,9 @@
  */
 import { existsSync, writeFileSync } from "node:fs"
 import { join, resolve } from "node:path"
-import { addTold, toldCases } from "../External.ts"
+import { addReported, caseFilter } from "../External.ts"
 import { buildLibrdkafka, installLibrdkafka, PACKAGE } from "../librdkafka/Build.ts"
-import { account, folder, installed, run } from "../Programs.ts"
+import { describeFailure, folder, installed, run } from "../Programs.ts"
 import { Cases, type Context, type Suite } from "../Suite.ts"
 
 const home = (context: Context): string => folder(context.cache, "javascript")
@@ -43,7 +43,7 @@ const prepare = async (context: Context): Promise<string | undefined> => {
       npm_config_nodedir: nodeDirectory
     }
   })
-  if (built.code !== 0) return `The addon could not be built: ${account(built)}`
+  if (built.code !== 0) return `The addon could not be built: ${describeFailure(built)}`
   writeFileSync(mark, "")
   return undefined
 }
@@ -56,8 +56,8 @@ export const confluentSuite: Suite = {
     context.withBroker({ partitions: 4, config: { "group.initial.rebalance.delay.ms": "0" } }, async (broker) => {
       const cases = new Cases(context)
       const program = join(import.meta.dirname, "confluent.mjs")
-      const options = { cwd: home(context), timeoutMs: 600_000, env: toldCases(context) }
-      addTold(cases, await run(process.execPath, [program, broker.bootstrap], options))
+      const options = { cwd: home(context), timeoutMs: 600_000, env: caseFilter(context) }
+      addReported(cases, await run(process.execPath, [program, broker.bootstrap], options))
       return cases.all
     })
 }

@@ -6,7 +6,7 @@
  * until it is added.
  */
 import { readFileSync } from "node:fs"
-import type { DoorProtocol } from "../logins/Door.ts"
+import type { SecuredProtocol } from "../logins/SecuredBroker.ts"
 
 export type Protocol = "classic" | "consumer"
 
@@ -23,7 +23,7 @@ export interface AllowedTest {
   /** A multiplier for the test's timeout, if that is too short for the Java tools that the test starts. */
   readonly timeFactor?: number
   /** The kind of listener that the test needs. The test gets its own node with such a listener. */
-  readonly listener?: DoorProtocol
+  readonly listener?: SecuredProtocol
   /** Subtests that check more with an authenticated client. They run a second time, over SASL_SSL. */
   readonly loginParts?: ReadonlyArray<string>
   /** Subtests that must pass even though the whole test cannot. Each entry is a substring of a subtest's name. */
@@ -45,7 +45,7 @@ export interface Group {
   readonly scenario: "default" | "noautocreate"
   readonly nodes: number
   readonly config: Readonly<Record<string, string>>
-  readonly listener: DoorProtocol | undefined
+  readonly listener: SecuredProtocol | undefined
   readonly tests: ReadonlyArray<AllowedTest>
   /** If set, the group has one test, and only the subtests whose name contains this string run. */
   readonly part: string | undefined

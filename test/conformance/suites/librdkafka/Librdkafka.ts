@@ -9,8 +9,8 @@ import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs"
 import { tmpdir } from "node:os"
 import { join } from "node:path"
 import { stripVTControlCharacters } from "node:util"
-import { withDoor } from "../logins/Door.ts"
-import { account, type Finished, run } from "../Programs.ts"
+import { withSecuredBroker } from "../logins/SecuredBroker.ts"
+import { describeFailure, type Finished, run } from "../Programs.ts"
 import { type Case, Cases, type Context, type Suite } from "../Suite.ts"
 import { type AllowedTest, type Group, groups, type Protocol, readAllowList } from "./AllowList.ts"
 import { buildLibrdkafka, kafkaScripts, testsFolder } from "./Build.ts"
@@ -35,7 +35,7 @@ const withTarget = (context: Context, group: Group, use: (target: Target) => Pro
   const { listener, nodes } = group
   const config = { ...group.config, "auto.create.topics.enable": String(group.scenario === "default") }
   if (listener === undefined) return context.withBroker({ partitions: PARTITIONS, nodes, config }, use)
-  return withDoor(listener, { ...config, "num.partitions": String(PARTITIONS) }, (door) =>
+  return withSecuredBroker(listener, { ...config, "num.partitions": String(PARTITIONS) }, (door) =>
     withSecured(listener, door, use)
   )
 }
@@ -122,7 +122,7 @@ const judge = (test: AllowedTest, protocol: Protocol, group: Group, ran: Ran): C
 const failure = (finished: Finished, test: string): string => {
   const lines = written(finished).split("\n")
   const at = lines.findIndex((line) => line.startsWith(`### Test "${test}`))
-  return at < 0 ? account(finished) : `${lines[at + 1]}; ${lines[at]}`
+  return at < 0 ? describeFailure(finished) : `${lines[at + 1]}; ${lines[at]}`
 }
 
 /** Returns a failed case for each test that ran but is not in the list. */
@@ -167,7 +167,7 @@ const runAll = async (context: Context, protocol: Protocol): Promise<ReadonlyArr
   for (const group of again) {
     const ran = await attempt(context, group, protocol, kafkaPath)
     for (const test of group.tests) cases.push(judge(test, protocol, group, ran))
-    for (const stranger of unlisted(ran, known)) cases.push(stranger)
+    for (const extra of unlisted(ran, known)) cases.push(extra)
   }
   const ranNames = new Set(cases.all.map((result) => result.name))
   for (const test of context.only.length > 0 ? [] : allow.filter((one) => !ranNames.has(one.name))) {

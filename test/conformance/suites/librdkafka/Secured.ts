@@ -5,7 +5,7 @@ import { readFileSync, writeFileSync } from "node:fs"
 import { type AddressInfo, connect, createServer } from "node:net"
 import { join } from "node:path"
 import { pipeline } from "node:stream"
-import { type Door, type DoorProtocol, PASSWORD, USER } from "../logins/Door.ts"
+import { PASSWORD, type SecuredBroker, type SecuredProtocol, USER } from "../logins/SecuredBroker.ts"
 import { installed, must } from "../Programs.ts"
 
 export interface Target {
@@ -18,8 +18,8 @@ const KEY_PASSWORD = "of-the-key"
 const DISTANCE_MS = 50
 
 export const withSecured = async <A>(
-  protocol: DoorProtocol,
-  door: Door,
+  protocol: SecuredProtocol,
+  door: SecuredBroker,
   use: (target: Target) => Promise<A>
 ): Promise<A> => {
   const common = [`security.protocol=${protocol}`, `ssl.ca.location=${door.ca}`]
@@ -33,14 +33,14 @@ export const withSecured = async <A>(
     `ssl.key.location=${env.SSL_priv_pem}`,
     `ssl.key.password=${KEY_PASSWORD}`
   ]
-  return fromAfar(door, (bootstrap) => use({ bootstrap, settings: [...common, ...shown], env }))
+  return withDelayProxy(door, (bootstrap) => use({ bootstrap, settings: [...common, ...shown], env }))
 }
 
 /**
  * Runs `use` through a proxy that delays the first response. If a handshake fails within librdkafka's first call,
  * librdkafka reports a transport error instead of a TLS error, and over loopback the node can be that fast.
  */
-const fromAfar = async <A>({ address }: Door, use: (bootstrap: string) => Promise<A>): Promise<A> => {
+const withDelayProxy = async <A>({ address }: SecuredBroker, use: (bootstrap: string) => Promise<A>): Promise<A> => {
   const [host, port] = address.split(":")
   const way = createServer((client) => {
     const forward = () => pipeline(client, connect(Number(port), host), client, () => {})
@@ -51,7 +51,7 @@ const fromAfar = async <A>({ address }: Door, use: (bootstrap: string) => Promis
 }
 
 /** Writes the client's certificate, its key and the CA in each format that librdkafka reads. */
-const encodings = async ({ ca, certificate, directory }: Door): Promise<Record<string, string>> => {
+const encodings = async ({ ca, certificate, directory }: SecuredBroker): Promise<Record<string, string>> => {
   const text = readFileSync(certificate)
   const [shown, key] = [new X509Certificate(text), createPrivateKey(text)]
   const contents = {

@@ -6,17 +6,17 @@ import { writeFileSync } from "node:fs"
 import { join } from "node:path"
 import { jars } from "../java/Jars.ts"
 import { JavaTools } from "../java/JavaTools.ts"
-import { account, type Finished, folder, installed, must, run } from "../Programs.ts"
+import { describeFailure, type Finished, folder, installed, must, run } from "../Programs.ts"
 import { pythonOf } from "../python/PythonSuite.ts"
 import { type Case, Cases, type Context, Skip, type Suite } from "../Suite.ts"
-import { type Door, PASSWORD, USER, withDoor } from "./Door.ts"
+import { PASSWORD, type SecuredBroker, USER, withSecuredBroker } from "./SecuredBroker.ts"
 
 const MECHANISMS = ["PLAIN", "SCRAM-SHA-256", "SCRAM-SHA-512", "OAUTHBEARER"]
 const JAVA = "4.3.1"
 
 interface Attempt {
   readonly context: Context
-  readonly door: Door
+  readonly door: SecuredBroker
   readonly mechanism: string
   /** A password or a token. */
   readonly secret: string
@@ -102,14 +102,14 @@ const CLIENTS: Readonly<Record<string, Client>> = {
   platformatic: node("platformatic")
 }
 
-const REFUSAL = /authentication|password is wrong|wrong credentials|invalid_token/i
+const REJECTION = /authentication|password is wrong|wrong credentials|invalid_token/i
 
 export const loginSuite: Suite = {
   name: "logins",
   about: "Java, franz-go, kafka-python, librdkafka, kafkajs and @platformatic/kafka over TLS, with each mechanism",
   prepare: () => Promise.resolve(undefined),
   run: (context): Promise<ReadonlyArray<Case>> =>
-    withDoor("SASL_SSL", {}, async (door) => {
+    withSecuredBroker("SASL_SSL", {}, async (door) => {
       const cases = new Cases(context)
       for (const [name, client] of Object.entries(CLIENTS)) {
         for (const mechanism of MECHANISMS) {
@@ -117,10 +117,10 @@ export const loginSuite: Suite = {
           const attempt = { context, door, mechanism, topic: `${name.replace(" ", "-")}-${mechanism}` }
           await cases.add(`${name}: ${mechanism}`, async () => {
             const taken = await client({ ...attempt, secret: right })
-            if (!taken.stdout.includes(`read ${mechanism}`)) throw new Error(account(taken))
-            const refused = await client({ ...attempt, secret: wrong })
-            if (refused.code === 0 || !REFUSAL.test(refused.stdout + refused.stderr)) {
-              throw new Error(`A wrong secret did not cause an authentication error: ${account(refused)}`)
+            if (!taken.stdout.includes(`read ${mechanism}`)) throw new Error(describeFailure(taken))
+            const rejected = await client({ ...attempt, secret: wrong })
+            if (rejected.code === 0 || !REJECTION.test(rejected.stdout + rejected.stderr)) {
+              throw new Error(`A wrong secret did not cause an authentication error: ${describeFailure(rejected)}`)
             }
           })
         }

@@ -3,7 +3,7 @@
  */
 import { existsSync, writeFileSync } from "node:fs"
 import { join } from "node:path"
-import { addTold, toldCases } from "../External.ts"
+import { addReported, caseFilter } from "../External.ts"
 import { folder, installed, must, run } from "../Programs.ts"
 import { type Case, Cases, type Context, Skip, type Suite } from "../Suite.ts"
 
@@ -83,8 +83,8 @@ const runClient = (context: Context, client: Client): Promise<ReadonlyArray<Case
     const cases = new Cases(context)
     const python = join(environmentOf(context, client), "bin", "python")
     const program = join(import.meta.dirname, client.program)
-    const options = { timeoutMs: SECONDS_MAX * 1000, env: toldCases(context) }
-    addTold(cases, await run(python, ["-B", program, broker.bootstrap], options))
+    const options = { timeoutMs: SECONDS_MAX * 1000, env: caseFilter(context) }
+    addReported(cases, await run(python, ["-B", program, broker.bootstrap], options))
     return cases.all
   })
 

@@ -11,13 +11,13 @@ export const CONTROLLER_MUTATIONS: ReadonlyArray<Mutation> = [
     name: "controller: elect the preferred replica whatever it holds",
     rule: "rule 14",
     what: "Log positions are ignored: the preferred replica wins if it has responded.",
-    file: `${CONTROLLER}/Choice.ts`,
+    file: `${CONTROLLER}/LeaderSelection.ts`,
     find: "return candidate.electable && reached.length >= majority",
     replace: "return candidate.electable && reached.length > 0",
     also: [
       {
-        file: `${CONTROLLER}/Choice.ts`,
-        find: "const order = found === undefined ? 1 : comparePoints(candidate.position, found.position)",
+        file: `${CONTROLLER}/LeaderSelection.ts`,
+        find: "const order = found === undefined ? 1 : comparePositions(candidate.position, found.position)",
         replace: "const order = found === undefined ? 1 : 0"
       }
     ],
@@ -28,15 +28,15 @@ export const CONTROLLER_MUTATIONS: ReadonlyArray<Mutation> = [
     name: "controller: elect by length alone",
     rule: "rule 14",
     what: "Positions are compared by offset, whatever their epoch is.",
-    file: "packages/core/src/replication/Point.ts",
-    find: "export const samePoint",
+    file: "packages/core/src/replication/OffsetAndEpoch.ts",
+    find: "export const samePosition",
     replace:
-      "export const compareOffsets = (a: Point, b: Point): number => a.offset - b.offset\nexport const samePoint",
+      "export const compareOffsets = (a: OffsetAndEpoch, b: OffsetAndEpoch): number => a.offset - b.offset\nexport const samePosition",
     also: [
       {
-        file: `${CONTROLLER}/Choice.ts`,
-        find: "import { comparePoints, type Point }",
-        replace: "import { compareOffsets as comparePoints, type Point }"
+        file: `${CONTROLLER}/LeaderSelection.ts`,
+        find: "import { comparePositions, type OffsetAndEpoch }",
+        replace: "import { compareOffsets as comparePositions, type OffsetAndEpoch }"
       }
     ],
     seedsMax: 1000,
@@ -58,12 +58,12 @@ export const CONTROLLER_MUTATIONS: ReadonlyArray<Mutation> = [
     what:
       "A node responds before it has caught up with the controller's metadata, and a missing replica counts as " +
       "an empty log.",
-    file: `${NODE}/ControlDesk.ts`,
+    file: `${NODE}/ControllerDriver.ts`,
     find: "if (request.metadataOffset <= this.#ports.image().offset) return this.#promise(from, request)",
     replace: "if (request.metadataOffset >= 0) return this.#promise(from, request)",
     also: [
       {
-        file: `${NODE}/ControlDesk.ts`,
+        file: `${NODE}/ControllerDriver.ts`,
         find: `reply({ _tag: "NotHosted" })`,
         replace: `reply({ _tag: "Position", position: { epoch: 0, offset: 0 } })`
       }
@@ -223,8 +223,8 @@ export const CONTROLLER_MUTATIONS: ReadonlyArray<Mutation> = [
       "If the other disk is lost, one replica decides the election, even if records may have been committed " +
       "without it.",
     file: `${CONTROLLER}/Elections.ts`,
-    find: "remaining >= majority || settledVersion !== image.configVersion",
-    replace: "remaining >= majority || settledVersion < 0",
+    find: "remaining >= majority || confirmedVersion !== image.configVersion",
+    replace: "remaining >= majority || confirmedVersion < 0",
     // Because of rule 36, an even set is unconfirmed only while a node of an earlier release is registered.
     scenario: "controller/given-up",
     seedsMax: 1,

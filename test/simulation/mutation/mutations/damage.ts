@@ -26,7 +26,7 @@ export const DAMAGE_MUTATIONS: ReadonlyArray<Mutation> = [
   ),
   seenBy("a damaged leader of two replicas transfers leadership")(
     "a damaged leader keeps its partition",
-    "core/src/controller/Balance.ts",
+    "core/src/controller/LeaderBalancer.ts",
     "if (failureOf(this.#work, tracked, tracked.image.leader) !== undefined) return this.#candidates(tracked)[0]",
     ""
   ),
@@ -39,20 +39,20 @@ export const DAMAGE_MUTATIONS: ReadonlyArray<Mutation> = [
   ),
   seenBy("a damaged replica that is not needed acknowledges nothing")(
     "a damaged replica keeps acknowledging",
-    "core/src/node/Hosting.ts",
-    "failure !== undefined && placed !== undefined && ",
+    "core/src/node/HostedReplicas.ts",
+    "failure !== undefined && partitionImage !== undefined && ",
     "false && "
   ),
   seenBy("a new controller replaces a replica that was needed before")(
     "a damaged replica is silent although the quorum needs it",
-    "core/src/node/Hosting.ts",
-    " && isSpare(placed, this.#self.node)",
+    "core/src/node/HostedReplicas.ts",
+    " && isSpare(partitionImage, this.#self.node)",
     ""
   ),
   seenBy("damage is not sent to a follower")(
     "a leader sends old records unverified",
     "server/src/replication/PartitionReplica.ts",
-    "isHistory || isRepeated",
+    "isCatchUp || isRepeated",
     "false"
   ),
   seenBy("an exception during a message fails that replica only")(
@@ -81,13 +81,13 @@ export const DAMAGE_MUTATIONS: ReadonlyArray<Mutation> = [
   ),
   position(
     "a lost last file is mistaken for a torn write",
-    `${LOG}/PlacedRecovery.ts`,
+    `${LOG}/DirectWriteRecovery.ts`,
     "if (!store.deleted) store.mark(0)",
     ""
   ),
   silent(
     "a stopped replica makes promises",
-    "core/src/node/Hosting.ts",
+    "core/src/node/HostedReplicas.ts",
     " || hosted.replica.stopped) return false",
     ") return false"
   ),

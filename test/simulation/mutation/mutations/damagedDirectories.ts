@@ -7,7 +7,7 @@ import { mutationsByScene } from "./define.ts"
 
 const seenBy = mutationsByScene("damaged directories")
 
-const PLAN = "core/src/metadata/Refill.ts"
+const PLAN = "core/src/metadata/Rebuild.ts"
 const START = "server/src/cluster/DamagedStart.ts"
 const FILES = "server/src/storage/directory/DamagedFiles.ts"
 const kept = seenBy("a rebuilt node keeps its old files until its replicas count")
@@ -22,7 +22,7 @@ export const DAMAGED_DIRECTORY_MUTATIONS: ReadonlyArray<Mutation> = [
   seenBy("a damaged node is not rebuilt while another replica is down")(
     "a rebuild counts on a replica that is down",
     PLAN,
-    "isLive(brokers, other) && ",
+    "isLive(brokers, other) &&",
     ""
   ),
   seenBy("a damaged node is not rebuilt while another replica has failed")(
@@ -34,7 +34,7 @@ export const DAMAGED_DIRECTORY_MUTATIONS: ReadonlyArray<Mutation> = [
   seenBy("a damaged node is not rebuilt on the approval of a controller without a majority")(
     "a rebuild trusts an unconfirmed controller",
     START,
-    "return control.confirmedMs > firstAskedMs.get(control.term)!",
+    "return control.confirmedMs > firstResponseMs.get(control.term)!",
     "return true"
   ),
   seenBy("a node is not rebuilt after an error that proves no damage")(
@@ -49,12 +49,12 @@ export const DAMAGED_DIRECTORY_MUTATIONS: ReadonlyArray<Mutation> = [
     "      disk.syncDirectory(directory)\n",
     ""
   ),
-  kept("a rebuild deletes the old files at once", PLAN, 'if (!isWhole(placed, self)) state = "copying"', ""),
+  kept("a rebuild deletes the old files at once", PLAN, 'if (!isRebuilt(partitionImage, self)) state = "copying"', ""),
   kept("a rebuild deletes salvaged replicas", FILES, "if (!isKept) yield*", "yield*"),
   seenBy("a rebuilt node keeps its old files if the source of a copy is lost")(
     "a rebuild deletes the old files after a reset",
     PLAN,
-    'if (placed.unclean && placed.electedAt > since) return "source-lost"',
+    'if (partitionImage.unclean && partitionImage.electedAt > since) return "source-lost"',
     ""
   ),
   seenBy("a node is rebuilt after its checkpoint is deleted")(

@@ -13,7 +13,7 @@ export const DISK_MUTATIONS: ReadonlyArray<Mutation> = [
   mutation(
     "an unhealthy node keeps its leaderships",
     "core/src/controller/Elections.ts",
-    "return isSick(this.#work.image.brokers, node) &&",
+    "return isUnhealthy(this.#work.image.brokers, node) &&",
     "return false &&",
     FULL
   ),
@@ -27,7 +27,7 @@ export const DISK_MUTATIONS: ReadonlyArray<Mutation> = [
   mutation(
     "an unhealthy follower stays in the in-sync set",
     "core/src/controller/InSync.ts",
-    "isSick(work.image.brokers, node) ||",
+    "isUnhealthy(work.image.brokers, node) ||",
     "",
     FULL
   ),
@@ -40,16 +40,16 @@ export const DISK_MUTATIONS: ReadonlyArray<Mutation> = [
   ),
   mutation(
     "an unhealthy node keeps leading the metadata log",
-    "server/src/cluster/SickNode.ts",
-    "log.leads() && handOver()",
+    "server/src/cluster/UnhealthyNode.ts",
+    "log.leads() && transfer()",
     "false",
     FULL
   ),
   mutation(
     "a stalled controller believes its old metadata",
-    "server/src/cluster/SickNode.ts",
-    'wal.problem() !== "stalled" && isSick(',
-    "isSick(",
+    "server/src/cluster/UnhealthyNode.ts",
+    'wal.problem() !== "stalled" && isUnhealthy(',
+    "isUnhealthy(",
     "a stalled controller transfers leadership although its metadata marks another node unhealthy"
   ),
   mutation(
@@ -89,7 +89,7 @@ export const DISK_MUTATIONS: ReadonlyArray<Mutation> = [
   ),
   mutation(
     "a full follower keeps accepting records",
-    "server/src/replication/FrameQueue.ts",
+    "server/src/replication/AppendQueue.ts",
     "this.#wal.problem() !== undefined && end.offset",
     "false && end.offset",
     FULL

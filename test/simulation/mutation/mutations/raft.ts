@@ -242,7 +242,7 @@ export const RAFT_MUTATIONS: ReadonlyArray<Mutation> = [
     rule: "dissertation 10.2.1",
     what: "A write in progress still counts for entries that were truncated and replaced meanwhile (ABA).",
     file: `${RAFT}/Persistence.ts`,
-    find: "for (const write of this.#underWay) if (write.lastIndex > index) write.lastIndex = index",
+    find: "for (const write of this.#inflight) if (write.lastIndex > index) write.lastIndex = index",
     replace: "",
     seedsMax: 2000,
     // A write must outlast an election on a node that stays up, which happens in one seed of fifty.
@@ -323,7 +323,7 @@ export const RAFT_MUTATIONS: ReadonlyArray<Mutation> = [
       },
       {
         file: `${RAFT}/Raft.ts`,
-        find: `assert(snapshot.index > p.handedIndex, "a snapshot must not roll back the state machine")`,
+        find: 'assert(snapshot.index > p.deliveredIndex, "a snapshot must not roll back the state machine")',
         replace: ""
       }
     ],
@@ -381,14 +381,14 @@ export const RAFT_MUTATIONS: ReadonlyArray<Mutation> = [
       "The response to an append from an old term echoes its round, which counts as a confirmation if the sender " +
       "leads again.",
     file: `${RAFT}/Following.ts`,
-    find: "export function onAppend(p: Participant, m: Append): void {\n  if (m.term < p.term) {\n    refuseOldTerm(p, m.from)",
+    find: "export function onAppend(p: Participant, m: Append): void {\n  if (m.term < p.term) {\n    rejectOldTerm(p, m.from)",
     replace:
-      "export function onAppend(p: Participant, m: Append): void {\n  if (m.term < p.term) {\n    refuseOldTerm(p, m.from, m.round)",
+      "export function onAppend(p: Participant, m: Append): void {\n  if (m.term < p.term) {\n    rejectOldTerm(p, m.from, m.round)",
     also: [
       {
         file: `${RAFT}/Following.ts`,
-        find: "function refuseOldTerm(p: Participant, to: Member): void {",
-        replace: "function refuseOldTerm(p: Participant, to: Member, round = 0): void {"
+        find: "function rejectOldTerm(p: Participant, to: Member): void {",
+        replace: "function rejectOldTerm(p: Participant, to: Member, round = 0): void {"
       },
       {
         file: `${RAFT}/Following.ts`,
@@ -468,12 +468,12 @@ export const RAFT_MUTATIONS: ReadonlyArray<Mutation> = [
     rule: "rule 28",
     what: "Voters grant votes while they hear from a leader, whose lease depends on them not doing so.",
     file: `${RAFT}/Election.ts`,
-    find: "if (mayHaveForgottenLeader(p) || (!m.transfer && hearsLeader(p))) return",
+    find: "if (mayHaveForgottenLeader(p) || (!m.transfer && hasRecentLeader(p))) return",
     replace: "if (mayHaveForgottenLeader(p)) return",
     also: [
       {
         file: `${RAFT}/Election.ts`,
-        find: "m.term > p.term && !hearsLeader(p) && !mayHaveForgottenLeader(p)",
+        find: "m.term > p.term && !hasRecentLeader(p) && !mayHaveForgottenLeader(p)",
         replace: "m.term > p.term && !mayHaveForgottenLeader(p)"
       }
     ],

@@ -7,7 +7,7 @@ import { CONTROLLER_DIES, CRASHES, FIGURE_8, MUTE, QUICK, REASSIGNED, THREE, WIP
 
 const REPLICATION = "packages/core/src/replication"
 const NODE = "test/simulation/node"
-const HOSTING = "packages/core/src/node/Hosting.ts"
+const HOSTEDREPLICAS = "packages/core/src/node/HostedReplicas.ts"
 
 export const REPLICATION_MUTATIONS: ReadonlyArray<Mutation> = [
   {
@@ -15,7 +15,7 @@ export const REPLICATION_MUTATIONS: ReadonlyArray<Mutation> = [
     rule: "rule 1",
     what: "A follower acknowledges verified records before they are durable.",
     file: `${REPLICATION}/Follower.ts`,
-    find: "const verified = minPoint(this.#verified, writes.durablePosition)",
+    find: "const verified = minPosition(this.#verified, writes.durablePosition)",
     replace: "const verified = this.#verified",
     seedsMax: 60,
     sets: [...THREE, "safetyMs=800"]
@@ -26,7 +26,7 @@ export const REPLICATION_MUTATIONS: ReadonlyArray<Mutation> = [
     what: "The leader counts toward the quorum with its log end, durable or not.",
     file: `${REPLICATION}/Leader.ts`,
     find: "const own = durablePosition.epoch === this.epoch ? durablePosition.offset : NOT_HELD",
-    replace: "const own = this.#seat.log.end.offset + 0 * durablePosition.offset",
+    replace: "const own = this.#context.log.end.offset + 0 * durablePosition.offset",
     seedsMax: 100,
     sets: [...THREE, "safetyMs=800"]
   },
@@ -35,7 +35,7 @@ export const REPLICATION_MUTATIONS: ReadonlyArray<Mutation> = [
     rule: "rule 1",
     what: "A follower reports its log end as a position in the leader's epoch, including a divergent tail.",
     file: `${REPLICATION}/Follower.ts`,
-    find: "const verified = minPoint(this.#verified, writes.durablePosition)",
+    find: "const verified = minPosition(this.#verified, writes.durablePosition)",
     replace: "const verified = { epoch: this.epoch, offset: writes.durablePosition.offset }",
     also: [
       {
@@ -67,12 +67,12 @@ export const REPLICATION_MUTATIONS: ReadonlyArray<Mutation> = [
     also: [
       {
         file: `${REPLICATION}/Follower.ts`,
-        find: "this.#verified === undefined || comparePoints(this.#verified, to) <= 0",
+        find: "this.#verified === undefined || comparePositions(this.#verified, to) <= 0",
         replace: "to.offset >= 0"
       },
       {
         file: `${REPLICATION}/Follower.ts`,
-        find: `assert(comparePoints(verified, this.#acknowledged) >= 0, "an acknowledgement must not be lower than an earlier one")`,
+        find: 'assert(\n      comparePositions(verified, this.#acknowledged) >= 0,\n      "an acknowledgement must not be lower than an earlier one"\n    )',
         replace: ""
       }
     ],
@@ -92,8 +92,8 @@ export const REPLICATION_MUTATIONS: ReadonlyArray<Mutation> = [
     rule: "rule 3",
     what: "A follower's high watermark is min(leader's, own log end), a divergent tail included.",
     file: `${REPLICATION}/Follower.ts`,
-    find: "const offset = Math.min(frame.highWatermark, frame.end.offset)",
-    replace: "const offset = Math.min(frame.highWatermark, this.#seat.log.end.offset)",
+    find: "const offset = Math.min(request.highWatermark, request.end.offset)",
+    replace: "const offset = Math.min(request.highWatermark, this.#context.log.end.offset)",
     also: [
       {
         // Otherwise a probe that carries the epoch start record truncates the tail before it is committed.
@@ -110,7 +110,7 @@ export const REPLICATION_MUTATIONS: ReadonlyArray<Mutation> = [
     rule: "rule 4",
     what: "A follower whose offset equals the leader's is sent nothing, not even the epoch start record.",
     file: `${REPLICATION}/FollowerProgress.ts`,
-    find: "if (comparePoints(this.next, logEnd) < 0) return true",
+    find: "if (comparePositions(this.next, logEnd) < 0) return true",
     replace: "if (this.next.offset < logEnd.offset) return true",
     also: [
       {
@@ -137,8 +137,8 @@ export const REPLICATION_MUTATIONS: ReadonlyArray<Mutation> = [
     rule: "rule 6",
     what: "A majority commits, whatever min.insync.replicas says.",
     file: `${REPLICATION}/CommitQuorum.ts`,
-    find: "held.byMajority === NOT_HELD ? NOT_HELD : Math.max(markerOffset, held.byQuorum)",
-    replace: "held.byMajority === NOT_HELD ? NOT_HELD : Math.max(markerOffset, held.byMajority)",
+    find: "held.byMajority === NOT_HELD ? NOT_HELD : Math.max(epochStartOffset, held.byQuorum)",
+    replace: "held.byMajority === NOT_HELD ? NOT_HELD : Math.max(epochStartOffset, held.byMajority)",
     seedsMax: 60,
     sets: [...THREE, "minInSync=3", "safetyMs=800"]
   },
@@ -147,8 +147,8 @@ export const REPLICATION_MUTATIONS: ReadonlyArray<Mutation> = [
     rule: "rule 6",
     what: "The log up to the leader's epoch start record is committed only by Q replicas, not by a majority.",
     file: `${REPLICATION}/CommitQuorum.ts`,
-    find: "held.byMajority === NOT_HELD ? NOT_HELD : Math.max(markerOffset, held.byQuorum)",
-    replace: "held.byQuorum + 0 * markerOffset",
+    find: "held.byMajority === NOT_HELD ? NOT_HELD : Math.max(epochStartOffset, held.byQuorum)",
+    replace: "held.byQuorum + 0 * epochStartOffset",
     seedsMax: 60,
     sets: [...THREE, "minInSync=3", "bias=killNewLeader", "safetyMs=1500"]
   },
@@ -174,7 +174,7 @@ export const REPLICATION_MUTATIONS: ReadonlyArray<Mutation> = [
     rule: "rule 7",
     what: "A follower whose log ends before the leader's starts reports a mismatch forever.",
     file: `${REPLICATION}/Follower.ts`,
-    find: "if (!held && frame.previous.offset !== frame.logStartOffset) {",
+    find: "if (!held && request.previous.offset !== request.logStartOffset) {",
     replace: "if (!held) {",
     seedsMax: 600,
     sets: [
@@ -210,8 +210,8 @@ export const REPLICATION_MUTATIONS: ReadonlyArray<Mutation> = [
     rule: "rule 8",
     what: "The leader probes the same position again instead of skipping an epoch.",
     file: `${REPLICATION}/Leader.ts`,
-    find: "follower.probeFrom(comparePoints(next, follower.next) < 0 ? next : log.start)",
-    replace: "follower.probeFrom(comparePoints(next, next) < 0 ? next : follower.next)",
+    find: "follower.probeFrom(comparePositions(next, follower.next) < 0 ? next : log.start)",
+    replace: "follower.probeFrom(comparePositions(next, next) < 0 ? next : follower.next)",
     seedsMax: 40,
     sets: FIGURE_8
   },
@@ -240,8 +240,8 @@ export const REPLICATION_MUTATIONS: ReadonlyArray<Mutation> = [
       },
       {
         file: `${REPLICATION}/Follower.ts`,
-        find: "frame.epoch === this.epoch && log.promised <= this.epoch",
-        replace: "frame.epoch === this.epoch"
+        find: "request.epoch === this.epoch && log.promised <= this.epoch",
+        replace: "request.epoch === this.epoch"
       }
     ],
     seedsMax: 800,
@@ -299,12 +299,12 @@ export const REPLICATION_MUTATIONS: ReadonlyArray<Mutation> = [
     name: "partition: responses from another disk count",
     rule: "rule 18",
     what: "Replicas are compared by node, and a node hosts a replica regardless of the disk that it was counted on.",
-    file: `${REPLICATION}/Seat.ts`,
+    file: `${REPLICATION}/ReplicaContext.ts`,
     find: "a.node === b.node && a.directoryId === b.directoryId",
     replace: "a.node === b.node",
     also: [
       {
-        file: HOSTING,
+        file: HOSTEDREPLICAS,
         find: "(id, i) => id === node && partition.directories[i] === directoryId",
         replace: "(id) => id === node"
       }
@@ -355,12 +355,12 @@ export const REPLICATION_MUTATIONS: ReadonlyArray<Mutation> = [
     name: "partition: a removal replayed after a restart drops a later log",
     rule: "rule 17",
     what: "A restarted node that replays a removal drops the log that was created after that removal.",
-    file: HOSTING,
+    file: HOSTEDREPLICAS,
     find: "if ((this.#since.get(key) ?? 0) > this.#image.offset) return",
     replace: "",
     also: [
       {
-        file: HOSTING,
+        file: HOSTEDREPLICAS,
         find: "if (since > this.#image.offset) return",
         replace: ""
       }

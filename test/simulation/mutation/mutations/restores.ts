@@ -18,7 +18,7 @@ export const RESTORE_MUTATIONS: ReadonlyArray<Mutation> = [
   mutation(
     "a replica that lost acknowledged records stays counted",
     "core/src/replication/Follower.ts",
-    "if (frame.acknowledged === true)",
+    "if (request.acknowledged === true)",
     "if (false)",
     HEALED
   ),

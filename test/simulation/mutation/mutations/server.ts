@@ -8,7 +8,7 @@ import { DAMAGE_MUTATIONS } from "./damage.ts"
 import { DAMAGED_DIRECTORY_MUTATIONS } from "./damagedDirectories.ts"
 import { defineMutation } from "./define.ts"
 import { DISK_MUTATIONS } from "./disks.ts"
-import { SERVER_MOVE_MUTATIONS } from "./moves.ts"
+import { SERVER_REASSIGNMENT_MUTATIONS } from "./reassignments.ts"
 import { RESTORE_MUTATIONS } from "./restores.ts"
 import { STATUS_MUTATIONS } from "./status.ts"
 import { TRANSACTION_MUTATIONS } from "./transactions.ts"
@@ -62,7 +62,7 @@ export const SERVER_MUTATIONS: ReadonlyArray<Mutation> = [
   mutation(
     "a node with an empty disk bootstraps its own cluster",
     "empty disks",
-    "cluster/Formation.ts",
+    "cluster/ClusterBootstrap.ts",
     '_tag: holds ? "Holds" : "Empty",',
     '_tag: "Empty",',
     WIPED
@@ -71,8 +71,7 @@ export const SERVER_MUTATIONS: ReadonlyArray<Mutation> = [
     "a block counts as durable when it is written",
     "durability",
     "storage/wal/WalCommitter.ts",
-    `      if (flight.state === "syncing") return
-`,
+    '      if (commit.state === "syncing") return\n',
     "",
     ALONE
   ),
@@ -80,14 +79,14 @@ export const SERVER_MUTATIONS: ReadonlyArray<Mutation> = [
     "a failed sync counts as successful",
     "full and failing disks",
     "storage/wal/WalCommitter.ts",
-    `flight.state = flight.error === undefined ? "durable" : "failed"`,
-    `flight.state = "durable"`,
+    'commit.state = commit.error === undefined ? "durable" : "failed"',
+    'commit.state = "durable"',
     ALONE
   ),
   mutation(
     "records leave the log before their file is synced",
     "flushing",
-    "storage/settling/SettlerSync.ts",
+    "storage/flush/FlusherSync.ts",
     "  yield* syncFiles(context, [...writer.files, ...segments.unsynced])\n  segments.unsynced.clear()",
     "  segments.unsynced.clear()",
     ALONE
@@ -95,7 +94,7 @@ export const SERVER_MUTATIONS: ReadonlyArray<Mutation> = [
   mutation(
     "the name of a new file is not synced",
     "flushing",
-    "storage/settling/SettlerSync.ts",
+    "storage/flush/FlusherSync.ts",
     "if (writer.filesCreated || segments.namesUnsynced || !segments.namesRecovered) yield* syncNames(store)",
     "",
     ALONE
@@ -172,8 +171,8 @@ export const SERVER_MUTATIONS: ReadonlyArray<Mutation> = [
     "an isolated coordinator returns its stale state",
     "groups",
     "coordinator/CoordinatorRuntime.ts",
-    "if (partition?.isCutOff === true) {",
-    "if (partition?.isCutOff === null) {",
+    "if (partition?.isIsolated === true) {",
+    "if (partition?.isIsolated === null) {",
     { scene: "a coordinator that was paused returns no stale offsets" }
   ),
   mutation(
@@ -251,8 +250,8 @@ export const SERVER_MUTATIONS: ReadonlyArray<Mutation> = [
   mutation(
     "a stop does not wait for the leadership transfer",
     "stop",
-    "cluster/NodeLife.ts",
-    "return Deferred.await(life.mayStop)",
+    "cluster/BrokerLifecycle.ts",
+    "return Deferred.await(lifecycle.mayStop)",
     "return Effect.void",
     { scene: "a stopping node transfers leadership first" }
   ),
@@ -267,8 +266,8 @@ export const SERVER_MUTATIONS: ReadonlyArray<Mutation> = [
     "a change is acknowledged early before it is on any disk",
     "metadata log",
     "metadata/RaftShell.ts",
-    "this.#early.push({ index: this.raft.lastIndex, term: this.raft.term, answer })",
-    "answer()",
+    "this.#early.push({ index: this.raft.lastIndex, term: this.raft.term, respond })",
+    "respond()",
     { scene: "metadata.acks=leader waits for the controller's disk only" }
   ),
   mutation(
@@ -291,7 +290,7 @@ export const SERVER_MUTATIONS: ReadonlyArray<Mutation> = [
     name: "the log of an old incarnation is kept",
     rule: "moves",
     what: "the log of an old incarnation is kept",
-    file: "packages/core/src/node/Hosting.ts",
+    file: "packages/core/src/node/HostedReplicas.ts",
     find: "if (since < addedAt && (",
     replace: "if (since < 0 && (",
     seedsMax: 1,
@@ -303,6 +302,6 @@ export const SERVER_MUTATIONS: ReadonlyArray<Mutation> = [
   ...DISK_MUTATIONS,
   ...STATUS_MUTATIONS,
   ...RESTORE_MUTATIONS,
-  ...SERVER_MOVE_MUTATIONS,
+  ...SERVER_REASSIGNMENT_MUTATIONS,
   ...TRANSACTION_MUTATIONS
 ]

@@ -10,9 +10,9 @@ const mutation = mutationsOf("transactions")
 export const TRANSACTION_MUTATIONS: ReadonlyArray<Mutation> = [
   mutation(
     "a partition joins a transaction without its coordinator's knowledge",
-    "server/src/coordinator/TransactionAnswers.ts",
-    "takesPart(topic, partition) ? ErrorCode.NONE : ErrorCode.TRANSACTION_ABORTABLE",
-    "takesPart(topic, partition) ? ErrorCode.NONE : ErrorCode.NONE",
+    "server/src/coordinator/TransactionHandlers.ts",
+    "isInTransaction(topic, partition) ? ErrorCode.NONE : ErrorCode.TRANSACTION_ABORTABLE",
+    "isInTransaction(topic, partition) ? ErrorCode.NONE : ErrorCode.NONE",
     "a batch of a transaction that its coordinator does not know is rejected"
   ),
   mutation(
@@ -67,7 +67,7 @@ export const TRANSACTION_MUTATIONS: ReadonlyArray<Mutation> = [
   mutation(
     "a new coordinator does not finish transactions that were completing",
     "core/src/transaction/TransactionMachine.ts",
-    "    for (const entry of this.#entries.values()) this.#took(entry, now)",
+    "    for (const entry of this.#entries.values()) this.#onCommitted(entry, now)",
     "    for (const entry of this.#entries.values()) this.#arm(entry, now, 0)",
     "the next coordinator completes a committed transaction"
   ),

@@ -80,7 +80,7 @@ class Teller {
   #ask<A extends { readonly errorCode: number }>(
     what: string,
     ask: (connection: Connection) => Effect.Effect<A, ClientError>
-  ): Effect.Effect<{ readonly answer: A; readonly isFirst: boolean }, ClientError> {
+  ): Effect.Effect<{ readonly response: A; readonly isFirst: boolean }, ClientError> {
     return Effect.gen({ self: this }, function* (this: Teller) {
       let isFirst = true
       let last: ClientError = clientError("timeout", what)
@@ -95,7 +95,7 @@ class Teller {
           const { errorCode } = result.success
           const error = brokerError(errorCode, what)
           const again = error.retriable || errorCode === ErrorCode.CONCURRENT_TRANSACTIONS
-          if (!again) return { answer: result.success, isFirst }
+          if (!again) return { response: result.success, isFirst }
           last = error
           // The other errors are also returned while a change is in progress, which may still take effect. Kafka does
           // the same with NOT_COORDINATOR.
@@ -118,11 +118,11 @@ class Teller {
 
   readonly initialize = Effect.gen({ self: this }, function* (this: Teller) {
     const request = { transactionalId: this.#transactionalId, transactionTimeoutMs: this.#timeoutMs }
-    const { answer } = yield* this.#ask("InitProducerId", (connection) =>
+    const { response } = yield* this.#ask("InitProducerId", (connection) =>
       connection.requestIn(InitProducerIdApi, 4, request)
     )
-    if (answer.errorCode !== ErrorCode.NONE) return yield* brokerError(answer.errorCode, "InitProducerId")
-    this.#goOn(answer)
+    if (response.errorCode !== ErrorCode.NONE) return yield* brokerError(response.errorCode, "InitProducerId")
+    this.#goOn(response)
   })
 
   /** Runs one transaction. Fails if the producer must be initialized again. */
@@ -140,14 +140,14 @@ class Teller {
     const sent = yield* Effect.result(work)
     const commits = sent._tag === "Success" && !this.#random.chance(0.2)
     const { transactionalId, producer } = { transactionalId: this.#transactionalId, producer: this.#producer }
-    const { answer, isFirst } = yield* this.#ask("EndTxn", (connection) =>
+    const { response, isFirst } = yield* this.#ask("EndTxn", (connection) =>
       connection.requestIn(EndTxnApi, this.#versions.end, { transactionalId, ...producer, committed: commits })
     )
-    const { errorCode } = answer
+    const { errorCode } = response
     this.#world.say(() => `${this.#name} ${id} ${commits ? "commits" : "aborts"}: ${errorCode}`)
     if (errorCode === ErrorCode.NONE) {
       bank.ends(id, commits ? "committed" : "aborted")
-      if (this.#versions.end === 5) this.#goOn(answer)
+      if (this.#versions.end === 5) this.#goOn(response)
       if (sent._tag === "Success") return
       return yield* sent.failure
     }
@@ -173,8 +173,8 @@ class Teller {
           timeoutMs: produceTimeoutMs,
           topicData: [{ name: BANK, partitionData: [{ index: partition, records }] }]
         }
-        const answer = yield* connection.requestIn(ProduceApi, this.#versions.produce, request, produceTimeoutMs)
-        const { errorCode } = answer.responses[0]!.partitionResponses[0]!
+        const response = yield* connection.requestIn(ProduceApi, this.#versions.produce, request, produceTimeoutMs)
+        const { errorCode } = response.responses[0]!.partitionResponses[0]!
         if (errorCode !== ErrorCode.NONE) return yield* brokerError(errorCode, `${this.#name} to ${partition}`)
       })
     )
@@ -185,17 +185,20 @@ class Teller {
     const [transactionalId, groupId] = [this.#transactionalId, groupOf(this.#transactionalId)]
     const of = { transactionalId, groupId, ...this.#producer }
     if (this.#versions.produce === 11) {
-      const { answer } = yield* this.#ask("AddOffsetsToTxn", (connection) =>
+      const { response } = yield* this.#ask("AddOffsetsToTxn", (connection) =>
         connection.requestIn(AddOffsetsToTxnApi, 3, of)
       )
-      if (answer.errorCode !== ErrorCode.NONE) return yield* brokerError(answer.errorCode, "AddOffsetsToTxn")
+      if (response.errorCode !== ErrorCode.NONE) return yield* brokerError(response.errorCode, "AddOffsetsToTxn")
     }
     const topics = [{ name: BANK, partitions: [{ partitionIndex: 0, committedOffset, committedMetadata: "" }] }]
     yield* this.#kafka.atCoordinator(groupId, (connection) =>
-      Effect.flatMap(connection.requestIn(TxnOffsetCommitApi, this.#versions.offsets, { ...of, topics }), (answer) => {
-        const { errorCode } = answer.topics[0]!.partitions[0]!
-        return errorCode === ErrorCode.NONE ? Effect.void : brokerError(errorCode, "TxnOffsetCommit")
-      })
+      Effect.flatMap(
+        connection.requestIn(TxnOffsetCommitApi, this.#versions.offsets, { ...of, topics }),
+        (response) => {
+          const { errorCode } = response.topics[0]!.partitions[0]!
+          return errorCode === ErrorCode.NONE ? Effect.void : brokerError(errorCode, "TxnOffsetCommit")
+        }
+      )
     )
   })
 
@@ -210,13 +213,13 @@ class Teller {
             v3AndBelowProducerEpoch: producerEpoch,
             v3AndBelowTopics: [{ name: BANK, partitions: [partition] }]
           }),
-          (answer) => ({
-            errorCode: answer.resultsByTopicV3AndBelow[0]!.resultsByPartition[0]!.partitionErrorCode
+          (response) => ({
+            errorCode: response.resultsByTopicV3AndBelow[0]!.resultsByPartition[0]!.partitionErrorCode
           })
         )
       ),
-      ({ answer }) =>
-        answer.errorCode === ErrorCode.NONE ? Effect.void : brokerError(answer.errorCode, "AddPartitionsToTxn")
+      ({ response }) =>
+        response.errorCode === ErrorCode.NONE ? Effect.void : brokerError(response.errorCode, "AddPartitionsToTxn")
     )
   }
 }

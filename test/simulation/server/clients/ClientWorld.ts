@@ -58,7 +58,7 @@ export class ClientWorld {
     const brokers = this.cluster.bootstrap.split(",")
     const first = this.#clients++ % brokers.length
     const bootstrap = [...brokers.slice(first), ...brokers.slice(0, first)].join(",")
-    return makeKafkaClient({ bootstrap, patient: true, timeoutMs })
+    return makeKafkaClient({ bootstrap, waitForBroker: true, timeoutMs })
   }
 
   /** Adds a line to the leftmost column of the trace. */

@@ -57,8 +57,8 @@ const BY_NAME_MAX = 9
 export const committedOffsetAt = (connection: Connection, groupId: string, topic: string) =>
   Effect.gen(function* () {
     const groups = [{ groupId, topics: [{ name: topic, partitionIndexes: [0] }] }]
-    const answer = yield* connection.requestIn(OffsetFetchApi, BY_NAME_MAX, { groups, requireStable: true })
-    const group = answer.groups[0]!
+    const response = yield* connection.requestIn(OffsetFetchApi, BY_NAME_MAX, { groups, requireStable: true })
+    const group = response.groups[0]!
     if (group.errorCode !== ErrorCode.NONE) return yield* brokerError(group.errorCode, "The committed offset")
     const { errorCode, committedOffset } = group.topics[0]!.partitions[0]!
     return errorCode === ErrorCode.NONE ? committedOffset : yield* brokerError(errorCode, "The committed offset")

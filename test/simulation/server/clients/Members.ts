@@ -76,7 +76,7 @@ export class Member {
     if (this.#isHeard) this.#firstAskedMs = askedMs
     const joins = this.#epoch === 0
     const owned = [...this.#positions.keys()]
-    const answer = yield* this.#kafka.atCoordinator(GROUP, (connection) => {
+    const response = yield* this.#kafka.atCoordinator(GROUP, (connection) => {
       const isWhole = joins || !this.#isHeard
       this.#isHeard = false
       return connection.request(ConsumerGroupHeartbeatApi, {
@@ -88,13 +88,13 @@ export class Member {
       })
     })
     this.#isHeard = true
-    if (answer.errorCode !== ErrorCode.NONE) {
+    if (response.errorCode !== ErrorCode.NONE) {
       this.#forget()
-      return yield* brokerError(answer.errorCode, `${this.id}'s heartbeat`, answer.errorMessage)
+      return yield* brokerError(response.errorCode, `${this.id}'s heartbeat`, response.errorMessage)
     }
-    this.#epoch = answer.memberEpoch
+    this.#epoch = response.memberEpoch
     // The time allowed for revoking a partition may have started with a heartbeat whose response was lost.
-    const kept = answer.assignment?.topicPartitions.flatMap(({ partitions }) => partitions) ?? owned
+    const kept = response.assignment?.topicPartitions.flatMap(({ partitions }) => partitions) ?? owned
     const sinceMs = owned.every((partition) => kept.includes(partition)) ? askedMs : this.#firstAskedMs
     this.#knownUntilMs = sinceMs + SESSION_MS * KNOWN_SHARE
     if (this.#nowMs() > this.#knownUntilMs) {
@@ -102,7 +102,7 @@ export class Member {
       this.#forget()
       return yield* clientError("timeout", `the response to ${this.id} came too late`)
     }
-    if (answer.assignment !== null) this.#assigned(answer.assignment.topicPartitions)
+    if (response.assignment !== null) this.#assigned(response.assignment.topicPartitions)
     for (const partition of this.#positions.keys()) {
       this.#world.offsets.owns(this.#key(partition), this.id, this.#nowMs(), this.#knownUntilMs)
     }
@@ -132,7 +132,7 @@ export class Member {
     const unknown = [...this.#positions].flatMap(([partition, offset]) => (offset === undefined ? [partition] : []))
     if (unknown.length === 0) return
     const floors = unknown.map((partition) => this.#world.offsets.floor(this.#key(partition)))
-    const answer = yield* this.#kafka.atCoordinator(GROUP, (connection) =>
+    const response = yield* this.#kafka.atCoordinator(GROUP, (connection) =>
       connection.requestIn(OffsetFetchApi, BY_NAME_MAX, {
         groups: [
           {
@@ -144,7 +144,7 @@ export class Member {
         ]
       })
     )
-    const group = answer.groups[0]!
+    const group = response.groups[0]!
     if (group.errorCode !== ErrorCode.NONE) return yield* brokerError(group.errorCode, `${this.id}'s offsets`)
     for (const { partitionIndex, committedOffset, errorCode } of group.topics[0]!.partitions) {
       if (errorCode !== ErrorCode.NONE) return yield* brokerError(errorCode, `${this.id}'s offset`)
@@ -160,13 +160,13 @@ export class Member {
         // A member whose session may have expired must not commit, because the next owner would not know about it.
         if (this.#nowMs() > this.#knownUntilMs) return
         this.#world.offsets.committing(key, committedOffset)
-        const answer = yield* connection.requestIn(OffsetCommitApi, BY_NAME_MAX, {
+        const response = yield* connection.requestIn(OffsetCommitApi, BY_NAME_MAX, {
           groupId: GROUP,
           memberId: this.id,
           generationIdOrMemberEpoch: this.#epoch,
           topics: [{ name: this.#topic, partitions: [{ partitionIndex, committedOffset, committedMetadata: "" }] }]
         })
-        const { errorCode } = answer.topics[0]!.partitions[0]!
+        const { errorCode } = response.topics[0]!.partitions[0]!
         if (errorCode !== ErrorCode.NONE) return yield* brokerError(errorCode, `${this.id}'s commit`)
         this.#world.offsets.committed(key, committedOffset)
         this.#world.say(() => `${this.id} has committed ${committedOffset} of ${this.#topic}/${partitionIndex}`)
@@ -214,15 +214,15 @@ export const checkCommitted = (world: ClientWorld) =>
       .filter(({ topic }) => topic === world.places[0]!.topic)
       .map((p) => p.partition)
     const { topic } = world.places[0]!
-    const answer = yield* kafka.atCoordinator(GROUP, (connection) =>
+    const response = yield* kafka.atCoordinator(GROUP, (connection) =>
       Effect.gen(function* () {
         const request = { groups: [{ groupId: GROUP, topics: [{ name: topic, partitionIndexes }] }] }
-        const answer = yield* connection.requestIn(OffsetFetchApi, BY_NAME_MAX, request)
-        const code = answer.groups[0]!.errorCode
-        return code === ErrorCode.NONE ? answer : yield* brokerError(code, "The committed offsets")
+        const response = yield* connection.requestIn(OffsetFetchApi, BY_NAME_MAX, request)
+        const code = response.groups[0]!.errorCode
+        return code === ErrorCode.NONE ? response : yield* brokerError(code, "The committed offsets")
       })
     )
-    for (const { partitionIndex, committedOffset } of answer.groups[0]?.topics[0]?.partitions ?? []) {
+    for (const { partitionIndex, committedOffset } of response.groups[0]?.topics[0]?.partitions ?? []) {
       const key = `${GROUP} ${topic}/${partitionIndex}`
       world.offsets.found(key, committedOffset, world.offsets.floor(key))
     }

@@ -53,11 +53,11 @@ const deleteRecords: Act = (world, kafka, random) => {
   return kafka.atLeader(topic, partition, (connection) =>
     Effect.gen(function* () {
       world.records.deleting(nameOf(place), offset)
-      const answer = yield* connection.request(DeleteRecordsApi, {
+      const response = yield* connection.request(DeleteRecordsApi, {
         topics: [{ name: topic, partitions: [{ partitionIndex: partition, offset }] }],
         timeoutMs: kafka.timeoutMs
       })
-      const { errorCode } = answer.topics[0]!.partitions[0]!
+      const { errorCode } = response.topics[0]!.partitions[0]!
       if (errorCode !== ErrorCode.NONE) return yield* brokerError(errorCode, `Deleting up to ${offset}`)
       checkDeleted(world, place, offset)
       world.records.deleted(nameOf(place), offset)

@@ -80,8 +80,8 @@ const numbered = Effect.fnUntraced(function* (
     world.say(() => `p${identity.producerId} ${pending.map(({ ids }) => rangeOf(ids)).join(" ")} → ${name}`)
     for (let tries = 0; pending.length > 0; tries++) {
       if (tries > 0) world.cover("client.sent again")
-      const answers = yield* Effect.result(sendTo(world, kafka, place, -1, pending))
-      const left = answers._tag === "Success" ? acknowledge(world, place, pending, answers.success) : pending
+      const responses = yield* Effect.result(sendTo(world, kafka, place, -1, pending))
+      const left = responses._tag === "Success" ? acknowledge(world, place, pending, responses.success) : pending
       if (left === undefined || (left.length > 0 && tries > random.between(2, 8))) {
         world.say(() => `p${identity.producerId} gives up`)
         return
@@ -104,24 +104,24 @@ const acknowledge = (
   world: ClientWorld,
   place: Place,
   pending: ReadonlyArray<Pending>,
-  answers: ReadonlyArray<
+  responses: ReadonlyArray<
     | { readonly _tag: "Success"; readonly success: Appended }
     | { readonly _tag: "Failure"; readonly failure: ClientError }
   >
 ): ReadonlyArray<Pending> | undefined => {
-  let refused = false
+  let rejected = false
   const left = pending.filter(({ ids }, i) => {
-    const answer = answers[i]!
-    if (answer._tag === "Failure") {
-      world.say(() => `${rangeOf(ids)}: ${answer.failure.message}`)
-      refused ||= !answer.failure.retriable && i === 0
+    const response = responses[i]!
+    if (response._tag === "Failure") {
+      world.say(() => `${rangeOf(ids)}: ${response.failure.message}`)
+      rejected ||= !response.failure.retriable && i === 0
       return true
     }
-    world.records.acknowledge(nameOf(place), answer.success.baseOffset, ids)
-    world.say(() => `${rangeOf(ids)} acknowledged at ${answer.success.baseOffset}`)
+    world.records.acknowledge(nameOf(place), response.success.baseOffset, ids)
+    world.say(() => `${rangeOf(ids)} acknowledged at ${response.success.baseOffset}`)
     return false
   })
-  return refused ? undefined : left
+  return rejected ? undefined : left
 }
 
 /**
@@ -153,9 +153,9 @@ const attempt = Effect.fnUntraced(function* (
   batch: Pending
 ) {
   // `atLeader` retries failures, so the failure is returned as a value to prevent a retry.
-  const [answer] = yield* sendTo(world, kafka, place, acks, [batch])
-  if (answer!._tag === "Success") return answer!.success
+  const [response] = yield* sendTo(world, kafka, place, acks, [batch])
+  if (response!._tag === "Success") return response!.success
   // The leader may have moved.
   yield* Effect.ignore(kafka.topic(place.topic, true))
-  return yield* answer!.failure
+  return yield* response!.failure
 })

@@ -9,7 +9,7 @@
 import type { Prng } from "@chronik-effect/core/base/Prng.ts"
 import type { ClientError } from "@chronik-effect/server/client/kafka/ClientError.ts"
 import type { KafkaClient } from "@chronik-effect/server/client/kafka/KafkaClient.ts"
-import { setStanding } from "@chronik-effect/server/client/kafka/MemberAdmin.ts"
+import { setDesiredMembership } from "@chronik-effect/server/client/kafka/MemberAdmin.ts"
 import { MetadataLog } from "@chronik-effect/server/metadata/MetadataLog.ts"
 import { Context, Effect } from "effect"
 import { exponential, uniform } from "../../kernel/Draw.ts"
@@ -108,7 +108,7 @@ export class Removal {
       if (removesDead && replicationFactor === 2) yield* this.#until(`node ${node} still counts as alive`, isFenced)
       this.#world.say(() => `operator: remove node ${node}`)
       // A request whose response was lost may have been carried out completely.
-      const ordered = Effect.catch(Effect.as(setStanding(kafka, node, "leaving"), true), () => hasLeft)
+      const ordered = Effect.catch(Effect.as(setDesiredMembership(kafka, node, "leaving"), true), () => hasLeft)
       yield* this.#until(`the removal of node ${node} is not accepted`, ordered)
       yield* this.#until(`node ${node} does not leave`, hasLeft)
       yield* this.#until(
@@ -130,7 +130,7 @@ export class Removal {
     return Effect.gen({ self: this }, function* () {
       yield* Effect.sleep(exponential(this.#random, this.#world.options.downMs / 2))
       this.#world.say(() => `operator: add node ${node}`)
-      yield* this.#until(`node ${node} cannot be added`, Effect.as(setStanding(kafka, node, "member"), true))
+      yield* this.#until(`node ${node} cannot be added`, Effect.as(setDesiredMembership(kafka, node, "member"), true))
       yield* started
       yield* this.#until(
         `node ${node} does not join`,

@@ -88,7 +88,7 @@ export class Scene {
   }
 
   get kafka() {
-    return makeKafkaClient({ bootstrap: this.cluster.bootstrap, patient: true, timeoutMs: TIMEOUT_MS })
+    return makeKafkaClient({ bootstrap: this.cluster.bootstrap, waitForBroker: true, timeoutMs: TIMEOUT_MS })
   }
 
   /** Connects to this specific node, regardless of the metadata. */
@@ -105,7 +105,7 @@ export class Scene {
   leaderOf(topic: string, partition = 0, but = -1): number {
     const leads = ({ node, paused }: ServerNode) => {
       const held = node === but || paused ? undefined : this.partition(node, topic, partition)
-      return held?.leads === true && held.isSettled
+      return held?.leads === true && held.isEpochCommitted
     }
     this.until(`${topic}/${partition} has a leader`, () => this.cluster.nodes.some(leads))
     return this.cluster.nodes.find(leads)!.node

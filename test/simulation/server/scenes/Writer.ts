@@ -50,9 +50,9 @@ export class Writer {
     this.#atCoordinator(kafka, (connection) =>
       Effect.gen({ self: this }, function* (this: Writer) {
         const { transactionalId } = this
-        const answer = yield* connection.requestIn(InitProducerIdApi, 4, { transactionalId, transactionTimeoutMs })
-        yield* orError(answer.errorCode, "InitProducerId")
-        this.#goOn(answer)
+        const response = yield* connection.requestIn(InitProducerIdApi, 4, { transactionalId, transactionTimeoutMs })
+        yield* orError(response.errorCode, "InitProducerId")
+        this.#goOn(response)
       })
     )
 
@@ -78,8 +78,8 @@ export class Writer {
           v3AndBelowProducerEpoch: this.producerEpoch,
           v3AndBelowTopics: [{ name: topic, partitions: [partition] }]
         }),
-        (answer) =>
-          orError(answer.resultsByTopicV3AndBelow[0]!.resultsByPartition[0]!.partitionErrorCode, "AddPartitionsToTxn")
+        (response) =>
+          orError(response.resultsByTopicV3AndBelow[0]!.resultsByPartition[0]!.partitionErrorCode, "AddPartitionsToTxn")
       )
     )
 
@@ -99,8 +99,8 @@ export class Writer {
         })
         const topicData = [{ name: topic, partitionData: [{ index: partition, records }] }]
         const request = { transactionalId, acks: -1, timeoutMs: TIMEOUT_MS, topicData }
-        const answer = yield* connection.requestIn(ProduceApi, GENERATIONS[this.generation].produce, request)
-        yield* orError(answer.responses[0]!.partitionResponses[0]!.errorCode, `${transactionalId} to ${key}`)
+        const response = yield* connection.requestIn(ProduceApi, GENERATIONS[this.generation].produce, request)
+        yield* orError(response.responses[0]!.partitionResponses[0]!.errorCode, `${transactionalId} to ${key}`)
         this.#sequences.set(key, baseSequence + 1)
       })
     )
@@ -130,7 +130,7 @@ export class Writer {
             groupId,
             topics
           }),
-          (answer) => orError(answer.topics[0]!.partitions[0]!.errorCode, "TxnOffsetCommit")
+          (response) => orError(response.topics[0]!.partitions[0]!.errorCode, "TxnOffsetCommit")
         )
       )
     })
@@ -147,8 +147,8 @@ export class Writer {
     Effect.gen({ self: this }, function* (this: Writer) {
       const { transactionalId, producerId, producerEpoch, generation } = this
       const request = { transactionalId, producerId, producerEpoch, committed }
-      const answer = yield* connection.requestIn(EndTxnApi, GENERATIONS[generation].end, request)
-      if (generation === 2 && answer.errorCode === ErrorCode.NONE) this.#goOn(answer)
-      return answer
+      const response = yield* connection.requestIn(EndTxnApi, GENERATIONS[generation].end, request)
+      if (generation === 2 && response.errorCode === ErrorCode.NONE) this.#goOn(response)
+      return response
     })
 }

@@ -3,19 +3,19 @@
  * run against its scenario.
  */
 import type { RunResult, RunSimulation } from "../../kernel/RunResult.ts"
+import { BOOTSTRAP_SCENES } from "./bootstrap.ts"
 import { DAMAGE_SCENES } from "./damage.ts"
 import { DAMAGED_DIRECTORY_SCENES } from "./damagedDirectories.ts"
 import { DISK_SCENES } from "./disks.ts"
 import { EMPTY_DISK_SCENES } from "./emptyDisks.ts"
 import { FAILOVER_SCENES } from "./failovers.ts"
-import { FORMATION_SCENES } from "./formation.ts"
-import { FORMER_LIFE_SCENES } from "./formerLives.ts"
 import { GROUP_SCENES } from "./groups.ts"
+import { INCARNATION_SCENES } from "./incarnations.ts"
 import { LATE_PARTITION_SCENES } from "./latePartitions.ts"
 import { METADATA_SCENES } from "./metadata.ts"
-import { MOVE_SCENES } from "./moves.ts"
 import { NODE_SCENES } from "./nodes.ts"
 import { PLACEMENT_SCENES } from "./placement.ts"
+import { REASSIGNMENT_SCENES } from "./reassignments.ts"
 import { RECOVERY_SCENES } from "./recovery.ts"
 import { REMOVAL_SCENES } from "./removals.ts"
 import { REPLICA_SCENES } from "./replicas.ts"
@@ -32,15 +32,15 @@ export const SCENES: ReadonlyArray<Play> = [
   ...STATUS_SCENES,
   ...METADATA_SCENES,
   ...REPLICA_SCENES,
-  ...MOVE_SCENES,
+  ...REASSIGNMENT_SCENES,
   ...GROUP_SCENES,
   ...TRANSACTION_SCENES,
   ...FAILOVER_SCENES,
   ...SNAPSHOT_SCENES,
   ...EMPTY_DISK_SCENES,
   ...DISK_SCENES,
-  ...FORMATION_SCENES,
-  ...FORMER_LIFE_SCENES,
+  ...BOOTSTRAP_SCENES,
+  ...INCARNATION_SCENES,
   ...UNCLEAN_SCENES,
   ...RESTORED_SNAPSHOT_SCENES,
   ...RECOVERY_SCENES,

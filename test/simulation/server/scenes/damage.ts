@@ -95,7 +95,7 @@ const readerFindsIt = (scene: Scene): void => {
   const leader = scene.cluster.node(1)
   flipBit(leader, paths[1]!, 1_000)
   // The file is no longer recent.
-  for (const file of scene.partition(1, TOPIC)!.store.segments.files) file.settledMark = -1
+  for (const file of scene.partition(1, TOPIC)!.store.segments.files) file.flushedMark = -1
   const reading = scene.start(Effect.flatMap(scene.kafka, (kafka) => readPartition(kafka, TOPIC, 0, 0, RECORDS)))
   mustFail(scene, 1)
   const sinceMs = scene.kernel.nowMs()
@@ -139,7 +139,7 @@ const startFindsIt =
   }
 
 /** Node 3 is down, so node 2 is the only follower with the committed records. It then loses both ends of its log. */
-const neverAnswersLess = (scene: Scene): void => {
+const neverRespondsWithLess = (scene: Scene): void => {
   const paths = fill(scene, [1, 2, 3])
   scene.cluster.node(3).crash("killed")
   for (const offset of [RECORDS, RECORDS + 1]) scene.finish("a write", send(scene, offset))
@@ -169,10 +169,10 @@ const incompleteStaysSilent = (scene: Scene): void => {
   restart(scene, 3, "crash")
   scene.pass(3_000)
   scene.must("one healthy replica of three elects no leader", !scene.partition(3, TOPIC)!.leads)
-  const { hosting } = Context.get(scene.cluster.node(2).services!, Partitions).replication!
+  const { hostedReplicas } = Context.get(scene.cluster.node(2).services!, Partitions).replication!
   let isAsked = true
   scene.cluster.node(2).process!.call(() => {
-    isAsked = hosting.promise(store.identity.topicId, 0, 1_000, () => {})
+    isAsked = hostedReplicas.promise(store.identity.topicId, 0, 1_000, () => {})
   })
   scene.must("it makes no promise", !isAsked)
   scene.cluster.node(1).start()
@@ -182,10 +182,10 @@ const incompleteStaysSilent = (scene: Scene): void => {
 const keptUntilCopied = (scene: Scene): void => {
   const paths = fill(scene, [1, 2, 3])
   const leader = scene.cluster.node(1)
-  const { refuse } = leader.disk
+  const { reject } = leader.disk
   flipBit(scene.cluster.node(2), paths[0]!, 1_000)
-  leader.disk.refuse = (operation, path) =>
-    operation === "read" && path === paths[3] ? "ENOMEM" : refuse(operation, path)
+  leader.disk.reject = (operation, path) =>
+    operation === "read" && path === paths[3] ? "ENOMEM" : reject(operation, path)
   scene.until("the files are moved aside", () => keptOn(scene, 2).length === 1)
   for (const how of ["crash", "stop"] as const) {
     restart(scene, 2, how)
@@ -195,7 +195,7 @@ const keptUntilCopied = (scene: Scene): void => {
     scene.must("they are kept while the copy is incomplete", files.filter((name) => name.endsWith(".log")).length === 4)
     scene.must("the problem names them", problemsOf(scene, 2).includes(kept!))
   }
-  leader.disk.refuse = refuse
+  leader.disk.reject = reject
   mustHeal(scene, [2], 3)
 }
 
@@ -226,7 +226,7 @@ const stopsAcknowledging = (scene: Scene): void => {
   scene.finish("a write", send(scene, RECORDS))
   scene.pass(50)
   scene.must("the record has reached it", store.logEndOffset === RECORDS + 1)
-  scene.must("it does not acknowledge it", scene.partition(leader, TOPIC)!.heldBy(damaged) === RECORDS)
+  scene.must("it does not acknowledge it", scene.partition(leader, TOPIC)!.matchOffsetOf(damaged) === RECORDS)
 }
 
 const lastCopies =
@@ -270,7 +270,7 @@ const throwsIn =
     scene.ask("another topic", (kafka) => createTopic(kafka, { name: "other", assignments: [replicas] }))
     const node = scene.cluster.node(1)
     const { topicId } = scene.partition(1, TOPIC)!
-    const { replica } = Context.get(node.services!, Partitions).replication!.hosting.get(topicId, 0)!
+    const { replica } = Context.get(node.services!, Partitions).replication!.hostedReplicas.get(topicId, 0)!
     replica[method] = () => {
       throw new Error("planted")
     }
@@ -305,7 +305,7 @@ const sourceIsLost =
     const paths = fill(scene, replicas)
     const node = scene.cluster.node(2)
     flipBit(node, paths[0]!, 1_000)
-    scene.cluster.node(1).disk.refuse = (operation, path) =>
+    scene.cluster.node(1).disk.reject = (operation, path) =>
       operation === "read" && path === paths[2] ? "ENOMEM" : undefined
     scene.until("the copy has begun", () => keptOn(scene, 2).length === 1 && placed(scene).adding.includes(2))
     scene.pass(200)
@@ -341,7 +341,7 @@ const cannotMoveAside = (scene: Scene): void => {
   const paths = fill(scene, [1, 2, 3])
   const node = scene.cluster.node(3)
   const { directory } = scene.partition(3, TOPIC)!.store.segments
-  node.disk.refuse = (operation, path) => (operation === "rename" && path === directory ? "EBUSY" : undefined)
+  node.disk.reject = (operation, path) => (operation === "rename" && path === directory ? "EBUSY" : undefined)
   flipBit(node, paths[1]!, 1_000)
   scene.until("the controller adds the replica again", () => placed(scene).adding.includes(3))
   scene.pass(500)
@@ -380,10 +380,10 @@ const copyFillsDisk = (scene: Scene): void => {
     return copiedTo === count
   }
   scene.until("the copy is complete", isCopied, 20_000)
-  const { refused } = scene.cluster.disk(2)
+  const { rejected } = scene.cluster.disk(2)
   scene.must(
-    `the disk fills, and the node does not retry in a busy loop: ${refused} writes`,
-    refused > 0 && refused < 500
+    `the disk fills, and the node does not retry in a busy loop: ${rejected} writes`,
+    rejected > 0 && rejected < 500
   )
   mustHeal(scene, [2], 2, count)
 }
@@ -402,7 +402,7 @@ export const DAMAGE_SCENES: ReadonlyArray<Play> = [
   three("two damaged replicas of three are rebuilt one at a time", scrubFindsIt([1, 2, 3], [1, 2]), SCRUBBING),
   three("a start after a stop finds missing and short files", startFindsIt("stop")),
   three("a start after a crash finds missing and short files", startFindsIt("crash")),
-  three("a replica that has lost its first and last file keeps its position", neverAnswersLess),
+  three("a replica that has lost its first and last file keeps its position", neverRespondsWithLess),
   three("a replica with an incomplete log makes no promise, even after a restart", incompleteStaysSilent),
   three("damaged files are kept until the copy is complete", keptUntilCopied, SCRUBBING),
   three("a reset keeps the files of a damaged replica", sourceIsLost([1, 2], resetAfterLoss), SCRUBBING),

@@ -11,7 +11,7 @@ import { DiskError, type OpenMode, readWhole } from "@chronik-effect/server/io/D
 import { MetadataStore } from "@chronik-effect/server/metadata/MetadataStore.ts"
 import { Events } from "@chronik-effect/server/observe/EventLog.ts"
 import { NodeHealth } from "@chronik-effect/server/observe/NodeHealth.ts"
-import { Settler } from "@chronik-effect/server/storage/settling/Settler.ts"
+import { Flusher } from "@chronik-effect/server/storage/flush/Flusher.ts"
 import { Wal } from "@chronik-effect/server/storage/wal/Wal.ts"
 import { liveName } from "@chronik-effect/server/storage/wal/WalFile.ts"
 import { Context, Effect } from "effect"
@@ -26,7 +26,7 @@ const RECORDS = 8
 const CHECKPOINT = "/data/partitions.checkpoint"
 const FIRST_SEGMENT = `/data/wal/${liveName(0)}`
 /** Longer than a damaged node waits for the cluster. */
-const REFUSAL_MS = 35_000
+const REJECTION_MS = 35_000
 
 type Harm = (node: ServerNode) => void
 
@@ -92,9 +92,9 @@ const mustRefill = (scene: Scene, node: ServerNode, damage: string): void => {
   scene.must(`an event names the damage: ${told}`, told.includes("directory-damaged") && told.includes(damage))
 }
 
-const mustRefuse = (scene: Scene, node: ServerNode, reason: string): void => {
-  const ending = () => scene.cluster.unexplained.find((sentence) => sentence.startsWith(`node ${node.node} `))
-  scene.until("it exits or moves its files", () => ending() !== undefined || asideOn(node).length > 0, REFUSAL_MS)
+const mustReject = (scene: Scene, node: ServerNode, reason: string): void => {
+  const ending = () => scene.cluster.unexplained.find((message) => message.startsWith(`node ${node.node} `))
+  scene.until("it exits or moves its files", () => ending() !== undefined || asideOn(node).length > 0, REJECTION_MS)
   scene.must("the files stay in place", asideOn(node).length === 0)
   scene.must(`the error gives the reason: ${ending()}`, ending()!.includes(reason))
 }
@@ -119,9 +119,9 @@ const walOf = (node: ServerNode) => Context.get(node.services!, Wal)
 const recycleFirstSegment = (scene: Scene, node: ServerNode): void => {
   const process = node.process!
   const wal = walOf(node)
-  const { context, stream } = scene.partition(node.node, TOPIC)!.store
-  context.droppedStream = stream
-  const { erase } = Context.getUnsafe(node.services!, Settler)
+  const { context, logId } = scene.partition(node.node, TOPIC)!.store
+  context.droppedLogId = logId
+  const { erase } = Context.getUnsafe(node.services!, Flusher)
   process.call(() => scene.cluster.network.run(process, erase))
   scene.until("the first segment is recycled", () => wal.segments()[0]!.sequence > 0 || !process.alive)
   scene.must(`the node keeps running: ${scene.cluster.unexplained}`, process.alive)
@@ -221,11 +221,11 @@ const twoAreDamaged = (scene: Scene): void => {
   for (const node of nodes) node.crash("lost")
   for (const node of nodes) flipCheckpoint(node)
   for (const node of nodes) node.start()
-  for (const node of nodes) mustRefuse(scene, node, "No controller has responded")
+  for (const node of nodes) mustReject(scene, node, "No controller has responded")
   scene.cluster.unexplained.length = 0
   // The same flip repairs it.
   flipCheckpoint(nodes[1]!)
-  scene.until("the repaired node serves", () => nodes[1]!.services !== undefined, REFUSAL_MS)
+  scene.until("the repaired node serves", () => nodes[1]!.services !== undefined, REJECTION_MS)
   mustHeal(scene, nodes[0]!)
 }
 
@@ -247,7 +247,7 @@ const onlyReplica = (scene: Scene): void => {
   stop(scene, node)
   flipCheckpoint(node)
   node.start()
-  mustRefuse(scene, node, `It holds the only replica of ${TOPIC}-0.`)
+  mustReject(scene, node, `It holds the only replica of ${TOPIC}-0.`)
   flipCheckpoint(node)
   scene.until("it serves from its old files", () => node.services !== undefined)
   mustRead(scene)
@@ -262,7 +262,7 @@ const otherReplicaHasFailed = (scene: Scene): void => {
   scene.cluster.node(failed).process!.call(() => store.fail({ kind: "damaged", reason: "It is damaged." }))
   flipCheckpoint(node)
   node.start()
-  mustRefuse(scene, node, `The replica of ${TOPIC}-0 on node ${failed} is not healthy`)
+  mustReject(scene, node, `The replica of ${TOPIC}-0 on node ${failed} is not healthy`)
 }
 
 const otherReplicaIsDown = (scene: Scene): void => {
@@ -270,7 +270,7 @@ const otherReplicaIsDown = (scene: Scene): void => {
   for (const down of [1, 2]) stop(scene, scene.cluster.node(down))
   flipCheckpoint(node)
   node.start()
-  mustRefuse(scene, node, `The replica of ${TOPIC}-0 on node 2 is not healthy`)
+  mustReject(scene, node, `The replica of ${TOPIC}-0 on node 2 is not healthy`)
 }
 
 /** The other replica is lost before it has been copied. */
@@ -297,7 +297,7 @@ const provesNothing = (scene: Scene): void => {
   const node = fill(scene)
   const { unexplained } = scene.cluster
   const mustEnd = (reason: string): void => {
-    mustRefuse(scene, node, reason)
+    mustReject(scene, node, reason)
     scene.must("it does not ask the cluster", !unexplained.pop()!.includes("rebuilt from the cluster"))
   }
   stop(scene, node)
@@ -346,7 +346,7 @@ const RUNNING_HARMS: ReadonlyArray<readonly [string, (node: ServerNode, position
   [
     "a read error",
     ({ disk }) => {
-      disk.refuse = (operation, path) => (operation === "read" && path === FIRST_SEGMENT ? "EIO" : undefined)
+      disk.reject = (operation, path) => (operation === "read" && path === FIRST_SEGMENT ? "EIO" : undefined)
     }
   ]
 ]

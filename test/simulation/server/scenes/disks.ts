@@ -2,7 +2,7 @@
  * Scenarios with full and stalled disks: the node yields to healthy nodes, stays useful if there are none, and rejoins.
  */
 import { ConfigOp, ConfigResource } from "@chronik-effect/core/metadata/Command.ts"
-import { diskProblemOf, isSick } from "@chronik-effect/core/metadata/SickNodes.ts"
+import { diskProblemOf, isUnhealthy } from "@chronik-effect/core/metadata/UnhealthyNodes.ts"
 import { MetadataApi } from "@chronik-effect/core/protocol/messages/03_Metadata.ts"
 import { createTopic, deleteRecords, deleteTopic } from "@chronik-effect/server/client/kafka/Admin.ts"
 import { readPartition } from "@chronik-effect/server/client/kafka/Fetch.ts"
@@ -14,10 +14,10 @@ import { NodeHealth } from "@chronik-effect/server/observe/NodeHealth.ts"
 import { PeerSwitch } from "@chronik-effect/server/peer/PeerSwitch.ts"
 import { Wal } from "@chronik-effect/server/storage/wal/Wal.ts"
 import { Context, Effect } from "effect"
-import { restless } from "../ServerAtRest.ts"
+import { diskProblemAt } from "../HealthyMajority.ts"
+import { whyNotConverged } from "../ServerConvergence.ts"
 import type { ServerNode } from "../ServerNode.ts"
 import { imageAt } from "../ServerWiping.ts"
-import { diskProblemAt } from "../Sickness.ts"
 import type { Play, Scene } from "./Scene.ts"
 
 const STALL_MS = 400
@@ -27,7 +27,7 @@ const LARGE = new Uint8Array(30_000)
 const broker = { "disk.stall.timeout.ms": String(STALL_MS), "replica.lag.time.max.ms": "30000" }
 
 const rest = ({ until, cluster }: Scene): void =>
-  until("the cluster converges", () => restless(cluster.nodes) === undefined, 20_000)
+  until("the cluster converges", () => whyNotConverged(cluster.nodes) === undefined, 20_000)
 
 const problemsOf = ({ services }: ServerNode): ReadonlyArray<string> =>
   Context.get(services!, NodeHealth).all.map(({ kind }) => kind)
@@ -46,7 +46,7 @@ const write = (scene: Scene, topic: string, count: number, value = LARGE): void 
 const exhaust = (scene: Scene, topic: string, nodes: ReadonlyArray<ServerNode>): void => {
   const client = scene.cluster.makeClient()
   const writes = Effect.gen(function* () {
-    const kafka = yield* makeKafkaClient({ bootstrap: scene.cluster.bootstrap, patient: true, timeoutMs: 200 })
+    const kafka = yield* makeKafkaClient({ bootstrap: scene.cluster.bootstrap, waitForBroker: true, timeoutMs: 200 })
     const producer = yield* makeProducer(kafka, { idempotent: false })
     while (true) yield* Effect.andThen(Effect.ignore(producer.send(topic, 0, [{ value: LARGE }])), Effect.sleep(1))
   })
@@ -158,7 +158,7 @@ const stallsBesideRecovery = (scene: Scene): void => {
   const stalled = scene.cluster.node(scene.controller)
   const { node, disk } = begun(scene, scene.othersThan(stalled.node)[0]!)
   becomeSick(scene, node, "full")
-  scene.until("the controller knows of it", () => isSick(imageAt(stalled)!.brokers, node.node))
+  scene.until("the controller knows of it", () => isUnhealthy(imageAt(stalled)!.brokers, node.node))
   scene.cluster.disk(stalled.node).stall()
   disk.cure()
   scene.until("the stall is reported", () => diskProblemAt(stalled) === "stalled")
@@ -179,7 +179,7 @@ const allFull = (free: (scene: Scene) => void) => (scene: Scene) => {
     exhaust(scene, node.node === 1 ? "t" : `own${node.node}`, [node])
   }
   scene.until("all nodes are known to be unhealthy", () =>
-    cluster.nodes.every(({ node }) => isSick(imageAt(cluster.node(1))!.brokers, node))
+    cluster.nodes.every(({ node }) => isUnhealthy(imageAt(cluster.node(1))!.brokers, node))
   )
   const old = cluster.node(scene.controller)
   scene.part(old.node, scene.othersThan(old.node))
@@ -240,11 +240,11 @@ const oldControllerFindsNote = (scene: Scene): void => {
   const sick = scene.othersThan(scene.controller)[0]!
   const { node, disk, image } = begun(scene, sick)
   becomeSick(scene, node, "full")
-  scene.until("the controller notes it", () => isSick(image().brokers, sick))
+  scene.until("the controller notes it", () => isUnhealthy(image().brokers, sick))
   downgradeController(scene)
   scene.pass(500)
   disk.cure()
-  scene.until("the note is removed", () => !isSick(image().brokers, sick))
+  scene.until("the note is removed", () => !isUnhealthy(image().brokers, sick))
   scene.until("it is in sync again", () => image().topic("t")!.partitions[0]!.isr.includes(sick))
   rest(scene)
 }

@@ -5,7 +5,7 @@ import { makeProducer } from "@chronik-effect/server/client/kafka/Produce.ts"
 import { MetadataLog } from "@chronik-effect/server/metadata/MetadataLog.ts"
 import { MetadataStore } from "@chronik-effect/server/metadata/MetadataStore.ts"
 import { Context, Effect } from "effect"
-import { restless } from "../ServerAtRest.ts"
+import { whyNotConverged } from "../ServerConvergence.ts"
 import type { Play, Scene } from "./Scene.ts"
 
 const TOPIC = "t"
@@ -37,7 +37,10 @@ const takenIn = (scene: Scene): void => {
     })
   )
   scene.pass(500)
-  scene.must(`the cluster converges, but ${restless(scene.cluster.nodes)}`, restless(scene.cluster.nodes) === undefined)
+  scene.must(
+    `the cluster converges, but ${whyNotConverged(scene.cluster.nodes)}`,
+    whyNotConverged(scene.cluster.nodes) === undefined
+  )
 }
 
 const begun = (scene: Scene): void => {

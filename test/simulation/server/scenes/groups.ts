@@ -19,8 +19,8 @@ const BY_NAME_MAX = 9
 const commitAt = (connection: Connection, committedOffset: number) =>
   Effect.gen(function* () {
     const topics = [{ name: TOPIC, partitions: [{ partitionIndex: 0, committedOffset, committedMetadata: "" }] }]
-    const answer = yield* connection.requestIn(OffsetCommitApi, BY_NAME_MAX, { groupId: GROUP, topics })
-    const { errorCode } = answer.topics[0]!.partitions[0]!
+    const response = yield* connection.requestIn(OffsetCommitApi, BY_NAME_MAX, { groupId: GROUP, topics })
+    const { errorCode } = response.topics[0]!.partitions[0]!
     if (errorCode !== ErrorCode.NONE) return yield* brokerError(errorCode, "The commit")
   })
 

@@ -3,8 +3,8 @@
  * left.
  */
 import type { Command } from "@chronik-effect/core/metadata/Command.ts"
+import { membershipCommand } from "@chronik-effect/core/metadata/DesiredMembership.ts"
 import type { CommandResult } from "@chronik-effect/core/metadata/MetadataImage.ts"
-import { standingCommand } from "@chronik-effect/core/metadata/Standing.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import { createTopic } from "@chronik-effect/server/client/kafka/Admin.ts"
 import { MetadataStore } from "@chronik-effect/server/metadata/MetadataStore.ts"
@@ -50,8 +50,8 @@ const late = (forget: (node: number) => Command) => (scene: Scene) => {
   for (const node of [asked, controller]) {
     for (const command of [creation("b", gone), more]) {
       const result = propose(scene, node, command)
-      const isRefused = result._tag === "Rejected" && result.errorCode === ErrorCode.INVALID_REPLICA_ASSIGNMENT
-      scene.must(`${command._tag} is rejected, not ${result._tag}`, isRefused)
+      const isRejected = result._tag === "Rejected" && result.errorCode === ErrorCode.INVALID_REPLICA_ASSIGNMENT
+      scene.must(`${command._tag} is rejected, not ${result._tag}`, isRejected)
     }
   }
   scene.must("nothing is created", image().topicCount === 1 && image().topic("t")!.partitions.length === 1)
@@ -62,7 +62,7 @@ export const LATE_PARTITION_SCENES: ReadonlyArray<Play> = [
   {
     name: "no partition is created on a node that has left",
     nodes: 3,
-    play: late((node) => standingCommand(node, "leaving"))
+    play: late((node) => membershipCommand(node, "leaving"))
   },
   {
     name: "no partition is created on a node that was unregistered",

@@ -6,7 +6,7 @@ import { createTopic } from "@chronik-effect/server/client/kafka/Admin.ts"
 import { MetadataLog } from "@chronik-effect/server/metadata/MetadataLog.ts"
 import { MetadataStore } from "@chronik-effect/server/metadata/MetadataStore.ts"
 import { Context, Effect } from "effect"
-import { restless } from "../ServerAtRest.ts"
+import { whyNotConverged } from "../ServerConvergence.ts"
 import type { Begun, Play, Scene } from "./Scene.ts"
 
 const TOPIC = "t"
@@ -19,7 +19,7 @@ const STUCK = 1_000_000
 const AMPLE_MS = 50
 
 const rest = ({ until, cluster }: Scene): void =>
-  until("the cluster converges", () => restless(cluster.nodes) === undefined)
+  until("the cluster converges", () => whyNotConverged(cluster.nodes) === undefined)
 
 const begun = (scene: Scene) => {
   scene.ask("the topic", (kafka) => createTopic(kafka, { name: TOPIC, partitions: 1, replicationFactor: 3 }))

@@ -19,8 +19,8 @@ const failedStart = ({ cluster, until, must }: Scene): void => {
 
 const LARGE = new Uint8Array(60_000)
 
-const noRoom = (scene: Scene): void => {
-  const answered = scene.ask("more than fits into the WAL at once", (kafka) =>
+const noSpace = (scene: Scene): void => {
+  const responded = scene.ask("more than fits into the WAL at once", (kafka) =>
     Effect.gen(function* () {
       yield* createTopic(kafka, { name: "t", partitions: 8, replicationFactor: 1 })
       const producer = yield* makeProducer(kafka, { idempotent: true })
@@ -28,7 +28,7 @@ const noRoom = (scene: Scene): void => {
       return (yield* Effect.all(sends, { concurrency: "unbounded" })).length
     })
   )
-  scene.must("all are acknowledged", answered === 16)
+  scene.must("all are acknowledged", responded === 16)
 }
 
 const deleted = (scene: Scene): void => {
@@ -69,7 +69,7 @@ export const NODE_SCENES: ReadonlyArray<Play> = [
     nodes: 3,
     play: failedStart
   },
-  { name: "an append that waits for space is acknowledged", nodes: 1, play: noRoom },
+  { name: "an append that waits for space is acknowledged", nodes: 1, play: noSpace },
   { name: "the directory of a deleted topic is removed", nodes: 1, play: deleted },
   { name: "a stopping node transfers leadership first", nodes: 3, play: stops }
 ]

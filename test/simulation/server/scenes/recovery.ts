@@ -1,6 +1,6 @@
 /** Two of three nodes are lost for good, and `cluster recover` turns the third into a cluster of one. */
 import { utf8Bytes, utf8Text } from "@chronik-effect/core/base/Bytes.ts"
-import { createTopic, readableEnd } from "@chronik-effect/server/client/kafka/Admin.ts"
+import { createTopic, lastStableOffset } from "@chronik-effect/server/client/kafka/Admin.ts"
 import { readPartition } from "@chronik-effect/server/client/kafka/Fetch.ts"
 import { groupOffsets, setGroupOffsets } from "@chronik-effect/server/client/kafka/GroupAdmin.ts"
 import { readClusterFile } from "@chronik-effect/server/cluster/ClusterFile.ts"
@@ -9,7 +9,7 @@ import { Disk } from "@chronik-effect/server/io/Disk.ts"
 import { MetadataLog } from "@chronik-effect/server/metadata/MetadataLog.ts"
 import { Context, Effect, Exit } from "effect"
 import type { SimulatedDisk } from "../../../durability/SimulatedDisk.ts"
-import { restless } from "../ServerAtRest.ts"
+import { whyNotConverged } from "../ServerConvergence.ts"
 import { WAL } from "../ServerNode.ts"
 import { imageAt } from "../ServerWiping.ts"
 import type { Play, Scene } from "./Scene.ts"
@@ -40,7 +40,7 @@ const commit = (scene: Scene, writer: Writer, value: string): void =>
 const valuesOf = (scene: Scene, topic = TOPIC): string =>
   scene
     .ask("the records", (kafka) =>
-      Effect.flatMap(readableEnd(kafka, topic, 0), (end) => readPartition(kafka, topic, 0, 0, end))
+      Effect.flatMap(lastStableOffset(kafka, topic, 0), (end) => readPartition(kafka, topic, 0, 0, end))
     )
     .map(({ value }) => utf8Text(value!))
     .join()
@@ -96,7 +96,7 @@ const recovered = (scene: Scene): void => {
   const hasGrown = () =>
     imageAt(survivor)!.topic(TOPIC)!.partitions[0]!.isr.length === 3 &&
     Context.get(survivor.services!, MetadataLog).quorum().configuration.voters.length === 3
-  scene.until("it has three nodes again", () => hasGrown() && restless(cluster.nodes) === undefined)
+  scene.until("it has three nodes again", () => hasGrown() && whyNotConverged(cluster.nodes) === undefined)
   survivor.crash("killed")
   scene.leaderOf(TOPIC, 0, 1)
   scene.must("the new nodes have all records", valuesOf(scene) === "before,alone")

@@ -1,8 +1,8 @@
 /** Scenarios for node removal, with commands that were decided before the removal and are applied during it. */
 import type { Command } from "@chronik-effect/core/metadata/Command.ts"
+import { desiredMembershipOf, membershipCommand } from "@chronik-effect/core/metadata/DesiredMembership.ts"
 import type { MetadataImage } from "@chronik-effect/core/metadata/MetadataImage.ts"
-import { standingCommand, standingOf } from "@chronik-effect/core/metadata/Standing.ts"
-import { setStanding } from "@chronik-effect/server/client/kafka/MemberAdmin.ts"
+import { setDesiredMembership } from "@chronik-effect/server/client/kafka/MemberAdmin.ts"
 import { MetadataLog } from "@chronik-effect/server/metadata/MetadataLog.ts"
 import { MetadataStore } from "@chronik-effect/server/metadata/MetadataStore.ts"
 import { Context } from "effect"
@@ -32,10 +32,10 @@ const restartsWithReplica = (scene: Scene): void => {
   cluster.leaving = node
   scene.until("the controller knows it", () => imageAt(scene, controller).brokers.has(node))
   // Both are proposed in one tick, so the topic is admitted before the other command is applied.
-  proposeLate(scene, controller, standingCommand(node, "gone"))
+  proposeLate(scene, controller, membershipCommand(node, "gone"))
   proposeLate(scene, controller, { _tag: "CreateTopic", ...topic })
   scene.until("it holds the topic", () => scene.partition(node, "t") !== undefined)
-  scene.must("it is said to be gone", standingOf(imageAt(scene, node), node) === "gone")
+  scene.must("it is said to be gone", desiredMembershipOf(imageAt(scene, node), node) === "gone")
   cluster.node(node).crash("killed")
   scene.pass(1_000)
   cluster.node(node).start()
@@ -47,10 +47,10 @@ const removedTwice = (scene: Scene): void => {
   const { cluster, controller } = scene
   const node = scene.othersThan(controller)[0]!
   cluster.node(node).crash("killed")
-  scene.ask("the removal", (kafka) => setStanding(kafka, node, "leaving"))
+  scene.ask("the removal", (kafka) => setDesiredMembership(kafka, node, "leaving"))
   scene.until("it is unregistered", () => !imageAt(scene, controller).brokers.has(node))
   scene.must("it still votes", votersAt(scene, controller).includes(node))
-  proposeLate(scene, controller, standingCommand(node, "leaving"))
+  proposeLate(scene, controller, membershipCommand(node, "leaving"))
   scene.until("it no longer votes", () => !votersAt(scene, controller).includes(node))
 }
 
@@ -58,12 +58,12 @@ const cannotNote = (scene: Scene): void => {
   const { cluster, controller } = scene
   const node = scene.othersThan(controller)[0]!
   cluster.leaving = node
-  scene.ask("the removal", (kafka) => setStanding(kafka, node, "leaving"))
+  scene.ask("the removal", (kafka) => setDesiredMembership(kafka, node, "leaving"))
   scene.until("it no longer votes", () => !votersAt(scene, controller).includes(node))
   scene.pass(50)
   cluster.disk(node).trouble = "full"
   scene.until("it exits", () => cluster.node(node).retired)
-  scene.must("writing the removal to its disk has failed", cluster.disk(node).refused > 0)
+  scene.must("writing the removal to its disk has failed", cluster.disk(node).rejected > 0)
 }
 
 export const REMOVAL_SCENES: ReadonlyArray<Play> = [

@@ -8,7 +8,7 @@ import { fetchOnce } from "@chronik-effect/server/client/kafka/Fetch.ts"
 import { type Acks, makeProducer, produceLane } from "@chronik-effect/server/client/kafka/Produce.ts"
 import { Partitions } from "@chronik-effect/server/replication/Partitions.ts"
 import { Context, Effect } from "effect"
-import { compareLogs, logOf } from "../ServerAtRest.ts"
+import { compareLogs, logOf } from "../ServerConvergence.ts"
 import type { Play, Scene } from "./Scene.ts"
 
 const READ_FAILURE = /Cannot read \S+ at offset \d+ for node \d+; retrying/
@@ -136,7 +136,7 @@ const farBehind = (scene: Scene): void => {
   )
   away.start()
   scene.until("it has caught up", () => {
-    const hosted = away.services && Context.get(away.services, Partitions).replication!.hosting.get(topicId, 0)
+    const hosted = away.services && Context.get(away.services, Partitions).replication!.hostedReplicas.get(topicId, 0)
     if (hosted === undefined) return false
     const { offset } = hosted.replica.durablePosition
     scene.must("everything that it considers durable is written", offset <= hosted.shell.partition.store.logEndOffset)
@@ -158,8 +158,8 @@ const unreadable = (scene: Scene): void => {
     })
   )
   const { disk } = leader
-  const { refuse } = disk
-  disk.refuse = (operation, path) => (operation === "read" ? "ENOMEM" : refuse(operation, path))
+  const { reject } = disk
+  disk.reject = (operation, path) => (operation === "read" ? "ENOMEM" : reject(operation, path))
   away.start()
   scene.until("the leader logs the failure", () => leader.errors.some((line) => READ_FAILURE.test(line)))
   write(scene, "the others go on")
@@ -169,7 +169,7 @@ const unreadable = (scene: Scene): void => {
     `it logs the failure once, without a stack trace: ${lines}`,
     lines.length === 1 && !lines[0]!.includes("\n")
   )
-  disk.refuse = refuse
+  disk.reject = reject
   scene.until("the follower gets it later", () => scene.partition(away.node, TOPIC)?.logEndOffset === large + 1)
 }
 

@@ -3,7 +3,7 @@
 import { OffsetForLeaderEpochApi } from "@chronik-effect/core/protocol/messages/23_OffsetForLeaderEpoch.ts"
 import { createTopic } from "@chronik-effect/server/client/kafka/Admin.ts"
 import { reassign } from "@chronik-effect/server/client/kafka/ClusterAdmin.ts"
-import { setStanding } from "@chronik-effect/server/client/kafka/MemberAdmin.ts"
+import { setDesiredMembership } from "@chronik-effect/server/client/kafka/MemberAdmin.ts"
 import { makeProducer } from "@chronik-effect/server/client/kafka/Produce.ts"
 import { resetPartition } from "@chronik-effect/server/client/kafka/ResetAdmin.ts"
 import { Effect } from "effect"
@@ -62,17 +62,17 @@ const newDisk = (scene: Scene): void => {
   scene.must("the new records survive a restart", endOf(scene, 0) === 7)
   scene.must("the other partition keeps its records", endOf(scene, 1) === 3)
   const topics = [{ topic: TOPIC, partitions: [{ partition: 0, leaderEpoch: 0 }] }]
-  const answer = scene.ask("the end of the lost epoch", (kafka) =>
+  const response = scene.ask("the end of the lost epoch", (kafka) =>
     kafka.atLeader(TOPIC, 0, (connection) => connection.request(OffsetForLeaderEpochApi, { topics }))
   )
-  scene.must("a consumer of the lost epoch detects the truncation", answer.topics[0]!.partitions[0]!.endOffset === 0)
+  scene.must("a consumer of the lost epoch detects the truncation", response.topics[0]!.partitions[0]!.endOffset === 0)
 }
 
 const removedNode = (scene: Scene): void => {
   const { cluster, controller } = scene
   const { lost, placed } = begin(scene)
   cluster.leaving = lost.node
-  scene.ask("the removal", (kafka) => setStanding(kafka, lost.node, "leaving"))
+  scene.ask("the removal", (kafka) => setDesiredMembership(kafka, lost.node, "leaving"))
   scene.must("the reset is accepted", reset(scene, true).accepted)
   write(scene, 0, 2)
   const leader = cluster.node(placed().leader)

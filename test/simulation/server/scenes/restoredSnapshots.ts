@@ -7,7 +7,7 @@ import { NodeHealth } from "@chronik-effect/server/observe/NodeHealth.ts"
 import { listSaved } from "@chronik-effect/server/replication/SavedFiles.ts"
 import { Context, Effect } from "effect"
 import { falseAlarm } from "../RestoredSnapshots.ts"
-import { restless } from "../ServerAtRest.ts"
+import { whyNotConverged } from "../ServerConvergence.ts"
 import { imageAt } from "../ServerWiping.ts"
 import { recoverOn } from "./recovery.ts"
 import type { Play, Scene } from "./Scene.ts"
@@ -33,7 +33,7 @@ const savedIn = ({ cluster }: Scene, node: number, folder: string) => {
 }
 
 const atRest = (scene: Scene): void =>
-  scene.until("the cluster converges", () => scene.cluster.serves && restless(scene.cluster.nodes) === undefined)
+  scene.until("the cluster converges", () => scene.cluster.serves && whyNotConverged(scene.cluster.nodes) === undefined)
 
 /** `leader` leads the topic and the metadata log. The snapshot of `restored` has the first record. */
 const begun = (scene: Scene) => {
@@ -105,12 +105,12 @@ const conflict = (scene: Scene): void => {
 const unsaved = (scene: Scene): void => {
   const node = lost(scene, () => write(scene, "late"))
   node.start()
-  const { refuse } = node.disk
-  node.disk.refuse = (operation, path) => (operation === "write" && path.includes("conflicts") ? "ENOSPC" : undefined)
+  const { reject } = node.disk
+  node.disk.reject = (operation, path) => (operation === "write" && path.includes("conflicts") ? "ENOSPC" : undefined)
   scene.until("it reports the conflict", () => node.services !== undefined && problemsOf(scene, node.node).length > 0)
   scene.pass(2_000)
   scene.must("its log is as it was", scene.partition(node.node, TOPIC)!.store.epochs.latestEpoch === 0)
-  node.disk.refuse = refuse
+  node.disk.reject = reject
   atRest(scene)
   scene.must("the record is saved", savedIn(scene, node.node, "conflicts").length === 1)
 }

@@ -8,7 +8,7 @@ import { MetadataLog } from "@chronik-effect/server/metadata/MetadataLog.ts"
 import { MetadataStore } from "@chronik-effect/server/metadata/MetadataStore.ts"
 import { Wal } from "@chronik-effect/server/storage/wal/Wal.ts"
 import { Context, Effect } from "effect"
-import { restless } from "../ServerAtRest.ts"
+import { whyNotConverged } from "../ServerConvergence.ts"
 import type { ServerNode } from "../ServerNode.ts"
 import type { Play, Scene } from "./Scene.ts"
 
@@ -16,7 +16,7 @@ const run = ({ cluster }: Scene, { process }: ServerNode, effect: Effect.Effect<
   void process!.call(() => cluster.network.run(process!, effect))
 
 const saveSnapshot = (scene: Scene, node: ServerNode): void => {
-  run(scene, node, Context.get(node.services!, MetadataStore).settle({ endAddress: Number.MAX_SAFE_INTEGER }))
+  run(scene, node, Context.get(node.services!, MetadataStore).releaseSegment({ endAddress: Number.MAX_SAFE_INTEGER }))
   scene.pass(100)
 }
 
@@ -33,16 +33,16 @@ const goOnWithout = (scene: Scene, away: ServerNode): void => {
   }
 }
 
-const refusing = (scene: Scene, code: string) => {
+const rejecting = (scene: Scene, code: string) => {
   const away = scene.cluster.node(scene.othersThan(scene.controller)[0]!)
   away.crash("killed")
   goOnWithout(scene, away)
   away.start()
   const { lives } = away
-  let refusals = 0
-  away.disk.refuse = (operation, path) =>
-    operation === "write" && path.includes(".snapshot") && ++refusals <= 2 ? code : undefined
-  scene.until("writing the snapshot fails", () => refusals > 0)
+  let rejections = 0
+  away.disk.reject = (operation, path) =>
+    operation === "write" && path.includes(".snapshot") && ++rejections <= 2 ? code : undefined
+  scene.until("writing the snapshot fails", () => rejections > 0)
   return { away, lives }
 }
 
@@ -106,7 +106,7 @@ const replacedInMemory = (scene: Scene): void => {
   run(
     scene,
     node,
-    Effect.map(store.settle({ endAddress }), () => {
+    Effect.map(store.releaseSegment({ endAddress }), () => {
       mayGo = true
     })
   )
@@ -147,7 +147,7 @@ const overtaken = (scene: Scene): void => {
   for (const goOn of held) goOn()
   scene.until("both end", () => ends.length === 2)
   scene.must(`both succeed: ${ends}`, !ends.includes("Failure"))
-  scene.until("the cluster converges", () => restless(cluster.nodes) === undefined)
+  scene.until("the cluster converges", () => whyNotConverged(cluster.nodes) === undefined)
 }
 
 export const SNAPSHOT_SCENES: ReadonlyArray<Play> = [
@@ -155,7 +155,7 @@ export const SNAPSHOT_SCENES: ReadonlyArray<Play> = [
     name: "a node without space for the leader's snapshot waits for space",
     nodes: 3,
     play: (scene) => {
-      const { away, lives } = refusing(scene, "ENOSPC")
+      const { away, lives } = rejecting(scene, "ENOSPC")
       scene.until("it is ready", () => scene.cluster.serves)
       scene.must("it is the same process", away.lives === lives)
     }
@@ -164,7 +164,7 @@ export const SNAPSHOT_SCENES: ReadonlyArray<Play> = [
     name: "a starting node exits if its disk fails while saving the leader's snapshot",
     nodes: 3,
     play: (scene) => {
-      const { process } = refusing(scene, "EIO").away
+      const { process } = rejecting(scene, "EIO").away
       scene.until("it exits", () => process?.alive !== true)
     }
   },

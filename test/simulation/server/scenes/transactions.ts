@@ -174,8 +174,8 @@ const begunTwice = (scene: Scene): void => {
       Effect.andThen(Effect.sleep(2_000), writer.endAt(connection, true))
     )
   )
-  const refused = scene.ended("a request to the isolated coordinator", asked)
-  const isAlone = refused._tag === "Success" && refused.value.errorCode === ErrorCode.NOT_COORDINATOR
+  const rejected = scene.ended("a request to the isolated coordinator", asked)
+  const isAlone = rejected._tag === "Success" && rejected.value.errorCode === ErrorCode.NOT_COORDINATOR
   scene.must("it knows that it is isolated", isAlone)
   // The earlier attempt retries once per second.
   scene.pass(300)

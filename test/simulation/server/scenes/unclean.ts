@@ -19,11 +19,11 @@ const write = (scene: Scene): void => {
 
 const electAt = (scene: Scene, node: number): number => {
   const request = { electionType: 1, topicPartitions: [{ topic: TOPIC, partitions: [0] }], timeoutMs: 2_000 }
-  const answer = scene.finish(
+  const response = scene.finish(
     "the election",
     Effect.flatMap(scene.connection(node), (connection) => connection.request(ElectLeadersApi, request, 3_000))
   )
-  return answer.replicaElectionResults[0]!.partitionResult[0]!.errorCode
+  return response.replicaElectionResults[0]!.partitionResult[0]!.errorCode
 }
 
 const onRequest = (scene: Scene): void => {

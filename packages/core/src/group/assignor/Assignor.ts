@@ -39,13 +39,13 @@ export type Assignor = (input: AssignorInput) => Assignment
  * Sorts members as Kafka's range assignor does. Static members come first, by instance id, so that they keep their
  * position if they rejoin with a new member id. The others follow by member id.
  */
-export const inOrder = (members: ReadonlyArray<AssignorMember>): ReadonlyArray<AssignorMember> =>
+export const sortedMembers = (members: ReadonlyArray<AssignorMember>): ReadonlyArray<AssignorMember> =>
   [...members].sort((a, b) => {
     if ((a.instanceId === null) !== (b.instanceId === null)) return a.instanceId === null ? 1 : -1
     return compare(a.instanceId ?? a.memberId, b.instanceId ?? b.memberId) || compare(a.memberId, b.memberId)
   })
 
-export const topicsInOrder = (topics: ReadonlyMap<string, AssignorTopic>): ReadonlyArray<AssignorTopic> =>
+export const sortedTopics = (topics: ReadonlyMap<string, AssignorTopic>): ReadonlyArray<AssignorTopic> =>
   [...topics.values()].sort((a, b) => compare(a.name, b.name) || compare(a.topicId, b.topicId))
 
 /**

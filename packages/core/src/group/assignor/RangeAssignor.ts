@@ -6,13 +6,13 @@
  * co-partitioned: partition n of each topic goes to the same member. Apart from this order, the assignment is not
  * sticky.
  */
-import { type Assignor, inOrder, subscribersOf, topicsInOrder } from "./Assignor.ts"
+import { type Assignor, sortedMembers, sortedTopics, subscribersOf } from "./Assignor.ts"
 
 export const rangeAssignor: Assignor = ({ members, topics }) => {
-  const ordered = inOrder(members)
+  const ordered = sortedMembers(members)
   const assignment = new Map(ordered.map(({ memberId }) => [memberId, new Map<string, ReadonlyArray<number>>()]))
   const subscribersOfTopic = subscribersOf(ordered, ({ topicIds }) => topicIds)
-  for (const { topicId, partitions } of topicsInOrder(topics)) {
+  for (const { topicId, partitions } of sortedTopics(topics)) {
     const subscribers = subscribersOfTopic(topicId)
     const share = Math.floor(partitions / subscribers.length)
     const longer = partitions % subscribers.length

@@ -23,15 +23,15 @@ import {
   type Assignor,
   type AssignorInput,
   type AssignorMember,
-  inOrder,
-  subscribersOf,
-  topicsInOrder
+  sortedMembers,
+  sortedTopics,
+  subscribersOf
 } from "./Assignor.ts"
 
 interface Load {
   readonly member: AssignorMember
   /** The member's position in sort order. */
-  readonly place: number
+  readonly position: number
   total: number
 }
 
@@ -44,13 +44,13 @@ interface Topic {
 }
 
 export const uniformAssignor: Assignor = (input) => {
-  const loads = inOrder(input.members).map((member, place): Load => ({ member, place, total: 0 }))
+  const loads = sortedMembers(input.members).map((member, position): Load => ({ member, position, total: 0 }))
   const topics = topicsOf(input, loads)
   const free = keep(topics, loads)
   const byChoice = [...topics].sort((a, b) => a.subscribers.loads.length - b.subscribers.loads.length)
-  for (const topic of byChoice) handOut(topic, free.get(topic)!)
+  for (const topic of byChoice) assignFree(topic, free.get(topic)!)
   const fair = loads.reduce((sum, { total }) => sum + total, 0) / loads.length
-  level(topics, [Math.ceil(fair), Math.floor(fair), 0])
+  balance(topics, [Math.ceil(fair), Math.floor(fair), 0])
   return assignment(topics, loads)
 }
 
@@ -94,12 +94,12 @@ class Subscribers {
 const topicsOf = ({ topics }: AssignorInput, loads: ReadonlyArray<Load>): ReadonlyArray<Topic> => {
   const subscribersOfTopic = subscribersOf(loads, ({ member }) => member.topicIds)
   const shared = new Map<ReadonlyArray<Load>, Subscribers>()
-  return topicsInOrder(topics).map(({ topicId, partitions }) => {
-    const who = subscribersOfTopic(topicId)
-    let subscribers = shared.get(who)
+  return sortedTopics(topics).map(({ topicId, partitions }) => {
+    const members = subscribersOfTopic(topicId)
+    let subscribers = shared.get(members)
     if (subscribers === undefined) {
-      subscribers = new Subscribers(who)
-      shared.set(who, subscribers)
+      subscribers = new Subscribers(members)
+      shared.set(members, subscribers)
     }
     return { topicId, partitions, subscribers, owned: new Map() }
   })
@@ -113,39 +113,39 @@ const keep = (topics: ReadonlyArray<Topic>, loads: ReadonlyArray<Load>): Readonl
     for (const [topicId, partitions] of load.member.last) {
       const topic = byId.get(topicId)
       if (topic === undefined || !load.member.topicIds.has(topicId)) continue
-      const gone = taken.get(topic)!
+      const kept = taken.get(topic)!
       for (const partition of partitions) {
-        if (partition >= topic.partitions || gone.has(partition)) continue
-        gone.add(partition)
-        give(load, topic, partition)
+        if (partition >= topic.partitions || kept.has(partition)) continue
+        kept.add(partition)
+        assign(load, topic, partition)
       }
     }
   }
   return new Map(
-    Array.from(taken, ([topic, gone]) => {
+    Array.from(taken, ([topic, kept]) => {
       const free: Array<number> = []
-      for (let partition = 0; partition < topic.partitions; partition++) if (!gone.has(partition)) free.push(partition)
+      for (let partition = 0; partition < topic.partitions; partition++) if (!kept.has(partition)) free.push(partition)
       return [topic, free]
     })
   )
 }
 
-const handOut = (topic: Topic, free: ReadonlyArray<number>): void => {
+const assignFree = (topic: Topic, free: ReadonlyArray<number>): void => {
   if (topic.subscribers.loads.length === 0) return
-  for (const partition of free) give(topic.subscribers.least(0), topic, partition)
+  for (const partition of free) assign(topic.subscribers.least(0), topic, partition)
 }
 
 /**
- * Moves partitions until no move is possible. For each threshold in `enoughs`, only members above it give up
+ * Moves partitions until no move is possible. For each threshold in `thresholds`, only members above it give up
  * partitions.
  */
-const level = (topics: ReadonlyArray<Topic>, enoughs: ReadonlyArray<number>): void => {
+const balance = (topics: ReadonlyArray<Topic>, thresholds: ReadonlyArray<number>): void => {
   let moves = 0
-  for (const enough of enoughs) {
+  for (const threshold of thresholds) {
     for (let before = -1; before !== moves; ) {
       before = moves
       for (const topic of topics) {
-        if (!moveOne(topic, enough, moves)) continue
+        if (!moveOne(topic, threshold, moves)) continue
         moves++
         topic.subscribers.movedHere(moves)
       }
@@ -156,25 +156,25 @@ const level = (topics: ReadonlyArray<Topic>, enoughs: ReadonlyArray<number>): vo
 /**
  * Moves one partition from the topic's most loaded owner to its least loaded subscriber. Returns whether it moved one.
  */
-const moveOne = (topic: Topic, enough: number, moves: number): boolean => {
+const moveOne = (topic: Topic, threshold: number, moves: number): boolean => {
   let most: Load | undefined
   for (const load of topic.owned.keys()) {
-    if (most === undefined || load.total > most.total || (load.total === most.total && load.place < most.place)) {
+    if (most === undefined || load.total > most.total || (load.total === most.total && load.position < most.position)) {
       most = load
     }
   }
-  if (most === undefined || most.total <= enough) return false
+  if (most === undefined || most.total <= threshold) return false
   const least = topic.subscribers.least(moves)
   if (most.total < least.total + 2) return false
   const partitions = topic.owned.get(most)!
   const partition = partitions.pop()!
   if (partitions.length === 0) topic.owned.delete(most)
   most.total--
-  give(least, topic, partition)
+  assign(least, topic, partition)
   return true
 }
 
-const give = (load: Load, topic: Topic, partition: number): void => {
+const assign = (load: Load, topic: Topic, partition: number): void => {
   const partitions = topic.owned.get(load)
   if (partitions === undefined) topic.owned.set(load, [partition])
   else partitions.push(partition)

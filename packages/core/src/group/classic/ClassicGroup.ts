@@ -214,7 +214,7 @@ export class ClassicGroup {
   }
 
   /** Starts the next generation with the current members. */
-  beginGeneration(now: number): void {
+  startGeneration(now: number): void {
     this.generation = this.generation === 0x7fffffff ? 1 : this.generation + 1
     this.pendingSyncs.clear()
     if (this.members.size === 0) {

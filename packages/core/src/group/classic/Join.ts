@@ -13,18 +13,18 @@ import type { ClassicGroup } from "./ClassicGroup.ts"
 import { type Member, makeMember, offersSame, ownProtocols } from "./Member.ts"
 import { validateMember } from "./Membership.ts"
 import {
-  answerJoin,
-  answerSync,
   type ClassicContext,
   endSession,
-  type GroupTurn,
+  type GroupDecisionBuilder,
   groupRecord,
   joinedResult,
   maybeCompleteJoinPhase,
   prepareRebalance,
   rebalanceOrComplete,
   removeMember,
-  renewSession
+  renewSession,
+  respondToJoin,
+  respondToSync
 } from "./Rebalance.ts"
 
 /** Runs the checks that do not depend on the group's state. */
@@ -40,28 +40,28 @@ export const validateJoin = (context: ClassicContext, command: JoinCommand): Err
 
 export const join = (
   context: ClassicContext,
-  turn: GroupTurn,
+  builder: GroupDecisionBuilder,
   group: ClassicGroup,
   ticket: Ticket,
   command: JoinCommand
 ): void => {
   if (!accepts(context, group, command.memberId)) {
     if (group.members.has(command.memberId) || group.pendingJoins.has(command.memberId)) {
-      removeMember(context, turn, group, command.memberId)
-      maybeCompleteJoinPhase(context, turn, group)
+      removeMember(context, builder, group, command.memberId)
+      maybeCompleteJoinPhase(context, builder, group)
     }
-    turn.answer(ticket, joinError(ErrorCode.GROUP_MAX_SIZE_REACHED, ""))
+    builder.respond(ticket, joinError(ErrorCode.GROUP_MAX_SIZE_REACHED, ""))
   } else if (!group.supportsProtocols(command.protocolType, command.protocols)) {
-    turn.answer(ticket, joinError(ErrorCode.INCONSISTENT_GROUP_PROTOCOL, command.memberId))
+    builder.respond(ticket, joinError(ErrorCode.INCONSISTENT_GROUP_PROTOCOL, command.memberId))
   } else if (command.memberId === "") {
-    if (command.groupInstanceId !== null) joinStatic(context, turn, group, ticket, command, command.groupInstanceId)
-    else joinDynamic(context, turn, group, ticket, command)
+    if (command.groupInstanceId !== null) joinStatic(context, builder, group, ticket, command, command.groupInstanceId)
+    else joinDynamic(context, builder, group, ticket, command)
   } else if (group.pendingJoins.has(command.memberId) && command.groupInstanceId === null) {
-    addMember(context, turn, group, ticket, command, command.memberId)
+    addMember(context, builder, group, ticket, command, command.memberId)
   } else {
     const error = validateMember(group, command.memberId, command.groupInstanceId)
-    if (error !== ErrorCode.NONE) turn.answer(ticket, joinError(error, command.memberId))
-    else rejoin(context, turn, group, ticket, command, group.members.get(command.memberId)!)
+    if (error !== ErrorCode.NONE) builder.respond(ticket, joinError(error, command.memberId))
+    else rejoin(context, builder, group, ticket, command, group.members.get(command.memberId)!)
   }
 }
 
@@ -86,28 +86,28 @@ const accepts = (context: ClassicContext, group: ClassicGroup, memberId: string)
 
 const joinDynamic = (
   context: ClassicContext,
-  turn: GroupTurn,
+  builder: GroupDecisionBuilder,
   group: ClassicGroup,
   ticket: Ticket,
   command: JoinCommand
 ): void => {
   const memberId = `${command.clientId}-${command.uuid}`
   if (!command.requireKnownMemberId) {
-    addMember(context, turn, group, ticket, command, memberId)
+    addMember(context, builder, group, ticket, command, memberId)
     return
   }
   if (group.pendingJoins.size >= PENDING_MEMBERS_MAX) {
-    turn.answer(ticket, joinError(ErrorCode.GROUP_MAX_SIZE_REACHED, ""))
+    builder.respond(ticket, joinError(ErrorCode.GROUP_MAX_SIZE_REACHED, ""))
     return
   }
   group.pendingJoins.add(memberId)
-  renewSession(context, turn, group, memberId, command.sessionTimeoutMs)
-  turn.answer(ticket, joinError(ErrorCode.MEMBER_ID_REQUIRED, memberId))
+  renewSession(context, builder, group, memberId, command.sessionTimeoutMs)
+  builder.respond(ticket, joinError(ErrorCode.MEMBER_ID_REQUIRED, memberId))
 }
 
 const joinStatic = (
   context: ClassicContext,
-  turn: GroupTurn,
+  builder: GroupDecisionBuilder,
   group: ClassicGroup,
   ticket: Ticket,
   command: JoinCommand,
@@ -115,13 +115,13 @@ const joinStatic = (
 ): void => {
   const memberId = `${instanceId}-${command.uuid}`
   const oldMemberId = group.staticMembers.get(instanceId)
-  if (oldMemberId === undefined) addMember(context, turn, group, ticket, command, memberId)
-  else replaceMember(context, turn, group, ticket, command, group.members.get(oldMemberId)!, memberId)
+  if (oldMemberId === undefined) addMember(context, builder, group, ticket, command, memberId)
+  else replaceMember(context, builder, group, ticket, command, group.members.get(oldMemberId)!, memberId)
 }
 
 const addMember = (
   context: ClassicContext,
-  turn: GroupTurn,
+  builder: GroupDecisionBuilder,
   group: ClassicGroup,
   ticket: Ticket,
   command: JoinCommand,
@@ -141,13 +141,13 @@ const addMember = (
   if (group.members.size === 0) group.protocolType = command.protocolType
   group.add(member)
   group.setJoinTicket(member, ticket)
-  renewSession(context, turn, group, memberId, NEW_MEMBER_JOIN_TIMEOUT_MS)
-  rebalanceOrComplete(context, turn, group)
+  renewSession(context, builder, group, memberId, NEW_MEMBER_JOIN_TIMEOUT_MS)
+  rebalanceOrComplete(context, builder, group)
 }
 
 const rejoin = (
   context: ClassicContext,
-  turn: GroupTurn,
+  builder: GroupDecisionBuilder,
   group: ClassicGroup,
   ticket: Ticket,
   command: JoinCommand,
@@ -156,33 +156,39 @@ const rejoin = (
   const unchanged = offersSame(member, command.protocols)
   switch (group.state) {
     case "Empty":
-      turn.answer(ticket, joinError(ErrorCode.UNKNOWN_MEMBER_ID, command.memberId))
+      builder.respond(ticket, joinError(ErrorCode.UNKNOWN_MEMBER_ID, command.memberId))
       return
     case "CompletingRebalance":
       // The previous join response may have been lost. Send it again and keep this generation.
       if (unchanged) {
-        turn.answer(ticket, joinedResult(group, member))
+        builder.respond(ticket, joinedResult(group, member))
         return
       }
       break
     case "Stable":
       // If the leader rejoins, it wants a new assignment, even if its metadata is unchanged.
       if (unchanged && !group.isLeader(member.memberId)) {
-        turn.answer(ticket, joinedResult(group, member))
+        builder.respond(ticket, joinedResult(group, member))
         return
       }
       break
     case "PreparingRebalance":
       break
   }
-  update(turn, group, ticket, command, member)
-  rebalanceOrComplete(context, turn, group)
+  update(builder, group, ticket, command, member)
+  rebalanceOrComplete(context, builder, group)
 }
 
 /** Updates the member's protocols and timeouts, and makes its join wait for the rebalance. */
-const update = (turn: GroupTurn, group: ClassicGroup, ticket: Ticket, command: JoinCommand, member: Member): void => {
+const update = (
+  builder: GroupDecisionBuilder,
+  group: ClassicGroup,
+  ticket: Ticket,
+  command: JoinCommand,
+  member: Member
+): void => {
   // The client has abandoned any join that is still waiting, or it would not have sent another one.
-  answerJoin(turn, group, member, joinError(ErrorCode.REBALANCE_IN_PROGRESS, member.memberId))
+  respondToJoin(builder, group, member, joinError(ErrorCode.REBALANCE_IN_PROGRESS, member.memberId))
   group.setProtocols(member, ownProtocols(command.protocols))
   member.rebalanceTimeoutMs = command.rebalanceTimeoutMs
   member.sessionTimeoutMs = command.sessionTimeoutMs
@@ -191,7 +197,7 @@ const update = (turn: GroupTurn, group: ClassicGroup, ticket: Ticket, command: J
 
 const replaceMember = (
   context: ClassicContext,
-  turn: GroupTurn,
+  builder: GroupDecisionBuilder,
   group: ClassicGroup,
   ticket: Ticket,
   command: JoinCommand,
@@ -200,8 +206,8 @@ const replaceMember = (
 ): void => {
   const leaderBefore = group.leader
   // Two processes use the same instance id: the newer one stays, and the older one is fenced.
-  answerJoin(turn, group, old, joinError(ErrorCode.FENCED_INSTANCE_ID, old.memberId))
-  answerSync(turn, old, syncError(ErrorCode.FENCED_INSTANCE_ID))
+  respondToJoin(builder, group, old, joinError(ErrorCode.FENCED_INSTANCE_ID, old.memberId))
+  respondToSync(builder, old, syncError(ErrorCode.FENCED_INSTANCE_ID))
   endSession(context, group, old.memberId)
   const member: Member = {
     ...old,
@@ -214,21 +220,21 @@ const replaceMember = (
     isNew: false
   }
   group.replace(old.memberId, member)
-  renewSession(context, turn, group, memberId, member.sessionTimeoutMs)
+  renewSession(context, builder, group, memberId, member.sessionTimeoutMs)
   if (group.state !== "Stable" || group.selectProtocol() !== group.protocolName) {
     group.setJoinTicket(member, ticket)
-    if (group.state === "PreparingRebalance") maybeCompleteJoinPhase(context, turn, group)
+    if (group.state === "PreparingRebalance") maybeCompleteJoinPhase(context, builder, group)
     // If the generation is still awaiting its assignment, the leader knows only the old id and would assign nothing to
     // the new one.
-    else prepareRebalance(context, turn, group)
+    else prepareRebalance(context, builder, group)
     return
   }
-  turn.append(groupRecord(group, group.currentAssignments()))
+  builder.append(groupRecord(group, group.currentAssignments()))
   const leads = group.isLeader(memberId)
   if (command.supportsSkippingAssignment) {
-    turn.answer(ticket, { ...joinedResult(group, member), skipAssignment: leads })
+    builder.respond(ticket, { ...joinedResult(group, member), skipAssignment: leads })
     return
   }
   // An older client must not see itself as the leader, or it would compute an assignment that is never used.
-  turn.answer(ticket, { ...joinedResult(group, member), leader: leaderBefore ?? "", members: [] })
+  builder.respond(ticket, { ...joinedResult(group, member), leader: leaderBefore ?? "", members: [] })
 }

@@ -10,7 +10,7 @@ import type { HeartbeatCommand, LeaveCommand, LeaveResult, LeavingMember } from 
 import type { ClassicGroup } from "./ClassicGroup.ts"
 import {
   type ClassicContext,
-  type GroupTurn,
+  type GroupDecisionBuilder,
   maybeCompleteJoinPhase,
   rebalanceOrComplete,
   removeMember,
@@ -29,40 +29,45 @@ export const validateMember = (group: ClassicGroup, memberId: string, instanceId
 
 export const heartbeat = (
   context: ClassicContext,
-  turn: GroupTurn,
+  builder: GroupDecisionBuilder,
   group: ClassicGroup,
   command: HeartbeatCommand
 ): ErrorCode => {
   const error = validateMember(group, command.memberId, command.groupInstanceId)
   if (error !== ErrorCode.NONE) return error
   if (command.generationId !== group.generation) return ErrorCode.ILLEGAL_GENERATION
-  heardOf(context, turn, group, command.memberId)
+  recordHeartbeat(context, builder, group, command.memberId)
   return group.state === "PreparingRebalance" ? ErrorCode.REBALANCE_IN_PROGRESS : ErrorCode.NONE
 }
 
-export const heardOf = (context: ClassicContext, turn: GroupTurn, group: ClassicGroup, memberId: string): void => {
+export const recordHeartbeat = (
+  context: ClassicContext,
+  builder: GroupDecisionBuilder,
+  group: ClassicGroup,
+  memberId: string
+): void => {
   const member = group.members.get(memberId)
-  if (member !== undefined) renewSession(context, turn, group, memberId, member.sessionTimeoutMs)
+  if (member !== undefined) renewSession(context, builder, group, memberId, member.sessionTimeoutMs)
 }
 
 export const leave = (
   context: ClassicContext,
-  turn: GroupTurn,
+  builder: GroupDecisionBuilder,
   group: ClassicGroup,
   command: LeaveCommand
 ): LeaveResult => {
   const before = group.members.size
   const members = command.members.map((identity) => {
-    const errorCode = leaveOne(context, turn, group, identity)
+    const errorCode = leaveOne(context, builder, group, identity)
     return { memberId: identity.memberId, groupInstanceId: identity.groupInstanceId, errorCode }
   })
-  afterRemoval(context, turn, group, group.members.size < before)
+  afterRemoval(context, builder, group, group.members.size < before)
   return { _tag: "Leave", errorCode: ErrorCode.NONE, members }
 }
 
 const leaveOne = (
   context: ClassicContext,
-  turn: GroupTurn,
+  builder: GroupDecisionBuilder,
   group: ClassicGroup,
   { memberId, groupInstanceId }: LeavingMember
 ): ErrorCode => {
@@ -70,14 +75,14 @@ const leaveOne = (
     // An operator can remove a static member by its instance id alone.
     const current = groupInstanceId === null ? undefined : group.staticMembers.get(groupInstanceId)
     if (current === undefined) return ErrorCode.UNKNOWN_MEMBER_ID
-    removeMember(context, turn, group, current)
+    removeMember(context, builder, group, current)
     return ErrorCode.NONE
   }
   if (!group.pendingJoins.has(memberId)) {
     const error = validateMember(group, memberId, groupInstanceId)
     if (error !== ErrorCode.NONE) return error
   }
-  removeMember(context, turn, group, memberId)
+  removeMember(context, builder, group, memberId)
   return ErrorCode.NONE
 }
 
@@ -87,7 +92,7 @@ const leaveOne = (
  */
 export const sessionExpired = (
   context: ClassicContext,
-  turn: GroupTurn,
+  builder: GroupDecisionBuilder,
   group: ClassicGroup,
   memberId: string
 ): void => {
@@ -96,14 +101,19 @@ export const sessionExpired = (
   if (member !== undefined && !member.isNew) {
     if (member.joinTicket !== NO_TICKET || member.syncTicket !== NO_TICKET) return
   }
-  removeMember(context, turn, group, memberId)
-  afterRemoval(context, turn, group, member !== undefined)
+  removeMember(context, builder, group, memberId)
+  afterRemoval(context, builder, group, member !== undefined)
 }
 
 /**
  * Continues after a removal. A pending member id owned no partitions, so removing it can only complete the join phase.
  */
-const afterRemoval = (context: ClassicContext, turn: GroupTurn, group: ClassicGroup, memberGone: boolean): void => {
-  if (memberGone && group.state !== "Empty") rebalanceOrComplete(context, turn, group)
-  else maybeCompleteJoinPhase(context, turn, group)
+const afterRemoval = (
+  context: ClassicContext,
+  builder: GroupDecisionBuilder,
+  group: ClassicGroup,
+  memberRemoved: boolean
+): void => {
+  if (memberRemoved && group.state !== "Empty") rebalanceOrComplete(context, builder, group)
+  else maybeCompleteJoinPhase(context, builder, group)
 }

@@ -8,7 +8,7 @@
  * `initialRebalanceDelayMs` and is extended while new members keep joining.
  */
 import type { DeadlineHeap } from "../../base/DeadlineHeap.ts"
-import { NO_TICKET, type Turn } from "../../coordinator/Decision.ts"
+import { type DecisionBuilder, NO_TICKET } from "../../coordinator/Decision.ts"
 import { ErrorCode } from "../../model/ErrorCode.ts"
 import { type GroupResult, type JoinResult, joinError, NO_BYTES, type SyncResult, syncError } from "../Commands.ts"
 import type { GroupConfig } from "../GroupConfig.ts"
@@ -16,7 +16,7 @@ import type { GroupRecord } from "../GroupRecord.ts"
 import type { ClassicGroup, GroupTimerEvent } from "./ClassicGroup.ts"
 import type { Member } from "./Member.ts"
 
-export type GroupTurn = Turn<GroupRecord, GroupResult>
+export type GroupDecisionBuilder = DecisionBuilder<GroupRecord, GroupResult>
 
 export interface ClassicContext {
   readonly config: GroupConfig
@@ -28,15 +28,15 @@ const NO_ASSIGNMENTS: ReadonlyMap<string, Uint8Array> = new Map()
 /** Restarts the member's session timer. */
 export const renewSession = (
   context: ClassicContext,
-  turn: GroupTurn,
+  builder: GroupDecisionBuilder,
   group: ClassicGroup,
   memberId: string,
   timeoutMs: number
 ): void => {
   const running = group.sessions.get(memberId)
-  if (running !== undefined && context.timers.move(running, turn.now + timeoutMs)) return
+  if (running !== undefined && context.timers.move(running, builder.now + timeoutMs)) return
   const event = { _tag: "Session", groupId: group.groupId, memberId } as const
-  group.sessions.set(memberId, context.timers.add(turn.now + timeoutMs, event))
+  group.sessions.set(memberId, context.timers.add(builder.now + timeoutMs, event))
 }
 
 export const endSession = (context: ClassicContext, group: ClassicGroup, memberId: string): void => {
@@ -46,11 +46,15 @@ export const endSession = (context: ClassicContext, group: ClassicGroup, memberI
   group.sessions.delete(memberId)
 }
 
-export const answerJoin = (turn: GroupTurn, group: ClassicGroup, member: Member, result: JoinResult): void =>
-  turn.answer(group.setJoinTicket(member, NO_TICKET), result)
+export const respondToJoin = (
+  builder: GroupDecisionBuilder,
+  group: ClassicGroup,
+  member: Member,
+  result: JoinResult
+): void => builder.respond(group.setJoinTicket(member, NO_TICKET), result)
 
-export const answerSync = (turn: GroupTurn, member: Member, result: SyncResult): void => {
-  turn.answer(member.syncTicket, result)
+export const respondToSync = (builder: GroupDecisionBuilder, member: Member, result: SyncResult): void => {
+  builder.respond(member.syncTicket, result)
   member.syncTicket = NO_TICKET
 }
 
@@ -68,80 +72,93 @@ export const joinedResult = (group: ClassicGroup, member: Member): JoinResult =>
 })
 
 /** Removes a member and fails its waiting requests. The caller starts any rebalance that is needed. */
-export const removeMember = (context: ClassicContext, turn: GroupTurn, group: ClassicGroup, memberId: string): void => {
+export const removeMember = (
+  context: ClassicContext,
+  builder: GroupDecisionBuilder,
+  group: ClassicGroup,
+  memberId: string
+): void => {
   endSession(context, group, memberId)
   const member = group.members.get(memberId)
   if (member !== undefined) {
     // If the client is still alive and waiting, this error makes it rejoin as a new member.
-    answerJoin(turn, group, member, joinError(ErrorCode.UNKNOWN_MEMBER_ID, ""))
-    answerSync(turn, member, syncError(ErrorCode.UNKNOWN_MEMBER_ID))
+    respondToJoin(builder, group, member, joinError(ErrorCode.UNKNOWN_MEMBER_ID, ""))
+    respondToSync(builder, member, syncError(ErrorCode.UNKNOWN_MEMBER_ID))
   }
   group.remove(memberId)
 }
 
 /** Starts a rebalance, or completes the current one if possible. Called after the members or their protocols change. */
-export const rebalanceOrComplete = (context: ClassicContext, turn: GroupTurn, group: ClassicGroup): void => {
-  if (group.state === "PreparingRebalance") maybeCompleteJoinPhase(context, turn, group)
-  else prepareRebalance(context, turn, group)
+export const rebalanceOrComplete = (
+  context: ClassicContext,
+  builder: GroupDecisionBuilder,
+  group: ClassicGroup
+): void => {
+  if (group.state === "PreparingRebalance") maybeCompleteJoinPhase(context, builder, group)
+  else prepareRebalance(context, builder, group)
 }
 
-export const prepareRebalance = (context: ClassicContext, turn: GroupTurn, group: ClassicGroup): void => {
-  dropAssignments(context, turn, group, ErrorCode.REBALANCE_IN_PROGRESS)
+export const prepareRebalance = (context: ClassicContext, builder: GroupDecisionBuilder, group: ClassicGroup): void => {
+  dropAssignments(context, builder, group, ErrorCode.REBALANCE_IN_PROGRESS)
   cancelSyncPhase(context, group)
   group.pendingSyncs.clear()
   const first = group.state === "Empty"
-  group.enter("PreparingRebalance", turn.now)
+  group.enter("PreparingRebalance", builder.now)
   if (!first) {
-    if (group.allJoined()) completeJoinPhase(context, turn, group)
-    else scheduleJoinPhase(context, turn, group, group.rebalanceTimeoutMs())
+    if (group.allJoined()) completeJoinPhase(context, builder, group)
+    else scheduleJoinPhase(context, builder, group, group.rebalanceTimeoutMs())
     return
   }
   const delayMs = context.config.initialRebalanceDelayMs
   if (delayMs === 0) {
-    completeJoinPhase(context, turn, group)
+    completeJoinPhase(context, builder, group)
     return
   }
   const remainingMs = Math.max(group.rebalanceTimeoutMs() - delayMs, 0)
   group.initialDelay = { delayMs, remainingMs, newMemberAdded: false }
-  scheduleJoinPhase(context, turn, group, delayMs)
+  scheduleJoinPhase(context, builder, group, delayMs)
 }
 
 /**
  * Completes the join phase if all members have joined. The first rebalance of an empty group always waits for its
  * delay.
  */
-export const maybeCompleteJoinPhase = (context: ClassicContext, turn: GroupTurn, group: ClassicGroup): void => {
+export const maybeCompleteJoinPhase = (
+  context: ClassicContext,
+  builder: GroupDecisionBuilder,
+  group: ClassicGroup
+): void => {
   if (group.state !== "PreparingRebalance" || group.initialDelay !== undefined || !group.allJoined()) return
-  completeJoinPhase(context, turn, group)
+  completeJoinPhase(context, builder, group)
 }
 
 /**
  * Handles the join timeout. The first rebalance is extended if members joined during the delay; otherwise the join
  * phase ends.
  */
-export const joinPhaseExpired = (context: ClassicContext, turn: GroupTurn, group: ClassicGroup): void => {
+export const joinPhaseExpired = (context: ClassicContext, builder: GroupDecisionBuilder, group: ClassicGroup): void => {
   group.joinTimer = undefined
   if (group.state !== "PreparingRebalance") return
   const initial = group.initialDelay
   if (initial === undefined || !initial.newMemberAdded || initial.remainingMs === 0) {
-    completeJoinPhase(context, turn, group)
+    completeJoinPhase(context, builder, group)
     return
   }
   const delayMs = Math.min(context.config.initialRebalanceDelayMs, initial.remainingMs)
   const remainingMs = Math.max(initial.remainingMs - delayMs, 0)
   group.initialDelay = { delayMs, remainingMs, newMemberAdded: false }
-  scheduleJoinPhase(context, turn, group, delayMs)
+  scheduleJoinPhase(context, builder, group, delayMs)
 }
 
 /**
  * Handles the sync timeout: removes the members that did not send SyncGroup within the rebalance timeout, and
  * rebalances the rest.
  */
-export const syncPhaseExpired = (context: ClassicContext, turn: GroupTurn, group: ClassicGroup): void => {
+export const syncPhaseExpired = (context: ClassicContext, builder: GroupDecisionBuilder, group: ClassicGroup): void => {
   group.syncTimer = undefined
   if (group.pendingSyncs.size === 0) return
-  for (const memberId of [...group.pendingSyncs]) removeMember(context, turn, group, memberId)
-  prepareRebalance(context, turn, group)
+  for (const memberId of [...group.pendingSyncs]) removeMember(context, builder, group, memberId)
+  prepareRebalance(context, builder, group)
 }
 
 export const cancelSyncPhase = (context: ClassicContext, group: ClassicGroup): void => {
@@ -155,7 +172,7 @@ export const cancelSyncPhase = (context: ClassicContext, group: ClassicGroup): v
  */
 export const dropAssignments = (
   context: ClassicContext,
-  turn: GroupTurn,
+  builder: GroupDecisionBuilder,
   group: ClassicGroup,
   errorCode: ErrorCode
 ): void => {
@@ -163,43 +180,48 @@ export const dropAssignments = (
   for (const member of group.members.values()) {
     if (group.state === "CompletingRebalance") member.assignment = NO_BYTES
     if (member.syncTicket === NO_TICKET) continue
-    answerSync(turn, member, syncError(errorCode))
-    renewSession(context, turn, group, member.memberId, member.sessionTimeoutMs)
+    respondToSync(builder, member, syncError(errorCode))
+    renewSession(context, builder, group, member.memberId, member.sessionTimeoutMs)
   }
 }
 
-const scheduleJoinPhase = (context: ClassicContext, turn: GroupTurn, group: ClassicGroup, afterMs: number): void => {
+const scheduleJoinPhase = (
+  context: ClassicContext,
+  builder: GroupDecisionBuilder,
+  group: ClassicGroup,
+  afterMs: number
+): void => {
   if (group.joinTimer !== undefined) context.timers.remove(group.joinTimer)
-  group.joinTimer = context.timers.add(turn.now + afterMs, { _tag: "JoinPhase", groupId: group.groupId })
+  group.joinTimer = context.timers.add(builder.now + afterMs, { _tag: "JoinPhase", groupId: group.groupId })
 }
 
-const completeJoinPhase = (context: ClassicContext, turn: GroupTurn, group: ClassicGroup): void => {
+const completeJoinPhase = (context: ClassicContext, builder: GroupDecisionBuilder, group: ClassicGroup): void => {
   if (group.joinTimer !== undefined) context.timers.remove(group.joinTimer)
   group.joinTimer = undefined
   group.initialDelay = undefined
   for (const member of [...group.members.values()]) {
     if (member.joinTicket === NO_TICKET && member.groupInstanceId === null) {
-      removeMember(context, turn, group, member.memberId)
+      removeMember(context, builder, group, member.memberId)
     }
   }
   if (group.members.size > 0 && !group.electJoinedLeader()) {
     // Only static members remain, and none has rejoined. Each stays in the group until its session expires.
-    scheduleJoinPhase(context, turn, group, group.rebalanceTimeoutMs())
+    scheduleJoinPhase(context, builder, group, group.rebalanceTimeoutMs())
     return
   }
-  group.beginGeneration(turn.now)
+  group.startGeneration(builder.now)
   if (group.state === "Empty") {
-    if (group.persisted) turn.append(groupRecord(group, NO_ASSIGNMENTS))
+    if (group.persisted) builder.append(groupRecord(group, NO_ASSIGNMENTS))
     return
   }
   for (const member of group.members.values()) {
-    answerJoin(turn, group, member, joinedResult(group, member))
+    respondToJoin(builder, group, member, joinedResult(group, member))
     member.isNew = false
     group.pendingSyncs.add(member.memberId)
-    renewSession(context, turn, group, member.memberId, member.sessionTimeoutMs)
+    renewSession(context, builder, group, member.memberId, member.sessionTimeoutMs)
   }
   const event = { _tag: "SyncPhase", groupId: group.groupId } as const
-  group.syncTimer = context.timers.add(turn.now + group.rebalanceTimeoutMs(), event)
+  group.syncTimer = context.timers.add(builder.now + group.rebalanceTimeoutMs(), event)
 }
 
 export const groupRecord = (group: ClassicGroup, assignments: ReadonlyMap<string, Uint8Array>): GroupRecord => ({

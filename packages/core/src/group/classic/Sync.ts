@@ -12,37 +12,37 @@ import type { ClassicGroup } from "./ClassicGroup.ts"
 import type { Member } from "./Member.ts"
 import { validateMember } from "./Membership.ts"
 import {
-  answerSync,
   type ClassicContext,
   cancelSyncPhase,
   dropAssignments,
-  type GroupTurn,
+  type GroupDecisionBuilder,
   groupRecord,
   prepareRebalance,
-  renewSession
+  renewSession,
+  respondToSync
 } from "./Rebalance.ts"
 
 export const sync = (
   context: ClassicContext,
-  turn: GroupTurn,
+  builder: GroupDecisionBuilder,
   group: ClassicGroup,
   ticket: Ticket,
   command: SyncCommand
 ): void => {
   const error = validate(group, command)
   if (error !== ErrorCode.NONE) {
-    turn.answer(ticket, syncError(error))
+    builder.respond(ticket, syncError(error))
     return
   }
   const member = group.members.get(command.memberId)!
   if (group.state === "Stable") {
     synced(context, group, member)
-    renewSession(context, turn, group, member.memberId, member.sessionTimeoutMs)
-    turn.answer(ticket, assigned(group, member))
+    renewSession(context, builder, group, member.memberId, member.sessionTimeoutMs)
+    builder.respond(ticket, assigned(group, member))
     return
   }
   // The client has abandoned any sync that is still waiting, or it would not have sent another one.
-  answerSync(turn, member, syncError(ErrorCode.REBALANCE_IN_PROGRESS))
+  respondToSync(builder, member, syncError(ErrorCode.REBALANCE_IN_PROGRESS))
   member.syncTicket = ticket
   synced(context, group, member)
   if (!group.isLeader(member.memberId) || group.writingGeneration === group.generation) return
@@ -51,41 +51,41 @@ export const sync = (
     if (group.members.has(memberId)) assignments.set(memberId, new Uint8Array(assignment))
   }
   group.writingGeneration = group.generation
-  turn.append(groupRecord(group, assignments))
+  builder.append(groupRecord(group, assignments))
 }
 
 /** Applies an assignment whose record was committed, unless the group has started another rebalance. */
 export const assignmentCommitted = (
   context: ClassicContext,
-  turn: GroupTurn,
+  builder: GroupDecisionBuilder,
   group: ClassicGroup,
   value: GroupMetadata
 ): void => {
   if (group.state !== "CompletingRebalance" || group.writingGeneration !== value.generation) return
   group.writingGeneration = -1
-  group.enter("Stable", turn.now)
+  group.enter("Stable", builder.now)
   for (const { memberId, assignment } of value.members) {
     const member = group.members.get(memberId)
     if (member !== undefined) member.assignment = assignment
   }
   for (const member of group.members.values()) {
     if (member.syncTicket === NO_TICKET) continue
-    answerSync(turn, member, assigned(group, member))
-    renewSession(context, turn, group, member.memberId, member.sessionTimeoutMs)
+    respondToSync(builder, member, assigned(group, member))
+    renewSession(context, builder, group, member.memberId, member.sessionTimeoutMs)
   }
 }
 
 /** Handles an assignment whose record was not committed: the members get the error and rejoin. */
 export const assignmentLost = (
   context: ClassicContext,
-  turn: GroupTurn,
+  builder: GroupDecisionBuilder,
   group: ClassicGroup,
   value: GroupMetadata,
   errorCode: ErrorCode
 ): void => {
   if (group.state !== "CompletingRebalance" || group.writingGeneration !== value.generation) return
-  dropAssignments(context, turn, group, errorCode)
-  prepareRebalance(context, turn, group)
+  dropAssignments(context, builder, group, errorCode)
+  prepareRebalance(context, builder, group)
 }
 
 const validate = (group: ClassicGroup, command: SyncCommand): ErrorCode => {

@@ -25,7 +25,7 @@ import { CONSUMER_PROTOCOL_TYPE } from "../ConsumerSubscription.ts"
 import type { ClassicGroup } from "../classic/ClassicGroup.ts"
 import { join as joinClassicGroup } from "../classic/Join.ts"
 import { ownProtocols } from "../classic/Member.ts"
-import type { GroupTurn } from "../classic/Rebalance.ts"
+import type { GroupDecisionBuilder } from "../classic/Rebalance.ts"
 import { MEMBERS_MAX } from "../GroupConfig.ts"
 import { assignmentFor, ownedOf, readSubscription } from "./ClassicProtocol.ts"
 import { type ConsumerContext, currentOf, renewSession, write } from "./ConsumerContext.ts"
@@ -34,44 +34,44 @@ import type { ConsumerGroup } from "./ConsumerGroup.ts"
 import { type MemberMetadata, MemberState } from "./ConsumerRecord.ts"
 import { remove } from "./Departure.ts"
 import { step } from "./MemberStep.ts"
-import { refuseStranger, sameMember, sameSubscription, sortedNames, takeOverInstance } from "./Membership.ts"
-import { becomeEmptyClassicGroup, downgrade, shallDowngrade } from "./Migration.ts"
+import { rejectNonMember, sameMember, sameSubscription, sortedNames, takeOverInstance } from "./Membership.ts"
+import { becomeEmptyClassicGroup, downgrade, shouldDowngrade } from "./Migration.ts"
 import { partitionsOf } from "./PartitionSets.ts"
 import { refreshSubscriptions } from "./Subscriptions.ts"
 import { refreshTarget } from "./TargetAssignment.ts"
 
 export const joinConsumerGroup = (
   context: ConsumerContext,
-  turn: GroupTurn,
+  builder: GroupDecisionBuilder,
   group: ConsumerGroup,
   ticket: Ticket,
   command: JoinCommand
 ): void => {
   const { groupId } = group
   if (group.members.size === 0) {
-    if (command.memberId !== "") turn.answer(ticket, joinError(ErrorCode.UNKNOWN_MEMBER_ID, command.memberId))
-    else joinClassicGroup(context.classic, turn, becomeEmptyClassicGroup(context, turn, groupId), ticket, command)
+    if (command.memberId !== "") builder.respond(ticket, joinError(ErrorCode.UNKNOWN_MEMBER_ID, command.memberId))
+    else joinClassicGroup(context.classic, builder, becomeEmptyClassicGroup(context, builder, groupId), ticket, command)
     return
   }
-  const refused = refuse(context, group, command)
-  if (refused !== undefined) {
-    turn.answer(ticket, refused)
+  const rejected = rejectJoin(context, group, command)
+  if (rejected !== undefined) {
+    builder.respond(ticket, rejected)
     return
   }
   const replaced = command.memberId === "" ? holderOf(group, command.groupInstanceId) : undefined
-  const classic = replaced === undefined ? undefined : downgradeByReplacement(context, turn, group, replaced)
+  const classic = replaced === undefined ? undefined : downgradeByReplacement(context, builder, group, replaced)
   if (classic !== undefined) {
-    joinClassicGroup(context.classic, turn, classic, ticket, command)
+    joinClassicGroup(context.classic, builder, classic, ticket, command)
     return
   }
   const memberId = command.memberId === "" ? command.kafkaUuid : command.memberId
-  turn.answer(ticket, join(context, turn, group, command, memberId))
+  builder.respond(ticket, join(context, builder, group, command, memberId))
 }
 
 const holderOf = (group: ConsumerGroup, instanceId: string | null): string | undefined =>
   instanceId === null ? undefined : group.staticMembers.get(instanceId)
 
-const refuse = (context: ConsumerContext, group: ConsumerGroup, command: JoinCommand): JoinResult | undefined => {
+const rejectJoin = (context: ConsumerContext, group: ConsumerGroup, command: JoinCommand): JoinResult | undefined => {
   const { memberId, groupInstanceId } = command
   const membersMax = Math.min(context.environment.membersMax, MEMBERS_MAX)
   if (group.members.size >= membersMax && !group.members.has(memberId)) {
@@ -91,8 +91,8 @@ const refuse = (context: ConsumerContext, group: ConsumerGroup, command: JoinCom
   }
   // A dynamic member can use any id, because the coordinator does not store the id that it just assigned.
   if (memberId === "" || groupInstanceId === null) return undefined
-  const stranger = refuseStranger(group, memberId, groupInstanceId)
-  return stranger === undefined ? undefined : joinError(stranger.errorCode, memberId)
+  const rejection = rejectNonMember(group, memberId, groupInstanceId)
+  return rejection === undefined ? undefined : joinError(rejection.errorCode, memberId)
 }
 
 /**
@@ -114,28 +114,28 @@ const supportsProtocols = (group: ConsumerGroup, { protocolType, protocols }: Jo
  */
 const downgradeByReplacement = (
   context: ConsumerContext,
-  turn: GroupTurn,
+  builder: GroupDecisionBuilder,
   group: ConsumerGroup,
   replaced: string
 ): ClassicGroup | undefined => {
   if (group.members.get(replaced)!.classic !== null) return undefined
   const leaving = new Set([replaced])
   if (group.members.size === 1 && mayDowngrade(context.environment.migrationPolicy)) {
-    return becomeEmptyClassicGroup(context, turn, group.groupId)
+    return becomeEmptyClassicGroup(context, builder, group.groupId)
   }
-  return shallDowngrade(context, group, leaving) ? downgrade(context, turn, group, leaving) : undefined
+  return shouldDowngrade(context, group, leaving) ? downgrade(context, builder, group, leaving) : undefined
 }
 
 const join = (
   context: ConsumerContext,
-  turn: GroupTurn,
+  builder: GroupDecisionBuilder,
   group: ConsumerGroup,
   command: JoinCommand,
   memberId: string
 ): JoinResult => {
   const { groupId } = group
   const subscription = readSubscription(command.protocols[0]!.metadata)!
-  if (command.memberId === "") takeOverInstance(context, turn, group, memberId, command.groupInstanceId)
+  if (command.memberId === "") takeOverInstance(context, builder, group, memberId, command.groupInstanceId)
   const before = group.members.get(memberId)
   const member: MemberMetadata = {
     instanceId: command.groupInstanceId,
@@ -150,16 +150,16 @@ const join = (
     classic: { sessionTimeoutMs: command.sessionTimeoutMs, supportedProtocols: ownProtocols(command.protocols) }
   }
   if (before === undefined || !sameMember(before, member)) {
-    write(context, turn, { _tag: "ConsumerGroupMemberMetadata", groupId, memberId, value: member })
+    write(context, builder, { _tag: "ConsumerGroupMemberMetadata", groupId, memberId, value: member })
   }
   const changed = before === undefined || !sameSubscription(before, member)
-  refreshSubscriptions(context, turn, group, changed)
-  refreshTarget(context, turn, group)
-  step(context, turn, group, memberId, ownedOf(subscription, context.environment.topics()), changed)
+  refreshSubscriptions(context, builder, group, changed)
+  refreshTarget(context, builder, group)
+  step(context, builder, group, memberId, ownedOf(subscription, context.environment.topics()), changed)
   context.timers.stop("Rebalance", groupId, memberId)
   context.timers.stop("Join", groupId, memberId)
-  context.timers.start("Sync", groupId, memberId, turn.now + command.rebalanceTimeoutMs)
-  renewSession(context, turn, groupId, memberId, member)
+  context.timers.start("Sync", groupId, memberId, builder.now + command.rebalanceTimeoutMs)
+  renewSession(context, builder, groupId, memberId, member)
   return {
     _tag: "Join",
     errorCode: ErrorCode.NONE,
@@ -175,7 +175,7 @@ const join = (
 
 export const syncWithConsumerGroup = (
   context: ConsumerContext,
-  turn: GroupTurn,
+  builder: GroupDecisionBuilder,
   group: ConsumerGroup,
   command: SyncCommand
 ): SyncResult => {
@@ -190,11 +190,11 @@ export const syncWithConsumerGroup = (
   const { memberEpoch, state, assigned } = currentOf(group, memberId)
   // A member with partitions to revoke has already joined. It is asked to rejoin after it has revoked them.
   if (group.targetEpoch > memberEpoch && state !== MemberState.UNREVOKED_PARTITIONS) {
-    expectJoin(context, turn, group, memberId, member)
+    expectJoin(context, builder, group, memberId, member)
     return syncError(ErrorCode.REBALANCE_IN_PROGRESS)
   }
   context.timers.stop("Sync", group.groupId, memberId)
-  renewSession(context, turn, group.groupId, memberId, member)
+  renewSession(context, builder, group.groupId, memberId, member)
   return {
     _tag: "Sync",
     errorCode: ErrorCode.NONE,
@@ -204,9 +204,9 @@ export const syncWithConsumerGroup = (
   }
 }
 
-export const beatInConsumerGroup = (
+export const heartbeatInConsumerGroup = (
   context: ConsumerContext,
-  turn: GroupTurn,
+  builder: GroupDecisionBuilder,
   group: ConsumerGroup,
   command: HeartbeatCommand
 ): ErrorCode => {
@@ -214,23 +214,23 @@ export const beatInConsumerGroup = (
   const error = validate(group, memberId, command.groupInstanceId, command.generationId)
   if (error !== ErrorCode.NONE) return error
   const member = group.members.get(memberId)!
-  renewSession(context, turn, group.groupId, memberId, member)
+  renewSession(context, builder, group.groupId, memberId, member)
   // If only classic members remain, nothing else would update the target assignment.
-  refreshSubscriptions(context, turn, group, false)
-  refreshTarget(context, turn, group)
+  refreshSubscriptions(context, builder, group, false)
+  refreshTarget(context, builder, group)
   const { memberEpoch, state } = currentOf(group, memberId)
   const mustJoin =
     memberEpoch < group.targetEpoch ||
     state === MemberState.UNREVOKED_PARTITIONS ||
-    (state === MemberState.UNRELEASED_PARTITIONS && !waits(group, memberId))
+    (state === MemberState.UNRELEASED_PARTITIONS && !awaitsPartitions(group, memberId))
   if (!mustJoin) return ErrorCode.NONE
-  expectJoin(context, turn, group, memberId, member)
+  expectJoin(context, builder, group, memberId, member)
   return ErrorCode.REBALANCE_IN_PROGRESS
 }
 
 export const leaveConsumerGroup = (
   context: ConsumerContext,
-  turn: GroupTurn,
+  builder: GroupDecisionBuilder,
   group: ConsumerGroup,
   command: LeaveCommand
 ): LeaveResult => {
@@ -240,15 +240,15 @@ export const leaveConsumerGroup = (
     if (errorCode === ErrorCode.NONE) leaving.add(memberId)
     return { memberId, groupInstanceId: identity.groupInstanceId, errorCode }
   })
-  remove(context, turn, group, leaving)
+  remove(context, builder, group, leaving)
   return { _tag: "Leave", errorCode: ErrorCode.NONE, members }
 }
 
 /** Resolves a leaving member's id. An operator can remove a static member by its instance id alone. */
 const identify = (group: ConsumerGroup, { memberId, groupInstanceId }: LeavingMember) => {
   const named = memberId === "" ? (holderOf(group, groupInstanceId) ?? "") : memberId
-  const stranger = refuseStranger(group, named, groupInstanceId)
-  return { memberId: stranger === undefined ? named : memberId, errorCode: stranger?.errorCode ?? ErrorCode.NONE }
+  const rejection = rejectNonMember(group, named, groupInstanceId)
+  return { memberId: rejection === undefined ? named : memberId, errorCode: rejection?.errorCode ?? ErrorCode.NONE }
 }
 
 const validate = (
@@ -257,25 +257,25 @@ const validate = (
   instanceId: string | null,
   generationId: number
 ): ErrorCode => {
-  const stranger = refuseStranger(group, memberId, instanceId)
-  if (stranger !== undefined) return stranger.errorCode
+  const rejection = rejectNonMember(group, memberId, instanceId)
+  if (rejection !== undefined) return rejection.errorCode
   if (group.members.get(memberId)!.classic === null) return ErrorCode.UNKNOWN_MEMBER_ID
   return currentOf(group, memberId).memberEpoch === generationId ? ErrorCode.NONE : ErrorCode.ILLEGAL_GENERATION
 }
 
 const expectJoin = (
   context: ConsumerContext,
-  turn: GroupTurn,
+  builder: GroupDecisionBuilder,
   { groupId }: ConsumerGroup,
   memberId: string,
   member: MemberMetadata
 ): void => {
   if (context.timers.isRunning("Join", groupId, memberId)) return
-  context.timers.start("Join", groupId, memberId, turn.now + member.rebalanceTimeoutMs)
+  context.timers.start("Join", groupId, memberId, builder.now + member.rebalanceTimeoutMs)
 }
 
 /** Whether another member still owns any partition in this member's target. */
-const waits = (group: ConsumerGroup, memberId: string): boolean => {
+const awaitsPartitions = (group: ConsumerGroup, memberId: string): boolean => {
   const current = currentOf(group, memberId)
   for (const [topicId, partitions] of group.targetOf(memberId)) {
     const has = current.assigned.get(topicId)

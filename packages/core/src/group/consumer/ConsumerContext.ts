@@ -2,7 +2,7 @@
  * The context shared by all consumer group decisions, and `write`, the only way for them to write a record.
  */
 import { assert } from "../../base/Assert.ts"
-import type { ClassicContext, GroupTurn } from "../classic/Rebalance.ts"
+import type { ClassicContext, GroupDecisionBuilder } from "../classic/Rebalance.ts"
 import type { GroupMetadataRecord } from "../GroupRecord.ts"
 import type { GroupTable } from "../GroupTable.ts"
 import type { ConsumerEnvironment } from "./ConsumerEnvironment.ts"
@@ -30,11 +30,11 @@ export interface ConsumerContext {
 /** Appends the record and applies it immediately, so that later decisions see its effect. */
 export const write = (
   context: ConsumerContext,
-  turn: GroupTurn,
+  builder: GroupDecisionBuilder,
   record: ConsumerRecord | GroupMetadataRecord
 ): void => {
   context.journal.stage(record, context.table.apply(record))
-  turn.append(record)
+  builder.append(record)
 }
 
 export const consumerGroup = (context: ConsumerContext, groupId: string): ConsumerGroup => {
@@ -58,11 +58,11 @@ export const currentOf = (group: ConsumerGroup, memberId: string): CurrentAssign
 /** Restarts the member's session timer. */
 export const renewSession = (
   context: ConsumerContext,
-  turn: GroupTurn,
+  builder: GroupDecisionBuilder,
   groupId: string,
   memberId: string,
   member: MemberMetadata
 ): void => {
   const timeoutMs = member.classic?.sessionTimeoutMs ?? context.environment.settingsOf(groupId).sessionTimeoutMs
-  context.timers.start("Session", groupId, memberId, turn.now + timeoutMs)
+  context.timers.start("Session", groupId, memberId, builder.now + timeoutMs)
 }

@@ -3,7 +3,7 @@
  * state machine stays pure. A response reflects the topics at the time of its decision.
  */
 import type { ConsumerGroupSettings } from "../../config/GroupConfig.ts"
-import type { Asker } from "../../security/Authorizer.ts"
+import type { Requester } from "../../security/Authorizer.ts"
 import type { Assignor } from "../assignor/Assignor.ts"
 import { rangeAssignor } from "../assignor/RangeAssignor.ts"
 import { uniformAssignor } from "../assignor/UniformAssignor.ts"
@@ -43,7 +43,7 @@ export interface ConsumerEnvironment {
   readonly topics: () => TopicsView
   readonly compileRegex: CompileRegex
   /** Whether the client has permission to describe the topic. */
-  readonly mayDescribe: (asker: Asker, topic: string) => boolean
+  readonly mayDescribe: (requester: Requester, topic: string) => boolean
   /** Returns a group's effective settings, from its own configuration and the broker's. */
   readonly settingsOf: (groupId: string) => ConsumerGroupSettings
   /** `group.consumer.max.size` */
@@ -98,4 +98,4 @@ export const REGEX_REFRESH_INTERVAL_MS = 10_000
  * Regular expressions are resolved again after this time even if no topic has changed, because members' permissions may
  * have changed.
  */
-export const REGEX_RIGHTS_INTERVAL_MS = 600_000
+export const REGEX_PERMISSIONS_INTERVAL_MS = 600_000

@@ -23,14 +23,19 @@ import {
 } from "../Commands.ts"
 import {
   type ClassicContext,
-  type GroupTurn,
+  type GroupDecisionBuilder,
   prepareRebalance,
   renewSession as renewClassicSession
 } from "../classic/Rebalance.ts"
 import type { GroupRecord } from "../GroupRecord.ts"
 import { GroupTable } from "../GroupTable.ts"
 import type { OffsetTable } from "../offsets/OffsetTable.ts"
-import { beatInConsumerGroup, joinConsumerGroup, leaveConsumerGroup, syncWithConsumerGroup } from "./ClassicMembers.ts"
+import {
+  heartbeatInConsumerGroup,
+  joinConsumerGroup,
+  leaveConsumerGroup,
+  syncWithConsumerGroup
+} from "./ClassicMembers.ts"
 import { type ConsumerContext, currentOf, renewSession } from "./ConsumerContext.ts"
 import type { ConsumerEnvironment } from "./ConsumerEnvironment.ts"
 import type { ConsumerGroup } from "./ConsumerGroup.ts"
@@ -47,7 +52,7 @@ export class ConsumerGroups {
   readonly table: GroupTable
   readonly #heap = new DeadlineHeap<MemberTimerEvent>()
   /** Rolled-back decisions that have no records, identified by their empty record arrays. */
-  readonly #takenBack = new WeakSet<ReadonlyArray<GroupRecord>>()
+  readonly #rolledBack = new WeakSet<ReadonlyArray<GroupRecord>>()
   readonly #journal = new Journal()
 
   constructor(environment: ConsumerEnvironment, classic: ClassicContext) {
@@ -56,33 +61,33 @@ export class ConsumerGroups {
     this.context = { environment, classic, table: this.table, journal: this.#journal, timers, topicChanges: 0 }
   }
 
-  heartbeat(turn: GroupTurn, ticket: Ticket, command: ConsumerHeartbeatCommand): void {
-    turn.divisible = true
-    consumerHeartbeat(this.context, turn, ticket, command)
+  heartbeat(builder: GroupDecisionBuilder, ticket: Ticket, command: ConsumerHeartbeatCommand): void {
+    builder.divisible = true
+    consumerHeartbeat(this.context, builder, ticket, command)
   }
 
   /** Handles a classic protocol request for a consumer group. */
   member(
-    turn: GroupTurn,
+    builder: GroupDecisionBuilder,
     ticket: Ticket,
     group: ConsumerGroup,
     command: JoinCommand | SyncCommand | HeartbeatCommand | LeaveCommand
   ): void {
-    turn.divisible = true
+    builder.divisible = true
     switch (command._tag) {
       case "Join":
-        joinConsumerGroup(this.context, turn, group, ticket, command)
+        joinConsumerGroup(this.context, builder, group, ticket, command)
         return
       case "Sync":
-        turn.answer(ticket, syncWithConsumerGroup(this.context, turn, group, command))
+        builder.respond(ticket, syncWithConsumerGroup(this.context, builder, group, command))
         return
       case "Heartbeat": {
-        const errorCode = beatInConsumerGroup(this.context, turn, group, command)
-        turn.answer(ticket, { _tag: "Heartbeat", errorCode })
+        const errorCode = heartbeatInConsumerGroup(this.context, builder, group, command)
+        builder.respond(ticket, { _tag: "Heartbeat", errorCode })
         return
       }
       case "Leave":
-        turn.answer(ticket, leaveConsumerGroup(this.context, turn, group, command))
+        builder.respond(ticket, leaveConsumerGroup(this.context, builder, group, command))
         return
     }
   }
@@ -92,15 +97,15 @@ export class ConsumerGroups {
   }
 
   /** Writes the group's tombstones. The caller must first write the tombstones for its offsets. */
-  delete(turn: GroupTurn, group: ConsumerGroup): void {
+  delete(builder: GroupDecisionBuilder, group: ConsumerGroup): void {
     assert(group.members.size === 0, "a group must be empty to be deleted")
-    deleteGroupRecords(this.context, turn, group)
+    deleteGroupRecords(this.context, builder, group)
   }
 
-  expire(turn: GroupTurn, group: ConsumerGroup, offsets: OffsetTable, retentionMs: number): void {
-    const { records, isLeft } = planConsumerExpiry(group, offsets, turn.now, retentionMs)
-    for (const record of records) turn.append(record)
-    if (!isLeft && group.isPersisted) this.delete(turn, group)
+  expire(builder: GroupDecisionBuilder, group: ConsumerGroup, offsets: OffsetTable, retentionMs: number): void {
+    const { records, isLeft } = planConsumerExpiry(group, offsets, builder.now, retentionMs)
+    for (const record of records) builder.append(record)
+    if (!isLeft && group.isPersisted) this.delete(builder, group)
   }
 
   isInFlight(groupId: string): boolean {
@@ -116,42 +121,43 @@ export class ConsumerGroups {
    * A decision without records can still expose the group's in-flight state to a member, so it must be rolled back with
    * that state.
    */
-  restsOn(records: ReadonlyArray<GroupRecord>, groupId: string): void {
+  dependOnInFlight(records: ReadonlyArray<GroupRecord>, groupId: string): void {
     if (records.length > 0 || !this.#journal.isInFlight(groupId)) return
-    this.#journal.stageWithLast(groupId, () => this.#takenBack.add(records))
+    this.#journal.stageWithLast(groupId, () => this.#rolledBack.add(records))
   }
 
   /** Whether a decision is still in effect. It is not if a decision that it depends on was rolled back. */
-  holds(records: ReadonlyArray<GroupRecord>): boolean {
-    if (this.#takenBack.has(records)) return false
+  isStillValid(records: ReadonlyArray<GroupRecord>): boolean {
+    if (this.#rolledBack.has(records)) return false
     return records.every((record) => !isConsumerRecord(record) || this.#journal.has(record))
   }
 
   /**
    * Rolls back records that were not committed. Everything except the timers returns to its state before the decision.
    */
-  takeBack(turn: GroupTurn, records: ReadonlyArray<GroupRecord>, told: ErrorCode): void {
-    for (const groupId of this.#journal.takeBack(records)) {
+  rollBack(builder: GroupDecisionBuilder, records: ReadonlyArray<GroupRecord>, errorCode: ErrorCode): void {
+    for (const groupId of this.#journal.rollBack(records)) {
       const group = this.table.get(groupId)?.group
       if (group?.type === "consumer") {
-        this.#keepTime(turn, group)
+        this.#resetTimers(builder, group)
         // The lost records may include the result of the last subscription refresh.
         group.topicsSeen = -1
       } else if (group !== undefined && group.members.size > 0) {
         for (const member of group.members.values()) {
-          renewClassicSession(this.context.classic, turn, group, member.memberId, member.sessionTimeoutMs)
+          renewClassicSession(this.context.classic, builder, group, member.memberId, member.sessionTimeoutMs)
         }
-        prepareRebalance(this.context.classic, turn, group)
+        prepareRebalance(this.context.classic, builder, group)
       }
     }
     for (const { ticket, request, memberId } of this.table.takeOrphans()) {
-      turn.answer(ticket, request === "Join" ? joinError(told, memberId) : syncError(told))
+      builder.respond(ticket, request === "Join" ? joinError(errorCode, memberId) : syncError(errorCode))
     }
   }
 
   /** Starts the timers after loading. Members found in the log count as alive for one session timeout. */
-  loaded(turn: GroupTurn): void {
-    for (const { group } of this.table.entries.values()) if (group.type === "consumer") this.#keepTime(turn, group)
+  loaded(builder: GroupDecisionBuilder): void {
+    for (const { group } of this.table.entries.values())
+      if (group.type === "consumer") this.#resetTimers(builder, group)
   }
 
   nextDeadline(): number {
@@ -159,8 +165,8 @@ export class ConsumerGroups {
   }
 
   /** Handles one expired timer. Returns the id of the affected group, or undefined if no timer has expired. */
-  tick(turn: GroupTurn): string | undefined {
-    const event = this.#heap.popExpired(turn.now)
+  tick(builder: GroupDecisionBuilder): string | undefined {
+    const event = this.#heap.popExpired(builder.now)
     if (event === undefined) return undefined
     const { groupId, memberId } = event
     this.context.timers.expired(event)
@@ -169,7 +175,7 @@ export class ConsumerGroups {
       group?.type === "consumer" && group.members.has(memberId),
       `a timer outlived member ${memberId} of ${groupId}`
     )
-    remove(this.context, turn, group, new Set([memberId]))
+    remove(this.context, builder, group, new Set([memberId]))
     return groupId
   }
 
@@ -177,16 +183,17 @@ export class ConsumerGroups {
    * Resets the group's timers: a session timer for each member, a rebalance timer for each member with partitions to
    * revoke, and no others.
    */
-  #keepTime(turn: GroupTurn, group: ConsumerGroup): void {
+  #resetTimers(builder: GroupDecisionBuilder, group: ConsumerGroup): void {
     const { timers } = this.context
     const { groupId } = group
     for (const memberId of timers.membersWithTimers(groupId)) {
       if (!group.members.has(memberId)) timers.stopMember(groupId, memberId)
     }
     for (const [memberId, member] of group.members) {
-      renewSession(this.context, turn, groupId, memberId, member)
-      const owes = currentOf(group, memberId).state === MemberState.UNREVOKED_PARTITIONS && member.classic === null
-      if (owes) timers.start("Rebalance", groupId, memberId, turn.now + member.rebalanceTimeoutMs)
+      renewSession(this.context, builder, groupId, memberId, member)
+      const mustRevoke =
+        currentOf(group, memberId).state === MemberState.UNREVOKED_PARTITIONS && member.classic === null
+      if (mustRevoke) timers.start("Rebalance", groupId, memberId, builder.now + member.rebalanceTimeoutMs)
       else timers.stop("Rebalance", groupId, memberId)
     }
   }

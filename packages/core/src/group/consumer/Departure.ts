@@ -7,19 +7,19 @@
  */
 import { ErrorCode } from "../../model/ErrorCode.ts"
 import { type ConsumerHeartbeatCommand, type ConsumerHeartbeatResult, consumerHeartbeatError } from "../Commands.ts"
-import type { GroupTurn } from "../classic/Rebalance.ts"
+import type { GroupDecisionBuilder } from "../classic/Rebalance.ts"
 import { type ConsumerContext, currentOf, write } from "./ConsumerContext.ts"
 import type { ConsumerGroup } from "./ConsumerGroup.ts"
 import { NO_EPOCH_PARTITIONS } from "./ConsumerRecord.ts"
 import { STATIC_LEAVE_EPOCH } from "./HeartbeatValidation.ts"
-import { refuseStranger, removeMember } from "./Membership.ts"
-import { downgrade, shallDowngrade } from "./Migration.ts"
-import { givenAt, partitionsOf } from "./PartitionSets.ts"
+import { rejectNonMember, removeMember } from "./Membership.ts"
+import { downgrade, shouldDowngrade } from "./Migration.ts"
+import { partitionsOf, withAssignmentEpoch } from "./PartitionSets.ts"
 import { bumpForDeparture } from "./Subscriptions.ts"
 
 export const leave = (
   context: ConsumerContext,
-  turn: GroupTurn,
+  builder: GroupDecisionBuilder,
   command: ConsumerHeartbeatCommand
 ): ConsumerHeartbeatResult => {
   const { groupId, memberId, memberEpoch } = command
@@ -30,10 +30,10 @@ export const leave = (
   if (group.type !== "consumer") {
     return consumerHeartbeatError(ErrorCode.GROUP_ID_NOT_FOUND, `Group ${groupId} is not a consumer group.`)
   }
-  const stranger = refuseStranger(group, memberId, command.instanceId)
-  if (stranger !== undefined) return stranger
-  if (memberEpoch === STATIC_LEAVE_EPOCH) leaveForAWhile(context, turn, group, memberId)
-  else remove(context, turn, group, new Set([memberId]))
+  const rejection = rejectNonMember(group, memberId, command.instanceId)
+  if (rejection !== undefined) return rejection
+  if (memberEpoch === STATIC_LEAVE_EPOCH) leaveTemporarily(context, builder, group, memberId)
+  else remove(context, builder, group, new Set([memberId]))
   return {
     _tag: "ConsumerHeartbeat",
     errorCode: ErrorCode.NONE,
@@ -49,31 +49,36 @@ export const leave = (
  * Marks a static member as temporarily gone. Its process has stopped, so it has nothing left to revoke. Its successor
  * may commit with any epoch, so the retained partitions get assignment epoch 0, as in Kafka 4.3.
  */
-const leaveForAWhile = (context: ConsumerContext, turn: GroupTurn, group: ConsumerGroup, memberId: string): void => {
+const leaveTemporarily = (
+  context: ConsumerContext,
+  builder: GroupDecisionBuilder,
+  group: ConsumerGroup,
+  memberId: string
+): void => {
   const { groupId } = group
   context.timers.stop("Rebalance", groupId, memberId)
   const current = currentOf(group, memberId)
   const value = {
     ...current,
     memberEpoch: STATIC_LEAVE_EPOCH,
-    assigned: givenAt(partitionsOf(current.assigned), 0),
+    assigned: withAssignmentEpoch(partitionsOf(current.assigned), 0),
     pendingRevocation: NO_EPOCH_PARTITIONS
   }
-  write(context, turn, { _tag: "ConsumerGroupCurrentMemberAssignment", groupId, memberId, value })
+  write(context, builder, { _tag: "ConsumerGroupCurrentMemberAssignment", groupId, memberId, value })
 }
 
 /** Removes the members from the group in one step. */
 export const remove = (
   context: ConsumerContext,
-  turn: GroupTurn,
+  builder: GroupDecisionBuilder,
   group: ConsumerGroup,
   memberIds: ReadonlySet<string>
 ): void => {
   if (memberIds.size === 0) return
-  if (shallDowngrade(context, group, memberIds)) {
-    downgrade(context, turn, group, memberIds)
+  if (shouldDowngrade(context, group, memberIds)) {
+    downgrade(context, builder, group, memberIds)
     return
   }
-  for (const memberId of memberIds) removeMember(context, turn, group, memberId)
-  bumpForDeparture(context, turn, group)
+  for (const memberId of memberIds) removeMember(context, builder, group, memberId)
+  bumpForDeparture(context, builder, group)
 }

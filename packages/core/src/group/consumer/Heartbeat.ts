@@ -10,17 +10,17 @@
 import type { Ticket } from "../../coordinator/Decision.ts"
 import { ErrorCode } from "../../model/ErrorCode.ts"
 import { type ConsumerHeartbeatCommand, type ConsumerHeartbeatResult, consumerHeartbeatError } from "../Commands.ts"
-import type { GroupTurn } from "../classic/Rebalance.ts"
+import type { GroupDecisionBuilder } from "../classic/Rebalance.ts"
 import { GROUPS_MAX, MEMBERS_MAX } from "../GroupConfig.ts"
 import { type ConsumerContext, consumerGroup, currentOf, renewSession, write } from "./ConsumerContext.ts"
 import type { ConsumerGroup } from "./ConsumerGroup.ts"
 import { type MemberMetadata, MemberState } from "./ConsumerRecord.ts"
 import { leave } from "./Departure.ts"
-import { JOIN_EPOCH, LEAVE_EPOCH, refuseRegex, STATIC_LEAVE_EPOCH, validateHeartbeat } from "./HeartbeatValidation.ts"
+import { JOIN_EPOCH, LEAVE_EPOCH, rejectRegex, STATIC_LEAVE_EPOCH, validateHeartbeat } from "./HeartbeatValidation.ts"
 import { step } from "./MemberStep.ts"
 import {
   isEmptySubscription,
-  refuseStranger,
+  rejectNonMember,
   sameMember,
   sameSubscription,
   sortedNames,
@@ -33,46 +33,46 @@ import { refreshTarget } from "./TargetAssignment.ts"
 
 export const consumerHeartbeat = (
   context: ConsumerContext,
-  turn: GroupTurn,
+  builder: GroupDecisionBuilder,
   ticket: Ticket,
   command: ConsumerHeartbeatCommand
 ): void => {
   const invalid = validateHeartbeat(context.environment, command)
-  if (invalid !== undefined) turn.answer(ticket, invalid)
+  if (invalid !== undefined) builder.respond(ticket, invalid)
   else if (command.memberEpoch === LEAVE_EPOCH || command.memberEpoch === STATIC_LEAVE_EPOCH) {
-    turn.answer(ticket, leave(context, turn, command))
+    builder.respond(ticket, leave(context, builder, command))
   } else {
     const memberId = command.memberId === "" ? command.uuid : command.memberId
-    turn.answer(ticket, heartbeat(context, turn, command, memberId))
+    builder.respond(ticket, heartbeat(context, builder, command, memberId))
   }
 }
 
 const heartbeat = (
   context: ConsumerContext,
-  turn: GroupTurn,
+  builder: GroupDecisionBuilder,
   command: ConsumerHeartbeatCommand,
   memberId: string
 ): ConsumerHeartbeatResult => {
-  const refused = refuse(context, command, memberId) ?? refuseRegex(context.environment, command.subscribedTopicRegex)
-  if (refused !== undefined) return refused
+  const rejected = reject(context, command, memberId) ?? rejectRegex(context.environment, command.subscribedTopicRegex)
+  if (rejected !== undefined) return rejected
   const { groupId } = command
   if (command.memberEpoch === JOIN_EPOCH) {
-    becomeConsumerGroup(context, turn, groupId)
-    takeOverInstance(context, turn, consumerGroup(context, groupId), memberId, command.instanceId)
+    becomeConsumerGroup(context, builder, groupId)
+    takeOverInstance(context, builder, consumerGroup(context, groupId), memberId, command.instanceId)
   }
   const group = consumerGroup(context, groupId)
   const before = group.members.get(memberId)
   if (before !== undefined && before.classic !== null) stopClassicTimers(context, groupId, memberId)
   const member = updated(before, command)
   if (before === undefined || !sameMember(before, member)) {
-    write(context, turn, { _tag: "ConsumerGroupMemberMetadata", groupId, memberId, value: member })
+    write(context, builder, { _tag: "ConsumerGroupMemberMetadata", groupId, memberId, value: member })
   }
   const changed = before === undefined ? !isEmptySubscription(member) : !sameSubscription(before, member)
   const assignedBefore = currentOf(group, memberId).assigned
-  refreshSubscriptions(context, turn, group, changed, command.asker)
-  refreshTarget(context, turn, group)
-  step(context, turn, group, memberId, command.topicPartitions, changed)
-  renewSession(context, turn, groupId, memberId, member)
+  refreshSubscriptions(context, builder, group, changed, command.asker)
+  refreshTarget(context, builder, group)
+  step(context, builder, group, memberId, command.topicPartitions, changed)
+  renewSession(context, builder, groupId, memberId, member)
   const { memberEpoch, assigned } = currentOf(group, memberId)
   return {
     _tag: "ConsumerHeartbeat",
@@ -81,7 +81,7 @@ const heartbeat = (
     memberId,
     memberEpoch,
     heartbeatIntervalMs: context.environment.settingsOf(groupId).heartbeatIntervalMs,
-    assignment: asksForAll(command) || !sameOwned(assignedBefore, assigned) ? listOwned(assigned) : null
+    assignment: isFullRequest(command) || !sameOwned(assignedBefore, assigned) ? listOwned(assigned) : null
   }
 }
 
@@ -91,14 +91,14 @@ const stopClassicTimers = (context: ConsumerContext, groupId: string, memberId: 
   context.timers.stop("Sync", groupId, memberId)
 }
 
-const asksForAll = ({ memberEpoch, ...command }: ConsumerHeartbeatCommand): boolean =>
+const isFullRequest = ({ memberEpoch, ...command }: ConsumerHeartbeatCommand): boolean =>
   memberEpoch === JOIN_EPOCH ||
   (command.rebalanceTimeoutMs !== -1 &&
     (command.subscribedTopicNames !== null || command.subscribedTopicRegex !== null) &&
     command.topicPartitions !== null)
 
 /** Returns the error for a heartbeat that must be rejected. If there is none, the heartbeat will be applied. */
-const refuse = (
+const reject = (
   context: ConsumerContext,
   command: ConsumerHeartbeatCommand,
   memberId: string
@@ -130,10 +130,10 @@ const refuse = (
       `The consumer group has reached its maximum capacity of ${membersMax} members.`
     )
   }
-  return joins ? refuseJoin(group, command, memberId) : refuseBeat(group, command, memberId)
+  return joins ? rejectJoin(group, command, memberId) : rejectHeartbeat(group, command, memberId)
 }
 
-const refuseJoin = (
+const rejectJoin = (
   group: ConsumerGroup,
   { instanceId }: ConsumerHeartbeatCommand,
   memberId: string
@@ -149,13 +149,13 @@ const refuseJoin = (
   )
 }
 
-const refuseBeat = (
+const rejectHeartbeat = (
   group: ConsumerGroup,
   command: ConsumerHeartbeatCommand,
   memberId: string
 ): ConsumerHeartbeatResult | undefined => {
-  const stranger = refuseStranger(group, memberId, command.instanceId)
-  if (stranger !== undefined) return stranger
+  const rejection = rejectNonMember(group, memberId, command.instanceId)
+  if (rejection !== undefined) return rejection
   const { memberEpoch, previousMemberEpoch, assigned, state } = currentOf(group, memberId)
   const received = command.memberEpoch
   const owned = command.topicPartitions

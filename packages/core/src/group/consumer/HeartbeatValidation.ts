@@ -86,7 +86,7 @@ const excessOf = (command: ConsumerHeartbeatCommand): string | undefined => {
  * Validates the regular expression. It is checked last, after the member, because compiling is the only expensive
  * check.
  */
-export const refuseRegex = (
+export const rejectRegex = (
   environment: ConsumerEnvironment,
   regex: string | null
 ): ConsumerHeartbeatResult | undefined => {

@@ -50,16 +50,16 @@ export class Journal {
   }
 
   /** Rolls back records that were not committed. Returns the ids of the affected groups. */
-  takeBack(lost: ReadonlyArray<GroupRecord>): ReadonlyArray<string> {
+  rollBack(lost: ReadonlyArray<GroupRecord>): ReadonlyArray<string> {
     const touched = new Set<string>()
     for (const { groupId } of lost) {
       const records = this.#inFlight.get(groupId)
       if (records === undefined) continue
-      const behind = [...records]
-      const first = behind.findIndex(([record]) => lost.includes(record))
+      const staged = [...records]
+      const first = staged.findIndex(([record]) => lost.includes(record))
       if (first < 0) continue
       touched.add(groupId)
-      for (const [record, undo] of behind.slice(first).toReversed()) {
+      for (const [record, undo] of staged.slice(first).toReversed()) {
         undo()
         records.delete(record)
       }

@@ -2,7 +2,7 @@
  * Applies one reconciliation step to a member and writes the result if it changed. `Reconcile.ts` computes the step.
  */
 import { assert } from "../../base/Assert.ts"
-import type { GroupTurn } from "../classic/Rebalance.ts"
+import type { GroupDecisionBuilder } from "../classic/Rebalance.ts"
 import { type ConsumerContext, currentOf, write } from "./ConsumerContext.ts"
 import type { ConsumerGroup } from "./ConsumerGroup.ts"
 import { type CurrentAssignment, MemberState } from "./ConsumerRecord.ts"
@@ -12,7 +12,7 @@ import { reconcile } from "./Reconcile.ts"
 /** Moves the member one step toward its target assignment. */
 export const step = (
   context: ConsumerContext,
-  turn: GroupTurn,
+  builder: GroupDecisionBuilder,
   group: ConsumerGroup,
   memberId: string,
   owned: ReadonlyArray<TopicPartitions> | null,
@@ -39,9 +39,9 @@ export const step = (
   })
   assert(next !== undefined, "a member in an unknown state must be rejected before reconciliation")
   if (group.currents.has(memberId) && sameCurrent(current, next)) return
-  write(context, turn, { _tag: "ConsumerGroupCurrentMemberAssignment", groupId, memberId, value: next })
+  write(context, builder, { _tag: "ConsumerGroupCurrentMemberAssignment", groupId, memberId, value: next })
   if (member.classic === null && next.state === MemberState.UNREVOKED_PARTITIONS) {
-    context.timers.start("Rebalance", groupId, memberId, turn.now + member.rebalanceTimeoutMs)
+    context.timers.start("Rebalance", groupId, memberId, builder.now + member.rebalanceTimeoutMs)
   } else context.timers.stop("Rebalance", groupId, memberId)
 }
 

@@ -5,13 +5,13 @@ import { ErrorCode } from "../../model/ErrorCode.ts"
 import { compare } from "../assignor/Assignor.ts"
 import { type ConsumerHeartbeatResult, consumerHeartbeatError } from "../Commands.ts"
 import { sameBytes } from "../classic/Member.ts"
-import type { GroupTurn } from "../classic/Rebalance.ts"
+import type { GroupDecisionBuilder } from "../classic/Rebalance.ts"
 import { type ConsumerContext, currentOf, write } from "./ConsumerContext.ts"
 import type { ConsumerGroup } from "./ConsumerGroup.ts"
 import type { ClassicMemberMetadata, MemberMetadata } from "./ConsumerRecord.ts"
 
 /** Returns an error if the sender is not a member or no longer holds its instance id. */
-export const refuseStranger = (
+export const rejectNonMember = (
   group: ConsumerGroup,
   memberId: string,
   instanceId: string | null
@@ -37,7 +37,7 @@ export const refuseStranger = (
 /** Transfers a static member's metadata and assignment to the process that rejoins with its instance id. */
 export const takeOverInstance = (
   context: ConsumerContext,
-  turn: GroupTurn,
+  builder: GroupDecisionBuilder,
   group: ConsumerGroup,
   memberId: string,
   instanceId: string | null
@@ -49,10 +49,10 @@ export const takeOverInstance = (
   const member = group.members.get(old)!
   const target = group.targetOf(old)
   const current = currentOf(group, old)
-  removeMember(context, turn, group, old)
-  write(context, turn, { _tag: "ConsumerGroupMemberMetadata", groupId, memberId, value: member })
-  write(context, turn, { _tag: "ConsumerGroupTargetAssignmentMember", groupId, memberId, value: target })
-  write(context, turn, {
+  removeMember(context, builder, group, old)
+  write(context, builder, { _tag: "ConsumerGroupMemberMetadata", groupId, memberId, value: member })
+  write(context, builder, { _tag: "ConsumerGroupTargetAssignmentMember", groupId, memberId, value: target })
+  write(context, builder, {
     _tag: "ConsumerGroupCurrentMemberAssignment",
     groupId,
     memberId,
@@ -63,15 +63,15 @@ export const takeOverInstance = (
 /** Writes tombstones for a member's current assignment, target assignment and metadata. */
 export const removeMember = (
   context: ConsumerContext,
-  turn: GroupTurn,
+  builder: GroupDecisionBuilder,
   group: ConsumerGroup,
   memberId: string
 ): void => {
   const { groupId } = group
   context.timers.stopMember(groupId, memberId)
-  write(context, turn, { _tag: "ConsumerGroupCurrentMemberAssignment", groupId, memberId, value: null })
-  write(context, turn, { _tag: "ConsumerGroupTargetAssignmentMember", groupId, memberId, value: null })
-  write(context, turn, { _tag: "ConsumerGroupMemberMetadata", groupId, memberId, value: null })
+  write(context, builder, { _tag: "ConsumerGroupCurrentMemberAssignment", groupId, memberId, value: null })
+  write(context, builder, { _tag: "ConsumerGroupTargetAssignmentMember", groupId, memberId, value: null })
+  write(context, builder, { _tag: "ConsumerGroupMemberMetadata", groupId, memberId, value: null })
 }
 
 export const sortedNames = (names: ReadonlyArray<string>): ReadonlyArray<string> => [...new Set(names)].sort(compare)

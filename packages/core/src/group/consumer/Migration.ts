@@ -22,11 +22,11 @@ import { CONSUMER_PROTOCOL_TYPE } from "../ConsumerSubscription.ts"
 import { ClassicGroup } from "../classic/ClassicGroup.ts"
 import { type Member, makeMember, metadataFor } from "../classic/Member.ts"
 import {
-  answerJoin,
   dropAssignments,
-  type GroupTurn,
+  type GroupDecisionBuilder,
   prepareRebalance,
-  renewSession as renewClassicSession
+  renewSession as renewClassicSession,
+  respondToJoin
 } from "../classic/Rebalance.ts"
 import { MEMBERS_MAX } from "../GroupConfig.ts"
 import { assignmentFor, readSubscription } from "./ClassicProtocol.ts"
@@ -35,7 +35,7 @@ import { type ConsumerEnvironment, mayDowngrade, mayUpgrade, type TopicsView } f
 import { ConsumerGroup } from "./ConsumerGroup.ts"
 import { MemberState, NO_EPOCH_PARTITIONS, type Partitions } from "./ConsumerRecord.ts"
 import { removeMember, sortedNames } from "./Membership.ts"
-import { givenAt } from "./PartitionSets.ts"
+import { withAssignmentEpoch } from "./PartitionSets.ts"
 
 /** Returns why a non-empty classic group cannot be upgraded, or undefined if it can. */
 export const cannotUpgrade = (environment: ConsumerEnvironment, group: ClassicGroup): string | undefined => {
@@ -62,19 +62,19 @@ export const cannotUpgrade = (environment: ConsumerEnvironment, group: ClassicGr
  * Converts the group to the consumer protocol, or creates it, if necessary. The caller has already checked that this is
  * allowed.
  */
-export const becomeConsumerGroup = (context: ConsumerContext, turn: GroupTurn, groupId: string): void => {
+export const becomeConsumerGroup = (context: ConsumerContext, builder: GroupDecisionBuilder, groupId: string): void => {
   const entry = context.table.get(groupId)
   if (entry === undefined) {
-    context.table.make(groupId).group = new ConsumerGroup(groupId)
+    context.table.create(groupId).group = new ConsumerGroup(groupId)
     return
   }
   const { group } = entry
   if (group.type === "consumer") return
   const upgraded = readMembers(context, group)
-  tellToRejoin(context, turn, group)
-  write(context, turn, { _tag: "GroupMetadata", groupId, value: null })
+  requestRejoin(context, builder, group)
+  write(context, builder, { _tag: "GroupMetadata", groupId, value: null })
   entry.group = new ConsumerGroup(groupId)
-  if (upgraded.length > 0) writeUpgraded(context, turn, groupId, Math.max(group.generation, 1), upgraded)
+  if (upgraded.length > 0) writeUpgraded(context, builder, groupId, Math.max(group.generation, 1), upgraded)
 }
 
 interface UpgradedMember {
@@ -128,16 +128,16 @@ const partitionsOf = (assignment: ConsumerProtocolAssignment, topics: TopicsView
   return partitions
 }
 
-const tellToRejoin = (context: ConsumerContext, turn: GroupTurn, group: ClassicGroup): void => {
-  dropAssignments(context.classic, turn, group, ErrorCode.REBALANCE_IN_PROGRESS)
+const requestRejoin = (context: ConsumerContext, builder: GroupDecisionBuilder, group: ClassicGroup): void => {
+  dropAssignments(context.classic, builder, group, ErrorCode.REBALANCE_IN_PROGRESS)
   for (const member of group.members.values()) {
-    answerJoin(turn, group, member, joinError(ErrorCode.REBALANCE_IN_PROGRESS, member.memberId))
+    respondToJoin(builder, group, member, joinError(ErrorCode.REBALANCE_IN_PROGRESS, member.memberId))
   }
 }
 
 const writeUpgraded = (
   context: ConsumerContext,
-  turn: GroupTurn,
+  builder: GroupDecisionBuilder,
   groupId: string,
   epoch: number,
   upgraded: ReadonlyArray<UpgradedMember>
@@ -154,15 +154,15 @@ const writeUpgraded = (
       serverAssignor: null,
       classic: { sessionTimeoutMs: member.sessionTimeoutMs, supportedProtocols: member.protocols }
     }
-    write(context, turn, { _tag: "ConsumerGroupMemberMetadata", groupId, memberId: member.memberId, value })
-    renewSession(context, turn, groupId, member.memberId, value)
+    write(context, builder, { _tag: "ConsumerGroupMemberMetadata", groupId, memberId: member.memberId, value })
+    renewSession(context, builder, groupId, member.memberId, value)
   }
-  write(context, turn, { _tag: "ConsumerGroupMetadata", groupId, value: { epoch, metadataHash: 0 } })
+  write(context, builder, { _tag: "ConsumerGroupMetadata", groupId, value: { epoch, metadataHash: 0 } })
   for (const { member, partitions } of upgraded) {
     const { memberId } = member
-    write(context, turn, { _tag: "ConsumerGroupTargetAssignmentMember", groupId, memberId, value: partitions })
+    write(context, builder, { _tag: "ConsumerGroupTargetAssignmentMember", groupId, memberId, value: partitions })
   }
-  write(context, turn, {
+  write(context, builder, {
     _tag: "ConsumerGroupTargetAssignmentMetadata",
     groupId,
     value: { assignmentEpoch: epoch, assignmentTimestamp: 0 }
@@ -172,15 +172,15 @@ const writeUpgraded = (
       memberEpoch: epoch,
       previousMemberEpoch: epoch,
       state: MemberState.STABLE,
-      assigned: givenAt(partitions, epoch),
+      assigned: withAssignmentEpoch(partitions, epoch),
       pendingRevocation: NO_EPOCH_PARTITIONS
     }
-    write(context, turn, { _tag: "ConsumerGroupCurrentMemberAssignment", groupId, memberId: member.memberId, value })
+    write(context, builder, { _tag: "ConsumerGroupCurrentMemberAssignment", groupId, memberId: member.memberId, value })
   }
 }
 
 /** Whether the group should be downgraded once these members have left. */
-export const shallDowngrade = (
+export const shouldDowngrade = (
   context: ConsumerContext,
   group: ConsumerGroup,
   leaving: ReadonlySet<string>
@@ -197,12 +197,12 @@ export const shallDowngrade = (
 /** Converts the remaining members, which all use the classic protocol, into a classic group. */
 export const downgrade = (
   context: ConsumerContext,
-  turn: GroupTurn,
+  builder: GroupDecisionBuilder,
   group: ConsumerGroup,
   leaving: ReadonlySet<string>
 ): ClassicGroup => {
   const { groupId } = group
-  const classic = classicFrom(turn, group, leaving)
+  const classic = classicFrom(builder, group, leaving)
   const topics = context.environment.topics()
   const assignments = new Map<string, Uint8Array>()
   for (const member of classic.members.values()) {
@@ -210,20 +210,24 @@ export const downgrade = (
     assignments.set(member.memberId, assignmentFor(group.targetOf(member.memberId), topics, metadata))
   }
   const value = classic.toRecordValue(assignments)
-  deleteGroupRecords(context, turn, group)
-  write(context, turn, { _tag: "GroupMetadata", groupId, value })
-  const made = context.table.get(groupId)!.group as ClassicGroup
-  for (const member of made.members.values()) {
+  deleteGroupRecords(context, builder, group)
+  write(context, builder, { _tag: "GroupMetadata", groupId, value })
+  const created = context.table.get(groupId)!.group as ClassicGroup
+  for (const member of created.members.values()) {
     // The record has metadata only for the selected protocol, but the next selection must consider all of the member's
     // protocols.
-    made.setProtocols(member, classic.members.get(member.memberId)!.protocols)
-    renewClassicSession(context.classic, turn, made, member.memberId, member.sessionTimeoutMs)
+    created.setProtocols(member, classic.members.get(member.memberId)!.protocols)
+    renewClassicSession(context.classic, builder, created, member.memberId, member.sessionTimeoutMs)
   }
-  prepareRebalance(context.classic, turn, made)
-  return made
+  prepareRebalance(context.classic, builder, created)
+  return created
 }
 
-const classicFrom = (turn: GroupTurn, group: ConsumerGroup, leaving: ReadonlySet<string>): ClassicGroup => {
+const classicFrom = (
+  builder: GroupDecisionBuilder,
+  group: ConsumerGroup,
+  leaving: ReadonlySet<string>
+): ClassicGroup => {
   const classic = new ClassicGroup(group.groupId)
   for (const [memberId, member] of group.members) {
     if (leaving.has(memberId)) continue
@@ -235,25 +239,33 @@ const classicFrom = (turn: GroupTurn, group: ConsumerGroup, leaving: ReadonlySet
   classic.generation = group.epoch
   classic.protocolType = CONSUMER_PROTOCOL_TYPE
   classic.protocolName = classic.selectProtocol()
-  classic.enter("Stable", turn.now)
+  classic.enter("Stable", builder.now)
   return classic
 }
 
 /** Deletes the consumer group and any remaining members, and creates an empty classic group with the same id. */
-export const becomeEmptyClassicGroup = (context: ConsumerContext, turn: GroupTurn, groupId: string): ClassicGroup => {
-  deleteGroupRecords(context, turn, consumerGroup(context, groupId))
+export const becomeEmptyClassicGroup = (
+  context: ConsumerContext,
+  builder: GroupDecisionBuilder,
+  groupId: string
+): ClassicGroup => {
+  deleteGroupRecords(context, builder, consumerGroup(context, groupId))
   const classic = new ClassicGroup(groupId)
   context.journal.stageWithLast(groupId, context.table.swap(context.table.get(groupId)!, classic))
   return classic
 }
 
 /** Writes tombstones for all records that the group may have in the log. */
-export const deleteGroupRecords = (context: ConsumerContext, turn: GroupTurn, group: ConsumerGroup): void => {
+export const deleteGroupRecords = (
+  context: ConsumerContext,
+  builder: GroupDecisionBuilder,
+  group: ConsumerGroup
+): void => {
   const { groupId } = group
-  for (const memberId of [...group.members.keys()]) removeMember(context, turn, group, memberId)
+  for (const memberId of [...group.members.keys()]) removeMember(context, builder, group, memberId)
   for (const regularExpression of [...group.regexes.keys()]) {
-    write(context, turn, { _tag: "ConsumerGroupRegularExpression", groupId, regularExpression, value: null })
+    write(context, builder, { _tag: "ConsumerGroupRegularExpression", groupId, regularExpression, value: null })
   }
-  write(context, turn, { _tag: "ConsumerGroupTargetAssignmentMetadata", groupId, value: null })
-  write(context, turn, { _tag: "ConsumerGroupMetadata", groupId, value: null })
+  write(context, builder, { _tag: "ConsumerGroupTargetAssignmentMetadata", groupId, value: null })
+  write(context, builder, { _tag: "ConsumerGroupMetadata", groupId, value: null })
 }

@@ -59,7 +59,7 @@ export const listPartitions = (partitions: Partitions): ReadonlyArray<TopicParti
   Array.from(partitions, ([topicId, numbers]) => ({ topicId, partitions: numbers }))
 
 /** Returns `partitions` with `epoch` as the assignment epoch of each. */
-export const givenAt = (partitions: Partitions, epoch: number): EpochPartitions =>
+export const withAssignmentEpoch = (partitions: Partitions, epoch: number): EpochPartitions =>
   new Map(Array.from(partitions, ([topicId, numbers]) => [topicId, new Map(numbers.map((number) => [number, epoch]))]))
 
 export const partitionsOf = (assigned: EpochPartitions): Partitions =>

@@ -42,10 +42,10 @@ export const reconcile = (input: ReconcileInput): CurrentAssignment | undefined 
   switch (current.state) {
     case MemberState.STABLE:
       if (current.memberEpoch !== input.targetEpoch) return next(input)
-      return input.subscriptionChanged ? takeUnsubscribed(input) : current
+      return input.subscriptionChanged ? revokeUnsubscribed(input) : current
     case MemberState.UNREVOKED_PARTITIONS:
       if (!ownsAny(input, current.pendingRevocation)) return next(input)
-      return input.subscriptionChanged ? takeUnsubscribed(input) : current
+      return input.subscriptionChanged ? revokeUnsubscribed(input) : current
     case MemberState.UNRELEASED_PARTITIONS:
       return next(input)
     default:
@@ -95,7 +95,7 @@ const next = (input: ReconcileInput): CurrentAssignment => {
 }
 
 /** Revokes the partitions of unsubscribed topics while the target does not yet reflect the new subscription. */
-const takeUnsubscribed = (input: ReconcileInput): CurrentAssignment => {
+const revokeUnsubscribed = (input: ReconcileInput): CurrentAssignment => {
   const { current } = input
   if ([...current.assigned.keys()].every(input.isSubscribed)) return current
   const assigned = new Map<string, ReadonlyMap<number, number>>()

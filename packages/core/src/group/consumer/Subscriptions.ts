@@ -10,11 +10,11 @@
  * only topics that this member can describe. As in Kafka, the result belongs to the group: other members with the same
  * expression share it, regardless of their own permissions.
  */
-import type { Asker } from "../../security/Authorizer.ts"
+import type { Requester } from "../../security/Authorizer.ts"
 import { compare } from "../assignor/Assignor.ts"
-import type { GroupTurn } from "../classic/Rebalance.ts"
+import type { GroupDecisionBuilder } from "../classic/Rebalance.ts"
 import { type ConsumerContext, write } from "./ConsumerContext.ts"
-import { REGEX_REFRESH_INTERVAL_MS, REGEX_RIGHTS_INTERVAL_MS, type TopicsView } from "./ConsumerEnvironment.ts"
+import { REGEX_PERMISSIONS_INTERVAL_MS, REGEX_REFRESH_INTERVAL_MS, type TopicsView } from "./ConsumerEnvironment.ts"
 import type { ConsumerGroup } from "./ConsumerGroup.ts"
 
 /** The first group epoch. It is not 0, because member epoch 0 means "join". */
@@ -22,30 +22,31 @@ const FIRST_EPOCH = 1
 
 /**
  * Writes the records for a subscription change (`changed`) or for topic changes since the last check. Classic members
- * pass no `asker` and have no regular expressions, so expressions are resolved at the next heartbeat that has an
- * `asker`.
+ * pass no `requester` and have no regular expressions, so expressions are resolved at the next heartbeat that has an
+ * `requester`.
  */
 export const refreshSubscriptions = (
   context: ConsumerContext,
-  turn: GroupTurn,
+  builder: GroupDecisionBuilder,
   group: ConsumerGroup,
   changed: boolean,
-  asker?: Asker
+  requester?: Requester
 ): void => {
   const topicsChanged = group.topicsSeen !== context.topicChanges
-  if (topicsChanged) group.regexesDueAt = Math.min(group.regexesDueAt, turn.now)
-  const isDue = asker !== undefined && turn.now >= group.regexesDueAt
+  if (topicsChanged) group.regexesDueAt = Math.min(group.regexesDueAt, builder.now)
+  const isDue = requester !== undefined && builder.now >= group.regexesDueAt
   if (!changed && !topicsChanged && !isDue && group.epoch > 0) return
   const topics = context.environment.topics()
-  forgetRegexes(context, turn, group)
-  const found = asker !== undefined && resolveRegexes(context, turn, group, topics, asker, isDue)
+  deleteUnusedRegexes(context, builder, group)
+  const found = requester !== undefined && resolveRegexes(context, builder, group, topics, requester, isDue)
   const metadataHash = hashOf(group, topics)
   // A decision that spans several batches can be partially committed, leaving a membership change without its epoch
   // bump.
   const isTorn =
     group.topicsSeen < 0 && group.epoch > 0 && group.epoch === group.targetEpoch && !targetFits(group, topics)
-  if (changed || found || isTorn || metadataHash !== group.metadataHash) bumpEpoch(context, turn, group, metadataHash)
-  else if (group.epoch === 0) writeEpoch(context, turn, group, FIRST_EPOCH, metadataHash)
+  if (changed || found || isTorn || metadataHash !== group.metadataHash)
+    bumpEpoch(context, builder, group, metadataHash)
+  else if (group.epoch === 0) writeEpoch(context, builder, group, FIRST_EPOCH, metadataHash)
   group.topicsSeen = context.topicChanges
 }
 
@@ -64,28 +65,36 @@ const targetFits = (group: ConsumerGroup, topics: TopicsView): boolean => {
 }
 
 /** Bumps the group epoch after members have left, regardless of their subscriptions. */
-export const bumpForDeparture = (context: ConsumerContext, turn: GroupTurn, group: ConsumerGroup): void => {
-  forgetRegexes(context, turn, group)
-  bumpEpoch(context, turn, group, hashOf(group, context.environment.topics()))
+export const bumpForDeparture = (
+  context: ConsumerContext,
+  builder: GroupDecisionBuilder,
+  group: ConsumerGroup
+): void => {
+  deleteUnusedRegexes(context, builder, group)
+  bumpEpoch(context, builder, group, hashOf(group, context.environment.topics()))
 }
 
-const bumpEpoch = (context: ConsumerContext, turn: GroupTurn, group: ConsumerGroup, metadataHash: number): void =>
-  writeEpoch(context, turn, group, Math.max(group.epoch, FIRST_EPOCH) + 1, metadataHash)
+const bumpEpoch = (
+  context: ConsumerContext,
+  builder: GroupDecisionBuilder,
+  group: ConsumerGroup,
+  metadataHash: number
+): void => writeEpoch(context, builder, group, Math.max(group.epoch, FIRST_EPOCH) + 1, metadataHash)
 
 const writeEpoch = (
   context: ConsumerContext,
-  turn: GroupTurn,
+  builder: GroupDecisionBuilder,
   group: ConsumerGroup,
   epoch: number,
   metadataHash: number
 ): void => {
-  write(context, turn, { _tag: "ConsumerGroupMetadata", groupId: group.groupId, value: { epoch, metadataHash } })
+  write(context, builder, { _tag: "ConsumerGroupMetadata", groupId: group.groupId, value: { epoch, metadataHash } })
 }
 
-const forgetRegexes = (context: ConsumerContext, turn: GroupTurn, group: ConsumerGroup): void => {
+const deleteUnusedRegexes = (context: ConsumerContext, builder: GroupDecisionBuilder, group: ConsumerGroup): void => {
   for (const regularExpression of [...group.regexes.keys()]) {
     if (group.subscribedRegexes.has(regularExpression)) continue
-    write(context, turn, {
+    write(context, builder, {
       _tag: "ConsumerGroupRegularExpression",
       groupId: group.groupId,
       regularExpression,
@@ -100,35 +109,35 @@ const forgetRegexes = (context: ConsumerContext, turn: GroupTurn, group: Consume
  */
 const resolveRegexes = (
   context: ConsumerContext,
-  turn: GroupTurn,
+  builder: GroupDecisionBuilder,
   group: ConsumerGroup,
   topics: TopicsView,
-  asker: Asker,
+  requester: Requester,
   isDue: boolean
 ): boolean => {
   let found = false
   if (isDue) {
     group.regexesDueAt =
-      group.subscribedRegexes.size === 0 ? Number.POSITIVE_INFINITY : turn.now + REGEX_RIGHTS_INTERVAL_MS
+      group.subscribedRegexes.size === 0 ? Number.POSITIVE_INFINITY : builder.now + REGEX_PERMISSIONS_INTERVAL_MS
   }
   for (const regex of group.subscribedRegexes.keys()) {
     const before = group.regexes.get(regex)
     if (before !== undefined) {
       if (!isDue) continue
-      const age = turn.now - before.timestamp
+      const age = builder.now - before.timestamp
       if (age >= 0 && age < REGEX_REFRESH_INTERVAL_MS) {
         group.regexesDueAt = Math.min(group.regexesDueAt, before.timestamp + REGEX_REFRESH_INTERVAL_MS)
         continue
       }
     }
-    const matching = matchingTopics(context, topics, regex, asker)
+    const matching = matchingTopics(context, topics, regex, requester)
     if (before !== undefined && sameNames(before.topics, matching)) continue
     found = true
-    write(context, turn, {
+    write(context, builder, {
       _tag: "ConsumerGroupRegularExpression",
       groupId: group.groupId,
       regularExpression: regex,
-      value: { topics: matching, version: topics.version, timestamp: turn.now }
+      value: { topics: matching, version: topics.version, timestamp: builder.now }
     })
   }
   return found
@@ -139,7 +148,7 @@ const matchingTopics = (
   { environment }: ConsumerContext,
   topics: TopicsView,
   regex: string,
-  asker: Asker
+  requester: Requester
 ): ReadonlyArray<string> => {
   const compiled = environment.compileRegex(regex)
   // The expression was valid when it was accepted, but a log from another broker may contain syntax that this one does
@@ -147,7 +156,7 @@ const matchingTopics = (
   if ("reason" in compiled) return []
   const matching: Array<string> = []
   for (const name of topics.names()) {
-    if (compiled.matches(name) && environment.mayDescribe(asker, name)) matching.push(name)
+    if (compiled.matches(name) && environment.mayDescribe(requester, name)) matching.push(name)
   }
   return matching.sort(compare)
 }

@@ -3,26 +3,26 @@
  * interval, and only the differences from the previous target are written.
  */
 import type { AssignorMember, AssignorTopic } from "../assignor/Assignor.ts"
-import type { GroupTurn } from "../classic/Rebalance.ts"
+import type { GroupDecisionBuilder } from "../classic/Rebalance.ts"
 import { type ConsumerContext, write } from "./ConsumerContext.ts"
 import { ASSIGNORS, type AssignorName, type ConsumerEnvironment, type TopicsView } from "./ConsumerEnvironment.ts"
 import type { ConsumerGroup } from "./ConsumerGroup.ts"
 import { samePartitions } from "./PartitionSets.ts"
 
 /** Recomputes the target if it is older than the group epoch and the assignment interval has passed. */
-export const refreshTarget = (context: ConsumerContext, turn: GroupTurn, group: ConsumerGroup): void => {
-  if (group.epoch <= group.targetEpoch || !isDue(context, turn, group)) return
+export const refreshTarget = (context: ConsumerContext, builder: GroupDecisionBuilder, group: ConsumerGroup): void => {
+  if (group.epoch <= group.targetEpoch || !isDue(context, builder, group)) return
   const { groupId } = group
   const target = computeTarget(context, group)
   for (const [memberId, value] of target) {
     const last = group.targets.get(memberId)
     if (last !== undefined && samePartitions(last, value)) continue
-    write(context, turn, { _tag: "ConsumerGroupTargetAssignmentMember", groupId, memberId, value })
+    write(context, builder, { _tag: "ConsumerGroupTargetAssignmentMember", groupId, memberId, value })
   }
-  write(context, turn, {
+  write(context, builder, {
     _tag: "ConsumerGroupTargetAssignmentMetadata",
     groupId,
-    value: { assignmentEpoch: group.epoch, assignmentTimestamp: turn.now }
+    value: { assignmentEpoch: group.epoch, assignmentTimestamp: builder.now }
   })
 }
 
@@ -30,8 +30,8 @@ export const refreshTarget = (context: ConsumerContext, turn: GroupTurn, group: 
  * Whether the assignment interval has passed. Also true if the clock went backward, so that the group is not left
  * without an assignment.
  */
-const isDue = (context: ConsumerContext, turn: GroupTurn, group: ConsumerGroup): boolean => {
-  const age = turn.now - group.targetTimestamp
+const isDue = (context: ConsumerContext, builder: GroupDecisionBuilder, group: ConsumerGroup): boolean => {
+  const age = builder.now - group.targetTimestamp
   return (
     group.targetTimestamp === 0 || age < 0 || age >= context.environment.settingsOf(group.groupId).assignmentIntervalMs
   )

@@ -46,8 +46,8 @@ export const planCommit = (
   const expireTimestamp = command.retentionTimeMs < 0 ? -1 : now + command.retentionTimeMs
   const errorCodes = command.offsets.map((asked) => {
     const { topic, partition, topicId, offset, leaderEpoch, metadata } = asked
-    const refused = check(asked)
-    if (refused !== ErrorCode.NONE) return refused
+    const rejected = check(asked)
+    if (rejected !== ErrorCode.NONE) return rejected
     if (isLongerThan(metadata, config.offsetMetadataBytesMax)) return ErrorCode.OFFSET_METADATA_TOO_LARGE
     const value = { offset, leaderEpoch, metadata, commitTimestamp: now, expireTimestamp, topicId }
     const record = { _tag: "Offset", groupId: command.groupId, topic, partition, value } as const

@@ -37,13 +37,13 @@ export const planOffsetDeletion = (
   offsets: OffsetTable | undefined,
   { groupId, topics }: DeleteOffsetsCommand
 ): { readonly records: ReadonlyArray<GroupRecord>; readonly result: DeleteOffsetsResult } => {
-  const refused = (errorCode: ErrorCode) =>
+  const rejected = (errorCode: ErrorCode) =>
     ({ records: [], result: { _tag: "DeleteOffsets", errorCode, topics: [] } }) as const
-  if (groupId === "") return refused(ErrorCode.INVALID_GROUP_ID)
-  if (group === undefined || offsets === undefined) return refused(ErrorCode.GROUP_ID_NOT_FOUND)
+  if (groupId === "") return rejected(ErrorCode.INVALID_GROUP_ID)
+  if (group === undefined || offsets === undefined) return rejected(ErrorCode.GROUP_ID_NOT_FOUND)
   const empty = group.state === "Empty"
   if (!empty && group.type === "classic" && group.protocolType !== CONSUMER_PROTOCOL_TYPE)
-    return refused(ErrorCode.NON_EMPTY_GROUP)
+    return rejected(ErrorCode.NON_EMPTY_GROUP)
   // If a subscription cannot be parsed, the member may be subscribed to any topic.
   const subscribed = empty ? new Set<string>() : subscribedTo(group)
   const records: Array<GroupRecord> = []

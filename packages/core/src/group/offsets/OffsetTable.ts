@@ -57,7 +57,7 @@ export class OffsetTable {
     const unstable = this.#unstable.get(at)
     if (unstable !== undefined) {
       unstable.countsFrom = ++this.#replayed
-      if (value === null) this.#giveUp(at)
+      if (value === null) this.#discardPending(at)
     }
     this.#put(topic, partition, value)
   }
@@ -70,7 +70,7 @@ export class OffsetTable {
     } else if (partitions?.delete(partition) && partitions.size === 0) this.#topics.delete(topic)
   }
 
-  #giveUp(at: string): void {
+  #discardPending(at: string): void {
     this.#unstable.delete(at)
     for (const [producerId, pending] of this.#open) {
       if (pending.delete(at) && pending.size === 0) this.#open.delete(producerId)

@@ -17,7 +17,7 @@ import { Writer } from "../Writer.ts"
 
 const writer = new Writer(4096)
 
-const encodeBehind = <A>(int16: number, message: Message<A>, version: number, value: Partially<A>): Uint8Array => {
+const encodeWithPrefix = <A>(int16: number, message: Message<A>, version: number, value: Partially<A>): Uint8Array => {
   writer.reset()
   writer.int16(int16)
   codecOf(message, version).encode(writer, value)
@@ -26,7 +26,7 @@ const encodeBehind = <A>(int16: number, message: Message<A>, version: number, va
 
 /** Encodes a record key: its type, then its fields in version 0. */
 export const encodeKey = <A>(type: number, message: Message<A>, value: Partially<A>): Uint8Array =>
-  encodeBehind(type, message, 0, value)
+  encodeWithPrefix(type, message, 0, value)
 
 /** Reads a key's type, which tells the caller which schema to pass to `decodeKey`. */
 export const keyType = (bytes: Uint8Array): number => new Reader(bytes).int16()
@@ -40,7 +40,7 @@ export const decodeKey = <A>(message: Message<A>, bytes: Uint8Array): A => {
 /** Encodes a record value: its version, then its fields in that version. */
 export const encodeVersioned = <A>(message: Message<A>, version: number, value: Partially<A>): Uint8Array => {
   assert(includes(message.versions, version), `${message.name} has no version ${version}`)
-  return encodeBehind(version, message, version, value)
+  return encodeWithPrefix(version, message, version, value)
 }
 
 /** Decodes a record value. Throws `ProtocolError` for an unknown version. */

@@ -45,7 +45,7 @@ const ask = (machine: GroupMachine, changes: Partial<ConsumerHeartbeatCommand>, 
     now
   )
   for (const record of decision.records) machine.replay(record, now)
-  return decision.answers[0]!.response
+  return decision.responses[0]!.response
 }
 
 const codeOf = (changes: Partial<ConsumerHeartbeatCommand>): ErrorCode => {

@@ -12,7 +12,7 @@ interface Step {
   readonly action: "beat" | "everybody" | "leave" | "leaveForAWhile" | "resubscribe" | "process" | "topic" | "crash"
   readonly passMs: number
   readonly log: "commit" | "hold" | "fail" | "failOne" | "failPart"
-  readonly answerLost: boolean
+  readonly responseLost: boolean
   readonly choice: number
 }
 
@@ -41,7 +41,7 @@ const step: fc.Arbitrary<Step> = fc.record({
     { weight: 4, arbitrary: fc.constant<Step["log"]>("hold") },
     { weight: 1, arbitrary: fc.constantFrom<Step["log"]>("fail", "failOne", "failPart") }
   ),
-  answerLost: fc.oneof({ weight: 6, arbitrary: fc.constant(false) }, { weight: 1, arbitrary: fc.constant(true) }),
+  responseLost: fc.oneof({ weight: 6, arbitrary: fc.constant(false) }, { weight: 1, arbitrary: fc.constant(true) }),
   choice: fc.nat(100)
 })
 
@@ -50,19 +50,19 @@ const run = (model: ConsumerModel, steps: ReadonlyArray<Step>): void => {
   model.setTopic("t", 3)
   model.setTopic("u", 2)
   model.commitLog()
-  for (const { client: index, action, passMs, log, answerLost, choice } of steps) {
+  for (const { client: index, action, passMs, log, responseLost, choice } of steps) {
     model.pass(passMs)
     const client = model.clients[index % model.clients.length]!
     switch (action) {
       case "beat":
-        model.beat(client, answerLost)
+        model.beat(client, responseLost)
         break
       case "everybody":
         for (const each of model.clients) model.beat(each)
         break
       case "leave":
       case "leaveForAWhile":
-        if (client.ticket < 0) model.ask(client, client.leave(action === "leaveForAWhile"), answerLost)
+        if (client.ticket < 0) model.ask(client, client.leave(action === "leaveForAWhile"), responseLost)
         break
       case "resubscribe":
         client.subscription = subscriptionOf(client, choice)
@@ -118,7 +118,7 @@ const histories = (clients: () => ReadonlyArray<ModelClient>, numRuns: number): 
       model.setTopic("t", (model.topics.topic("t")?.partitions ?? 0) + 2)
       model.settle(GROWTH_SEEN_MS)
       model.expectSettled()
-      expect(model.unanswered).toBeLessThanOrEqual(model.clients.length)
+      expect(model.pending).toBeLessThanOrEqual(model.clients.length)
     }),
     { numRuns }
   )
@@ -131,7 +131,7 @@ test("any history of consumers keeps the invariants and ends with all members st
   histories(consumers, RUNS)
 })
 
-const STEP: Step = { client: 0, action: "beat", passMs: 0, log: "commit", answerLost: false, choice: 0 }
+const STEP: Step = { client: 0, action: "beat", passMs: 0, log: "commit", responseLost: false, choice: 0 }
 
 test("a classic member that joins again after its session ended learns from its assignment what it lost", () => {
   const model = new ConsumerModel(mixed(), 0)

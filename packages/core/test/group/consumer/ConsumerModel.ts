@@ -9,7 +9,7 @@
  * Once events stop, every member soon becomes stable and owns its target assignment.
  */
 import { expect } from "vitest"
-import type { Answer, Decision } from "../../../src/coordinator/Decision.ts"
+import type { Decision, TicketResponse } from "../../../src/coordinator/Decision.ts"
 import type { GroupCommand, GroupResult } from "../../../src/group/Commands.ts"
 import {
   type ConsumerEnvironment,
@@ -85,7 +85,7 @@ export class ConsumerModel {
   }
 
   /** Sends the client's next request. The response may be lost. */
-  ask(client: ModelClient, command: GroupCommand, answerLost: boolean): void {
+  ask(client: ModelClient, command: GroupCommand, responseLost: boolean): void {
     if (command._tag === "Join" && client.owned.size > 0) {
       if (this.machine.consumerGroup(GROUP)?.members.has(command.memberId) === false) this.#lapsed.add(client)
     }
@@ -93,11 +93,11 @@ export class ConsumerModel {
     client.ticket = ticket
     client.askedAt = this.now
     this.#asked.set(ticket, client)
-    if (answerLost) this.#dropped.add(ticket)
+    if (responseLost) this.#dropped.add(ticket)
   }
 
-  beat(client: ModelClient, answerLost = false): void {
-    if (client.ticket < 0) this.ask(client, client.next(`u${++this.#named}`), answerLost)
+  beat(client: ModelClient, responseLost = false): void {
+    if (client.ticket < 0) this.ask(client, client.next(`u${++this.#named}`), responseLost)
   }
 
   #hold(command: GroupCommand): number {
@@ -116,9 +116,9 @@ export class ConsumerModel {
     const held = this.#held
     this.#held = []
     for (const { ticket, command, decision } of held) {
-      if (decision.records.length === 0) this.#answer(decision.answers)
+      if (decision.records.length === 0) this.#respond(decision.responses)
       else {
-        this.#answer(this.machine.reject(ticket, command, decision, ErrorCode.NOT_COORDINATOR, this.now).answers)
+        this.#respond(this.machine.reject(ticket, command, decision, ErrorCode.NOT_COORDINATOR, this.now).responses)
       }
     }
   }
@@ -128,9 +128,9 @@ export class ConsumerModel {
     const held = this.#held
     this.#held = []
     for (const [i, { ticket, command, decision }] of held.entries()) {
-      const lost = i === index % held.length || !this.machine.holds(decision)
+      const lost = i === index % held.length || !this.machine.isStillValid(decision)
       if (!lost || decision.records.length === 0) this.#take(decision)
-      else this.#answer(this.machine.reject(ticket, command, decision, ErrorCode.NOT_COORDINATOR, this.now).answers)
+      else this.#respond(this.machine.reject(ticket, command, decision, ErrorCode.NOT_COORDINATOR, this.now).responses)
     }
   }
 
@@ -140,16 +140,16 @@ export class ConsumerModel {
     this.#held = []
     for (const [i, { ticket, command, decision }] of held.entries()) {
       const { records } = decision
-      const kept = !this.machine.holds(decision)
+      const kept = !this.machine.isStillValid(decision)
         ? 0
         : i === index % held.length
           ? index % (records.length + 1)
           : records.length
       if (kept === records.length) this.#take(decision)
       else {
-        this.#take({ ...decision, records: records.slice(0, kept), answers: [] })
+        this.#take({ ...decision, records: records.slice(0, kept), responses: [] })
         const rest = { ...decision, records: records.slice(kept) }
-        this.#answer(this.machine.reject(ticket, command, rest, ErrorCode.NOT_COORDINATOR, this.now).answers)
+        this.#respond(this.machine.reject(ticket, command, rest, ErrorCode.NOT_COORDINATOR, this.now).responses)
       }
     }
   }
@@ -196,12 +196,12 @@ export class ConsumerModel {
 
   #take(decision: Decision<GroupRecord, GroupResult>): void {
     this.#append(decision.records)
-    this.#answer(decision.answers)
-    for (const record of decision.records) this.#answer(this.machine.replay(record, this.now).answers)
+    this.#respond(decision.responses)
+    for (const record of decision.records) this.#respond(this.machine.replay(record, this.now).responses)
   }
 
-  #answer(answers: ReadonlyArray<Answer<GroupResult>>): void {
-    for (const { ticket, response } of answers) {
+  #respond(responses: ReadonlyArray<TicketResponse<GroupResult>>): void {
+    for (const { ticket, response } of responses) {
       const client = this.#asked.get(ticket)
       this.#asked.delete(ticket)
       if (client === undefined) {
@@ -218,7 +218,7 @@ export class ConsumerModel {
         if (response._tag !== "Join") this.#lapsed.delete(client)
         if (!this.#lapsed.has(client)) client.heardAt = client.askedAt
       }
-      client.answered(response, (topic) => this.topics.topic(topic))
+      client.responded(response, (topic) => this.topics.topic(topic))
     }
   }
 
@@ -248,7 +248,7 @@ export class ConsumerModel {
     return this.#held.some(({ decision }) => decision.records.length > 0)
   }
 
-  get unanswered(): number {
+  get pending(): number {
     return this.#asked.size
   }
 

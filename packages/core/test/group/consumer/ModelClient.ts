@@ -57,7 +57,7 @@ export interface ModelClient {
   subscription: Subscription
   readonly next: (uuid: string) => GroupCommand
   readonly leave: (forAWhile: boolean) => GroupCommand
-  readonly answered: (result: GroupResult, topicOf: TopicOf) => void
+  readonly responded: (result: GroupResult, topicOf: TopicOf) => void
   /** Handles a lost response. */
   readonly lost: () => void
   /** Replaces the client's process with a new one. */
@@ -129,7 +129,7 @@ export class ConsumerClient implements ModelClient {
     }
   }
 
-  answered(result: GroupResult): void {
+  responded(result: GroupResult): void {
     if (result._tag !== "ConsumerHeartbeat" || result.memberEpoch < 0) return
     if (result.errorCode === ErrorCode.NONE) {
       this.#epoch = result.memberEpoch
@@ -252,15 +252,15 @@ export class ClassicClient implements ModelClient {
     return { _tag: "Leave", groupId: GROUP, members }
   }
 
-  answered(result: GroupResult, topicOf: TopicOf): void {
-    if (result._tag === "Join") this.#answeredJoin(result, topicOf)
+  responded(result: GroupResult, topicOf: TopicOf): void {
+    if (result._tag === "Join") this.#respondedJoin(result, topicOf)
     else if (result._tag === "Sync") {
       if (result.errorCode === ErrorCode.NONE) this.#take(result.assignment, topicOf)
-      else this.#refused(result.errorCode)
-    } else if (result._tag === "Heartbeat" && result.errorCode !== ErrorCode.NONE) this.#refused(result.errorCode)
+      else this.#rejected(result.errorCode)
+    } else if (result._tag === "Heartbeat" && result.errorCode !== ErrorCode.NONE) this.#rejected(result.errorCode)
   }
 
-  #answeredJoin(result: GroupResult & { _tag: "Join" }, topicOf: TopicOf): void {
+  #respondedJoin(result: GroupResult & { _tag: "Join" }, topicOf: TopicOf): void {
     if (result.errorCode === ErrorCode.NONE) {
       this.#memberId = result.memberId
       this.#generation = result.generationId
@@ -268,7 +268,7 @@ export class ClassicClient implements ModelClient {
       this.#assignments = result.members.length === 0 ? [] : assign(this.#members, topicOf)
       this.#next = "sync"
     } else if (result.errorCode === ErrorCode.MEMBER_ID_REQUIRED) this.#memberId = result.memberId
-    else this.#refused(result.errorCode)
+    else this.#rejected(result.errorCode)
   }
 
   #take(bytes: Uint8Array, topicOf: TopicOf): void {
@@ -282,7 +282,7 @@ export class ClassicClient implements ModelClient {
     this.#next = this.cooperative && gaveUp ? "join" : "beat"
   }
 
-  #refused(errorCode: ErrorCode): void {
+  #rejected(errorCode: ErrorCode): void {
     this.#next = "join"
     if (errorCode === ErrorCode.REBALANCE_IN_PROGRESS || errorCode === ErrorCode.NOT_COORDINATOR) return
     this.owned = NOTHING

@@ -67,9 +67,9 @@ export const healthMetrics = (page: MetricPage, node: number, report: ReadonlyAr
 /** Adds the lag of each follower node across the partitions that this node leads. */
 export const replicaMetrics = (page: MetricPage, replication: Replication | undefined): void => {
   const lags = new Map<number, { records: number; most: number }>()
-  for (const { replica, placed } of replication?.hosting.hosted.values() ?? []) {
-    if (replica.role !== "leader" || placed === undefined) continue
-    for (const node of placed.replicas) {
+  for (const { replica, partitionImage } of replication?.hostedReplicas.hosted.values() ?? []) {
+    if (replica.role !== "leader" || partitionImage === undefined) continue
+    for (const node of partitionImage.replicas) {
       const progress = replica.progress(node)
       if (progress === undefined) continue
       const behind = Math.max(0, replica.logEndOffset - (progress.match?.offset ?? replica.logStartOffset))

@@ -19,8 +19,8 @@ import { ClientQuotas } from "../../quota/ClientQuotas.ts"
 import { Partitions } from "../../replication/Partitions.ts"
 import { LogCleaner } from "../../storage/cleaning/LogCleaner.ts"
 import { Scrub } from "../../storage/cleaning/Scrub.ts"
+import { Flusher } from "../../storage/flush/Flusher.ts"
 import { PartitionStores } from "../../storage/log/PartitionStores.ts"
-import { Settler } from "../../storage/settling/Settler.ts"
 import { Wal } from "../../storage/wal/Wal.ts"
 import { clusterMetrics, healthMetrics, replicaMetrics } from "./ClusterMetrics.ts"
 import { endOffsets, groupMetrics } from "./GroupMetrics.ts"
@@ -48,7 +48,7 @@ export const metricsPage = Effect.gen(function* () {
   walMetrics(page, wal.stats(), wal.segmentBytes, measures)
   const { disk, dataDirectory } = (yield* PartitionStores).context
   diskMetrics(page, disk.space(dataDirectory))
-  filesMetrics(page, (yield* Settler).stats, (yield* LogCleaner).stats)
+  filesMetrics(page, (yield* Flusher).stats, (yield* LogCleaner).stats)
   scrubMetrics(page, (yield* Scrub).stats)
   yield* topicMetrics(page, partitions, image, measures)
   const fenced = [...image.brokers.values()].filter((broker) => broker.fenced).length

@@ -1,5 +1,5 @@
 /** Metrics for the process, its event loop and its fibers. */
-import { processUse } from "../../io/Host.ts"
+import { processUsage } from "../../io/Host.ts"
 import type { FiberRegistry } from "../../observe/Fibers.ts"
 import { type LoopWatch, loopWatch } from "../../observe/LoopWatch.ts"
 import type { MetricPage } from "../../observe/MetricPage.ts"
@@ -7,7 +7,7 @@ import type { MetricPage } from "../../observe/MetricPage.ts"
 const MICROS = 1e-6
 
 export const processMetrics = (page: MetricPage): void => {
-  const use = processUse()
+  const use = processUsage()
   page.counter("process_cpu_seconds_total", "CPU time of all threads of the process.", use.cpuSeconds)
   page.gauge("process_resident_memory_bytes", "Resident memory of the process.", use.residentBytes)
   page.gauge(

@@ -34,7 +34,7 @@ export const requestMetrics = (page: MetricPage, measures: MeasureSet): void => 
     ]
   )
   page.histograms("chronik_fetch_wait_seconds", "Time that fetch requests spent waiting for new records.", MICROS, [
-    [{}, measures.fetchParked]
+    [{}, measures.fetchDelayed]
   ])
 }
 
@@ -44,7 +44,7 @@ export const networkMetrics = (page: MetricPage, stats: TrafficStats, muted: num
   page.counter(
     "chronik_connections_refused_total",
     "Client connections rejected because of a connection limit.",
-    stats.connectionsRefused
+    stats.connectionsRejected
   )
   page.labelled("chronik_connections_closed_total", "counter", "Client connections closed by the node, by reason.", [
     [{ reason: "malformed" }, stats.closedMalformed],

@@ -4,7 +4,7 @@ import type { MeasureSet } from "../../observe/Measures.ts"
 import type { MetricPage } from "../../observe/MetricPage.ts"
 import type { CleanerStats } from "../../storage/cleaning/LogCleaner.ts"
 import type { ScrubStats } from "../../storage/cleaning/Scrub.ts"
-import type { SettlerStats } from "../../storage/settling/Settler.ts"
+import type { FlusherStats } from "../../storage/flush/Flusher.ts"
 import type { WalStats } from "../../storage/wal/Wal.ts"
 
 const MICROS = 1e-6
@@ -17,7 +17,7 @@ export const walMetrics = (page: MetricPage, stats: WalStats, segmentBytes: numb
     [{}, measures.walBytes]
   ])
   page.histograms("chronik_wal_block_frames", "WAL records (batches and other entries) per block.", 1, [
-    [{}, measures.walFrames]
+    [{}, measures.walRecords]
   ])
   page.counter("chronik_wal_stalls_total", "WAL fsyncs that took longer than 250 ms.", measures.walStalls)
   page.gauge(
@@ -51,12 +51,12 @@ export const scrubMetrics = (page: MetricPage, scrub: ScrubStats): void => {
   page.gauge("chronik_scrub_remaining_bytes", "Bytes left to read in the current scrubber pass.", remaining)
 }
 
-export const filesMetrics = (page: MetricPage, settler: SettlerStats, cleaner: CleanerStats): void => {
-  page.counter("chronik_settled_bytes_total", "Bytes flushed from the WAL to segment files.", settler.settledBytes)
+export const filesMetrics = (page: MetricPage, flusher: FlusherStats, cleaner: CleanerStats): void => {
+  page.counter("chronik_settled_bytes_total", "Bytes flushed from the WAL to segment files.", flusher.flushedBytes)
   page.counter(
     "chronik_carried_bytes_total",
     "Bytes relocated to the head of the WAL because their partition had too little data to flush to a segment file.",
-    settler.carriedBytes
+    flusher.relocatedBytes
   )
   page.counter("chronik_compaction_read_bytes_total", "Bytes read by log compaction.", cleaner.bytesRead)
   page.counter("chronik_compaction_written_bytes_total", "Bytes written by log compaction.", cleaner.bytesWritten)

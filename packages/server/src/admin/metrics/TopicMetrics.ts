@@ -15,7 +15,7 @@ import type { Partitions } from "../../replication/Partitions.ts"
 export const TOPICS_MAX = 100
 const MICROS = 1e-6
 /** The number of partitions per event-loop tick. Each partition inspects its batches in the log. */
-const PARTITIONS_A_TURN = 256
+const PARTITIONS_PER_TICK = 256
 
 interface TopicSums {
   inBytes: number
@@ -65,7 +65,7 @@ export const topicMetrics = Effect.fnUntraced(function* (
       counts.led++
       if (partition.lacksReplicas) counts.underMinIsr++
     }
-    if (counts.here % PARTITIONS_A_TURN === 0) yield* Effect.yieldNow
+    if (counts.here % PARTITIONS_PER_TICK === 0) yield* Effect.yieldNow
   }
   nameTopics(measures.namedTopics, topics)
   partitionMetrics(page, counts, image, measures)

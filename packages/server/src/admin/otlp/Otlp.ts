@@ -19,15 +19,15 @@ import { FlightRecorder } from "../../observe/Recorder.ts"
 import { Partitions } from "../../replication/Partitions.ts"
 import { metricsPage } from "../metrics/Metrics.ts"
 import { traceHandlers, traceMaker } from "../traces/TraceHandlers.ts"
-import { CARRIED_MAX, carriedBy } from "./Carried.ts"
 import { makeCollector, makeWarner } from "./Collector.ts"
 import { otlpMetricOf } from "./OtlpMetrics.ts"
 import { nanosOf, otlpSpansOf } from "./OtlpTraces.ts"
 import { sampleOf } from "./Sample.ts"
+import { collectTracedRequests, TRACED_MAX } from "./TracedRequests.ts"
 
 const TRACES_MAX = 50
 const ORDERS = ["slowest", "failed", "last"] as const
-const SPANS_A_REQUEST = 500
+const SPANS_PER_REQUEST = 500
 const SCOPE = { name: "chronik-effect", version: VERSION }
 
 const resourceOf = Effect.fnUntraced(function* (given: OtlpSettings["resource"]) {
@@ -55,7 +55,7 @@ const makeTraceSource = Effect.gen(function* () {
   const partitions = yield* Partitions
   const { otlpSample = 0 } = yield* NodeConfig
   let takenUntilMs = yield* Clock.currentTimeMillis
-  const carried = yield* untilStopped(() => carriedBy(recorder, partitions))
+  const traced = yield* untilStopped(() => collectTracedRequests(recorder, partitions))
   const sample = yield* untilStopped(() => sampleOf(recorder, otlpSample, new Prng(takenUntilMs)))
   const warn = makeWarner()
   return Effect.gen(function* () {
@@ -66,11 +66,11 @@ const makeTraceSource = Effect.gen(function* () {
       for (const trace of traces) others.set(trace.id, trace)
     }
     takenUntilMs = nowMs
-    for (const trace of yield* tracesOf(sample.take())) others.set(trace.id, trace)
-    const { found, overflowed } = carried.take()
+    for (const trace of yield* tracesOf(sample.drain())) others.set(trace.id, trace)
+    const { found, overflowed } = traced.drain()
     if (overflowed) {
       yield* warn(
-        `Records carried more than ${CARRIED_MAX} sampled traces between two exports, and the spans of the rest were dropped. Lower the producers' sampling rate or OTEL_BSP_SCHEDULE_DELAY.`
+        `Records carried more than ${TRACED_MAX} sampled traces between two exports, and the spans of the rest were dropped. Lower the producers' sampling rate or OTEL_BSP_SCHEDULE_DELAY.`
       )
     }
     const followed = (yield* tracesOf(found.map(({ recorded }) => recorded))).map((trace, i): Trace => {
@@ -91,7 +91,7 @@ const exportTraces = Effect.fnUntraced(function* (target: OtlpTarget, attributes
     yield* Effect.sleep(target.periodMs)
     const waiting = (yield* takeTraces).flatMap(otlpSpansOf)
     while (waiting.length > 0) {
-      const spans = waiting.splice(0, SPANS_A_REQUEST)
+      const spans = waiting.splice(0, SPANS_PER_REQUEST)
       const body = encode({ resourceSpans: [{ resource, scopeSpans: [{ scope: SCOPE, spans }] }] })
       if (!(yield* collector.send(body, spans.length))) collector.drop(waiting.splice(0).length)
     }

@@ -7,7 +7,7 @@ const KEPT_MAX = 1_000
 
 export interface Sample {
   /** Returns the requests sampled since the last call. */
-  readonly take: () => ReadonlyArray<Recorded>
+  readonly drain: () => ReadonlyArray<Recorded>
   readonly stop: () => void
 }
 
@@ -22,7 +22,7 @@ export const sampleOf = (recorder: Pick<Recorder, "listen" | "last">, share: num
   })
   return {
     stop,
-    take: () => {
+    drain: () => {
       drawn = 0
       return kept.splice(0)
     }

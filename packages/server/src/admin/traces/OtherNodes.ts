@@ -8,14 +8,14 @@ import type { Trace } from "@chronik-effect/core/admin/TraceRpcs.ts"
 import { Deferred, Effect, Option } from "effect"
 import { PeerTunnels } from "../../peer/Peers.ts"
 import type { ReplicaPart } from "./TraceBuilder.ts"
-import type { TracesAsked, WritesAsked } from "./TraceHandlers.ts"
+import type { TracesRequest, WritesRequest } from "./TraceHandlers.ts"
 
 /** The timeout. It allows for the other node to load its handlers on the first request. */
-const PATIENCE_MS = 2_000
+const TIMEOUT_MS = 2_000
 
 export type TraceCall =
-  | { readonly _tag: "Traces"; readonly payload: TracesAsked }
-  | { readonly _tag: "ReplicaWrites"; readonly payload: WritesAsked }
+  | { readonly _tag: "Traces"; readonly payload: TracesRequest }
+  | { readonly _tag: "ReplicaWrites"; readonly payload: WritesRequest }
 
 interface Responses {
   readonly Traces: ReadonlyArray<Trace>
@@ -23,12 +23,12 @@ interface Responses {
 }
 
 /** Calls another node. Returns undefined if the node did not respond, for any reason. */
-export type AskNode = <Call extends TraceCall>(
+export type CallNode = <Call extends TraceCall>(
   node: number,
   call: Call
 ) => Effect.Effect<Responses[Call["_tag"]] | undefined>
 
-export const makeAskNode: Effect.Effect<AskNode> = Effect.map(Effect.serviceOption(PeerTunnels), (tunnels) => {
+export const makeCallNode: Effect.Effect<CallNode> = Effect.map(Effect.serviceOption(PeerTunnels), (tunnels) => {
   if (Option.isNone(tunnels)) return () => Effect.undefined
   const exchange = Effect.fnUntraced(function* (node: number, call: TraceCall) {
     const response = Deferred.makeUnsafe<Uint8Array, string>()
@@ -43,7 +43,7 @@ export const makeAskNode: Effect.Effect<AskNode> = Effect.map(Effect.serviceOpti
   return (node, call) =>
     exchange(node, call).pipe(
       // For `Traces`, the other node calls its own followers, and may wait for one that is down.
-      Effect.timeout(call._tag === "Traces" ? 2 * PATIENCE_MS : PATIENCE_MS),
+      Effect.timeout(call._tag === "Traces" ? 2 * TIMEOUT_MS : TIMEOUT_MS),
       Effect.catchCause((cause) =>
         Effect.as(Effect.logDebug(`Node ${node} did not send its part of a trace`, cause), undefined)
       )

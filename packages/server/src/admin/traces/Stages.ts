@@ -6,7 +6,7 @@ import { ProduceApi } from "@chronik-effect/core/protocol/messages/00_Produce.ts
 import { FetchApi } from "@chronik-effect/core/protocol/messages/01_Fetch.ts"
 import { CreateTopicsApi } from "@chronik-effect/core/protocol/messages/19_CreateTopics.ts"
 import { CreatePartitionsApi } from "@chronik-effect/core/protocol/messages/37_CreatePartitions.ts"
-import { AskedOf } from "../../observe/Recorder.ts"
+import { Dependency } from "../../observe/Recorder.ts"
 import { At } from "../../observe/Rows.ts"
 
 export interface Stage {
@@ -16,7 +16,7 @@ export interface Stage {
   readonly text: string
   readonly untilMicros: number
   /** Whether the client asked for this wait. */
-  readonly onPurpose?: boolean
+  readonly isIntentional?: boolean
 }
 
 const produced = (row: Float64Array, partition: string, replicated: boolean): ReadonlyArray<Stage> => [
@@ -50,18 +50,18 @@ const fetched = (row: Float64Array, partition: string): ReadonlyArray<Stage> => 
     by: partition,
     text: "Long poll for new records",
     untilMicros: row[At.second]!,
-    onPurpose: true
+    isIntentional: true
   },
-  { name: "read", by: "log", text: "Log read", untilMicros: row[At.answered]! }
+  { name: "read", by: "log", text: "Log read", untilMicros: row[At.responded]! }
 ]
 
-const ASKED: Readonly<Record<number, Omit<Stage, "untilMicros">>> = {
-  [AskedOf.metadata]: {
+const DEPENDENCY_STAGES: Readonly<Record<number, Omit<Stage, "untilMicros">>> = {
+  [Dependency.metadata]: {
     name: "commit",
     by: "metadata log",
     text: "Metadata commit"
   },
-  [AskedOf.coordinator]: {
+  [Dependency.coordinator]: {
     name: "coordinate",
     by: "group coordinator",
     text: "Waiting for group members or a coordinator write"
@@ -69,14 +69,14 @@ const ASKED: Readonly<Record<number, Omit<Stage, "untilMicros">>> = {
 }
 
 const handled = (row: Float64Array): ReadonlyArray<Stage> => {
-  const asked = ASKED[row[At.fourth]!]
+  const dependency = DEPENDENCY_STAGES[row[At.fourth]!]
   return [
     { name: "begin", by: "connection", text: "Request queue", untilMicros: row[At.first]! },
-    ...(asked === undefined
+    ...(dependency === undefined
       ? []
       : [
           { name: "decide", by: "handler", text: "Request handling", untilMicros: row[At.second]! },
-          { ...asked, untilMicros: row[At.third]! }
+          { ...dependency, untilMicros: row[At.third]! }
         ])
   ]
 }
@@ -86,7 +86,7 @@ const started = (row: Float64Array): ReadonlyArray<Stage> => {
   const key = row[At.apiKey]!
   if ((key !== CreateTopicsApi.key && key !== CreatePartitionsApi.key) || row[At.third] === 0) return []
   const text = "Partition startup"
-  return [{ name: "start", by: "leaders", text, untilMicros: row[At.answered]! }]
+  return [{ name: "start", by: "leaders", text, untilMicros: row[At.responded]! }]
 }
 
 /**
@@ -109,7 +109,7 @@ export const stagesOf = (
   return [
     ...own,
     ...started(row),
-    { name: "answer", by: "handler", text: "Response encoding", untilMicros: row[At.answered]! },
+    { name: "answer", by: "handler", text: "Response encoding", untilMicros: row[At.responded]! },
     { name: "send", by: client, text: "Waiting for the client to read the response", untilMicros: row[At.sent]! }
   ]
 }

@@ -5,7 +5,7 @@
 import type { Trace, TraceSpan } from "@chronik-effect/core/admin/TraceRpcs.ts"
 import { errorName } from "@chronik-effect/core/model/ErrorCode.ts"
 import { apiName } from "@chronik-effect/core/protocol/ApiKeys.ts"
-import { monotonicMicros } from "../../io/Turn.ts"
+import { monotonicMicros } from "../../io/EventLoopTick.ts"
 import type { Pauses } from "../../observe/Pauses.ts"
 import type { Recorded } from "../../observe/Recorder.ts"
 import { At } from "../../observe/Rows.ts"
@@ -16,7 +16,7 @@ import { traceparentOf } from "./Traceparent.ts"
 export interface TraceSources {
   readonly node: number
   readonly pauses: Pauses
-  readonly partitionOf: (stream: number) => Partition | undefined
+  readonly partitionOf: (logId: number) => Partition | undefined
   readonly followersOf: (partition: Partition) => ReadonlyArray<number>
   readonly nowMs: () => number
 }
@@ -63,36 +63,36 @@ const msAfter = (row: Float64Array) => (micros: number) => (micros - row[At.rece
  */
 const replicaSpans = ({ row, acknowledged }: Recorded, parts: ReadonlyArray<ReplicaPart>): ReadonlyArray<TraceSpan> => {
   const ms = msAfter(row)
-  const leftMs = ms(row[At.first]!)
-  const heard = new Map(acknowledged.map(({ node, atMicros }) => [node, ms(atMicros)]))
-  const told = parts.flatMap(({ node, writtenMs, durableMs, pauses }): ReadonlyArray<TraceSpan> => {
-    const heardMs = heard.get(node)
-    const cameMs = leftMs + Math.max(0, ((heardMs ?? leftMs + durableMs) - leftMs - durableMs) / 2)
+  const sentMs = ms(row[At.first]!)
+  const acknowledgedAt = new Map(acknowledged.map(({ node, atMicros }) => [node, ms(atMicros)]))
+  const reported = parts.flatMap(({ node, writtenMs, durableMs, pauses }): ReadonlyArray<TraceSpan> => {
+    const acknowledgedMs = acknowledgedAt.get(node)
+    const arrivedMs = sentMs + Math.max(0, ((acknowledgedMs ?? sentMs + durableMs) - sentMs - durableMs) / 2)
     const span = (name: string, by: string, text: string, fromMs: number, toMs: number): TraceSpan => ({
       name,
       by,
       text,
       node,
-      fromMs: cameMs + fromMs,
-      toMs: cameMs + toMs,
+      fromMs: arrivedMs + fromMs,
+      toMs: arrivedMs + toMs,
       kind: "replica"
     })
     return [
       span("write", "write-ahead log", `WAL queue on node ${node}`, 0, writtenMs),
       span("sync", "disk", `Waiting for fsync on node ${node}`, writtenMs, durableMs),
-      ...pauses.map(({ name, fromMs, toMs }) => pauseSpan(name, node, cameMs + fromMs, cameMs + toMs))
+      ...pauses.map(({ name, fromMs, toMs }) => pauseSpan(name, node, arrivedMs + fromMs, arrivedMs + toMs))
     ]
   })
-  const silent = acknowledged.filter(({ node }) => !parts.some((part) => part.node === node))
+  const unreported = acknowledged.filter(({ node }) => !parts.some((part) => part.node === node))
   return [
-    ...told,
-    ...silent.map(
+    ...reported,
+    ...unreported.map(
       ({ node, atMicros }): TraceSpan => ({
         name: "replicate",
         by: "network and disk",
         text: `Waiting for acknowledgment from node ${node}`,
         node,
-        fromMs: leftMs,
+        fromMs: sentMs,
         toMs: ms(atMicros),
         kind: "replica"
       })
@@ -120,24 +120,24 @@ const causeOf = (spans: ReadonlyArray<TraceSpan>, node: number): string => {
   const here = spans.filter((span) => span.kind === "pause" && span.node === node)
   // Disk stalls are skipped, because the `sync` stage already means waiting for the disk.
   const pause = longest(here.filter(({ name }) => name !== "disk").filter(explains(stage)))
-  if (pause !== undefined) return sentence(pause, ` on node ${node}`)
-  if (stage.name !== "replicate") return sentence(stage, "")
+  if (pause !== undefined) return summaryOf(pause, ` on node ${node}`)
+  if (stage.name !== "replicate") return summaryOf(stage, "")
   const replica = longest(spans.filter(({ kind }) => kind === "replica").filter(explains(stage)))
-  if (replica === undefined) return sentence(stage, "")
+  if (replica === undefined) return summaryOf(stage, "")
   const there = spans.filter((span) => span.kind === "pause" && span.node === replica.node && span.name !== "disk")
-  const stood = longest(there.filter(explains(replica)))
-  return stood === undefined ? sentence(replica, "") : sentence(stood, ` on node ${replica.node}`)
+  const stall = longest(there.filter(explains(replica)))
+  return stall === undefined ? summaryOf(replica, "") : summaryOf(stall, ` on node ${replica.node}`)
 }
 
-const sentence = (span: TraceSpan, where: string): string => `${span.text}${where}: ${lengthOf(span).toFixed(1)} ms`
+const summaryOf = (span: TraceSpan, where: string): string => `${span.text}${where}: ${lengthOf(span).toFixed(1)} ms`
 
 export const traceOf = (recorded: Recorded, parts: ReadonlyArray<ReplicaPart>, sources: TraceSources): Trace => {
   const { row, clientId } = recorded
   const { node, pauses, partitionOf, followersOf, nowMs } = sources
   const ms = msAfter(row)
   const received = row[At.received]!
-  const ended = Math.max(row[At.answered]!, row[At.sent]!)
-  const partition = row[At.stream]! < 0 ? undefined : partitionOf(row[At.stream]!)
+  const ended = Math.max(row[At.responded]!, row[At.sent]!)
+  const partition = row[At.logId]! < 0 ? undefined : partitionOf(row[At.logId]!)
   const place = partition === undefined ? "partition" : `${partition.topic}-${partition.partition}`
   const replicated = partition !== undefined && followersOf(partition).length > 0
   const stalled = row[At.stalled]!

@@ -4,11 +4,11 @@
  */
 import { InvalidInput, NotFound } from "@chronik-effect/core/admin/AdminErrors.ts"
 import type { Trace } from "@chronik-effect/core/admin/TraceRpcs.ts"
-import { tookMs } from "@chronik-effect/core/admin/TraceTime.ts"
+import { latencyMs } from "@chronik-effect/core/admin/TraceTime.ts"
 import { apis } from "@chronik-effect/core/protocol/ApiKeys.ts"
 import { Effect, Stream } from "effect"
 import { NodeConfig } from "../../config/NodeConfig.ts"
-import { monotonicMicros } from "../../io/Turn.ts"
+import { monotonicMicros } from "../../io/EventLoopTick.ts"
 import { MetadataStore } from "../../metadata/MetadataStore.ts"
 import { Measures } from "../../observe/Measures.ts"
 import type { Pauses } from "../../observe/Pauses.ts"
@@ -16,26 +16,26 @@ import { FlightRecorder, type Recorded, type Recorder } from "../../observe/Reco
 import { At } from "../../observe/Rows.ts"
 import { Partitions } from "../../replication/Partitions.ts"
 import { following } from "../Following.ts"
-import { type AskNode, makeAskNode } from "./OtherNodes.ts"
+import { type CallNode, makeCallNode } from "./OtherNodes.ts"
 import { type ReplicaPart, type TraceSources, traceOf } from "./TraceBuilder.ts"
 
 const LIMIT = 10
 const LIMIT_MAX = 200
 
-interface FollowAsked {
+interface FollowRequest {
   readonly api?: string | undefined
   readonly topic?: string | undefined
   readonly slowerThanMs?: number | undefined
 }
 
-export interface TracesAsked extends Omit<FollowAsked, "slowerThanMs"> {
+export interface TracesRequest extends Omit<FollowRequest, "slowerThanMs"> {
   readonly order?: "slowest" | "last" | "failed" | undefined
   readonly sinceMs?: number | undefined
   readonly limit?: number | undefined
   readonly everywhere?: boolean | undefined
 }
 
-export interface WritesAsked {
+export interface WritesRequest {
   readonly node: number
   readonly writes: ReadonlyArray<{ readonly stream: number; readonly endOffset: number }>
 }
@@ -49,14 +49,14 @@ const keyOf = (api: string | undefined): Effect.Effect<number | undefined, Inval
   return Effect.fail(new InvalidInput({ message }))
 }
 
-const tookMicros = (row: Float64Array): number => {
+const latencyMicros = (row: Float64Array): number => {
   // The long poll of a Fetch does not count, because the client asked for it.
   const waited = row[At.apiKey] === 1 ? row[At.second]! - row[At.first]! : 0
-  return Math.max(row[At.answered]!, row[At.sent]!) - row[At.received]! + row[At.stalled]! - waited
+  return Math.max(row[At.responded]!, row[At.sent]!) - row[At.received]! + row[At.stalled]! - waited
 }
 
 /** Removes duplicates. A request may be kept twice: when its response was ready, and when the client had read it. */
-const once = (all: ReadonlyArray<Recorded>): Array<Recorded> => {
+const deduplicate = (all: ReadonlyArray<Recorded>): Array<Recorded> => {
   const last = new Map<number, Recorded>()
   for (const one of all) {
     const known = last.get(one.row[At.sequence]!)
@@ -72,17 +72,17 @@ const once = (all: ReadonlyArray<Recorded>): Array<Recorded> => {
 const slowestInRing = (recorder: Recorder, isWanted: (row: Float64Array) => boolean): ReadonlyArray<Recorded> => {
   const micros: Array<number> = []
   const measure = (row: Float64Array) => {
-    if (isWanted(row)) micros.push(tookMicros(row))
+    if (isWanted(row)) micros.push(latencyMicros(row))
     return false
   }
   recorder.last(recorder.count, measure)
   const enough = micros.sort((a, b) => b - a)[LIMIT_MAX - 1] ?? Number.NEGATIVE_INFINITY
-  return recorder.last(recorder.count, (row) => isWanted(row) && tookMicros(row) >= enough)
+  return recorder.last(recorder.count, (row) => isWanted(row) && latencyMicros(row) >= enough)
 }
 
 const rowsOf = (
   recorder: Recorder,
-  order: TracesAsked["order"],
+  order: TracesRequest["order"],
   key: number | undefined,
   sinceMicros: number
 ): ReadonlyArray<Recorded> => {
@@ -91,8 +91,10 @@ const rowsOf = (
   if (order === "last") return recorder.last(recorder.count, isWanted)
   const kept = recorder.kept(order === "failed" ? "failed" : "slow", key).filter(({ row }) => isWanted(row))
   return order === "failed"
-    ? once(kept).sort((a, b) => b.row[At.received]! - a.row[At.received]!)
-    : once([...slowestInRing(recorder, isWanted), ...kept]).sort((a, b) => tookMicros(b.row) - tookMicros(a.row))
+    ? deduplicate(kept).sort((a, b) => b.row[At.received]! - a.row[At.received]!)
+    : deduplicate([...slowestInRing(recorder, isWanted), ...kept]).sort(
+        (a, b) => latencyMicros(b.row) - latencyMicros(a.row)
+      )
 }
 
 /** Fetches the followers' parts of these rows, with one request per node. */
@@ -102,22 +104,22 @@ const partsOf = (
 ): Effect.Effect<ReadonlyArray<ReadonlyArray<ReplicaPart>>> =>
   Effect.gen(function* () {
     const wanted = rows.flatMap(({ row }, at) => {
-      const partition = row[At.address]! < 0 ? undefined : sources.partitionOf(row[At.stream]!)
+      const partition = row[At.address]! < 0 ? undefined : sources.partitionOf(row[At.logId]!)
       const followers = partition === undefined ? [] : sources.followersOf(partition)
-      return followers.map((node) => ({ at, node, stream: row[At.stream]!, endOffset: row[At.endOffset]! }))
+      return followers.map((node) => ({ at, node, stream: row[At.logId]!, endOffset: row[At.endOffset]! }))
     })
     const parts: Array<Array<ReplicaPart>> = rows.map(() => [])
     yield* Effect.forEach(
       Map.groupBy(wanted, ({ node }) => node),
-      ([node, asked]) =>
+      ([node, request]) =>
         Effect.map(
-          sources.ask(node, {
+          sources.callNode(node, {
             _tag: "ReplicaWrites",
-            payload: { node, writes: asked.map(({ stream, endOffset }) => ({ stream, endOffset })) }
+            payload: { node, writes: request.map(({ stream, endOffset }) => ({ stream, endOffset })) }
           }),
-          (told) =>
-            told?.forEach((part, i) => {
-              if (part !== null) parts[asked[i]!.at]!.push({ node, ...part })
+          (response) =>
+            response?.forEach((part, i) => {
+              if (part !== null) parts[request[i]!.at]!.push({ node, ...part })
             })
         ),
       { concurrency: "unbounded", discard: true }
@@ -126,10 +128,10 @@ const partsOf = (
   })
 
 /** Casts to a non-empty array: there is one trace per row. */
-const asMany = (traces: ReadonlyArray<Trace>) => traces as readonly [Trace, ...Array<Trace>]
+const asNonEmpty = (traces: ReadonlyArray<Trace>) => traces as readonly [Trace, ...Array<Trace>]
 
 interface Sources extends TraceSources {
-  readonly ask: AskNode
+  readonly callNode: CallNode
   readonly others: () => ReadonlyArray<number>
 }
 
@@ -151,12 +153,15 @@ const replicaWrite = (recorder: Recorder, pauses: Pauses, stream: number, endOff
  * Fetches the traces of the other nodes. An address may lead back to this node, so traces from any other than the
  * intended node are dropped.
  */
-const ofOthers = ({ ask, others }: Sources, asked: TracesAsked): Effect.Effect<ReadonlyArray<Trace>> =>
+const tracesOfOtherNodes = (
+  { callNode, others }: Sources,
+  request: TracesRequest
+): Effect.Effect<ReadonlyArray<Trace>> =>
   Effect.map(
     Effect.forEach(
       others(),
       (node) =>
-        Effect.map(ask(node, { _tag: "Traces", payload: asked }), (found) =>
+        Effect.map(callNode(node, { _tag: "Traces", payload: request }), (found) =>
           (found ?? []).filter((trace) => trace.node === node)
         ),
       { concurrency: "unbounded" }
@@ -164,8 +169,10 @@ const ofOthers = ({ ask, others }: Sources, asked: TracesAsked): Effect.Effect<R
     (found) => found.flat()
   )
 
-const inOrder = (order: TracesAsked["order"], traces: ReadonlyArray<Trace>): ReadonlyArray<Trace> =>
-  traces.toSorted(order === "last" || order === "failed" ? (a, b) => b.atMs - a.atMs : (a, b) => tookMs(b) - tookMs(a))
+const sortTraces = (order: TracesRequest["order"], traces: ReadonlyArray<Trace>): ReadonlyArray<Trace> =>
+  traces.toSorted(
+    order === "last" || order === "failed" ? (a, b) => b.atMs - a.atMs : (a, b) => latencyMs(b) - latencyMs(a)
+  )
 
 const makeSources = Effect.gen(function* () {
   const { nodeId: node } = yield* NodeConfig
@@ -176,9 +183,9 @@ const makeSources = Effect.gen(function* () {
   const sources: Sources = {
     node,
     pauses,
-    partitionOf: (stream) => [...partitions.all()].find((partition) => partition.stream === stream),
+    partitionOf: (stream) => [...partitions.all()].find((partition) => partition.logId === stream),
     nowMs: () => clock.currentTimeMillisUnsafe(),
-    ask: yield* makeAskNode,
+    callNode: yield* makeCallNode,
     others: () =>
       [...image().brokers.values()].flatMap(({ nodeId, fenced }) => (nodeId === node || fenced ? [] : [nodeId])),
     followersOf: ({ topicId, partition }) =>
@@ -204,29 +211,31 @@ export const traceHandlers = Effect.gen(function* () {
     from: (position: number) => recorder.last(Math.min(LIMIT_MAX, recorder.count - position)).toReversed()
   }
   const isOf = (topic: string | undefined) => (one: Recorded) =>
-    topic === undefined || (one.row[At.stream]! >= 0 && sources.partitionOf(one.row[At.stream]!)?.topic === topic)
+    topic === undefined || (one.row[At.logId]! >= 0 && sources.partitionOf(one.row[At.logId]!)?.topic === topic)
 
   return {
-    Traces: ({ everywhere = false, ...asked }: TracesAsked) =>
+    Traces: ({ everywhere = false, ...request }: TracesRequest) =>
       Effect.gen(function* () {
-        const { order, api, topic, sinceMs = Number.POSITIVE_INFINITY } = asked
-        const limit = Math.min(LIMIT_MAX, Math.max(0, asked.limit ?? LIMIT))
+        const { order, api, topic, sinceMs = Number.POSITIVE_INFINITY } = request
+        const limit = Math.min(LIMIT_MAX, Math.max(0, request.limit ?? LIMIT))
         const rows = rowsOf(recorder, order, yield* keyOf(api), monotonicMicros() - sinceMs * 1_000)
         const own = yield* tracesOf(rows.filter(isOf(topic)).slice(0, limit))
-        return everywhere ? inOrder(order, [...own, ...(yield* ofOthers(sources, asked))]).slice(0, limit) : own
+        return everywhere
+          ? sortTraces(order, [...own, ...(yield* tracesOfOtherNodes(sources, request))]).slice(0, limit)
+          : own
       }),
-    FollowTraces: ({ slowerThanMs = 0, api, topic }: FollowAsked) =>
+    FollowTraces: ({ slowerThanMs = 0, api, topic }: FollowRequest) =>
       Stream.unwrap(
         Effect.map(keyOf(api), (key) =>
           following(followed, recorder.count).pipe(
             Stream.filter((one) => key === undefined || one.row[At.apiKey] === key),
-            Stream.filter((one) => tookMicros(one.row) >= slowerThanMs * 1_000),
+            Stream.filter((one) => latencyMicros(one.row) >= slowerThanMs * 1_000),
             Stream.filter(isOf(topic)),
-            Stream.mapArrayEffect((rows) => Effect.map(tracesOf(rows), asMany))
+            Stream.mapArrayEffect((rows) => Effect.map(tracesOf(rows), asNonEmpty))
           )
         )
       ),
-    ReplicaWrites: ({ node, writes }: WritesAsked) =>
+    ReplicaWrites: ({ node, writes }: WritesRequest) =>
       node === sources.node
         ? Effect.succeed(
             writes.map(({ stream, endOffset }) => replicaWrite(recorder, sources.pauses, stream, endOffset))

@@ -51,9 +51,9 @@ const check = (what: string, { errorCode, errorMessage }: Result): Effect.Effect
 export const listAcls = (client: KafkaClient, filter: AclFilter): Effect.Effect<ReadonlyArray<Acl>, ClientError> =>
   client.atController((connection) =>
     Effect.gen(function* () {
-      const answer = yield* connection.request(DescribeAclsApi, filterFields(filter))
-      yield* check("Listing ACLs", answer)
-      return answer.resources.flatMap((resource) => resource.acls.map((acl) => aclOf(resource, acl)))
+      const response = yield* connection.request(DescribeAclsApi, filterFields(filter))
+      yield* check("Listing ACLs", response)
+      return response.resources.flatMap((resource) => resource.acls.map((acl) => aclOf(resource, acl)))
     })
   )
 
@@ -78,9 +78,9 @@ export const deleteAcls = (
 ): Effect.Effect<ReadonlyArray<Acl>, ClientError> =>
   client.atController((connection) =>
     Effect.gen(function* () {
-      const answer = yield* connection.request(DeleteAclsApi, { filters: filters.map(filterFields) })
-      for (const result of answer.filterResults) yield* check("Deleting ACLs", result)
-      return answer.filterResults.flatMap(({ matchingAcls }) => matchingAcls.map((acl) => aclOf(acl, acl)))
+      const response = yield* connection.request(DeleteAclsApi, { filters: filters.map(filterFields) })
+      for (const result of response.filterResults) yield* check("Deleting ACLs", result)
+      return response.filterResults.flatMap(({ matchingAcls }) => matchingAcls.map((acl) => aclOf(acl, acl)))
     })
   )
 

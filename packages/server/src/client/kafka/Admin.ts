@@ -42,9 +42,9 @@ const TOPIC_RESOURCE = 2
 const BROKER_DEFAULT = -1
 
 export const createTopic = (client: KafkaClient, topic: NewTopic): Effect.Effect<CreatedTopic, ClientError> =>
-  Effect.map(requestTopic(client, topic, false), (made) => ({
-    partitions: made.numPartitions,
-    replicationFactor: made.replicationFactor
+  Effect.map(requestTopic(client, topic, false), (created) => ({
+    partitions: created.numPartitions,
+    replicationFactor: created.replicationFactor
   }))
 
 /**
@@ -67,7 +67,7 @@ const requestTopic = (
 ): Effect.Effect<CreateTopicsResponse["topics"][number], ClientError> =>
   client.atController((connection) =>
     Effect.gen(function* () {
-      const answer = yield* connection.request(
+      const response = yield* connection.request(
         CreateTopicsApi,
         {
           topics: [
@@ -87,12 +87,12 @@ const requestTopic = (
         },
         client.timeoutMs
       )
-      const made = answer.topics[0]
-      const code = made?.errorCode ?? ErrorCode.UNKNOWN_SERVER_ERROR
-      if (made === undefined || code !== ErrorCode.NONE) {
-        return yield* brokerError(code, `Creating topic ${topic.name}`, made?.errorMessage)
+      const created = response.topics[0]
+      const code = created?.errorCode ?? ErrorCode.UNKNOWN_SERVER_ERROR
+      if (created === undefined || code !== ErrorCode.NONE) {
+        return yield* brokerError(code, `Creating topic ${topic.name}`, created?.errorMessage)
       }
-      return made
+      return created
     })
   )
 
@@ -101,8 +101,8 @@ export const addPartitions = (client: KafkaClient, name: string, count: number):
   client.atController((connection) =>
     Effect.gen(function* () {
       const request = { topics: [{ name, count, assignments: null }], timeoutMs: client.timeoutMs, validateOnly: false }
-      const answer = yield* connection.request(CreatePartitionsApi, request, client.timeoutMs)
-      const result = answer.results[0]
+      const response = yield* connection.request(CreatePartitionsApi, request, client.timeoutMs)
+      const result = response.results[0]
       const code = result?.errorCode ?? ErrorCode.UNKNOWN_SERVER_ERROR
       if (code === ErrorCode.NONE) return
       const error = brokerError(code, `Adding partitions to ${name}`, result?.errorMessage)
@@ -117,11 +117,11 @@ export const deleteTopic = (client: KafkaClient, name: string): Effect.Effect<vo
       if (typeof version !== "number") return yield* version
       const named = version >= 6 ? { topics: [{ name }] } : { topicNames: [name] }
       const request = { ...named, timeoutMs: client.timeoutMs }
-      const answer = yield* connection.requestIn(DeleteTopicsApi, version, request, client.timeoutMs)
-      const gone = answer.responses[0]
-      const code = gone?.errorCode ?? ErrorCode.UNKNOWN_SERVER_ERROR
+      const response = yield* connection.requestIn(DeleteTopicsApi, version, request, client.timeoutMs)
+      const deleted = response.responses[0]
+      const code = deleted?.errorCode ?? ErrorCode.UNKNOWN_SERVER_ERROR
       if (code === ErrorCode.NONE) return
-      const error = brokerError(code, `Deleting topic ${name}`, gone?.errorMessage)
+      const error = brokerError(code, `Deleting topic ${name}`, deleted?.errorMessage)
       // The error is retriable for a caller that waits for a topic to appear, but here it is final.
       return yield* code === ErrorCode.UNKNOWN_TOPIC_OR_PARTITION ? notRetriable(error) : error
     })
@@ -137,12 +137,12 @@ export const deleteRecords = (
   client.atLeader(name, partition, (connection) =>
     Effect.gen(function* () {
       const topics = [{ name, partitions: [{ partitionIndex: partition, offset }] }]
-      const answer = yield* connection.request(
+      const response = yield* connection.request(
         DeleteRecordsApi,
         { topics, timeoutMs: client.timeoutMs },
         client.timeoutMs
       )
-      const deleted = answer.topics[0]?.partitions[0]
+      const deleted = response.topics[0]?.partitions[0]
       const code = deleted?.errorCode ?? ErrorCode.UNKNOWN_SERVER_ERROR
       if (deleted === undefined || code !== ErrorCode.NONE) {
         return yield* brokerError(code, `Deleting records of ${name}-${partition} below ${offset}`)
@@ -154,8 +154,8 @@ export const deleteRecords = (
 /** Returns all topics, sorted by name. */
 export const listTopics = (client: KafkaClient): Effect.Effect<ReadonlyArray<TopicMetadata>, ClientError> =>
   client.atAny(() =>
-    Effect.map(client.metadata(null), (answer) =>
-      [...answer.topics].sort((a, b) => ((a.name ?? "") < (b.name ?? "") ? -1 : 1))
+    Effect.map(client.metadata(null), (response) =>
+      [...response.topics].sort((a, b) => ((a.name ?? "") < (b.name ?? "") ? -1 : 1))
     )
   )
 
@@ -176,10 +176,10 @@ export const topicConfigs = (
 ): Effect.Effect<ReadonlyArray<ConfigEntry>, ClientError> =>
   client.atAny((connection) =>
     Effect.gen(function* () {
-      const answer = yield* connection.request(DescribeConfigsApi, {
+      const response = yield* connection.request(DescribeConfigsApi, {
         resources: [{ resourceType: TOPIC_RESOURCE, resourceName: name, configurationKeys: null }]
       })
-      const result = answer.results[0]
+      const result = response.results[0]
       const code = result?.errorCode ?? ErrorCode.UNKNOWN_SERVER_ERROR
       if (result === undefined || code !== ErrorCode.NONE) {
         return yield* brokerError(code, `Describing the configs of ${name}`, result?.errorMessage)
@@ -194,8 +194,11 @@ const READ_COMMITTED = 1
  * Returns the last stable offset, which is how far a read_committed consumer can read. An open transaction holds it
  * back.
  */
-export const readableEnd = (client: KafkaClient, name: string, partition: number): Effect.Effect<number, ClientError> =>
-  listOffset(client, name, partition, LATEST, READ_COMMITTED)
+export const lastStableOffset = (
+  client: KafkaClient,
+  name: string,
+  partition: number
+): Effect.Effect<number, ClientError> => listOffset(client, name, partition, LATEST, READ_COMMITTED)
 
 /**
  * Returns an offset of one partition: `EARLIEST`, `LATEST`, or the offset of the first record at or after a time in
@@ -210,13 +213,13 @@ export const listOffset = (
 ): Effect.Effect<number, ClientError> =>
   client.atLeader(name, partition, (connection) =>
     Effect.gen(function* () {
-      const answer = yield* connection.request(ListOffsetsApi, {
+      const response = yield* connection.request(ListOffsetsApi, {
         replicaId: -1,
         isolationLevel,
         topics: [{ name, partitions: [{ partitionIndex: partition, timestamp }] }],
         timeoutMs: client.timeoutMs
       })
-      const found = answer.topics[0]?.partitions[0]
+      const found = response.topics[0]?.partitions[0]
       const code = found?.errorCode ?? ErrorCode.UNKNOWN_SERVER_ERROR
       if (found === undefined || code !== ErrorCode.NONE) {
         return yield* brokerError(code, `Listing the offsets of ${name}-${partition}`)

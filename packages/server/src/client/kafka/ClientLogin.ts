@@ -31,10 +31,10 @@ const base64 = (bytes: Uint8Array): string => Buffer.from(bytes).toString("base6
 const fromBase64 = (text: string): Uint8Array => Uint8Array.from(Buffer.from(text, "base64"))
 
 /** Returns an authentication error. It is not retriable. */
-const refused = (connection: Connection, why: string): ClientError =>
+const authenticationError = (connection: Connection, why: string): ClientError =>
   clientError("login", `Authentication with the broker ${connection.address} failed: ${why}`)
 
-export const logIn = Effect.fnUntraced(function* (
+export const authenticate = Effect.fnUntraced(function* (
   connection: Connection,
   login: ClientLogin
 ): Effect.fn.Return<void, ClientError> {
@@ -43,49 +43,49 @@ export const logIn = Effect.fnUntraced(function* (
   if (chosen.errorCode === ErrorCode.ILLEGAL_SASL_STATE) return
   if (chosen.errorCode !== ErrorCode.NONE) {
     const offered = chosen.mechanisms.join(", ")
-    return yield* refused(
+    return yield* authenticationError(
       connection,
       `it offers ${offered}, not ${mechanism}. Set sasl.mechanism in a --command-config file.`
     )
   }
-  const say = (token: string) =>
-    Effect.flatMap(connection.request(SaslAuthenticateApi, { authBytes: encoded(token) }), (answer) =>
-      answer.errorCode === ErrorCode.NONE
-        ? Effect.succeed(new TextDecoder().decode(answer.authBytes))
-        : Effect.fail(refused(connection, answer.errorMessage ?? "wrong user name or password."))
+  const exchange = (token: string) =>
+    Effect.flatMap(connection.request(SaslAuthenticateApi, { authBytes: encoded(token) }), (response) =>
+      response.errorCode === ErrorCode.NONE
+        ? Effect.succeed(new TextDecoder().decode(response.authBytes))
+        : Effect.fail(authenticationError(connection, response.errorMessage ?? "wrong user name or password."))
     )
-  if (mechanism === "PLAIN") yield* say(`\0${login.user}\0${login.password}`)
-  else yield* scram(connection, login, mechanism, say)
+  if (mechanism === "PLAIN") yield* exchange(`\0${login.user}\0${login.password}`)
+  else yield* scram(connection, login, mechanism, exchange)
 })
 
 const scram = Effect.fnUntraced(function* (
   connection: Connection,
   { user, password, token = false }: ClientLogin,
   name: string,
-  say: (token: string) => Effect.Effect<string, ClientError>
+  exchange: (token: string) => Effect.Effect<string, ClientError>
 ): Effect.fn.Return<void, ClientError> {
   const mechanism = SCRAM_MECHANISMS.get(name)
-  if (mechanism === undefined) return yield* refused(connection, `this client does not support ${name}.`)
+  if (mechanism === undefined) return yield* authenticationError(connection, `this client does not support ${name}.`)
   const nonce = Buffer.from(runtime.randomBytes(24)).toString("base64url")
   const first = `n=${scramName(user)},r=${nonce}${token ? ",tokenauth=true" : ""}`
-  const challenge = yield* say(`n,,${first}`)
-  const asked = parseScramChallenge(challenge)
-  if (asked === undefined || !asked.nonce.startsWith(nonce)) {
-    return yield* refused(connection, "its response is not a valid SCRAM message.")
+  const challenge = yield* exchange(`n,,${first}`)
+  const parsed = parseScramChallenge(challenge)
+  if (parsed === undefined || !parsed.nonce.startsWith(nonce)) {
+    return yield* authenticationError(connection, "its response is not a valid SCRAM message.")
   }
-  const final = `c=biws,r=${asked.nonce}`
-  const said = `${first},${challenge},${final}`
+  const final = `c=biws,r=${parsed.nonce}`
+  const authMessage = `${first},${challenge},${final}`
   const { proof, serverSignature } = yield* clientProof(
     mechanism,
     password,
-    fromBase64(asked.salt),
-    asked.iterations,
-    said
+    fromBase64(parsed.salt),
+    parsed.iterations,
+    authMessage
   )
-  const answer = yield* say(`${final},p=${base64(proof)}`)
-  const signature = /^v=([A-Za-z0-9+/]+=*)/.exec(answer)?.[1]
+  const response = yield* exchange(`${final},p=${base64(proof)}`)
+  const signature = /^v=([A-Za-z0-9+/]+=*)/.exec(response)?.[1]
   if (signature === undefined || !sameHash(fromBase64(signature), serverSignature)) {
-    return yield* refused(
+    return yield* authenticationError(
       connection,
       "its SCRAM signature is invalid, so it does not know the password. Is this the right broker?"
     )

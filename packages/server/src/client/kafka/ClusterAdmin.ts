@@ -43,7 +43,7 @@ export interface PartitionStatus {
   readonly inSync: ReadonlyArray<number>
 }
 
-export interface Move {
+export interface Reassignment {
   readonly topic: string
   readonly partition: number
   readonly adding: ReadonlyArray<number>
@@ -58,7 +58,7 @@ export interface ClusterStatus {
   readonly topics: number
   readonly partitions: ReadonlyArray<PartitionStatus>
   /** Reassignments in progress, or null if the cluster does not report them. */
-  readonly moves: ReadonlyArray<Move> | null
+  readonly moves: ReadonlyArray<Reassignment> | null
 }
 
 const FENCED_FROM = 2
@@ -67,11 +67,11 @@ const describe = Effect.fnUntraced(function* (connection: Connection) {
   const version = connection.versionOf(DescribeClusterApi)
   if (typeof version !== "number") return yield* version
   const asked = version >= FENCED_FROM ? { includeFencedBrokers: true } : {}
-  const answer = yield* connection.requestIn(DescribeClusterApi, version, asked)
-  if (answer.errorCode !== ErrorCode.NONE) {
-    return yield* brokerError(answer.errorCode, "Describing the cluster", answer.errorMessage)
+  const response = yield* connection.requestIn(DescribeClusterApi, version, asked)
+  if (response.errorCode !== ErrorCode.NONE) {
+    return yield* brokerError(response.errorCode, "Describing the cluster", response.errorMessage)
   }
-  return answer
+  return response
 })
 
 export const fencedNodes = (client: KafkaClient): Effect.Effect<ReadonlyArray<number>, ClientError> =>
@@ -84,18 +84,18 @@ const controllerOf = Effect.fnUntraced(function* (connection: Connection) {
   const version = connection.versionOf(DescribeQuorumApi)
   if (typeof version !== "number") return undefined
   const topics = [{ topicName: "__cluster_metadata", partitions: [{ partitionIndex: 0 }] }]
-  const answer = yield* connection.requestIn(DescribeQuorumApi, version, { topics })
-  return answer.topics[0]?.partitions[0]?.leaderId
+  const response = yield* connection.requestIn(DescribeQuorumApi, version, { topics })
+  return response.topics[0]?.partitions[0]?.leaderId
 })
 
-const listMoves = Effect.fnUntraced(function* (connection: Connection) {
+const listReassignments = Effect.fnUntraced(function* (connection: Connection) {
   const version = connection.versionOf(ListPartitionReassignmentsApi)
   if (typeof version !== "number") return null
-  const answer = yield* connection.requestIn(ListPartitionReassignmentsApi, version, { topics: null })
-  if (answer.errorCode !== ErrorCode.NONE) return null
-  return answer.topics.flatMap(({ name, partitions }) =>
+  const response = yield* connection.requestIn(ListPartitionReassignmentsApi, version, { topics: null })
+  if (response.errorCode !== ErrorCode.NONE) return null
+  return response.topics.flatMap(({ name, partitions }) =>
     partitions.map(
-      ({ partitionIndex, addingReplicas, removingReplicas }): Move => ({
+      ({ partitionIndex, addingReplicas, removingReplicas }): Reassignment => ({
         topic: name,
         partition: partitionIndex,
         adding: addingReplicas,
@@ -113,7 +113,7 @@ export const clusterStatus = (client: KafkaClient): Effect.Effect<ClusterStatus,
       const connection = yield* client.any
       const cluster = yield* describe(connection)
       const controller = yield* controllerOf(connection)
-      const moves = yield* listMoves(connection)
+      const moves = yield* listReassignments(connection)
       const partitions = topics.flatMap((topic) =>
         topic.partitions.map(
           (partition): PartitionStatus => ({
@@ -193,37 +193,37 @@ const openIn = (of: (name: string) => string): ReadonlyArray<string> => {
 /**
  * Elects the preferred (first) replica of each partition as its leader. Returns the partitions for which that failed.
  */
-export const electPreferred = (client: KafkaClient): Effect.Effect<ReadonlyArray<Refused>, ClientError> =>
+export const electPreferred = (client: KafkaClient): Effect.Effect<ReadonlyArray<Rejected>, ClientError> =>
   client.atController((connection) =>
     Effect.gen(function* () {
       const request = { electionType: 0, topicPartitions: null, timeoutMs: client.timeoutMs }
-      const answer = yield* connection.request(ElectLeadersApi, request, client.timeoutMs)
-      if (answer.errorCode !== ErrorCode.NONE) return yield* brokerError(answer.errorCode, "Electing leaders")
-      return answer.replicaElectionResults.flatMap(({ topic, partitionResult }) =>
+      const response = yield* connection.request(ElectLeadersApi, request, client.timeoutMs)
+      if (response.errorCode !== ErrorCode.NONE) return yield* brokerError(response.errorCode, "Electing leaders")
+      return response.replicaElectionResults.flatMap(({ topic, partitionResult }) =>
         partitionResult
           .filter(({ errorCode }) => errorCode !== ErrorCode.NONE && errorCode !== ErrorCode.ELECTION_NOT_NEEDED)
-          .map(({ partitionId, errorCode, errorMessage }) => refusedOf(topic, partitionId, errorCode, errorMessage))
+          .map(({ partitionId, errorCode, errorMessage }) => rejectedOf(topic, partitionId, errorCode, errorMessage))
       )
     })
   )
 
 /** Unregisters a node that will not return. Fails if the node is up or still has replicas. */
-export const forgetNode = (client: KafkaClient, node: number): Effect.Effect<void, ClientError> =>
+export const unregisterNode = (client: KafkaClient, node: number): Effect.Effect<void, ClientError> =>
   client.atController((connection) =>
     Effect.gen(function* () {
-      const answer = yield* connection.request(UnregisterBrokerApi, { brokerId: node }, client.timeoutMs)
-      if (answer.errorCode === ErrorCode.NONE) return
-      return yield* brokerError(answer.errorCode, `Unregistering node ${node}`, answer.errorMessage)
+      const response = yield* connection.request(UnregisterBrokerApi, { brokerId: node }, client.timeoutMs)
+      if (response.errorCode === ErrorCode.NONE) return
+      return yield* brokerError(response.errorCode, `Unregistering node ${node}`, response.errorMessage)
     })
   )
 
-export interface Refused {
+export interface Rejected {
   readonly topic: string
   readonly partition: number
   readonly reason: string
 }
 
-const refusedOf = (topic: string, partition: number, errorCode: number, message: string | null): Refused => ({
+const rejectedOf = (topic: string, partition: number, errorCode: number, message: string | null): Rejected => ({
   topic,
   partition,
   reason: message ?? errorName(errorCode)
@@ -237,34 +237,34 @@ export const reassign = (
   topic: string,
   partitions: ReadonlyArray<number>,
   replicas: ReadonlyArray<number> | null
-): Effect.Effect<ReadonlyArray<Refused>, ClientError> =>
+): Effect.Effect<ReadonlyArray<Rejected>, ClientError> =>
   reassignAll(client, [{ name: topic, partitions: partitions.map((partitionIndex) => ({ partitionIndex, replicas })) }])
 
 /**
  * Cancels the reassignments of these partitions. `cancelled` lists the partitions that had one; the others are not an
  * error.
  */
-export const cancelMoves = (
+export const cancelReassignments = (
   client: KafkaClient,
   topic: string,
   partitions: ReadonlyArray<number>
-): Effect.Effect<{ cancelled: ReadonlyArray<number>; refused: ReadonlyArray<Refused> }, ClientError> => {
+): Effect.Effect<{ cancelled: ReadonlyArray<number>; refused: ReadonlyArray<Rejected> }, ClientError> => {
   const asked = partitions.map((partitionIndex) => ({ partitionIndex, replicas: null }))
   return Effect.map(alterReassignments(client, [{ name: topic, partitions: asked }]), (results) => ({
     cancelled: results.filter(({ errorCode }) => errorCode === ErrorCode.NONE).map((one) => one.partitionIndex),
-    refused: refusalsOf(results.filter(({ errorCode }) => errorCode !== ErrorCode.NO_REASSIGNMENT_IN_PROGRESS))
+    refused: rejectionsOf(results.filter(({ errorCode }) => errorCode !== ErrorCode.NO_REASSIGNMENT_IN_PROGRESS))
   }))
 }
 
-/** Like `cancelMoves`, but returns only the rejections. */
-export const stopMoves = (
+/** Like `cancelReassignments`, but returns only the rejections. */
+export const stopReassignments = (
   client: KafkaClient,
   topic: string,
   partitions: ReadonlyArray<number>
-): Effect.Effect<ReadonlyArray<Refused>, ClientError> =>
-  Effect.map(cancelMoves(client, topic, partitions), ({ refused }) => refused)
+): Effect.Effect<ReadonlyArray<Rejected>, ClientError> =>
+  Effect.map(cancelReassignments(client, topic, partitions), ({ refused: rejected }) => rejected)
 
-type AskedTopic = AlterPartitionReassignmentsRequest["topics"][number]
+type RequestedTopic = AlterPartitionReassignmentsRequest["topics"][number]
 
 interface ReassignmentResult {
   readonly name: string
@@ -273,46 +273,46 @@ interface ReassignmentResult {
   readonly errorMessage: string | null
 }
 
-const refusalsOf = (results: ReadonlyArray<ReassignmentResult>): ReadonlyArray<Refused> =>
+const rejectionsOf = (results: ReadonlyArray<ReassignmentResult>): ReadonlyArray<Rejected> =>
   results
     .filter(({ errorCode }) => errorCode !== ErrorCode.NONE)
     .map(({ name, partitionIndex, errorCode, errorMessage }) =>
-      refusedOf(name, partitionIndex, errorCode, errorMessage)
+      rejectedOf(name, partitionIndex, errorCode, errorMessage)
     )
 
 const reassignAll = (
   client: KafkaClient,
-  topics: ReadonlyArray<AskedTopic>
-): Effect.Effect<ReadonlyArray<Refused>, ClientError> => Effect.map(alterReassignments(client, topics), refusalsOf)
+  topics: ReadonlyArray<RequestedTopic>
+): Effect.Effect<ReadonlyArray<Rejected>, ClientError> => Effect.map(alterReassignments(client, topics), rejectionsOf)
 
 const alterReassignments = (
   client: KafkaClient,
-  topics: ReadonlyArray<AskedTopic>
+  topics: ReadonlyArray<RequestedTopic>
 ): Effect.Effect<ReadonlyArray<ReassignmentResult>, ClientError> =>
   client.atController((connection) =>
     Effect.gen(function* () {
       const request = { timeoutMs: client.timeoutMs, topics }
-      const answer = yield* connection.request(AlterPartitionReassignmentsApi, request, client.timeoutMs)
-      if (answer.errorCode !== ErrorCode.NONE) {
+      const response = yield* connection.request(AlterPartitionReassignmentsApi, request, client.timeoutMs)
+      if (response.errorCode !== ErrorCode.NONE) {
         const names = topics.map(({ name }) => name)
         return yield* brokerError(
-          answer.errorCode,
+          response.errorCode,
           `Reassigning partitions of ${names.join(", ")}`,
-          answer.errorMessage
+          response.errorMessage
         )
       }
-      return answer.responses.flatMap(({ name, partitions }) => partitions.map((result) => ({ name, ...result })))
+      return response.responses.flatMap(({ name, partitions }) => partitions.map((result) => ({ name, ...result })))
     })
   )
 
 /** The result of balancing replicas. */
 export interface Spreading {
   readonly moves: ReadonlyArray<PlacedPartition>
-  readonly refused: ReadonlyArray<Refused>
+  readonly refused: ReadonlyArray<Rejected>
 }
 
 /** The maximum number of reassignments per request, because a controller processes them one by one. */
-const MOVES_A_REQUEST = 500
+const REASSIGNMENTS_PER_REQUEST = 500
 
 /**
  * Balances the replicas across the nodes that are up or, with `only`, changes the replication factor of one topic.
@@ -325,26 +325,26 @@ export const spreadReplicas = (
   only?: { readonly topic: string; readonly factor: number }
 ): Effect.Effect<Spreading, ClientError> =>
   Effect.gen(function* () {
-    const { nodes, partitions, moves: underWay } = yield* clusterStatus(client)
+    const { nodes, partitions, moves: inProgress } = yield* clusterStatus(client)
     const moveOf = ({ topic, partition }: PartitionStatus) =>
-      underWay?.find((move) => move.topic === topic && move.partition === partition)
-    const meant = partitions.filter(({ topic }) => only === undefined || only.topic === topic)
-    const still = meant.filter((one) => moveOf(one) === undefined)
+      inProgress?.find((move) => move.topic === topic && move.partition === partition)
+    const selected = partitions.filter(({ topic }) => only === undefined || only.topic === topic)
+    const idle = selected.filter((one) => moveOf(one) === undefined)
     const live = nodes.filter(({ alive }) => alive)
-    const moves = spread(live, still, only === undefined ? undefined : () => only.factor)
-    const refused = only === undefined ? [] : meant.flatMap((one) => missing(one, moveOf(one), only.factor))
-    for (let from = 0; from < moves.length; from += MOVES_A_REQUEST) {
-      refused.push(...(yield* reassignAll(client, byTopic(moves.slice(from, from + MOVES_A_REQUEST)))))
+    const moves = spread(live, idle, only === undefined ? undefined : () => only.factor)
+    const rejected = only === undefined ? [] : selected.flatMap((one) => conflictOf(one, moveOf(one), only.factor))
+    for (let from = 0; from < moves.length; from += REASSIGNMENTS_PER_REQUEST) {
+      rejected.push(...(yield* reassignAll(client, byTopic(moves.slice(from, from + REASSIGNMENTS_PER_REQUEST)))))
     }
-    return { moves, refused }
+    return { moves, refused: rejected }
   })
 
 /** Returns a rejection if a reassignment in progress will end with a replication factor other than `factor`. */
-const missing = (
+const conflictOf = (
   { topic, partition, replicas }: PartitionStatus,
-  move: Move | undefined,
+  move: Reassignment | undefined,
   factor: number
-): Array<Refused> => {
+): Array<Rejected> => {
   const count = replicas.length - (move?.removing.length ?? 0)
   if (move === undefined || count === factor) return []
   const reason =
@@ -353,8 +353,8 @@ const missing = (
   return [{ topic, partition, reason }]
 }
 
-const byTopic = (moves: ReadonlyArray<PlacedPartition>): ReadonlyArray<AskedTopic> => {
-  const topics = new Map<string, Array<AskedTopic["partitions"][number]>>()
+const byTopic = (moves: ReadonlyArray<PlacedPartition>): ReadonlyArray<RequestedTopic> => {
+  const topics = new Map<string, Array<RequestedTopic["partitions"][number]>>()
   for (const { topic, partition: partitionIndex, replicas } of moves) {
     const partitions = topics.get(topic) ?? []
     partitions.push({ partitionIndex, replicas })

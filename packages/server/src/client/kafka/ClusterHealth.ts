@@ -54,7 +54,7 @@ const readReport = Effect.fnUntraced(function* (client: KafkaClient, { node, hos
   return entries.map(({ value }) => JSON.parse(value ?? "{}") as HealthItem)
 }, Effect.scoped)
 
-const askNode = (client: KafkaClient, node: NodeStatus) => {
+const requestReport = (client: KafkaClient, node: NodeStatus) => {
   const duration = Math.min(client.timeoutMs, node.alive ? LIVE_NODE_TIMEOUT_MS : FENCED_NODE_TIMEOUT_MS)
   const orElse = () => Effect.fail(clientError("timeout", `It did not respond within ${duration} ms.`))
   return Effect.result(Effect.timeoutOrElse(readReport(client, node), { duration, orElse }))
@@ -65,7 +65,9 @@ const DOWN = "The controller receives no heartbeats from it. Start the node, or 
 export const clusterHealth: (client: KafkaClient) => Effect.Effect<ClusterHealth, ClientError> = Effect.fnUntraced(
   function* (client) {
     const status = yield* clusterStatus(client)
-    const reports = yield* Effect.forEach(status.nodes, (node) => askNode(client, node), { concurrency: NODES_AT_ONCE })
+    const reports = yield* Effect.forEach(status.nodes, (node) => requestReport(client, node), {
+      concurrency: NODES_AT_ONCE
+    })
     const problems: Array<NodeProblem> = []
     const unchecked: Array<number> = []
     const reported = new Map<string, Extract<HealthItem, { readonly item: "partition" }>>()

@@ -31,17 +31,17 @@ export type ConfigChange =
 const SET = 0
 const DELETE = 1
 
-const called = ({ kind, name }: ConfigResource): string =>
+const labelOf = ({ kind, name }: ConfigResource): string =>
   kind === "broker" && name === "" ? "The configs of all brokers" : `The configs of ${kind} ${name}`
 
 /** Returns the error for a config request. A missing topic is final here, so that error is not retriable. */
-const refusal = (code: number, resource: ConfigResource, detail: string | null | undefined): ClientError => {
-  const error = brokerError(code, called(resource), detail)
+const rejection = (code: number, resource: ConfigResource, detail: string | null | undefined): ClientError => {
+  const error = brokerError(code, labelOf(resource), detail)
   return code === ErrorCode.UNKNOWN_TOPIC_OR_PARTITION ? notRetriable(error) : error
 }
 
 /** Runs a call at the right node: only a broker itself can describe or change its own configs. */
-const where = <A>(
+const atOwner = <A>(
   client: KafkaClient,
   resource: ConfigResource,
   call: (connection: Connection) => Effect.Effect<A, ClientError>
@@ -55,21 +55,21 @@ export const describeConfigs = (
   client: KafkaClient,
   resource: ConfigResource
 ): Effect.Effect<ReadonlyArray<DescribedConfig>, ClientError> =>
-  where(client, resource, (connection) =>
+  atOwner(client, resource, (connection) =>
     Effect.gen(function* () {
       const asked = {
         resourceType: RESOURCE_TYPES[resource.kind],
         resourceName: resource.name,
         configurationKeys: null
       }
-      const answer = yield* connection.request(DescribeConfigsApi, {
+      const response = yield* connection.request(DescribeConfigsApi, {
         resources: [asked],
         includeSynonyms: true,
         includeDocumentation: true
       })
-      const result = answer.results[0]
+      const result = response.results[0]
       const code = result?.errorCode ?? ErrorCode.UNKNOWN_SERVER_ERROR
-      if (result === undefined || code !== ErrorCode.NONE) return yield* refusal(code, resource, result?.errorMessage)
+      if (result === undefined || code !== ErrorCode.NONE) return yield* rejection(code, resource, result?.errorMessage)
       return [...result.configs].sort((a, b) => (a.name < b.name ? -1 : 1))
     })
   )
@@ -80,18 +80,18 @@ export const alterConfigs = (
   resource: ConfigResource,
   changes: ReadonlyArray<ConfigChange>
 ): Effect.Effect<void, ClientError> =>
-  where(client, resource, (connection) =>
+  atOwner(client, resource, (connection) =>
     Effect.gen(function* () {
       const configs = changes.map((change) =>
         change._tag === "Set"
           ? { name: change.name, configOperation: SET, value: change.value }
           : { name: change.name, configOperation: DELETE, value: null }
       )
-      const answer = yield* connection.request(IncrementalAlterConfigsApi, {
+      const response = yield* connection.request(IncrementalAlterConfigsApi, {
         resources: [{ resourceType: RESOURCE_TYPES[resource.kind], resourceName: resource.name, configs }]
       })
-      const result = answer.responses[0]
+      const result = response.responses[0]
       const code = result?.errorCode ?? ErrorCode.UNKNOWN_SERVER_ERROR
-      if (code !== ErrorCode.NONE) return yield* refusal(code, resource, result?.errorMessage)
+      if (code !== ErrorCode.NONE) return yield* rejection(code, resource, result?.errorMessage)
     })
   )

@@ -29,7 +29,7 @@ import {
   connectSocket
 } from "../../io/NetClient.ts"
 import { brokerError, type ClientError, clientError } from "./ClientError.ts"
-import { type ClientLogin, logIn } from "./ClientLogin.ts"
+import { authenticate, type ClientLogin } from "./ClientLogin.ts"
 import { FrameAssembler } from "./FrameAssembler.ts"
 
 export interface ConnectionOptions {
@@ -53,7 +53,7 @@ export interface ConnectionOptions {
 }
 
 /** The callbacks for the response to one request. Exactly one of them is called, once. */
-export interface Answer {
+export interface ResponseHandler {
   /**
    * Receives the frame in place, without its length prefix. It runs in the socket's callback, so it must not throw and
    * should be quick.
@@ -62,7 +62,7 @@ export interface Answer {
   readonly failed: (error: ClientError) => void
 }
 
-interface Pending extends Answer {
+interface Pending extends ResponseHandler {
   readonly correlationId: number
   readonly deadlineMs: number
 }
@@ -129,30 +129,30 @@ export class Connection {
     return version
   }
 
-  takeCorrelationId(): number {
+  allocateCorrelationId(): number {
     const id = this.nextCorrelationId
     this.nextCorrelationId = id === 0x7fff_ffff ? 1 : id + 1
     return id
   }
 
   /** Sends a request that expects a response. `waitMs` is the longest that the request asks the broker to wait. */
-  submit(parts: ReadonlyArray<Uint8Array>, correlationId: number, waitMs: number, answer: Answer): void {
+  submit(parts: ReadonlyArray<Uint8Array>, correlationId: number, waitMs: number, response: ResponseHandler): void {
     if (this.closedBy !== undefined) {
-      answer.failed(this.closedBy)
+      response.failed(this.closedBy)
       return
     }
     this.pending.push({
       correlationId,
       deadlineMs: this.clock.currentTimeMillisUnsafe() + waitMs + this.timeoutMs,
-      received: answer.received,
-      failed: answer.failed
+      received: response.received,
+      failed: response.failed
     })
     if (this.inFlight === 1) Deferred.doneUnsafe(this.busy, Effect.void)
     this.socket!.write(parts)
   }
 
   /** Sends a request that has no response (acks=0). */
-  submitUnanswered(parts: ReadonlyArray<Uint8Array>): ClientError | undefined {
+  submitOneWay(parts: ReadonlyArray<Uint8Array>): ClientError | undefined {
     if (this.closedBy === undefined) this.socket!.write(parts)
     return this.closedBy
   }
@@ -212,7 +212,7 @@ export class Connection {
     waitMs = 0
   ): Effect.Effect<Res, ClientError> {
     return Effect.callback((resume) => {
-      const correlationId = this.takeCorrelationId()
+      const correlationId = this.allocateCorrelationId()
       const parts = encodeRequestFrame(api, version, correlationId, this.clientId, value)
       this.submit(parts, correlationId, waitMs, {
         received: (bytes, start, end) => resume(this.decoded(api, version, bytes, start, end)),
@@ -252,7 +252,7 @@ export class Connection {
       }
       const leftMs = oldest.deadlineMs - this.clock.currentTimeMillisUnsafe()
       if (leftMs > 0) yield* Effect.sleep(leftMs)
-      else this.close(overdue(this))
+      else this.close(timeoutError(this))
     }
   })
 }
@@ -292,35 +292,35 @@ export const connect = Effect.fnUntraced(function* (
     connection.watch
   )
   const giveUp = () => {
-    const error = overdue(connection)
+    const error = timeoutError(connection)
     connection.close(error)
     return Effect.fail(error)
   }
   connection.offered = yield* openMs < options.timeoutMs
     ? Effect.timeoutOrElse(negotiate(connection), { duration: openMs, orElse: giveUp })
     : negotiate(connection)
-  if (options.login !== undefined) yield* logIn(connection, options.login)
+  if (options.login !== undefined) yield* authenticate(connection, options.login)
   return connection
 })
 
-const overdue = ({ address }: Connection): ClientError =>
+const timeoutError = ({ address }: Connection): ClientError =>
   clientError("timeout", `The broker ${address} did not respond in time.`)
 
-const kindOf = ({ code, isAnswered }: ConnectFailed) =>
-  code === "timeout" ? "timeout" : isAnswered ? "certificate" : "connect"
+const kindOf = ({ code, isAnswered: hasResponse }: ConnectFailed) =>
+  code === "timeout" ? "timeout" : hasResponse ? "certificate" : "connect"
 
 const negotiate = Effect.fnUntraced(function* (connection: Connection) {
-  const ask = { clientSoftwareName: SOFTWARE_NAME, clientSoftwareVersion: SOFTWARE_VERSION }
-  const first = yield* apiVersions(connection, API_VERSIONS_FIRST, ask)
-  const answer = first ?? (yield* apiVersions(connection, 0, {}))
-  if (answer === undefined) {
+  const request = { clientSoftwareName: SOFTWARE_NAME, clientSoftwareVersion: SOFTWARE_VERSION }
+  const first = yield* apiVersions(connection, API_VERSIONS_FIRST, request)
+  const response = first ?? (yield* apiVersions(connection, 0, {}))
+  if (response === undefined) {
     return yield* clientError(
       "unsupported",
       `The broker ${connection.address} supports no version of ApiVersions that this client knows.`
     )
   }
-  if (answer.errorCode !== ErrorCode.NONE) return yield* brokerError(answer.errorCode, "ApiVersions")
-  return new Map(answer.apiKeys.map(({ apiKey, minVersion, maxVersion }) => [apiKey, { minVersion, maxVersion }]))
+  if (response.errorCode !== ErrorCode.NONE) return yield* brokerError(response.errorCode, "ApiVersions")
+  return new Map(response.apiKeys.map(({ apiKey, minVersion, maxVersion }) => [apiKey, { minVersion, maxVersion }]))
 })
 
 /**
@@ -333,7 +333,7 @@ const apiVersions = (
   value: { readonly clientSoftwareName?: string; readonly clientSoftwareVersion?: string }
 ): Effect.Effect<ApiVersionsResponse | undefined, ClientError> =>
   Effect.callback((resume) => {
-    const correlationId = connection.takeCorrelationId()
+    const correlationId = connection.allocateCorrelationId()
     const parts = encodeRequestFrame(ApiVersionsApi, version, correlationId, connection.clientId, value)
     connection.submit(parts, correlationId, 0, {
       received: (bytes, start, end) => {

@@ -55,7 +55,7 @@ const DECOMPRESSED_BYTES_MAX = 256 * 1024 * 1024
 /** Sends one Fetch request for one partition. */
 export const fetchOnce = (connection: Connection, from: FetchFrom): Effect.Effect<Fetched, ClientError> =>
   Effect.gen(function* () {
-    const answer = yield* connection.request(
+    const response = yield* connection.request(
       FetchApi,
       {
         maxWaitMs: from.maxWaitMs,
@@ -72,8 +72,8 @@ export const fetchOnce = (connection: Connection, from: FetchFrom): Effect.Effec
       },
       from.maxWaitMs
     )
-    if (answer.errorCode !== ErrorCode.NONE) return yield* brokerError(answer.errorCode, "Fetch")
-    const partition = answer.responses[0]?.partitions[0]
+    if (response.errorCode !== ErrorCode.NONE) return yield* brokerError(response.errorCode, "Fetch")
+    const partition = response.responses[0]?.partitions[0]
     if (partition === undefined) {
       return { records: EMPTY_BYTES, abortedTransactions: null, highWatermark: -1, logStartOffset: -1 }
     }

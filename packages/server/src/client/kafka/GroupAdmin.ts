@@ -58,12 +58,12 @@ export const listGroups = (client: KafkaClient): Effect.Effect<ReadonlyArray<Gro
   client
     .atEach((connection) =>
       Effect.gen(function* () {
-        const answer = yield* connection.request(ListGroupsApi, {})
-        if (answer.errorCode !== ErrorCode.NONE) return yield* brokerError(answer.errorCode, "Listing groups")
-        return answer.groups
+        const response = yield* connection.request(ListGroupsApi, {})
+        if (response.errorCode !== ErrorCode.NONE) return yield* brokerError(response.errorCode, "Listing groups")
+        return response.groups
       })
     )
-    .pipe(Effect.map((answers) => answers.flat().sort((a, b) => (a.groupId < b.groupId ? -1 : 1))))
+    .pipe(Effect.map((responses) => responses.flat().sort((a, b) => (a.groupId < b.groupId ? -1 : 1))))
 
 /** Describes a group. Fails with GROUP_ID_NOT_FOUND if it does not exist. */
 export const describeGroup = (client: KafkaClient, groupId: string): Effect.Effect<DescribedGroup, ClientError> =>
@@ -80,11 +80,11 @@ const describeConsumer = Effect.fnUntraced(function* (
   connection: Connection,
   groupId: string
 ): Effect.fn.Return<DescribedGroup | undefined, ClientError> {
-  const answer = yield* connection.request(ConsumerGroupDescribeApi, { groupIds: [groupId] })
-  const group = answer.groups[0]
+  const response = yield* connection.request(ConsumerGroupDescribeApi, { groupIds: [groupId] })
+  const group = response.groups[0]
   const code = group?.errorCode ?? ErrorCode.UNKNOWN_SERVER_ERROR
   if (code === ErrorCode.GROUP_ID_NOT_FOUND) return undefined
-  if (group === undefined || code !== ErrorCode.NONE) return yield* refused(code, groupId, group?.errorMessage)
+  if (group === undefined || code !== ErrorCode.NONE) return yield* rejected(code, groupId, group?.errorMessage)
   return {
     groupId,
     type: "consumer",
@@ -106,14 +106,14 @@ const describeClassic = Effect.fnUntraced(function* (
   connection: Connection,
   groupId: string
 ): Effect.fn.Return<DescribedGroup, ClientError> {
-  const answer = yield* connection.request(DescribeGroupsApi, { groups: [groupId] })
-  const group = answer.groups[0]
+  const response = yield* connection.request(DescribeGroupsApi, { groups: [groupId] })
+  const group = response.groups[0]
   // Before version 6, a group that does not exist is reported as Dead.
   const code =
     group?.groupState === "Dead" && group.errorCode === ErrorCode.NONE
       ? ErrorCode.GROUP_ID_NOT_FOUND
       : (group?.errorCode ?? ErrorCode.UNKNOWN_SERVER_ERROR)
-  if (group === undefined || code !== ErrorCode.NONE) return yield* refused(code, groupId, group?.errorMessage)
+  if (group === undefined || code !== ErrorCode.NONE) return yield* rejected(code, groupId, group?.errorMessage)
   return {
     groupId,
     type: "classic",
@@ -129,7 +129,7 @@ const describeClassic = Effect.fnUntraced(function* (
   }
 })
 
-const refused = (code: number, groupId: string, detail: string | null | undefined): ClientError =>
+const rejected = (code: number, groupId: string, detail: string | null | undefined): ClientError =>
   brokerError(code, `Group ${groupId}`, detail)
 
 /** Decodes an assignment. Clients choose these bytes, so an undecodable assignment counts as empty. */
@@ -156,10 +156,10 @@ export const groupOffsets = (
       const version = Math.min(offered, BY_NAME_MAX)
       const many = version >= MANY_GROUPS_FROM
       const request = many ? { groups: [{ groupId, topics: null }] } : { groupId, topics: null }
-      const answer = yield* connection.requestIn(OffsetFetchApi, version, request)
-      const group = many ? answer.groups[0] : answer
+      const response = yield* connection.requestIn(OffsetFetchApi, version, request)
+      const group = many ? response.groups[0] : response
       const code = group?.errorCode ?? ErrorCode.UNKNOWN_SERVER_ERROR
-      if (group === undefined || code !== ErrorCode.NONE) return yield* refused(code, groupId, null)
+      if (group === undefined || code !== ErrorCode.NONE) return yield* rejected(code, groupId, null)
       const offsets: Array<CommittedOffset> = []
       for (const { name, partitions } of group.topics) {
         for (const { partitionIndex, committedOffset, metadata, errorCode } of partitions) {
@@ -191,8 +191,8 @@ export const setGroupOffsets = (
           committedMetadata: metadata
         }))
       }))
-      const answer = yield* connection.requestIn(OffsetCommitApi, Math.min(offered, BY_NAME_MAX), { groupId, topics })
-      for (const { name, partitions } of answer.topics) {
+      const response = yield* connection.requestIn(OffsetCommitApi, Math.min(offered, BY_NAME_MAX), { groupId, topics })
+      for (const { name, partitions } of response.topics) {
         for (const { partitionIndex, errorCode } of partitions) {
           if (errorCode !== ErrorCode.NONE) {
             return yield* brokerError(errorCode, `Committing the offset of ${name}-${partitionIndex} for ${groupId}`)
@@ -205,9 +205,9 @@ export const setGroupOffsets = (
 export const deleteGroup = (client: KafkaClient, groupId: string): Effect.Effect<void, ClientError> =>
   client.atCoordinator(groupId, (connection) =>
     Effect.gen(function* () {
-      const answer = yield* connection.request(DeleteGroupsApi, { groupsNames: [groupId] })
-      const gone = answer.results[0]
+      const response = yield* connection.request(DeleteGroupsApi, { groupsNames: [groupId] })
+      const gone = response.results[0]
       const code = gone?.errorCode ?? ErrorCode.UNKNOWN_SERVER_ERROR
-      if (code !== ErrorCode.NONE) return yield* refused(code, groupId, gone?.errorMessage)
+      if (code !== ErrorCode.NONE) return yield* rejected(code, groupId, gone?.errorMessage)
     })
   )

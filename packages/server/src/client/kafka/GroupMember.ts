@@ -16,7 +16,7 @@ import type { KafkaClient } from "./KafkaClient.ts"
 const LEAVE_EPOCH = -1
 const REBALANCE_TIMEOUT_MS = 45_000
 /** The errors after which the member rejoins with no assignment. */
-const FORGOTTEN: ReadonlySet<number> = new Set([ErrorCode.UNKNOWN_MEMBER_ID, ErrorCode.FENCED_MEMBER_EPOCH])
+const MEMBERSHIP_LOST: ReadonlySet<number> = new Set([ErrorCode.UNKNOWN_MEMBER_ID, ErrorCode.FENCED_MEMBER_EPOCH])
 
 export interface Beat {
   /** Partitions of the topic that this member may read now. */
@@ -41,33 +41,33 @@ export class GroupMember {
     this.#topic = topic
   }
 
-  /** Sends one heartbeat. `giveUp` runs before the broker is told that revoked partitions are free. */
+  /** Sends one heartbeat. `onRevoked` runs before the broker is told that revoked partitions are free. */
   beat(
-    giveUp: (partitions: ReadonlySet<number>) => Effect.Effect<void, ClientError>
+    onRevoked: (partitions: ReadonlySet<number>) => Effect.Effect<void, ClientError>
   ): Effect.Effect<Beat, ClientError> {
     return Effect.gen({ self: this }, function* () {
-      const answer = yield* this.#heartbeat(this.#epoch)
-      if (FORGOTTEN.has(answer.errorCode)) {
+      const response = yield* this.#heartbeat(this.#epoch)
+      if (MEMBERSHIP_LOST.has(response.errorCode)) {
         this.#epoch = 0
         this.#owned = new Set()
         return { assigned: this.#owned, nextMs: 0 }
       }
-      if (answer.errorCode !== ErrorCode.NONE) {
-        return yield* brokerError(answer.errorCode, `Group ${this.#groupId}`, answer.errorMessage)
+      if (response.errorCode !== ErrorCode.NONE) {
+        return yield* brokerError(response.errorCode, `Group ${this.#groupId}`, response.errorMessage)
       }
-      this.#epoch = answer.memberEpoch
-      const nextMs = answer.heartbeatIntervalMs
-      if (answer.assignment === null) return { assigned: this.#owned, nextMs }
+      this.#epoch = response.memberEpoch
+      const nextMs = response.heartbeatIntervalMs
+      if (response.assignment === null) return { assigned: this.#owned, nextMs }
       const assigned = new Set<number>()
-      for (const { topicId, partitions } of answer.assignment.topicPartitions) {
+      for (const { topicId, partitions } of response.assignment.topicPartitions) {
         this.#topicId = topicId
         for (const partition of partitions) assigned.add(partition)
       }
-      const lost = new Set([...this.#owned].filter((partition) => !assigned.has(partition)))
-      if (lost.size > 0) yield* giveUp(lost)
+      const revoked = new Set([...this.#owned].filter((partition) => !assigned.has(partition)))
+      if (revoked.size > 0) yield* onRevoked(revoked)
       this.#owned = assigned
       // Send the next heartbeat at once, because other members are waiting for the revoked partitions.
-      return { assigned, nextMs: lost.size > 0 ? 0 : nextMs }
+      return { assigned, nextMs: revoked.size > 0 ? 0 : nextMs }
     })
   }
 
@@ -96,16 +96,16 @@ export class GroupMember {
     }))
     return this.#client.atCoordinator(this.#groupId, (connection) =>
       Effect.gen({ self: this }, function* () {
-        const answer = yield* connection.request(OffsetCommitApi, {
+        const response = yield* connection.request(OffsetCommitApi, {
           groupId: this.#groupId,
           memberId: this.#memberId,
           generationIdOrMemberEpoch: this.#epoch,
           topics: [{ name: this.#topic, topicId: this.#topicId, partitions }]
         })
-        for (const { partitionIndex, errorCode } of answer.topics[0]?.partitions ?? []) {
+        for (const { partitionIndex, errorCode } of response.topics[0]?.partitions ?? []) {
           if (errorCode === ErrorCode.NONE) continue
           const error = brokerError(errorCode, `Committing partition ${partitionIndex} for group ${this.#groupId}`)
-          return yield* FORGOTTEN.has(errorCode) ? notRetriable(error) : error
+          return yield* MEMBERSHIP_LOST.has(errorCode) ? notRetriable(error) : error
         }
       })
     )

@@ -55,14 +55,14 @@ export const groupPositions = (client: KafkaClient, groupId: string): Effect.Eff
         ? Effect.succeed(undefined)
         : Admin.listOffset(client, topic, partition, Admin.LATEST)
     const positions = yield* Effect.forEach(
-      [...known.values()].sort(byPlace),
+      [...known.values()].sort(byTopicPartition),
       (one) => Effect.map(endOf(one), (end) => ({ ...one, end })),
       { concurrency: CONCURRENCY }
     )
     return { group, positions }
   })
 
-const byPlace = (a: TopicPartition, b: TopicPartition): number =>
+const byTopicPartition = (a: TopicPartition, b: TopicPartition): number =>
   a.topic === b.topic ? a.partition - b.partition : a.topic < b.topic ? -1 : 1
 
 export const lagOf = ({ committed, end }: Position): number | undefined =>
@@ -135,7 +135,7 @@ export const planReset = (
       for (const partition of wanted) places.push({ topic: name, partition })
     }
     return yield* Effect.forEach(
-      [...places].sort(byPlace),
+      [...places].sort(byTopicPartition),
       ({ topic, partition }) => {
         const from = committed.find((one) => one.topic === topic && one.partition === partition)?.offset
         return Effect.map(targetOffset(client, topic, partition, target, from), (offset) => ({

@@ -26,7 +26,7 @@ export interface KafkaClientOptions {
   /** The timeout for connecting, for each response, and for all attempts of a retried call together. */
   readonly timeoutMs?: number | undefined
   /** Whether to wait for a broker that is not up yet, for example in a script that has just started it. */
-  readonly patient?: boolean | undefined
+  readonly waitForBroker?: boolean | undefined
   /**
    * If any broker will do, a broker that does not respond within this time is tried last. Default: each broker gets
    * `timeoutMs`.
@@ -59,7 +59,7 @@ const DEFAULT_PORT = 9092
 const DEFAULT_TIMEOUT_MS = 30_000
 const RETRY_FIRST_MS = 20
 const RETRY_MS_MAX = 500
-const SILENT_MS_MAX = 1_000
+const NOTIFY_AFTER_MS = 1_000
 
 /** Parses a list such as `a:1,b,[::1]:3`. Returns undefined if a part is not an address. */
 export function parseBootstrap(text: string): ReadonlyArray<{ host: string; port: number }> | undefined {
@@ -84,14 +84,14 @@ export const retrying = <A, R>(
     const clock = yield* Clock.Clock
     const startMs = clock.currentTimeMillisUnsafe()
     const endMs = startMs + timeoutMs
-    let told = false
+    let notified = false
     for (let tries = 0; ; tries++) {
       const exit = yield* Effect.result(attempt(tries))
       if (exit._tag === "Success") return exit.success
       const pauseMs = Math.min(RETRY_FIRST_MS * 2 ** Math.min(tries, 10), RETRY_MS_MAX)
       if (!exit.failure.retriable || clock.currentTimeMillisUnsafe() + pauseMs > endMs) return yield* exit.failure
-      if (!told && clock.currentTimeMillisUnsafe() - startMs >= SILENT_MS_MAX) {
-        told = true
+      if (!notified && clock.currentTimeMillisUnsafe() - startMs >= NOTIFY_AFTER_MS) {
+        notified = true
         onWaiting?.(exit.failure)
       }
       yield* Effect.sleep(pauseMs)
@@ -102,29 +102,29 @@ export class KafkaClient {
   readonly timeoutMs: number
   readonly clientId: string
   private readonly bootstrap: ReadonlyArray<{ host: string; port: number }>
-  private readonly patient: boolean
+  private readonly waitForBroker: boolean
   private readonly passOverMs: number | undefined
   /**
    * Addresses that timed out. They are tried last until they respond, because a frozen process or a dead host does not
    * refuse connections.
    */
-  private readonly silent = new Set<string>()
+  private readonly unresponsive = new Set<string>()
   /**
    * Addresses of brokers that reported no controller. They are disconnected from the cluster, so other brokers are
    * tried first.
    */
-  private readonly cutOff = new Set<string>()
+  private readonly partitioned = new Set<string>()
   /** Returns the address at which this client connects to a broker. */
   readonly reach: (broker: BrokerAddress) => BrokerAddress
   private readonly onWaiting: ((error: ClientError) => void) | undefined
-  private readonly how: Pick<ConnectionOptions, "login" | "tls" | "connect">
+  private readonly transport: Pick<ConnectionOptions, "login" | "tls" | "connect">
   private readonly scope: Scope.Scope
   /** Serializes connecting, so that concurrent callers share one new connection. */
   private readonly connecting = Semaphore.makeUnsafe(1)
   private readonly connections = new Map<string, Connection>()
   private brokers = new Map<number, BrokerAddress>()
   private controllerId = -1
-  private told = false
+  private notified = false
   /**
    * Counts failed attempts, to rotate through the brokers: a partitioned broker still responds, but with stale
    * metadata.
@@ -140,13 +140,13 @@ export class KafkaClient {
     this.timeoutMs = options.timeoutMs ?? DEFAULT_TIMEOUT_MS
     this.clientId = options.clientId ?? "chronik-effect"
     this.bootstrap = bootstrap
-    this.how = { login: options.login, tls: options.tls, connect: options.connect }
-    this.patient = options.patient ?? false
+    this.transport = { login: options.login, tls: options.tls, connect: options.connect }
+    this.waitForBroker = options.waitForBroker ?? false
     this.passOverMs = options.passOverMs
     this.reach = options.reach ?? ((broker) => broker)
     this.onWaiting = (error) => {
-      if (this.told) return
-      this.told = true
+      if (this.notified) return
+      this.notified = true
       options.onWaiting?.(error)
     }
     this.scope = scope
@@ -164,11 +164,11 @@ export class KafkaClient {
    * Returns a shared connection to a broker's advertised address. An unreachable advertised address is the most common
    * setup mistake, so the error explains it.
    */
-  private named(broker: BrokerAddress): Effect.Effect<Connection, ClientError> {
+  private advertised(broker: BrokerAddress): Effect.Effect<Connection, ClientError> {
     return Effect.mapError(this.shared(broker), (error) =>
       // With `connect`, the caller chooses the route, and the advertised address plays no part.
       error.kind !== "connect" ||
-      this.how.connect !== undefined ||
+      this.transport.connect !== undefined ||
       this.bootstrap.some(({ host, port }) => host === broker.host && port === broker.port)
         ? error
         : clientError(
@@ -186,7 +186,7 @@ export class KafkaClient {
     options: Pick<ConnectionOptions, "reuseFrames" | "openMs"> = {}
   ): Effect.Effect<Connection, ClientError, Scope.Scope> {
     const { host, port } = address
-    return connect({ host, port, clientId: this.clientId, timeoutMs: this.timeoutMs, ...this.how, ...options })
+    return connect({ host, port, clientId: this.clientId, timeoutMs: this.timeoutMs, ...this.transport, ...options })
   }
 
   private shared(address: Address, openMs?: number): Effect.Effect<Connection, ClientError> {
@@ -211,7 +211,7 @@ export class KafkaClient {
         Effect.tap((connection) =>
           Effect.sync(() => {
             this.connections.set(key, connection)
-            this.silent.delete(key)
+            this.unresponsive.delete(key)
           })
         )
       )
@@ -227,22 +227,22 @@ export class KafkaClient {
     const addresses = [...this.brokers.values(), ...this.bootstrap]
     const openMs = addresses.length > 1 ? this.passOverMs : undefined
     const rotated = addresses.map((_, i) => addresses[(i + this.failures) % addresses.length]!)
-    const isCutOff = (address: Address) => Number(this.cutOff.has(keyOf(address)))
-    for (const address of rotated.sort((a, b) => isCutOff(a) - isCutOff(b))) {
-      if (this.silent.has(keyOf(address))) continue
+    const isPartitioned = (address: Address) => Number(this.partitioned.has(keyOf(address)))
+    for (const address of rotated.sort((a, b) => isPartitioned(a) - isPartitioned(b))) {
+      if (this.unresponsive.has(keyOf(address))) continue
       const attempt = yield* Effect.result(this.shared(address, openMs))
       if (attempt._tag === "Success") return attempt.success
       last = attempt.failure
-      if (openMs !== undefined && last.kind === "timeout") this.silent.add(keyOf(address))
+      if (openMs !== undefined && last.kind === "timeout") this.unresponsive.add(keyOf(address))
     }
     for (const [key, address] of new Map(addresses.map((one) => [keyOf(one), one]))) {
-      if (!this.silent.has(key)) continue
+      if (!this.unresponsive.has(key)) continue
       const attempt = yield* Effect.result(this.shared(address))
       if (attempt._tag === "Success") return attempt.success
       last = attempt.failure
     }
     // If the client has never connected, the address is probably wrong, and retrying does not help.
-    return yield* this.connections.size === 0 && !this.patient ? notRetriable(last) : last
+    return yield* this.connections.size === 0 && !this.waitForBroker ? notRetriable(last) : last
   })
 
   /**
@@ -255,23 +255,23 @@ export class KafkaClient {
   ): Effect.Effect<MetadataResponse, ClientError> {
     return Effect.gen({ self: this }, function* () {
       const connection = yield* this.any
-      const answer = yield* connection.request(MetadataApi, {
+      const response = yield* connection.request(MetadataApi, {
         topics: names === null ? null : names.map((name) => ({ name })),
         allowAutoTopicCreation
       })
-      if (answer.errorCode !== ErrorCode.NONE) return yield* brokerError(answer.errorCode, "Metadata")
-      this.remember(answer)
-      if (answer.controllerId >= 0) this.cutOff.delete(connection.address)
-      if (answer.controllerId >= 0 || this.cutOff.has(connection.address)) return answer
-      this.cutOff.add(connection.address)
+      if (response.errorCode !== ErrorCode.NONE) return yield* brokerError(response.errorCode, "Metadata")
+      this.cache(response)
+      if (response.controllerId >= 0) this.partitioned.delete(connection.address)
+      if (response.controllerId >= 0 || this.partitioned.has(connection.address)) return response
+      this.partitioned.add(connection.address)
       return yield* this.metadata(names, allowAutoTopicCreation)
     })
   }
 
-  private remember(answer: MetadataResponse): void {
-    this.brokers = new Map(answer.brokers.map((broker) => [broker.nodeId, this.reach(broker)]))
-    this.controllerId = answer.controllerId
-    for (const topic of answer.topics) {
+  private cache(response: MetadataResponse): void {
+    this.brokers = new Map(response.brokers.map((broker) => [broker.nodeId, this.reach(broker)]))
+    this.controllerId = response.controllerId
+    for (const topic of response.topics) {
       if (topic.name === null) continue
       if (topic.errorCode === ErrorCode.NONE) this.topics.set(topic.name, topic)
       else this.topics.delete(topic.name)
@@ -283,8 +283,8 @@ export class KafkaClient {
     return Effect.gen({ self: this }, function* () {
       const known = this.topics.get(name)
       if (known !== undefined && !fresh) return known
-      const answer = yield* this.metadata([name])
-      const topic = answer.topics.find((found) => found.name === name)
+      const response = yield* this.metadata([name])
+      const topic = response.topics.find((found) => found.name === name)
       if (topic === undefined) return yield* brokerError(ErrorCode.UNKNOWN_TOPIC_OR_PARTITION, `Topic ${name}`)
       if (topic.errorCode !== ErrorCode.NONE) return yield* brokerError(topic.errorCode, `Topic ${name}`)
       return topic
@@ -322,7 +322,7 @@ export class KafkaClient {
   ): Effect.Effect<A, ClientError> {
     return this.retry((tries) =>
       this.leaderAddress(name, partition, tries > 0).pipe(
-        Effect.flatMap((address) => this.named(address)),
+        Effect.flatMap((address) => this.advertised(address)),
         Effect.flatMap(call)
       )
     )
@@ -334,7 +334,7 @@ export class KafkaClient {
       Effect.gen({ self: this }, function* () {
         yield* this.metadata([])
         const broker = this.brokers.get(this.controllerId)
-        const connection = broker === undefined ? yield* this.any : yield* this.named(broker)
+        const connection = broker === undefined ? yield* this.any : yield* this.advertised(broker)
         return yield* call(connection)
       })
     )
@@ -352,7 +352,7 @@ export class KafkaClient {
     return this.retry(() =>
       this.any.pipe(
         Effect.flatMap((connection) => findCoordinator(connection, key, of)),
-        Effect.flatMap((address) => this.named(this.reach(address))),
+        Effect.flatMap((address) => this.advertised(this.reach(address))),
         Effect.flatMap(call)
       )
     )
@@ -371,7 +371,7 @@ export class KafkaClient {
           const known = [...this.brokers.keys()].sort((a, b) => a - b).join(", ")
           return yield* clientError("unsupported", `The cluster has no broker ${nodeId}. Its brokers are ${known}.`)
         }
-        return yield* Effect.flatMap(this.named(broker), call)
+        return yield* Effect.flatMap(this.advertised(broker), call)
       })
     )
   }
@@ -383,7 +383,9 @@ export class KafkaClient {
     return this.retry(() =>
       Effect.gen({ self: this }, function* () {
         yield* this.metadata([])
-        return yield* Effect.forEach([...this.brokers.values()], (broker) => Effect.flatMap(this.named(broker), call))
+        return yield* Effect.forEach([...this.brokers.values()], (broker) =>
+          Effect.flatMap(this.advertised(broker), call)
+        )
       })
     )
   }
@@ -416,8 +418,8 @@ const findCoordinator = Effect.fnUntraced(function* (
   const many = version >= 4
   const keyType = of === "group" ? 0 : 1
   const request = many ? { keyType, coordinatorKeys: [key] } : { keyType, key }
-  const answer = yield* connection.requestIn(FindCoordinatorApi, version, request)
-  const found = many ? answer.coordinators[0] : answer
+  const response = yield* connection.requestIn(FindCoordinatorApi, version, request)
+  const found = many ? response.coordinators[0] : response
   const code = found?.errorCode ?? ErrorCode.UNKNOWN_SERVER_ERROR
   if (found === undefined || code !== ErrorCode.NONE) {
     return yield* brokerError(code, `Finding the coordinator of ${of} ${key}`, found?.errorMessage)

@@ -1,7 +1,7 @@
 /**
  * Client calls for the membership of a chronik-effect cluster, its metadata quorum and its controller.
  *
- * Only membership is specific to chronik-effect. It is set through the broker config `cluster.standing`, which any node
+ * Only membership is specific to chronik-effect. It is set through the broker config `cluster.membership`, which any node
  * accepts. The controller is transferred like a partition's leader, by reassigning partition 0 of `__cluster_metadata`.
  */
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
@@ -9,29 +9,29 @@ import { IncrementalAlterConfigsApi } from "@chronik-effect/core/protocol/messag
 import { DescribeQuorumApi } from "@chronik-effect/core/protocol/messages/55_DescribeQuorum.ts"
 import * as Effect from "effect/Effect"
 import { brokerError, type ClientError } from "./ClientError.ts"
-import { type ClusterStatus, type Refused, reassign } from "./ClusterAdmin.ts"
+import { type ClusterStatus, type Rejected, reassign } from "./ClusterAdmin.ts"
 import type { KafkaClient } from "./KafkaClient.ts"
 
 const BROKER = 4
 const SET = 0
 const METADATA_TOPIC = "__cluster_metadata"
 
-export type WantedStanding = "member" | "voter" | "observer" | "leaving"
+export type DesiredMembership = "member" | "voter" | "observer" | "leaving"
 
 /** Sets a node's desired membership. Returns once it is in the metadata; the change itself takes effect later. */
-export const setStanding = (
+export const setDesiredMembership = (
   client: KafkaClient,
   node: number,
-  standing: WantedStanding
+  membership: DesiredMembership
 ): Effect.Effect<void, ClientError> =>
   client.atAny((connection) =>
     Effect.gen(function* () {
-      const configs = [{ name: "cluster.standing", configOperation: SET, value: standing }]
+      const configs = [{ name: "cluster.standing", configOperation: SET, value: membership }]
       const resources = [{ resourceType: BROKER, resourceName: String(node), configs }]
-      const answer = yield* connection.request(IncrementalAlterConfigsApi, { resources, validateOnly: false })
-      const told = answer.responses[0]
-      const errorCode = told?.errorCode ?? ErrorCode.UNKNOWN_SERVER_ERROR
-      if (errorCode !== ErrorCode.NONE) return yield* brokerError(errorCode, `Node ${node}`, told?.errorMessage)
+      const response = yield* connection.request(IncrementalAlterConfigsApi, { resources, validateOnly: false })
+      const result = response.responses[0]
+      const errorCode = result?.errorCode ?? ErrorCode.UNKNOWN_SERVER_ERROR
+      if (errorCode !== ErrorCode.NONE) return yield* brokerError(errorCode, `Node ${node}`, result?.errorMessage)
     })
   )
 
@@ -56,20 +56,20 @@ export const leavingProblem = ({ partitions }: ClusterStatus, node: number): str
 }
 
 /**
- * Returns an error message if removing the node would leave topics with fewer replicas. `anyway` names the option that
+ * Returns an error message if removing the node would leave topics with fewer replicas. `overrideOption` names the option that
  * allows that.
  */
 export const removalProblem = (
   { nodes, partitions }: ClusterStatus,
   node: number,
-  anyway: string
+  overrideOption: string
 ): string | undefined => {
   const left = nodes.filter((one) => one.node !== node && one.alive).length
   const narrow = partitions.filter(({ replicas }) => replicas.includes(node) && replicas.length > left)
   if (narrow.length === 0) return undefined
   return (
     `Without node ${node} there are too few nodes for all replicas of ${topicsOf(narrow)}. Add a node first, or ` +
-    `accept one replica fewer with ${anyway}.`
+    `accept one replica fewer with ${overrideOption}.`
   )
 }
 
@@ -85,8 +85,10 @@ export const factorProblem = ({ nodes }: ClusterStatus, topic: string, factor: n
 }
 
 /** Asks a voter to become the controller. Returns once the transfer has been requested. */
-export const leadMetadata = (client: KafkaClient, node: number): Effect.Effect<ReadonlyArray<Refused>, ClientError> =>
-  reassign(client, METADATA_TOPIC, [0], [node])
+export const transferController = (
+  client: KafkaClient,
+  node: number
+): Effect.Effect<ReadonlyArray<Rejected>, ClientError> => reassign(client, METADATA_TOPIC, [0], [node])
 
 export interface Quorum {
   /** The controller's node id, or -1 if there is currently no controller. */
@@ -99,10 +101,10 @@ export const describeQuorum = (client: KafkaClient): Effect.Effect<Quorum, Clien
   client.atAny((connection) =>
     Effect.gen(function* () {
       const topics = [{ topicName: METADATA_TOPIC, partitions: [{ partitionIndex: 0 }] }]
-      const answer = yield* connection.request(DescribeQuorumApi, { topics })
-      const told = answer.topics[0]?.partitions[0]
-      if (told === undefined) return yield* brokerError(answer.errorCode, "Describing the quorum")
-      const nodesOf = (replicas: typeof told.currentVoters) => replicas.map(({ replicaId }) => replicaId)
-      return { leader: told.leaderId, voters: nodesOf(told.currentVoters), observers: nodesOf(told.observers) }
+      const response = yield* connection.request(DescribeQuorumApi, { topics })
+      const result = response.topics[0]?.partitions[0]
+      if (result === undefined) return yield* brokerError(response.errorCode, "Describing the quorum")
+      const nodesOf = (replicas: typeof result.currentVoters) => replicas.map(({ replicaId }) => replicaId)
+      return { leader: result.leaderId, voters: nodesOf(result.currentVoters), observers: nodesOf(result.observers) }
     })
   )

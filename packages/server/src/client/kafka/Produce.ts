@@ -40,7 +40,7 @@ export interface ProduceTarget {
   readonly partition: number
 }
 
-const NOT_SAID: Omit<Appended, "partition"> = { baseOffset: -1, logAppendTimeMs: -1 }
+const NO_RESPONSE: Omit<Appended, "partition"> = { baseOffset: -1, logAppendTimeMs: -1 }
 
 /** Sends batches to one partition over one connection, with any number of requests in flight. */
 export class ProduceLane {
@@ -62,9 +62,9 @@ export class ProduceLane {
    * Sends one batch, and calls exactly one of the callbacks. With acks=0 it calls back at once, before the broker has
    * seen the batch.
    */
-  send(batch: Uint8Array, appended: (answer: Appended) => void, failed: (error: ClientError) => void): void {
+  send(batch: Uint8Array, appended: (response: Appended) => void, failed: (error: ClientError) => void): void {
     const { connection, target } = this
-    const correlationId = connection.takeCorrelationId()
+    const correlationId = connection.allocateCorrelationId()
     const parts = encodeRequestFrame(ProduceApi, this.version, correlationId, connection.clientId, {
       acks: this.acks,
       timeoutMs: this.timeoutMs,
@@ -77,16 +77,16 @@ export class ProduceLane {
       ]
     })
     if (this.acks === 0) {
-      const error = connection.submitUnanswered(parts)
-      if (error === undefined) appended({ partition: target.partition, ...NOT_SAID })
+      const error = connection.submitOneWay(parts)
+      if (error === undefined) appended({ partition: target.partition, ...NO_RESPONSE })
       else failed(error)
       return
     }
     connection.submit(parts, correlationId, this.timeoutMs, {
       received: (bytes, start, end) => {
-        const answer = this.read(bytes, start, end)
-        if (answer instanceof ClientError) failed(answer)
-        else appended(answer)
+        const response = this.read(bytes, start, end)
+        if (response instanceof ClientError) failed(response)
+        else appended(response)
       },
       failed
     })
@@ -97,7 +97,7 @@ export class ProduceLane {
     return Effect.callback((resume) => {
       this.send(
         batch,
-        (answer) => resume(Effect.succeed(answer)),
+        (response) => resume(Effect.succeed(response)),
         (error) => resume(Effect.fail(error))
       )
     })
@@ -105,13 +105,13 @@ export class ProduceLane {
 
   private read(bytes: Uint8Array, start: number, end: number): Appended | ClientError {
     const { topic, partition } = this.target
-    let answer: ProduceResponse
+    let response: ProduceResponse
     try {
-      answer = decodeResponse(ProduceApi, this.version, bytes, start, end).value
+      response = decodeResponse(ProduceApi, this.version, bytes, start, end).value
     } catch (error) {
       return clientError("protocol", `Cannot decode the Produce response: ${String(error)}`)
     }
-    const entry = answer.responses[0]?.partitionResponses[0]
+    const entry = response.responses[0]?.partitionResponses[0]
     if (entry === undefined) return clientError("protocol", `The Produce response contains no partition of ${topic}.`)
     if (entry.errorCode !== ErrorCode.NONE) {
       return brokerError(entry.errorCode, `Producing to ${topic}-${partition}`, entry.errorMessage)
@@ -138,12 +138,12 @@ export const produceLane = (
 export const initProducerId = (client: KafkaClient): Effect.Effect<ProducerIdentity, ClientError> =>
   client.atAny((connection) =>
     Effect.gen(function* () {
-      const answer = yield* connection.request(InitProducerIdApi, {
+      const response = yield* connection.request(InitProducerIdApi, {
         transactionalId: null,
         transactionTimeoutMs: client.timeoutMs
       })
-      if (answer.errorCode !== ErrorCode.NONE) return yield* brokerError(answer.errorCode, "InitProducerId")
-      return { producerId: answer.producerId, producerEpoch: answer.producerEpoch }
+      if (response.errorCode !== ErrorCode.NONE) return yield* brokerError(response.errorCode, "InitProducerId")
+      return { producerId: response.producerId, producerEpoch: response.producerEpoch }
     })
   )
 
@@ -167,7 +167,7 @@ export interface Producer {
 
 interface PartitionState {
   /** Allows one batch at a time, so that a retry cannot reorder batches. */
-  readonly turn: Semaphore.Semaphore
+  readonly lock: Semaphore.Semaphore
   nextSequence: number
 }
 
@@ -184,9 +184,9 @@ export const makeProducer = Effect.fnUntraced(function* (
     Effect.suspend(() => {
       const key = `${topic}-${partition}`
       const known = partitions.get(key)
-      const state = known ?? { turn: Semaphore.makeUnsafe(1), nextSequence: 0 }
+      const state = known ?? { lock: Semaphore.makeUnsafe(1), nextSequence: 0 }
       if (known === undefined) partitions.set(key, state)
-      return state.turn.withPermits(1)(sendNext(state, topic, partition, records))
+      return state.lock.withPermits(1)(sendNext(state, topic, partition, records))
     })
 
   const sendNext = (state: PartitionState, topic: string, partition: number, records: ReadonlyArray<RecordInput>) =>

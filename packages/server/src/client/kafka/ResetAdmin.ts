@@ -27,11 +27,11 @@ export const resetPartition = (
       const electionType = execute ? ResetElection.EXECUTE : ResetElection.PLAN
       const topicPartitions = [{ topic, partitions: [partition] }]
       const request = { electionType, topicPartitions, timeoutMs: client.timeoutMs }
-      const answer = yield* connection.request(ElectLeadersApi, request, client.timeoutMs)
-      if (answer.errorCode === ErrorCode.INVALID_REQUEST) return { accepted: false, message: UNSUPPORTED }
-      const result = answer.replicaElectionResults[0]?.partitionResult[0]
-      if (answer.errorCode !== ErrorCode.NONE || result?.errorMessage == null) {
-        const errorCode = answer.errorCode || result?.errorCode || ErrorCode.UNKNOWN_SERVER_ERROR
+      const response = yield* connection.request(ElectLeadersApi, request, client.timeoutMs)
+      if (response.errorCode === ErrorCode.INVALID_REQUEST) return { accepted: false, message: UNSUPPORTED }
+      const result = response.replicaElectionResults[0]?.partitionResult[0]
+      if (response.errorCode !== ErrorCode.NONE || result?.errorMessage == null) {
+        const errorCode = response.errorCode || result?.errorCode || ErrorCode.UNKNOWN_SERVER_ERROR
         return yield* brokerError(errorCode, `Resetting ${topic}-${partition}`)
       }
       return { accepted: result.errorCode === ErrorCode.NONE, message: result.errorMessage }

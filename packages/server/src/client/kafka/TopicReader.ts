@@ -117,10 +117,10 @@ export class TopicReader {
           }
         ]
       }
-      const answer = yield* connection.request(FetchApi, request, maxWaitMs)
-      if (answer.errorCode !== ErrorCode.NONE) return yield* brokerError(answer.errorCode, "Fetch")
+      const response = yield* connection.request(FetchApi, request, maxWaitMs)
+      if (response.errorCode !== ErrorCode.NONE) return yield* brokerError(response.errorCode, "Fetch")
       const found: Array<FoundRecord> = []
-      for (const partition of answer.responses[0]?.partitions ?? []) {
+      for (const partition of response.responses[0]?.partitions ?? []) {
         const { partitionIndex, errorCode, records } = partition
         if (errorCode === ErrorCode.OFFSET_OUT_OF_RANGE) {
           // Retention has overtaken this reader, so it continues at the log start offset.
@@ -130,7 +130,7 @@ export class TopicReader {
         else if (errorCode !== ErrorCode.NONE) {
           return yield* brokerError(errorCode, `Fetching ${this.#topic}-${partitionIndex}`)
         } else if (records !== null && records.length > 0) {
-          const problem = this.#take(partitionIndex, partition, found)
+          const problem = this.#collect(partitionIndex, partition, found)
           if (problem !== undefined) return yield* problem
         }
       }
@@ -138,7 +138,7 @@ export class TopicReader {
     })
   }
 
-  #take(partition: number, fetched: FetchedRecords, found: Array<FoundRecord>): ClientError | undefined {
+  #collect(partition: number, fetched: FetchedRecords, found: Array<FoundRecord>): ClientError | undefined {
     const from = this.positions.get(partition)!
     const next = visitBatches(fetched, from, (batch, pos) => {
       const reader = recordsOf(batch, pos)

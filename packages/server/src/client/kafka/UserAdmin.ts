@@ -39,11 +39,11 @@ const nameOf = (number: number): string =>
 export const listUsers = (client: KafkaClient): Effect.Effect<ReadonlyArray<KnownUser>, ClientError> =>
   client.atController((connection) =>
     Effect.gen(function* () {
-      const answer = yield* connection.request(DescribeUserScramCredentialsApi, { users: null })
-      if (answer.errorCode !== ErrorCode.NONE) {
-        return yield* brokerError(answer.errorCode, "Listing users", answer.errorMessage)
+      const response = yield* connection.request(DescribeUserScramCredentialsApi, { users: null })
+      if (response.errorCode !== ErrorCode.NONE) {
+        return yield* brokerError(response.errorCode, "Listing users", response.errorMessage)
       }
-      const users = answer.results.map(({ user, credentialInfos }) => ({
+      const users = response.results.map(({ user, credentialInfos }) => ({
         name: user,
         credentials: credentialInfos.map(({ mechanism, iterations }) => ({ mechanism: nameOf(mechanism), iterations }))
       }))
@@ -97,8 +97,8 @@ type Changes = Partially<AlterUserScramCredentialsRequest>
 const alter = (client: KafkaClient, what: string, changes: Changes): Effect.Effect<void, ClientError> =>
   client.atController((connection) =>
     Effect.gen(function* () {
-      const answer = yield* connection.request(AlterUserScramCredentialsApi, changes)
-      const refused = answer.results.find(({ errorCode }) => errorCode !== ErrorCode.NONE)
-      if (refused !== undefined) return yield* brokerError(refused.errorCode, what, refused.errorMessage)
+      const response = yield* connection.request(AlterUserScramCredentialsApi, changes)
+      const rejected = response.results.find(({ errorCode }) => errorCode !== ErrorCode.NONE)
+      if (rejected !== undefined) return yield* brokerError(rejected.errorCode, what, rejected.errorMessage)
     })
   )

@@ -6,17 +6,17 @@ import type { BrokerConfig } from "@chronik-effect/core/config/BrokerConfig.ts"
 import type { MetadataImage } from "@chronik-effect/core/metadata/MetadataImage.ts"
 import { CLUSTER_NAME, type Operation, operationBits, ResourceType } from "@chronik-effect/core/security/Acl.ts"
 import type { Authorizer } from "@chronik-effect/core/security/Authorizer.ts"
-import type { Refusal } from "../../access/Audit.ts"
+import type { Denial } from "../../access/Audit.ts"
 import type { RequestContext } from "../Handler.ts"
 
 /** The maximum number of denials per request that are kept for the audit log. */
-const REFUSED_MAX = 10
+const DENIALS_MAX = 10
 
 export class Access {
   readonly context: RequestContext
   readonly image: MetadataImage
   readonly broker: BrokerConfig
-  readonly refused: Array<Refusal> = []
+  readonly denials: Array<Denial> = []
   readonly #authorizer: Authorizer
 
   constructor(authorizer: Authorizer, context: RequestContext, image: MetadataImage, broker: BrokerConfig) {
@@ -32,7 +32,7 @@ export class Access {
 
   may(operation: Operation, resourceType: ResourceType, name: string): boolean {
     const allowed = this.sees(operation, resourceType, name)
-    if (!allowed && this.refused.length < REFUSED_MAX) this.refused.push({ operation, resourceType, name })
+    if (!allowed && this.denials.length < DENIALS_MAX) this.denials.push({ operation, resourceType, name })
     return allowed
   }
 

@@ -1,5 +1,5 @@
 /** Describes requests that change something, for the audit log. Descriptions contain names but never values. */
-import { shown } from "@chronik-effect/core/config/ConfigDefinition.ts"
+import { displayText } from "@chronik-effect/core/config/ConfigDefinition.ts"
 import type { Api } from "@chronik-effect/core/protocol/Api.ts"
 import { OffsetCommitApi } from "@chronik-effect/core/protocol/messages/08_OffsetCommit.ts"
 import { CreateTopicsApi } from "@chronik-effect/core/protocol/messages/19_CreateTopics.ts"
@@ -127,6 +127,6 @@ export const describeChange = (apiKey: number): ((request: never) => string | un
     const about = found.about(request)
     if (about === undefined) return undefined
     const more = about.length > NAMED_MAX ? ` and ${about.length - NAMED_MAX} more` : ""
-    return about.slice(0, NAMED_MAX).map(shown).join(", ") + more
+    return about.slice(0, NAMED_MAX).map(displayText).join(", ") + more
   }
 }

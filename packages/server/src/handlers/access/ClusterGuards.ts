@@ -20,26 +20,26 @@ import { Operation } from "@chronik-effect/core/security/Acl.ts"
 import { failure, type Guard, guard } from "./Guard.ts"
 import { clusterBits } from "./TopicGuards.ts"
 
-const REFUSED = failure(ErrorCode.CLUSTER_AUTHORIZATION_FAILED)
-const { errorCode } = REFUSED
+const REJECTED = failure(ErrorCode.CLUSTER_AUTHORIZATION_FAILED)
+const { errorCode } = REJECTED
 
 const describeAcls = guard(DescribeAclsApi, (_request, access) =>
-  access.mayCluster(Operation.DESCRIBE) ? undefined : { answer: REFUSED }
+  access.mayCluster(Operation.DESCRIBE) ? undefined : { response: REJECTED }
 )
 
 const createAcls = guard(CreateAclsApi, ({ creations }, access) =>
-  access.mayCluster(Operation.ALTER) ? undefined : { answer: { results: creations.map(() => REFUSED) } }
+  access.mayCluster(Operation.ALTER) ? undefined : { response: { results: creations.map(() => REJECTED) } }
 )
 
 const deleteAcls = guard(DeleteAclsApi, ({ filters }, access) =>
-  access.mayCluster(Operation.ALTER) ? undefined : { answer: { filterResults: filters.map(() => REFUSED) } }
+  access.mayCluster(Operation.ALTER) ? undefined : { response: { filterResults: filters.map(() => REJECTED) } }
 )
 
 const alterReplicaLogDirs = guard(AlterReplicaLogDirsApi, ({ dirs }, access) =>
   access.mayCluster(Operation.ALTER)
     ? undefined
     : {
-        answer: {
+        response: {
           results: dirs.flatMap(({ topics }) =>
             topics.map(({ name, partitions }) => ({
               topicName: name,
@@ -51,18 +51,18 @@ const alterReplicaLogDirs = guard(AlterReplicaLogDirsApi, ({ dirs }, access) =>
 )
 
 const describeLogDirs = guard(DescribeLogDirsApi, (_request, access) =>
-  access.mayCluster(Operation.DESCRIBE) ? undefined : { answer: { errorCode } }
+  access.mayCluster(Operation.DESCRIBE) ? undefined : { response: { errorCode } }
 )
 
 const electLeaders = guard(ElectLeadersApi, ({ topicPartitions }, access) =>
   access.mayCluster(Operation.ALTER)
     ? undefined
     : {
-        answer: {
+        response: {
           ...(access.context.apiVersion >= 1 ? { errorCode } : {}),
           replicaElectionResults: (topicPartitions ?? []).map(({ topic, partitions }) => ({
             topic,
-            partitionResult: partitions.map((partitionId) => ({ partitionId, ...REFUSED }))
+            partitionResult: partitions.map((partitionId) => ({ partitionId, ...REJECTED }))
           }))
         }
       }
@@ -72,11 +72,11 @@ const alterPartitionReassignments = guard(AlterPartitionReassignmentsApi, ({ top
   access.mayCluster(Operation.ALTER)
     ? undefined
     : {
-        answer: {
-          ...REFUSED,
+        response: {
+          ...REJECTED,
           responses: topics.map(({ name, partitions }) => ({
             name,
-            partitions: partitions.map(({ partitionIndex }) => ({ partitionIndex, ...REFUSED }))
+            partitions: partitions.map(({ partitionIndex }) => ({ partitionIndex, ...REJECTED }))
           }))
         }
       }
@@ -86,8 +86,8 @@ const listPartitionReassignments = guard(ListPartitionReassignmentsApi, ({ topic
   access.mayCluster(Operation.DESCRIBE)
     ? undefined
     : {
-        answer: {
-          ...REFUSED,
+        response: {
+          ...REJECTED,
           topics: (topics ?? []).map(({ name, partitionIndexes }) => ({
             name,
             partitions: partitionIndexes.map((partitionIndex) => ({ partitionIndex }))
@@ -99,21 +99,21 @@ const listPartitionReassignments = guard(ListPartitionReassignmentsApi, ({ topic
 const describeUserScramCredentials = guard(DescribeUserScramCredentialsApi, ({ users }, access) =>
   access.mayCluster(Operation.DESCRIBE)
     ? undefined
-    : { answer: { ...REFUSED, results: (users ?? []).map(() => ({ user: "", ...REFUSED })) } }
+    : { response: { ...REJECTED, results: (users ?? []).map(() => ({ user: "", ...REJECTED })) } }
 )
 
 const alterUserScramCredentials = guard(AlterUserScramCredentialsApi, ({ deletions, upsertions }, access) => {
   if (access.mayCluster(Operation.ALTER)) return undefined
   const users = new Set([...deletions, ...upsertions].map(({ name }) => name))
-  return { answer: { results: [...users].sort().map((user) => ({ user, ...REFUSED })) } }
+  return { response: { results: [...users].sort().map((user) => ({ user, ...REJECTED })) } }
 })
 
 const describeQuorum = guard(DescribeQuorumApi, (_request, access) =>
-  access.mayCluster(Operation.DESCRIBE) ? undefined : { answer: REFUSED }
+  access.mayCluster(Operation.DESCRIBE) ? undefined : { response: REJECTED }
 )
 
 const updateFeatures = guard(UpdateFeaturesApi, (_request, access) =>
-  access.mayCluster(Operation.ALTER) ? undefined : { answer: REFUSED }
+  access.mayCluster(Operation.ALTER) ? undefined : { response: REJECTED }
 )
 
 /** Any client may list the brokers. */
@@ -121,22 +121,24 @@ const describeCluster = guard(DescribeClusterApi, (request, access) =>
   request.includeClusterAuthorizedOperations
     ? {
         request,
-        finish: (answer) =>
-          answer.errorCode === ErrorCode.NONE ? { ...answer, clusterAuthorizedOperations: clusterBits(access) } : answer
+        finish: (response) =>
+          response.errorCode === ErrorCode.NONE
+            ? { ...response, clusterAuthorizedOperations: clusterBits(access) }
+            : response
       }
     : undefined
 )
 
 const unregisterBroker = guard(UnregisterBrokerApi, (_request, access) =>
-  access.mayCluster(Operation.ALTER) ? undefined : { answer: REFUSED }
+  access.mayCluster(Operation.ALTER) ? undefined : { response: REJECTED }
 )
 
 const addRaftVoter = guard(AddRaftVoterApi, (_request, access) =>
-  access.mayCluster(Operation.ALTER) ? undefined : { answer: REFUSED }
+  access.mayCluster(Operation.ALTER) ? undefined : { response: REJECTED }
 )
 
 const removeRaftVoter = guard(RemoveRaftVoterApi, (_request, access) =>
-  access.mayCluster(Operation.ALTER) ? undefined : { answer: REFUSED }
+  access.mayCluster(Operation.ALTER) ? undefined : { response: REJECTED }
 )
 
 export const CLUSTER_GUARDS: ReadonlyArray<Guard> = [

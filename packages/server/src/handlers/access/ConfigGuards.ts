@@ -26,7 +26,7 @@ const OF_CLUSTER: ReadonlySet<number> = new Set([4, 8, 16])
  * Returns the error for a denied resource. Returns undefined if it is allowed, or has an unknown type, which the
  * handler rejects.
  */
-const refusal = (operation: Operation, { resourceType, resourceName }: Resource, access: Access) => {
+const rejection = (operation: Operation, { resourceType, resourceName }: Resource, access: Access) => {
   if (resourceType === TOPIC) {
     return access.mayTopic(operation, resourceName) ? undefined : failure(TOPIC_AUTHORIZATION_FAILED)
   }
@@ -40,58 +40,60 @@ const refusal = (operation: Operation, { resourceType, resourceName }: Resource,
 
 /** Splits the resources into the allowed resources and the error results for the rest. */
 const divided = <R extends Resource>(operation: Operation, resources: ReadonlyArray<R>, access: Access) => {
-  const refusals = new Map(resources.map((resource) => [resource, refusal(operation, resource, access)]))
-  const [kept, refused] = partition(resources, (resource) => refusals.get(resource) === undefined)
-  const answers = refused.map((resource) => ({
+  const rejections = new Map(resources.map((resource) => [resource, rejection(operation, resource, access)]))
+  const [kept, rejected] = partition(resources, (resource) => rejections.get(resource) === undefined)
+  const responses = rejected.map((resource) => ({
     resourceType: resource.resourceType,
     resourceName: resource.resourceName,
-    ...refusals.get(resource)!
+    ...rejections.get(resource)!
   }))
-  return { kept, answers }
+  return { kept, answers: responses }
 }
 
 const describeConfigs = guard(DescribeConfigsApi, (request, access) => {
-  const { kept, answers } = divided(Operation.DESCRIBE_CONFIGS, request.resources, access)
-  if (answers.length === 0) return undefined
+  const { kept, answers: responses } = divided(Operation.DESCRIBE_CONFIGS, request.resources, access)
+  if (responses.length === 0) return undefined
   return {
     request: { ...request, resources: kept },
-    finish: (answer) => ({ ...answer, results: [...(answer.results ?? []), ...answers] })
+    finish: (response) => ({ ...response, results: [...(response.results ?? []), ...responses] })
   }
 })
 
 const alterConfigs = guard(AlterConfigsApi, (request, access) => {
-  const { kept, answers } = divided(Operation.ALTER_CONFIGS, request.resources, access)
-  if (answers.length === 0) return undefined
+  const { kept, answers: responses } = divided(Operation.ALTER_CONFIGS, request.resources, access)
+  if (responses.length === 0) return undefined
   return {
     request: { ...request, resources: kept },
-    finish: (answer) => ({ ...answer, responses: [...(answer.responses ?? []), ...answers] })
+    finish: (response) => ({ ...response, responses: [...(response.responses ?? []), ...responses] })
   }
 })
 
 const incrementalAlterConfigs = guard(IncrementalAlterConfigsApi, (request, access) => {
-  const { kept, answers } = divided(Operation.ALTER_CONFIGS, request.resources, access)
-  if (answers.length === 0) return undefined
+  const { kept, answers: responses } = divided(Operation.ALTER_CONFIGS, request.resources, access)
+  if (responses.length === 0) return undefined
   return {
     request: { ...request, resources: kept },
-    finish: (answer) => ({ ...answer, responses: [...(answer.responses ?? []), ...answers] })
+    finish: (response) => ({ ...response, responses: [...(response.responses ?? []), ...responses] })
   }
 })
 
 const listConfigResources = guard(ListConfigResourcesApi, (_request, access) =>
-  access.mayCluster(Operation.DESCRIBE_CONFIGS) ? undefined : { answer: { errorCode: CLUSTER_AUTHORIZATION_FAILED } }
+  access.mayCluster(Operation.DESCRIBE_CONFIGS) ? undefined : { response: { errorCode: CLUSTER_AUTHORIZATION_FAILED } }
 )
 
 const describeClientQuotas = guard(DescribeClientQuotasApi, (_request, access) =>
   access.mayCluster(Operation.DESCRIBE_CONFIGS)
     ? undefined
-    : { answer: { ...failure(CLUSTER_AUTHORIZATION_FAILED), entries: null } }
+    : { response: { ...failure(CLUSTER_AUTHORIZATION_FAILED), entries: null } }
 )
 
 const alterClientQuotas = guard(AlterClientQuotasApi, (request, access) =>
   access.mayCluster(Operation.ALTER_CONFIGS)
     ? undefined
     : {
-        answer: { entries: request.entries.map(({ entity }) => ({ entity, ...failure(CLUSTER_AUTHORIZATION_FAILED) })) }
+        response: {
+          entries: request.entries.map(({ entity }) => ({ entity, ...failure(CLUSTER_AUTHORIZATION_FAILED) }))
+        }
       }
 )
 

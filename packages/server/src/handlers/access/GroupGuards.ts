@@ -54,38 +54,38 @@ export const commitErrors = (
 
 const offsetCommit = guard(OffsetCommitApi, (request, access) => {
   if (!access.mayGroup(Operation.READ, request.groupId)) {
-    return { answer: { topics: commitErrors(request.topics, GROUP_AUTHORIZATION_FAILED) } }
+    return { response: { topics: commitErrors(request.topics, GROUP_AUTHORIZATION_FAILED) } }
   }
-  const [topics, refused] = partition(request.topics, (topic) => mayUseTopic(Operation.READ, topic, access))
-  if (refused.length === 0) return undefined
-  const answers = commitErrors(refused, TOPIC_AUTHORIZATION_FAILED)
-  if (topics.length === 0) return { answer: { topics: answers } }
+  const [topics, rejected] = partition(request.topics, (topic) => mayUseTopic(Operation.READ, topic, access))
+  if (rejected.length === 0) return undefined
+  const responses = commitErrors(rejected, TOPIC_AUTHORIZATION_FAILED)
+  if (topics.length === 0) return { response: { topics: responses } }
   return {
     request: { ...request, topics },
-    finish: (answer) => ({ ...answer, topics: [...(answer.topics ?? []), ...answers] })
+    finish: (response) => ({ ...response, topics: [...(response.topics ?? []), ...responses] })
   }
 })
 
 // --- OffsetFetch
 
-type AskedGroup = OffsetFetchRequest["groups"][number]
-type GroupAnswer = Partially<OffsetFetchResponse["groups"][number]>
+type RequestedGroup = OffsetFetchRequest["groups"][number]
+type GroupResponse = Partially<OffsetFetchResponse["groups"][number]>
 
 /** The part of a group's request that goes to the coordinator, and the function that completes its response. */
 interface GroupFetch {
-  readonly ask: AskedGroup | undefined
-  readonly finish: (answer: GroupAnswer) => GroupAnswer
+  readonly allowed: RequestedGroup | undefined
+  readonly finish: (response: GroupResponse) => GroupResponse
 }
 
-const groupFetch = (group: AskedGroup, access: Access): GroupFetch => {
+const groupFetch = (group: RequestedGroup, access: Access): GroupFetch => {
   if (!access.mayGroup(Operation.DESCRIBE, group.groupId)) {
-    const refused = { groupId: group.groupId, topics: [], errorCode: GROUP_AUTHORIZATION_FAILED }
-    return { ask: undefined, finish: () => refused }
+    const rejected = { groupId: group.groupId, topics: [], errorCode: GROUP_AUTHORIZATION_FAILED }
+    return { allowed: undefined, finish: () => rejected }
   }
   const { topics } = group
-  if (topics === null) return { ask: group, finish: (answer) => withoutHidden(answer, access) }
-  const [kept, refused] = partition(topics, (topic) => mayUseTopic(Operation.DESCRIBE, topic, access))
-  const answers = refused.map(({ name, topicId, partitionIndexes }) => ({
+  if (topics === null) return { allowed: group, finish: (response) => withoutHidden(response, access) }
+  const [kept, rejected] = partition(topics, (topic) => mayUseTopic(Operation.DESCRIBE, topic, access))
+  const responses = rejected.map(({ name, topicId, partitionIndexes }) => ({
     name,
     topicId,
     partitions: partitionIndexes.map((partitionIndex) => ({
@@ -96,16 +96,18 @@ const groupFetch = (group: AskedGroup, access: Access): GroupFetch => {
     }))
   }))
   return {
-    ask: { ...group, topics: kept },
-    finish: (answer) =>
-      answer.errorCode === ErrorCode.NONE ? { ...answer, topics: [...(answer.topics ?? []), ...answers] } : answer
+    allowed: { ...group, topics: kept },
+    finish: (response) =>
+      response.errorCode === ErrorCode.NONE
+        ? { ...response, topics: [...(response.topics ?? []), ...responses] }
+        : response
   }
 }
 
 /** Removes the topics that the client may not describe from the response to a request for all offsets. */
-const withoutHidden = (answer: GroupAnswer, access: Access): GroupAnswer => ({
-  ...answer,
-  topics: (answer.topics ?? []).filter(({ name = "", topicId = ZERO_UUID }) => {
+const withoutHidden = (response: GroupResponse, access: Access): GroupResponse => ({
+  ...response,
+  topics: (response.topics ?? []).filter(({ name = "", topicId = ZERO_UUID }) => {
     const topic = topicNameOf({ name, topicId }, access)
     return topic !== undefined && access.sees(Operation.DESCRIBE, ResourceType.TOPIC, topic)
   })
@@ -116,13 +118,16 @@ const BATCHED_FROM = 8
 const offsetFetch = guard(OffsetFetchApi, (request, access) => {
   if (access.context.apiVersion < BATCHED_FROM) return offsetFetchOfOne(request, access)
   const fetches = request.groups.map((group) => groupFetch(group, access))
-  const groups = fetches.flatMap(({ ask }) => (ask === undefined ? [] : [ask]))
+  const groups = fetches.flatMap(({ allowed }) => (allowed === undefined ? [] : [allowed]))
   return {
     request: { ...request, groups },
-    finish: (answer) => {
+    finish: (response) => {
       let next = 0
-      const answers = answer.groups ?? []
-      return { ...answer, groups: fetches.map(({ ask, finish }) => finish(ask === undefined ? {} : answers[next++]!)) }
+      const responses = response.groups ?? []
+      return {
+        ...response,
+        groups: fetches.map(({ allowed, finish }) => finish(allowed === undefined ? {} : responses[next++]!))
+      }
     }
   }
 })
@@ -131,13 +136,13 @@ const offsetFetch = guard(OffsetFetchApi, (request, access) => {
 const offsetFetchOfOne = (request: OffsetFetchRequest, access: Access) => {
   const { groupId, topics } = request
   const asked = topics?.map((topic) => ({ ...topic, topicId: ZERO_UUID })) ?? null
-  const { ask, finish } = groupFetch({ groupId, memberId: null, memberEpoch: -1, topics: asked }, access)
-  if (ask !== undefined) {
+  const { allowed, finish } = groupFetch({ groupId, memberId: null, memberEpoch: -1, topics: asked }, access)
+  if (allowed !== undefined) {
     return {
-      request: { ...request, topics: ask.topics },
-      finish: (answer: Partially<OffsetFetchResponse>) => ({
-        ...answer,
-        topics: finish({ topics: answer.topics, errorCode: answer.errorCode ?? ErrorCode.NONE }).topics
+      request: { ...request, topics: allowed.topics },
+      finish: (response: Partially<OffsetFetchResponse>) => ({
+        ...response,
+        topics: finish({ topics: response.topics, errorCode: response.errorCode ?? ErrorCode.NONE }).topics
       })
     }
   }
@@ -151,7 +156,7 @@ const offsetFetchOfOne = (request: OffsetFetchRequest, access: Access) => {
       errorCode: GROUP_AUTHORIZATION_FAILED
     }))
   }))
-  return { answer: { errorCode: GROUP_AUTHORIZATION_FAILED, topics: access.context.apiVersion < 2 ? each : [] } }
+  return { response: { errorCode: GROUP_AUTHORIZATION_FAILED, topics: access.context.apiVersion < 2 ? each : [] } }
 }
 
 // --- members
@@ -160,7 +165,7 @@ const joinGroup = guard(JoinGroupApi, ({ groupId }, access) =>
   access.mayGroup(Operation.READ, groupId)
     ? undefined
     : {
-        answer: {
+        response: {
           errorCode: GROUP_AUTHORIZATION_FAILED,
           protocolName: access.context.apiVersion >= 7 ? null : ""
         }
@@ -168,34 +173,34 @@ const joinGroup = guard(JoinGroupApi, ({ groupId }, access) =>
 )
 
 const heartbeat = guard(HeartbeatApi, ({ groupId }, access) =>
-  access.mayGroup(Operation.READ, groupId) ? undefined : { answer: { errorCode: GROUP_AUTHORIZATION_FAILED } }
+  access.mayGroup(Operation.READ, groupId) ? undefined : { response: { errorCode: GROUP_AUTHORIZATION_FAILED } }
 )
 
 const leaveGroup = guard(LeaveGroupApi, ({ groupId }, access) =>
-  access.mayGroup(Operation.READ, groupId) ? undefined : { answer: { errorCode: GROUP_AUTHORIZATION_FAILED } }
+  access.mayGroup(Operation.READ, groupId) ? undefined : { response: { errorCode: GROUP_AUTHORIZATION_FAILED } }
 )
 
 const syncGroup = guard(SyncGroupApi, ({ groupId }, access) =>
-  access.mayGroup(Operation.READ, groupId) ? undefined : { answer: { errorCode: GROUP_AUTHORIZATION_FAILED } }
+  access.mayGroup(Operation.READ, groupId) ? undefined : { response: { errorCode: GROUP_AUTHORIZATION_FAILED } }
 )
 
 const consumerGroupHeartbeat = guard(ConsumerGroupHeartbeatApi, ({ groupId, subscribedTopicNames }, access) => {
-  if (!access.mayGroup(Operation.READ, groupId)) return { answer: { errorCode: GROUP_AUTHORIZATION_FAILED } }
+  if (!access.mayGroup(Operation.READ, groupId)) return { response: { errorCode: GROUP_AUTHORIZATION_FAILED } }
   const hidden = (subscribedTopicNames ?? []).filter((name) => !access.mayTopic(Operation.DESCRIBE, name))
-  return hidden.length === 0 ? undefined : { answer: { errorCode: TOPIC_AUTHORIZATION_FAILED } }
+  return hidden.length === 0 ? undefined : { response: { errorCode: TOPIC_AUTHORIZATION_FAILED } }
 })
 
 // --- administration
 
 /** As in Kafka, the denied groups come first in the response. */
 const describeGroups = guard(DescribeGroupsApi, (request, access) => {
-  const [groups, refused] = partition(request.groups, (groupId) => access.mayGroup(Operation.DESCRIBE, groupId))
-  const answers = refused.map((groupId) => ({ groupId, errorCode: GROUP_AUTHORIZATION_FAILED }))
+  const [groups, rejected] = partition(request.groups, (groupId) => access.mayGroup(Operation.DESCRIBE, groupId))
+  const responses = rejected.map((groupId) => ({ groupId, errorCode: GROUP_AUTHORIZATION_FAILED }))
   return {
     request: { ...request, groups },
-    finish: (answer) => ({
-      ...answer,
-      groups: [...answers, ...(answer.groups ?? []).map((group) => withOperations(group, request, access))]
+    finish: (response) => ({
+      ...response,
+      groups: [...responses, ...(response.groups ?? []).map((group) => withOperations(group, request, access))]
     })
   }
 })
@@ -212,16 +217,16 @@ const withOperations = <
     : group
 
 const consumerGroupDescribe = guard(ConsumerGroupDescribeApi, (request, access) => {
-  const [groupIds, refused] = partition(request.groupIds, (groupId) => access.mayGroup(Operation.DESCRIBE, groupId))
-  const answers = refused.map((groupId) => ({ groupId, errorCode: GROUP_AUTHORIZATION_FAILED }))
+  const [groupIds, rejected] = partition(request.groupIds, (groupId) => access.mayGroup(Operation.DESCRIBE, groupId))
+  const responses = rejected.map((groupId) => ({ groupId, errorCode: GROUP_AUTHORIZATION_FAILED }))
   return {
     request: { ...request, groupIds },
-    finish: (answer) => ({
-      ...answer,
+    finish: (response) => ({
+      ...response,
       groups: [
-        ...answers,
-        ...(answer.groups ?? []).map((group) =>
-          namesHidden(group, access)
+        ...responses,
+        ...(response.groups ?? []).map((group) =>
+          hasHiddenTopic(group, access)
             ? {
                 groupId: group.groupId,
                 errorCode: TOPIC_AUTHORIZATION_FAILED,
@@ -235,7 +240,7 @@ const consumerGroupDescribe = guard(ConsumerGroupDescribeApi, (request, access) 
 })
 
 /** Whether any member is assigned a topic that the client may not describe. */
-const namesHidden = (
+const hasHiddenTopic = (
   { members = [] }: Partially<ConsumerGroupDescribeResponse["groups"][number]>,
   access: Access
 ): boolean =>
@@ -250,9 +255,9 @@ const listGroups = guard(ListGroupsApi, (request, access) =>
     ? undefined
     : {
         request,
-        finish: (answer) => ({
-          ...answer,
-          groups: (answer.groups ?? []).filter(({ groupId = "" }) =>
+        finish: (response) => ({
+          ...response,
+          groups: (response.groups ?? []).filter(({ groupId = "" }) =>
             access.sees(Operation.DESCRIBE, ResourceType.GROUP, groupId)
           )
         })
@@ -260,28 +265,33 @@ const listGroups = guard(ListGroupsApi, (request, access) =>
 )
 
 const deleteGroups = guard(DeleteGroupsApi, (request, access) => {
-  const [groupsNames, refused] = partition(request.groupsNames, (groupId) => access.mayGroup(Operation.DELETE, groupId))
-  if (refused.length === 0) return undefined
-  const answers = refused.map((groupId) => ({ groupId, errorCode: GROUP_AUTHORIZATION_FAILED }))
+  const [groupsNames, rejected] = partition(request.groupsNames, (groupId) =>
+    access.mayGroup(Operation.DELETE, groupId)
+  )
+  if (rejected.length === 0) return undefined
+  const responses = rejected.map((groupId) => ({ groupId, errorCode: GROUP_AUTHORIZATION_FAILED }))
   return {
     request: { ...request, groupsNames },
-    finish: (answer) => ({ ...answer, results: [...(answer.results ?? []), ...answers] })
+    finish: (response) => ({ ...response, results: [...(response.results ?? []), ...responses] })
   }
 })
 
 const offsetDelete = guard(OffsetDeleteApi, (request, access) => {
-  if (!access.mayGroup(Operation.DELETE, request.groupId)) return { answer: { errorCode: GROUP_AUTHORIZATION_FAILED } }
-  const [topics, refused] = partition(request.topics, ({ name }) => access.mayTopic(Operation.READ, name))
-  if (refused.length === 0) return undefined
-  const answers = refused.map(({ name, partitions }) => ({
+  if (!access.mayGroup(Operation.DELETE, request.groupId))
+    return { response: { errorCode: GROUP_AUTHORIZATION_FAILED } }
+  const [topics, rejected] = partition(request.topics, ({ name }) => access.mayTopic(Operation.READ, name))
+  if (rejected.length === 0) return undefined
+  const responses = rejected.map(({ name, partitions }) => ({
     name,
     partitions: partitions.map(({ partitionIndex }) => ({ partitionIndex, errorCode: TOPIC_AUTHORIZATION_FAILED }))
   }))
-  if (topics.length === 0) return { answer: { topics: answers } }
+  if (topics.length === 0) return { response: { topics: responses } }
   return {
     request: { ...request, topics },
-    finish: (answer) =>
-      answer.errorCode === ErrorCode.NONE ? { ...answer, topics: [...(answer.topics ?? []), ...answers] } : answer
+    finish: (response) =>
+      response.errorCode === ErrorCode.NONE
+        ? { ...response, topics: [...(response.topics ?? []), ...responses] }
+        : response
   }
 })
 

@@ -12,11 +12,11 @@ import type { Access } from "./Access.ts"
 export type Verdict<Req, Res> =
   | undefined
   /** The complete response. The handler is not called. */
-  | { readonly answer: Partially<Res> }
+  | { readonly response: Partially<Res> }
   | {
       /** The request to pass to the handler. */
       readonly request: Req
-      readonly finish: (answer: Partially<Res>) => Partially<Res>
+      readonly finish: (response: Partially<Res>) => Partially<Res>
     }
 
 export interface Guard {
@@ -31,15 +31,15 @@ export const guard = <Req, Res>(
 
 export const partition = <A>(
   items: ReadonlyArray<A>,
-  fits: (item: A) => boolean
+  matches: (item: A) => boolean
 ): readonly [fitting: ReadonlyArray<A>, others: ReadonlyArray<A>] => {
-  const fitting: Array<A> = []
+  const matching: Array<A> = []
   const others: Array<A> = []
-  for (const item of items) (fits(item) ? fitting : others).push(item)
-  return [fitting, others]
+  for (const item of items) (matches(item) ? matching : others).push(item)
+  return [matching, others]
 }
 
-const SENTENCES = {
+const MESSAGES = {
   [ErrorCode.UNKNOWN_TOPIC_OR_PARTITION]: "This server does not host this topic-partition.",
   [ErrorCode.CLUSTER_AUTHORIZATION_FAILED]: "Cluster authorization failed.",
   [ErrorCode.TOPIC_AUTHORIZATION_FAILED]: "Topic authorization failed.",
@@ -48,4 +48,4 @@ const SENTENCES = {
 } as const
 
 /** Returns an error code with Kafka's message for it. Most responses have both fields. */
-export const failure = (errorCode: keyof typeof SENTENCES) => ({ errorCode, errorMessage: SENTENCES[errorCode] })
+export const failure = (errorCode: keyof typeof MESSAGES) => ({ errorCode, errorMessage: MESSAGES[errorCode] })

@@ -11,8 +11,8 @@ import { Effect } from "effect"
 import { AccessControl } from "../../access/AccessControl.ts"
 import type { Audit } from "../../access/Audit.ts"
 import { MetadataStore } from "../../metadata/MetadataStore.ts"
-import { firstErrorIn } from "../AnswerErrors.ts"
 import type { AnyHandler } from "../Handler.ts"
+import { firstErrorIn } from "../ResponseErrors.ts"
 import { Access } from "./Access.ts"
 import { describeChange, isFrequentChange } from "./Changes.ts"
 import { CLUSTER_GUARDS } from "./ClusterGuards.ts"
@@ -49,11 +49,11 @@ export const guarded = (handler: AnyHandler): Effect.Effect<AnyHandler, never, M
     const store = yield* MetadataStore
     const guard = guardOf(handler.api)
     const allowed =
-      authorizer === undefined || guard === undefined ? handler : behindGuard(handler, guard, authorizer, audit, store)
-    return audit === undefined ? allowed : inAudit(allowed, audit)
+      authorizer === undefined || guard === undefined ? handler : withGuard(handler, guard, authorizer, audit, store)
+    return audit === undefined ? allowed : withAudit(allowed, audit)
   })
 
-const behindGuard = (
+const withGuard = (
   handler: AnyHandler,
   guard: Guard,
   authorizer: Authorizer,
@@ -64,15 +64,15 @@ const behindGuard = (
   handle: (request, context) => {
     const access = new Access(authorizer, context, image(), brokerConfig())
     const verdict = guard.check(request, access)
-    for (const refusal of access.refused) audit?.refused(context, handler.api.key, refusal)
+    for (const rejection of access.denials) audit?.logDenial(context, handler.api.key, rejection)
     if (verdict === undefined) return handler.handle(request, context)
-    if ("answer" in verdict) return Effect.succeed(verdict.answer)
-    const finish = verdict.finish as (answer: unknown) => unknown
+    if ("response" in verdict) return Effect.succeed(verdict.response)
+    const finish = verdict.finish as (response: unknown) => unknown
     return Effect.map(handler.handle(verdict.request as never, context), finish)
   }
 })
 
-const inAudit = (handler: AnyHandler, audit: Audit): AnyHandler => {
+const withAudit = (handler: AnyHandler, audit: Audit): AnyHandler => {
   const { api, handle } = handler
   const describe = describeChange(api.key)
   if (describe === undefined) return handler
@@ -83,11 +83,11 @@ const inAudit = (handler: AnyHandler, audit: Audit): AnyHandler => {
       const what = describe(request)
       if (what === undefined) return handle(request, context)
       const success = (request as { readonly validateOnly?: boolean }).validateOnly === true ? "validated only" : "done"
-      return Effect.tap(handle(request, context), (answer) =>
+      return Effect.tap(handle(request, context), (response) =>
         Effect.sync(() => {
-          const errorCode = firstErrorIn(answer)
+          const errorCode = firstErrorIn(response)
           const outcome = errorCode === ErrorCode.NONE ? success : errorName(errorCode)
-          audit.did(context, api.name, what, outcome, isFrequentChange(api.key))
+          audit.logChange(context, api.name, what, outcome, isFrequentChange(api.key))
         })
       )
     }

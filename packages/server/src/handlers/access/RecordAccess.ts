@@ -21,7 +21,7 @@ interface NamedTopic {
 }
 
 /** Returns the authorization error for a topic, or NONE. */
-export type Refusal = (topic: NamedTopic) => ErrorCode
+export type TopicAccessCheck = (topic: NamedTopic) => ErrorCode
 
 /** The authorizer, and the audit log that records denials. */
 export interface RecordAccess {
@@ -32,14 +32,14 @@ export interface RecordAccess {
 
 const mayDo = (
   { authorizer, audit }: RecordAccess,
-  asker: Connection,
+  connection: Connection,
   apiKey: number,
   operation: Operation,
   resourceType: ResourceType,
   name: string
 ): boolean => {
-  const allowed = authorizer.authorize(asker, operation, resourceType, name)
-  if (!allowed) audit?.refused(asker, apiKey, { operation, resourceType, name })
+  const allowed = authorizer.authorize(connection, operation, resourceType, name)
+  if (!allowed) audit?.logDenial(connection, apiKey, { operation, resourceType, name })
   return allowed
 }
 
@@ -47,33 +47,33 @@ const mayDo = (
  * Returns a check that caches its last result. It lets an unknown topic id pass, because the partition lookup rejects
  * it.
  */
-const mayUse = (access: RecordAccess, asker: Connection, apiKey: number, operation: Operation) => {
+const mayUse = (access: RecordAccess, connection: Connection, apiKey: number, operation: Operation) => {
   let last: NamedTopic | undefined
   let allowed = false
   return (topic: NamedTopic): boolean => {
     if (last !== undefined && last.topic === topic.topic && last.topicId === topic.topicId) return allowed
     last = topic
     const name = topic.topicId === ZERO_UUID ? topic.topic : access.image().topicById(topic.topicId)?.name
-    allowed = name === undefined || mayDo(access, asker, apiKey, operation, ResourceType.TOPIC, name)
+    allowed = name === undefined || mayDo(access, connection, apiKey, operation, ResourceType.TOPIC, name)
     return allowed
   }
 }
 
 /** Returns the check for a produce request, or undefined if the client may write all of it. */
-export const writeRefusal = (
+export const writeAccessCheck = (
   access: RecordAccess,
-  asker: Connection,
+  connection: Connection,
   { transactionalId, topicData }: ProduceRequest
-): Refusal | undefined => {
+): TopicAccessCheck | undefined => {
   const isTransactional = topicData.some(({ partitionData }) =>
     partitionData.some(({ records }) => records !== null && seemsTransactional(records))
   )
   const mayTransact =
     !isTransactional ||
     (transactionalId !== null &&
-      mayDo(access, asker, ProduceApi.key, Operation.WRITE, ResourceType.TRANSACTIONAL_ID, transactionalId))
+      mayDo(access, connection, ProduceApi.key, Operation.WRITE, ResourceType.TRANSACTIONAL_ID, transactionalId))
   if (!mayTransact) return () => ErrorCode.TRANSACTIONAL_ID_AUTHORIZATION_FAILED
-  const mayWrite = mayUse(access, asker, ProduceApi.key, Operation.WRITE)
+  const mayWrite = mayUse(access, connection, ProduceApi.key, Operation.WRITE)
   return topicData.every(({ name, topicId }) => mayWrite({ topic: name, topicId }))
     ? undefined
     : (topic) => (mayWrite(topic) ? ErrorCode.NONE : ErrorCode.TOPIC_AUTHORIZATION_FAILED)
@@ -83,10 +83,10 @@ export const writeRefusal = (
  * Returns the check for a fetch. It is created for each read, so a delayed fetch gets no records if its permission was
  * revoked meanwhile.
  */
-export const readRefusal = (access: RecordAccess, asker: Connection, isReplica: boolean): Refusal => {
+export const readAccessCheck = (access: RecordAccess, connection: Connection, isReplica: boolean): TopicAccessCheck => {
   const isNode =
-    isReplica && mayDo(access, asker, FetchApi.key, Operation.CLUSTER_ACTION, ResourceType.CLUSTER, CLUSTER_NAME)
-  const mayRead = mayUse(access, asker, FetchApi.key, Operation.READ)
+    isReplica && mayDo(access, connection, FetchApi.key, Operation.CLUSTER_ACTION, ResourceType.CLUSTER, CLUSTER_NAME)
+  const mayRead = mayUse(access, connection, FetchApi.key, Operation.READ)
   return (topic) => (isNode || (!isReplica && mayRead(topic)) ? ErrorCode.NONE : ErrorCode.TOPIC_AUTHORIZATION_FAILED)
 }
 

@@ -21,9 +21,9 @@ import { failure, type Guard, guard, partition } from "./Guard.ts"
 const { TOPIC_AUTHORIZATION_FAILED } = ErrorCode
 
 const listOffsets = guard(ListOffsetsApi, (request, access) => {
-  const [topics, refused] = partition(request.topics, ({ name }) => access.mayTopic(Operation.DESCRIBE, name))
-  if (refused.length === 0) return undefined
-  const answers = refused.map(({ name, partitions }) => ({
+  const [topics, rejected] = partition(request.topics, ({ name }) => access.mayTopic(Operation.DESCRIBE, name))
+  if (rejected.length === 0) return undefined
+  const responses = rejected.map(({ name, partitions }) => ({
     name,
     partitions: partitions.map(({ partitionIndex }) => ({
       partitionIndex,
@@ -34,7 +34,7 @@ const listOffsets = guard(ListOffsetsApi, (request, access) => {
   }))
   return {
     request: { ...request, topics },
-    finish: (answer) => ({ ...answer, topics: [...(answer.topics ?? []), ...answers] })
+    finish: (response) => ({ ...response, topics: [...(response.topics ?? []), ...responses] })
   }
 })
 
@@ -50,7 +50,7 @@ const nameOf = (
  */
 export const isById = (topicId: string, version: number): boolean => version >= 12 && topicId !== ZERO_UUID
 
-const asksForAll = ({ topics }: MetadataRequest, version: number): boolean =>
+const requestsAll = ({ topics }: MetadataRequest, version: number): boolean =>
   topics === null || (version === 0 && topics.length === 0)
 
 /**
@@ -59,7 +59,7 @@ const asksForAll = ({ topics }: MetadataRequest, version: number): boolean =>
  */
 const metadata = guard(MetadataApi, (request, access) => {
   const version = access.context.apiVersion
-  const all = asksForAll(request, version)
+  const all = requestsAll(request, version)
   const creates = (version < 4 || request.allowAutoTopicCreation) && access.broker.boolean("auto.create.topics.enable")
   const mayCreate = (name: string): boolean =>
     !creates ||
@@ -70,11 +70,11 @@ const metadata = guard(MetadataApi, (request, access) => {
     const name = nameOf(topic, access)
     return name === undefined || (access.mayTopic(Operation.DESCRIBE, name) && mayCreate(name))
   }
-  const asked = (request.topics ?? []).map((topic) =>
+  const requested = (request.topics ?? []).map((topic) =>
     isById(topic.topicId, version) ? { ...topic, name: null } : topic
   )
-  const [topics, refused] = all ? [null, []] : partition(asked, mayKnow)
-  const answers = refused.map(({ name, topicId }) => ({
+  const [topics, rejected] = all ? [null, []] : partition(requested, mayKnow)
+  const responses = rejected.map(({ name, topicId }) => ({
     errorCode: TOPIC_AUTHORIZATION_FAILED,
     name,
     topicId: name === null ? topicId : ZERO_UUID,
@@ -84,12 +84,12 @@ const metadata = guard(MetadataApi, (request, access) => {
   const nothingLeft = version === 0 && topics?.length === 0
   return {
     request: { ...request, topics: all ? request.topics : topics },
-    finish: (answer) => {
-      const found = nothingLeft ? [] : (answer.topics ?? [])
+    finish: (response) => {
+      const found = nothingLeft ? [] : (response.topics ?? [])
       const seen = all
         ? found.filter(({ name }) => access.sees(Operation.DESCRIBE, ResourceType.TOPIC, name ?? ""))
         : found
-      const topicsTold = request.includeTopicAuthorizedOperations
+      const withOperations = request.includeTopicAuthorizedOperations
         ? seen.map((topic) =>
             typeof topic.name === "string" && topic.errorCode !== ErrorCode.UNKNOWN_TOPIC_ID
               ? { ...topic, topicAuthorizedOperations: access.operations(ResourceType.TOPIC, topic.name) }
@@ -97,8 +97,8 @@ const metadata = guard(MetadataApi, (request, access) => {
           )
         : seen
       return {
-        ...answer,
-        topics: [...topicsTold, ...answers],
+        ...response,
+        topics: [...withOperations, ...responses],
         ...(request.includeClusterAuthorizedOperations ? { clusterAuthorizedOperations: clusterBits(access) } : {})
       }
     }
@@ -114,19 +114,19 @@ const createTopics = guard(CreateTopicsApi, (request, access) => {
   const times = new Map<string, number>()
   for (const { name } of request.topics) times.set(name, (times.get(name) ?? 0) + 1)
   // A duplicate name goes to the handler, which rejects it for every client.
-  const [topics, refused] = partition(
+  const [topics, rejected] = partition(
     request.topics,
     ({ name }) => all || times.get(name) !== 1 || access.mayTopic(Operation.CREATE, name)
   )
-  const answers = refused.map(({ name }) => ({
+  const responses = rejected.map(({ name }) => ({
     name,
     errorCode: TOPIC_AUTHORIZATION_FAILED,
     errorMessage: "Authorization failed."
   }))
   return {
     request: { ...request, topics },
-    finish: (answer) => {
-      const made = (answer.topics ?? []).map((topic) =>
+    finish: (response) => {
+      const made = (response.topics ?? []).map((topic) =>
         topic.errorCode !== ErrorCode.NONE ||
         access.sees(Operation.DESCRIBE_CONFIGS, ResourceType.TOPIC, topic.name ?? "")
           ? topic
@@ -138,7 +138,7 @@ const createTopics = guard(CreateTopicsApi, (request, access) => {
               configs: []
             }
       )
-      return { ...answer, topics: [...made, ...answers] }
+      return { ...response, topics: [...made, ...responses] }
     }
   }
 })
@@ -151,26 +151,26 @@ const deleteTopics = guard(DeleteTopicsApi, (request, access) => {
     return name === undefined || access.mayTopic(Operation.DELETE, name)
   }
   const describes = (name: string) => access.sees(Operation.DESCRIBE, ResourceType.TOPIC, name)
-  const [topics, refused] = partition(request.topics, mayDelete)
-  const [topicNames, refusedNames] = partition(request.topicNames, (name) => mayDelete({ name, topicId: ZERO_UUID }))
-  const answers = [...refused, ...refusedNames.map((name) => ({ name, topicId: ZERO_UUID }))].map((topic) => {
+  const [topics, rejected] = partition(request.topics, mayDelete)
+  const [topicNames, rejectedNames] = partition(request.topicNames, (name) => mayDelete({ name, topicId: ZERO_UUID }))
+  const responses = [...rejected, ...rejectedNames.map((name) => ({ name, topicId: ZERO_UUID }))].map((topic) => {
     const name = nameOf(topic, access)!
-    const isKnownToBeGone = topic.name !== null && describes(name) && access.image.topic(name) === undefined
-    return isKnownToBeGone
+    const isVisiblyMissing = topic.name !== null && describes(name) && access.image.topic(name) === undefined
+    return isVisiblyMissing
       ? { ...topic, ...failure(ErrorCode.UNKNOWN_TOPIC_OR_PARTITION) }
       : { ...topic, name: topic.name ?? (describes(name) ? name : null), ...failure(TOPIC_AUTHORIZATION_FAILED) }
   })
-  if (answers.length === 0) return undefined
+  if (responses.length === 0) return undefined
   return {
     request: { ...request, topics, topicNames },
-    finish: (answer) => ({ ...answer, responses: [...(answer.responses ?? []), ...answers] })
+    finish: (response) => ({ ...response, responses: [...(response.responses ?? []), ...responses] })
   }
 })
 
 const deleteRecords = guard(DeleteRecordsApi, (request, access) => {
-  const [topics, refused] = partition(request.topics, ({ name }) => access.mayTopic(Operation.DELETE, name))
-  if (refused.length === 0) return undefined
-  const answers = refused.map(({ name, partitions }) => ({
+  const [topics, rejected] = partition(request.topics, ({ name }) => access.mayTopic(Operation.DELETE, name))
+  if (rejected.length === 0) return undefined
+  const responses = rejected.map(({ name, partitions }) => ({
     name,
     partitions: partitions.map(({ partitionIndex }) => ({
       partitionIndex,
@@ -180,71 +180,71 @@ const deleteRecords = guard(DeleteRecordsApi, (request, access) => {
   }))
   return {
     request: { ...request, topics },
-    finish: (answer) => ({ ...answer, topics: [...(answer.topics ?? []), ...answers] })
+    finish: (response) => ({ ...response, topics: [...(response.topics ?? []), ...responses] })
   }
 })
 
 const offsetForLeaderEpoch = guard(OffsetForLeaderEpochApi, (request, access) => {
   if (access.seesCluster(Operation.CLUSTER_ACTION)) return undefined
-  const [topics, refused] = partition(request.topics, ({ topic }) => access.mayTopic(Operation.DESCRIBE, topic))
-  if (refused.length === 0) return undefined
-  const answers = refused.map(({ topic, partitions }) => ({
+  const [topics, rejected] = partition(request.topics, ({ topic }) => access.mayTopic(Operation.DESCRIBE, topic))
+  if (rejected.length === 0) return undefined
+  const responses = rejected.map(({ topic, partitions }) => ({
     topic,
-    partitions: partitions.map((asked) => ({
-      partition: asked.partition,
+    partitions: partitions.map((requested) => ({
+      partition: requested.partition,
       errorCode: TOPIC_AUTHORIZATION_FAILED
     }))
   }))
   return {
     request: { ...request, topics },
-    finish: (answer) => ({ ...answer, topics: [...(answer.topics ?? []), ...answers] })
+    finish: (response) => ({ ...response, topics: [...(response.topics ?? []), ...responses] })
   }
 })
 
 const createPartitions = guard(CreatePartitionsApi, (request, access) => {
-  const [topics, refused] = partition(request.topics, ({ name }) => access.mayTopic(Operation.ALTER, name))
-  if (refused.length === 0) return undefined
-  const answers = refused.map(({ name }) => ({ name, errorCode: TOPIC_AUTHORIZATION_FAILED, errorMessage: null }))
+  const [topics, rejected] = partition(request.topics, ({ name }) => access.mayTopic(Operation.ALTER, name))
+  if (rejected.length === 0) return undefined
+  const responses = rejected.map(({ name }) => ({ name, errorCode: TOPIC_AUTHORIZATION_FAILED, errorMessage: null }))
   return {
     request: { ...request, topics },
-    finish: (answer) => ({ ...answer, results: [...(answer.results ?? []), ...answers] })
+    finish: (response) => ({ ...response, results: [...(response.results ?? []), ...responses] })
   }
 })
 
 const describeProducers = guard(DescribeProducersApi, (request, access) => {
-  const [topics, refused] = partition(request.topics, ({ name }) => access.mayTopic(Operation.READ, name))
-  if (refused.length === 0) return undefined
-  const answers = refused.map(({ name, partitionIndexes }) => ({
+  const [topics, rejected] = partition(request.topics, ({ name }) => access.mayTopic(Operation.READ, name))
+  if (rejected.length === 0) return undefined
+  const responses = rejected.map(({ name, partitionIndexes }) => ({
     name,
     partitions: partitionIndexes.map((partitionIndex) => ({ partitionIndex, ...failure(TOPIC_AUTHORIZATION_FAILED) }))
   }))
   return {
     request: { ...request, topics },
-    finish: (answer) => ({ ...answer, topics: [...(answer.topics ?? []), ...answers] })
+    finish: (response) => ({ ...response, topics: [...(response.topics ?? []), ...responses] })
   }
 })
 
 const describeTopicPartitions = guard(DescribeTopicPartitionsApi, (request, access) => {
-  const asked = request.topics.length === 0 ? allFrom(request, access) : request
-  const [topics, refused] = partition(asked.topics, ({ name }) =>
+  const requested = request.topics.length === 0 ? allFrom(request, access) : request
+  const [topics, rejected] = partition(requested.topics, ({ name }) =>
     request.topics.length === 0
       ? access.sees(Operation.DESCRIBE, ResourceType.TOPIC, name)
       : access.mayTopic(Operation.DESCRIBE, name)
   )
-  const answers =
-    request.topics.length === 0 ? [] : refused.map(({ name }) => ({ name, errorCode: TOPIC_AUTHORIZATION_FAILED }))
+  const responses =
+    request.topics.length === 0 ? [] : rejected.map(({ name }) => ({ name, errorCode: TOPIC_AUTHORIZATION_FAILED }))
   // The handler would treat an empty list as all topics.
-  if (topics.length === 0) return { answer: { topics: answers } }
+  if (topics.length === 0) return { response: { topics: responses } }
   return {
-    request: { ...asked, topics },
-    finish: (answer) => ({
-      ...answer,
+    request: { ...requested, topics },
+    finish: (response) => ({
+      ...response,
       topics: [
-        ...(answer.topics ?? []).map((topic) => ({
+        ...(response.topics ?? []).map((topic) => ({
           ...topic,
           topicAuthorizedOperations: access.operations(ResourceType.TOPIC, topic.name ?? "")
         })),
-        ...answers
+        ...responses
       ]
     })
   }
@@ -259,11 +259,11 @@ const allFrom = (request: DescribeTopicPartitionsRequest, access: Access): Descr
   const topics = Array.from(access.image.topics(), ({ name }) => ({ name })).filter(
     ({ name }) => from === null || name >= from.topicName
   )
-  const isThere =
+  const isVisible =
     from !== null &&
     access.image.topic(from.topicName) !== undefined &&
     access.sees(Operation.DESCRIBE, ResourceType.TOPIC, from.topicName)
-  return { ...request, topics, cursor: isThere ? from : null }
+  return { ...request, topics, cursor: isVisible ? from : null }
 }
 
 export const TOPIC_GUARDS: ReadonlyArray<Guard> = [

@@ -29,7 +29,7 @@ const COORDINATOR_OF_TRANSACTIONS = 1
 const BATCHED_FROM = 4
 
 const findCoordinator = guard(FindCoordinatorApi, (request, access) => {
-  const refusal = (
+  const rejection = (
     key: string
   ): typeof GROUP_AUTHORIZATION_FAILED | typeof TRANSACTIONAL_ID_AUTHORIZATION_FAILED | undefined => {
     switch (request.keyType) {
@@ -41,41 +41,41 @@ const findCoordinator = guard(FindCoordinatorApi, (request, access) => {
         return undefined
     }
   }
-  const nobody = { nodeId: -1, host: "", port: -1 }
+  const noNode = { nodeId: -1, host: "", port: -1 }
   if (access.context.apiVersion < BATCHED_FROM) {
-    const errorCode = refusal(request.key)
-    return errorCode === undefined ? undefined : { answer: { ...failure(errorCode), ...nobody } }
+    const errorCode = rejection(request.key)
+    return errorCode === undefined ? undefined : { response: { ...failure(errorCode), ...noNode } }
   }
-  const refusals = new Map(request.coordinatorKeys.map((key) => [key, refusal(key)]))
-  const coordinatorKeys = request.coordinatorKeys.filter((key) => refusals.get(key) === undefined)
+  const rejections = new Map(request.coordinatorKeys.map((key) => [key, rejection(key)]))
+  const coordinatorKeys = request.coordinatorKeys.filter((key) => rejections.get(key) === undefined)
   if (coordinatorKeys.length === request.coordinatorKeys.length) return undefined
   return {
     request: { ...request, coordinatorKeys },
-    finish: (answer) => {
-      const found = answer.coordinators ?? []
+    finish: (response) => {
+      const found = response.coordinators ?? []
       let next = 0
       const coordinators = request.coordinatorKeys.map((key) => {
-        const errorCode = refusals.get(key)
-        return errorCode === undefined ? found[next++]! : { key, ...nobody, errorCode }
+        const errorCode = rejections.get(key)
+        return errorCode === undefined ? found[next++]! : { key, ...noNode, errorCode }
       })
-      return { ...answer, coordinators }
+      return { ...response, coordinators }
     }
   }
 })
 
 const initProducerId = guard(InitProducerIdApi, ({ transactionalId }, access) => {
-  const refused = (errorCode: ErrorCode) => ({ answer: { errorCode, producerId: -1, producerEpoch: -1 } })
+  const rejected = (errorCode: ErrorCode) => ({ response: { errorCode, producerId: -1, producerEpoch: -1 } })
   if (transactionalId !== null) {
     return access.mayTransaction(Operation.WRITE, transactionalId)
       ? undefined
-      : refused(TRANSACTIONAL_ID_AUTHORIZATION_FAILED)
+      : rejected(TRANSACTIONAL_ID_AUTHORIZATION_FAILED)
   }
   // A client that may write to any topic may also write idempotently.
   return access.seesCluster(Operation.IDEMPOTENT_WRITE) ||
     access.seesSome(Operation.WRITE, ResourceType.TOPIC) ||
     access.mayCluster(Operation.IDEMPOTENT_WRITE)
     ? undefined
-    : refused(CLUSTER_AUTHORIZATION_FAILED)
+    : rejected(CLUSTER_AUTHORIZATION_FAILED)
 })
 
 const NODES_FROM = 4
@@ -85,26 +85,26 @@ const addPartitionsToTxn = guard(AddPartitionsToTxnApi, (request, access) => {
     // These versions are for brokers. Nodes of this cluster do not use them with each other.
     return access.mayCluster(Operation.CLUSTER_ACTION)
       ? undefined
-      : { answer: { errorCode: CLUSTER_AUTHORIZATION_FAILED } }
+      : { response: { errorCode: CLUSTER_AUTHORIZATION_FAILED } }
   }
   const all = (errorCode: ErrorCode) => ({
-    answer: { resultsByTopicV3AndBelow: partitionResults(request, () => errorCode) }
+    response: { resultsByTopicV3AndBelow: partitionResults(request, () => errorCode) }
   })
   if (!access.mayTransaction(Operation.WRITE, request.v3AndBelowTransactionalId)) {
     return all(TRANSACTIONAL_ID_AUTHORIZATION_FAILED)
   }
-  const refused = new Set(
+  const rejected = new Set(
     request.v3AndBelowTopics.filter(({ name }) => !access.mayTopic(Operation.WRITE, name)).map(({ name }) => name)
   )
-  if (refused.size === 0) return undefined
+  if (rejected.size === 0) return undefined
   // If any topic is denied, no partition is added.
   const errorOf = (name: string): ErrorCode => {
-    if (refused.has(name)) return TOPIC_AUTHORIZATION_FAILED
+    if (rejected.has(name)) return TOPIC_AUTHORIZATION_FAILED
     return access.image.topic(name) === undefined
       ? ErrorCode.UNKNOWN_TOPIC_OR_PARTITION
       : ErrorCode.OPERATION_NOT_ATTEMPTED
   }
-  return { answer: { resultsByTopicV3AndBelow: partitionResults(request, errorOf) } }
+  return { response: { resultsByTopicV3AndBelow: partitionResults(request, errorOf) } }
 })
 
 const partitionResults = ({ v3AndBelowTopics }: AddPartitionsToTxnRequest, errorOf: (topic: string) => ErrorCode) =>
@@ -123,20 +123,20 @@ const transactionAndGroup = (
 
 const addOffsetsToTxn = guard(AddOffsetsToTxnApi, (request, access) => {
   const errorCode = transactionAndGroup(request, access)
-  return errorCode === ErrorCode.NONE ? undefined : { answer: { errorCode } }
+  return errorCode === ErrorCode.NONE ? undefined : { response: { errorCode } }
 })
 
 const endTxn = guard(EndTxnApi, ({ transactionalId }, access) =>
   access.mayTransaction(Operation.WRITE, transactionalId)
     ? undefined
-    : { answer: { errorCode: TRANSACTIONAL_ID_AUTHORIZATION_FAILED } }
+    : { response: { errorCode: TRANSACTIONAL_ID_AUTHORIZATION_FAILED } }
 )
 
 const writeTxnMarkers = guard(WriteTxnMarkersApi, (request, access) =>
   access.seesCluster(Operation.ALTER) || access.mayCluster(Operation.CLUSTER_ACTION)
     ? undefined
     : {
-        answer: {
+        response: {
           markers: request.markers.map(({ producerId, topics }) => ({
             producerId,
             topics: topics.map(({ name, partitionIndexes }) => ({
@@ -153,14 +153,14 @@ const writeTxnMarkers = guard(WriteTxnMarkersApi, (request, access) =>
 
 const txnOffsetCommit = guard(TxnOffsetCommitApi, (request, access) => {
   const errorCode = transactionAndGroup(request, access)
-  if (errorCode !== ErrorCode.NONE) return { answer: { topics: commitErrors(request.topics, errorCode) } }
-  const [topics, refused] = partition(request.topics, (topic) => mayUseTopic(Operation.READ, topic, access))
-  if (refused.length === 0) return undefined
-  const answers = commitErrors(refused, TOPIC_AUTHORIZATION_FAILED)
-  if (topics.length === 0) return { answer: { topics: answers } }
+  if (errorCode !== ErrorCode.NONE) return { response: { topics: commitErrors(request.topics, errorCode) } }
+  const [topics, rejected] = partition(request.topics, (topic) => mayUseTopic(Operation.READ, topic, access))
+  if (rejected.length === 0) return undefined
+  const responses = commitErrors(rejected, TOPIC_AUTHORIZATION_FAILED)
+  if (topics.length === 0) return { response: { topics: responses } }
   return {
     request: { ...request, topics },
-    finish: (answer) => ({ ...answer, topics: [...(answer.topics ?? []), ...answers] })
+    finish: (response) => ({ ...response, topics: [...(response.topics ?? []), ...responses] })
   }
 })
 
@@ -169,8 +169,8 @@ const describeTransactions = guard(DescribeTransactionsApi, (request, access) =>
   const transactionalIds = request.transactionalIds.filter((id) => may.get(id))
   return {
     request: { ...request, transactionalIds },
-    finish: (answer) => {
-      const found = answer.transactionStates ?? []
+    finish: (response) => {
+      const found = response.transactionStates ?? []
       let next = 0
       const transactionStates = request.transactionalIds.map((transactionalId) => {
         if (!may.get(transactionalId)) return { transactionalId, errorCode: TRANSACTIONAL_ID_AUTHORIZATION_FAILED }
@@ -180,16 +180,16 @@ const describeTransactions = guard(DescribeTransactionsApi, (request, access) =>
         )
         return { ...state, topics }
       })
-      return { ...answer, transactionStates }
+      return { ...response, transactionStates }
     }
   }
 })
 
 const listTransactions = guard(ListTransactionsApi, (request, access) => ({
   request,
-  finish: (answer) => ({
-    ...answer,
-    transactionStates: (answer.transactionStates ?? []).filter(({ transactionalId = "" }) =>
+  finish: (response) => ({
+    ...response,
+    transactionStates: (response.transactionStates ?? []).filter(({ transactionalId = "" }) =>
       access.sees(Operation.DESCRIBE, ResourceType.TRANSACTIONAL_ID, transactionalId)
     )
   })

@@ -18,12 +18,12 @@ import type { Compressor } from "@chronik-effect/core/record/Compression.ts"
 import * as RecordBatch from "@chronik-effect/core/record/RecordBatch.ts"
 import { Effect, Exit } from "effect"
 import type { DiskError } from "../../io/Disk.ts"
+import { attempt } from "../flush/FlusherSync.ts"
 import type { PartitionStore } from "../log/PartitionStore.ts"
 import type { SegmentFile } from "../log/SegmentFile.ts"
 import { BUFFER_BYTES } from "../log/SegmentFileBuffers.ts"
 import { swapIn } from "../log/SegmentSwap.ts"
 import { StorageError } from "../log/SegmentsContext.ts"
-import { attempt } from "../settling/SettlerSync.ts"
 import { CleanedFile } from "./CleanedFile.ts"
 import { checkCleanedFile } from "./CleanedFileCheck.ts"
 import { type Throttle, walkBatches } from "./CleanReader.ts"
@@ -42,7 +42,7 @@ export interface CleanPassParts {
 
 export interface CleanPassResult {
   /** Whether the pass was aborted because the log changed meanwhile. */
-  readonly isVoid: boolean
+  readonly isAborted: boolean
   /** Whether files were replaced, or more of the log now counts as clean. */
   readonly isProgress: boolean
   readonly bytesRead: number
@@ -87,10 +87,10 @@ export const runCleanPass = Effect.fnUntraced(function* (
   const work = new CleanWork(store.context, parts.compress)
   const pass: Pass = { ...parts, store, plan, nowMillis, work, bytesRead: 0, bytesWritten: 0, filesReplaced: 0 }
   const files = filesOf(store, plan)
-  store.cutDuringPass = Number.POSITIVE_INFINITY
+  store.truncatedDuringPass = Number.POSITIVE_INFINITY
   const cleanedBefore = store.cleanedOffset
   for (const file of files) file.retain()
-  const isVoid = yield* Effect.ensuring(
+  const isAborted = yield* Effect.ensuring(
     cleanFiles(pass, files),
     Effect.sync(() => {
       for (const file of files) file.release()
@@ -98,7 +98,7 @@ export const runCleanPass = Effect.fnUntraced(function* (
   )
   const { bytesRead, bytesWritten, filesReplaced } = pass
   const isProgress = filesReplaced > 0 || store.cleanedOffset > cleanedBefore
-  return { isVoid, isProgress, bytesRead, bytesWritten, filesReplaced }
+  return { isAborted, isProgress, bytesRead, bytesWritten, filesReplaced }
 })
 
 const cleanFiles = Effect.fnUntraced(function* (pass: Pass, files: ReadonlyArray<SegmentFile>) {
@@ -127,7 +127,7 @@ const cleanFiles = Effect.fnUntraced(function* (pass: Pass, files: ReadonlyArray
   for (const group of groupsOf(pass, files, endOffset)) {
     const file = yield* cleanGroup(pass, group, rules)
     // After a truncation, the keys may belong to records that no longer exist.
-    if (file === undefined || isCut(pass, endOffset)) return true
+    if (file === undefined || wasTruncated(pass, endOffset)) return true
   }
   store.cleanedOffset = Math.max(store.cleanedOffset, endOffset)
   store.producers.transactions.cleanedTo(store.cleanedOffset)
@@ -138,7 +138,7 @@ const cleanFiles = Effect.fnUntraced(function* (pass: Pass, files: ReadonlyArray
   return false
 })
 
-const isCut = ({ store }: Pass, endOffset: number): boolean => store.cutDuringPass < endOffset
+const wasTruncated = ({ store }: Pass, endOffset: number): boolean => store.truncatedDuringPass < endOffset
 
 /**
  * Collects the keys of the dirty range. Returns the offset up to which they fit, or undefined if the log was truncated.
@@ -155,9 +155,9 @@ const gatherDirty = Effect.fnUntraced(function* (
   for (const file of files) {
     if (file.endOffset <= plan.dirtyFrom || isFull) continue
     const from = Math.max(plan.dirtyFrom, file.baseOffset)
-    const landing = yield* attempt(() => file.landing(from))
+    const landing = yield* attempt(() => file.scanStart(from))
     pass.bytesRead += file.size - landing.position
-    const isWhole = yield* walkBatches(file, landing, pass, (bytes, pos) => {
+    const isComplete = yield* walkBatches(file, landing, pass, (bytes, pos) => {
       const end = RecordBatch.endOffset(bytes, pos)
       if (end <= plan.dirtyFrom) return undefined
       return pass.work.run(gatherKeys(bytes, pos, keys, transactions, DECOMPRESSED_BYTES_MAX), (gathered) => {
@@ -170,7 +170,7 @@ const gatherDirty = Effect.fnUntraced(function* (
         return undefined
       })
     })
-    if (!isWhole) return undefined
+    if (!isComplete) return undefined
   }
   return endOffset
 })
@@ -270,20 +270,20 @@ const rewriteGroup = Effect.fnUntraced(function* (
   const { file } = written
   for (const old of group) {
     const start = { position: 0, baseOffset: old.baseOffset, lastOffset: -1 }
-    const isWhole = yield* walkBatches(old, start, pass, (bytes, pos, size) =>
+    const isComplete = yield* walkBatches(old, start, pass, (bytes, pos, size) =>
       pass.work.run(cleanBatch(bytes, pos, rules), (result) => {
         // A filler batch is dropped and then recreated, so it is not a change.
         if (result._tag !== "Kept" && !isFiller(bytes, pos)) isChanged = true
         if (result._tag === "Broken") return broken(old, bytes, pos, result.problem)
         if (result._tag === "Gone") {
-          written.gone(bytes, pos)
+          written.removed(bytes, pos)
           return undefined
         }
         file.deleteHorizonMillis = Math.min(file.deleteHorizonMillis ?? 0, result.deleteHorizonMillis)
         return addTo(pass, written, old, result, bytes, pos, size)
       })
     )
-    if (!isWhole) return "changed"
+    if (!isComplete) return "changed"
     pass.bytesRead += old.size
   }
   if (!isChanged) {
@@ -292,12 +292,12 @@ const rewriteGroup = Effect.fnUntraced(function* (
   }
   yield* written.finish
   yield* checkCleanedFile(file, pass.work)
-  file.settledMark = Math.min(...group.map((old) => old.settledMark))
+  file.flushedMark = Math.min(...group.map((old) => old.flushedMark))
   file.verified(0, file.size)
   // A replica that was added meanwhile may have copied records whose tombstones are missing from the new file.
   const lacksTombstones = heldByAll(store) < Math.min(rules.heldByAll, file.endOffset)
-  const isVoid = store.deleted || lacksTombstones || isCut(pass, rules.endOffset)
-  const isSwapped = isVoid ? false : yield* swapIn(store.segments, group, file)
+  const isAborted = store.deleted || lacksTombstones || wasTruncated(pass, rules.endOffset)
+  const isSwapped = isAborted ? false : yield* swapIn(store.segments, group, file)
   if (!isSwapped) return "changed"
   pass.bytesWritten += file.size
   pass.filesReplaced += group.length
@@ -316,7 +316,7 @@ const addTo = (
   const from = result._tag === "Kept" ? bytes : result.bytes
   const at = result._tag === "Kept" ? pos : 0
   const length = result._tag === "Kept" ? size : from.length
-  if (!written.hasPositions(length)) {
+  if (!written.hasSpaceFor(length)) {
     return Effect.fail(
       new StorageError({ path: old.logPath, reason: "it would be larger than 2^31 bytes when compacted" })
     )

@@ -11,17 +11,17 @@ import { verifyCrc } from "@chronik-effect/core/log/CleanSteps.ts"
 import * as RecordBatch from "@chronik-effect/core/record/RecordBatch.ts"
 import { Effect } from "effect"
 import type { DiskError } from "../../io/Disk.ts"
-import { batchSizeAt, type Landing, type SegmentFile } from "../log/SegmentFile.ts"
+import { attempt } from "../flush/FlusherSync.ts"
+import { batchSizeAt, type ScanStart, type SegmentFile } from "../log/SegmentFile.ts"
 import { BUFFER_BYTES, type PooledBuffer } from "../log/SegmentFileBuffers.ts"
 import type { StorageError } from "../log/SegmentsContext.ts"
-import { attempt } from "../settling/SettlerSync.ts"
 import { type CleanWork, SLICE_MICROS, type Then } from "./CleanWork.ts"
 
 /** Above this size, a checksum is computed in steps. */
-const CRC_HERE_BYTES_MAX = 128 * 1024
+const CRC_INLINE_BYTES_MAX = 128 * 1024
 /** No batch is larger than this, compacted or not. A greater length means damage, so no memory is allocated for it. */
 const BATCH_BYTES_MAX = 4 * MAX_MESSAGE_BYTES_LIMIT
-const BATCHES_A_SLICE = 1_000
+const BATCHES_PER_SLICE = 1_000
 
 const PAUSE: Exclude<Then, undefined> = Effect.as(Effect.yieldNow, undefined)
 
@@ -45,7 +45,7 @@ export type Visit = (bytes: Uint8Array, pos: number, size: number) => Then
 /** Visits the batches of a file. Returns false if the file was truncated during the walk. */
 export const walkBatches = Effect.fnUntraced(function* (
   file: SegmentFile,
-  landing: Landing,
+  landing: ScanStart,
   { throttle, work }: Pace,
   visit: Visit
 ): Effect.fn.Return<boolean, DiskError | StorageError> {
@@ -77,7 +77,7 @@ class Walk {
   #length = 0
   #pos = 0
 
-  constructor(file: SegmentFile, landing: Landing, work: CleanWork, visit: Visit) {
+  constructor(file: SegmentFile, landing: ScanStart, work: CleanWork, visit: Visit) {
     this.#file = file
     this.#work = work
     this.#visit = visit
@@ -122,23 +122,23 @@ class Walk {
     for (let seen = 0; this.#pos + RecordBatch.HEADER_BYTES <= this.#length; seen++) {
       // A crash may have restored a truncated tail, so the offsets decide where the file ends.
       if (this.#expected === this.#file.endOffset) return "stop"
-      if (seen > 0 && (seen === BATCHES_A_SLICE || disk.nowMicros() - since > SLICE_MICROS)) return PAUSE
+      if (seen > 0 && (seen === BATCHES_PER_SLICE || disk.nowMicros() - since > SLICE_MICROS)) return PAUSE
       const pos = this.#pos
       const size = this.#sizeAt(pos)
       if (pos + size > this.#length) break
       this.#pos += size
       const next =
-        size > CRC_HERE_BYTES_MAX
-          ? this.#work.run(verifyCrc(bytes, pos), (isRight) => this.#checked(isRight, pos, size))
+        size > CRC_INLINE_BYTES_MAX
+          ? this.#work.run(verifyCrc(bytes, pos), (isValid) => this.#checked(isValid, pos, size))
           : this.#checked(RecordBatch.verifyCrc(bytes, pos), pos, size)
       if (next !== undefined) return next
     }
     return this.#more()
   }
 
-  #checked(isRight: boolean, pos: number, size: number): Then {
+  #checked(isValid: boolean, pos: number, size: number): Then {
     const { bytes } = this.#buffer
-    if (!isRight) throw this.#damaged(pos, "has an invalid checksum")
+    if (!isValid) throw this.#damaged(pos, "has an invalid checksum")
     this.#expected = RecordBatch.endOffset(bytes, pos)
     return this.#visit(bytes, pos, size)
   }

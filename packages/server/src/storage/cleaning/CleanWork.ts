@@ -6,18 +6,18 @@
  * use is bounded by its decompressed size.
  */
 import {
-  answerTo,
-  type CodecAnswer,
-  type CodecAsk,
+  type CodecRequest,
+  type CodecResult,
   type Codecs,
+  runCodec,
   type Steps
 } from "@chronik-effect/core/log/CleanSteps.ts"
 import { CompressionFault } from "@chronik-effect/core/record/Compression.ts"
 import { Effect } from "effect"
-import { type CodecThreadFailed, compressAside, decompressAside } from "../../io/CodecThread.ts"
+import { type CodecThreadFailed, compressInThread, decompressInThread } from "../../io/CodecThread.ts"
 import type { DiskError } from "../../io/Disk.ts"
+import { attempt } from "../flush/FlusherSync.ts"
 import { StorageError, type StoreContext } from "../log/SegmentsContext.ts"
-import { attempt } from "../settling/SettlerSync.ts"
 
 /**
  * The time after which the cleaner yields. Acknowledging a record takes several ticks, and each of them may have to
@@ -26,8 +26,8 @@ import { attempt } from "../settling/SettlerSync.ts"
 export const SLICE_MICROS = 300
 
 /** Sizes that a codec handles in much less than a millisecond, which is faster than a round trip to the thread. */
-const COMPRESSED_HERE_BYTES_MAX = 8 * 1024
-const DECOMPRESSED_HERE_BYTES_MAX = 32 * 1024
+const COMPRESSED_INLINE_BYTES_MAX = 8 * 1024
+const DECOMPRESSED_INLINE_BYTES_MAX = 32 * 1024
 
 /** The result of visiting a batch: `stop` to end the walk, or undefined to continue. */
 export type Next = "stop" | undefined
@@ -54,14 +54,14 @@ export class CleanWork {
   readonly #later = Effect.fnUntraced(function* <A>(
     this: CleanWork,
     steps: Steps<A>,
-    paused: IteratorYieldResult<CodecAsk | undefined>,
+    paused: IteratorYieldResult<CodecRequest | undefined>,
     then: (made: A) => Then
   ): Effect.fn.Return<Next, DiskError | StorageError> {
-    let next: IteratorResult<CodecAsk | undefined, A> = paused
+    let next: IteratorResult<CodecRequest | undefined, A> = paused
     while (next.done !== true) {
-      const ask: CodecAsk | undefined = next.value
-      if (ask === undefined) yield* Effect.yieldNow
-      next = this.#advance(steps, ask && (yield* aside(ask)))
+      const request: CodecRequest | undefined = next.value
+      if (request === undefined) yield* Effect.yieldNow
+      next = this.#advance(steps, request && (yield* inCodecThread(request)))
     }
     const { value } = next
     const after = yield* attempt(() => then(value))
@@ -69,34 +69,36 @@ export class CleanWork {
   })
 
   /** Advances the steps until they finish, the slice ends, or a job needs the codec thread. */
-  #advance<A>(steps: Steps<A>, answer: CodecAnswer | undefined): IteratorResult<CodecAsk | undefined, A> {
+  #advance<A>(steps: Steps<A>, response: CodecResult | undefined): IteratorResult<CodecRequest | undefined, A> {
     const { disk } = this.#context
     const since = disk.nowMicros()
-    let next = steps.next(answer)
+    let next = steps.next(response)
     while (next.done !== true) {
-      const ask = next.value
-      const here = ask && this.#doHere(ask)
-      if (ask !== undefined && here === undefined) return next
-      if (ask === undefined && disk.nowMicros() - since > SLICE_MICROS) return next
+      const request = next.value
+      const here = request && this.#runInline(request)
+      if (request !== undefined && here === undefined) return next
+      if (request === undefined && disk.nowMicros() - since > SLICE_MICROS) return next
       next = steps.next(here)
     }
     return next
   }
 
   /** Runs a codec job inline. Returns undefined if it is too large for the event loop. */
-  #doHere(ask: CodecAsk): CodecAnswer | undefined {
-    if (ask.bytes.length > COMPRESSED_HERE_BYTES_MAX) return undefined
-    if (ask.kind === "compress") return answerTo(ask, this.#codecs)
-    const bytesMax = Math.min(ask.bytesMax, DECOMPRESSED_HERE_BYTES_MAX)
-    const made = answerTo({ ...ask, bytesMax }, this.#codecs)
-    return made instanceof CompressionFault && made.kind === "tooLarge" && bytesMax < ask.bytesMax ? undefined : made
+  #runInline(request: CodecRequest): CodecResult | undefined {
+    if (request.bytes.length > COMPRESSED_INLINE_BYTES_MAX) return undefined
+    if (request.kind === "compress") return runCodec(request, this.#codecs)
+    const bytesMax = Math.min(request.bytesMax, DECOMPRESSED_INLINE_BYTES_MAX)
+    const made = runCodec({ ...request, bytesMax }, this.#codecs)
+    return made instanceof CompressionFault && made.kind === "tooLarge" && bytesMax < request.bytesMax
+      ? undefined
+      : made
   }
 }
 
-const aside = (ask: CodecAsk): Effect.Effect<CodecAnswer, StorageError> =>
-  (ask.kind === "decompress"
-    ? decompressAside(ask.codec, ask.bytes, ask.bytesMax)
-    : compressAside(ask.codec, ask.bytes, ask.level)
+const inCodecThread = (request: CodecRequest): Effect.Effect<CodecResult, StorageError> =>
+  (request.kind === "decompress"
+    ? decompressInThread(request.codec, request.bytes, request.bytesMax)
+    : compressInThread(request.codec, request.bytes, request.level)
   ).pipe(Effect.mapError(asStorageError))
 
 /**

@@ -40,8 +40,8 @@ export class CleanedFile {
   /** The offset below which everything is in the file. */
   #nextOffset: number
   /** The leader epoch of the first batch that was removed since the last surviving batch. */
-  #goneEpoch = RecordBatch.NO_LEADER_EPOCH
-  #hasGone = false
+  #removedEpoch = RecordBatch.NO_LEADER_EPOCH
+  #hasRemoved = false
   #largest: number = RecordBatch.NO_TIMESTAMP
   #largestOffset: number
 
@@ -76,15 +76,15 @@ export class CleanedFile {
   }
 
   /** Returns whether the file has space for a batch of `size` bytes with a filler on each side. */
-  hasPositions(size: number): boolean {
+  hasSpaceFor(size: number): boolean {
     return this.#size + size + 2 * RecordBatch.HEADER_BYTES <= FILE_BYTES_MAX
   }
 
   /** Records that the batch at `pos` of an old file is left out of the new file. */
-  gone(bytes: Uint8Array, pos: number): void {
-    if (this.#hasGone) return
-    this.#hasGone = true
-    this.#goneEpoch = RecordBatch.partitionLeaderEpoch(bytes, pos)
+  removed(bytes: Uint8Array, pos: number): void {
+    if (this.#hasRemoved) return
+    this.#hasRemoved = true
+    this.#removedEpoch = RecordBatch.partitionLeaderEpoch(bytes, pos)
   }
 
   /**
@@ -178,10 +178,10 @@ export class CleanedFile {
   /** Adds a filler up to `offset`. The gather buffer must have space for a header. */
   #fillTo(offset: number): void {
     if (offset > this.#nextOffset) {
-      const filler = fillerBatch(this.#nextOffset, offset, this.#goneEpoch)
+      const filler = fillerBatch(this.#nextOffset, offset, this.#removedEpoch)
       this.#gatherBatch(filler, 0, filler.length)
     }
-    this.#hasGone = false
+    this.#hasRemoved = false
   }
 
   #gatherBatch(bytes: Uint8Array, pos: number, size: number): void {

@@ -20,14 +20,14 @@ import type { Compressor } from "@chronik-effect/core/record/Compression.ts"
 import { Context, Duration, Effect, Layer, Semaphore } from "effect"
 import { supervise } from "../../actor/Supervisor.ts"
 import type { DiskError } from "../../io/Disk.ts"
+import { Flusher } from "../flush/Flusher.ts"
+import { attempt, isShortage } from "../flush/FlusherSync.ts"
 import type { PartitionStore } from "../log/PartitionStore.ts"
-import { activeBaseOffset, followed, isOnlyActiveInWal, segmentsOf } from "../log/PartitionStoreSegments.ts"
+import { activeBaseOffset, isOnlyActiveInWal, segmentsOf, updateRollsFully } from "../log/PartitionStoreSegments.ts"
 import { PartitionStores } from "../log/PartitionStores.ts"
 import { storageError } from "../log/SegmentFile.ts"
 import { finish } from "../log/SegmentSwap.ts"
 import { StorageError, type StoreContext } from "../log/SegmentsContext.ts"
-import { Settler } from "../settling/Settler.ts"
-import { attempt, isShortage } from "../settling/SettlerSync.ts"
 import type { WalFailed } from "../wal/Wal.ts"
 import { closeFiles, heldByAll, runCleanPass } from "./CleanPass.ts"
 import type { Throttle } from "./CleanReader.ts"
@@ -50,7 +50,7 @@ export interface LogCleanerOptions {
 export interface CleanerStats {
   /** Completed passes, and passes that were aborted because the log changed. */
   passes: number
-  voidPasses: number
+  abortedPasses: number
   bytesRead: number
   bytesWritten: number
   /** Files that were replaced by cleaned ones. */
@@ -74,7 +74,7 @@ interface Cleaner {
   readonly stats: CleanerStats
   readonly throttle: Throttle
   /** The partitions whose compaction is waiting for disk space and has already been logged. */
-  readonly told: Set<PartitionStore>
+  readonly warned: Set<PartitionStore>
   seed: number
 }
 
@@ -85,30 +85,30 @@ interface Due {
 
 const make = Effect.fnUntraced(function* (options: LogCleanerOptions) {
   const stores = yield* PartitionStores
-  const settler = yield* Settler
+  const flusher = yield* Flusher
   const { context } = stores
   const stats: CleanerStats = {
     passes: 0,
-    voidPasses: 0,
+    abortedPasses: 0,
     bytesRead: 0,
     bytesWritten: 0,
     filesReplaced: 0,
     uncleanable: 0
   }
   const throttle = makeThrottle(() => options.settings().ioBytesPerSecondMax)
-  const cleaner: Cleaner = { options, context, stats, throttle, told: new Set(), seed: 0 }
+  const cleaner: Cleaner = { options, context, stats, throttle, warned: new Set(), seed: 0 }
   const rounds = yield* Semaphore.make(1)
 
   const round = Effect.gen(function* () {
     for (const store of [...context.uncleaned]) {
       if (isOnlyActiveInWal(store)) continue
-      const endOffset = yield* wantedFromWal(cleaner, store)
-      if (endOffset !== undefined) yield* settler.settleNow(store, endOffset)
+      const endOffset = yield* offsetToFlush(cleaner, store)
+      if (endOffset !== undefined) yield* flusher.flushNow(store, endOffset)
     }
-    const due = [...context.uncleaned].flatMap((store) => look(cleaner, store))
+    const due = [...context.uncleaned].flatMap((store) => duePassOf(cleaner, store))
     if (due.length === 0) return 0
     due.sort((a, b) => b.plan.dirtyRatio - a.plan.dirtyRatio)
-    if (due.some(needsCheckpoint)) yield* checkpointed(stores)
+    if (due.some(needsCheckpoint)) yield* tryCheckpoint(stores)
     let passes = 0
     for (const one of due) if (yield* clean(cleaner, one)) passes++
     return passes
@@ -139,18 +139,18 @@ const needsCheckpoint = ({ store, plan }: Due): boolean =>
  * Writes a checkpoint. If there is no space for it, there is none for cleaned files either, so uncovered partitions
  * wait for the next round.
  */
-const checkpointed = (stores: PartitionStores["Service"]) =>
+const tryCheckpoint = (stores: PartitionStores["Service"]) =>
   Effect.catchTag(stores.checkpoint, "StorageError", (error) => (isShortage(error) ? Effect.void : Effect.fail(error)))
 
 /**
  * Returns the offset up to which the log must be flushed, if a pass is due over complete segments that are still in the
  * WAL. Without a pass they stay in the WAL, to avoid a small file for each segment of a quiet partition.
  */
-const wantedFromWal = Effect.fnUntraced(function* (cleaner: Cleaner, store: PartitionStore) {
+const offsetToFlush = Effect.fnUntraced(function* (cleaner: Cleaner, store: PartitionStore) {
   const settings = store.identity.settings()
   const { segments, index } = store
   if (store.deleted || !settings.compacts || segments.notCleanable !== undefined || index.size === 0) return undefined
-  return yield* followed(store).pipe(
+  return yield* updateRollsFully(store).pipe(
     Effect.andThen(
       attempt(() => {
         const endOffset = activeBaseOffset(store)
@@ -169,7 +169,7 @@ const wantedFromWal = Effect.fnUntraced(function* (cleaner: Cleaner, store: Part
  * Returns the pass that is due for a partition, if any. Removes the partition from the list if nothing can become due
  * until it is added again.
  */
-const look = (cleaner: Cleaner, store: PartitionStore): ReadonlyArray<Due> => {
+const duePassOf = (cleaner: Cleaner, store: PartitionStore): ReadonlyArray<Due> => {
   const { context, stats } = cleaner
   const settings = store.identity.settings()
   if (store.deleted || !settings.compacts || store.segments.notCleanable !== undefined) {
@@ -249,14 +249,14 @@ const clean = Effect.fnUntraced(function* (cleaner: Cleaner, { store, plan }: Du
   }
   const pass = Effect.andThen(finish(store.segments), runCleanPass(parts, store, plan, context.nowMillis()))
   return yield* pass.pipe(
-    Effect.map(({ isVoid, isProgress, bytesRead, bytesWritten, filesReplaced }) => {
+    Effect.map(({ isAborted, isProgress, bytesRead, bytesWritten, filesReplaced }) => {
       stats.bytesRead += bytesRead
       stats.bytesWritten += bytesWritten
       stats.filesReplaced += filesReplaced
-      cleaner.told.delete(store)
+      cleaner.warned.delete(store)
       // The coordinators' records are superseded all the time and are not user data.
-      if (filesReplaced > 0 && !isInternalTopic(store.identity.topic)) context.dropped(store.stream)
-      if (isVoid) stats.voidPasses++
+      if (filesReplaced > 0 && !isInternalTopic(store.identity.topic)) context.dropped(store.logId)
+      if (isAborted) stats.abortedPasses++
       else stats.passes++
       return isProgress
     }),
@@ -270,12 +270,12 @@ const failed = (cleaner: Cleaner, store: PartitionStore, error: DiskError | Stor
   if (!isShortage(error)) {
     return Effect.sync(() => giveUp(cleaner.context, cleaner.stats, store, error))
   }
-  const isNews = !cleaner.told.has(store)
-  cleaner.told.add(store)
-  const sentence =
+  const isFirstWarning = !cleaner.warned.has(store)
+  cleaner.warned.add(store)
+  const message =
     `Compaction of ${store.segments.directory} is paused: ${error.message} The log is unchanged. Free some disk ` +
     "space."
-  return isNews ? Effect.logWarning(sentence) : Effect.void
+  return isFirstWarning ? Effect.logWarning(message) : Effect.void
 }
 
 const giveUp = (
@@ -311,5 +311,5 @@ const makeThrottle = (bytesPerSecondMax: () => number): Throttle => {
   }
 }
 
-export const layer = (options: LogCleanerOptions): Layer.Layer<LogCleaner, never, PartitionStores | Settler> =>
+export const layer = (options: LogCleanerOptions): Layer.Layer<LogCleaner, never, PartitionStores | Flusher> =>
   Layer.effect(LogCleaner, make(options))

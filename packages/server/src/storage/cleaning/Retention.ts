@@ -12,7 +12,7 @@ import type { LogSegment } from "@chronik-effect/core/log/SegmentRolls.ts"
 import { Context, Duration, Effect, Layer } from "effect"
 import { supervise } from "../../actor/Supervisor.ts"
 import type { PartitionStore } from "../log/PartitionStore.ts"
-import { followed, segmentsOf } from "../log/PartitionStoreSegments.ts"
+import { segmentsOf, updateRollsFully } from "../log/PartitionStoreSegments.ts"
 import { PartitionStores } from "../log/PartitionStores.ts"
 import { StorageError } from "../log/SegmentsContext.ts"
 
@@ -30,7 +30,7 @@ export class Retention extends Context.Service<
 >()("chronik/Retention") {}
 
 /** The number of partitions to check before yielding to the event loop. */
-const STORES_A_TURN = 64
+const STORES_PER_TICK = 64
 
 const make = Effect.fnUntraced(function* (options: RetentionOptions) {
   const stores = yield* PartitionStores
@@ -38,10 +38,10 @@ const make = Effect.fnUntraced(function* (options: RetentionOptions) {
     let moved = 0
     let seen = 0
     for (const store of [...stores.all()]) {
-      // `retain` reports read errors.
-      if (hasLimits(store)) yield* Effect.ignore(followed(store))
-      if (retain(store, stores.context.nowMillis())) moved++
-      if (++seen % STORES_A_TURN === 0) yield* Effect.yieldNow
+      // `applyRetention` reports read errors.
+      if (hasLimits(store)) yield* Effect.ignore(updateRollsFully(store))
+      if (applyRetention(store, stores.context.nowMillis())) moved++
+      if (++seen % STORES_PER_TICK === 0) yield* Effect.yieldNow
     }
     return moved
   })
@@ -63,7 +63,7 @@ const hasLimits = (store: PartitionStore): boolean => {
 }
 
 /** Applies retention to one partition. Returns whether its log start offset moved. */
-export const retain = (store: PartitionStore, nowMillis: number): boolean => {
+export const applyRetention = (store: PartitionStore, nowMillis: number): boolean => {
   if (store.deleted) return false
   store.noteLogStart()
   store.producers.expire(nowMillis)

@@ -8,12 +8,12 @@
  */
 import { Context, Duration, Effect, Layer, Queue } from "effect"
 import { supervise } from "../../actor/Supervisor.ts"
+import { attempt } from "../flush/FlusherSync.ts"
 import { gapProblem, sizeOnDisk, sizeProblem } from "../log/FileCheck.ts"
 import type { PartitionStore } from "../log/PartitionStore.ts"
 import { PartitionStores } from "../log/PartitionStores.ts"
 import { storageError } from "../log/SegmentFile.ts"
 import { BUFFER_BYTES } from "../log/SegmentFileBuffers.ts"
-import { attempt } from "../settling/SettlerSync.ts"
 
 export interface ScrubSettings {
   /** `log.scrub.bytes.per.second`; 0 turns the scrub off. */

@@ -34,7 +34,7 @@ export const MOVE_INTERRUPTED =
   "the node stopped while moving damaged files aside. Start it with its --peer list, so that it is rebuilt " +
   "from the cluster."
 
-export class NodeFileRefused extends Data.TaggedError("NodeFileRefused")<{
+export class NodeFileRejected extends Data.TaggedError("NodeFileRefused")<{
   readonly path: string
   readonly reason: string
 }> {
@@ -67,7 +67,7 @@ const isNodeFile = (json: unknown): json is NodeFile =>
 export const openNodeFile: (
   directory: string,
   identity: NodeIdentity
-) => Effect.Effect<NodeFile, NodeFileRefused | DiskError, Disk> = Effect.fnUntraced(function* (
+) => Effect.Effect<NodeFile, NodeFileRejected | DiskError, Disk> = Effect.fnUntraced(function* (
   directory: string,
   identity: NodeIdentity
 ) {
@@ -77,10 +77,10 @@ export const openNodeFile: (
     disk.makeDirectory(directory)
     return disk.exists(path)
   })
-  const held = exists ? yield* readNodeFile(disk, path) : yield* formatted(identity)
-  const reason = conflict(held, identity)
-  if (reason !== undefined) return yield* new NodeFileRefused({ path, reason })
-  const next = { ...held, incarnation: held.incarnation + 1 }
+  const stored = exists ? yield* readNodeFile(disk, path) : yield* formatted(identity)
+  const reason = conflict(stored, identity)
+  if (reason !== undefined) return yield* new NodeFileRejected({ path, reason })
+  const next = { ...stored, incarnation: stored.incarnation + 1 }
   yield* writeNodeFile(directory, next)
   return next
 })
@@ -111,7 +111,7 @@ export const readNodeFile = Effect.fnUntraced(function* (disk: Disk["Service"], 
   const json = yield* Effect.try({
     try: (): unknown => JSON.parse(text),
     catch: () =>
-      new NodeFileRefused({ path, reason: "it is not valid JSON. Restore it, or start with an empty data directory." })
+      new NodeFileRejected({ path, reason: "it is not valid JSON. Restore it, or start with an empty data directory." })
   })
   const format = typeof json === "object" && json !== null && "format" in json ? json.format : undefined
   if (typeof format === "number" && Number.isInteger(format) && !(format >= FORMAT_OLDEST && format <= FORMAT)) {
@@ -120,10 +120,10 @@ export const readNodeFile = Effect.fnUntraced(function* (disk: Disk["Service"], 
         ? "A newer version wrote it: run that version or a later one"
         : "Run the version that wrote it, and use a client to copy the topics to a new directory"
     const reason = `it has format ${format}, but this version supports formats ${FORMAT_OLDEST} to ${FORMAT}. ${advice}.`
-    return yield* new NodeFileRefused({ path, reason })
+    return yield* new NodeFileRejected({ path, reason })
   }
   if (!isNodeFile(json)) {
-    return yield* new NodeFileRefused({
+    return yield* new NodeFileRejected({
       path,
       reason: "required fields are missing. Restore it, or start with an empty data directory."
     })
@@ -147,22 +147,22 @@ const uuid = Effect.gen(function* () {
   return makeUuid(bytes)
 })
 
-const conflict = (held: NodeFile, identity: NodeIdentity): string | undefined => {
-  if (held.nodeId !== identity.nodeId) {
+const conflict = (stored: NodeFile, identity: NodeIdentity): string | undefined => {
+  if (stored.nodeId !== identity.nodeId) {
     return (
-      `the directory belongs to node ${held.nodeId}, but this is node ${identity.nodeId}. Give each node its own ` +
+      `the directory belongs to node ${stored.nodeId}, but this is node ${identity.nodeId}. Give each node its own ` +
       "directory."
     )
   }
-  if (held.replaces !== undefined && identity.hasPeers !== true) return MOVE_INTERRUPTED
-  return clusterIdConflict(held.clusterId, identity.clusterId)
+  if (stored.replaces !== undefined && identity.hasPeers !== true) return MOVE_INTERRUPTED
+  return clusterIdConflict(stored.clusterId, identity.clusterId)
 }
 
-export const clusterIdConflict = (held: string, configured: string | undefined): string | undefined =>
-  configured === undefined || configured === held
+export const clusterIdConflict = (stored: string, configured: string | undefined): string | undefined =>
+  configured === undefined || configured === stored
     ? undefined
-    : `the directory belongs to cluster ${held}, but this node is configured for cluster ${configured}. Set ` +
-      `--cluster-id (CLUSTER_ID) to ${held}, or give the node an empty data directory.`
+    : `the directory belongs to cluster ${stored}, but this node is configured for cluster ${configured}. Set ` +
+      `--cluster-id (CLUSTER_ID) to ${stored}, or give the node an empty data directory.`
 
 const tryDisk = <A>(run: () => A): Effect.Effect<A, DiskError> =>
   Effect.suspend(() => {

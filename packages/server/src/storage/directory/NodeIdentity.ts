@@ -4,19 +4,19 @@
  * The lock is acquired first and released last. A directory that contains unrelated files is rejected, so that a broker
  * started in the wrong place does not mix its files with them.
  */
-import { LEFT_USERS } from "@chronik-effect/core/security/Credentials.ts"
+import { PENDING_USERS } from "@chronik-effect/core/security/Credentials.ts"
 import { Context, Effect, Layer } from "effect"
 import { type DirectoryLocked, type LockImpossible, lockDirectory } from "../../io/DirectoryLock.ts"
 import { Disk, DiskError } from "../../io/Disk.ts"
 import { finishMove } from "./DamagedFiles.ts"
-import { NODE_FILE, type NodeFile, NodeFileRefused, openNodeFile } from "./NodeFile.ts"
-import { makeRoomForStart } from "./Reserve.ts"
+import { NODE_FILE, type NodeFile, NodeFileRejected, openNodeFile } from "./NodeFile.ts"
+import { freeSpaceForStartup } from "./Reserve.ts"
 
 /**
  * Entries that an otherwise empty directory may contain: leftovers of a crash during formatting, `lost+found`, and the
  * initial users.
  */
-const HARMLESS: ReadonlySet<string> = new Set([NODE_FILE, `${NODE_FILE}.tmp`, "lock", "lost+found", LEFT_USERS])
+const HARMLESS: ReadonlySet<string> = new Set([NODE_FILE, `${NODE_FILE}.tmp`, "lock", "lost+found", PENDING_USERS])
 
 export interface NodeIdentityOptions {
   readonly directory: string
@@ -25,7 +25,7 @@ export interface NodeIdentityOptions {
   readonly lock: boolean
   readonly hasPeers?: boolean
   /**
-   * The configured cluster id. In a cluster, `cluster/Formation` checks it, because the id is then stored in another
+   * The configured cluster id. In a cluster, `cluster/ClusterBootstrap` checks it, because the id is then stored in another
    * file.
    */
   readonly clusterId?: string | undefined
@@ -45,38 +45,38 @@ export class NodeIdentity extends Context.Service<
 >()("chronik/NodeIdentity") {
   static readonly layer = (
     options: NodeIdentityOptions
-  ): Layer.Layer<NodeIdentity, DirectoryLocked | LockImpossible | NodeFileRefused | DiskError, Disk> =>
+  ): Layer.Layer<NodeIdentity, DirectoryLocked | LockImpossible | NodeFileRejected | DiskError, Disk> =>
     Layer.effect(NodeIdentity, make(options))
 }
 
-const NOBODY_ELSE = { lost: () => undefined }
+const NO_LOCK = { lost: () => undefined }
 
 const make = Effect.fnUntraced(function* (options: NodeIdentityOptions) {
   const { directory, nodeId, lock, hasPeers = false } = options
   const disk = yield* Disk
   const fresh = yield* prepare(disk, directory)
-  const claim = lock ? yield* lockDirectory(directory) : NOBODY_ELSE
+  const claim = lock ? yield* lockDirectory(directory) : NO_LOCK
   const clusterId = hasPeers && !fresh ? undefined : options.clusterId
   const file = yield* finishMove(directory, yield* openNodeFile(directory, { nodeId, hasPeers, clusterId }))
   return { ...file, fresh, lockLost: claim.lost }
 })
 
 /** Creates the directory if necessary. Returns whether it still has to be formatted. */
-const prepare = (disk: Disk["Service"], directory: string): Effect.Effect<boolean, NodeFileRefused | DiskError> =>
-  Effect.suspend((): Effect.Effect<boolean, NodeFileRefused | DiskError> => {
+const prepare = (disk: Disk["Service"], directory: string): Effect.Effect<boolean, NodeFileRejected | DiskError> =>
+  Effect.suspend((): Effect.Effect<boolean, NodeFileRejected | DiskError> => {
     try {
       disk.makeDirectory(directory, 0o700)
       const entries = disk.list(directory)
       if (entries.includes(NODE_FILE)) {
         // This must happen before locking, which writes a file.
-        makeRoomForStart(disk, disk.join(directory, "wal"))
+        freeSpaceForStartup(disk, disk.join(directory, "wal"))
         return Effect.succeed(false)
       }
       const foreign = entries.filter((entry) => !HARMLESS.has(entry))
       if (foreign.length === 0) return Effect.succeed(true)
       const named = foreign.slice(0, 3).join(", ")
       return Effect.fail(
-        new NodeFileRefused({
+        new NodeFileRejected({
           path: disk.join(directory, NODE_FILE),
           reason:
             `the file does not exist, but the directory is not empty (${named}). Give the broker an empty ` +

@@ -22,15 +22,15 @@ const pathOf = (disk: Disk["Service"], walDirectory: string) => disk.join(walDir
  * Returns whether the WAL may write `bytes` without using the space kept for small files. Returns true if the free
  * space is unknown.
  */
-export const leavesRoom = (disk: Disk["Service"], walDirectory: string, bytes: number): boolean =>
+export const leavesSpace = (disk: Disk["Service"], walDirectory: string, bytes: number): boolean =>
   (disk.space(walDirectory)?.usableBytes ?? Number.POSITIVE_INFINITY) >= bytes + START_BYTES
 
 /**
  * Frees space for startup if necessary, and returns the bytes freed. Call it before writing anything. Throws
  * `DiskError`.
  */
-export const makeRoomForStart = (disk: Disk["Service"], walDirectory: string): number =>
-  leavesRoom(disk, walDirectory, 0) ? 0 : shrink(disk, walDirectory, START_BYTES, 0)
+export const freeSpaceForStartup = (disk: Disk["Service"], walDirectory: string): number =>
+  leavesSpace(disk, walDirectory, 0) ? 0 : shrink(disk, walDirectory, START_BYTES, 0)
 
 /**
  * Frees a small part of the reserve for the WAL, keeping enough for a startup. Returns the bytes freed. Throws
@@ -64,21 +64,21 @@ export interface ReserveSlice {
 }
 
 /**
- * Opens the next slice of the reserve, up to `wholeBytes` in total. Returns undefined if the reserve is complete or the
+ * Opens the next slice of the reserve, up to `totalBytes` in total. Returns undefined if the reserve is complete or the
  * disk has no space. Throws `DiskError`.
  */
 export const openReserve = (
   disk: Disk["Service"],
   walDirectory: string,
   sliceBytes: number,
-  wholeBytes: number
+  totalBytes: number
 ): ReserveSlice | undefined => {
   const path = pathOf(disk, walDirectory)
   const file = disk.open(path, disk.exists(path) ? "write" : "create")
   try {
     const size = file.size()
-    const length = Math.min(sliceBytes, wholeBytes - size)
-    if (length > 0 && leavesRoom(disk, walDirectory, sliceBytes)) return { file, position: size, length }
+    const length = Math.min(sliceBytes, totalBytes - size)
+    if (length > 0 && leavesSpace(disk, walDirectory, sliceBytes)) return { file, position: size, length }
   } catch (error) {
     file.close()
     throw error

@@ -52,11 +52,11 @@ export interface CleanPartition {
 }
 
 export interface PartitionEntry {
-  readonly stream: number
+  readonly logId: number
   readonly logStartOffset: number
   readonly highWatermark: number
   /** The end offset of the segment files. The log never ends before it. */
-  readonly settledOffset: number
+  readonly flushedOffset: number
   /**
    * The offset up to which the log is compacted, and when its first tombstone may be removed (Infinity if there is
    * none).
@@ -92,8 +92,8 @@ export const encodeCheckpoint = (content: CheckpointContent, crc32: Disk["Servic
   const output = new Output(bytes)
   output.numbers([content.address, content.clean ? 1 : 0, content.partitions.length])
   for (const partition of content.partitions) {
-    const { stream, logStartOffset, highWatermark, settledOffset, epochs, clean } = partition
-    output.numbers([stream, logStartOffset, highWatermark, settledOffset, clean === undefined ? 0 : 1])
+    const { logId, logStartOffset, highWatermark, flushedOffset, epochs, clean } = partition
+    output.numbers([logId, logStartOffset, highWatermark, flushedOffset, clean === undefined ? 0 : 1])
     output.numbers([partition.cleanedOffset, partition.deleteHorizonMillis])
     output.numbers([
       partition.promised,
@@ -146,10 +146,10 @@ const decode = (input: Input, magic: number): CheckpointContent => {
   const count = input.number()
   const partitions: Array<PartitionEntry> = []
   for (let i = 0; i < count; i++) {
-    const stream = input.number()
+    const logId = input.number()
     const logStartOffset = input.number()
     const highWatermark = input.number()
-    const settledOffset = input.number()
+    const flushedOffset = input.number()
     const hasClean = input.number() === 1
     const cleanedOffset = knowsCompaction ? input.number() : 0
     const deleteHorizonMillis = knowsCompaction ? input.number() : Number.POSITIVE_INFINITY
@@ -157,9 +157,9 @@ const decode = (input: Input, magic: number): CheckpointContent => {
     const hostedAt = knowsReplicas ? input.number() : 0
     const state = knowsReplicas ? input.number() : 0
     const epochs = input.list()
-    const offsets = { logStartOffset, highWatermark, settledOffset, cleanedOffset }
+    const offsets = { logStartOffset, highWatermark, flushedOffset, cleanedOffset }
     const flags = { dropped: state === DROPPED, hasProducers: state === HAS_PRODUCERS }
-    const entry = { stream, ...offsets, deleteHorizonMillis, promised, hostedAt, ...flags, epochs }
+    const entry = { logId, ...offsets, deleteHorizonMillis, promised, hostedAt, ...flags, epochs }
     partitions.push(hasClean ? { ...entry, clean: decodeClean(input) } : entry)
   }
   input.end()

@@ -31,14 +31,12 @@ export const topicIdOfDirectory = (name: string): string | undefined => /^.+-\d+
  * Returns the name for a replica that was removed from this node by the metadata entry ending at `at`. The name records
  * the removal before the WAL does.
  */
-export const droppedDirectoryName = (stream: number, at: number): string => `${stream}.${at}.dropped${DELETED_SUFFIX}`
+export const droppedDirectoryName = (logId: number, at: number): string => `${logId}.${at}.dropped${DELETED_SUFFIX}`
 
 /** Like `droppedDirectoryName`, but for a failed replica, whose files are kept until a healthy copy exists. */
-export const keptDirectoryName = (stream: number, at: number): string => `${stream}.${at}.damaged`
+export const keptDirectoryName = (logId: number, at: number): string => `${logId}.${at}.damaged`
 
-export const dropOfDirectory = (name: string): { readonly stream: number; readonly at: number } | undefined => {
-  const [stream = 0, at = 0] = name.split(".", 2).map(Number)
-  return name === droppedDirectoryName(stream, at) || name === keptDirectoryName(stream, at)
-    ? { stream, at }
-    : undefined
+export const dropOfDirectory = (name: string): { readonly logId: number; readonly at: number } | undefined => {
+  const [logId = 0, at = 0] = name.split(".", 2).map(Number)
+  return name === droppedDirectoryName(logId, at) || name === keptDirectoryName(logId, at) ? { logId, at } : undefined
 }

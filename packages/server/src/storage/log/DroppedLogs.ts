@@ -19,14 +19,14 @@ import {
   topicIdOfDirectory
 } from "./DirectoryName.ts"
 import { FAILURE_MARKER } from "./FailureMarker.ts"
-import { RecoveredStream } from "./LogRecovery.ts"
+import { RecoveredLog } from "./LogRecovery.ts"
 import type { PartitionIdentity, PartitionStore } from "./PartitionStore.ts"
 import { LOG_SUFFIX } from "./SegmentFile.ts"
 import { noteDropped, type StoreContext } from "./SegmentsContext.ts"
 
 /** The recovered logs and directories that have not been opened yet. */
 export interface Recovering {
-  readonly streams: Map<number, RecoveredStream>
+  readonly logs: Map<number, RecoveredLog>
   readonly directories: Set<string>
 }
 
@@ -34,22 +34,22 @@ export interface Recovering {
  * Completes removals that crashed after renaming the directory but before writing the WAL record. The WAL's data for
  * such a log is ignored.
  */
-export const completeDrops = (context: StoreContext, { streams, directories }: Recovering): void => {
+export const completeDrops = (context: StoreContext, { logs, directories }: Recovering): void => {
   for (const name of directories) {
     const drop = dropOfDirectory(name)
-    const known = drop && streams.get(drop.stream)
-    if (drop !== undefined && name === keptDirectoryName(drop.stream, drop.at)) {
-      context.keptLogs.set(drop.stream, { path: context.disk.join(context.directory, name), at: drop.at })
+    const known = drop && logs.get(drop.logId)
+    if (drop !== undefined && name === keptDirectoryName(drop.logId, drop.at)) {
+      context.keptLogs.set(drop.logId, { path: context.disk.join(context.directory, name), at: drop.at })
     }
     if (drop === undefined || (known?.hostedAt ?? 0) >= drop.at) continue
-    streams.set(drop.stream, droppedStream(known?.promised ?? 0, drop.at))
+    logs.set(drop.logId, droppedLog(known?.promised ?? 0, drop.at))
     // If the WAL has no space for the record, keep the directory, so that the next startup sees the removal.
-    if (!noteDropped(context, drop.stream, drop.at)) directories.delete(name)
+    if (!noteDropped(context, drop.logId, drop.at)) directories.delete(name)
   }
 }
 
-const droppedStream = (promised: number, at: number): RecoveredStream => {
-  const kept = new RecoveredStream()
+const droppedLog = (promised: number, at: number): RecoveredLog => {
+  const kept = new RecoveredLog()
   kept.promised = promised
   kept.hostedAt = at
   kept.dropped = true
@@ -64,7 +64,7 @@ export const deleteStore = (
   droppedAt?: number
 ): void => {
   store.markDeleted()
-  stores.delete(store.stream)
+  stores.delete(store.logId)
   context.uncleaned.delete(store)
   const { segments, identity } = store
   // The flusher may have just created the directory.
@@ -77,8 +77,8 @@ export const deleteStore = (
   try {
     const delayMs = identity.settings().fileDeleteDelayMs
     if (droppedAt === undefined) removeDirectory(context, name, delayMs)
-    else if (!keepIfFailed(context, name, store.stream, droppedAt, store.failure !== undefined)) {
-      removeDirectory(context, name, delayMs, droppedDirectoryName(store.stream, droppedAt))
+    else if (!keepIfFailed(context, name, store.logId, droppedAt, store.failure !== undefined)) {
+      removeDirectory(context, name, delayMs, droppedDirectoryName(store.logId, droppedAt))
     }
   } catch (error) {
     if (!(error instanceof DiskError)) throw error
@@ -95,29 +95,29 @@ export const dropStore = (
   store: PartitionStore,
   at: number
 ): void => {
-  recovering.streams.set(store.stream, droppedStream(store.promised, at))
+  recovering.logs.set(store.logId, droppedLog(store.promised, at))
   deleteStore(context, stores, recovering, store, at)
 }
 
 export const dropRemains = (
   context: StoreContext,
-  { streams, directories }: Recovering,
-  { topic, partition, topicId, stream }: Omit<PartitionIdentity, "settings">,
+  { logs, directories }: Recovering,
+  { topic, partition, topicId, logId }: Omit<PartitionIdentity, "settings">,
   at: number
 ): void => {
   const name = partitionDirectoryName(topic, partition, topicId)
-  const known = streams.get(stream)
+  const known = logs.get(logId)
   if (!directories.has(name) && (known === undefined || known.dropped)) return
   if ((known?.hostedAt ?? 0) > at) return
-  streams.set(stream, droppedStream(known?.promised ?? 0, at))
-  if (!noteDropped(context, stream, at)) {
+  logs.set(logId, droppedLog(known?.promised ?? 0, at))
+  if (!noteDropped(context, logId, at)) {
     return context.warn(
       `The leftover files of ${topic}-${partition} stay until the next start: the write-ahead log has no space ` +
         "to record that this node no longer hosts the partition."
     )
   }
-  if (!directories.delete(name) || keepIfFailed(context, name, stream, at)) return
-  removeDirectory(context, name, 0, droppedDirectoryName(stream, at))
+  if (!directories.delete(name) || keepIfFailed(context, name, logId, at)) return
+  removeDirectory(context, name, 0, droppedDirectoryName(logId, at))
 }
 
 /**
@@ -127,24 +127,24 @@ export const dropRemains = (
 export const keepIfFailed = (
   { disk, directory, keptLogs }: StoreContext,
   name: string,
-  stream: number,
+  logId: number,
   at: number,
   hasFailed = disk.exists(disk.join(directory, name, FAILURE_MARKER))
 ): boolean => {
-  if (!hasFailed || keptLogs.has(stream)) return false
-  const path = disk.join(directory, keptDirectoryName(stream, at))
+  if (!hasFailed || keptLogs.has(logId)) return false
+  const path = disk.join(directory, keptDirectoryName(logId, at))
   disk.rename(disk.join(directory, name), path)
-  keptLogs.set(stream, { path, at })
+  keptLogs.set(logId, { path, at })
   return true
 }
 
 /** Deletes the files that were moved aside, once a healthy copy has replaced them. */
-export const deleteKeptLog = (context: StoreContext, stream: number): void => {
-  const { path, at } = context.keptLogs.get(stream)!
-  context.keptLogs.delete(stream)
+export const deleteKeptLog = (context: StoreContext, logId: number): void => {
+  const { path, at } = context.keptLogs.get(logId)!
+  context.keptLogs.delete(logId)
   try {
     if (context.disk.exists(path)) {
-      removeDirectory(context, keptDirectoryName(stream, at), 0, droppedDirectoryName(stream, at))
+      removeDirectory(context, keptDirectoryName(logId, at), 0, droppedDirectoryName(logId, at))
     }
   } catch (error) {
     if (!(error instanceof DiskError)) throw error
@@ -158,7 +158,7 @@ export const deleteKeptLog = (context: StoreContext, stream: number): void => {
  * its name does not show where it ends.
  */
 export const trimKeptLog = ({ disk, keptLogs, removals, warn }: StoreContext, copy: PartitionStore): void => {
-  const { path, at } = keptLogs.get(copy.stream)!
+  const { path, at } = keptLogs.get(copy.logId)!
   if (copy.failure !== undefined || copy.hostedAt < at) return
   try {
     const names = disk
@@ -177,11 +177,11 @@ export const trimKeptLog = ({ disk, keptLogs, removals, warn }: StoreContext, co
  * Renames the kept files so that nothing deletes them. Used when the partition has continued without the replicas that
  * were to replace these files.
  */
-export const salvageKeptLog = (context: StoreContext, stream: number, partition: string): void => {
+export const salvageKeptLog = (context: StoreContext, logId: number, partition: string): void => {
   const { disk, directory, keptLogs } = context
-  const { path, at } = keptLogs.get(stream)!
-  keptLogs.delete(stream)
-  const salvaged = disk.join(directory, `${stream}.${at}.salvaged`)
+  const { path, at } = keptLogs.get(logId)!
+  keptLogs.delete(logId)
+  const salvaged = disk.join(directory, `${logId}.${at}.salvaged`)
   try {
     if (!disk.exists(path)) return
     disk.rename(path, salvaged)
@@ -225,7 +225,7 @@ export const sweepOrphans = (
     else removeDirectory(context, name, 0)
     removed++
   }
-  for (const [stream, { dropped }] of recovering.streams) if (!dropped) recovering.streams.delete(stream)
+  for (const [logId, { dropped }] of recovering.logs) if (!dropped) recovering.logs.delete(logId)
   recovering.directories.clear()
   if (context.isStarting) {
     context.isStarting = false

@@ -4,7 +4,7 @@
  */
 import { OFFSET_ENTRY_BYTES, OffsetIndex } from "@chronik-effect/core/log/OffsetIndex.ts"
 import * as RecordBatch from "@chronik-effect/core/record/RecordBatch.ts"
-import { INDEX_SUFFIX, type Landing, type SegmentFile } from "./SegmentFile.ts"
+import { INDEX_SUFFIX, type ScanStart, type SegmentFile } from "./SegmentFile.ts"
 import type { Segments } from "./Segments.ts"
 import type { StoreContext } from "./SegmentsContext.ts"
 
@@ -51,7 +51,7 @@ const missingOffsets = (directory: string, from: number, to: number): string =>
  * does not lead to the end. Throws `StorageError` or `DiskError`.
  */
 export const endProblem = (file: SegmentFile): string | undefined => {
-  const endFrom = (landing: Landing): number => {
+  const endFrom = (landing: ScanStart): number => {
     let end = file.baseOffset
     file.scan(landing, (bytes, pos) => {
       end = RecordBatch.endOffset(bytes, pos)
@@ -60,13 +60,13 @@ export const endProblem = (file: SegmentFile): string | undefined => {
     return end
   }
   if (endFrom(lastLanding(file)) >= file.endOffset) return undefined
-  const end = endFrom(file.landing(file.endOffset - 1))
+  const end = endFrom(file.scanStart(file.endOffset - 1))
   return end >= file.endOffset
     ? undefined
     : `Offsets ${end} to ${file.endOffset - 1} are missing after ${file.logPath}.`
 }
 
-const lastLanding = ({ context, path, baseOffset }: SegmentFile): Landing => {
+const lastLanding = ({ context, path, baseOffset }: SegmentFile): ScanStart => {
   const start = { position: 0, baseOffset, lastOffset: -1 }
   const entries = Math.floor((sizeOnDisk(context, path + INDEX_SUFFIX) ?? 0) / OFFSET_ENTRY_BYTES)
   if (entries === 0) return start

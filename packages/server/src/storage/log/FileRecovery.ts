@@ -15,7 +15,7 @@ import { INDEX_SUFFIX, LOG_SUFFIX, SegmentFile, segmentName, TIME_INDEX_SUFFIX }
 import { completeSwaps, isSwapName, isUnfinishedName } from "./SegmentSwap.ts"
 import type { Segments } from "./Segments.ts"
 import { markedStart } from "./StartMarker.ts"
-import type { RecoveredStream } from "./StreamRecovery.ts"
+import type { RecoveredLog } from "./WalLogRecovery.ts"
 
 /** Restores the files that a clean shutdown listed. Returns an error message if a file is missing or too short. */
 export const restoreFiles = (segments: Segments, clean: CleanPartition): string | undefined => {
@@ -48,7 +48,7 @@ const removeFile = (segments: Segments, base: number): void => {
  * file, crash recovery would mistake it for part of the log.
  */
 export const removeStrays = (segments: Segments, offset: number): void => {
-  if (segments.hasUnappliedCuts) return
+  if (segments.hasUnappliedTruncations) return
   for (const name of segments.context.disk.list(segments.directory)) {
     const base = name.endsWith(LOG_SUFFIX) ? Number(name.slice(0, -LOG_SUFFIX.length)) : -1
     if (base >= offset && base !== segments.files.at(-1)?.baseOffset) removeFile(segments, base)
@@ -68,10 +68,10 @@ const namesAfterSwaps = (segments: Segments): ReadonlyArray<string> => {
 }
 
 /** Finds the files by listing the directory. Returns an error message if a file ends before the next one starts. */
-export const findFiles = (segments: Segments, recovered: RecoveredStream, walFirst: number): string | undefined => {
+export const findFiles = (segments: Segments, recovered: RecoveredLog, walFirst: number): string | undefined => {
   const { context, directory } = segments
   const { disk } = context
-  const filesEndMax = Math.max(recovered.filesEndMax, recovered.settledOffset)
+  const filesEndMax = Math.max(recovered.filesEndMax, recovered.flushedOffset)
   const end = Math.min(filesEndMax, walFirst < 0 ? Number.MAX_SAFE_INTEGER : walFirst)
   const bases: Array<number> = []
   const names = namesAfterSwaps(segments)
@@ -94,7 +94,7 @@ export const findFiles = (segments: Segments, recovered: RecoveredStream, walFir
     const path = disk.join(directory, segmentName(base!))
     const size = context.handles.get(path + LOG_SUFFIX).size()
     const file = new SegmentFile(context, path, base, bases[i + 1] ?? Number.MAX_SAFE_INTEGER, size)
-    if (i === bases.length - 1 && !cutTail(segments, file, end, filesEndMax, recovered)) return
+    if (i === bases.length - 1 && !truncateTail(segments, file, end, filesEndMax, recovered)) return
     segments.add(file)
   })
   for (const file of segments.files) {
@@ -109,12 +109,12 @@ export const findFiles = (segments: Segments, recovered: RecoveredStream, walFir
  * Finds the end of the last file, at most `endMax`, and truncates the rest. Returns false if nothing is left of the
  * file.
  */
-const cutTail = (
+const truncateTail = (
   segments: Segments,
   file: SegmentFile,
   endMax: number,
   truncatedTo: number,
-  { deletedEnd, settledOffset }: RecoveredStream
+  { deletedEnd, flushedOffset }: RecoveredLog
 ): boolean => {
   const { context } = segments
   const bytes = file.size
@@ -124,7 +124,7 @@ const cutTail = (
     end = RecordBatch.endOffset(header, pos)
     return true
   }
-  let stopped = file.scan(file.landing(endMax === Number.MAX_SAFE_INTEGER ? endMax : endMax - 1), visit)
+  let stopped = file.scan(file.scanStart(endMax === Number.MAX_SAFE_INTEGER ? endMax : endMax - 1), visit)
   // The index entry was wrong, which can happen because the index is not synced with the file.
   if (end === file.baseOffset && stopped > 0) {
     stopped = file.scan({ position: 0, baseOffset: file.baseOffset, lastOffset: -1 }, visit)
@@ -137,10 +137,10 @@ const cutTail = (
   }
   file.size = stopped
   file.endOffset = Math.max(end, file.baseOffset)
-  file.cutIndexes()
+  file.truncateIndexes()
   // If the scan stopped below the checkpointed offset, it found damage and not a torn write, so the remaining bytes are
   // kept.
-  if (stopped < bytes && endMax !== Number.MAX_SAFE_INTEGER && (end >= settledOffset || isDeleted)) {
+  if (stopped < bytes && endMax !== Number.MAX_SAFE_INTEGER && (end >= flushedOffset || isDeleted)) {
     const handle = context.handles.get(file.logPath)
     handle.truncate(stopped)
     // Sync a truncation, because its WAL record may be recycled soon. An interrupted flush is repeated anyway.

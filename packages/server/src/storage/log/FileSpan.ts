@@ -12,7 +12,7 @@ import type { PartitionStore } from "./PartitionStore.ts"
 import { Read, readFailed } from "./PartitionStoreRead.ts"
 import type { SegmentFile } from "./SegmentFile.ts"
 import { BUFFER_BYTES } from "./SegmentFileBuffers.ts"
-import { readTook, readWentWrong } from "./SlowReads.ts"
+import { recordLateReadError, recordReadTime } from "./SlowReads.ts"
 
 /** Below this size, finding the ends costs as much as copying. */
 export const SPAN_BYTES_MIN = 128 * 1024
@@ -35,7 +35,7 @@ export class FileSpan {
     const { context, logPath } = this.#file
     const started = context.disk.nowMicros()
     const sent = context.handles.get(logPath).sendTo?.(socket, this.#position, this.length) ?? 0
-    readTook(context, started)
+    recordReadTime(context, started)
     return sent
   }
 
@@ -53,12 +53,12 @@ export class FileSpan {
         leases.push(buffer)
         const started = context.disk.nowMicros()
         const got = context.handles.get(logPath).read(buffer.bytes, 0, length, this.#position + at)
-        readTook(context, started)
+        recordReadTime(context, started)
         if (got < length) throw this.#file.damaged(`it ends at position ${this.#position + at + got}`)
         pieces.push(buffer.bytes.subarray(0, length))
       }
     } catch (error) {
-      readWentWrong(context)
+      recordLateReadError(context)
       throw error
     }
     return pieces
@@ -87,7 +87,7 @@ const findSpan = (store: PartitionStore, offset: number, endOffset: number, maxB
   if (maxBytes < SPAN_BYTES_MIN || offset < store.logStartOffset || offset >= segments.endOffset) return undefined
   const file = segments.find(offset)
   if (file.baseOffset > offset || context.disk.nowMicros() < context.poolUntilMicros) return undefined
-  const near = file.landing(offset).position
+  const near = file.scanStart(offset).position
   if (file.size - near < SPAN_BYTES_MIN || !file.isVerified(near, near + SPAN_BYTES_MIN)) return undefined
   if (context.disk.sendsFiles?.() !== true) return undefined
   const from = startOf(file, offset)
@@ -110,7 +110,7 @@ const startOf = (file: SegmentFile, offset: number): number => {
     if (RecordBatch.recordsCount(bytes, pos) > 0) start = position
     return false
   }
-  file.scan(file.landing(offset), visit, file.size, HEADERS_BYTES)
+  file.scan(file.scanStart(offset), visit, file.size, HEADERS_BYTES)
   return start
 }
 
@@ -126,6 +126,6 @@ const endOf = (file: SegmentFile, endOffset: number, endPosition: number) => {
     else if (next === endOffset) end = { offset: next, position: position + size }
     return end === undefined
   }
-  file.scan(file.landing(entry < 0 ? file.baseOffset : index.lastOffset(entry)), visit, file.size, HEADERS_BYTES)
+  file.scan(file.scanStart(entry < 0 ? file.baseOffset : index.lastOffset(entry)), visit, file.size, HEADERS_BYTES)
   return end
 }

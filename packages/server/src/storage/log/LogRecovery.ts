@@ -1,6 +1,6 @@
 /**
- * Recovers the log of one partition at startup, in this order: the WAL's records (`StreamRecovery`), directly written
- * batches that may be torn (`PlacedRecovery`), the files (`FileRecovery`), leader epochs, and producers
+ * Recovers the log of one partition at startup, in this order: the WAL's records (`WalLogRecovery`), directly written
+ * batches that may be torn (`DirectWriteRecovery`), the files (`FileRecovery`), leader epochs, and producers
  * (`ProducerRecovery`).
  *
  * A missing, short or unreadable file fails only this replica. The log keeps its end offset, and reads in the gap fail.
@@ -11,18 +11,18 @@ import { ProducerState } from "@chronik-effect/core/log/ProducerState.ts"
 import { isWorse, type ReplicaFailure } from "@chronik-effect/core/node/ReplicaFailure.ts"
 import { readWhole } from "../../io/Disk.ts"
 import { partitionDirectoryName } from "./DirectoryName.ts"
+import { recoverDirectWrites } from "./DirectWriteRecovery.ts"
 import { savedFailure } from "./FailureMarker.ts"
 import { gapProblem } from "./FileCheck.ts"
 import { findFiles, restoreFiles } from "./FileRecovery.ts"
 import { type PartitionIdentity, PartitionStore } from "./PartitionStore.ts"
-import { settlePlaced } from "./PlacedRecovery.ts"
 import { recoverProducers } from "./ProducerRecovery.ts"
 import { storageError } from "./SegmentFile.ts"
 import { LEADER_EPOCH_FILE, Segments } from "./Segments.ts"
 import { StorageError, type StoreContext } from "./SegmentsContext.ts"
-import { RecoveredStream } from "./StreamRecovery.ts"
+import { RecoveredLog } from "./WalLogRecovery.ts"
 
-export { collectLogs, type PlacedBatch, type RecoveredLogs, RecoveredStream } from "./StreamRecovery.ts"
+export { collectLogs, type DirectBatch, RecoveredLog, type RecoveredLogs } from "./WalLogRecovery.ts"
 
 /**
  * Builds a partition's store from its files and from `recovered`, which is undefined if the WAL and the checkpoint have
@@ -31,7 +31,7 @@ export { collectLogs, type PlacedBatch, type RecoveredLogs, RecoveredStream } fr
 export const recoverStore = (
   context: StoreContext,
   identity: PartitionIdentity,
-  recovered: RecoveredStream = new RecoveredStream(),
+  recovered: RecoveredLog = new RecoveredLog(),
   directoryExists: boolean
 ): PartitionStore => {
   const name = partitionDirectoryName(identity.topic, identity.partition, identity.topicId)
@@ -43,13 +43,13 @@ export const recoverStore = (
     found = withFiles(noFiles(), identity, recovered, directoryExists, saved !== undefined)
   } catch (error) {
     const failure = unreadable(directory, error)
-    recovered.placedAreSettled()
+    recovered.markDirectFlushed()
     const segments = noFiles()
-    const { filesEndMax, settledOffset } = recovered
-    segments.owesCut = filesEndMax >= settledOffset && filesEndMax < Number.MAX_SAFE_INTEGER
+    const { filesEndMax, flushedOffset } = recovered
+    segments.needsTruncation = filesEndMax >= flushedOffset && filesEndMax < Number.MAX_SAFE_INTEGER
     // The flusher repeats the truncation at the log end, so the log end must include everything that the files hold
     // below the truncation point.
-    if (segments.owesCut && recovered.batches.length === 0) recovered.settledOffset = filesEndMax
+    if (segments.needsTruncation && recovered.batches.length === 0) recovered.flushedOffset = filesEndMax
     found = { store: makeStore(segments, identity, recovered, recovered.logStartOffset), failure }
     found.store.hasPartialProducers = true
   }
@@ -77,13 +77,13 @@ interface Found {
 const withFiles = (
   segments: Segments,
   identity: PartitionIdentity,
-  recovered: RecoveredStream,
+  recovered: RecoveredLog,
   directoryExists: boolean,
   hasFailed: boolean
 ): Found => {
   const { context } = segments
   segments.directoryExists = directoryExists
-  const isCut = recovered.clean === undefined && settlePlaced(context, segments.directory, recovered)
+  const wasTruncated = recovered.clean === undefined && recoverDirectWrites(context, segments.directory, recovered)
   const walFirst = recovered.batches[0]?.baseOffset ?? recovered.clean?.batches[0] ?? -1
   let problem: string | undefined
   if (recovered.clean !== undefined) problem = restoreFiles(segments, recovered.clean)
@@ -107,9 +107,11 @@ const withFiles = (
   }
   let failure: ReplicaFailure | undefined =
     // In a damaged log, a large batch that looks torn may have been acknowledged.
-    problem === undefined ? undefined : { kind: isCut && context.hasPeers ? "incomplete" : "damaged", reason: problem }
+    problem === undefined
+      ? undefined
+      : { kind: wasTruncated && context.hasPeers ? "incomplete" : "damaged", reason: problem }
   if (broken !== undefined && isWorse(broken, failure)) failure = broken
-  if (isCut && store.noteEnd() < 0) {
+  if (wasTruncated && store.noteEnd() < 0) {
     const reason = "the write-ahead log has no space to record the log end offset"
     throw new StorageError({ path: segments.directory, reason })
   }
@@ -119,7 +121,7 @@ const withFiles = (
 const makeStore = (
   segments: Segments,
   identity: PartitionIdentity,
-  recovered: RecoveredStream,
+  recovered: RecoveredLog,
   logStartOffset: number
 ): PartitionStore => {
   const { context } = segments
@@ -127,8 +129,8 @@ const makeStore = (
     logStartOffset,
     segments.endOffset,
     recovered.batches.at(-1)?.endOffset ?? -1,
-    recovered.placed.at(-1)?.endOffset ?? -1,
-    recovered.clean?.logEndOffset ?? recovered.settledOffset
+    recovered.direct.at(-1)?.endOffset ?? -1,
+    recovered.clean?.logEndOffset ?? recovered.flushedOffset
   )
   const epochs = recoverEpochs(segments, recovered, logStartOffset, logEndOffset)
   const store = new PartitionStore(identity, context, segments, {
@@ -146,17 +148,17 @@ const makeStore = (
   store.checkpointed(recovered)
   // The flusher must save the producer state from these WAL records before any of them is recycled.
   for (const { address } of recovered.belowStart) store.touch(address)
-  if (recovered.placedAddress >= 0) {
+  if (recovered.directAddress >= 0) {
     for (const { address } of recovered.inFiles) store.touch(address)
-    store.touch(recovered.placedAddress)
+    store.touch(recovered.directAddress)
   }
   indexBatches(store, recovered)
   if ((segments.files.length > 0 || store.index.size > 0) && identity.settings().compacts) context.uncleaned.add(store)
-  store.owesSnapshot = recovered.placedAddress >= 0 || recovered.belowStart.length > 0
+  store.needsSnapshot = recovered.directAddress >= 0 || recovered.belowStart.length > 0
   return store
 }
 
-const indexBatches = (store: PartitionStore, recovered: RecoveredStream): void => {
+const indexBatches = (store: PartitionStore, recovered: RecoveredLog): void => {
   const { batches, clean } = recovered
   for (const { baseOffset, endOffset, address, length, maxTimestamp } of batches) {
     store.index.append(baseOffset, endOffset, address, length, maxTimestamp)
@@ -171,7 +173,7 @@ const indexBatches = (store: PartitionStore, recovered: RecoveredStream): void =
 
 const recoverEpochs = (
   segments: Segments,
-  recovered: RecoveredStream,
+  recovered: RecoveredLog,
   logStartOffset: number,
   logEndOffset: number
 ): LeaderEpochs => {

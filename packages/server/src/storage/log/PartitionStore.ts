@@ -18,19 +18,19 @@ import { assert } from "@chronik-effect/core/base/Assert.ts"
 import { readInt32 } from "@chronik-effect/core/base/Bytes.ts"
 import type { TopicSettings } from "@chronik-effect/core/config/TopicSettings.ts"
 import type { LeaderEpochs } from "@chronik-effect/core/log/LeaderEpochs.ts"
-import {
-  MARKER_FRAME_BYTES,
-  OFFSET_FRAME_BYTES,
-  POINT_FRAME_BYTES,
-  PROMISE_FRAME_BYTES,
-  writeMarkerFrame,
-  writeOffsetFrame,
-  writePointFrame,
-  writePromiseFrame
-} from "@chronik-effect/core/log/LogFrames.ts"
 import { LogIndex } from "@chronik-effect/core/log/LogIndex.ts"
 import type { ProducerState } from "@chronik-effect/core/log/ProducerState.ts"
 import type { SegmentRolls } from "@chronik-effect/core/log/SegmentRolls.ts"
+import {
+  EPOCH_START_RECORD_BYTES,
+  OFFSET_RECORD_BYTES,
+  POSITION_RECORD_BYTES,
+  PROMISE_RECORD_BYTES,
+  writeEpochStartRecord,
+  writeOffsetRecord,
+  writePositionRecord,
+  writePromiseRecord
+} from "@chronik-effect/core/log/WalRecords.ts"
 import { isWorse, type ReplicaFailure } from "@chronik-effect/core/node/ReplicaFailure.ts"
 import {
   endOffset as endOffsetOf,
@@ -39,14 +39,14 @@ import {
   setBaseOffset,
   setPartitionLeaderEpoch
 } from "@chronik-effect/core/record/RecordBatch.ts"
-import { FrameKind } from "@chronik-effect/core/wal/Block.ts"
+import { WalRecordKind } from "@chronik-effect/core/wal/Block.ts"
 import type { Effect } from "effect"
 import type { PartitionEntry } from "./Checkpoint.ts"
+import { type DirectWriteBounds, NOT_DIRECT, writeDirect } from "./DirectWrites.ts"
 import { saveFailure } from "./FailureMarker.ts"
 import { type ColdRead, Read, readCold, readInto, replayProducers } from "./PartitionStoreRead.ts"
 import { rewindSnapshots } from "./PartitionStoreSnapshots.ts"
 import { maxTimestampOf, offsetForTimestamp, type TimestampedOffset } from "./PartitionStoreTime.ts"
-import { NOT_PLACED, type PlacedBounds, place } from "./PlacedBatches.ts"
 import type { Segments } from "./Segments.ts"
 import { noteDropped, StorageError, type StoreContext } from "./SegmentsContext.ts"
 
@@ -75,7 +75,7 @@ export interface StoreOwner {
    * Called if the files cannot be written and the WAL can hold no more for this partition. It stays offline until the
    * next startup.
    */
-  readonly refuseAppends?: () => void
+  readonly rejectAppends?: () => void
   /** Called when `PartitionStore.failure` has changed. */
   readonly failureChanged?: () => void
 }
@@ -84,13 +84,13 @@ export interface PartitionIdentity {
   readonly topic: string
   readonly topicId: string
   readonly partition: number
-  readonly stream: number
+  readonly logId: number
   /** Read on each use, so that a config change takes effect immediately. */
   readonly settings: () => TopicSettings
 }
 
 export class PartitionStore {
-  readonly stream: number
+  readonly logId: number
   readonly identity: PartitionIdentity
   readonly producers: ProducerState
   readonly epochs: LeaderEpochs
@@ -129,15 +129,15 @@ export class PartitionStore {
   deleteHorizonMillis = Number.POSITIVE_INFINITY
 
   /** The lowest offset to which the log was truncated since the last compaction pass started. */
-  cutDuringPass = Number.POSITIVE_INFINITY
+  truncatedDuringPass = Number.POSITIVE_INFINITY
 
   /** Whether the flusher is writing to this log's files. */
-  isSettling = false
+  isFlushing = false
   /**
    * Whether batches have bypassed the flusher, by a direct write or by deletion, and the producer state that recovery
    * needs from them is not saved yet.
    */
-  owesSnapshot = false
+  needsSnapshot = false
   /**
    * Whether recovery could not read all of the producer state. No snapshot is then written, so that the next startup
    * can try again.
@@ -148,7 +148,7 @@ export class PartitionStore {
   /** How many of `producers.rewinds` are known to be durable in the WAL. */
   durableRewinds = 0
   /** The WAL records that bound the files. Set after the first direct write. */
-  bounds: PlacedBounds | undefined
+  bounds: DirectWriteBounds | undefined
 
   /** The value of `cleanedOffset` in the checkpoint. */
   checkpointedCleanedOffset = 0
@@ -175,7 +175,7 @@ export class PartitionStore {
     }
   ) {
     this.identity = identity
-    this.stream = identity.stream
+    this.logId = identity.logId
     this.context = context
     this.segments = segments
     this.#logStartOffset = recovered.logStartOffset
@@ -189,8 +189,8 @@ export class PartitionStore {
   get checkpointedOffset(): number {
     return this.#checkpointedOffset
   }
-  checkpointed(entry: Pick<PartitionEntry, "settledOffset" | "cleanedOffset" | "hasProducers">): void {
-    this.#checkpointedOffset = Math.max(this.#checkpointedOffset, entry.settledOffset)
+  checkpointed(entry: Pick<PartitionEntry, "flushedOffset" | "cleanedOffset" | "hasProducers">): void {
+    this.#checkpointedOffset = Math.max(this.#checkpointedOffset, entry.flushedOffset)
     this.checkpointedCleanedOffset = Math.min(entry.cleanedOffset, this.cleanedOffset)
     this.checkpointHasProducers = entry.hasProducers
   }
@@ -220,17 +220,24 @@ export class PartitionStore {
    * **Gotchas** The base offset and epoch are not covered by the batch's CRC and are set here, possibly in `bytes`
    * itself.
    */
-  append(bytes: Uint8Array, start: number, end: number, baseOffset: number, epoch: number, news: number): number {
+  append(
+    bytes: Uint8Array,
+    start: number,
+    end: number,
+    baseOffset: number,
+    epoch: number,
+    writeSequence: number
+  ): number {
     const length = end - start
-    if (length >= this.context.placedBytesMin) {
-      const address = place(this, bytes, start, end, baseOffset, epoch, news)
-      if (address !== NOT_PLACED) return address
+    if (length >= this.context.directBytesMin) {
+      const address = writeDirect(this, bytes, start, end, baseOffset, epoch, writeSequence)
+      if (address !== NOT_DIRECT) return address
     }
     const { wal } = this.context
-    const address = wal.reserve(FrameKind.Batch, this.stream, length, news)
+    const address = wal.reserve(WalRecordKind.Batch, this.logId, length, writeSequence)
     if (address < 0) return -1
     const ring = wal.chunkAt(address)
-    const at = wal.placeAt(address)
+    const at = wal.positionAt(address)
     // One contiguous copy from receive memory that is still in the CPU cache.
     ring.set(start === 0 && end === bytes.length ? bytes : bytes.subarray(start, end), at)
     setBaseOffset(ring, at, baseOffset)
@@ -240,15 +247,15 @@ export class PartitionStore {
   }
 
   /** Registers a direct write: the log up to `endOffset` is in files, as the WAL record at `address` states. */
-  placed(endOffset: number, address: number, epoch: number): void {
+  directlyWritten(endOffset: number, address: number, epoch: number): void {
     assert(endOffset > this.#logEndOffset, "a batch must continue the log where it ends")
     if (epoch > this.epochs.latestEpoch) this.epochs.assign(epoch, this.#logEndOffset)
     this.context.controlWritten(address)
     this.touch(address)
     this.index.clear()
     this.#logEndOffset = endOffset
-    this.owesSnapshot = true
-    this.context.onPlaced(this)
+    this.needsSnapshot = true
+    this.context.onDirectWrite(this)
   }
 
   /**
@@ -264,7 +271,7 @@ export class PartitionStore {
     const continues = baseOffset === this.#logEndOffset || (begins && baseOffset < this.#logEndOffset)
     assert(continues && endOffset > baseOffset, "a batch must continue the log where it ends")
     const { wal } = this.context
-    const epoch = readInt32(wal.chunkAt(address), wal.placeAt(address) + PARTITION_LEADER_EPOCH_AT)
+    const epoch = readInt32(wal.chunkAt(address), wal.positionAt(address) + PARTITION_LEADER_EPOCH_AT)
     if (epoch > this.epochs.latestEpoch) {
       this.epochs.assign(epoch, baseOffset)
       // A checkpoint must record the new epoch, because relocated batches would appear too late in the WAL to show
@@ -315,10 +322,10 @@ export class PartitionStore {
    */
   beginEpoch(epoch: number, unclean = false): boolean {
     if (epoch <= this.epochs.latestEpoch) return true
-    const address = this.#control(FrameKind.Marker, MARKER_FRAME_BYTES)
+    const address = this.#control(WalRecordKind.Marker, EPOCH_START_RECORD_BYTES)
     if (address < 0) return false
     const { wal } = this.context
-    writeMarkerFrame(wal.chunkAt(address), wal.placeAt(address), epoch, this.#logEndOffset, unclean)
+    writeEpochStartRecord(wal.chunkAt(address), wal.positionAt(address), epoch, this.#logEndOffset, unclean)
     this.epochs.assign(epoch, this.#logEndOffset, unclean)
     return true
   }
@@ -329,7 +336,7 @@ export class PartitionStore {
    */
   noteHighWatermark(offset: number): boolean {
     if (offset <= this.notedHighWatermark) return true
-    if (!this.#offsetFrame(FrameKind.HighWatermark, offset)) return false
+    if (!this.#offsetRecord(WalRecordKind.HighWatermark, offset)) return false
     this.notedHighWatermark = offset
     return true
   }
@@ -344,18 +351,18 @@ export class PartitionStore {
    * **Errors** Throws `StorageError` if the truncation point cannot be read from a segment file.
    */
   truncateTo(offset: number, epoch = -1): boolean {
-    const cutsRecords = offset < this.#logEndOffset
-    if (!cutsRecords && (epoch < 0 || this.epochs.latestEpoch <= epoch)) return true
+    const removesRecords = offset < this.#logEndOffset
+    if (!removesRecords && (epoch < 0 || this.epochs.latestEpoch <= epoch)) return true
     const inWal = this.index.size > 0 && offset >= this.index.firstOffset
     const kept = inWal ? this.index.indexOf(offset) : 0
-    const cut = !cutsRecords ? offset : inWal ? this.index.baseOffset(kept) : this.segments.batchStart(offset)
-    const end = Math.max(cut, this.#logStartOffset)
-    const address = this.#control(FrameKind.Truncate, epoch < 0 ? OFFSET_FRAME_BYTES : POINT_FRAME_BYTES)
+    const truncateAt = !removesRecords ? offset : inWal ? this.index.baseOffset(kept) : this.segments.batchStart(offset)
+    const end = Math.max(truncateAt, this.#logStartOffset)
+    const address = this.#control(WalRecordKind.Truncate, epoch < 0 ? OFFSET_RECORD_BYTES : POSITION_RECORD_BYTES)
     if (address < 0) return false
     const { wal } = this.context
-    if (epoch < 0) writeOffsetFrame(wal.chunkAt(address), wal.placeAt(address), cut)
-    else writePointFrame(wal.chunkAt(address), wal.placeAt(address), epoch, cut)
-    if (!cutsRecords) {
+    if (epoch < 0) writeOffsetRecord(wal.chunkAt(address), wal.positionAt(address), truncateAt)
+    else writePositionRecord(wal.chunkAt(address), wal.positionAt(address), epoch, truncateAt)
+    if (!removesRecords) {
       this.epochs.keepTo(epoch)
       return true
     }
@@ -363,13 +370,13 @@ export class PartitionStore {
     this.rolls = undefined
     this.#losesBatches()
     this.index.keepFirst(kept)
-    this.segments.truncateTo(cut)
+    this.segments.truncateTo(truncateAt)
     this.#logEndOffset = end
     this.notedHighWatermark = Math.min(this.notedHighWatermark, end)
     if (epoch < 0) this.epochs.truncateTo(end)
     else this.epochs.keepTo(epoch)
     this.cleanedOffset = Math.min(this.cleanedOffset, end)
-    this.cutDuringPass = Math.min(this.cutDuringPass, end)
+    this.truncatedDuringPass = Math.min(this.truncatedDuringPass, end)
     this.#checkpointedOffset = Math.min(this.#checkpointedOffset, end)
     // If a producer lost all of its remembered batches, its older batches can only be found in the log.
     if (!this.producers.truncateTo(end)) replayProducers(this)
@@ -382,7 +389,7 @@ export class PartitionStore {
    * the truncated data. This is unnecessary if the WAL holds batches of this log, which imply the same bound. Returns
    * false if there is no space.
    */
-  repeatCut(): boolean {
+  repeatTruncation(): boolean {
     return this.index.size > 0 || this.deleted || this.noteEnd() >= 0
   }
 
@@ -391,10 +398,10 @@ export class PartitionStore {
    * if there is no space.
    */
   noteEnd(): number {
-    const address = this.#control(FrameKind.Truncate, POINT_FRAME_BYTES)
+    const address = this.#control(WalRecordKind.Truncate, POSITION_RECORD_BYTES)
     if (address < 0) return -1
     const { wal } = this.context
-    writePointFrame(wal.chunkAt(address), wal.placeAt(address), this.epochs.latestEpoch, this.#logEndOffset)
+    writePositionRecord(wal.chunkAt(address), wal.positionAt(address), this.epochs.latestEpoch, this.#logEndOffset)
     return address
   }
 
@@ -409,10 +416,10 @@ export class PartitionStore {
     this.#logStartOffset = offset
     this.version++
     this.epochs.startAt(offset)
-    this.context.dropped(this.stream)
+    this.context.dropped(this.logId)
     this.rolls?.dropBelow(offset)
     if (this.index.firstOffset < offset) this.#losesBatches()
-    if (this.index.size > 0 && this.index.firstOffset < offset && !this.producers.isEmpty) this.owesSnapshot = true
+    if (this.index.size > 0 && this.index.firstOffset < offset && !this.producers.isEmpty) this.needsSnapshot = true
     // Advancing exactly to the log end keeps the producers' sequence numbers, which expire only by time.
     if (offset > this.#logEndOffset) {
       this.index.clear()
@@ -430,9 +437,9 @@ export class PartitionStore {
    * retry.
    */
   notePromise(epoch: number): boolean {
-    const address = this.#control(FrameKind.Promise, PROMISE_FRAME_BYTES)
+    const address = this.#control(WalRecordKind.Promise, PROMISE_RECORD_BYTES)
     if (address < 0) return false
-    writePromiseFrame(this.context.wal.chunkAt(address), this.context.wal.placeAt(address), epoch)
+    writePromiseRecord(this.context.wal.chunkAt(address), this.context.wal.positionAt(address), epoch)
     this.promised = Math.max(this.promised, epoch)
     return true
   }
@@ -447,19 +454,19 @@ export class PartitionStore {
    */
   noteHosted(offset: number): boolean {
     if (!this.isBlank) return true
-    if (this.followsDrop && !noteDropped(this.context, this.stream, this.hostedAt)) return false
+    if (this.followsDrop && !noteDropped(this.context, this.logId, this.hostedAt)) return false
     this.followsDrop = false
-    if (!this.#offsetFrame(FrameKind.Hosted, offset)) return false
+    if (!this.#offsetRecord(WalRecordKind.Hosted, offset)) return false
     this.hostedAt = offset
     return true
   }
 
   /**
-   * Writes a no-op WAL record. `news` is reported back once this record and all earlier records of this log are
+   * Writes a no-op WAL record. `writeSequence` is reported back once this record and all earlier records of this log are
    * durable. Returns false if there is no space.
    */
-  mark(news: number): boolean {
-    return this.#offsetFrame(FrameKind.HighWatermark, this.notedHighWatermark, news)
+  mark(writeSequence: number): boolean {
+    return this.#offsetRecord(WalRecordKind.HighWatermark, this.notedHighWatermark, writeSequence)
   }
 
   /**
@@ -499,7 +506,7 @@ export class PartitionStore {
   /** Marks the log as deleted. Nothing can be read afterwards, and any flush or read in progress ends. */
   markDeleted(): void {
     this.deleted = true
-    if (this.#logEndOffset > this.#logStartOffset) this.context.dropped(this.stream)
+    if (this.#logEndOffset > this.#logStartOffset) this.context.dropped(this.logId)
     this.version++
     this.rolls = undefined
     this.#losesBatches()
@@ -511,7 +518,7 @@ export class PartitionStore {
 
   /** Writes a pending log start offset to the WAL. Returns false if there is still no space. */
   noteLogStart(): boolean {
-    if (this.segments.isStartUnnoted && this.#offsetFrame(FrameKind.LogStart, this.#logStartOffset)) {
+    if (this.segments.isStartUnnoted && this.#offsetRecord(WalRecordKind.LogStart, this.#logStartOffset)) {
       this.segments.isStartUnnoted = false
       this.#logStartAddress = this.#controlAddress
     }
@@ -544,16 +551,16 @@ export class PartitionStore {
     if (this.index.size > 0) this.context.controlWritten(0)
   }
 
-  #offsetFrame(kind: number, offset: number, news = 0): boolean {
-    const address = this.#control(kind, OFFSET_FRAME_BYTES, news)
+  #offsetRecord(kind: number, offset: number, writeSequence = 0): boolean {
+    const address = this.#control(kind, OFFSET_RECORD_BYTES, writeSequence)
     if (address < 0) return false
     const { wal } = this.context
-    writeOffsetFrame(wal.chunkAt(address), wal.placeAt(address), offset)
+    writeOffsetRecord(wal.chunkAt(address), wal.positionAt(address), offset)
     return true
   }
 
-  #control(kind: number, length: number, news = 0): number {
-    const address = this.context.wal.reserve(kind, this.stream, length, news)
+  #control(kind: number, length: number, writeSequence = 0): number {
+    const address = this.context.wal.reserve(kind, this.logId, length, writeSequence)
     if (address < 0) return -1
     this.#controlAddress = address
     this.touch(address)

@@ -20,7 +20,7 @@ import { batchSizeAt, type SegmentFile, storageError } from "./SegmentFile.ts"
 import type { PooledBuffer } from "./SegmentFileBuffers.ts"
 import { BUFFER_BYTES } from "./SegmentFileBuffers.ts"
 import { StorageError } from "./SegmentsContext.ts"
-import { readTook } from "./SlowReads.ts"
+import { recordReadTime } from "./SlowReads.ts"
 
 /** The bytes that may lie between an index entry and the wanted batch. */
 const LANDING_SLACK_BYTES = 8 * 1024
@@ -80,7 +80,7 @@ export const readInto = (
     while (read.nextOffset < endOffset && read.nextOffset < segments.endOffset) {
       const file = segments.find(read.nextOffset)
       if (file.baseOffset > read.nextOffset) throw file.damaged(`offset ${read.nextOffset} is missing before this file`)
-      const landing = file.landing(read.nextOffset)
+      const landing = file.scanStart(read.nextOffset)
       if (!file.isWarm(landing.position) || store.context.disk.nowMicros() < store.context.poolUntilMicros) {
         // A read is either entirely cold or not at all. Return the data found so far; the next fetch starts with the
         // cold part.
@@ -123,7 +123,7 @@ const readFile = (store: PartitionStore, file: SegmentFile, buffer: PooledBuffer
   try {
     const started = disk.nowMicros()
     const length = handles.get(file.logPath).read(buffer.bytes, 0, scan.want, scan.position)
-    readTook(store.context, started)
+    recordReadTime(store.context, started)
     return length
   } catch (error) {
     buffer.release()
@@ -241,14 +241,14 @@ class FileScan {
     this.#endOffset = Math.min(endOffset, file.endOffset)
     this.#maxBytes = maxBytes
     this.#minOneBatch = minOneBatch
-    const landing = file.landing(read.nextOffset)
+    const landing = file.scanStart(read.nextOffset)
     this.position = landing.position
     this.#expected = landing.baseOffset
     this.#landingLastOffset = landing.lastOffset
-    if (landing.baseOffset === read.nextOffset) this.want = this.#piece(0)
+    if (landing.baseOffset === read.nextOffset) this.want = this.#chunkSize(0)
     // Read only the header, to skip a large batch.
-    else if (file.landingSpan(read.nextOffset) > STEPPED_BYTES_MIN) this.want = this.#wanted(RecordBatch.HEADER_BYTES)
-    else this.want = this.#piece(LANDING_SLACK_BYTES)
+    else if (file.indexGapBytes(read.nextOffset) > STEPPED_BYTES_MIN) this.want = this.#wanted(RecordBatch.HEADER_BYTES)
+    else this.want = this.#chunkSize(LANDING_SLACK_BYTES)
   }
 
   /**
@@ -273,7 +273,7 @@ class FileScan {
     let start = -1
     while (read.nextOffset < this.#endOffset) {
       if (pos + RecordBatch.HEADER_BYTES > length) {
-        this.want = this.#piece(LANDING_SLACK_BYTES)
+        this.want = this.#chunkSize(LANDING_SLACK_BYTES)
         break
       }
       const size = this.#checked(bytes, pos, available - pos)
@@ -284,7 +284,7 @@ class FileScan {
         break
       }
       if (wanted && pos + size > length) {
-        this.want = Math.max(size, this.#piece(0))
+        this.want = Math.max(size, this.#chunkSize(0))
         break
       }
       if (end > this.#endOffset) {
@@ -344,9 +344,9 @@ class FileScan {
   }
 
   /** Returns the size of the next chunk: the space left in the response, capped at one pooled buffer. */
-  #piece(slack: number): number {
-    const room = Math.max(RecordBatch.HEADER_BYTES, this.#maxBytes - this.#read.bytes)
-    return this.#wanted(Math.min(BUFFER_BYTES, room + slack))
+  #chunkSize(slack: number): number {
+    const space = Math.max(RecordBatch.HEADER_BYTES, this.#maxBytes - this.#read.bytes)
+    return this.#wanted(Math.min(BUFFER_BYTES, space + slack))
   }
 
   #wanted(bytes: number): number {
@@ -443,12 +443,12 @@ const readRun = (store: PartitionStore, read: Read, first: number, endOffset: nu
 /** Throws `StorageError` unless the bytes at `pos` are batch `i` of the index. */
 export const checkWalBatch = (store: PartitionStore, i: number, bytes: Uint8Array, pos: number): void => {
   const { index } = store
-  const isIt =
+  const isExpected =
     RecordBatch.sizeInBytes(bytes, pos) === index.length(i) &&
     RecordBatch.baseOffset(bytes, pos) === index.baseOffset(i) &&
     RecordBatch.verifyCrc(bytes, pos) &&
     hasNotedEpoch(store, bytes, pos)
-  if (isIt) return
+  if (isExpected) return
   const reason = `the batch at offset ${index.baseOffset(i)} is damaged in the WAL (address ${index.address(i)})`
   throw readFailed(store, new StorageError({ path: store.segments.directory, reason, isDamage: true }))
 }
@@ -523,7 +523,7 @@ export const replayFiles = (store: PartitionStore, producers: ProducerState, fro
   }
   for (const file of store.segments.files) {
     if (file.endOffset <= fromOffset) continue
-    const landing = file.landing(Math.max(fromOffset, file.baseOffset))
+    const landing = file.scanStart(Math.max(fromOffset, file.baseOffset))
     // An index is not synced with its file, so the entry may be wrong.
     if (file.scan(landing, visit) === landing.position)
       file.scan({ position: 0, baseOffset: file.baseOffset, lastOffset: -1 }, visit)

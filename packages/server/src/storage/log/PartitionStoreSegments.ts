@@ -14,20 +14,20 @@ import { isInternalTopic } from "@chronik-effect/core/metadata/Decide.ts"
 import { baseOffset, endOffset, maxTimestamp } from "@chronik-effect/core/record/RecordBatch.ts"
 import { Effect } from "effect"
 import type { DiskError } from "../../io/Disk.ts"
-import { attempt } from "../settling/SettlerSync.ts"
+import { attempt } from "../flush/FlusherSync.ts"
 import type { PartitionStore } from "./PartitionStore.ts"
 import type { SegmentFile } from "./SegmentFile.ts"
 import type { StorageError } from "./SegmentsContext.ts"
 
 /** The number of batches to process before yielding to the event loop. */
-const BATCHES_A_TURN = 20_000
+const BATCHES_PER_TICK = 20_000
 
 /**
  * Processes up to `batchesMax` batches added since the last call. Returns false if more remain.
  *
  * **Errors** Throws `StorageError` if the last file's timestamps are needed and cannot be read.
  */
-export const followRolls = (store: PartitionStore, batchesMax = Number.POSITIVE_INFINITY): boolean => {
+export const updateRolls = (store: PartitionStore, batchesMax = Number.POSITIVE_INFINITY): boolean => {
   const { index, context } = store
   if (index.size === 0) {
     store.rolls = undefined
@@ -49,7 +49,7 @@ export const followRolls = (store: PartitionStore, batchesMax = Number.POSITIVE_
 
 /** Returns the rolls up to the log end, plus one batch that is about to be appended. Throws `StorageError`. */
 export const rollsWith = (store: PartitionStore, bytes: Uint8Array, pos: number, size: number): SegmentRolls => {
-  followRolls(store)
+  updateRolls(store)
   const rolls = store.rolls ?? beginRolls(store)
   const { context, identity } = store
   const times = [maxTimestamp(bytes, pos), identity.settings(), context.nowMillis()] as const
@@ -61,11 +61,11 @@ export const rollsWith = (store: PartitionStore, bytes: Uint8Array, pos: number,
 export const isOnlyActiveInWal = ({ rolls, index }: PartitionStore): boolean =>
   index.size === 0 || (rolls?.segments.length === 1 && rolls.endOffset === index.endOffset)
 
-/** Runs `followRolls` to the end, yielding in between. The rolls are up to date in the tick in which this completes. */
-export const followed = (store: PartitionStore): Effect.Effect<void, DiskError | StorageError> =>
+/** Runs `updateRolls` to the end, yielding in between. The rolls are up to date in the tick in which this completes. */
+export const updateRollsFully = (store: PartitionStore): Effect.Effect<void, DiskError | StorageError> =>
   Effect.flatMap(
-    attempt(() => followRolls(store, BATCHES_A_TURN)),
-    (isDone) => (isDone ? Effect.void : Effect.andThen(Effect.yieldNow, followed(store)))
+    attempt(() => updateRolls(store, BATCHES_PER_TICK)),
+    (isDone) => (isDone ? Effect.void : Effect.andThen(Effect.yieldNow, updateRollsFully(store)))
   )
 
 /** Returns whether the rolls are still valid. The cleaner may have closed the file that the first segment continued. */
@@ -77,7 +77,7 @@ const isCurrent = ({ rolls, index, segments }: PartitionStore): boolean => {
 }
 
 const beginRolls = (store: PartitionStore): SegmentRolls => {
-  const rolls = new SegmentRolls(store.stream)
+  const rolls = new SegmentRolls(store.logId)
   const last = store.segments.files.at(-1)
   // A compacted file was already complete.
   if (last === undefined || last.closed || last.endOffset <= store.cleanedOffset) return rolls
@@ -94,7 +94,7 @@ const ofFile = (store: PartitionStore, file: SegmentFile): LogSegment => {
     bytes: file.size,
     firstTimestamp: file.firstBatchTimestamp(),
     maxTimestamp: file.largestTimestamp().timestamp,
-    begunMillis: file.seenMillis,
+    createdMillis: file.seenMillis,
     changedMillis: file.grownMillis ?? file.seenMillis,
     // An estimate, because loading the index is not worth it.
     indexEntries: Math.floor(file.size / Math.max(4096, indexIntervalBytes)),
@@ -104,7 +104,7 @@ const ofFile = (store: PartitionStore, file: SegmentFile): LogSegment => {
 
 /** Returns all segments in offset order. The last one is the active segment. Throws `StorageError`. */
 export const segmentsOf = (store: PartitionStore): ReadonlyArray<LogSegment> => {
-  followRolls(store)
+  updateRolls(store)
   const { files } = store.segments
   const inWal = store.rolls?.segments ?? []
   const walFrom = inWal[0]?.baseOffset ?? Number.POSITIVE_INFINITY
@@ -121,7 +121,7 @@ export const segmentsOf = (store: PartitionStore): ReadonlyArray<LogSegment> => 
  * topics, and startup has to read everything that remains. Throws `StorageError`.
  */
 export const activeBaseOffset = (store: PartitionStore): number => {
-  followRolls(store)
+  updateRolls(store)
   const { segments, rolls, logEndOffset } = store
   const last = segments.files.at(-1)
   const isFileComplete = last === undefined || last.closed
@@ -130,7 +130,7 @@ export const activeBaseOffset = (store: PartitionStore): number => {
 }
 
 /** Rolls the log, so that the next batch starts a new segment. */
-export const rollHere = (store: PartitionStore): void => {
+export const rollSegment = (store: PartitionStore): void => {
   const last = store.segments.files.at(-1)
   if (last !== undefined) last.closed = true
   store.rolls = undefined

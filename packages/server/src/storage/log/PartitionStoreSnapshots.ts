@@ -38,11 +38,11 @@ const HEADER_BYTES_BEFORE_TRANSACTIONS = 32
 const HEADER_BYTES_BEFORE_TABLES = 16
 const NAMES = ["producers.0", "producers.1"] as const
 /** The amount that is encoded per tick. A larger state is written in the thread pool. */
-const PIECE_BYTES = 64 * 1024
+const CHUNK_BYTES = 64 * 1024
 /**
  * The `fromOffset` of a state that a leader supplied. It is unambiguous, because any other state at offset 0 is empty.
  */
-const GIVEN = 0
+const FROM_LEADER = 0
 
 export interface ProducerSnapshot {
   readonly path: string
@@ -65,7 +65,7 @@ export const readSnapshots = (
   const paths = NAMES.map((name) => disk.join(segments.directory, name)).filter((path) => disk.exists(path))
   const snapshots = paths.map((path) => {
     const snapshot = readSnapshot(disk, path)
-    if (snapshot.fromOffset !== GIVEN) return snapshot
+    if (snapshot.fromOffset !== FROM_LEADER) return snapshot
     return snapshot.endOffset > logStartOffset ? unusable(path) : { ...snapshot, fromOffset: snapshot.endOffset }
   })
   return snapshots.sort((a, b) => b.endOffset - a.endOffset)
@@ -105,7 +105,7 @@ const readSnapshot = (disk: Disk["Service"], path: string): ProducerSnapshot => 
   }
 }
 
-interface Piece {
+interface Chunk {
   readonly bytes: Uint8Array
   readonly at: number
 }
@@ -144,26 +144,26 @@ class SnapshotWrite {
   }
 
   /**
-   * Returns the next chunk: first the transactions, then tables up to about `PIECE_BYTES`. Returns undefined at the
+   * Returns the next chunk: first the transactions, then tables up to about `CHUNK_BYTES`. Returns undefined at the
    * end.
    */
-  next(): Piece | undefined {
+  next(): Chunk | undefined {
     const transactions = this.#transactions
     this.#transactions = undefined
-    if (transactions !== undefined) return this.#piece(transactions)
+    if (transactions !== undefined) return this.#chunk(transactions)
     if (this.#nextTable === this.#tables.length) return undefined
     const first = this.#nextTable
     let length = 0
-    while (this.#nextTable < this.#tables.length && length < PIECE_BYTES) {
+    while (this.#nextTable < this.#tables.length && length < CHUNK_BYTES) {
       length += encodedLength(this.#tables[this.#nextTable++]!)
     }
     const bytes = new Uint8Array(length)
     let pos = 0
     for (const table of this.#tables.slice(first, this.#nextTable)) pos = encodeProducers(table, bytes, pos)
-    return this.#piece(bytes)
+    return this.#chunk(bytes)
   }
 
-  #piece(bytes: Uint8Array): Piece {
+  #chunk(bytes: Uint8Array): Chunk {
     const at = this.#at
     this.#at += bytes.length
     this.#crc = this.#disk.crc32(bytes, this.#crc)
@@ -196,11 +196,13 @@ export const writeSnapshot = Effect.fnUntraced(function* (
     // A truncation must be durable before the snapshot is. Otherwise recovery would find the old batches in the log and
     // the new ones in the snapshot.
     const { rewinds } = store.producers
-    if (store.durableRewinds !== rewinds) yield* store.context.wal.flushed
+    if (store.durableRewinds !== rewinds) yield* store.context.wal.awaitDurable
     store.durableRewinds = rewinds
     const write = yield* attemptDisk(() => new SnapshotWrite(store))
-    const isWhole = yield* writeTables(store, write).pipe(Effect.onError(() => Effect.sync(() => write.file.close())))
-    if (isWhole || store.deleted) return write.file
+    const isComplete = yield* writeTables(store, write).pipe(
+      Effect.onError(() => Effect.sync(() => write.file.close()))
+    )
+    if (isComplete || store.deleted) return write.file
     write.file.close()
   }
 })
@@ -210,9 +212,9 @@ export const writeSnapshot = Effect.fnUntraced(function* (
  * already written may describe removed batches.
  */
 const writeTables = Effect.fnUntraced(function* (store: PartitionStore, write: SnapshotWrite) {
-  for (let piece = write.next(); piece !== undefined; piece = write.next()) {
-    const { bytes, at } = piece
-    if (bytes.length < PIECE_BYTES) yield* attemptDisk(() => write.file.write(bytes, 0, bytes.length, at))
+  for (let chunk = write.next(); chunk !== undefined; chunk = write.next()) {
+    const { bytes, at } = chunk
+    if (bytes.length < CHUNK_BYTES) yield* attemptDisk(() => write.file.write(bytes, 0, bytes.length, at))
     else yield* later((done) => write.file.writeLater(bytes, 0, bytes.length, at, done))
   }
   return yield* attemptDisk(() => {
@@ -304,8 +306,8 @@ const writeNow = (store: PartitionStore, fromOffset?: number): string => {
   const write = new SnapshotWrite(store, fromOffset)
   const { file } = write
   try {
-    for (let piece = write.next(); piece !== undefined; piece = write.next()) {
-      file.write(piece.bytes, 0, piece.bytes.length, piece.at)
+    for (let chunk = write.next(); chunk !== undefined; chunk = write.next()) {
+      file.write(chunk.bytes, 0, chunk.bytes.length, chunk.at)
     }
     write.finish(store.logEndOffset)
     file.datasyncNow()
@@ -320,10 +322,10 @@ const writeNow = (store: PartitionStore, fromOffset?: number): string => {
  * Saves the state that a leader supplied for a log reset. It is synced immediately, because neither the log's records
  * nor the WAL contain it. Resets are rare enough to do this on the calling thread. Throws `DiskError`.
  */
-export const saveGivenProducers = (store: PartitionStore): void => {
+export const saveLeaderProducers = (store: PartitionStore): void => {
   if (store.segments.isAbandoned) return
   syncNewer(store.segments)
-  saveProducers(store, GIVEN)
+  saveProducers(store, FROM_LEADER)
 }
 
 /** Writes and syncs a snapshot on the calling thread. Throws `DiskError`. */

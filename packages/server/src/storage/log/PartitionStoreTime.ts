@@ -8,7 +8,7 @@
  * codec thread and in steps between event-loop ticks (`cleaning/CleanWork`), one such batch at a time per node. The log
  * may change meanwhile, so the search resumes by offset and not by file position.
  */
-import { RECORDS_A_STEP, type Steps } from "@chronik-effect/core/log/CleanSteps.ts"
+import { RECORDS_PER_STEP, type Steps } from "@chronik-effect/core/log/CleanSteps.ts"
 import { CompressionFault } from "@chronik-effect/core/record/Compression.ts"
 import * as RecordBatch from "@chronik-effect/core/record/RecordBatch.ts"
 import { openRecords, type RecordReader } from "@chronik-effect/core/record/Records.ts"
@@ -18,7 +18,7 @@ import type { DiskError } from "../../io/Disk.ts"
 import { CleanWork } from "../cleaning/CleanWork.ts"
 import type { PartitionStore } from "./PartitionStore.ts"
 import { readFailed, walBatch } from "./PartitionStoreRead.ts"
-import { type Landing, type SegmentFile, storageError } from "./SegmentFile.ts"
+import { type ScanStart, type SegmentFile, storageError } from "./SegmentFile.ts"
 import { BUFFER_BYTES } from "./SegmentFileBuffers.ts"
 import { StorageError } from "./SegmentsContext.ts"
 
@@ -31,11 +31,11 @@ export interface TimestampedOffset {
 /** The maximum decompressed size of one batch's records. */
 const DECOMPRESSED_BYTES_MAX = 256 * 1024 * 1024
 /** The maximum decompressed size and record count for an inline scan, which takes about a millisecond. */
-const HERE_BYTES_MAX = 256 * 1024
-const HERE_RECORDS_MAX = 10_000
+const INLINE_BYTES_MAX = 256 * 1024
+const INLINE_RECORDS_MAX = 10_000
 /** The number of batches to scan, and of headers to skip, per tick. */
-const BATCHES_A_TURN = 8
-const HEADERS_A_TURN = 1_000
+const BATCHES_PER_TICK = 8
+const HEADERS_PER_TICK = 1_000
 
 /** Only one large decompressed batch is in memory at a time, across all searches. */
 const largeBatches = Semaphore.makeUnsafe(1)
@@ -84,32 +84,35 @@ const search = (
   endOffset: number,
   visit: Visit
 ): Paused | undefined => {
-  let left = BATCHES_A_TURN
+  let left = BATCHES_PER_TICK
   let paused: Paused | undefined
   /** Returns false if the search is finished or has to pause. */
-  const look = (batch: Uint8Array): boolean => {
+  const scanBatch = (batch: Uint8Array): boolean => {
     const baseOffset = RecordBatch.baseOffset(batch, 0)
-    const walked = left-- > 0 ? walkHere(store, batch, visit) : "later"
+    const walked = left-- > 0 ? walkInline(store, batch, visit) : "later"
     if (walked === "later" || walked === "large") paused = { from: baseOffset, large: walked === "large" }
     return walked === "whole"
   }
   for (const file of store.segments.files) {
     if (file.baseOffset >= endOffset) return undefined
     if (file.endOffset <= from || file.largestTimestamp().timestamp < timestamp) continue
-    let goesOn = true
-    file.scan(file.landing(Math.max(from, file.timeIndex().offsetBefore(timestamp))), (bytes, pos, position, size) => {
-      if (RecordBatch.baseOffset(bytes, pos) >= endOffset) return false
-      if (RecordBatch.endOffset(bytes, pos) <= from || RecordBatch.maxTimestamp(bytes, pos) < timestamp) return true
-      goesOn = useBatch(store, file, position, size, look)
-      return goesOn
-    })
-    if (!goesOn) return paused
+    let continues = true
+    file.scan(
+      file.scanStart(Math.max(from, file.timeIndex().offsetBefore(timestamp))),
+      (bytes, pos, position, size) => {
+        if (RecordBatch.baseOffset(bytes, pos) >= endOffset) return false
+        if (RecordBatch.endOffset(bytes, pos) <= from || RecordBatch.maxTimestamp(bytes, pos) < timestamp) return true
+        continues = useBatch(store, file, position, size, scanBatch)
+        return continues
+      }
+    )
+    if (!continues) return paused
   }
   const { index } = store
   const buffer = store.context.buffers.lease(BUFFER_BYTES)
   try {
     for (let i = index.indexOf(from); i < index.size && index.baseOffset(i) < endOffset; i++) {
-      if (index.maxTimestamp(i) >= timestamp && !look(walBatch(store, i, buffer.bytes))) return paused
+      if (index.maxTimestamp(i) >= timestamp && !scanBatch(walBatch(store, i, buffer.bytes))) return paused
     }
   } finally {
     buffer.release()
@@ -124,27 +127,27 @@ export const maxTimestampOf = Effect.fnUntraced(function* (
   const { logStartOffset } = store
   let largest = -1
   const parts: Array<SegmentFile> = []
-  const cut = yield* attempt(store, () => {
+  const straddling = yield* attempt(store, () => {
     for (const file of store.segments.files) {
       if (file.baseOffset >= endOffset) break
       if (file.baseOffset < logStartOffset || file.endOffset > endOffset) parts.push(file)
       else largest = Math.max(largest, file.largestTimestamp().timestamp)
     }
     const { index } = store
-    let cut = -1
+    let straddling = -1
     for (let i = 0; i < index.size && index.endOffsetOf(i) <= endOffset; i++) {
-      if (index.baseOffset(i) < logStartOffset) cut = logStartOffset
+      if (index.baseOffset(i) < logStartOffset) straddling = logStartOffset
       else largest = Math.max(largest, index.maxTimestamp(i))
     }
-    return cut
+    return straddling
   })
-  const cuts = cut < 0 ? [] : [cut]
+  const straddlingOffsets = straddling < 0 ? [] : [straddling]
   for (const file of parts) {
     const found = yield* largestWithin(store, file, logStartOffset, endOffset)
     largest = Math.max(largest, found.timestamp)
-    if (found.cut) cuts.push(logStartOffset)
+    if (found.straddling) straddlingOffsets.push(logStartOffset)
   }
-  for (const offset of cuts) {
+  for (const offset of straddlingOffsets) {
     yield* walkLarge(store, offset, (record) => {
       if (record.offset >= logStartOffset) largest = Math.max(largest, record.timestamp)
       return true
@@ -154,7 +157,7 @@ export const maxTimestampOf = Effect.fnUntraced(function* (
 })
 
 /**
- * Returns the largest timestamp of the whole batches between `logStartOffset` and `endOffset`. `cut` is whether a batch
+ * Returns the largest timestamp of the whole batches between `logStartOffset` and `endOffset`. `straddling` is whether a batch
  * straddles the log start.
  */
 const largestWithin = Effect.fnUntraced(function* (
@@ -162,21 +165,21 @@ const largestWithin = Effect.fnUntraced(function* (
   file: SegmentFile,
   logStartOffset: number,
   endOffset: number
-): Effect.fn.Return<{ readonly timestamp: number; readonly cut: boolean }, StorageError> {
+): Effect.fn.Return<{ readonly timestamp: number; readonly straddling: boolean }, StorageError> {
   let timestamp = -1
-  let cut = false
-  let landing: Landing | undefined = yield* attempt(store, () =>
-    file.landing(Math.max(file.baseOffset, logStartOffset))
+  let straddling = false
+  let landing: ScanStart | undefined = yield* attempt(store, () =>
+    file.scanStart(Math.max(file.baseOffset, logStartOffset))
   )
   // Keep the file on disk, even if it is removed from the log meanwhile.
   file.retain()
   return yield* Effect.gen(function* () {
     while (landing !== undefined) {
-      const from: Landing = landing
+      const from: ScanStart = landing
       landing = yield* attempt(store, () => {
         if (store.deleted) return undefined
-        let left = HEADERS_A_TURN
-        let next: Landing | undefined
+        let left = HEADERS_PER_TICK
+        let next: ScanStart | undefined
         file.scan(from, (bytes, pos, position) => {
           const baseOffset = RecordBatch.baseOffset(bytes, pos)
           if (RecordBatch.endOffset(bytes, pos) > endOffset) return false
@@ -185,14 +188,14 @@ const largestWithin = Effect.fnUntraced(function* (
             return false
           }
           if (baseOffset >= logStartOffset) timestamp = Math.max(timestamp, RecordBatch.maxTimestamp(bytes, pos))
-          else if (RecordBatch.endOffset(bytes, pos) > logStartOffset) cut = true
+          else if (RecordBatch.endOffset(bytes, pos) > logStartOffset) straddling = true
           return true
         })
         return next
       })
       if (landing !== undefined) yield* Effect.yieldNow
     }
-    return { timestamp, cut }
+    return { timestamp, straddling }
   }).pipe(Effect.ensuring(Effect.sync(() => file.release())))
 })
 
@@ -230,9 +233,9 @@ const useBatch = <A>(
  * Scans a batch inline. Returns `whole` if all records were visited, `enough` if `visit` stopped the scan, and `large`
  * if the batch is too large.
  */
-const walkHere = (store: PartitionStore, batch: Uint8Array, visit: Visit): "whole" | "enough" | "large" => {
-  if (RecordBatch.recordsCount(batch, 0) > HERE_RECORDS_MAX) return "large"
-  const reader = openRecords(batch, 0, store.context.decompress, HERE_BYTES_MAX)
+const walkInline = (store: PartitionStore, batch: Uint8Array, visit: Visit): "whole" | "enough" | "large" => {
+  if (RecordBatch.recordsCount(batch, 0) > INLINE_RECORDS_MAX) return "large"
+  const reader = openRecords(batch, 0, store.context.decompress, INLINE_BYTES_MAX)
   if (reader instanceof CompressionFault) {
     if (reader.kind === "tooLarge") return "large"
     throw broken(store, batch, reader.message)
@@ -300,7 +303,7 @@ function* walk(batch: Uint8Array, visit: Visit): Steps<string | undefined> {
   if (reader instanceof CompressionFault) return reader.message
   while (reader.next()) {
     if (!visit(reader, batch)) return undefined
-    if (reader.index % RECORDS_A_STEP === RECORDS_A_STEP - 1) yield undefined
+    if (reader.index % RECORDS_PER_STEP === RECORDS_PER_STEP - 1) yield undefined
   }
   return reader.malformed ? reader.problem : undefined
 }

@@ -24,6 +24,8 @@ import {
   readCheckpoint
 } from "./Checkpoint.ts"
 import { partitionDirectoryName } from "./DirectoryName.ts"
+import { confirmDirectWrites } from "./DirectWriteRecovery.ts"
+import { DIRECT_BYTES_MIN } from "./DirectWrites.ts"
 import {
   completeDrops,
   deleteStore,
@@ -34,11 +36,9 @@ import {
   removeDirectory,
   sweepOrphans
 } from "./DroppedLogs.ts"
-import { collectLogs, type RecoveredStream, recoverStore } from "./LogRecovery.ts"
+import { collectLogs, type RecoveredLog, recoverStore } from "./LogRecovery.ts"
 import type { PartitionIdentity, PartitionStore } from "./PartitionStore.ts"
 import { saveProducers } from "./PartitionStoreSnapshots.ts"
-import { PLACED_BYTES_MIN } from "./PlacedBatches.ts"
-import { provePlaced } from "./PlacedRecovery.ts"
 import { Removals } from "./Removals.ts"
 import { SegmentFileBuffers } from "./SegmentFileBuffers.ts"
 import { OPEN_FILES_MAX, SegmentFileHandles } from "./SegmentFileHandles.ts"
@@ -54,7 +54,7 @@ export interface PartitionStoresOptions {
   /** Data is read through the thread pool once this many bytes have been flushed after it. Default 512 MiB. */
   readonly warmBytes?: number
   /** The size from which a batch is written directly to its partition's file. Default 256 KiB. */
-  readonly placedBytesMin?: number
+  readonly directBytesMin?: number
   /** The memory limit for producer sequence state. The default is for tests. */
   readonly producerBytesMax?: number
 }
@@ -82,17 +82,17 @@ export class PartitionStores extends Context.Service<
      */
     readonly drop: (store: PartitionStore, at: number) => void
     /** Records the removal in the WAL. Returns false if there is no space; wait and retry. */
-    readonly noteDropped: (stream: number, at: number) => boolean
+    readonly noteDropped: (logId: number, at: number) => boolean
     /**
      * Returns the metadata offset at which an unopened log was created or removed on this node, or 0 if that is
      * unknown.
      */
-    readonly hostedAt: (stream: number) => number
+    readonly hostedAt: (logId: number) => number
     /** Returns the newest leader epoch in a log, open or not, or -1 if there is none. */
-    readonly latestEpoch: (stream: number) => number
+    readonly latestEpoch: (logId: number) => number
     /** Discards the state of an unopened log whose topic was deleted. */
-    readonly forget: (stream: number) => void
-    readonly find: (stream: number) => PartitionStore | undefined
+    readonly forget: (logId: number) => void
+    readonly find: (logId: number) => PartitionStore | undefined
     readonly all: () => Iterable<PartitionStore>
     /**
      * Removes the leftovers of a partition that is not on this node according to the metadata up to `at`. Call it
@@ -144,7 +144,7 @@ const make = Effect.fnUntraced(function* (options: PartitionStoresOptions) {
   const snapshot = (clean: boolean) => takeCheckpoint(wal, stores, recovering, clean)
   // Write one checkpoint at a time, so that an older one never replaces a newer one.
   const checkpoints = yield* Semaphore.make(1)
-  const leaveOne = Effect.gen(function* () {
+  const writeOneCheckpoint = Effect.gen(function* () {
     // Capture the state before waiting for the WAL sync, so that the checkpoint is never ahead of the durable WAL.
     const content = snapshot(false)
     const rewinds = new Map(Array.from(stores.values(), (store) => [store, store.producers.rewinds]))
@@ -153,27 +153,29 @@ const make = Effect.fnUntraced(function* (options: PartitionStoresOptions) {
     const restore = Effect.sync(() => {
       uncovered.address = Math.min(uncovered.address, before)
     })
-    yield* Effect.andThen(wal.flushed, writeCheckpoint(context, content)).pipe(Effect.onError(() => restore))
+    yield* Effect.andThen(wal.awaitDurable, writeCheckpoint(context, content)).pipe(Effect.onError(() => restore))
     for (const entry of content.partitions) {
-      const store = stores.get(entry.stream)
+      const store = stores.get(entry.logId)
       // The entry is outdated if the log was truncated or replaced meanwhile.
       if (store !== undefined && rewinds.get(store) === store.producers.rewinds) store.checkpointed(entry)
     }
   })
-  const checkpoint = leaveOne.pipe(checkpoints.withPermits(1))
+  const checkpoint = writeOneCheckpoint.pipe(checkpoints.withPermits(1))
   // Decide under the lock: a checkpoint in progress covers nothing until it is on disk.
   const coverBelow = (address: number) =>
-    Effect.suspend(() => (uncovered.address >= address ? Effect.void : leaveOne)).pipe(checkpoints.withPermits(1))
+    Effect.suspend(() => (uncovered.address >= address ? Effect.void : writeOneCheckpoint)).pipe(
+      checkpoints.withPermits(1)
+    )
 
   yield* supervise(REMOVER_FIBER, context.removals.run)
-  if (context.hasPeers) yield* provePlaced(context)
-  const leaveCheckpoint = () => {
+  if (context.hasPeers) yield* confirmDirectWrites(context)
+  const writeFinalCheckpoint = () => {
     for (const store of stores.values()) finishStore(store)
     context.removals.finishNow()
     return writeCheckpointNow(context, snapshot(true))
   }
   yield* Effect.addFinalizer(() =>
-    whenAllIsDurable(wal, leaveCheckpoint).pipe(
+    whenAllIsDurable(wal, writeFinalCheckpoint).pipe(
       Effect.catchCause((cause) =>
         Effect.logWarning("Cannot write a checkpoint at shutdown, so the next start will read the WAL.", cause)
       ),
@@ -184,14 +186,14 @@ const make = Effect.fnUntraced(function* (options: PartitionStoresOptions) {
     open: (identity) => openStore(context, stores, recovering, identity),
     delete: (store) => deleteStore(context, stores, recovering, store),
     drop: (store, at) => dropStore(context, stores, recovering, store, at),
-    noteDropped: (stream, at) => noteDropped(context, stream, at),
-    hostedAt: (stream) => recovering.streams.get(stream)?.hostedAt ?? 0,
-    latestEpoch: (stream) => (stores.get(stream) ?? recovering.streams.get(stream))?.epochs.latestEpoch ?? -1,
-    forget: (stream) => void recovering.streams.delete(stream),
-    find: (stream) => stores.get(stream),
+    noteDropped: (logId, at) => noteDropped(context, logId, at),
+    hostedAt: (logId) => recovering.logs.get(logId)?.hostedAt ?? 0,
+    latestEpoch: (logId) => (stores.get(logId) ?? recovering.logs.get(logId))?.epochs.latestEpoch ?? -1,
+    forget: (logId) => void recovering.logs.delete(logId),
+    find: (logId) => stores.get(logId),
     all: () => stores.values(),
     dropRemains: (partition, at) => {
-      if (!stores.has(partition.stream)) dropRemains(context, recovering, partition, at)
+      if (!stores.has(partition.logId)) dropRemains(context, recovering, partition, at)
     },
     sweep: (isKnown) => sweepOrphans(context, stores, recovering, isKnown),
     context,
@@ -210,7 +212,7 @@ const whenAllIsDurable = <E>(
   wal: Wal["Service"],
   run: () => Effect.Effect<void, E>
 ): Effect.Effect<void, E | WalFailed> =>
-  Effect.flatMap(wal.flushed, () => (wal.stats().pendingBytes > 0 ? whenAllIsDurable(wal, run) : run()))
+  Effect.flatMap(wal.awaitDurable, () => (wal.stats().pendingBytes > 0 ? whenAllIsDurable(wal, run) : run()))
 
 const writeCheckpoint = ({ disk, dataDirectory }: StoreContext, content: CheckpointContent) =>
   Effect.mapError(
@@ -233,8 +235,8 @@ const finishStore = (store: PartitionStore): void => {
   if (store.failure !== undefined) return
   const { segments } = store
   finishNow(segments)
-  segments.applyCutsNow()
-  if (!store.owesSnapshot) return
+  segments.applyTruncationsNow()
+  if (!store.needsSnapshot) return
   // Save what the flusher would have saved before recycling these WAL records, because the next startup does not read
   // them.
   for (const file of segments.files) if (file.indexesBehind) file.saveIndexes()
@@ -264,11 +266,11 @@ const makeContext = Effect.fnUntraced(function* (
   let number = 0
   const context: StoreContext = {
     wal,
-    settlingBelow: 0,
-    placedBytes: 0,
-    onPlaced: () => {},
+    flushingBelow: 0,
+    directBytes: 0,
+    onDirectWrite: () => {},
     onBacklog: () => {},
-    placedBytesMin: options.placedBytesMin ?? PLACED_BYTES_MIN,
+    directBytesMin: options.directBytesMin ?? DIRECT_BYTES_MIN,
     disk,
     dataDirectory: options.dataDir,
     hasPeers: options.hasPeers === true,
@@ -280,7 +282,7 @@ const makeContext = Effect.fnUntraced(function* (
     indexes: new SegmentFileIndexes(),
     nowMillis: () => clock.currentTimeMillisUnsafe(),
     decompress: options.decompress,
-    settledBytes: 0,
+    flushedBytes: 0,
     warmBytes: options.warmBytes ?? WARM_BYTES,
     poolUntilMicros: 0,
     touched: (segment, store) => {
@@ -291,11 +293,11 @@ const makeContext = Effect.fnUntraced(function* (
     beganInWal: (store) => {
       if (store.identity.settings().compacts) uncleaned.add(store)
     },
-    dropped: (stream) => {
-      context.droppedStream = stream
+    dropped: (logId) => {
+      context.droppedLogId = logId
       Queue.offerUnsafe(drops, undefined)
     },
-    droppedStream: undefined,
+    droppedLogId: undefined,
     drops,
     controlWritten: (address) => {
       if (address < uncovered.address) uncovered.address = address
@@ -304,8 +306,8 @@ const makeContext = Effect.fnUntraced(function* (
     producerBudget: new ProducerBudget(Math.floor((options.producerBytesMax ?? PRODUCER_BYTES_MAX) / PRODUCER_BYTES)),
     nextNumber: () => ++number,
     removals,
-    report: (sentence) => void runFork(Effect.logError(sentence)),
-    warn: (sentence) => void runFork(Effect.logWarning(sentence))
+    report: (message) => void runFork(Effect.logError(message)),
+    warn: (message) => void runFork(Effect.logWarning(message))
   }
   return context
 })
@@ -323,7 +325,7 @@ const readLogs = (context: StoreContext, dataDir: string, uncovered: Uncovered):
   // The clean part describes the WAL of the last run, and would be wrong after the first append.
   if (checkpoint?.clean)
     writeWhole(disk, dataDir, CHECKPOINT_FILE, encodeCheckpoint(withoutClean(checkpoint), disk.crc32))
-  const recovering = { streams: logs.streams, directories }
+  const recovering = { logs: logs.logs, directories }
   completeDrops(context, recovering)
   return recovering
 }
@@ -334,21 +336,21 @@ const openStore = (
   recovering: Recovering,
   identity: PartitionIdentity
 ): PartitionStore => {
-  const opened = stores.get(identity.stream)
+  const opened = stores.get(identity.logId)
   if (opened !== undefined) return opened
   const name = partitionDirectoryName(identity.topic, identity.partition, identity.topicId)
-  const recovered = recovering.streams.get(identity.stream)
+  const recovered = recovering.logs.get(identity.logId)
   // A crash may have happened between recording the drop and removing the files.
   if (recovered?.dropped) {
     recovering.directories.delete(name)
     const exists = context.disk.exists(context.disk.join(context.directory, name))
-    if (exists && !keepIfFailed(context, name, identity.stream, recovered.hostedAt)) removeDirectory(context, name, 0)
+    if (exists && !keepIfFailed(context, name, identity.logId, recovered.hostedAt)) removeDirectory(context, name, 0)
     // The old files must be durably gone before the WAL records a new log under their name.
     context.disk.syncDirectory(context.directory)
   }
   const store = recoverStore(context, identity, recovered, recovering.directories.has(name))
-  recovering.streams.delete(identity.stream)
-  stores.set(identity.stream, store)
+  recovering.logs.delete(identity.logId)
+  stores.set(identity.logId, store)
   return store
 }
 
@@ -370,10 +372,10 @@ const takeCheckpoint = (
   // The next startup must examine the files of a failed log again, and must not assume that the in-memory list is
   // complete.
   const isHealthy = [...stores.values()].every(({ failure }) => failure === undefined)
-  const isClean = clean && isSmall && isHealthy && [...recovering.streams.values()].every(({ dropped }) => dropped)
+  const isClean = clean && isSmall && isHealthy && [...recovering.logs.values()].every(({ dropped }) => dropped)
   for (const store of stores.values()) partitions.push(entryOf(store, isClean))
   // Logs that have not been opened yet keep their recovered state.
-  for (const [stream, recovered] of recovering.streams) partitions.push(entryOfRecovered(stream, recovered))
+  for (const [logId, recovered] of recovering.logs) partitions.push(entryOfRecovered(logId, recovered))
   return { address, clean: isClean, partitions }
 }
 
@@ -384,11 +386,11 @@ const withoutClean = ({ address, partitions }: CheckpointContent): CheckpointCon
   partitions: partitions.map(({ clean, ...entry }) => ({ ...entry, hasProducers: (clean?.producers.length ?? 0) > 0 }))
 })
 
-const entryOfRecovered = (stream: number, recovered: RecoveredStream): PartitionEntry => ({
-  stream,
+const entryOfRecovered = (logId: number, recovered: RecoveredLog): PartitionEntry => ({
+  logId,
   logStartOffset: recovered.logStartOffset,
   highWatermark: recovered.highWatermark,
-  settledOffset: recovered.settledOffset,
+  flushedOffset: recovered.flushedOffset,
   cleanedOffset: recovered.cleanedOffset,
   deleteHorizonMillis: recovered.deleteHorizonMillis,
   promised: recovered.promised,
@@ -402,17 +404,17 @@ const entryOfRecovered = (stream: number, recovered: RecoveredStream): Partition
  * Returns the flushed offset to checkpoint. Even if the last file is lost, the log must not end earlier at the next
  * startup.
  */
-const settledOffsetOf = ({ segments, failure, index, logEndOffset }: PartitionStore): number => {
+const flushedOffsetOf = ({ segments, failure, index, logEndOffset }: PartitionStore): number => {
   if (failure === undefined) return Math.max(segments.endOffset, 0)
   return Math.max(segments.endOffset, index.size > 0 ? index.firstOffset : logEndOffset)
 }
 
 const entryOf = (store: PartitionStore, clean: boolean): PartitionEntry => {
   const entry = {
-    stream: store.stream,
+    logId: store.logId,
     logStartOffset: store.logStartOffset,
     highWatermark: store.notedHighWatermark,
-    settledOffset: settledOffsetOf(store),
+    flushedOffset: flushedOffsetOf(store),
     cleanedOffset: store.cleanedOffset,
     deleteHorizonMillis: store.deleteHorizonMillis,
     promised: store.promised,

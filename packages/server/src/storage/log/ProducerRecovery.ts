@@ -6,10 +6,10 @@
 import type { PartitionStore } from "./PartitionStore.ts"
 import { replayFiles, seenMillis } from "./PartitionStoreRead.ts"
 import { readSnapshots, replaceAhead } from "./PartitionStoreSnapshots.ts"
-import type { RecoveredBatch, RecoveredStream } from "./StreamRecovery.ts"
+import type { RecoveredBatch, RecoveredLog } from "./WalLogRecovery.ts"
 
 /** Recovers the state. Returns an error message if it needs batches that cannot be read. */
-export const recoverProducers = (store: PartitionStore, recovered: RecoveredStream): string | undefined => {
+export const recoverProducers = (store: PartitionStore, recovered: RecoveredLog): string | undefined => {
   const { producers, segments } = store
   if (recovered.clean !== undefined) {
     if (recovered.clean.producers.length > 0) producers.decode(recovered.clean.producers)
@@ -19,7 +19,7 @@ export const recoverProducers = (store: PartitionStore, recovered: RecoveredStre
   const hasFiles = segments.files.length > 0
   // If no snapshot is usable, replay the files from the beginning.
   let known = (snapshots.length > 0 || recovered.hasProducers) && hasFiles ? segments.firstOffset : -1
-  const firstHeld = Math.min(hasFiles ? segments.firstOffset : store.logStartOffset, recovered.firstFrameOffset)
+  const firstHeld = Math.min(hasFiles ? segments.firstOffset : store.logStartOffset, recovered.firstWalOffset)
   const mayLackNewest = snapshots.filter(({ producers }) => producers !== undefined).length < 2
   // Use a snapshot even if no file is left, because sequence numbers outlive the records that retention has deleted.
   for (const snapshot of snapshots) {
@@ -57,7 +57,7 @@ export const recoverProducers = (store: PartitionStore, recovered: RecoveredStre
   // The WAL may still contain aborted transactions that compaction has removed from the files, including their markers.
   producers.transactions.startAt(Math.max(store.logStartOffset, store.cleanedOffset))
   replaceAhead(store, snapshots)
-  if (snapshots.length === 0 && known >= 0) store.owesSnapshot = true
+  if (snapshots.length === 0 && known >= 0) store.needsSnapshot = true
   return store.hasPartialProducers
     ? `The batch at offset ${readTo} in ${segments.directory} cannot be read.`
     : undefined

@@ -19,7 +19,7 @@ import type { Segments } from "./Segments.ts"
 import { markStart } from "./StartMarker.ts"
 
 /** If less than this fraction of the disk is free, files are deleted without delay. */
-const ROOM_SHARE_MIN = 0.1
+const FREE_SHARE_MIN = 0.1
 
 export interface RemovalParts {
   readonly disk: Disk["Service"]
@@ -93,7 +93,7 @@ export class Removals {
   readonly #loop = Effect.fnUntraced(function* (this: Removals) {
     while (true) {
       const now = this.#parts.monotonicMillis()
-      const due = this.#due(this.#isHurried || this.#isShort() ? Number.POSITIVE_INFINITY : now)
+      const due = this.#due(this.#isHurried || this.#isSpaceLow() ? Number.POSITIVE_INFINITY : now)
       this.#isHurried = false
       if (due.length > 0) {
         yield* this.#removeAll(due)
@@ -112,17 +112,17 @@ export class Removals {
     return due
   }
 
-  #isShort(): boolean {
+  #isSpaceLow(): boolean {
     if (this.#waiting.size === 0) return false
     const space = this.#parts.disk.space(this.#parts.dataDirectory)
-    return space !== undefined && space.usableBytes < space.totalBytes * ROOM_SHARE_MIN
+    return space !== undefined && space.usableBytes < space.totalBytes * FREE_SHARE_MIN
   }
 
   /** Deletes the files once the WAL records that remove them are durable. Failures are left for the next startup. */
   readonly #removeAll = Effect.fnUntraced(function* (this: Removals, due: ReadonlyArray<Removal>) {
     // Check before waiting for the WAL sync: a log start that is recorded during the sync is not yet durable after it.
     const unnoted = unnotedStarts(due)
-    yield* this.#parts.wal.flushed
+    yield* this.#parts.wal.awaitDurable
     for (const [log, offset] of unnoted) {
       if (!markStart(log, offset)) continue
       yield* diskCallback((done) => this.#parts.disk.syncDirectoryLater(log.directory, done)).pipe(

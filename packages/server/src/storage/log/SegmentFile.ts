@@ -25,7 +25,7 @@ export const segmentName = (baseOffset: number): string => String(baseOffset).pa
  * A position at which a scan may start, and the batch expected there: its base offset or its last offset. The other one
  * is -1.
  */
-export interface Landing {
+export interface ScanStart {
   readonly position: number
   readonly baseOffset: number
   readonly lastOffset: number
@@ -52,8 +52,8 @@ export class SegmentFile {
   grownMillis: number | undefined
   /** The bytes since the last index entry, while this is the active file. */
   bytesSinceIndex = 0
-  /** The value of `context.settledBytes` after the last append, which shows how recent the file's end is. */
-  settledMark = -1
+  /** The value of `context.flushedBytes` after the last append, which shows how recent the file's end is. */
+  flushedMark = -1
   /** Whether a flush is appending to the file, so that its indexes are ahead of the saved ones. */
   isBeingWritten = false
   /** Whether the indexes have entries that were never saved. */
@@ -132,8 +132,8 @@ export class SegmentFile {
 
   /** Returns whether the bytes from `position` on were flushed recently enough to be in the page cache. */
   isWarm(position: number): boolean {
-    if (this.settledMark < 0) return false
-    return this.context.settledBytes - this.settledMark + (this.size - position) <= this.context.warmBytes
+    if (this.flushedMark < 0) return false
+    return this.context.flushedBytes - this.flushedMark + (this.size - position) <= this.context.warmBytes
   }
 
   isVerified(from: number, to: number): boolean {
@@ -156,7 +156,7 @@ export class SegmentFile {
   }
 
   /** Returns where to start scanning for `offset`, at most about `index.interval.bytes` before it. */
-  landing(offset: number): Landing {
+  scanStart(offset: number): ScanStart {
     if (offset === this.#cursorOffset) return { position: this.#cursorPosition, baseOffset: offset, lastOffset: -1 }
     const index = this.offsetIndex()
     const entry = index.entryBefore(offset)
@@ -168,7 +168,7 @@ export class SegmentFile {
    * Returns the bytes between the index entries around `offset`. This far exceeds the index interval if a large batch
    * lies between them.
    */
-  landingSpan(offset: number): number {
+  indexGapBytes(offset: number): number {
     const index = this.offsetIndex()
     const entry = index.entryBefore(offset)
     return (entry + 1 < index.size ? index.position(entry + 1) : this.size) - (entry < 0 ? 0 : index.position(entry))
@@ -193,7 +193,7 @@ export class SegmentFile {
     const known =
       time.size === 0 ? undefined : { timestamp: time.timestamp(time.size - 1), offset: time.offset(time.size - 1) }
     let largest = known ?? { timestamp: -1, offset: this.baseOffset }
-    this.scan(known === undefined ? this.landing(this.baseOffset) : this.landing(known.offset), (bytes, pos) => {
+    this.scan(known === undefined ? this.scanStart(this.baseOffset) : this.scanStart(known.offset), (bytes, pos) => {
       const timestamp = RecordBatch.maxTimestamp(bytes, pos)
       if (timestamp > largest.timestamp) largest = { timestamp, offset: RecordBatch.lastOffset(bytes, pos) }
       return true
@@ -264,7 +264,7 @@ export class SegmentFile {
   }
 
   /** Truncates the in-memory indexes to `size` and `endOffset`. */
-  cutIndexes(): void {
+  truncateIndexes(): void {
     const index = this.offsetIndex()
     const time = this.timeIndex()
     index.truncateTo(this.size)
@@ -278,23 +278,23 @@ export class SegmentFile {
   }
 
   /**
-   * Visits batch headers from `landing` to the end. Returns the position at which it stopped: `size`, or the first
+   * Visits batch headers from `scanStart` to the end. Returns the position at which it stopped: `size`, or the first
    * position without a batch that continues the log.
    */
-  scan(landing: Landing, visit: HeaderVisitor, endPosition = this.size, pieceBytes = SCAN_BYTES): number {
-    const buffer = this.context.buffers.lease(pieceBytes)
+  scan(scanStart: ScanStart, visit: HeaderVisitor, endPosition = this.size, chunkBytes = SCAN_BYTES): number {
+    const buffer = this.context.buffers.lease(chunkBytes)
     try {
       const file = this.context.handles.get(this.logPath)
-      let position = landing.position
-      let expected = landing.baseOffset
+      let position = scanStart.position
+      let expected = scanStart.baseOffset
       while (position + RecordBatch.HEADER_BYTES <= endPosition) {
-        const read = file.read(buffer.bytes, 0, Math.min(pieceBytes, endPosition - position), position)
+        const read = file.read(buffer.bytes, 0, Math.min(chunkBytes, endPosition - position), position)
         let pos = 0
         while (pos + RecordBatch.HEADER_BYTES <= read) {
           const size = batchSizeAt(buffer.bytes, pos, expected, endPosition - position - pos)
           if (size === 0) return position + pos
           if (pos > 0 && pos + size > read && RecordBatch.isControl(buffer.bytes, pos)) break
-          const { lastOffset } = landing
+          const { lastOffset } = scanStart
           if (expected < 0 && RecordBatch.lastOffset(buffer.bytes, pos) !== lastOffset) return position + pos
           expected = RecordBatch.endOffset(buffer.bytes, pos)
           if (!visit(buffer.bytes, pos, position + pos, size)) return position + pos
@@ -317,7 +317,7 @@ export class SegmentFile {
    */
   locate(offset: number): { readonly position: number; readonly baseOffset: number; readonly size: number } {
     let found: { position: number; baseOffset: number; size: number } | undefined
-    this.scan(this.landing(offset), (bytes, pos, position, size) => {
+    this.scan(this.scanStart(offset), (bytes, pos, position, size) => {
       if (RecordBatch.endOffset(bytes, pos) <= offset) return true
       found = { position, baseOffset: RecordBatch.baseOffset(bytes, pos), size }
       return false
@@ -354,9 +354,9 @@ export class SegmentFile {
   #isPlausible(index: OffsetIndex): boolean {
     if (index.size === 0) return true
     const last = index.size - 1
-    const landing: Landing = { position: index.position(last), baseOffset: -1, lastOffset: index.lastOffset(last) }
+    const scanStart: ScanStart = { position: index.position(last), baseOffset: -1, lastOffset: index.lastOffset(last) }
     let found = false
-    this.scan(landing, () => {
+    this.scan(scanStart, () => {
       found = true
       return false
     })
@@ -368,15 +368,15 @@ export class SegmentFile {
     const last = index.size - 1
     let since = 0
     let largest = { timestamp: -1, offset: -1 }
-    const landing: Landing =
+    const scanStart: ScanStart =
       last < 0
         ? { position: 0, baseOffset: this.baseOffset, lastOffset: -1 }
         : { position: index.position(last), baseOffset: -1, lastOffset: index.lastOffset(last) }
-    this.scan(landing, (bytes, pos, position, size) => {
+    this.scan(scanStart, (bytes, pos, position, size) => {
       const lastOffset = RecordBatch.lastOffset(bytes, pos)
       const timestamp = RecordBatch.maxTimestamp(bytes, pos)
       if (timestamp > largest.timestamp) largest = { timestamp, offset: lastOffset }
-      if (since > INDEX_INTERVAL_BYTES && position !== landing.position) {
+      if (since > INDEX_INTERVAL_BYTES && position !== scanStart.position) {
         index.append(lastOffset, position)
         time.maybeAppend(largest.timestamp, largest.offset)
         since = 0

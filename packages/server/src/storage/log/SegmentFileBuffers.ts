@@ -36,7 +36,7 @@ class Pool {
   }
 
   /** Returns a pooled buffer, or undefined if all are in use. */
-  take(): Uint8Array | undefined {
+  acquire(): Uint8Array | undefined {
     const free = this.#free.pop()
     if (free !== undefined || this.#made === this.#kept) return free
     this.#made++
@@ -45,7 +45,7 @@ class Pool {
 
   readonly put = (bytes: Uint8Array): void => void this.#free.push(bytes)
 
-  takeSpare(): Uint8Array {
+  acquireSpare(): Uint8Array {
     for (let weak = this.#spare.pop(); weak !== undefined; weak = this.#spare.pop()) {
       const bytes = weak.deref()
       if (bytes !== undefined) return bytes
@@ -80,8 +80,8 @@ export class SegmentFileBuffers {
   lease(length: number): PooledBuffer {
     if (length > BUFFER_BYTES) return this.#leased(new Uint8Array(length), undefined)
     const pool = length <= SMALL_BYTES ? this.#small : this.#large
-    const kept = pool.take()
-    return kept === undefined ? this.#leased(pool.takeSpare(), pool.putSpare) : this.#leased(kept, pool.put)
+    const kept = pool.acquire()
+    return kept === undefined ? this.#leased(pool.acquireSpare(), pool.putSpare) : this.#leased(kept, pool.put)
   }
 
   #leased(bytes: Uint8Array, put: Pool["put"] | undefined): PooledBuffer {

@@ -20,7 +20,7 @@
 import { assert } from "@chronik-effect/core/base/Assert.ts"
 import { Effect } from "effect"
 import type { Disk, DiskError } from "../../io/Disk.ts"
-import { attempt, syncDirectory } from "../settling/SettlerSync.ts"
+import { attempt, syncDirectory } from "../flush/FlusherSync.ts"
 import { DELETED_SUFFIX } from "./DirectoryName.ts"
 import { INDEX_SUFFIX, LOG_SUFFIX, type SegmentFile, segmentName, TIME_INDEX_SUFFIX } from "./SegmentFile.ts"
 import type { Segments } from "./Segments.ts"
@@ -79,9 +79,9 @@ export const swapIn = Effect.fnUntraced(function* (
     context.disk.rename(from, swapPath)
     file.movedTo(swapPath)
   })
-  yield* syncDirectory(context.disk, segments.directory).pipe(Effect.onError(() => takeBack(segments, swapPath)))
+  yield* syncDirectory(context.disk, segments.directory).pipe(Effect.onError(() => abandonSwap(segments, swapPath)))
   if (!isCurrent(segments, old, file.endOffset)) {
-    yield* takeBack(segments, swapPath)
+    yield* abandonSwap(segments, swapPath)
     return false
   }
   const swap: Swap = { file, old: [...old], done: false }
@@ -93,7 +93,7 @@ export const swapIn = Effect.fnUntraced(function* (
 })
 
 /** Removes the file of an abandoned swap. A later startup must not complete it over files that have changed since. */
-const takeBack = (segments: Segments, swapPath: string): Effect.Effect<void> =>
+const abandonSwap = (segments: Segments, swapPath: string): Effect.Effect<void> =>
   Effect.sync(() => {
     segments.context.handles.close(swapPath)
     segments.removeOrKeepFromCleaning(swapPath)
@@ -110,7 +110,7 @@ export const finish = Effect.fnUntraced(function* (
     yield* syncDirectory(disk, segments.directory)
     // The topic may have been deleted meanwhile, and its directory with it.
     if (segments.unfinished[0] !== current) return
-    yield* attempt(() => takeName(segments, current))
+    yield* attempt(() => renameIntoPlace(segments, current))
     yield* syncDirectory(disk, segments.directory)
     if (segments.unfinished[0] === current) segments.unfinished.shift()
   }
@@ -122,7 +122,7 @@ export const finishNow = (segments: Segments): void => {
   for (const swap of segments.unfinished) {
     moveOldAway(segments, swap)
     disk.syncDirectory(segments.directory)
-    takeName(segments, swap)
+    renameIntoPlace(segments, swap)
     disk.syncDirectory(segments.directory)
   }
   segments.unfinished.length = 0
@@ -145,7 +145,7 @@ const moveOldAway = (segments: Segments, swap: Swap): void => {
 }
 
 /** Step 4. */
-const takeName = (segments: Segments, swap: Swap): void => {
+const renameIntoPlace = (segments: Segments, swap: Swap): void => {
   if (swap.done) return
   const { context } = segments
   const { file } = swap

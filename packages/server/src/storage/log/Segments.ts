@@ -2,7 +2,7 @@
  * The segment files of one partition, in offset order, and their directory (`DirectoryName`), which is created with the
  * first file.
  *
- * The files are disjoint and adjacent. A truncation (`truncateTo`) takes effect in memory immediately. `applyCuts`
+ * The files are disjoint and adjacent. A truncation (`truncateTo`) takes effect in memory immediately. `applyTruncations`
  * applies it on disk, and the flusher calls that only when the truncation's WAL record is durable, because until then a
  * crash must still find the old bytes. Files removed by `removeBelow` or a truncation are unlinked in the background.
  */
@@ -57,9 +57,9 @@ export class Segments {
    * Whether recovery could not read the files, and so could not truncate them as the WAL requires. The WAL must keep
    * that record for the next startup.
    */
-  owesCut = false
+  needsTruncation = false
   /** The truncations that have taken effect in memory but not on disk. */
-  #cuts: Array<{ readonly file: SegmentFile; readonly removed: boolean }> = []
+  #truncations: Array<{ readonly file: SegmentFile; readonly removed: boolean }> = []
 
   readonly #deleteDelayMs: () => number
 
@@ -82,13 +82,13 @@ export class Segments {
     for (const file of this.files) bytes += file.size
     return bytes
   }
-  get hasCuts(): boolean {
-    return this.owesCut || this.#cuts.length > 0 || this.unsynced.size > 0 || this.namesUnsynced
+  get hasTruncations(): boolean {
+    return this.needsTruncation || this.#truncations.length > 0 || this.unsynced.size > 0 || this.namesUnsynced
   }
 
   /** Whether files on disk still hold truncated data. */
-  get hasUnappliedCuts(): boolean {
-    return this.#cuts.length > 0
+  get hasUnappliedTruncations(): boolean {
+    return this.#truncations.length > 0
   }
 
   /** Returns the file that holds `offset`, which must be between the first offset and the end offset. */
@@ -111,11 +111,11 @@ export class Segments {
 
   /** Forgets all files, because the whole directory is being removed. */
   abandon(): void {
-    const files = [...this.files, ...this.#cuts.map(({ file }) => file)]
+    const files = [...this.files, ...this.#truncations.map(({ file }) => file)]
     for (const file of files) for (const path of file.paths) this.context.handles.close(path)
     this.isAbandoned = true
     this.files = []
-    this.#cuts = []
+    this.#truncations = []
     this.unsynced.clear()
     this.unfinished.length = 0
     this.directoryExists = false
@@ -154,15 +154,15 @@ export class Segments {
     const kept = this.files.filter((file) => file.baseOffset < offset)
     for (const file of this.files.slice(kept.length)) {
       file.version++
-      this.#cuts.push({ file, removed: true })
+      this.#truncations.push({ file, removed: true })
     }
     const last = kept.at(-1)
     if (last !== undefined && last.endOffset > offset) {
       last.size = last.locate(offset).position
       last.endOffset = offset
       last.version++
-      last.cutIndexes()
-      this.#cuts.push({ file: last, removed: false })
+      last.truncateIndexes()
+      this.#truncations.push({ file: last, removed: false })
     }
     this.files = kept
   }
@@ -183,11 +183,11 @@ export class Segments {
    * Applies the pending truncations on disk. Call it only when their WAL records are durable. Throws `DiskError` or
    * `StorageError`.
    */
-  applyCuts(): void {
-    if (this.owesCut)
+  applyTruncations(): void {
+    if (this.needsTruncation)
       throw new StorageError({ path: this.directory, reason: "these files could not be read at startup" })
     const { disk, handles } = this.context
-    for (const { file, removed } of this.#cuts) {
+    for (const { file, removed } of this.#truncations) {
       if (!removed) {
         if (!this.files.includes(file)) continue
         handles.get(file.logPath).truncate(file.size)
@@ -204,13 +204,13 @@ export class Segments {
         this.removeLater(path + DELETED_SUFFIX)
       }
     }
-    this.#cuts = []
+    this.#truncations = []
   }
 
-  /** Runs `applyCuts` and syncs on the calling thread, at shutdown. Throws `DiskError`. */
-  applyCutsNow(): void {
-    if (!this.hasCuts) return
-    this.applyCuts()
+  /** Runs `applyTruncations` and syncs on the calling thread, at shutdown. Throws `DiskError`. */
+  applyTruncationsNow(): void {
+    if (!this.hasTruncations) return
+    this.applyTruncations()
     for (const file of this.unsynced) this.context.handles.get(file.logPath).datasyncNow()
     this.unsynced.clear()
     if (this.namesUnsynced) this.context.disk.syncDirectory(this.directory)

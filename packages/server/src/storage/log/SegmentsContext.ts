@@ -3,10 +3,10 @@
  * list of which partitions have records in which WAL segment. `PartitionStores` creates one per node.
  */
 
-import { DROPPED_FRAME_BYTES, writeDroppedFrame } from "@chronik-effect/core/log/LogFrames.ts"
 import type { ProducerBudget } from "@chronik-effect/core/log/ProducerState.ts"
+import { DROPPED_RECORD_BYTES, writeDroppedRecord } from "@chronik-effect/core/log/WalRecords.ts"
 import type { Decompressor } from "@chronik-effect/core/record/Compression.ts"
-import { FrameKind } from "@chronik-effect/core/wal/Block.ts"
+import { WalRecordKind } from "@chronik-effect/core/wal/Block.ts"
 import { Data, type Queue } from "effect"
 import type { Disk } from "../../io/Disk.ts"
 import type { Wal } from "../wal/Wal.ts"
@@ -34,13 +34,13 @@ export class StorageError extends Data.TaggedError("StorageError")<{
 export interface StoreContext {
   readonly wal: Wal["Service"]
   /** The address below which WAL segments are already flushed or about to be recycled. */
-  settlingBelow: number
-  /** The size from which a batch is written directly to its partition's file (`PlacedBatches`). */
-  readonly placedBytesMin: number
+  flushingBelow: number
+  /** The size from which a batch is written directly to its partition's file (`DirectWrites`). */
+  readonly directBytesMin: number
   /** The bytes written directly since startup. */
-  placedBytes: number
+  directBytes: number
   /** Called after a direct write. */
-  onPlaced: (store: PartitionStore) => void
+  onDirectWrite: (store: PartitionStore) => void
   /**
    * Called when a direct write was not possible because too much unflushed data precedes it in the WAL. The flusher
    * sets this.
@@ -71,7 +71,7 @@ export interface StoreContext {
    * The bytes flushed from the WAL to files since startup, across all partitions. Used to tell how recent a file's
    * bytes are.
    */
-  settledBytes: number
+  flushedBytes: number
   /** Data is read through the thread pool once this many bytes have been flushed after it. */
   readonly warmBytes: number
   /**
@@ -82,10 +82,10 @@ export interface StoreContext {
   readonly touched: (segment: number, store: PartitionStore) => void
   /** Called when a fully flushed partition gets its first batch in the WAL. */
   readonly beganInWal: (store: PartitionStore) => void
-  /** Called when records were deleted from a log. They must be erased from the WAL too (`settling/Eraser`). */
-  readonly dropped: (stream: number) => void
+  /** Called when records were deleted from a log. They must be erased from the WAL too (`flush/Eraser`). */
+  readonly dropped: (logId: number) => void
   /** The id of a log with deleted records that the WAL may still hold. `drops` is signaled on each deletion. */
-  droppedStream: number | undefined
+  droppedLogId: number | undefined
   readonly drops: Queue.Queue<void>
   /** Called when a control record is reserved. Its WAL segment may be recycled only after a checkpoint covers it. */
   readonly controlWritten: (address: number) => void
@@ -101,19 +101,19 @@ export interface StoreContext {
   /** Returns a number that is unique within this process, for file names. */
   readonly nextNumber: () => number
   /** Logs an error about one partition's data on disk. */
-  readonly report: (sentence: string) => void
-  readonly warn: (sentence: string) => void
+  readonly report: (message: string) => void
+  readonly warn: (message: string) => void
 }
 
 /**
  * Records that a log was removed from this node by the metadata entry that ends at `at`. Returns false if there is no
  * space; wait and retry.
  */
-export const noteDropped = (context: StoreContext, stream: number, at: number): boolean => {
+export const noteDropped = (context: StoreContext, logId: number, at: number): boolean => {
   const { wal } = context
-  const address = wal.reserve(FrameKind.Hosted, stream, DROPPED_FRAME_BYTES, 0)
+  const address = wal.reserve(WalRecordKind.Hosted, logId, DROPPED_RECORD_BYTES, 0)
   if (address < 0) return false
-  writeDroppedFrame(wal.chunkAt(address), wal.placeAt(address), at)
+  writeDroppedRecord(wal.chunkAt(address), wal.positionAt(address), at)
   context.controlWritten(address)
   return true
 }

@@ -36,7 +36,7 @@ export class SegmentsWriter {
   /** The bytes added so far. */
   bytes = 0
   /** Whether the partition's directory was created, so that its parent must be synced. */
-  directoryMade = false
+  directoryCreated = false
 
   /** `beginsAt` returns whether a log segment starts with the batch at the given offset. */
   constructor(segments: Segments, settings: TopicSettings, beginsAt: (offset: number) => boolean, gather: Uint8Array) {
@@ -69,11 +69,11 @@ export class SegmentsWriter {
     let pending = this.#pending.at(-1) ?? this.#adopt()
     let wrote = false
     if (pending === undefined || this.#mustRoll(pending, RecordBatch.baseOffset(bytes, pos))) {
-      this.flush()
+      this.writeGathered()
       if (pending !== undefined) this.#finish(pending)
       pending = this.#create(RecordBatch.baseOffset(bytes, pos))
     }
-    if (this.#gathered + size > this.#gather.length) wrote = this.flush()
+    if (this.#gathered + size > this.#gather.length) wrote = this.writeGathered()
     const { file } = pending
     const position = pending.size
     if (file.firstTimestamp === undefined) file.firstTimestamp = timestamp
@@ -94,7 +94,7 @@ export class SegmentsWriter {
    * Returns whether a batch of `size` bytes can be added without writing the gathered bytes first. A batch larger than
    * the buffer is written on its own.
    */
-  hasRoom(size: number): boolean {
+  hasSpace(size: number): boolean {
     return this.#gathered === 0 || this.#gathered + size <= this.#gather.length
   }
 
@@ -119,7 +119,7 @@ export class SegmentsWriter {
   }
 
   /** Writes the gathered bytes. */
-  flush(): boolean {
+  writeGathered(): boolean {
     const pending = this.#pending.at(-1)
     if (pending === undefined || this.#gathered === 0) return false
     this.#write(pending.file, this.#gather, 0, this.#gathered, pending.size - this.#gathered)
@@ -133,7 +133,7 @@ export class SegmentsWriter {
    */
   confirm(savesIndexes = true): void {
     const { context } = this.#segments
-    context.settledBytes += this.bytes
+    context.flushedBytes += this.bytes
     for (const pending of this.#pending) {
       const { file } = pending
       if (savesIndexes) file.saveIndexes()
@@ -143,7 +143,7 @@ export class SegmentsWriter {
       file.verified(file.size, pending.size)
       file.size = pending.size
       file.endOffset = pending.endOffset
-      file.settledMark = context.settledBytes
+      file.flushedMark = context.flushedBytes
       file.grownMillis = context.nowMillis()
       file.setLargestTimestamp(pending.largest, pending.largestOffset)
       if (pending.created) this.#segments.add(file)
@@ -165,7 +165,7 @@ export class SegmentsWriter {
       }
       file.bytesSinceIndex = bytesSinceIndexBefore
       if (!this.#segments.files.includes(file)) continue
-      file.cutIndexes()
+      file.truncateIndexes()
       handles.get(file.logPath).truncate(file.size)
       this.#segments.unsynced.add(file)
     }
@@ -194,7 +194,7 @@ export class SegmentsWriter {
     const { context, directory } = this.#segments
     if (!this.#segments.directoryExists) {
       context.disk.makeDirectory(directory)
-      this.directoryMade = true
+      this.directoryCreated = true
     }
     const path = context.disk.join(directory, segmentName(baseOffset))
     const file = new SegmentFile(context, path, baseOffset, baseOffset, 0)

@@ -13,7 +13,7 @@ const SLOW_MICROS = 4_000
 const POOL_TIMES = 20
 const POOL_AFTER_ERROR_MICROS = 10_000_000
 
-export const readTook = (context: StoreContext, startedMicros: number): void => {
+export const recordReadTime = (context: StoreContext, startedMicros: number): void => {
   const now = context.disk.nowMicros()
   if (now - startedMicros > SLOW_MICROS) context.poolUntilMicros = now + POOL_TIMES * (now - startedMicros)
 }
@@ -22,6 +22,6 @@ export const readTook = (context: StoreContext, startedMicros: number): void => 
  * Handles a read error that occurred too late to put into the response. For a while, data is read before the response
  * starts, so that a retry can get the error.
  */
-export const readWentWrong = (context: StoreContext): void => {
+export const recordLateReadError = (context: StoreContext): void => {
   context.poolUntilMicros = context.disk.nowMicros() + POOL_AFTER_ERROR_MICROS
 }

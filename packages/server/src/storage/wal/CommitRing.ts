@@ -49,7 +49,7 @@ export class CommitRing {
     return this.#chunkOf(address).view
   }
 
-  placeAt(address: number): number {
+  positionAt(address: number): number {
     // The low bits survive the conversion to 32 bits for any address.
     return address & this.#mask
   }

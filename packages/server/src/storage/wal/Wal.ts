@@ -16,7 +16,7 @@
  * during recovery.
  * @see ../../../core/src/wal/Block.ts for the on-disk format
  */
-import type { DiskProblem } from "@chronik-effect/core/metadata/SickNodes.ts"
+import type { DiskProblem } from "@chronik-effect/core/metadata/UnhealthyNodes.ts"
 import { Context, Data, type Effect } from "effect"
 import type { DiskError } from "../../io/Disk.ts"
 import type { Lease } from "../../io/Slabs.ts"
@@ -96,10 +96,10 @@ export interface WalOptions {
 export interface BatchNotification {
   /** The block's number, which increases by 1 with each call. */
   readonly sequence: number
-  /** The number of records in the block. `streams` and `endOffsets` may be longer. */
+  /** The number of records in the block. `logIds` and `endOffsets` may be longer. */
   readonly count: number
   /** The log id of each record, in reservation order. */
-  readonly streams: ArrayLike<number>
+  readonly logIds: ArrayLike<number>
   /** The log end offset after each record, as passed to `reserve`, or 0 if the caller passed none. */
   readonly endOffsets: ArrayLike<number>
   /** The address below which everything is durable. */
@@ -124,9 +124,9 @@ export interface WalSegment {
 }
 
 /** A callback for each WAL record found at startup. `payload[at, at + length)` is valid only during the call. */
-export type FrameVisitor = (
+export type WalRecordVisitor = (
   kind: number,
-  stream: number,
+  logId: number,
   address: number,
   payload: Uint8Array,
   at: number,
@@ -134,7 +134,7 @@ export type FrameVisitor = (
 ) => void
 
 /** Another file, or a directory, that must be synced together with a block. */
-export interface AlsoSynced {
+export interface ExtraSync {
   /** Each path is synced once per block, however many records request it. */
   readonly path: string
   /** Syncs in the thread pool, with `done` as in `DiskFile.datasync`. Never retried. */
@@ -167,70 +167,70 @@ export class Wal extends Context.Service<
     /**
      * Reserves a record in the current block and returns the address of its payload. The caller must copy exactly
      * `length` payload bytes there before it returns to the event loop: `chunkAt(address)` is the array, and
-     * `placeAt(address)` is the position in it.
+     * `positionAt(address)` is the position in it.
      *
      * `endOffset` is the log end offset after this record (0 if none), and is returned in the notification.
      *
      * **Errors** Returns -1 if there is no space. If `full()` is true, respond with KAFKA_STORAGE_ERROR; otherwise wait
-     * on `room` and retry.
+     * on `awaitSpace` and retry.
      * **Gotchas** The payload of a Batch record must be one whole v2 record batch with a valid CRC-32C. Recovery relies
      * on that, because the block's own CRC may exclude the batch's records. Asserts that 0 <= length <=
-     * `frameBytesMax`.
+     * `recordBytesMax`.
      */
-    readonly reserve: (kind: number, stream: number, length: number, endOffset: number) => number
+    readonly reserve: (kind: number, logId: number, length: number, endOffset: number) => number
     readonly chunkAt: (address: number) => Uint8Array
-    readonly placeAt: (address: number) => number
+    readonly positionAt: (address: number) => number
     /** Like `reserve`, but for a batch that the flusher relocates. Backpressure on producers does not apply to it. */
-    readonly carry: (stream: number, length: number) => number
+    readonly relocate: (logId: number, length: number) => number
     /**
-     * Returns whether `place` will succeed in this tick, for `bytes` in other files and WAL records totaling `length`
-     * with their headers. If not, wait on `room`. The call may evict the oldest data from the ring.
+     * Returns whether `reserveDirect` will succeed in this tick, for `bytes` in other files and WAL records totaling `length`
+     * with their headers. If not, wait on `awaitSpace`. The call may evict the oldest data from the ring.
      */
-    readonly mayPlace: (bytes: number, length: number) => boolean
+    readonly canReserveDirect: (bytes: number, length: number) => boolean
     /**
      * Reserves a record for a direct write of `bytes` to other files. Its block is reported as durable only when `also`
      * has been synced too. If such a sync fails, the WAL fails, as it does for its own syncs.
      */
-    readonly place: (
-      stream: number,
+    readonly reserveDirect: (
+      logId: number,
       length: number,
       endOffset: number,
       bytes: number,
-      also: ReadonlyArray<AlsoSynced>
+      also: ReadonlyArray<ExtraSync>
     ) => number
     /** The largest payload: chunkBytes - 4096. */
-    readonly frameBytesMax: number
+    readonly recordBytesMax: number
     readonly segmentBytes: number
     /** The number of sealed segments that may wait for a quiet time to be flushed. */
-    readonly segmentsLate: number
+    readonly deferredSegmentsMax: number
     /**
      * Whether the disk has no space for another segment. Produce requests get KAFKA_STORAGE_ERROR while this is true.
      * It clears automatically.
      */
     readonly full: () => boolean
-    /** Returns the current disk problem; see `DiskWatch`. A change completes `room` and `progress`. */
+    /** Returns the current disk problem; see `DiskWatch`. A change completes `awaitSpace` and `progress`. */
     readonly problem: () => DiskProblem | undefined
     /**
      * Signals that the batch that was just rejected cannot be dropped, and that records that free space are waiting
      * behind it. On a full disk it then gets space from the reserve, as control records do.
      */
-    readonly insist: () => void
+    readonly demandSpace: () => void
     /**
      * Completes when a failed `reserve` is worth retrying, which may be immediately. It does not guarantee that there
      * is space.
      */
-    readonly room: Effect.Effect<void, WalFailed>
+    readonly awaitSpace: Effect.Effect<void, WalFailed>
     /**
      * Whether a large share of the limit on pending or unflushed data is in use. Writers that no client is waiting for
      * should then let others go first, and check again after `progress`.
      */
-    readonly isPressed: () => boolean
+    readonly isUnderPressure: () => boolean
     /** Completes when another block is durable, or a segment has been created or freed. */
     readonly progress: Effect.Effect<void, WalFailed>
     /** Returns the address below which everything is on disk. */
     readonly durableAddress: () => number
     /** Completes when everything reserved so far is durable. */
-    readonly flushed: Effect.Effect<void, WalFailed>
+    readonly awaitDurable: Effect.Effect<void, WalFailed>
     /**
      * Returns a view of [address, address + length) in the ring, or undefined if the ring no longer holds it. The range
      * must be within one record.
@@ -259,7 +259,7 @@ export class Wal extends Context.Service<
      * fast as the flusher copies, so each is slowed a little instead of all being stopped for a whole segment. Infinity
      * means that the flusher is stuck and writers should not wait for it; `cause` then says why.
      */
-    readonly settling: (part: number, cause?: string) => void
+    readonly reportFlushProgress: (part: number, cause?: string) => void
     /**
      * Makes the next record start a new segment, if one is ready, so that the open segment can be flushed and released.
      */
@@ -271,9 +271,9 @@ export class Wal extends Context.Service<
        * Visits every record found at startup, in order. Rereads the files on each call, so use it only before the first
        * `release`.
        */
-      readonly frames: (visit: FrameVisitor) => void
+      readonly frames: (visit: WalRecordVisitor) => void
       /** Visits the records of the blocks that hold metadata or votes, and of a few other blocks. */
-      readonly metadata: (visit: FrameVisitor) => void
+      readonly metadata: (visit: WalRecordVisitor) => void
       /** Whether the last run synced everything and wrote the clean shutdown mark. */
       readonly cleanStop: boolean
       /** The bytes that were truncated from an incomplete last block. */

@@ -17,13 +17,13 @@ import {
   BLOCK_ALIGNMENT,
   BLOCK_HEADER_BYTES,
   CHUNK_OVERHEAD_BYTES,
-  encodeFrameHeader,
-  FRAME_HEADER_BYTES,
-  FrameKind,
-  leavesOut
+  encodeRecordHeader,
+  isExcludedFromCrc,
+  RECORD_HEADER_BYTES,
+  WalRecordKind
 } from "@chronik-effect/core/wal/Block.ts"
 import type { CommitRing } from "./CommitRing.ts"
-import type { AlsoSynced } from "./Wal.ts"
+import type { ExtraSync } from "./Wal.ts"
 import type { WalSegmentFile } from "./WalFile.ts"
 import type { WalSegments } from "./WalSegments.ts"
 
@@ -33,16 +33,16 @@ export interface WalBlock {
   start: number
   end: number
   count: number
-  streams: Uint32Array
+  logIds: Uint32Array
   endOffsets: Float64Array
   /** The ranges that the block's CRC excludes, as pairs of positions in the chunk. */
   readonly gaps: Array<number>
   gapCount: number
   flags: number
   /** The other files that must be synced with this block. */
-  also: Array<AlsoSynced>
+  also: Array<ExtraSync>
   /** The bytes that this block's direct writes put into other files. */
-  placedBytes: number
+  directBytes: number
 }
 
 export interface AppenderLimits {
@@ -55,14 +55,14 @@ export interface AppenderLimits {
 /** The space kept at the end of a segment for the clean shutdown mark. */
 const STOP_MARK_BYTES = 2 * BLOCK_ALIGNMENT
 /** The share of the pending limit above which the WAL is under pressure. */
-const PRESSED_SHARE = 1 / 4
+const PRESSURE_SHARE = 1 / 4
 const NO_BLOCK = -1
-const STREAM_MAX = 0xffffffff
+const LOG_ID_MAX = 0xffffffff
 
 export class WalAppender {
   /** The address below which everything is on disk. The committer advances it. */
   durableAddress: number
-  readonly frameBytesMax: number
+  readonly recordBytesMax: number
   /** Called when there is a new block to write. */
   onWork: () => void = () => {}
 
@@ -83,8 +83,8 @@ export class WalAppender {
   #producerLimit = NO_BLOCK
   #sequence: number
   /** The directly written bytes that are not yet known to be durable. */
-  #placedBytes = 0
-  #refused = false
+  #directBytes = 0
+  #rejected = false
   #full = false
   #stopped = false
   /** Whether the next block goes into the next segment, regardless of the space left in this one. */
@@ -100,7 +100,7 @@ export class WalAppender {
     this.#end = segments.head.startAddress
     this.#chunkBase = this.#end
     this.durableAddress = this.#end
-    this.frameBytesMax = ring.chunkBytes - CHUNK_OVERHEAD_BYTES
+    this.recordBytesMax = ring.chunkBytes - CHUNK_OVERHEAD_BYTES
     ring.enter(this.#end)
     this.#bytes = ring.chunkAt(this.#end)
   }
@@ -119,43 +119,47 @@ export class WalAppender {
     return this.#full && this.#segments.cannotGrow
   }
 
-  /** See `Wal.isPressed`. */
-  get isPressed(): boolean {
-    return this.#refused || this.pendingBytes > this.#limits.pendingBytesMax * PRESSED_SHARE || this.#segments.isPressed
+  /** See `Wal.isUnderPressure`. */
+  get isUnderPressure(): boolean {
+    return (
+      this.#rejected ||
+      this.pendingBytes > this.#limits.pendingBytesMax * PRESSURE_SHARE ||
+      this.#segments.isUnderPressure
+    )
   }
 
-  get refused(): boolean {
-    return this.#refused
+  get rejected(): boolean {
+    return this.#rejected
   }
 
-  reserve(kind: number, stream: number, length: number, endOffset: number, isCarried = false): number {
+  reserve(kind: number, logId: number, length: number, endOffset: number, isRelocated = false): number {
     assert(
-      length >= 0 && stream >= 0 && stream <= STREAM_MAX,
+      length >= 0 && logId >= 0 && logId <= LOG_ID_MAX,
       "a WAL record needs a non-negative length and a 32-bit log id"
     )
     const header = this.#end
-    const limit = !isOfRecords(kind) ? this.#limit : isCarried ? this.#batchLimit : this.#producerLimit
-    if (header + FRAME_HEADER_BYTES + length > limit) {
-      if (!this.#openBlock(kind, length, isCarried)) return -1
-      return this.#place(this.#end, kind, stream, length, endOffset)
+    const limit = !isBatchKind(kind) ? this.#limit : isRelocated ? this.#batchLimit : this.#producerLimit
+    if (header + RECORD_HEADER_BYTES + length > limit) {
+      if (!this.#openBlock(kind, length, isRelocated)) return -1
+      return this.#place(this.#end, kind, logId, length, endOffset)
     }
-    return this.#place(header, kind, stream, length, endOffset)
+    return this.#place(header, kind, logId, length, endOffset)
   }
 
-  mayPlace(bytes: number, length: number): boolean {
-    const placedBytes = this.#placedBytes + bytes
-    if (this.#placedBytes > 0 && placedBytes > this.#limits.pendingBytesMax) return this.#refuse()
-    if (this.#end + FRAME_HEADER_BYTES + length <= this.#batchLimit) return true
-    return length <= this.frameBytesMax && this.#openBlock(FrameKind.Placed, length, true)
+  canReserveDirect(bytes: number, length: number): boolean {
+    const directBytes = this.#directBytes + bytes
+    if (this.#directBytes > 0 && directBytes > this.#limits.pendingBytesMax) return this.#reject()
+    if (this.#end + RECORD_HEADER_BYTES + length <= this.#batchLimit) return true
+    return length <= this.recordBytesMax && this.#openBlock(WalRecordKind.Placed, length, true)
   }
 
-  place(stream: number, length: number, endOffset: number, bytes: number, also: ReadonlyArray<AlsoSynced>): number {
-    const address = this.reserve(FrameKind.Placed, stream, length, endOffset, true)
+  place(logId: number, length: number, endOffset: number, bytes: number, also: ReadonlyArray<ExtraSync>): number {
+    const address = this.reserve(WalRecordKind.Placed, logId, length, endOffset, true)
     assert(address >= 0, "space must be checked before a direct write is recorded")
     const block = this.#open!
-    block.placedBytes += bytes
-    this.#placedBytes += bytes
-    this.#segments.placed(bytes)
+    block.directBytes += bytes
+    this.#directBytes += bytes
+    this.#segments.countDirectWrite(bytes)
     for (const one of also) {
       if (block.also.some(({ path }) => path === one.path)) one.release()
       else block.also.push(one)
@@ -163,37 +167,37 @@ export class WalAppender {
     return address
   }
 
-  #place(header: number, kind: number, stream: number, length: number, endOffset: number): number {
+  #place(header: number, kind: number, logId: number, length: number, endOffset: number): number {
     const block = this.#open!
     const place = header - this.#chunkBase
-    encodeFrameHeader(this.#bytes, place, kind, stream, length)
+    encodeRecordHeader(this.#bytes, place, kind, logId, length)
     const n = block.count
-    if (n === block.streams.length) grow(block)
-    block.streams[n] = stream
+    if (n === block.logIds.length) grow(block)
+    block.logIds[n] = logId
     block.endOffsets[n] = endOffset
     block.count = n + 1
-    if (leavesOut(kind, length)) {
-      const payload = place + FRAME_HEADER_BYTES
+    if (isExcludedFromCrc(kind, length)) {
+      const payload = place + RECORD_HEADER_BYTES
       const at = 2 * block.gapCount++
       block.gaps[at] = payload + BATCH_HEADER_BYTES
       block.gaps[at + 1] = payload + length
     }
-    this.#end = header + FRAME_HEADER_BYTES + length
-    return header + FRAME_HEADER_BYTES
+    this.#end = header + RECORD_HEADER_BYTES + length
+    return header + RECORD_HEADER_BYTES
   }
 
   /** Opens a block with space for the given record. Returns false, with nothing changed, if there is no space. */
-  #openBlock(kind: number, length: number, isCarried: boolean): boolean {
-    assert(length <= this.frameBytesMax, `a WAL record must not exceed ${this.frameBytesMax} bytes`)
-    const size = BLOCK_HEADER_BYTES + FRAME_HEADER_BYTES + length
+  #openBlock(kind: number, length: number, isRelocated: boolean): boolean {
+    assert(length <= this.recordBytesMax, `a WAL record must not exceed ${this.recordBytesMax} bytes`)
+    const size = BLOCK_HEADER_BYTES + RECORD_HEADER_BYTES + length
     let start = alignUp(this.#end)
     const chunkEnd = this.#chunkBase + this.#ring.chunkBytes
     if (start + size > chunkEnd) start = chunkEnd
-    if (this.#stopped) return this.#refuse()
+    if (this.#stopped) return this.#reject()
     const pending = this.#end > this.durableAddress
-    if (pending && start + size - this.durableAddress > this.#limits.pendingBytesMax) return this.#refuse()
-    const isProducers = kind === FrameKind.Batch && !isCarried
-    if (isProducers && start + size + STOP_MARK_BYTES > this.#segments.producerEnd) return this.#refuse()
+    if (pending && start + size - this.durableAddress > this.#limits.pendingBytesMax) return this.#reject()
+    const isProducers = kind === WalRecordKind.Batch && !isRelocated
+    if (isProducers && start + size + STOP_MARK_BYTES > this.#segments.producerEnd) return this.#reject()
     const { head, spare } = this.#segments
     // On a full disk, recycled segments may occupy exactly the space that the head needs to grow.
     const isStuck =
@@ -201,14 +205,14 @@ export class WalAppender {
     const mustEnd = this.#isEnding || (isStuck && spare?.filled === this.#limits.segmentBytes)
     const isEnding = mustEnd && !pending && spare !== undefined && size <= spare.filled
     if (isEnding || start + size > head.startAddress + this.#limits.segmentBytes - this.#tail(kind)) {
-      if (spare === undefined || size > spare.filled) return this.#refuseForSegment(kind)
+      if (spare === undefined || size > spare.filled) return this.#rejectForSegment(kind)
       this.#seal()
       this.#segments.advance(this.#end)
       this.#isEnding = false
       start = spare.startAddress
       // The skipped range does not count as pending data.
       if (!pending) this.durableAddress = start
-    } else if (start + size > head.startAddress + head.filled - this.#kept(kind)) return this.#refuseForSegment(kind)
+    } else if (start + size > head.startAddress + head.filled - this.#kept(kind)) return this.#rejectForSegment(kind)
     this.#seal()
     this.#begin(start)
     this.#setLimits(start, size)
@@ -227,7 +231,7 @@ export class WalAppender {
 
   /** Returns the bytes at the end of a segment that a record of this kind must not use. */
   #tail(kind: number): number {
-    const reserved = isOfRecords(kind) && this.#segments.spare === undefined
+    const reserved = isBatchKind(kind) && this.#segments.spare === undefined
     return reserved ? Math.max(STOP_MARK_BYTES, this.#limits.metadataReserveBytes) : STOP_MARK_BYTES
   }
 
@@ -237,22 +241,22 @@ export class WalAppender {
    */
   #kept(kind: number): number {
     const { noSpace, isOutOfSpace, spare } = this.#segments
-    const isKept = isOfRecords(kind) && (noSpace || isOutOfSpace) && spare === undefined
+    const isKept = isBatchKind(kind) && (noSpace || isOutOfSpace) && spare === undefined
     return isKept ? this.#limits.metadataReserveBytes : 0
   }
 
-  #refuse(): false {
-    this.#refused = true
+  #reject(): false {
+    this.#rejected = true
     return false
   }
 
-  #refuseForSegment(kind: number): false {
-    this.#segments.demand(!isOfRecords(kind))
+  #rejectForSegment(kind: number): false {
+    this.#segments.demand(!isBatchKind(kind))
     if (this.#segments.cannotGrow) {
       this.#full = true
       this.#segments.ranOutAt(this.#end)
     }
-    return this.#refuse()
+    return this.#reject()
   }
 
   #begin(start: number): void {
@@ -273,7 +277,7 @@ export class WalAppender {
     block.gapCount = 0
     block.flags = 0
     block.also = []
-    block.placedBytes = 0
+    block.directBytes = 0
     this.#open = block
     this.#end = start + BLOCK_HEADER_BYTES
   }
@@ -287,9 +291,9 @@ export class WalAppender {
       Math.max(start + size, this.durableAddress + this.#limits.pendingBytesMax)
     )
     const segmentEnd = head.startAddress + this.#limits.segmentBytes
-    this.#limit = Math.min(base, segmentEnd - this.#tail(FrameKind.Metadata))
-    const filledEnd = head.startAddress + head.filled - this.#kept(FrameKind.Batch)
-    this.#batchLimit = Math.min(base, filledEnd, segmentEnd - this.#tail(FrameKind.Batch))
+    this.#limit = Math.min(base, segmentEnd - this.#tail(WalRecordKind.Metadata))
+    const filledEnd = head.startAddress + head.filled - this.#kept(WalRecordKind.Batch)
+    this.#batchLimit = Math.min(base, filledEnd, segmentEnd - this.#tail(WalRecordKind.Batch))
     this.#producerLimit = Math.min(this.#batchLimit, Math.max(start + size, this.#segments.producerEnd))
   }
 
@@ -325,13 +329,13 @@ export class WalAppender {
 
   recycle(block: WalBlock): void {
     this.#segments.blockDone(block.end)
-    this.#placedBytes -= block.placedBytes
+    this.#directBytes -= block.directBytes
     this.#pool.push(block)
   }
 
   /** Called when space may have become available, so rejected reservations are worth retrying. */
   progressed(): void {
-    this.#refused = false
+    this.#rejected = false
     if (!this.#segments.cannotGrow) this.#full = false
   }
 
@@ -364,25 +368,25 @@ const makeBlock = (segment: WalSegmentFile): WalBlock => ({
   start: 0,
   end: 0,
   count: 0,
-  streams: new Uint32Array(64),
+  logIds: new Uint32Array(64),
   endOffsets: new Float64Array(64),
   gaps: [],
   gapCount: 0,
   flags: 0,
   also: [],
-  placedBytes: 0
+  directBytes: 0
 })
 
 /**
  * Returns whether a record of this kind carries record batches. Such records leave the end of a segment to metadata.
  */
-const isOfRecords = (kind: number): boolean => kind === FrameKind.Batch || kind === FrameKind.Placed
+const isBatchKind = (kind: number): boolean => kind === WalRecordKind.Batch || kind === WalRecordKind.Placed
 
 function grow(block: WalBlock): void {
-  const streams = new Uint32Array(2 * block.streams.length)
-  streams.set(block.streams)
-  const endOffsets = new Float64Array(streams.length)
+  const logIds = new Uint32Array(2 * block.logIds.length)
+  logIds.set(block.logIds)
+  const endOffsets = new Float64Array(logIds.length)
   endOffsets.set(block.endOffsets)
-  block.streams = streams
+  block.logIds = logIds
   block.endOffsets = endOffsets
 }

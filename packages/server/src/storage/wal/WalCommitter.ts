@@ -21,7 +21,7 @@ import type { WalSegmentFile } from "./WalFile.ts"
 import type { WalSegments } from "./WalSegments.ts"
 import { Signal } from "./WalSignal.ts"
 
-export const FLIGHTS_MAX = 2
+export const COMMITS_IN_FLIGHT_MAX = 2
 
 export interface CommitterOptions {
   readonly syncs: boolean
@@ -36,7 +36,7 @@ export interface CommitterOptions {
 }
 
 /** A group commit: a written block whose sync is in progress. Two of these objects exist and are reused. */
-interface Flight {
+interface GroupCommit {
   block: WalBlock | undefined
   writtenAtMicros: number
   durableAtMicros: number
@@ -47,7 +47,7 @@ interface Flight {
   readonly synced: (error: DiskError | undefined) => void
 }
 
-interface FlushWaiter {
+interface DurableWaiter {
   readonly address: number
   readonly deferred: Deferred.Deferred<void, WalFailed>
 }
@@ -71,18 +71,18 @@ export class WalCommitter {
   readonly #events: WalEvents["Service"]
   readonly #options: CommitterOptions
   readonly #signal = new Signal()
-  readonly #flights: Array<Flight> = []
-  readonly #idleFlights: Array<Flight> = []
-  readonly #flushWaiters: Array<FlushWaiter> = []
+  readonly #inFlight: Array<GroupCommit> = []
+  readonly #idleCommits: Array<GroupCommit> = []
+  readonly #durableWaiters: Array<DurableWaiter> = []
   readonly #header = emptyHeader()
   readonly #notification: Notification
-  #room: Deferred.Deferred<void, WalFailed> | undefined
+  #spaceAvailable: Deferred.Deferred<void, WalFailed> | undefined
   #progress: Deferred.Deferred<void, WalFailed> | undefined
   /** The CRC of the last block written. */
   #crc: number
   #durableSequence: number
   #syncing = 0
-  #onLanded: (() => void) | undefined
+  #onSyncsFinished: (() => void) | undefined
   /** The lowest live segment for which `sealed` has not been emitted. */
   #unsealed: WalSegmentFile
 
@@ -104,22 +104,22 @@ export class WalCommitter {
     this.#crc = options.lastCrc
     this.#durableSequence = options.lastSequence
     this.#unsealed = segments.head
-    const none = { streams: [], endOffsets: [], writtenAtMicros: 0, durableAtMicros: 0 }
+    const none = { logIds: [], endOffsets: [], writtenAtMicros: 0, durableAtMicros: 0 }
     this.#notification = { sequence: 0, count: 0, endAddress: 0, ...none }
-    for (let i = 0; i < FLIGHTS_MAX; i++) this.#idleFlights.push(this.#makeFlight())
+    for (let i = 0; i < COMMITS_IN_FLIGHT_MAX; i++) this.#idleCommits.push(this.#makeCommit())
     appender.onWork = () => {
-      if (this.#flights.length < FLIGHTS_MAX) this.#signal.notifyLater()
+      if (this.#inFlight.length < COMMITS_IN_FLIGHT_MAX) this.#signal.notifyLater()
     }
     segments.onProgress = () => this.#progressed()
   }
 
-  get flightCount(): number {
-    return this.#flights.length
+  get inFlightCount(): number {
+    return this.#inFlight.length
   }
 
   /** How long the oldest block in flight has been waiting for the disk, or 0 if there is none. */
   get waitingMicros(): number {
-    const oldest = this.#flights[0]
+    const oldest = this.#inFlight[0]
     return oldest?.state === "syncing" ? this.#disk.nowMicros() - oldest.writtenAtMicros : 0
   }
 
@@ -135,12 +135,12 @@ export class WalCommitter {
   })
 
   #step(): void {
-    const turnOver = this.#signal.turnEnded
-    this.#signal.turnEnded = false
+    const isTickOver = this.#signal.tickEnded
+    this.#signal.tickEnded = false
     this.#complete()
     // Without syncs a launch completes immediately, and records that its waiters reserve must not keep this loop
     // running.
-    for (let launches = 0; launches < FLIGHTS_MAX && this.#mayLaunch(turnOver); launches++) {
+    for (let launches = 0; launches < COMMITS_IN_FLIGHT_MAX && this.#mayLaunch(isTickOver); launches++) {
       this.#launch(this.#appender.take())
       this.#complete()
     }
@@ -148,17 +148,17 @@ export class WalCommitter {
   }
 
   /** Returns whether the next block may be launched. Blocks of two segments are never in flight together. */
-  #mayLaunch(turnOver: boolean): boolean {
-    if (this.failure !== undefined || this.#flights.length === FLIGHTS_MAX) return false
+  #mayLaunch(isTickOver: boolean): boolean {
+    if (this.failure !== undefined || this.#inFlight.length === COMMITS_IN_FLIGHT_MAX) return false
     const segment = this.#appender.nextSegment
-    if (segment === undefined || !(turnOver || this.#appender.hasSealed)) return false
-    return this.#flights.length === 0 || this.#flights[0]!.block!.segment === segment
+    if (segment === undefined || !(isTickOver || this.#appender.hasSealed)) return false
+    return this.#inFlight.length === 0 || this.#inFlight[0]!.block!.segment === segment
   }
 
   #launch(block: WalBlock): void {
-    const flight = this.#idleFlights.pop()!
-    flight.block = block
-    flight.state = "syncing"
+    const commit = this.#idleCommits.pop()!
+    commit.block = block
+    commit.state = "syncing"
     try {
       this.#write(block)
     } catch (error) {
@@ -166,32 +166,32 @@ export class WalCommitter {
       this.fail(error.message)
       return
     }
-    flight.writtenAtMicros = this.#disk.nowMicros()
-    this.#flights.push(flight)
+    commit.writtenAtMicros = this.#disk.nowMicros()
+    this.#inFlight.push(commit)
     this.onBusy()
     if (this.#options.syncs) {
-      flight.error = undefined
-      flight.syncs = 1 + block.also.length
-      this.#syncing += flight.syncs
+      commit.error = undefined
+      commit.syncs = 1 + block.also.length
+      this.#syncing += commit.syncs
       // Sync the WAL first, so that it does not wait behind other files for a pool thread.
-      block.segment.file.datasync(flight.synced)
+      block.segment.file.datasync(commit.synced)
       for (const { sync, release } of block.also) {
         sync((error) => {
           release()
-          flight.synced(error)
+          commit.synced(error)
         })
       }
     } else {
       for (const { release } of block.also) release()
-      flight.durableAtMicros = flight.writtenAtMicros
-      flight.state = "durable"
+      commit.durableAtMicros = commit.writtenAtMicros
+      commit.state = "durable"
     }
   }
 
   #write(block: WalBlock): void {
     const bytes = this.#ring.chunkAt(block.start)
     const view = this.#ring.dataViewAt(block.start)
-    const place = this.#ring.placeAt(block.start)
+    const place = this.#ring.positionAt(block.start)
     const length = block.end - block.start
     const header = this.#header
     header.version = VERSION
@@ -202,7 +202,7 @@ export class WalCommitter {
     header.durableSequence = this.#durableSequence
     header.address = block.start
     header.length = length
-    header.frames = block.count
+    header.recordCount = block.count
     header.previousCrc = this.#crc
     header.saltLow = this.#options.saltLow
     header.saltHigh = this.#options.saltHigh
@@ -213,8 +213,8 @@ export class WalCommitter {
     block.segment.file.write(bytes, place, length, block.start - block.segment.startAddress)
   }
 
-  #makeFlight(): Flight {
-    const flight: Flight = {
+  #makeCommit(): GroupCommit {
+    const commit: GroupCommit = {
       block: undefined,
       writtenAtMicros: 0,
       durableAtMicros: 0,
@@ -222,24 +222,24 @@ export class WalCommitter {
       error: undefined,
       syncs: 0,
       synced: (error) => {
-        flight.error ??= error
-        if (--this.#syncing === 0) this.#onLanded?.()
-        if (--flight.syncs > 0) return
-        flight.durableAtMicros = this.#disk.nowMicros()
-        flight.state = flight.error === undefined ? "durable" : "failed"
+        commit.error ??= error
+        if (--this.#syncing === 0) this.#onSyncsFinished?.()
+        if (--commit.syncs > 0) return
+        commit.durableAtMicros = this.#disk.nowMicros()
+        commit.state = commit.error === undefined ? "durable" : "failed"
         this.#signal.notify()
       }
     }
-    return flight
+    return commit
   }
 
   /** Completes the durable group commits, in order. */
   #complete(): void {
-    while (this.failure === undefined && this.#flights.length > 0) {
-      const flight = this.#flights[0]!
-      if (flight.state === "syncing") return
-      if (flight.state === "failed") {
-        this.fail(flight.error!.message)
+    while (this.failure === undefined && this.#inFlight.length > 0) {
+      const commit = this.#inFlight[0]!
+      if (commit.state === "syncing") return
+      if (commit.state === "failed") {
+        this.fail(commit.error!.message)
         return
       }
       // If another process owns the directory by now, it may have overwritten this block.
@@ -248,13 +248,13 @@ export class WalCommitter {
         this.fail(`Writing has stopped: ${lost}.`)
         return
       }
-      this.#flights.shift()
-      this.#idleFlights.push(flight)
-      this.#committed(flight, flight.block!)
+      this.#inFlight.shift()
+      this.#idleCommits.push(commit)
+      this.#committed(commit, commit.block!)
     }
   }
 
-  #committed(flight: Flight, block: WalBlock): void {
+  #committed(commit: GroupCommit, block: WalBlock): void {
     // Read these now. Code that is notified below may reserve a record, which reuses this block object.
     const { start, end } = block
     this.#durableSequence = block.sequence
@@ -263,16 +263,16 @@ export class WalCommitter {
     this.frames += block.count
     this.bytes += end - start
     block.segment.frames += block.count
-    this.lastSyncMicros = flight.durableAtMicros - flight.writtenAtMicros
-    this.#options.measures.committed(flight.writtenAtMicros, flight.durableAtMicros, end - start, block.count)
+    this.lastSyncMicros = commit.durableAtMicros - commit.writtenAtMicros
+    this.#options.measures.committed(commit.writtenAtMicros, commit.durableAtMicros, end - start, block.count)
     const notification = this.#notification
     notification.sequence = block.sequence
     notification.count = block.count
-    notification.streams = block.streams
+    notification.logIds = block.logIds
     notification.endOffsets = block.endOffsets
     notification.endAddress = end
-    notification.writtenAtMicros = flight.writtenAtMicros
-    notification.durableAtMicros = flight.durableAtMicros
+    notification.writtenAtMicros = commit.writtenAtMicros
+    notification.durableAtMicros = commit.durableAtMicros
     this.#events.committed(notification)
     this.#appender.recycle(block)
     while (this.#unsealed !== this.#segments.head && this.#unsealed.endAddress <= end) {
@@ -282,7 +282,7 @@ export class WalCommitter {
       this.#unsealed = live[live.indexOf(segment) + 1]!
       this.#events.sealed(segment.sequence)
     }
-    const waiters = this.#flushWaiters
+    const waiters = this.#durableWaiters
     while (waiters.length > 0 && waiters[0]!.address <= end) {
       Deferred.doneUnsafe(waiters.shift()!.deferred, Exit.void)
     }
@@ -292,11 +292,11 @@ export class WalCommitter {
   #progressed(): void {
     if (this.failure !== undefined) return
     this.#appender.progressed()
-    const room = this.#room
+    const awaitSpace = this.#spaceAvailable
     const progress = this.#progress
-    this.#room = undefined
+    this.#spaceAvailable = undefined
     this.#progress = undefined
-    if (room !== undefined) Deferred.doneUnsafe(room, Exit.void)
+    if (awaitSpace !== undefined) Deferred.doneUnsafe(awaitSpace, Exit.void)
     if (progress !== undefined) Deferred.doneUnsafe(progress, Exit.void)
   }
 
@@ -308,26 +308,26 @@ export class WalCommitter {
     this.#appender.stop()
     this.#events.failed(failure)
     const exit = Exit.fail(failure)
-    for (const waiter of this.#flushWaiters.splice(0)) Deferred.doneUnsafe(waiter.deferred, exit)
-    if (this.#room !== undefined) Deferred.doneUnsafe(this.#room, exit)
+    for (const waiter of this.#durableWaiters.splice(0)) Deferred.doneUnsafe(waiter.deferred, exit)
+    if (this.#spaceAvailable !== undefined) Deferred.doneUnsafe(this.#spaceAvailable, exit)
     if (this.#progress !== undefined) Deferred.doneUnsafe(this.#progress, exit)
     this.#signal.notify()
   }
 
-  readonly flushed: Effect.Effect<void, WalFailed> = Effect.suspend(() => {
+  readonly awaitDurable: Effect.Effect<void, WalFailed> = Effect.suspend(() => {
     if (this.failure !== undefined) return Effect.fail(this.failure)
     const address = this.#appender.end
     if (address <= this.#appender.durableAddress) return Effect.void
     const deferred = Deferred.makeUnsafe<void, WalFailed>()
-    this.#flushWaiters.push({ address, deferred })
+    this.#durableWaiters.push({ address, deferred })
     return Deferred.await(deferred)
   })
 
-  readonly room: Effect.Effect<void, WalFailed> = Effect.suspend(() => {
+  readonly awaitSpace: Effect.Effect<void, WalFailed> = Effect.suspend(() => {
     if (this.failure !== undefined) return Effect.fail(this.failure)
-    if (!this.#appender.refused) return Effect.void
-    this.#room ??= Deferred.makeUnsafe<void, WalFailed>()
-    return Deferred.await(this.#room)
+    if (!this.#appender.rejected) return Effect.void
+    this.#spaceAvailable ??= Deferred.makeUnsafe<void, WalFailed>()
+    return Deferred.await(this.#spaceAvailable)
   })
 
   readonly progress: Effect.Effect<void, WalFailed> = Effect.suspend(() => {
@@ -337,10 +337,10 @@ export class WalCommitter {
   })
 
   /** Completes when no sync is running in the thread pool. The files must stay open until then. */
-  readonly landed: Effect.Effect<void> = Effect.uninterruptible(
+  readonly syncsFinished: Effect.Effect<void> = Effect.uninterruptible(
     Effect.callback<void>((resume) => {
       if (this.#syncing === 0) resume(Effect.void)
-      else this.#onLanded = () => resume(Effect.void)
+      else this.#onSyncsFinished = () => resume(Effect.void)
     })
   )
 
@@ -350,7 +350,7 @@ export class WalCommitter {
    */
   markCleanStop(): void {
     this.#appender.stop()
-    if (this.failure !== undefined || this.#flights.length > 0 || this.#appender.hasWork) return
+    if (this.failure !== undefined || this.#inFlight.length > 0 || this.#appender.hasWork) return
     const block = this.#appender.stopMark(CLEAN_STOP)
     if (block === undefined) return
     this.#write(block)

@@ -28,11 +28,11 @@ export function createSegment(
   path: string,
   segmentBytes: number
 ): WalSegmentFile {
-  return enlist({ file: disk.open(path, "create"), filled: 0, staleBytes: 0 }, sequence, path, segmentBytes)
+  return asSegment({ file: disk.open(path, "create"), filled: 0, staleBytes: 0 }, sequence, path, segmentBytes)
 }
 
 /** Returns the state of a file under a new sequence number, discarding the state of its previous use. */
-export function enlist(
+export function asSegment(
   from: Pick<WalSegmentFile, "file" | "filled" | "staleBytes">,
   sequence: number,
   path: string,

@@ -4,7 +4,7 @@
  * When its scope closes, it syncs all reserved records, writes the clean shutdown mark, stops the fibers and closes the
  * files, in that order.
  */
-import { assertGeometry, FrameKind, type Geometry, segmentBytesOf } from "@chronik-effect/core/wal/Block.ts"
+import { assertGeometry, type Geometry, segmentBytesOf, WalRecordKind } from "@chronik-effect/core/wal/Block.ts"
 import { Cause, Effect, Layer, Random, type Scope } from "effect"
 import { supervise } from "../../actor/Supervisor.ts"
 import { Disk, DiskError } from "../../io/Disk.ts"
@@ -130,7 +130,7 @@ function assemble(
 const start = Effect.fnUntraced(function* ({ segments, committer }: Parts, watch: DiskWatch) {
   yield* Effect.addFinalizer(() =>
     Effect.andThen(
-      committer.landed,
+      committer.syncsFinished,
       Effect.sync(() => segments.closeAll())
     )
   )
@@ -154,7 +154,7 @@ const start = Effect.fnUntraced(function* ({ segments, committer }: Parts, watch
     watch.run
   )
   yield* Effect.addFinalizer(() =>
-    committer.flushed.pipe(
+    committer.awaitDurable.pipe(
       Effect.andThen(Effect.sync(() => committer.markCleanStop())),
       Effect.catchCause((cause) => Effect.logError(`The write-ahead log was not closed cleanly: ${reasonOf(cause)}`))
     )
@@ -169,28 +169,28 @@ const reasonOf = (cause: Cause.Cause<unknown>): string => {
 function serviceOf({ geometry, log, ring, segments, appender, committer }: Parts, watch: DiskWatch): Wal["Service"] {
   const segmentBytes = segmentBytesOf(geometry)
   return Wal.of({
-    reserve: (kind, stream, length, endOffset) => appender.reserve(kind, stream, length, endOffset),
-    mayPlace: (bytes, length) => appender.mayPlace(bytes, length),
-    place: (stream, length, endOffset, bytes, also) => appender.place(stream, length, endOffset, bytes, also),
-    carry: (stream, length) => appender.reserve(FrameKind.Batch, stream, length, 0, true),
+    reserve: (kind, logId, length, endOffset) => appender.reserve(kind, logId, length, endOffset),
+    canReserveDirect: (bytes, length) => appender.canReserveDirect(bytes, length),
+    reserveDirect: (logId, length, endOffset, bytes, also) => appender.place(logId, length, endOffset, bytes, also),
+    relocate: (logId, length) => appender.reserve(WalRecordKind.Batch, logId, length, 0, true),
     chunkAt: (address) => ring.chunkAt(address),
-    placeAt: (address) => ring.placeAt(address),
-    frameBytesMax: appender.frameBytesMax,
+    positionAt: (address) => ring.positionAt(address),
+    recordBytesMax: appender.recordBytesMax,
     segmentBytes,
-    segmentsLate: segments.lateMax,
+    deferredSegmentsMax: segments.deferredMax,
     full: () => appender.full,
     problem: () => watch.problem,
-    insist: () => {
+    demandSpace: () => {
       if (segments.isOutOfSpace) segments.demand(true)
     },
-    room: committer.room,
-    isPressed: () => appender.isPressed,
+    awaitSpace: committer.awaitSpace,
+    isUnderPressure: () => appender.isUnderPressure,
     progress: committer.progress,
     durableAddress: () => appender.durableAddress,
-    flushed: committer.flushed,
+    awaitDurable: committer.awaitDurable,
     view: (address, length) => {
       if (!ring.holds(address, length) || address + length > appender.end) return undefined
-      const place = ring.placeAt(address)
+      const place = ring.positionAt(address)
       return ring.chunkAt(address).subarray(place, place + length)
     },
     read: (address, length, into, at) => {
@@ -210,7 +210,7 @@ function serviceOf({ geometry, log, ring, segments, appender, committer }: Parts
         frames: segment.frames
       })),
     release: (sequence) => segments.release(sequence),
-    settling: (part, cause) => segments.settling(part, cause),
+    reportFlushProgress: (part, cause) => segments.reportFlushProgress(part, cause),
     endSegment: () => appender.endSegment(),
     erase: segments.erase(() => appender.end),
     recovered: {
@@ -225,7 +225,7 @@ function serviceOf({ geometry, log, ring, segments, appender, committer }: Parts
       frames: committer.frames,
       bytes: committer.bytes,
       pendingBytes: appender.pendingBytes,
-      flights: committer.flightCount,
+      flights: committer.inFlightCount,
       segments: segments.live.length,
       freeSegments: segments.free.length,
       detachedChunks: ring.detachedChunks,

@@ -22,11 +22,11 @@ import {
   type Run,
   type Salt,
   scanLog,
-  visitFrames
+  visitRecords
 } from "@chronik-effect/core/wal/Scanner.ts"
 import { type Disk, type DiskFile, readWhole, writeWhole } from "../../io/Disk.ts"
-import { type FrameVisitor, WalCorrupt } from "./Wal.ts"
-import { createSegment, enlist, freeName, liveName, type WalSegmentFile } from "./WalFile.ts"
+import { WalCorrupt, type WalRecordVisitor } from "./Wal.ts"
+import { asSegment, createSegment, freeName, liveName, type WalSegmentFile } from "./WalFile.ts"
 import { SLICE_BYTES } from "./WalSegments.ts"
 
 export interface OpenedLog {
@@ -74,23 +74,23 @@ export function openLog(
   const files = findAll(disk, directory, names, LIVE)
   const freeFiles = findAll(disk, directory, names, FREE)
   const scan = scanLog(sourceOf(files, geometry, readSalt(disk, directory, crc32)), geometry, crc32)
-  const refuse = (error: WalCorrupt): WalCorrupt => {
+  const reject = (error: WalCorrupt): WalCorrupt => {
     for (const { file } of [...files, ...freeFiles]) file.close()
     return error
   }
-  if (scan._tag === "Damaged") throw refuse(corruptAt(disk, directory, scan))
+  if (scan._tag === "Damaged") throw reject(corruptAt(disk, directory, scan))
   if (expectedEnd !== undefined) {
     if (files.length + freeFiles.length === 0)
-      throw refuse(new WalCorrupt({ path: directory, reason: "All of its segments are missing." }))
+      throw reject(new WalCorrupt({ path: directory, reason: "All of its segments are missing." }))
     const position = expectedEnd % segmentBytes
     // An address at the start of a segment was an empty head, which does not prove that any block existed.
     if (position > 0 && (scan.runs.at(-1)?.end ?? 0) < expectedEnd) {
       const reason = "The checkpoint shows that the log was durable up to that position, but the log ends earlier."
-      throw refuse(corruptAt(disk, directory, { segment: Math.floor(expectedEnd / segmentBytes), position, reason }))
+      throw reject(corruptAt(disk, directory, { segment: Math.floor(expectedEnd / segmentBytes), position, reason }))
     }
   }
   const live = liveOf(files, scan.runs, segmentBytes)
-  if (syncs) secure(live, scan.unproven, segmentBytes)
+  if (syncs) rewriteUnproven(live, scan.unproven, segmentBytes)
   const kept = new Set(live.map((segment) => segment.sequence))
   const next = Math.max(-1, ...files.map((f) => f.sequence), ...freeFiles.map((f) => f.sequence)) + 1
   const free = freeFiles.map((found) => asideOf(found, found.path, segmentBytes))
@@ -110,7 +110,12 @@ export function openLog(
 /**
  * Visits the records of the blocks that hold metadata, without changing anything. Throws `WalCorrupt` or `DiskError`.
  */
-export function visitMetadata(disk: Disk["Service"], directory: string, geometry: Geometry, visit: FrameVisitor): void {
+export function visitMetadata(
+  disk: Disk["Service"],
+  directory: string,
+  geometry: Geometry,
+  visit: WalRecordVisitor
+): void {
   const files = findAll(disk, directory, disk.list(directory), LIVE, "read")
   try {
     const scan = scanLog(sourceOf(files, geometry, readSalt(disk, directory, disk.crc32)), geometry, disk.crc32)
@@ -201,7 +206,11 @@ class ChunkImage {
   }
 }
 
-function secure(live: ReadonlyArray<WalSegmentFile>, unproven: ReadonlyArray<Run>, segmentBytes: number): void {
+function rewriteUnproven(
+  live: ReadonlyArray<WalSegmentFile>,
+  unproven: ReadonlyArray<Run>,
+  segmentBytes: number
+): void {
   for (const { start, end } of unproven) {
     const segment = live.find((one) => one.sequence === Math.floor(start / segmentBytes))!
     const bytes = new Uint8Array(end - start)
@@ -217,7 +226,7 @@ function liveOf(files: ReadonlyArray<Found>, runs: ReadonlyArray<Run>, segmentBy
   for (const found of files) {
     const last = runs.findLast((run) => Math.floor(run.start / segmentBytes) === found.sequence)
     if (last === undefined) continue
-    const segment = enlist(used(found.file, found.size), found.sequence, found.path, segmentBytes)
+    const segment = asSegment(used(found.file, found.size), found.sequence, found.path, segmentBytes)
     segment.endAddress = last.end
     segment.sealed = true
     live.push(segment)
@@ -226,7 +235,7 @@ function liveOf(files: ReadonlyArray<Found>, runs: ReadonlyArray<Run>, segmentBy
 }
 
 const asideOf = (found: Found, path: string, segmentBytes: number) =>
-  enlist(used(found.file, Math.min(found.size, segmentBytes)), found.sequence, path, segmentBytes)
+  asSegment(used(found.file, Math.min(found.size, segmentBytes)), found.sequence, path, segmentBytes)
 
 /** The file's earlier content is unknown, so all of it counts as stale. */
 const used = (file: DiskFile, bytes: number) => ({ file, filled: bytes, staleBytes: bytes })
@@ -244,7 +253,7 @@ function makeHead(
   const head =
     recycled === undefined
       ? createSegment(disk, sequence, path, segmentBytes)
-      : enlist(recycled, sequence, path, segmentBytes)
+      : asSegment(recycled, sequence, path, segmentBytes)
   // Startup writes before the maintainer starts, and a crash may have left a spare without any of its zeros.
   const length = Math.min(SLICE_BYTES, segmentBytes)
   if (head.filled < length) {
@@ -274,7 +283,7 @@ function writeSalt(disk: Disk["Service"], directory: string, salt: Salt, crc32: 
 }
 
 /** Visits every record of the runs by rereading the files. They were verified when the WAL was opened. */
-export function visitLog(log: Pick<OpenedLog, "live" | "runs">, geometry: Geometry, visit: FrameVisitor): void {
+export function visitLog(log: Pick<OpenedLog, "live" | "runs">, geometry: Geometry, visit: WalRecordVisitor): void {
   const segmentBytes = segmentBytesOf(geometry)
   const bytes = new Uint8Array(log.runs.reduce((most, run) => Math.max(most, run.end - run.start), 0))
   const view = new DataView(bytes.buffer)
@@ -286,8 +295,8 @@ export function visitLog(log: Pick<OpenedLog, "live" | "runs">, geometry: Geomet
     const length = segment.file.read(bytes, 0, run.end - run.start, run.start - segment.startAddress)
     for (let at = 0; at < length; ) {
       const end = at + view.getUint32(at + 40, true)
-      visitFrames(bytes, at, end, (kind, stream, place, size) =>
-        visit(kind, stream, run.start + place, bytes, place, size)
+      visitRecords(bytes, at, end, (kind, logId, place, size) =>
+        visit(kind, logId, run.start + place, bytes, place, size)
       )
       at = alignUp(end)
     }

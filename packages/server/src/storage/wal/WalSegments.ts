@@ -33,8 +33,8 @@
 import { assert } from "@chronik-effect/core/base/Assert.ts"
 import { Deferred, Effect, Exit } from "effect"
 import { attemptDisk, type Disk, DiskError, diskCallback } from "../../io/Disk.ts"
-import { drawOnReserve, leavesRoom, openReserve } from "../directory/Reserve.ts"
-import { createSegment, enlist, freeName, isZero, liveName, synced, type WalSegmentFile } from "./WalFile.ts"
+import { drawOnReserve, leavesSpace, openReserve } from "../directory/Reserve.ts"
+import { asSegment, createSegment, freeName, isZero, liveName, synced, type WalSegmentFile } from "./WalFile.ts"
 import { Signal } from "./WalSignal.ts"
 
 export interface SegmentLimits {
@@ -59,7 +59,7 @@ const SPARES_MAX = 2
 /** The segments that producers leave for the flusher's own records and for the segment being flushed. */
 const KEPT_SEGMENTS = 2
 /** The share of `segmentsMax` that may wait to be flushed. */
-const LATE_SHARE = 1 / 4
+const DEFERRED_SHARE = 1 / 4
 /** The cap on flush progress: the last part of a segment counts as unflushed until the whole flush ends. */
 const PART_MAX = 0.95
 /** The share of the head that is filled ahead of the written data. */
@@ -73,7 +73,7 @@ const SPARE_SHARE = 1 / 4
 const FREE_MAX = 3
 const SURPLUS_KEPT_FOR = "1 minute"
 /** Disk space is ample if it is this many times the maximum WAL size. */
-const ROOM_LOGS = 16
+const AMPLE_SPACE_FACTOR = 16
 /** The share of a segment that must be allocated ahead before a WAL that ran out of space counts as recovered. */
 const RECOVERED_SHARE = 1 / 4
 const RETRY_AFTER_NO_SPACE = "1 second"
@@ -93,14 +93,14 @@ export class WalSegments {
   /** Whether a writer is waiting for a filled file, so that filling should be fast instead of gentle. */
   demanded = false
   /** The number of sealed segments that may wait for a quiet time to be flushed. */
-  readonly lateMax: number
+  readonly deferredMax: number
   /** The number of released segments at the start of `live`. */
   #released = 0
   /** The flushed fraction of the oldest unreleased segment. */
-  #settledPart = 0
-  #begun = false
+  #flushedPart = 0
+  #isStarted = false
   #blocks = 0
-  #placedBytes = 0
+  #directBytes = 0
   /** The end of the newest block on disk. */
   #written = 0
   /** Whether the last attempt to create or fill a file hit a full disk. */
@@ -112,7 +112,7 @@ export class WalSegments {
   /** Whether an essential record is waiting for space. */
   #isEssential = false
   #isReportingFailure = false
-  #turnSinceMicros: number | undefined
+  #stepSinceMicros: number | undefined
   /** Called when the maintainer starts a disk operation or the WAL runs out of space. */
   onBusy: () => void = () => {}
   /**
@@ -133,7 +133,7 @@ export class WalSegments {
     this.#limits = limits
     this.live = live
     this.free = free
-    this.lateMax = Math.min(Math.floor(limits.segmentsMax * LATE_SHARE), this.#producersMax - 2)
+    this.deferredMax = Math.min(Math.floor(limits.segmentsMax * DEFERRED_SHARE), this.#producersMax - 2)
     for (const segment of live) this.#bySequence.set(segment.sequence, segment)
   }
 
@@ -150,13 +150,13 @@ export class WalSegments {
    * Whether more segments are waiting than intended. The flusher is then always busy, and further segments would have
    * to be filled first.
    */
-  get isPressed(): boolean {
-    return this.live.length > this.lateMax + 2
+  get isUnderPressure(): boolean {
+    return this.live.length > this.deferredMax + 2
   }
 
   /** Whether the disk has no space for another file, or the WAL is at its segment limit and the flusher is stuck. */
   get cannotGrow(): boolean {
-    const isStuck = this.#settledPart === Number.POSITIVE_INFINITY && this.live.length >= this.#limits.segmentsMax
+    const isStuck = this.#flushedPart === Number.POSITIVE_INFINITY && this.live.length >= this.#limits.segmentsMax
     return this.noSpace || isStuck
   }
 
@@ -171,7 +171,7 @@ export class WalSegments {
 
   /** How long the maintainer's current step has been running. */
   get waitingMicros(): number {
-    return this.#turnSinceMicros === undefined ? 0 : this.#disk.nowMicros() - this.#turnSinceMicros
+    return this.#stepSinceMicros === undefined ? 0 : this.#disk.nowMicros() - this.#stepSinceMicros
   }
 
   get #producersMax(): number {
@@ -182,13 +182,13 @@ export class WalSegments {
   get producerEnd(): number {
     const { segmentBytes } = this.#limits
     const waiting = this.live.length - 1 - this.#released
-    return this.head.startAddress + (this.#producersMax - waiting + this.#settledPart) * segmentBytes
+    return this.head.startAddress + (this.#producersMax - waiting + this.#flushedPart) * segmentBytes
   }
 
-  /** See `Wal.settling`. */
-  settling(part: number, cause?: string): void {
+  /** See `Wal.reportFlushProgress`. */
+  reportFlushProgress(part: number, cause?: string): void {
     if (cause !== undefined && !this.noSpace) this.shortage = cause
-    this.#settledPart = part === Number.POSITIVE_INFINITY ? part : Math.min(part, PART_MAX)
+    this.#flushedPart = part === Number.POSITIVE_INFINITY ? part : Math.min(part, PART_MAX)
     this.onProgress()
   }
 
@@ -213,7 +213,7 @@ export class WalSegments {
     assert(segment.sealed, "a WAL segment may be released only after it was sealed")
     segment.released = true
     this.#released++
-    this.#settledPart = 0
+    this.#flushedPart = 0
     this.#signal.notifyLater()
   }
 
@@ -222,7 +222,7 @@ export class WalSegments {
     return Effect.suspend(() => {
       const done = Deferred.makeUnsafe<void>()
       this.#erasures.push({ headEnd, done, segments: undefined })
-      this.#begin()
+      this.#start()
       this.#signal.notifyLater()
       return Deferred.await(done)
     })
@@ -231,26 +231,26 @@ export class WalSegments {
   /** Called for every block that is durable. */
   blockDone(endAddress: number): void {
     this.#written = endAddress
-    if (!this.#begun) {
-      if (++this.#blocks >= this.#limits.startBlocks) this.#begin()
+    if (!this.#isStarted) {
+      if (++this.#blocks >= this.#limits.startBlocks) this.#start()
     } else if (this.#wanted !== undefined) this.#signal.notifyLater()
   }
 
   /** Counts bytes that were written directly to other files. */
-  placed(bytes: number): void {
-    const keptMuch = this.#keepsMuch
-    this.#placedBytes += bytes
-    if (!keptMuch && this.#keepsMuch) this.#signal.notifyLater()
+  countDirectWrite(bytes: number): void {
+    const neededReserve = this.#needsReserve
+    this.#directBytes += bytes
+    if (!neededReserve && this.#needsReserve) this.#signal.notifyLater()
   }
 
   /** Whether the directory holds more than a segment of data, which makes a reserve worthwhile. */
-  get #keepsMuch(): boolean {
-    return this.head.sequence > 0 || this.#placedBytes > this.#limits.segmentBytes
+  get #needsReserve(): boolean {
+    return this.head.sequence > 0 || this.#directBytes > this.#limits.segmentBytes
   }
 
-  #begin(): void {
-    if (this.#begun) return
-    this.#begun = true
+  #start(): void {
+    if (this.#isStarted) return
+    this.#isStarted = true
     this.#signal.notifyLater()
   }
 
@@ -261,7 +261,7 @@ export class WalSegments {
   demand(isEssential: boolean): void {
     this.demanded = true
     this.#isEssential ||= isEssential
-    this.#begin()
+    this.#start()
     // Waiters that retry when they are notified of a failure would keep the maintainer spinning.
     if (!this.#isReportingFailure) this.#signal.notifyLater()
   }
@@ -276,15 +276,15 @@ export class WalSegments {
   readonly maintain: Effect.Effect<never, DiskError> = Effect.suspend(() => this.#loop())
 
   readonly #loop = Effect.fnUntraced(function* (this: WalSegments) {
-    while (!this.#begun) yield* this.#signal.wait
+    while (!this.#isStarted) yield* this.#signal.wait
     while (true) {
       const mayDraw = this.#mayDraw
-      this.#turnSinceMicros = this.#disk.nowMicros()
+      this.#stepSinceMicros = this.#disk.nowMicros()
       this.onBusy()
-      const outcome = yield* Effect.result(this.#turn())
-      this.#turnSinceMicros = undefined
+      const outcome = yield* Effect.result(this.#step())
+      this.#stepSinceMicros = undefined
       if (outcome._tag === "Success") {
-        if (outcome.success === "idle") yield* this.#rest()
+        if (outcome.success === "idle") yield* this.#idle()
         continue
       }
       if (!isShortage(outcome.failure)) return yield* Effect.fail(outcome.failure)
@@ -299,19 +299,20 @@ export class WalSegments {
     }
   })
 
-  readonly #rest = Effect.fnUntraced(function* (this: WalSegments) {
+  readonly #idle = Effect.fnUntraced(function* (this: WalSegments) {
     if (this.free.length <= FREE_MAX) return yield* this.#signal.wait
-    if (this.#hasMuchRoom && (yield* Effect.timeoutOption(this.#signal.wait, SURPLUS_KEPT_FOR))._tag === "Some") return
+    if (this.#hasAmpleSpace && (yield* Effect.timeoutOption(this.#signal.wait, SURPLUS_KEPT_FOR))._tag === "Some")
+      return
     while (this.free.length > FREE_MAX && this.#wanted === undefined) yield* this.#removed(this.free.shift()!)
   })
 
-  get #hasMuchRoom(): boolean {
+  get #hasAmpleSpace(): boolean {
     const { directory, segmentBytes, segmentsMax, syncs } = this.#limits
-    return syncs && (this.#disk.space(directory)?.usableBytes ?? 0) >= ROOM_LOGS * segmentsMax * segmentBytes
+    return syncs && (this.#disk.space(directory)?.usableBytes ?? 0) >= AMPLE_SPACE_FACTOR * segmentsMax * segmentBytes
   }
 
   /** Does one small piece of work, if there is any. */
-  readonly #turn = Effect.fnUntraced(function* (this: WalSegments): Effect.fn.Return<"worked" | "idle", DiskError> {
+  readonly #step = Effect.fnUntraced(function* (this: WalSegments): Effect.fn.Return<"worked" | "idle", DiskError> {
     if (this.#hasRecovered) this.#ranOutAt = undefined
     const wanted = this.#wanted
     // The WAL has moved on to recycled segments and needs no new space.
@@ -320,7 +321,7 @@ export class WalSegments {
     else if (wanted === "spare") yield* this.#makeSpare()
     else if (wanted !== undefined) yield* this.#fillGently(wanted)
     else if (this.#erasures.length > 0) yield* this.#eraseSome(this.#erasures[0]!)
-    else if (!isRelieved && (!this.#keepsMuch || !(yield* this.#reserveGrown))) return "idle"
+    else if (!isRelieved && (!this.#needsReserve || !(yield* this.#reserveGrown))) return "idle"
     this.noSpace = false
     this.#report()
     return "worked"
@@ -417,7 +418,7 @@ export class WalSegments {
     const { directory, segmentBytes } = this.#limits
     const drawn = this.#mayDraw ? yield* attemptDisk(() => drawOnReserve(this.#disk, directory, segmentBytes)) : 0
     const length = Math.min(drawn > 0 ? drawn : SLICE_BYTES, segmentBytes - segment.filled)
-    if (drawn === 0 && !leavesRoom(this.#disk, directory, length)) {
+    if (drawn === 0 && !leavesSpace(this.#disk, directory, length)) {
       return yield* new DiskError({ operation: "allocate", path: segment.path, code: "ENOSPC" })
     }
     yield* diskCallback((done) => segment.file.allocateLater(segment.filled, length, done))
@@ -449,7 +450,7 @@ export class WalSegments {
   readonly #recycle = Effect.fnUntraced(function* (this: WalSegments) {
     const segment = this.live[0]!
     segment.staleBytes = Math.max(segment.staleBytes, segment.endAddress - segment.startAddress)
-    const spare = yield* this.#unlessDeleted(segment, this.#takeOut(segment))
+    const spare = yield* this.#unlessDeleted(segment, this.#retire(segment))
     this.live.shift()
     this.#released--
     this.#bySequence.delete(segment.sequence)
@@ -458,9 +459,9 @@ export class WalSegments {
   })
 
   /** Turns a released segment into a spare and returns it, if one is needed. Otherwise frees or removes the file. */
-  readonly #takeOut = Effect.fnUntraced(function* (this: WalSegments, segment: WalSegmentFile) {
+  readonly #retire = Effect.fnUntraced(function* (this: WalSegments, segment: WalSegmentFile) {
     if (this.#spares.length < SPARES_MAX) return yield* attemptDisk(() => this.#rename(segment))
-    if (this.free.length < FREE_MAX || this.#hasMuchRoom) {
+    if (this.free.length < FREE_MAX || this.#hasAmpleSpace) {
       const path = this.#disk.join(this.#limits.directory, freeName(segment.sequence))
       yield* attemptDisk(() => this.#disk.rename(segment.path, path))
       segment.path = path
@@ -504,7 +505,7 @@ export class WalSegments {
     const sequence = this.#nextSequence
     const path = this.#disk.join(this.#limits.directory, liveName(sequence))
     this.#disk.rename(from.path, path)
-    return enlist(from, sequence, path, this.#limits.segmentBytes)
+    return asSegment(from, sequence, path, this.#limits.segmentBytes)
   }
 
   readonly #makeSpare = Effect.fnUntraced(function* (this: WalSegments) {

@@ -9,7 +9,7 @@ import { Effect, Scheduler } from "effect"
 
 export class Signal {
   /** Whether an event-loop tick has ended since this flag was last cleared. */
-  turnEnded = false
+  tickEnded = false
   #resume: ((effect: Effect.Effect<void>) => void) | undefined
   #pending = false
   #scheduled = false
@@ -41,7 +41,7 @@ export class Signal {
   notifyLater(): void {
     if (this.#scheduled) return
     if (this.#dispatcher === undefined) {
-      this.turnEnded = true
+      this.tickEnded = true
       this.#pending = true
       return
     }
@@ -51,7 +51,7 @@ export class Signal {
 
   readonly #fire = () => {
     this.#scheduled = false
-    this.turnEnded = true
+    this.tickEnded = true
     this.notify()
   }
 }

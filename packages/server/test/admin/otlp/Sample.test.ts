@@ -10,17 +10,17 @@ import { sampleOf } from "../../../src/admin/otlp/Sample.ts"
 import type { Recorded } from "../../../src/observe/Recorder.ts"
 
 it("samples its share, and over the limit keeps late and early requests equally", () => {
-  let answered = () => {}
+  let responded = () => {}
   let request = 0
   const listen = (listener: unknown) => {
-    answered = listener as () => void
+    responded = listener as () => void
     return () => {}
   }
   // The sampler never reads a row, so a number can identify the request.
   const sample = sampleOf({ listen, last: () => [request as unknown as Recorded] }, 0.1, new Prng(1))
   const among = (requests: number) => {
-    for (request = 0; request < requests; request++) answered()
-    return sample.take().map(Number)
+    for (request = 0; request < requests; request++) responded()
+    return sample.drain().map(Number)
   }
   const crowded = among(100_000)
   expect(crowded).toHaveLength(1_000)

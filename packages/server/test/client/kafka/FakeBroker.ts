@@ -28,7 +28,7 @@ export async function startFakeBroker(
   const asked: Array<Asked> = []
   const sockets = new Set<net.Socket>()
   let connections = 0
-  const answer = (socket: net.Socket, frame: Buffer) => {
+  const respond = (socket: net.Socket, frame: Buffer) => {
     const { header, api, value } = decodeRequest(frame, 4, frame.length)
     const { apiKey, apiVersion, correlationId } = header
     const reply = (response: object) => {
@@ -58,7 +58,7 @@ export async function startFakeBroker(
         const size = 4 + bytes.readInt32BE(0)
         const frame = bytes.subarray(0, size)
         bytes = bytes.subarray(size)
-        answer(socket, frame)
+        respond(socket, frame)
       }
     })
   })

@@ -37,10 +37,10 @@ const produced = (errorCode: number, baseOffset: number) => ({
 
 describe("KafkaClient", () => {
   it("retries with fresh metadata when leadership has moved", async () => {
-    let refusals = 2
+    let rejections = 2
     await using broker = await startFakeBroker(OFFERED, ({ apiKey, reply }) => {
       if (apiKey === MetadataApi.key) reply(topicOn(broker.port))
-      else reply(refusals-- > 0 ? listed(ErrorCode.NOT_LEADER_OR_FOLLOWER, -1) : listed(0, 42))
+      else reply(rejections-- > 0 ? listed(ErrorCode.NOT_LEADER_OR_FOLLOWER, -1) : listed(0, 42))
     })
     expect(await run(broker.port, (client) => listOffset(client, "t", 0, -1))).toBe(42)
     const metadataAsked = broker.asked.filter((asked) => asked.apiKey === MetadataApi.key).length
@@ -159,7 +159,7 @@ describe("KafkaClient", () => {
         const fibers = yield* Effect.forEach([0, 1, 2], () =>
           Effect.forkChild(connection.request(MetadataApi, { topics: null }))
         )
-        return (yield* Effect.forEach(fibers, Fiber.join)).map((answer) => answer.controllerId)
+        return (yield* Effect.forEach(fibers, Fiber.join)).map((response) => response.controllerId)
       })
     )
     expect(ids).toEqual([0, 1, 2])

@@ -20,7 +20,7 @@ import { callerOf } from "../Caller.ts"
 
 const { TOPIC, GROUP } = ResourceType
 const ZERO = "AAAAAAAAAAAAAAAAAAAAAA"
-const { TOPIC_AUTHORIZATION_FAILED: REFUSED, UNKNOWN_TOPIC_OR_PARTITION: UNKNOWN, INVALID_REQUEST } = ErrorCode
+const { TOPIC_AUTHORIZATION_FAILED: REJECTED, UNKNOWN_TOPIC_OR_PARTITION: UNKNOWN, INVALID_REQUEST } = ErrorCode
 
 const image = ["a", "b", "c"].reduce(
   (before, name) =>
@@ -56,13 +56,13 @@ const check = <Req extends object, Res extends object>(
   request: object,
   acls: ReadonlyArray<Acl>,
   handled: Partially<Res> = {} as Partially<Res>
-): { readonly request: object | undefined; readonly answer: Partially<Res> } => {
+): { readonly request: object | undefined; readonly response: Partially<Res> } => {
   const authorizer = new Authorizer({ superUsers: new Set(), allowUnlisted: false }, acls)
   const access = new Access(authorizer, callerOf(version), image, defaultBrokerConfig())
   const verdict = GUARDS.get(api.key)!.check(request as never, access) as Verdict<Req, Res>
-  if (verdict === undefined) return { request, answer: handled }
-  if ("answer" in verdict) return { request: undefined, answer: verdict.answer }
-  return { request: verdict.request, answer: verdict.finish(handled) }
+  if (verdict === undefined) return { request, response: handled }
+  if ("response" in verdict) return { request: undefined, response: verdict.response }
+  return { request: verdict.request, response: verdict.finish(handled) }
 }
 
 const asked = (...names: ReadonlyArray<string>) => names.map((name) => ({ name, topicId: ZERO }))
@@ -71,7 +71,7 @@ describe("a guard", () => {
   it("keeps an emptied list from requesting everything", () => {
     const all = { topics: asked("a", "b", "c").map((topic) => ({ ...topic, errorCode: 0 })) }
     const metadata = check(MetadataApi, 0, { topics: asked("a"), allowAutoTopicCreation: true }, [], all)
-    expect(metadata.answer.topics).toMatchObject([{ name: "a", errorCode: REFUSED }])
+    expect(metadata.response.topics).toMatchObject([{ name: "a", errorCode: REJECTED }])
     const page = { topics: asked("a"), cursor: null, responsePartitionLimit: 9 }
     expect(check(DescribeTopicPartitionsApi, 0, page, [])).toMatchObject({ request: undefined })
   })
@@ -79,9 +79,9 @@ describe("a guard", () => {
   it("does not auto-create for an unauthorized client, and responds as for an existing topic", () => {
     const rights = [may(Operation.DESCRIBE, "*")]
     const asking = { topics: asked("a", "new"), allowAutoTopicCreation: true }
-    const { request, answer } = check(MetadataApi, 12, asking, rights)
+    const { request, response } = check(MetadataApi, 12, asking, rights)
     expect(request).toMatchObject({ topics: [{ name: "a" }] })
-    expect(answer.topics).toMatchObject([{ name: "new", errorCode: REFUSED }])
+    expect(response.topics).toMatchObject([{ name: "new", errorCode: REJECTED }])
     const created = check(MetadataApi, 12, asking, [...rights, may(Operation.CREATE, "new")])
     expect(created.request).toMatchObject({ topics: [{ name: "a" }, { name: "new" }] })
     const onlyAsking = check(MetadataApi, 12, { ...asking, allowAutoTopicCreation: false }, rights)
@@ -99,12 +99,12 @@ describe("a guard", () => {
       topics: [...asked("a", "gone", "secret"), { name: null, topicId: image.topic("b")!.topicId }],
       topicNames: []
     }
-    const { answer } = check(DeleteTopicsApi, 6, request, [may(Operation.READ, "a"), may(Operation.READ, "gone")])
-    expect(answer.responses).toMatchObject([
-      { name: "a", errorCode: REFUSED },
+    const { response } = check(DeleteTopicsApi, 6, request, [may(Operation.READ, "a"), may(Operation.READ, "gone")])
+    expect(response.responses).toMatchObject([
+      { name: "a", errorCode: REJECTED },
       { name: "gone", errorCode: UNKNOWN },
-      { name: "secret", errorCode: REFUSED },
-      { name: null, errorCode: REFUSED }
+      { name: "secret", errorCode: REJECTED },
+      { name: null, errorCode: REJECTED }
     ])
   })
 
@@ -112,16 +112,16 @@ describe("a guard", () => {
     const wrong = { topics: [{ name: "x", errorCode: INVALID_REQUEST }] }
     const twice = check(CreateTopicsApi, 7, { topics: asked("x", "x", "y") }, [], wrong)
     expect(twice.request).toMatchObject({ topics: [{ name: "x" }, { name: "x" }] })
-    expect(twice.answer.topics).toMatchObject([...wrong.topics, { name: "y", errorCode: REFUSED }])
+    expect(twice.response.topics).toMatchObject([...wrong.topics, { name: "y", errorCode: REJECTED }])
   })
 
   it("restores the order of responses for several groups, without hidden topics", () => {
     const groups = ["g", "h", "i"].map((groupId) => ({ groupId, topics: null }))
     const found = ["g", "i"].map((groupId) => ({ groupId, errorCode: 0, topics: asked("a", "b") }))
     const rights = [may(Operation.READ, "g", GROUP), may(Operation.READ, "i", GROUP), may(Operation.READ, "b")]
-    const { request, answer } = check(OffsetFetchApi, 8, { groups }, rights, { groups: found })
+    const { request, response } = check(OffsetFetchApi, 8, { groups }, rights, { groups: found })
     expect(request).toMatchObject({ groups: [{ groupId: "g" }, { groupId: "i" }] })
-    expect(answer.groups).toMatchObject([
+    expect(response.groups).toMatchObject([
       { groupId: "g", topics: [{ name: "b" }] },
       { groupId: "h", errorCode: ErrorCode.GROUP_AUTHORIZATION_FAILED },
       { groupId: "i", topics: [{ name: "b" }] }

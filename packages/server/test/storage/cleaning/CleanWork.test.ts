@@ -42,12 +42,12 @@ it.each([
     Effect.scoped(
       Effect.gen(function* () {
         const world = yield* start(DiskMemory.make(), { chunkBytes: 4 * MIB })
-        world.settler.begin()
+        world.flusher.start()
         // Tombstones stay, because this pass only sets their delete horizon.
         const store = openStream(world, 1, { ...COMPACTS, deleteRetentionMs: 86_400_000 })
         const newest = new Map<string, string>()
         for (let i = 0; i < 3; i++) yield* appendMany(world, store, new Prng(i + 1), codec, newest)
-        yield* world.settler.settleNow(store)
+        yield* world.flusher.flushNow(store)
         const before = store.segments.bytes
         const cleaner = yield* cleanerOf(world)
         yield* cleaner.round

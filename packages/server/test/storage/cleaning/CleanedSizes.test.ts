@@ -38,8 +38,8 @@ interface Model {
 
 type Sizes = ReadonlyArray<readonly [key: string, size: number]>
 
-const filled = Effect.fnUntraced(function* (world: World, stream: number, sizes: Sizes) {
-  const store = openStream(world, stream, COMPACTS)
+const filled = Effect.fnUntraced(function* (world: World, logId: number, sizes: Sizes) {
+  const store = openStream(world, logId, COMPACTS)
   const model: Model = { newest: new Map() }
   for (const [key, size] of sizes) {
     const batch = batchOfSize(key, size, store.logEndOffset)
@@ -47,7 +47,7 @@ const filled = Effect.fnUntraced(function* (world: World, stream: number, sizes:
     const [record] = readAllRecords(batch, 0, decompress, 1 << 25)!
     model.newest.set(key, fingerprint(record!.offset, record!.value))
   }
-  yield* world.settler.settleNow(store)
+  yield* world.flusher.flushNow(store)
   return { store, model }
 })
 
@@ -56,7 +56,7 @@ const cleans = (...logs: ReadonlyArray<Sizes>) =>
   Effect.scoped(
     Effect.gen(function* () {
       const world = yield* start(DiskMemory.make(), { chunkBytes: 16 * MIB })
-      world.settler.begin()
+      world.flusher.start()
       const cleaner = yield* cleanerOf(world)
       for (const [i, sizes] of logs.entries()) {
         const { store, model } = yield* filled(world, i + 1, sizes)
@@ -156,7 +156,7 @@ describe("a cleaned file that is not what it should be", () => {
     const world = Effect.scoped(
       Effect.gen(function* () {
         const world = yield* start(spoiling(spoil))
-        world.settler.begin()
+        world.flusher.start()
         const sizes = Array.from({ length: 9 }, (_, i) => [`key-${i % 3}`, 1_000] as const)
         const { store } = yield* filled(world, 1, sizes)
         const before = yield* readAll(store, 0, store.logEndOffset, MIB)

@@ -3,9 +3,9 @@ import * as RecordBatch from "@chronik-effect/core/record/RecordBatch.ts"
 import { readAllRecords } from "@chronik-effect/core/record/Records.ts"
 import { compress, decompress } from "@chronik-effect/server/io/Compression.ts"
 import * as LogCleaner from "@chronik-effect/server/storage/cleaning/LogCleaner.ts"
+import { Flusher } from "@chronik-effect/server/storage/flush/Flusher.ts"
 import type { PartitionStore } from "@chronik-effect/server/storage/log/PartitionStore.ts"
 import { PartitionStores } from "@chronik-effect/server/storage/log/PartitionStores.ts"
-import { Settler } from "@chronik-effect/server/storage/settling/Settler.ts"
 import { Effect, Layer, Logger } from "effect"
 import { expect } from "vitest"
 import { readAll, SETTINGS, type World } from "../log/PartitionStoreWorld.ts"
@@ -39,7 +39,7 @@ export const cleanerOf = (world: World) =>
         })
       }).pipe(
         Layer.provide(
-          Layer.mergeAll(Layer.succeed(PartitionStores, world.stores), Layer.succeed(Settler, world.settler))
+          Layer.mergeAll(Layer.succeed(PartitionStores, world.stores), Layer.succeed(Flusher, world.flusher))
         )
       )
     ),

@@ -1,6 +1,6 @@
 import type { TopicSettings } from "@chronik-effect/core/config/TopicSettings.ts"
 import * as DiskMemory from "@chronik-effect/server/io/DiskMemory.ts"
-import { retain } from "@chronik-effect/server/storage/cleaning/Retention.ts"
+import { applyRetention } from "@chronik-effect/server/storage/cleaning/Retention.ts"
 import { effect } from "@effect/vitest"
 import { Effect, Logger } from "effect"
 import { TestClock } from "effect/testing"
@@ -22,12 +22,12 @@ const run = <A>(effect: Effect.Effect<A, unknown>): Promise<A> =>
 const filled = (world: World, settings: Partial<TopicSettings>) =>
   Effect.gen(function* () {
     const store = openStream(world, 1, { ...SETTINGS, segmentBytes: 50_000, ...settings })
-    world.settler.begin()
+    world.flusher.start()
     for (let i = 0; i < 200; i++) {
       yield* appendWaiting(world, store, makeBatch({ records: 1, bytes: 3000, timestamp: i * 1000 }))
     }
-    yield* world.wal.flushed
-    yield* world.settler.idle
+    yield* world.wal.awaitDurable
+    yield* world.flusher.idle
     expect(store.segments.files.length).toBeGreaterThan(5)
     expect(store.index.size).toBeGreaterThan(5)
     return store
@@ -41,10 +41,10 @@ describe("Retention", () => {
         const world = yield* start(disk)
         const store = yield* filled(world, { retentionMs: 100_000 })
         const files = store.segments.files.map((file) => file.endOffset)
-        expect(retain(store, 150_000)).toBe(true)
+        expect(applyRetention(store, 150_000)).toBe(true)
         // Everything before second 50 has expired. A file is deleted once its newest record has expired.
         expect(store.logStartOffset).toBe(files.findLast((end) => (end - 1) * 1000 < 50_000))
-        expect(retain(store, 150_000)).toBe(false)
+        expect(applyRetention(store, 150_000)).toBe(false)
         expect((yield* readAll(store, store.logStartOffset, 200, 1e6)).length).toBeGreaterThan(0)
         expect(store.read(store.logStartOffset - 1, 200, 1e6, true).bytes).toBe(0)
         const logs = () => disk.list(store.segments.directory).filter((name) => name.endsWith(".log")).length
@@ -64,10 +64,10 @@ describe("Retention", () => {
           lastStableOffset: () => 20,
           startAt: (offset) => void moved.push(offset)
         }
-        retain(store, 0)
+        applyRetention(store, 0)
         expect(moved).toEqual([store.segments.files.findLast((file) => file.endOffset <= 20)!.endOffset])
         store.owner = undefined
-        retain(store, 0)
+        applyRetention(store, 0)
         expect(store.sizeBytes).toBeGreaterThanOrEqual(300_000)
         expect(store.sizeBytes).toBeLessThan(360_000)
         yield* world.close
@@ -80,11 +80,11 @@ describe("Retention", () => {
         const disk = DiskMemory.make()
         let world = yield* start(disk)
         const store = yield* filled(world, { retentionMs: 1 })
-        expect(retain(store, 1e9)).toBe(true)
+        expect(applyRetention(store, 1e9)).toBe(true)
         expect([store.logStartOffset, store.logEndOffset, store.segments.files.length, store.index.size]).toEqual([
           200, 200, 0, 0
         ])
-        yield* world.wal.flushed
+        yield* world.wal.awaitDurable
         yield* world.close
         world = yield* start(disk)
         const again = openStream(world, 1)
@@ -106,22 +106,22 @@ describe("Retention", () => {
           yield* appendWaiting(world, store, makeBatch({ records: 1, bytes: 20, timestamp: i * 600 }))
         }
         // Two records per segment: the third record is 1,200 ms after the first.
-        expect(retain(store, 12_000)).toBe(true)
+        expect(applyRetention(store, 12_000)).toBe(true)
         expect(store.logStartOffset).toBe(14)
-        expect(retain(store, 12_000)).toBe(false)
+        expect(applyRetention(store, 12_000)).toBe(false)
         yield* world.close
         world = yield* start(disk)
         store = openStream(world, 1, settings)
-        expect(retain(store, 15_000)).toBe(true)
+        expect(applyRetention(store, 15_000)).toBe(true)
         expect(store.logStartOffset).toBe(20)
         // The active segment is also deleted once all of it has expired, and a new one starts.
-        retain(store, 1e9)
+        applyRetention(store, 1e9)
         expect([store.logStartOffset, store.logEndOffset]).toEqual([40, 40])
         yield* world.close
         world = yield* start(disk)
         const bySize = openStream(world, 2, { ...settings, retentionMs: -1, retentionBytes: 2_000 })
         for (let i = 0; i < 60; i++) yield* appendWaiting(world, bySize, makeBatch({ records: 1, bytes: 32 }))
-        retain(bySize, 1e12)
+        applyRetention(bySize, 1e12)
         expect(bySize.sizeBytes).toBeGreaterThanOrEqual(2_000)
         expect(bySize.sizeBytes).toBeLessThan(3_200)
         expect(bySize.segments.files.length).toBe(0)
@@ -136,8 +136,8 @@ describe("Retention", () => {
         const store = openStream(world, 1, { ...SETTINGS, retentionMs: 3_000 })
         yield* appendWaiting(world, store, makeBatch({ records: 1, bytes: 20, timestamp: -1 }))
         const now = store.context.nowMillis()
-        expect(retain(store, now)).toBe(false)
-        expect(retain(store, now + 60_000)).toBe(true)
+        expect(applyRetention(store, now)).toBe(false)
+        expect(applyRetention(store, now + 60_000)).toBe(true)
         yield* world.close
       })
     ))
@@ -152,9 +152,9 @@ describe("Retention", () => {
           store,
           makeBatch({ records: 1, bytes: 10, producer: { id: 1, epoch: 0, sequence: 0 } })
         )
-        retain(store, Date.now())
+        applyRetention(store, Date.now())
         expect(store.producers.size).toBe(1)
-        retain(store, Date.now() + store.producers.expirationMs)
+        applyRetention(store, Date.now() + store.producers.expirationMs)
         expect(store.producers.size).toBe(0)
         yield* world.close
       })
@@ -167,16 +167,16 @@ effect("records without timestamps age from when the last of their file came, no
   Effect.gen(function* () {
     const world = yield* start(DiskMemory.make())
     const store = openStream(world, 1, { ...SETTINGS, retentionMs: 7 * DAY_MS })
-    world.settler.begin()
-    const sendAndSettle = Effect.gen(function* () {
+    world.flusher.start()
+    const sendAndFlush = Effect.gen(function* () {
       yield* appendWaiting(world, store, makeBatch({ records: 1, bytes: 10, timestamp: -1 }))
-      yield* world.wal.flushed
-      yield* world.settler.settleNow(store, store.logEndOffset)
+      yield* world.wal.awaitDurable
+      yield* world.flusher.flushNow(store, store.logEndOffset)
       yield* world.retention.round
     })
-    yield* sendAndSettle
+    yield* sendAndFlush
     yield* TestClock.adjust("6 days")
-    yield* sendAndSettle
+    yield* sendAndFlush
     expect(store.segments.files).toHaveLength(1)
     yield* TestClock.adjust("2 days")
     yield* world.retention.round

@@ -18,7 +18,7 @@ const put = (world: World, store: PartitionStore, key: string, value: string | n
 const replicated = Effect.fnUntraced(function* () {
   const disk = DiskMemory.make()
   const world = yield* start(disk)
-  world.settler.begin()
+  world.flusher.start()
   const store = openStream(world, 1, { ...COMPACTS, deleteRetentionMs: 0 })
   const held = { byAll: 0 }
   store.owner = {
@@ -30,7 +30,7 @@ const replicated = Effect.fnUntraced(function* () {
   yield* put(world, store, "gone", "old")
   yield* put(world, store, "gone", null)
   yield* put(world, store, "stays", "new")
-  yield* world.settler.settleNow(store)
+  yield* world.flusher.flushNow(store)
   const cleaner = yield* cleanerOf(world)
   const keys = Effect.map(recordsOf(store, 1_000), (records) => [...records.keys()])
   const isRewriting = () => disk.list(store.segments.directory).some((name) => name.endsWith(".cleaned"))
@@ -66,7 +66,7 @@ it("does not replace a file that has lost a tombstone when a replica was added m
         const { owner } = store
         store.owner = { ...owner!, heldByAll: () => (isRewriting() ? 0 : 3) }
         yield* cleaner.round
-        expect(cleaner.stats.voidPasses).toBe(1)
+        expect(cleaner.stats.abortedPasses).toBe(1)
         expect(yield* keys).toEqual(["gone", "stays"])
         yield* world.close
       })

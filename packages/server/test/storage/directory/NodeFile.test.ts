@@ -47,29 +47,29 @@ it.effect("an incarnation is never reused after a crash", () =>
 it.effect("a directory of another node, cluster or format, or with a broken file, is rejected with a message", () =>
   Effect.gen(function* () {
     const disk = make()
-    const refusal = (nodeId: number, clusterId?: string) =>
+    const rejection = (nodeId: number, clusterId?: string) =>
       openNodeFile("/data", { nodeId, clusterId }).pipe(
         on(disk),
         Effect.flip,
         Effect.map((error) => error.message)
       )
     yield* openNodeFile("/data", { nodeId: 3, clusterId: "one" }).pipe(on(disk))
-    expect(yield* refusal(4)).toContain("belongs to node 3, but this is node 4")
-    expect(yield* refusal(3, "two")).toContain("belongs to cluster one")
+    expect(yield* rejection(4)).toContain("belongs to node 3, but this is node 4")
+    expect(yield* rejection(3, "two")).toContain("belongs to cluster one")
     const put = (text: string) => writeWhole(disk, "/data", "node.json", new TextEncoder().encode(text))
     put(`{ "format": 1 }`)
-    expect(yield* refusal(3)).toContain(
+    expect(yield* rejection(3)).toContain(
       "it has format 1, but this version supports formats 2 to 7. Run the version that"
     )
     put(`{ "format": 8, "anything": "else" }`)
-    expect(yield* refusal(3)).toContain(
+    expect(yield* rejection(3)).toContain(
       "it has format 8, but this version supports formats 2 to 7. A newer version wrote"
     )
     put(`{ "format": 2.5 }`)
-    expect(yield* refusal(3)).toContain("fields are missing")
+    expect(yield* rejection(3)).toContain("fields are missing")
     put(`{ "format": 2, "nodeId": 3 }`)
-    expect(yield* refusal(3)).toContain("fields are missing")
+    expect(yield* rejection(3)).toContain("fields are missing")
     put("")
-    expect(yield* refusal(3)).toContain("it is not valid JSON")
+    expect(yield* rejection(3)).toContain("it is not valid JSON")
   })
 )

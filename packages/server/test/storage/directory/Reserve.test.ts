@@ -1,8 +1,8 @@
 import type { Disk } from "@chronik-effect/server/io/Disk.ts"
 import { make } from "@chronik-effect/server/io/DiskMemory.ts"
 import {
-  leavesRoom,
-  makeRoomForStart,
+  freeSpaceForStartup,
+  leavesSpace,
   openReserve,
   START_BYTES
 } from "@chronik-effect/server/storage/directory/Reserve.ts"
@@ -29,10 +29,10 @@ it("the reserve grows while there is space, and successive starts on a full disk
   let slices = 0
   while (grow()) slices++
   expect(slices).toBe(12)
-  expect(makeRoomForStart(disk, "/data/wal")).toBe(0)
+  expect(freeSpaceForStartup(disk, "/data/wal")).toBe(0)
   free = 0
-  expect(leavesRoom(disk, "/data/wal", 1)).toBe(false)
-  expect([1, 2, 3, 4].map(() => makeRoomForStart(disk, "/data/wal"))).toEqual([
+  expect(leavesSpace(disk, "/data/wal", 1)).toBe(false)
+  expect([1, 2, 3, 4].map(() => freeSpaceForStartup(disk, "/data/wal"))).toEqual([
     START_BYTES,
     START_BYTES,
     START_BYTES,
@@ -45,6 +45,6 @@ it("the reserve grows while there is space, and successive starts on a full disk
 
 it("a directory without a reserve starts as it is", () => {
   const disk = diskWith(() => 0)
-  expect(makeRoomForStart(disk, "/data/wal")).toBe(0)
+  expect(freeSpaceForStartup(disk, "/data/wal")).toBe(0)
   expect(disk.exists("/data/wal/reserve")).toBe(false)
 })

@@ -23,10 +23,10 @@ const clean = fc.record({
   producers: fc.uint8Array({ maxLength: 30 })
 })
 const numbers = {
-  stream: offset,
+  logId: offset,
   logStartOffset: offset,
   highWatermark: offset,
-  settledOffset: offset,
+  flushedOffset: offset,
   cleanedOffset: offset,
   deleteHorizonMillis: fc.oneof(offset, fc.constant(Number.POSITIVE_INFINITY)),
   promised: offset,
@@ -39,10 +39,10 @@ const anyEntry = fc.record(
   { ...numbers, clean },
   {
     requiredKeys: [
-      "stream",
+      "logId",
       "logStartOffset",
       "highWatermark",
-      "settledOffset",
+      "flushedOffset",
       "cleanedOffset",
       "deleteHorizonMillis",
       "promised",
@@ -78,10 +78,10 @@ it("is absent before it was written", () => {
 
 it("rejects a file with any flipped bit or a missing end", () => {
   fc.assert(
-    fc.property(content, fc.nat(), fc.nat(7), fc.boolean(), (value, place, bit, cut) => {
+    fc.property(content, fc.nat(), fc.nat(7), fc.boolean(), (value, place, bit, truncation) => {
       const bytes = encode(value)
       const at = place % bytes.length
-      if (cut) write(bytes.subarray(0, at))
+      if (truncation) write(bytes.subarray(0, at))
       else {
         bytes[at]! ^= 1 << bit
         write(bytes)
@@ -92,10 +92,10 @@ it("rejects a file with any flipped bit or a missing end", () => {
 })
 
 const PARTITION = {
-  stream: 7,
+  logId: 7,
   logStartOffset: 1,
   highWatermark: 9,
-  settledOffset: 5,
+  flushedOffset: 5,
   promised: 0,
   hostedAt: 0,
   dropped: false,

@@ -1,7 +1,7 @@
 import { Prng } from "@chronik-effect/core/base/Prng.ts"
 import type { Lease } from "@chronik-effect/server/io/Slabs.ts"
 import { readSpan } from "@chronik-effect/server/storage/log/FileSpan.ts"
-import { readTook } from "@chronik-effect/server/storage/log/SlowReads.ts"
+import { recordReadTime } from "@chronik-effect/server/storage/log/SlowReads.ts"
 import { expect, it } from "@effect/vitest"
 import { Effect } from "effect"
 import { DiskFaulty } from "../../support/DiskFaulty.ts"
@@ -15,12 +15,12 @@ const filled = Effect.gen(function* () {
   yield* Effect.addFinalizer(() => world.close)
   const store = openStream(world, 1, { ...SETTINGS, segmentBytes: 1_500_000 })
   const model = new ModelLog()
-  world.settler.begin()
+  world.flusher.start()
   for (let i = 0; i < 600; i++) {
     const batch = makeBatch({ records: 1 + below(4), bytes: below(below(3) === 0 ? 40_000 : 600) })
     model.add(yield* appendWaiting(world, store, batch))
   }
-  yield* world.settler.idle
+  yield* world.flusher.idle
   return { store, model, below, clock }
 })
 
@@ -57,7 +57,7 @@ it.live("there is no span for unverified bytes, or for a while after a slow or f
     file.verifiedTo = 300_000
     expect(span()).toBeUndefined()
     file.verifiedTo = file.size
-    readTook(store.context, -5_000)
+    recordReadTime(store.context, -5_000)
     expect(span()).toBeUndefined()
     clock.micros = 100_000
     const found = span()!

@@ -24,8 +24,8 @@ const pushOut = (world: World, rounds: number) =>
   Effect.gen(function* () {
     const filler = openStream(world, 99)
     for (let i = 0; i < rounds * 30; i++) yield* appendWaiting(world, filler, makeBatch({ records: 1, bytes: 30_000 }))
-    yield* world.wal.flushed
-    yield* world.settler.idle
+    yield* world.wal.awaitDurable
+    yield* world.flusher.idle
   })
 
 describe("recovery of partition logs", () => {
@@ -35,7 +35,7 @@ describe("recovery of partition logs", () => {
         let disk = new DiskFaulty(3)
         for (const end of ["stop", "crash"] as const) {
           const first = yield* start(disk.service)
-          first.settler.begin()
+          first.flusher.start()
           const store = openStream(first, end === "stop" ? 1 : 2)
           expect(store.noteHosted(11)).toBe(true)
           for (let i = 0; i < 5; i++) append(store, makeBatch({ records: 1, bytes: 20 }))
@@ -54,7 +54,7 @@ describe("recovery of partition logs", () => {
             disk = next
           } else yield* first.close
           const world = yield* start(disk.service)
-          const again = openStream(world, store.stream)
+          const again = openStream(world, store.logId)
           expect(again.epochs.toPairs()).toEqual([0, 2, 3, 5, ~4, 6])
           expect([again.epochs.isUnclean(3), again.epochs.isUnclean(4)]).toEqual([false, true])
           expect([again.promised, again.hostedAt]).toEqual([7, 11])
@@ -72,7 +72,7 @@ describe("recovery of partition logs", () => {
         let disk = new DiskFaulty(5)
         for (const rounds of [0, 3]) {
           const first = yield* start(disk.service)
-          first.settler.begin()
+          first.flusher.start()
           const store = openStream(first, 1)
           for (let i = 0; i < 5; i++) yield* appendWaiting(first, store, makeBatch({ records: 1, bytes: 20 }))
           expect(store.notePromise(7)).toBe(true)
@@ -100,7 +100,7 @@ describe("recovery of partition logs", () => {
       Effect.gen(function* () {
         let disk = new DiskFaulty(4)
         let world = yield* start(disk.service)
-        world.settler.begin()
+        world.flusher.start()
         const store = openStream(world, 1)
         const log = new ModelLog()
         for (let i = 0; i < 100; i++)
@@ -139,10 +139,10 @@ describe("recovery of partition logs", () => {
         yield* fill
         for (let i = 0; i < 9; i++) log.add(yield* appendWaiting(world, store, makeBatch({ records: 1, bytes: 9000 })))
         yield* fill
-        yield* world.wal.flushed
-        world.settler.begin()
-        yield* world.settler.idle
-        expect(world.settler.stats.carriedBatches).toBeGreaterThanOrEqual(3)
+        yield* world.wal.awaitDurable
+        world.flusher.start()
+        yield* world.flusher.idle
+        expect(world.flusher.stats.relocatedBatches).toBeGreaterThanOrEqual(3)
         expect([store.segments.endOffset, store.index.size]).toEqual([12, 0])
         while (world.wal.segments().length > 1) yield* Effect.yieldNow
         for (let i = 0; i < 50; i++) yield* Effect.yieldNow
@@ -160,13 +160,13 @@ describe("recovery of partition logs", () => {
     run(
       Effect.gen(function* () {
         const world = yield* start(DiskMemory.make())
-        world.settler.begin()
+        world.flusher.start()
         const store = openStream(world, 1)
         const log = new ModelLog()
         for (let i = 0; i < 100; i++)
           log.add(yield* appendWaiting(world, store, makeBatch({ records: 1, bytes: 9000 })))
         yield* pushOut(world, 2)
-        for (let epoch = 1; epoch <= EPOCHS_MAX; epoch++) while (!store.beginEpoch(epoch)) yield* world.wal.room
+        for (let epoch = 1; epoch <= EPOCHS_MAX; epoch++) while (!store.beginEpoch(epoch)) yield* world.wal.awaitSpace
         expect(store.epochs.firstEpoch).toBe(1)
         expect(Buffer.from(yield* readAll(store, 0, 100, 20_000)).equals(log.from(0))).toBe(true)
         expect(store.failure).toBeUndefined()
@@ -192,7 +192,7 @@ describe("recovery of partition logs", () => {
       Effect.gen(function* () {
         const disk = new DiskFaulty(6)
         const first = yield* start(disk.service, { hasPeers: true })
-        first.settler.begin()
+        first.flusher.start()
         const store = openStream(first, 1)
         // A checkpoint always follows the WAL's first cycle.
         yield* pushOut(first, 2)
@@ -217,7 +217,7 @@ describe("recovery of partition logs", () => {
       Effect.gen(function* () {
         const disk = DiskMemory.make()
         let world = yield* start(disk)
-        world.settler.begin()
+        world.flusher.start()
         const store = openStream(world, 1)
         const log = new ModelLog()
         for (let i = 0; i < 100; i++)
@@ -230,7 +230,7 @@ describe("recovery of partition logs", () => {
           return disk.open(path, mode)
         }
         world = yield* start({ ...disk, open })
-        expect([1, 99].map((stream) => openStream(world, stream).failure?.kind)).toEqual(["broken", undefined])
+        expect([1, 99].map((logId) => openStream(world, logId).failure?.kind)).toEqual(["broken", undefined])
         yield* world.close
         world = yield* start(disk)
         expect(Buffer.compare(yield* readAll(openStream(world, 1), 0, 100, 50_000), log.from(0))).toBe(0)
@@ -243,14 +243,14 @@ describe("recovery of partition logs", () => {
       Effect.gen(function* () {
         const first = new DiskFaulty(7)
         let world = yield* start(first.service)
-        world.settler.begin()
+        world.flusher.start()
         const store = openStream(world, 1)
         const log = new ModelLog()
         for (let i = 0; i < 100; i++)
           log.add(yield* appendWaiting(world, store, makeBatch({ records: 1, bytes: 9000 })))
         yield* pushOut(world, 2)
         log.add(append(store, makeBatch({ records: 1, bytes: 50 }))!)
-        yield* world.wal.flushed
+        yield* world.wal.awaitDurable
         const disk = first.crash(1).service
         yield* world.close
         const { directory } = store.segments
@@ -271,7 +271,7 @@ describe("recovery of partition logs", () => {
       Effect.gen(function* () {
         const disk = DiskMemory.make()
         let world = yield* start(disk)
-        world.settler.begin()
+        world.flusher.start()
         const store = openStream(world, 1)
         for (let i = 0; i < 200; i++) yield* appendWaiting(world, store, makeBatch({ records: 1, bytes: 9000 }))
         yield* pushOut(world, 2)
@@ -296,7 +296,7 @@ describe("recovery of partition logs", () => {
       Effect.gen(function* () {
         const disk = new DiskFaulty(6)
         const world = yield* start(disk.service)
-        world.settler.begin()
+        world.flusher.start()
         const store = openStream(world, 1)
         const sent: Array<Uint8Array> = []
         for (let i = 0; i < 60; i++) {
@@ -323,9 +323,9 @@ describe("recovery of partition logs", () => {
         const options = { chunkBytes: 4 * 1024 * 1024 }
         const count = 10_000
         let world = yield* start(disk, options)
-        for (let stream = 1; stream <= count; stream++) {
-          const store = openStream(world, stream)
-          if (stream % 100 === 0) yield* Effect.yieldNow
+        for (let logId = 1; logId <= count; logId++) {
+          const store = openStream(world, logId)
+          if (logId % 100 === 0) yield* Effect.yieldNow
           yield* appendWaiting(world, store, makeBatch({ records: 1, bytes: 20 }))
         }
         world.stores.sweep(() => true)
@@ -334,7 +334,7 @@ describe("recovery of partition logs", () => {
           if (kind !== "clean") disk.remove("/data/partitions.checkpoint")
           const stopCounting = startCountingCalls()
           world = yield* start(disk, options)
-          for (let stream = 1; stream <= count; stream++) openStream(world, stream)
+          for (let logId = 1; logId <= count; logId++) openStream(world, logId)
           expect(stopCounting() / count, `calls per partition, ${kind}`).toBeLessThan(250)
           expect(world.stores.find(count)!.logEndOffset).toBe(1)
           world.stores.sweep(() => true)
@@ -352,7 +352,7 @@ it.each([0, 1])(
         let disk = new DiskFaulty(1)
         let world = yield* start(disk.service, { hasPeers: true })
         const crash = Effect.gen(function* () {
-          yield* world.wal.flushed
+          yield* world.wal.awaitDurable
           const left = disk.crash(1)
           yield* world.close
           disk = left
@@ -361,16 +361,16 @@ it.each([0, 1])(
         const large = (sequence: number) =>
           makeBatch({ records: 1, bytes: 35_000, producer: { id: 7, epoch: 0, sequence } })
         const store = openStream(world, 1)
-        world.settler.begin()
+        world.flusher.start()
         for (let i = 0; i < 5; i++) yield* appendWaiting(world, store, large(i))
         yield* pushOut(world, 1)
         expect(store.truncateTo(2) && store.beginEpoch(1)).toBe(true)
         for (let i = 0; i < behind; i++) append(store, makeBatch({ records: 1, bytes: 40_000 }), 1)
         yield* crash
-        disk.refuse = (operation, path) => (operation === "read" && path.endsWith(".log") ? "EIO" : undefined)
+        disk.reject = (operation, path) => (operation === "read" && path.endsWith(".log") ? "EIO" : undefined)
         expect(openStream(world, 1).failure?.kind).toBe("broken")
-        disk.refuse = () => undefined
-        world.settler.begin()
+        disk.reject = () => undefined
+        world.flusher.start()
         yield* pushOut(world, 1)
         yield* crash
         const { logEndOffset, epochs, segments, producers } = openStream(world, 1)

@@ -12,10 +12,10 @@ import { compress } from "@chronik-effect/server/io/Compression.ts"
 import { Disk } from "@chronik-effect/server/io/Disk.ts"
 import * as DiskNode from "@chronik-effect/server/io/DiskNode.ts"
 import * as LogCleaner from "@chronik-effect/server/storage/cleaning/LogCleaner.ts"
+import { Flusher } from "@chronik-effect/server/storage/flush/Flusher.ts"
 import type { PartitionStore } from "@chronik-effect/server/storage/log/PartitionStore.ts"
 import { writeSnapshot } from "@chronik-effect/server/storage/log/PartitionStoreSnapshots.ts"
 import { PartitionStores } from "@chronik-effect/server/storage/log/PartitionStores.ts"
-import { Settler } from "@chronik-effect/server/storage/settling/Settler.ts"
 import { describe, expect, it } from "@effect/vitest"
 import { Context, Effect, Layer } from "effect"
 import { DiskFaulty } from "../../support/DiskFaulty.ts"
@@ -31,7 +31,7 @@ import {
 } from "./PartitionStoreWorld.ts"
 
 const LARGE = 12_000
-const OPTIONS = { placedBytesMin: 10_000 }
+const OPTIONS = { directBytesMin: 10_000 }
 const COMPACTED = { ...SETTINGS, compacts: true, maxCompactionLagMs: 1e12, minCleanableDirtyRatio: 0 }
 
 const by = (producerId: number, baseSequence: number, transactional = false) => ({
@@ -52,7 +52,7 @@ const marker = (producerId: number, committed: boolean) =>
   buildMarkerBatch({ producerId, producerEpoch: 0, committed, coordinatorEpoch: 0, timestamp: Date.now() })
 
 const put = (world: World, store: PartitionStore, ...batches: ReadonlyArray<Uint8Array>) =>
-  Effect.forEach(batches, (batch) => Effect.andThen(appendWaiting(world, store, batch), world.wal.flushed))
+  Effect.forEach(batches, (batch) => Effect.andThen(appendWaiting(world, store, batch), world.wal.awaitDurable))
 
 const texts = (store: PartitionStore) =>
   Effect.map(readAll(store, store.logStartOffset, store.logEndOffset, 1e6), (bytes) =>
@@ -70,7 +70,7 @@ const storedAt = (store: PartitionStore, batch: Uint8Array) =>
 const begin = Effect.fnUntraced(function* (settings: TopicSettings = SETTINGS, disk = new DiskFaulty(1)) {
   const world = yield* start(disk.service, OPTIONS)
   const store = openStream(world, 1, settings)
-  world.settler.begin()
+  world.flusher.start()
   const crashed = Effect.suspend(() =>
     Effect.map(start(disk.image(1).service, OPTIONS), (next) => openStream(next, 1, settings))
   )
@@ -87,7 +87,7 @@ const beginOnRealDisk = Effect.gen(function* () {
   const world = yield* startIn("first")
   const store = openStream(world, 1, { ...SETTINGS, fileDeleteDelayMs: 60_000 })
   store.noteHosted(1)
-  world.settler.begin()
+  world.flusher.start()
   const crashed = Effect.suspend(() => {
     cpSync(join(folder, "first"), join(folder, "second"), { recursive: true })
     return Effect.map(startIn("second"), (next) => openStream(next, 1))
@@ -104,7 +104,7 @@ const compact = Effect.fnUntraced(function* (world: World) {
   })
   const built = yield* Layer.build(LogCleaner.layer({ compress, settings })).pipe(
     Effect.provideService(PartitionStores, world.stores),
-    Effect.provideService(Settler, world.settler)
+    Effect.provideService(Flusher, world.flusher)
   )
   yield* Context.get(built, LogCleaner.LogCleaner).round
 })
@@ -114,17 +114,17 @@ const turnWalOver = Effect.fnUntraced(function* (world: World) {
   const other = openStream(world, 2)
   for (let i = 0; i < 120; i++) {
     yield* put(world, other, makeBatch({ records: 1, bytes: 9000 }))
-    yield* world.settler.idle
+    yield* world.flusher.idle
   }
 })
 
 const leaveAndReturn = Effect.fnUntraced(function* (world: World, store: PartitionStore, at: number) {
   world.stores.drop(store, at)
   world.stores.noteDropped(1, at)
-  yield* world.wal.flushed
+  yield* world.wal.awaitDurable
   const next = openStream(world, 1, store.identity.settings())
   next.noteHosted(at + 1)
-  yield* world.wal.flushed
+  yield* world.wal.awaitDurable
   return next
 })
 
@@ -135,7 +135,7 @@ describe("a truncation that is still in the WAL", () => {
       yield* put(world, store, record("x"), record("k1"), record("k2"), record("cut"))
       store.truncateTo(3)
       yield* put(world, store, record("k3"), record("k4"))
-      yield* world.settler.settleNow(store)
+      yield* world.flusher.flushNow(store)
       yield* put(world, store, record("z"))
       yield* compact(world)
       expect(yield* texts(yield* crashed)).toEqual(["x", "k4", "z"])
@@ -148,10 +148,10 @@ describe("a truncation that is still in the WAL", () => {
       yield* put(world, store, record("x"), record("cut"))
       store.truncateTo(1)
       yield* put(world, store, record("aborted", by(7, 0, true)), marker(7, false))
-      yield* world.settler.settleNow(store)
+      yield* world.flusher.flushNow(store)
       yield* put(world, store, record("z"))
       yield* compact(world)
-      yield* world.settler.settleNow(store)
+      yield* world.flusher.flushNow(store)
       expect(yield* texts(yield* crashed)).toEqual(["x", "z"])
     })
   )
@@ -162,7 +162,7 @@ describe("a truncation that is still in the WAL", () => {
       const { world, store, crashed } = yield* begin(settings)
       yield* put(world, store, record("x"), ...["k1", "k2", "k3"].map((text) => record(text, {}, LARGE)))
       settings.compacts = true
-      yield* world.settler.settleNow(store)
+      yield* world.flusher.flushNow(store)
       world.stores.context.uncleaned.add(store)
       yield* compact(world)
       expect(yield* texts(yield* crashed)).toEqual(["x", "k3"])
@@ -199,7 +199,7 @@ describe("a replica that has left a node and come back", () => {
       let { world, store, crashed } = yield* beginOnRealDisk
       for (const at of [5, 9]) {
         yield* put(world, store, record("old1"), record("old2"))
-        yield* world.settler.settleNow(store)
+        yield* world.flusher.flushNow(store)
         store = yield* leaveAndReturn(world, store, at)
       }
       expect((yield* crashed).logEndOffset).toBe(0)
@@ -212,7 +212,7 @@ describe("the producer state from deleted records", () => {
     Effect.gen(function* () {
       const { world, store, crashed } = yield* begin()
       yield* put(world, store, record("a", by(7, 0, true)), record("b", by(8, 0)))
-      if (files === "with") yield* world.settler.settleNow(store)
+      if (files === "with") yield* world.flusher.flushNow(store)
       yield* put(world, store, marker(7, true), record("c", by(8, 1)))
       store.startAt(4)
       yield* turnWalOver(world)
@@ -226,7 +226,7 @@ describe("the producer state from deleted records", () => {
     Effect.gen(function* () {
       const { world, store, crashed } = yield* begin()
       yield* put(world, store, record("a", by(7, 0, true), LARGE))
-      yield* world.settler.settleNow(store)
+      yield* world.flusher.flushNow(store)
       yield* put(world, store, marker(7, true))
       store.startAt(2)
       yield* put(world, store, record("b", by(9, 0, true), LARGE), marker(9, true))
@@ -250,7 +250,7 @@ it.live("a producer snapshot does not reach the disk before the truncation that 
   Effect.gen(function* () {
     const { world, store, crashed } = yield* begin()
     yield* put(world, store, record("a", by(7, 0)))
-    yield* world.settler.settleNow(store)
+    yield* world.flusher.flushNow(store)
     yield* put(world, store, record("old", by(9, 0)))
     store.truncateTo(1)
     append(store, record("new", by(8, 0)))
@@ -269,7 +269,7 @@ it.live("the clean checkpoint of an empty node does not hide what is written aft
     yield* (yield* start(disk.service)).close
     const { world, store, crashed } = yield* begin(SETTINGS, disk)
     yield* put(world, store, record("a"))
-    disk.refuse = (operation, path) => (path.includes("checkpoint") && operation === "write" ? "ENOSPC" : undefined)
+    disk.reject = (operation, path) => (path.includes("checkpoint") && operation === "write" ? "ENOSPC" : undefined)
     yield* world.close
     expect(yield* texts(yield* crashed)).toEqual(["a"])
   })

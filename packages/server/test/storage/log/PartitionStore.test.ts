@@ -26,14 +26,14 @@ const withWorld = <A>(
     Effect.gen(function* () {
       const disk = new DiskFaulty(1)
       const world = yield* start(disk.service, options)
-      world.settler.begin()
+      world.flusher.start()
       yield* use(world, disk)
       yield* world.close
     })
   )
 
 /** A partition with `count` batches of about `bytes` bytes, flushed to segment files as far as possible. */
-const settled = (world: World, count: number, bytes: number, more: Partial<Parameters<typeof makeBatch>[0]> = {}) =>
+const flushed = (world: World, count: number, bytes: number, more: Partial<Parameters<typeof makeBatch>[0]> = {}) =>
   Effect.gen(function* () {
     const store = openStream(world, 1)
     const log = new ModelLog()
@@ -43,8 +43,8 @@ const settled = (world: World, count: number, bytes: number, more: Partial<Param
     // Writes to another partition fill up the last WAL segment.
     const other = openStream(world, 2)
     for (let i = 0; i < 10; i++) yield* appendWaiting(world, other, makeBatch({ records: 1, bytes: 50_000 }))
-    yield* world.wal.flushed
-    yield* world.settler.idle
+    yield* world.wal.awaitDurable
+    yield* world.flusher.idle
     expect(store.segments.endOffset).toBe(log.end)
     return { store, log }
   })
@@ -55,7 +55,7 @@ describe("PartitionStore.read", () => {
       Effect.gen(function* () {
         for (const inFiles of [false, true]) {
           const { store, log } = inFiles
-            ? yield* settled(world, 60, 3000)
+            ? yield* flushed(world, 60, 3000)
             : { store: openStream(world, 9), log: new ModelLog() }
           for (let i = 0; !inFiles && i < 20; i++) log.add(append(store, makeBatch({ records: 2, bytes: 3000 }))!)
           const size = log.batches[3]!.bytes.length
@@ -82,7 +82,7 @@ describe("PartitionStore.read", () => {
   it("continues from files into the WAL within one read", () =>
     withWorld((world) =>
       Effect.gen(function* () {
-        const { store, log } = yield* settled(world, 60, 3000)
+        const { store, log } = yield* flushed(world, 60, 3000)
         for (let i = 0; i < 3; i++) log.add(yield* appendWaiting(world, store, makeBatch({ records: 1, bytes: 100 })))
         const from = log.batches[58]!.base
         const read = store.read(from, log.end, 1e6, true)
@@ -95,7 +95,7 @@ describe("PartitionStore.read", () => {
   it("keeps the bytes of a slice until its lease is released, and leaks no buffer", () =>
     withWorld((world) =>
       Effect.gen(function* () {
-        const { store, log } = yield* settled(world, 60, 3000)
+        const { store, log } = yield* flushed(world, 60, 3000)
         const read = store.read(0, log.end, 50_000, true)
         const before = Buffer.concat(read.slices)
         for (let i = 0; i < 40; i++) {
@@ -113,7 +113,7 @@ describe("PartitionStore.read", () => {
     withWorld(
       (world) =>
         Effect.gen(function* () {
-          const { store, log } = yield* settled(world, 60, 3000)
+          const { store, log } = yield* flushed(world, 60, 3000)
           const read = store.read(9, log.end, 20_000, true)
           expect(read.slices).toEqual([])
           expect(read.bytes).toBeGreaterThan(0)
@@ -146,7 +146,7 @@ describe("a flipped bit", () => {
     withWorld(
       (world, disk) =>
         Effect.gen(function* () {
-          const { store, log } = yield* settled(world, 40, 2000)
+          const { store, log } = yield* flushed(world, 40, 2000)
           const file = store.segments.files[0]!
           const first = log.batches[0]!.bytes.length
           // Every byte of the second batch's header, and some of its records.
@@ -168,8 +168,8 @@ describe("a flipped bit", () => {
       Effect.gen(function* () {
         let disk = new DiskFaulty(1)
         let world = yield* start(disk.service)
-        world.settler.begin()
-        const { store, log } = yield* settled(world, 60, 1500)
+        world.flusher.start()
+        const { store, log } = yield* flushed(world, 60, 1500)
         const { path } = store.segments.files[0]!
         yield* world.close
         for (const [suffix, place] of [
@@ -197,7 +197,7 @@ describe("PartitionStore by time", () => {
   it("finds the first record at or after a timestamp, in files and in the WAL, compressed or not", () =>
     withWorld((world) =>
       Effect.gen(function* () {
-        const { store, log } = yield* settled(world, 60, 2000)
+        const { store, log } = yield* flushed(world, 60, 2000)
         for (const codec of [RecordBatch.Codec.NONE, RecordBatch.Codec.GZIP, RecordBatch.Codec.ZSTD]) {
           const timestamp = 1000 + log.batches.length * 10
           log.add(yield* appendWaiting(world, store, makeBatch({ records: 3, bytes: 300, timestamp, codec })))
@@ -239,7 +239,7 @@ describe("PartitionStore by time", () => {
   it("looks into no batch below the log start", () =>
     withWorld((world) =>
       Effect.gen(function* () {
-        const { store, log } = yield* settled(world, 60, 2000, { codec: RecordBatch.Codec.GZIP })
+        const { store, log } = yield* flushed(world, 60, 2000, { codec: RecordBatch.Codec.GZIP })
         const last = log.batches[58]!.base
         store.startAt(last)
         expect(store.segments.files[0]!.baseOffset).toBeLessThan(last - 20)
@@ -266,8 +266,8 @@ describe("deletion and orphans", () => {
       Effect.gen(function* () {
         const disk = (yield* Effect.promise(() => import("@chronik-effect/server/io/DiskMemory.ts"))).make()
         let world = yield* start(disk)
-        world.settler.begin()
-        const { store } = yield* settled(world, 60, 3000)
+        world.flusher.start()
+        const { store } = yield* flushed(world, 60, 3000)
         expect(disk.list("/data/topics").length).toBe(2)
         world.stores.delete(store)
         expect(store.read(0, store.logEndOffset, 1e6, true).bytes).toBe(0)
@@ -285,12 +285,12 @@ describe("deletion and orphans", () => {
       Effect.gen(function* () {
         const disk = (yield* Effect.promise(() => import("@chronik-effect/server/io/DiskMemory.ts"))).make()
         let world = yield* start(disk)
-        world.settler.begin()
-        const { stream } = (yield* settled(world, 60, 3000)).store
+        world.flusher.start()
+        const { logId } = (yield* flushed(world, 60, 3000)).store
         yield* world.close
         world = yield* start(disk)
         const before = disk.list("/data/topics").length
-        world.stores.delete(openStream(world, stream))
+        world.stores.delete(openStream(world, logId))
         expect(world.stores.sweep(() => false)).toBe(before - 1)
         while (disk.list("/data/topics").length > 0) yield* Effect.yieldNow
         yield* world.close

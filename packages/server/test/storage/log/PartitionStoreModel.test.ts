@@ -76,9 +76,9 @@ const steps: fc.Arbitrary<Array<Step>> = fc.array(
 const worlds: fc.Arbitrary<WorldOptions> = fc.constantFrom(
   {},
   { warmBytes: 0 },
-  { placedBytesMin: 2000 },
-  { warmBytes: 0, placedBytesMin: 2000 },
-  { placedBytesMin: 20_000 }
+  { directBytesMin: 2000 },
+  { warmBytes: 0, directBytesMin: 2000 },
+  { directBytesMin: 20_000 }
 )
 
 /** The model of one partition, and the part that is known to be durable. */
@@ -95,13 +95,13 @@ class Expected extends ModelLog {
   }
 }
 
-const store = (world: World, stream: number): PartitionStore =>
-  world.stores.find(stream) ?? openStream(world, stream, { ...SETTINGS, segmentBytes: 150_000 })
+const store = (world: World, logId: number): PartitionStore =>
+  world.stores.find(logId) ?? openStream(world, logId, { ...SETTINGS, segmentBytes: 150_000 })
 
 const checkAll = (world: World, expected: Map<number, Expected>) =>
   Effect.gen(function* () {
-    for (const [stream, model] of expected) {
-      const found = store(world, stream)
+    for (const [logId, model] of expected) {
+      const found = store(world, logId)
       expect([found.logStartOffset, found.logEndOffset]).toEqual([model.start, model.end])
       for (const maxBytes of [20_000, 2_000_000]) {
         const bytes = yield* readAll(found, model.start, model.end, maxBytes)
@@ -114,14 +114,14 @@ const describeLog = (found: PartitionStore): string => {
   const files = found.segments.files.map((file) => `${file.baseOffset}-${file.endOffset}`).join(" ")
   const { index, logStartOffset, logEndOffset } = found
   const wal = `${index.firstOffset}-${index.endOffset} in ${index.size} batches from ${index.size > 0 ? index.address(0) : -1}`
-  return `stream ${found.stream} came back as ${logStartOffset}-${logEndOffset}: files ${files}, WAL ${wal}`
+  return `stream ${found.logId} came back as ${logStartOffset}-${logEndOffset}: files ${files}, WAL ${wal}`
 }
 
 /** Checks that the recovered log is one of the states since the last flush, and adopts it in the model. */
 const adopt = (world: World, expected: Map<number, Expected>) =>
   Effect.gen(function* () {
-    for (const [stream, model] of expected) {
-      const found = store(world, stream)
+    for (const [logId, model] of expected) {
+      const found = store(world, logId)
       const bytes = yield* readAll(found, found.logStartOffset, found.logEndOffset, 200_000)
       // A log that was truncated and grew again reached the same end twice, with different batches.
       const state = model.history.findLast(
@@ -149,9 +149,9 @@ const apply = (world: World, model: Expected, target: PartitionStore, step: Step
       }
     } else if (step.do === "truncate") {
       // Only between batches, because that is where replicas diverge.
-      const cut = Math.max(model.start, model.batches.at(-step.back)?.base ?? model.start)
-      if (cut >= model.end || !target.truncateTo(cut)) return
-      model.truncateTo(cut)
+      const truncation = Math.max(model.start, model.batches.at(-step.back)?.base ?? model.start)
+      if (truncation >= model.end || !target.truncateTo(truncation)) return
+      model.truncateTo(truncation)
       model.changed()
     } else if (step.do === "startAt") {
       const offset = Math.floor(model.start + (model.end - model.start) * step.share)
@@ -174,19 +174,19 @@ const play = (seed: number, script: ReadonlyArray<Step>, options: WorldOptions) 
     let disk = new DiskFaulty(seed)
     const begin = Effect.gen(function* () {
       const started = yield* start(disk.service, options)
-      for (let stream = 1; stream <= LOGS; stream++) store(started, stream)
+      for (let logId = 1; logId <= LOGS; logId++) store(started, logId)
       started.stores.sweep(() => true)
-      started.settler.begin()
+      started.flusher.start()
       return started
     })
     let world = yield* begin
     const expected = new Map<number, Expected>()
-    for (let stream = 1; stream <= LOGS; stream++) expected.set(stream, new Expected())
+    for (let logId = 1; logId <= LOGS; logId++) expected.set(logId, new Expected())
     for (const step of script) {
       if (step.do === "flush" || step.do === "settle") {
-        yield* world.wal.flushed
+        yield* world.wal.awaitDurable
         for (const model of expected.values()) model.flushed()
-        if (step.do === "settle") yield* world.settler.idle
+        if (step.do === "settle") yield* world.flusher.idle
       } else if (step.do === "stop") {
         yield* world.close
         world = yield* begin

@@ -1,4 +1,4 @@
-import { PRODUCERS_A_TABLE, type ProducerState } from "@chronik-effect/core/log/ProducerState.ts"
+import { PRODUCERS_PER_TABLE, type ProducerState } from "@chronik-effect/core/log/ProducerState.ts"
 import * as DiskMemory from "@chronik-effect/server/io/DiskMemory.ts"
 import { Effect, Logger } from "effect"
 import { describe, expect, it } from "vitest"
@@ -22,8 +22,8 @@ const pushOut = (world: World, fillers = 60) =>
   Effect.gen(function* () {
     const filler = openStream(world, 99)
     for (let i = 0; i < fillers; i++) yield* appendWaiting(world, filler, makeBatch({ records: 1, bytes: 30_000 }))
-    yield* world.wal.flushed
-    yield* world.settler.idle
+    yield* world.wal.awaitDurable
+    yield* world.flusher.idle
   })
 
 /** Returns every producer's epoch and the offsets of its last five single-record batches. */
@@ -46,7 +46,7 @@ describe("producer snapshots", () => {
       Effect.gen(function* () {
         const disk = DiskMemory.make()
         const first = yield* start(disk)
-        first.settler.begin()
+        first.flusher.start()
         const store = openStream(first, 1)
         for (let i = 0; i < 12; i++) yield* appendWaiting(first, store, makeBatch({ records: 1, bytes: 9000 }))
         yield* pushOut(first)
@@ -71,7 +71,7 @@ describe("producer snapshots", () => {
         }
         expectAll()
         for (let round = 0; round < 3; round++) {
-          world.settler.begin()
+          world.flusher.start()
           yield* appendWaiting(world, openStream(world, 1), makeBatch({ records: 1, bytes: 50_000 }))
           yield* pushOut(world)
           yield* world.close
@@ -88,9 +88,9 @@ describe("producer snapshots", () => {
       Effect.gen(function* () {
         const disk = new DiskFaulty(7)
         const world = yield* start(disk.service, { chunkBytes: 1024 * 1024 })
-        world.settler.begin()
+        world.flusher.start()
         const store = openStream(world, 1, REMEMBERING)
-        const producers = PRODUCERS_A_TABLE + 1000
+        const producers = PRODUCERS_PER_TABLE + 1000
         const numbered = (id: number, sequence: number) =>
           makeBatch({ records: 1, bytes: 1, producer: { id, epoch: 0, sequence } })
         for (let id = 0; id < producers; id++) yield* appendWaiting(world, store, numbered(id, 0))
@@ -98,7 +98,7 @@ describe("producer snapshots", () => {
         const busy = Array.from({ length: producers / 7 }, (_, i) => i * 7)
         for (let i = 1; i < 5; i++) for (const id of busy) yield* appendWaiting(world, store, numbered(id, i))
         let [writes, sequence] = [0, 5]
-        disk.refuse = (operation, path) => {
+        disk.reject = (operation, path) => {
           if (operation !== "write" || !path.includes("producers.")) return undefined
           if (writes++ % 3 !== 0) return undefined
           for (const id of busy) {
@@ -108,9 +108,9 @@ describe("producer snapshots", () => {
           return undefined
         }
         yield* pushOut(world, 200)
-        disk.refuse = () => undefined
+        disk.reject = () => undefined
         expect(writes).toBeGreaterThan(3)
-        yield* world.wal.flushed
+        yield* world.wal.awaitDurable
         const known = told(store.producers)
         expect(known.size).toBe(producers)
         const left = disk.crash(2)

@@ -10,11 +10,11 @@ import { compress, decompress } from "@chronik-effect/server/io/Compression.ts"
 import { Disk } from "@chronik-effect/server/io/Disk.ts"
 import * as RetentionModule from "@chronik-effect/server/storage/cleaning/Retention.ts"
 import { Retention } from "@chronik-effect/server/storage/cleaning/Retention.ts"
+import * as FlusherModule from "@chronik-effect/server/storage/flush/Flusher.ts"
+import { Flusher } from "@chronik-effect/server/storage/flush/Flusher.ts"
 import type { PartitionStore, Read } from "@chronik-effect/server/storage/log/PartitionStore.ts"
 import * as PartitionStoresModule from "@chronik-effect/server/storage/log/PartitionStores.ts"
 import { PartitionStores } from "@chronik-effect/server/storage/log/PartitionStores.ts"
-import * as SettlerModule from "@chronik-effect/server/storage/settling/Settler.ts"
-import { Settler } from "@chronik-effect/server/storage/settling/Settler.ts"
 import { Wal, WalEvents } from "@chronik-effect/server/storage/wal/Wal.ts"
 import * as WalLayer from "@chronik-effect/server/storage/wal/WalLayer.ts"
 import { Context, Effect, Exit, Layer, Scope } from "effect"
@@ -53,7 +53,7 @@ export const SETTINGS: TopicSettings = {
 export interface World {
   readonly wal: Wal["Service"]
   readonly stores: PartitionStores["Service"]
-  readonly settler: Settler["Service"]
+  readonly flusher: Flusher["Service"]
   readonly retention: Retention["Service"]
   readonly close: Effect.Effect<void>
 }
@@ -63,12 +63,12 @@ export interface WorldOptions {
   readonly dataDir?: string
   readonly chunkBytes?: number
   readonly warmBytes?: number
-  readonly placedBytesMin?: number
+  readonly directBytesMin?: number
 }
 
-export const topicIdOf = (stream: number): string => `topic${stream}`.padEnd(22, "A")
+export const topicIdOf = (logId: number): string => `topic${logId}`.padEnd(22, "A")
 
-/** Starts a node on `disk`. The flusher waits for `settler.begin()`. */
+/** Starts a node on `disk`. The flusher waits for `flusher.begin()`. */
 export const start = (disk: Disk["Service"], options: WorldOptions = {}): Effect.Effect<World, unknown> =>
   Effect.gen(function* () {
     const scope = yield* Scope.make()
@@ -86,12 +86,12 @@ export const start = (disk: Disk["Service"], options: WorldOptions = {}): Effect
       blockBytesMax: 32 * 1024,
       metadataReserveBytes: 8 * 1024
     }).pipe(Layer.provide(events))
-    const { warmBytes, placedBytesMin } = options
+    const { warmBytes, directBytesMin } = options
     const limits = {
       ...(warmBytes === undefined ? {} : { warmBytes }),
-      ...(placedBytesMin === undefined ? {} : { placedBytesMin })
+      ...(directBytesMin === undefined ? {} : { directBytesMin })
     }
-    const layers = Layer.mergeAll(SettlerModule.layer, RetentionModule.layer({ checkIntervalMs: 300_000 })).pipe(
+    const layers = Layer.mergeAll(FlusherModule.layer, RetentionModule.layer({ checkIntervalMs: 300_000 })).pipe(
       Layer.provideMerge(
         PartitionStoresModule.layer({ dataDir, decompress, hasPeers: options.hasPeers === true, ...limits })
       ),
@@ -103,19 +103,19 @@ export const start = (disk: Disk["Service"], options: WorldOptions = {}): Effect
       yield* Scope.close(scope, built)
       return yield* Effect.failCause(built.cause)
     }
-    const settler = Context.get(built.value, Settler)
-    onSealed = (sequence) => settler.sealed(sequence)
+    const flusher = Context.get(built.value, Flusher)
+    onSealed = (sequence) => flusher.sealed(sequence)
     return {
       wal: Context.get(built.value, Wal),
       stores: Context.get(built.value, PartitionStores),
-      settler,
+      flusher,
       retention: Context.get(built.value, Retention),
       close: Scope.close(scope, Exit.void)
     }
   })
 
-export const openStream = (world: World, stream: number, settings: TopicSettings = SETTINGS): PartitionStore =>
-  world.stores.open({ topic: "t", topicId: topicIdOf(stream), partition: stream, stream, settings: () => settings })
+export const openStream = (world: World, logId: number, settings: TopicSettings = SETTINGS): PartitionStore =>
+  world.stores.open({ topic: "t", topicId: topicIdOf(logId), partition: logId, logId, settings: () => settings })
 
 export interface BatchShape {
   readonly records: number
@@ -162,7 +162,7 @@ export const appendWaiting = (world: World, store: PartitionStore, batch: Uint8A
     for (let i = 0; i < 10_000; i++) {
       const appended = append(store, batch, epoch)
       if (appended !== undefined) return appended
-      yield* world.wal.room
+      yield* world.wal.awaitSpace
       yield* Effect.yieldNow
     }
     throw new Error("the WAL never had room")

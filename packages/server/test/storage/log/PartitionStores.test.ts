@@ -16,7 +16,7 @@ it.each([
       const store = openStream(world, 1)
       append(store, makeBatch({ records: 5, bytes: 100 }))
       store.startAt(3)
-      yield* world.wal.flushed
+      yield* world.wal.awaitDurable
       disk.manualSyncs = true
       yield* Effect.addFinalizer(() =>
         Effect.sync(() => {

@@ -24,8 +24,8 @@ const LIVES = 4
 /** The crash images per run. Each is recovered, and the next run continues from one of them. */
 const CRASHES = 6
 /** Batches, of one record each. */
-const CUT_MAX = 8
-const OPTIONS = { placedBytesMin: 10_000 }
+const TRUNCATION_MAX = 8
+const OPTIONS = { directBytesMin: 10_000 }
 /**
  * The number and size of batches: more small ones than a large one writes along with itself, more than a segment, and a
  * few.
@@ -78,43 +78,43 @@ const live = Effect.fnUntraced(function* ({ disk, durableEnd }: Crash, model: Mo
   model.start = openStream(world, 1).logStartOffset
   model.truncateTo(durable)
   const store = openStream(world, 1)
-  if (durable > model.start + CUT_MAX && random.chance(0.3)) {
-    durable -= 1 + random.below(CUT_MAX)
+  if (durable > model.start + TRUNCATION_MAX && random.chance(0.3)) {
+    durable -= 1 + random.below(TRUNCATION_MAX)
     expect(store.truncateTo(durable)).toBe(true)
     model.truncateTo(durable)
-    yield* world.wal.flushed
+    yield* world.wal.awaitDurable
   }
   const other = openStream(world, 2)
   const crashes: Array<Crash> = []
   let operations = 0
-  const settleAndCrash = () => {
-    world.settler.begin()
+  const flushAndCrash = () => {
+    world.flusher.start()
     disk.onOperation = () => {
       // Each operation is equally likely to be sampled.
       const place = operations++ < CRASHES ? crashes.length : random.below(operations)
       if (place < CRASHES) crashes[place] = { disk: disk.image(random.uint32()), durableEnd: durable }
     }
   }
-  if (random.chance(0.4)) settleAndCrash()
+  if (random.chance(0.4)) flushAndCrash()
   for (const [count, bytes] of random.pick(RUNS)) {
     for (let i = 0; i < count; i++) {
       yield* append(world, model, bytes)
       if (i < count - 1 && !random.chance(bytes / 40_000)) continue
-      yield* world.wal.flushed
+      yield* world.wal.awaitDurable
       durable = model.end
       if (random.chance(0.1)) yield* world.stores.checkpoint
-      if (!random.chance(0.05) || durable <= model.start + CUT_MAX) continue
-      model.start = durable - CUT_MAX
+      if (!random.chance(0.05) || durable <= model.start + TRUNCATION_MAX) continue
+      model.start = durable - TRUNCATION_MAX
       store.startAt(model.start)
     }
   }
   // Segments are recycled only by a log that is written to.
   for (let i = 0; i < 4; i++) {
-    if (i === 3) settleAndCrash()
+    if (i === 3) flushAndCrash()
     yield* appendWaiting(world, other, makeBatch({ records: 1, bytes: 100 }))
-    yield* world.wal.flushed
+    yield* world.wal.awaitDurable
   }
-  yield* world.settler.idle
+  yield* world.flusher.idle
   yield* world.close
   return [...crashes, { disk: disk.image(0), durableEnd: durable }]
 })
@@ -138,22 +138,22 @@ it("nothing is lost if a truncation older than the checkpoint is recycled betwee
       const world = yield* start(first.service, OPTIONS)
       const store = openStream(world, 1)
       for (const [count, bytes] of [BACKLOG, LARGE]) for (let i = 0; i < count; i++) yield* append(world, model, bytes)
-      yield* world.wal.flushed
+      yield* world.wal.awaitDurable
       const images: Array<DiskFaulty> = []
-      world.settler.dependent("crash", () => Effect.sync(() => void images.push(first.image(1))))
-      world.settler.begin()
-      yield* world.settler.settleNow(store, model.end)
-      yield* world.settler.idle
+      world.flusher.dependent("crash", () => Effect.sync(() => void images.push(first.image(1))))
+      world.flusher.start()
+      yield* world.flusher.flushNow(store, model.end)
+      yield* world.flusher.idle
       yield* world.close
       // The checkpoint shows all data as flushed, and the first segment still exists.
       const second = images.splice(0)[0]!
       const again = yield* start(second.service, OPTIONS)
       yield* verified(again, model, model.end)
       yield* appendWaiting(again, openStream(again, 2), makeBatch({ records: 1, bytes: 100 }))
-      yield* again.wal.flushed
+      yield* again.wal.awaitDurable
       second.onOperation = () => void images.push(second.image(images.length))
-      again.settler.begin()
-      yield* again.settler.idle
+      again.flusher.start()
+      yield* again.flusher.idle
       yield* again.close
       for (const disk of images) yield* survives({ disk, durableEnd: model.end }, model)
     }).pipe(Effect.provide(Logger.layer([])))
@@ -166,16 +166,16 @@ it("a truncated batch is not a duplicate after a crash, though a producer snapsh
       const world = yield* start(disk.service, OPTIONS)
       const [store, model] = [openStream(world, 1), new ModelLog()]
       yield* append(world, model, 10)
-      const cut = makeBatch({ records: 1, bytes: 10, producer: { id: 8, epoch: 0, sequence: 0 } })
-      yield* appendWaiting(world, store, cut)
-      yield* world.wal.flushed
-      world.settler.begin()
-      yield* world.settler.settleNow(store, 1)
+      const truncation = makeBatch({ records: 1, bytes: 10, producer: { id: 8, epoch: 0, sequence: 0 } })
+      yield* appendWaiting(world, store, truncation)
+      yield* world.wal.awaitDurable
+      world.flusher.start()
+      yield* world.flusher.flushNow(store, 1)
       expect(store.truncateTo(1)).toBe(true)
       yield* append(world, model, 10)
-      yield* world.wal.flushed
+      yield* world.wal.awaitDurable
       const again = yield* start(disk.image(1).service, OPTIONS)
-      expect(openStream(again, 1).producers.check(cut, 0, Date.now()).duplicate).toBeUndefined()
+      expect(openStream(again, 1).producers.check(truncation, 0, Date.now()).duplicate).toBeUndefined()
       yield* verified(again, model, 2)
       yield* Effect.all([again.close, world.close])
     })

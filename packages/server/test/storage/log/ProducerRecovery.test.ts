@@ -34,15 +34,15 @@ const write = (world: World, batches: ReadonlyArray<Uint8Array>) =>
 
 /** Writes to another partition until the WAL has recycled everything before. */
 const pushOut = Effect.fnUntraced(function* (world: World) {
-  world.settler.begin()
+  world.flusher.start()
   const filler = openStream(world, 99)
   for (let i = 0; i < 30; i++) yield* appendWaiting(world, filler, makeBatch({ records: 1, bytes: 30_000 }))
-  yield* world.wal.flushed
-  yield* world.settler.idle
+  yield* world.wal.awaitDurable
+  yield* world.flusher.idle
 })
 
 const crash = Effect.fnUntraced(function* (disk: DiskFaulty, world: World) {
-  yield* world.wal.flushed
+  yield* world.wal.awaitDurable
   const left = disk.crash(1)
   yield* world.close
   return left
@@ -144,12 +144,12 @@ it("saves no state that a read error has left incomplete", () =>
       left.service.remove(newer)
       const broken = yield* start(left.service)
       let isReplaying = false
-      left.refuse = (operation, path) => {
+      left.reject = (operation, path) => {
         isReplaying ||= path === older
         return isReplaying && operation === "read" && path.endsWith(".log") ? "EIO" : undefined
       }
       expect(open(broken).failure?.kind).toBe("broken")
-      left.refuse = () => undefined
+      left.reject = () => undefined
       yield* pushOut(broken)
       expect(yield* stateAfterStart(yield* crash(left, broken))).toEqual({ ...STATE, open: [-1, 5, 8] })
     })

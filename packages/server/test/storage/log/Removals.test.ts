@@ -1,5 +1,5 @@
 import * as DiskMemory from "@chronik-effect/server/io/DiskMemory.ts"
-import { retain } from "@chronik-effect/server/storage/cleaning/Retention.ts"
+import { applyRetention } from "@chronik-effect/server/storage/cleaning/Retention.ts"
 import { expect, it } from "@effect/vitest"
 import { Effect } from "effect"
 import { TestClock } from "effect/testing"
@@ -12,9 +12,9 @@ const inFiles = (world: World, fileDeleteDelayMs: number) =>
   Effect.gen(function* () {
     const settings = { ...SETTINGS, fileDeleteDelayMs, retentionMs: 1, segmentBytes: 5_000 }
     const store = openStream(world, 1, settings)
-    world.settler.begin()
+    world.flusher.start()
     for (let i = 0; i < 5; i++) yield* appendWaiting(world, store, makeBatch({ records: 1, bytes: 3_000 }))
-    yield* world.settler.settleNow(store)
+    yield* world.flusher.flushNow(store)
     expect(store.segments.files.length).toBe(5)
     return { store, paths: store.segments.files.map((file) => file.logPath) }
   })
@@ -24,7 +24,7 @@ it.effect("files are deleted file.delete.delay.ms after retention releases them"
     const disk = DiskMemory.make()
     const world = yield* start(disk)
     const { store, paths } = yield* inFiles(world, 60_000)
-    expect(retain(store, 1e9)).toBe(true)
+    expect(applyRetention(store, 1e9)).toBe(true)
     yield* TestClock.adjust("59 seconds")
     expect(paths.every((path) => disk.exists(path))).toBe(true)
     yield* TestClock.adjust("1 second")
@@ -41,7 +41,7 @@ it.effect("deletion is not delayed if the disk is nearly full or the flusher fin
     const world = yield* start({ ...disk, space: () => ({ totalBytes: 100, usableBytes }) })
     const first = yield* inFiles(world, 60_000)
     usableBytes = 9
-    retain(first.store, 1e9)
+    applyRetention(first.store, 1e9)
     yield* until("the files are gone", () => !first.paths.some((path) => disk.exists(path)))
     usableBytes = 50
     first.store.context.removals.later(`${DATA}/topics/x`, 60_000)
@@ -57,7 +57,7 @@ it.effect("a clean shutdown leaves nothing that the next start would not find", 
     const disk = DiskMemory.make()
     const world = yield* start(disk)
     const { store, paths } = yield* inFiles(world, 60_000)
-    retain(store, 1e9)
+    applyRetention(store, 1e9)
     yield* world.close
     expect(paths.some((path) => disk.exists(path))).toBe(false)
   })
@@ -68,8 +68,8 @@ it.live("the remains of removed files after a crash are deleted at the next star
     const disk = new DiskFaulty(1)
     let world = yield* start(disk.service)
     const { store, paths } = yield* inFiles(world, 60_000)
-    retain(store, 1e9)
-    yield* world.wal.flushed
+    applyRetention(store, 1e9)
+    yield* world.wal.awaitDurable
     const left = disk.crash(1)
     yield* world.close
     expect(paths.some((path) => left.service.exists(path))).toBe(true)
@@ -89,7 +89,7 @@ it.live.each([true, false])(
       let world = yield* start(disk.service, { hasPeers })
       const { store, paths } = yield* inFiles(world, 0)
       yield* world.stores.checkpoint
-      disk.refuse = (operation, path) =>
+      disk.reject = (operation, path) =>
         operation === "allocate" || (operation === "write" && !path.includes("/wal/")) ? "ENOSPC" : undefined
       const fillWal = () => {
         while (store.mark(0));

@@ -1,4 +1,4 @@
-import { FrameKind } from "@chronik-effect/core/wal/Block.ts"
+import { WalRecordKind } from "@chronik-effect/core/wal/Block.ts"
 import { DiskError } from "@chronik-effect/server/io/Disk.ts"
 import { make as makeMemory } from "@chronik-effect/server/io/DiskMemory.ts"
 import { DETACHED_CHUNKS_MAX } from "@chronik-effect/server/storage/wal/CommitRing.ts"
@@ -16,7 +16,7 @@ const manual = (seed = 1) => {
 }
 
 /** Completes every sync that zeroes the spare segment, and holds back the syncs of blocks. */
-const settleSegments = Effect.fnUntraced(function* (disk: DiskFaulty) {
+const flushSegments = Effect.fnUntraced(function* (disk: DiskFaulty) {
   for (let i = 0; i < 20; i++) {
     yield* turns(2)
     while (disk.pendingSyncs.length > 0) disk.finishSync()
@@ -25,7 +25,7 @@ const settleSegments = Effect.fnUntraced(function* (disk: DiskFaulty) {
 
 const startManual = Effect.fnUntraced(function* (disk: DiskFaulty) {
   const node = yield* startNode(disk.service)
-  yield* settleSegments(disk)
+  yield* flushSegments(disk)
   return node
 })
 
@@ -38,9 +38,9 @@ const finishAll = Effect.fnUntraced(function* (disk: DiskFaulty, node: WalNode) 
 /** Writes until the number is reached, waiting for space. */
 const writeAll = Effect.fnUntraced(function* (node: WalNode, from: number, to: number, length: number) {
   for (let number = from; number <= to; number++) {
-    while (!write(node, number, length)) yield* node.wal.room
+    while (!write(node, number, length)) yield* node.wal.awaitSpace
   }
-  yield* node.wal.flushed
+  yield* node.wal.awaitDurable
 })
 
 const range = (from: number, to: number) => Array.from({ length: to - from + 1 }, (_, i) => from + i)
@@ -49,8 +49,8 @@ const expectFailed = Effect.fnUntraced(function* (node: WalNode, reason: string)
   yield* until("the failure is told", () => node.events.length > 0)
   expect(node.events).toEqual([expect.stringContaining(reason)])
   expect(write(node, 99, 50)).toBe(false)
-  expect(Exit.isFailure(yield* Effect.exit(node.wal.flushed))).toBe(true)
-  expect(Exit.isFailure(yield* Effect.exit(node.wal.room))).toBe(true)
+  expect(Exit.isFailure(yield* Effect.exit(node.wal.awaitDurable))).toBe(true)
+  expect(Exit.isFailure(yield* Effect.exit(node.wal.awaitSpace))).toBe(true)
   yield* turns(10)
   expect(node.events.length).toBe(1)
   yield* node.close
@@ -62,16 +62,16 @@ it.effect("a start finds metadata and votes without reading all records again", 
     const first = yield* startNode(disk.service)
     const others: Array<number> = []
     for (let number = 1; number <= 60; number++) {
-      const kind = number === 20 ? FrameKind.Metadata : number % 25 === 0 ? FrameKind.Vote : FrameKind.Batch
-      if (kind !== FrameKind.Batch) others.push(number)
-      while (!write(first, number, 500, kind)) yield* first.wal.room
-      yield* first.wal.flushed
+      const kind = number === 20 ? WalRecordKind.Metadata : number % 25 === 0 ? WalRecordKind.Vote : WalRecordKind.Batch
+      if (kind !== WalRecordKind.Batch) others.push(number)
+      while (!write(first, number, 500, kind)) yield* first.wal.awaitSpace
+      yield* first.wal.awaitDurable
     }
     yield* first.close
     const second = yield* startNode(disk.service)
     const found: Array<number> = []
     second.wal.recovered.metadata((kind, _stream, _address, bytes, at) => {
-      expect(kind).not.toBe(FrameKind.Batch)
+      expect(kind).not.toBe(WalRecordKind.Batch)
       found.push(new DataView(bytes.buffer, bytes.byteOffset + at).getUint32(0))
     })
     expect(others).toEqual([20, 25, 50])
@@ -113,13 +113,13 @@ describe("group commit", () => {
       write(node, 1, 50)
       // Fills more than a block within the committer's event-loop tick.
       const eager = Effect.andThen(
-        node.wal.flushed,
+        node.wal.awaitDurable,
         Effect.sync(() => [3, 4, 5].map((number) => write(node, number, 3_000)))
       )
       const first = yield* Effect.forkChild(eager, { startImmediately: true })
       yield* until("one flies", () => disk.pendingSyncs.length === 1)
       write(node, 2, 50)
-      const second = yield* Effect.forkChild(node.wal.flushed, { startImmediately: true })
+      const second = yield* Effect.forkChild(node.wal.awaitDurable, { startImmediately: true })
       yield* until("two fly", () => disk.pendingSyncs.length === 2)
       disk.finishSync()
       expect(yield* Fiber.join(first)).toEqual([true, true, true])
@@ -137,10 +137,10 @@ describe("group commit", () => {
       const node = yield* startManual(disk)
       write(node, 1, 50)
       yield* until("one flies", () => disk.pendingSyncs.length === 1)
-      const first = yield* Effect.forkChild(node.wal.flushed, { startImmediately: true })
+      const first = yield* Effect.forkChild(node.wal.awaitDurable, { startImmediately: true })
       write(node, 2, 50)
       yield* until("two fly", () => disk.pendingSyncs.length === 2)
-      const second = yield* Effect.forkChild(node.wal.flushed, { startImmediately: true })
+      const second = yield* Effect.forkChild(node.wal.awaitDurable, { startImmediately: true })
       disk.finishSync(1)
       expect(node.notified).toEqual([])
       expect([first.pollUnsafe(), second.pollUnsafe()]).toEqual([undefined, undefined])
@@ -209,7 +209,7 @@ describe("failure", () => {
         yield* until("one flies", () => disk.pendingSyncs.length === 1)
         write(node, 2, 50)
         yield* until("two fly", () => disk.pendingSyncs.length === 2)
-        const waiter = yield* Effect.forkChild(Effect.exit(node.wal.flushed), { startImmediately: true })
+        const waiter = yield* Effect.forkChild(Effect.exit(node.wal.awaitDurable), { startImmediately: true })
         const first = disk.pendingSyncs[0]
         for (const index of order) disk.finishSync(index, disk.pendingSyncs[index] === first ? "EIO" : undefined)
         expect(node.notified).toEqual([])
@@ -226,10 +226,10 @@ describe("failure", () => {
         const disk = new DiskFaulty(1)
         const node = yield* startNode(disk.service)
         yield* writeAll(node, 1, 3, 100)
-        disk.refuse = (operation) => (operation === "write" ? code : undefined)
+        disk.reject = (operation) => (operation === "write" ? code : undefined)
         write(node, 4, 600)
         yield* until("it was tried", () => node.events.length > 0)
-        disk.refuse = () => undefined
+        disk.reject = () => undefined
         yield* expectFailed(node, code)
         const next = yield* startNode(disk.crash(1).service)
         expect(recoveredOf(next)).toEqual([1, 2, 3])
@@ -243,11 +243,11 @@ describe("failure", () => {
       const disk = new DiskFaulty(1)
       const node = yield* startNode(disk.service)
       yield* writeAll(node, 1, 3, 100)
-      disk.refuse = (operation) => (operation === "datasync" ? "EIO" : undefined)
+      disk.reject = (operation) => (operation === "datasync" ? "EIO" : undefined)
       write(node, 4, 600)
       yield* expectFailed(node, "EIO")
       // The process restarts and finds WAL record 4 in the page cache. Then the host crashes.
-      disk.refuse = () => undefined
+      disk.reject = () => undefined
       const again = disk.kill(1)
       const second = yield* startNode(again.service)
       expect(recoveredOf(second)).toEqual([1, 2, 3, 4])
@@ -268,23 +268,23 @@ describe("a WAL record that refers to another file", () => {
       let released = 0
       const also = (path: string) => ({
         path,
-        sync: (answer: typeof done) => {
-          done = answer
+        sync: (respond: typeof done) => {
+          done = respond
         },
         release: () => {
           released++
         }
       })
       const place = (endOffset: number) => {
-        expect(wal.mayPlace(1_000, 20)).toBe(true)
-        wal.place(1, 20, endOffset, 1_000, [also("a")])
+        expect(wal.canReserveDirect(1_000, 20)).toBe(true)
+        wal.reserveDirect(1, 20, endOffset, 1_000, [also("a")])
       }
       place(1)
       place(2)
       yield* turns(20)
       expect(node.notified).toEqual([])
       expect(released).toBe(1)
-      expect(wal.mayPlace(1 << 30, 20)).toBe(false)
+      expect(wal.canReserveDirect(1 << 30, 20)).toBe(false)
       done(undefined)
       yield* until("both are reported", () => node.notified.length === 2)
       expect(released).toBe(2)
@@ -308,11 +308,11 @@ describe("room", () => {
       expect(reserved).toBeGreaterThan(10)
       expect(node.wal.stats().pendingBytes).toBeLessThanOrEqual(16384)
       expect(node.wal.full()).toBe(false)
-      const room = yield* Effect.forkChild(node.wal.room, { startImmediately: true })
+      const space = yield* Effect.forkChild(node.wal.awaitSpace, { startImmediately: true })
       yield* until("a block flies", () => disk.pendingSyncs.length > 0)
-      expect(room.pollUnsafe()).toBeUndefined()
+      expect(space.pollUnsafe()).toBeUndefined()
       disk.finishSync()
-      yield* Fiber.join(room)
+      yield* Fiber.join(space)
       // Without a spare segment, the end of this one is reserved for metadata. The spare is created after the first
       // commit.
       yield* until("there is room", () => {
@@ -345,13 +345,13 @@ describe("room", () => {
       ])
       expect(node.wal.full()).toBe(false)
       expect(node.events).toEqual(["sealed 0", "sealed 1"])
-      expect(write(node, 9000, 30, FrameKind.Metadata)).toBe(true)
-      const room = yield* Effect.forkChild(node.wal.room, { startImmediately: true })
+      expect(write(node, 9000, 30, WalRecordKind.Metadata)).toBe(true)
+      const space = yield* Effect.forkChild(node.wal.awaitSpace, { startImmediately: true })
       node.wal.release(1)
       yield* turns(30)
       expect(node.wal.segments()[0]!.sequence).toBe(0)
       node.wal.release(0)
-      yield* Fiber.join(room)
+      yield* Fiber.join(space)
       yield* until("both are gone", () => node.wal.segments()[0]!.sequence === 2)
       yield* fill
       expect(node.wal.segments().map((segment) => segment.sequence)).toEqual([2, 3, 4])
@@ -376,16 +376,16 @@ describe("room", () => {
       const full = yield* fill
       expect(full).toBeGreaterThan(2.5)
       expect(full).toBeLessThanOrEqual(3)
-      const room = yield* Effect.forkChild(node.wal.room, { startImmediately: true })
-      node.wal.settling(0.5)
-      yield* Fiber.join(room)
+      const space = yield* Effect.forkChild(node.wal.awaitSpace, { startImmediately: true })
+      node.wal.reportFlushProgress(0.5)
+      yield* Fiber.join(space)
       const half = yield* fill
       expect(half).toBeGreaterThan(3)
       expect(half).toBeLessThanOrEqual(3.5)
-      expect(node.wal.carry(1, 1500)).toBeGreaterThan(0)
+      expect(node.wal.relocate(1, 1500)).toBeGreaterThan(0)
       expect(write(node, next, 1500)).toBe(false)
       // The flusher cannot make progress, so only a full disk rejects producers, as if there were no flusher.
-      node.wal.settling(Number.POSITIVE_INFINITY)
+      node.wal.reportFlushProgress(Number.POSITIVE_INFINITY)
       expect(yield* fill).toBeGreaterThan(4.5)
       yield* node.close
     })
@@ -402,17 +402,17 @@ describe("room", () => {
         yield* Effect.yieldNow
       }
       expect(next).toBeGreaterThan(5)
-      for (const number of range(5000, 5003)) expect(write(node, number, 500, FrameKind.Metadata)).toBe(true)
-      expect(write(node, 5004, 1000, FrameKind.Batch)).toBe(false)
-      yield* node.wal.flushed
+      for (const number of range(5000, 5003)) expect(write(node, number, 500, WalRecordKind.Metadata)).toBe(true)
+      expect(write(node, 5004, 1000, WalRecordKind.Batch)).toBe(false)
+      yield* node.wal.awaitDurable
       expect(node.notified).toEqual([...range(1, next - 1), ...range(5000, 5003)])
-      const room = yield* Effect.forkChild(node.wal.room, { startImmediately: true })
+      const space = yield* Effect.forkChild(node.wal.awaitSpace, { startImmediately: true })
       yield* TestClock.adjust("3 seconds")
       expect(node.wal.full()).toBe(true)
       disk.capacityBytes = 1 << 20
       yield* TestClock.adjust("1 second")
       yield* until("a segment could be made", () => !node.wal.full())
-      yield* Fiber.join(room)
+      yield* Fiber.join(space)
       yield* writeAll(node, next, next + 9, 1000)
       expect(node.events).toEqual(["sealed 0"])
       yield* node.close
@@ -422,10 +422,10 @@ describe("room", () => {
   it.effect("accepts a WAL record as large as a chunk minus its overhead, and no larger one", () =>
     Effect.gen(function* () {
       const node = yield* startNode(makeMemory())
-      expect(node.wal.frameBytesMax).toBe(8192 - 4096)
-      yield* writeAll(node, 1, 9, node.wal.frameBytesMax)
+      expect(node.wal.recordBytesMax).toBe(8192 - 4096)
+      yield* writeAll(node, 1, 9, node.wal.recordBytesMax)
       expect(node.notified).toEqual(range(1, 9))
-      expect(() => node.wal.reserve(FrameKind.Batch, 1, node.wal.frameBytesMax + 1, 0)).toThrow(
+      expect(() => node.wal.reserve(WalRecordKind.Batch, 1, node.wal.recordBytesMax + 1, 0)).toThrow(
         "must not exceed 4096 bytes"
       )
       yield* node.close
@@ -473,13 +473,13 @@ describe("reading", () => {
         const payload = payloadOf(number, 900)
         let address = -1
         while (address < 0) {
-          address = node.wal.reserve(FrameKind.Batch, number % 7, payload.length, number + 1)
-          if (address < 0) yield* node.wal.room
+          address = node.wal.reserve(WalRecordKind.Batch, number % 7, payload.length, number + 1)
+          if (address < 0) yield* node.wal.awaitSpace
         }
-        node.wal.chunkAt(address).set(payload, node.wal.placeAt(address))
+        node.wal.chunkAt(address).set(payload, node.wal.positionAt(address))
         addresses.set(number, address)
       }
-      yield* node.wal.flushed
+      yield* node.wal.awaitDurable
       const into = new Uint8Array(1000)
       let viewed = 0
       for (const [number, address] of addresses) {
@@ -502,15 +502,15 @@ describe("reading", () => {
       const node = yield* startNode(makeMemory(), { segmentsMax: 100 })
       const held: Array<{ view: Uint8Array; copy: Uint8Array; release: () => void }> = []
       for (let number = 1; node.wal.stats().detachedChunks < DETACHED_CHUNKS_MAX; number++) {
-        const address = node.wal.reserve(FrameKind.Batch, 1, 3000, number)
-        node.wal.chunkAt(address).set(payloadOf(number, 3000), node.wal.placeAt(address))
-        yield* node.wal.flushed
+        const address = node.wal.reserve(WalRecordKind.Batch, 1, 3000, number)
+        node.wal.chunkAt(address).set(payloadOf(number, 3000), node.wal.positionAt(address))
+        yield* node.wal.awaitDurable
         const view = node.wal.view(address, 3000)!
         const lease = node.wal.lease(address)
         if (lease !== undefined) held.push({ view, copy: view.slice(), release: lease.release })
         expect(number).toBeLessThan(200)
       }
-      const address = node.wal.reserve(FrameKind.Batch, 1, 100, 0)
+      const address = node.wal.reserve(WalRecordKind.Batch, 1, 100, 0)
       expect(node.wal.lease(address)).toBeUndefined()
       for (const { view, copy } of held) expect(view).toEqual(copy)
       for (const { release } of held) {
@@ -532,7 +532,7 @@ describe("the next start", () => {
       const first = yield* startNode(disk.service)
       expect(first.wal.recovered.cleanStop).toBe(false)
       yield* writeAll(first, 1, 50, 600)
-      write(first, 51, 10, FrameKind.Vote)
+      write(first, 51, 10, WalRecordKind.Vote)
       yield* first.close
       const second = yield* startNode(disk.service)
       expect(second.wal.recovered).toMatchObject({ cleanStop: true, tornBytes: 0 })

@@ -1,5 +1,5 @@
 import { Prng } from "@chronik-effect/core/base/Prng.ts"
-import { FrameKind } from "@chronik-effect/core/wal/Block.ts"
+import { WalRecordKind } from "@chronik-effect/core/wal/Block.ts"
 import { expect, it } from "@effect/vitest"
 import { Effect, Exit } from "effect"
 import { DiskFaulty } from "../../support/DiskFaulty.ts"
@@ -45,7 +45,7 @@ const live = Effect.fnUntraced(function* (disk: DiskFaulty, truth: Truth, random
   for (let round = 0; round < rounds && disk.alive; round++) {
     for (let i = random.between(1, 4); i > 0; i--) {
       const number = truth.next
-      const kind = random.chance(0.7) ? FrameKind.Batch : FrameKind.Metadata
+      const kind = random.chance(0.7) ? WalRecordKind.Batch : WalRecordKind.Metadata
       if (!write(node, number, random.pick([20, 200, 900, 3000]), kind)) break
       const head = node.wal.segments().at(-1)!.sequence
       if (!startOf.has(head)) startOf.set(head, place)

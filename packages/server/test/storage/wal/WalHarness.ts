@@ -1,6 +1,6 @@
 /** A node with only a WAL. It writes numbered WAL records and compares them with the recovered ones. Tests only. */
 import { crc32c } from "@chronik-effect/core/base/Crc32c.ts"
-import { FrameKind } from "@chronik-effect/core/wal/Block.ts"
+import { WalRecordKind } from "@chronik-effect/core/wal/Block.ts"
 import { Disk, type DiskError } from "@chronik-effect/server/io/Disk.ts"
 import {
   type BatchNotification,
@@ -65,10 +65,10 @@ export const startNode = (
   })
 
 /** Creates a payload that carries its number: in a record batch with a CRC, or plain for other kinds. */
-export function payloadOf(number: number, length: number, kind: number = FrameKind.Batch): Uint8Array {
-  const bytes = new Uint8Array(Math.max(length, kind === FrameKind.Batch ? 69 : 8)).fill(number)
+export function payloadOf(number: number, length: number, kind: number = WalRecordKind.Batch): Uint8Array {
+  const bytes = new Uint8Array(Math.max(length, kind === WalRecordKind.Batch ? 69 : 8)).fill(number)
   const view = new DataView(bytes.buffer)
-  if (kind !== FrameKind.Batch) {
+  if (kind !== WalRecordKind.Batch) {
     view.setUint32(0, number)
     return bytes
   }
@@ -80,21 +80,21 @@ export function payloadOf(number: number, length: number, kind: number = FrameKi
 }
 
 /** Returns false if there was no space. */
-export function write(node: WalNode, number: number, length: number, kind: number = FrameKind.Batch): boolean {
+export function write(node: WalNode, number: number, length: number, kind: number = WalRecordKind.Batch): boolean {
   const payload = payloadOf(number, length, kind)
   const address = node.wal.reserve(kind, number % 7, payload.length, number + 1)
   if (address < 0) return false
-  node.wal.chunkAt(address).set(payload, node.wal.placeAt(address))
+  node.wal.chunkAt(address).set(payload, node.wal.positionAt(address))
   return true
 }
 
 /** Returns the numbers of the WAL records found at startup, and checks the bytes of each. */
 export function recoveredOf(node: WalNode): Array<number> {
   const numbers: Array<number> = []
-  node.wal.recovered.frames((kind, stream, _address, bytes, at, length) => {
+  node.wal.recovered.frames((kind, logId, _address, bytes, at, length) => {
     const payload = bytes.slice(at, at + length)
-    const number = new DataView(payload.buffer).getUint32(kind === FrameKind.Batch ? 61 : 0)
-    if (stream !== number % 7 || Buffer.compare(payload, payloadOf(number, length, kind)) !== 0) {
+    const number = new DataView(payload.buffer).getUint32(kind === WalRecordKind.Batch ? 61 : 0)
+    if (logId !== number % 7 || Buffer.compare(payload, payloadOf(number, length, kind)) !== 0) {
       throw new Error(`frame ${number} was read back with other bytes than were written`)
     }
     numbers.push(number)

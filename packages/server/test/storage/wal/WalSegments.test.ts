@@ -8,8 +8,8 @@ const afterBurst = Effect.fnUntraced(function* (usableBytes: number) {
   const space = () => ({ totalBytes: 1e12, usableBytes })
   const node = yield* startNode({ ...new DiskFaulty(1).service, space }, { segmentsMax: 32 })
   yield* Effect.addFinalizer(() => node.close)
-  while (node.wal.segments().length < 12) if (!write(node, 1, 3_000)) yield* node.wal.room
-  yield* node.wal.flushed
+  while (node.wal.segments().length < 12) if (!write(node, 1, 3_000)) yield* node.wal.awaitSpace
+  yield* node.wal.awaitDurable
   for (const { sequence, sealed } of node.wal.segments()) if (sealed) node.wal.release(sequence)
   yield* until("all are recycled", () => node.wal.segments().length === 1)
   yield* turns(30)

@@ -1,5 +1,5 @@
 /** The WAL when the disk or the process runs out of a resource, and when its files disappear. */
-import { FrameKind } from "@chronik-effect/core/wal/Block.ts"
+import { WalRecordKind } from "@chronik-effect/core/wal/Block.ts"
 import { NodeHealth, ProblemList } from "@chronik-effect/server/observe/NodeHealth.ts"
 import { liveName } from "@chronik-effect/server/storage/wal/WalFile.ts"
 import { expect, it } from "@effect/vitest"
@@ -18,9 +18,9 @@ const startWatched = Effect.fnUntraced(function* (disk: DiskFaulty, segmentsMax 
 })
 
 /** Numbers the WAL records from 1. */
-const writeNext = Effect.fnUntraced(function* (node: WalNode, kind: number = FrameKind.Batch) {
+const writeNext = Effect.fnUntraced(function* (node: WalNode, kind: number = WalRecordKind.Batch) {
   const isWritten = write(node, node.notified.length + 1, 900, kind)
-  yield* node.wal.flushed
+  yield* node.wal.awaitDurable
   yield* turns(10)
   return isWritten
 })
@@ -41,7 +41,7 @@ it.effect("a full disk is cleared once it has space again, even if a writer kept
     yield* pass(1)
     expect(problems()).toEqual([expect.stringContaining("disk-full: The disk of /data/wal is full")])
     const insisting = yield* Effect.forkChild(
-      Effect.forever(Effect.andThen(node.wal.progress, Effect.sync(node.wal.insist)))
+      Effect.forever(Effect.andThen(node.wal.progress, Effect.sync(node.wal.demandSpace)))
     )
     disk.capacityBytes = 1 << 20
     yield* pass(2)
@@ -55,14 +55,14 @@ it.effect("a lack of file descriptors is reported as such", () =>
   Effect.gen(function* () {
     const disk = new DiskFaulty(1)
     const { node, problems } = yield* startWatched(disk)
-    disk.refuse = (operation) => (operation === "open" ? "EMFILE" : undefined)
+    disk.reject = (operation) => (operation === "open" ? "EMFILE" : undefined)
     yield* fillUp(node)
     yield* pass(1)
     expect(problems()).toEqual([expect.stringMatching(/^out-of-descriptors: .*EMFILE.*ulimit -n/)])
-    disk.refuse = (operation) => (operation === "allocate" ? "ENOSPC" : undefined)
+    disk.reject = (operation) => (operation === "allocate" ? "ENOSPC" : undefined)
     yield* pass(2)
     expect(problems()).toEqual([expect.stringMatching(/^disk-full: .*ENOSPC/)])
-    disk.refuse = () => undefined
+    disk.reject = () => undefined
     yield* pass(4)
     expect(problems()).toEqual([])
   })
@@ -71,7 +71,10 @@ it.effect("a lack of file descriptors is reported as such", () =>
 it.effect("a log that is full because the flusher has no file descriptors says so", () =>
   Effect.gen(function* () {
     const { node, problems } = yield* startWatched(new DiskFaulty(1), 3)
-    node.wal.settling(Number.POSITIVE_INFINITY, 'The disk operation "open" failed on /data/topics/t-0/0.log: EMFILE.')
+    node.wal.reportFlushProgress(
+      Number.POSITIVE_INFINITY,
+      'The disk operation "open" failed on /data/topics/t-0/0.log: EMFILE.'
+    )
     yield* fillUp(node)
     yield* pass(1)
     expect(problems()).toEqual([expect.stringMatching(/^out-of-descriptors: .*t-0/)])
@@ -86,8 +89,8 @@ it.effect("a crash loses nothing while a head segment that cannot grow is replac
     yield* fillUp(node)
     // The third segment is created from the reserve.
     for (let i = 0; i < 4; i++) {
-      while (!write(node, node.notified.length + 1, 900, FrameKind.Metadata)) yield* node.wal.room
-      yield* node.wal.flushed
+      while (!write(node, node.notified.length + 1, 900, WalRecordKind.Metadata)) yield* node.wal.awaitSpace
+      yield* node.wal.awaitDurable
     }
     const head = node.wal.segments().at(-1)!
     expect(head.sequence).toBe(2)

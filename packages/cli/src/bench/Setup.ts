@@ -1,0 +1,87 @@
+/**
+ * The setup of a benchmark run: its topic, the end offsets before the run, and its dedicated connections.
+ *
+ * A topic that the run created is deleted when the scope closes, even after a failure or an interrupt.
+ */
+import * as Admin from "@chronik-effect/server/client/kafka/Admin.ts"
+import type { ClientError } from "@chronik-effect/server/client/kafka/ClientError.ts"
+import { type KafkaClient, retrying } from "@chronik-effect/server/client/kafka/KafkaClient.ts"
+import { initProducerId, type ProduceLane, produceLane } from "@chronik-effect/server/client/kafka/Produce.ts"
+import * as Effect from "effect/Effect"
+import type * as Scope from "effect/Scope"
+import { BatchSource } from "./Content.ts"
+import type { Ledger } from "./Ledger.ts"
+import type { Plan } from "./Plan.ts"
+
+export interface Setup {
+  readonly client: KafkaClient
+  readonly topic: string
+  readonly topicId: string
+  /** Whether the topic existed before the run. If so, it may contain other records, and is not deleted. */
+  readonly preexisting: boolean
+  /** The log start offset of each partition. */
+  readonly firstOffsets: ReadonlyArray<number>
+  /** End offset of each partition when the run began. */
+  readonly startOffsets: ReadonlyArray<number>
+}
+
+/** One connection that produces to one partition. */
+export interface Lane {
+  readonly index: number
+  readonly partition: number
+  readonly sink: ProduceLane
+  readonly source: BatchSource
+}
+
+/** The number of connections that are opened concurrently. */
+const CONNECT_CONCURRENCY = 32
+
+export const prepareSetup = (
+  client: KafkaClient,
+  plan: Plan,
+  ownName: string
+): Effect.Effect<Setup, ClientError, Scope.Scope> =>
+  Effect.gen(function* () {
+    const preexisting = plan.topic !== undefined
+    const name = plan.topic ?? ownName
+    if (!preexisting) {
+      const { partitions, replicationFactor } = plan
+      yield* Effect.acquireRelease(Admin.createTopic(client, { name, partitions, replicationFactor }), () =>
+        Effect.ignore(Admin.deleteTopic(client, name))
+      )
+    }
+    // Each attempt fetches fresh metadata: the cluster may need a moment to elect a leader for every partition.
+    const topic = yield* retrying(client.timeoutMs, () => client.topic(name, true))
+    const partitions = topic.partitions.map((_, partition) => partition)
+    const offsets = (timestamp: number) =>
+      Effect.forEach(partitions, (partition) => Admin.listOffset(client, name, partition, timestamp), {
+        concurrency: CONNECT_CONCURRENCY
+      })
+    const firstOffsets = yield* offsets(Admin.EARLIEST)
+    const startOffsets = yield* offsets(Admin.LATEST)
+    return { client, topic: name, topicId: topic.topicId, preexisting, firstOffsets, startOffsets }
+  })
+
+/**
+ * Opens `count` lanes, round-robin across the partitions. Each lane has its own connection to the partition's leader.
+ */
+export const openLanes = (
+  setup: Setup,
+  plan: Plan,
+  ledger: Ledger,
+  count: number,
+  recordsPerBatch: number
+): Effect.Effect<ReadonlyArray<Lane>, ClientError, Scope.Scope> => {
+  const { client, topic, topicId, startOffsets } = setup
+  const open = (partition: number) =>
+    Effect.gen(function* () {
+      const index = ledger.openLane(partition)
+      const connection = yield* client.dedicated(yield* client.leaderAddress(topic, partition))
+      const sink = yield* produceLane(connection, { topic, topicId, partition }, plan.acks, client.timeoutMs)
+      const source = new BatchSource(plan, ledger.tag, index, recordsPerBatch)
+      if (plan.idempotent) source.identify(yield* initProducerId(client))
+      return { index, partition, sink, source }
+    })
+  const partitions = Array.from({ length: count }, (_, i) => i % startOffsets.length)
+  return Effect.forEach(partitions, open, { concurrency: CONNECT_CONCURRENCY })
+}

@@ -1,0 +1,37 @@
+/**
+ * Detects when the `npx` or `npm start` that launched this process has exited.
+ *
+ * npm runs a command through a shell and forwards signals only to that shell, which exits and orphans the command. A
+ * script that kills its `npx` would leave a broker on the port. The operating system does not notify a process when its
+ * parent exits, so this module polls. Outside of npm nothing is watched, because a process started with `&` is expected
+ * to outlive its parent.
+ */
+import { readFileSync } from "node:fs"
+
+const POLL_MS = 500
+
+/**
+ * Calls `onExit` once when npm or its shell exits. Returns a function that stops the watch, for when the terminal closes
+ * and takes both with it.
+ */
+export function watchParent(onExit: () => void): () => void {
+  if (process.env.npm_lifecycle_event === undefined) return () => {}
+  const shell = process.ppid
+  const npm = parentOf(shell)
+  const timer = setInterval(() => {
+    if (process.ppid === shell && parentOf(shell) === npm) return
+    clearInterval(timer)
+    onExit()
+  }, POLL_MS)
+  timer.unref()
+  return () => clearInterval(timer)
+}
+
+/** Returns undefined if there is no /proc. Only the shell is watched then. */
+function parentOf(pid: number): string | undefined {
+  try {
+    return readFileSync(`/proc/${pid}/stat`, "utf8").split(") ").at(-1)!.split(" ")[1]
+  } catch {
+    return undefined
+  }
+}

@@ -1,0 +1,70 @@
+/** Broker configs for SASL authentication, under Kafka's names. */
+import { type ConfigDefinition, define } from "./ConfigDefinition.ts"
+
+export const SASL_MECHANISMS = ["PLAIN", "SCRAM-SHA-256", "SCRAM-SHA-512", "OAUTHBEARER"] as const
+
+export const SASL_CONFIGS: ReadonlyArray<ConfigDefinition> = [
+  define(
+    "sasl.enabled.mechanisms",
+    "list",
+    "PLAIN,SCRAM-SHA-256,SCRAM-SHA-512,OAUTHBEARER",
+    "The SASL mechanisms that clients can use on SASL listeners.",
+    { values: SASL_MECHANISMS, mutability: "per-broker" }
+  ),
+  define(
+    "sasl.jaas.config",
+    "password",
+    null,
+    "Static PLAIN users that are not stored in the cluster, in Kafka's JAAS format. Each user is an option of " +
+      'PlainLoginModule, such as user_alice="secret".',
+    { mutability: "per-broker" }
+  ),
+  define(
+    "sasl.server.max.receive.size",
+    "int",
+    524_288,
+    "The maximum size in bytes of a request from a client that has not yet authenticated."
+  ),
+  define(
+    "connections.max.reauth.ms",
+    "long",
+    0,
+    "How long a SASL session lasts before the client must re-authenticate on the same connection. With 0, it " +
+      "lasts as long as the connection."
+  ),
+  define(
+    "connection.failed.authentication.delay.ms",
+    "int",
+    100,
+    "How long the broker delays its response to a failed authentication, to slow down password guessing.",
+    { min: 0 }
+  ),
+  define(
+    "sasl.oauthbearer.jwks.endpoint.url",
+    "string",
+    null,
+    "The https:// or file: URL of the JSON Web Key Set that verifies OAUTHBEARER tokens. If unset, OAUTHBEARER " +
+      "is not offered."
+  ),
+  define(
+    "sasl.oauthbearer.jwks.endpoint.refresh.ms",
+    "long",
+    3_600_000,
+    "How long keys fetched from the JWKS endpoint are cached before they are refreshed."
+  ),
+  define("sasl.oauthbearer.expected.issuer", "string", null, "The required issuer of a token (the iss claim)."),
+  define(
+    "sasl.oauthbearer.expected.audience",
+    "list",
+    "",
+    "The accepted audiences. A token's aud claim must contain one of them. If the list is empty, a token must " +
+      "have no audience."
+  ),
+  define("sasl.oauthbearer.sub.claim.name", "string", "sub", "The token claim that holds the user name."),
+  define(
+    "sasl.oauthbearer.clock.skew.seconds",
+    "int",
+    30,
+    "The allowed clock difference between the token issuer and this node."
+  )
+]

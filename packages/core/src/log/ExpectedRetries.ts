@@ -1,0 +1,76 @@
+/**
+ * Tracks the first batch of a new producer when it was rejected with a retriable error and is expected to be retried.
+ *
+ * A producer has several requests in flight. A partition accepts any sequence from an unknown producer, because its
+ * earlier records may have been deleted. So if the first batch is rejected temporarily (too few replicas, or a
+ * coordinator change), the next batch must be rejected as out of order. Otherwise the first batch could never be
+ * stored.
+ *
+ * This state concerns only in-flight requests, so the partition leader keeps it in memory until the producer has
+ * written. If the retry does not arrive in time, the batch is assumed to be abandoned, because some clients carry on
+ * with later sequences anyway.
+ */
+import { baseSequence, producerEpoch, producerId } from "../record/RecordBatch.ts"
+
+interface ExpectedRetry {
+  readonly epoch: number
+  readonly sequence: number
+  /** Monotonic milliseconds. */
+  readonly rejectedAt: number
+}
+
+/** How long to wait for the retry. Clients back off for one second at most, but a busy node may delay them further. */
+export const RETRY_WITHIN_MS = 10_000
+
+/** The maximum number of tracked producers. Beyond that, the oldest are evicted. */
+export const EXPECTED_RETRIES_MAX = 10_000
+
+export class ExpectedRetries {
+  readonly #producers = new Map<number, ExpectedRetry>()
+
+  get size(): number {
+    return this.#producers.size
+  }
+
+  /** Records that the batch at `pos`, from an unknown producer, was rejected with a retriable error. */
+  rejected(bytes: Uint8Array, pos: number, nowMs: number): void {
+    const id = producerId(bytes, pos)
+    const epoch = producerEpoch(bytes, pos)
+    const sequence = baseSequence(bytes, pos)
+    // Markers have no sequence.
+    if (sequence < 0) return
+    const known = this.#producers.get(id)
+    if (known !== undefined && (known.epoch > epoch || (known.epoch === epoch && known.sequence < sequence))) return
+    if (known === undefined && this.#producers.size >= EXPECTED_RETRIES_MAX) {
+      for (const oldest of this.#producers.keys()) {
+        this.#producers.delete(oldest)
+        break
+      }
+    }
+    this.#producers.set(id, { epoch, sequence, rejectedAt: nowMs })
+  }
+
+  /** Returns whether an earlier batch from the same producer is still expected before the batch at `pos`. */
+  isExpectedBefore(bytes: Uint8Array, pos: number, nowMs: number): boolean {
+    const id = producerId(bytes, pos)
+    const known = this.#producers.get(id)
+    if (known === undefined) return false
+    if (nowMs - known.rejectedAt > RETRY_WITHIN_MS) {
+      this.#producers.delete(id)
+      return false
+    }
+    return known.epoch === producerEpoch(bytes, pos) && baseSequence(bytes, pos) > known.sequence
+  }
+
+  /**
+   * Stops tracking a producer that has written or whose transaction has ended. From now on, the log determines its next
+   * sequence.
+   */
+  remove(id: number): void {
+    this.#producers.delete(id)
+  }
+
+  clear(): void {
+    this.#producers.clear()
+  }
+}

@@ -1,0 +1,464 @@
+/**
+ * Connects a node to the controller, and drives the controller itself while this node leads the metadata log. It
+ * handles registration, heartbeats, promises, leadership transfers and admin requests. It makes no decisions of its
+ * own; it only routes messages between the state machines.
+ *
+ * **Usage** Call `applied` after each metadata entry, and `termOpened` once the first entry of this node's term is
+ * applied. Call `pump` after any input, and `tick` at `nextDeadline`.
+ */
+import type { Prng } from "../base/Prng.ts"
+import { Controller } from "../controller/Controller.ts"
+import type { ControllerOptions } from "../controller/ControllerOptions.ts"
+import type {
+  ControllerReady,
+  HeartbeatResponse,
+  PartitionReport,
+  PromiseRequest,
+  PromiseResponse
+} from "../controller/Messages.ts"
+import type { Command, RegisterNode } from "../metadata/Command.ts"
+import { desiredMembershipOf } from "../metadata/DesiredMembership.ts"
+import type { MetadataDelta } from "../metadata/MetadataDelta.ts"
+import type { CommandResult, MetadataImage } from "../metadata/MetadataImage.ts"
+import { replicasOn } from "../metadata/ReplayPartitions.ts"
+import type { DiskProblem } from "../metadata/UnhealthyNodes.ts"
+import { ErrorCode } from "../model/ErrorCode.ts"
+import type { AdminRequest, ControllerMessage } from "../peer/PeerMessage.ts"
+import { type AdminCallback, type AdminRequestPorts, AdminRequests } from "./AdminRequests.ts"
+import { ControllerContact } from "./ControllerContact.ts"
+import type { PromiseReply } from "./HostedReplicas.ts"
+import type { NodeHost } from "./NodeHost.ts"
+import { OwnDisk } from "./OwnDisk.ts"
+import type { DiscoveryMessage } from "./PeerDiscovery.ts"
+import { TopicWatch } from "./TopicWatch.ts"
+
+export type { QuorumRequest } from "./AdminRequests.ts"
+
+/**
+ * Receives the result of a proposal. On an error, `result` is null: as far as this node knows, the command was not
+ * applied.
+ */
+export type Proposed = (errorCode: ErrorCode, result: CommandResult | null) => void
+
+export interface DriverPorts extends AdminRequestPorts {
+  readonly term: () => number
+  /**
+   * On the metadata leader, returns the send time of the last request with which a majority confirmed its leadership.
+   */
+  readonly confirmedMs: () => number
+  readonly image: () => MetadataImage
+  /** Proposes a command on this node, which must be the leader. */
+  readonly proposeHere: (command: Command, ended: Proposed) => void
+  /** Proposes a command, forwarding it to the leader if necessary. */
+  readonly propose: (command: Command, ended: Proposed) => void
+  readonly replicas: {
+    readonly hasUrgentReports: boolean
+    readonly reports: () => ReadonlyArray<PartitionReport>
+    /** Marks all reports to be sent again. */
+    readonly reportAll: () => void
+    readonly leads: (topicId: string, partition: number) => boolean
+    readonly promise: (topicId: string, partition: number, epoch: number, reply: PromiseReply) => boolean
+    readonly transfer: (topicId: string, partition: number, epoch: number, target: number) => void
+  }
+  /** Passes a message to peer discovery (`PeerDiscovery`). */
+  readonly onDiscoveryMessage: (from: number, message: DiscoveryMessage) => void
+  /** The endpoints and rack that this node advertises to clients. */
+  readonly registration: Pick<RegisterNode, "endpoints" | "rack">
+}
+
+export interface DriverOptions {
+  readonly heartbeatMs: number
+  readonly sessionMs: number
+  /** How long after losing a node's connection the controller moves its leaderships to other nodes. */
+  readonly disconnectedMs: number
+  /** How long a promise request waits for the metadata that it is based on (rule 11). */
+  readonly promiseWaitMs: number
+  /**
+   * The first request id of this process, so that a response to an earlier process is never mistaken for a response to
+   * this one.
+   */
+  readonly firstId: number
+}
+
+interface WaitingPromise {
+  readonly from: number
+  readonly request: PromiseRequest
+  readonly expiresMs: number
+}
+
+type HeartbeatResponseMessage = Extract<ControllerMessage, { readonly _tag: "HeartbeatAnswer" }>
+
+const WAITING_MAX = 64
+
+export class ControllerDriver {
+  readonly controller: Controller
+  readonly #host: NodeHost
+  readonly #options: DriverOptions
+  readonly #ports: DriverPorts
+  #nextHeartbeatMs: number
+  /** The node that got the last heartbeat. A new controller gets a heartbeat immediately. */
+  #heartbeatTarget = -1
+  readonly #contact: ControllerContact
+  readonly #disk: OwnDisk
+  /** The controller and term that the full set of reports was sent, or is being sent, to. */
+  #reportedTo = ""
+  /**
+   * Whether the controller accepts heartbeats, so that new reports can be sent without waiting for the next interval.
+   */
+  #isAccepted = true
+  #registering = false
+  #waiting: Array<WaitingPromise> = []
+  readonly #responses = new Map<number, Array<PromiseResponse>>()
+  readonly #adminRequests: AdminRequests
+  readonly #topics: TopicWatch
+  /** Whether the node must exit, because another process has its id or its disk is an old copy (rule 20). */
+  refused = false
+  /** Whether the node is asking to shut down, which moves its leaderships away. */
+  wantsToStop = false
+  /** Whether the controller has moved every leadership that it could. */
+  mayStop = false
+
+  constructor(host: NodeHost, options: DriverOptions, controller: ControllerOptions, random: Prng, ports: DriverPorts) {
+    this.#host = host
+    this.#options = options
+    this.#ports = ports
+    this.controller = new Controller(controller, random)
+    this.#contact = new ControllerContact(options.sessionMs, options.disconnectedMs, host.nowMs())
+    this.#disk = new OwnDisk(host.node, options.sessionMs / 2, ports.image)
+    this.#nextHeartbeatMs = host.nowMs()
+    this.#adminRequests = new AdminRequests(host, this.controller, options.firstId, ports)
+    this.#topics = new TopicWatch(host, options.firstId, { image: ports.image, leads: ports.replicas.leads })
+  }
+
+  /**
+   * Whether the node has been out of contact with the controller for a session timeout. It then rejects produce
+   * requests (rule 25).
+   */
+  get lostController(): boolean {
+    return this.#contact.isLost(this.#host.nowMs(), this.#ports.image().offset) || this.cannotFollow
+  }
+
+  /** Whether a full or stalled disk keeps this node's metadata out of date. */
+  get cannotFollow(): boolean {
+    return this.#disk.problem !== undefined && this.#disk.isBehind(this.#host.nowMs())
+  }
+
+  /** Reports that this node's disk has become full, stalled or healthy. */
+  diskChanged(problem: DiskProblem | undefined): void {
+    this.#disk.problem = problem
+    this.#sendHeartbeat()
+  }
+
+  /**
+   * Whether other nodes may have taken over some of this node's partitions, so that its producer state may be out of
+   * date.
+   */
+  get doubtsLeadership(): boolean {
+    return this.#contact.isDoubtful(this.#host.nowMs(), this.#ports.image().offset)
+  }
+
+  /** Whether this exact process is registered in the image. */
+  get registered(): boolean {
+    const { node, incarnation, directoryId } = this.#host
+    const broker = this.#ports.image().brokers.get(node)
+    return broker?.incarnation === incarnation && broker.directoryId === directoryId
+  }
+
+  /** Activates the controller once the first entry of the term, and so every earlier entry, is applied. */
+  termOpened(image: MetadataImage): void {
+    this.#host.cover("controller activated")
+    this.controller.activate(this.#host.nowMs(), image)
+  }
+
+  applied(image: MetadataImage, delta: MetadataDelta): void {
+    if (this.controller.active) this.controller.applied(this.#host.nowMs(), image, delta)
+    this.#topics.applied(delta)
+    this.reached(image)
+  }
+
+  /** Handles the promise requests that were waiting for the image to advance this far. */
+  reached(image: MetadataImage): void {
+    this.#topics.recheck()
+    if (this.#waiting.length === 0) return
+    const ready = this.#waiting.filter(({ request }) => request.metadataOffset <= image.offset)
+    this.#waiting = this.#waiting.filter(({ request }) => request.metadataOffset > image.offset)
+    for (const { from, request } of ready) this.#promise(from, request)
+  }
+
+  /**
+   * Carries out one batch of the controller's outputs. Returns true if there was work. In that case call it again,
+   * preferably after yielding to other tasks.
+   */
+  pump(): boolean {
+    if (this.controller.active && !this.#ports.leads()) this.controller.deactivate()
+    let any = false
+    const ready = this.controller.ready()
+    if (ready !== undefined) {
+      any = true
+      this.#dispatch(ready)
+    }
+    this.#adminRequests.completeStarted()
+    this.#topics.recheck()
+    for (const [to, responses] of this.#responses) this.#send(to, { _tag: "Promised", answers: responses })
+    any ||= this.#responses.size > 0
+    this.#responses.clear()
+    const leader = this.#ports.leader()?.node ?? this.#heartbeatTarget
+    if ((this.#isAccepted && this.#ports.replicas.hasUrgentReports) || leader !== this.#heartbeatTarget) {
+      any ||= this.#sendHeartbeat()
+    }
+    return any
+  }
+
+  #dispatch({ commands, promises, transfers }: ControllerReady): void {
+    for (const { ticket, command } of commands) {
+      this.#host.cover(`controller ${command._tag}`)
+      this.#ports.proposeHere(command, (errorCode, result) =>
+        this.controller.commandEnded(
+          this.#host.nowMs(),
+          ticket,
+          errorCode === ErrorCode.NONE && result !== null ? result : "lost"
+        )
+      )
+    }
+    for (const request of promises) this.#send(request.nodeId, { _tag: "Promise", request })
+    for (const { nodeId, topicId, partition, epoch, target } of transfers) {
+      this.#send(nodeId, { _tag: "HandOver", topicId, partition, epoch, target })
+    }
+  }
+
+  #send(to: number, message: ControllerMessage): void {
+    this.#host.send(to, message)
+  }
+
+  receive(from: number, message: ControllerMessage): void {
+    const nowMs = this.#host.nowMs()
+    switch (message._tag) {
+      case "Heartbeat": {
+        const response: HeartbeatResponse = this.controller.active
+          ? this.controller.heartbeat(nowMs, message.heartbeat)
+          : { _tag: "Refused", reason: "not-controller" }
+        const { incarnation } = message.heartbeat
+        const askedMs = this.#echoedSendMs(from, message.heartbeat.askedMs ?? 0)
+        const metadataOffset = this.#ports.image().offset
+        return this.#send(from, {
+          _tag: "HeartbeatAnswer",
+          answer: response,
+          incarnation,
+          askedMs,
+          metadataOffset,
+          knowsDisks: true
+        })
+      }
+      case "HeartbeatAnswer":
+        return this.#onHeartbeatResponse(message)
+      case "Promise":
+        return this.#onPromiseRequest(from, message.request)
+      case "Promised":
+        if (this.controller.active) this.controller.onPromiseResponses(nowMs, from, message.answers)
+        return
+      case "HandOver":
+        return this.#ports.replicas.transfer(message.topicId, message.partition, message.epoch, message.target)
+      case "AskServing":
+      case "Serving":
+        return this.#topics.receive(from, message)
+      case "Knock":
+      case "Acquainted":
+        return this.#ports.onDiscoveryMessage(from, message)
+      case "Order":
+        return this.#adminRequests.execute(message.order, (errorCode) =>
+          this.#send(from, { _tag: "OrderAnswer", id: message.id, errorCode })
+        )
+      case "OrderAnswer":
+        return this.#adminRequests.onResponse(message.id, message.errorCode)
+    }
+  }
+
+  /**
+   * Returns the send time to echo in a heartbeat response. For this node's own heartbeat, that is capped at the last
+   * quorum confirmation: if the node was paused, another node may lead the metadata log by now.
+   */
+  #echoedSendMs(from: number, askedMs: number): number {
+    return from === this.#host.node ? Math.min(askedMs, this.#ports.confirmedMs()) : askedMs
+  }
+
+  #onHeartbeatResponse({
+    answer: response,
+    incarnation,
+    askedMs,
+    metadataOffset = 0,
+    knowsDisks = false
+  }: HeartbeatResponseMessage): void {
+    const nowMs = this.#host.nowMs()
+    if (incarnation !== this.#host.incarnation) return
+    if (response._tag === "Accepted") {
+      // A fenced node does not count as in contact, because other nodes have taken over its partitions.
+      if (!response.fenced) this.#contact.onResponse(nowMs, askedMs ?? nowMs, metadataOffset)
+      this.#disk.onHeartbeatAccepted(nowMs, metadataOffset, knowsDisks)
+      if (this.cannotFollow) for (const one of this.#disk.movable) this.#resign(one, one.epoch + 1)
+      this.mayStop = response.mayStop && this.wantsToStop
+      this.#isAccepted = true
+      return
+    }
+    if (response.reason === "newer-incarnation") this.refused = true
+    // The reports in the rejected heartbeat were not processed, so send them all again.
+    this.#reportedTo = ""
+    this.#isAccepted = false
+    // Retry soon: the metadata leader is about to activate its controller, which knows nothing from this node until
+    // then.
+    this.#nextHeartbeatMs = Math.min(this.#nextHeartbeatMs, nowMs + this.#options.heartbeatMs / 4)
+  }
+
+  // --- promises
+
+  /**
+   * Handles a promise request. The node promises only once it has applied all the metadata that the controller had
+   * (rule 11).
+   */
+  #onPromiseRequest(from: number, request: PromiseRequest): void {
+    if (request.metadataOffset <= this.#ports.image().offset) return this.#promise(from, request)
+    this.#host.cover("promise waits for metadata")
+    if (this.#disk.problem !== undefined) for (const one of request.partitions) this.#resign(one, one.epoch)
+    const expiresMs = this.#host.nowMs() + this.#options.promiseWaitMs
+    if (this.#waiting.length < WAITING_MAX) this.#waiting.push({ from, request, expiresMs })
+  }
+
+  /**
+   * Gives up leadership by making a promise, which takes effect before it is durable. This is always safe, because no
+   * election counts this promise.
+   */
+  #resign({ topicId, partition }: Pick<PartitionReport, "topicId" | "partition">, epoch: number): void {
+    const { replicas } = this.#ports
+    if (replicas.leads(topicId, partition)) replicas.promise(topicId, partition, epoch, () => {})
+  }
+
+  #promise(from: number, { partitions }: PromiseRequest): void {
+    for (const { topicId, partition, epoch } of partitions) {
+      const reply = (response: PromiseResponse["answer"]) => this.#respond(from, topicId, partition, epoch, response)
+      if (!this.#ports.replicas.promise(topicId, partition, epoch, reply)) reply({ _tag: "NotHosted" })
+    }
+  }
+
+  #respond(to: number, topicId: string, partition: number, epoch: number, response: PromiseResponse["answer"]): void {
+    const responses = this.#responses.get(to) ?? []
+    responses.push({ topicId, partition, epoch, directoryId: this.#host.directoryId, answer: response })
+    this.#responses.set(to, responses)
+  }
+
+  #expire(nowMs: number): void {
+    for (const { from, request } of this.#waiting.filter(({ expiresMs }) => expiresMs <= nowMs)) {
+      for (const { topicId, partition, epoch } of request.partitions) {
+        this.#respond(from, topicId, partition, epoch, { _tag: "NotYet" })
+      }
+    }
+    this.#waiting = this.#waiting.filter(({ expiresMs }) => expiresMs > nowMs)
+  }
+
+  // --- heartbeats
+
+  /** Sends a heartbeat or a registration. Returns whether anything was sent. */
+  #sendHeartbeat(): boolean {
+    const { node, incarnation, directoryId, nowMs } = this.#host
+    this.#nextHeartbeatMs = nowMs() + this.#options.heartbeatMs
+    const controller = this.#ports.leader()
+    if (controller === undefined) return false
+    this.#heartbeatTarget = controller.node
+    if (!this.registered) return this.#register()
+    if (this.#disk.hasStaleDiskProblem && !this.wantsToStop) this.#register()
+    const partitions = [...this.#reportsFor(controller.node), ...this.#disk.reports()]
+    const { problem: disk, asksForFence } = this.#disk
+    this.#send(controller.node, {
+      _tag: "Heartbeat",
+      heartbeat: {
+        nodeId: node,
+        directoryId,
+        incarnation,
+        appliedOffset: this.#ports.image().offset,
+        askedMs: nowMs(),
+        wantsToStop: this.wantsToStop || asksForFence,
+        ...(disk === undefined ? {} : { disk }),
+        partitions
+      }
+    })
+    return true
+  }
+
+  /**
+   * Returns the reports for a heartbeat. A new controller gets all of them. After that it gets the changes, plus a few
+   * repeats in case a heartbeat was lost.
+   */
+  #reportsFor(controller: number): ReadonlyArray<PartitionReport> {
+    const { replicas } = this.#ports
+    const reportedTo = `${controller}/${this.#ports.term()}`
+    if (reportedTo !== this.#reportedTo) replicas.reportAll()
+    this.#reportedTo = reportedTo
+    return replicas.reports()
+  }
+
+  #register(): boolean {
+    if (this.#registering || this.#ports.leader() === undefined) return false
+    const { node, incarnation, directoryId } = this.#host
+    const image = this.#ports.image()
+    // The node has left and is only waiting to be removed as a voter. It registers again only if a command decided
+    // earlier has given it a replica.
+    if (desiredMembershipOf(image, node) === "gone" && replicasOn(image, node) === 0) return false
+    this.#registering = true
+    const { endpoints, rack } = this.#ports.registration
+    const command = { _tag: "RegisterNode", nodeId: node, incarnation, directoryId, endpoints, rack } as const
+    this.#ports.propose(command, (errorCode, result) => {
+      this.#registering = false
+      if (errorCode === ErrorCode.NONE && result?._tag === "Rejected") this.refused = true
+    })
+    return true
+  }
+
+  // --- operators
+
+  /**
+   * Submits an admin request, and always calls back. Success means that the cluster will carry it out, even if the
+   * controller changes.
+   */
+  submit(submit: AdminRequest, respond: AdminCallback): void {
+    this.#adminRequests.submit(submit, respond)
+  }
+
+  /** Calls `done` with true when all of the topic's leaders are serving, or with false after `timeoutMs`. */
+  awaitServing(topicId: string, timeoutMs: number, done: (serves: boolean) => void): void {
+    this.#topics.wait(topicId, timeoutMs, done)
+  }
+
+  // --- time
+
+  disconnected(peer: number): void {
+    if (peer === this.#ports.leader()?.node) this.#reportedTo = ""
+    if (this.controller.active) this.controller.disconnected(this.#host.nowMs(), peer)
+  }
+
+  /** Reports that the peer's process has exited. */
+  onPeerExited(peer: number): void {
+    if (this.controller.active) this.controller.onNodeExited(this.#host.nowMs(), peer)
+  }
+
+  tick(): void {
+    const nowMs = this.#host.nowMs()
+    if (this.controller.active && this.controller.nextDeadline() <= nowMs) this.controller.tick(nowMs)
+    this.#expire(nowMs)
+    this.#adminRequests.tick(nowMs)
+    this.#topics.tick(nowMs)
+    if (nowMs >= this.#nextHeartbeatMs) {
+      // Retry any registration in flight, in case it was sent to a controller that has failed.
+      this.#registering = false
+      this.#sendHeartbeat()
+    }
+  }
+
+  nextDeadline(): number {
+    const waiting = this.#waiting.reduce((next, { expiresMs }) => Math.min(next, expiresMs), Number.POSITIVE_INFINITY)
+    return Math.min(
+      this.controller.active ? this.controller.nextDeadline() : Number.POSITIVE_INFINITY,
+      this.#nextHeartbeatMs,
+      this.#adminRequests.nextDeadline(),
+      this.#topics.nextDeadline(),
+      waiting
+    )
+  }
+}

@@ -1,0 +1,632 @@
+/**
+ * The replica manager of a node. It tracks which replicas the node hosts, gives them their assignments, and routes
+ * their messages to peers and the controller.
+ *
+ * It sits between the metadata image and the state machines in `core/replication`. It creates and drops replicas, turns
+ * images into assignments, keeps promises that outlive a replica, sends the leaders' data to their followers, and
+ * collects reports. It makes no replication decisions and holds no log data; each replica's `ReplicaShell` owns its
+ * log.
+ *
+ * **Each log is tied to the metadata offset at which it was created or dropped** (`since`). A restart replays old
+ * entries, so a removal that was later undone must not drop the log, and an old creation must not revive a dropped log.
+ * A log that predates the addition of its node is dropped: a snapshot has skipped its removal, and other replicas may
+ * have compacted away tombstones that it lacks.
+ *
+ * **An exception from a state machine or its shell fails only that replica** (`fail`), whichever input caused it.
+ *
+ * **Usage** Pass in the inputs in order (`applied`, `receive`, `durable`, …), then call `pump`, which handles the state
+ * machines' events and sends a bounded amount of data. Set one timer for `nextDeadline` that calls `tick` and `pump`.
+ */
+
+import { assert } from "../base/Assert.ts"
+import type { PartitionReport, Report } from "../controller/Messages.ts"
+import type { MetadataDelta } from "../metadata/MetadataDelta.ts"
+import type { MetadataImage, PartitionImage, TopicImage } from "../metadata/MetadataImage.ts"
+import { addedAtOf } from "../metadata/Replicas.ts"
+import type { AppendRequest, ReplicaId, ReplicaMessage } from "../replication/AppendRequest.ts"
+import type { RecoveredReplica, ReplicaOptions } from "../replication/Assignment.ts"
+import { comparePositions, type OffsetAndEpoch, ORIGIN } from "../replication/OffsetAndEpoch.ts"
+import type { Discard, Outbox, ReplicaEvent, ReplicaWrite, SaveState } from "../replication/Output.ts"
+import { Replica } from "../replication/Replica.ts"
+import { assignmentOf, fencedIn, hasSameAssignment } from "./Assignments.ts"
+import { EarlyAppends } from "./EarlyAppends.ts"
+import { HostedReplica, type ReplicaShell } from "./HostedReplica.ts"
+import { InflightWindow } from "./InflightWindow.ts"
+import type { NodeHost } from "./NodeHost.ts"
+import { brokenBy, isSpare, isWorse, lostAcknowledged, mustStop, type ReplicaFailure } from "./ReplicaFailure.ts"
+import { ReplicaTimers } from "./ReplicaTimers.ts"
+import { hasReports, isUrgent, ReportQueue, reportsOf } from "./Reports.ts"
+
+export type PromiseReply = (
+  response:
+    | { readonly _tag: "Position"; readonly position: OffsetAndEpoch }
+    | { readonly _tag: "Refused"; readonly promised: number }
+) => void
+
+export interface HostedReplicasPorts<D, S extends ReplicaShell<D>> {
+  /**
+   * Opens a replica's local log. If `reset` is set, data left on disk by an earlier assignment is discarded. Returns
+   * undefined if the log cannot be created; the node then has no replica, and tries again when the partition changes.
+   */
+  readonly open: (
+    topic: TopicImage,
+    partition: PartitionImage,
+    reset: boolean
+  ) => { readonly shell: S; readonly recovered: RecoveredReplica } | undefined
+  /** Called when the replica is fully constructed. Its shell may be called from then on. */
+  readonly opened: (hosted: HostedReplica<D, S>) => void
+  /**
+   * Returns the metadata offset at which the log found on disk at startup was created or dropped, or 0 if none is
+   * recorded.
+   */
+  readonly since: (topicId: string, partition: PartitionImage) => number
+  /**
+   * Called when the node is added to an existing partition at this metadata offset. The offset must be stored before
+   * anything else in the log.
+   */
+  readonly created: (hosted: HostedReplica<D, S>, at: number) => void
+  /** Called when the log is dropped at this metadata offset. Its promise is kept (rule 11). */
+  readonly dropped: (topicId: string, partition: number, at: number) => void
+  /** Sends a message. Must call `sent` once, when the message has been sent or discarded. */
+  readonly send: (message: ReplicaMessage<D>, sent: (() => void) | undefined) => void
+  /**
+   * Returns whether the peer is reachable. If not, data is held back because it would be lost. Call `pump` when this
+   * changes.
+   */
+  readonly reaches?: (peer: number) => boolean
+  /** Returns the effective `min.insync.replicas` of the topic. */
+  readonly minInSync: (topic: TopicImage) => number
+}
+
+/**
+ * The maximum number of empty append requests (probes) per peer in one `pump`. When a node fails or recovers, every
+ * leader probes it.
+ */
+export const PROBES_MAX = 256
+
+export const partitionKey = (topicId: string, partition: number): string => `${topicId}/${partition}`
+
+export class HostedReplicas<D, S extends ReplicaShell<D>> implements Outbox<D> {
+  /** Keyed by `partitionKey`. */
+  readonly hosted = new Map<string, HostedReplica<D, S>>()
+  /**
+   * Indexes of `hosted` by topic and partition, and by state machine. They are used several times per replicated
+   * record.
+   */
+  readonly #byTopic = new Map<string, Map<number, HostedReplica<D, S>>>()
+  readonly #byReplica = new Map<Replica<D>, HostedReplica<D, S>>()
+  readonly #host: NodeHost
+  readonly #self: ReplicaId
+  readonly #options: ReplicaOptions
+  readonly #ports: HostedReplicasPorts<D, S>
+  /** Promises outlive the replica object (rule 11). */
+  readonly #promised = new Map<string, number>()
+  /**
+   * The metadata offsets at which this process created or dropped logs. They override the offsets found on disk at
+   * startup.
+   */
+  readonly #since = new Map<string, number>()
+  /**
+   * The replicas that this process has dropped, with their last write sequence. The data found on disk at startup no
+   * longer belongs to them.
+   */
+  readonly #dropped = new Map<string, number>()
+  #events: Array<readonly [Replica<D>, ReplicaEvent, epoch: number]> = []
+  readonly #sendable = new Map<number, Set<HostedReplica<D, S>>>()
+  /**
+   * Peers with no traffic in either direction since `disconnected`. This avoids repeated work, because each of a peer's
+   * connections reports its own close.
+   */
+  readonly #disconnected = new Set<number>()
+  /** The number of probes sent to each peer in the last `pump`. */
+  readonly #probes = new Map<number, number>()
+  readonly #inflight = new InflightWindow<HostedReplica<D, S>>(({ replica }, peer, end) => replica.isAwaited(peer, end))
+  readonly #promises = new Map<string, Array<{ readonly epoch: number; readonly reply: PromiseReply }>>()
+  readonly #early: EarlyAppends<D>
+  readonly #timers: ReplicaTimers<D, S>
+  readonly #reportQueue = new ReportQueue<HostedReplica<D, S>>(() => this.hosted.values())
+  /** Whether a replica has failed or been repaired since the last `pump`. */
+  #healthChanged = false
+  #image: MetadataImage
+  fenced: ReadonlySet<number>
+
+  constructor(host: NodeHost, options: ReplicaOptions, ports: HostedReplicasPorts<D, S>, image: MetadataImage) {
+    this.#host = host
+    this.#self = { node: host.node, directoryId: host.directoryId }
+    this.#options = options
+    this.#ports = ports
+    this.#image = image
+    this.fenced = fencedIn(image)
+    this.#timers = new ReplicaTimers(options, (hosted, defect) => this.#onDefect(hosted, defect))
+    this.#early = new EarlyAppends(options.metadataWaitMs)
+  }
+
+  get(topicId: string, partition: number): HostedReplica<D, S> | undefined {
+    return this.#byTopic.get(topicId)?.get(partition)
+  }
+
+  #add(hosted: HostedReplica<D, S>): void {
+    const { topicId, partition } = hosted.replica
+    this.hosted.set(partitionKey(topicId, partition), hosted)
+    this.#byReplica.set(hosted.replica, hosted)
+    const topic = this.#byTopic.get(topicId)
+    if (topic === undefined) this.#byTopic.set(topicId, new Map([[partition, hosted]]))
+    else topic.set(partition, hosted)
+  }
+
+  #remove(hosted: HostedReplica<D, S>): void {
+    const { topicId, partition } = hosted.replica
+    hosted.dropped = true
+    this.hosted.delete(partitionKey(topicId, partition))
+    this.#byReplica.delete(hosted.replica)
+    const topic = this.#byTopic.get(topicId)!
+    topic.delete(partition)
+    if (topic.size === 0) this.#byTopic.delete(topicId)
+  }
+
+  // --- metadata changes
+
+  applied(image: MetadataImage, delta: MetadataDelta): void {
+    const before = this.#image.brokers
+    this.#image = image
+    if (delta.brokersChanged) this.fenced = fencedIn(image)
+    for (const topic of delta.topicsDeleted) for (const p of topic.partitions) this.#drop(topic.topicId, p.partition)
+    for (const topic of delta.topicsCreated) for (const p of topic.partitions) this.#place(topic, p, false)
+    for (const { topic, from } of delta.partitionsAdded) {
+      for (const p of topic.partitions.slice(from)) this.#place(topic, p, false)
+    }
+    for (const { topic, partition } of delta.partitionsChanged) {
+      const changed = topic.partitions[partition]!
+      const hosted = this.get(topic.topicId, partition)
+      if (hosted?.partitionImage === undefined || !hasSameAssignment(hosted.partitionImage, changed))
+        this.#place(topic, changed, true)
+      else hosted.partitionImage = changed
+    }
+    // Topics inherit `min.insync.replicas` from the broker.
+    const reconfigured = delta.brokerConfigsChanged ? image.topics() : delta.topicConfigsChanged
+    for (const topic of reconfigured) for (const p of topic.partitions) this.#assign(topic, p)
+    if (delta.brokersChanged) this.#probeRecovered(before, image)
+    // This node's own registration determines which partitions it may lead (rule 19). Changes to learners' directories
+    // were already handled as partition changes.
+    if (image.brokers.get(this.#self.node) === before.get(this.#self.node)) return
+    for (const topic of image.topics()) for (const p of topic.partitions) this.#place(topic, p, true)
+  }
+
+  /** Handles a complete replacement of the image, at startup or by a snapshot from the leader. */
+  restored(image: MetadataImage): void {
+    this.#image = image
+    this.fenced = fencedIn(image)
+    for (const { replica } of [...this.hosted.values()]) {
+      if (image.topicById(replica.topicId) === undefined) this.#drop(replica.topicId, replica.partition)
+    }
+    for (const topic of image.topics()) for (const p of topic.partitions) this.#place(topic, p, true)
+  }
+
+  #place(topic: TopicImage, partition: PartitionImage, mayExist: boolean): void {
+    const { node, directoryId } = this.#self
+    const mine = partition.replicas.findIndex((id, i) => id === node && partition.directories[i] === directoryId)
+    const key = partitionKey(topic.topicId, partition.partition)
+    if (mine < 0) return this.#drop(topic.topicId, partition.partition)
+    const before = this.hosted.get(key)
+    const since = this.#since.get(key) ?? this.#ports.since(topic.topicId, partition)
+    // The log was created or dropped after this replayed entry, so the entry must not affect it.
+    if (since > this.#image.offset) return
+    this.#since.set(key, since)
+    let hosted = before ?? this.#open(topic, partition)
+    if (hosted === undefined) return
+    const addedAt = addedAtOf(partition, node) ?? 0
+    if (since < addedAt && (hosted === before || comparePositions(hosted.replica.position, ORIGIN) > 0)) {
+      this.#drop(topic.topicId, partition.partition, addedAt - 1)
+      hosted = this.#open(topic, partition)
+      if (hosted === undefined) return
+    }
+    // A reset makes a node the leader without making it a learner first.
+    const isAdded = partition.adding.includes(node) || (partition.unclean && partition.leader === node)
+    if (hosted !== before && mayExist && isAdded) {
+      this.#since.set(key, this.#image.offset)
+      this.#ports.created(hosted, this.#image.offset)
+    }
+    this.#assign(topic, partition)
+    hosted.partitionImage = partition
+    const early = this.#early.take(this.#host.nowMs(), key)
+    if (early !== undefined) this.receive(early)
+  }
+
+  #open(topic: TopicImage, partition: PartitionImage): HostedReplica<D, S> | undefined {
+    const { topicId } = topic
+    const key = partitionKey(topicId, partition.partition)
+    const log = this.#ports.open(topic, partition, this.#dropped.has(key))
+    if (log === undefined) return undefined
+    const { shell, recovered } = log
+    const promised = Math.max(recovered.promised, this.#promised.get(key) ?? 0)
+    const found = { ...recovered, promised, lastSequence: this.#dropped.get(key) ?? 0 }
+    const replica = new Replica<D>(this.#self, topicId, partition.partition, found, this.#options, this)
+    const hosted = new HostedReplica<D, S>(replica, shell)
+    this.#add(hosted)
+    this.#ports.opened(hosted)
+    return hosted
+  }
+
+  #drop(topicId: string, partition: number, at = this.#image.offset): void {
+    const key = partitionKey(topicId, partition)
+    const hosted = this.hosted.get(key)
+    if (hosted === undefined) return
+    // This removal is being replayed after a restart, and was undone before the current log was created.
+    if ((this.#since.get(key) ?? 0) > this.#image.offset) return
+    this.#remove(hosted)
+    this.#reportQueue.forget(hosted)
+    this.touched(hosted)
+    for (const peers of this.#sendable.values()) peers.delete(hosted)
+    this.#promised.set(key, hosted.replica.promised)
+    this.#dropped.set(key, hosted.replica.nextSequence - 1)
+    this.#since.set(key, at)
+    hosted.shell.dropped(at)
+    this.#ports.dropped(topicId, partition, at)
+    this.#host.cover("replica dropped")
+  }
+
+  #assign(topic: TopicImage, partition: PartitionImage): void {
+    const hosted = this.get(topic.topicId, partition.partition)
+    if (hosted === undefined) return
+    const minInSync = this.#ports.minInSync(topic)
+    if (hosted.failure !== undefined) this.#followFailure(hosted, partition)
+    const assignment = assignmentOf(this.#image, partition, this.#host, minInSync)
+    this.#guarded(hosted, () => hosted.replica.assign(this.#host.nowMs(), assignment))
+  }
+
+  // --- failures
+
+  /**
+   * Marks a replica as failed, so that the controller replaces it. All failures go through here; see `ReplicaFailure`.
+   * Call `pump` afterward.
+   */
+  fail(hosted: HostedReplica<D, S>, failure: ReplicaFailure): void {
+    if (hosted.dropped || !isWorse(failure, hosted.failure)) return
+    hosted.failure = failure
+    hosted.reports.delete("Offline")
+    hosted.shell.failed?.(failure)
+    const placed = this.#image.topicById(hosted.replica.topicId)?.partitions[hosted.replica.partition]
+    if (placed !== undefined) this.#followFailure(hosted, placed)
+  }
+
+  /** Clears a replica's failure after it was repaired. */
+  repaired(hosted: HostedReplica<D, S>): void {
+    hosted.failure = undefined
+    this.#healthChanged = true
+    this.#report(hosted, hosted.replica.epoch, { _tag: "Offline", reason: "repaired", replica: "repaired" })
+  }
+
+  /**
+   * Applies and reports a failure. It runs again for each assignment, because the controller accepts the report only
+   * under the current config version.
+   */
+  #followFailure(hosted: HostedReplica<D, S>, partition: PartitionImage): void {
+    hosted.replica.setStopped(mustStop(hosted.failure, partition))
+    this.#healthChanged = true
+    this.#reportQueue.urgent(hosted)
+  }
+
+  /** Runs an input against the replica, and fails the replica if it throws. */
+  #guarded(hosted: HostedReplica<D, S>, input: () => void): void {
+    this.touched(hosted)
+    try {
+      input()
+    } catch (defect) {
+      this.#onDefect(hosted, defect)
+    }
+  }
+
+  #onDefect(hosted: HostedReplica<D, S>, defect: unknown): void {
+    if (hosted.shell.failed === undefined) throw defect
+    hosted.shell.failed(brokenBy(defect), defect)
+    this.fail(hosted, brokenBy(defect))
+  }
+
+  /**
+   * Returns whether to suppress acknowledgements. A damaged replica acknowledges only while the partition cannot commit
+   * without it.
+   */
+  #isMuted({ failure, partitionImage }: HostedReplica<D, S>): boolean {
+    return failure !== undefined && partitionImage !== undefined && isSpare(partitionImage, this.#self.node)
+  }
+
+  // --- state machine outputs
+
+  write(replica: Replica<D>, sequence: number, write: ReplicaWrite<D>): void {
+    const hosted = this.#byReplica.get(replica)
+    assert(hosted !== undefined, "only a hosted replica may write")
+    hosted.shell.write(sequence, write)
+  }
+
+  send(replica: Replica<D>, message: ReplicaMessage<D>, sent?: () => void): void {
+    if (message._tag === "Acknowledgement" && this.#isMuted(this.#byReplica.get(replica)!)) return
+    this.#host.cover(`replica ${message._tag}`)
+    this.#ports.send(message, sent)
+  }
+
+  save(replica: Replica<D>, discard: Discard, frame: AppendRequest<D>): SaveState {
+    return this.#byReplica.get(replica)?.shell.save?.(discard, frame) ?? "not-saved"
+  }
+
+  event(replica: Replica<D>, event: ReplicaEvent): void {
+    this.#events.push([replica, event, replica.epoch])
+  }
+
+  /** Handles pending events and sends whatever may be sent now. Returns whether there was any work. */
+  pump(): boolean {
+    let any = this.#events.length > 0 || this.#healthChanged
+    this.#healthChanged = false
+    if (this.#probes.size > 0) this.#probes.clear()
+    this.handleEvents()
+    while (this.#sendAll()) {
+      any = true
+      this.handleEvents()
+    }
+    this.#inflight.endRequests(this.#host.nowMs())
+    return any
+  }
+
+  /**
+   * Handles pending events in order. Also call this after each metadata entry, so that reports are paired with the
+   * image that caused them.
+   */
+  handleEvents(): void {
+    while (this.#events.length > 0) {
+      const events = this.#events
+      this.#events = []
+      for (const [replica, event, epoch] of events) {
+        const hosted = this.#byReplica.get(replica)
+        if (hosted === undefined) continue
+        try {
+          this.#handle(hosted, event, epoch)
+        } catch (defect) {
+          this.#onDefect(hosted, defect)
+        }
+      }
+    }
+  }
+
+  #handle(hosted: HostedReplica<D, S>, event: ReplicaEvent, epoch: number): void {
+    const { shell } = hosted
+    switch (event._tag) {
+      case "HighWatermark":
+        return shell.committed(event.offset, hosted.leads ?? epoch, hosted.leads !== undefined)
+      case "LogStart":
+        return shell.logStartHeld?.(event.offset)
+      case "LeftEpoch":
+        hosted.leads = undefined
+        hosted.reports.clear()
+        return shell.leftEpoch(event.epoch)
+      case "Leads":
+        hosted.leads = event.epoch
+        this.#host.cover("partition leader")
+        shell.leads(event.epoch)
+        return this.#report(hosted, event.epoch, { _tag: "Serves" })
+      case "EpochCommitted":
+        return shell.epochCommitted(event.epoch)
+      case "Confirmed":
+        shell.confirmed(event.epoch, event.configVersion)
+        // The confirmation is urgent only if a replica change is waiting for it.
+        if (event.configVersion === 0 && hosted.partitionImage?.target.length === 0)
+          return this.#reportQueue.routine(hosted)
+        return this.#reportQueue.urgent(hosted)
+      case "InSync":
+      case "CaughtUp":
+        return this.#reportQueue.urgent(hosted)
+      // Not urgent: the controller that requested the promise already knows, so the report matters only after a
+      // failover.
+      case "PromiseAhead":
+        return this.#reportQueue.routine(hosted)
+      case "Quorum":
+        if (event.lacking) this.#host.cover("quorum lacking")
+        return this.#report(hosted, event.epoch, { _tag: "Quorum", lacking: event.lacking })
+      case "HandOver":
+        this.#host.cover(event.ready ? "hand-over ready" : "hand-over given up")
+        if (!event.ready) shell.transferAborted?.()
+        return this.#report(hosted, event.epoch, { _tag: "HandOver", target: event.target, ready: event.ready })
+      case "Promised":
+        return this.#respondToPromises(hosted, event.epoch, event.position)
+      case "Forgot":
+        // Ignore this on a learner. It may have restarted from an empty log since that acknowledgement, and it counts
+        // toward no quorum.
+        if (hosted.partitionImage?.adding.includes(this.#self.node) !== false) return
+        return this.fail(hosted, lostAcknowledged(event.acknowledged.offset))
+      case "Sendable":
+        return this.sendable(hosted, event.peer)
+    }
+  }
+
+  /** Marks the replica as having data for `peer`, to be sent by the next `pump`. */
+  sendable(hosted: HostedReplica<D, S>, peer: number): void {
+    const replicas = this.#sendable.get(peer)
+    if (replicas === undefined) this.#sendable.set(peer, new Set([hosted]))
+    else replicas.add(hosted)
+  }
+
+  /** Sends pending data peer by peer, so that all appends for one peer travel together. */
+  #sendAll(): boolean {
+    let any = false
+    for (const [peer, replicas] of this.#sendable) {
+      if (this.#ports.reaches?.(peer) === false) continue
+      const nowMs = this.#host.nowMs()
+      if (this.#hasReachedProbeLimit(peer) || !this.#inflight.maySend(nowMs, peer)) continue
+      this.#sendable.delete(peer)
+      this.#disconnected.delete(peer)
+      any = true
+      for (const hosted of replicas) {
+        if (this.#hasReachedProbeLimit(peer)) this.sendable(hosted, peer)
+        else this.#guarded(hosted, () => this.#sendTo(nowMs, hosted, peer))
+      }
+    }
+    return any
+  }
+
+  #hasReachedProbeLimit(peer: number): boolean {
+    return (this.#probes.get(peer) ?? 0) >= PROBES_MAX
+  }
+
+  #sendTo(nowMs: number, hosted: HostedReplica<D, S>, peer: number): void {
+    const { replica, shell } = hosted
+    for (;;) {
+      const plan = replica.planSend(nowMs, peer, shell.tailOffset())
+      if (plan === undefined) return
+      const read = shell.read(plan)
+      if (read === undefined) return
+      const end = read.batches.at(-1)?.endOffset ?? plan.from
+      const startState = plan.atStart ? shell.startState() : undefined
+      const frame = replica.confirmSend(nowMs, plan, end, read.bytes, read.batches, startState)
+      if (frame === undefined) return read.release?.()
+      if (read.batches.length > 0) this.#inflight.sent(peer, hosted, frame.end)
+      else this.#probes.set(peer, (this.#probes.get(peer) ?? 0) + 1)
+      this.send(replica, frame, read.release)
+    }
+  }
+
+  // --- inputs
+
+  receive(message: ReplicaMessage<D>): void {
+    this.#disconnected.delete(message.from.node)
+    const hosted = this.get(message.topicId, message.partition)
+    if (hosted !== undefined) return this.#guarded(hosted, () => hosted.replica.receive(this.#host.nowMs(), message))
+    this.#host.cover("message for a replica that is not here")
+    this.#early.keep(this.#host.nowMs(), partitionKey(message.topicId, message.partition), message)
+  }
+
+  /** Reports that the replica's writes up to `sequence` are durable. Ignored if the replica has been dropped. */
+  durable(hosted: HostedReplica<D, S>, sequence: number): void {
+    if (!hosted.dropped) this.#guarded(hosted, () => hosted.replica.durable(this.#host.nowMs(), sequence))
+  }
+
+  /**
+   * Asks a replica to promise `epoch`. Returns false if the replica is not hosted here, or has stopped, which makes its
+   * position unreliable.
+   */
+  promise(topicId: string, partition: number, epoch: number, reply: PromiseReply): boolean {
+    const hosted = this.get(topicId, partition)
+    if (hosted === undefined || hosted.replica.stopped) return false
+    this.#guarded(hosted, () => this.#promise(hosted, epoch, reply))
+    return true
+  }
+
+  #promise(hosted: HostedReplica<D, S>, epoch: number, reply: PromiseReply): void {
+    const { topicId, partition } = hosted.replica
+    const outcome = hosted.replica.promise(this.#host.nowMs(), epoch)
+    if (outcome._tag === "Refused") {
+      this.#host.cover("promise refused")
+      reply({ _tag: "Refused", promised: outcome.promised })
+    } else {
+      const key = partitionKey(topicId, partition)
+      const waiting = this.#promises.get(key) ?? []
+      waiting.push({ epoch, reply })
+      this.#promises.set(key, waiting)
+    }
+  }
+
+  #respondToPromises(hosted: HostedReplica<D, S>, epoch: number, position: OffsetAndEpoch): void {
+    const key = partitionKey(hosted.replica.topicId, hosted.replica.partition)
+    const waiting = this.#promises.get(key) ?? []
+    const later = waiting.filter((promise) => promise.epoch > epoch)
+    if (later.length > 0) this.#promises.set(key, later)
+    else this.#promises.delete(key)
+    if (hosted.replica.stopped) return
+    for (const promise of waiting) if (promise.epoch === epoch) promise.reply({ _tag: "Position", position })
+  }
+
+  transfer(topicId: string, partition: number, epoch: number, target: number): void {
+    const hosted = this.get(topicId, partition)
+    if (hosted?.replica.epoch !== epoch) return
+    this.#guarded(hosted, () => hosted.replica.transfer(this.#host.nowMs(), target))
+  }
+
+  /** Handles a broken connection. Messages to the node may have been lost, so every leader probes it again. */
+  disconnected(node: number): void {
+    if (this.#disconnected.has(node)) return
+    this.#disconnected.add(node)
+    const nowMs = this.#host.nowMs()
+    for (const hosted of this.hosted.values()) {
+      if (hosted.replica.role === "leader") this.#guarded(hosted, () => hosted.replica.disconnected(nowMs, node))
+    }
+  }
+
+  // --- time and reports
+
+  /**
+   * Notes that the shell gave the replica an input directly, such as an append, which may have changed its deadline.
+   */
+  touched(hosted: HostedReplica<D, S>): void {
+    this.#timers.touched(hosted)
+  }
+
+  tick(): void {
+    this.#timers.tick(this.#host.nowMs())
+  }
+
+  /**
+   * Returns the next deadline. Replica deadlines are rounded up to a multiple of `grainMs`, so that nearby deadlines
+   * share one wakeup.
+   */
+  nextDeadline(grainMs = 0): number {
+    let deadline = this.#timers.next(this.#host.nowMs())
+    if (grainMs > 0) deadline = Math.ceil(deadline / grainMs) * grainMs
+    for (const peer of this.#sendable.keys()) {
+      if (this.#ports.reaches?.(peer) === false) continue
+      deadline = Math.min(
+        deadline,
+        this.#hasReachedProbeLimit(peer) ? this.#host.nowMs() : this.#inflight.unblocksAtMs(peer)
+      )
+    }
+    return deadline
+  }
+
+  /** Returns whether this node accepts requests as the partition's leader. */
+  readonly leads = (topicId: string, partition: number): boolean => this.get(topicId, partition)?.leads !== undefined
+
+  /** Whether there are reports that should reach the controller before the next scheduled heartbeat. */
+  get hasUrgentReports(): boolean {
+    return this.#reportQueue.isUrgent
+  }
+
+  /** Returns the reports for the next heartbeat. */
+  reports(): ReadonlyArray<PartitionReport> {
+    return reportsOf(this.#reportQueue.next(), this.#image)
+  }
+
+  /** Queues all reports again, because the controller has changed or earlier reports may have been lost. */
+  reportAll(): void {
+    this.#reportQueue.queueAll(hasReports, isUrgent)
+  }
+
+  /**
+   * Probes recovered nodes immediately. Probes to an unresponsive node back off, and the node is missing from every
+   * quorum until the next probe.
+   */
+  #probeRecovered(before: MetadataImage["brokers"], image: MetadataImage): void {
+    const returned = [...image.brokers.values()].filter((one) => !one.fenced && one !== before.get(one.nodeId))
+    for (const { nodeId } of returned) {
+      this.disconnected(nodeId)
+      for (const { replica } of this.hosted.values()) replica.returned(this.#host.nowMs(), nodeId)
+    }
+    if (returned.length > 0) this.#reportRecovered(image)
+  }
+
+  /**
+   * Reports the in-sync sets that include a recovered node. Only the leaders know that its replicas never fell behind.
+   */
+  #reportRecovered({ brokers }: MetadataImage): void {
+    for (const hosted of this.hosted.values()) {
+      const { replica, partitionImage } = hosted
+      if (hosted.leads === undefined || partitionImage === undefined) continue
+      const returned = (node: number) => !partitionImage.isr.includes(node) && brokers.get(node)?.fenced === false
+      if (replica.isr.some(returned)) this.#reportQueue.urgent(hosted)
+    }
+  }
+
+  /** Stores a report, which is repeated until the epoch ends. */
+  #report(hosted: HostedReplica<D, S>, epoch: number, report: Report): void {
+    const { topicId, partition } = hosted.replica
+    const configVersion = this.#image.topicById(topicId)?.partitions[partition]?.configVersion ?? 0
+    hosted.reports.set(report._tag, { topicId, partition, epoch, configVersion, report })
+    if (report._tag === "Serves") this.#reportQueue.routine(hosted)
+    else this.#reportQueue.urgent(hosted)
+  }
+}

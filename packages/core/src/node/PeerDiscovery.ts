@@ -1,0 +1,167 @@
+/**
+ * Peer discovery: tracks the addresses of the other nodes, and introduces a new node to the cluster.
+ *
+ * A node starts with the addresses of some peers, and learns the rest from the metadata, where each node registers its
+ * own address. A node that is not in the metadata quorum yet, or knows no leader, sends `Knock` to every peer that it
+ * knows. The receiver responds with all addresses and forwards the message to the controller, so that the new node and
+ * the controller can reach each other. `VoterPlan` decides whether the node is added. A node that was removed is
+ * notified, and exits.
+ *
+ * An address that this node was started with takes precedence over addresses learned from others.
+ */
+
+import { desiredMembershipOf } from "../metadata/DesiredMembership.ts"
+import type { MetadataImage } from "../metadata/MetadataImage.ts"
+import type { ControllerMessage, PeerAddress } from "../peer/PeerMessage.ts"
+import type { NodeHost } from "./NodeHost.ts"
+
+/** The listener name under which a node registers its peer address. Clients use the first listener instead. */
+export const PEER_LISTENER = "PEER"
+
+export type DiscoveryMessage = Extract<ControllerMessage, { readonly _tag: "Knock" | "Acquainted" }>
+
+export interface DiscoveryPorts {
+  readonly image: () => MetadataImage
+  /** Returns whether this node is the controller and has applied everything that earlier controllers committed. */
+  readonly isController: () => boolean
+  readonly leader: () => { readonly node: number } | undefined
+  /** Returns whether the node is a voter or learner of the metadata log, as far as this node knows. */
+  readonly participates: (node: number) => boolean
+  /** Connects to exactly these peers. */
+  readonly connectTo: (peers: ReadonlyArray<PeerAddress>) => void
+  /**
+   * Called when the controller rejects this node, either permanently (`gone`) or until an operator adds it (`unknown`).
+   */
+  readonly onRejected: (verdict: "gone" | "unknown") => void
+  /** Called on the controller when it rejects a node that no operator has added. Called once per series of attempts. */
+  readonly onUnknownNode: (node: number) => void
+}
+
+interface Caller {
+  readonly address: PeerAddress
+  untilMs: number
+  isUnknown: boolean
+}
+
+/** The interval between `Knock` messages. */
+const KNOCK_MS = 250
+/** A caller that sends no `Knock` for this long is forgotten. */
+const CALLER_MS = 5_000
+/** The maximum number of tracked peers that are not in the metadata. */
+const UNKNOWN_PEERS_MAX = 64
+
+export class PeerDiscovery {
+  readonly #host: NodeHost
+  readonly #configured: ReadonlyArray<PeerAddress>
+  readonly #ports: DiscoveryPorts
+  readonly #callers = new Map<number, Caller>()
+  /** Addresses learned from other nodes, used until this node has joined. */
+  #learned: ReadonlyArray<PeerAddress> = []
+  /** The peers as of the last refresh. */
+  #before: ReadonlyArray<PeerAddress> = []
+  #reached = ""
+  #dueMs = 0
+
+  /** `configured` includes this node's own address. */
+  constructor(host: NodeHost, configured: ReadonlyArray<PeerAddress>, ports: DiscoveryPorts) {
+    this.#host = host
+    this.#configured = configured
+    this.#ports = ports
+    this.#dueMs = host.nowMs()
+  }
+
+  get own(): PeerAddress | undefined {
+    return this.#configured.find(({ node }) => node === this.#host.node)
+  }
+
+  isConfigured(node: number): boolean {
+    return this.#configured.some((peer) => peer.node === node)
+  }
+
+  /** Returns all other nodes with a known address, sorted by id. */
+  others(): ReadonlyArray<PeerAddress> {
+    const found = new Map<number, PeerAddress>()
+    for (const address of this.#learned) found.set(address.node, address)
+    for (const { address } of this.#callers.values()) found.set(address.node, address)
+    for (const { nodeId: node, endpoints } of this.#ports.image().brokers.values()) {
+      const endpoint = endpoints.find(({ listener }) => listener === PEER_LISTENER)
+      if (endpoint !== undefined) found.set(node, { node, host: endpoint.host, port: endpoint.port })
+    }
+    const image = this.#ports.image()
+    for (const address of this.#configured) {
+      const { node } = address
+      // Do not connect to a node that has left, except to respond if it makes contact again.
+      const hasLeft =
+        desiredMembershipOf(image, node) === "gone" && !image.brokers.has(node) && !this.#callers.has(node)
+      if (hasLeft && !this.#ports.participates(node)) found.delete(node)
+      else found.set(node, address)
+    }
+    // A node leaves the image before it leaves the metadata quorum. Stay connected until then, because it may still be
+    // the leader.
+    for (const address of this.#before) {
+      if (!found.has(address.node) && this.#ports.participates(address.node)) found.set(address.node, address)
+    }
+    found.delete(this.#host.node)
+    return [...found.values()].sort((a, b) => a.node - b.node)
+  }
+
+  /** Refreshes the connections after the brokers in the metadata may have changed. */
+  refresh(): void {
+    const peers = this.others()
+    this.#before = peers
+    const reached = peers.map(({ node, host, port }) => `${node}@${host}:${port}`).join()
+    if (reached === this.#reached) return
+    this.#reached = reached
+    this.#ports.connectTo(peers)
+  }
+
+  receive(from: number, message: DiscoveryMessage): void {
+    if (message._tag === "Acquainted") {
+      this.#learned = message.peers.slice(0, UNKNOWN_PEERS_MAX)
+      this.refresh()
+      if (message.verdict !== null) this.#ports.onRejected(message.verdict)
+      return
+    }
+    const { caller } = message
+    const before = this.#callers.get(caller.node)
+    const known: Caller = { address: caller, untilMs: this.#host.nowMs() + CALLER_MS, isUnknown: false }
+    if (this.#callers.size < UNKNOWN_PEERS_MAX || before !== undefined) {
+      this.#callers.set(caller.node, known)
+      this.refresh()
+    }
+    const { own } = this
+    const peers = own === undefined ? this.others() : [...this.others(), own]
+    const verdict = this.#verdictOn(caller.node)
+    known.isUnknown = verdict === "unknown"
+    if (known.isUnknown && before?.isUnknown !== true) this.#ports.onUnknownNode(caller.node)
+    this.#host.send(caller.node, { _tag: "Acquainted", peers, verdict })
+    const leader = this.#ports.leader()?.node
+    // Forward only a message that came directly from the caller, so that it is forwarded once at most.
+    if (from === caller.node && leader !== undefined && leader !== this.#host.node) this.#host.send(leader, message)
+  }
+
+  #verdictOn(node: number): "gone" | "unknown" | null {
+    if (!this.#ports.isController() || this.#ports.participates(node)) return null
+    const image = this.#ports.image()
+    const standing = desiredMembershipOf(image, node)
+    if (standing === "gone") return image.brokers.has(node) ? null : "gone"
+    return standing === undefined && !this.isConfigured(node) && !image.brokers.has(node) ? "unknown" : null
+  }
+
+  tick(): void {
+    const nowMs = this.#host.nowMs()
+    if (nowMs < this.#dueMs) return
+    this.#dueMs = nowMs + KNOCK_MS
+    for (const [node, { untilMs }] of this.#callers) if (untilMs <= nowMs) this.#callers.delete(node)
+    this.refresh()
+    const { own } = this
+    const hasJoined = this.#ports.leader() !== undefined && this.#ports.participates(this.#host.node)
+    if (hasJoined) this.#learned = []
+    if (own === undefined || hasJoined) return
+    for (const { node } of this.others()) this.#host.send(node, { _tag: "Knock", caller: own })
+  }
+
+  nextDeadline(): number {
+    return this.#dueMs
+  }
+}

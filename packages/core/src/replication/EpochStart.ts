@@ -1,0 +1,124 @@
+/**
+ * The epoch start records in a replica's log, with the queries that replication needs: which positions the log
+ * contains, where an epoch ends, and which epochs started with an unclean election. The list is never empty, because it
+ * always has the epoch at the log start.
+ *
+ * `LeaderEpochs` keeps the records ordered and bounded. Old records are dropped when the log start advances or there
+ * are too many. If a dropped record was unclean, the first remaining record inherits the flag, which then means "an
+ * unclean election happened at or before this position".
+ */
+import { assert } from "../base/Assert.ts"
+import { LeaderEpochs } from "../log/LeaderEpochs.ts"
+import type { EpochStartRecord } from "./AppendRequest.ts"
+import type { OffsetAndEpoch } from "./OffsetAndEpoch.ts"
+
+/** Shared by all logs without an unclean epoch, which is nearly all of them. */
+const NONE: ReadonlyArray<number> = []
+
+export class EpochStart {
+  #epochs = new LeaderEpochs()
+  /** The known epochs that started uncleanly, in ascending order. */
+  #unclean: ReadonlyArray<number> = NONE
+
+  constructor(markers: ReadonlyArray<EpochStartRecord>) {
+    assert(markers.length > 0, "a log must have the epoch start record for its log start")
+    for (const marker of markers) this.append(marker)
+  }
+
+  get first(): OffsetAndEpoch {
+    return { epoch: this.#epochs.firstEpoch, offset: this.#epochs.firstStart }
+  }
+  get latestEpoch(): number {
+    return this.#epochs.latestEpoch
+  }
+  /** The latest epoch that started uncleanly, or -1 if there is none. */
+  get uncleanEpoch(): number {
+    return this.#unclean.at(-1) ?? -1
+  }
+
+  has(epoch: number): boolean {
+    return this.#epochs.startOf(epoch) >= 0
+  }
+  startOf(epoch: number): number {
+    return this.#epochs.startOf(epoch)
+  }
+  endOf(epoch: number, logEndOffset: number): number {
+    return this.#epochs.endOf(epoch, logEndOffset)
+  }
+  largestTo(epoch: number): number {
+    return this.#epochs.largestTo(epoch)
+  }
+  epochAt(offset: number): number {
+    return this.#epochs.epochAt(offset)
+  }
+  contains(point: OffsetAndEpoch, logEndOffset: number): boolean {
+    return this.#epochs.contains(point.epoch, point.offset, logEndOffset)
+  }
+
+  /** Returns the start record of the first epoch after `epoch`. */
+  after(epoch: number): EpochStartRecord | undefined {
+    const next = this.#epochs.firstAfter(epoch)
+    return next < 0 ? undefined : this.#marker(next)
+  }
+
+  /** Returns the start records of the epochs after `epoch` that start at or before `endOffset`, in log order. */
+  between(epoch: number, endOffset: number): Array<EpochStartRecord> {
+    const markers: Array<EpochStartRecord> = []
+    for (let marker = this.after(epoch); marker !== undefined && marker.offset <= endOffset; ) {
+      markers.push(marker)
+      marker = this.after(marker.epoch)
+    }
+    return markers
+  }
+
+  all(): Array<EpochStartRecord> {
+    return this.between(-1, Number.MAX_SAFE_INTEGER)
+  }
+
+  /**
+   * Returns whether another log, whose latest unclean epoch is `uncleanEpoch`, has an unclean election that this log
+   * lacks. Only then may this log be truncated below its high watermark (rule 21).
+   */
+  lacksUnclean(uncleanEpoch: number): boolean {
+    if (uncleanEpoch < 0 || this.has(uncleanEpoch)) return false
+    const first = this.#epochs.firstEpoch
+    return !(this.#unclean.includes(first) && uncleanEpoch <= first)
+  }
+
+  append(marker: EpochStartRecord): void {
+    const first = this.#epochs.firstEpoch
+    const added = this.#epochs.assign(marker.epoch, marker.offset)
+    assert(added, "an epoch start record must have a newer epoch than the log")
+    if (marker.unclean) this.#unclean = [...this.#unclean, marker.epoch]
+    if (this.#epochs.firstEpoch !== first) this.#inheritUnclean()
+  }
+
+  truncateTo(point: OffsetAndEpoch): void {
+    this.#epochs.truncateToPosition(point.epoch, point.offset)
+    if (this.#unclean.length > 0) this.#unclean = this.#unclean.filter((epoch) => epoch <= point.epoch)
+  }
+
+  startAt(offset: number): void {
+    this.#epochs.startAt(offset)
+    this.#inheritUnclean()
+  }
+
+  /** Resets the log to start at `point`. */
+  reset(point: OffsetAndEpoch, unclean: boolean): void {
+    this.#epochs.clear()
+    this.#unclean = NONE
+    this.append({ epoch: point.epoch, offset: point.offset, unclean })
+  }
+
+  #inheritUnclean(): void {
+    if (this.#unclean.length === 0) return
+    const first = this.#epochs.firstEpoch
+    const later = this.#unclean.filter((epoch) => epoch > first)
+    if (later.length < this.#unclean.length) later.unshift(first)
+    this.#unclean = later
+  }
+
+  #marker(epoch: number): EpochStartRecord {
+    return { epoch, offset: this.#epochs.startOf(epoch), unclean: this.#unclean.includes(epoch) }
+  }
+}

@@ -1,0 +1,88 @@
+/**
+ * The node's internal Kafka client. The admin port uses it for every operation that Kafka's protocol offers, so the
+ * port never disagrees with Kafka's tools, and a call works on any node.
+ */
+
+import { InvalidInput, NotFound, Unavailable } from "@chronik-effect/core/admin/AdminErrors.ts"
+import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
+import { Effect, type Scope } from "effect"
+import type { ClientError } from "../client/kafka/ClientError.ts"
+import { type KafkaClient, makeKafkaClient } from "../client/kafka/KafkaClient.ts"
+import { NodeConfig } from "../config/NodeConfig.ts"
+import type { Connect } from "../io/NetClient.ts"
+import { KafkaListener } from "../network/KafkaListener.ts"
+import { makeNodeAccess } from "../security/NodeClient.ts"
+import { nodePrincipal } from "../security/NodeLogin.ts"
+
+const TIMEOUT_MS = 15_000
+const PASS_OVER_MS = 2_000
+/** A placeholder host for this node. The `.invalid` domain never resolves. */
+const LOCAL_HOST = "this-node.invalid"
+
+const UNKNOWN: ReadonlySet<number> = new Set([
+  ErrorCode.UNKNOWN_TOPIC_OR_PARTITION,
+  ErrorCode.UNKNOWN_TOPIC_ID,
+  ErrorCode.GROUP_ID_NOT_FOUND,
+  ErrorCode.TRANSACTIONAL_ID_NOT_FOUND,
+  ErrorCode.RESOURCE_NOT_FOUND
+])
+
+export interface InternalClient {
+  <A>(
+    call: (client: KafkaClient) => Effect.Effect<A, ClientError>
+  ): Effect.Effect<A, InvalidInput | NotFound | Unavailable>
+  /**
+   * Creates a client with separate connections, for callers that long-poll: a broker handles the requests on a
+   * connection in order.
+   */
+  readonly dedicated: Effect.Effect<KafkaClient, never, Scope.Scope>
+}
+
+/** Creates the client. It connects on the first call, and its connections close with the scope. */
+export const makeInternalClient = Effect.gen(function* () {
+  const { nodeId } = yield* NodeConfig
+  const listener = yield* KafkaListener
+  const principal = nodePrincipal(nodeId)
+  const others = yield* makeNodeAccess
+  const connect: Connect = (options, handlers) =>
+    options.host === LOCAL_HOST
+      ? Effect.sync(() => listener.connectInProcess(principal, handlers))
+      : others.connect(options, handlers)
+  const dedicated = makeKafkaClient({
+    bootstrap: `${LOCAL_HOST}:${listener.port}`,
+    clientId: "chronik-effect-admin",
+    timeoutMs: TIMEOUT_MS,
+    passOverMs: PASS_OVER_MS,
+    ...others,
+    connect,
+    // This node is reached in process, because its listeners may require authentication.
+    reach: (broker) =>
+      broker.nodeId === nodeId ? { nodeId, host: LOCAL_HOST, port: listener.port } : others.reach(broker)
+  }).pipe(Effect.orDie)
+  const client = yield* dedicated
+  const own = <A>(call: (client: KafkaClient) => Effect.Effect<A, ClientError>) =>
+    Effect.mapError(call(client), adminErrorOf)
+  return Object.assign(own, { dedicated }) satisfies InternalClient as InternalClient
+})
+
+export const adminErrorOf = ({ code, message, retriable }: ClientError): InvalidInput | NotFound | Unavailable => {
+  if (UNKNOWN.has(code)) return new NotFound({ message })
+  return retriable ? new Unavailable({ message }) : new InvalidInput({ message })
+}
+
+const LIMIT = 100
+
+/**
+ * Returns the first `limit` items whose name contains `search` (case-insensitive), and the number of further matches.
+ */
+export const pageOf = <A>(
+  all: Iterable<A>,
+  nameOf: (one: A) => string,
+  { limit = LIMIT, search = "" }: { readonly limit?: number | undefined; readonly search?: string | undefined }
+): { readonly page: ReadonlyArray<A>; readonly leftOut: number } => {
+  const wanted = search.toLowerCase()
+  const found = [...all].filter((one) => nameOf(one).toLowerCase().includes(wanted))
+  found.sort((a, b) => (nameOf(a) < nameOf(b) ? -1 : 1))
+  const page = found.slice(0, Math.max(0, limit))
+  return { page, leftOut: found.length - page.length }
+}

@@ -1,0 +1,35 @@
+/** Logs the reason for a slow startup, once. A node serves clients only after its cluster has registered it. */
+import { Effect } from "effect"
+import type { NodeConfigShape } from "../config/NodeConfig.ts"
+import { PeerSwitch } from "../peer/PeerSwitch.ts"
+import { Peers } from "../peer/Peers.ts"
+
+/** Several times the longest pause between two attempts to connect. */
+const LOG_DELAY_MS = 4_000
+
+const named = (nodes: ReadonlyArray<number>): string => `${nodes.length === 1 ? "node" : "nodes"} ${nodes.join(", ")}`
+
+/** Waits for `registered`, and logs the reason if that takes long. */
+export const explainSlowStartup = Effect.fnUntraced(function* (
+  { nodeId, peers = [] }: NodeConfigShape,
+  registered: Effect.Effect<void>
+) {
+  if ((yield* Effect.timeoutOption(registered, LOG_DELAY_MS))._tag === "Some") return
+  const { isConnected } = yield* Peers
+  const { senders } = yield* PeerSwitch
+  const others = peers.map(({ node }) => node).filter((node) => node !== nodeId)
+  const oneWay = others.filter((node) => isConnected(node) && !senders.has(node))
+  const down = others.filter((node) => !isConnected(node))
+  if (oneWay.length > 0) {
+    yield* Effect.logWarning(
+      `This node can connect to ${named(oneWay)} but receives no connection in return, so it cannot serve ` +
+        "clients. If this node's address has changed, update --peer on every node that lists the old address, " +
+        "and restart those nodes."
+    )
+  } else if (down.length > 0) {
+    yield* Effect.logInfo(
+      `This node will serve clients when a majority of the voters is up. Still waiting for ${named(down)}.`
+    )
+  }
+  yield* registered
+})

@@ -1,0 +1,46 @@
+/**
+ * Fences stale incarnations: nodes that were started from an old copy of their disk (rule 18).
+ *
+ * Such a node has lost its promises and acknowledgments, so none of its metadata log messages may count, neither votes
+ * nor entries. As soon as there is a leader, the node's registration is rejected and it exits. This module covers the
+ * time until then.
+ *
+ * An incarnation is stale if a later one has registered. A registration in this node's log is proof enough, committed
+ * or not, unless that registration would itself be rejected.
+ */
+import { decodeCommand, mayRegister } from "@chronik-effect/core/metadata/CommandCodec.ts"
+import { isOutdated } from "@chronik-effect/core/metadata/Incarnation.ts"
+import type { MetadataImage } from "@chronik-effect/core/metadata/MetadataImage.ts"
+import type { SharedLog } from "../metadata/MetadataLog.ts"
+import type { PeerIdentity } from "../peer/Peers.ts"
+
+interface Registration {
+  readonly directoryId: string
+  readonly incarnation: number
+}
+
+/** Whether the registration of `registration` is rejected if it follows the registration of `before`. */
+const isRejected = (registration: Registration, before: Registration | undefined): boolean =>
+  before !== undefined && isOutdated(registration.incarnation, before.incarnation)
+
+export const makeStaleIncarnationCheck = (
+  log: Pick<SharedLog, "takeRecoveredCommands">,
+  image: () => MetadataImage
+): ((peer: PeerIdentity) => boolean) => {
+  const found = new Map<number, Registration>()
+  for (const bytes of log.takeRecoveredCommands()) {
+    // Avoid decoding: there may be many entries, and few are registrations.
+    if (!mayRegister(bytes)) continue
+    const command = decodeCommand(bytes)
+    if (command._tag !== "RegisterNode" || isRejected(command, found.get(command.nodeId))) continue
+    found.set(command.nodeId, command)
+  }
+  return ({ node, directoryId, incarnation }) => {
+    if (incarnation === undefined) return false
+    const proves = (registration: Registration | undefined) =>
+      registration?.directoryId === directoryId && isOutdated(incarnation, registration.incarnation)
+    const registered = image().brokers.get(node)
+    const logged = found.get(node)
+    return proves(registered) || (logged !== undefined && !isRejected(logged, registered) && proves(logged))
+  }
+}

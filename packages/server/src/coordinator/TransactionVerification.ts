@@ -1,0 +1,135 @@
+/**
+ * Transaction verification: asks the coordinator whether partitions on this node are part of a transaction, or adds
+ * them to it.
+ *
+ * Older producers add partitions themselves, so this node only verifies them. With transactions v2, producers just
+ * write, and this node adds the partitions. Only a transaction's first batch in each partition needs this request.
+ * @see KIP-890
+ */
+import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
+import type { ProducerIdentity } from "@chronik-effect/core/transaction/Transaction.ts"
+import { Context, Effect, Layer } from "effect"
+import { NodeConfig } from "../config/NodeConfig.ts"
+import { MetadataStore } from "../metadata/MetadataStore.ts"
+import { Partitions } from "../replication/Partitions.ts"
+import type { Verification } from "../replication/PartitionTransactions.ts"
+import { TransactionCoordinator } from "./TransactionCoordinator.ts"
+import { byTopic, type TopicPartition } from "./TransactionEndings.ts"
+import { type CoordinatorRequest, handleCoordinatorRequest } from "./TransactionHandlers.ts"
+import { TransactionPeers } from "./TransactionPeers.ts"
+
+/** The options that follow from the producer's request. */
+export interface VerificationOptions {
+  /** Whether to add the partitions to the transaction. If false, they are only verified. */
+  readonly joins: boolean
+  /** Whether the producer understands TRANSACTION_ABORTABLE. Older producers get INVALID_TXN_STATE instead. */
+  readonly knowsAbortable: boolean
+}
+
+export interface VerificationResult {
+  readonly errorCode: ErrorCode
+  /** The token to pass with the first batch. Undefined if there is an error. */
+  readonly verification: Verification | undefined
+}
+
+/**
+ * How long to wait for the previous transaction to finish. That takes only one or two commits, so waiting is cheaper
+ * than having the producer resend its records.
+ */
+const ENDING_WAIT_MS = 100
+const ENDING_PAUSE_MS = 2
+
+export class TransactionVerification extends Context.Service<
+  TransactionVerification,
+  {
+    /** Verifies or adds the partitions. The results are in the order of `partitions`. */
+    readonly ask: (
+      transactionalId: string,
+      producer: ProducerIdentity,
+      partitions: ReadonlyArray<TopicPartition>,
+      options: VerificationOptions
+    ) => Effect.Effect<ReadonlyArray<VerificationResult>>
+  }
+>()("chronik/TransactionVerification") {
+  static readonly layer: Layer.Layer<
+    TransactionVerification,
+    never,
+    TransactionCoordinator | Partitions | MetadataStore | NodeConfig
+  > = Layer.effect(
+    TransactionVerification,
+    Effect.gen(function* () {
+      const coordinator = yield* TransactionCoordinator
+      const peers = yield* TransactionPeers
+      const partitions = yield* Partitions
+      const metadata = yield* MetadataStore
+      const { nodeId } = yield* NodeConfig
+      const clock = yield* Effect.clockWith(Effect.succeed)
+
+      const send = (request: CoordinatorRequest, count: number): Effect.Effect<ReadonlyArray<ErrorCode>> => {
+        const all = (errorCode: ErrorCode) => Effect.succeed(Array.from({ length: count }, () => errorCode))
+        const verifies = metadata.brokerConfig().boolean("transaction.partition.verification.enable")
+        if (request._tag === "Verify" && !verifies) return all(ErrorCode.NONE)
+        const leader = coordinator.leaderOf(request.transactionalId)
+        if (leader < 0) return all(ErrorCode.COORDINATOR_NOT_AVAILABLE)
+        return leader === nodeId ? handleCoordinatorRequest(coordinator, request) : peers.ask(leader, request)
+      }
+
+      const attempt = (
+        request: CoordinatorRequest,
+        requested: ReadonlyArray<TopicPartition>,
+        knowsAbortable: boolean
+      ): Effect.Effect<ReadonlyArray<VerificationResult>> =>
+        Effect.suspend(() => {
+          // Create the tokens first, so that a marker that arrives during the request invalidates them.
+          const held = requested.map(({ topic, partition: number }) => {
+            const partition = partitions.find(topic, number)
+            return { partition, verification: partition?.transactions.startVerification(request) }
+          })
+          return Effect.map(send(request, requested.length), (codes) =>
+            held.map(({ partition, verification }, i): VerificationResult => {
+              const errorCode = codes[i]!
+              if (errorCode === ErrorCode.NONE) return { errorCode, verification }
+              if (verification !== undefined) partition!.transactions.abandonVerification(verification)
+              return { errorCode: producerError(errorCode, knowsAbortable), verification: undefined }
+            })
+          )
+        })
+
+      /** Waits for a local coordinator to end the previous transaction, or briefly for a remote one. */
+      const endedOrPaused = (transactionalId: string) => {
+        const ended = coordinator.ending(transactionalId) ?? Effect.sleep(ENDING_PAUSE_MS)
+        return Effect.timeoutOption(ended, ENDING_WAIT_MS)
+      }
+
+      const withRetries = (
+        transactionalId: string,
+        ask: Effect.Effect<ReadonlyArray<VerificationResult>>,
+        until: number
+      ): Effect.Effect<ReadonlyArray<VerificationResult>> =>
+        Effect.flatMap(ask, (results) => {
+          const ends = results.some(({ errorCode }) => errorCode === ErrorCode.CONCURRENT_TRANSACTIONS)
+          if (!ends || clock.currentTimeMillisUnsafe() >= until) return Effect.succeed(results)
+          return Effect.andThen(
+            endedOrPaused(transactionalId),
+            Effect.suspend(() => withRetries(transactionalId, ask, until))
+          )
+        })
+
+      return TransactionVerification.of({
+        ask: (transactionalId, producer, requested, { joins, knowsAbortable }) =>
+          Effect.suspend(() => {
+            const topics = byTopic(requested)
+            const { producerId, producerEpoch } = producer
+            const _tag = joins ? "Join" : "Verify"
+            const ask = attempt({ _tag, transactionalId, producerId, producerEpoch, topics }, requested, knowsAbortable)
+            return joins ? withRetries(transactionalId, ask, clock.currentTimeMillisUnsafe() + ENDING_WAIT_MS) : ask
+          })
+      })
+    })
+  )
+}
+
+const producerError = (errorCode: ErrorCode, knowsAbortable: boolean): ErrorCode => {
+  if (errorCode === ErrorCode.PRODUCER_FENCED) return ErrorCode.INVALID_PRODUCER_EPOCH
+  return errorCode === ErrorCode.TRANSACTION_ABORTABLE && !knowsAbortable ? ErrorCode.INVALID_TXN_STATE : errorCode
+}

@@ -1,0 +1,200 @@
+/**
+ * Reads the partitions of a fetch once, and returns the available records or an error for each partition.
+ *
+ * A result holds leases on its bytes until they are sent or released. Reading changes no state and does not decide
+ * whether the fetch waits.
+ */
+import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
+import { Effect } from "effect"
+import type { Partition } from "../replication/Partition.ts"
+import type { Partitions } from "../replication/Partitions.ts"
+import { readSpan } from "../storage/log/FileSpan.ts"
+import type { Read } from "../storage/log/PartitionStore.ts"
+import type { TopicAccessCheck } from "./access/RecordAccess.ts"
+import type { FetchTarget } from "./FetchSessions.ts"
+import { endOfEpoch, leaderEpochError } from "./LeaderEpochCheck.ts"
+
+/** The result of reading one partition. */
+export interface PartitionRead {
+  readonly target: FetchTarget
+  readonly errorCode: ErrorCode
+  readonly partition: Partition | undefined
+  readonly read: Read | undefined
+  readonly diverging: { readonly epoch: number; readonly endOffset: number } | undefined
+  /** The preferred read replica (KIP-392), or -1 if the client should stay with this node. */
+  readonly preferredReplica: number
+  /** The `TransactionTable`'s count of cleanings at the time of the read. */
+  readonly cleanings: number
+  /** The bytes that count toward `min.bytes`. Infinite if the fetch must be completed immediately. */
+  readonly countedBytes: number
+}
+
+/** The options for reading the partitions of one request. */
+export interface ReadOptions {
+  readonly partitions: Partitions["Service"]
+  readonly runFork: (effect: Effect.Effect<void>) => void
+  readonly byId: boolean
+  /**
+   * Selects the preferred read replica. If it is set, followers serve fetches too. Undefined for request versions
+   * before KIP-392.
+   */
+  readonly closest: ((partition: Partition, offset: number) => number) | undefined
+  readonly committedOnly: boolean
+  readonly maxBytes: number
+  /** Creates the authorization check for one read. Undefined without an authorizer. */
+  readonly accessCheck: (() => TopicAccessCheck) | undefined
+}
+
+/**
+ * Reads the partitions in request order, up to `maxBytes` in total. The first batch may exceed the limit (KIP-74). With
+ * `spans`, records may be returned as file spans instead of being read.
+ */
+export const readPartitions = (
+  options: ReadOptions,
+  targets: ReadonlyArray<FetchTarget>,
+  spans = false
+): ReadonlyArray<PartitionRead> => {
+  const reads: Array<PartitionRead> = []
+  let left = options.maxBytes
+  let any = false
+  const accessError = options.accessCheck?.()
+  for (const target of targets) {
+    const rejected = accessError === undefined ? ErrorCode.NONE : accessError(target)
+    const result =
+      rejected === ErrorCode.NONE
+        ? readPartition(options, target, left, !any, spans)
+        : failed(target, undefined, rejected)
+    reads.push(result)
+    if (result.read !== undefined && result.read.bytes > 0) {
+      any = true
+      left -= result.read.bytes
+    }
+  }
+  return reads
+}
+
+const readPartition = (
+  options: ReadOptions,
+  target: FetchTarget,
+  left: number,
+  first: boolean,
+  spans: boolean
+): PartitionRead => {
+  const { closest } = options
+  const partition = partitionOf(options, target)
+  if (typeof partition === "number") return failed(target, undefined, partition)
+  const errorCode = rejection(target, partition, closest !== undefined)
+  if (errorCode !== ErrorCode.NONE) return failed(target, partition, errorCode)
+  const preferredReplica = closest !== undefined && partition.leads ? closest(partition, target.fetchOffset) : -1
+  if (preferredReplica !== -1) {
+    return { ...found(target, partition, undefined, undefined, Number.POSITIVE_INFINITY), preferredReplica }
+  }
+  // Check for divergence first, so that a client that sent its last fetched epoch learns where the logs diverge instead
+  // of getting an out-of-range error.
+  const diverging = divergence(target, partition)
+  if (diverging !== undefined) return found(target, partition, undefined, diverging, Number.POSITIVE_INFINITY)
+  const { fetchOffset } = target
+  if (fetchOffset > partition.logEndOffset) return failed(target, partition, beyondEnd(partition))
+  const readable = options.committedOnly ? partition.lastStableOffset : partition.highWatermark
+  // A follower may know of committed records that are still waiting for space in its log.
+  const end = partition.leads ? readable : Math.min(readable, partition.store.logEndOffset)
+  if (fetchOffset >= end || (left <= 0 && !first)) return found(target, partition, undefined, undefined, 0)
+  try {
+    const limit = Math.min(target.maxBytes, Math.max(left, 0))
+    const span = spans ? readSpan(partition.store, fetchOffset, end, limit) : undefined
+    const read = span ?? partition.read(fetchOffset, end, limit, first)
+    return found(target, partition, read, undefined, countOf(read, end, limit))
+  } catch (cause) {
+    options.runFork(
+      Effect.logError(`A fetch from ${partition.topic}-${partition.partition} at offset ${fetchOffset} failed`, cause)
+    )
+    return failed(target, partition, ErrorCode.KAFKA_STORAGE_ERROR)
+  }
+}
+
+const partitionOf = ({ partitions, byId }: ReadOptions, target: FetchTarget): Partition | ErrorCode => {
+  const { topic, topicId, partition } = target
+  return byId ? partitions.readableById(topicId, partition) : partitions.readable(topic, partition)
+}
+
+/**
+ * Returns the error for an offset beyond the log end. A follower may just be lagging, and OFFSET_OUT_OF_RANGE would
+ * make the client reset its position.
+ */
+const beyondEnd = (partition: Partition): ErrorCode =>
+  partition.leads ? ErrorCode.OFFSET_OUT_OF_RANGE : ErrorCode.OFFSET_NOT_AVAILABLE
+
+/** Returns the error that prevents the read, or NONE. */
+const rejection = (target: FetchTarget, partition: Partition, followersServe: boolean): ErrorCode => {
+  if (partition.closedWith !== ErrorCode.NONE) return partition.closedWith
+  // In Fetch, any negative epoch means "not set". In ListOffsets and OffsetForLeaderEpoch, only -1 does.
+  const stale = leaderEpochError(Math.max(-1, target.currentLeaderEpoch), partition.epoch)
+  if (stale !== ErrorCode.NONE) return stale
+  if (!followersServe && !partition.leads) return ErrorCode.NOT_LEADER_OR_FOLLOWER
+  if (target.fetchOffset < partition.logStartOffset) return ErrorCode.OFFSET_OUT_OF_RANGE
+  // A record from a future epoch cannot have come from this log, and the log cannot tell where the two diverged.
+  return target.lastFetchedEpoch > partition.epoch ? ErrorCode.OFFSET_OUT_OF_RANGE : ErrorCode.NONE
+}
+
+/**
+ * Returns the bytes that a read counts toward `min.bytes`. A read that was stopped by its limit counts as the full
+ * limit, because waiting would add nothing. A cold read has the rest of a file ahead of it and counts as enough, like a
+ * read from an older segment in Kafka.
+ */
+const countOf = (read: Read, end: number, limit: number): number => {
+  if (read.cold !== undefined) return Number.POSITIVE_INFINITY
+  return read.nextOffset < end ? Math.max(read.bytes, limit) : read.bytes
+}
+
+const failed = (target: FetchTarget, partition: Partition | undefined, errorCode: ErrorCode): PartitionRead => ({
+  target,
+  errorCode,
+  partition,
+  read: undefined,
+  diverging: undefined,
+  preferredReplica: -1,
+  cleanings: 0,
+  countedBytes: Number.POSITIVE_INFINITY
+})
+
+const found = (
+  target: FetchTarget,
+  partition: Partition,
+  read: Read | undefined,
+  diverging: PartitionRead["diverging"],
+  countedBytes: number
+): PartitionRead => ({
+  target,
+  errorCode: ErrorCode.NONE,
+  partition,
+  read,
+  diverging,
+  preferredReplica: -1,
+  cleanings: partition.store.producers.transactions.cleanings,
+  countedBytes
+})
+
+/**
+ * Returns the epoch and offset at which the client's log diverges from this log, if that is before the fetch offset
+ * (the rule of KIP-595, applied to consumers).
+ *
+ * Some clients send the latest epoch that they know of instead of the epoch of their last record. They also ignore a
+ * diverging epoch, so they would retry forever. Therefore no divergence is reported if this log has no records of the
+ * client's epoch and the fetch offset is not beyond the end of the preceding epoch. An epoch starts where the previous
+ * one ended, so such a client has read nothing from its epoch. The exception is an unclean election, which may have put
+ * other records there.
+ */
+const divergence = (target: FetchTarget, partition: Partition): PartitionRead["diverging"] => {
+  const { lastFetchedEpoch } = target
+  // A follower may lack the end of an epoch that its leader has.
+  if (lastFetchedEpoch < 0 || !partition.leads) return undefined
+  const { leaderEpoch, endOffset } = endOfEpoch(partition, lastFetchedEpoch)
+  if (leaderEpoch === -1 || (leaderEpoch === lastFetchedEpoch && endOffset >= target.fetchOffset)) return undefined
+  const hasReadNothingOfIt = leaderEpoch < lastFetchedEpoch && target.fetchOffset <= endOffset
+  if (hasReadNothingOfIt && partition.store.epochs.uncleanEpoch <= leaderEpoch) return undefined
+  return { epoch: leaderEpoch, endOffset }
+}
+
+export const releaseReads = (reads: ReadonlyArray<PartitionRead>): void => {
+  for (const result of reads) for (const lease of result.read?.leases ?? []) lease.release()
+}

@@ -1,0 +1,180 @@
+/**
+ * Builds the response to a fetch from its partition reads: which partitions it includes, and which buffers carry their
+ * records.
+ *
+ * Records are normally views of the commit ring or of pooled read buffers. Leases pin that memory until the connection
+ * has handed the bytes to the kernel. In two cases the records are copied into a single buffer instead:
+ * - They are many small slices. A system call that gathers 1,000 slices costs more than the copy.
+ * - They would pin much larger pooled buffers while buffers are scarce. A client that does not read its response then
+ *   holds only the bytes that it requested.
+ * @see KIP-227 (the partitions in an incremental response)
+ */
+import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
+import type { Partially } from "@chronik-effect/core/protocol/Descriptor.ts"
+import type { FetchResponse } from "@chronik-effect/core/protocol/messages/01_Fetch.ts"
+import { RecordSlices } from "@chronik-effect/core/protocol/RecordSlices.ts"
+import type { Lease } from "../network/RequestHandler.ts"
+import type { Partition } from "../replication/Partition.ts"
+import type { Read } from "../storage/log/PartitionStore.ts"
+import type { CurrentLeaders } from "./CurrentLeaders.ts"
+import { type PartitionRead, releaseReads } from "./FetchRead.ts"
+import type { FetchContext } from "./FetchSessions.ts"
+import { FetchSpans } from "./FetchSpans.ts"
+
+type TopicResponse = Partially<FetchResponse["responses"][number]>
+type PartitionResponse = NonNullable<TopicResponse["partitions"]>[number]
+
+/** Slices are copied into one buffer if their mean size is at most this. */
+const GATHERED_SLICE_BYTES_MAX = 8 * 1024
+
+export interface FetchResult {
+  readonly responses: ReadonlyArray<TopicResponse>
+  /** The leases on the records' memory. The caller must release them. */
+  readonly leases: ReadonlyArray<Lease>
+  /** Set if some records are placeholders for file spans. The response must then be sent through this object. */
+  readonly spans: FetchSpans | undefined
+  /** The total size of the records. */
+  readonly bytes: number
+  /** The first partition error, or NONE. */
+  readonly errorCode: ErrorCode
+}
+
+/** Whether the client should be redirected, because it contacted the wrong node or has a stale leader epoch. */
+export const isLedElsewhere = ({ errorCode }: PartitionRead): boolean =>
+  errorCode === ErrorCode.NOT_LEADER_OR_FOLLOWER || errorCode === ErrorCode.FENCED_LEADER_EPOCH
+
+/**
+ * Builds the response. Takes ownership of the leases in `reads`, and records in the session what was sent. `leaders`
+ * supplies the leader hints, and is undefined if the response needs none or has no field for them.
+ */
+export const buildFetchResult = (
+  reads: ReadonlyArray<PartitionRead>,
+  context: FetchContext,
+  committedOnly: boolean,
+  leaders?: CurrentLeaders
+): FetchResult => {
+  const leases: Array<Lease> = []
+  let spans: FetchSpans | undefined
+  let bytes = 0
+  let errorCode: ErrorCode = ErrorCode.NONE
+  const topics = new Map<string, { topic: string; topicId: string; partitions: Array<PartitionResponse> }>()
+  for (const found of reads) {
+    const partitionRead = committedOnly && isOutdated(found) ? withoutRecords(found) : found
+    const { target, read } = partitionRead
+    if (errorCode === ErrorCode.NONE) errorCode = partitionRead.errorCode
+    if (read !== undefined && read.bytes > 0) {
+      bytes += read.bytes
+      if (partitionRead.partition !== undefined) partitionRead.partition.readBytes += read.bytes
+      context.served(target)
+    }
+    if (context.incremental && !hasUpdate(partitionRead)) {
+      releaseReads([partitionRead])
+      continue
+    }
+    remember(partitionRead)
+    let topic = topics.get(target.topic + target.topicId)
+    if (topic === undefined) {
+      topic = { topic: target.topic, topicId: target.topicId, partitions: [] }
+      topics.set(target.topic + target.topicId, topic)
+    }
+    if (read?.span !== undefined) spans ??= new FetchSpans()
+    const records = read?.span === undefined ? recordsOf(partitionRead, leases) : spans!.placeholder(read.span)
+    const response = responseOf(partitionRead, records, committedOnly)
+    const currentLeader = isLedElsewhere(partitionRead)
+      ? leaders?.of({ name: target.topic, topicId: target.topicId }, target.partition)
+      : undefined
+    topic.partitions.push(currentLeader === undefined ? response : { ...response, currentLeader })
+  }
+  return { responses: [...topics.values()], leases, spans, bytes, errorCode }
+}
+
+/**
+ * Whether compaction or a new log start offset has removed aborted transactions since the read. The aborted records in
+ * the read can then no longer be identified, so the read is dropped. The client fetches again and gets the cleaned log.
+ */
+const isOutdated = ({ partition, cleanings }: PartitionRead): boolean =>
+  partition !== undefined && partition.store.producers.transactions.cleanings !== cleanings
+
+const withoutRecords = (partitionRead: PartitionRead): PartitionRead => {
+  releaseReads([partitionRead])
+  return { ...partitionRead, read: undefined }
+}
+
+/**
+ * Whether an incremental response must include the partition (KIP-227). An error is sent every time, and so is the
+ * first result after an error.
+ */
+const hasUpdate = ({ target, errorCode, diverging, preferredReplica, read, partition }: PartitionRead): boolean =>
+  errorCode !== ErrorCode.NONE ||
+  target.sentError ||
+  diverging !== undefined ||
+  preferredReplica !== -1 ||
+  (read !== undefined && read.bytes > 0) ||
+  (partition !== undefined &&
+    (partition.highWatermark !== target.sentHighWatermark || partition.logStartOffset !== target.sentLogStartOffset))
+
+const remember = ({ target, errorCode, partition }: PartitionRead): void => {
+  target.sentError = errorCode !== ErrorCode.NONE
+  target.sentHighWatermark = partition?.highWatermark ?? -1
+  target.sentLogStartOffset = partition?.logStartOffset ?? -1
+}
+
+/** Returns the records for the response. Adds the leases that they still need to `leases`, and releases all others. */
+const recordsOf = ({ partition, read }: PartitionRead, leases: Array<Lease>): Uint8Array | RecordSlices => {
+  if (read === undefined || partition === undefined) return EMPTY
+  const { slices } = read
+  const scattered = slices.length !== 1 && read.bytes / Math.max(1, slices.length) <= GATHERED_SLICE_BYTES_MAX
+  if (!scattered && !pinsTooMuch(read, partition)) {
+    leases.push(...read.leases)
+    return slices.length === 1 ? slices[0]! : new RecordSlices(slices)
+  }
+  const whole = Buffer.allocUnsafe(read.bytes)
+  let at = 0
+  for (const slice of slices) {
+    whole.set(slice, at)
+    at += slice.length
+  }
+  for (const lease of read.leases) lease.release()
+  return whole
+}
+
+/** Whether the records fill less than half of the buffers that they pin, while half of the pool is already in use. */
+const pinsTooMuch = (read: Read, partition: Partition): boolean =>
+  partition.store.context.buffers.scarce && read.bytes < read.pinnedBytes / 2
+
+const EMPTY = new Uint8Array(0)
+
+/**
+ * Returns the aborted transactions in the read. A read_committed consumer skips their records, from the first offset to
+ * the abort marker.
+ */
+const abortedIn = ({ target, partition, read }: PartitionRead) => {
+  const transactions = partition?.store.producers.transactions
+  if (transactions === undefined || transactions.isEmpty || read === undefined || read.bytes === 0) return []
+  return transactions
+    .abortedBetween(target.fetchOffset, read.nextOffset)
+    .map(({ producerId, firstOffset }) => ({ producerId, firstOffset }))
+}
+
+const responseOf = (
+  partitionRead: PartitionRead,
+  records: Uint8Array | RecordSlices,
+  committedOnly: boolean
+): PartitionResponse => {
+  const { target, errorCode, partition, diverging, preferredReplica } = partitionRead
+  const known = partition !== undefined && errorCode === ErrorCode.NONE
+  return {
+    partitionIndex: target.partition,
+    errorCode,
+    highWatermark: known ? partition.highWatermark : -1,
+    lastStableOffset: known ? partition.lastStableOffset : -1,
+    logStartOffset: known ? partition.logStartOffset : -1,
+    divergingEpoch: diverging,
+    // As in Kafka: an empty list for a partition that is not hosted here, and null for other errors and for a diverging
+    // epoch.
+    abortedTransactions:
+      partition === undefined || (committedOnly && known && diverging === undefined) ? abortedIn(partitionRead) : null,
+    preferredReadReplica: preferredReplica,
+    records
+  }
+}

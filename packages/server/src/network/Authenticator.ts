@@ -1,0 +1,39 @@
+/**
+ * The interface between the network layer and SASL authentication.
+ *
+ * On a SASL listener, a connection's requests go to the function that `accept` returns. That function handles the SASL
+ * requests, and passes other requests on once the client has authenticated. Until then the connection has a small frame
+ * limit and a deadline, and it is closed in favor of newer connections if there are too many.
+ */
+import type { Principal } from "@chronik-effect/core/security/Principal.ts"
+import { Context } from "effect"
+import type { Connection, Request } from "./RequestHandler.ts"
+
+export interface AuthenticatingConnection extends Connection {
+  /** Marks the connection as authenticated and lifts the limits for unauthenticated clients. */
+  readonly admit: (principal: Principal) => void
+  /**
+   * Whether frames are raw SASL tokens without a Kafka header. They are delivered as SaslAuthenticate requests with
+   * version -1.
+   */
+  bareTokens: boolean
+  /** Called once, when the connection has closed. */
+  onClosed: (() => void) | undefined
+}
+
+export interface Authenticator {
+  /** Returns the request handler for a new connection. `warn` logs a warning, with rate limiting. */
+  readonly accept: (
+    connection: AuthenticatingConnection,
+    next: (request: Request) => void,
+    warn: (kind: string, message: string) => void
+  ) => (request: Request) => void
+}
+
+/** The node's authenticator. Without one, SASL listeners reject every client. */
+export const CurrentAuthenticator: Context.Reference<Authenticator | undefined> = Context.Reference(
+  "chronik/network/Authenticator",
+  {
+    defaultValue: (): Authenticator | undefined => undefined
+  }
+)

@@ -1,0 +1,113 @@
+/**
+ * Queues append requests from remote leaders that cannot be accepted yet, preserving their order within each partition.
+ *
+ * A request waits for one of two reasons. While the write-ahead log is full, no request is accepted. While it is under
+ * pressure, requests that contain only committed records wait: no client is waiting for a replica that is catching up,
+ * so it must not fill the WAL ahead of the records that clients write to this node.
+ *
+ * The queue is bounded. Requests beyond `HELD_BYTES_MAX` are dropped as if the connection had broken, and the leader
+ * resends them. Requests with records are also dropped while the disk is full or stalled. Requests without records are
+ * still accepted, because they say which data may be deleted.
+ */
+import { ownedAppendRequest } from "@chronik-effect/core/peer/ReplicaCodec.ts"
+import type { AppendRequest } from "@chronik-effect/core/replication/AppendRequest.ts"
+import { Effect, Queue, type Scope } from "effect"
+import { supervise } from "../actor/Supervisor.ts"
+import type { Wal } from "../storage/wal/Wal.ts"
+import type { ReplicaWrites } from "./ReplicaWrites.ts"
+
+type PeerAppend = AppendRequest<Uint8Array>
+
+export const HELD_BYTES_MAX = 64 * 1024 * 1024
+/** The size charged for a request, excluding its records. */
+const REQUEST_OVERHEAD_BYTES = 512
+
+export class AppendQueue {
+  /** The queued requests, by topic and partition. No list is empty. */
+  readonly #held = new Map<string, Array<PeerAppend>>()
+  #heldBytes = 0
+  readonly #wal: Wal["Service"]
+  readonly #writes: ReplicaWrites
+  readonly #stalls: Queue.Queue<void>
+  /** Receives each request when it may proceed. */
+  accept: (request: PeerAppend) => void = () => {}
+
+  constructor(wal: Wal["Service"], writes: ReplicaWrites, stalls: Queue.Queue<void>) {
+    this.#wal = wal
+    this.#writes = writes
+    this.#stalls = stalls
+  }
+
+  get heldBytes(): number {
+    return this.#heldBytes
+  }
+
+  receive(request: PeerAppend): void {
+    if (this.#isDropped(request)) return
+    if (this.#held.size === 0 && this.#mayProceed(request)) return this.accept(request)
+    const key = keyOf(request)
+    const before = this.#held.get(key)
+    if (before === undefined && this.#mayProceed(request)) return this.accept(request)
+    const bytes = bytesOf(request)
+    if (this.#heldBytes + bytes > HELD_BYTES_MAX) return
+    this.#heldBytes += bytes
+    if (before !== undefined) return void before.push(ownedAppendRequest(request))
+    this.#held.set(key, [ownedAppendRequest(request)])
+    if (this.#held.size === 1) Queue.offerUnsafe(this.#stalls, undefined)
+  }
+
+  #isDropped({ previous, end }: PeerAppend): boolean {
+    return this.#wal.problem() !== undefined && end.offset > previous.offset
+  }
+
+  #mayProceed(request: PeerAppend): boolean {
+    if (this.#writes.isWaiting) return false
+    const isOld = request.batches.length > 0 && request.end.offset <= request.highWatermark
+    return !isOld || !this.#wal.isUnderPressure()
+  }
+
+  /** Releases requests round-robin, so that no partition waits for another partition's backlog. */
+  #resume(): void {
+    for (let progressed = true; progressed; ) {
+      progressed = false
+      for (const [key, requests] of this.#held) {
+        const isDropped = this.#isDropped(requests[0]!)
+        if (!isDropped && !this.#mayProceed(requests[0]!)) continue
+        const request = requests.shift()!
+        if (requests.length === 0) this.#held.delete(key)
+        this.#heldBytes -= bytesOf(request)
+        if (!isDropped) this.accept(request)
+        progressed = true
+      }
+    }
+  }
+
+  /** Retries the queued requests whenever the WAL makes progress. Ends when the WAL fails. */
+  readonly run: Effect.Effect<void, never, Scope.Scope> = Effect.suspend(() =>
+    Effect.asVoid(
+      supervise(
+        {
+          name: "replica append queue",
+          part: "partitions",
+          waits: { queue: "a delayed append request", deferred: "space in the write-ahead log" },
+          restart: "always"
+        },
+        Effect.forever(
+          Effect.gen({ self: this }, function* (this: AppendQueue) {
+            if (this.#held.size === 0) yield* Queue.take(this.#stalls)
+            this.#resume()
+            if (this.#held.size > 0) yield* this.#wal.progress
+          })
+        ).pipe(Effect.catchTag("WalFailed", () => Effect.void))
+      )
+    )
+  )
+}
+
+const keyOf = ({ topicId, partition }: PeerAppend): string => `${topicId}/${partition}`
+
+const bytesOf = ({ batches }: PeerAppend): number => {
+  let bytes = REQUEST_OVERHEAD_BYTES
+  for (const { data } of batches) bytes += data.length
+  return bytes
+}

@@ -1,0 +1,72 @@
+/**
+ * Tracks the delayed fetches of one partition. Readers of all records follow the high watermark, and readers of
+ * committed records follow the last stable offset.
+ *
+ * When a watermark advances, the newly readable bytes are counted from the index of batches in the WAL, but only while
+ * a reader is waiting. A partition without readers pays one comparison per commit.
+ *
+ * `core/purgatory` decides which reader is woken and when.
+ */
+import type { LogIndex } from "@chronik-effect/core/log/LogIndex.ts"
+import { ReadableBytes } from "@chronik-effect/core/purgatory/ByteWait.ts"
+
+/** A log position that readers follow: the high watermark or the last stable offset. */
+class FollowedEnd {
+  readonly bytes = new ReadableBytes()
+  /** The offset up to which bytes have been counted. */
+  #countedTo = 0
+
+  at(end: number): ReadableBytes {
+    // Bytes were not counted while no reader was waiting.
+    if (this.bytes.waiting === 0) this.#countedTo = end
+    return this.bytes
+  }
+
+  moved(end: number, index: LogIndex): void {
+    if (this.bytes.waiting === 0 || end === this.#countedTo) return
+    const from = this.#countedTo
+    this.#countedTo = end
+    const bytes = bytesBetween(index, from, end)
+    if (bytes === undefined) this.bytes.wakeAll()
+    else this.bytes.arrived(bytes)
+  }
+}
+
+export class WaitingReaders {
+  readonly #all = new FollowedEnd()
+  #committed: FollowedEnd | undefined
+
+  /** Returns the wait list for a reader that has seen everything below `end`. */
+  at(end: number, committedOnly: boolean): ReadableBytes {
+    if (!committedOnly) return this.#all.at(end)
+    this.#committed ??= new FollowedEnd()
+    return this.#committed.at(end)
+  }
+
+  /** The number of waiting readers. A fetch that names the partition twice counts twice. */
+  get waiting(): number {
+    return this.#all.bytes.waiting + (this.#committed?.bytes.waiting ?? 0)
+  }
+
+  /** Called when the watermarks may have moved. */
+  moved(highWatermark: number, lastStableOffset: number, index: LogIndex): void {
+    this.#all.moved(highWatermark, index)
+    this.#committed?.moved(lastStableOffset, index)
+  }
+
+  wakeAll(): void {
+    this.#all.bytes.wakeAll()
+    this.#committed?.bytes.wakeAll()
+  }
+}
+
+/**
+ * Returns the size of the batches in `[from, end)`, or undefined if they are not all in the index or the log was
+ * truncated.
+ */
+const bytesBetween = (index: LogIndex, from: number, end: number): number | undefined => {
+  if (end < from || index.size === 0 || from < index.firstOffset) return undefined
+  let bytes = 0
+  for (let i = index.indexOf(from); i < index.size && index.endOffsetOf(i) <= end; i++) bytes += index.length(i)
+  return bytes
+}

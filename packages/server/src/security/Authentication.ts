@@ -1,0 +1,129 @@
+/**
+ * Sets up SASL authentication on this node: the mechanisms and users of each listener, and the current sessions.
+ *
+ * If a user is removed or gets a new password, the connections that used the old password are closed once their pending
+ * responses are sent. The client gets an error when it next authenticates.
+ */
+import type { BrokerConfig } from "@chronik-effect/core/config/BrokerConfig.ts"
+import { listenerView } from "@chronik-effect/core/config/ListenerConfig.ts"
+import { principalText } from "@chronik-effect/core/security/Principal.ts"
+import { Clock, Effect, type Fiber, Layer } from "effect"
+import { Deadlines } from "../actor/Deadlines.ts"
+import { NodeConfig } from "../config/NodeConfig.ts"
+import type { Disk } from "../io/Disk.ts"
+import { runtime } from "../io/Runtime.ts"
+import { SCRAM_MECHANISMS } from "../io/ScramKeys.ts"
+import { MetadataStore } from "../metadata/MetadataStore.ts"
+import { type AuthenticatingConnection, CurrentAuthenticator } from "../network/Authenticator.ts"
+import { NodeIdentity } from "../storage/directory/NodeIdentity.ts"
+import { fixedUsers, listenerJaas } from "./FixedUsers.ts"
+import { bytesOf, type Mechanism } from "./Mechanism.ts"
+import { nodeLogin } from "./NodeLogin.ts"
+import { oauthBearer, tokenRules } from "./OAuthBearer.ts"
+import { plain } from "./Plain.ts"
+import { type SaslRules, SaslSession } from "./SaslSession.ts"
+import { scram } from "./Scram.ts"
+import { importUsers } from "./UserImport.ts"
+import { Users } from "./Users.ts"
+
+interface MechanismDependencies {
+  /** Returns the cluster's users together with the users in a JAAS configuration. */
+  readonly usersWith: (jaas: string) => Users
+  readonly nowMs: () => number
+  readonly warn: (message: string) => void
+}
+
+const mechanismsOf = (
+  broker: BrokerConfig,
+  listener: string,
+  { usersWith, ...dependencies }: MechanismDependencies
+): ReadonlyArray<Mechanism> =>
+  listenerView(broker, listener)
+    .list("sasl.enabled.mechanisms")
+    .flatMap((name) => {
+      if (name === "OAUTHBEARER") {
+        const rules = tokenRules(listenerView(broker, listener, name))
+        return rules === undefined ? [] : [oauthBearer(rules, dependencies)]
+      }
+      const own = listenerJaas(broker, listener, name)
+      const users = usersWith(own ?? broker.text("sasl.jaas.config") ?? "")
+      if (name === "PLAIN") return [plain(users, own === undefined ? undefined : fixedUsers(own))]
+      return [scram(name, SCRAM_MECHANISMS.get(name)!, users)]
+    })
+
+/** `directory` is the data directory, which is watched for new user files. It is undefined for an in-memory node. */
+export const layerAuthentication = (
+  directory: string | undefined
+): Layer.Layer<never, never, MetadataStore | NodeConfig | NodeIdentity | Deadlines | Disk> =>
+  Layer.effect(
+    CurrentAuthenticator,
+    Effect.gen(function* () {
+      if (directory !== undefined) yield* importUsers(directory)
+      const store = yield* MetadataStore
+      const deadlines = yield* Deadlines
+      const clock = yield* Clock.Clock
+      const runFork = Effect.runForkWith(yield* Effect.context<never>())
+      const broker = store.brokerConfig()
+      const { clusterSecret, listeners } = yield* NodeConfig
+      // Without a cluster secret, use a random password so that no client can authenticate as a node.
+      const node = nodeLogin(clusterSecret ?? runtime.randomBytes(32))
+      const nowMs = () => clock.currentTimeMillisUnsafe()
+      const secretKey = broker.text("delegation.token.secret.key") ?? ""
+      // A standalone node can use its directory id, because it reveals that id only to clients that may also list its
+      // users.
+      const saltSecret = clusterSecret ?? bytesOf((yield* NodeIdentity).directoryId)
+      const usersByJaas = new Map<string, Users>()
+      const usersWith = (jaas: string): Users => {
+        const fixed = new Map(fixedUsers(jaas)).set(node.user, node.password)
+        if (!usersByJaas.has(jaas))
+          usersByJaas.set(jaas, new Users(store.image, fixed, { secretKey, nowMs }, saltSecret))
+        return usersByJaas.get(jaas)!
+      }
+      const dependencies: MechanismDependencies = {
+        usersWith,
+        nowMs,
+        warn: (message) => void runFork(Effect.logWarning(message))
+      }
+      const rulesOf = (listener: string): Omit<SaslRules, "rejected" | "run"> => ({
+        mechanisms: mechanismsOf(broker, listener, dependencies),
+        sessionMsMax: (mechanism) => listenerView(broker, listener, mechanism).integer("connections.max.reauth.ms"),
+        after: (delayMs, callback) => void deadlines.add(delayMs, callback),
+        rejectionDelayMs: listenerView(broker, listener).integer("connection.failed.authentication.delay.ms"),
+        nowMs
+      })
+      const rulesByListener = new Map(listeners.map(({ name }) => [name, rulesOf(name)]))
+      const sessions = new Map<AuthenticatingConnection, SaslSession>()
+      let seen = store.image()
+      const unsubscribe = store.subscribe((_, image) => {
+        if (image.scramUsers === seen.scramUsers && image.delegationTokens === seen.delegationTokens) return
+        seen = image
+        for (const [connection, { identity }] of sessions) {
+          if (identity === undefined || identity.isValid()) continue
+          connection.closeGracefully(`${principalText(identity.principal)} was removed or has a new password`)
+        }
+      })
+      yield* Effect.addFinalizer(() => Effect.sync(unsubscribe))
+      return {
+        accept: (connection, next, warn) => {
+          const rules = rulesByListener.get(connection.listener)!
+          let step: Fiber.Fiber<void> | undefined
+          const run = (effect: Effect.Effect<void>) => {
+            step = runFork(effect)
+          }
+          const session = new SaslSession(
+            connection,
+            { ...rules, run, rejected: (message) => warn("authentication", message) },
+            next
+          )
+          sessions.set(connection, session)
+          connection.onClosed = () => {
+            sessions.delete(connection)
+            // Otherwise the password would stay in the key derivation queue, which could then grow beyond the
+            // connection limit.
+            step?.interruptUnsafe()
+          }
+          return session.handle
+        }
+      }
+    })
+  )

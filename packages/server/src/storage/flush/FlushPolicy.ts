@@ -1,0 +1,103 @@
+/**
+ * The flush policy decides when a sealed WAL segment is flushed: as late as the WAL can afford. Data that retention or
+ * a deletion removes first is then never copied, and a burst is written only once while its producers are waiting for
+ * the disk.
+ *
+ * A segment is due when writes are quiet, or when the backlog exceeds a limit. The limits are on segments, on batches
+ * (each costs memory, and time in crash recovery), and on the backlog's size relative to free disk space.
+ */
+import { Effect } from "effect"
+import type { Disk } from "../../io/Disk.ts"
+import type { Wal, WalSegment } from "../wal/Wal.ts"
+
+/** The WAL is quiet if at most `QUIET_BYTES` were written within this time. */
+const QUIET_CHECK_AFTER = "200 millis"
+const QUIET_BYTES = 1 << 20
+/**
+ * Each batch costs 24 bytes in the index and is visited in crash recovery. This many small batches fill only a segment
+ * or two, part of which is still in the ring. Later, each would need its own disk read.
+ */
+const BATCHES_MAX = 100_000
+/** The free disk space required per unflushed byte, which exists twice while it is being copied. */
+const FREE_SHARE = 4
+
+export class FlushPolicy {
+  readonly #wal: Wal["Service"]
+  readonly #disk: Disk["Service"]
+  readonly #directory: string
+  /** The WAL's end address when its last quiet period started, or when it was last checked. */
+  #end: number
+  #isQuiet = true
+  /**
+   * The last flushed segment. It is tracked here because a released segment stays in the WAL's list until its file is
+   * recycled.
+   */
+  #flushed = -1
+
+  constructor(wal: Wal["Service"], disk: Disk["Service"], directory: string) {
+    this.#wal = wal
+    this.#disk = disk
+    this.#directory = directory
+    this.#end = this.#endAddress
+  }
+
+  markFlushed(sequence: number): void {
+    this.#flushed = sequence
+  }
+
+  /**
+   * Returns the next segment to flush now, or undefined if there is none or it can wait. With `all`, no segment may
+   * wait.
+   */
+  oldestDue(all: boolean): WalSegment | undefined {
+    const waiting = this.#waiting
+    return waiting.length > 0 && (all || this.#isDue(waiting.length)) ? waiting[0] : undefined
+  }
+
+  /**
+   * Waits for `wakeUp`. While segments are unflushed, it also wakes periodically to check whether the WAL has become
+   * quiet.
+   */
+  awaitWork(wakeUp: Effect.Effect<void>): Effect.Effect<void> {
+    return Effect.suspend(() =>
+      this.#waiting.length === 0
+        ? wakeUp
+        : Effect.map(Effect.timeoutOption(wakeUp, QUIET_CHECK_AFTER), (some) => {
+            if (some._tag === "None") this.#checkQuiet()
+          })
+    )
+  }
+
+  get #waiting(): ReadonlyArray<WalSegment> {
+    return this.#wal.segments().filter((segment) => segment.sealed && segment.sequence > this.#flushed)
+  }
+
+  #checkQuiet(): void {
+    const end = this.#endAddress
+    // A WAL that makes no progress while writes are pending is not quiet. It has a slow disk, which should not get more
+    // work.
+    this.#isQuiet = end - this.#end <= QUIET_BYTES && this.#wal.stats().pendingBytes === 0
+    this.#end = end
+  }
+
+  #isDue(waiting: number): boolean {
+    // New writes during a flush end the quiet period.
+    if (this.#isQuiet && this.#endAddress - this.#end > this.#wal.segmentBytes / 4) this.#isQuiet = false
+    return (
+      this.#isQuiet || waiting > this.#wal.deferredSegmentsMax || this.#batches > BATCHES_MAX || !this.#fits(waiting)
+    )
+  }
+
+  get #endAddress(): number {
+    return this.#wal.segments().at(-1)!.endAddress
+  }
+
+  get #batches(): number {
+    return this.#wal.segments().reduce((sum, { frames }) => sum + frames, 0)
+  }
+
+  #fits(waiting: number): boolean {
+    const free = this.#disk.space(this.#directory)?.usableBytes ?? Number.POSITIVE_INFINITY
+    return free >= FREE_SHARE * waiting * this.#wal.segmentBytes
+  }
+}

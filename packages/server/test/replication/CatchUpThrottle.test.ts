@@ -1,0 +1,97 @@
+import { EventLoopTick, nextRound } from "@chronik-effect/server/io/EventLoopTick.ts"
+import {
+  type CatchUpReader,
+  CatchUpThrottle,
+  CHUNK_BYTES,
+  PEER_BYTES_MAX
+} from "@chronik-effect/server/replication/CatchUpThrottle.ts"
+import { describe, expect, it } from "vitest"
+
+const rounds = async (count: number): Promise<void> => {
+  for (let i = 0; i < count; i++) await new Promise<void>((resolve) => nextRound(resolve))
+}
+
+/** The part of a node that reads for peers. All follow-up work runs at the end of the same event-loop tick. */
+class Node {
+  readonly reads = new CatchUpThrottle()
+  readonly readable = new Map<Log, number>()
+  readonly #turn = new EventLoopTick()
+  #scheduled = false
+  turns = 0
+
+  wake(): void {
+    if (this.#scheduled) return
+    this.#scheduled = true
+    this.#turn.add(this)
+  }
+
+  onTickEnd(): void {
+    this.#scheduled = false
+    if (this.turns++ > 100_000) throw new Error("a turn that never ends")
+    this.reads.wakeWaiting()
+    const readable = [...this.readable]
+    this.readable.clear()
+    for (const [log, peer] of readable) log.send(peer)
+  }
+}
+
+/** A log with more to send than the budget allows. It reads whenever it may. */
+class Log implements CatchUpReader {
+  readonly #node: Node
+  unconfirmed = 0
+  pieces = 0
+
+  constructor(node: Node) {
+    this.#node = node
+  }
+
+  unconfirmedBytes(): number {
+    return this.unconfirmed
+  }
+
+  readable(peer: number): void {
+    this.#node.readable.set(this, peer)
+    this.#node.wake()
+  }
+
+  send(peer: number): void {
+    while (this.#node.reads.mayRead(this, peer)) {
+      this.#node.reads.wasRead(this, peer, CHUNK_BYTES)
+      this.unconfirmed += CHUNK_BYTES
+      this.pieces++
+    }
+  }
+}
+
+describe("catch-up data for replicas", () => {
+  it("is sent in one tick if a follower lacks a little of many logs, though not of thousands", () => {
+    const node = new Node()
+    let served = 0
+    for (let log = new Log(node); served < 5_000 && node.reads.mayRead(log, 3); log = new Log(node), served++) {
+      node.reads.wasRead(log, 3, 170)
+    }
+    expect(served).toBeGreaterThan(200)
+    expect(served).toBeLessThan(1_000)
+  })
+
+  it.each([1, 2, 40])("is bounded per peer and per tick, and all %i logs make progress", async (count) => {
+    const node = new Node()
+    const logs = Array.from({ length: count }, () => new Log(node))
+    const sum = () => logs.reduce((bytes, log) => bytes + log.unconfirmed, 0)
+    for (const log of logs) log.readable(3)
+    await rounds(100)
+    expect(sum()).toBe(PEER_BYTES_MAX)
+    // Each peer has its own limit.
+    const other = new Log(node)
+    other.readable(2)
+    await rounds(2)
+    expect(other.unconfirmed).toBeGreaterThan(0)
+    for (let i = 0; i < 200; i++) {
+      for (const log of logs) log.unconfirmed = 0
+      node.wake()
+      await rounds(1)
+      expect(sum()).toBeLessThanOrEqual(4 * CHUNK_BYTES)
+    }
+    expect(Math.min(...logs.map(({ pieces }) => pieces))).toBeGreaterThan(5)
+  })
+})

@@ -1,0 +1,37 @@
+import { Effect, Logger } from "effect"
+import { expect, it } from "vitest"
+import { DiskFaulty } from "../../support/DiskFaulty.ts"
+import { appendWaiting, makeBatch, openStream, start, type World } from "../log/PartitionStoreWorld.ts"
+
+const run = <A>(effect: Effect.Effect<A, unknown>): Promise<A> =>
+  Effect.runPromise(effect.pipe(Effect.provide(Logger.layer([]))))
+
+const sealed = (world: World) => world.wal.segments().filter((segment) => segment.sealed).length
+
+const until = (condition: () => boolean) =>
+  Effect.gen(function* () {
+    while (!condition()) yield* Effect.yieldNow
+  })
+
+it("copies nothing that is deleted before its flush is due, and the rest when it is", () =>
+  run(
+    Effect.gen(function* () {
+      const world = yield* start(new DiskFaulty(1).service)
+      const store = openStream(world, 1)
+      world.flusher.start()
+      const fill = Effect.gen(function* () {
+        const from = sealed(world)
+        while (sealed(world) < from + 3) yield* appendWaiting(world, store, makeBatch({ records: 1, bytes: 2_000 }))
+      })
+      yield* fill
+      yield* world.wal.awaitDurable
+      store.startAt(store.logEndOffset)
+      yield* world.flusher.idle
+      expect(world.flusher.stats).toMatchObject({ segments: 3, flushedBytes: 0 })
+      yield* fill
+      yield* until(() => sealed(world) === 0)
+      expect(world.flusher.stats.segments).toBeGreaterThanOrEqual(6)
+      expect(world.flusher.stats.flushedBytes).toBeGreaterThan(500_000)
+      yield* world.close
+    })
+  ))

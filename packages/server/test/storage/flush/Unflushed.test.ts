@@ -1,0 +1,95 @@
+import { Effect } from "effect"
+import { expect, it } from "vitest"
+import { DiskFaulty } from "../../support/DiskFaulty.ts"
+import {
+  appendWaiting,
+  ModelLog,
+  makeBatch,
+  openStream,
+  readAll,
+  start,
+  topicIdOf
+} from "../log/PartitionStoreWorld.ts"
+
+const run = <A>(effect: Effect.Effect<A, unknown>): Promise<A> => Effect.runPromise(effect)
+
+it.each(["ENAMETOOLONG", "EACCES", "EIO"])(
+  "a partition whose files fail with %s blocks no other and loses nothing",
+  (code) =>
+    run(
+      Effect.gen(function* () {
+        const disk = new DiskFaulty(1)
+        const broken = (path: string) => path.includes(topicIdOf(2))
+        disk.reject = (operation, path) => (operation === "open" && broken(path) ? code : undefined)
+        const world = yield* start(disk.service)
+        const logs = [1, 2, 3].map((logId) => ({ store: openStream(world, logId), log: new ModelLog() }))
+        world.flusher.start()
+        const write = Effect.fnUntraced(function* (rounds: number) {
+          for (let i = 0; i < rounds; i++) {
+            for (const { store, log } of logs) {
+              // The broken partition gets less data than the others, but more than would be relocated anyway.
+              if (store.logId === 2 && i % 10 > 0) continue
+              log.add(yield* appendWaiting(world, store, makeBatch({ records: 1, bytes: 2_000 })))
+            }
+          }
+          yield* world.wal.awaitDurable
+          yield* world.flusher.idle
+        })
+        const check = Effect.gen(function* () {
+          for (const { store, log } of logs) {
+            const bytes = yield* readAll(store, 0, log.end, 100_000)
+            expect(Buffer.compare(bytes, log.from(0))).toBe(0)
+          }
+        })
+        yield* write(500)
+        expect(logs.map(({ store }) => store.segments.files.length > 0)).toEqual([true, false, true])
+        expect(world.wal.segments().length).toBeLessThan(4)
+        yield* check
+        disk.reject = () => undefined
+        yield* write(200)
+        expect(logs[1]!.store.segments.files.length).toBeGreaterThan(0)
+        yield* check
+        yield* world.close
+      })
+    )
+)
+
+it("a truncation that fails on one partition's files blocks no other, and is not forgotten", () =>
+  run(
+    Effect.gen(function* () {
+      const disk = new DiskFaulty(1)
+      const world = yield* start(disk.service)
+      const truncation = openStream(world, 1)
+      const other = openStream(world, 2)
+      const logs = [new ModelLog(), new ModelLog()] as const
+      world.flusher.start()
+      const write = Effect.fnUntraced(function* (store: typeof truncation, log: ModelLog, rounds: number) {
+        for (let i = 0; i < rounds; i++) {
+          log.add(yield* appendWaiting(world, store, makeBatch({ records: 1, bytes: 2_000 })))
+        }
+        yield* world.wal.awaitDurable
+        yield* world.flusher.idle
+      })
+      yield* write(truncation, logs[0], 200)
+      yield* world.flusher.flushNow(truncation)
+      expect(truncation.segments.endOffset).toBe(200)
+      disk.reject = (operation, path) =>
+        path.includes(topicIdOf(1)) && (operation === "truncate" || operation === "rename") ? "EIO" : undefined
+      expect(truncation.truncateTo(20)).toBe(true)
+      logs[0].truncateTo(20)
+      // After several cycles of the WAL, the original truncation record is gone.
+      yield* write(other, logs[1], 1_500)
+      expect(other.segments.files.length).toBeGreaterThan(0)
+      expect(world.wal.segments().length).toBeLessThan(4)
+      const next = yield* start(disk.kill(1).service)
+      for (const [logId, log] of [
+        [1, logs[0]],
+        [2, logs[1]]
+      ] as const) {
+        const store = openStream(next, logId)
+        expect(store.logEndOffset).toBe(log.end)
+        expect(Buffer.compare(yield* readAll(store, 0, log.end, 100_000), log.from(0))).toBe(0)
+      }
+      yield* next.close
+    })
+  ))

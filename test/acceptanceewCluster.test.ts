@@ -1,0 +1,31 @@
+/**
+ * A new cluster whose third node goes down before first use. Topics with a replica on each node, including the offsets
+ * topic, can still be created, and the node gets its replicas when it recovers.
+ */
+import { writeFileSync } from "node:fs"
+import { join } from "node:path"
+import { afterAll, beforeAll, describe, expect, it } from "vitest"
+import { DevCluster, PATIENCE_MS } from "./support/DevCluster.ts"
+
+let cluster: DevCluster
+beforeAll(async () => {
+  cluster = await DevCluster.start()
+}, PATIENCE_MS)
+afterAll(() => cluster.dispose(), PATIENCE_MS)
+
+describe("a new cluster with a node that is down", { timeout: PATIENCE_MS }, () => {
+  it("creates topics with three replicas and starts its first consumer group", async () => {
+    expect((await cluster.order("kill", 3)).code).toBe(0)
+    await cluster.statusWhere(({ nodes }) => nodes.some(({ node, alive }) => node === 3 && !alive))
+    const records = Array.from({ length: 200 }, (_, i) => `record ${i}`).join("\n")
+    writeFileSync(join(cluster.directory, "records.txt"), records)
+    expect(await cluster.run("topic", "create", "orders", "--replication-factor", "3")).toMatchObject({ code: 0 })
+    expect(await cluster.run("produce", "orders", "--file", join(cluster.directory, "records.txt"))).toMatchObject({
+      code: 0
+    })
+    const read = await cluster.run("consume", "orders", "--group", "first", "--count", "200")
+    expect(read.stdout.trim()).toBe(records)
+    expect((await cluster.order("restart", 3)).code).toBe(0)
+    await cluster.statusWhere(({ healthy }) => healthy)
+  })
+})

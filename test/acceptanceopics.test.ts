@@ -1,0 +1,47 @@
+/** Topic creation as clients see it, on a durable node over real sockets. */
+
+import { BatchBuilder } from "@chronik-effect/core/record/BatchBuilder.ts"
+import { createTopic } from "@chronik-effect/server/client/kafka/Admin.ts"
+import { makeKafkaClient } from "@chronik-effect/server/client/kafka/KafkaClient.ts"
+import { produceLane } from "@chronik-effect/server/client/kafka/Produce.ts"
+import { Effect } from "effect"
+import { afterAll, beforeAll, describe, expect, it } from "vitest"
+import { startBroker } from "../packages/cli/src/testing.ts"
+import { temporaryDirectory } from "./support/BrokerProcess.ts"
+
+let broker: Awaited<ReturnType<typeof startBroker>>
+
+beforeAll(async () => {
+  broker = await startBroker({ dataDir: temporaryDirectory(), partitions: 6 })
+})
+afterAll(() => broker.close())
+
+const run = <A, E>(program: Effect.Effect<A, E, import("effect").Scope.Scope>) =>
+  Effect.runPromise(Effect.scoped(program))
+const client = Effect.suspend(() => makeKafkaClient({ bootstrap: broker.bootstrap, clientId: "requirements" }))
+
+const oneRecord = (): Uint8Array => {
+  const builder = new BatchBuilder()
+  builder.append({ value: new Uint8Array([1]) })
+  return builder.finish()
+}
+
+describe("topic creation", () => {
+  it("a produce request right after the response always succeeds, 1,000 times", async () => {
+    await run(
+      Effect.gen(function* () {
+        const kafka = yield* client
+        const connection = yield* kafka.dedicated({ host: broker.host, port: broker.port })
+        const batch = oneRecord()
+        for (let i = 0; i < 1_000; i++) {
+          const name = `created-${i}`
+          yield* createTopic(kafka, { name, partitions: 2 })
+          const { topicId } = yield* kafka.topic(name)
+          // One attempt, no retry: any error code fails the test.
+          const lane = yield* produceLane(connection, { topic: name, topicId, partition: i % 2 }, -1, 5_000)
+          expect((yield* lane.produce(batch.slice())).baseOffset).toBe(0)
+        }
+      })
+    )
+  })
+})

@@ -1,0 +1,114 @@
+/**
+ * The host that a benchmark runs on: its description, the programs that it needs, and its CPU, memory and disk counters.
+ */
+import { execFileSync, spawnSync } from "node:child_process"
+import { existsSync, readFileSync, statSync } from "node:fs"
+import * as os from "node:os"
+import { join } from "node:path"
+import { setTimeout as pause } from "node:timers/promises"
+
+const REPOSITORY = join(import.meta.dirname, "../..")
+
+export const PATHS = {
+  bundle: join(REPOSITORY, "packages/cli/dist/main.cjs"),
+  results: join(REPOSITORY, ".cache/bench")
+}
+
+/** The paths of the compiled load generators. */
+export interface Generators {
+  readonly produce: string
+  readonly fetch: string
+}
+
+/** Returns why the load generators cannot be built here, or undefined if they can. */
+export function missingForGenerators(): string | undefined {
+  if (process.platform !== "linux") return `The load generators need Linux, but this is ${process.platform}.`
+  if (spawnSync("cc", ["--version"], { stdio: "ignore" }).status === 0) return undefined
+  return "A C compiler (cc) is not installed. Install one (Debian package gcc) to build the load generators."
+}
+
+/** Builds the bundle if its sources have changed, so that a benchmark never measures old code. */
+export function buildBundle(): void {
+  execFileSync(process.execPath, ["packages/cli/build.ts", "--if-changed"], { cwd: REPOSITORY, stdio: "inherit" })
+}
+
+export function describeHost(): Readonly<Record<string, string | number>> {
+  const [cpu] = os.cpus()
+  return {
+    cpu: cpu?.model ?? "unknown",
+    cores: os.cpus().length,
+    memoryGiB: Math.round(os.totalmem() / 2 ** 30),
+    kernel: `${os.type()} ${os.release()}`,
+    node: process.version,
+    loadAverage: os.loadavg()[0]!,
+    commit: commit()
+  }
+}
+
+function commit(): string {
+  try {
+    return execFileSync("git", ["rev-parse", "--short", "HEAD"], { cwd: REPOSITORY, encoding: "utf8" }).trim()
+  } catch {
+    // This is not a git checkout.
+    return "unknown"
+  }
+}
+
+/** Compiles the load generators into `folder`. */
+export function compileGenerators(folder: string): Generators {
+  const missing = missingForGenerators()
+  if (missing !== undefined) throw new Error(missing)
+  const build = (name: string): string => {
+    const [source, target] = [join(import.meta.dirname, "generators", `${name}.c`), join(folder, name)]
+    execFileSync("cc", ["-O2", "-o", target, source], { stdio: ["ignore", "ignore", "pipe"] })
+    return target
+  }
+  return { produce: build("produce"), fetch: build("fetch") }
+}
+
+/** Returns the CPU time that a process has used in milliseconds, or undefined if the kernel does not report it. */
+export function cpuMs(pid: number): number | undefined {
+  try {
+    // Fields 14 and 15 count ticks of 10 ms. They follow the name in parentheses, which may contain spaces.
+    const fields = readFileSync(`/proc/${pid}/stat`, "utf8").split(") ").at(-1)!.split(" ")
+    return (Number(fields[11]) + Number(fields[12])) * 10
+  } catch {
+    // There is no procfs, or the process has exited.
+    return undefined
+  }
+}
+
+const SAMPLE_MS = 400
+const SAMPLES_MAX = 20
+/** The share of one core below which the servers count as idle. */
+const QUIET_SHARE = 0.25
+
+/** Waits until the servers are idle and the page cache is written back, so that the next measurement pays for neither. */
+export async function untilIdle(all: ReadonlyArray<{ readonly cpuMs: () => number | undefined }>): Promise<void> {
+  const usedMs = () => all.reduce((sum, one) => sum + (one.cpuMs() ?? 0), 0)
+  for (let sample = 0; sample < SAMPLES_MAX; sample++) {
+    execFileSync("sync")
+    const before = usedMs()
+    await pause(SAMPLE_MS)
+    if (usedMs() - before <= QUIET_SHARE * SAMPLE_MS) return
+  }
+}
+
+/** Returns the resident memory of a process in MiB, or undefined if the kernel does not report it. */
+export function residentMb(pid: number): number | undefined {
+  try {
+    const match = /VmRSS:\s+(\d+) kB/.exec(readFileSync(`/proc/${pid}/status`, "utf8"))
+    return match === null ? undefined : Math.round(Number(match[1]) / 1_024)
+  } catch {
+    // There is no procfs, or the process has exited.
+    return undefined
+  }
+}
+
+/** Returns the counters of the device that holds `folder`. They are NaN if the kernel does not report them. */
+export function diskWork(folder: string): { readonly writtenMb: number; readonly busyMs: number } {
+  const { dev } = statSync(folder)
+  const path = `/sys/dev/block/${(dev >> 8) & 0xfff}:${(dev & 0xff) | ((dev >> 12) & 0xfff00)}/stat`
+  const fields = existsSync(path) ? readFileSync(path, "utf8").trim().split(/\s+/) : []
+  return { writtenMb: (Number(fields[6]) * 512) / 1e6, busyMs: Number(fields[9]) }
+}

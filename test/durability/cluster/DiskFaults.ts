@@ -1,0 +1,76 @@
+/**
+ * Fills or stalls the disk of a running node without root: `test/insight/FaultyNode.js` patches `node:fs` in its
+ * process.
+ */
+import { existsSync, writeFileSync } from "node:fs"
+import { join, resolve } from "node:path"
+import { setTimeout as pause } from "node:timers/promises"
+import { createTopic, deleteTopic } from "@chronik-effect/server/client/kafka/Admin.ts"
+import { makeProducer } from "@chronik-effect/server/client/kafka/Produce.ts"
+import { Effect } from "effect"
+import type { BrokerProcess } from "../../support/BrokerProcess.ts"
+import { ask, untilHealthy } from "./Cluster.ts"
+import { NODES, type Nodes } from "./Nodes.ts"
+
+export const FAULTY_NODE = resolve(import.meta.dirname, "../../insight/FaultyNode.js")
+export const STALL_MS = 2_000
+
+const BALLAST = "ballast"
+/** Small enough to go through the write-ahead log. */
+const BALLAST_RECORD = new Uint8Array(200_000)
+const WAIT_MS_MAX = 60_000
+const CHECK_MS = 10
+
+const until = async (what: string, holds: () => boolean): Promise<void> => {
+  const deadline = performance.now() + WAIT_MS_MAX
+  while (!holds()) {
+    if (performance.now() > deadline) throw new Error(`${what} takes more than ${WAIT_MS_MAX} ms`)
+    await pause(CHECK_MS)
+  }
+}
+
+export const setDisk = async (node: BrokerProcess, disk: "full" | "stalled" | "healthy"): Promise<void> => {
+  const order = join(node.dataDir, "fault.json")
+  writeFileSync(order, JSON.stringify({ disk }))
+  process.kill(node.pid, "SIGUSR2")
+  await until(`making the disk ${disk}`, () => !existsSync(order))
+}
+
+const logged = (node: BrokerProcess, kind: string): Promise<void> => {
+  const from = node.output.length
+  return until(`the report of ${kind}`, () => node.output.includes(kind, from))
+}
+
+/** Stalls the disk, and resolves when the node has reported it. */
+export const stallDisk = async (node: BrokerProcess): Promise<void> => {
+  await Promise.all([logged(node, "disk-stalled"), setDisk(node, "stalled")])
+}
+
+/**
+ * Fills the disk, and resolves when the node has reported it. A topic that only this node holds uses up the space that
+ * its WAL had preallocated.
+ */
+export const fillDisk = async ({ bootstrap, processes }: Nodes, index: number): Promise<void> => {
+  const node = processes[index]!
+  await untilHealthy(bootstrap, WAIT_MS_MAX)
+  await ask(bootstrap, (client) => createTopic(client, { name: BALLAST, partitions: NODES, replicationFactor: 1 }))
+  await setDisk(node, "full")
+  const noticed = logged(node, "disk-full")
+  await ask(bootstrap, (client) =>
+    Effect.gen(function* () {
+      const { partitions } = yield* client.topic(BALLAST)
+      const partition = partitions.findIndex(({ leaderId }) => leaderId === index + 1)
+      const producer = yield* makeProducer(client, { idempotent: false })
+      const writes = Effect.forever(producer.send(BALLAST, partition, [{ value: BALLAST_RECORD }]))
+      yield* Effect.race(
+        writes,
+        Effect.promise(() => noticed)
+      )
+    })
+  )
+}
+
+export const freeDisk = async ({ bootstrap, processes }: Nodes, index: number): Promise<void> => {
+  await ask(bootstrap, (client) => deleteTopic(client, BALLAST))
+  await setDisk(processes[index]!, "healthy")
+}

@@ -1,0 +1,113 @@
+/**
+ * The environment for the installation checks: a temporary folder, the Node versions that users have, and commands that
+ * run with one of those versions first on the PATH, as with a version manager.
+ */
+import { execFile, spawn } from "node:child_process"
+import { once } from "node:events"
+import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs"
+import { tmpdir } from "node:os"
+import { delimiter, join, resolve } from "node:path"
+
+export const REPOSITORY = resolve(import.meta.dirname, "../..")
+/** The time limit per command. A registry can be slow, but a hanging test must not use up all of CI's time. */
+const LIMIT_MS = 600_000
+
+export interface Platform {
+  readonly folder: string
+  /** The folders with a `node` executable, by major version. */
+  readonly nodes: ReadonlyMap<string, string>
+}
+
+interface Place {
+  readonly cwd: string
+  /** The folder of the Node version to put first on the PATH. */
+  readonly node?: string | undefined
+}
+
+/**
+ * Runs a program and returns its stdout, plus its stderr if `stderr` is set. A non-zero exit code rejects with the
+ * output.
+ */
+export function run(
+  program: string,
+  args: ReadonlyArray<string>,
+  options: Place & { readonly stderr?: boolean }
+): Promise<string> {
+  return new Promise((settle, fail) => {
+    const settings = { cwd: options.cwd, env: environment(options.node), timeout: LIMIT_MS, maxBuffer: 1 << 26 }
+    execFile(program, args, settings, (error, stdout, stderr) => {
+      if (error === null) settle(options.stderr === true ? stdout + stderr : stdout)
+      else fail(new Error(`${program} ${args.join(" ")} in ${options.cwd}: ${error.message}\n${stdout}\n${stderr}`))
+    })
+  })
+}
+
+/**
+ * Returns the environment without the variables that npm sets for scripts. These tests run under `npm run`, but users'
+ * commands do not.
+ */
+export function environment(node?: string): NodeJS.ProcessEnv {
+  const entries = Object.entries(process.env).filter(([name]) => !/^npm_|^NODE_ENV$|^INIT_CWD$/i.test(name))
+  const path = (process.env.PATH ?? "").split(delimiter).filter((folder) => !folder.includes("node_modules"))
+  return { ...Object.fromEntries(entries), PATH: [...(node === undefined ? [] : [node]), ...path].join(delimiter) }
+}
+
+export function emptyProject(folder: string): string {
+  mkdirSync(folder, { recursive: true })
+  writeFileSync(join(folder, "package.json"), JSON.stringify({ name: "empty", private: true }))
+  return folder
+}
+
+export const npmInstall = (cwd: string, node: string | undefined, ...what: ReadonlyArray<string>): Promise<string> =>
+  run("npm", ["install", "--no-audit", "--no-fund", "--prefer-offline", ...what], { cwd, node })
+
+/**
+ * Installs Node 22 and 24 from npm, in addition to the repository's version. If npm has no build for this host, only
+ * the repository's version is used.
+ */
+export async function makeInstallEnvironment(): Promise<Platform> {
+  const folder = mkdtempSync(join(tmpdir(), "chronik-installed-"))
+  const nodes = new Map([[process.versions.node.split(".")[0]!, resolve(process.execPath, "..")]])
+  if (process.platform === "linux" && (process.arch === "x64" || process.arch === "arm64")) {
+    const cwd = emptyProject(join(folder, "nodes"))
+    const majors = ["22", "24"]
+    await npmInstall(cwd, undefined, ...majors.map((major) => `node${major}@npm:node-linux-${process.arch}@${major}`))
+    for (const major of majors) nodes.set(major, join(cwd, `node_modules/node${major}/bin`))
+  }
+  return { folder, nodes: new Map([...nodes].sort()) }
+}
+
+export const removeInstallEnvironment = (setup: Platform): void =>
+  rmSync(setup.folder, { recursive: true, force: true })
+
+/** Starts a broker with a command, as a user would, and resolves when it logs that it is ready. */
+export async function serve(
+  program: string,
+  args: ReadonlyArray<string>,
+  options: Place
+): Promise<{ readonly bootstrap: string; readonly stop: () => Promise<number | null> }> {
+  const serveArgs = [...args, "serve", "--kafka-port", "0", "--log-format", "json"]
+  const child = spawn(program, serveArgs, { cwd: options.cwd, env: environment(options.node) })
+  const ended = once(child, "exit").then(([code]) => code as number | null)
+  let printed = ""
+  const ready = new Promise<{ host: string; port: number }>((settle) => {
+    child.stdout.on("data", (text: Buffer) => {
+      printed += text
+      const line = printed.split("\n").find((one) => one.includes('"message":"ready"'))
+      if (line !== undefined && printed.endsWith("\n")) settle(JSON.parse(line))
+    })
+  })
+  child.stderr.on("data", (text: Buffer) => {
+    printed += text
+  })
+  const early = ended.then((code) => {
+    throw new Error(`The broker exited with ${code} before it was ready:\n${printed}`)
+  })
+  early.catch(() => {})
+  const { host, port } = await Promise.race([ready, early])
+  const stop = () => {
+    child.kill("SIGTERM")
+    return ended
+  }
+  return { bootstrap: `${host}:${port}`, stop }
+}

@@ -1,0 +1,112 @@
+/** Mutations of replica set changes (rule 36), cancellation, placement and the reset of a lost partition. */
+import type { Mutation } from "../Mutation.ts"
+import { NO_FAULTS, QUICK } from "./settings.ts"
+
+const CORE = "packages/core/src"
+
+const LAGGING = [
+  ...QUICK,
+  ...NO_FAULTS,
+  "voters=3",
+  "lagsInMove=true",
+  "membershipEveryMs=0",
+  "reassignEveryMs=0",
+  "topicChangeEveryMs=0",
+  "uncleanElections=false",
+  "minInSync=1",
+  "safetyMs=1500"
+]
+
+const NO_ANNOUNCEMENT = {
+  rule: "rule 36",
+  what: "A replica is removed on the confirmation of the old set alone.",
+  file: `${CORE}/controller/ReassignmentPlan.ts`,
+  find: "if (countedReplicas(partition).length % 2 === 0) return undefined",
+  replace: `if (countedReplicas(partition).length % 2 === 0 || step._tag === "Remove") return undefined`,
+  seedsMax: 30,
+  sets: LAGGING
+}
+
+const once = (mutation: Omit<Mutation, "seedsMax" | "sets">): Mutation => ({ ...mutation, seedsMax: 1, sets: [] })
+
+export const REASSIGNMENT_MUTATIONS: ReadonlyArray<Mutation> = [
+  { name: "moves: a removal is not announced", ...NO_ANNOUNCEMENT },
+  {
+    name: "moves: the leader ignores the joint quorum",
+    rule: "rule 36",
+    what: "The leader commits and confirms by the old set while a change is announced.",
+    file: `${CORE}/replication/Leader.ts`,
+    find: "if (pending === undefined) return held",
+    replace: "if (pending !== -1) return held",
+    seedsMax: 30,
+    sets: LAGGING
+  },
+  {
+    name: "moves: an announcement needs no new confirmation",
+    rule: "rule 36",
+    what: "An announcement does not raise the config version, so the old confirmation counts for it.",
+    file: `${CORE}/metadata/ReplayPartitions.ts`,
+    find: "(move?.pending ?? NO_NODE) === pendingOf(partition)",
+    replace: "NO_NODE <= pendingOf(partition)",
+    seedsMax: 30,
+    sets: LAGGING
+  },
+  once({
+    name: "moves: an announcement is never withdrawn",
+    rule: "rule 36",
+    what: "The joint quorum stays in effect after a replica of the new set has failed.",
+    file: `${CORE}/controller/Reassignment.ts`,
+    find: ": { pending: NO_NODE }",
+    replace: ": undefined",
+    scenario: "controller/joint-quorum"
+  }),
+  once({
+    name: "moves: only the controller knows that a set is settled",
+    rule: "rule 36",
+    what: "A new controller cannot elect the survivor of two replicas during a move.",
+    file: `${CORE}/metadata/ReassignmentState.ts`,
+    find: "move?.confirmed ?? target.length === 0",
+    replace: "move === undefined && target.length === 0",
+    scenario: "controller/joint-quorum"
+  }),
+  once({
+    name: "moves: a change is announced to an earlier release",
+    rule: "upgrades",
+    what: "The controller proposes a command that an old node cannot read.",
+    file: `${CORE}/controller/Reassignment.ts`,
+    find: "if (!this.#isUpgraded()) return this.#duringUpgrade(tracked, step)",
+    replace: "",
+    scenario: "controller/joint-quorum-upgrade"
+  }),
+  once({
+    name: "moves: a cancellation keeps the replicas that are counted",
+    rule: "KIP-455",
+    what: "The original replicas are not restored.",
+    file: `${CORE}/controller/ReassignmentPlan.ts`,
+    find: "if (originalOf(partition).length > 0) return originalOf(partition)",
+    replace: "",
+    scenario: "controller/cancel"
+  })
+]
+
+export const SERVER_REASSIGNMENT_MUTATIONS: ReadonlyArray<Mutation> = [
+  { name: "a replica is removed before the remaining ones have its records", ...NO_ANNOUNCEMENT },
+  once({
+    name: "topics that are decided together start on one node",
+    rule: "placement",
+    what: "Placement ignores the creations in flight.",
+    file: "packages/server/src/metadata/TopicCreation.ts",
+    find: " + store.partitionsInFlight()",
+    replace: "",
+    scene: "partitions that are created at the same time are spread over the nodes"
+  }),
+  once({
+    name: "a partition is reset while its replica may return",
+    rule: "reset",
+    what: "A node that is merely down counts as removed.",
+    file: `${CORE}/metadata/PartitionReset.ts`,
+    find: "(broker.fenced && isLeaving(image, node))",
+    replace: "broker.fenced",
+    scene: "a partition whose disk is lost is reset on request"
+  })
+]

@@ -1,0 +1,181 @@
+/**
+ * The project's layers, as data. A folder may import only from its own layer and lower layers, and two folders in the
+ * same layer must not import each other. `tidy.test.ts` checks the rules.
+ *
+ * Paths are relative to the repository root. A file that is listed individually (`Standalone.ts`) has its own entry in
+ * a layer.
+ */
+export interface Place {
+  /** A folder, or a single file. */
+  readonly path: string
+  readonly layer: number
+}
+
+const CORE = "packages/core/src"
+const SERVER = "packages/server/src"
+const CLI = "packages/cli/src"
+
+const at = (root: string, layer: number, ...names: ReadonlyArray<string>): ReadonlyArray<Place> =>
+  names.map((name) => ({ path: `${root}/${name}`, layer }))
+
+export const LAYERS: ReadonlyArray<Place> = [
+  ...at(CORE, 0, "base"),
+  ...at(CORE, 1, "model", "config", "purgatory", "quota", "security"),
+  ...at(CORE, 2, "protocol", "record", "wal"),
+  ...at(CORE, 3, "raft", "log"),
+  ...at(CORE, 4, "replication", "coordinator"),
+  ...at(CORE, 5, "metadata"),
+  ...at(CORE, 6, "controller", "group", "transaction"),
+  ...at(CORE, 7, "node", "peer", "admin"),
+  { path: "packages/console", layer: 8 },
+  ...at(SERVER, 8, "io", "actor", "observe"),
+  ...at(SERVER, 9, "config", "storage", "network", "peer", "client"),
+  ...at(SERVER, 10, "metadata"),
+  ...at(SERVER, 11, "replication", "quota", "access", "security"),
+  ...at(SERVER, 12, "cluster", "coordinator"),
+  ...at(SERVER, 13, "handlers", "admin"),
+  ...at(SERVER, 14, "Layers.ts", "Standalone.ts", "Cluster.ts"),
+  { path: CLI, layer: 15 }
+]
+
+/** Individual imports that may break the layering, as `from → to`, each with its reason. */
+export const LAYER_EXCEPTIONS: ReadonlyMap<string, string> = new Map([
+  [
+    "packages/server/src/observe/StartReport.ts → packages/server/src/config/NodeConfig.ts",
+    "type only: the report names the durability that the node was configured with"
+  ],
+  [
+    "packages/server/src/observe/StartReport.ts → packages/server/src/config/Listeners.ts",
+    "type only: the report names the protocol of each listener"
+  ]
+])
+
+/** The server modules that the command line may import without loading the broker. */
+export const CLI_MAY_IMPORT: ReadonlyArray<string> = [
+  `${SERVER}/client`,
+  `${SERVER}/config`,
+  `${SERVER}/io/Compression.ts`,
+  `${SERVER}/io/Crc.ts`,
+  `${SERVER}/io/DirectoryLock.ts`,
+  `${SERVER}/io/NetClient.ts`,
+  `${SERVER}/io/ScramKeys.ts`,
+  `${SERVER}/observe/StartReport.ts`
+]
+
+/** The files that may import the whole server, and how. */
+export const CLI_SERVER_ENTRY: ReadonlyMap<string, "dynamic" | "static"> = new Map([
+  [`${CLI}/commands/ClusterRecover.ts`, "dynamic"],
+  [`${CLI}/commands/Serve.ts`, "dynamic"],
+  [`${CLI}/testing.ts`, "static"]
+])
+
+/** The `effect` modules that hold only data. `packages/core` may use no others. */
+export const PURE_EFFECT_MODULES: ReadonlySet<string> = new Set([
+  "Array",
+  "BigInt",
+  "Boolean",
+  "Brand",
+  "Chunk",
+  "Data",
+  "Equal",
+  "Equivalence",
+  "Function",
+  "Hash",
+  "HashMap",
+  "HashSet",
+  "Match",
+  "MutableHashMap",
+  "Number",
+  "Option",
+  "Order",
+  "Predicate",
+  "Record",
+  "Result",
+  "Schema",
+  "SchemaGetter",
+  "SchemaTransformation",
+  "SortedMap",
+  "SortedSet",
+  "String",
+  "Struct",
+  "Tuple",
+  "Types",
+  "pipe"
+])
+
+/** The two contract folders of core define RPCs, so they may import the RPC modules. */
+export const CONTRACT_FOLDERS: ReadonlyArray<string> = [`${CORE}/peer`, `${CORE}/admin`]
+export const CONTRACT_EFFECT_MODULES: ReadonlySet<string> = new Set(["rpc", "Rpc", "RpcGroup", "RpcSchema"])
+
+/** The folders that may import node:* and @effect/platform-node. */
+export const NODE_FOLDERS: ReadonlyArray<string> = [`${SERVER}/io`, CLI]
+
+export const CORE_ROOT = CORE
+export const SERVER_ROOT = SERVER
+export const CLI_ROOT = CLI
+
+export const LINES_MAX = 800
+export const FUNCTION_LINES_MAX = 70
+export const BANNED_WORDS: ReadonlySet<string> = new Set([
+  "util",
+  "utils",
+  "helper",
+  "helpers",
+  "common",
+  "misc",
+  "manager",
+  "impl",
+  "fix",
+  "new",
+  "enhanced",
+  "unified",
+  "integrated",
+  "v2"
+])
+
+/** Functions that may be longer, `path#name`, each with its reason. */
+export const LONG_FUNCTIONS: ReadonlyMap<string, string> = new Map([])
+
+/** Files that may be longer, each with its reason. */
+export const LONG_FILES: ReadonlyMap<string, string> = new Map([])
+
+/**
+ * The files that may sleep, each with its reason. All other code waits for an event: a Deferred, a Queue or an entry in
+ * the deadline heap.
+ */
+export const SLEEPERS: ReadonlyMap<string, string> = new Map([
+  ["packages/server/src/actor/Deadlines.ts", "the shared timer for all requests"],
+  ["packages/server/src/actor/Supervisor.ts", "the delay before a restart"],
+  [
+    "packages/server/src/coordinator/TransactionVerification.ts",
+    "the delay before a request to a remote coordinator is retried"
+  ],
+  ["packages/server/src/coordinator/TransactionEndings.ts", "the delay before a partition without a leader is retried"],
+  ["packages/server/src/cluster/DamagedStart.ts", "the delay before the request to the cluster is retried"],
+  ["packages/server/src/network/KafkaListener.ts", "the interval of the idle sweep"],
+  ["packages/server/src/storage/cleaning/LogCleaner.ts", "the delay between rounds, and its I/O throttle"],
+  ["packages/server/src/storage/cleaning/Retention.ts", "the retention check interval"],
+  ["packages/server/src/storage/cleaning/Scrub.ts", "the delay between passes, and its rate limit"],
+  ["packages/server/src/storage/log/DirectWriteRecovery.ts", "the delay that lets one block prove many large batches"],
+  ["packages/server/src/storage/flush/Eraser.ts", "how long deleted data may remain in the WAL"],
+  ["packages/server/src/storage/flush/Flusher.ts", "the delay before a full disk is retried"],
+  ["packages/server/src/storage/wal/DiskWatch.ts", "the check interval while the disk is busy or unhealthy"],
+  ["packages/server/src/replication/PartitionReplica.ts", "the delay before a failed read is retried"],
+  ["packages/server/src/replication/ReplicaWrites.ts", "the delay before a full disk is retried"],
+  ["packages/server/src/coordinator/CoordinatorShard.ts", "the delay before an unreadable log is loaded again"],
+  ["packages/server/src/peer/PeerLink.ts", "the reconnect backoff and the ping interval"],
+  ["packages/server/src/peer/PeerLinks.ts", "the interval for closing unresponsive connections"],
+  ["packages/server/src/client/kafka/KafkaClient.ts", "the delay between two attempts"],
+  ["packages/server/src/client/kafka/Connection.ts", "the response timeout"],
+  ["packages/server/src/io/CodecThread.ts", "the timeout of an idle thread"],
+  ["packages/server/src/admin/otlp/Collector.ts", "the delay before a request is retried"],
+  ["packages/server/src/admin/otlp/Otlp.ts", "the export interval for metrics and traces"],
+  ["packages/server/src/io/HttpPort.ts", "how long a peer may leave a response unread"],
+  ["packages/server/src/io/NetClient.ts", "the connect timeout"],
+  ["packages/server/src/io/NameCache.ts", "how long a connect waits for a slow name server"],
+  ["packages/server/src/io/DirectoryLock.ts", "the delay before another attempt"],
+  ["packages/server/src/storage/log/Removals.ts", "file.delete.delay.ms"],
+  ["packages/server/src/io/ProcessProbes.ts", "the timer that measures event-loop delay"],
+  ["packages/server/src/io/LockSocket.ts", "the response timeout"],
+  ["packages/server/src/io/DirectoryClaim.ts", "the heartbeat, and the wait for another host's heartbeat"]
+])
