@@ -50,7 +50,7 @@ it("top, fibers, metrics and events print a node's state", async () => {
   expect(JSON.parse(load)).toMatchObject({ partitionsLed: 1, offline: 0 })
   expect((await commandLine("top", "-n", "1", "--interval", "10ms", ...at)).stdout).toContain("event loop delay p99")
   expect((await commandLine("fibers", "--search", "batch", ...at)).stdout).toMatch(
-    /batch proposer +waiting for a durable/
+    /batch proposer +waiting for a group commit/
   )
   expect((await commandLine("metrics", "--search", "chronik_fibers", ...at)).stdout).toContain("chronik_fibers{part=")
   expect((await commandLine("events", "--no-follow", ...at)).stdout).toMatch(/node-started +Node 1/)

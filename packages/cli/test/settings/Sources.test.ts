@@ -306,13 +306,13 @@ describe("the admin port", () => {
     expect(refusal({ "admin-port": "99999" })).toMatch(/admin-port.*off or a port/)
   })
 
-  it("needs a token if other hosts can reach it", () => {
+  it("needs a key if other hosts can reach it", () => {
     expect(refusal({ "admin-host": "0.0.0.0" })).toContain("--admin-key-file")
     const key = new TextEncoder().encode("sesame")
     expect(admin({ "admin-host": "0.0.0.0", "admin-key-file": "key" })).toMatchObject({ port: 9094, key })
   })
 
-  it.each(["\n", "two words", "two\nlines", "schlüssel"])("rejects %j as a token, without showing it", (text) => {
+  it.each(["\n", "two words", "two\nlines", "schlüssel"])("rejects %j as a key, without showing it", (text) => {
     const sentence = refusal({ "admin-key-file": "key" }, text)
     expect(sentence).toContain("must be one line")
     if (text !== "\n") expect(sentence).not.toContain(text)

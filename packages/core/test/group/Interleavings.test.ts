@@ -174,7 +174,7 @@ class World {
   answer(answers: ReadonlyArray<Answer<GroupResult>>): void {
     for (const { ticket, response } of answers) {
       const asked = this.#asked.get(ticket)
-      expect(asked, `ticket ${ticket} is answered once`).toBeDefined()
+      expect(asked, `ticket ${ticket} gets one response`).toBeDefined()
       this.#asked.delete(ticket)
       const { client } = asked!
       if (client.ticket !== ticket) continue

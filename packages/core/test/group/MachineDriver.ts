@@ -94,9 +94,9 @@ export class MachineDriver {
 
   #send(answers: ReadonlyArray<Answer<GroupResult>>): void {
     for (const { ticket, response } of answers) {
-      if (ticket === NO_TICKET) throw new Error("an answer for nobody")
+      if (ticket === NO_TICKET) throw new Error("a response without a request")
       const asked = this.#tickets.get(ticket)
-      if (asked === undefined) throw new Error(`ticket ${ticket} was answered twice`)
+      if (asked === undefined) throw new Error(`ticket ${ticket} got two responses`)
       this.#tickets.delete(ticket)
       this.#learn(asked.name, response)
       if (response._tag !== "Done") this.trace.push(`${asked.name} ${asked.what}: ${showResult(response)}`)

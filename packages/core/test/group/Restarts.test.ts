@@ -237,7 +237,7 @@ class World {
   #answer(answers: ReadonlyArray<Answer<GroupResult>>): void {
     for (const { ticket, response } of answers) {
       const asked = this.#asked.get(ticket)
-      expect(asked, `ticket ${ticket} is answered once`).toBeDefined()
+      expect(asked, `ticket ${ticket} gets one response`).toBeDefined()
       this.#asked.delete(ticket)
       const { client, command } = asked!
       if (command._tag === "Commit" && response._tag === "Commit" && response.errorCodes[0] === ErrorCode.NONE) {

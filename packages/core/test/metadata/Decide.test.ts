@@ -200,7 +200,7 @@ describe("creating a topic", () => {
       },
       ErrorCode.INVALID_REPLICA_ASSIGNMENT
     ]
-  ] as const)("refuses %s", (_, request, errorCode) => {
+  ] as const)("rejects %s", (_, request, errorCode) => {
     expect(code(request)).toBe(errorCode)
   })
 
@@ -335,7 +335,7 @@ describe("altering configs", () => {
       ErrorCode.INVALID_CONFIG
     ],
     ["an APPEND that makes a bad list", [["cleanup.policy", 2, "shrink"]], ErrorCode.INVALID_CONFIG]
-  ] as const)("refuses %s", (_, changes, errorCode) => {
+  ] as const)("rejects %s", (_, changes, errorCode) => {
     expect(codeOf(alter(changes))).toBe(errorCode)
   })
 

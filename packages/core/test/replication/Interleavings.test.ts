@@ -409,7 +409,7 @@ test("committed records always survive, and all logs are equal after healing", (
       const leader = model.world.nodes.find(
         (node) => node.live.role === "leader" && node.live.epoch === assignment.epoch
       )
-      expect(leader, "somebody leads after healing").toBeDefined()
+      expect(leader, "a replica leads after healing").toBeDefined()
       const present = assignment.counted.filter((one) => model.isPresent(one)).length
       const enough = present >= assignment.minInSync
       const reached = enough ? leader!.live.logEndOffset : leader!.live.highWatermark

@@ -203,7 +203,7 @@ class World {
   #send(answers: ReadonlyArray<Answer<TransactionResult>>): void {
     for (const { ticket, response } of answers) {
       const told = this.#asked.get(ticket)
-      expect(told, "each question is answered once").toBeDefined()
+      expect(told, "each request gets one response").toBeDefined()
       this.#asked.delete(ticket)
       told!(response)
     }
@@ -221,7 +221,7 @@ class World {
         this.commit()
       }
     }
-    expect(this.#asked.size, "nobody waits").toBe(0)
+    expect(this.#asked.size, "no request waits").toBe(0)
   }
 }
 

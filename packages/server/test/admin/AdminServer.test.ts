@@ -101,7 +101,7 @@ describe("the admin port", () => {
   })
 })
 
-describe("an admin port with a token", () => {
+describe("an admin port with a key", () => {
   let node: RunningNode
   beforeAll(async () => {
     node = await startNode({ admin: { ...ANY_PORT, key: new TextEncoder().encode(KEY) } })
@@ -116,13 +116,13 @@ describe("an admin port with a token", () => {
     }
   })
 
-  it("accepts the token under any host name, and probes need none", async () => {
+  it("accepts the key under any host name, and probes need none", async () => {
     const headers = { authorization: `Bearer ${KEY}`, host: "broker.example:9094" }
     expect((await ask(node, "/api/Status", { headers })).status).toBe(200)
     expect((await ask(node, "/ready")).status).toBe(200)
   })
 
-  it("serves the console's page without a token, and the page then asks for it", async () => {
+  it("serves the console's page without a key, and the page then asks for it", async () => {
     expect((await ask(node, "/")).status).toBe(200)
     expect((await ask(node, "/console/console.js")).status).toBe(200)
   })

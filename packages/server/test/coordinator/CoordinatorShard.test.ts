@@ -111,7 +111,7 @@ const virtual = (name: string, test: () => Effect.Effect<void, never, Deadlines 
   it.effect(name, () => Effect.provide(Effect.scoped(test()), Deadlines.layer))
 
 describe("a coordinator's shard", () => {
-  virtual("answers when the records are committed, not before", () =>
+  virtual("responds when the records are committed, not before", () =>
     Effect.gen(function* () {
       const log = new MemoryLog()
       const shard = yield* open(log)
@@ -149,7 +149,7 @@ describe("a coordinator's shard", () => {
     )
   }
 
-  virtual("what arrives during an append shares the next batch", () =>
+  virtual("requests that arrive during an append share the next batch", () =>
     Effect.gen(function* () {
       const log = new MemoryLog()
       const shard = yield* open(log)
@@ -170,7 +170,7 @@ describe("a coordinator's shard", () => {
     })
   )
 
-  virtual("a round that is larger than a batch may be is split between its decisions", () =>
+  virtual("a round that is larger than the batch limit is split between its decisions", () =>
     Effect.gen(function* () {
       const log = new MemoryLog()
       const shard = yield* open(log)
@@ -189,7 +189,7 @@ describe("a coordinator's shard", () => {
     })
   )
 
-  virtual("a deletion that is larger than a batch may be is written in pieces", () =>
+  virtual("a deletion that is larger than the batch limit is written in pieces", () =>
     Effect.gen(function* () {
       const log = new MemoryLog()
       const shard = yield* open(log)
@@ -225,7 +225,7 @@ describe("a coordinator's shard", () => {
     })
   )
 
-  virtual("a read sees the commit that was asked for before it", () =>
+  virtual("a read sees the commit that was requested before it", () =>
     Effect.gen(function* () {
       const shard = yield* open(new MemoryLog())
       const both = yield* Effect.all([shard.ask(commit(5)), offsetOf(shard)], { concurrency: "unbounded" })
@@ -233,7 +233,7 @@ describe("a coordinator's shard", () => {
     })
   )
 
-  virtual("a failed append is told in the coordinator's words and changes nothing", () =>
+  virtual("a failed append returns a coordinator error and changes nothing", () =>
     Effect.gen(function* () {
       const log = new MemoryLog()
       const shard = yield* open(log)
@@ -247,7 +247,7 @@ describe("a coordinator's shard", () => {
     })
   )
 
-  virtual("sessions end by the clock, and whoever waited for the member goes on", () =>
+  virtual("sessions expire on time, and requests that waited for the member continue", () =>
     Effect.gen(function* () {
       const shard = yield* open(new MemoryLog())
       expect((yield* shard.ask(join("a"))) as JoinResult).toMatchObject({
@@ -271,7 +271,7 @@ describe("a coordinator's shard", () => {
     })
   )
 
-  virtual("ten thousand members take one timer of the node", () =>
+  virtual("ten thousand members use one timer", () =>
     Effect.gen(function* () {
       const deadlines = yield* Deadlines
       const shard = yield* open(new MemoryLog())
@@ -291,7 +291,7 @@ describe("a coordinator's shard", () => {
     })
   )
 
-  virtual("after a restart the log is the state, and members live on for a session", () =>
+  virtual("after a restart the log is the state, and members survive for a session", () =>
     Effect.gen(function* () {
       const log = new MemoryLog()
       const before = yield* open(log)
@@ -311,7 +311,7 @@ describe("a coordinator's shard", () => {
     })
   )
 
-  virtual("while it loads requests wait a little, then are told", () =>
+  virtual("while it loads, requests wait briefly and then get an error", () =>
     Effect.gen(function* () {
       const log = new MemoryLog()
       log.loadMs = 200
@@ -329,7 +329,7 @@ describe("a coordinator's shard", () => {
     })
   )
 
-  virtual("closing answers everybody who waits", () =>
+  virtual("closing completes every waiting request", () =>
     Effect.gen(function* () {
       const log = new MemoryLog()
       const shard = yield* open(log)
@@ -354,7 +354,7 @@ describe("a coordinator's shard", () => {
     })
   )
 
-  virtual("closing answers whoever is about to ask, at whatever step he is", () =>
+  virtual("closing completes a request that is about to be sent, at any step", () =>
     Effect.gen(function* () {
       const stepwise = <A>(asked: Effect.Effect<A>) =>
         Effect.forkChild(Effect.provideService(asked, Scheduler.MaxOpsBeforeYield, 1), { startImmediately: true })
@@ -370,7 +370,7 @@ describe("a coordinator's shard", () => {
     })
   )
 
-  virtual("writes nothing more when the answer to the first part of a round closes it", () =>
+  virtual("writes nothing more when the response to the first part of a round closes it", () =>
     Effect.gen(function* () {
       const log = new MemoryLog()
       const shard = yield* open(log)
@@ -404,7 +404,7 @@ describe("a coordinator's shard", () => {
     })
   )
 
-  virtual("who waits while it loads is answered by the next attempt when one fails", () =>
+  virtual("a request that waits during a failed load is served by the next attempt", () =>
     Effect.gen(function* () {
       const log = new MemoryLog()
       const { replay } = log
@@ -434,7 +434,7 @@ describe("a coordinator's shard", () => {
     })
   )
 
-  virtual("a defect answers those in flight and starts again from the log", () =>
+  virtual("a defect fails the requests in flight and starts again from the log", () =>
     Effect.gen(function* () {
       const log = new MemoryLog()
       const shard = yield* open(log)

@@ -76,7 +76,7 @@ describe("AlterConfigs", () => {
     ["an unknown type", of(64, "1"), ErrorCode.INVALID_REQUEST],
     ["a group without a name", of(32, ""), ErrorCode.INVALID_REQUEST],
     ["a subscription without a name", of(16, ""), ErrorCode.INVALID_REQUEST]
-  ] as const)("refuses %s and changes nothing", ([, resource, errorCode]) =>
+  ] as const)("rejects %s and changes nothing", ([, resource, errorCode]) =>
     onCluster({ commands: BASE }, ({ store, log }) =>
       Effect.gen(function* () {
         const before = log.proposed.length

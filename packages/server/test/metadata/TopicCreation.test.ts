@@ -57,7 +57,7 @@ describe("a change that does not get into the metadata log", () => {
     ["busy", ErrorCode.REQUEST_TIMED_OUT],
     ["too-large", ErrorCode.POLICY_VIOLATION],
     ["stopped", ErrorCode.NOT_CONTROLLER]
-  ] as const)("is answered for its reason: %s", (reason, errorCode) => {
+  ] as const)("gets the error for its cause: %s", (reason, errorCode) => {
     expect(refusalOf(new MetadataError({ reason, message: "why" }))).toEqual({ errorCode, message: "why" })
   })
 })

@@ -49,7 +49,7 @@ describe.each(["onread", "data"] as const)("a connection that reads by %s", (rec
       handler.held.splice(random.below(handler.held.length), 1)[0]!()
       if (random.below(10) === 0) await new Promise((resolve) => setImmediate(resolve))
     }
-    await until("all answers are here", () => client.answers.length === expected.length)
+    await until("all responses are here", () => client.answers.length === expected.length)
     expect(correlationIds(client)).toEqual(expected)
     for (const answer of client.answers) {
       expect(answer.crc).toBe(crcOf(frames[answer.correlationId]!.subarray(HEAD_BYTES)))
@@ -76,7 +76,7 @@ describe.each(["onread", "data"] as const)("a connection that reads by %s", (rec
       await sendAndWait(stream.subarray(split))
     }
     for (let i = 0; i < stream.length; i++) await sendAndWait(stream.subarray(i, i + 1))
-    await until("all answers are here", () => client.answers.length === stream.length * 3)
+    await until("all responses are here", () => client.answers.length === stream.length * 3)
     const payloads = frames.map((frame, i) => crcOf(frame.subarray(frame.length - [1, 40, 1][i]!)))
     client.answers.forEach((answer, i) => {
       expect(answer).toEqual({ correlationId: 1 + (i % 3), crc: payloads[i % 3], size: 4 })
@@ -99,7 +99,7 @@ describe.each(["onread", "data"] as const)("a connection that reads by %s", (rec
       await new Promise((resolve) => client.socket.write(stream.subarray(at, end), resolve))
       at = end
     }
-    await until("all answers are here", () => client.answers.length === payloads.length)
+    await until("all responses are here", () => client.answers.length === payloads.length)
     expect(client.answers.map((answer) => answer.crc)).toEqual(payloads.map(crcOf))
   })
 
@@ -113,7 +113,7 @@ describe.each(["onread", "data"] as const)("a connection that reads by %s", (rec
     for (let i = 0; i < 20; i++) other.send(requestFrame(i, Command.ANSWER, { payload: new Uint8Array(100 * KIB) }))
     await until("the others are answered", () => other.answers.length === 20)
     for (const finish of handler.held) finish()
-    await until("all answers are here", () => client.answers.length === payloads.length)
+    await until("all responses are here", () => client.answers.length === payloads.length)
     expect(client.answers.map((answer) => answer.crc)).toEqual(payloads.map(crcOf))
   })
 
@@ -129,7 +129,7 @@ describe.each(["onread", "data"] as const)("a connection that reads by %s", (rec
       expect(handler.seen.length - answered).toBeLessThanOrEqual(4)
       handler.seen.at(answered)!.respond([answerFrame(answered)])
     }
-    await until("all answers are here", () => client.answers.length === 50)
+    await until("all responses are here", () => client.answers.length === 50)
     expect(correlationIds(client)).toEqual(Array.from({ length: 50 }, (_, id) => id))
     expect(listener.stats.pauses).toBeGreaterThan(0)
   })
@@ -149,7 +149,7 @@ describe.each(["onread", "data"] as const)("a connection that reads by %s", (rec
     expect(handler.leasesOut).toBeGreaterThan(0)
     expect(handler.seen.length).toBeLessThan(100)
     slow.socket.resume()
-    await until("all answers are here", () => slow.answers.length === 100)
+    await until("all responses are here", () => slow.answers.length === 100)
     expect(correlationIds(slow)).toEqual(Array.from({ length: 100 }, (_, id) => id))
   })
 
@@ -165,7 +165,7 @@ describe.each(["onread", "data"] as const)("a connection that reads by %s", (rec
     await until("it is paused", () => listener.stats.connectionsPaused === 1)
     expect(listener.stats.outputBytes).toBeLessThanOrEqual(6 * MIB + 2 * KIB)
     slow.socket.resume()
-    await until("all answers are here", () => slow.answers.length === sent * 1000)
+    await until("all responses are here", () => slow.answers.length === sent * 1000)
     expect(correlationIds(slow)).toEqual(Array.from({ length: sent * 1000 }, (_, i) => i % 1000))
   })
 
@@ -177,7 +177,7 @@ describe.each(["onread", "data"] as const)("a connection that reads by %s", (rec
       client.socket.pause()
       client.send(...Array.from({ length: 40 }, (_, id) => requestFrame(id, Command.LEASED, { size: MIB })))
       stuck.push(client)
-      await until("its answers pile up", () => listener.stats.outputBytes > 8 * MIB || listener.stats.closedStuck > 0)
+      await until("its responses pile up", () => listener.stats.outputBytes > 8 * MIB || listener.stats.closedStuck > 0)
     }
     await until("one is closed", () => listener.stats.closedStuck >= 1)
     await until("the bound holds", () => listener.stats.outputBytes <= 24 * MIB)
@@ -227,7 +227,7 @@ describe.each(["onread", "data"] as const)("a connection that reads by %s", (rec
     request.respond([answerFrame(1)])
     expect(() => request.respond([answerFrame(1)])).toThrow("exactly one response")
     expect(() => request.release()).toThrow("once per retain")
-    await until("it is answered", () => client.answers.length === 1)
+    await until("it gets a response", () => client.answers.length === 1)
   })
 })
 

@@ -178,7 +178,7 @@ export class Client {
       const length = bytes.readInt32BE(0)
       if (bytes.length < 4 + length) break
       for (const filler of bytes.subarray(12, 4 + length))
-        if (filler !== 0) throw new Error("an answer was overwritten")
+        if (filler !== 0) throw new Error("a response was overwritten")
       this.answers.push({ correlationId: bytes.readInt32BE(4), crc: bytes.readUInt32BE(8), size: length - 4 })
       bytes = bytes.subarray(4 + length)
     }

@@ -40,7 +40,7 @@ describe.each(["onread", "data"] as const)("the listener whose connections read 
     const busy = clients.filter((_, i) => i % 2 === 0)
     for (let round = 1; round <= 5; round++) {
       for (const client of busy) client.send(requestFrame(round, Command.ANSWER), requestFrame(round, Command.LEASED))
-      await until("all are answered", () => busy.every((client) => client.answers.length === round * 2))
+      await until("all get responses", () => busy.every((client) => client.answers.length === round * 2))
     }
     expect(listener.stats.connectionsOpen).toBe(1000)
     expect(listener.receivedBytesInUse()).toBeLessThanOrEqual(250 * 16 * 1024)
@@ -139,7 +139,7 @@ describe.each(["onread", "data"] as const)("the listener whose connections read 
       handler.held.shift()!()
       done++
     }
-    await until("all are answered", () => clients.every((client) => client.answers.length === 4))
+    await until("all get responses", () => clients.every((client) => client.answers.length === 4))
     // Each connection may have had one read in flight, and one connection a frame, when the limit was reached.
     expect(highest).toBeLessThanOrEqual(8 * MIB + 12 * 1.25 * MIB)
   })
@@ -152,7 +152,7 @@ describe.each(["onread", "data"] as const)("the listener whose connections read 
       requestFrame(id, Command.ANSWER, { payload: new Uint8Array(bytes) })
     )
     for (const client of clients) client.send(...frames)
-    await until("all are answered", () => clients.every((client) => client.answers.length === 3))
+    await until("all get responses", () => clients.every((client) => client.answers.length === 3))
     expect(listener.stats.pauses).toBeGreaterThan(0)
   })
 
@@ -185,7 +185,7 @@ describe.each(["onread", "data"] as const)("the listener whose connections read 
     expect(listener.stats.closedIdle).toBe(1)
     expect(waiting.isClosed).toBe(false)
     handler.held[0]!()
-    await until("it is answered", () => waiting.answers.length === 1)
+    await until("it gets a response", () => waiting.answers.length === 1)
     await until("then it is idle too", () => waiting.isClosed)
   })
 
@@ -198,7 +198,7 @@ describe.each(["onread", "data"] as const)("the listener whose connections read 
     await until("the third is closed", () => third.isClosed)
     expect(listener.stats.connectionsRefused).toBe(1)
     first.socket.destroy()
-    await until("there is room again", () => listener.stats.connectionsOpen === 1)
+    await until("there is space again", () => listener.stats.connectionsOpen === 1)
     const fourth = await connect()
     fourth.send(requestFrame(1, Command.ANSWER))
     await until("it is served", () => fourth.answers.length === 1)
@@ -217,7 +217,7 @@ describe.each(["onread", "data"] as const)("the listener whose connections read 
     await until("it is logged", () => said() > 0)
     expect([said(), listener.stats.connectionsRefused]).toEqual([1, 3])
     clients[0]!.socket.destroy()
-    await until("there is room again", () => listener.stats.connectionsOpen < clients.length)
+    await until("there is space again", () => listener.stats.connectionsOpen < clients.length)
     const next = await connect()
     next.send(requestFrame(1, Command.ANSWER))
     await until("it is served", () => next.answers.length === 1)
@@ -285,10 +285,10 @@ describe.each(["onread", "data"] as const)("the listener whose connections read 
     other.send(requestFrame(9, Command.ANSWER))
     await until("the other is served", () => other.answers.length === 1)
     handler.held[0]!()
-    await until("it is answered", () => client.answers.length === 1)
+    await until("it gets a response", () => client.answers.length === 1)
     expect(handler.seen.map(({ correlationId }) => correlationId)).toEqual([1, 9])
     connection.unmute()
-    await until("all are answered", () => client.answers.length === 3)
+    await until("all get responses", () => client.answers.length === 3)
     expect(client.answers.map(({ correlationId }) => correlationId)).toEqual([1, 2, 3])
     connection.unmute()
   })
@@ -312,14 +312,14 @@ describe.each(["onread", "data"] as const)("the listener whose connections read 
     connection.unmute()
     await until("the next is seen", () => handler.seen.length === 5)
     for (const answer of held.splice(0)) answer()
-    await until("it is answered", () => client.answers.length === 5)
+    await until("it gets a response", () => client.answers.length === 5)
   })
 
   it("closes a muted connection that is idle: its peer may be gone", async () => {
     const { handler, listener, connect } = await start({ connectionsMaxIdleMs: 40 })
     const client = await connect()
     client.send(requestFrame(1, Command.ANSWER))
-    await until("it is answered", () => client.answers.length === 1)
+    await until("it gets a response", () => client.answers.length === 1)
     handler.seen[0]!.connection.mute()
     await until("it is closed", () => client.isClosed)
     expect(listener.stats.closedIdle).toBe(1)

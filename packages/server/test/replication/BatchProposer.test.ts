@@ -44,7 +44,7 @@ describe("BatchProposer", () => {
           yield* until("a sync under way", () => disk.pendingSyncs.length > 0)
           disk.manualSyncs = false
           disk.finishSync()
-          yield* until("all answers", () => answers.told.length === 64 * round)
+          yield* until("all responses", () => answers.told.length === 64 * round)
         }
         expect(node.proposer.stats.frames - frames).toBe(320)
         expect(node.proposer.stats.proposals - proposals).toBe(5)
@@ -70,7 +70,7 @@ describe("BatchProposer", () => {
         expect(disk.pendingSyncs.length).toBe(2)
         disk.manualSyncs = false
         while (disk.pendingSyncs.length > 0) disk.finishSync()
-        yield* until("all answers", () => answers.told.length === 64)
+        yield* until("all responses", () => answers.told.length === 64)
         expect(node.proposer.stats.proposals - proposals).toBe(3)
         expect(answers.told).toEqual(Array.from({ length: 64 }, (_, i) => `${i}: at ${i}`))
       })
@@ -91,7 +91,7 @@ describe("BatchProposer", () => {
         proposer.register(3, noting("c", told))
         events.committed(notification([1, 2, 3], [1, 1, 1]))
         events.committed(notification([3, 2, 1], [2, 2, 2]))
-        yield* until("all news", () => told.length === 4)
+        yield* until("all notifications", () => told.length === 4)
         expect(told).toEqual(["a 1", "c 1", "c 2", "a 2"])
         expect(proposer.stats).toEqual({ proposals: 2, frames: 6 })
       })
@@ -129,7 +129,7 @@ describe("BatchProposer", () => {
         proposer.register(2, noting("b", told))
         proposer.unregister(2)
         events.committed(notification([1, 2, 7, 1], [0, 5, 5, 4]))
-        yield* until("the news", () => told.length > 0)
+        yield* until("the notification", () => told.length > 0)
         yield* turns(5)
         expect(told).toEqual(["a 4"])
       })

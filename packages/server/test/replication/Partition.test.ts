@@ -23,7 +23,7 @@ describe("Partition", () => {
           answers.send(partition, `${i}`, batchOf(1 + (i % 3)))
           if (i % 17 === 0) yield* Effect.yieldNow
         }
-        yield* until("all answers", () => answers.told.length === 200)
+        yield* until("all responses", () => answers.told.length === 200)
         let next = 0
         const expected = Array.from({ length: 200 }, (_, i) => {
           const base = next
@@ -52,7 +52,7 @@ describe("Partition", () => {
         partition.putOff(of(2))
         answers.send(partition, "fourth", of(3))
         answers.send(partition, "third", of(2))
-        yield* until("all answers", () => answers.told.length === 5)
+        yield* until("all responses", () => answers.told.length === 5)
         const outOfOrder = `error ${OUT_OF_ORDER_SEQUENCE_NUMBER}`
         expect(answers.told.sort()).toEqual([
           "first: at 0",
@@ -80,7 +80,7 @@ describe("Partition", () => {
         expect([partition.highWatermark, partition.logEndOffset]).toEqual([0, 2])
         disk.manualSyncs = false
         disk.finishSync()
-        yield* until("both answers", () => answers.told.length === 2)
+        yield* until("both responses", () => answers.told.length === 2)
         expect(answers.told).toEqual(["one: at 0", "all: at 1"])
       })
     ))
@@ -133,7 +133,7 @@ describe("Partition", () => {
         expect(answers.told).toEqual([`gap: error ${OUT_OF_ORDER_SEQUENCE_NUMBER}`])
         disk.manualSyncs = false
         disk.finishSync()
-        yield* until("the answers", () => answers.told.length === 3)
+        yield* until("the responses", () => answers.told.length === 3)
         expect(answers.told.slice(1)).toEqual(["first: at 0", "again: at 0"])
         answers.send(partition, "late", batchOf(2, 40, { id: 9, sequence: 0 }))
         expect(answers.told.at(-1)).toBe("late: at 0")
@@ -156,7 +156,7 @@ describe("Partition", () => {
         expect(answers.copied).toBe(partition.logEndOffset)
         disk.manualSyncs = false
         while (disk.pendingSyncs.length > 0) disk.finishSync()
-        yield* until("all answers", () => answers.told.length === 60)
+        yield* until("all responses", () => answers.told.length === 60)
         expect(answers.told).toEqual(Array.from({ length: 60 }, (_, i) => `${i}: at ${i}`))
         expect(readOffsets(partition)).toEqual(Array.from({ length: 60 }, (_, i) => i))
       })
@@ -218,11 +218,11 @@ describe("Partition", () => {
         const answers = new Answers()
         sick.control(Effect.andThen(Effect.yieldNow, Effect.die(new Error("planted"))))
         answers.send(sick, "behind", batchOf(1))
-        yield* until("the answer", () => answers.told.length === 1)
+        yield* until("the response", () => answers.told.length === 1)
         expect(sick.store.failure).toEqual({ kind: "broken", reason: "An internal error occurred: Error: planted." })
         answers.send(sick, "after", batchOf(1))
         answers.send(healthy, "healthy", batchOf(1))
-        yield* until("all answers", () => answers.told.length === 3)
+        yield* until("all responses", () => answers.told.length === 3)
         const refused = ["behind", "after"].map((name) => `${name}: error ${KAFKA_STORAGE_ERROR}`)
         expect(answers.told).toEqual([...refused, "healthy: at 0"])
       })
@@ -239,7 +239,7 @@ describe("Partition", () => {
         wait.park(1)
         const answers = new Answers()
         answers.send(partition, "a", batchOf(3))
-        yield* until("the answer", () => answers.told.length === 1)
+        yield* until("the response", () => answers.told.length === 1)
         partition.startAt(2)
         expect(seen).toEqual([
           [0, 3],
@@ -266,12 +266,12 @@ describe("Partition", () => {
           wait.park(missing)
         }
         answers.send(partition, "before", batch)
-        yield* until("the answer", () => answers.told.length === 1)
+        yield* until("the response", () => answers.told.length === 1)
         park("all", false, 2 * batch.length)
         park("committed", true, 2 * batch.length)
         park("much", false, 2 * batch.length + 1)
         answers.send(partition, "first", batch)
-        yield* until("the answer", () => answers.told.length === 2)
+        yield* until("the response", () => answers.told.length === 2)
         expect(woken).toEqual([])
         disk.manualSyncs = true
         answers.send(partition, "second", batch)
@@ -279,10 +279,10 @@ describe("Partition", () => {
         expect(woken).toEqual([])
         disk.manualSyncs = false
         while (disk.pendingSyncs.length > 0) disk.finishSync()
-        yield* until("the answer", () => answers.told.length === 3)
+        yield* until("the response", () => answers.told.length === 3)
         expect(woken).toEqual(["all", "committed"])
         answers.send(partition, "third", batch)
-        yield* until("the answer", () => answers.told.length === 4)
+        yield* until("the response", () => answers.told.length === 4)
         expect(woken).toEqual(["all", "committed", "much"])
       })
     ))

@@ -104,7 +104,7 @@ it("a leader's appends wait for older writes without requesting them repeatedly"
       expect(asked.isHeldUp).toBeLessThan(5)
       hasRoom = true
       yield* writes.run
-      yield* until("it is answered", () => answers.told.length === 1)
+      yield* until("it gets a response", () => answers.told.length === 1)
       expect(answers.told).toEqual(["a: at 0"])
     })
   ))
@@ -118,7 +118,7 @@ describe("a leader that temporarily cannot accept records", () => {
         world.cutOff = true
         send("b")
         send("c")
-        yield* until("somebody waits", () => world.waiting.size === 1)
+        yield* until("an append waits", () => world.waiting.size === 1)
         yield* until("what came before is answered", () => answers.told.length === 1)
         yield* turns(20)
         expect(answers.told).toEqual(["a: at 0"])
@@ -126,7 +126,7 @@ describe("a leader that temporarily cannot accept records", () => {
         // It queues behind the waiting appends, although nothing blocks it.
         send("d")
         lookAgain(world.waiting)
-        yield* until("all are answered", () => answers.told.length === 4)
+        yield* until("all get responses", () => answers.told.length === 4)
         expect(answers.told).toEqual(["a: at 0", "b: at 1", "c: at 2", "d: at 3"])
         expect(world.waiting.size).toBe(0)
       })
@@ -144,7 +144,7 @@ describe("a leader that temporarily cannot accept records", () => {
         expect(answers.told).toEqual(["a: error 6", "b: error 6", "c: error 6"])
         world.cutOff = false
         send("d")
-        yield* until("it is answered", () => answers.told.length === 4)
+        yield* until("it gets a response", () => answers.told.length === 4)
         expect(answers.told[3]).toBe("d: at 0")
         // The next pause may last as long as the first.
         world.cutOff = true
@@ -163,10 +163,10 @@ describe("a leader that temporarily cannot accept records", () => {
         yield* until("it is in the log", () => answers.told.length === 1)
         world.doubted = true
         send("b", 7)
-        yield* until("it is answered", () => answers.told.length === 2)
+        yield* until("it gets a response", () => answers.told.length === 2)
         world.doubted = false
         send("c", 7)
-        yield* until("all are answered", () => answers.told.length === 3)
+        yield* until("all get responses", () => answers.told.length === 3)
         expect(answers.told).toEqual(["a: at 0", "b: error 6", "c: error 45"])
       })
     ))
@@ -178,9 +178,9 @@ describe("a leader that temporarily cannot accept records", () => {
         world.cutOff = true
         send("a")
         send("b")
-        yield* until("somebody waits", () => world.waiting.size === 1)
+        yield* until("an append waits", () => world.waiting.size === 1)
         replica.assign(1, { ...assignment, epoch: 1, leader: OTHER, counted: [SELF, OTHER] })
-        yield* until("all are answered", () => answers.told.length === 2)
+        yield* until("all get responses", () => answers.told.length === 2)
         expect(answers.told).toEqual(["a: error 6", "b: error 6"])
       })
     ))
@@ -207,7 +207,7 @@ describe("a leader that temporarily cannot accept records", () => {
         replica.assign(1, { ...assignment, configVersion: 1, counted: [SELF, OTHER] })
         replica.handOver(1, 2)
         send("a")
-        yield* until("somebody waits", () => world.waiting.size === 1)
+        yield* until("an append waits", () => world.waiting.size === 1)
         expect(answers.told).toEqual([])
         // Contact with the controller in the meantime does not end a leadership transfer, and each waiter checks once.
         const before = world.waiting.begun

@@ -102,7 +102,7 @@ describe("producer snapshots", () => {
           if (operation !== "write" || !path.includes("producers.")) return undefined
           if (writes++ % 3 !== 0) return undefined
           for (const id of busy) {
-            if (append(store, numbered(id, sequence)) === undefined) throw new Error("the WAL has no room")
+            if (append(store, numbered(id, sequence)) === undefined) throw new Error("the WAL has no space")
           }
           sequence++
           return undefined

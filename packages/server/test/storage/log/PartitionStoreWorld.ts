@@ -165,7 +165,7 @@ export const appendWaiting = (world: World, store: PartitionStore, batch: Uint8A
       yield* world.wal.room
       yield* Effect.yieldNow
     }
-    throw new Error("the WAL never had room")
+    throw new Error("the WAL never had space")
   })
 
 /** Reads everything from `offset` on, `maxBytes` at a time, using cold reads if necessary. */

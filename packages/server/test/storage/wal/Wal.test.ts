@@ -315,7 +315,7 @@ describe("room", () => {
       yield* Fiber.join(room)
       // Without a spare segment, the end of this one is reserved for metadata. The spare is created after the first
       // commit.
-      yield* until("there is room", () => {
+      yield* until("there is space", () => {
         if (disk.pendingSyncs.length > 0) disk.finishSync()
         return write(node, reserved + 1, 1000)
       })

@@ -6,7 +6,7 @@ import { DiskFaulty } from "../../support/DiskFaulty.ts"
 import { recoveredOf, startNode, turns, type WalNode, write } from "./WalHarness.ts"
 
 /**
- * What the WAL must and may hold: its records in order, how many at the front may be gone, and how many were reported
+ * The expected WAL content: its records in order, how many at the front may be gone, and how many were reported
  * durable.
  */
 class Truth {
