@@ -96,7 +96,7 @@ export class MachineDriver {
     for (const { ticket, response } of responses) {
       if (ticket === NO_TICKET) throw new Error("an answer for nobody")
       const asked = this.#tickets.get(ticket)
-      if (asked === undefined) throw new Error(`ticket ${ticket} was answered twice`)
+      if (asked === undefined) throw new Error(`ticket ${ticket} got two responses`)
       this.#tickets.delete(ticket)
       this.#learn(asked.name, response)
       if (response._tag !== "Done") this.trace.push(`${asked.name} ${asked.what}: ${showResult(response)}`)

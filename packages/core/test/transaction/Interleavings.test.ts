@@ -205,7 +205,7 @@ class World {
   #send(responses: ReadonlyArray<TicketResponse<TransactionResult>>): void {
     for (const { ticket, response } of responses) {
       const told = this.#asked.get(ticket)
-      expect(told, "each question is answered once").toBeDefined()
+      expect(told, "each request gets one response").toBeDefined()
       this.#asked.delete(ticket)
       told!(response)
     }
@@ -223,7 +223,7 @@ class World {
         this.commit()
       }
     }
-    expect(this.#asked.size, "nobody waits").toBe(0)
+    expect(this.#asked.size, "no request waits").toBe(0)
   }
 }
 

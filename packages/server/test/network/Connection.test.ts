@@ -177,7 +177,7 @@ describe.each(["onread", "data"] as const)("a connection that reads by %s", (rec
       client.socket.pause()
       client.send(...Array.from({ length: 40 }, (_, id) => requestFrame(id, Command.LEASED, { size: MIB })))
       stuck.push(client)
-      await until("its answers pile up", () => listener.stats.outputBytes > 8 * MIB || listener.stats.closedStuck > 0)
+      await until("its responses pile up", () => listener.stats.outputBytes > 8 * MIB || listener.stats.closedStuck > 0)
     }
     await until("one is closed", () => listener.stats.closedStuck >= 1)
     await until("the bound holds", () => listener.stats.outputBytes <= 24 * MIB)

@@ -178,7 +178,7 @@ describe("a leader that temporarily cannot accept records", () => {
         world.cutOff = true
         send("a")
         send("b")
-        yield* until("somebody waits", () => world.waiting.size === 1)
+        yield* until("an append waits", () => world.waiting.size === 1)
         replica.assign(1, { ...assignment, epoch: 1, leader: OTHER, counted: [SELF, OTHER] })
         yield* until("all are answered", () => responses.told.length === 2)
         expect(responses.told).toEqual(["a: error 6", "b: error 6"])
