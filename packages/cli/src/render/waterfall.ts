@@ -31,8 +31,8 @@ export function renderTrace(trace: Trace, paint: Paint): string {
   const startMs = Math.min(0, ...spans.map(({ fromMs }) => fromMs))
   const endMs = Math.max(trace.durationMs, ...spans.filter(({ kind }) => kind === "stage").map(({ toMs }) => toMs))
   const wholeMs = Math.max(0.001, endMs - startMs)
-  // A stall can begin long before the request arrives. It widens the chart, but is not part of the request's latency.
-  const latencyMs = endMs - Math.min(0, ...spans.filter(({ kind }) => kind === "stage").map(({ fromMs }) => fromMs))
+  // A stall can begin long before the request arrives. It widens the chart, but does not count as the request's time.
+  const requestMs = endMs - Math.min(0, ...spans.filter(({ kind }) => kind === "stage").map(({ fromMs }) => fromMs))
   const place = trace.topic === null ? "" : ` ${trace.topic}-${trace.partition}`
   const offset = trace.endOffset === null ? "" : ` up to offset ${trace.endOffset - 1}`
   const width = Math.max(12, ...spans.map((span) => nameOf(span, node).length))
@@ -43,7 +43,7 @@ export function renderTrace(trace: Trace, paint: Paint): string {
     return span.kind === "pause" ? paint("yellow", line) : span.kind === "replica" ? paint("dim", line) : line
   })
   return [
-    `${paint("bold", `${trace.api}${place}  ${milliseconds(latencyMs)}`)}${offset}  ${clock(trace.atMs)}  node ${node}  client ${trace.clientId ?? "(unnamed)"}`,
+    `${paint("bold", `${trace.api}${place}  ${milliseconds(requestMs)}`)}${offset}  ${clock(trace.atMs)}  node ${node}  client ${trace.clientId ?? "(unnamed)"}`,
     ...(trace.error === null ? [] : [`  ${paint("red", trace.error)}`]),
     `  ${trace.cause}`,
     ...lines,

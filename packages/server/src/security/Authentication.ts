@@ -69,8 +69,7 @@ export const layerAuthentication = (
       const node = nodeLogin(clusterSecret ?? runtime.randomBytes(32))
       const nowMs = () => clock.currentTimeMillisUnsafe()
       const secretKey = broker.text("delegation.token.secret.key") ?? ""
-      // A standalone node can use its directory id, because it reveals that id only to clients that may also list its
-      // users.
+      // A standalone node can use its directory id: it reveals that id only to clients that may also list its users.
       const saltSecret = clusterSecret ?? bytesOf((yield* NodeIdentity).directoryId)
       const usersByJaas = new Map<string, Users>()
       const usersWith = (jaas: string): Users => {

@@ -3,7 +3,7 @@ import { describe, expect, it } from "@effect/vitest"
 import { Effect, Fiber } from "effect"
 import { TestClock } from "effect/testing"
 import { OFFSETS_TOPIC } from "../../src/coordinator/GroupCoordinator.ts"
-import { type Call, MemoryNode, TOPIC_ID, withGroups, ZERO_UUID } from "./GroupHarness.ts"
+import { type Call, type Decoded, MemoryNode, TOPIC_ID, withGroups, ZERO_UUID } from "./GroupHarness.ts"
 
 const range = (from: number, to: number) => Array.from({ length: to - from + 1 }, (_, i) => from + i)
 const protocols = [{ name: "range", metadata: new Uint8Array([1, 2, 3]) }]
@@ -66,7 +66,7 @@ describe("FindCoordinator", () => {
         for (const version of range(0, 3)) expect((yield* call(10, version, { key: "g" })).nodeId).toBe(1)
         for (const version of range(4, 6)) {
           const { coordinators } = yield* call(10, version, { keyType: 0, coordinatorKeys: ["g", "h"] })
-          expect(coordinators.map((c: any) => [c.key, c.nodeId, c.errorCode])).toEqual([
+          expect(coordinators.map((c: Decoded) => [c.key, c.nodeId, c.errorCode])).toEqual([
             ["g", 1, 0],
             ["h", 1, 0]
           ])
@@ -177,7 +177,7 @@ describe("membership", () => {
           expect((yield* call(14, syncVersion, { ...own, ...named })).errorCode).toBe(ErrorCode.NONE)
         }
         const listed = yield* call(16, 5, { statesFilter: ["STABLE"], typesFilter: ["Classic"] })
-        expect(listed.groups.map((g: any) => g.groupId).sort()).toEqual(range(0, 9).map((v) => `g${v}`))
+        expect(listed.groups.map((g: Decoded) => g.groupId).sort()).toEqual(range(0, 9).map((v) => `g${v}`))
         expect(listed.groups[0]).toMatchObject({ protocolType: "consumer", groupState: "Stable", groupType: "classic" })
         expect((yield* call(16, 4, { statesFilter: ["Empty"] })).groups).toEqual([])
         expect((yield* call(16, 5, { typesFilter: ["share"] })).groups).toEqual([])
@@ -211,7 +211,7 @@ describe("offsets", () => {
             ]
           })
           const unknown = version === 10 ? ErrorCode.UNKNOWN_TOPIC_ID : ErrorCode.UNKNOWN_TOPIC_OR_PARTITION
-          expect(committed.topics.map((t: any) => t.partitions.map((p: any) => p.errorCode))).toEqual([
+          expect(committed.topics.map((t: Decoded) => t.partitions.map((p: Decoded) => p.errorCode))).toEqual([
             [ErrorCode.NONE, ErrorCode.UNKNOWN_TOPIC_OR_PARTITION, ErrorCode.OFFSET_METADATA_TOO_LARGE],
             [unknown]
           ])
@@ -278,7 +278,7 @@ describe("offsets", () => {
           memberId: "m",
           topics: [{ name: "t", partitions: [offset] }]
         }
-        const code = (response: any) => response.topics[0].partitions[0].errorCode
+        const code = (response: Decoded) => response.topics[0].partitions[0].errorCode
         expect(code(yield* call(8, 8, request))).toBe(ErrorCode.ILLEGAL_GENERATION)
         expect(code(yield* call(8, 9, request))).toBe(ErrorCode.GROUP_ID_NOT_FOUND)
       })
@@ -325,7 +325,7 @@ describe("offsets", () => {
         })
         node.apply({ _tag: "DeleteTopic", topicId: TOPIC_ID })
         const left = yield* call(9, 7, { groupId: "g", topics: null })
-        expect(left.topics.map((t: any) => t.name)).toEqual(["u"])
+        expect(left.topics.map((t: Decoded) => t.name)).toEqual(["u"])
         yield* TestClock.adjust("7 days")
         yield* TestClock.adjust("10 minutes")
         expect((yield* call(16, 5, {})).groups).toEqual([])

@@ -186,7 +186,9 @@ const makes = {
   69: ConsumerGroupDescribe.make
 }
 
-export type Call = (apiKey: keyof typeof makes, apiVersion: number, request: object) => Effect.Effect<any>
+// biome-ignore lint/suspicious/noExplicitAny: the fields of a decoded response depend on its API and version.
+export type Decoded = any
+export type Call = (apiKey: keyof typeof makes, apiVersion: number, request: object) => Effect.Effect<Decoded>
 
 /** Runs `use` against a fresh coordinator on `node`. */
 export const withGroups = <A>(

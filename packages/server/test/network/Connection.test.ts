@@ -34,7 +34,7 @@ describe.each(["onread", "data"] as const)("a connection that reads by %s", (rec
     const { handler, connect } = await start()
     const client = await connect()
     const random = new Prng(7)
-    const commands = [Command.RESPONSE, Command.HOLD, Command.NOTHING, Command.RETAIN, Command.LEASED]
+    const commands = [Command.RESPOND, Command.HOLD, Command.NOTHING, Command.RETAIN, Command.LEASED]
     const frames: Array<Buffer> = []
     const expected: Array<number> = []
     for (let id = 0; id < 600; id++) {
@@ -60,9 +60,9 @@ describe.each(["onread", "data"] as const)("a connection that reads by %s", (rec
     const { listener, connect } = await start()
     const client = await connect()
     const frames = [
-      requestFrame(1, Command.RESPONSE, { clientId: null }),
-      requestFrame(2, Command.RESPONSE, { payload: new Uint8Array(40).fill(3) }),
-      requestFrame(3, Command.RESPONSE, { apiKey: 18, apiVersion: 3, tags: new Uint8Array([1, 5, 2, 9, 9]) })
+      requestFrame(1, Command.RESPOND, { clientId: null }),
+      requestFrame(2, Command.RESPOND, { payload: new Uint8Array(40).fill(3) }),
+      requestFrame(3, Command.RESPOND, { apiKey: 18, apiVersion: 3, tags: new Uint8Array([1, 5, 2, 9, 9]) })
     ]
     const stream = Buffer.concat(frames)
     let received = 0
@@ -93,7 +93,7 @@ describe.each(["onread", "data"] as const)("a connection that reads by %s", (rec
       for (let at = 0; at < size; at += 97) payload[at] = at + i
       return payload
     })
-    const stream = Buffer.concat(payloads.map((payload, id) => requestFrame(id, Command.RESPONSE, { payload })))
+    const stream = Buffer.concat(payloads.map((payload, id) => requestFrame(id, Command.RESPOND, { payload })))
     for (let at = 0; at < stream.length; ) {
       const end = Math.min(stream.length, at + 1 + random.below([10, 5000, 100_000, 3 * MIB][random.below(4)]!))
       await new Promise((resolve) => client.socket.write(stream.subarray(at, end), resolve))
@@ -110,7 +110,7 @@ describe.each(["onread", "data"] as const)("a connection that reads by %s", (rec
     client.send(...payloads.map((payload, id) => requestFrame(id, Command.RETAIN, { payload })))
     await until("all requests are seen", () => handler.held.length === payloads.length)
     const other = await connect()
-    for (let i = 0; i < 20; i++) other.send(requestFrame(i, Command.RESPONSE, { payload: new Uint8Array(100 * KIB) }))
+    for (let i = 0; i < 20; i++) other.send(requestFrame(i, Command.RESPOND, { payload: new Uint8Array(100 * KIB) }))
     await until("the others are answered", () => other.responses.length === 20)
     for (const finish of handler.held) finish()
     await until("all answers are here", () => client.responses.length === payloads.length)
@@ -127,7 +127,7 @@ describe.each(["onread", "data"] as const)("a connection that reads by %s", (rec
     for (let responded = 0; responded < 50; responded++) {
       await until("the next request is seen", () => handler.seen.length >= Math.min(50, responded + 4))
       expect(handler.seen.length - responded).toBeLessThanOrEqual(4)
-      handler.seen.at(responded)!.respond([respondToAppend(responded)])
+      handler.seen.at(responded)!.respond([responseFrame(responded)])
     }
     await until("all answers are here", () => client.responses.length === 50)
     expect(correlationIds(client)).toEqual(Array.from({ length: 50 }, (_, id) => id))
@@ -142,7 +142,7 @@ describe.each(["onread", "data"] as const)("a connection that reads by %s", (rec
     await until("it is paused", () => listener.stats.connectionsPaused === 1)
     const other = await connect()
     for (let id = 0; id < 50; id++) {
-      other.send(requestFrame(id, Command.RESPONSE))
+      other.send(requestFrame(id, Command.RESPOND))
       await until("the other is answered", () => other.responses.length === id + 1)
     }
     expect(listener.stats.outputBytes).toBeLessThanOrEqual(5 * MIB + KIB)
@@ -158,7 +158,7 @@ describe.each(["onread", "data"] as const)("a connection that reads by %s", (rec
     const slow = await connect()
     slow.socket.pause()
     const request = Buffer.concat(
-      Array.from({ length: 1000 }, (_, id) => requestFrame(id, Command.RESPONSE, { size: 1000 }))
+      Array.from({ length: 1000 }, (_, id) => requestFrame(id, Command.RESPOND, { size: 1000 }))
     )
     const sent = 40
     for (let i = 0; i < sent; i++) slow.socket.write(request)
@@ -183,7 +183,7 @@ describe.each(["onread", "data"] as const)("a connection that reads by %s", (rec
     await until("the bound holds", () => listener.stats.outputBytes <= 24 * MIB)
     await until("it is logged", () => logged.some((line) => line.includes("is not reading its responses")))
     const other = await connect()
-    other.send(requestFrame(1, Command.RESPONSE))
+    other.send(requestFrame(1, Command.RESPOND))
     await until("others are served", () => other.responses.length === 1)
   })
 
@@ -195,7 +195,7 @@ describe.each(["onread", "data"] as const)("a connection that reads by %s", (rec
       requestFrame(2, Command.RETAIN),
       requestFrame(3, Command.LEASED, { size: MIB })
     )
-    client.send(requestFrame(4, Command.RESPONSE, { payload: new Uint8Array(2 * MIB) }).subarray(0, MIB))
+    client.send(requestFrame(4, Command.RESPOND, { payload: new Uint8Array(2 * MIB) }).subarray(0, MIB))
     await until("the requests are seen", () => handler.seen.length === 3 && listener.receivedBytesInUse() > 0)
     client.socket.resetAndDestroy()
     await until("it is closed", () => handler.closedIds.length === 1)
@@ -207,10 +207,10 @@ describe.each(["onread", "data"] as const)("a connection that reads by %s", (rec
   it("closes the one connection whose handling fails, or that the handler closes", async () => {
     const { handler, listener, connect, logged } = await start()
     const [failing, rejected, other] = [await connect(), await connect(), await connect()]
-    failing!.send(requestFrame(1, Command.THROW), requestFrame(2, Command.RESPONSE))
+    failing!.send(requestFrame(1, Command.THROW), requestFrame(2, Command.RESPOND))
     rejected!.send(requestFrame(1, Command.CLOSE))
     await until("both are closed", () => failing!.isClosed && rejected!.isClosed)
-    other!.send(requestFrame(9, Command.RESPONSE))
+    other!.send(requestFrame(9, Command.RESPOND))
     await until("the third is served", () => other!.responses.length === 1)
     expect(failing!.responses).toEqual([])
     expect(handler.seen.length).toBe(3)
@@ -224,14 +224,14 @@ describe.each(["onread", "data"] as const)("a connection that reads by %s", (rec
     client.send(requestFrame(1, Command.HOLD))
     await until("it is seen", () => handler.held.length === 1)
     const request = handler.seen[0]!
-    request.respond([respondToAppend(1)])
-    expect(() => request.respond([respondToAppend(1)])).toThrow("exactly one response")
+    request.respond([responseFrame(1)])
+    expect(() => request.respond([responseFrame(1)])).toThrow("exactly one response")
     expect(() => request.release()).toThrow("once per retain")
     await until("it is answered", () => client.responses.length === 1)
   })
 })
 
-function respondToAppend(correlationId: number): Uint8Array {
+function responseFrame(correlationId: number): Uint8Array {
   const frame = Buffer.alloc(12)
   frame.writeInt32BE(8, 0)
   frame.writeInt32BE(correlationId, 4)

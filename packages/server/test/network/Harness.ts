@@ -10,7 +10,7 @@ import { Effect, Exit, Layer, Logger, Scope } from "effect"
 import { KafkaListener, type KafkaListenerOptions } from "../../src/network/KafkaListener.ts"
 import { type Connection, type Lease, type Request, RequestHandler } from "../../src/network/RequestHandler.ts"
 
-export const Command = { RESPONSE: 0, HOLD: 1, NOTHING: 2, THROW: 3, CLOSE: 4, RETAIN: 5, LEASED: 6 } as const
+export const Command = { RESPOND: 0, HOLD: 1, NOTHING: 2, THROW: 3, CLOSE: 4, RETAIN: 5, LEASED: 6 } as const
 
 export class ScriptedHandler {
   /** Responses that are held back. */

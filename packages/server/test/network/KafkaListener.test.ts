@@ -32,14 +32,14 @@ describe.each(["onread", "data"] as const)("the listener whose connections read 
     for (let i = 0; i < 1000; i += 50) {
       clients.push(...(await Promise.all(Array.from({ length: 50 }, () => connect()))))
     }
-    const halfFrame = requestFrame(1, Command.RESPONSE, { payload: new Uint8Array(20_000) }).subarray(0, 9000)
+    const halfFrame = requestFrame(1, Command.RESPOND, { payload: new Uint8Array(20_000) }).subarray(0, 9000)
     clients.forEach((client, i) => {
       if (i % 4 === 1) client.send(halfFrame)
-      if (i % 4 === 3) client.send(requestFrame(1, Command.HOLD), requestFrame(2, Command.RESPONSE))
+      if (i % 4 === 3) client.send(requestFrame(1, Command.HOLD), requestFrame(2, Command.RESPOND))
     })
     const busy = clients.filter((_, i) => i % 2 === 0)
     for (let round = 1; round <= 5; round++) {
-      for (const client of busy) client.send(requestFrame(round, Command.RESPONSE), requestFrame(round, Command.LEASED))
+      for (const client of busy) client.send(requestFrame(round, Command.RESPOND), requestFrame(round, Command.LEASED))
       await until("all are answered", () => busy.every((client) => client.responses.length === round * 2))
     }
     expect(listener.stats.connectionsOpen).toBe(1000)
@@ -49,7 +49,7 @@ describe.each(["onread", "data"] as const)("the listener whose connections read 
   it("closes only the connection that sends garbage", async () => {
     const { listener, connect, logged } = await start()
     const good = await connect()
-    const valid = requestFrame(1, Command.RESPONSE)
+    const valid = requestFrame(1, Command.RESPOND)
     const withLength = (length: number) => {
       const frame = Buffer.from(valid)
       frame.writeInt32BE(length, 0)
@@ -61,7 +61,7 @@ describe.each(["onread", "data"] as const)("the listener whose connections read 
       return frame
     }
     const flexible = (tags: ReadonlyArray<number>) =>
-      requestFrame(1, Command.RESPONSE, { apiKey: 18, apiVersion: 3, tags: new Uint8Array([...tags]) }).subarray(0)
+      requestFrame(1, Command.RESPOND, { apiKey: 18, apiVersion: 3, tags: new Uint8Array([...tags]) }).subarray(0)
     const rubbish = [
       withLength(-1),
       withLength(0x7fff_ffff),
@@ -83,7 +83,7 @@ describe.each(["onread", "data"] as const)("the listener whose connections read 
       await until(`it is closed: ${bytes.toString("hex")}`, () => client.isClosed)
       expect(client.responses).toEqual([])
     }
-    good.send(requestFrame(5, Command.RESPONSE))
+    good.send(requestFrame(5, Command.RESPOND))
     await until("the good one is served", () => good.responses.length === 1)
     expect(listener.stats.closedMalformed).toBe(rubbish.length)
     await until("some are logged", () => logged.filter((line) => line.includes("Closed connection")).length > 0)
@@ -95,7 +95,7 @@ describe.each(["onread", "data"] as const)("the listener whose connections read 
     const random = new Prng(2026)
     const good = await connect()
     const valid = Buffer.concat([
-      requestFrame(1, Command.RESPONSE, { apiKey: 18, apiVersion: 3, tags: new Uint8Array([1, 2, 1, 7]) }),
+      requestFrame(1, Command.RESPOND, { apiKey: 18, apiVersion: 3, tags: new Uint8Array([1, 2, 1, 7]) }),
       requestFrame(2, Command.RETAIN, { payload: new Uint8Array(300) }),
       requestFrame(3, Command.LEASED, { size: 5000 })
     ])
@@ -113,7 +113,7 @@ describe.each(["onread", "data"] as const)("the listener whose connections read 
     for (let batch = 0; batch < 40; batch++) {
       const clients = await Promise.all(Array.from({ length: 50 }, () => connect()))
       for (const client of clients) client.socket.end(hostile())
-      good.send(requestFrame(batch, Command.RESPONSE))
+      good.send(requestFrame(batch, Command.RESPOND))
       await until("they are gone", () => listener.stats.connectionsOpen === 1)
       await until("the good one is served", () => good.responses.length === batch + 1)
       for (const finish of handler.held.splice(0)) finish()
@@ -149,7 +149,7 @@ describe.each(["onread", "data"] as const)("the listener whose connections read 
     const { listener, connect } = await start({ inFlightBytesMax: inFlightBytesMaxOf(broker) })
     const clients = [await connect(), await connect(), await connect()]
     const frames = [10, MIB, 10].map((bytes, id) =>
-      requestFrame(id, Command.RESPONSE, { payload: new Uint8Array(bytes) })
+      requestFrame(id, Command.RESPOND, { payload: new Uint8Array(bytes) })
     )
     for (const client of clients) client.send(...frames)
     await until("all are answered", () => clients.every((client) => client.responses.length === 3))
@@ -158,7 +158,7 @@ describe.each(["onread", "data"] as const)("the listener whose connections read 
 
   it("does not let half-sent frames starve the others", async () => {
     const { listener, connect, logged } = await start({ inFlightBytesMax: 4 * MIB, stuckMs: 40 })
-    const large = requestFrame(1, Command.RESPONSE, { payload: new Uint8Array(3 * MIB) })
+    const large = requestFrame(1, Command.RESPOND, { payload: new Uint8Array(3 * MIB) })
     const halves: Array<Client> = []
     for (let i = 0; i < 4; i++) {
       const client = await connect()
@@ -169,7 +169,7 @@ describe.each(["onread", "data"] as const)("the listener whose connections read 
     // The first connection never continues, but the last does.
     halves[3]!.send(large.subarray(2 * MIB))
     const other = await connect()
-    other.send(requestFrame(7, Command.RESPONSE))
+    other.send(requestFrame(7, Command.RESPOND))
     await until("the small one is served", () => other.responses.length === 1)
     await until("the one that goes on is served", () => halves[3]!.responses.length === 1)
     expect(listener.stats.closedStuck).toBeGreaterThan(0)
@@ -200,7 +200,7 @@ describe.each(["onread", "data"] as const)("the listener whose connections read 
     first.socket.destroy()
     await until("there is space again", () => listener.stats.connectionsOpen === 1)
     const fourth = await connect()
-    fourth.send(requestFrame(1, Command.RESPONSE))
+    fourth.send(requestFrame(1, Command.RESPOND))
     await until("it is served", () => fourth.responses.length === 1)
   })
 
@@ -219,7 +219,7 @@ describe.each(["onread", "data"] as const)("the listener whose connections read 
     clients[0]!.socket.destroy()
     await until("there is space again", () => listener.stats.connectionsOpen < clients.length)
     const next = await connect()
-    next.send(requestFrame(1, Command.RESPONSE))
+    next.send(requestFrame(1, Command.RESPOND))
     await until("it is served", () => next.responses.length === 1)
   })
 
@@ -234,14 +234,14 @@ describe.each(["onread", "data"] as const)("the listener whose connections read 
     await until("it is logged", () => logged.some((line) => line.includes("max.connections.per.ip=1")))
     connectionsPerIpMax = 2
     const third = await connect()
-    third.send(requestFrame(1, Command.RESPONSE))
+    third.send(requestFrame(1, Command.RESPOND))
     await until("it is served", () => third.responses.length === 1)
     first.socket.destroy()
     third.socket.destroy()
     await until("both are forgotten", () => listener.stats.connectionsOpen === 0)
     connectionsPerIpMax = 1
     const fourth = await connect()
-    fourth.send(requestFrame(1, Command.RESPONSE))
+    fourth.send(requestFrame(1, Command.RESPOND))
     await until("it is served", () => fourth.responses.length === 1)
   })
 
@@ -255,7 +255,7 @@ describe.each(["onread", "data"] as const)("the listener whose connections read 
       return closers.length > 2
     }
     const [first, second] = [await connect(), await connect()]
-    first.send(requestFrame(1, Command.RESPONSE))
+    first.send(requestFrame(1, Command.RESPOND))
     await until("both have come", () => closers.length === 2)
     // They count toward max.connections, so a third is rejected before it is inspected.
     const third = await connect()
@@ -266,7 +266,7 @@ describe.each(["onread", "data"] as const)("the listener whose connections read 
     await until("it is closed", () => first.isClosed)
     expect([first.responses.length, second.isClosed]).toEqual([0, false])
     const fourth = await connect()
-    fourth.send(requestFrame(1, Command.RESPONSE))
+    fourth.send(requestFrame(1, Command.RESPOND))
     await until("it is served", () => fourth.responses.length === 1)
     await stop()
     await until("the one that waits is closed", () => second.isClosed)
@@ -281,8 +281,8 @@ describe.each(["onread", "data"] as const)("the listener whose connections read 
     const { connection } = handler.seen[0]!
     connection.mute()
     connection.mute()
-    client.send(requestFrame(2, Command.RESPONSE), requestFrame(3, Command.RESPONSE, { size: 200_000 }))
-    other.send(requestFrame(9, Command.RESPONSE))
+    client.send(requestFrame(2, Command.RESPOND), requestFrame(3, Command.RESPOND, { size: 200_000 }))
+    other.send(requestFrame(9, Command.RESPOND))
     await until("the other is served", () => other.responses.length === 1)
     handler.held[0]!()
     await until("it is answered", () => client.responses.length === 1)
@@ -318,7 +318,7 @@ describe.each(["onread", "data"] as const)("the listener whose connections read 
   it("closes a muted connection that is idle: its peer may be gone", async () => {
     const { handler, listener, connect } = await start({ connectionsMaxIdleMs: 40 })
     const client = await connect()
-    client.send(requestFrame(1, Command.RESPONSE))
+    client.send(requestFrame(1, Command.RESPOND))
     await until("it is answered", () => client.responses.length === 1)
     handler.seen[0]!.connection.mute()
     await until("it is closed", () => client.isClosed)
@@ -329,11 +329,11 @@ describe.each(["onread", "data"] as const)("the listener whose connections read 
   it("sends in-flight responses at shutdown, then closes", async () => {
     const { handler, listener, connect, stop } = await start()
     const [client, silent] = [await connect(), await connect()]
-    client.send(requestFrame(1, Command.HOLD, { size: 300_000 }), requestFrame(2, Command.RESPONSE))
+    client.send(requestFrame(1, Command.HOLD, { size: 300_000 }), requestFrame(2, Command.RESPOND))
     await until("both are seen", () => handler.seen.length === 2)
     const stopped = stop()
     await until("the idle one is ended", () => silent.isClosed)
-    client.send(requestFrame(3, Command.RESPONSE))
+    client.send(requestFrame(3, Command.RESPOND))
     await expect(Client.connect(listener.port)).rejects.toThrow("ECONNREFUSED")
     handler.held[0]!()
     await stopped
@@ -356,7 +356,7 @@ describe.each(["onread", "data"] as const)("the listener whose connections read 
   it("tells the handler where a request comes from", async () => {
     const { handler, connect } = await start()
     const client = await connect()
-    client.send(requestFrame(1, Command.RESPONSE), requestFrame(2, Command.RESPONSE, { clientId: null }))
+    client.send(requestFrame(1, Command.RESPOND), requestFrame(2, Command.RESPOND, { clientId: null }))
     await until("both are seen", () => handler.seen.length === 2)
     const { connection, clientId, receivedAtMicros } = handler.seen[0]!
     const { port } = client.socket.address() as net.AddressInfo
@@ -372,7 +372,7 @@ it("serves the connections that arrived between binding and accepting", async ()
   await Effect.gen(function* () {
     const port = yield* KafkaPort
     const early = yield* Effect.promise(() => Client.connect(port.port))
-    early.send(requestFrame(1, Command.RESPONSE))
+    early.send(requestFrame(1, Command.RESPOND))
     yield* Effect.gen(function* () {
       yield* KafkaListener
       yield* Effect.promise(() => until("it is served", () => early.responses.length === 1))
