@@ -161,8 +161,7 @@ const make = Effect.gen(function* () {
       Deferred.doneUnsafe(failure, Exit.succeed(error))
       for (const owner of owners.values()) {
         const defect = notifyFailed(owner, error)
-        if (defect !== undefined)
-          runFork(Effect.logError("A log could not be notified of the write-ahead log's failure", defect))
+        if (defect !== undefined) runFork(Effect.logError("Cannot notify a log of a WAL failure", defect))
       }
     },
     sealed: (sequence) => {
