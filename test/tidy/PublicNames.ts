@@ -1,0 +1,73 @@
+/** Collects the names that users' programs and other nodes depend on. `released.json` holds the result for the last release. */
+import { readFileSync } from "node:fs"
+import { resolve } from "node:path"
+import { AdminRpcs } from "@chronik-effect/core/admin/AdminRpcs.ts"
+import { BROKER_CONFIGS } from "@chronik-effect/core/config/BrokerConfigDefinitions.ts"
+import { TOPIC_CONFIGS } from "@chronik-effect/core/config/TopicConfig.ts"
+import { PeerRpcs } from "@chronik-effect/core/peer/PeerRpcs.ts"
+import type { SchemaAST } from "effect"
+import type { Command } from "../../packages/cli/src/args/Command.ts"
+import { ROOT } from "../../packages/cli/src/Commands.ts"
+import { listFiles } from "./Source.ts"
+
+type Group = readonly [group: string, names: ReadonlyArray<string>]
+
+const read = (path: string): string => readFileSync(resolve(import.meta.dirname, "../..", path), "utf8")
+const matches = (text: string, pattern: RegExp): ReadonlyArray<string> =>
+  Array.from(text.matchAll(pattern), ([, name]) => name!)
+
+const commandNames = ({ name, flags, subcommands = [] }: Command, parent: string): ReadonlyArray<Group> => [
+  [`${parent} ${name}`, flags.flatMap(({ name, alias }) => (alias === undefined ? [name] : [name, alias]))],
+  ...subcommands.flatMap((sub) => commandNames(sub, `${parent} ${name}`))
+]
+
+/** Returns the field names and string literals in a schema. */
+function schemaNames(ast: SchemaAST.AST): ReadonlyArray<string> {
+  switch (ast._tag) {
+    case "Literal":
+      return typeof ast.literal === "string" ? [`=${ast.literal}`] : []
+    case "Objects":
+      return ast.propertySignatures.flatMap(({ name, type }) => [String(name), ...schemaNames(type)])
+    case "Arrays":
+      return [...ast.elements, ...ast.rest].flatMap(schemaNames)
+    case "Union":
+      return ast.types.flatMap(schemaNames)
+    case "Declaration":
+      return ast.typeParameters.flatMap(schemaNames)
+    default:
+      return []
+  }
+}
+
+const rpcNames = (kind: string, rpcs: typeof AdminRpcs | typeof PeerRpcs): ReadonlyArray<Group> =>
+  [...rpcs.requests.values()].map((rpc) => {
+    const success = "success" in rpc.successSchema ? (rpc.successSchema.success as typeof rpc.successSchema) : undefined
+    const schemas = [rpc.payloadSchema, success ?? rpc.successSchema, rpc.errorSchema]
+    return [`${kind} ${rpc._tag}`, schemas.flatMap(({ ast }) => schemaNames(ast))]
+  })
+
+/** Returns the exports of a module, and the members of its exported interfaces. */
+function moduleNames(module: string): Group {
+  const text = read(`packages/cli/src/${module}.ts`)
+  const interfaces = matches(text, /^export interface [^\n]*\{\n([\s\S]*?)^\}/gm).join("")
+  const exported = matches(text, /^export (?:async )?(?:class|const|function|interface|type) (\w+)/gm)
+  return [`module ${module}`, [...exported, ...matches(interfaces, /^(?: +readonly | {2})(\w+)\??[:(<]/gm)]]
+}
+
+/** Returns the names by group, sorted and separated by spaces. */
+export function publicNames(): Record<string, string> {
+  const source = listFiles("packages/server/src", "packages/cli/src").map(read).join("\n")
+  const groups: ReadonlyArray<Group> = [
+    ...commandNames(ROOT, "command"),
+    ...rpcNames("admin call", AdminRpcs),
+    ...rpcNames("peer call", PeerRpcs),
+    ...["index", "testing", "admin/index", "admin/promises", "admin/AdminApi"].map(moduleNames),
+    ["metrics", matches(source, /"((?:chronik|process)_[a-z_]+)"/g)],
+    ["variables", matches(source, /[".]((?:CHRONIK|OTEL)_[A-Z_]*[A-Z])\b/g)],
+    ["broker configs", [...BROKER_CONFIGS.keys()]],
+    ["topic configs", [...TOPIC_CONFIGS.keys()]]
+  ]
+  const joined = (names: ReadonlyArray<string>): string =>
+    [...new Set(names.map((name) => name.replaceAll(" ", "_")))].sort().join(" ")
+  return Object.fromEntries(groups.map(([group, names]) => [group, joined(names)]))
+}
