@@ -1,5 +1,5 @@
 import { describe, expect, it } from "vitest"
-import { settledWith } from "./Settle.ts"
+import { settledWith } from "./Resolve.ts"
 
 const FILE = "/mnt/shared/config/server.properties"
 const SECURED = [

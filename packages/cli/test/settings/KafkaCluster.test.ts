@@ -1,7 +1,7 @@
 import { readFileSync } from "node:fs"
 import { expect, it } from "vitest"
 import { secretOfPassword } from "../../src/settings/PeerChecks.ts"
-import { PLAIN, settledWith } from "./Settle.ts"
+import { PLAIN, settledWith } from "./Resolve.ts"
 
 const NODE = [
   "process.roles=broker,controller",

@@ -1,7 +1,7 @@
 import { jaasUsers, parseJaas } from "@chronik-effect/core/config/Jaas.ts"
 import * as Result from "effect/Result"
 import { describe, expect, it } from "vitest"
-import { PLAIN, settledWith } from "./Settle.ts"
+import { PLAIN, settledWith } from "./Resolve.ts"
 
 const brokerOf = (...given: Parameters<typeof settledWith>) => Object.fromEntries(settledWith(...given).values.broker)
 const usersIn = (text: string | undefined) => Object.fromEntries(jaasUsers(Result.getOrThrow(parseJaas(text ?? ""))))

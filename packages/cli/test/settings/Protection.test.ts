@@ -3,7 +3,7 @@ import { listenersOf } from "@chronik-effect/server/config/Listeners.ts"
 import * as Result from "effect/Result"
 import { expect, it } from "vitest"
 import { restrictsClients } from "../../src/settings/Protection.ts"
-import { settledWith } from "./Settle.ts"
+import { settledWith } from "./Resolve.ts"
 
 const MAP = "listener.security.protocol.map"
 

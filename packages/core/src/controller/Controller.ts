@@ -236,7 +236,7 @@ export class Controller {
   /** Handles the result of a command from `ready()`. Tickets from an earlier activation are ignored. */
   commandEnded(nowMs: number, ticket: number, result: CommandResult | "lost"): void {
     const purpose = this.#work.ended(ticket)
-    if (purpose === undefined || purpose._tag === "Nobody" || !this.#enter(nowMs)) return
+    if (purpose === undefined || purpose._tag === "Untracked" || !this.#enter(nowMs)) return
     if (purpose._tag === "Node") {
       this.#liveness.commandEnded(nowMs, purpose.nodeId, result === "lost")
       return

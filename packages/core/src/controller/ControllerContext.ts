@@ -18,10 +18,10 @@ import { PartitionTable, type TrackedPartition } from "./PartitionTable.ts"
 /** Identifies the part of the controller that handles a command's result. */
 export type Purpose =
   | { readonly _tag: "Node"; readonly nodeId: number }
-  | { readonly _tag: "Nobody" }
+  | { readonly _tag: "Untracked" }
   | { readonly _tag: "Elections" | "Changes" | "InSync"; readonly of: ReadonlyArray<TrackedPartition> }
 
-type Kind = Exclude<Purpose["_tag"], "Node" | "Nobody">
+type Kind = Exclude<Purpose["_tag"], "Node" | "Untracked">
 
 interface Change {
   readonly tracked: TrackedPartition
@@ -65,7 +65,7 @@ export class ControllerContext {
 
   /** Proposes a command without tracking its result. The caller must check the image and propose it again if needed. */
   proposeUntracked(command: Command): void {
-    this.#propose(command, { _tag: "Nobody" })
+    this.#propose(command, { _tag: "Untracked" })
   }
 
   /**

@@ -70,7 +70,7 @@ export const REGRESSION_MUTATIONS: ReadonlyArray<Mutation> = [
     file: `${RAFT}/SnapshotTransfer.ts`,
     find: "else if (p.nowMs - transfer.restartedAtMs >= p.options.heartbeatMs) {",
     replace: "else {",
-    scenario: "raft/snapshot-begun-anew"
+    scenario: "raft/snapshot-restarted"
   }),
   regression({
     name: "regression: a snapshot receiver's restart is ignored",
@@ -79,7 +79,7 @@ export const REGRESSION_MUTATIONS: ReadonlyArray<Mutation> = [
     file: `${RAFT}/SnapshotTransfer.ts`,
     find: "else if (p.nowMs - transfer.restartedAtMs >= p.options.heartbeatMs) {",
     replace: "else if (p.nowMs < 0) {",
-    scenario: "raft/snapshot-begun-anew"
+    scenario: "raft/snapshot-restarted"
   }),
   regression({
     name: "regression: a log that diverges at a snapshot's index is mistaken for the snapshot",
@@ -157,7 +157,7 @@ export const REGRESSION_MUTATIONS: ReadonlyArray<Mutation> = [
     file: `${REPLICATION}/Replica.ts`,
     find: "return Math.max(this.promised, this.#rejectedBy)",
     replace: "return this.promised",
-    scenario: "replication/12-refused-and-forgotten"
+    scenario: "replication/12-rejected-and-forgotten"
   }),
   regression({
     name: "regression: a reset log has no producer state",

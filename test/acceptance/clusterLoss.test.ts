@@ -5,10 +5,10 @@
  */
 import { createTopic } from "@chronik-effect/server/client/kafka/Admin.ts"
 import { afterAll, beforeAll, expect, it } from "vitest"
-import { ask, makeWriters, statusOf, untilHealthy } from "./durability/cluster/Cluster.ts"
-import { Nodes } from "./durability/cluster/Nodes.ts"
-import { readPartition } from "./durability/readPartition.ts"
-import { commandLine, PATIENCE_MS } from "./support/DevCluster.ts"
+import { ask, makeWriters, statusOf, untilHealthy } from "../durability/cluster/Cluster.ts"
+import { Nodes } from "../durability/cluster/Nodes.ts"
+import { readPartition } from "../durability/readPartition.ts"
+import { commandLine, PATIENCE_MS } from "../support/DevCluster.ts"
 
 const TOPIC = "orders"
 /** One partition per pair of nodes. Each node leads one. */

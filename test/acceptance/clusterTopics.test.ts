@@ -11,7 +11,7 @@ import { makeKafkaClient } from "@chronik-effect/server/client/kafka/KafkaClient
 import { produceLane } from "@chronik-effect/server/client/kafka/Produce.ts"
 import { Effect } from "effect"
 import { afterAll, beforeAll, expect, it } from "vitest"
-import { DevCluster, PATIENCE_MS } from "./support/DevCluster.ts"
+import { DevCluster, PATIENCE_MS } from "../support/DevCluster.ts"
 
 const TOPICS = 1_000
 const NODES = 3

@@ -8,11 +8,11 @@ import { makeKafkaClient } from "@chronik-effect/server/client/kafka/KafkaClient
 import { type Acks, makeProducer } from "@chronik-effect/server/client/kafka/Produce.ts"
 import { Effect } from "effect"
 import { afterAll, beforeAll, describe, expect, it } from "vitest"
-import { ask, balanced, makeTopic, statusOf, untilHealthy } from "./durability/cluster/Cluster.ts"
-import { compareDisks } from "./durability/cluster/Disks.ts"
-import { NODES, Nodes } from "./durability/cluster/Nodes.ts"
-import { clusterFailover } from "./durability/clusterFailover.ts"
-import { readPartition } from "./durability/readPartition.ts"
+import { ask, balanced, makeTopic, statusOf, untilHealthy } from "../durability/cluster/Cluster.ts"
+import { compareDisks } from "../durability/cluster/Disks.ts"
+import { NODES, Nodes } from "../durability/cluster/Nodes.ts"
+import { clusterFailover } from "../durability/clusterFailover.ts"
+import { readPartition } from "../durability/readPartition.ts"
 
 const PATIENCE_MS = 120_000
 

@@ -23,7 +23,7 @@ import { UnregisterBrokerApi } from "@chronik-effect/core/protocol/messages/64_U
 import { makeKafkaClient } from "@chronik-effect/server/client/kafka/KafkaClient.ts"
 import { Effect, Exit, Scope } from "effect"
 import { afterAll, beforeAll, describe, expect, it, vi } from "vitest"
-import { DevCluster, PATIENCE_MS } from "./support/DevCluster.ts"
+import { DevCluster, PATIENCE_MS } from "../support/DevCluster.ts"
 
 const TOPIC = "orders"
 const ROUNDS = 30

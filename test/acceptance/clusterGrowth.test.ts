@@ -12,10 +12,10 @@ import { makeKafkaClient } from "@chronik-effect/server/client/kafka/KafkaClient
 import { initProducerId } from "@chronik-effect/server/client/kafka/Produce.ts"
 import { Effect } from "effect"
 import { afterAll, beforeAll, expect, it } from "vitest"
-import { Writer } from "./durability/cluster/Writer.ts"
-import { readPartition } from "./durability/readPartition.ts"
-import { BrokerProcess, freePort, temporaryDirectory } from "./support/BrokerProcess.ts"
-import { commandLine, PATIENCE_MS } from "./support/DevCluster.ts"
+import { Writer } from "../durability/cluster/Writer.ts"
+import { readPartition } from "../durability/readPartition.ts"
+import { BrokerProcess, freePort, temporaryDirectory } from "../support/BrokerProcess.ts"
+import { commandLine, PATIENCE_MS } from "../support/DevCluster.ts"
 
 const NODES = 5
 const PARTITIONS = 3

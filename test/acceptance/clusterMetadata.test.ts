@@ -6,11 +6,11 @@ import { IncrementalAlterConfigsApi } from "@chronik-effect/core/protocol/messag
 import { alterConfigs, describeConfigs } from "@chronik-effect/server/client/kafka/ConfigAdmin.ts"
 import { Effect } from "effect"
 import { afterAll, beforeAll, expect, it } from "vitest"
-import type { AdminApi } from "../packages/cli/src/admin/AdminApi.ts"
-import { connectAdmin } from "../packages/cli/src/admin/promises.ts"
-import { ask, untilHealthy } from "./durability/cluster/Cluster.ts"
-import { NODES, Nodes } from "./durability/cluster/Nodes.ts"
-import { PATIENCE_MS } from "./support/DevCluster.ts"
+import type { AdminApi } from "../../packages/cli/src/admin/AdminApi.ts"
+import { connectAdmin } from "../../packages/cli/src/admin/promises.ts"
+import { ask, untilHealthy } from "../durability/cluster/Cluster.ts"
+import { NODES, Nodes } from "../durability/cluster/Nodes.ts"
+import { PATIENCE_MS } from "../support/DevCluster.ts"
 
 const PATIENT = { timeout: 60_000 }
 

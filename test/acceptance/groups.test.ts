@@ -5,12 +5,12 @@
 import { ListGroupsApi } from "@chronik-effect/core/protocol/messages/16_ListGroups.ts"
 import { Kafka, logLevel } from "kafkajs"
 import { afterAll, beforeAll, expect, test, vi } from "vitest"
-import { ConsumerClient } from "./badinput/ConsumerClient.ts"
-import { findCoordinator } from "./badinput/GroupClient.ts"
-import { type OpenNode, openNode } from "./badinput/OpenNode.ts"
-import { Peer } from "./badinput/Peer.ts"
-import { createTopic } from "./badinput/Requests.ts"
-import { firstRecord, prepare, type Target } from "./benchmark/GroupLoads.ts"
+import { ConsumerClient } from "../badinput/ConsumerClient.ts"
+import { findCoordinator } from "../badinput/GroupClient.ts"
+import { type OpenNode, openNode } from "../badinput/OpenNode.ts"
+import { Peer } from "../badinput/Peer.ts"
+import { createTopic } from "../badinput/Requests.ts"
+import { firstRecord, prepare, type Target } from "../benchmark/GroupLoads.ts"
 
 const IN_TIME = { timeout: 30_000, interval: 50 }
 

@@ -4,11 +4,11 @@
 import { cpSync, rmSync } from "node:fs"
 import { describeQuorum } from "@chronik-effect/server/client/kafka/MemberAdmin.ts"
 import { afterAll, beforeAll, describe, expect, it } from "vitest"
-import { ask, makeTopic, makeWriters, untilHealthy } from "./durability/cluster/Cluster.ts"
-import { Nodes } from "./durability/cluster/Nodes.ts"
-import type { Writer } from "./durability/cluster/Writer.ts"
-import { readPartition } from "./durability/readPartition.ts"
-import { PATIENCE_MS } from "./support/DevCluster.ts"
+import { ask, makeTopic, makeWriters, untilHealthy } from "../durability/cluster/Cluster.ts"
+import { Nodes } from "../durability/cluster/Nodes.ts"
+import type { Writer } from "../durability/cluster/Writer.ts"
+import { readPartition } from "../durability/readPartition.ts"
+import { PATIENCE_MS } from "../support/DevCluster.ts"
 
 const TOPIC = "orders"
 const THIRD = 2

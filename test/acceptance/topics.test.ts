@@ -6,8 +6,8 @@ import { makeKafkaClient } from "@chronik-effect/server/client/kafka/KafkaClient
 import { produceLane } from "@chronik-effect/server/client/kafka/Produce.ts"
 import { Effect } from "effect"
 import { afterAll, beforeAll, describe, expect, it } from "vitest"
-import { startBroker } from "../packages/cli/src/testing.ts"
-import { temporaryDirectory } from "./support/BrokerProcess.ts"
+import { startBroker } from "../../packages/cli/src/testing.ts"
+import { temporaryDirectory } from "../support/BrokerProcess.ts"
 
 let broker: Awaited<ReturnType<typeof startBroker>>
 

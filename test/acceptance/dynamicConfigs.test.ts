@@ -7,11 +7,11 @@ import { DescribeConfigsApi } from "@chronik-effect/core/protocol/messages/32_De
 import { IncrementalAlterConfigsApi } from "@chronik-effect/core/protocol/messages/44_IncrementalAlterConfigs.ts"
 import { buildBatch } from "@chronik-effect/core/record/BatchBuilder.ts"
 import { expect, it } from "vitest"
-import { startBroker } from "../packages/cli/src/testing.ts"
-import { type OpenNode, openNode } from "./badinput/OpenNode.ts"
-import { Peer } from "./badinput/Peer.ts"
-import { batchOf, createTopic, NOW, produce, type Topic } from "./badinput/Requests.ts"
-import { temporaryDirectory } from "./support/BrokerProcess.ts"
+import { startBroker } from "../../packages/cli/src/testing.ts"
+import { type OpenNode, openNode } from "../badinput/OpenNode.ts"
+import { Peer } from "../badinput/Peer.ts"
+import { batchOf, createTopic, NOW, produce, type Topic } from "../badinput/Requests.ts"
+import { temporaryDirectory } from "../support/BrokerProcess.ts"
 
 const BROKER = 4
 

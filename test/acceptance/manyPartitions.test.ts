@@ -5,8 +5,8 @@ import { makeKafkaClient } from "@chronik-effect/server/client/kafka/KafkaClient
 import { makeProducer } from "@chronik-effect/server/client/kafka/Produce.ts"
 import { Effect } from "effect"
 import { afterAll, beforeAll, describe, expect, it } from "vitest"
-import { BrokerProcess, freePort, temporaryDirectory } from "./support/BrokerProcess.ts"
-import { SOURCE_LAUNCHER } from "./support/Launcher.ts"
+import { BrokerProcess, freePort, temporaryDirectory } from "../support/BrokerProcess.ts"
+import { SOURCE_LAUNCHER } from "../support/Launcher.ts"
 
 const TOPICS = 100
 const PARTITIONS = 100
