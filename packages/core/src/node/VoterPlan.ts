@@ -16,9 +16,9 @@ import { majority } from "../raft/Quorum.ts"
 
 /**
  * A node's desired role. `may vote`: a voter while there are few voters. `listens`: a learner. `out`: must be removed.
- * `stranger`: neither added nor removed.
+ * `unknown`: neither added nor removed.
  */
-export type DesiredRole = "votes" | "may vote" | "listens" | "out" | "stranger"
+export type DesiredRole = "votes" | "may vote" | "listens" | "out" | "unknown"
 
 export type VoterChange = MembershipChange | { readonly _tag: "TransferLeadership"; readonly member: Member }
 
@@ -38,12 +38,12 @@ export const desiredRole = (image: MetadataImage, node: number, isConfigured: bo
       return "listens"
     // A leaving node stays in the quorum until nothing depends on it.
     case "leaving":
-      return "stranger"
+      return "unknown"
     case "gone":
-      return image.brokers.has(node) ? "stranger" : "out"
+      return image.brokers.has(node) ? "unknown" : "out"
     case undefined:
       if (isConfigured) return "votes"
-      return image.brokers.has(node) ? "may vote" : "stranger"
+      return image.brokers.has(node) ? "may vote" : "unknown"
   }
 }
 
@@ -63,7 +63,7 @@ export const nextVoterChange = (
   }
   for (const member of present) {
     const role = roleOf(member.node)
-    if (role === "stranger" || role === "out") continue
+    if (role === "unknown" || role === "out") continue
     if (voters.some((voter) => sameMember(voter, member))) {
       const change = role === "listens" ? removal(configuration, present, member) : undefined
       if (change !== undefined) return change
