@@ -28,7 +28,11 @@ const OTHER_VARIABLES: ReadonlyArray<readonly [names: string, description: strin
     "OTEL_EXPORTER_OTLP_TRACES_* OTEL_EXPORTER_OTLP_METRICS_*",
     "The five options above, for only traces or only metrics."
   ],
-  ["OTEL_TRACES_EXPORTER OTEL_METRICS_EXPORTER", "A value without `otlp`, such as `none`, disables that export."],
+  [
+    "OTEL_TRACES_EXPORTER OTEL_METRICS_EXPORTER",
+    "A comma-separated list of exporters. If it does not include `otlp`, traces or metrics, respectively, are " +
+      "not exported."
+  ],
   [
     "OTEL_BSP_SCHEDULE_DELAY OTEL_METRIC_EXPORT_INTERVAL",
     "Milliseconds between exports of traces and of metrics, respectively. Default: 5,000."
@@ -42,7 +46,11 @@ const OTHER_VARIABLES: ReadonlyArray<readonly [names: string, description: strin
     "NO_COLOR FORCE_COLOR TERM",
     "Colors are used on a terminal unless `TERM` is `dumb`. `FORCE_COLOR` turns them on, and `NO_COLOR` turns them off."
   ],
-  ["HOME USERPROFILE", "The home directory, for `~` in paths and for generated admin keys."],
+  [
+    "HOME USERPROFILE",
+    "The home directory. It replaces `~` in paths. A node that [generates an admin " +
+      "key](../admin.md#the-generated-key) also leaves a key there for local commands."
+  ],
   [
     "UV_THREADPOOL_SIZE",
     "The size of Node's thread pool, which runs fsync calls. `serve` sets it to 16 if it is unset."
@@ -151,9 +159,13 @@ export const settingsPage = (): string =>
     "These broker configs can be set only with `config alter`, not at startup.",
     ...configs(THROTTLED_RATES, "Dynamic", dynamic),
     "### Secrets in files and variables",
-    "A broker also accepts Kafka's `config.providers` keys, which resolve placeholders for environment variables, files and directories, and `java.security.auth.login.config`, the path of a JAAS file. See [Coming from Kafka](../coming-from-kafka.md).",
+    "A broker also accepts Kafka's `config.providers` keys. With them, a config value can be a placeholder that " +
+      "is filled from an environment variable, a file or a directory. To use a JAAS file, set " +
+      "`java.security.auth.login.config` to its path. See [Coming from Kafka](../coming-from-kafka.md).",
     "## Topic configs",
-    "All topic configs are dynamic. Set them when you create a topic, or later with `config alter`. If a topic does not set a config, the first broker config in its row that is set supplies the value.",
+    "All topic configs are dynamic. Set them when you create a topic, or later with `config alter`. If a topic " +
+      "does not set a config, the value comes from the broker config in the same row. Where a row lists several " +
+      "broker configs, earlier ones take precedence.",
     ...configs(TOPIC_CONFIGS, "Broker config", brokerDefaults),
     "## Group configs",
     "Group configs apply to groups that use the consumer protocol (KIP-848). All of them are dynamic: set them with `config alter`. If a group does not set a config, the broker config in its row supplies the value.",

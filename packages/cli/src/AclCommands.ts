@@ -10,7 +10,9 @@ const RESOURCES: ReadonlyArray<Flag> = [
   {
     name: "user-principal",
     value: "NAME",
-    doc: "User that delegation tokens are created for, such as User:alice",
+    doc:
+      "User as a resource, such as User:alice. Controls who may create or describe delegation tokens for that " +
+      "user",
     repeated: true
   },
   { name: "cluster", doc: "The cluster itself" }
@@ -33,7 +35,9 @@ const COMMON: ReadonlyArray<Flag> = [
 const PATTERNS =
   "Choose resources with --topic, --group and the other resource flags. A name can be a prefix such as 'orders-*', or '*' for all names."
 const USER_AS_RESOURCE =
-  "--user sets the user that this command authenticates as. For compatibility, a --user value that contains a colon or ends in * is read as --user-principal instead."
+  "--user is the user that this command authenticates as. To name a user as the resource of an ACL, use " +
+  '--user-principal. The older spelling "--user User:alice" still works: a --user value names a resource if ' +
+  "it contains a colon or ends in *."
 
 export const acl: Command = {
   name: "acl",

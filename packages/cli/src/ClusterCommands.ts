@@ -172,7 +172,9 @@ export const cluster: Command = {
       name: "conflict",
       doc: "Print records that a node truncated from its log",
       notes: [
-        'Before a node truncates conflicting records, it saves them to a file. This command prints that file as one JSON line per record, in the format that "produce --json" reads.'
+        "If a node has records that conflict with the log of the partition leader, it saves them to a file before " +
+          'it truncates them. This command prints that file as one JSON line per record, in the format that "produce ' +
+          '--json" reads.'
       ],
       arguments: [{ name: "file", doc: "A file under conflicts/ or truncated/ in a data directory" }],
       flags: [],

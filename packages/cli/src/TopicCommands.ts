@@ -101,14 +101,14 @@ export const topic: Command = {
 export const produce: Command = {
   name: "produce",
   doc: "Write records to a topic from standard input or files",
-  notes: ["By default, each input line becomes the value of one record. The file name - means standard input."],
+  notes: ["By default, each input line becomes the value of one record."],
   arguments: [TOPIC],
   flags: [
     {
       name: "file",
       alias: "f",
       value: "FILE",
-      doc: "Read from this file instead of standard input",
+      doc: 'Read from this file instead of standard input. "--file -" reads standard input',
       repeated: true
     },
     { name: "whole", doc: "Send each file as one record" },

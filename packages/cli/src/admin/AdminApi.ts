@@ -245,7 +245,7 @@ export interface Acl extends AclAsked {
 export interface RecordHeader {
   readonly name: string
   readonly value: string | null
-  /** The exact bytes, if they are not valid UTF-8. When a record is written, it takes precedence over `value`. */
+  /** The exact bytes, if they are not valid UTF-8. If you write a header with both fields, `value` is ignored. */
   readonly valueBase64?: string | undefined
 }
 
@@ -304,7 +304,8 @@ export interface TraceSpan {
   /** The component that did the work: a fiber, a disk, another node or the client. */
   readonly by: string
   /**
-   * Milliseconds since the request was read. Negative for time that the request may have waited in the socket buffer.
+   * The start of the span, in milliseconds since the node read the request. It is negative if the span began earlier,
+   * while the request may have been waiting in the socket buffer.
    */
   readonly fromMs: number
   readonly toMs: number
@@ -432,7 +433,9 @@ export interface Page {
 export interface AdminApi {
   /** Returns this node's version, id and durability mode, and the addresses of all nodes. */
   readonly status: () => Promise<Status>
-  /** Returns the cluster's health: its nodes, controller, problems, unhealthy partitions and reassignments in progress. */
+  /**
+   * Returns the cluster's health: its nodes, controller, problems, unhealthy partitions and reassignments in progress.
+   */
   readonly cluster: () => Promise<Cluster>
 
   /** Lists topics, sorted by name. */
@@ -470,8 +473,9 @@ export interface AdminApi {
   /** Describes a consumer group: its members, and its committed offset and lag in each partition. */
   readonly group: (request: { readonly group: string }) => Promise<Group>
   /**
-   * Resets the committed offsets of a consumer group, and returns the old and new offsets. The group must have no members. `topics`
-   * defaults to all partitions with a committed offset. `dryRun` returns the result without changing anything.
+   * Resets the committed offsets of a consumer group, and returns the old and new offsets. The group must have no
+   * members. `topics` defaults to all partitions with a committed offset. `dryRun` returns the result without changing
+   * anything.
    */
   readonly resetGroup: (request: {
     readonly group: string
@@ -492,26 +496,32 @@ export interface AdminApi {
   readonly deleteGroup: (request: { readonly group: string }) => Promise<void>
 
   /**
-   * Reassigns partitions of a topic to the given replicas, and returns the partitions that were rejected. The first replica is the
-   * preferred leader. `partitions` defaults to all. `replicas: null` cancels a reassignment in progress.
+   * Reassigns partitions of a topic to the given replicas, and returns the partitions that were rejected. The first
+   * replica is the preferred leader. `partitions` defaults to all. `replicas: null` cancels a reassignment in progress.
    */
   readonly reassign: (request: {
     readonly topic: string
     readonly partitions?: ReadonlyArray<number> | undefined
     readonly replicas: ReadonlyArray<number> | null
   }) => Promise<ReadonlyArray<Refused>>
-  /** Elects the preferred (first) replica of each partition as its leader, and returns the partitions for which that failed. */
+  /**
+   * Elects the preferred (first) replica of each partition as its leader, and returns the partitions for which that
+   * failed.
+   */
   readonly electPreferred: () => Promise<ReadonlyArray<Refused>>
 
   /** Unregisters a node that will not return. Fails if the node is up or still has replicas. */
   readonly forgetNode: (request: { readonly node: number }) => Promise<void>
   /** Describes the metadata quorum: its leader, voters and observers. */
   readonly quorum: () => Promise<Quorum>
-  /** Adds a node to the cluster. The node joins once it is running. With `observer`, it never votes in the metadata quorum. */
+  /**
+   * Adds a node to the cluster. The node joins once it is running. With `observer`, it never votes in the metadata
+   * quorum.
+   */
   readonly addNode: (request: { readonly node: number; readonly observer?: boolean | undefined }) => Promise<void>
   /**
-   * Starts to decommission a node: its replicas move to the other nodes, and then it leaves the cluster. Fails if too few nodes would
-   * remain for all replicas, unless `fewerReplicas` is set.
+   * Starts to decommission a node: its replicas move to the other nodes, and then it leaves the cluster. Fails if too
+   * few nodes would remain for all replicas, unless `fewerReplicas` is set.
    */
   readonly removeNode: (request: {
     readonly node: number
@@ -534,8 +544,8 @@ export interface AdminApi {
   /** Describes a transaction: its state, producer, timeout and partitions. */
   readonly transaction: (request: { readonly transactionalId: string }) => Promise<Transaction>
   /**
-   * Lists hanging transactions. A transaction hangs if it is open in a partition that its coordinator does not know about, and its
-   * producer has not written there for `olderThanMs` (default: 15 minutes).
+   * Lists hanging transactions. A transaction hangs if it is open in a partition, but the coordinator does not know
+   * that. Only transactions with no write to the partition for `olderThanMs` (default: 15 minutes) are listed.
    */
   readonly hangingTransactions: (request?: {
     readonly olderThanMs?: number | undefined
@@ -546,8 +556,8 @@ export interface AdminApi {
   /** Lists SCRAM users and their mechanisms. */
   readonly users: () => Promise<ReadonlyArray<{ readonly user: string; readonly mechanisms: ReadonlyArray<string> }>>
   /**
-   * Creates a SCRAM user, or changes the password of an existing user. The request contains the password in plain text, so use
-   * `https://` between hosts.
+   * Creates a SCRAM user, or changes the password of an existing user. The request contains the password in plain text,
+   * so use `https://` between hosts.
    */
   readonly setPassword: (request: { readonly user: string; readonly password: string }) => Promise<void>
   /** Deletes a SCRAM user. */
@@ -568,7 +578,8 @@ export interface AdminApi {
   }) => Promise<ReadonlyArray<{ readonly partition: number; readonly offset: number }>>
 
   /**
-   * Deletes the records of a partition below `offset`, and returns the new log start offset. Without `offset`, it deletes all records.
+   * Deletes the records of a partition below `offset`, and returns the new log start offset. Without `offset`, it
+   * deletes all records.
    */
   readonly deleteRecords: (request: {
     readonly topic: string
@@ -585,16 +596,16 @@ export interface AdminApi {
     readonly slowerThanMs?: number | undefined
   }) => AsyncIterable<Trace>
   /**
-   * Returns the timing of writes that this node replicated as a follower. An entry is null if the write is no longer recorded. Traces
-   * already include this data.
+   * Returns the timing of writes that this node replicated as a follower. The result has one entry per requested write,
+   * which is null if the node has no timing for that write. Traces already include this data.
    */
   readonly replicaWrites: (request: {
     readonly node: number
     readonly writes: ReadonlyArray<{ readonly stream: number; readonly endOffset: number }>
   }) => Promise<ReadonlyArray<ReplicaWrite | null>>
   /**
-   * Streams cluster events, such as leader changes and rebalances. It starts with the `last` most recent events (default: 0, at most
-   * 1,000), and stops after them if `follow` is false.
+   * Streams cluster events, such as leader changes and rebalances. `last` is the number of past events to send first
+   * (default: 0, at most 1,000). If `follow` is false, the stream ends after those.
    */
   readonly events: (request?: {
     readonly kinds?: ReadonlyArray<string> | undefined
@@ -614,8 +625,8 @@ export interface AdminApi {
     readonly state: "starting" | "ready" | "paused" | "cut" | "stopped"
   }> | null>
   /**
-   * Injects a fault into a node of `cluster dev` or recovers the node, and returns a message that describes the result. `cut` partitions
-   * the node from its peers, and `mend` heals the partition.
+   * Injects a fault into a node of `cluster dev` or recovers the node, and returns a message that describes the result.
+   * `cut` partitions the node from its peers, and `mend` heals the partition.
    */
   readonly devOrder: (request: {
     readonly node: number

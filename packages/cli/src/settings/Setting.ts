@@ -243,7 +243,9 @@ export const SETTINGS: ReadonlyArray<Setting> = [
   {
     name: "peer",
     value: "N@HOST:PORT",
-    doc: "ID and peer address of a cluster node. Give it once per node, including this node",
+    doc:
+      "ID and peer address of a cluster node. For a new cluster, list every node, including this one. To join an " +
+      "existing cluster, list this node and any existing node",
     repeated: true,
     show: ({ peers }) => (peers ?? []).map(({ node, host, port }) => `${node}@${host}:${port}`).join(", "),
     read: (text, where, draft) => {
@@ -272,7 +274,9 @@ export const SETTINGS: ReadonlyArray<Setting> = [
   {
     name: "previous-cluster-secret-file",
     value: "FILE",
-    doc: 'File with the old secret, which is also accepted while you rotate secrets. Pass "none" instead of a file if the cluster had no secret',
+    doc:
+      "File with the old secret, which is also accepted while you rotate secrets. When you add the first secret " +
+      'to a running cluster, pass "none" to keep accepting nodes that have no secret yet',
     show: ({ previousClusterSecret: secret }) => (secret instanceof Uint8Array ? "(hidden)" : (secret ?? "")),
     read: (text, where, draft) => {
       draft.previousClusterSecretFile = readText(text, where, "a file, or none")
@@ -302,7 +306,7 @@ export const SETTINGS: ReadonlyArray<Setting> = [
   {
     name: "admin-key-file",
     value: "FILE",
-    doc: "File with the bearer token that the admin port requires (text without spaces)",
+    doc: "File with the admin key, the bearer token that the admin port requires (text without spaces)",
     show: ({ admin }) => (typeof admin === "object" && admin.key !== undefined ? "(hidden)" : ""),
     read: (text, where, draft) => {
       draft.adminKeyFile = readText(text, where, "a file")
@@ -320,7 +324,9 @@ export const SETTINGS: ReadonlyArray<Setting> = [
   {
     name: "otlp-sample",
     value: "SHARE",
-    doc: "Fraction of all requests to export as traces, such as 0.01, in addition to slow and failed requests",
+    doc:
+      "Fraction of requests to export as traces, such as 0.01. Slow and failed requests are exported regardless " +
+      "of this setting",
     fallback: "0",
     show: ({ otlpSample }) => String(otlpSample ?? 0),
     read: (text, where, draft) => {

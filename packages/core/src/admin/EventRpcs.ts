@@ -4,8 +4,8 @@ import * as Schema from "effect/Schema"
 import { AdminError } from "./AdminErrors.ts"
 
 /**
- * Each event has one of these kinds, and the fields in parentheses. Newer nodes may send other kinds; a client can
- * still show their `text`.
+ * Each event has one of these kinds. The parentheses list the extra fields of each kind. Newer nodes may send other
+ * kinds; a client can still show their `text`.
  *
  * - `leader-changed`: a partition has a new leader (`topic`, `partition`, and `subject`, which is the new leader or -1
  *   for none). If many partitions change at once, one event without `topic` and `partition` summarizes them.

@@ -20,7 +20,8 @@ export const TraceSpan = Schema.Struct({
   /** The component that did the work: a fiber, a disk, another node or the client. */
   by: Schema.String,
   /**
-   * Milliseconds since the request was read. Negative for time that the request may have waited in the socket buffer.
+   * The start of the span, in milliseconds since the node read the request. It is negative if the span began earlier,
+   * while the request may have been waiting in the socket buffer.
    */
   fromMs: Schema.Number,
   toMs: Schema.Number,
@@ -92,8 +93,8 @@ export const FollowTraces = Rpc.make("FollowTraces", {
 })
 
 /**
- * Returns the timing of writes that this node replicated as a follower. An entry is null if the write is no longer
- * recorded.
+ * Returns the timing of writes that this node replicated as a follower. The result has one entry per requested write,
+ * which is null if the node has no timing for that write.
  */
 export const ReplicaWrites = Rpc.make("ReplicaWrites", {
   payload: {

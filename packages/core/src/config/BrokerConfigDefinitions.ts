@@ -96,8 +96,8 @@ const GENERAL: ReadonlyArray<ConfigDefinition> = [
     "metadata.acks",
     "string",
     "quorum",
-    `${CLUSTER_ONLY}When a config or quota change is acknowledged: quorum (once committed) or leader (the change may ` +
-      "be lost in a failover).",
+    `${CLUSTER_ONLY}Controls when a config or quota change is acknowledged. With "quorum", the change must be ` +
+      'committed first. With "leader", it only has to be on the disk of the controller, so a failover can lose it.',
     {
       values: ["quorum", "leader"]
     }
@@ -144,8 +144,8 @@ const NETWORK: ReadonlyArray<ConfigDefinition> = [
     "queued.max.request.bytes",
     "long",
     -1,
-    "The maximum number of request bytes held in memory, capped at 256 MiB. Above the limit, the broker stops " +
-      "reading from connections."
+    "The maximum number of request bytes held in memory, capped at 256 MiB. -1 means 256 MiB. Above the limit, " +
+      "the broker stops reading from connections."
   ),
   define(
     "max.connections.per.ip.overrides",

@@ -30,7 +30,8 @@ export const GROUP_COORDINATOR_CONFIGS: ReadonlyArray<ConfigDefinition> = [
     "group.coordinator.rebalance.protocols",
     "list",
     "classic,consumer",
-    "The enabled group rebalance protocols.",
+    'The enabled group rebalance protocols. The values "share" and "streams" are accepted, but those protocols ' +
+      "are not supported.",
     {
       values: ["classic", "consumer", "share", "streams"]
     }
@@ -43,7 +44,7 @@ export const GROUP_COORDINATOR_CONFIGS: ReadonlyArray<ConfigDefinition> = [
     "group.coordinator.append.linger.ms",
     "int",
     -1,
-    `${NO_EFFECT}Records that arrive during one sync are batched into one write.`,
+    `${NO_EFFECT}Instead of lingering, the coordinator batches the records that arrive during an fsync.`,
     {
       min: -1
     }

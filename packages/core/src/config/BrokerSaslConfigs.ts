@@ -43,8 +43,8 @@ export const SASL_CONFIGS: ReadonlyArray<ConfigDefinition> = [
     "sasl.oauthbearer.jwks.endpoint.url",
     "string",
     null,
-    "The https:// or file: URL of the JSON Web Key Set that verifies OAUTHBEARER tokens. If unset, OAUTHBEARER " +
-      "is not offered."
+    "The URL of the JSON Web Key Set that verifies OAUTHBEARER tokens. It can be an HTTPS URL or a file URL. If " +
+      "unset, OAUTHBEARER is not offered."
   ),
   define(
     "sasl.oauthbearer.jwks.endpoint.refresh.ms",

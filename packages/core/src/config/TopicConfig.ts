@@ -194,7 +194,7 @@ const RECORDS: ReadonlyArray<ConfigDefinition> = [
     "int",
     1_048_588,
     ["message.max.bytes"],
-    "The maximum size of a record batch, after compression. The value can be at most 16 MiB - 64 KiB.",
+    "The maximum size of a record batch, after compression. The value can be at most 16711680 (just under 16 MiB).",
     { min: 0, check: messageBytesProblem }
   ),
   topic(
@@ -235,7 +235,7 @@ const RECORDS: ReadonlyArray<ConfigDefinition> = [
     "int",
     -1,
     ["compression.gzip.level"],
-    "The compression level if the broker compresses with gzip.",
+    "The compression level if the broker compresses with gzip: 1 to 9, or -1 for the default level.",
     {
       check: (text) => (/^(-1|[1-9])$/.test(text) ? undefined : "Value must be between 1 and 9 or equal to -1")
     }
@@ -286,7 +286,7 @@ const REPLICATION: ReadonlyArray<ConfigDefinition> = [
     "list",
     "",
     [],
-    `${NO_EFFECT}leader.replication.throttled.rate applies to all reassignments.`,
+    `${NO_EFFECT}The broker's throttle rates apply to all reassignments, so you do not need to list replicas.`,
     {
       check: throttledReplicasProblem
     }
@@ -296,7 +296,7 @@ const REPLICATION: ReadonlyArray<ConfigDefinition> = [
     "list",
     "",
     [],
-    `${NO_EFFECT}leader.replication.throttled.rate applies to all reassignments.`,
+    `${NO_EFFECT}The broker's throttle rates apply to all reassignments, so you do not need to list replicas.`,
     {
       check: throttledReplicasProblem
     }
@@ -317,10 +317,24 @@ const REMOTE: ReadonlyArray<ConfigDefinition> = [
     [],
     `${TIERING}In Kafka, it deletes remote data when remote storage is disabled.`
   ),
-  topic("local.retention.ms", "long", -2, ["log.local.retention.ms"], `${TIERING}-2 means retention.ms.`, { min: -2 }),
-  topic("local.retention.bytes", "long", -2, ["log.local.retention.bytes"], `${TIERING}-2 means retention.bytes.`, {
-    min: -2
-  })
+  topic(
+    "local.retention.ms",
+    "long",
+    -2,
+    ["log.local.retention.ms"],
+    `${TIERING}In Kafka, -2 means the same value as retention.ms.`,
+    { min: -2 }
+  ),
+  topic(
+    "local.retention.bytes",
+    "long",
+    -2,
+    ["log.local.retention.bytes"],
+    `${TIERING}In Kafka, -2 means the same value as retention.bytes.`,
+    {
+      min: -2
+    }
+  )
 ]
 
 /** All topic config definitions, keyed and sorted by name. */

@@ -55,7 +55,8 @@ export const filesMetrics = (page: MetricPage, flusher: FlusherStats, cleaner: C
   page.counter("chronik_settled_bytes_total", "Bytes flushed from the WAL to segment files.", flusher.flushedBytes)
   page.counter(
     "chronik_carried_bytes_total",
-    "Bytes relocated to the head of the WAL because their partition had too little data to flush to a segment file.",
+    "Bytes copied from an old WAL file to the newest one instead of being flushed to a segment file. This " +
+      "happens if a partition has too little data to flush, or if its files cannot be written.",
     flusher.relocatedBytes
   )
   page.counter("chronik_compaction_read_bytes_total", "Bytes read by log compaction.", cleaner.bytesRead)
