@@ -1,9 +1,9 @@
 /**
- * The ledger compares the records that each lane sent and the broker acknowledged with the records that are read back.
+ * The ledger checks a benchmark run: it compares the records that were written with the records that are read back.
  *
- * A lane numbers its records from 0 and writes to one partition, so its records must come back in order and exactly
- * once. An acknowledged record that is missing is lost. A record that was rejected or got no response may or may not be
- * there.
+ * A lane is one producer connection that writes to one partition. It numbers its records from 0, and they must come
+ * back in order and exactly once. An acknowledged record that is missing is lost. A record that was rejected or got no
+ * response may or may not be there.
  */
 
 /** A half-open range of sequence numbers whose outcome is unknown. */

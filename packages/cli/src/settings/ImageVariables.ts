@@ -1,6 +1,6 @@
 /**
- * The environment variables of a Kafka image during their translation into properties. It tracks which variables have
- * been used.
+ * Reads the environment variables of a Kafka Docker image, and tracks which of them have been translated into
+ * properties.
  */
 import { given, injectedNames, readFile, type SourceInput } from "./Environment.ts"
 import type { KafkaProperty } from "./ServerProperties.ts"

@@ -2,7 +2,7 @@
  * `--kafka-env`: translates the variables of the Apache, Confluent and Bitnami Kafka images into Kafka properties.
  *
  * This module only translates. `ServerProperties.ts` and `KafkaCluster.ts` decide whether a property is applied,
- * harmless or rejected.
+ * rejected, or accepted without effect.
  */
 import { isAboutSecurity, JAAS_FILE, keepsEmptyValue } from "@chronik-effect/core/config/SettingRule.ts"
 import { bitnamiPaths, bitnamiProperties, isBitnami, isBitnamiVariable } from "./BitnamiVariables.ts"
@@ -47,8 +47,8 @@ const unescaped = (text: string): string =>
   parseProperties(`x=${text.trim().replace(/(?<!\\)\r?\n/g, "\\n")}`)[0]!.value
 
 /**
- * Chooses between `KAFKA_X` and `KAFKA_CFG_X`. The images nearly always prefer `KAFKA_X`. Because that is a guess, a
- * conflict in a security config is an error.
+ * Chooses between `KAFKA_X` and `KAFKA_CFG_X`. `KAFKA_X` wins, as it nearly always does in the images. Because that
+ * choice can be wrong, a conflict in a security config is an error.
  */
 function chooseDuplicate(one: KafkaProperty, other: KafkaProperty, { problems, warnings }: Resolution): KafkaProperty {
   const [winner, loser] = isBitnamiVariable(one.origin) ? [other, one] : [one, other]
@@ -69,7 +69,8 @@ function directProperties(variables: ImageVariables, resolution: Resolution): Re
     const duplicate = found.get(property.name)
     found.set(property.name, duplicate === undefined ? property : chooseDuplicate(duplicate, property, resolution))
   }
-  // The images write an empty variable into the file too, but derive an empty KAFKA_LISTENERS from the advertised listeners.
+  // The images turn an empty variable into an empty property. The exception is KAFKA_LISTENERS: if it is empty, they
+  // derive its value from the advertised listeners.
   for (const variable of variables.empty) {
     const name = keyOf(variable)
     const counts = isAboutSecurity(name) || keepsEmptyValue(name) || (NEVER_EMPTY.has(name) && name !== "listeners")
@@ -80,8 +81,8 @@ function directProperties(variables: ImageVariables, resolution: Resolution): Re
 
 /** Translates the Apache and Confluent TLS variables, which name stores and password files in one directory. */
 function* secretsProperties(variables: ImageVariables, own: Properties): Generator<KafkaProperty> {
-  // The images apply these variables only to a listener whose name ends with SSL. For other names, they are used as
-  // defaults.
+  // As in the images, these variables override the ssl.* properties if an advertised listener's name ends with SSL.
+  // Otherwise the images ignore them, and this function uses them only for properties that are not set.
   const overrides = own.get("advertised.listeners")?.value.includes("SSL://") === true
   for (const [variable, name] of [
     ["KAFKA_SSL_KEYSTORE_FILENAME", "ssl.keystore.location"],
@@ -134,8 +135,8 @@ function* jvmProperties(variables: ImageVariables, { problems }: Resolution): Ge
 }
 
 /**
- * Applies the cluster id. The image's own variable takes precedence: `CLUSTER_ID` for Apache and Confluent, the other
- * two for Bitnami.
+ * Applies the cluster id. The image's own variable takes precedence: `CLUSTER_ID` for Apache and Confluent, and
+ * `KAFKA_CLUSTER_ID` or `KAFKA_KRAFT_CLUSTER_ID` for Bitnami.
  */
 function applyClusterId(variables: ImageVariables, { draft, origins }: Resolution): void {
   const { env } = variables.input

@@ -24,7 +24,8 @@ export const errorOf = (error: unknown): CallError =>
   error instanceof CallError ? error : new CallError("Defect", String(error))
 
 /**
- * Makes the call at once, whenever the payload changes, and every `everyMs`. Polling pauses while the page is hidden.
+ * Makes the call on the first render, and repeats it every `everyMs` and whenever the payload changes. Polling pauses
+ * while the page is hidden.
  */
 export function useCall<T extends CallTag>(tag: T, payload: Payload<T>, everyMs?: number): CallState<Success<T>> {
   const [state, setState] = useState<{ value?: Success<T>; error?: CallError }>({})

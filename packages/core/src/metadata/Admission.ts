@@ -3,9 +3,10 @@
  * received the request built the command from a possibly stale image, and the command may be in transit for as long as
  * its client waits.
  *
- * These checks are not part of `replay`, whose rules must stay the same for stored logs and other releases. They
- * therefore see only applied commands, not commands in flight. To cover the gap, the controller marks a node as gone
- * before unregistering it, and moves any replica that slips through (`controller/Decommission`).
+ * These checks are not part of `replay`, whose rules must stay the same for stored logs and other releases. As a
+ * result, the checks see only applied commands, and can miss a node's removal that is still in flight. So the
+ * controller marks a leaving node as gone before unregistering it, and moves any replica that is still placed on that
+ * node (`controller/Decommission`).
  */
 import { ErrorCode } from "../model/ErrorCode.ts"
 import { type AlterConfigs, type Command, ConfigResource, type CreatePartitions, type CreateTopic } from "./Command.ts"
@@ -36,7 +37,7 @@ const rejectedRemoval = (
   return rejected(ErrorCode.BROKER_ID_NOT_REGISTERED, `Node ${resource} is not a member of this cluster.`).result
 }
 
-/** Rejects new partitions on a node that has left. A partition with no other replica would never get a leader. */
+/** Rejects new partitions on a node that has left. A partition whose only replica is there would never get a leader. */
 const rejectedPlacement = (
   image: MetadataImage,
   command: CreateTopic | CreatePartitions

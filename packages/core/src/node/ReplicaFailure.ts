@@ -8,8 +8,8 @@ import { majorityOf } from "../metadata/Replicas.ts"
 /**
  * The kinds of failure, from least to most severe.
  *
- * - `damaged`: some records cannot be read, but the replica knows where its log ends. It responds to promise requests,
- *   and keeps working while the other replicas need it.
+ * - `damaged`: some records cannot be read, but the replica knows where its log ends. It still takes part in leader
+ *   elections, and keeps working as long as the other in-sync replicas are not a majority without it.
  * - `broken`: its code threw an exception, so its memory cannot be trusted. It stops. After a restart it counts as
  *   `damaged`.
  * - `incomplete`: its log may end before a position that it acknowledged. It stops, and a restart does not change that.
@@ -46,7 +46,7 @@ export const mustStop = (failure: ReplicaFailure | undefined, { replicas, adding
 export const isSpare = ({ replicas, adding, isr }: PartitionImage, node: number): boolean =>
   isr.filter((other) => other !== node).length >= majorityOf(replicas.length - adding.length)
 
-/** Returns the failure of a replica that, as its leader has proven, lost records that it had acknowledged. */
+/** Returns the failure for a replica that has lost acknowledged records. A request from its leader proves the loss. */
 export const lostAcknowledged = (offset: number): ReplicaFailure => ({
   kind: "incomplete",
   reason: `The log lacks records up to offset ${offset} that this replica had acknowledged: the data directory was restored from a snapshot, or the disk lost synced writes.`

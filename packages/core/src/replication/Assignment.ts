@@ -25,14 +25,14 @@ export interface Assignment {
   readonly pending?: number | undefined
   readonly minInSync: number
   /**
-   * The in-sync set in the image when the epoch starts. As in Kafka, the new leader starts from this set, so it need
-   * not reject acks=all until the followers respond. The set never decides a commit. If absent, it is all replicas in
-   * epoch 0, and only the leader in later epochs.
+   * The in-sync set in the metadata image when the epoch starts. As in Kafka, the new leader starts from this set, so
+   * it need not reject acks=all until the followers respond. Commits depend on a quorum, never on this set. If absent,
+   * it is all replicas in epoch 0, and only the leader in later epochs.
    */
   readonly isr?: ReadonlyArray<number>
   /**
-   * Whether this process may lead in `epoch`, which requires that it was elected after its current incarnation
-   * registered (rule 19). The caller computes this from the image's `electedAt` and `registeredAt`.
+   * Whether this process may lead in `epoch`. It may only if the election happened after this process registered with
+   * the controller (rule 19). The caller computes this from `electedAt` and `registeredAt` in the metadata image.
    */
   readonly mayLead: boolean
 }
@@ -70,15 +70,15 @@ export interface ReplicaOptions {
   /** The maximum lag, in offsets, at which a learner may be promoted to a counted replica. */
   readonly caughtUpOffsets: number
   /**
-   * The same limit as a time, for loads under which a learner always lags by more offsets. A follower within this lag
-   * also joins the in-sync set.
+   * A learner may also be promoted if it lags by at most this time, because under heavy load it may never get within
+   * `caughtUpOffsets`. A follower within this lag also joins the in-sync set.
    */
   readonly caughtUpMs: number
   /** How long to wait for a response before retrying an append request. */
   readonly retryMs: number
   /**
-   * How long after the last request an idle follower is sent a new high watermark. Until then, the next append may
-   * carry it.
+   * How long the leader waits after its last request before it sends a new high watermark to an idle follower. An
+   * append during that time carries the high watermark instead.
    */
   readonly highWatermarkDelayMs: number
   /** The high watermark is written to the WAL after it has advanced by this many offsets. */
@@ -101,8 +101,8 @@ export const defaultReplicaOptions: ReplicaOptions = {
 /** A replica's log as found by recovery. All of it is durable. */
 export interface RecoveredReplica {
   /**
-   * The epoch starts in log order. The first is the epoch at `logStartOffset`, and is `unclean` if it or an earlier
-   * epoch started uncleanly. A new log has [ORIGIN].
+   * The epoch start records, in log order. The first is for the epoch at `logStartOffset`, and is `unclean` if that or
+   * an earlier epoch started uncleanly. A new log has one entry, `ORIGIN` (epoch 0 at offset 0).
    */
   readonly markers: ReadonlyArray<{ readonly epoch: number; readonly offset: number; readonly unclean: boolean }>
   readonly logStartOffset: number

@@ -1,6 +1,6 @@
 /**
- * The follower of one partition in one epoch. It appends the leader's requests to its log, and acknowledges the prefix
- * that it has verified.
+ * The follower of one partition in one epoch. It appends the records that the leader sends, and acknowledges the prefix
+ * of its log that it has verified to match the leader's log.
  *
  * `Replica` owns the follower, and passes it only the requests from its leader, in its epoch, addressed to this
  * replica. A new follower is created for each epoch, so a verified position never outlives the epoch in which it was
@@ -17,8 +17,8 @@ export class Follower<D> {
   readonly epoch: number
   readonly #context: ReplicaContext<D>
   /**
-   * The end of the prefix that was verified against this leader in this epoch. It is enqueued but may not be durable.
-   * Never decreases.
+   * The end of the prefix that was verified against this leader in this epoch. Its records are queued for writing, but
+   * may not be durable yet. Never decreases.
    */
   #verified: OffsetAndEpoch | undefined
   #acknowledged: OffsetAndEpoch = NO_POSITION
@@ -29,8 +29,8 @@ export class Follower<D> {
   /** The value from the leader's last request; see `AppendRequest.heldByAll`. */
   heldByAll = 0
   /**
-   * The write that must be durable before any acknowledgement is sent: the promise raised by the first accepted request
-   * (rule 9), or a new log start.
+   * The sequence number of a write that must be durable before any acknowledgement is sent. That write stores either
+   * the promise of this epoch (rule 9) or a new log start offset.
    */
   #acknowledgeAfter = 0
   /** Whether the records that the current request truncates were saved to a file. */
@@ -50,7 +50,7 @@ export class Follower<D> {
     const { log } = this.#context
     assert(
       request.epoch === this.epoch && log.promised <= this.epoch,
-      "an append request must be accepted only at or above the promise"
+      "an accepted append request must be from this epoch, and no later epoch may have been promised"
     )
     if (!wellFormed(request)) return
     const continues = this.#continues(request)
@@ -63,7 +63,7 @@ export class Follower<D> {
       return
     }
     if (!continues && !this.#mayAccept(request, held)) return
-    // Rule 9: accepting a request raises the promise, before anything else in the request is written.
+    // Rule 9: accepting a request also promises its epoch. The promise is written before anything in the request.
     if (log.promised < this.epoch) this.#acknowledgeAfter = log.promise(this.epoch, false)
     if (!held) this.#truncate(request.previous, request, true)
     this.#session = Math.max(this.#session, request.session)
@@ -131,8 +131,8 @@ export class Follower<D> {
   }
 
   /**
-   * Returns whether the batch is a filler that must be skipped; see `Batch`. A batch that spans the log start (after
-   * DeleteRecords) is kept whole.
+   * Returns whether the batch is a filler (an empty batch that covers compacted offsets) that must be skipped; see
+   * `Batch`. A batch that spans the log start (after DeleteRecords) is kept whole.
    */
   #isFiller(
     { baseOffset, endOffset }: Batch<D>,
@@ -159,8 +159,8 @@ export class Follower<D> {
   }
 
   /**
-   * Truncates the log at `to`, or resets it if nothing before `to` remains. Truncating below the high watermark is
-   * allowed only across an unclean election (rule 21), or if the records were saved.
+   * Truncates the log at `to`, or resets it if nothing before `to` remains. Records below the high watermark may be
+   * removed only if this log missed an unclean election (rule 21), or if they were first saved to a file.
    */
   #truncate(to: OffsetAndEpoch, request: AppendRequest<D>, whole: boolean): void {
     const { log } = this.#context

@@ -5,9 +5,9 @@
  * Postponing the deadline does not move the timer. The alarm then fires early, and its owner finds nothing to do and
  * sets it again. An election timer that every heartbeat postpones therefore costs one comparison per heartbeat.
  *
- * An alarm that fires late means that this process got no CPU time. Messages that arrived meanwhile are waiting in its
- * sockets and are read first. Otherwise a state machine would consider its peers dead only because it was stalled
- * itself.
+ * A timer that fires late means that this process got no CPU time. The alarm then lets the process read the messages
+ * that arrived meanwhile, before it calls its owner. Otherwise a state machine would consider its peers dead only
+ * because it was stalled itself.
  */
 import { nextRound } from "../io/EventLoopTick.ts"
 import type { Deadline, Deadlines } from "./Deadlines.ts"

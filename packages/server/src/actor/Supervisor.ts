@@ -3,10 +3,11 @@
  *
  * In Effect, a forked fiber fails silently. Every fiber that should live as long as the node (or a partition, listener
  * or peer) is therefore started here: a failure is logged with its cause, counted, and handled by the restart policy.
- * `onDown` runs before a restart, so that an actor can complete the waiters that its previous incarnation left behind.
  *
- * The supervisor deliberately owns no mailbox, because a mailbox belongs to its actor and outlives the fiber that reads
- * it. `observe/Fibers` shows the mailbox depth, what the fiber is waiting for, and why it failed.
+ * Many of these fibers are actors: they process messages from a queue, their mailbox. Before a restart, `onDown` lets
+ * an actor respond to the callers that the failed fiber left waiting. The mailbox belongs to the actor, not to the
+ * supervisor, and survives the restart. `observe/Fibers` shows the mailbox depth, what the fiber is waiting for, and
+ * why it failed.
  */
 import { Cause, Duration, Effect, Exit, type Fiber, type Scope, Supervisor } from "effect"
 import { type EventLog, Events } from "../observe/EventLog.ts"
@@ -20,8 +21,7 @@ export interface SupervisedOptions extends FiberOptions {
    */
   readonly restart: "always" | "never" | { readonly max: number }
   /**
-   * Runs after each failure, before the restart, to complete work that the failed incarnation left pending. Must not
-   * throw.
+   * Runs after each failure, before the restart, to complete work that the failed fiber left pending. Must not throw.
    */
   readonly onDown?: (cause: Cause.Cause<unknown>) => void
   /** Runs once, after a failure that is not followed by a restart. */
@@ -32,7 +32,7 @@ const WINDOW_MS = 60_000
 const BACKOFF_MS_MIN = 50
 const BACKOFF_MS_MAX = 1_000
 
-/** Restart counts of supervised fibers since the process started, by fiber name. Read by metrics and tests. */
+/** Failure counts of supervised fibers since the process started, by fiber name. Only tests read it. */
 export const restarts: Map<string, number> = new Map()
 
 const countRestart = (name: string) => restarts.set(name, (restarts.get(name) ?? 0) + 1)

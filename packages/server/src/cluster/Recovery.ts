@@ -48,7 +48,7 @@ export const recover = Effect.fnUntraced(function* (options: RecoveryOptions) {
     return yield* new RecoveryRejected({ message: `${directory} cannot be recovered: ${MOVE_INTERRUPTED}` })
   }
   const self = { node: identity.nodeId, directoryId: identity.directoryId }
-  // A node that ran alone before it got peers has no cluster file.
+  // A node that started out standalone has no cluster file, even if peers were added later.
   const file = (yield* loadClusterFile(directory)) ?? { clusterId: identity.clusterId, voters: [self] }
   const files = SnapshotFile.make(disk, disk.join(directory, "metadata"))
   const { image, members, endOffset, term } = yield* readMetadata(options, files, file)
@@ -90,8 +90,8 @@ const readMetadata = Effect.fnUntraced(function* (
   const { snapshot, entries } = log.recovered
   const firstIndex = (snapshot?.index ?? 0) + 1
   const base = snapshot === undefined ? emptyImage(clusterId) : decodeSnapshot(snapshot.payload)
-  // Use the oldest term, because the vote for a later term may exist only in the page cache. No former member will
-  // compare this term.
+  // Use the oldest term. The vote for a later term may not be synced yet, and if a power failure lost it, the
+  // snapshot's term would be ahead of the last vote. An old term is safe, because no former member will see it.
   const term = snapshot?.term ?? entries[0]?.term
   if (term === undefined) {
     return yield* new RecoveryRejected({ message: `${directory} holds no metadata, so there is nothing to recover.` })

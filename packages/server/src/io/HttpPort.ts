@@ -1,5 +1,5 @@
 /**
- * The HTTP port, for the few clients that inspect a node.
+ * The HTTP server behind the admin port. It is designed for a small number of clients.
  *
  * Binding it adds almost nothing to startup time, because Node's HTTP module and the request handler are loaded on the
  * first connection. Everything that a client can grow is bounded: connections, headers, the request body, and output
@@ -53,7 +53,7 @@ export interface HttpPort {
 }
 
 /**
- * Loads the request handler on the first connection. If it throws, the error goes to `report` and the connection is
+ * Loads the request handler on the first connection. If loading fails, the error goes to `report` and the connection is
  * closed.
  */
 export type LoadExchanges = () => Promise<(exchange: HttpExchange) => void>
@@ -136,8 +136,8 @@ class Connections {
   readonly #byHttpSocket = new WeakMap<net.Socket, Connection>()
 
   /**
-   * Adds a connection. Call the returned function with the socket that carries HTTP, which is a different object with
-   * TLS.
+   * Adds a connection. Call the returned function with the socket that carries HTTP: `socket` itself, or the TLS socket
+   * that wraps it.
    */
   add(socket: net.Socket): (httpSocket: net.Socket) => void {
     const deadline = setTimeout(() => socket.destroy(), HEADERS_MS_MAX).unref()

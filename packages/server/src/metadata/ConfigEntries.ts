@@ -3,8 +3,9 @@
  * source of that value, and its synonyms.
  *
  * Synonyms are in Kafka's order: by source, and within a source by the key's own synonym order. As in Kafka, the list
- * starts at the first entry with the key's own name (for a topic key, the name of its first broker key), and earlier
- * entries are dropped. So if only `log.retention.hours` is set, `retention.ms` is shown as a default without synonyms.
+ * starts at the first entry with the key's own name, and earlier entries are dropped. A topic key uses the name of its
+ * main broker synonym for this: `retention.ms` uses `log.retention.ms`. So if only `log.retention.hours` is set,
+ * `retention.ms` is shown as a default without synonyms.
  *
  * The values of secrets and of unknown keys are never shown.
  */

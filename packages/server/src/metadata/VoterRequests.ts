@@ -1,6 +1,7 @@
 /**
- * Handles client requests to change the voters of the metadata log. The desired membership is stored in the metadata,
- * and the leader of the log carries it out (`core/node/VoterPlan`). The response waits until the voters have changed.
+ * Handles client requests to change the voters of the metadata log. A request stores the desired membership in the
+ * metadata, and the log's leader then changes the voters to match (`core/node/VoterPlan`). The response waits until the
+ * voters have changed.
  */
 import { type DesiredMembership, membershipCommand } from "@chronik-effect/core/metadata/DesiredMembership.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"

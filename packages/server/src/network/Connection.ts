@@ -28,7 +28,7 @@ export interface ConnectionHandler {
   readonly handle: (request: Request) => void
   /** Called when a connection has authenticated. */
   readonly admitted: (connection: Connection) => void
-  /** Called when all responses are sent and only the client's half of the close remains. */
+  /** Called when a graceful close has sent all responses and is only waiting for the client to close its end. */
   readonly finished: (connection: HandlerConnection) => void
   /** Called once per connection, after its socket has closed. */
   readonly closed: (connection: HandlerConnection) => void
@@ -62,7 +62,7 @@ export class Connection implements RequestOwner, SocketEvents, FrameOwner, EndOf
   private paused = false
   /** Whether the client is throttled. The socket is not read meanwhile. */
   private muted = false
-  /** Whether a request must take effect before the next request is handled. */
+  /** True while the connection waits for a request to take effect before it handles the next one. */
   private held = false
   /**
    * Whether the connection is closing gracefully: it reads no more requests, and closes once all responses are sent.
@@ -367,9 +367,7 @@ export class Connection implements RequestOwner, SocketEvents, FrameOwner, EndOf
     if (this.idleSweeps >= stuckSweepsMax && (this.finished || (this.traffic.isPrivileged(this) && this.mayHandle()))) {
       if (!this.finished) this.traffic.stats.closedStuck++
       this.close(
-        this.finished
-          ? null
-          : "the client is holding the node's receive memory with a request that it does not finish sending"
+        this.finished ? null : "the client stopped sending in the middle of a request, which ties up receive memory"
       )
       return
     }

@@ -3,10 +3,10 @@
  * why any failed.
  *
  * `actor/Supervisor` registers each fiber that it starts. An entry is the fiber's Effect supervisor, so the runtime
- * itself reports when the fiber blocks and on what. That costs two stores and one clock read each time a mailbox runs
- * empty. Names, depths and descriptions are computed on demand.
+ * itself reports when the fiber blocks and on what. That costs two field writes and one clock read each time the fiber
+ * blocks. Names, mailbox depths and wait descriptions are computed on demand.
  *
- * **Bounds** One entry per live fiber. The newest `GIVEN_UP_MAX` permanently failed fibers are also kept, so that the
+ * **Bounds:** one entry per live fiber. The newest `GIVEN_UP_MAX` permanently failed fibers are also kept, so that the
  * cause of an offline partition stays visible. A listing returns at most the requested number of fibers, most urgent
  * first, and counts the rest.
  */

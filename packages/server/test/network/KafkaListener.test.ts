@@ -173,7 +173,7 @@ describe.each(["onread", "data"] as const)("the listener whose connections read 
     await until("the small one is served", () => other.responses.length === 1)
     await until("the one that goes on is served", () => halves[3]!.responses.length === 1)
     expect(listener.stats.closedStuck).toBeGreaterThan(0)
-    await until("it is logged", () => logged.some((line) => line.includes("does not finish sending")))
+    await until("it is logged", () => logged.some((line) => line.includes("in the middle of a request")))
   })
 
   it("closes idle connections, but not those that wait for a response", async () => {

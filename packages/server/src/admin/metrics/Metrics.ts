@@ -1,8 +1,8 @@
 /**
  * `/metrics`: collects all metrics of the node on each scrape.
  *
- * Names follow Prometheus conventions. `observe/Measures` holds the values that the layers record as they work.
- * Everything else is read here from the service that owns it.
+ * Names follow Prometheus conventions. Values that must be recorded as they occur, such as latencies, come from
+ * `observe/Measures`. Everything else is read here from the service that owns it.
  */
 import { Effect } from "effect"
 import { makeHealthReport } from "../../cluster/HealthReport.ts"

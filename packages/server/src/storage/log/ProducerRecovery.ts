@@ -27,12 +27,12 @@ export const recoverProducers = (store: PartitionStore, recovered: RecoveredLog)
     producers.add(snapshot.producers)
     if (snapshot.transactions !== undefined) {
       producers.transactions.decode(snapshot.transactions)
-      // The snapshot may be older than the last compaction. Apply that before replaying the log, so that transactions
-      // opened by the replay stay open.
+      // The snapshot may be older than the last compaction. Update its transactions for that compaction before the log
+      // is replayed, so that transactions opened by the replay stay open.
       producers.transactions.cleanedTo(store.cleanedOffset)
     }
-    // The markers of the snapshot's open transactions may have been deleted since, and those transactions would then
-    // never end.
+    // Skip a snapshot with open transactions if the records right after it have been deleted. They may have included
+    // the commit or abort markers, and those transactions would then never end.
     const isOutdated = mayLackNewest && snapshot.fromOffset < firstHeld && producers.transactions.openCount > 0
     // The snapshot may be ahead of the durable log. If truncating it loses state, try the older snapshot.
     if (!isOutdated && (snapshot.endOffset <= store.logEndOffset || producers.truncateTo(store.logEndOffset))) {
@@ -49,7 +49,8 @@ export const recoverProducers = (store: PartitionStore, recovered: RecoveredLog)
   }
   // Replay in offset order, because a batch that is replayed after a newer one counts as already known.
   replay(recovered.belowStart.filter(({ baseOffset }) => baseOffset < segments.firstOffset))
-  // If no snapshot exists and the checkpoint expects none, only batches that are still in the WAL have a producer id.
+  // The files need no replay if there is no snapshot and the checkpoint recorded no producer state. In that case, only
+  // batches that are still in the WAL can have a producer id.
   const readTo = known < 0 ? undefined : replayFiles(store, producers, known)
   store.hasPartialProducers =
     readTo !== undefined && readTo < (store.index.size > 0 ? store.index.firstOffset : store.logEndOffset)

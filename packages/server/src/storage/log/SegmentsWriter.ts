@@ -2,9 +2,9 @@
  * Appends the batches of one partition to its segment files, for one flush.
  *
  * The data is written beyond each file's `size` and stays invisible until `confirm`, which the flusher calls after
- * syncing `unsynced`. `discard` leaves the log unchanged. Bytes are gathered into one large write. A new file starts
- * wherever a new log segment starts (`PartitionStore.rolls`); the caller must have computed the rolls up to the last
- * batch.
+ * syncing the files. `discard` leaves the log unchanged. Bytes are gathered into one large write. The writer does not
+ * decide where to roll a segment: the caller must have computed the segment boundaries (`PartitionStore.rolls`) up to
+ * the last batch.
  */
 import type { TopicSettings } from "@chronik-effect/core/config/TopicSettings.ts"
 import * as RecordBatch from "@chronik-effect/core/record/RecordBatch.ts"
@@ -99,8 +99,8 @@ export class SegmentsWriter {
   }
 
   /**
-   * Returns a function that writes the gathered bytes in the thread pool, or undefined if there are none. Call it
-   * immediately. Until `done`, nothing may be added, and the disk owns the gathered bytes.
+   * Returns a function that writes the gathered bytes in the thread pool, or undefined if there are none. Call that
+   * function immediately. Until it calls `done`, nothing may be added, and the disk owns the gathered bytes.
    */
   takeGathered(): ((done: (error: DiskError | undefined) => void) => void) | undefined {
     const pending = this.#pending.at(-1)
@@ -128,8 +128,9 @@ export class SegmentsWriter {
   }
 
   /**
-   * Makes everything written part of the log. The data must be durable, or the WAL must be about to sync it. The
-   * indexes may be saved later, with the entries of subsequent batches.
+   * Makes everything written part of the log. The files must have been synced, except for a direct write
+   * (`DirectWrites`), whose group commit syncs them. The indexes may be saved later, with the entries of subsequent
+   * batches.
    */
   confirm(savesIndexes = true): void {
     const { context } = this.#segments
@@ -139,7 +140,8 @@ export class SegmentsWriter {
       if (savesIndexes) file.saveIndexes()
       else file.indexesBehind = true
       file.isBeingWritten = false
-      // These bytes came from the ring or were verified while being copied, so they are valid in the page cache.
+      // These bytes came from the commit ring or were checked while being copied. Reads need not check them again while
+      // they are in the page cache.
       file.verified(file.size, pending.size)
       file.size = pending.size
       file.endOffset = pending.endOffset
