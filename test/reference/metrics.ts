@@ -95,6 +95,8 @@ export const metricsPage = (): string =>
         prose(help)
       ])
     ),
+    "The per-topic metrics (`chronik_topic_*`) start with the busiest topics. To keep counters continuous, a node " +
+      "does not replace a selected topic when another topic becomes busier.",
     "## Problem kinds",
     "The `kind` label of `chronik_node_problems` has these values:",
     commentOf("packages/core/src/node/Problem.ts", "export const PROBLEM_KINDS")

@@ -30,8 +30,8 @@ const OTHER_VARIABLES: ReadonlyArray<readonly [names: string, description: strin
   ],
   [
     "OTEL_TRACES_EXPORTER OTEL_METRICS_EXPORTER",
-    "A comma-separated list of exporters. If it does not include `otlp`, traces or metrics, respectively, are " +
-      "not exported."
+    "A comma-separated list of exporters. A list without `otlp` turns off the export of traces (first variable) " +
+      "or metrics (second variable)."
   ],
   [
     "OTEL_BSP_SCHEDULE_DELAY OTEL_METRIC_EXPORT_INTERVAL",
@@ -49,7 +49,8 @@ const OTHER_VARIABLES: ReadonlyArray<readonly [names: string, description: strin
   [
     "HOME USERPROFILE",
     "The home directory. It replaces `~` in paths. A node that [generates an admin " +
-      "key](../admin.md#the-generated-key) also leaves a key there for local commands."
+      "key](../admin.md#the-generated-key) also writes a temporary key to `~/.chronik-effect`, so that local " +
+      "commands can authenticate without flags."
   ],
   [
     "UV_THREADPOOL_SIZE",

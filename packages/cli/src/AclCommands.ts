@@ -36,8 +36,8 @@ const PATTERNS =
   "Choose resources with --topic, --group and the other resource flags. A name can be a prefix such as 'orders-*', or '*' for all names."
 const USER_AS_RESOURCE =
   "--user is the user that this command authenticates as. To name a user as the resource of an ACL, use " +
-  '--user-principal. The older spelling "--user User:alice" still works: a --user value names a resource if ' +
-  "it contains a colon or ends in *."
+  "--user-principal. For backward compatibility, --user is treated as --user-principal if its value contains " +
+  'a colon or ends in "*".'
 
 export const acl: Command = {
   name: "acl",

@@ -173,7 +173,7 @@ export interface Refused {
 }
 
 export interface Spreading {
-  /** The number of partitions to be reassigned. `cluster` lists the reassignments that are still in progress. */
+  /** The number of partitions to be reassigned. Call `cluster` to see which are still in progress. */
   readonly moves: number
   readonly refused: ReadonlyArray<Refused>
 }
@@ -292,7 +292,7 @@ export interface RecordToWrite {
   readonly value: string | null
   readonly base64?: ReadonlyArray<"key" | "value"> | undefined
   readonly headers?: ReadonlyArray<RecordHeader> | undefined
-  /** Default: the partition of the key, chosen as Kafka's clients do. */
+  /** Default: chosen by hashing the key, as in Kafka's Java client. */
   readonly partition?: number | undefined
 }
 
@@ -304,8 +304,8 @@ export interface TraceSpan {
   /** The component that did the work: a fiber, a disk, another node or the client. */
   readonly by: string
   /**
-   * The start of the span, in milliseconds since the node read the request. It is negative if the span began earlier,
-   * while the request may have been waiting in the socket buffer.
+   * The start of the span, in milliseconds since the node read the request. A negative value means that the span began
+   * before the node read the request. During that time, the request may have been waiting in the socket buffer.
    */
   readonly fromMs: number
   readonly toMs: number
@@ -596,8 +596,9 @@ export interface AdminApi {
     readonly slowerThanMs?: number | undefined
   }) => AsyncIterable<Trace>
   /**
-   * Returns the timing of writes that this node replicated as a follower. The result has one entry per requested write,
-   * which is null if the node has no timing for that write. Traces already include this data.
+   * Returns the timing of writes that this node replicated as a follower. Traces already include this data. `node` must
+   * be this node's id. Each item in `writes` identifies a write by the partition's internal log id (`stream`) and the
+   * offset after its last record. The result has one entry per item. An entry is null if the node has no timing for it.
    */
   readonly replicaWrites: (request: {
     readonly node: number

@@ -162,7 +162,10 @@ export const SETTINGS: ReadonlyArray<Setting> = [
   {
     name: "listener",
     value: "NAME=HOST:PORT",
-    doc: "Named listener to use instead of --kafka-port. Options follow after commas: protocol=SASL_SSL sets the security protocol, and advertised=HOST:PORT sets the advertised address",
+    doc:
+      "Named listener to use instead of --kafka-port. To set its security protocol or advertised address, add " +
+      "comma-separated options, as in clients=0.0.0.0:9092,protocol=SASL_SSL or " +
+      "clients=0.0.0.0:9092,advertised=kafka:9092",
     repeated: true,
     show: ({ listeners }) => (listeners ?? []).map(listenerText).join(","),
     read: (text, where, draft) => {

@@ -72,7 +72,7 @@ export const RecordToWrite = Schema.Struct({
   /** The fields that are base64-encoded. */
   base64: Schema.optional(Schema.Array(Schema.Literals(["key", "value"]))),
   headers: Schema.optional(Schema.Array(RecordHeaderView)),
-  /** Default: the partition of the key, chosen as Kafka's clients do. */
+  /** Default: chosen by hashing the key, as in Kafka's Java client. */
   partition: Schema.optional(Schema.Int)
 })
 

@@ -20,8 +20,8 @@ export const TraceSpan = Schema.Struct({
   /** The component that did the work: a fiber, a disk, another node or the client. */
   by: Schema.String,
   /**
-   * The start of the span, in milliseconds since the node read the request. It is negative if the span began earlier,
-   * while the request may have been waiting in the socket buffer.
+   * The start of the span, in milliseconds since the node read the request. A negative value means that the span began
+   * before the node read the request. During that time, the request may have been waiting in the socket buffer.
    */
   fromMs: Schema.Number,
   toMs: Schema.Number,
@@ -93,8 +93,8 @@ export const FollowTraces = Rpc.make("FollowTraces", {
 })
 
 /**
- * Returns the timing of writes that this node replicated as a follower. The result has one entry per requested write,
- * which is null if the node has no timing for that write.
+ * Returns the timing of writes that this node replicated as a follower. The result has one entry per requested write.
+ * An entry is null if the node has no timing for that write.
  */
 export const ReplicaWrites = Rpc.make("ReplicaWrites", {
   payload: {

@@ -136,8 +136,8 @@ const NETWORK: ReadonlyArray<ConfigDefinition> = [
     "fetch.max.bytes",
     "int",
     55 * MIB,
-    "The maximum number of bytes in a Fetch response, capped at 16 MiB. One whole batch is returned even if it " +
-      "is larger.",
+    "The maximum number of bytes in a Fetch response. Values above 16 MiB, including the default, are treated as " +
+      "16 MiB. One whole batch is returned even if it is larger.",
     { min: 1024 }
   ),
   define(

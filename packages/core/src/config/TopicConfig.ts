@@ -309,13 +309,19 @@ const remoteUnavailable = (text: string): string | undefined =>
 
 const REMOTE: ReadonlyArray<ConfigDefinition> = [
   topic("remote.storage.enable", "boolean", false, [], `${TIERING}Must be false.`, { check: remoteUnavailable }),
-  topic("remote.log.copy.disable", "boolean", false, [], `${TIERING}In Kafka, it stops copying to remote storage.`),
+  topic(
+    "remote.log.copy.disable",
+    "boolean",
+    false,
+    [],
+    `${TIERING}In Kafka, this config stops copying to remote storage.`
+  ),
   topic(
     "remote.log.delete.on.disable",
     "boolean",
     false,
     [],
-    `${TIERING}In Kafka, it deletes remote data when remote storage is disabled.`
+    `${TIERING}In Kafka, this config deletes remote data when remote storage is disabled.`
   ),
   topic(
     "local.retention.ms",

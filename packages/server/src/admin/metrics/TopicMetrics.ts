@@ -81,7 +81,7 @@ export const topicMetrics = Effect.fnUntraced(function* (
   )
   const of = (value: (sums: TopicSums) => number) =>
     Array.from(measures.namedTopics, (topic) => [{ topic }, value(topics.get(topic)!)] as const)
-  const limit = `Limited to the ${TOPICS_MAX} busiest topics.`
+  const limit = `Limited to ${TOPICS_MAX} topics.`
   page.labelled(
     "chronik_topic_in_bytes_total",
     "counter",
