@@ -36,5 +36,6 @@ export const kafkaApisPage = (): string =>
       ["Key", "API", "Feature"],
       UNSUPPORTED_APIS.map((row) => row.map(String))
     ),
-    "The remaining keys are internal to Kafka's brokers and controllers. Nodes use their own protocol with each other, so they cannot join an Apache Kafka cluster."
+    "The remaining API keys are internal to Kafka's brokers and controllers. chronik-effect uses its own protocol " +
+      "between nodes, so its nodes cannot join an Apache Kafka cluster."
   )

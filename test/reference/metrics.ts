@@ -95,8 +95,8 @@ export const metricsPage = (): string =>
         prose(help)
       ])
     ),
-    "The per-topic metrics (`chronik_topic_*`) start with the busiest topics. To keep counters continuous, a node " +
-      "does not replace a selected topic when another topic becomes busier.",
+    "The per-topic metrics (`chronik_topic_*`) cover at most 100 topics. If a node has more, it selects the " +
+      "busiest ones. To keep counters continuous, it does not replace a selected topic when another becomes busier.",
     "## Problem kinds",
     "The `kind` label of `chronik_node_problems` has these values:",
     commentOf("packages/core/src/node/Problem.ts", "export const PROBLEM_KINDS")

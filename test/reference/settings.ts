@@ -49,8 +49,8 @@ const OTHER_VARIABLES: ReadonlyArray<readonly [names: string, description: strin
   [
     "HOME USERPROFILE",
     "The home directory. It replaces `~` in paths. A node that [generates an admin " +
-      "key](../admin.md#the-generated-key) also writes a temporary key to `~/.chronik-effect`, so that local " +
-      "commands can authenticate without flags."
+      "key](../admin.md#the-generated-key) also writes a second, temporary key to `~/.chronik-effect`. Local " +
+      "commands use that key to authenticate without flags."
   ],
   [
     "UV_THREADPOOL_SIZE",
@@ -154,7 +154,10 @@ export const settingsPage = (): string =>
       "npx chronik-effect serve --set log.retention.ms=7d\nCHRONIK_BROKER_LOG_RETENTION_MS=7d npx chronik-effect serve"
     ),
     "For `node.id` and `broker.id`, use `--node-id` instead of `--set`. For `log.dir` and `log.dirs`, use `--data-dir`. Passwords cannot be passed with `--set`.",
-    'The Dynamic column says whether [`config alter`](commands.md#config-alter) can change a config without a restart. "Yes" means that you can change it for one broker or for all brokers. "Per listener" means that you must give a broker ID and prefix the name with `listener.name.<listener>.`, as in `listener.name.ssl.ssl.keystore.location`.',
+    "The Dynamic column says whether [`config alter`](commands.md#config-alter) can change a config without a " +
+      'restart. "Yes" means that you can change it for one broker or for all brokers. "Per listener" means that you ' +
+      "must give a broker ID and prefix the name with `listener.name.<listener>.`. For a listener named `clients`, " +
+      "an example is `listener.name.clients.ssl.keystore.location`.",
     ...configs(BROKER_CONFIGS, "Dynamic", dynamic),
     "### Reassignment throttles",
     "These broker configs can be set only with `config alter`, not at startup.",

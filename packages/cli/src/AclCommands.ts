@@ -35,9 +35,9 @@ const COMMON: ReadonlyArray<Flag> = [
 const PATTERNS =
   "Choose resources with --topic, --group and the other resource flags. A name can be a prefix such as 'orders-*', or '*' for all names."
 const USER_AS_RESOURCE =
-  "--user is the user that this command authenticates as. To name a user as the resource of an ACL, use " +
-  "--user-principal. For backward compatibility, --user is treated as --user-principal if its value contains " +
-  'a colon or ends in "*".'
+  "--user is the user that this command authenticates as. --user-principal is a resource flag, needed only for ACLs " +
+  "that control access to a user's delegation tokens. For backward compatibility, --user is treated as " +
+  '--user-principal if its value contains a colon or ends in "*".'
 
 export const acl: Command = {
   name: "acl",
@@ -100,7 +100,7 @@ export const acl: Command = {
       ],
       arguments: [PRINCIPAL, { name: "operation", doc: "An operation, such as read or write" }],
       flags: [
-        ...RESOURCES,
+        ...RESOURCES.map((flag) => ({ ...flag, repeated: false })),
         { name: "host", value: "ADDRESS", doc: "Client address to test", fallback: "127.0.0.1" },
         ...COMMON
       ],

@@ -155,7 +155,10 @@ export const consume: Command = {
     {
       name: "from",
       value: "POSITION",
-      doc: "Where to start in each partition: earliest (or beginning), latest (or end), an offset, -N for the last N offsets, a relative time such as -1h, an ISO 8601 time, or epoch milliseconds",
+      doc:
+        "Where to start in each partition: earliest (or beginning), latest (or end), an offset, or a time. -N " +
+        "starts N offsets before the end. A time can be relative (-1h), ISO 8601, or epoch milliseconds (13 to 15 " +
+        "digits)",
       fallback: "earliest"
     },
     { name: "follow", alias: "f", doc: "Keep waiting for new records" },

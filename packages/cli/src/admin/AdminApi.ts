@@ -245,7 +245,7 @@ export interface Acl extends AclAsked {
 export interface RecordHeader {
   readonly name: string
   readonly value: string | null
-  /** The exact bytes, if they are not valid UTF-8. If you write a header with both fields, `value` is ignored. */
+  /** The value's exact bytes, if they are not valid UTF-8. When you produce, this field overrides `value`. */
   readonly valueBase64?: string | undefined
 }
 
@@ -627,7 +627,7 @@ export interface AdminApi {
   }> | null>
   /**
    * Injects a fault into a node of `cluster dev` or recovers the node, and returns a message that describes the result.
-   * `cut` partitions the node from its peers, and `mend` heals the partition.
+   * `cut` disconnects the node from the other nodes to simulate a network partition, and `mend` reconnects it.
    */
   readonly devOrder: (request: {
     readonly node: number

@@ -6,7 +6,7 @@ import { AdminError } from "./AdminErrors.ts"
 export const RecordHeaderView = Schema.Struct({
   name: Schema.String,
   value: Schema.NullOr(Schema.String),
-  /** The exact bytes, if they are not valid UTF-8. If you write a header with both fields, `value` is ignored. */
+  /** The value's exact bytes, if they are not valid UTF-8. When you produce, this field overrides `value`. */
   valueBase64: Schema.optional(Schema.String)
 })
 

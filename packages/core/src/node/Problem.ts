@@ -9,8 +9,8 @@
  * - `disk-full`, `disk-stalled`, `out-of-descriptors`: the node cannot write, so its replicas acknowledge no records
  * - `replica-failed`: one replica is damaged or has violated an invariant; has `topic` and `partition`
  * - `directory-damaged`: the data directory was corrupt at startup, and is being rebuilt from other nodes
- * - `records-conflict`: this node had committed records that differ from the leader's log, and saved them under
- *   `conflicts/` before truncating them; has `topic` and `partition`
+ * - `records-conflict`: some committed records on this node differed from the leader's log, so the node saved them
+ *   under `conflicts/` before truncating them; has `topic` and `partition`
  * - `no-controller`: the node has had no contact with a controller for a session timeout
  * - `voters-changing`: the controller is adding or replacing a voter of the metadata log
  */

@@ -59,7 +59,7 @@ export const fiberMetrics = (page: MetricPage, fibers: FiberRegistry): void => {
   page.labelled(
     "chronik_fiber_restarts_total",
     "counter",
-    "Fiber restarts after a failure, by component.",
+    "Restarts of failed fibers (the node's internal tasks), by component.",
     of(({ restarts }) => restarts)
   )
   page.gauge(
