@@ -36,7 +36,7 @@ export const TopicPartitionStatus = Schema.Struct({
   leaderEpoch: Schema.Int,
   replicas: Schema.Array(Schema.Int),
   inSync: Schema.Array(Schema.Int),
-  /** Null while the partition has no leader. */
+  /** The log start offset, or null while the partition has no leader. */
   startOffset: Schema.NullOr(Schema.Number),
   /** The high watermark: consumers can read up to this offset. */
   endOffset: Schema.NullOr(Schema.Number)

@@ -98,7 +98,7 @@ export const FollowTraces = Rpc.make("FollowTraces", {
  */
 export const ReplicaWrites = Rpc.make("ReplicaWrites", {
   payload: {
-    /** The intended node, because an address may lead to a different node than expected. */
+    /** The id of the node that the caller means to ask. It is sent because an address may lead to a different node. */
     node: Schema.Int,
     /** Each write is identified by the partition's log id (`stream`) and the offset after its last record. */
     writes: Schema.Array(Schema.Struct({ stream: Schema.Int, endOffset: Schema.Number }))

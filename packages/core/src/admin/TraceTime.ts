@@ -1,4 +1,7 @@
-/** The latency by which requests are ranked: the time that the client waited without having asked to. */
+/**
+ * The latency by which requests are ranked. It counts only involuntary waiting, not the time that a fetch asked the
+ * broker to wait for new records.
+ */
 interface Timed {
   readonly durationMs: number
   readonly spans: ReadonlyArray<{ readonly name: string; readonly fromMs: number; readonly toMs: number }>

@@ -27,8 +27,8 @@ export const Transaction = Rpc.make("Transaction", {
 })
 
 /**
- * Lists transactions that are open in a partition that their coordinator does not know about, and that have been idle
- * for `olderThanMs` (default: 15 minutes).
+ * Lists hanging transactions: those that are open in a partition without their coordinator knowing about it, and that
+ * have been idle for `olderThanMs` (default: 15 minutes).
  */
 export const HangingTransactions = Rpc.make("HangingTransactions", {
   payload: { olderThanMs: Schema.optional(Schema.Int) },

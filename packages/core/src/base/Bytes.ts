@@ -33,7 +33,8 @@ export function readUint32(bytes: Uint8Array, pos: number): number {
 export function readInt64(bytes: Uint8Array, pos: number): number {
   const high = readInt32(bytes, pos)
   const low = readInt32(bytes, pos + 4)
-  // Keep 32-bit values as integers: multiplying would yield a double, which V8 boxes in every field that stores it.
+  // Return a value that fits in 32 bits without multiplying. Multiplying would yield a double, which V8 boxes in every
+  // field that stores it.
   return high === low >> 31 ? low : high * TWO_32 + (low >>> 0)
 }
 

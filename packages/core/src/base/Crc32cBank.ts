@@ -1,11 +1,13 @@
 /**
- * A CRC bank: one instance of `Crc32cModule.ts` with its memory, able to checksum a range of any length.
+ * A CRC bank: one instance of the WebAssembly module in `Crc32cModule.ts`, with its own memory. It can checksum a range
+ * of any length. The memory layout is:
  *
  * ```
  * | tables | last folded bytes | window | regions, starting at OWN_BYTES …
  * ```
- * Long input is folded through the window, which stays in the CPU's L1 cache, and only its tail goes through the lookup
- * tables. The input is never modified.
+ * Long input is first shortened by folding, which XORs its leading bytes into later bytes without changing the CRC.
+ * Folding works in the window, a buffer that stays in the CPU's L1 cache. Only the remaining tail goes through the
+ * lookup tables. The input is never modified.
  */
 import {
   assembleModule,
@@ -71,7 +73,8 @@ export class CrcBank {
     const memory = this.#memory
     const rest = end - FOLD_REACH_BYTES - ((end - start) % FOLD_STEP_BYTES)
     memory.fill(0, FOLDED, WINDOW)
-    // The running CRC must be XORed into the first four bytes. Only the longest lag reaches them from this position.
+    // XOR the running CRC into the first four input bytes, by storing it where only the longest fold distance
+    // (`FOLD_LAG_MAX`) carries it to those bytes.
     this.#view.setInt32(WINDOW - FOLD_LAG_MAX, ~seed, true)
     for (let pos = start; pos < rest; pos += WINDOW_BYTES) {
       const length = Math.min(WINDOW_BYTES, rest - pos)
@@ -83,7 +86,7 @@ export class CrcBank {
       )
       memory.copyWithin(FOLDED, FOLDED + length, WINDOW + length)
     }
-    // The tail absorbs the folded bytes but is not folded any further.
+    // XOR the folded bytes into the tail. The window is zeroed so that the tail itself is not folded any further.
     memory.fill(0, WINDOW, WINDOW + FOLD_REACH_BYTES)
     const last = this.#copy(bytes, rest, end, WINDOW + FOLD_REACH_BYTES)
     this.#fold(last, WINDOW, last, FOLD_REACH_BYTES)

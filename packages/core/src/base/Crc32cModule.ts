@@ -21,8 +21,8 @@ export const TABLE_BYTES = 16 * 1024
 const PAGE_BYTES = 65_536
 
 /**
- * Bytes per bit of the polynomial multiple. Large enough that the CPU completes a store before it loads the value
- * again.
+ * The number of bytes that each power of x in the folding polynomial stands for. It makes the fold distances long
+ * enough that the CPU completes a store before it loads that value again.
  */
 const FOLD_SCALE = 4
 const FOLD_LAGS = [144, 54, 39, 14, 0].map((exponent) => (209 - exponent) * FOLD_SCALE)
@@ -167,7 +167,7 @@ function foldBody(lane: Lane): Code {
   const step = Array.from({ length: FOLD_STEP_BYTES / lane.bytes }, (_, i) => one(i * lane.bytes))
   const advance = [from, window, to].map((index) => add(index, FOLD_STEP_BYTES))
   return [
-    // The offset of a load cannot be negative.
+    // Move the window pointer back first, because a load instruction cannot have a negative offset.
     ...add(window, -FOLD_REACH_BYTES),
     ...loop(...step, ...advance, add(length, -FOLD_STEP_BYTES), local(length), breakIf(0)),
     0x0b

@@ -12,8 +12,8 @@ import { booleanOf, integerOf, invalidReason, listElements } from "./ConfigDefin
 import { definitionOf } from "./ListenerConfig.ts"
 
 /**
- * Selects the defaults. A standalone development broker starts groups without delay and cannot require more than one
- * replica.
+ * Selects the set of defaults. A standalone development broker starts a group's first rebalance without delay, and its
+ * internal topics have one replica.
  */
 export type BrokerProfile = "standalone" | "cluster"
 
@@ -116,9 +116,8 @@ export class BrokerConfig {
 }
 
 /**
- * Validates static values and builds a `BrokerConfig`. A failure lists one message per problem.
- *
- * **Errors** an unknown name, a value that does not parse or is out of range, or two values that contradict each other.
+ * Validates static values and builds a `BrokerConfig`. Fails with one message per problem: an unknown name, a value
+ * that does not parse or is out of range, or two values that contradict each other.
  */
 export const makeBrokerConfig = (
   profile: BrokerProfile,

@@ -5,14 +5,15 @@
 import type { BrokerConfig } from "./BrokerConfig.ts"
 import { integerOf } from "./ConfigDefinition.ts"
 
-/** `[smaller, greater]`: the first must be at most the second. */
+/** Pairs of keys. The value of the first key must not exceed the value of the second. */
 const AT_MOST: ReadonlyArray<readonly [smaller: string, greater: string]> = [
   ...["heartbeat.interval.ms", "session.timeout.ms", "assignment.interval.ms"].flatMap((key) => [
     [`group.consumer.min.${key}`, `group.consumer.${key}`] as const,
     [`group.consumer.${key}`, `group.consumer.max.${key}`] as const
   ]),
   ["group.min.session.timeout.ms", "group.max.session.timeout.ms"],
-  // Kafka accepts a contradiction here, and then rejects every config change for each topic that inherits both values.
+  // Kafka does not check this pair. It accepts contradictory values, and then rejects every config change for each
+  // topic that inherits both.
   ["log.cleaner.min.compaction.lag.ms", "log.cleaner.max.compaction.lag.ms"]
 ]
 

@@ -79,7 +79,8 @@ const DISPLAY_LENGTH_MAX = 249
 /**
  * Returns why `text` is an invalid value for the key, in Kafka's wording, or undefined if it is valid.
  *
- * **Gotchas** the caller must handle an unset value (`null`): for SET it is an INVALID_REQUEST, not an INVALID_CONFIG.
+ * The caller must handle a null value itself, because a SET operation with null fails with INVALID_REQUEST, not
+ * INVALID_CONFIG.
  */
 export const invalidReason = (definition: ConfigDefinition, text: string): string | undefined => {
   const value = definition.type === "password" ? "[hidden]" : displayText(text)
@@ -148,10 +149,8 @@ export const listElements = (text: string): ReadonlyArray<string> =>
     .filter((element) => element !== "")
 
 /**
- * Parses an integer value as a JS number.
- *
- * **Gotchas** values beyond 2^53, such as Kafka's "forever" (2^63-1), become `Number.MAX_SAFE_INTEGER`, which is still
- * effectively forever.
+ * Parses an integer value as a JavaScript number. Values beyond 2^53, such as Kafka's "forever" (2^63-1), become
+ * `Number.MAX_SAFE_INTEGER`, which is still effectively forever.
  */
 export const integerOf = (text: string): number => {
   const value = BigInt(text.trim().replace(/^\+/, ""))

@@ -48,7 +48,8 @@ export const definitionOf = (name: string): ConfigDefinition | undefined => {
 /**
  * Returns the effective configuration for a listener, or for one of its SASL mechanisms.
  *
- * Only static prefixed values apply, because earlier releases stored any dynamic prefixed key without validating it.
+ * A key with a listener prefix applies only if it was set statically. Dynamic prefixed keys are ignored here, because
+ * earlier releases stored them without validation.
  */
 export const listenerView = (broker: BrokerConfig, listener: string, mechanism?: string): BrokerConfig => {
   const own = new Map(broker.dynamicOwn)

@@ -2,8 +2,8 @@
  * Validates all broker configs of a node, from any source, against the policy in `SettingRule.ts`, and reports every
  * problem.
  *
- * In the result, placeholders are resolved, harmless Kafka keys are dropped, and listener keys have their canonical
- * spelling. Users from a JAAS file become per-listener JAAS keys.
+ * In the result, placeholders are resolved, Kafka keys that have no meaning here ("harmless" keys) are dropped, and
+ * listener keys have their canonical spelling. Users from a JAAS file become per-listener JAAS keys.
  */
 import * as Result from "effect/Result"
 import { BrokerConfig } from "./BrokerConfig.ts"
@@ -66,7 +66,7 @@ export const reviewSettings = (given: ReadonlyMap<string, string>, node: Reviewe
     else if (Result.isFailure(resolved)) report(name, resolved.failure)
     else if (!name.startsWith("config.providers")) {
       const canonical = canonicalName(name, given, node.listeners)
-      // Config templates leave the keys of unused listeners empty.
+      // Skip an empty key for a listener that this node does not have: config templates leave such keys empty.
       if (value === "" && Result.isFailure(canonical)) continue
       const kept = Result.flatMap(checkedValue(name, value), () => canonical)
       if (Result.isFailure(kept)) report(name, kept.failure)
@@ -180,7 +180,8 @@ const checkMembership = (values: Values, { listeners, hasPeers }: ReviewedNode, 
   }
   const key = "inter.broker.listener.name"
   const between = listeners?.find(({ name }) => name === values.get(key)?.toUpperCase())
-  // Do not enable TLS implicitly: a node that runs an earlier release with the same file uses plaintext with its peers.
+  // Require an explicit choice instead of enabling TLS implicitly. A node that runs an earlier release with the same
+  // file talks to its peers in plaintext.
   if (hasPeers && between?.protocol.endsWith("SSL") && !values.has("security.inter.broker.protocol")) {
     report(
       key,
@@ -191,8 +192,8 @@ const checkMembership = (values: Values, { listeners, hasPeers }: ReviewedNode, 
 }
 
 /**
- * Rejects empty values with which Kafka would fail to start or would accept no clients on the listener. Falling back to
- * the default would let some clients in.
+ * Rejects an empty value if, with that value, Kafka would fail to start or would accept no clients on the listener.
+ * Using the default instead would be unsafe, because it would let some clients in.
  */
 const checkEmptyValues = (broker: BrokerConfig, listener: Listener, report: Report): void => {
   const reject = (keys: ReadonlyArray<string>, instead: string) => {

@@ -1,7 +1,7 @@
 /**
  * The policy for broker configs. A setting about security or cluster membership is either obeyed as in Kafka, or
  * rejected with a message that says what to use instead. Other Kafka settings that have no meaning here are classified
- * as harmless.
+ * as harmless: they are accepted and have no effect.
  *
  * This module checks one key at a time. `SettingReview.ts` checks a node's settings as a whole.
  */
@@ -25,7 +25,10 @@ const SECURITY = "org.apache.kafka.common.security."
 const NO_JAVA = "names a Java class, which this broker cannot load"
 const USE_PEER = "Set it in a server.properties file (--config), or list each node with --peer"
 
-/** Keys that are rejected unless their value is in `harmless`, the values that match what this broker does anyway. */
+/**
+ * Unsupported keys. Each entry has the reason for rejecting the key, followed by any values that are still accepted
+ * because they match what this broker does anyway.
+ */
 const UNSUPPORTED: ReadonlyMap<string, readonly [reason: string, ...harmless: ReadonlyArray<string>]> = new Map([
   ["alter.config.policy.class.name", [`${NO_JAVA}. Remove it, and restrict ALTER_CONFIGS with ACLs`]],
   ["create.topic.policy.class.name", [`${NO_JAVA}. Remove it, and restrict CREATE with ACLs`]],
@@ -112,9 +115,9 @@ export const isAboutSecurity = (name: string): boolean => ABOUT_SECURITY.test(na
 const UNSET_IF_EMPTY = /(^allow\.everyone\..*|^java\.security\..*|store\.type)$/
 
 /**
- * Whether an empty value is kept for this key. In Kafka, an empty value overrides the default (and, for a listener, the
- * node-wide value) and is invalid for a number or an enum. This broker does the same for security settings and
- * connection limits, and treats other empty values as unset.
+ * Whether an empty value counts as a value for this key, rather than as unset. In Kafka, an empty value overrides the
+ * default (and, for a listener, the node-wide value) and is invalid for a number or an enum. This broker follows Kafka
+ * for security settings and connection limits, and treats all other empty values as unset.
  */
 export const keepsEmptyValue = (name: string): boolean =>
   (isAboutSecurity(name) || name.startsWith("max.connection")) &&
@@ -154,7 +157,8 @@ const verdictOfPrefixed = (name: string, { listener, mechanism, key }: ListenerK
       ? verdict
       : rejected(name, `cannot be set per mechanism. Use ${displayText(listenerKey(listener, key))}`)
   }
-  // Kafka ignores the prefixed form of every other key.
+  // For every other key, Kafka ignores the form with a listener prefix. Reject that form if it looks like a security
+  // setting or a connection limit, and accept it otherwise.
   return isAboutSecurity(key) || key.startsWith("max.connections")
     ? rejected(name, `cannot be set per listener. Set ${key} for the whole node`)
     : { kind: "harmless" }

@@ -24,8 +24,8 @@ const HOUR_MS = 3_600_000
 const MIB = 1024 * 1024
 
 /**
- * The upper bound for `max.message.bytes`. A batch is stored as one WAL record, which must fit in one 16 MiB chunk of
- * the commit ring together with the block header.
+ * The upper bound for `max.message.bytes`. A batch is stored as one WAL record. That record and its block header must
+ * fit in one 16 MiB chunk of the commit ring, the WAL's in-memory buffer.
  */
 export const MAX_MESSAGE_BYTES_LIMIT = 16 * MIB - 64 * 1024
 
@@ -373,9 +373,8 @@ const scaled = (text: string, factor: number): string => {
 }
 
 /**
- * Returns a message for the first problem with these topic overrides, or undefined if they are valid.
- *
- * **Gotchas** it also checks what a single definition cannot: unknown names, and a minimum that exceeds its maximum.
+ * Returns a message for the first problem with these topic overrides, or undefined if they are valid. Besides each
+ * value, it checks for unknown names and for a minimum compaction lag that exceeds the maximum.
  */
 export const topicConfigsProblem = (
   overrides: ReadonlyMap<string, string>,

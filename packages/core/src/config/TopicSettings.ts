@@ -45,10 +45,8 @@ export interface TopicSettings {
 }
 
 /**
- * Returns the settings for a topic on this broker.
- *
- * **Gotchas** the overrides and the broker's values were validated when they were set, so a value that does not parse
- * is a bug.
+ * Returns the settings for a topic on this broker. The overrides and the broker's values were validated when they were
+ * set, so a value that does not parse is a bug.
  */
 export const topicSettings = (topic: ConfiguredTopic, broker: BrokerConfig): TopicSettings => {
   const configs = effectiveConfigs(topic)

@@ -2,12 +2,14 @@
  * The interface between the coordinator runtime and the group and transaction state machines, whose state is stored in
  * a replicated log.
  *
- * A request never changes durable state directly. `decide` returns the records that would change it, and the responses
- * to send once they are committed. The runtime appends the records of many decisions as one batch and passes each
- * committed record to `replay`, the only place where durable state changes. State that is not in the log, such as
- * waiting requests and session deadlines, may change in `decide`, because losing it costs a retry but no data. A
- * request either gets its response in its own decision, or it waits until a later decision, timeout or replay responds
- * to its ticket.
+ * A request never changes durable state directly. Instead, `decide` returns a decision: the records that would change
+ * the state, and the responses to send once those records are committed. The runtime appends the records of many
+ * decisions as one batch and passes each committed record to `replay`, the only place where durable state changes.
+ * State that is not in the log, such as waiting requests and session deadlines, may change in `decide`, because losing
+ * it costs a retry but no data.
+ *
+ * Each request has an id, called its ticket. A request either gets its response in its own decision, or waits until a
+ * later decision, timeout or replay responds to its ticket.
  *
  * Time is passed in as data. The state machine tracks its own deadlines: `nextDeadline` returns the earliest one, and
  * `tick` handles those that have expired. Nothing here depends on fibers, clocks or partitions.
@@ -94,8 +96,8 @@ export interface CoordinatorMachine<Command, Record, Response> {
     now: number
   ) => Decision<Record, Response>
   /**
-   * Returns false if the decision depends on another one that has since been rejected. It is then rejected too instead
-   * of being written. A state machine without this method never depends on uncommitted state.
+   * Returns false if the decision depends on an earlier decision that has since been rejected. The runtime then rejects
+   * this decision too, instead of writing it. A state machine without this method never depends on uncommitted state.
    */
   readonly isStillValid?: (decision: Decision<Record, Response>) => boolean
   readonly nextDeadline: () => number | undefined

@@ -11,7 +11,10 @@ import { metadataFor } from "./classic/Member.ts"
 export const CONSUMER_PROTOCOL_TYPE = "consumer"
 const utf8 = new TextDecoder("utf-8", { fatal: true })
 
-/** Returns undefined if the group is not a group of consumers, or if a member's metadata cannot be parsed. */
+/**
+ * Returns the topics that any member subscribes to. Returns undefined if the group is not a group of consumers, or if a
+ * member's metadata cannot be parsed.
+ */
 export const subscribedTopics = (group: ClassicGroup): ReadonlySet<string> | undefined => {
   if (group.protocolType !== CONSUMER_PROTOCOL_TYPE || group.protocolName === null) return undefined
   const topics = new Set<string>()

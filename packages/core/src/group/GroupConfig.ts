@@ -30,8 +30,8 @@ export const defaultGroupConfig: GroupConfig = {
 export const NEW_MEMBER_JOIN_TIMEOUT_MS = 5 * 60_000
 
 /**
- * The maximum number of assigned but unused member ids per group. A client that never rejoins holds its id for its
- * session timeout.
+ * The maximum number of member ids per group that were handed out (KIP-394) but not yet used to join. If the client
+ * never joins, its id counts toward this limit until its session timeout.
  */
 export const PENDING_MEMBERS_MAX = 10_000
 

@@ -2,11 +2,13 @@
  * The group state machine. It holds all groups of one `__consumer_offsets` partition: their membership, under either
  * protocol, and their committed offsets.
  *
- * Durable state (offsets, and a generation with its assignment) changes only in `replay`. The exception is consumer
- * groups, whose state runs ahead of the log while their records are in flight (`consumer/Journal.ts`); no response
- * exposes that state. The log does not record which members are joining, waiting or alive, so after a restart the
- * members of the last committed generation count as alive for one session timeout. An unused group that is not in the
- * log is dropped immediately, or at the next expiration check if its last offset was deleted.
+ * Durable state (offsets, and a generation with its assignment) changes only in `replay`, after its records are
+ * committed. Consumer groups (KIP-848) are the exception: their records take effect before the commit and are rolled
+ * back if the write fails (`consumer/Journal.ts`). No response exposes that uncommitted state.
+ *
+ * The log does not record which members are joining, waiting or alive. After a restart, the members of the last
+ * committed generation therefore count as alive for one session timeout. An unused group that is not in the log is
+ * dropped immediately, or at the next expiration check if its last offset was deleted.
  *
  * Read operations (describe, list, fetch offsets) are in `GroupViews.ts`.
  */
@@ -173,13 +175,14 @@ export class GroupMachine implements CoordinatorMachine<GroupCommand, GroupRecor
     }
     const group = this.#groups.get(record.groupId)?.group
     if (record._tag !== "GroupMetadata" || group?.type === "consumer") {
-      // This record was written while the group was still classic. The records that converted the group come later in
-      // the log.
+      // Ignore a classic group's record if the group has become a consumer group since the record was written. The
+      // records that converted the group come later in the log.
       assert(record._tag === "GroupMetadata", "a consumer group record must take effect before it is replayed")
       return builder
     }
     if (record.value === null) {
-      // Members may have joined while the tombstone was in flight. Their generation will be written again.
+      // Keep the group if members joined while the tombstone was in flight. The group is written to the log again with
+      // its next generation.
       if (group !== undefined) group.persisted = false
       this.#dropIfUnused(record.groupId)
     } else if (group !== undefined) {
@@ -201,7 +204,7 @@ export class GroupMachine implements CoordinatorMachine<GroupCommand, GroupRecor
     now: number
   ): GroupDecision {
     const builder: GroupDecisionBuilder = new DecisionBuilder(now)
-    // Only OffsetCommit has an error code for "too large for the log".
+    // Only OffsetCommit has an error code for "too large for the log". Other requests get a generic error.
     const errorCode =
       error === ErrorCode.INVALID_COMMIT_OFFSET_SIZE && command?._tag !== "Commit"
         ? ErrorCode.UNKNOWN_SERVER_ERROR
@@ -290,7 +293,8 @@ export class GroupMachine implements CoordinatorMachine<GroupCommand, GroupRecor
       builder.respond(ticket, rejection(command, ErrorCode.COORDINATOR_NOT_AVAILABLE))
       return
     }
-    // Commits are rejected while a group is completing a rebalance, so any member that gets here is alive.
+    // Count the commit as a heartbeat. Commits are rejected while a group is completing a rebalance, so any member that
+    // gets here is alive.
     if (group?.type === "classic") recordHeartbeat(this.#context, builder, group, command.memberId)
     const check = typeof allowed === "number" ? undefined : allowed
     const { records, errorCodes } = planCommit(this.#config, command, builder.now, check)
@@ -375,7 +379,8 @@ export class GroupMachine implements CoordinatorMachine<GroupCommand, GroupRecor
     const { group, offsets } = entry
     if (group.type === "consumer") {
       if (group.isPersisted) return
-      // If only committed offsets remain, the entry becomes a simple group, and simple groups are classic.
+      // If only committed offsets remain, the entry becomes a simple group (offsets but no members), which is always a
+      // classic group.
       if (offsets.isEmpty) this.#groups.delete(groupId)
       else entry.group = new ClassicGroup(groupId)
       return

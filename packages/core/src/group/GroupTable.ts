@@ -2,9 +2,9 @@
  * The table of groups in one coordinator partition, by id. Each entry holds a classic or consumer group and its
  * committed offsets.
  *
- * `apply` turns membership records into state, both during loading and when a decision of the consumer protocol takes
- * effect. A record for the other protocol converts the group to that protocol. `apply` returns an undo function, which
- * restores the very object that was there before.
+ * `apply` turns membership records into state. It runs while the log is loaded, and whenever the consumer protocol
+ * writes a record. If a record belongs to the protocol that the group does not use, the group is converted to that
+ * protocol. `apply` returns an undo function, which restores the previous group object itself rather than a copy.
  */
 import { NO_TICKET, type Ticket } from "../coordinator/Decision.ts"
 import { ClassicGroup } from "./classic/ClassicGroup.ts"
@@ -24,7 +24,10 @@ export interface GroupEntry {
   readonly offsets: OffsetTable
 }
 
-/** A JoinGroup or SyncGroup request that was waiting in a group that has been replaced. */
+/**
+ * A JoinGroup or SyncGroup request that was still waiting when its group object was replaced, for example by a protocol
+ * conversion.
+ */
 export interface Orphan {
   readonly ticket: Ticket
   readonly request: "Join" | "Sync"

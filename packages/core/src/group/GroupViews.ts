@@ -31,7 +31,8 @@ export interface GroupDescription {
 
 /**
  * Describes a classic group, or returns undefined if there is none. Member metadata is included only if the group is
- * stable, because no protocol is selected in other states. Assignments are included until they are replaced.
+ * stable, because no protocol is selected in other states. During a rebalance, members show their previous assignments
+ * until they get new ones.
  */
 export const describeGroup = (machine: GroupMachine, groupId: string): GroupDescription | undefined => {
   const group = machine.groups.get(groupId)?.group

@@ -3,8 +3,8 @@
  *
  * The caller feeds in the whole topic, partition by partition, and then gets the records to append. `copies` returns
  * the live records of the relocated groups, for their new partitions. `tombstones` returns tombstones for the old
- * partitions. The caller makes the copies durable, records that the new mapping applies, and only then appends the
- * tombstones. So at any moment, the current mapping finds every record.
+ * partitions. The caller first makes the copies durable, then stores the switch to the new mapping, and only then
+ * appends the tombstones. So at any moment, the current mapping finds every record.
  *
  * An interrupted relocation may have left copies behind, and a broker that continued with the old mapping may since
  * have changed or deleted the originals. So existing copies are never trusted: a copy without a live original gets a

@@ -31,8 +31,8 @@ export interface ApiOptions {
   /** The advertised maximum, if the descriptor's newest version is still unstable in Kafka. */
   readonly maxVersion?: number
   /**
-   * Whether the response uses the plain header in every version. ApiVersions does, because the client does not yet know
-   * what the broker supports.
+   * Whether the response header has no tag section in any version. This is true for ApiVersions, because the client
+   * does not yet know what the broker supports.
    */
   readonly plainResponseHeader?: true
 }

@@ -1,11 +1,11 @@
 /**
- * The codec compiler. It uses `new Function` to turn a plan into two straight-line functions. All decisions about
- * versions, nullability and length encodings are made at compile time, and structs and arrays are inlined as nested
- * blocks and loops.
+ * The codec compiler. It uses `new Function` to turn a plan (the layout of one message version, see `Plan.ts`) into two
+ * straight-line functions, a decoder and an encoder. All decisions about versions, nullability and length encodings are
+ * made at compile time, and structs and arrays are inlined as nested blocks and loops.
  *
  * The generated source contains only names and constants from this project's descriptors (`Plan.ts` asserts that the
- * names are plain), never bytes from a peer. Every struct is one object literal with all fields in declared order, so
- * values of all versions share one hidden class.
+ * names are plain identifiers), never bytes from a peer. Every struct is one object literal with all fields in declared
+ * order, so values of all versions share one V8 hidden class.
  */
 import { type Codec, rejectAbsent, rejectNull } from "./Codec.ts"
 import { isDefault, type PlanField, type PlanStruct, type PlanType } from "./Plan.ts"

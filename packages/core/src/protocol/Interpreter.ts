@@ -1,5 +1,6 @@
 /**
- * The interpreted codec, which walks the plan for every value. It is slow but simple.
+ * The interpreted codec, which walks the plan (the layout of one message version, see `Plan.ts`) for every value. It is
+ * slow but simple.
  *
  * It is the reference for testing the compiled codecs, and the fallback if code generation is disabled.
  */

@@ -311,7 +311,7 @@ export class Reader {
     }
     const last = this.bytes[this.advance(1)]!
     if (last > 0x0f) throw new ProtocolError("an unsigned varint is longer than 32 bits")
-    // The fifth byte reaches the sign bit.
+    // Convert to unsigned, because the fifth byte reaches the sign bit.
     return (value | (last << 28)) >>> 0
   }
 

@@ -13,8 +13,8 @@ import { RecordSlices } from "./RecordSlices.ts"
 
 const CHUNK_BYTES = 64 * 1024
 /**
- * If a chunk has less space left than this, the next message starts in a new chunk, so that it need not be moved as it
- * grows.
+ * If a chunk has less space left than this, the next message starts in a new chunk. That avoids moving the message as
+ * it grows.
  */
 const CHUNK_REST_BYTES = 512
 const SHORT_TEXT_MAX = 64

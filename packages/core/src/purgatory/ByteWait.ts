@@ -2,21 +2,23 @@
  * Lets delayed fetches wait until enough bytes are readable. One reader can wait on many partitions, and many readers
  * on one partition.
  *
- * `ReadableBytes` counts the bytes that become readable in one partition. A `ByteWait` is one reader that needs a
- * number of bytes from any of its partitions. Checking every reader on every append would cost readers × appends.
- * Instead, a reader divides the missing bytes into one *share* per partition and keeps some in reserve. Until a share
- * is reached, the total cannot have been reached, so an append checks only one number: the lowest threshold in its
- * partition's heap. A share that is reached is renewed with half of the reserve. When the reserve runs out, all shares
- * are counted and the remainder is divided again. So a reader costs O(partitions × log(missing bytes)) over its whole
- * wait, regardless of the number of appends.
+ * `ReadableBytes` counts the bytes that become readable in one partition. A `ByteWait` is one reader that needs a total
+ * number of bytes from any of its partitions.
  *
- * A partition contributes at most its `capacity` (`partitionMaxBytes`) to a reader. A share that can never be reached has
- * no threshold.
+ * Checking every reader on every append would cost readers × appends. Instead, a reader splits its missing bytes into
+ * one *share* per partition, plus a reserve. The reader cannot have enough bytes until at least one partition has
+ * received its share. Each partition keeps a heap of the byte totals (thresholds) at which its shares are reached, so
+ * an append checks only the lowest threshold. When a share is reached, that partition gets a new share of half the
+ * reserve. When the reserve runs out, the reader counts what all partitions have received and splits the remainder
+ * again. So a reader costs O(partitions × log(missing bytes)) over its whole wait, regardless of the number of appends.
+ *
+ * A partition contributes at most its `capacity` (`partitionMaxBytes`) to a reader. A share that can never be reached
+ * has an infinite threshold.
  *
  * This module knows nothing about offsets, time or responses. `wake` is never late, but it can be early, because
  * readable bytes can disappear again. A woken reader must check, and wait again if necessary.
  *
- * **Owner** the reader owns its `ByteWait` and must call `cancel`. Until then, it stays in the heaps of its partitions.
+ * The reader owns its `ByteWait` and must call `cancel`. Until then, it stays in the heaps of its partitions.
  */
 import { assert } from "../base/Assert.ts"
 import { type DeadlineHandle, DeadlineHeap } from "../base/DeadlineHeap.ts"

@@ -3,10 +3,11 @@
  * many is throttled until its debt is repaid.
  *
  * While the balance is not negative, a client can take any amount, so large requests still make progress. The resulting
- * throttle time is the same as Kafka's: used / quota - window span. Kafka averages over sampled windows instead, so a
- * client that uses a whole span's quota at once can do so again as soon as that window expires. With large requests,
- * this exceeds the quota by about a quarter (KIP-599 replaced the algorithm where it mattered most). A token bucket
- * enforces the exact rate.
+ * throttle time is the same as Kafka's: used / quota - window span.
+ *
+ * A token bucket enforces the exact rate, unlike Kafka's average over sampled windows. In Kafka, a client that uses a
+ * whole span's quota at once can do so again as soon as that window expires. With large requests, the client then
+ * exceeds the quota by about a quarter. (KIP-599 gave Kafka a token bucket for the case where this mattered most.)
  *
  * Time is passed in, and a clock that goes backward adds no tokens. A bucket has a single owner.
  * @see KIP-13, KIP-219, KIP-599
@@ -43,7 +44,7 @@ export class TokenBucket {
     return this.tokens(nowMs) >= this.#burst
   }
 
-  /** Takes tokens. A negative count returns them. */
+  /** Takes tokens from the bucket. A negative count puts tokens back. */
   take(count: number, nowMs: number): void {
     this.#refill(nowMs)
     this.#tokens = Math.min(this.#burst, this.#tokens - count)

@@ -1,8 +1,8 @@
 /**
  * Validates the records of a produced batch and converts the batch to the form in which the topic stores it.
  *
- * Header fields that can be derived from the records are not trusted, because lookups, retention and compaction depend
- * on them:
+ * The broker recomputes the header fields that can be derived from the records, instead of trusting the client, because
+ * lookups, retention and compaction depend on them:
  * - `maxTimestamp` is set to the largest record timestamp. Some clients send -1 or skip records without a timestamp.
  * - The delete-horizon bit is cleared. Only compaction may set it, because it changes the meaning of `baseTimestamp`.
  * - Records are renumbered 0 … n-1.
@@ -46,7 +46,8 @@ const scan = new RecordScan()
  * Returns the batch to store: either `batch` itself with its header corrected in place, or a new array. On an error,
  * `rejection` holds the reason and `batch` is unchanged. `batch` must be exactly one batch with a valid header.
  *
- * **Errors** a `tooLarge` fault is returned as is, because a retry with a higher limit might succeed.
+ * If the records exceed the decompression limit, returns the `tooLarge` fault instead of an error code, because a retry
+ * with a higher limit might succeed.
  */
 export function acceptRecords(
   batch: Uint8Array,
@@ -89,7 +90,7 @@ function correctHeader(batch: Uint8Array, rules: BatchRules): boolean {
     writeInt16(batch, RecordBatch.ATTRIBUTES_AT, attributes)
     corrected = true
   }
-  // A LogAppendTime topic sets the timestamp when the batch is appended.
+  // Leave `maxTimestamp` alone for a LogAppendTime topic, which sets it when the batch is appended.
   if (rules.timestampType !== "CreateTime") return corrected
   const largest = Math.max(RecordBatch.NO_TIMESTAMP, RecordBatch.baseTimestamp(batch, 0) + scan.timestampDeltaMax)
   if (RecordBatch.maxTimestamp(batch, 0) === largest) return corrected
@@ -102,7 +103,10 @@ function withCrc(batch: Uint8Array): Uint8Array {
   return batch
 }
 
-/** Builds a batch from the header of `batch` and `records`, compressed with `codec`. The CRC is stale. */
+/**
+ * Builds a batch from the header of `batch` and `records`, compressed with `codec`. The CRC is stale. If the records
+ * exceed `bytesMax`, returns them without a header, and the caller rejects them for their size.
+ */
 function rebuilt(
   batch: Uint8Array,
   records: Uint8Array,

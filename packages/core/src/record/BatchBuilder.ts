@@ -103,7 +103,10 @@ export class BatchBuilder {
     assert(pos === this.pos, "a record's size must match its length field")
   }
 
-  /** Appends a record from another batch with the next offset, still encoded as `RecordReader.content` returns it. */
+  /**
+   * Appends a record from another batch, with the next offset. `content` is the record's encoded key, value and
+   * headers, as `RecordReader.content` returns them.
+   */
   appendEncoded(timestamp: number, content: Uint8Array): void {
     const pos = this.startRecord(this.lastOffsetDelta + 1, timestamp, content.length)
     this.bytes.set(content, pos)

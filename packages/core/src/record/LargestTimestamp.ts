@@ -1,6 +1,6 @@
 /**
- * Computes a batch's largest timestamp from its records instead of its header. This is needed for batches stored before
- * the broker corrected headers (`Acceptance.ts`), whose `maxTimestamp` may be -1 or cover only some records.
+ * Computes a batch's largest timestamp from its records instead of its header. `Acceptance.ts` corrects the header of
+ * new batches, but in batches stored by earlier releases, `maxTimestamp` may be -1 or cover only some records.
  */
 import { CompressionFault, type Decompressor } from "./Compression.ts"
 import * as RecordBatch from "./RecordBatch.ts"

@@ -1,6 +1,6 @@
 /**
- * A fast single pass over the records of a batch. It checks that they parse and computes the values that the header
- * only claims.
+ * A fast single pass over the records of a batch. It checks that they parse, and computes the actual timestamp range
+ * and offset order, so that the broker need not trust the header.
  *
  * Every produced batch is scanned, so the scan allocates nothing: it stores its results in a reusable `RecordScan`,
  * reads only varints, and skips keys and values. It does not report why records are invalid; the slower `RecordReader`

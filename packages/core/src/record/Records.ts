@@ -122,7 +122,8 @@ export class RecordReader {
     const headersCount = readVarint(cursor)
     if (!(headersCount >= 0 && cursor.pos <= end)) return false
     const headersStart = cursor.pos
-    // This usually also catches a malformed delta, which leaves the cursor behind so that the lengths do not add up.
+    // This check usually also catches a malformed timestamp or offset delta: the cursor does not advance past such a
+    // delta, so the lengths do not add up.
     if (!this.skipHeaders(headersCount, end) || cursor.pos !== end) return false
     if (Number.isNaN(timestampDelta) || Number.isNaN(offsetDelta)) return false
     this.offsetDelta = offsetDelta

@@ -18,7 +18,7 @@ import { CompressionFault } from "./Compression.ts"
 
 const FRAME_HEADER = Uint8Array.of(0x82, 0x53, 0x4e, 0x41, 0x50, 0x50, 0x59, 0, 0, 0, 0, 1, 0, 0, 0, 1)
 const FRAME_MAGIC_BYTES = 8
-/** The first four bytes of a frame header, read as a block length. They identify a concatenated frame. */
+/** The first four bytes of a frame header as an int32. If a block length has this value, another frame starts there. */
 const FRAME_MAGIC_HEAD = readInt32(FRAME_HEADER, 0)
 const BLOCK_BYTES = 32 * 1024
 const HASH_BITS = 13

@@ -268,7 +268,8 @@ function validateFields(bytes: Uint8Array, pos: number, rejection: Rejection | u
   }
   const sequence = RecordBatch.baseSequence(bytes, pos)
   const producerId = RecordBatch.producerId(bytes, pos)
-  // No broker assigns such an id. As a double, it would collide with neighboring ids and could not be re-encoded.
+  // Reject a producer id beyond 2^53. No broker assigns one, and as a double it would collide with neighboring ids and
+  // could not be re-encoded.
   if (producerId > Number.MAX_SAFE_INTEGER) {
     return reject(rejection, ErrorCode.INVALID_RECORD, "The record batch has a producer id beyond 2^53.")
   }

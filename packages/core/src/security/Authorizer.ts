@@ -1,14 +1,14 @@
 /**
- * The authorizer. It implements the rules of Kafka's `StandardAuthorizer` over the ACLs in the metadata image.
+ * The authorizer. It implements the rules of Kafka's `StandardAuthorizer` over the ACLs in the cluster metadata.
  *
  * 1. Super users and the cluster's own nodes can do everything.
  * 2. A matching DENY takes precedence over any ALLOW.
- * 3. A matching ALLOW grants access. READ, WRITE, DELETE and ALTER imply DESCRIBE,
- *    and ALTER_CONFIGS implies DESCRIBE_CONFIGS. A DENY implies nothing.
+ * 3. A matching ALLOW grants access. READ, WRITE, DELETE and ALTER imply DESCRIBE, and ALTER_CONFIGS implies
+ *    DESCRIBE_CONFIGS. A DENY implies nothing.
  * 4. If no ACL matches, access is denied. If the resource has no ACLs at all, `allowUnlisted` decides.
  *
- * It is synchronous and uses no clock or I/O. A single owner modifies it (`add`, `remove`, `reset`). Decisions are
- * cached until the next change.
+ * The authorizer is synchronous and uses no clock or I/O. A single owner modifies it (`add`, `remove`, `reset`).
+ * Results are cached until the next change.
  */
 import { assert } from "../base/Assert.ts"
 import {
@@ -67,7 +67,10 @@ type AclSet = Map<string, Acl>
 class Patterns {
   readonly literal = new Map<string, AclSet>()
   readonly prefixed = new Map<string, AclSet>()
-  /** The number of prefixes of each length. A name is looked up once per distinct length. */
+  /**
+   * Prefix length → the number of prefixes with that length. To match a name, the authorizer looks up its prefix of
+   * each such length.
+   */
   readonly lengths = new Map<number, number>()
 
   of(patternType: number): Map<string, AclSet> {
@@ -153,7 +156,8 @@ export class Authorizer {
     const principalName = principalText(requester.principal)
     if (requester.principal.type === NODE || this.#superUsers.has(principalName)) return true
     const patterns = this.#byType.get(resourceType)
-    // Unless there is a wildcard ACL, some name always has no ACLs.
+    // If resources without ACLs are open to everyone, allow the request: unless there is a wildcard ACL, some resource
+    // name always has no ACLs.
     if (this.#unlisted.allowed && patterns?.literal.has(WILDCARD) !== true) return true
     if (patterns === undefined) return false
     const matcherFor = (permission: Permission) => (acl: Acl) =>

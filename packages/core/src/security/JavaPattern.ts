@@ -55,7 +55,8 @@ export const javaPattern = (pattern: string): RegExp | undefined => {
     else source += piece === "]" || piece === "}" ? literal(piece) : piece
   }
   try {
-    // Compile it on its own first, so that "a)|(b" does not become valid inside the group.
+    // Compile the pattern on its own first, because the wrapping group would make an invalid pattern such as "a)|(b"
+    // valid.
     new RegExp(source, "u")
     return new RegExp(`^(?:${source})$`, [...new Set(`${flags}u`)].join(""))
   } catch {

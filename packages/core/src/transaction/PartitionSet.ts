@@ -1,6 +1,6 @@
 /**
- * The set of partitions in a transaction. It is immutable, because the planned and committed states can differ for a
- * while.
+ * The set of partitions in a transaction. It is immutable, so that the transaction's committed state keeps its own set
+ * while a newer state is being written to the log.
  *
  * It is stored as topic → sorted partition numbers, the form that the log and responses need.
  */

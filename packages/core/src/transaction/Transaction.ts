@@ -9,11 +9,11 @@
  * ```
  * There are two versions of the transaction protocol (KIP-890). In the original one, an epoch lasts until a producer
  * initializes again. In transactions v2, every commit or abort bumps the epoch, so a late write from one transaction
- * cannot become part of the next. The EndTxn response carries the new epoch, and a retry is recognized by its previous
- * epoch.
+ * cannot become part of the next. The EndTxn response carries the new epoch, and the coordinator recognizes a retried
+ * EndTxn because it still carries the previous epoch.
  *
- * The highest epoch that a producer can use is 32,766, which leaves one epoch for fencing. After that, it gets a new id
- * with epoch 0.
+ * The highest epoch that a producer can use is 32,766, which leaves one epoch for fencing. After that, the producer
+ * gets a new producer id with epoch 0 (an id rotation).
  * @see KIP-98, KIP-360, KIP-890
  */
 import { ErrorCode } from "../model/ErrorCode.ts"
@@ -52,8 +52,8 @@ export interface Transaction {
   readonly nextProducerId: number
   readonly producerEpoch: number
   /**
-   * The epoch before the last bump that the producer requested. It is not in the log, so a retry across a failover is
-   * rejected.
+   * The epoch before the last bump that the producer requested, used to recognize a retry. It is not in the log, so a
+   * retry across a failover is rejected.
    */
   readonly lastProducerEpoch: number
   readonly timeoutMs: number
@@ -117,7 +117,8 @@ export const initialize = (
   if (expected.producerEpoch === producerEpoch) {
     return { ...rest, producerId, producerEpoch: producerEpoch + 1, lastProducerEpoch: producerEpoch }
   }
-  // This is a retry after a lost response. A different producer would have cleared the last epoch.
+  // A request with the previous epoch is a retry after a lost response. If a different producer had initialized since,
+  // `lastProducerEpoch` would have been cleared.
   if (expected.producerEpoch === lastProducerEpoch) return { ...rest, producerId, producerEpoch, lastProducerEpoch }
   return ErrorCode.PRODUCER_FENCED
 }
@@ -215,7 +216,8 @@ const endWithBump = (
   const isCurrent = !retriedAcrossIds && current.producerEpoch === producer.producerEpoch
   if (isEnding(current)) {
     if (retried) return repeated(current, committed)
-    // The producer may end its next, empty transaction before all markers for this one are written.
+    // Make the current producer retry instead of fencing it: it may end its next, empty transaction before all markers
+    // for this one are written.
     return isCurrent ? ErrorCode.CONCURRENT_TRANSACTIONS : ErrorCode.PRODUCER_FENCED
   }
   if (
@@ -226,8 +228,8 @@ const endWithBump = (
   }
   if (!isCurrent) return ErrorCode.PRODUCER_FENCED
   if (current.state === TransactionState.Ongoing) return bumped(current, committed, now, takeProducerId)
-  // No partitions were added. An abort can still bump the epoch, because the producer does not know which writes
-  // reached the partitions.
+  // No partitions were added, so a commit is invalid. An abort is accepted and bumps the epoch, because the producer
+  // does not know which of its writes reached the partitions.
   if (committed) return ErrorCode.INVALID_TXN_STATE
   const ended = bumped({ ...current, startedAt: now }, false, now, takeProducerId)
   return typeof ended === "number" ? ended : complete(ended, now)

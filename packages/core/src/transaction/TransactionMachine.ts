@@ -1,15 +1,19 @@
 /**
  * The transaction state machine. It holds all transactional ids of one `__transaction_state` partition.
  *
- * A decision updates the *planned* state immediately, and the *committed* state once its record is in the log. Later
- * requests for the same id build on the planned state, so many partitions can be added to a transaction in one batch. A
- * planned write can still fail. So a request that the planned state would reject gets the retriable
- * CONCURRENT_TRANSACTIONS instead, and a success that relies on the planned state writes that state again, so that both
- * fail together. After a failed write, all decisions that built on it are invalid (`isStillValid`).
+ * Each id has two states. A request updates the *planned* state immediately, and the *committed* state once its record
+ * is in the log. Later requests for the same id build on the planned state, so many partitions can be added to a
+ * transaction in one batch.
+ *
+ * The write of a planned state can still fail, which has three consequences:
+ * - A request that the planned state would reject gets the retriable CONCURRENT_TRANSACTIONS instead.
+ * - A request that succeeds only because of the planned state writes that state again, so that both requests fail
+ *   together.
+ * - After a failed write, all requests that built on it fail too (`isStillValid`).
  *
  * Once a commit or abort is in the log, the transaction's partitions need markers. `takeEndings` returns each such
- * transaction once per state machine instance. The server writes the markers, retrying as needed, and then sends
- * `Marked`.
+ * transaction once per state machine instance. The server writes the markers, retrying as needed, and then sends the
+ * `Marked` command.
  */
 import { assert } from "../base/Assert.ts"
 import { type DeadlineHandle, DeadlineHeap } from "../base/DeadlineHeap.ts"
@@ -45,7 +49,10 @@ import type { TransactionRecord } from "./TransactionRecord.ts"
 
 /** The maximum number of transactional ids per partition, the same as for groups. Each takes about 300 bytes. */
 export const TRANSACTIONAL_IDS_MAX = 100_000
-/** The delay before retrying a timeout abort that could not be written or had no producer id available. */
+/**
+ * The delay before retrying the abort of a timed-out transaction, if the abort could not be written or no new producer
+ * id was available.
+ */
 const ABORT_RETRY_MS = 100
 
 export interface TransactionConfig {
@@ -185,7 +192,8 @@ export class TransactionMachine
     builder.divisible = true
     for (let entry = this.#timers.popExpired(now); entry !== undefined; entry = this.#timers.popExpired(now)) {
       entry.timer = undefined
-      // The producer's request arrived just before the timeout and is not committed yet. The request takes precedence.
+      // Do not abort if a request from the producer arrived just before the timeout and is not committed yet. The
+      // request takes precedence.
       if (entry.planned !== entry.committed || entry.planned?.state !== TransactionState.Ongoing) continue
       const aborted = fence(entry.planned, now, this.#takeProducerId)
       if (typeof aborted === "number") this.#arm(entry, now, now + ABORT_RETRY_MS)
@@ -309,7 +317,7 @@ export class TransactionMachine
     entry.timer = undefined
     const { committed } = entry
     if (committed?.state !== TransactionState.Ongoing || committed.timeoutMs === NO_TIMEOUT) return
-    // The start time may come from another node whose clock is ahead of this one's.
+    // Cap the start time at the current time, because it may come from another node whose clock is ahead.
     const startedAt = Math.min(committed.startedAt, now)
     const intervalMs = this.#config.cleanupIntervalMs()
     const cleanupAt = Math.ceil((startedAt + committed.timeoutMs) / intervalMs) * intervalMs

@@ -1,10 +1,12 @@
 /**
- * The coordinator runtime. It manages this node's shards for one kind of coordinator: one shard for each partition of
- * the coordinator topic that this node leads and that is in use.
+ * The coordinator runtime. It manages this node's shards for one kind of coordinator (groups or transactions). A shard
+ * runs the state machine for one partition of the coordinator topic. There is one for each partition that this node
+ * leads and that is in use.
  *
- * The topic is created when the first client looks up a coordinator. A shard is created at startup or on becoming
- * leader if its partition has records, and otherwise on the first request for one of its keys, so an unused partition
- * costs nothing. If the partition moves or is deleted, its shard is closed and waiting requests get an error.
+ * The topic is created when the first client looks up a coordinator. If a partition has records, its shard is created
+ * at startup or when this node becomes its leader. Otherwise the shard is created on the first request for one of its
+ * keys, so an unused partition costs nothing. If the partition moves or is deleted, its shard is closed and waiting
+ * requests get an error.
  *
  * In a cluster, a shard runs on the partition's leader. It loads only after the leader's own epoch is committed,
  * because until then the leader does not know what its predecessors committed (replication rule 23). While the node
@@ -12,8 +14,8 @@
  * paused would return stale offsets. When the node reconnects, these shards reload, so that the rejected members get a
  * full session timeout to come back.
  *
- * The subscription order matters: `Partitions` applies a metadata change before this module does, so a lookup here
- * finds the updated partition.
+ * `Partitions` must subscribe to metadata changes before this module does, so that a lookup here finds the updated
+ * partition.
  */
 import { coordinatorPartition } from "@chronik-effect/core/coordinator/CoordinatorPartition.ts"
 import type { MetadataDelta } from "@chronik-effect/core/metadata/MetadataDelta.ts"
@@ -103,7 +105,10 @@ export const makeCoordinatorRuntime = Effect.fnUntraced(function* <Machine, Comm
   return runtime
 })
 
-/** Placeholder settings. Core's `CoordinatorTopics` supplies the real ones. */
+/**
+ * Placeholder settings for creating the topic. `CoordinatorTopics` in the core package replaces them with the real
+ * ones.
+ */
 const DEFAULT_TOPIC_SETTINGS = { numPartitions: -1, replicationFactor: -1, assignments: [], configs: [] }
 
 const ensureTopic = Effect.fnUntraced(function* (
@@ -180,12 +185,13 @@ class HostedShards<Machine, Command, Record, Response> {
       this.#needsReload.add(number)
       return ErrorCode.NOT_COORDINATOR
     }
-    // The previous shard's writes may still be replicating. A new shard that loaded now would miss them.
+    // Do not start a new shard until the whole log is committed. The previous shard's writes may still be replicating,
+    // and a shard that loaded now would miss them.
     const isFullyCommitted = partition === undefined || partition.highWatermark >= partition.logEndOffset
     if (!isFullyCommitted && (!this.#shards.has(number) || this.#needsReload.has(number)))
       return ErrorCode.COORDINATOR_LOAD_IN_PROGRESS
-    // Close the old shard only when the new one can start at once: there may be no further request, and sessions and
-    // transactions must still time out.
+    // Close the old shard only now, when the new one can start at once. Without a shard, sessions and transactions
+    // would not time out, and there may be no further request to start one.
     if (this.#needsReload.has(number)) this.#close(number, ErrorCode.NOT_COORDINATOR)
     return this.#shard(image, number) ?? ErrorCode.NOT_COORDINATOR
   }
@@ -227,8 +233,8 @@ class HostedShards<Machine, Command, Record, Response> {
   }
 
   /**
-   * Removes the shard before closing it. A caller that is notified may retry within this call, and the shard that it
-   * creates must stay registered.
+   * Removes the shard from the map, and then closes it. Closing fails the waiting requests, and a caller may retry
+   * within this call; the new shard that the retry creates must stay in the map.
    */
   #close(number: number, errorCode: ErrorCode): void {
     const held = this.#shards.get(number)

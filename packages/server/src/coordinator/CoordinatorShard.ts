@@ -1,13 +1,13 @@
 /**
  * A coordinator shard: one state machine and its partition of the coordinator topic. The shard loads the state machine,
- * passes requests to it, and persists its decisions.
+ * passes requests to it, and persists its decisions (the records to write and the responses to send).
  *
- * Only the shard's fiber uses the state machine. In each round, it takes the messages from its mailbox, has the state
- * machine decide them in order, appends all records as one batch, replays them once they are committed, and only then
- * responds. Requests that arrive in the meantime form the next round. Reads run at the end of their round, so they see
- * only committed state.
+ * Only the shard's fiber uses the state machine. Callers put messages in a queue, the mailbox. In each round, the fiber
+ * takes the waiting messages, passes them to the state machine in order, appends all resulting records as one batch,
+ * replays the records once they are committed, and only then responds. Requests that arrive in the meantime form the
+ * next round. Reads run at the end of their round, so they see only committed state.
  *
- * The shard has one entry in the node's `Deadlines`, regardless of the number of members, and its expiry wakes the
+ * The shard has one timer in the node's `Deadlines`, regardless of the number of members. When it expires, it wakes the
  * fiber. The state machine's clock is the wall clock at startup plus the monotonic time since then, so a jump in the
  * wall clock does not expire any session.
  *
@@ -189,7 +189,8 @@ export class CoordinatorShard<Machine, Command, Record, Response> {
 
   #rejected(): ErrorCode {
     if (this.#closed !== ErrorCode.NONE) return this.#closed
-    // This is the only error code that makes all clients back off and retry.
+    // Report a full mailbox as COORDINATOR_LOAD_IN_PROGRESS, the only error code that makes all clients back off and
+    // retry.
     return Queue.sizeUnsafe(this.#mailbox) >= MAILBOX_MAX ? ErrorCode.COORDINATOR_LOAD_IN_PROGRESS : ErrorCode.NONE
   }
 
@@ -205,8 +206,8 @@ export class CoordinatorShard<Machine, Command, Record, Response> {
   }
 
   /**
-   * Queues a message, or rejects it if the shard has closed since the caller checked, because the mailbox is no longer
-   * read.
+   * Queues a message. If the shard has closed since the caller checked, rejects the message instead, because nothing
+   * reads the mailbox any more.
    */
   #offer(message: Message<Machine, Command, Response>): void {
     if (this.#closed === ErrorCode.NONE) Queue.offerUnsafe(this.#mailbox, message)
@@ -228,8 +229,8 @@ export class CoordinatorShard<Machine, Command, Record, Response> {
   })
 
   /**
-   * Loads the log, retrying while it is unreadable, since that is not a bug in the coordinator. Returns undefined if
-   * the shard closes first.
+   * Loads the log. An unreadable log is not a bug in the coordinator, so this retries instead of failing the fiber.
+   * Returns undefined if the shard closes first.
    */
   readonly #loadWhenReadable = Effect.fnUntraced(
     { self: this },
@@ -320,7 +321,7 @@ export class CoordinatorShard<Machine, Command, Record, Response> {
       const capacity = this.log.batchBytesMax() - BATCH_OVERHEAD_BYTES
       const isStillValid = (at: number) => machine.isStillValid?.(decided[at]!.decision) ?? true
       let from = 0
-      // Sending a response may close the shard.
+      // Check on each iteration whether the shard is closed, because sending a response may close it.
       while (from < decided.length && this.#closed === ErrorCode.NONE) {
         if (!isStillValid(from)) {
           this.#failDecisions(machine, [decided[from++]!], ErrorCode.COORDINATOR_NOT_AVAILABLE)
@@ -412,7 +413,8 @@ export class CoordinatorShard<Machine, Command, Record, Response> {
         this.#kind.committed?.(record)
       }
     }
-    // Sending resumes the waiters synchronously, so do it only after the state is fully updated.
+    // Send the responses only after the state is fully updated, because sending resumes the waiting callers
+    // synchronously.
     this.#send(responses)
     this.#kind.onStateChanged?.(machine, this.log)
   }

@@ -99,7 +99,10 @@ export class GroupCoordinator extends Context.Service<
       states: ReadonlyArray<string>,
       types: ReadonlyArray<string>
     ) => Effect.Effect<ReadResult<ReadonlyArray<GroupListing>>>
-    /** Summarizes this node's groups with their lag, omitting shards that are still loading. See `summarizeGroups`. */
+    /**
+     * Summarizes this node's groups with their lag. Groups in `__consumer_offsets` partitions that are still loading
+     * are omitted. See `summarizeGroups`.
+     */
     readonly summarize: (
       endOf: (topic: string, partition: number) => number | undefined
     ) => Effect.Effect<ReadonlyArray<GroupSummary>>

@@ -1,7 +1,7 @@
 /**
  * Builds the environment for consumer groups on this node: topics and their permissions, broker and group
- * configuration, and regular expressions. Each call reads the current metadata. Only values computed from the broker
- * configuration are cached, until it changes.
+ * configuration, and regular expressions. Each lookup reads the current metadata. Only values computed from the broker
+ * configuration are cached, until that configuration changes.
  */
 import { type ConsumerGroupSettings, consumerGroupSettings } from "@chronik-effect/core/config/GroupConfig.ts"
 import type {

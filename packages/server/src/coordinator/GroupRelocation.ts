@@ -1,10 +1,11 @@
 /**
  * The data directory migration that moves groups to the partitions that Kafka's mapping assigns them to.
  *
- * Format 2 stored half of all groups in a different `__consumer_offsets` partition. The first step copies them. Once
- * the format version records that the copies apply, the second step deletes the originals. `core/group/Relocation`
- * explains what is copied and why a crash at any point is safe. The state of all moved groups is held in memory during
- * the migration, as it will be in the coordinators afterwards.
+ * Format 2 of the data directory stored half of all groups in a different `__consumer_offsets` partition. The first
+ * step copies these groups. The directory then moves to format 3, in which the copies are the ones in use, and the
+ * second step deletes the originals. `core/group/Relocation` explains what is copied and why a crash at any point is
+ * safe. The state of all moved groups is held in memory during the migration, as it will be in the coordinators
+ * afterwards.
  */
 import {
   coordinatorPartition,

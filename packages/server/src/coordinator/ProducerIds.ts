@@ -1,6 +1,6 @@
 /**
  * Allocates producer ids that are unique across the cluster. The node reserves them in blocks through the metadata log.
- * After a crash, the rest of a block is lost, so no id is ever issued twice.
+ * After a crash, the unused rest of a block is skipped, so no id is ever issued twice.
  *
  * `takeNow` serves callers that cannot wait. It returns an id from a reserved block, and requests the next block before
  * the ids run out.

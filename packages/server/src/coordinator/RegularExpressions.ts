@@ -2,9 +2,9 @@
  * Compiles the regular expressions that clients send. As in Kafka's coordinator, they use RE2 syntax and match in
  * linear time.
  *
- * JavaScript's own engine is not an option for untrusted patterns, because it can be made to run for hours. The library
- * is loaded on first use, so a node whose groups subscribe only by name never loads it. `compile` is synchronous
- * because the group state machine is, so callers must await `load` first.
+ * JavaScript's own engine is not an option for untrusted patterns, because it can be made to run for hours. This module
+ * uses the `re2js` library instead. The library is loaded on first use, so a node whose groups subscribe only by name
+ * never loads it. The group state machine needs `compile` to be synchronous, so callers must await `load` first.
  */
 import { assert } from "@chronik-effect/core/base/Assert.ts"
 import { Effect } from "effect"
@@ -15,7 +15,10 @@ export interface Matcher {
   readonly matches: (text: string) => boolean
 }
 
-/** No realistic topic pattern is longer, and the time and memory for compiling grow with the length. */
+/**
+ * The maximum pattern length. No realistic topic pattern is longer, and the time and memory for compiling grow with the
+ * length.
+ */
 const PATTERN_LENGTH_MAX = 4_096
 
 export interface RegularExpressions {

@@ -53,15 +53,15 @@ export class TransactionCoordinator extends Context.Service<
     /** Returns the id of the coordinator node, or -1 if there is currently none. */
     readonly leaderOf: (transactionalId: string) => number
     /**
-     * If this node is writing markers for the id, returns an effect that completes when it is done. Otherwise returns
-     * undefined.
+     * If this node is writing markers for the transactional id, returns an effect that completes when they are written.
+     * Otherwise returns undefined.
      */
     readonly ending: (transactionalId: string) => Effect.Effect<void> | undefined
     /** Sends a command and waits for its commit. Errors such as NOT_COORDINATOR are returned in the result. */
     readonly ask: (
       command: TransactionCommand & { readonly transactionalId: string }
     ) => Effect.Effect<TransactionResult>
-    /** Returns a function that checks whether a partition is in the producer's open transaction, or an error code. */
+    /** Returns an error code, or a function that checks whether a partition is in the producer's open transaction. */
     readonly verify: (
       transactionalId: string,
       producer: ProducerIdentity
@@ -88,8 +88,8 @@ type Runtime = CoordinatorRuntime<TransactionMachine, TransactionCommand, Transa
 type Ask = TransactionCoordinator["Service"]["ask"]
 
 /**
- * Returns a callback that starts one fiber per ending transaction to write its markers, on whichever nodes lead the
- * partitions.
+ * Returns a callback that starts one fiber for each transaction that is committing or aborting. The fiber writes the
+ * transaction's markers on the nodes that lead its partitions.
  */
 const makeEndings = Effect.fnUntraced(function* (ask: Ask, ending: Map<string, Deferred.Deferred<void>>) {
   const metadata = yield* MetadataStore
@@ -124,7 +124,7 @@ const makeEndings = Effect.fnUntraced(function* (ask: Ask, ending: Map<string, D
           taken,
           log.leaderEpoch()
         ),
-        // After a defect, the fiber restarts and remains the current one for this id.
+        // Do not clean up after a defect: the fiber restarts and is still responsible for this transactional id.
         (exit) => (Exit.isSuccess(exit) || Cause.hasInterruptsOnly(exit.cause) ? over : Effect.void)
       )
       runFork(

@@ -1,14 +1,14 @@
 /**
  * Writes a transaction's markers to its partitions, and notifies the coordinator's state machine when all are written.
  *
- * Each ending transaction has its own fiber. If a marker cannot be written (the partition has no leader, or a node is
- * down), the fiber retries until it succeeds, because consumers are waiting for it. A deleted topic needs no marker.
- * Partitions do not wait for each other: a local marker may be blocked until a second replica recovers, while another
- * node responds promptly.
+ * Each transaction that is committing or aborting has its own fiber. If a marker cannot be written (the partition has
+ * no leader, or a node is down), the fiber retries until it succeeds, because consumers are waiting for the marker. A
+ * deleted topic needs no marker. Partitions do not wait for each other, because one can be much slower than the rest: a
+ * local marker may be blocked until a second replica recovers, while another node responds promptly.
  *
  * The fiber stops if another node becomes the coordinator or this node reloads the log, because the new coordinator
- * then writes the markers. A late marker could otherwise end the producer's next transaction, which looks the same if
- * epochs are not bumped.
+ * then writes the markers. Otherwise, a late marker could end the producer's next transaction: before transactions v2,
+ * that transaction has the same producer id and epoch.
  */
 import type { MetadataImage } from "@chronik-effect/core/metadata/MetadataImage.ts"
 import { ErrorCode, errorName } from "@chronik-effect/core/model/ErrorCode.ts"
@@ -27,7 +27,9 @@ export interface EndingParts {
   /** This node's id. */
   readonly nodeId: number
   readonly image: () => MetadataImage
-  /** Waits for the metadata image to include everything committed before the call. Returns whether it does. */
+  /**
+   * Waits for this node's metadata to include everything committed before the call. Returns whether it has caught up.
+   */
   readonly caughtUp: Effect.Effect<boolean>
   /** Writes markers on the node that leads the partitions. Returns one error code per partition. */
   readonly write: (
@@ -69,8 +71,8 @@ export const completeTransaction = Effect.fnUntraced(function* (
     transactionVersion: clientVersion
   }
   const all = [...partitions].flatMap(([topic, numbers]) => numbers.map((partition) => ({ topic, partition })))
-  // Another node may have added a partition that is not yet in this node's metadata. Do not mistake it for a deleted
-  // one.
+  // If a partition is unknown, wait for this node's metadata to catch up before treating it as deleted. It may just
+  // have been created through another node.
   const isUnknown = ({ topic, partition }: TopicPartition) =>
     parts.image().topic(topic)?.partitions[partition] === undefined
   while (parts.isCurrent() && all.some(isUnknown) && !(yield* parts.caughtUp)) {
@@ -155,8 +157,8 @@ const writeAll = Effect.fnUntraced(function* (
   for (const [i, one] of partitions.entries()) {
     const errorCode = codes[i] ?? ErrorCode.UNKNOWN_SERVER_ERROR
     if (errorCode === ErrorCode.TRANSACTION_COORDINATOR_FENCED) return yield* Effect.fail<Replaced>("replaced")
-    // A partition with a newer producer epoch already has this marker, or one from an operator. The other partitions
-    // still need theirs.
+    // Treat INVALID_PRODUCER_EPOCH as success: a partition with a newer producer epoch already has this marker, or one
+    // from an operator. The other partitions still need their markers.
     if (errorCode === ErrorCode.NONE || errorCode === ErrorCode.INVALID_PRODUCER_EPOCH) continue
     yield* Effect.logDebug(
       `${one.topic}-${one.partition} has no marker for producer ${end.producerId} yet: ${errorName(errorCode)}`

@@ -1,5 +1,5 @@
 /**
- * Handles transaction requests from other nodes, and the same requests from this node if it is the coordinator.
+ * Handles transaction requests from other nodes. If this node is the coordinator, its own requests take the same path.
  */
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import type { TransactionRequest } from "@chronik-effect/core/peer/PeerMessage.ts"

@@ -4,10 +4,10 @@
  *
  * A request that times out fails with a retriable error code. All requests are idempotent, so they can be retried.
  *
- * Handling a request can wait for the disk and for other nodes, so each runs on its own fiber, and a partition without
- * a quorum does not block the others. Each sending node can have at most `INCOMING_REQUESTS_MAX` requests in progress. Further
- * requests are rejected immediately with COORDINATOR_NOT_AVAILABLE. Both the sender and the handling fiber give up
- * after `REQUEST_TIMEOUT_MS`.
+ * Each incoming request runs on its own fiber, because it can wait for the disk and for other nodes, and a partition
+ * without a quorum must not block the others. Each sending node can have at most `INCOMING_REQUESTS_MAX` requests in
+ * progress. Further requests are rejected immediately with COORDINATOR_NOT_AVAILABLE. Both the sender and the handling
+ * fiber give up after `REQUEST_TIMEOUT_MS`.
  */
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import type { TransactionMessage, TransactionRequest } from "@chronik-effect/core/peer/PeerMessage.ts"

@@ -28,13 +28,16 @@ export interface VerificationOptions {
 
 export interface VerificationResult {
   readonly errorCode: ErrorCode
-  /** The token to pass with the first batch. Undefined if there is an error. */
+  /**
+   * The token that proves the verification. The caller passes it to the partition with the first batch. Undefined if
+   * there is an error.
+   */
   readonly verification: Verification | undefined
 }
 
 /**
- * How long to wait for the previous transaction to finish. That takes only one or two commits, so waiting is cheaper
- * than having the producer resend its records.
+ * How long to wait for the producer's previous transaction to finish. Finishing takes only one or two log commits, so
+ * waiting is cheaper than having the producer resend its records.
  */
 const ENDING_WAIT_MS = 100
 const ENDING_PAUSE_MS = 2
@@ -80,7 +83,8 @@ export class TransactionVerification extends Context.Service<
         knowsAbortable: boolean
       ): Effect.Effect<ReadonlyArray<VerificationResult>> =>
         Effect.suspend(() => {
-          // Create the tokens first, so that a marker that arrives during the request invalidates them.
+          // Create the verification tokens before sending the request, so that a transaction marker that arrives in the
+          // meantime invalidates them.
           const held = requested.map(({ topic, partition: number }) => {
             const partition = partitions.find(topic, number)
             return { partition, verification: partition?.transactions.startVerification(request) }
@@ -95,7 +99,10 @@ export class TransactionVerification extends Context.Service<
           )
         })
 
-      /** Waits for a local coordinator to end the previous transaction, or briefly for a remote one. */
+      /**
+       * Waits for the producer's previous transaction to end if its coordinator is on this node. Otherwise, pauses
+       * briefly.
+       */
       const endedOrPaused = (transactionalId: string) => {
         const ended = coordinator.ending(transactionalId) ?? Effect.sleep(ENDING_PAUSE_MS)
         return Effect.timeoutOption(ended, ENDING_WAIT_MS)

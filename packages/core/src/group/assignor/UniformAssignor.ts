@@ -1,18 +1,17 @@
 /**
  * The `uniform` assignor. It gives all members the same number of partitions, as far as their subscriptions allow, and
- * preserves existing assignments where possible.
+ * preserves existing assignments where possible. A member's load is its number of partitions.
  *
  * 1. Each member keeps the partitions from its previous target that it still subscribes to.
- * 2. Each unassigned partition goes to the subscriber with the fewest partitions. Topics with few subscribers go first.
- * 3. While an owner of a topic has at least two partitions more than another subscriber, one partition moves.
+ * 2. Each unassigned partition goes to the subscriber with the lowest load. Topics with few subscribers go first,
+ *    because they are the hardest to place.
+ * 3. While the load of a topic's owner exceeds the load of another subscriber by two or more, one partition moves from
+ *    that owner (the donor) to that subscriber (the recipient).
  *
- * Step 2 uses this order because such topics are the hardest to place.
- *
- * Step 3 terminates because each move reduces the sum of the squared loads. Afterwards, no owner of a topic has two
- * partitions more than any subscriber of that topic, which is a perfect balance if all subscriptions are equal. Members
- * above the fair share give up partitions first, since they must do so anyway; with equal subscriptions, no partition
- * moves unnecessarily. Topics take turns moving one partition each, so that a new member gets partitions from every
- * topic.
+ * Step 3 terminates because each move reduces the sum of the squared loads. If all subscriptions are equal, the result
+ * is perfectly balanced. Members above the fair share give up partitions first, since they must do so anyway; with
+ * equal subscriptions, no partition moves unnecessarily. Topics take turns moving one partition each, so that a new
+ * member gets partitions from every topic.
  *
  * Ties go to the first member in sort order. With equal subscriptions, the work is proportional to the sum of
  * partitions and members, not their product: donors are searched only among a topic's owners, and `Subscribers`
@@ -57,7 +56,10 @@ export const uniformAssignor: Assignor = (input) => {
 /** The subscribers that a set of topics has in common, with a fast lookup of the least loaded one. */
 class Subscribers {
   readonly loads: ReadonlyArray<Load>
-  /** No load is below `#fewest`, and every load before `#at` is above it. This holds as of move number `#moves`. */
+  /**
+   * The cached search position: no subscriber has a load below `#fewest`, and every subscriber before index `#at` has a
+   * higher load. The cache was last valid after `#moves` moves.
+   */
   #fewest = 0
   #at = 0
   #moves = 0
@@ -66,7 +68,10 @@ class Subscribers {
     this.loads = loads
   }
 
-  /** Returns the least loaded subscriber. `moves` counts the partitions moved so far; each move has lowered a load. */
+  /**
+   * Returns the least loaded subscriber. `moves` is the number of partitions moved so far. If it has changed, a move
+   * elsewhere may have lowered a load, so the search starts again.
+   */
   least(moves: number): Load {
     if (moves !== this.#moves) {
       this.#at = this.loads.length
@@ -83,8 +88,8 @@ class Subscribers {
   }
 
   /**
-   * Records a move among these subscribers. The donor has at least as much as the recipient, so the cached minimum
-   * stays valid.
+   * Records a move between two of these subscribers. After the move, the donor still has at least as many partitions as
+   * the recipient, so the cached minimum stays valid.
    */
   movedHere(moves: number): void {
     this.#moves = moves

@@ -42,7 +42,7 @@ export class ClassicGroup {
   protocolName: string | null = null
   leader: string | null = null
   readonly members = new Map<string, Member>()
-  /** groupInstanceId → memberId. Invariant: each value is a key of `members`. */
+  /** The static members: groupInstanceId → memberId. Invariant: each value is a key of `members`. */
   readonly staticMembers = new Map<string, string>()
   /** Member ids assigned under KIP-394 whose client has not joined yet. Invariant: disjoint from `members`. */
   readonly pendingJoins = new Set<string>()
@@ -52,7 +52,7 @@ export class ClassicGroup {
   initialDelay: { delayMs: number; remainingMs: number; newMemberAdded: boolean } | undefined
   /** The generation whose assignment is being written to the log, or -1 if there is none. */
   writingGeneration = -1
-  /** Whether the log has a record for this group, so that dropping the group requires a tombstone. */
+  /** Whether the log has a record for this group. If so, dropping the group requires a tombstone. */
   persisted = false
   joinTimer: GroupTimer | undefined
   syncTimer: GroupTimer | undefined
@@ -151,7 +151,10 @@ export class ClassicGroup {
     return this.#awaitingJoin
   }
 
-  /** Sets the member's waiting JoinGroup, or clears it with `NO_TICKET`. Returns the previous ticket. */
+  /**
+   * Sets the ticket (request id) of the member's waiting JoinGroup, or clears it with `NO_TICKET`. Returns the previous
+   * ticket.
+   */
   setJoinTicket(member: Member, ticket: Ticket): Ticket {
     const before = member.joinTicket
     if (before !== NO_TICKET) this.#awaitingJoin--

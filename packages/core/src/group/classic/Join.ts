@@ -2,8 +2,8 @@
  * JoinGroup under the classic protocol.
  *
  * Since KIP-394, a dynamic member joins twice: first to get a member id, then with that id. A static member (KIP-345)
- * is identified by its instance id. If it rejoins without a member id, it replaces its previous incarnation. That
- * causes no rebalance if the group is stable and would select the same protocol again.
+ * is identified by its instance id. If it rejoins without a member id, it replaces the existing member with that
+ * instance id. The replacement causes no rebalance if the group is stable and would select the same protocol again.
  */
 import { NO_TICKET, type Ticket } from "../../coordinator/Decision.ts"
 import { ErrorCode } from "../../model/ErrorCode.ts"
@@ -166,7 +166,8 @@ const rejoin = (
       }
       break
     case "Stable":
-      // If the leader rejoins, it wants a new assignment, even if its metadata is unchanged.
+      // A rejoin by the leader always starts a rebalance, even with unchanged metadata, because the leader wants a new
+      // assignment.
       if (unchanged && !group.isLeader(member.memberId)) {
         builder.respond(ticket, joinedResult(group, member))
         return
@@ -187,7 +188,8 @@ const update = (
   command: JoinCommand,
   member: Member
 ): void => {
-  // The client has abandoned any join that is still waiting, or it would not have sent another one.
+  // Fail any earlier join of this member that is still waiting. The client has abandoned it, or it would not have sent
+  // another one.
   respondToJoin(builder, group, member, joinError(ErrorCode.REBALANCE_IN_PROGRESS, member.memberId))
   group.setProtocols(member, ownProtocols(command.protocols))
   member.rebalanceTimeoutMs = command.rebalanceTimeoutMs
@@ -224,8 +226,8 @@ const replaceMember = (
   if (group.state !== "Stable" || group.selectProtocol() !== group.protocolName) {
     group.setJoinTicket(member, ticket)
     if (group.state === "PreparingRebalance") maybeCompleteJoinPhase(context, builder, group)
-    // If the generation is still awaiting its assignment, the leader knows only the old id and would assign nothing to
-    // the new one.
+    // Rebalance again. If the generation is still awaiting its assignment, the leader knows only the old member id and
+    // would assign nothing to the new id.
     else prepareRebalance(context, builder, group)
     return
   }
@@ -235,6 +237,7 @@ const replaceMember = (
     builder.respond(ticket, { ...joinedResult(group, member), skipAssignment: leads })
     return
   }
-  // An older client must not see itself as the leader, or it would compute an assignment that is never used.
+  // Report the previous member id as the leader. An older client that sees itself as the leader would compute an
+  // assignment that is never used.
   builder.respond(ticket, { ...joinedResult(group, member), leader: leaderBefore ?? "", members: [] })
 }

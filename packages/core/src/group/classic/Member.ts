@@ -18,9 +18,9 @@ export interface Member {
   protocols: ReadonlyArray<JoinProtocol>
   /** The member's assignment from the last generation that had one. It is valid while the group is stable. */
   assignment: Uint8Array
-  /** The JoinGroup request that is waiting for the rebalance to complete. */
+  /** The ticket (request id) of the JoinGroup request that is waiting for the rebalance to complete, or `NO_TICKET`. */
   joinTicket: Ticket
-  /** The SyncGroup request that is waiting for the leader's assignment. */
+  /** The ticket of the SyncGroup request that is waiting for the leader's assignment, or `NO_TICKET`. */
   syncTicket: Ticket
   /**
    * Whether the member has yet to complete its first join. Until then, it may not know its id and cannot send

@@ -1,8 +1,9 @@
 /**
  * Membership in a classic group: heartbeats, leaving and session expiration.
  *
- * A member that loses its connection stays in the group until its session expires, because clients reconnect. A
- * heartbeat gets REBALANCE_IN_PROGRESS to make the member rejoin, and still renews the session.
+ * A member that loses its connection stays in the group until its session expires, because clients reconnect. During a
+ * rebalance, a heartbeat gets REBALANCE_IN_PROGRESS, which makes the member rejoin. Such a heartbeat still renews the
+ * session.
  */
 import { NO_TICKET } from "../../coordinator/Decision.ts"
 import { ErrorCode } from "../../model/ErrorCode.ts"
@@ -17,7 +18,10 @@ import {
   renewSession
 } from "./Rebalance.ts"
 
-/** Checks that the request comes from a member and, for a static member, from its current incarnation. */
+/**
+ * Checks that the request comes from a member. For a static member, the member id must be the one that currently holds
+ * the instance id.
+ */
 export const validateMember = (group: ClassicGroup, memberId: string, instanceId: string | null): ErrorCode => {
   if (instanceId !== null) {
     const current = group.staticMembers.get(instanceId)
@@ -106,7 +110,8 @@ export const sessionExpired = (
 }
 
 /**
- * Continues after a removal. A pending member id owned no partitions, so removing it can only complete the join phase.
+ * Starts or completes a rebalance after a removal. A pending member id (handed out, but not yet used to join) owned no
+ * partitions, so removing it never starts a rebalance and can only complete the join phase.
  */
 const afterRemoval = (
   context: ClassicContext,

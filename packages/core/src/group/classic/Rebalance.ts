@@ -167,8 +167,9 @@ export const cancelSyncPhase = (context: ClassicContext, group: ClassicGroup): v
 }
 
 /**
- * Fails the waiting SyncGroup requests. The previous generation's assignments stay visible until they are replaced.
- * They are cleared if a generation ends before it gets its assignment, because its members then own nothing.
+ * Fails the waiting SyncGroup requests. The members' assignments normally stay visible until the next generation
+ * replaces them. But if the current generation ends before it gets its assignment, they are cleared, because its
+ * members then own nothing.
  */
 export const dropAssignments = (
   context: ClassicContext,
@@ -205,7 +206,8 @@ const completeJoinPhase = (context: ClassicContext, builder: GroupDecisionBuilde
     }
   }
   if (group.members.size > 0 && !group.electJoinedLeader()) {
-    // Only static members remain, and none has rejoined. Each stays in the group until its session expires.
+    // Only static members remain, and none has rejoined. Extend the join phase, because each stays in the group until
+    // its session expires.
     scheduleJoinPhase(context, builder, group, group.rebalanceTimeoutMs())
     return
   }

@@ -2,7 +2,7 @@
  * SyncGroup under the classic protocol: the leader sends the assignment, and each member receives its part.
  *
  * The assignment takes effect only when its record is committed and replayed; until then, all members wait. If a new
- * rebalance starts in the meantime, they get REBALANCE_IN_PROGRESS and the committed record is ignored.
+ * rebalance starts in the meantime, the waiting members get REBALANCE_IN_PROGRESS and the committed record is ignored.
  */
 import { NO_TICKET, type Ticket } from "../../coordinator/Decision.ts"
 import { ErrorCode } from "../../model/ErrorCode.ts"
@@ -41,7 +41,8 @@ export const sync = (
     builder.respond(ticket, assigned(group, member))
     return
   }
-  // The client has abandoned any sync that is still waiting, or it would not have sent another one.
+  // Fail any earlier sync of this member that is still waiting. The client has abandoned it, or it would not have sent
+  // another one.
   respondToSync(builder, member, syncError(ErrorCode.REBALANCE_IN_PROGRESS))
   member.syncTicket = ticket
   synced(context, group, member)

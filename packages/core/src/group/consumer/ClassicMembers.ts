@@ -1,10 +1,10 @@
 /**
  * Support for classic protocol members in a consumer group (KIP-848 online migration).
  *
- * Their generation is their member epoch, and the server computes their assignment. None of them is the leader, and
- * their requests never wait. A join takes one reconciliation step toward the target, a sync returns the current
- * assignment, and a heartbeat reports when the member must rejoin. A member that is asked to rejoin must join within
- * its rebalance timeout and then sync within the same timeout, or it is removed.
+ * For such a member, the generation id is its member epoch, and the coordinator computes its assignment. No member is
+ * the leader, and no request waits for other members. A join takes one reconciliation step toward the target
+ * assignment, a sync returns the current assignment, and a heartbeat reports when the member must rejoin. A member that
+ * is asked to rejoin must join within its rebalance timeout and then sync within the same timeout, or it is removed.
  */
 import type { Ticket } from "../../coordinator/Decision.ts"
 import { ErrorCode } from "../../model/ErrorCode.ts"
@@ -89,15 +89,16 @@ const rejectJoin = (context: ConsumerContext, group: ConsumerGroup, command: Joi
   if (memberId === "" && groupInstanceId === null && command.requireKnownMemberId) {
     return joinError(ErrorCode.MEMBER_ID_REQUIRED, command.kafkaUuid)
   }
-  // A dynamic member can use any id, because the coordinator does not store the id that it just assigned.
+  // Accept any id from a dynamic member, because the coordinator does not store the ids that it hands out with
+  // MEMBER_ID_REQUIRED.
   if (memberId === "" || groupInstanceId === null) return undefined
   const rejection = rejectNonMember(group, memberId, groupInstanceId)
   return rejection === undefined ? undefined : joinError(rejection.errorCode, memberId)
 }
 
 /**
- * Whether the joining member has a protocol in common with all classic members, including itself if it is already a
- * member.
+ * Whether the joining member offers a protocol that all classic members support. If it is already a member, its
+ * previous protocols count too.
  */
 const supportsProtocols = (group: ConsumerGroup, { protocolType, protocols }: JoinCommand): boolean => {
   if (protocolType !== CONSUMER_PROTOCOL_TYPE) return false
@@ -188,7 +189,8 @@ export const syncWithConsumerGroup = (
   const otherName = command.protocolName !== null && command.protocolName !== protocol?.name
   if (otherType || otherName) return syncError(ErrorCode.INCONSISTENT_GROUP_PROTOCOL)
   const { memberEpoch, state, assigned } = currentOf(group, memberId)
-  // A member with partitions to revoke has already joined. It is asked to rejoin after it has revoked them.
+  // Ask a member behind the target epoch to rejoin, unless it has partitions to revoke. In that case it has already
+  // joined, and is asked to rejoin after it has revoked them.
   if (group.targetEpoch > memberEpoch && state !== MemberState.UNREVOKED_PARTITIONS) {
     expectJoin(context, builder, group, memberId, member)
     return syncError(ErrorCode.REBALANCE_IN_PROGRESS)
@@ -215,7 +217,8 @@ export const heartbeatInConsumerGroup = (
   if (error !== ErrorCode.NONE) return error
   const member = group.members.get(memberId)!
   renewSession(context, builder, group.groupId, memberId, member)
-  // If only classic members remain, nothing else would update the target assignment.
+  // Refresh the subscriptions and the target assignment here too. If only classic members remain, nothing else would
+  // update them.
   refreshSubscriptions(context, builder, group, false)
   refreshTarget(context, builder, group)
   const { memberEpoch, state } = currentOf(group, memberId)

@@ -1,5 +1,5 @@
 /**
- * The context shared by all consumer group decisions, and `write`, the only way for them to write a record.
+ * The context that all consumer group operations share, and `write`, the only way for them to write a record.
  */
 import { assert } from "../../base/Assert.ts"
 import type { ClassicContext, GroupDecisionBuilder } from "../classic/Rebalance.ts"
@@ -23,11 +23,14 @@ export interface ConsumerContext {
   readonly table: GroupTable
   readonly journal: Journal
   readonly timers: MemberTimers
-  /** The number of topic changes so far. A group that has seen fewer refreshes its subscriptions. */
+  /**
+   * The number of topic changes so far. A group refreshes its subscriptions if its `topicsSeen` differs from this
+   * number.
+   */
   topicChanges: number
 }
 
-/** Appends the record and applies it immediately, so that later decisions see its effect. */
+/** Appends the record and applies it immediately, before it is committed, so that later requests see its effect. */
 export const write = (
   context: ConsumerContext,
   builder: GroupDecisionBuilder,

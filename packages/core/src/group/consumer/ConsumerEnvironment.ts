@@ -29,8 +29,8 @@ export interface RegexMatcher {
 }
 
 /**
- * Compiles an expression in RE2 syntax. Matching must take linear time, because clients supply the expressions.
- * `reason` says why a pattern is invalid.
+ * Compiles an expression in RE2 syntax, or returns the `reason` why it is invalid. Matching must take linear time,
+ * because clients supply the expressions.
  */
 export type CompileRegex = (pattern: string) => RegexMatcher | { readonly reason: string }
 

@@ -48,7 +48,10 @@ export class ConsumerGroup {
    */
   readonly #owners = new Map<string, Map<number, number>>()
   #classicMembers = 0
-  /** The topic change count at the last subscription refresh. This field and the next are not durable. */
+  /**
+   * The value of `ConsumerContext.topicChanges` at the last subscription refresh. This field and the next are not
+   * stored in the log.
+   */
   topicsSeen = -1
   /** When a postponed refresh of the regular expressions is due. */
   regexesDueAt = Number.POSITIVE_INFINITY

@@ -1,12 +1,14 @@
 /**
  * The consumer protocol's part of the group state machine: dispatch, timers, and rollback after a failed write.
  *
- * Each `ConsumerGroup` holds its own durable state. Decisions take effect immediately through the journal. The state
- * machine confirms each record when it is replayed, or rolls it back.
+ * Each `ConsumerGroup` holds its own durable state. A decision (the records and responses that result from one request
+ * or timer) takes effect immediately, and the journal keeps an undo function for each of its records. The state machine
+ * confirms a record once it is committed, or rolls it back if the write fails.
  *
- * The target assignment of a large group does not fit in one batch, so decisions are divisible. Committing only a
- * prefix is safe. The target epoch is written after the member targets, so a partial target is recomputed, and no
- * target lets a member own a partition that another member holds. A member whose records were lost rejoins.
+ * The target assignment of a large group does not fit in one batch, so a decision may be split across batches. It is
+ * safe if only the first batches are committed, for three reasons. The target epoch is written after the member
+ * targets, so a partial target is recomputed. No target lets a member own a partition that another member holds. A
+ * member whose records were lost rejoins.
  */
 import { assert } from "../../base/Assert.ts"
 import { DeadlineHeap } from "../../base/DeadlineHeap.ts"
@@ -51,7 +53,7 @@ export class ConsumerGroups {
   readonly context: ConsumerContext
   readonly table: GroupTable
   readonly #heap = new DeadlineHeap<MemberTimerEvent>()
-  /** Rolled-back decisions that have no records, identified by their empty record arrays. */
+  /** The decisions without records that were rolled back. Each is identified by its own empty `records` array. */
   readonly #rolledBack = new WeakSet<ReadonlyArray<GroupRecord>>()
   readonly #journal = new Journal()
 
@@ -118,15 +120,18 @@ export class ConsumerGroups {
   }
 
   /**
-   * A decision without records can still expose the group's in-flight state to a member, so it must be rolled back with
-   * that state.
+   * Makes a decision without records depend on the group's uncommitted records. Its response can still expose their
+   * effect to a member, so it must be rolled back together with them.
    */
   dependOnInFlight(records: ReadonlyArray<GroupRecord>, groupId: string): void {
     if (records.length > 0 || !this.#journal.isInFlight(groupId)) return
     this.#journal.stageWithLast(groupId, () => this.#rolledBack.add(records))
   }
 
-  /** Whether a decision is still in effect. It is not if a decision that it depends on was rolled back. */
+  /**
+   * Whether a decision is still in effect. Returns false if it was rolled back along with an earlier decision that it
+   * depends on.
+   */
   isStillValid(records: ReadonlyArray<GroupRecord>): boolean {
     if (this.#rolledBack.has(records)) return false
     return records.every((record) => !isConsumerRecord(record) || this.#journal.has(record))
@@ -140,7 +145,7 @@ export class ConsumerGroups {
       const group = this.table.get(groupId)?.group
       if (group?.type === "consumer") {
         this.#resetTimers(builder, group)
-        // The lost records may include the result of the last subscription refresh.
+        // Force a subscription refresh, because the lost records may include the result of the last one.
         group.topicsSeen = -1
       } else if (group !== undefined && group.members.size > 0) {
         for (const member of group.members.values()) {

@@ -11,8 +11,8 @@ import type { JoinProtocol } from "../Commands.ts"
 export type Partitions = ReadonlyMap<string, ReadonlyArray<number>>
 
 /**
- * topicId → partition → the epoch at which it was assigned to the member. Commits with an older member epoch are
- * rejected.
+ * topicId → partition → the epoch at which the partition was assigned to the member. An offset commit for the partition
+ * with an older member epoch is rejected.
  */
 export type EpochPartitions = ReadonlyMap<string, ReadonlyMap<number, number>>
 

@@ -211,8 +211,8 @@ const decodeCurrent = (bytes: Uint8Array): CurrentAssignment => {
 }
 
 /**
- * Brokers before Kafka 4.3 wrote no assignment epochs. The fallback is the member epoch, the latest at which a
- * partition can have been assigned.
+ * Reads partitions with their assignment epochs. Brokers before Kafka 4.3 wrote no assignment epochs, so the fallback
+ * is the member epoch, the latest epoch at which a partition can have been assigned.
  */
 const ownEpochs = (
   topics: ReadonlyArray<{

@@ -46,8 +46,9 @@ export const leave = (
 }
 
 /**
- * Marks a static member as temporarily gone. Its process has stopped, so it has nothing left to revoke. Its successor
- * may commit with any epoch, so the retained partitions get assignment epoch 0, as in Kafka 4.3.
+ * Marks a static member as temporarily gone. Its process has stopped, so it has nothing left to revoke. The process
+ * that rejoins with its instance id may commit with any epoch, so the retained partitions get assignment epoch 0, as in
+ * Kafka 4.3.
  */
 const leaveTemporarily = (
   context: ConsumerContext,

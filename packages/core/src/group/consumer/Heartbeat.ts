@@ -85,7 +85,10 @@ const heartbeat = (
   }
 }
 
-/** A member that has switched to the consumer protocol no longer sends JoinGroup or SyncGroup. */
+/**
+ * Stops the join and sync timers, because a member that has switched to the consumer protocol no longer sends JoinGroup
+ * or SyncGroup.
+ */
 const stopClassicTimers = (context: ConsumerContext, groupId: string, memberId: string): void => {
   context.timers.stop("Join", groupId, memberId)
   context.timers.stop("Sync", groupId, memberId)
@@ -107,8 +110,8 @@ const reject = (
   const joins = command.memberEpoch === JOIN_EPOCH
   const group = context.table.get(groupId)?.group
   if (group === undefined) {
-    // Kafka returns GROUP_ID_NOT_FOUND, which is fatal for a consumer. A group can disappear if its members pause too
-    // long or the broker is reset, so return UNKNOWN_MEMBER_ID, which makes the consumer rejoin.
+    // Return UNKNOWN_MEMBER_ID, which makes the consumer rejoin. Kafka returns GROUP_ID_NOT_FOUND, which is fatal for a
+    // consumer, although a group can disappear just because its members paused too long or the broker was reset.
     if (!joins) return consumerHeartbeatError(ErrorCode.UNKNOWN_MEMBER_ID, `Consumer group ${groupId} not found.`)
     if (context.table.entries.size < GROUPS_MAX) return undefined
     return consumerHeartbeatError(
@@ -139,8 +142,8 @@ const rejectJoin = (
   memberId: string
 ): ConsumerHeartbeatResult | undefined => {
   const holder = instanceId === null ? undefined : group.staticMembers.get(instanceId)
-  // The same member id means the same process, retrying after a lost response. Kafka would make it wait until its own
-  // session expires.
+  // Accept a join with the member id that already holds the instance id: it is the same process, retrying after a lost
+  // response. Kafka would make it wait until its own session expires.
   if (holder === undefined || holder === memberId || group.members.get(holder)!.classic !== null) return undefined
   if (currentOf(group, holder).memberEpoch === STATIC_LEAVE_EPOCH) return undefined
   return consumerHeartbeatError(
@@ -160,7 +163,7 @@ const rejectHeartbeat = (
   const received = command.memberEpoch
   const owned = command.topicPartitions
   if (received === memberEpoch) return isKnown(state) || owned?.length === 0 ? undefined : unknownState()
-  // The response with the newer epoch may have been lost.
+  // Accept the previous epoch, because the response with the newer epoch may have been lost.
   if (received < memberEpoch && received === previousMemberEpoch && owned !== null && isSubset(owned, assigned)) {
     return undefined
   }

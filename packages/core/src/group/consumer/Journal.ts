@@ -1,13 +1,13 @@
 /**
- * The journal of records that have been decided but are not yet committed.
+ * The journal of consumer group records that have been applied in memory but are not yet committed ("in flight").
  *
- * A group's decisions can come faster than the log commits, and each builds on the previous one. For example, a member
- * gets a partition that another member has just released. So a decided record takes effect immediately for later
- * decisions. It is *confirmed* when it is replayed, or rolled back if its write fails. Responses are sent only after
- * the commit, and reads run only when nothing is in flight, so clients never see state that is not durable.
+ * A group's requests can arrive faster than the log commits, and each builds on the previous one. For example, a member
+ * gets a partition that another member has just released. So a record takes effect as soon as it is created. It is
+ * *confirmed* when it is committed and replayed, or rolled back if its write fails. Responses are sent only after the
+ * commit, and reads run only when nothing is in flight, so clients never see state that is not durable.
  *
- * Rolling back a record also rolls back all later records of its group, because they depend on it. The runtime calls
- * `holds` before it writes a decision, and rejects a decision that was rolled back.
+ * Rolling back a record also rolls back all later records of its group, because they depend on it. Before the runtime
+ * writes a request's records, it calls `isStillValid`, and fails the request if they were rolled back.
  */
 import { assert } from "../../base/Assert.ts"
 import type { GroupRecord } from "../GroupRecord.ts"

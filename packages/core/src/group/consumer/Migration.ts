@@ -2,11 +2,12 @@
  * Migration of a group between the classic and consumer protocols. An empty group simply switches; a non-empty group
  * migrates online.
  *
- * **Upgrade** A consumer protocol member joins a classic group of consumers. The existing members join the new consumer
- * group with their current partitions, and it serves their JoinGroup, SyncGroup and Heartbeat requests
- * (`ClassicMembers.ts`). Members that are waiting in a rebalance are told to rejoin.
+ * An **upgrade** happens when a consumer protocol member joins a classic group of consumers. The existing members move
+ * to the new consumer group with their current partitions, and that group serves their JoinGroup, SyncGroup and
+ * Heartbeat requests (`ClassicMembers.ts`). Members that are waiting in a rebalance are told to rejoin.
  *
- * **Downgrade** The last consumer protocol member leaves. The remaining members become a classic group and rebalance.
+ * A **downgrade** happens when the last consumer protocol member leaves. The remaining members become a classic group
+ * and rebalance.
  *
  * `group.consumer.migration.policy` sets which directions are allowed. Groups of other protocol types cannot migrate.
  */
@@ -50,7 +51,7 @@ export const cannotUpgrade = (environment: ConsumerEnvironment, group: ClassicGr
   for (const member of group.members.values()) {
     const read = readMember(group, member)
     if (read === undefined) return `${cannot} the embedded consumer protocol is malformed.`
-    // Only the leader's assignor can interpret the user data.
+    // An assignment with user data cannot be converted, because only the leader's assignor can interpret that data.
     if (read.assignment.userData !== null && read.assignment.userData.length > 0) {
       return `${cannot} an unsupported custom assignor is in use. Switch to a default assignor before upgrading.`
     }
@@ -59,8 +60,8 @@ export const cannotUpgrade = (environment: ConsumerEnvironment, group: ClassicGr
 }
 
 /**
- * Converts the group to the consumer protocol, or creates it, if necessary. The caller has already checked that this is
- * allowed.
+ * Creates the consumer group if it does not exist, or converts it if it is classic. The caller has already checked that
+ * this is allowed.
  */
 export const becomeConsumerGroup = (context: ConsumerContext, builder: GroupDecisionBuilder, groupId: string): void => {
   const entry = context.table.get(groupId)
@@ -214,8 +215,8 @@ export const downgrade = (
   write(context, builder, { _tag: "GroupMetadata", groupId, value })
   const created = context.table.get(groupId)!.group as ClassicGroup
   for (const member of created.members.values()) {
-    // The record has metadata only for the selected protocol, but the next selection must consider all of the member's
-    // protocols.
+    // Restore all of the member's protocols. The record has metadata only for the selected protocol, but the next
+    // selection must consider them all.
     created.setProtocols(member, classic.members.get(member.memberId)!.protocols)
     renewClassicSession(context.classic, builder, created, member.memberId, member.sessionTimeoutMs)
   }

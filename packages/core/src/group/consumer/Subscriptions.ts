@@ -2,9 +2,9 @@
  * Resolves a group's subscriptions against the existing topics. It evaluates regular expressions, and bumps the group
  * epoch if subscriptions or subscribed topics have changed.
  *
- * Topics are checked when a member sends a heartbeat, not when they change. So a topic change only increments a
- * counter, however many groups there are, and members would not learn of it before their next heartbeat anyway. The
- * group's record stores a hash of the topics at the last check, so no change is missed across a restart.
+ * Topics are checked when a member sends a heartbeat, not when they change. A topic change then costs only one counter
+ * increment, however many groups there are, and members would not learn of the change before their next heartbeat
+ * anyway. The group's record stores a hash of the topics at the last check, so no change is missed across a restart.
  *
  * A regular expression is evaluated with the permissions of the member whose heartbeat triggered the check, and matches
  * only topics that this member can describe. As in Kafka, the result belongs to the group: other members with the same
@@ -21,9 +21,9 @@ import type { ConsumerGroup } from "./ConsumerGroup.ts"
 const FIRST_EPOCH = 1
 
 /**
- * Writes the records for a subscription change (`changed`) or for topic changes since the last check. Classic members
- * pass no `requester` and have no regular expressions, so expressions are resolved at the next heartbeat that has an
- * `requester`.
+ * Writes the records for a subscription change (`changed`) or for topic changes since the last check. Regular
+ * expressions are resolved only if a `requester` is given. Classic members pass none, so the group's expressions wait
+ * for the next heartbeat of a consumer protocol member.
  */
 export const refreshSubscriptions = (
   context: ConsumerContext,
@@ -40,8 +40,8 @@ export const refreshSubscriptions = (
   deleteUnusedRegexes(context, builder, group)
   const found = requester !== undefined && resolveRegexes(context, builder, group, topics, requester, isDue)
   const metadataHash = hashOf(group, topics)
-  // A decision that spans several batches can be partially committed, leaving a membership change without its epoch
-  // bump.
+  // After a load or a rollback, check that the target still fits the members, and bump the epoch if not. Records that
+  // span several batches can be partially committed, leaving a membership change without its epoch bump.
   const isTorn =
     group.topicsSeen < 0 && group.epoch > 0 && group.epoch === group.targetEpoch && !targetFits(group, topics)
   if (changed || found || isTorn || metadataHash !== group.metadataHash)
@@ -151,8 +151,8 @@ const matchingTopics = (
   requester: Requester
 ): ReadonlyArray<string> => {
   const compiled = environment.compileRegex(regex)
-  // The expression was valid when it was accepted, but a log from another broker may contain syntax that this one does
-  // not support.
+  // Match nothing if the expression does not compile. It was valid when it was accepted, but another broker may have
+  // accepted syntax that this broker does not support.
   if ("reason" in compiled) return []
   const matching: Array<string> = []
   for (const name of topics.names()) {

@@ -1,10 +1,11 @@
 /**
  * DeleteGroups and OffsetDelete: validates a deletion and builds its tombstones.
  *
- * A group can be deleted only if it has no members; pending member ids do not count. In an active group of consumers,
- * offsets can be deleted only for topics that no member subscribes to. Otherwise the members would commit them again,
- * and a rebalance before that would fall back to the offset reset policy. The subscriptions of other protocol types are
- * unknown, so such groups must be empty. Deleting an offset that was never committed is not an error.
+ * A group can be deleted only if it has no members; member ids that were handed out but not yet used do not count. In
+ * an active group of consumers, offsets can be deleted only for topics that no member subscribes to. Otherwise the
+ * members would commit those offsets again, and if the group rebalanced first, they would fall back to their offset
+ * reset policy. The subscriptions of other protocol types are unknown, so such groups must be empty. Deleting an offset
+ * that was never committed is not an error.
  */
 import { ErrorCode } from "../../model/ErrorCode.ts"
 import type { DeleteOffsetsCommand, DeleteOffsetsResult } from "../Commands.ts"
@@ -14,8 +15,8 @@ import type { Group } from "../GroupTable.ts"
 import type { OffsetTable } from "./OffsetTable.ts"
 
 /**
- * Returns tombstones for all of the group's offsets, followed by the group's own tombstone if it is classic. A consumer
- * group writes its own.
+ * Returns tombstones for all of the group's offsets, followed by the group's own tombstone if it is classic. For a
+ * consumer group, `ConsumerGroups.delete` writes the group's own tombstones.
  */
 export const planGroupDeletion = (
   groupId: string,

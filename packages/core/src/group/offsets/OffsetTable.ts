@@ -1,12 +1,13 @@
 /**
  * The committed offsets of one group: topic → partition → latest commit.
  *
- * The table changes only when records are replayed. Offsets written in a transaction stay pending until it ends.
- * Meanwhile their partitions are *unstable*, and clients that require stable offsets get an error.
+ * The table changes only when records are replayed. Offsets written in a transaction stay pending until the transaction
+ * ends. Meanwhile their partitions are *unstable*, and clients that require stable offsets get an error.
  *
- * The last record written wins, not the last transaction to complete. A plain commit that follows a transactional
- * offset still wins if the transaction commits later, and deleting an offset also deletes the pending ones. Compaction
- * keeps the newest record for each partition, so a coordinator that loads the log later reaches the same state.
+ * The last record written wins, not the last transaction to complete. If a non-transactional commit follows a
+ * transactional offset, it wins even if the transaction commits later. Likewise, deleting an offset also deletes the
+ * pending offsets. This matches compaction, which keeps the newest record for each partition, so a coordinator that
+ * loads the log later reaches the same state.
  */
 import type { CommittedOffset } from "../GroupRecord.ts"
 
@@ -23,7 +24,10 @@ interface Unstable {
   readonly partition: number
   /** The number of open transactions that wrote an offset for this partition. */
   writers: number
-  /** The replay position of the current offset, if it was written while the partition was unstable. */
+  /**
+   * The replay position of the current offset, if it was written while the partition was unstable. A pending offset
+   * with an earlier position is discarded when its transaction commits.
+   */
   countsFrom: number
 }
 

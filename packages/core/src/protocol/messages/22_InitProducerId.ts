@@ -35,7 +35,7 @@ export const InitProducerIdResponse = message(
 )
 export type InitProducerIdResponse = TypeOf<typeof InitProducerIdResponse>
 
-// Version 6 (two-phase commit) is unstable in Kafka.
+// Version 6 (two-phase commit) is not advertised, because it is unstable in Kafka.
 export const InitProducerIdApi = makeApi(22, "InitProducerId", InitProducerIdRequest, InitProducerIdResponse, {
   maxVersion: 5
 })
