@@ -1,5 +1,6 @@
 /**
- * The node's authorizer, enabled by `authorizer.class.name` and kept up to date with the ACLs in the metadata image.
+ * The node's authorizer, which `authorizer.class.name` enables. It follows the ACLs in the metadata image (this node's
+ * view of the cluster metadata).
  *
  * By default there is no authorizer: everything is allowed and no checks run. Authorization happens on the node that
  * receives the client's request. Commands that are forwarded to other nodes are already authorized.

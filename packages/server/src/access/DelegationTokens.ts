@@ -1,5 +1,6 @@
 /**
- * Delegation tokens (KIP-48): expiring secrets that a user who authenticated in another way can give to their workers.
+ * Delegation tokens (KIP-48): secrets that expire. A user authenticates in another way, creates a token, and gives it
+ * to their workers.
  *
  * A token's secret is derived from its id and is never stored. Expired tokens are removed when the next token is
  * created.
@@ -36,8 +37,8 @@ const hasExpired = (token: DelegationToken, nowMs: number): boolean => Math.min(
 const isRenewer = (token: DelegationToken, who: string): boolean => token.owner === who || token.renewers.includes(who)
 
 /**
- * Returns the timestamp for an error response, matching Kafka: -1 for errors that its broker raises, 0 for errors that
- * its controller raises.
+ * Returns the timestamp for an error response. To match Kafka, it is -1 for the errors that a Kafka broker raises, and
+ * 0 for the errors that a Kafka controller raises.
  */
 export const rejectedTime = (errorCode: ErrorCode): number =>
   errorCode === ErrorCode.DELEGATION_TOKEN_REQUEST_NOT_ALLOWED ||

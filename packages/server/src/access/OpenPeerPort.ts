@@ -1,10 +1,10 @@
 /**
- * A guard against ACLs that a cluster without a secret cannot enforce. Such a cluster corresponds to Kafka with an
- * unauthenticated controller listener.
+ * Rejects ACLs that a cluster without a cluster secret cannot enforce. Such a cluster corresponds to a Kafka cluster
+ * whose controller listener is unauthenticated.
  *
- * With `allow.everyone.if.no.acl.found=true`, that listener in Kafka lets any process act as a node until the cluster
- * resource has an ACL. The peer port does not check ACLs, so from then on it would be more open than Kafka's listener.
- * Such an ACL therefore needs a cluster secret.
+ * With `allow.everyone.if.no.acl.found=true`, Kafka lets any process act as a node through that listener, but only
+ * until the cluster resource has an ACL. The peer port (the port for traffic between nodes) does not check ACLs, so it
+ * would stay open after Kafka's listener had closed. An ACL on the cluster resource therefore needs a cluster secret.
  */
 import { superUsersOf } from "@chronik-effect/core/config/BrokerSecurityConfigs.ts"
 import { type Acl, ResourceType } from "@chronik-effect/core/security/Acl.ts"

@@ -14,8 +14,8 @@ export interface ProposalResult {
 }
 
 /**
- * Proposes a change. Rejects it while any node runs a release that is too old to apply it, because that node would
- * stop.
+ * Proposes a change. The change is rejected while any node runs a release that is too old to apply it, because that
+ * node would stop.
  */
 export const proposeSecurity = (
   store: MetadataStore["Service"],

@@ -1,8 +1,9 @@
 /**
- * The broker lifecycle in a cluster: the node registers, sends replica reports and fencing promises, and acts as the
- * controller while it leads the metadata log.
+ * The broker lifecycle in a cluster. The node registers, reports the state of its replicas, and responds when the
+ * controller asks its replicas for a promise (a stored commitment to reject older leader epochs). While the node leads
+ * the metadata log, it also acts as the controller.
  *
- * This module is the I/O shell around `core/node/ControllerDriver`. It feeds the driver with messages, applied metadata,
+ * This module does the I/O for `core/node/ControllerDriver`. It feeds the driver with messages, applied metadata,
  * replica reports and time, and makes no decisions itself.
  */
 
@@ -41,7 +42,10 @@ import { watchLocalDisk } from "./UnhealthyNode.ts"
 export class BrokerLifecycle extends Context.Service<
   BrokerLifecycle,
   {
-    /** Completes when the cluster has registered this incarnation and this node has applied all earlier metadata. */
+    /**
+     * Completes when the cluster has registered this incarnation (this run of the process) and this node has applied
+     * all earlier metadata.
+     */
     readonly registered: Effect.Effect<void>
     /**
      * Transfers this node's leaderships for a graceful shutdown, waiting at most `timeoutMs`. The remaining partitions
@@ -85,13 +89,13 @@ const SERVING_MS = 2_000
  * How long a node has to send its next heartbeat after its connection breaks. A node that is up reconnects immediately.
  */
 const DISCONNECTED_MS_MAX = 300
-/** How long a fencing promise waits for the metadata that it refers to. */
+/** How long a request for a promise waits until this node has applied the metadata that the request refers to. */
 const PROMISE_WAIT_MS = 200
 /** The driver's time budget per event-loop iteration. Further work waits for the next iteration. */
 const ITERATION_BUDGET_MS = 5
 /**
- * An entry that changes more partitions than this, such as fencing a node, uses up the budget of its event-loop
- * iteration.
+ * A metadata entry that changes more partitions than this, such as the entry that fences a node, uses up the whole
+ * budget of its event-loop iteration.
  */
 const CHANGES_PER_ITERATION_MAX = 1_000
 
@@ -118,8 +122,8 @@ interface LifecycleParts {
 }
 
 /**
- * Adapts the replicas for the driver. Each request wakes replication, so that even an idle replica handles it in this
- * event-loop iteration.
+ * Gives the driver access to this node's replicas. Promise and transfer requests wake replication, so that even an idle
+ * replica handles them in this event-loop iteration.
  */
 const replicasOf = (replication: Replication): DriverPorts["replicas"] => {
   const { hostedReplicas } = replication
@@ -152,12 +156,12 @@ class Lifecycle {
   #passing = false
   #isSkipping = false
   /**
-   * When a missing controller starts to count as a problem. Infinite until the node has registered, and 0 after its
-   * first contact with a controller.
+   * The time from which a missing controller counts as a problem. It is infinite until the node has registered, and 0
+   * after the node's first contact with a controller.
    */
   #contactDueMs = Number.POSITIVE_INFINITY
   readonly #sessionMs: number
-  /** Undefined while the driver has had no work in this event-loop iteration. */
+  /** When the driver started working in this event-loop iteration. Undefined if it has had no work yet. */
   #busySinceMs: number | undefined
 
   constructor(parts: LifecycleParts, broker: BrokerConfig, random: Prng, registration: DriverPorts["registration"]) {
@@ -230,8 +234,8 @@ class Lifecycle {
   }
 
   /**
-   * Reports or clears the problem of a missing controller. A node that is starting or stopping is expected to be out of
-   * contact briefly.
+   * Reports or clears the problem of a missing controller. A node that is starting gets a grace period, and a node that
+   * is stopping does not report the problem, because both are expected to be out of contact briefly.
    */
   #reportContact(): void {
     const { driver } = this
@@ -263,8 +267,8 @@ class Lifecycle {
   }
 
   /**
-   * Pauses the driver for one iteration. This takes two steps, because the first only ends the iteration that is
-   * currently reading the sockets.
+   * Pauses the driver for one full event-loop iteration. It waits twice, because the first wait only finishes the
+   * current iteration, which is still reading the sockets.
    */
   #skipIteration(): void {
     this.#isSkipping = true
@@ -277,8 +281,8 @@ class Lifecycle {
   }
 
   /**
-   * Starts a term as controller. Every node gets a full session, except nodes that are known to be down, such as the
-   * leader whose failure caused the election.
+   * Starts a term as controller. Every node gets a full session timeout to send its first heartbeat, except nodes that
+   * are known to be down, such as the previous leader whose failure caused the election.
    */
   #startTerm(image: MetadataImage): void {
     const { host, shared, peers } = this.#parts

@@ -73,8 +73,8 @@ export class ClusterBootstrap extends Context.Service<
 }
 
 /**
- * An empty node without configured peers was about to create a second cluster at the address of a member of an existing
- * cluster.
+ * The error for a node that would have created a second cluster. It has an empty data directory and no configured
+ * peers, but an existing cluster expects one of its members at this node's address.
  */
 export class ExistingClusterFound extends Data.TaggedError("NodeMissed")<{
   readonly node: number
@@ -91,11 +91,15 @@ export class ExistingClusterFound extends Data.TaggedError("NodeMissed")<{
 
 const LOG_DELAY_MS = 2_000
 /**
- * How long to listen for an existing cluster. Its nodes try to reconnect to a missing peer at least once per second.
+ * How long to wait for a connection from an existing cluster. The nodes of a cluster try to reconnect to a missing peer
+ * at least once per second.
  */
 const LISTEN_MS = 1_250
 
-/** Derives the cluster id from the voters' directory ids, so that every founder computes the same id. */
+/**
+ * Derives the cluster id from the voters' directory ids, so that every founder (a node that creates the cluster)
+ * computes the same id.
+ */
 const clusterIdOf = (voters: ReadonlyArray<Member>): string => {
   const mixed = new Uint8Array(16)
   const one = new Uint8Array(16)
@@ -123,7 +127,7 @@ const make = Effect.fnUntraced(function* (options: {
     links.setClusterId(clusterId)
     return Effect.succeed(ClusterBootstrap.of({ self, clusterId, bootstrap: { voters, learners: [] } }))
   }
-  // A directory that has replaced a damaged one is not a founder.
+  // A directory that has replaced a damaged one has a new id, so the node no longer counts as a founder.
   const isFounder = file?.voters.some(({ directoryId }) => directoryId === self.directoryId)
   if (file !== undefined) return yield* adoptCluster(file.clusterId, isFounder ? file.voters : [])
   // The node has run alone until now. It becomes the first member of a cluster that other nodes may join.
@@ -143,8 +147,8 @@ const holdsMetadata = Effect.map(Wal, (wal) => {
 })
 
 /**
- * Fails if a member of an existing cluster connects. The first node of a cluster that grew later has no configured
- * peers, so after it loses its disk only their connections reveal that the cluster exists.
+ * Fails if a member of an existing cluster connects. A node that started alone and was later joined by other nodes has
+ * no configured peers. If it loses its disk, only the connections from those nodes reveal that the cluster exists.
  */
 const failIfClusterExists = Effect.fnUntraced(function* (node: number) {
   const peers = yield* PeerSwitch
@@ -160,8 +164,8 @@ const failIfClusterExists = Effect.fnUntraced(function* (node: number) {
 })
 
 /**
- * Queries the peers until it can create or join a cluster. Responses from a majority of the voters are not enough to
- * create one (rule 18).
+ * Queries the peers until this node can create or join a cluster. Creating a cluster needs a response from every voter,
+ * not just from a majority (rule 18).
  */
 const search = Effect.fnUntraced(function* (self: Member, configuredVoters: ReadonlyArray<number>, ownId?: string) {
   const peers = yield* PeerSwitch
@@ -197,7 +201,10 @@ const search = Effect.fnUntraced(function* (self: Member, configuredVoters: Read
   }
 })
 
-/** Whether the peer is empty but has a different voter list, so that the two nodes would create separate clusters. */
+/**
+ * Whether the peer has an empty data directory too, but a different voter list. The two nodes would then create
+ * separate clusters.
+ */
 const hasOtherVoters = ({ founders }: PeerIdentity, voters: ReadonlyArray<number>): boolean =>
   founders !== undefined &&
   !(founders.every((node) => voters.includes(node)) && voters.every((node) => founders.includes(node)))

@@ -1,7 +1,8 @@
 /**
  * Derives operator events from the metadata log: leader changes, and nodes that join, go down, recover or are removed.
  *
- * One failover command can move thousands of leaders, so larger batches are reported as one event per new leader.
+ * One failover command can move thousands of leaders, so a command with many leader changes is reported as one event
+ * per new leader.
  */
 import type { MetadataDelta } from "@chronik-effect/core/metadata/MetadataDelta.ts"
 import type { BrokerImage, MetadataImage, TopicImage } from "@chronik-effect/core/metadata/MetadataImage.ts"

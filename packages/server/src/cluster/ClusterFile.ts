@@ -1,13 +1,13 @@
 /**
  * `cluster.json`, the file in which a node with peers records its cluster id and the cluster's initial voters.
  *
- * The format is `{ clusterId, voters: [{ node, directoryId }] }`. The file is written before the node takes part in
- * anything, because a founder must start with the same voters every time until the metadata log itself lists them.
- * `voters` is empty on a node that joined later.
+ * The format is `{ clusterId, voters: [{ node, directoryId }] }`. The file is written before the node takes part in the
+ * cluster, because a node that created the cluster must start with the same voters every time, until the metadata log
+ * itself lists them. `voters` is empty on a node that joined later.
  *
  * Three flags prevent the node from starting:
- * - `refused: true`: the cluster has accepted another process or disk for this node id. The flag is permanent, because
- *   the next start from this directory would look like the newest incarnation.
+ * - `refused: true`: the cluster has accepted another process or disk for this node id. The flag is permanent.
+ *   Otherwise the next start from this directory would look like the newest run of the node.
  * - `removed: true`: an operator has removed the node. This flag is permanent too.
  * - `recovering: true`: `cluster recover` is changing the directory (`Recovery`). Only that command replaces
  *   `clusterId`.

@@ -1,9 +1,9 @@
 /**
  * Startup of a cluster member whose write-ahead log, checkpoint or metadata is damaged.
  *
- * The node asks the cluster whether the other nodes have all of its data (`core/metadata/Rebuild`). If they do, the
- * directory becomes an empty disk of the same cluster (`storage/directory/DamagedFiles`). If not, the files stay and
- * startup fails.
+ * The node asks the cluster whether the other nodes have all of its data (`core/metadata/Rebuild`). If they do, it
+ * moves its files aside and rejoins the same cluster with an empty directory (`storage/directory/DamagedFiles`). If
+ * not, the files stay and startup fails.
  */
 import type { Obstacle } from "@chronik-effect/core/metadata/Rebuild.ts"
 import type { PeerAddress } from "@chronik-effect/core/peer/PeerMessage.ts"
@@ -31,7 +31,9 @@ export class RebuildRejected extends Data.TaggedError("RefillRefused")<{
   }
 }
 
-/** Long enough for the other nodes to start after a power failure. */
+/**
+ * How long to wait for the cluster's approval. It is long enough for the other nodes to start after a power failure.
+ */
 const TIMEOUT_MS = 30_000
 const PAUSE_MS = 200
 
@@ -42,8 +44,8 @@ const NO_CONTROLLER = waiting(
 )
 
 /**
- * Describes the damage. Returns undefined if the error does not prove damage, such as an operating system error or an
- * unknown format.
+ * Describes the damage that an error proves. Returns undefined for an error that proves none, such as an operating
+ * system error or an unknown format.
  */
 export const damageOf = (error: unknown): string | undefined => {
   if (error instanceof WalCorrupt || error instanceof MetadataUnreadable) return error.damage
@@ -51,8 +53,8 @@ export const damageOf = (error: unknown): string | undefined => {
 }
 
 /**
- * Replaces the damaged directory once the cluster agrees. Needs the directory lock and the peer port, so the failed
- * startup must have released them.
+ * Replaces the damaged directory once the cluster agrees. This needs the directory lock and the peer port, so the
+ * failed startup must have released both.
  */
 export const abandonDirectory = Effect.fnUntraced(function* (
   directory: string,
@@ -69,8 +71,8 @@ export const abandonDirectory = Effect.fnUntraced(function* (
   links.setClusterId(clusterId)
   yield* Effect.logWarning(`${damage} Checking whether this node can be rebuilt from the other nodes.`)
   const { offset, streams } = yield* awaitApproval(configured, damage)
-  // A node that ran alone before it got peers has no cluster file. The file makes the emptied node join instead of
-  // bootstrapping a new cluster.
+  // Write a cluster file if there is none, so that the emptied node joins its cluster instead of creating a new one.
+  // The file is missing on a node that started out standalone.
   if (file === undefined) yield* writeClusterFile(directory, { clusterId, voters: [{ node, directoryId }] })
   yield* writeRebuildNote(directory, directoryId, { damage, clusterId, offset, streams })
   yield* replaceNodeFile(directory, identity)
@@ -84,7 +86,7 @@ const awaitApproval = Effect.fnUntraced(function* (configured: ReadonlyArray<Pee
   const links = yield* Peers
   const startNanos = yield* Clock.monotonicTimeNanos
   const peers = new Map(configured.map((peer) => [peer.node, peer]))
-  /** The controller's clock at its first response, by term. */
+  /** The time on the controller's clock when it first responded, for each term. */
   const firstResponseMs = new Map<number, number>()
   const isConfirmed = ({ control }: RebuildResponse): boolean => {
     if (control === null) return false
@@ -117,7 +119,7 @@ const obstacleOf = (controller: RebuildResponse, responses: ReadonlyArray<Rebuil
         `Node ${source} has not confirmed that its replicas are healthy. Check that it runs this release and can be reached, then start this node again.`
       )
     }
-    // Not final, because the source's metadata may be older than the controller's.
+    // Keep waiting instead of giving up, because the source node's metadata may be older than the controller's.
     if (response.obstacle !== null) return waiting(response.obstacle.reason)
   }
   return controller.obstacle

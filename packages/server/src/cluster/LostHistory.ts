@@ -1,8 +1,9 @@
 /**
- * Detects a data directory that was restored from a snapshot, by watching the messages of the metadata log.
+ * Detects a data directory that was restored from a backup or disk snapshot, by watching the messages of the metadata
+ * log.
  *
- * If it is this node's directory (`Raft.forgotten`), the leader repairs the log. If it is another node's directory
- * (`core/node/KnownHistory`), this node exits before anything is overwritten.
+ * If this node's directory was restored (`Raft.forgotten`), the leader repairs this node's log. If another node's
+ * directory was restored (`core/node/KnownHistory`), this node exits before any of its data is overwritten.
  */
 import { KnownHistory } from "@chronik-effect/core/node/KnownHistory.ts"
 import type { Message } from "@chronik-effect/core/raft/Message.ts"
@@ -19,13 +20,18 @@ export class HistoryForked extends Data.TaggedError("HistoryForked")<{ readonly 
 export class LostHistory extends Context.Service<
   LostHistory,
   {
-    /** Passes a peer's message to the metadata log, unless it contradicts what this node knows to be committed. */
+    /**
+     * Passes a peer's message to the metadata log, unless the message contradicts what this node knows to be committed.
+     */
     readonly step: (message: Message) => void
     /**
      * Signals that the partition logs have been loaded. Until then, messages that would replace entries are dropped.
      */
     readonly logsRead: (latestEpoch: (logId: number) => number) => void
-    /** Completes when the histories have diverged and the node must exit. */
+    /**
+     * Completes when the cluster's metadata log has diverged from this node's committed history. The node must then
+     * exit.
+     */
     readonly forked: Effect.Effect<HistoryForked>
   }
 >()("chronik/LostHistory") {
@@ -45,8 +51,8 @@ const make = Effect.fnUntraced(function* () {
   const { log } = shared
   const runFork = Effect.runForkWith(yield* Effect.context<never>())
   const forked = Deferred.makeUnsafe<HistoryForked>()
-  // Without fsync, any subset of the last writes may survive a power failure, so a partition log proves nothing about
-  // the metadata log.
+  // Use the partition logs as evidence only if writes are synced. Without fsync, any subset of the last writes may
+  // survive a power failure, so a partition log proves nothing about the metadata log.
   const isProof = durability === "durable"
   let epochOf: ((logId: number) => number) | undefined = isProof ? undefined : () => -1
   const history = new KnownHistory({ ...log, image, latestEpoch: () => epochOf })

@@ -1,10 +1,10 @@
 /**
- * Membership of the metadata log and peer discovery: the I/O shell around `core/node/PeerDiscovery` and
- * `core/node/VoterPlan`.
+ * Manages the membership of the metadata log, and peer discovery. This module does the I/O for
+ * `core/node/PeerDiscovery` and `core/node/VoterPlan`.
  *
- * Every node keeps connections to all nodes in the metadata, and announces itself to its known peers while it has no
- * metadata or no leader. The leader of the log changes the voters and learners toward the desired membership, one step
- * at a time.
+ * Every node keeps connections to all nodes in the metadata. While a node has no metadata or no leader, it announces
+ * itself to the peers that it knows. The leader of the log changes the voters and learners (non-voting members) toward
+ * the desired membership, one step at a time.
  */
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import type { QuorumRequest } from "@chronik-effect/core/node/ControllerDriver.ts"
@@ -73,12 +73,12 @@ export const makeParticipants = Effect.fnUntraced(function* (shared: SharedStore
     if (log.leadsAndCommittedBelow(metadata.image().offset)) {
       const wishOf = (node: number) => desiredRole(metadata.image(), node, discovery.isConfigured(node))
       let change = nextVoterChange(log.configuration(), present(), wishOf)
-      // The log accepts no entries during a leadership transfer, so a failing transfer must leave time for other
-      // changes.
+      // Limit how often a leadership transfer is tried. The log accepts no entries during a transfer, so a transfer
+      // that keeps failing would block all other changes.
       const isTransfer = change?._tag === "TransferLeadership"
       if (isTransfer && host.nowMs() >= mayTransferMs) mayTransferMs = host.nowMs() + TRANSFER_MS
       else if (isTransfer) change = undefined
-      // This is rejected while another change is in progress or a learner is lagging. The next check retries.
+      // The log rejects the change while another change is in progress or a learner is lagging. The next check retries.
       if (change !== undefined) changeLog(shared, change, () => {})
     }
     alarm.set(host.nowMs() + CHECK_MS)

@@ -2,8 +2,8 @@
  * Tracks the rebuild of a node after its data directory was damaged. The node reports `directory-damaged`, and deletes
  * its old files once all of its replicas count toward their quorums again.
  *
- * The note `refill.<old directory id>.json` lists the logs to wait for. Old files without such a note are never
- * deleted.
+ * The rebuild note, a file named `refill.<old directory id>.json`, lists the logs to wait for. Old files without such a
+ * note are never deleted.
  */
 import { rebuildState } from "@chronik-effect/core/metadata/Rebuild.ts"
 import { Effect, Queue, Schema } from "effect"
@@ -46,7 +46,7 @@ export const trackRebuilds = Effect.fnUntraced(function* (directory: string) {
   const health = yield* NodeHealth
   const { directoryId } = yield* NodeIdentity
   const names = yield* attemptDisk(() => disk.list(directory))
-  // A note with the current id comes from a startup that crashed before it replaced the directory.
+  // Skip a note with the current directory id. It comes from a startup that crashed before it replaced the directory.
   const oldIds = names.flatMap((name) => NOTE.exec(name)?.[1] ?? []).filter((id) => id !== directoryId)
   if (oldIds.length === 0) return
   const each = oldIds.map((id) =>
@@ -94,7 +94,7 @@ const trackRebuild = Effect.fnUntraced(function* (directory: string, oldId: stri
 const awaitEnd = Effect.fnUntraced(function* (note: RebuildNote) {
   const metadata = yield* MetadataStore
   const { nodeId: node, directoryId } = yield* NodeIdentity
-  // `cluster recover` has removed the nodes that the replicas were to be copied from.
+  // A different cluster id means that `cluster recover` has removed the nodes that the replicas were to be copied from.
   if (metadata.image().clusterId !== note.clusterId) return "source-lost"
   const changes = yield* Queue.sliding<void>(1)
   yield* Effect.acquireRelease(

@@ -1,9 +1,9 @@
 /**
  * The protocol by which a node with a damaged data directory asks the other nodes whether it may discard its files: one
- * JSON request and one JSON response over a peer tunnel.
+ * JSON request and one JSON response over a peer tunnel (a byte stream between two nodes).
  *
- * The damaged node does not take part in the metadata log meanwhile, so a controller that is confirmed by a majority
- * has that majority without it.
+ * The damaged node does not take part in the metadata log meanwhile. So if a majority confirms a controller, that
+ * majority does not include the damaged node.
  */
 import { planRebuild, type RebuildPlan } from "@chronik-effect/core/metadata/Rebuild.ts"
 import { PEER_LISTENER } from "@chronik-effect/core/node/PeerDiscovery.ts"

@@ -3,8 +3,9 @@
  * (`core/metadata/SoleSurvivor`).
  *
  * It writes one metadata snapshot at an offset beyond every log entry, and touches neither the WAL nor any partition.
- * The cluster gets a new id, so that its former members fail the handshake. A flag in `cluster.json` is set first and
- * cleared last, so after a crash in between, the node does not start until the command has run again.
+ * The cluster gets a new id, so that its former members fail the handshake. The command sets a flag in `cluster.json`
+ * first and clears it last. After a crash in between, the flag keeps the node from starting until the command has run
+ * again.
  */
 import { makeUuid } from "@chronik-effect/core/base/Uuid.ts"
 import { emptyImage } from "@chronik-effect/core/metadata/MetadataImage.ts"
@@ -74,7 +75,10 @@ export const recover = Effect.fnUntraced(function* (options: RecoveryOptions) {
   return { ...report, clusterId: next.clusterId, outcome: "recovered" } satisfies RecoveryReport
 })
 
-/** Replays the whole metadata log. The last entries may have been committed without this node learning of it. */
+/**
+ * Replays the whole metadata log, including the last entries, which the cluster may have committed without this node
+ * learning of it.
+ */
 const readMetadata = Effect.fnUntraced(function* (
   { directory, geometry = GEOMETRY }: RecoveryOptions,
   files: SnapshotFile.SnapshotFiles,

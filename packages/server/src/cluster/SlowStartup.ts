@@ -4,7 +4,10 @@ import type { NodeConfigShape } from "../config/NodeConfig.ts"
 import { PeerSwitch } from "../peer/PeerSwitch.ts"
 import { Peers } from "../peer/Peers.ts"
 
-/** Several times the longest pause between two attempts to connect. */
+/**
+ * How long startup may take before the reason is logged: several times the longest pause between two attempts to
+ * connect.
+ */
 const LOG_DELAY_MS = 4_000
 
 const named = (nodes: ReadonlyArray<number>): string => `${nodes.length === 1 ? "node" : "nodes"} ${nodes.join(", ")}`

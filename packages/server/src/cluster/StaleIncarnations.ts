@@ -1,12 +1,13 @@
 /**
- * Fences stale incarnations: nodes that were started from an old copy of their disk (rule 18).
+ * Fences stale incarnations (rule 18). An incarnation is one run of a node's process. It is stale if the node was
+ * started from an old copy of its disk.
  *
- * Such a node has lost its promises and acknowledgments, so none of its metadata log messages may count, neither votes
- * nor entries. As soon as there is a leader, the node's registration is rejected and it exits. This module covers the
- * time until then.
+ * Such a node has forgotten which epochs it promised to reject and which entries it acknowledged, so none of its
+ * metadata log messages may count, neither votes nor entries. As soon as there is a leader, the node's registration is
+ * rejected and the node exits. This module covers the time until then.
  *
- * An incarnation is stale if a later one has registered. A registration in this node's log is proof enough, committed
- * or not, unless that registration would itself be rejected.
+ * An incarnation is known to be stale if a later one has registered. A registration in this node's log is proof enough,
+ * committed or not, unless that registration would itself be rejected.
  */
 import { decodeCommand, mayRegister } from "@chronik-effect/core/metadata/CommandCodec.ts"
 import { isOutdated } from "@chronik-effect/core/metadata/Incarnation.ts"
@@ -19,7 +20,7 @@ interface Registration {
   readonly incarnation: number
 }
 
-/** Whether the registration of `registration` is rejected if it follows the registration of `before`. */
+/** Whether the cluster would reject `registration` if it came after `before`. */
 const isRejected = (registration: Registration, before: Registration | undefined): boolean =>
   before !== undefined && isOutdated(registration.incarnation, before.incarnation)
 

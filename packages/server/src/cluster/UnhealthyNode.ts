@@ -28,15 +28,16 @@ export const watchLocalDisk = Effect.fnUntraced(function* (
   const { image } = yield* MetadataStore
   const { quorum } = yield* MetadataLog
   /**
-   * The end of this leader's log at the last check. A voter that has not reached it by now may be unhealthy too, even
-   * if the metadata does not show that.
+   * The end offset of this leader's log at the last check. A voter that has not reached this offset by now may be
+   * unhealthy too, even if the metadata does not show that.
    */
   let earlierEnd = Number.POSITIVE_INFINITY
   let attempts = 0
 
   const transfer = (): boolean => {
     const { configuration, endOffsetOf } = quorum()
-    // A stalled leader applies nothing, so its image would not show that another node has recovered.
+    // Ignore the health in the metadata if this node's disk is stalled. A stalled leader applies no entries, so its
+    // metadata would not show that another node has recovered.
     const isKnownUnhealthy = (node: number) => wal.problem() !== "stalled" && isUnhealthy(image().brokers, node)
     const healthy = configuration.voters.filter(
       (voter) =>
@@ -46,7 +47,8 @@ export const watchLocalDisk = Effect.fnUntraced(function* (
         (endOffsetOf(voter) ?? 0) >= earlierEnd
     )
     earlierEnd = endOffsetOf(host) ?? 0
-    // Without a healthy majority no successor would do better, and there might be none at all.
+    // Keep the leadership unless a majority is healthy. Otherwise no successor would do better, and there might be no
+    // successor at all.
     if (healthy.length < majorityOf(configuration.voters.length)) return false
     return log.transferLeadership(healthy[attempts++ % healthy.length]!) === "started"
   }

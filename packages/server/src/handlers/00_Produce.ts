@@ -1,18 +1,18 @@
 /**
  * Produce (key 0): appends record batches to partitions.
  *
- * The handler decodes the request, checks each batch's header and CRC while the batch is still cache-hot in the receive
- * slab, and puts the batch into its partition's mailbox. It responds when every partition has reported a result.
- * Everything except the partition's own work runs synchronously in the socket callback, so the batches of one
- * connection enter the mailboxes in wire order.
+ * The handler decodes the request, checks each batch's header and CRC while the batch is still in the CPU cache, and
+ * puts the batch into its partition's mailbox (its queue of pending work). It responds when every partition has
+ * reported a result. Everything except the partition's own work runs synchronously in the socket callback, so the
+ * batches of one connection enter the mailboxes in the order in which they arrived.
  *
- * A batch that would take too long to validate goes to the codec thread. The rest of the request waits for it, and so
- * do the connection's next requests: Kafka handles one request at a time, and clients rely on that order. The request's
- * timeout starts only after this wait.
+ * A batch that would take too long to validate goes to the codec thread (a worker thread for compression). The rest of
+ * the request waits for that batch, and so do the connection's next requests: Kafka handles one request at a time, and
+ * clients rely on that order. The request's timeout starts only after this wait.
  *
- * Each request has one `PendingProduce`. It waits for all appends and retains the frame's bytes until they are copied.
- * It is also the only exit: `#respond` runs once, triggered by the last partition or by the timeout, whatever the value
- * of acks.
+ * Each request has one `PendingProduce`, which waits for all appends and retains the request's bytes until they are
+ * copied. Its `#respond` is the only place that completes a request, and runs once, triggered by the last partition or
+ * by the timeout.
  *
  * A request with acks=0 gets no response. If it fails, the connection is closed, as in Kafka.
  *
@@ -140,7 +140,7 @@ class PendingProduce implements AppendWaiter, DecompressionBudget {
   readonly #transactionalId: string | null
   readonly #timeoutMs: number
   #nowMillis = 0
-  /** The batches queued behind a suspended batch, in order. Undefined if the request was never suspended. */
+  /** The batches that wait, in order, while the request is suspended. Undefined if the request was never suspended. */
   #queued: Array<QueuedBatch> | undefined
   #nextQueued = 0
   /** The coordinator's verification result for each partition in which this request starts the transaction. */
@@ -155,7 +155,10 @@ class PendingProduce implements AppendWaiter, DecompressionBudget {
   #throttleMs = 0
   /** The append that completed last. */
   #last: Append | undefined
-  /** Returns the error for a topic that the client may not write. Undefined if it may write all topics. */
+  /**
+   * The check that returns the error for a topic that the client may not write. Undefined if the client may write all
+   * topics.
+   */
   #rejection: TopicAccessCheck | undefined
 
   constructor(services: Services, request: Request, body: ProduceRequest) {
@@ -167,8 +170,8 @@ class PendingProduce implements AppendWaiter, DecompressionBudget {
   }
 
   /**
-   * Starts the request, after catching up with the metadata if a topic is unknown: another node may have just created
-   * it.
+   * Starts the request. If a topic is unknown, it first catches up with the metadata, because another node may have
+   * just created the topic.
    */
   begin(body: ProduceRequest): void {
     const { catchUp } = this.#services
@@ -213,8 +216,8 @@ class PendingProduce implements AppendWaiter, DecompressionBudget {
   }
 
   /**
-   * Verifies the transaction. Its first batch in a partition, and everything behind that batch, waits for the
-   * coordinator's response.
+   * Asks the coordinator to verify the transaction. The transaction's first batch in a partition waits for the
+   * coordinator's response, and so does every later batch in the request.
    */
   #verifyTransaction(transactionalId: string, body: ProduceRequest): void {
     const begins: Array<Partition> = []
@@ -226,8 +229,8 @@ class PendingProduce implements AppendWaiter, DecompressionBudget {
         const id = producerId(records, 0)
         const epoch = producerEpoch(records, 0)
         producer ??= { producerId: id, producerEpoch: epoch }
-        // The coordinator verifies one producer id and epoch. Its marker would not end a transaction that started with
-        // a different pair.
+        // Reject a request that mixes producer ids or epochs. The coordinator verifies only one pair, and its
+        // transaction marker would not end a transaction that started with a different pair.
         if (producer.producerId !== id || producer.producerEpoch !== epoch) return this.#rejectMixedProducers()
         const partition = this.#find(name, topicId, index)
         if (typeof partition !== "number" && !partition.transactions.hasBegun(id, epoch)) begins.push(partition)
@@ -476,7 +479,8 @@ class PendingProduce implements AppendWaiter, DecompressionBudget {
       })
     )
     const { writtenMicros, durableMicros } = proposer.times
-    // In a cluster, the followers' acknowledgments commit the append, not the local pass over durable writes.
+    // Use the commit time that the proposer recorded only on a standalone node. In a cluster, an append is committed by
+    // the followers' acknowledgments, not by the local write.
     const alone = this.#services.partitions.replication === undefined && proposer.times.committedMicros > 0
     const committedMicros = alone ? proposer.times.committedMicros : monotonicMicros()
     this.#record(committedMicros)
@@ -487,7 +491,7 @@ class PendingProduce implements AppendWaiter, DecompressionBudget {
   #record(doneMicros: number): void {
     const { recorder, measures } = this.#services
     const last = this.#last
-    // The recorder finds the WAL block by its address later, when the trace is requested.
+    // Pass only the WAL address. The flight recorder looks up the WAL block later, when the trace is requested.
     recorder.responded(
       this.#request,
       doneMicros,

@@ -3,8 +3,8 @@
  *
  * A fetch reads the log by offset, up to the high watermark or the last stable offset. If it finds enough data or an
  * error, or may not wait, the handler responds within the socket callback. Otherwise it becomes a delayed fetch, with
- * one entry in the deadline heap and one byte threshold per partition (`core/purgatory`), so appends that cannot
- * satisfy it do not wake it. A woken fetch is checked once at the end of the event-loop tick, however many of its
+ * one deadline and one byte threshold per partition (`core/purgatory`). The thresholds keep appends that are too small
+ * from waking the fetch. A woken fetch is checked once at the end of the event-loop tick, however many of its
  * partitions advanced. Any other change to a partition (log start offset, leader, deletion) wakes all of its delayed
  * fetches.
  *
@@ -12,9 +12,9 @@
  * the per-partition limits add up to less than `min.bytes`, the fetch waits until it times out.
  *
  * **Bounds:** a response holds at most `RESPONSE_BYTES_MAX` bytes, whatever the client allows, but always at least one
- * whole batch. At most `COLD_READS_MAX` reads run in the thread pool. The response bytes per event-loop iteration are
- * limited too, so that responses are sent, or dropped if clients do not read them, before more are built
- * (`ResponseBudget`).
+ * whole batch. At most `COLD_READS_MAX` cold reads (reads that probably need the disk) run in the thread pool. The
+ * response bytes per event-loop iteration are limited too (`ResponseBudget`). Responses are therefore sent, or dropped
+ * if clients do not read them, before more are built.
  *
  * **Quotas:** if a client has exhausted its quota, or this response would exhaust it, the client immediately gets an
  * empty response that states how long its connection will be muted (KIP-219). This applies to every version. A
@@ -64,7 +64,8 @@ const CLOSEST_FROM = 11
 /** The first version whose errors include the current leader (KIP-951). */
 const LEADERS_FROM = 16
 /**
- * Equal to the number of pooled buffers. Any further cold read would need its own buffer while it waits for the disk.
+ * The maximum number of concurrent cold reads. It equals the number of pooled buffers, because any further read would
+ * need its own buffer while it waits for the disk.
  */
 const COLD_READS_MAX = BUFFERS_KEPT
 const SESSION_EVICTION_MS = 120_000
@@ -129,13 +130,13 @@ class PendingFetch implements EndOfTickTask {
   }
 
   /**
-   * Runs `look` once the response budget allows it. That may be outside the connection's callback, so a defect is
-   * caught here and closes the connection instead of crashing the process.
+   * Runs `task` once the response budget allows it. The task may run outside the connection's callback, so an exception
+   * is caught here and closes the connection instead of crashing the process.
    */
-  #withinBudget(look: () => void): void {
+  #withinBudget(task: () => void): void {
     this.#services.budget.run(() => {
       try {
-        look()
+        task()
       } catch (cause) {
         this.#failed(cause instanceof Error ? (cause.stack ?? cause.message) : String(cause))
       }
@@ -191,7 +192,10 @@ class PendingFetch implements EndOfTickTask {
     wait.waitFor(missing)
   }
 
-  /** Called by a partition that has changed, in the middle of processing its mailbox. */
+  /**
+   * Schedules another read for the end of the tick. A partition calls this when it has changed, while it is still
+   * processing its queued work.
+   */
   #wake(): void {
     if (this.#woken || this.#responded) return
     this.#woken = true
@@ -222,8 +226,8 @@ class PendingFetch implements EndOfTickTask {
 
   #read(): ReadonlyArray<PartitionRead> {
     const reads = readPartitions(this.#readOptions, this.#context.targets, this.#request.maySendAhead)
-    // A file span is valid only during this callback, but a cold read finishes later. If both occur, read again without
-    // spans.
+    // If there are both file spans (ranges to send directly from a file) and cold reads, read again without spans. A
+    // span is valid only during this callback, but a cold read finishes later.
     if (!reads.some(({ read }) => read?.span) || !reads.some(({ read }) => read?.cold)) return reads
     releaseReads(reads)
     return readPartitions(this.#readOptions, this.#context.targets)

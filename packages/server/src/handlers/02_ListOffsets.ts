@@ -178,7 +178,8 @@ const listOne = (
   return search.pipe(
     Effect.map((hit) => {
       if (hit !== undefined) return found(partition, hit.offset, hit.timestamp, hit.leaderEpoch)
-      // A client that gets "no offset" starts at the end, and would skip the records that are about to be committed.
+      // While the end is unknown, return an error instead of "no offset". A client that gets "no offset" starts at the
+      // end, and would skip the records that are about to be committed.
       return isEndKnown ? nothing : notAvailable
     }),
     Effect.catchCause((cause) =>

@@ -162,8 +162,8 @@ const responseTo = (
 }
 
 /**
- * Returns a function that creates a topic, once for all concurrent callers. Its result is the error code to use if the
- * topic still does not exist.
+ * Returns a function that creates a topic, once for all concurrent callers. That function returns the error code to use
+ * if the topic still does not exist.
  */
 const makeAutoCreation = Effect.fnUntraced(function* (store: MetadataStore["Service"], audit: Audit | undefined) {
   const scope = yield* Effect.scope
@@ -197,8 +197,9 @@ const makeAutoCreation = Effect.fnUntraced(function* (store: MetadataStore["Serv
 })
 
 /**
- * Maps a creation error to a Metadata error. An invalid name is final, and Kafka's client retries the other two codes.
- * If another request created the topic meanwhile, the caller finds the topic and ignores this code.
+ * Maps a creation error to a Metadata error. An invalid name is a final error. Kafka's client retries on the two other
+ * codes that this function returns. If another request created the topic meanwhile, the caller finds the topic and
+ * ignores this code.
  */
 const toMetadataError = (errorCode: number): ErrorCode => {
   switch (errorCode) {

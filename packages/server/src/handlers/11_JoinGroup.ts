@@ -25,8 +25,8 @@ export const make = Effect.gen(function* () {
   const groups = yield* GroupCoordinator
   const handler: Handler<JoinGroupRequest, JoinGroupResponse> = {
     api: JoinGroupApi,
-    // Build the command synchronously, in the socket callback, because it must copy the fields that are views of the
-    // frame.
+    // Build the command synchronously, in the socket callback. It copies fields that point into the receive buffer,
+    // which is reused after the callback.
     handle: (request, context) =>
       Effect.map(
         groups.ask(commandOf(request, context, groups.uuid(), groups.kafkaUuid())),

@@ -34,7 +34,10 @@ export const make = Effect.gen(function* () {
   return handler
 })
 
-/** Builds the command. Must run in the socket callback, because it copies the fields that are views of the frame. */
+/**
+ * Builds the command. Must run in the socket callback, because it copies fields that point into the receive buffer,
+ * which is reused after the callback.
+ */
 const commandOf = (request: SyncGroupRequest): SyncCommand => ({
   _tag: "Sync",
   groupId: request.groupId,

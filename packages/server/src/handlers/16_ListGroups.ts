@@ -4,8 +4,8 @@
  * Versions: v1 throttle time; v3 flexible; v4 filter by state, and the state in the response (KIP-518); v5 the same for
  * group types (KIP-848).
  *
- * Filters are case-insensitive. While any coordinator shard is loading, the whole request fails with
- * COORDINATOR_LOAD_IN_PROGRESS.
+ * Filters are case-insensitive. While the coordinator is loading any partition of `__consumer_offsets`, the whole
+ * request fails with COORDINATOR_LOAD_IN_PROGRESS.
  */
 import {
   ListGroupsApi,

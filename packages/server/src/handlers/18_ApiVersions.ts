@@ -43,7 +43,10 @@ export const FEATURES: ReadonlyArray<Feature> = [
 
 const SOFTWARE = /^[a-zA-Z0-9](?:[a-zA-Z0-9\-.]*[a-zA-Z0-9])?$/
 
-/** `served` must list exactly the APIs that the dispatcher handles. It may omit ApiVersions itself. */
+/**
+ * Creates the handler. `served` must list exactly the APIs that the dispatcher handles, but may omit ApiVersions
+ * itself.
+ */
 export const make = (served: ReadonlyArray<Api>, features: ReadonlyArray<Feature> = FEATURES) =>
   Effect.gen(function* () {
     const store = yield* MetadataStore

@@ -95,7 +95,8 @@ const deleteFrom = (
       })
     ),
     Effect.timeoutOrElse({
-      // A request with timeout 0 still waits for its fsync. In Kafka the timeout covers only the wait for followers.
+      // Use the default timeout if the request's is 0, because the request must still wait for its fsync. In Kafka the
+      // timeout covers only the wait for followers.
       duration: timeoutMs > 0 ? timeoutMs : PROPOSE_TIMEOUT_MS,
       orElse: () => Effect.succeed(rejected(requested, ErrorCode.REQUEST_TIMED_OUT))
     }),

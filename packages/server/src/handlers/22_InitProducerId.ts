@@ -46,8 +46,8 @@ export const make = Effect.gen(function* () {
       const expected = producerId === -1 ? undefined : { producerId, producerEpoch }
       const asked = transactions.ask({ _tag: "Initialize", transactionalId, timeoutMs, expected })
       return retryIfNoIds(
-        // Reserve producer ids first. The coordinator does not wait for them, and its error would make the client back
-        // off.
+        // Reserve producer ids first. If none are in stock, the coordinator returns an error instead of waiting, and
+        // the client would back off.
         Effect.andThen(
           producerIds.stocked,
           Effect.map(asked, (result) => ({
@@ -63,8 +63,8 @@ export const make = Effect.gen(function* () {
 })
 
 /**
- * Maps a failure to allocate ids to the only error that every client retries. Without a transactional id, the client
- * has no coordinator to look up.
+ * Maps a failure to allocate ids to COORDINATOR_LOAD_IN_PROGRESS, the only error that every client retries. Other
+ * coordinator errors do not fit, because a client without a transactional id has no coordinator to look up.
  */
 const retryIfNoIds = <A>(response: Effect.Effect<A, MetadataError>) =>
   Effect.catchTag(response, "MetadataError", () => Effect.succeed(rejected(ErrorCode.COORDINATOR_LOAD_IN_PROGRESS)))

@@ -31,8 +31,8 @@ export const make = Effect.gen(function* () {
     api: AddOffsetsToTxnApi,
     handle: ({ transactionalId, producerId, producerEpoch, groupId }, { apiVersion }) =>
       Effect.gen(function* () {
-        // The offsets topic may not exist yet: a producer can have offsets to commit before any client has looked up a
-        // group coordinator.
+        // Create the offsets topic if it does not exist yet, by looking up the group's coordinator. A producer can have
+        // offsets to commit before any client has done that lookup.
         if (metadata.image().topic(OFFSETS_TOPIC) === undefined) yield* groups.find(groupId)
         const topic = metadata.image().topic(OFFSETS_TOPIC)
         if (topic === undefined) return { throttleTimeMs: 0, errorCode: ErrorCode.COORDINATOR_NOT_AVAILABLE }

@@ -1,6 +1,6 @@
 /**
- * EndTxn (key 26): commits or aborts a transaction. Responds when the decision is committed. The markers are written
- * afterward, and the producer's next transaction waits for them.
+ * EndTxn (key 26): commits or aborts a transaction. Responds when the decision to commit or abort is committed in
+ * `__transaction_state`. The markers are written afterward, and the producer's next transaction waits for them.
  *
  * Versions: v2 PRODUCER_FENCED; v3 flexible; v5 bumps the producer epoch, and returns the id and epoch for the next
  * transaction.

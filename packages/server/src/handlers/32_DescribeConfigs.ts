@@ -118,7 +118,7 @@ const describeTopic = (store: MetadataStore["Service"], name: string): Described
     : { entries: topicEntries(effectiveConfigs(topic), store.brokerConfig()) }
 }
 
-/** Returns the error for a name that is not this node's id, or undefined if it is. */
+/** Returns an error if `name` is not this node's id, and undefined otherwise. */
 const otherNode = (name: string, nodeId: number, expected: string): Described | undefined => {
   if (!/^[+-]?\d{1,10}$/.test(name)) return invalid(`Broker id must be an integer, but it is: ${displayText(name)}`)
   return Number(name) === nodeId ? undefined : invalid(`Unexpected broker id, ${expected} but received ${name}`)

@@ -34,8 +34,8 @@ export const make = Effect.gen(function* () {
   const rejection = (owner: Principal, request: CreateDelegationTokenRequest, asker: RequestContext): ErrorCode => {
     if (!mayRequestTokens(asker.principal)) return ErrorCode.DELEGATION_TOKEN_REQUEST_NOT_ALLOWED
     const name = principalText(owner)
-    // ACLs do not apply to nodes, so a token must never have a node as its owner. Check the full principal text,
-    // because the type that the client sent may contain a colon.
+    // Reject a node as the owner of a token, because ACLs do not apply to nodes. Check the full principal text, because
+    // the type that the client sent may contain a colon.
     if (name.startsWith(`${NODE}:`)) return ErrorCode.INVALID_PRINCIPAL_TYPE
     const [operation, resourceType] = [Operation.CREATE_TOKENS, ResourceType.USER]
     const forOthers = !samePrincipal(owner, asker.principal)

@@ -113,8 +113,8 @@ const reasonOf = (errorCode: ErrorCode): string =>
 const rejected = (errorCode: ErrorCode, errorMessage: string): Verdict => ({ errorCode, errorMessage })
 
 /**
- * Validates a reassignment of the metadata log, which only selects its leader. Its membership is changed through
- * `cluster.standing`.
+ * Validates a reassignment of the metadata log. Such a reassignment only selects the log's leader. The log's members
+ * are changed through `cluster.standing`.
  */
 const validateMetadataLeader = (
   log: SharedLog | undefined,

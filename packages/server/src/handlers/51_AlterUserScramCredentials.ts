@@ -3,10 +3,10 @@
  *
  * Versions: flexible from v0.
  *
- * The client sends the salted password. The handler derives the stored keys from it immediately, so it never reaches a
- * log. The changes to one user are atomic. Unlike in Kafka, a request may change several mechanisms of one user, as the
- * examples for Kafka's tools do. Other nodes accept a new credential once they have applied it, shortly after the
- * response.
+ * The client sends the salted password. The handler derives the stored keys immediately, so the salted password never
+ * reaches a log. The changes to one user are atomic. Unlike in Kafka, a request may change several mechanisms of one
+ * user, as the examples for Kafka's tools do. Other nodes accept a new credential once they have applied it, shortly
+ * after the response.
  * @see KIP-554
  */
 import type { AlterScramCredentials } from "@chronik-effect/core/metadata/Command.ts"

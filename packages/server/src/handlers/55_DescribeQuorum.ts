@@ -4,9 +4,9 @@
  *
  * Versions: v1 timestamps; v2 directory ids, error messages and endpoints.
  *
- * Only the leader knows every replica's progress, so other nodes forward the request to it as a Kafka client. If the
- * leader does not respond, a node returns its own view: its own log end offset, and -1 (unknown) for the others. A
- * standalone node is a quorum of one.
+ * Only the leader knows every replica's progress, so any other node connects to the leader as a Kafka client and
+ * forwards the request. If the leader does not respond, the node returns its own view: its own log end offset, and -1
+ * (unknown) for the others. A standalone node is a quorum of one.
  * @see KIP-595, KIP-836, KIP-853
  */
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
@@ -32,7 +32,7 @@ const METADATA_TOPIC = "__cluster_metadata"
 const UNKNOWN = -1
 /** The first version with directory ids and endpoints. */
 const DIRECTORIES_FROM = 2
-/** The client id of forwarded requests. They are never forwarded again, which prevents loops. */
+/** The client id of forwarded requests. A request with this id is never forwarded again, which prevents loops. */
 const FORWARDER = "chronik-quorum"
 const LEADER_MS_MAX = 1_000
 

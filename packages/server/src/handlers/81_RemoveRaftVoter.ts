@@ -17,7 +17,7 @@ import { MetadataStore } from "../metadata/MetadataStore.ts"
 import { changeDesiredMembership, otherCluster, voterIn, voterResponse } from "../metadata/VoterRequests.ts"
 import type { Handler } from "./Handler.ts"
 
-/** The request has no timeout field. */
+/** How long to wait for the change. It is fixed, because the request has no timeout field. */
 const TIMEOUT_MS = 10_000
 
 export const make = Effect.gen(function* () {
@@ -32,7 +32,7 @@ export const make = Effect.gen(function* () {
         if (other !== undefined) return Effect.succeed(other)
         const known = voters.some(({ node, directoryId }) => node === voterId && directoryId === voterDirectoryId)
         // The last voter cannot be removed, because the metadata could never change again. Kafka uses the same message
-        // for both cases.
+        // for an unknown voter and for the last voter.
         if (!known || voters.length === 1) {
           const { voter, set } = voterIn({ node: voterId, directoryId: voterDirectoryId }, voters)
           return Effect.succeed(voterResponse(ErrorCode.VOTER_NOT_FOUND, `Cannot remove voter ${voter} from ${set}`))

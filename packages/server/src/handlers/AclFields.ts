@@ -17,7 +17,10 @@ import {
 import { parsePrincipal } from "@chronik-effect/core/security/Principal.ts"
 import { Result } from "effect"
 
-/** The error without an authorizer. Tools treat SECURITY_DISABLED as "no ACLs to manage" and continue. */
+/**
+ * The error of the ACL APIs on a node without an authorizer. Tools treat SECURITY_DISABLED as "no ACLs to manage" and
+ * continue.
+ */
 export const NO_AUTHORIZER = {
   errorCode: ErrorCode.SECURITY_DISABLED,
   errorMessage: "This broker has no authorizer, so it has no ACLs and all operations are allowed."
@@ -26,8 +29,8 @@ export const NO_AUTHORIZER = {
 const UNKNOWN = 0
 
 /**
- * Throws if any code is 0 (UNKNOWN), which closes the connection. Kafka does the same, but keeps the connection for
- * other codes that it does not recognize.
+ * Throws if any code is 0 (UNKNOWN), and the exception closes the connection. Kafka also closes the connection for code
+ * 0, but not for other codes that it does not recognize.
  */
 export const rejectUnknown = (...codes: ReadonlyArray<number>): void => {
   if (codes.includes(UNKNOWN)) throw new ProtocolError("an ACL field that needs a value has the code 0 (UNKNOWN)")

@@ -4,13 +4,13 @@
  *
  * An unsupported API or version closes the connection, as in Kafka. Only ApiVersions responds to every version, because
  * clients use it to discover the supported versions. A body that cannot be parsed also closes the connection, with the
- * reason in the log. Produce and Fetch run in the socket callback. All other handlers run in their own fiber, so that a
- * handler that waits (such as CreateTopics or JoinGroup) blocks nothing. The connection puts the responses back in
- * request order.
+ * reason in the log. Produce and Fetch (the `hot` handlers) run in the socket callback. All other handlers run in their
+ * own fiber, so that a handler that waits (such as CreateTopics or JoinGroup) blocks nothing. The connection puts the
+ * responses back in request order.
  *
  * A response with a `throttleTimeMs` mutes the connection for that time, whichever quota caused it. While a CPU time
  * quota is set, the client is charged for the synchronous part of each request. Only that part delays other clients,
- * because the forked part merely waits.
+ * because the part in the fiber merely waits.
  */
 import { encodeResponseFrame } from "@chronik-effect/core/protocol/Frame.ts"
 import { codecOf } from "@chronik-effect/core/protocol/Message.ts"
@@ -85,8 +85,8 @@ const unsupportedMessage = (request: Request, what: string): string =>
   "supported APIs and versions"
 
 /**
- * Returns a hint for a version that is too old. Many clients have a copied setting that pins an old broker version, and
- * then report only a timeout.
+ * Returns a hint for a version that is too old. Many clients run with a copied setting that pins an old broker version,
+ * and such a client reports only a timeout.
  */
 const oldVersionHint = (api: AnyHandler["api"], version: number): string =>
   version >= 0 && version < api.maxVersion
@@ -96,7 +96,7 @@ const oldVersionHint = (api: AnyHandler["api"], version: number): string =>
 
 /**
  * Runs `work`, and closes the connection if the body cannot be parsed. Any other exception is a broker bug and is
- * rethrown; it too closes only this connection.
+ * rethrown, which also closes only this connection.
  */
 const attempt = (request: Request, work: (request: Request) => void): void => {
   try {
@@ -156,8 +156,8 @@ const runHandler = (
 }
 
 /**
- * A response that may have a throttle time. The few responses without the field cannot report it, but their connections
- * are still muted.
+ * A response that may have a throttle time. The few responses without this field cannot report throttling, but their
+ * connections are still muted.
  */
 interface Throttled {
   readonly throttleTimeMs?: number

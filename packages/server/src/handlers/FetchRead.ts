@@ -1,8 +1,8 @@
 /**
  * Reads the partitions of a fetch once, and returns the available records or an error for each partition.
  *
- * A result holds leases on its bytes until they are sent or released. Reading changes no state and does not decide
- * whether the fetch waits.
+ * A result holds leases, which keep the buffers with its records from being reused until the records are sent or
+ * released. Reading changes no state and does not decide whether the fetch waits.
  */
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import { Effect } from "effect"
@@ -23,7 +23,10 @@ export interface PartitionRead {
   readonly diverging: { readonly epoch: number; readonly endOffset: number } | undefined
   /** The preferred read replica (KIP-392), or -1 if the client should stay with this node. */
   readonly preferredReplica: number
-  /** The `TransactionTable`'s count of cleanings at the time of the read. */
+  /**
+   * How often aborted transactions had been removed from the `TransactionTable` at the time of the read. A later change
+   * of this count invalidates the read.
+   */
   readonly cleanings: number
   /** The bytes that count toward `min.bytes`. Infinite if the fetch must be completed immediately. */
   readonly countedBytes: number
@@ -35,8 +38,8 @@ export interface ReadOptions {
   readonly runFork: (effect: Effect.Effect<void>) => void
   readonly byId: boolean
   /**
-   * Selects the preferred read replica. If it is set, followers serve fetches too. Undefined for request versions
-   * before KIP-392.
+   * The function that selects the preferred read replica. If it is set, followers serve fetches too. Undefined for
+   * request versions before KIP-392.
    */
   readonly closest: ((partition: Partition, offset: number) => number) | undefined
   readonly committedOnly: boolean
@@ -47,7 +50,7 @@ export interface ReadOptions {
 
 /**
  * Reads the partitions in request order, up to `maxBytes` in total. The first batch may exceed the limit (KIP-74). With
- * `spans`, records may be returned as file spans instead of being read.
+ * `spans`, the result may refer to ranges of segment files (file spans) instead of holding the records in memory.
  */
 export const readPartitions = (
   options: ReadOptions,
@@ -96,7 +99,8 @@ const readPartition = (
   const { fetchOffset } = target
   if (fetchOffset > partition.logEndOffset) return failed(target, partition, beyondEnd(partition))
   const readable = options.committedOnly ? partition.lastStableOffset : partition.highWatermark
-  // A follower may know of committed records that are still waiting for space in its log.
+  // On a follower, read no further than the local log. A follower may know of committed records that are still waiting
+  // for space in its log.
   const end = partition.leads ? readable : Math.min(readable, partition.store.logEndOffset)
   if (fetchOffset >= end || (left <= 0 && !first)) return found(target, partition, undefined, undefined, 0)
   try {
@@ -118,8 +122,8 @@ const partitionOf = ({ partitions, byId }: ReadOptions, target: FetchTarget): Pa
 }
 
 /**
- * Returns the error for an offset beyond the log end. A follower may just be lagging, and OFFSET_OUT_OF_RANGE would
- * make the client reset its position.
+ * Returns the error for an offset beyond the log end. A follower returns OFFSET_NOT_AVAILABLE, because it may just be
+ * lagging, and OFFSET_OUT_OF_RANGE would make the client reset its position.
  */
 const beyondEnd = (partition: Partition): ErrorCode =>
   partition.leads ? ErrorCode.OFFSET_OUT_OF_RANGE : ErrorCode.OFFSET_NOT_AVAILABLE
@@ -132,14 +136,15 @@ const rejection = (target: FetchTarget, partition: Partition, followersServe: bo
   if (stale !== ErrorCode.NONE) return stale
   if (!followersServe && !partition.leads) return ErrorCode.NOT_LEADER_OR_FOLLOWER
   if (target.fetchOffset < partition.logStartOffset) return ErrorCode.OFFSET_OUT_OF_RANGE
-  // A record from a future epoch cannot have come from this log, and the log cannot tell where the two diverged.
+  // Treat a last fetched epoch in the future as out of range. Such a record cannot have come from this log, and this
+  // log cannot tell where the client's log diverged from it.
   return target.lastFetchedEpoch > partition.epoch ? ErrorCode.OFFSET_OUT_OF_RANGE : ErrorCode.NONE
 }
 
 /**
  * Returns the bytes that a read counts toward `min.bytes`. A read that was stopped by its limit counts as the full
- * limit, because waiting would add nothing. A cold read has the rest of a file ahead of it and counts as enough, like a
- * read from an older segment in Kafka.
+ * limit, because waiting would add nothing. A cold read (one that needs the disk) has the rest of a file ahead of it
+ * and counts as enough, like a read from an older segment in Kafka.
  */
 const countOf = (read: Read, end: number, limit: number): number => {
   if (read.cold !== undefined) return Number.POSITIVE_INFINITY
@@ -186,7 +191,7 @@ const found = (
  */
 const divergence = (target: FetchTarget, partition: Partition): PartitionRead["diverging"] => {
   const { lastFetchedEpoch } = target
-  // A follower may lack the end of an epoch that its leader has.
+  // Only the leader reports a divergence, because a follower may lack the end of an epoch that its leader has.
   if (lastFetchedEpoch < 0 || !partition.leads) return undefined
   const { leaderEpoch, endOffset } = endOfEpoch(partition, lastFetchedEpoch)
   if (leaderEpoch === -1 || (leaderEpoch === lastFetchedEpoch && endOffset >= target.fetchOffset)) return undefined

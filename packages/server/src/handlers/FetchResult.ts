@@ -2,11 +2,12 @@
  * Builds the response to a fetch from its partition reads: which partitions it includes, and which buffers carry their
  * records.
  *
- * Records are normally views of the commit ring or of pooled read buffers. Leases pin that memory until the connection
- * has handed the bytes to the kernel. In two cases the records are copied into a single buffer instead:
- * - They are many small slices. A system call that gathers 1,000 slices costs more than the copy.
- * - They would pin much larger pooled buffers while buffers are scarce. A client that does not read its response then
- *   holds only the bytes that it requested.
+ * Records are normally views of the commit ring (the in-memory buffer of the newest WAL records) or of pooled read
+ * buffers. Leases keep that memory from being reused until the connection has handed the bytes to the kernel. In two
+ * cases the records are copied into a single buffer instead:
+ * - The records consist of many small slices. A system call that gathers 1,000 slices costs more than the copy.
+ * - The records would pin much larger pooled buffers while buffers are scarce. With the copy, a client that does not
+ *   read its response holds only the bytes that it requested.
  * @see KIP-227 (the partitions in an incremental response)
  */
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
@@ -31,7 +32,10 @@ export interface FetchResult {
   readonly responses: ReadonlyArray<TopicResponse>
   /** The leases on the records' memory. The caller must release them. */
   readonly leases: ReadonlyArray<Lease>
-  /** Set if some records are placeholders for file spans. The response must then be sent through this object. */
+  /**
+   * Set if some records are placeholders for file spans (ranges that are sent directly from a file). The response must
+   * then be sent through this object.
+   */
   readonly spans: FetchSpans | undefined
   /** The total size of the records. */
   readonly bytes: number
@@ -89,8 +93,9 @@ export const buildFetchResult = (
 }
 
 /**
- * Whether compaction or a new log start offset has removed aborted transactions since the read. The aborted records in
- * the read can then no longer be identified, so the read is dropped. The client fetches again and gets the cleaned log.
+ * Whether compaction or a new log start offset has removed aborted transactions from the partition's state after the
+ * records were read. The aborted records among them can then no longer be identified, so the records are dropped. The
+ * client fetches again and gets the cleaned log.
  */
 const isOutdated = ({ partition, cleanings }: PartitionRead): boolean =>
   partition !== undefined && partition.store.producers.transactions.cleanings !== cleanings
@@ -119,7 +124,10 @@ const remember = ({ target, errorCode, partition }: PartitionRead): void => {
   target.sentLogStartOffset = partition?.logStartOffset ?? -1
 }
 
-/** Returns the records for the response. Adds the leases that they still need to `leases`, and releases all others. */
+/**
+ * Returns the records for the response. Leases that the returned records still need are added to `leases`, and all
+ * other leases are released.
+ */
 const recordsOf = ({ partition, read }: PartitionRead, leases: Array<Lease>): Uint8Array | RecordSlices => {
   if (read === undefined || partition === undefined) return EMPTY
   const { slices } = read

@@ -61,8 +61,8 @@ export interface FetchContext {
   /** Whether the response includes only partitions with updates. */
   readonly incremental: boolean
   /**
-   * Moves a target to the end of the session. Call it for each target that returned records, so that every partition is
-   * eventually read first.
+   * Moves a target to the end of the session's read order. Call it for each target that returned records, so that every
+   * partition eventually gets its turn at the front.
    */
   readonly served: (target: FetchTarget) => void
 }
@@ -77,8 +77,8 @@ interface Session {
 
 const EPOCH_MAX = 0x7fffffff
 /**
- * About 80 MB. This is enough for two requests of the maximum size (131,072 partitions), or for 2,600 consumers with
- * 100 partitions each.
+ * The maximum number of partitions in all sessions, which takes about 80 MB. This is enough for two requests of the
+ * maximum size (131,072 partitions), or for 2,600 consumers with 100 partitions each.
  */
 export const SESSION_TARGETS_MAX = 262_144
 
@@ -148,7 +148,7 @@ export class FetchSessions {
     return full(0, named)
   }
 
-  /** Closes a new session whose id is not sent to the client, because it could never be used. */
+  /** Closes a new session whose id will not be sent to the client. Such a session could never be used. */
   drop(context: FetchContext): void {
     if (!context.incremental) this.#close(context.sessionId)
   }

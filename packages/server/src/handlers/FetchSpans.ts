@@ -1,9 +1,10 @@
 /**
- * Sends a fetch response whose records go directly from their files to the socket (`storage/log/FileSpan`).
+ * Sends a fetch response whose records go directly from their files to the socket. Each range of a file is called a
+ * span (`storage/log/FileSpan`).
  *
  * The encoder needs only the length of the records and returns the same arrays that it was given, so each span is
- * represented by a placeholder of its length. This class sends as much as the socket accepts immediately. The rest is
- * read into memory and sent as usual, so a slow client costs no more than it would without spans.
+ * represented by a placeholder array of the same length. This class sends as much as the socket accepts immediately.
+ * The rest is read into memory and sent as usual, so a slow client costs no more than it would without spans.
  */
 import { writeTo } from "../io/DirectWrite.ts"
 import type { Lease, Request } from "../network/RequestHandler.ts"
@@ -22,7 +23,10 @@ export class FetchSpans {
     return bytes
   }
 
-  /** Replaces `request.respond`. If reading a file fails, it releases the leases and rethrows. */
+  /**
+   * Sends the response, in place of `request.respond`. If reading a file fails, it releases the buffer leases and
+   * rethrows.
+   */
   respond(request: Request, parts: ReadonlyArray<Uint8Array>, given: ReadonlyArray<Lease>): void {
     const leases = [...given]
     const rest: Array<Uint8Array> = []

@@ -83,7 +83,8 @@ const security = Effect.gen(function* () {
       yield* DeleteAcls.make,
       yield* DescribeUserScramCredentials.make
     ],
-    // These handlers cannot be delayed, because their requests contain views of the frame.
+    // These handlers cannot wait for current metadata, because their requests point into the receive buffer, which is
+    // reused after the callback.
     credentials: [
       yield* AlterUserScramCredentials.make,
       yield* CreateDelegationToken.make,

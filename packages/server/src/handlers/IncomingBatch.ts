@@ -2,11 +2,12 @@
  * Validates the records of a produce request and converts them to the form in which the topic stores them.
  *
  * A producer's bytes are stored unchanged, unless the header disagrees with the records or the topic requires another
- * codec or timestamp (`core/record/Acceptance`). The records of every batch are validated before it is acknowledged, so
- * an unreadable batch is rejected while its producer still has the data.
+ * codec or timestamp (`core/record/Acceptance`). The records of every batch are validated before the batch is
+ * acknowledged, so an unreadable batch is rejected while its producer still has the data.
  *
- * Small batches are decompressed inline. Work that could block the event loop for too long goes to the codec thread:
- * `acceptBatch` then returns a job, and `acceptedOffThread` interprets the job's result.
+ * Small batches are decompressed inline, on the main thread. Work that could block the event loop for too long goes to
+ * the codec thread (a worker thread): `acceptBatch` then returns a job, and `acceptedOffThread` interprets the job's
+ * result.
  */
 import type { CompressionType, TopicSettings } from "@chronik-effect/core/config/TopicSettings.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
@@ -36,7 +37,10 @@ import { CodecThreadFailed } from "../io/CodecThread.ts"
 import { compress, contentBytes, decompress } from "../io/Compression.ts"
 
 export interface RejectedBatch {
-  /** Whether the request was too malformed to look up the partition. The response then has no log start offset. */
+  /**
+   * Whether Kafka rejects such a batch before it looks up the partition's log. The response then has no log start
+   * offset.
+   */
   readonly beforeLog: boolean
   readonly errorCode: ErrorCode
   readonly message: string
@@ -65,7 +69,10 @@ export const TICK_DECOMPRESSED_BYTES_MAX: number = 512 * 1024
 const INLINE_DECOMPRESSED_BYTES_MAX = 256 * 1024
 /** The inline limit for batches that must be compressed, which takes ten times as long as decompressing. */
 const INLINE_COMPRESSED_BYTES_MAX = 16 * 1024
-/** Validating more records than this takes over 1 ms, whatever their size. */
+/**
+ * A batch with more records than this goes to the codec thread, because validating it takes over 1 ms whatever the size
+ * of the records.
+ */
 const INLINE_RECORDS_MAX = 50_000
 
 /** Kafka reports a missing transactional id as an authorization failure. */
@@ -136,7 +143,8 @@ export const acceptBatch = (
   budget.inlineBytes -= codecs.decompressedBytes
   budget.bytes -= codecs.decompressedBytes
   if (accepted instanceof CompressionFault) return place ?? jobOf(batch)
-  // As in Kafka, errors in the records take precedence over the error in `place`.
+  // As in Kafka, errors in the records take precedence over `place`, the error from checking the batch against the
+  // topic's settings.
   if (accepted instanceof Uint8Array) return place ?? stamped(accepted, settings, nowMillis)
   return rejected(accepted)
 }
@@ -183,8 +191,8 @@ const rejected = (errorCode: ErrorCode, beforeLog = false): RejectedBatch => {
 }
 
 /**
- * Whether the records are anything but one whole batch with magic 2 and a codec that the request version supports.
- * Kafka checks this before it looks up the log. A trailing fragment of another batch is allowed.
+ * Whether the records are malformed. Well-formed records are one whole batch with magic 2 and a codec that the request
+ * version supports, optionally followed by a fragment of another batch. Kafka checks this before it looks up the log.
  */
 const isMalformed = (records: Uint8Array, errorCode: ErrorCode, apiVersion: number): boolean => {
   if (errorCode === ErrorCode.UNSUPPORTED_COMPRESSION_TYPE || records.length < HEADER_BYTES) return true

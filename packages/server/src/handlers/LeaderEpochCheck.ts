@@ -8,8 +8,8 @@ import type { Partition } from "../replication/Partition.ts"
 
 /**
  * Returns where an epoch ends in this log. The current epoch ends at the log end offset, not at the high watermark. A
- * new leader's high watermark can be behind what consumers have already read, and would make them rewind and read
- * records again.
+ * new leader's high watermark can be behind what consumers have already read, so returning it would make them rewind
+ * and read records again.
  */
 export const endOfEpoch = ({ leaderEpoch, logEndOffset, store }: Partition, epoch: number): EpochEnd =>
   // The current epoch exists even if nothing was written in it yet.

@@ -13,8 +13,8 @@ import type { AnyHandler } from "./Handler.ts"
 import { firstErrorIn } from "./ResponseErrors.ts"
 
 /**
- * Clients retry by themselves, so a wrong "unknown topic" is better than no response while the metadata log has no
- * leader.
+ * How long to wait for current metadata. Clients retry by themselves, so a wrong "unknown topic" is better than no
+ * response while the metadata log has no leader.
  */
 const TIMEOUT_MS = 1_000
 

@@ -30,7 +30,7 @@ interface PlannedTopic {
   readonly partitions: ReadonlyArray<{
     readonly partitionIndex: number
     readonly errorCode: ErrorCode
-    /** -1 if the partition was rejected here. */
+    /** The index into the offsets that go to the coordinator, or -1 if the partition was rejected here. */
     readonly slot: number
   }>
 }

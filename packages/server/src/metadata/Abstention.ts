@@ -1,13 +1,17 @@
 /**
- * Keeps a node with a full or stalled disk from becoming the leader of the metadata log. It only drops messages, which Raft tolerates.
+ * Keeps a node with a full or stalled disk from becoming the leader of the metadata log. It does so only by dropping
+ * messages, which Raft tolerates.
  *
- * A node with a full disk can still write metadata, so it campaigns as a last resort: if all disks are full, an operator needs a
- * controller to delete a topic.
+ * A node with a full disk can still write metadata, so it campaigns as a last resort: if all disks are full, an
+ * operator needs a controller to delete a topic.
  */
 import type { DiskProblem } from "@chronik-effect/core/metadata/UnhealthyNodes.ts"
 import type { Message } from "@chronik-effect/core/raft/Message.ts"
 
-/** Several election timeouts: enough time for a healthy voter to win, if any can. */
+/**
+ * How long a node with a full disk waits without a leader before it campaigns. Several election timeouts are enough for
+ * a healthy voter to win, if any can.
+ */
 const LAST_RESORT_MS = 3_000
 
 export class Abstention {

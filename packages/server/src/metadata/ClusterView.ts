@@ -1,9 +1,10 @@
 /**
- * Converts the brokers and partitions of a metadata image to the form that clients see.
+ * Converts the brokers and partitions of a metadata image (a node's view of the cluster metadata) to the form that
+ * clients see.
  *
  * A broker without an advertised address is invisible to clients: it is never listed, and the partitions that it leads
  * appear leaderless. Fenced brokers are omitted too, and their replicas count as offline. A client sees only the
- * addresses of the listener that it connected through, so a broker without a listener of that name is invisible to it.
+ * addresses of the listener that it connected through, so it does not see a broker that has no listener of that name.
  */
 import type {
   BrokerImage,
@@ -75,8 +76,8 @@ export interface PartitionView {
 }
 
 /**
- * Returns a partition as clients see it. A leader in `hidden` lacks the client's listener, which is reported as
- * LISTENER_NOT_FOUND.
+ * Returns a partition as clients see it. `hidden` holds the brokers that lack the client's listener. If the leader is
+ * among them, the partition gets LISTENER_NOT_FOUND.
  */
 export const partitionView = (
   partition: PartitionImage,

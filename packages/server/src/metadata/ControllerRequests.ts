@@ -9,7 +9,10 @@ import { Context, type Effect } from "effect"
 export class ControllerRequests extends Context.Service<
   ControllerRequests,
   {
-    /** Sends a request. NONE means that the controller has started the work. Completion shows in the metadata image. */
+    /**
+     * Sends a request. NONE means that the controller has started the work. The cluster metadata shows when the work is
+     * complete.
+     */
     readonly request: (request: AdminRequest) => Effect.Effect<ErrorCode>
   }
 >()("chronik/ControllerRequests") {}

@@ -1,7 +1,7 @@
 /**
- * Counts the partitions that this node has proposed to create and whose proposals are still pending. Replica placement
- * skips ahead by this count. Otherwise all topics that are placed from the same metadata image would start on the same
- * node.
+ * Counts the partitions that this node has proposed to create and whose proposals are still pending. Round-robin
+ * replica placement skips ahead by this count. Otherwise all topics that are created before the metadata changes would
+ * start on the same node.
  */
 import type { Command } from "@chronik-effect/core/metadata/Command.ts"
 import { Effect } from "effect"
@@ -9,7 +9,7 @@ import { Effect } from "effect"
 export class Creations {
   partitions = 0
 
-  /** Wraps the proposal of `command`. */
+  /** Wraps the proposal of `command`, so that its new partitions are counted while the proposal is pending. */
   count(command: Command): <A, E>(proposal: Effect.Effect<A, E>) => Effect.Effect<A, E> {
     if (command._tag !== "CreateTopic" && command._tag !== "CreatePartitions") return (proposal) => proposal
     const add = (sign: number) =>

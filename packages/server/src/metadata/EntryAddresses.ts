@@ -2,8 +2,8 @@
  * Tracks the WAL addresses of the metadata log entries that no snapshot covers yet. These entries must be in a snapshot
  * before their WAL segment is recycled (rule 31).
  *
- * There is one row per entry, ascending by index and by address, without the payload. An entry that replaces other
- * entries removes their rows. The code that writes or recovers the WAL records owns the instance.
+ * There is one row per entry, without the payload. Both the indexes and the addresses of the rows ascend. An entry that
+ * replaces other entries removes their rows. The code that writes or recovers the WAL records owns the instance.
  */
 import { assert } from "@chronik-effect/core/base/Assert.ts"
 
@@ -18,7 +18,7 @@ export class EntryAddresses {
   bytes = 0
   readonly #rows: Array<Row> = []
 
-  /** Adds an entry. It starts a new suffix of the log, so the rows at and after `index` are removed first. */
+  /** Adds an entry. The entry replaces any entries at and after `index`, so their rows are removed first. */
   add(index: number, address: number, bytes: number): void {
     this.truncate(index)
     const last = this.#rows.at(-1)

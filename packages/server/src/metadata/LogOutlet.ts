@@ -1,9 +1,9 @@
 /**
- * Routes the output of the metadata log's state machine: committed entries to the applier, messages to the peers, and
- * snapshots from the leader to the fiber that saves them.
+ * Routes the output of the metadata log's Raft state machine: committed entries to the applier (the code that applies
+ * them to the metadata), messages to the peers, and snapshots from the leader to the fiber that saves them.
  *
- * It buffers the entries that are committed before an applier is attached, and keeps the newest snapshot for peers that
- * need it. It has no fiber of its own.
+ * The outlet buffers the entries that are committed before an applier is attached, and keeps the newest snapshot for
+ * peers that need it. It has no fiber of its own.
  */
 import { assert } from "@chronik-effect/core/base/Assert.ts"
 import type { Member, Snapshot } from "@chronik-effect/core/raft/Entry.ts"
@@ -67,7 +67,7 @@ const mebibytes = (bytes: number): string => `${Math.ceil(bytes / 1024 ** 2)} Mi
 /** Receives the state machine's output and wakes the callers that wait for it. */
 export class Outlet implements ShellPorts {
   readonly #stalls: Queue.Enqueue<void>
-  /** The output from before an applier is attached: the contents of the log when it was opened. */
+  /** The contents of the log when it was opened, which are buffered here until an applier is attached. */
   #recovered: { snapshot: SnapshotFile.StoredSnapshot | undefined; entries: Array<CommittedEntry> } | undefined
   #sink: LogSink | undefined
   #failure: WalFailed | undefined
@@ -78,8 +78,8 @@ export class Outlet implements ShellPorts {
   #alarm: Alarm | undefined
   #leader: Member | undefined
   /**
-   * The last term in which an oversized snapshot was reported. The leader keeps offering it, so it is reported once per
-   * term.
+   * The last term in which an oversized snapshot was reported. The leader keeps offering the snapshot, so the error is
+   * logged only once per term.
    */
   #reportedInTerm = 0
   /** The newest snapshot. It is kept only if there are peers that may request it. */

@@ -1,16 +1,16 @@
 /**
  * The replicated metadata log: `core/raft` on top of the node's WAL, either as a sole voter or with peers.
  *
- * A proposal becomes a WAL record with log id 0. Once the record is durable, the state machine can commit it, and
- * committed entries go to the applier in order. Entries that a snapshot covers may be dropped from the WAL. The log
- * does not interpret its entries.
+ * A proposal becomes a WAL record with log id 0. Once the record is durable, the Raft state machine can commit it.
+ * Committed entries go, in order, to the applier (the `LogSink` that applies them to the metadata). Entries that a
+ * snapshot covers may be dropped from the WAL. The log does not interpret its entries.
  *
  * **Indexes** are Raft indexes, consecutive from 1. An end offset is the last index plus one. Each startup begins a new
  * term, whose first entry has no command and only advances the applier's offset.
  *
  * **Startup:** for a sole voter, the layer completes when the node leads and the first entry of its term is committed,
  * which takes two group commits. Everything on disk is committed by then, so `takeRecovered` returns all of it. With
- * other voters, only the newest snapshot is known to be committed. The rest arrives through the sink once there is a
+ * other voters, only the newest snapshot is known to be committed. The applier receives the rest once there is a
  * leader.
  *
  * `shared` is set if the log has, or may get, other members. The log deliberately does not forward proposals: a node
@@ -48,7 +48,10 @@ import * as SnapshotFile from "./SnapshotFile.ts"
 
 export type { LogNetwork, LogSink, QuorumState, RecoveredEntries, SharedLog }
 
-/** The WAL blocks that the startup of `layerSingle` uses: one for the vote and one for the first entry of the term. */
+/**
+ * The number of WAL blocks that `layerSingle` writes at startup: one for the vote and one for the first entry of the
+ * term.
+ */
 export const START_BLOCKS = 2
 
 /**
@@ -67,8 +70,9 @@ export class MetadataLog extends Context.Service<
     /** Sets the applier. Call it once, before the first proposal. */
     readonly attach: (sink: LogSink) => void
     /**
-     * Appends an entry. The sink receives it with its ticket once it is committed, and proposals commit in order. After
-     * `no-room`, wait for `capacity` and retry. Only a shared log returns `not-leader`.
+     * Appends an entry. `ticket` is a number that the caller chooses to recognize its proposal. The applier receives
+     * the entry with that ticket once the entry is committed, and proposals commit in order. After `no-room`, wait for
+     * `capacity` and retry. Only a shared log returns `not-leader`.
      */
     readonly propose: (payload: Uint8Array, ticket: number) => "proposed" | "no-room" | "too-large" | "not-leader"
     /** Undefined on a standalone node. */
@@ -82,8 +86,9 @@ export class MetadataLog extends Context.Service<
     /** Called by the WAL when it fails. */
     readonly failed: (error: WalFailed) => void
     /**
-     * Called by the WAL for each sealed segment, to copy the vote to the WAL's head (rule 31). Leaving that to
-     * `keepVote` could deadlock: a full WAL has no space for the copy, and cannot free any space until the copy exists.
+     * Called by the WAL each time it seals a segment, to copy the vote into the next segment (rule 31). Copying only
+     * later, in `keepVote`, could deadlock: a full WAL has no space for the copy, and cannot free any space until the
+     * copy exists.
      */
     readonly sealed: (sequence: number) => void
     /** Durably saves a snapshot of everything below `endOffset`. */
@@ -98,8 +103,8 @@ export class MetadataLog extends Context.Service<
      */
     readonly endOffsetBelow: (address: number) => number
     /**
-     * Completes when this node's vote no longer depends on anything below a WAL address. Copies the vote to the WAL's
-     * head if necessary.
+     * Completes when this node's vote is durable at or after a WAL address, so that earlier records are no longer
+     * needed for it. Appends a copy of the vote to the WAL if necessary.
      */
     readonly keepVote: (address: number) => Effect.Effect<void, WalFailed>
   }
@@ -115,8 +120,8 @@ export class MetadataLog extends Context.Service<
     Layer.effect(MetadataLog, makeSingle(options.directory, options.self))
 
   /**
-   * Creates the log of a node with peers. `bootstrap` is the cluster's initial configuration, which must be the same on
-   * every founder at every startup.
+   * Creates the log of a node with peers. `bootstrap` is the cluster's initial configuration. It must be the same at
+   * every startup, on every node that created the cluster.
    */
   static readonly layerShared = (options: {
     readonly directory: string
@@ -257,11 +262,11 @@ const serviceOf = (
     },
     saveSnapshot: (endOffset, payload) =>
       Effect.suspend(() => {
-        // A snapshot from the leader can overtake this snapshot at any time. The state machine has it before it is on
-        // disk.
+        // A newer snapshot from the leader can overtake this snapshot at any time. The state machine has the leader's
+        // snapshot before that snapshot is on disk.
         const isOvertaken = () => endOffset <= shell.raft.firstIndex
-        // Save this snapshot even if it is overtaken. The leader's snapshot may be waiting for WAL space to store its
-        // term, and only this snapshot can free that space.
+        // Save this snapshot even if it is overtaken. Saving the leader's snapshot first needs WAL space for its term,
+        // and only saving this snapshot can free that space.
         const header = isOvertaken() ? shell.formerHeaderAt(endOffset - 1) : shell.headerAt(endOffset - 1)
         if (header === undefined || endOffset <= outlet.snapshotOffset) return outlet.covers(endOffset)
         const snapshot = { endOffset, ...header, payload }
@@ -284,8 +289,8 @@ const serviceOf = (
 const nowMillis = (): number => monotonicMicros() / 1000
 
 /**
- * Fails unless this node is the log's only member. It cannot lead alone if there are other members, and cannot lead at
- * all if it is not a member (rule 18).
+ * Fails unless this node is the log's only member. The node cannot lead alone if there are other members, and cannot
+ * lead at all if it is not a member (rule 18).
  */
 const requireSoleMember = (raft: Raft, self: Member): Effect.Effect<void, MetadataUnreadable> => {
   const { voters, learners } = raft.configuration
@@ -316,8 +321,8 @@ const lead = Effect.fnUntraced(function* (shell: RaftShell, wal: Wal["Service"])
 })
 
 /**
- * Resumes blocked writes when the WAL has space. Rejected proposers are woken once those writes are durable. The loop
- * ends if the WAL fails, which the WAL itself reports through `failed`.
+ * Resumes blocked writes when the WAL has space. Callers whose proposals were rejected are woken once those writes are
+ * durable. The loop ends silently if the WAL fails, because the WAL itself reports that through `failed`.
  */
 const resumeStalledWrites = (shell: RaftShell, wal: Wal["Service"], stalls: Queue.Dequeue<void>): Effect.Effect<void> =>
   Effect.forever(
@@ -331,8 +336,8 @@ const resumeStalledWrites = (shell: RaftShell, wal: Wal["Service"], stalls: Queu
 const keepVote = (shell: RaftShell, wal: Wal["Service"], address: number): Effect.Effect<void, WalFailed> =>
   Effect.suspend(() => {
     const kept = shell.keepVote(address)
-    // A write in progress may have replaced the entries below the address. Wait for it, or a restart would find neither
-    // version.
+    // Wait for any write in progress, because it may replace the entries below the address. If those entries were
+    // dropped before the write is durable, a restart would find neither version.
     if (kept === "durable" && shell.pendingWrites === 0) return Effect.void
     if (kept !== "no-room") return wal.awaitDurable
     return Effect.andThen(wal.awaitSpace, keepVote(shell, wal, address))

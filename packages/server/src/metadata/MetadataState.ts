@@ -1,5 +1,7 @@
 /**
- * The state of the metadata store: the metadata image, the waiting callers, and the proposals and entries in progress.
+ * The state of the metadata store: the metadata image (this node's view of the cluster metadata), the proposals and
+ * entries in progress, and the waiters. A waiter is a caller's registration for the result of its proposal, identified
+ * by a ticket number.
  *
  * All methods are synchronous. A fiber in `MetadataStore` owns the instance, and no other module changes it.
  */
@@ -18,7 +20,10 @@ import { Data, Deferred, Effect, Exit } from "effect"
 import type { MetadataLog } from "./MetadataLog.ts"
 import type { CommittedEntry } from "./RaftShell.ts"
 
-/** A proposal was not committed in time, or the log cannot accept it. It may still be committed later. */
+/**
+ * The error for a proposal that was not committed in time, or that the log cannot accept. The proposal may still be
+ * committed later.
+ */
 export class MetadataError extends Data.TaggedError("MetadataError")<{
   readonly reason: "timeout" | "busy" | "too-large" | "stopped" | "not-leader"
   readonly message: string
@@ -38,8 +43,8 @@ export interface Waiter {
   readonly payload: Uint8Array
   readonly acks: MetadataAcks
   /**
-   * Called once. `endOffset` is the index of the applied entry plus one, 0 for a response before the commit, or -1 for
-   * an error.
+   * Completes the waiter, once. `endOffset` is the index of the applied entry plus one. It is 0 for a response before
+   * the commit, and -1 for an error.
    */
   readonly end: (exit: Exit.Exit<CommandResult, MetadataError>, endOffset: number) => void
 }
@@ -140,8 +145,9 @@ export class State {
   }
 
   /**
-   * Responds before the commit (rule 27). The command is applied to a temporary image, so nothing needs to be undone if
-   * the entry is lost. A rejection waits for the commit, because earlier entries may change the result.
+   * Responds to a proposal before it is committed (rule 27). The command is applied to a temporary image, so nothing
+   * needs to be undone if the entry is lost. If the command is rejected there, the response waits for the commit,
+   * because earlier entries may still change the result.
    */
   #respondEarly(waiter: Waiter): void {
     if (!this.#waiters.has(waiter.ticket)) return
@@ -150,8 +156,8 @@ export class State {
   }
 
   /**
-   * Applies all committed entries. Returns the errors of listeners instead of throwing them, because they must not stop
-   * the log.
+   * Applies all committed entries. Errors from listeners are returned instead of thrown, because a listener must not
+   * stop the log.
    */
   applyCommitted(): ReadonlyArray<string> {
     const problems: Array<string> = []
@@ -165,7 +171,7 @@ export class State {
           this.image = image
           this.#notify(delta, problems, false)
           const waiter = entry.ticket === undefined ? undefined : this.#waiters.get(entry.ticket)
-          // A membership change of the log has no result.
+          // An entry that changes the log's membership has no result, so report it as applied.
           if (waiter !== undefined) woken.push([waiter, result ?? { _tag: "Applied" }, entry.index + 1])
         }
         applied++
@@ -199,9 +205,9 @@ export class State {
   /** Wakes the waiters. This must come last, because waking a waiter runs its fiber immediately. */
   #wake(woken: ReadonlyArray<readonly [Waiter, CommandResult, number]>): void {
     const offset = this.image.offset
-    const reached = this.#offsetWaiters.filter((waiter) => waiter.endOffset <= offset)
-    if (reached.length > 0) this.#offsetWaiters = this.#offsetWaiters.filter((waiter) => waiter.endOffset > offset)
-    for (const waiter of reached) waiter.wake()
+    const due = this.#offsetWaiters.filter((waiter) => waiter.endOffset <= offset)
+    if (due.length > 0) this.#offsetWaiters = this.#offsetWaiters.filter((waiter) => waiter.endOffset > offset)
+    for (const waiter of due) waiter.wake()
     for (const [waiter, result, endOffset] of woken) this.#end(waiter, Exit.succeed(result), endOffset)
     if (this.applied !== undefined) this.applied()
   }
@@ -227,10 +233,10 @@ export class State {
 
   reached(endOffset: number): Effect.Effect<void> {
     if (this.image.offset >= endOffset) return Effect.void
-    const reached = Deferred.makeUnsafe<void>()
-    const waiter = { endOffset, wake: () => void Deferred.doneUnsafe(reached, Exit.void) }
+    const applied = Deferred.makeUnsafe<void>()
+    const waiter = { endOffset, wake: () => void Deferred.doneUnsafe(applied, Exit.void) }
     this.#offsetWaiters.push(waiter)
-    return Effect.onInterrupt(Deferred.await(reached), () =>
+    return Effect.onInterrupt(Deferred.await(applied), () =>
       Effect.sync(() => {
         this.#offsetWaiters = this.#offsetWaiters.filter((other) => other !== waiter)
       })

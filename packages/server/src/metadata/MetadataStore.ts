@@ -1,15 +1,16 @@
 /**
- * The metadata store: holds the node's current metadata image and proposes changes to it.
+ * The metadata store: holds the node's current metadata image (its view of the cluster metadata) and proposes changes
+ * to it.
  *
- * One supervised fiber owns the image. It takes proposals and committed entries from its mailbox, appends the proposals
- * to the log, and applies the entries in log order. For each entry it updates the image, calls the listeners, and then
- * wakes the proposer, which registered before its command was proposed. Proposals do not wait for each other: all
- * proposals in the mailbox share one commit.
+ * One supervised fiber owns the image. It takes proposals and committed entries from its mailbox (a queue), appends the
+ * proposals to the log, and applies the entries in log order. For each entry it updates the image, calls the listeners,
+ * and then wakes the caller that proposed the entry. That caller registered as a waiter before its command was
+ * proposed. Proposals do not wait for each other: all proposals in the mailbox share one commit.
  *
  * **With peers,** a proposal goes to the leader of the log (`core/node/Forwarding`) and completes when this node has
  * applied it. A snapshot from the leader replaces the image, and listeners receive the difference with `whole` set.
  *
- * A proposer that gives up leaves no state behind, but its command may still be applied later. The image is an
+ * A caller that stops waiting leaves no state behind, but its command may still be applied later. The image is an
  * immutable value, so reading it does not involve the fiber. Requests are validated before they are proposed
  * (`core/metadata/Decide`).
  */
@@ -62,15 +63,15 @@ export class MetadataStore extends Context.Service<
   MetadataStore,
   {
     /**
-     * Appends a command to the metadata log, and waits until it is durable, committed and applied on this node. A
-     * command that `metadata.acks=leader` covers waits only until it is durable on the controller.
+     * Appends a command to the metadata log, and waits until it is durable, committed and applied on this node. If
+     * `metadata.acks=leader` applies to the command, the wait ends as soon as the command is durable on the controller.
      *
      * Returns the result of applying the command, which is `Rejected` if the state has changed since the command was
      * validated. Fails with `timeout` after `timeoutMs` (default 2,000). The command may have been applied anyway, so
      * check the image again.
      */
     readonly propose: (command: Command, timeoutMs?: number) => Effect.Effect<CommandResult, MetadataError>
-    /** Partitions that this node has proposed to create and that are not in the image yet. */
+    /** Returns the number of partitions that this node has proposed to create and that are not in the image yet. */
     readonly partitionsInFlight: () => number
     /** Undefined on a standalone node. */
     readonly shared?: SharedStore | undefined
@@ -87,9 +88,9 @@ export class MetadataStore extends Context.Service<
     /** Returns this broker's effective configuration: the static values with the dynamic configs on top. */
     readonly brokerConfig: () => BrokerConfig
     /**
-     * Prepares a WAL segment for recycling (rule 31); the flusher calls this. Saves a snapshot unless the newest
-     * snapshot covers all metadata entries in the segment, and copies the node's vote to the WAL's head unless it is
-     * already in a later segment.
+     * Prepares a WAL segment for recycling (rule 31). The flusher calls this. It saves a snapshot, unless the newest
+     * snapshot covers all metadata entries in the segment. It also appends a copy of the node's vote to the WAL, unless
+     * the vote is already in a later segment.
      */
     readonly releaseSegment: (segment: { readonly endAddress: number }) => Effect.Effect<void, DiskError | WalFailed>
     /** Completes with the reason when the store can no longer accept proposals. The node then stops. */
@@ -175,9 +176,9 @@ const make = Effect.fnUntraced(function* ({ clusterId, listeners, host }: Metada
 })
 
 /**
- * Waits until the entries below a WAL address are applied, and returns their end offset. The target is recomputed after
- * every entry, because a new leader may replace those entries with fewer, and an idle cluster would never reach the old
- * end offset.
+ * Waits until the entries below a WAL address are applied, and returns their end offset. That offset is recomputed
+ * after every entry, because a new leader may replace those entries with fewer entries, and an idle cluster would then
+ * never reach the old end offset.
  */
 const appliedBelow = Effect.fnUntraced(function* (state: State, log: MetadataLog["Service"], address: number) {
   while (state.image.offset < log.endOffsetBelow(address)) yield* state.reached(state.image.offset + 1)
@@ -271,8 +272,8 @@ const run = Effect.fnUntraced(function* (
 })
 
 /**
- * Rebuilds the image from the contents of the log when it was opened. Listeners are not called, because they start from
- * this image.
+ * Rebuilds the image from the contents of the log when it was opened. Listeners are not called, because this image is
+ * their initial state.
  */
 const recoveredImage = (
   log: MetadataLog["Service"],

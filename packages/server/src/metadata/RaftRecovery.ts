@@ -22,7 +22,7 @@ import { EntryAddresses } from "./EntryAddresses.ts"
 import { METADATA_LOG_ID, readEntryRecord, readTruncationRecord, readVoteRecord } from "./RaftRecords.ts"
 import { type SnapshotFiles, type StoredSnapshot, snapshotOf } from "./SnapshotFile.ts"
 
-/** The metadata cannot be recovered from disk. The node does not start, because it would lose topics. */
+/** The error for metadata that cannot be recovered from disk. The node does not start, because it would lose topics. */
 export class MetadataUnreadable extends Data.TaggedError("MetadataUnreadable")<{
   readonly message: string
   /** The message without its advice. Set only if stored bytes are corrupt or missing. */
@@ -42,9 +42,9 @@ export interface RecoverOptions {
   /** The initial configuration of a new cluster. */
   readonly bootstrap: Configuration
   /**
-   * Whether this node is the only voter. A vote can be lost in a power failure if the WAL is not synced. A sole voter
-   * then continues in a later term, because no other node saw the vote. Any other node must not vote again, so it does
-   * not start (rules 18 and 33).
+   * Whether this node is the only voter. This matters if the last vote is missing, which a power failure can cause if
+   * the WAL is not synced. A sole voter then continues in a later term, because no other node saw the vote. Any other
+   * node must not vote twice in a term, so it does not start (rules 18 and 33).
    */
   readonly isAlone: boolean
 }
@@ -62,16 +62,18 @@ export const recoverLog: (
   wal.recovered.metadata((kind, logId, address, payload, at, length) => {
     if (logId !== METADATA_LOG_ID) return
     if (kind === WalRecordKind.Metadata) {
-      const cut = readTruncationRecord(payload, at)
-      if (cut === undefined) builder.entry(readEntryRecord(payload, at, length), address, length)
-      else builder.cut(cut)
+      const truncateAt = readTruncationRecord(payload, at)
+      if (truncateAt === undefined) builder.entry(readEntryRecord(payload, at, length), address, length)
+      else builder.cut(truncateAt)
     }
     if (kind === WalRecordKind.Vote) builder.vote(readVoteRecord(payload, at, length), address)
   })
   if (builder.gapAt !== undefined) return yield* lost(builder.endIndex, builder.gapAt)
-  // These entries were replaced by a snapshot from the leader, but the truncation record did not reach the disk.
+  // Drop entries that have an older term than the snapshot. A snapshot from the leader replaced them, but the
+  // truncation record did not reach the disk.
   if ((builder.entries[0]?.term ?? 0) < (snapshot?.term ?? 0)) builder.cut(builder.entries[0]?.index ?? 0)
-  // The file name of a damaged snapshot still shows how far the metadata log had reached.
+  // Fail if a damaged snapshot covered more than was recovered. Its file name still shows how far the metadata log had
+  // reached.
   for (const { endOffset } of damaged) {
     if (endOffset > builder.endIndex) return yield* lost(builder.endIndex, endOffset)
   }
@@ -105,8 +107,8 @@ class LogBuilder {
   hardState: HardState = INITIAL_HARD_STATE
   voteAddress = -1
   /**
-   * The index of the first record that leaves a gap in the log. A later record that continues the log replaces it and
-   * clears the gap.
+   * The index of the first record that leaves a gap in the log. A later record that continues the log without a gap
+   * replaces that record, and clears this field.
    */
   gapAt: number | undefined
   readonly #snapshotIndex: number

@@ -1,10 +1,11 @@
 /**
- * The I/O shell that drives `core/raft` over the WAL. It is the only owner of the state machine and of its WAL writes.
+ * Drives the Raft state machine (`core/raft`) and does its I/O on the WAL. This class, called the shell, is the only
+ * owner of the state machine and of its WAL writes.
  *
  * Every input (a proposal, a durability notification, free space) runs the same loop until the state machine has no
- * more output: write its records to the WAL, send its messages, and pass committed entries to the applier. Everything
- * is synchronous, so neither the state machine nor the caller ever waits. A reentrant call, such as a proposal from the
- * applier, adds its input and leaves the rest to the running loop.
+ * more output: write its records to the WAL, send its messages, and pass committed entries to the applier (the code
+ * that applies them to the metadata). Everything is synchronous, so neither the state machine nor the caller ever
+ * waits. A reentrant call, such as a proposal from the applier, adds its input and leaves the rest to the running loop.
  *
  * **Order:** records enter the WAL in the order of the state machine's writes, and `advance` is called for a write only
  * when its last record is durable. If the WAL is full, the write is queued along with all later writes. Proposals are
@@ -13,7 +14,7 @@
  * **Failure:** after the WAL fails, nothing advances. A broken invariant in the state machine has the same effect: the
  * shell accepts no more input and notifies the applier.
  *
- * **Votes** (rule 31): `keepVote` copies the last Vote record to the head of the WAL. It is called when a segment is
+ * **Votes** (rule 31): `keepVote` appends a copy of the last Vote record to the WAL. It is called when a segment is
  * sealed, while the next segment still has space. Its result says whether a segment may be recycled.
  *
  * **A snapshot from the leader** replaces the whole log. First its term becomes durable, then the file is saved. Only
@@ -51,7 +52,10 @@ export interface CommittedEntry {
    * Undefined for an internal Raft entry, such as the first entry of a term. Such an entry only advances the offset.
    */
   readonly payload: Uint8Array | undefined
-  /** The ticket that was passed to `propose`. Undefined for entries from another node or an earlier process run. */
+  /**
+   * The number that the caller of `propose` chose to recognize its proposal. Undefined for entries from another node or
+   * an earlier process run.
+   */
   readonly ticket: number | undefined
 }
 
@@ -71,8 +75,8 @@ export interface ShellPorts {
   /** Called when the state machine has broken an invariant. Nothing more is committed. */
   readonly broken: (reason: string) => void
   /**
-   * Pauses applying, and calls `resume` after other work has run. Returns false if there is no other work yet and
-   * applying should continue immediately.
+   * Pauses the applying of entries, and calls `resume` after other work has run. Returns false if there is no other
+   * work yet, in which case the shell continues immediately.
    */
   readonly pause: (resume: () => void) => boolean
   /** Called when the state machine is idle, with the time at which `tick` must be called. */
@@ -92,7 +96,10 @@ interface Header {
   readonly configuration: Configuration
 }
 
-/** How long to apply entries before yielding. Elections and heartbeats must not wait for the commands of a failover. */
+/**
+ * How long to apply entries before yielding. This keeps the many commands of a failover from delaying elections and
+ * heartbeats.
+ */
 const SLICE_MS = 5
 
 type ShellWal = Pick<Wal["Service"], "reserve" | "chunkAt" | "positionAt" | "durableAddress" | "segmentBytes">
@@ -116,16 +123,19 @@ export class RaftShell {
   #hardState: HardState
   #voteAddress: number
   /**
-   * The state of the first queued write's snapshot: undefined before the save starts, false during it, and true
-   * afterward.
+   * Whether the snapshot in the first queued write is saved: undefined before the save starts, false during the save,
+   * and true afterward.
    */
   #snapshotSaved: boolean | undefined
   /**
-   * The header of the last entry that went to the applier. The state machine discards it when it receives a snapshot
-   * from the leader.
+   * The index and header of the last entry that went to the applier. They are kept here because the state machine
+   * discards that entry when it receives a snapshot from the leader.
    */
   #lastDelivered: { readonly index: number; readonly header: Header } | undefined
-  /** The time spent applying since the last yield, summed over all inputs, because one socket read can deliver many. */
+  /**
+   * The time spent applying entries since the last yield. It is summed over all inputs, because one socket read can
+   * deliver many inputs.
+   */
   #appliedMs = 0
   #applies = true
   #running = false
@@ -155,8 +165,8 @@ export class RaftShell {
   }
 
   /**
-   * Whether this node leads and has applied an entry of its own term, and therefore everything from earlier terms (Raft
-   * section 5.4.2, dissertation 3.6.2).
+   * Whether this node leads and has applied an entry of its own term. It has then also applied everything from earlier
+   * terms (Raft section 5.4.2, dissertation 3.6.2).
    */
   get isReady(): boolean {
     return this.raft.leaderReady && this.raft.appliedIndex === this.raft.commitIndex
@@ -278,7 +288,7 @@ export class RaftShell {
   /**
    * Ensures that the last vote is stored at or after `address`, and writes a copy if necessary (rule 31). Returns
    * `durable` if the vote no longer depends on anything below the address, `written` if that will be true after the
-   * next WAL flush, or `no-room` if the caller must retry.
+   * next WAL sync, or `no-room` if the caller must retry.
    */
   keepVote(address: number): "durable" | "written" | "no-room" {
     const none = this.#voteAddress < 0
@@ -350,7 +360,8 @@ export class RaftShell {
         return false
       }
       this.#voteWritten = true
-      // When this vote is durable, all earlier writes are durable, but this write is not yet.
+      // Record the previous sequence number. Once this vote is durable, all earlier writes are durable, but this write
+      // still lacks its snapshot.
       this.#written.push({ sequence: sequence - 1, endAddress })
     }
     if (this.#written.length > 0) return false

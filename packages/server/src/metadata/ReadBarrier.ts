@@ -1,6 +1,6 @@
 /**
- * A read barrier (Raft's ReadIndex): makes callers wait until the metadata image includes everything that was committed
- * when they arrived.
+ * A read barrier (Raft's ReadIndex): makes callers wait until this node's metadata includes everything that was
+ * committed when they arrived.
  *
  * All callers in the same callback share one request to the leader of the log. A request that was already sent cannot
  * serve a later caller. If the leader changes, the request is lost and is sent again as soon as the new leader is
@@ -16,7 +16,7 @@ const RETRY_MS = 25
 export interface BarrierPorts {
   readonly nowMs: () => number
   readonly alarm: (ring: () => void) => Alarm
-  /** Sends a ReadIndex request. Its outcome always arrives through `receive`. */
+  /** Sends a ReadIndex request, identified by `ticket`. Its outcome always arrives through `receive`. */
   readonly readIndex: (ticket: number) => void
   readonly whenApplied: (endOffset: number, wake: () => void) => void
 }

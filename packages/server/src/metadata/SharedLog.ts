@@ -23,7 +23,10 @@ export interface SharedLog {
   readonly leads: () => boolean
   readonly leader: () => Member | undefined
   readonly term: () => number
-  /** While this node leads, returns the send time of the last request by which a majority confirmed its leadership. */
+  /**
+   * Returns the time at which this node sent the last request that a majority acknowledged, which confirms its
+   * leadership as of that time. Meaningful only while this node leads.
+   */
   readonly confirmedMs: () => number
   /** Returns the previous leader, if it was replaced because it stopped responding. */
   readonly unresponsiveLeader: () => Member | undefined
@@ -35,7 +38,7 @@ export interface SharedLog {
   readonly step: (message: Message) => void
   /** Starts an election now. Voters that are in contact with a leader reject it. */
   readonly campaign: () => void
-  /** Starts a ReadIndex request. The outcome arrives through `LogSink.reads`. */
+  /** Starts a ReadIndex request, identified by `ticket`. The outcome arrives through `LogSink.reads`. */
   readonly readIndex: (ticket: number) => void
   readonly leaseHolds: () => boolean
   /** Implements `metadata.acks=leader` for the entry that was just proposed. See `RaftShell.respondEarly`. */

@@ -2,7 +2,8 @@
  * The cluster side of the metadata store. It forwards writes to the leader of the log, and gets the commit index from
  * the leader for reads that must see every committed change.
  *
- * This is the I/O shell around `core/node/Forwarding`. It owns no part of the metadata image.
+ * This module does the I/O for `core/node/Forwarding`. It owns no part of the metadata image (this node's view of the
+ * cluster metadata).
  */
 
 import { assert } from "@chronik-effect/core/base/Assert.ts"
@@ -96,8 +97,8 @@ const proposerOf =
   }
 
 /**
- * Adds the admission check to `propose`. A rejection carries this node's image offset, so the caller catches up to that
- * image before it decides again.
+ * Wraps `propose` in the admission check, which can reject a command before it enters the log. A rejection carries this
+ * node's image offset, so that the caller can catch up to that offset before it validates its request again.
  */
 const admitting =
   (state: State, log: SharedLog, propose: SharedStore["proposeHere"]): SharedStore["proposeHere"] =>
@@ -105,7 +106,8 @@ const admitting =
     const { image } = state
     const rejection = rejectedAdmission(image, command)
     if (rejection === undefined) return propose(command, ended)
-    // A new leader may not know about an existing node yet, so it cannot reject the command.
+    // Reject the command only if this leader has applied everything from earlier terms. A new leader may not know about
+    // an existing node yet.
     if (log.leadsAndCommittedBelow(image.offset)) ended(ErrorCode.NONE, rejection, image.offset)
     else ended(ErrorCode.NOT_CONTROLLER, null, -1)
   }

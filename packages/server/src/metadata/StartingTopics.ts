@@ -2,8 +2,8 @@
  * Tracks new topics whose partitions have not been seen serving yet.
  *
  * The first response that includes such a topic waits for its partitions, so that a client can use them immediately.
- * Later responses, and responses about older topics, never wait. A leader may be down by then, and waiting would also
- * block the client's other requests on the same connection.
+ * Later responses, and responses about older topics, never wait. By then a partition that is not serving may have a
+ * leader that is down, and waiting would also block the client's other requests on the same connection.
  */
 import type { MetadataDelta } from "@chronik-effect/core/metadata/MetadataDelta.ts"
 import { type Clock, Effect } from "effect"
@@ -17,7 +17,10 @@ export interface StartingTopics {
   readonly awaitServing: (topicId: string, timeoutMs: number) => Effect.Effect<boolean>
 }
 
-/** `awaitServing` comes from `Partitions`. It is a parameter because that service is in a higher layer. */
+/**
+ * Creates the tracker. `awaitServing` comes from `Partitions`. It is a parameter because this folder may not import
+ * that service.
+ */
 export const make = (
   store: MetadataStore["Service"],
   awaitServing: (topicId: string) => Effect.Effect<void>,

@@ -46,7 +46,7 @@ export const withUsableStores = (
   Result.flatMap(decision, ({ resourceType, resource, changes }) => {
     const ofStores = changes.filter(({ name }) => isStoreOfListener(name))
     if (resourceType !== ConfigResource.BROKER || resource === "" || ofStores.length === 0) return decision
-    // The file is read on the event loop: a pipe or a device would block it.
+    // Accept only small regular files. The file is read on the event loop, which a pipe or a device would block.
     const odd = ofStores.find(({ name, value }) => name.endsWith(".location") && value && !isSmallFile(value))
     if (odd !== undefined) {
       return reject(ErrorCode.INVALID_REQUEST, `${odd.name} must name a file of at most 4 MiB on this node.`)

@@ -27,7 +27,7 @@ const randomUuid: Effect.Effect<string> = Effect.gen(function* () {
   return makeUuid(bytes)
 })
 
-/** Validates the request against the current image, and chooses the topic id and assignments. Changes nothing. */
+/** Validates the request against the current metadata, and chooses the topic id and assignments. Changes nothing. */
 export const decide = (store: MetadataStore["Service"], request: NewTopic): Effect.Effect<Decision<CreateTopic>> =>
   Effect.map(randomUuid, (topicId) => {
     const image = store.image()

@@ -57,8 +57,8 @@ export class AdminPort extends Context.Service<
 export const isLoopback = (host: string): boolean => /^(127(\.\d{1,3}){3}|localhost|::1)$/.test(host)
 
 /**
- * Binds the port. If a port that was not set explicitly is in use, perhaps by another broker on this host, it binds a
- * free port instead of failing.
+ * Binds the port. If the port is in use, perhaps by another broker on this host, and was not set explicitly, a free
+ * port is bound instead.
  */
 const bindPort = Effect.fnUntraced(function* (
   { host, port, exactly }: AdminSetting,

@@ -3,7 +3,7 @@
  *
  * On a SASL listener, a connection's requests go to the function that `accept` returns. That function handles the SASL
  * requests, and passes other requests on once the client has authenticated. Until then the connection has a small frame
- * limit and a deadline, and it is closed in favor of newer connections if there are too many.
+ * limit and a deadline. If too many connections are unauthenticated, the oldest is closed.
  */
 import type { Principal } from "@chronik-effect/core/security/Principal.ts"
 import { Context } from "effect"

@@ -46,8 +46,8 @@ const tlsListenersOfPeers = ({ broker, listeners }: NodeConfigShape): ReadonlyAr
 }
 
 /**
- * Returns the listener whose key and trust stores are preferred between nodes: Kafka's controller listener, or else its
- * inter-broker listener.
+ * Returns the listener whose key and trust stores to prefer for connections between nodes: Kafka's controller listener,
+ * or else its inter-broker listener.
  */
 const listenerOfPeers = (config: NodeConfigShape): string | undefined => {
   const { broker } = config
@@ -57,14 +57,15 @@ const listenerOfPeers = (config: NodeConfigShape): string | undefined => {
   const hasOwnStore = (name: string) => tlsKeysOf(name).some((key) => key.includes("store."))
   const candidates = named.flatMap((key) => listElements(broker.text(key) ?? ""))
   const served = candidates.find((name) => config.listeners.some((one) => one.name === name.toUpperCase()))
-  // The peer port requires certificates in any case, so `ssl.client.auth` is no reason to choose a listener.
+  // Ignore `ssl.client.auth` when looking for a listener with its own TLS settings. The peer port requires certificates
+  // in any case.
   const tuned = candidates.find((name) => tlsKeysOf(name).some((key) => !key.endsWith("client.auth")))
   return candidates.find(hasOwnStore) ?? (hasKeyStore(config) ? (tuned ?? served) : firstWithTls(config))
 }
 
 /**
- * Creates the TLS setup of a port that is not a Kafka listener. `required` selects the peer port. Other ports use the
- * stores of the first listener with TLS.
+ * Creates the TLS setup of a port that is not a Kafka listener. If `clients` is `required`, the setup is for the peer
+ * port. Other ports use the stores of the first listener with TLS.
  */
 export const makeCertificates = (
   config: NodeConfigShape,
@@ -134,7 +135,8 @@ const certificatesOf = Effect.fnUntraced(function* (
     })
     return Result.isFailure(tried) ? rejectionOf(tried.failure).message : undefined
   })
-  // By default the CA and the cluster secret identify a node, because certificates rarely list the peers' addresses.
+  // Do not verify host names by default, because certificates rarely list the peers' addresses. The CA and the cluster
+  // secret identify a node.
   const anyName = !checkedAs.some((name) =>
     listenerView(config.broker, name).text("ssl.endpoint.identification.algorithm")
   )

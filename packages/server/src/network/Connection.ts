@@ -188,7 +188,8 @@ export class Connection implements RequestOwner, SocketEvents, FrameOwner, EndOf
   }
 
   /**
-   * Runs at the end of each event-loop tick in which a response was staged or sent, or the connection was unblocked.
+   * Writes the staged responses, and resumes reading if possible. Runs at the end of each event-loop tick in which a
+   * response was staged or sent, or the connection was unblocked.
    */
   onTickEnd(): void {
     this.isFlushScheduled = false
@@ -208,7 +209,7 @@ export class Connection implements RequestOwner, SocketEvents, FrameOwner, EndOf
     }
   }
 
-  /** Records that the client has read the stuck response or has disconnected. */
+  /** Records that the client has read its pending responses or has disconnected. */
   private responseRead(): void {
     if (this.unreadResponse === undefined) return
     this.traffic.recorder.responseRead(this.unreadResponse, monotonicMicros())
@@ -371,8 +372,8 @@ export class Connection implements RequestOwner, SocketEvents, FrameOwner, EndOf
       )
       return
     }
-    // A client that waits for a response or for receive memory is not idle. A muted client can be idle, because its
-    // socket is not read and a disconnect would go unnoticed.
+    // A client that waits for a response or for receive memory is not idle. A muted connection can still time out,
+    // because its socket is not read, so a disconnect would otherwise go unnoticed.
     const waits = this.inFlight > 0 || (this.paused && !this.muted)
     if (this.idleSweeps < idleSweepsMax || (waits && !this.output.isStuck)) return
     this.traffic.stats.closedIdle++
@@ -422,7 +423,10 @@ export class Connection implements RequestOwner, SocketEvents, FrameOwner, EndOf
   }
 }
 
-/** Returns parts that are safe to keep: large leased parts by reference (see `respond`), and copies of the rest. */
+/**
+ * Returns response parts that stay valid while the response waits for its turn. Large parts are kept by reference if
+ * leases protect their memory (see `Request.respond`), and the rest are copied.
+ */
 function keptParts(
   parts: ReadonlyArray<Uint8Array>,
   leases: ReadonlyArray<Lease> | undefined

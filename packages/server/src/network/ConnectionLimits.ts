@@ -19,7 +19,7 @@ export const connectionRatesOf = (broker: BrokerConfig, listeners: ReadonlyArray
   return {
     ofNode: broker.integer(RATE),
     ofListener: (listener) => {
-      // Earlier releases stored this dynamic config without validating its value.
+      // Parse the value leniently, because earlier releases stored this dynamic config without validating it.
       const rate = Number.parseInt(broker.text(listenerKey(listener, RATE)) ?? "", 10)
       return Number.isNaN(rate) ? NO_RATES.ofListener(listener) : rate
     },
@@ -30,8 +30,8 @@ export const connectionRatesOf = (broker: BrokerConfig, listeners: ReadonlyArray
 }
 
 /**
- * Returns half of `queued.max.request.bytes`, capped at the default, because the limit applies separately to complete
- * and to partly received requests.
+ * Returns the limit on receive memory: half of `queued.max.request.bytes`, but at most the default limit. It is half
+ * because the limit applies separately to complete requests and to partly received requests.
  */
 export const inFlightBytesMaxOf = (broker: BrokerConfig): number => {
   const bytes = broker.integer("queued.max.request.bytes")

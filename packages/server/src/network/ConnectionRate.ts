@@ -39,7 +39,7 @@ export interface Arrival {
   readonly destroy: () => void
 }
 
-/** The key of the node's bucket. No listener has this name. */
+/** The key of the token bucket for the whole node. No listener has this name. */
 const NODE = ""
 
 export class ConnectionRate {

@@ -1,11 +1,11 @@
 /**
  * One request on a connection: its decoded header, its reference to the frame's bytes, and the slot for its response.
  *
- * This is the only object that the hot path allocates per request. It is also a node in the connection's response
+ * This is the only object that the hot path allocates per request. It is also an element of the connection's response
  * queue, a linked list, so the queue allocates nothing.
  *
- * The bytes belong to `slab`. The connection holds a reference to the slab while `handle` runs. Use `retain` to keep it
- * longer.
+ * The bytes belong to `slab`, a reference-counted receive buffer. The connection holds a reference to the slab while
+ * `handle` runs. Use `retain` to keep the slab longer.
  */
 import { assert } from "@chronik-effect/core/base/Assert.ts"
 import type { Lease, Slab } from "../io/Slabs.ts"
@@ -113,8 +113,8 @@ export class IncomingRequest implements Request {
   }
 
   /**
-   * Clears the response after it was sent or dropped, so that a remaining reference to the request does not keep it in
-   * memory.
+   * Clears the response after it was sent or dropped, so that a remaining reference to the request does not keep the
+   * response in memory.
    */
   ended(): void {
     this.state = RequestState.ENDED

@@ -1,12 +1,13 @@
 /**
  * The receiving half of a connection: splits the byte stream into whole, contiguous frames and delivers them in order.
  *
- * A read goes into the listener's shared buffer. Complete frames are copied into a slab and handled immediately. Other
- * bytes are kept in one of three places:
+ * A read goes into the listener's shared buffer. Complete frames are copied into a slab (a reference-counted buffer)
+ * and handled immediately. Other bytes are kept in one of three places:
  * - The *stash* holds a small incomplete frame, which is prepended to the next read.
  * - The *assembly* is a slab for a large incomplete frame, and the socket reads directly into it. It grows with the
  *   bytes that have actually arrived. A length prefix is trusted only up to `TRUSTED_FRAME_BYTES_MAX`.
- * - The *backlog* holds frames that arrived while the connection was paused. They are handled first when it resumes.
+ * - The *backlog* holds frames that arrived while the connection was paused. They are handled first when the connection
+ *   resumes.
  *
  * This module does not parse frames and does not decide when reading pauses.
  *
@@ -250,8 +251,8 @@ export class Input {
   }
 
   /**
-   * Handles the backlog's frames in place. An assembled frame can be larger than the ring's slabs, so it is not copied
-   * into one.
+   * Handles the backlog's frames in place, without copying them into a pooled slab. An assembled frame can be larger
+   * than those slabs.
    */
   handleBacklog(): void {
     const backlog = this.backlog

@@ -2,12 +2,13 @@
  * The Kafka listener: accepts, limits and closes client connections.
  *
  * `KafkaPort` has already bound the addresses. This service accepts connections on them and passes requests to the
- * `RequestHandler`. Connections that arrive between the two steps wait unread.
+ * `RequestHandler`. Connections that arrive before this service starts wait unread.
  *
  * When its scope closes, the listener stops accepting connections and requests, sends the pending responses for at most
  * `drainMs`, and then closes everything.
  *
- * One supervised fiber checks all connections for idleness, so a connection needs no fiber or timer of its own.
+ * One supervised fiber periodically checks all connections for idleness (a *sweep*), so a connection needs no fiber or
+ * timer of its own.
  */
 
 import { canonicalHost } from "@chronik-effect/core/security/HostAddress.ts"
@@ -75,14 +76,14 @@ export const listenerDefaults: Required<KafkaListenerOptions> = {
   outputBytesTotalMax: 256 * 1024 * 1024
 }
 
-/** The number of sweeps within the shorter of the idle and stuck timeouts. */
+/** How many sweeps run within the shorter of `connectionsMaxIdleMs` and `stuckMs`. */
 const SWEEPS = 4
 const WARNINGS_PER_SWEEP_MAX = 5
 /**
  * A descriptor shortage is logged again only after the connection count has dropped below this fraction of the limit.
  */
 const LOG_AGAIN_BELOW = 0.9
-/** How long clients have to close their half of the connection after the last response of a shutdown. */
+/** How long a shutdown waits, after the last response, for clients to close their half of the connection. */
 const LINGER_MS = 250
 
 export class KafkaListener extends Context.Service<

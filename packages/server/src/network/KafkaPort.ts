@@ -17,7 +17,9 @@ export interface KafkaPortOptions {
   readonly host: string
   /** 0 selects any free port. */
   readonly port: number
-  /** `data` reads through Node's ordinary stream events instead of into the broker's own buffers. */
+  /**
+   * How sockets are read: `onread` reads into the broker's own buffers, and `data` uses Node's ordinary stream events.
+   */
   readonly receive?: "onread" | "data"
   /** The TLS setup of each TLS listener, by name. */
   readonly certificates?: ReadonlyMap<string, Certificates> | undefined

@@ -1,7 +1,7 @@
 /**
  * Recognizes other protocols on the Kafka port, to give a useful error. Typical sources are health checks from load
  * balancers and Kubernetes, browsers, and clients that are configured for TLS. A Kafka frame starts with its length, so
- * their first four bytes would otherwise be reported as a size of hundreds of megabytes.
+ * the first four bytes of another protocol would otherwise be reported as a size of hundreds of megabytes.
  *
  * Only input that is already rejected is examined. A frame with a valid length is never treated as another protocol.
  */

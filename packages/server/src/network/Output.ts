@@ -1,13 +1,14 @@
 /**
  * The sending half of a connection: stages responses during an event-loop tick and writes them together at its end.
  *
- * Small parts are copied into one reusable buffer, and large leased parts are kept by reference in between. `flush`
- * passes everything to the corked socket, so a tick costs one write call. Usually the kernel accepts all of it; the
- * buffer is then reused and the leases are released. If it does not, the client is reading too slowly. Nothing more is
- * written until the socket has drained, so that the backlog stays in one place and is counted.
+ * Small parts are copied into one reusable buffer. Large parts are kept by reference if they come with leases, which
+ * keep their memory from being reused. `flush` passes everything to the corked socket, so a tick costs one write call.
+ * Usually the kernel accepts all of it; the buffer is then reused and the leases are released. Otherwise the client is
+ * reading too slowly, and the output is *stuck*. Nothing more is written until the socket has drained, so that the
+ * unsent bytes stay in one place and are counted.
  *
- * **Ownership:** the buffer belongs to this object until a flush gets stuck. It then belongs to the socket, and a new
- * buffer is allocated.
+ * **Ownership:** the buffer belongs to this object until a flush gets stuck. The buffer then belongs to the socket, and
+ * a new one is allocated.
  */
 import type { NetSocket } from "../io/Net.ts"
 import type { Lease } from "../io/Slabs.ts"
@@ -19,7 +20,10 @@ const BUFFER_BYTES_MAX = 64 * 1024
 const NO_BUFFER = new Uint8Array(0)
 
 export class Output {
-  /** All response bytes that the kernel has not accepted yet: staged, held for ordering, or buffered in the socket. */
+  /**
+   * The number of response bytes that the kernel has not accepted yet. They are staged, wait for an earlier response,
+   * or are buffered in the socket.
+   */
   bytes = 0
   /** Whether the socket holds bytes that the kernel has not accepted. */
   isStuck = false
@@ -47,8 +51,8 @@ export class Output {
   }
 
   /**
-   * Adds `bytes`, which may be negative, to the count of pending output. The connection uses it for responses that are
-   * held for ordering.
+   * Adds `bytes`, which may be negative, to the count of pending output. The connection uses this for responses that
+   * wait for an earlier response.
    */
   hold(bytes: number): void {
     this.bytes += bytes
@@ -103,8 +107,8 @@ export class Output {
 
   /**
    * Drops the staged output. The socket may still be reading bytes that were already passed to it (see `socketClosed`),
-   * but they stop counting now. The socket closes only in a later tick, and until then load shedding would otherwise
-   * close another connection for the same bytes.
+   * but those bytes stop counting toward the limits now. The socket closes only in a later tick, and counting the bytes
+   * until then could make the node close a second connection to free the same memory.
    */
   drop(): void {
     const leases = this.stagedLeases

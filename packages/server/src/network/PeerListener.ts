@@ -1,6 +1,7 @@
 /**
  * Chooses the listener whose TLS settings the peer port uses. The peer port carries the traffic of both Kafka's
- * controller listener and its inter-broker listener, so it uses whichever is at least as strict as the other.
+ * controller listener and its inter-broker listener, so it uses the settings of the listener that is at least as strict
+ * as the other.
  */
 import { listenerKey } from "@chronik-effect/core/config/ListenerConfig.ts"
 import type { StoreValues } from "../config/LiveStores.ts"

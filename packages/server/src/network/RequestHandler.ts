@@ -4,9 +4,9 @@
  * The listener decodes frames in wire order and calls `handle` for each, synchronously. The handler may respond
  * immediately or later, in any order, from any callback. Responses are sent in request order.
  *
- * **Memory:** `request.bytes` from `start` to `end` is the body, in a receive slab that the listener owns. It is valid
- * until `handle` returns, or until the `release` that matches the last `retain`. The slab is then reused, so no view of
- * it may be kept.
+ * **Memory:** `request.bytes` from `start` to `end` is the body, in a receive buffer that the listener owns. The body
+ * is valid until `handle` returns, or until the `release` that matches the last `retain`. The buffer is then reused, so
+ * no view of it may be kept.
  *
  * This layer deliberately runs no Effect per request, does not decode bodies, and does not check versions. The handler
  * decides whether an unknown key or version gets a response or closes the connection.
@@ -78,18 +78,22 @@ export interface Request {
   retain(): void
   release(): void
   /**
-   * Sends the response: a whole frame, including its length prefix, in one or more parts.
+   * Sends the response: a whole frame, including its length prefix, in one or more parts. A lease keeps the memory of a
+   * part from being reused until the lease is released.
    *
    * **Ownership:** without `leases`, every part is copied before this returns, so the caller may reuse its memory
    * immediately. With `leases` (even an empty list), parts of at least `REFERENCED_BYTES_MIN` bytes are written without
-   * copying. They must stay unchanged until the leases are released, or forever if the list is empty. Smaller parts are
-   * still copied.
+   * copying. These parts must stay unchanged until the leases are released, or forever if the list is empty. Smaller
+   * parts are still copied.
    *
    * **Leases:** each lease is released exactly once, when the kernel has accepted the bytes or the connection has
    * closed.
    */
   respond(parts: ReadonlyArray<Uint8Array>, leases?: ReadonlyArray<Lease>): void
-  /** Whether this request's response is next in order, on a plain socket with no pending output. */
+  /**
+   * Whether `sendAhead` may be used: this request's response is next in order, and the socket has no TLS and no pending
+   * output.
+   */
   readonly maySendAhead?: boolean
   /**
    * If `maySendAhead` is true, calls `send` to write the next bytes of the response directly to the socket's
@@ -111,11 +115,15 @@ export class RequestHandler extends Context.Service<
   {
     /** Called for each request, in connection order. Must not block. An exception closes only that connection. */
     readonly handle: (request: Request) => void
-    /** Called once per connection after it has closed. Drop its state and complete its waiters. */
+    /**
+     * Called once per connection after it has closed. The handler must drop its state for the connection and end its
+     * waiting requests.
+     */
     readonly closed: (connection: Connection) => void
     /**
-     * Whether a new connection may be served. If not, it stays open and unread until `close` is called, so that the
-     * client does not reconnect immediately. If this function is absent, all connections are served.
+     * Returns whether a new connection may be served. If not, the connection stays open and unread until the handler
+     * calls `close`, so that the client does not reconnect immediately. If this function is absent, all connections are
+     * served.
      */
     readonly admit?: (remoteAddress: string, close: () => void) => boolean
   }

@@ -35,13 +35,13 @@ export interface TrafficLimits {
   /** The number of sweeps without activity after which a connection is closed. */
   readonly idleSweepsMax: number
   /**
-   * The number of sweeps after which a client is disconnected if it blocks other connections or does not complete a
-   * close.
+   * The number of sweeps after which a client is disconnected if it blocks other connections, or does not close its end
+   * during a graceful close.
    */
   readonly stuckSweepsMax: number
 }
 
-/** Traffic statistics. The first group are gauges, and the rest are counters. */
+/** Traffic statistics. The first three fields are gauges, and the rest are counters. */
 export class TrafficStats {
   connectionsOpen = 0
   connectionsPaused = 0
@@ -60,7 +60,10 @@ export class TrafficStats {
 
 /** The part of a connection that the node-wide limits use. */
 export interface Participant {
-  /** False while the connection is muted or held. Other connections must not wait for its input then. */
+  /**
+   * Whether the connection may read. False while it is throttled or waits for a request to take effect. Other
+   * connections must not wait for its input then.
+   */
   readonly mayRead: boolean
   /** Stops reading, because the node is over its limit. */
   halt(): void
@@ -133,8 +136,8 @@ export class Traffic {
   }
 
   /**
-   * Whether incomplete frames hold so little memory that a frame of ordinary size may be allocated in full up front,
-   * which saves copies.
+   * Whether a frame of ordinary size may be allocated in full up front, which saves copies. This is allowed while
+   * incomplete frames hold little memory.
    */
   get mayPreallocate(): boolean {
     return this.assemblingBytes < this.limits.inFlightBytesMax / 4
@@ -201,7 +204,8 @@ export class Traffic {
     const crowded = this.assemblingBytes > inFlightBytesMax * 0.75
     if (crowded) this.choosePrivileged()
     else this.privileged = undefined
-    // Each resumed connection may fill a slab before the limit is checked again.
+    // Resume only as many connections as there are free slabs (receive buffers). Each may fill a slab before the limit
+    // is checked again.
     let slots = Math.max(1, Math.floor((inFlightBytesMax - this.handledBytes) / SLAB_BYTES))
     for (const participant of this.waiting) {
       if (crowded && this.assembling.has(participant)) continue
@@ -215,7 +219,9 @@ export class Traffic {
     }
   }
 
-  /** Passes the privilege to the next connection if the privileged connection is muted or held. */
+  /**
+   * Passes the privilege to the next connection if `participant` has it. Called when a connection may no longer read.
+   */
   yieldPrivilege(participant: Participant): void {
     if (participant !== this.privileged) return
     this.privileged = undefined

@@ -1,8 +1,8 @@
 /**
  * An inbound connection from a peer: runs the handshake, then delivers the peer's messages.
  *
- * Unless the connection is a tunnel, this side sends only handshake messages and pongs. Invalid bytes close only this
- * connection.
+ * This side sends only handshake messages and pongs, unless the connection is a tunnel (a two-way byte stream to a
+ * service of this node). Invalid bytes close only this connection.
  */
 import { type ConnectionKind, encodeHandshake, type LinkKind } from "@chronik-effect/core/peer/Handshake.ts"
 import type { NetSocket } from "../io/Net.ts"
@@ -66,7 +66,7 @@ export class InboundPeer {
   }
 
   #read(count: number): boolean {
-    // Only an authenticated peer can reset the idle timeout by sending.
+    // Only an authenticated peer resets the idle timeout by sending bytes.
     if (this.peer !== undefined) this.isActive = true
     try {
       this.#frames.read(count)

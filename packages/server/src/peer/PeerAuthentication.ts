@@ -58,8 +58,8 @@ const reject = (message: string): Step => ({
   answer: { _tag: "Refused", sentence: message }
 })
 /**
- * Completes the handshake after checking the peer again. This node may have learned its cluster id since it sent claims
- * that matched any cluster.
+ * Completes the handshake after checking the peer again. This node may have had no cluster id when the handshake
+ * started, which matches any cluster, and may have learned its id since.
  */
 const done = (credentials: Credentials, peer: PeerClaims, response: HandshakeMessage | undefined): Step => {
   const message = mismatchReason({ ...credentials.identity(), version: PEER_PROTOCOL_VERSION }, peer, undefined)

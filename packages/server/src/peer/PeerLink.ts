@@ -33,8 +33,8 @@ export const HANDSHAKE_MS_MAX = 2_000
 const PING_MS = 1_000
 const SILENCE_MS_MAX = 3_000
 /**
- * The delay before reconnecting after an established connection broke. It is short, because a refused connection shows
- * that the peer's process has exited.
+ * The delay before reconnecting after an established connection broke. It is short so that a crash is detected quickly:
+ * a refused connection shows that the peer's process has exited.
  */
 const RECONNECT_MS = 5
 const RETRY_MS_MIN = 50
@@ -56,7 +56,7 @@ export class PeerLink implements EndOfTickTask {
   #pause: Deferred.Deferred<void> | undefined
   /** Whether `retryNow` was called during the current attempt. */
   #isExpected = false
-  /** The last reason for a failure that was logged. It is not logged again. */
+  /** The failure reason that was logged last. The same reason is not logged twice in a row. */
   #lastLogged = ""
 
   constructor(parts: LinkParts) {

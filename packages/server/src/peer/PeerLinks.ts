@@ -35,15 +35,15 @@ export interface PeerLinksOptions extends Credentials {
 
 /** The descriptions of what a connection's fiber waits for. */
 const LINK_WAITS: WaitDescriptions = { fibers: "the peer", time: "the delay before reconnecting" }
-/** The maximum unsent bytes per connection to a peer that does not read. */
+/** The maximum unsent bytes per connection. This bounds the memory for a peer that does not read. */
 const UNSENT_CALLS_MAX = 16 * 1024 * 1024
 const UNSENT_REPLICAS_MAX = 64 * 1024 * 1024
 /** The same warning is logged at most once in this period, because a rejected peer retries several times per second. */
 const REPEATED_MS = 60_000
 const MESSAGES_MAX = 256
 /**
- * An inbound connection that receives nothing, not even a ping, or that does not authenticate, is closed after one to
- * two of these periods.
+ * The period of the idle check. An inbound connection is closed after one to two periods if it receives nothing, not
+ * even a ping, or does not authenticate.
  */
 const SILENCE_MS = 10_000
 /** The maximum number of inbound connections that have not authenticated yet. */
@@ -140,8 +140,8 @@ class PeerLinks {
   }
 
   /**
-   * Closes the connections to these peers. Call it last: the handler is notified synchronously and may call `reach`
-   * again.
+   * Closes the connections to these peers. Call this after all other changes, because the handler is notified
+   * synchronously and may call `reach` again.
    */
   #close(peers: ReadonlyArray<Outbound>): void {
     for (const { scope } of peers) this.#run(Scope.close(scope, Exit.void))
@@ -212,8 +212,8 @@ class PeerLinks {
   }
 
   /**
-   * Closes a peer's older connection of the same kind, so that a restarted peer does not have to wait for it to time
-   * out.
+   * Closes a peer's older connection of the same kind, so that a restarted peer does not have to wait for the old
+   * connection to time out.
    */
   replace(peer: number, kind: LinkKind, by: InboundPeer): void {
     for (const other of this.accepted)
@@ -221,8 +221,8 @@ class PeerLinks {
   }
 
   /**
-   * Reconnects to a peer immediately. A peer that has just started usually connects to this node before this node's
-   * next retry.
+   * Reconnects to a peer immediately. Called when the peer connects to this node, which a restarted peer usually does
+   * before this node's next retry.
    */
   retryNow(peer: number): void {
     const outbound = this.outbound.get(peer)
@@ -231,8 +231,8 @@ class PeerLinks {
   }
 
   /**
-   * Adds an inbound connection. Over the limit, the address with the most unauthenticated connections loses its oldest,
-   * so that one host cannot lock out the nodes.
+   * Adds an inbound connection. If too many connections are unauthenticated, the oldest connection from the address
+   * with the most of them is closed, so that one host cannot lock out the nodes.
    */
   add(connection: InboundPeer): void {
     this.accepted.add(connection)

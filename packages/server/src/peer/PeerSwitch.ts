@@ -2,7 +2,7 @@
  * Routes messages from peers to the components of the node. Each component sets its callback when it starts. Until then
  * its messages are dropped, as on a broken connection, and their senders retry.
  *
- * The switch also records the peers' identities, which a new node needs to find out whether a cluster exists.
+ * `PeerSwitch` also records the peers' identities. A new node needs them to find out whether a cluster exists.
  */
 import type {
   ControllerMessage,

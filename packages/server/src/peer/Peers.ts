@@ -1,10 +1,10 @@
 /**
  * The service for sending messages to the other nodes of the cluster and receiving theirs.
  *
- * Each node opens two outbound connections to each peer. One carries the `raft` and `control` lanes over `effect/rpc`.
- * The other carries the `replica` lane in a custom encoding, so that a vote never waits behind a megabyte of records. A
- * broken connection is retried forever, after 50 ms to 1 s with jitter. The messages of one event-loop tick are sent in
- * a single write.
+ * Messages travel in three lanes, which are ordered channels: `raft`, `control` and `replica`. Each node opens two
+ * outbound connections to each peer. One carries the `raft` and `control` lanes over `effect/rpc`. The other carries
+ * the `replica` lane in a custom encoding, so that a vote never waits behind a megabyte of records. A broken connection
+ * is retried forever, after 50 ms to 1 s with jitter. The messages of one event-loop tick are sent in a single write.
  *
  * `send` never waits and never fails. A message is dropped if there is no connection or the peer has too many unsent
  * bytes, and the state machines resend what they need. A broken connection is reported, because all messages in flight
@@ -28,14 +28,14 @@ export interface PeerIdentity {
   readonly clusterId: string | null
   /** Whether the node's metadata log is non-empty. If so, no new cluster may be created with this node. */
   readonly holdsMetadata: boolean
-  /** The incarnation of the node's process. Undefined if the peer did not send it. */
+  /** The number that identifies this run of the node's process. Undefined if the peer did not send it. */
   readonly incarnation?: number | undefined
   /**
-   * The nodes with which it wants to create a cluster, including itself. Undefined if it is not creating a cluster or
-   * did not send the list.
+   * The nodes with which the node wants to create a cluster, including itself. Undefined if it is not creating a
+   * cluster or did not send the list.
    */
   readonly founders?: ReadonlyArray<number> | undefined
-  /** Whether the node accepts tunnels. Undefined for an older release. */
+  /** Whether the node accepts tunnels (see `PeerTunnels`). Undefined for an older release. */
   readonly tunnels?: boolean | undefined
 }
 
@@ -45,7 +45,10 @@ export interface PeerIdentity {
  */
 export type TunnelService = (from: number, kind: TunnelKind, handlers: ClientSocketHandlers) => ClientSocket | undefined
 
-/** Connections over the peer port to a service of another node, authenticated and encrypted like all traffic between nodes. */
+/**
+ * Tunnels: two-way connections over the peer port to a service of another node. They are authenticated and encrypted
+ * like all traffic between nodes.
+ */
 export class PeerTunnels extends Context.Service<
   PeerTunnels,
   {
@@ -83,7 +86,7 @@ export interface PeerHandler {
   readonly disconnected: (peer: number) => void
   /**
    * Called when the peer's process has exited: its port refuses connections and it has no open connection to this node.
-   * Called again for each further attempt.
+   * Called again after each further refused attempt to connect.
    */
   readonly exited: (peer: number) => void
   /** Called after all messages from one socket read were delivered, so that their responses can be sent together. */

@@ -9,7 +9,9 @@ import { sameReplica } from "@chronik-effect/core/replication/ReplicaContext.ts"
 import type { EndOfTickTask, EventLoopTick } from "../io/EventLoopTick.ts"
 import type { PeerLink } from "./PeerLink.ts"
 
-/** A new frame is started after this many bytes, so that the peer can begin processing the first. */
+/**
+ * A new frame is started after this many bytes, so that the peer can begin processing before everything has arrived.
+ */
 const BATCH_BYTES_MAX = 128 * 1024
 
 type Message = ReplicaMessage<Uint8Array>

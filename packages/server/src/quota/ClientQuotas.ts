@@ -159,7 +159,7 @@ class Quotas {
     if (meter === undefined) return 0
     meter.bucket.take(bytes, this.#nowMs())
     const pauseMs = this.#pause(meter)
-    // Let a batch that is larger than the burst pass, or the client could never fetch it.
+    // Allow a response that is larger than the burst size. Otherwise the client could never fetch its first batch.
     if (pauseMs === 0 || bytes > meter.burst) return 0
     meter.bucket.take(-bytes, this.#nowMs())
     return this.#muteFor(request, pauseMs)
@@ -251,7 +251,7 @@ const spansOf = (store: MetadataStore["Service"]): Spans => {
   const broker = store.brokerConfig()
   const windowSeconds = broker.integer("quota.window.size.seconds")
   return {
-    // Kafka measures over all windows except the current, incomplete one.
+    // Leave out one window, because Kafka measures over all windows except the current, incomplete one.
     seconds: windowSeconds * Math.max(1, broker.integer("quota.window.num") - 1),
     mutationSeconds:
       broker.integer("controller.quota.window.num") * broker.integer("controller.quota.window.size.seconds"),

@@ -1,10 +1,11 @@
 /**
- * The token buckets of one kind of quota. The current metadata image determines which clients share a bucket and what
- * its limit is.
+ * The token buckets of one kind of quota. The quotas in the cluster metadata determine which clients share a bucket and
+ * what its limit is.
  *
  * A client's bucket is cached until quotas change. Past usage is kept when a limit changes.
  *
- * There are at most `METERS_MAX` buckets. At that limit, full buckets are evicted first, and then the oldest.
+ * There are at most `METERS_MAX` buckets. At that limit, full buckets (those of idle clients) are evicted first, and
+ * then the oldest.
  */
 import { type QuotaClient, type QuotaKey, quotaOf } from "@chronik-effect/core/metadata/ClientQuotas.ts"
 import type { MetadataImage } from "@chronik-effect/core/metadata/MetadataImage.ts"

@@ -1,5 +1,5 @@
 /**
- * The connections that are muted because their clients are throttled. Each has one entry in the deadline heap.
+ * The connections that are muted because their clients are throttled. Each has one deadline, at which it is unmuted.
  *
  * A longer pause replaces a shorter one. The code that closes a connection must call `forget`.
  */

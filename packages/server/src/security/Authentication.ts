@@ -69,7 +69,8 @@ export const layerAuthentication = (
       const node = nodeLogin(clusterSecret ?? runtime.randomBytes(32))
       const nowMs = () => clock.currentTimeMillisUnsafe()
       const secretKey = broker.text("delegation.token.secret.key") ?? ""
-      // A standalone node can use its directory id: it reveals that id only to clients that may also list its users.
+      // Without a cluster secret, derive the salts from the directory id. A standalone node reveals that id only to
+      // clients that may also list its users.
       const saltSecret = clusterSecret ?? bytesOf((yield* NodeIdentity).directoryId)
       const usersByJaas = new Map<string, Users>()
       const usersWith = (jaas: string): Users => {
@@ -117,8 +118,8 @@ export const layerAuthentication = (
           sessions.set(connection, session)
           connection.onClosed = () => {
             sessions.delete(connection)
-            // Otherwise the password would stay in the key derivation queue, which could then grow beyond the
-            // connection limit.
+            // Interrupt the authentication in progress. Otherwise its password would stay in the key derivation queue,
+            // which could then grow beyond the connection limit.
             step?.interruptUnsafe()
           }
           return session.handle

@@ -51,7 +51,8 @@ export const openKeySet = async ({ url, refreshMs, nowMs, warn }: KeySetOptions)
       return last.keys(header, token)
     }
   }
-  // The library still fetches the set itself if it has no keys, or no key with a token's key id.
+  // Refreshes are scheduled below, so the library's cache never expires. The library still fetches the set itself if it
+  // has no keys, or no key with a token's key id.
   const remote = createRemoteJWKSet(address, { cacheMaxAge: Number.POSITIVE_INFINITY })
   let dueMs = nowMs() + refreshMs
   const refresh = () =>
@@ -67,8 +68,8 @@ export const openKeySet = async ({ url, refreshMs, nowMs, warn }: KeySetOptions)
     )
   return async (header, token) => {
     if (remote.jwks() !== undefined && dueMs <= nowMs()) {
-      // Authentication waits for the refresh, so that a revoked key is not accepted again. It does not wait during an
-      // outage.
+      // Wait for the refresh, so that a revoked key is not accepted again. Do not wait if the last refresh failed,
+      // because the key server may still be down.
       const refreshed = refresh()
       if (!isFailing) await refreshed
     }

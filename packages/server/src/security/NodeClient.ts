@@ -1,6 +1,6 @@
 /**
- * Connects this node, as a Kafka client, to the other nodes. It uses a tunnel on the peer port, so it does not depend
- * on the listeners' security settings.
+ * Connects this node, as a Kafka client, to the other nodes. It uses a tunnel (a byte stream over the peer port), so it
+ * does not depend on the listeners' security settings.
  *
  * A node of an older release has no tunnels. It is reached at its first listener, with the credentials from
  * `NodeLogin`.
@@ -60,7 +60,7 @@ export const makeNodeAccess: Effect.Effect<NodeAccess, never, NodeConfig> = Effe
       }
       return Effect.flatMap(direct, (open) => open({ ...options, host: broker?.host ?? options.host }, handlers))
     })
-  // An older node knows only the secret that the cluster had before the secret was changed.
+  // Prefer the previous secret. A node of an older release knows only the secret from before the change.
   const secret = config.previousClusterSecret ?? config.clusterSecret ?? "none"
   return { reach, connect, ...(secret === "none" ? {} : { login: nodeLogin(secret) }) }
 })

@@ -1,6 +1,6 @@
 /**
- * The SASL credentials with which nodes authenticate at each other's Kafka listeners if one runs an older release
- * without tunnels (`NodeClient`).
+ * The SASL credentials with which one node authenticates at another node's Kafka listener. They are needed only if that
+ * node runs an older release, which cannot be reached through the peer port (`NodeClient`).
  *
  * The user name is one that no user can have, and the password is derived from the cluster secret. Nodes use these
  * connections for the requests that operators make at the admin port, which has its own token.
@@ -9,7 +9,10 @@ import { NODE, type Principal } from "@chronik-effect/core/security/Principal.ts
 import type { ClientLogin } from "../client/kafka/ClientLogin.ts"
 import { hmac } from "../io/Secret.ts"
 
-/** Returns a node's principal. No client can authenticate as it, and authorizers allow it everything. */
+/**
+ * Returns a node's principal. No client can authenticate as this principal, and the authorizer allows it to do
+ * everything.
+ */
 export const nodePrincipal = (nodeId: number): Principal => ({ type: NODE, name: String(nodeId), token: false })
 
 /** The user name of nodes. It starts with a space, which no real user name does. */

@@ -2,8 +2,8 @@
  * SASL/OAUTHBEARER (RFC 7628): authentication with a signed token (JWT). The issuer's keys come from a file or a URL.
  *
  * The principal is the token's `sub` claim, or another configured claim, and the session lasts until the token expires.
- * An invalid token is rejected immediately. The RFC first sends an error status for the client to acknowledge, but
- * kafkajs mistakes that for success, and no client needs it.
+ * An invalid token is rejected immediately. The RFC has the server first send an error status for the client to
+ * acknowledge, but kafkajs mistakes that status for success, and no client needs it.
  */
 import type { BrokerConfig } from "@chronik-effect/core/config/BrokerConfig.ts"
 import { userPrincipal } from "@chronik-effect/core/security/Principal.ts"

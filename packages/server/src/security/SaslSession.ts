@@ -79,7 +79,8 @@ export class SaslSession {
   }
 
   #handshake(request: Request): void {
-    // An authenticated session without an expiry cannot re-authenticate. The API's regular handler returns the error.
+    // Pass the request to the API's regular handler, which returns an error. An authenticated session without an expiry
+    // cannot re-authenticate.
     if (this.identity !== undefined && this.#expiresMs === Number.POSITIVE_INFINITY) return this.#next(request)
     if (!SaslHandshakeApi.serves(request.apiVersion))
       return request.close("the client's SaslHandshake version is not supported")
@@ -101,7 +102,7 @@ export class SaslSession {
     this.#exchange = changed ? CHANGED : mechanism.start()
     this.#mechanism = mechanism
     respond(ErrorCode.NONE)
-    // This takes effect from the next frame.
+    // After a v0 handshake, the client sends raw tokens without a header, starting with the next frame.
     this.#connection.bareTokens = request.apiVersion === 0
   }
 

@@ -83,7 +83,8 @@ class Scram implements Exchange {
 
   #check({ first, nonce, challenge, claim }: Challenged, text: string): Step | LoginRejected {
     const final = parseScramFinal(text)
-    // librdkafka before 2.6.1 repeats its own nonce. The proof covers the server's nonce in either case.
+    // Also accept the client's nonce repeated in front, as librdkafka before 2.6.1 sends it. The proof covers the
+    // server's nonce in either case.
     if (final === undefined || (final.nonce !== nonce && final.nonce !== first.nonce + nonce)) {
       return this.#rejected("the client's final message does not match its first message")
     }

@@ -107,14 +107,14 @@ export class Users {
   }
 
   #derive(mechanism: ScramMechanism, password: string, salt: Uint8Array, iterations: number) {
-    // An interrupted authentication leaves the queue. A derivation that is already running keeps its permit until its
-    // thread is free.
+    // An interrupted authentication gives up its place in the semaphore's queue. A derivation that is already running
+    // is not interrupted, so it keeps its permit until its thread is free.
     return this.#deriving.withPermits(1)(Effect.uninterruptible(scramCredential(mechanism, password, salt, iterations)))
   }
 
   /**
    * Returns the salt and iteration count for a user without a stored credential. They look like stored values and are
-   * the same every time.
+   * the same every time, so a client cannot tell whether the user exists.
    */
   decoy(user: string, mechanism: ScramMechanism): Pick<ScramCredential, "salt" | "iterations"> {
     const salt = keyedHash(this.#saltSecret, bytesOf(`salt ${mechanism} ${user}`)).slice(0, SALT_BYTES)
@@ -122,8 +122,8 @@ export class Users {
   }
 
   /**
-   * Returns the most common iteration count of the stored credentials. Kafka's tools and chronik-effect's have
-   * different defaults.
+   * Returns the most common iteration count of the stored credentials. A fixed count could reveal a decoy, because
+   * Kafka's tools and chronik-effect's have different defaults.
    */
   #usualIterations(): number {
     const { scramUsers } = this.#image()

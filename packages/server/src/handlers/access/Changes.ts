@@ -62,7 +62,7 @@ const CHANGES: ReadonlyArray<Change> = [
     ...topicNames
   ]),
   change(DeleteRecordsApi, ({ topics }) => names(topics)),
-  // Tools reset offsets by committing from outside the group.
+  // Log a commit from outside the group, because that is how tools reset offsets.
   change(OffsetCommitApi, ({ groupId, generationIdOrMemberEpoch, topics }) =>
     generationIdOrMemberEpoch < 0 ? [`group ${groupId}`, ...names(topics)] : undefined
   ),

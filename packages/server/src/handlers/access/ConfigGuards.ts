@@ -23,8 +23,8 @@ const GROUP = 32
 const OF_CLUSTER: ReadonlySet<number> = new Set([4, 8, 16])
 
 /**
- * Returns the error for a denied resource. Returns undefined if it is allowed, or has an unknown type, which the
- * handler rejects.
+ * Returns the error for a denied resource. Returns undefined for an allowed resource, and for a resource of an unknown
+ * type, which the handler rejects.
  */
 const rejection = (operation: Operation, { resourceType, resourceName }: Resource, access: Access) => {
   if (resourceType === TOPIC) {

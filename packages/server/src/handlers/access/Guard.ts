@@ -1,7 +1,7 @@
 /**
  * The type of authorization guards. A guard runs before the handler of one API. It removes the parts of a request that
- * the client is not authorized for, adds Kafka's error codes for them, and filters out of the response anything that
- * the client may not see. Guards are pure, and handlers are unaware of them.
+ * the client is not authorized for, and adds Kafka's error codes for those parts to the response. It also removes from
+ * the response anything that the client may not see. Guards are pure, and handlers are unaware of them.
  */
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import type { Api } from "@chronik-effect/core/protocol/Api.ts"

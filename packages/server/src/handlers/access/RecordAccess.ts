@@ -44,8 +44,8 @@ const mayDo = (
 }
 
 /**
- * Returns a check that caches its last result. It lets an unknown topic id pass, because the partition lookup rejects
- * it.
+ * Returns a topic check that caches its last result. The check lets an unknown topic id pass, because the partition
+ * lookup rejects that id later.
  */
 const mayUse = (access: RecordAccess, connection: Connection, apiKey: number, operation: Operation) => {
   let last: NamedTopic | undefined
@@ -80,8 +80,8 @@ export const writeAccessCheck = (
 }
 
 /**
- * Returns the check for a fetch. It is created for each read, so a delayed fetch gets no records if its permission was
- * revoked meanwhile.
+ * Returns the check for a fetch. A new check is created for each read, so a delayed fetch gets no records if the
+ * client's permission was revoked during the wait.
  */
 export const readAccessCheck = (access: RecordAccess, connection: Connection, isReplica: boolean): TopicAccessCheck => {
   const isNode =

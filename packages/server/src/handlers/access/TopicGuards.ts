@@ -46,7 +46,7 @@ const nameOf = (
 
 /**
  * Whether a Metadata entry is looked up by id. From v12 on, an id takes precedence over the name, because the Java
- * client sends an empty name with it. The guard and the handler must agree on this.
+ * client sends an empty name along with the id. The guard and the handler must agree on this.
  */
 export const isById = (topicId: string, version: number): boolean => version >= 12 && topicId !== ZERO_UUID
 
@@ -80,7 +80,8 @@ const metadata = guard(MetadataApi, (request, access) => {
     topicId: name === null ? topicId : ZERO_UUID,
     isInternal: name !== null && access.sees(Operation.DESCRIBE, ResourceType.TOPIC, name) && isInternalTopic(name)
   }))
-  // In v0 the handler treats an empty list as all topics, so its result must be discarded.
+  // If the guard has removed every topic from a v0 request, discard the handler's result. In v0 the handler treats an
+  // empty list as all topics.
   const nothingLeft = version === 0 && topics?.length === 0
   return {
     request: { ...request, topics: all ? request.topics : topics },
@@ -233,7 +234,7 @@ const describeTopicPartitions = guard(DescribeTopicPartitionsApi, (request, acce
   )
   const responses =
     request.topics.length === 0 ? [] : rejected.map(({ name }) => ({ name, errorCode: TOPIC_AUTHORIZATION_FAILED }))
-  // The handler would treat an empty list as all topics.
+  // Respond without the handler, which would treat an empty list as all topics.
   if (topics.length === 0) return { response: { topics: responses } }
   return {
     request: { ...requested, topics },

@@ -82,7 +82,8 @@ const NODES_FROM = 4
 
 const addPartitionsToTxn = guard(AddPartitionsToTxnApi, (request, access) => {
   if (access.context.apiVersion >= NODES_FROM) {
-    // These versions are for brokers. Nodes of this cluster do not use them with each other.
+    // These versions are meant for brokers, so they need CLUSTER_ACTION. The nodes of this cluster do not use them with
+    // each other.
     return access.mayCluster(Operation.CLUSTER_ACTION)
       ? undefined
       : { response: { errorCode: CLUSTER_AUTHORIZATION_FAILED } }
