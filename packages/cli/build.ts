@@ -43,11 +43,15 @@ const STARTUP_BUILTINS = new Set([
   "node:timers"
 ])
 /**
- * The command line itself and the few effect modules that it needs. A help page or `cluster dev` loads nothing else.
+ * The modules of the `line` chunk: the command line and the few effect modules that it needs. A help page or `cluster
+ * dev` loads nothing else.
  */
 const CLI_MODULES =
   /^\0|\/packages\/cli\/src\/(args|settings|render\/(paint|help)|commands\/(Starter|Flags)|dev\/DevLink|admin\/Local(Key|Cluster)|Cli|Commands|ClusterCommands|ClientFlags|CliFailure|Version)|\/server\/src\/config\/(Listeners|NodeDefaults)|\/effect\/dist\/(Result|Equivalence|Function|Pipeable|Reducer|Equal|Hash|Formatter|Redactable|Predicate|Inspectable|Utils|internal\/(record|doNotation|option|equal|predicate|stackTraceLimit|core|result))\.js/
-/** A standalone node and its imports. Code for clusters, the admin port and authentication is loaded on demand. */
+/**
+ * The modules of the `node` chunk: a standalone node and its imports. Code for clusters, the admin port and
+ * authentication is loaded on demand.
+ */
 const NODE_MODULES = /\/server\/src\/Standalone\.ts|\/cli\/src\/commands\/Serve\.ts/
 /**
  * Node's own timers, captured when the package is loaded. A broker inside a test must not stall when the test installs
@@ -117,9 +121,9 @@ const codecThread: Plugin = {
 }
 
 /**
- * Copies the imports from the two large chunks into constants at load time. Otherwise each use is a lookup among a
- * thousand exports and a getter call, which V8 cannot inline. Both chunks are fully initialized by then, and only
- * simulations ever reassign an export (`io/Runtime`).
+ * Copies each name that is imported from the two large chunks (`line` and `node`) into a constant at load time.
+ * Otherwise each use is a lookup among a thousand exports and a getter call, which V8 cannot inline. Copying is safe,
+ * because both chunks are fully initialized by then, and only simulations ever reassign an export (`io/Runtime`).
  */
 const hoistImports: Plugin = {
   name: "taken-once",
@@ -158,7 +162,7 @@ async function bundle(): Promise<ReadonlyArray<OutputChunk>> {
       (id.startsWith("node:") || builtinModules.includes(id) || NATIVE_EXTRAS.includes(id)),
     plugins: [builtins, lazyBuiltins, codecThread, consoleFiles, hoistImports],
     treeshake: true,
-    // hdr-histogram-js names zlib in an eval, for encodings that the benchmark does not use.
+    // Do not warn about eval: hdr-histogram-js uses it to load zlib, for encodings that the benchmark does not use.
     checks: { eval: false },
     transform: { inject: TIMERS },
     logLevel: "warn"
@@ -166,10 +170,11 @@ async function bundle(): Promise<ReadonlyArray<OutputChunk>> {
   const { output } = await build.write({
     dir: DIST,
     format: "cjs",
-    // `src/CodeCache.ts` runs chunks as scripts, which cannot import.
+    // Turn `import()` into `require`, because `src/CodeCache.ts` runs chunks as scripts, which cannot import.
     dynamicImportInCjs: false,
     // Names are kept, so that stack traces in bug reports are readable. Mangling did not improve the measured startup
-    // time. A single non-ASCII character would make V8 store the whole source with two bytes per character.
+    // time. The output is ASCII, because a single other character would make V8 store the whole source with two bytes
+    // per character.
     minify: { compress: true, mangle: false, codegen: { removeWhitespace: true, asciiOnly: true } },
     entryFileNames: "[name].cjs",
     chunkFileNames: "chunks/[name]-[hash].cjs",
@@ -208,15 +213,15 @@ function checkStart(chunks: ReadonlyArray<OutputChunk>): void {
 }
 
 /**
- * Writes the ES module wrapper and the types. The types come from one source file, because they refer to no internal
- * module.
+ * Writes the ES module wrapper and the types of `chronik-effect/testing`. The types come from one source file, because
+ * they refer to no internal module.
  */
 async function testingEntry(): Promise<void> {
   writeFileSync(
     join(DIST, "testing.js"),
     'import testing from "./testing.cjs"\nexport const { startBroker } = testing\n'
   )
-  // For AsyncDisposable, which TypeScript does not know by default.
+  // The reference declares AsyncDisposable, which TypeScript does not know by default.
   const types = `/// <reference lib="esnext.disposable" />\n${await declaration("testing")}`
   if (/^import /m.test(types))
     throw new Error("testing.d.ts has an import, but its exported types must be self-contained.")
@@ -224,7 +229,10 @@ async function testingEntry(): Promise<void> {
   writeFileSync(join(DIST, "testing.d.cts"), types)
 }
 
-/** Builds the layers. They are not bundled with effect, because they must use the importing program's copy. */
+/**
+ * Builds the Effect layers that the package exports. They are not bundled with effect, because they must use the
+ * importing program's copy.
+ */
 async function layersEntry(): Promise<void> {
   const build = await rolldown({
     input: join(ROOT, "src/index.ts"),
@@ -238,7 +246,8 @@ async function layersEntry(): Promise<void> {
 }
 
 /**
- * Builds the admin client: small, without dependencies, and separate from the broker, which its users need not load.
+ * Builds the admin client. It is small, has no dependencies, and is separate from the broker, so its users do not load
+ * the broker.
  */
 async function adminEntries(): Promise<void> {
   const folder = join(ROOT, "src/admin")

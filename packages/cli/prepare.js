@@ -1,6 +1,7 @@
 /*
- * Builds the package when npm installs or packs a checkout. This file is plain JavaScript, so that it can report missing build tools
- * on any Node version: `npm ci` also installs the Node version that runs `build.ts`.
+ * Builds the package when npm installs or packs a checkout. This file is plain JavaScript, so that it can report
+ * missing build tools on any Node version. Until `npm ci` has run, the Node version that can run `build.ts` may be
+ * missing too.
  */
 import { createRequire } from "node:module"
 

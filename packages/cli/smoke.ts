@@ -1,7 +1,8 @@
 /**
- * Proves the package as a user gets it: packed, installed into an empty folder, started by npx, used by a real client.
+ * A smoke test of the published package. It packs the package, installs it into an empty folder, starts a broker with
+ * npx and uses that broker with a real client.
  *
- * `node packages/cli/smoke.ts` after `npm run build`; exits with 1 when anything is off.
+ * Run `node packages/cli/smoke.ts` after `npm run build`. It exits with 1 if a check fails.
  */
 import { type ChildProcess, execFileSync, spawn } from "node:child_process"
 import { mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs"
@@ -27,13 +28,14 @@ function install(): void {
   writeFileSync(join(folder, "package.json"), JSON.stringify({ name: "empty", private: true, type: "module" }))
   npm(["install", "--offline", "--no-audit", "--no-fund", join(folder, packed.filename)], folder)
   const installed = readdirSync(join(folder, "node_modules")).filter((name) => !name.startsWith("."))
-  check(installed.join() === "chronik-effect", `installing it brought nothing else (${installed.join(", ")})`)
+  check(installed.join() === "chronik-effect", `the package installs no other packages (found: ${installed.join(", ")})`)
   const chunks = join(folder, "node_modules/chronik-effect/packages/cli/dist/chunks")
   const terminal = readdirSync(chunks).find((name) => name.startsWith("ClusterDev-"))
   check(terminal !== undefined, "`cluster dev` has a chunk of its own")
-  // The nodes start only after this chunk has loaded. Code that it shares with them must match `LINE` in build.ts.
+  // `cluster dev` starts its nodes only after this chunk has loaded, so the chunk must not load the broker. Code that
+  // the chunk shares with the broker must match `CLI_MODULES` in build.ts.
   const loadsBroker = readFileSync(join(chunks, terminal), "utf8").includes('require("./node-')
-  check(!loadsBroker, "the terminal of `cluster dev` does not load the broker")
+  check(!loadsBroker, "the parent process of `cluster dev` does not load the broker")
   console.log(`packed ${(packed.size / 1_000).toFixed(0)} kB, ${packed.entryCount} files`)
 }
 
@@ -53,10 +55,10 @@ async function responded(port: number, child: ChildProcess): Promise<void> {
       socket.once("error", () => done(false))
     })
     if (yes) return
-    // A pause, because a busy asker takes a core from the one who starts.
+    // Pause between attempts, because a busy loop would take a CPU core from the starting broker.
     await pause(1)
   }
-  throw new Error(`The broker ended with ${child.exitCode} before it answered.`)
+  throw new Error(`The broker exited with code ${child.exitCode} before it responded.`)
 }
 
 const accepts = (at: number): Promise<boolean> =>
@@ -73,7 +75,10 @@ const launcher = join(folder, "node_modules/.bin/chronik-effect")
 const exit = (child: ChildProcess): Promise<number | null> =>
   child.exitCode !== null ? Promise.resolve(child.exitCode) : new Promise((settle) => child.once("exit", settle))
 
-/** A broker by npx, a producer and a consumer of kafkajs, a stop in order. */
+/**
+ * Starts a broker with npx, produces and consumes with kafkajs, runs a short benchmark, and stops the broker
+ * gracefully.
+ */
 async function useIt(): Promise<void> {
   const port = await freePort()
   const args = ["--offline", "chronik-effect", "serve", "--kafka-port", String(port)]
@@ -112,7 +117,7 @@ async function useIt(): Promise<void> {
     await exit(child)
     const deadline = performance.now() + STOP_MS_MAX
     while (await accepts(port)) {
-      check(performance.now() < deadline, "the broker ends with the npx that started it")
+      check(performance.now() < deadline, "the broker exits when the npx process that started it is terminated")
       await pause(10)
     }
   } finally {

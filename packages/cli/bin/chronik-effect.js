@@ -22,7 +22,10 @@ if (found[0] < NEEDED[0] || (found[0] === NEEDED[0] && found[1] < NEEDED[1])) {
 var fs = require("node:fs")
 var path = require("node:path")
 var url = require("node:url")
-/* Node's default folder is shared by all users, and Node does not check who wrote the code in it. */
+/*
+ * Returns a compile cache folder that only this user can access. Node's default folder is shared by all users, and Node
+ * does not check who wrote the code in it.
+ */
 function privateCacheFolder() {
   var uid = process.geteuid ? process.geteuid() : "user"
   var folder = path.join(require("node:os").tmpdir(), ["chronik-effect", uid].join("-"))

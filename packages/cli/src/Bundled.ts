@@ -1,7 +1,8 @@
 /** The bundle's entry point. It runs `Main.ts`, and lets `serve` reuse the code that its last start compiled. */
 import { CodeCache } from "./CodeCache.ts"
 
-// Not imported: the build would load these from a chunk, and no chunk may be loaded yet.
+// These modules are not imported, because the build would then load them from a chunk. No chunk may be loaded before
+// the code cache is installed.
 const { createRequire, getCompileCacheDir } = process.getBuiltinModule("node:module")
 const { dirname, join } = process.getBuiltinModule("node:path")
 

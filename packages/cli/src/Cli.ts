@@ -18,7 +18,8 @@ export async function run(argv: ReadonlyArray<string>): Promise<number> {
     const parsed = parse(ROOT, argv)
     if (parsed.help || parsed.command.run === undefined) {
       const page = renderHelp(parsed.command, parsed.path)
-      // Requested help goes to stdout. Otherwise (`chronik-effect topic`) the page explains a usage error.
+      // Help that the user asked for goes to stdout. Help for an incomplete command, such as `chronik-effect topic`, is
+      // a usage error and goes to stderr.
       ;(parsed.help ? process.stdout : process.stderr).write(page)
       return parsed.help ? 0 : EXIT_FAILED
     }

@@ -4,6 +4,6 @@
 import { run } from "./Cli.ts"
 
 run(process.argv.slice(2)).then((code) => {
-  // Not process.exit, which would drop output that is still buffered for a pipe.
+  // Set the exit code instead of calling process.exit, which would drop output that is still buffered for a pipe.
   process.exitCode = code
 })

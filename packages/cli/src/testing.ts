@@ -87,7 +87,7 @@ export async function startBroker(options: BrokerOptions = {}): Promise<Broker> 
     admin: node.report.admin === undefined ? undefined : `${node.report.admin.host}:${node.report.admin.port}`,
     readyMs: node.report.readyMs,
     failed: new Promise((fail) => {
-      // The failure watcher also ends when the node is closed, and that is not a failure.
+      // `node.failed` also resolves when the node is closed, which is not a failure.
       void node.failed.then((reason) => closing || fail(reason))
     }),
     close,

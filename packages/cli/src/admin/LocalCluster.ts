@@ -25,10 +25,13 @@ export interface LocalCluster {
 }
 
 export const DEFAULT_KAFKA_PORT = 9092
-/** With this many nodes, the default admin port is one of the cluster's Kafka ports. */
+/** With at least this many nodes, the default admin port is one of the cluster's Kafka ports. */
 const NODES_ON_ADMIN_PORT = 3
 
-/** The file is in the temporary folder, because a home directory may be shared with other hosts. */
+/**
+ * Returns the path of the file that lists the nodes. It is in the temporary folder, because a home directory may be
+ * shared with other hosts.
+ */
 export const clusterFile = (kafkaPort: number): string =>
   process.getBuiltinModule("node:path").join(keyFolders().at(-1)!, `dev-cluster-${kafkaPort}.json`)
 
@@ -55,8 +58,8 @@ export function localBootstrap(): string | undefined {
 }
 
 /**
- * Returns the admin address of a `cluster dev` node, preferably a ready one. Returns undefined if no such cluster is running, or if
- * the cluster leaves `defaultAddress` free and another broker listens there.
+ * Returns the admin address of a `cluster dev` node, preferably a ready one. Returns undefined if no dev cluster is
+ * running, or if a broker outside the dev cluster listens on `defaultAddress`.
  */
 export async function localAdminAddress(defaultAddress: string): Promise<string | undefined> {
   const nodes = localNodes()

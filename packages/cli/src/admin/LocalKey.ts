@@ -40,8 +40,8 @@ export const keyFileIn = (folder: string, address: string, port: number | string
   process.getBuiltinModule("node:path").join(folder, `admin-${address.replaceAll(":", "_")}-${port}.key`)
 
 /**
- * Returns the proof for a challenge. It covers the host name, so that it cannot be relayed from another host that
- * shares the home directory.
+ * Returns the proof that a process knows the key: an HMAC of the challenge and the host name. Including the host name
+ * prevents a proof from being relayed from another host that shares the home directory.
  */
 export const proofOf = (key: string, challenge: string): string =>
   process
@@ -84,7 +84,8 @@ export const findLocalKey = async (
   if (match === null || globalThis.process?.getBuiltinModule === undefined) return undefined
   const [, scheme, name, ipv4, ipv6, port = ""] = match
   for (const address of name === undefined ? [(ipv4 ?? ipv6)!] : ["127.0.0.1", "::1"]) {
-    // `localhost` has two addresses, and another process may listen on the other one. With TLS the certificate rules that out.
+    // Send the key to the exact IP address that proved it knows the key: `localhost` has two addresses, and another
+    // process may listen on the second. With TLS, the certificate identifies the node, so the URL is kept.
     const exact = scheme === "https" ? url : `http://${address === "::1" ? "[::1]" : address}:${port}`
     for (const key of new Set(keyFolders().map((folder) => keyIn(folder, address, port)))) {
       if (key !== undefined && (await proves(exact, key, signal))) return { url: exact, key }

@@ -104,7 +104,10 @@ const variable = (name: string): string | undefined => globalThis.process?.env[n
 const urlOf = ({ address = variable("CHRONIK_ADMIN") ?? DEFAULT_ADDRESS }: AdminOptions): string =>
   (/^https?:\/\//.test(address) ? address : `http://${address}`).replace(/\/$/, "")
 
-/** Points options without an address at a running `cluster dev`. A given token is not sent there: it may belong to another node. */
+/**
+ * Adds the address of a running `cluster dev` to options that have no address. Throws instead if the caller gave an
+ * admin key, because that key may belong to another node.
+ */
 const located = async (options: AdminOptions): Promise<AdminOptions> => {
   if ((options.address ?? variable("CHRONIK_ADMIN")) !== undefined) return options
   const address = await localAdminAddress(DEFAULT_ADDRESS)

@@ -33,7 +33,10 @@ import type { Progress } from "./Progress.ts"
 const LOCK_FOLDER = "lock"
 /** The entries that a directory may contain before it has a manifest. */
 const LEFTOVERS = [LOCK_FOLDER, `${MANIFEST}.tmp`, "lost+found"]
-/** The maximum number of times that the range of a compacted partition is extended to its current end offset. */
+/**
+ * The maximum number of times that the backup of a compacted partition is extended to the partition's current end
+ * offset.
+ */
 const CATCH_UPS_MAX = 8
 
 export interface BackupOptions {
@@ -118,7 +121,7 @@ const planOrResume = Effect.fnUntraced(function* (
   return unfinished
 })
 
-/** Fills the files of `plan`, and returns the manifest of the complete backup. */
+/** Copies the records that `plan` lists into the partition files, and returns the manifest of the complete backup. */
 export const copyTopics = Effect.fnUntraced(function* (
   client: KafkaClient,
   directory: string,
@@ -170,8 +173,8 @@ const copyPartition = Effect.fnUntraced(function* (
   }
   file.truncate()
   offset = yield* copyRange(copy, offset, endOffset)
-  // Compaction may have removed a record before it was copied, in favor of a newer record after the planned end. The
-  // key must not be lost.
+  // For a compacted topic, also copy the records after the planned end. Compaction may have removed a record before it
+  // was copied, in favor of a newer record beyond that end, and the backup would then lose the key.
   for (let round = 0; isCompacted && round < CATCH_UPS_MAX; round++) {
     const currentEnd = yield* Admin.lastStableOffset(client, source.topic, source.partition)
     if (currentEnd <= offset) break
@@ -200,7 +203,10 @@ const copyRange = Effect.fnUntraced(function* (
   return offset
 })
 
-/** If retention has overtaken the backup, warns and returns the offset to continue at. Fails with `error` otherwise. */
+/**
+ * If retention has deleted the records at `offset`, warns and returns the offset to continue at. Fails with `error`
+ * otherwise.
+ */
 const skipDeleted = Effect.fnUntraced(function* (
   { client, source: { topic, partition }, progress }: Copy,
   offset: number,

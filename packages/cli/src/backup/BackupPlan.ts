@@ -33,7 +33,8 @@ export const planBackup = Effect.fnUntraced(function* (
       new CliFailure(`Topic ${missing} does not exist, is internal, or is hidden from this user.`)
     )
   }
-  // The list of groups silently omits the groups of an offsets partition that has no leader.
+  // Wait until every partition of the offsets topic has a leader. Otherwise the list of groups would silently omit the
+  // groups of a leaderless partition.
   if (withGroups && all.some(({ name }) => name === OFFSETS_TOPIC))
     yield* client.atAny(() => client.topic(OFFSETS_TOPIC, true))
   // Group offsets are read first, so after a restore a consumer may repeat records but never skips one.
@@ -65,7 +66,7 @@ const planTopic = Effect.fnUntraced(function* (
   const configs: Record<string, string> = {}
   const inherited: Record<string, string> = {}
   for (const config of yield* Admin.topicConfigs(client, name)) {
-    // Replication throttles name brokers of this cluster.
+    // Skip replication throttles, because their broker ids apply only to this cluster.
     if (config.value === null || config.name.endsWith(".throttled.replicas")) continue
     if (config.source === SET_ON_TOPIC) configs[config.name] = config.value
     else if (INHERITED.includes(config.name)) inherited[config.name] = config.value
@@ -75,7 +76,7 @@ const planTopic = Effect.fnUntraced(function* (
     (partition) => planPartition(client, name, partition, progress),
     { concurrency: REQUESTS_AT_A_TIME }
   )
-  // A partition that is being reassigned has extra replicas.
+  // Use the smallest replica count, because a partition that is being reassigned has extra replicas.
   const replicationFactor = topic.partitions.reduce(
     (least, { replicaNodes }) => Math.min(least, replicaNodes.length),
     Number.POSITIVE_INFINITY

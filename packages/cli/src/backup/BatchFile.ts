@@ -106,7 +106,7 @@ export class RecordCursor {
   codec: RecordBatch.Codec = RecordBatch.Codec.NONE
   readonly #file: BatchFile
   #reader: RecordReader | undefined
-  /** The first batch may begin with records that were deleted. */
+  /** Records below this offset are skipped, because the first batch may begin with records that were deleted. */
   #nextOffset: number
 
   constructor(file: BatchFile, startOffset: number) {

@@ -24,7 +24,7 @@ export function attempt<A>(action: "read" | "write", path: string, call: () => A
 export const damaged = (path: string, reason: string): CliFailure =>
   new CliFailure(`The backup is damaged: ${path} ${reason}. Use another copy of the backup.`)
 
-/** Makes the names in a directory durable. Windows cannot open a directory. */
+/** Makes the file names in a directory durable. Does nothing on Windows, which cannot open a directory. */
 export function syncDirectory(directory: string): void {
   if (process.platform === "win32") return
   attempt("write", directory, () => {

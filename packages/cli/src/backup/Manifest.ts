@@ -62,7 +62,10 @@ export type Manifest = typeof Manifest.Type
 
 export const sha256Of = (value: unknown): string => createHash("sha256").update(JSON.stringify(value)).digest("hex")
 
-/** Files are named by the topic's position in the manifest: topic names may differ only in case, or be too long. */
+/**
+ * Returns the path of a partition's file. It is named after the topic's position in the manifest, because topic names
+ * may differ only in case, or be too long for a file name.
+ */
 export const fileOf = (directory: string, topicIndex: number, partition: number): string =>
   join(directory, `${topicIndex}-${partition}.batches`)
 

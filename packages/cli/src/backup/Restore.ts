@@ -1,6 +1,7 @@
 /**
- * Restores verified topics into a cluster: checks all topics and groups, writes the topics one by one, then commits the group offsets.
- * Every step can be repeated, so running the same command again resumes an interrupted restore.
+ * Restores the topics of a verified backup into a cluster: checks all topics and groups, writes the topics one by one,
+ * then commits the group offsets. Every step can be repeated, so running the same command again resumes an interrupted
+ * restore.
  */
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import * as Admin from "@chronik-effect/server/client/kafka/Admin.ts"
@@ -92,8 +93,8 @@ const writeTopic = Effect.fnUntraced(function* (
 })
 
 /**
- * Returns the offsets to commit. A group keeps its current offsets for the topics in `finished`, because repeating a
- * restore must not rewind consumers.
+ * Returns the offsets to commit. A group keeps its current offsets for the topics that an earlier run restored
+ * completely (`finished`), because repeating a restore must not rewind consumers.
  */
 const planGroup = Effect.fnUntraced(function* (
   client: KafkaClient,

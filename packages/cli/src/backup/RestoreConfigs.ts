@@ -31,13 +31,14 @@ export const duringRestore = (configs: Configs): Configs => ({
   [MARK.name]: MARK.value,
   "message.timestamp.after.max.ms": "9223372036854775807",
   "message.timestamp.type": "CreateTime",
-  // A compacted topic rejects records without a key, and may hold some from before it was compacted.
+  // Turn compaction off, because a compacted topic rejects records without a key. The backup may have such records from
+  // before compaction was enabled.
   "cleanup.policy": "delete",
   "retention.ms": "-1",
   "retention.bytes": "-1",
   "compression.type": "producer",
   "max.message.bytes": String(MAX_MESSAGE_BYTES_LIMIT),
-  // A batch must fit into a segment.
+  // Raise a small segment size, because a batch must fit into a segment.
   ...(Number(configs["segment.bytes"]) < MAX_MESSAGE_BYTES_LIMIT
     ? { "segment.bytes": String(MAX_MESSAGE_BYTES_LIMIT) }
     : {})

@@ -101,7 +101,8 @@ function validate(
   const exists = plan.state !== "absent"
   const name = exists ? `${plan.name.slice(0, 200)}-restore-check` : plan.name
   return Admin.validateTopic(client, { ...newTopic(plan, plan.configs), name }).pipe(
-    // The user may lack the permission for the substitute name.
+    // An existing topic is validated under a substitute name, which the user may not be authorized to create. In that
+    // case, only an invalid config is an error.
     Effect.catch((error) => (exists && error.code !== ErrorCode.INVALID_CONFIG ? Effect.succeed(new Map()) : error))
   )
 }
@@ -113,7 +114,10 @@ export const newTopic = ({ name, partitions, replicationFactor }: TopicPlan, con
   configs: new Map(Object.entries(configs))
 })
 
-/** Records keep their timestamps, so retention would delete an old backup as soon as it is restored. */
+/**
+ * Fails if retention would delete some of the restored records right away. Records keep their timestamps, so this
+ * happens with an old backup.
+ */
 const rejectExpired = Effect.fnUntraced(function* (plan: TopicPlan): Effect.fn.Return<void, CliFailure> {
   const configs = { ...plan.inherited, ...plan.configs }
   const retentionMs = Number(configs["retention.ms"])
@@ -164,7 +168,8 @@ const inspect = Effect.fnUntraced(function* (
       const startOffset = yield* Admin.listOffset(client, topic, partition, Admin.EARLIEST)
       const target = { topic, topicId: existing.topicId, partition }
       const equal = yield* countEqual(client, target, expected, { startOffset, endOffset }, progress)
-      // Compaction and retention remove records only after a restore has finished.
+      // An unfinished restore must have every record below its end offset. After a finished restore, compaction and
+      // retention may have removed some.
       if (equal === undefined || (isUnfinished ? equal < endOffset : equal === 0 && endOffset > 0))
         return yield* differs
     })

@@ -2,9 +2,10 @@
  * Writes the records of one partition so that record N of the backup gets offset N, and compares a partition with its
  * backup.
  *
- * The end offset of the partition therefore shows where to resume. A request from a killed restore may still be
- * appended after the next restore has read that offset. So that the broker recognizes the duplicate, every run builds
- * the same batches, with the same producer id and with the offset as the sequence number.
+ * Because record N has offset N, the partition's end offset shows where to resume. However, a request from a killed
+ * restore may still be appended after the next restore has read that offset. Every run therefore builds the same
+ * batches, with the same producer id and with the offset as the sequence number, so that the broker recognizes the
+ * duplicate.
  */
 import { BatchBuilder } from "@chronik-effect/core/record/BatchBuilder.ts"
 import { Codec } from "@chronik-effect/core/record/RecordBatch.ts"

@@ -1,4 +1,7 @@
-/** Reads a backup completely and checks it, before a restore writes anything. The same pass translates the offsets of groups. */
+/**
+ * Reads a backup completely and checks it, before a restore writes anything. The same pass translates committed group
+ * offsets into the offsets that the records will have after the restore.
+ */
 import * as Effect from "effect/Effect"
 import type * as Scope from "effect/Scope"
 import { CliFailure } from "../CliFailure.ts"

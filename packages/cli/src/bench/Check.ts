@@ -1,6 +1,6 @@
 /**
- * Reads back everything that a benchmark run has written, and records each record's checksum result and order in the
- * ledger.
+ * Reads back everything that a benchmark run has written. Each record's checksum result and position go to the
+ * `Ledger`, which detects lost, duplicated and reordered records.
  */
 import * as Admin from "@chronik-effect/server/client/kafka/Admin.ts"
 import { ClientError, clientError } from "@chronik-effect/server/client/kafka/ClientError.ts"

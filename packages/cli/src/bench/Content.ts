@@ -1,5 +1,6 @@
 /**
- * The contents of benchmark records. Each record can be identified and verified when it is read back.
+ * The contents of benchmark records. Each record can be identified and verified when it is read back. A lane is one
+ * producer connection that writes to one partition.
  *
  * ```
  * value = run tag u32, lane u32, sequence i64 (per lane, from 0), check u32, body

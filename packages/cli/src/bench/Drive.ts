@@ -1,11 +1,11 @@
 /**
- * The load generator. It keeps the lanes busy until the measurement ends.
+ * The load generator. It keeps the lanes (producer connections) busy until the measurement ends.
  *
  * A closed loop sends the next batch when the response arrives. An open loop sends batches on schedule, whether or not
- * the broker keeps up. It measures latency from the scheduled time, so a stall counts against every batch that had to
- * wait.
+ * the broker keeps up. The open loop measures latency from the scheduled time, so a stall counts against every batch
+ * that had to wait.
  *
- * It uses plain callbacks, because the cost of a fiber step per request would be attributed to the broker.
+ * The generator uses plain callbacks, because the cost of a fiber step per request would be attributed to the broker.
  */
 import type { ClientError } from "@chronik-effect/server/client/kafka/ClientError.ts"
 import * as Effect from "effect/Effect"
@@ -22,8 +22,8 @@ export interface Drive {
   /** Whether acks=0, so that there are no responses to wait for. */
   readonly withoutAcks: boolean
   /**
-   * Notified of each batch before it is sent. The batch is then `done` once it has arrived and the broker has
-   * responded.
+   * For the round-trip workload: notified of each batch before it is sent. A batch then counts as complete only when a
+   * consumer has received it and the broker has responded.
    */
   readonly arrivals?: Arrivals | undefined
 }
@@ -146,7 +146,7 @@ class Run {
   }
 }
 
-/** How long to wait for responses and arrivals after the measurement ends. Anything later counts as missing. */
+/** How long to wait for responses and consumed records after the measurement ends. Anything later counts as missing. */
 const LINGER_MS = 30_000
 
 /** Runs until the measurement ends and every in-flight request has completed, failed or timed out. */

@@ -34,7 +34,10 @@ export const produce = (context: ModeContext): Effect.Effect<void, ClientError, 
     yield* drive({ lanes, meter: context.startMeter(), ledger, rate: plan.rate, withoutAcks: plan.acks === 0 })
   })
 
-/** Measures end-to-end latency. A consumer tails each partition and notifies the lane of each batch that arrives. */
+/**
+ * Measures end-to-end latency. A consumer tails each partition, and reports each batch that it receives to the producer
+ * connection (lane) that sent the batch.
+ */
 export const roundTrip = (context: ModeContext): Effect.Effect<void, ClientError, Scope.Scope> =>
   Effect.gen(function* () {
     const { setup, plan, ledger } = context
@@ -71,7 +74,8 @@ export const roundTrip = (context: ModeContext): Effect.Effect<void, ClientError
       withoutAcks: plan.acks === 0,
       arrivals
     })
-    // A tailing consumer ends only by failing, and then nothing more arrives.
+    // Stop sending if a tailing consumer fails, because no more batches can arrive. A tailing consumer never ends
+    // otherwise.
     yield* Effect.raceAllFirst([send, ...tails.map(Fiber.join)])
   })
 
@@ -125,7 +129,10 @@ export const consume = (context: ModeContext): Effect.Effect<void, ClientError, 
     })
   })
 
-/** The size of a preloaded batch, unless the plan's batches are larger. This mode measures reading, not writing. */
+/**
+ * The size of a preloaded batch, unless the plan's batches are larger. Large batches keep the preload short, and this
+ * mode measures only reading.
+ */
 const PRELOAD_BATCH_BYTES = 64 * 1024
 
 const preload = (setup: Setup, plan: Plan, ledger: Ledger): Effect.Effect<void, ClientError, Scope.Scope> =>

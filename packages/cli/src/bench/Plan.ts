@@ -38,7 +38,10 @@ export interface Plan {
   readonly compression: (typeof CODECS)[number]
   /** Kafka's codec id of `compression`. */
   readonly codec: 0 | 1 | 2 | 3 | 4
-  /** Records per second across all connections, or undefined for a closed loop. */
+  /**
+   * Records per second across all connections. Undefined means a closed loop: each connection sends its next batch when
+   * the response arrives.
+   */
   readonly rate: number | undefined
   readonly key: KeyPattern
   readonly payload: Payload

@@ -61,8 +61,8 @@ export async function signedCertificates(
   wanted: ReadonlyArray<CertificateRequest>,
   days: number
 ): Promise<ReadonlyMap<string, string>> {
-  // The library's dependency injection container does not load without the Reflect metadata API, although it is not
-  // used here.
+  // Stub the Reflect metadata API. The dependency injection container of @peculiar/x509 does not load without that API,
+  // although this code does not use the container.
   const none = () => undefined
   Object.assign(Reflect, { getMetadata: none, getOwnMetadata: none, defineMetadata: none })
   const x509 = await import("@peculiar/x509")

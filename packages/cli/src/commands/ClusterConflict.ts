@@ -1,4 +1,7 @@
-/** `cluster conflict`: prints a file of saved records (`server/replication/SavedFiles`) as the lines that `produce --json` reads. */
+/**
+ * `cluster conflict`: prints the records that a replica saved before it truncated its log
+ * (`server/replication/SavedFiles`). The output has the JSON lines that `produce --json` reads.
+ */
 
 import { type FileHandle, open } from "node:fs/promises"
 import { basename, dirname, resolve } from "node:path"
@@ -12,7 +15,7 @@ import { plural } from "../render/plural.ts"
 import { writeRecords } from "./RecordOutput.ts"
 
 const NAME = /^(\d+)\.(\d+)-\d+\.\d+\.log$/
-/** More than a broker accepts in one batch. */
+/** A batch larger than this is treated as damage, because no broker would have accepted it. */
 const BATCH_BYTES_MAX = 16 * 1024 * 1024
 const JSON_LINES = { json: true, keySeparator: undefined, delimiter: "\n" }
 

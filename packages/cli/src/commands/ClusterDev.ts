@@ -21,10 +21,12 @@ import { watchParent } from "./ParentWatch.ts"
 
 export const DEFAULT_DIRECTORY = "./chronik-cluster"
 const DEFAULT_NODES = "3"
-/** Each node is selected with a single digit key. */
+/** At most 9, because the keyboard shortcuts select a node with a single digit. */
 const NODES_MAX = 9
 const EXIT_INTERRUPTED = 130
-/** Nodes that are still running after this time exit on their own once this process is gone. */
+/**
+ * How long to wait for killed nodes before this process exits. Any node that is still running then exits on its own.
+ */
 const KILL_MS_MAX = 2_000
 const CTRL_C = "\u0003"
 

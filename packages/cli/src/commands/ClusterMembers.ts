@@ -28,7 +28,7 @@ const POLL_MS = 200
 
 const nodeOf = (parsed: Parsed): number => readInt(parsed.arguments[0]!, "The node", 0, NODE_MAX, "a node ID")
 
-/** Polls until the condition holds or --timeout expires. */
+/** Polls until the condition holds or --timeout expires. Returns whether the condition holds. */
 const until = <A>(
   client: KafkaClient,
   poll: Effect.Effect<A, ClientError>,

@@ -9,7 +9,7 @@ import { CliFailure, usage } from "../CliFailure.ts"
 import { renderTable } from "../render/table.ts"
 import { isSet, print } from "./Flags.ts"
 
-/** Worst first. */
+/** The data that may be lost for each state of the surviving replica, worst case first. */
 const LOSSES: ReadonlyArray<readonly [ReplicaState, replica: string, loss: string]> = [
   ["no-replica", "none", "all records; the partition restarts empty, at offset 0"],
   ["being-copied", "being copied", "all records that were not copied yet"],

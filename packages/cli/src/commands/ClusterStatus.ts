@@ -100,20 +100,26 @@ const rejectionOf = ({ leader, replicas, inSync }: PartitionTrouble): string =>
     ? `no leader; replicas on ${nodeList(replicas)}`
     : `rejects writes; leader ${leader}, in sync: ${inSync.join(", ")}`
 
-/** Both lists are empty while a failed replica is removed and not yet added again. */
+/**
+ * Describes the replicas that a reassignment adds and removes. Both lists are empty while a failed replica has been
+ * removed and is not yet added again.
+ */
 const changeOf = ({ adding, removing }: Reassignment): string =>
   [
     ...(adding.length === 0 ? [] : [`adding ${nodeList(adding)}`]),
     ...(removing.length === 0 ? [] : [`removing ${nodeList(removing)}`])
   ].join(", ") || "being reassigned"
 
-/** Problems that keep a node from taking part in a reassignment. */
+/** Returns whether the problem keeps its node from taking part in the reassignment. */
 const blocks = (problem: NodeProblem, move: Reassignment): boolean =>
   problem.kind === "replica-failed"
     ? nameOf(problem) === nameOf(move) && !move.adding.includes(problem.node)
     : ["down", "no-controller", "disk-full", "disk-stalled"].includes(problem.kind)
 
-/** The first obstacle that the metadata and the health reports show. The controller does not publish its own reason. */
+/**
+ * Returns what a reassignment is waiting for. The controller does not publish that, so this function infers the first
+ * obstacle from the metadata and the health reports.
+ */
 function awaitedBy(move: Reassignment, { controller, nodes, partitions, problems, trouble }: ClusterHealth): string {
   const isMoved = (one: Pick<Reassignment, "topic" | "partition">) =>
     one.topic === move.topic && one.partition === move.partition

@@ -47,8 +47,8 @@ const ownSource = ({ kind, name }: ConfigAdmin.ConfigResource): number =>
   kind === "broker" && name === "" ? ALL_BROKERS : OWN_SOURCES[kind]
 
 /**
- * Whether the config is set on the resource. An overridden synonym (`log.retention.hours`) reports the overriding
- * config's source without being set itself.
+ * Whether the config itself is set on the resource. Its source is not enough to tell: an overridden synonym
+ * (`log.retention.hours`) reports the source of the config that overrides it.
  */
 const isSetHere = ({ name, configSource, synonyms }: ConfigAdmin.DescribedConfig, own: number): boolean =>
   configSource === own && (synonyms[0] === undefined || synonyms[0].name === name)

@@ -23,7 +23,7 @@ import { templateOf } from "./RecordFormat.ts"
 import { type OutputFormat, writeRecords } from "./RecordOutput.ts"
 import { withClient } from "./WithClient.ts"
 
-/** The longest that a fetch waits on one partition while the others wait for their turn. */
+/** The maximum long-poll time of a fetch. It is short, because partitions are fetched one after another. */
 const WAIT_MS = 100
 const FETCH_BYTES = 4 * 1024 * 1024
 /** The index of each name is its value in Kafka's protocol. */

@@ -18,7 +18,7 @@ export function startOf(text: string, nowMs: number = Date.now()): StartAt {
   if (/^\d{1,15}$/.test(word)) return { _tag: "Offset", offset: Number(word) }
   if (/^-.*[a-z]$/i.test(word)) {
     const agoMs = plainAmount("time.ms", word.slice(1))
-    // Negative timestamps have special meanings in Kafka.
+    // Clamp the time to 0, because negative timestamps have special meanings in Kafka.
     if (/^\d+$/.test(agoMs)) return at(Math.max(0, nowMs - Number(agoMs)))
   } else if (/\b\d{4}\b/.test(word) && Number.isNaN(Number(word)) && !Number.isNaN(Date.parse(word))) {
     // A date needs a year, because `Date.parse` also accepts text such as "1.5".

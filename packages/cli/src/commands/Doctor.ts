@@ -74,10 +74,13 @@ const brokers = (client: KafkaClient, bootstrapAddresses: ReadonlyArray<{ readon
     return { findings, answering: reachable }
   })
 
-/** Kinds of problems that leave the cluster serving and need no action here. `brokers` reports an unreachable broker. */
+/**
+ * The kinds of problem that are reported only as warnings, because the cluster keeps serving. The `brokers` check
+ * already reports an unreachable broker as a problem.
+ */
 const WARNING_KINDS: ReadonlySet<string> = new Set(["down", "unreachable", "voters-changing"])
 
-/** Per node and kind. A node that has lost its files has one problem per partition. */
+/** The number of problems shown per node and kind. A node that has lost its files has one problem per partition. */
 const PROBLEMS_SHOWN_MAX = 5
 
 export const problemFindings = (problems: ClusterHealth["problems"]): ReadonlyArray<Finding> =>

@@ -1,8 +1,9 @@
 /**
- * The admin keys of a node that restricts its clients and was started without `--admin-key-file`.
+ * The admin tokens of a node that authenticates or authorizes its clients and was started without `--admin-key-file`.
  *
- * The stored token is `admin.key` in the data directory. It is created at the first start, for people and scripts. The
- * process token is for chronik-effect's own clients, which find it automatically (`admin/LocalKey`).
+ * The node has two tokens. The stored token is `admin.key` in the data directory. It is created at the first start, for
+ * people and scripts. The process token is new at each start. It is for chronik-effect's own clients, which find it
+ * automatically (`admin/LocalKey`).
  */
 import { randomBytes } from "node:crypto"
 import { existsSync, mkdirSync, readFileSync, renameSync, rmSync, statSync, writeFileSync } from "node:fs"
@@ -21,7 +22,7 @@ export interface KeyFiles extends GeneratedKeys {
 
 const newKey = (): string => randomBytes(32).toString("base64url")
 
-/** Returns undefined if the file is missing, unreadable or damaged. The token is then replaced. */
+/** Reads a token file. Returns undefined if the file is missing, unreadable or damaged. The token is then replaced. */
 const keyAt = (path: string): string | undefined => {
   try {
     return /^[\x21-\x7e]{16,}$/.exec(readFileSync(path, "utf8").trim())?.[0]
@@ -52,7 +53,9 @@ const prepareFolder = (folder: string): string | undefined => {
   }
 }
 
-/** `dataDir`: undefined for an ephemeral node. */
+/**
+ * Generates the process token, and reads or generates the stored token. `dataDir` is undefined for an ephemeral node.
+ */
 export function generateKeys(dataDir: string | undefined, warn: (message: string) => void): KeyFiles {
   const processKey = newKey()
   const storedFile = dataDir === undefined ? undefined : join(dataDir, KEY_FILE)
@@ -79,7 +82,7 @@ export function generateKeys(dataDir: string | undefined, warn: (message: string
     },
     onServing: () => {
       if (storedFile === undefined) return
-      // A copy or a volume mount may have widened the permissions.
+      // Rewrite the file if other users can access it. A copy or a volume mount may have widened its permissions.
       const isIntact = found !== undefined && (statSync(storedFile).mode & 0o077) === 0
       const failure = isIntact ? undefined : writePrivate(storedFile, storedKey, true)
       isStored = failure === undefined
@@ -87,7 +90,8 @@ export function generateKeys(dataDir: string | undefined, warn: (message: string
     },
     file: () => (isStored ? storedFile : published[0]),
     remove: () => {
-      // Another node may have bound the address since this one closed it.
+      // Remove only files that still hold this token. Another node may have bound the address since this node closed
+      // it.
       for (const file of published) if (keyAt(file) === processKey) rmSync(file, { force: true })
     }
   }

@@ -11,8 +11,8 @@ import { readFileSync } from "node:fs"
 const POLL_MS = 500
 
 /**
- * Calls `onExit` once when npm or its shell exits. Returns a function that stops the watch, for when the terminal closes
- * and takes both with it.
+ * Calls `onExit` once when npm or its shell exits. Returns a function that stops the watch. Use that function if the
+ * terminal closes, which ends both npm and the shell.
  */
 export function watchParent(onExit: () => void): () => void {
   if (process.env.npm_lifecycle_event === undefined) return () => {}
@@ -27,7 +27,7 @@ export function watchParent(onExit: () => void): () => void {
   return () => clearInterval(timer)
 }
 
-/** Returns undefined if there is no /proc. Only the shell is watched then. */
+/** Returns the parent's process id, or undefined if there is no /proc. In that case only the shell is watched. */
 function parentOf(pid: number): string | undefined {
   try {
     return readFileSync(`/proc/${pid}/stat`, "utf8").split(") ").at(-1)!.split(" ")[1]

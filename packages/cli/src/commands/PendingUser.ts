@@ -45,8 +45,8 @@ export async function writePendingUser(
 
 /**
  * Runs `write` as the directory's owner if the process is root. The broker can then read and remove the files, and a
- * link in the directory cannot lead anywhere that the owner could not write anyway. `write` runs inside the directory,
- * because the owner may not have access to its parents.
+ * symbolic link in the directory cannot redirect the write to a place that only root may change. `write` runs with the
+ * directory as its working directory, because the owner may not have access to the parent directories.
  */
 function asOwnerOf<A>(directory: string, write: (inside: string) => A): A {
   if (process.geteuid?.() !== 0 || !existsSync(directory)) return write(directory)

@@ -83,7 +83,10 @@ async function* chunksOf(path: string, whole: boolean, form: InputFormat): Async
 const highestPartition = (records: ReadonlyArray<Addressed>): number =>
   records.reduce((highest, { partition = 0 }) => Math.max(highest, partition), 0)
 
-/** Parses JSON files before anything is written, and returns the highest partition that they name. A pipe cannot be read twice. */
+/**
+ * Parses JSON files before anything is written, and returns the highest partition that they name. Pipes are skipped,
+ * because they cannot be read twice.
+ */
 async function checkFiles(paths: ReadonlyArray<string>, form: InputFormat): Promise<number> {
   let highest = 0
   for (const path of paths) {

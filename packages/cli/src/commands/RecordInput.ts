@@ -16,7 +16,9 @@ export interface InputFormat {
   readonly tombstones: boolean
 }
 
-/** A blank line is a record only if each line is a plain value. */
+/**
+ * Returns whether a line is blank and must be skipped. Without `--json` or `--key-separator`, a blank line is a record.
+ */
 export const isSkipped = (line: Uint8Array, form: InputFormat): boolean =>
   (form.json || form.keySeparator !== undefined) && (line.length === 0 || (line.length === 1 && line[0] === 0x0d))
 

@@ -40,7 +40,8 @@ const headersAsJson = (headers: ReadonlyArray<RecordHeader>): object => {
     byName[key] ??= []
     byName[key].push(value)
   }
-  // An object groups repeated names, and lists names that look like integers first.
+  // Use the object only if it preserves the order of the headers. An object groups repeated names, and lists names that
+  // look like integers first.
   const order = Object.entries(byName).flatMap(([key, values]) => values.map(() => key))
   return order.every((key, i) => key === list[i]!.key) ? byName : list
 }
@@ -56,7 +57,10 @@ export const recordAsJson = (topic: string, partition: number, record: ReadRecor
     headers: headersAsJson(record.headers)
   })
 
-/** `offset` and `topic` are accepted and ignored, so that the output of `consume --json` can be produced again. */
+/**
+ * Parses a JSON line into a record. `offset` and `topic` are accepted and ignored, so that the output of `consume
+ * --json` can be produced again.
+ */
 export function recordOfJson(line: Uint8Array, invalid: Invalid): Addressed {
   let text: string
   let parsed: unknown
@@ -91,7 +95,7 @@ function fieldsOf(value: unknown, names: ReadonlyArray<string>, what: string, in
   return value as Fields
 }
 
-/** `source` returns the text to store for a field that is not a string. */
+/** Returns the bytes of the key or value. If the field is not a string, `source` returns the text to store. */
 function bytesOf(fields: Fields, name: "key" | "value", invalid: Invalid, source: () => string): Uint8Array | null {
   const base64 = fields[`${name}Base64`] ?? null
   if (base64 !== null) {
@@ -125,7 +129,10 @@ function headersOf(headers: unknown, invalid: Invalid): ReadonlyArray<RecordHead
 /** A string, a punctuation mark, or a number or literal. */
 const TOKEN = /"[^"\\]*(?:\\.[^"\\]*)*"|[{}[\]:,]|[^\s"{}[\]:,]+/g
 
-/** The member `name` of the valid JSON object `text`, without whitespace. Parsing and printing it would round its numbers. */
+/**
+ * Returns the source text of the member `name` in the valid JSON object `text`, without whitespace. The text is copied,
+ * because parsing and printing it would round its numbers.
+ */
 function sourceOf(text: string, name: string): string {
   let depth = 0
   let member: Array<string> = []

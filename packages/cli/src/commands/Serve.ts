@@ -27,13 +27,13 @@ import { removeReadyFile, writeReadyFile } from "./ReadyFile.ts"
 const STOP_LIMIT_MS = 10_000
 const EXIT_INTERRUPTED = 130
 /**
- * A group commit with large batches syncs one file per partition. With Node's default of four threads, the syncs would
- * queue.
+ * The size of libuv's thread pool. A group commit with large batches syncs one file per partition, and with Node's
+ * default of four threads those syncs would queue.
  */
 const POOL_THREADS = 16
 
 export async function serve(parsed: Parsed): Promise<number> {
-  // libuv reads this variable when the pool is first used, which is later.
+  // It is not too late to set this variable: libuv reads it when the pool is first used.
   process.env.UV_THREADPOOL_SIZE ||= String(POOL_THREADS)
   const { values, warnings } = resolveSettings({
     flags: parsed.flags,
@@ -66,7 +66,8 @@ export async function serve(parsed: Parsed): Promise<number> {
     admin: report.admin && { ...report.admin, keyFile: generated?.file() },
     version: VERSION
   })
-  // Flush now rather than at exit, because a killed process would never save its compiled code for the next start.
+  // Write the compile cache now rather than at exit, because a killed process would never save its compiled code for
+  // the next start.
   flushCompileCache()
   process.emit("chronik-effect:ready")
   try {
@@ -76,7 +77,10 @@ export async function serve(parsed: Parsed): Promise<number> {
   }
 }
 
-/** A directory created by an older release keeps its permissions. Its log holds records and SCRAM keys. */
+/**
+ * Warns if other users can read the data directory, whose WAL holds records and SCRAM keys. This happens if an older
+ * release created the directory, because the permissions are never changed.
+ */
 function warnIfReadable(dataDir: string, warn: (message: string) => void): void {
   const isOpen = (path: string) => (statSync(path).mode & constants.S_IXOTH) !== 0
   if (process.platform === "win32" || !isOpen(dataDir) || !isOpen(join(dataDir, "wal"))) return
@@ -93,11 +97,12 @@ interface Signals {
 }
 
 /**
- * Installs signal handlers before startup: as the first process of a container, the broker receives only the signals
- * that it handles.
+ * Installs the signal handlers. It runs before startup, because the first process of a container receives only the
+ * signals that it handles.
  *
- * A closed terminal (SIGHUP) does not stop the broker, because Node undoes the effect of `nohup`; use SIGTERM to stop
- * it. Output after that point is lost, and the write errors must not stop the broker either.
+ * A closed terminal (SIGHUP) does not stop the broker; use SIGTERM to stop it. Node undoes the effect of `nohup`, so
+ * the broker has to ignore SIGHUP itself. Output after that point is lost, and the write errors must not stop the
+ * broker either.
  */
 function listenToSignals(config: NodeConfigValues): Signals {
   const signals: Signals = {
@@ -177,7 +182,7 @@ function untilStopped(config: NodeConfigValues, node: RunningNode, signals: Sign
       stop(0)
     }
     node.failed.then((reason) => {
-      // A graceful shutdown may also end the failure watcher.
+      // `failed` may also resolve during a graceful shutdown, which is not a failure.
       if (stopping) return
       failed(`The node has to stop: ${reason}`)
       stop(EXIT_FAILED)

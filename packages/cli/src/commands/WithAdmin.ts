@@ -36,8 +36,8 @@ const keyOf = (parsed: Parsed): string | undefined => {
 }
 
 /**
- * Adds a CA file to the process-wide CAs, which `fetch` uses. Before Node 24.5 they can only be set through the
- * environment.
+ * Adds a CA file to the process-wide CAs, which `fetch` uses. Throws before Node 24.5, where those CAs can only be set
+ * through the environment.
  */
 function trust(file: string | undefined): void {
   if (file === undefined || file === "system") return
@@ -64,7 +64,8 @@ export async function withAdmin(parsed: Parsed, run: (target: AdminTarget) => Pr
   // Lets `events | head` exit cleanly.
   process.stdout.on("error", () => process.exit(0))
   try {
-    // Without an address, the client looks for `cluster dev` itself, and does not send it a token that may be another node's.
+    // If no address was given, pass none. The client then finds `cluster dev` itself, and does not send that cluster a
+    // token that may belong to another node.
     await run({ admin: given === undefined ? connectAdmin({ key }) : at(given), address, at })
     return 0
   } catch (error) {

@@ -1,6 +1,7 @@
 /**
- * The link between a `cluster dev` node and its parent process, over Node's IPC channel. The node forwards its
- * console's commands (such as killing another node), and is notified when it is cut off from the network.
+ * The link between a `cluster dev` node and its parent process, over Node's IPC channel. The node forwards commands
+ * from its web console (such as killing another node) to the parent. The parent notifies the node when it must simulate
+ * a network partition.
  */
 import type { ChildProcess } from "node:child_process"
 import type { DevCluster } from "@chronik-effect/server/config/NodeConfig.ts"

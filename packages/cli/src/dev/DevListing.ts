@@ -6,8 +6,9 @@ import { isPrivateFolder } from "../admin/LocalKey.ts"
 import type { DevNode } from "./DevNode.ts"
 
 /**
- * Lists the nodes until this process exits, and returns the function that updates the list. Call this only after the nodes have bound
- * their ports: a cluster that fails to start must not replace the file of the cluster that owns them.
+ * Writes the list of nodes, which is removed when this process exits. Returns a function that updates the list. Call
+ * this only after the nodes have bound their ports: a cluster that fails to start must not replace the file of the
+ * cluster that owns those ports.
  */
 export function listCluster(nodes: ReadonlyArray<DevNode>): () => void {
   const file = clusterFile(nodes[0]!.kafkaPort)

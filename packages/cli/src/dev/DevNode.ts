@@ -18,7 +18,7 @@ export interface DevNodeOptions {
   readonly logFile: string
   /** The arguments after `serve`. */
   readonly args: ReadonlyArray<string>
-  /** Executes the commands from the node's console. */
+  /** Executes the commands from the node's web console. */
   readonly terminal: DevSupervisor
   /** Called when the node exits unexpectedly. */
   readonly ended: (reason: string) => void
@@ -32,12 +32,14 @@ const ADMIN = /^ {2}console +http:\/\/([^/\s]+)\//m
 const TAIL_CHARACTERS = 8_192
 /** How long to wait for a node's last output after it exits. Another process may be holding its pipes open. */
 const LAST_OUTPUT_MS_MAX = 1_000
-/** Longer than the shutdown limit of `serve` itself. */
+/**
+ * How long a graceful stop may take before the node is killed. It is longer than the shutdown limit of `serve` itself.
+ */
 const STOP_MS_MAX = 12_000
 
 /**
- * Whether the nodes inherit a variable. Node settings must differ between nodes, and npm's variables would make the
- * nodes watch npm instead of this process.
+ * Whether the nodes inherit a variable. They do not inherit node settings, which must differ between nodes, or npm's
+ * variables, which would make them watch npm instead of this process.
  */
 const isForNodes = ([name]: readonly [string, unknown]): boolean =>
   !/^(CHRONIK|npm)_/.test(name) || name.startsWith("CHRONIK_BROKER_") || name === "CHRONIK_LOG_LEVEL"

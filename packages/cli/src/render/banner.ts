@@ -43,7 +43,9 @@ function recovered(report: StartReport): string {
   return `${what} after a crash: ${frames}${torn}`
 }
 
-/** A wildcard address cannot be opened in a browser, but it includes the loopback address. */
+/**
+ * Returns the web console's URL. A wildcard address cannot be opened in a browser, so the loopback address replaces it.
+ */
 const consoleUrl = ({ host, port }: NonNullable<StartReport["admin"]>): string =>
   `http://${address(host === "0.0.0.0" ? "127.0.0.1" : host === "::" ? "::1" : host, port)}/`
 

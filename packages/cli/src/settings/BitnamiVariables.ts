@@ -1,6 +1,6 @@
 /**
- * Translates the user and certificate variables of Bitnami's Kafka image into the properties that its start script
- * would write.
+ * Translates the user and certificate variables of Bitnami's Kafka Docker image into the properties that the image's
+ * start script would write.
  *
  * There is one deliberate difference: the image's default password, "bitnami", is never set.
  */
@@ -24,7 +24,7 @@ export const isBitnamiVariable = (name: string): boolean => OWN_VARIABLE.test(na
 export const isBitnami = (env: Env): boolean =>
   Object.keys(env).some((name) => isBitnamiVariable(name) && given(env, name) !== undefined)
 
-/** Returns the paths at which the image looks for a configuration file, in search order. */
+/** Returns the paths at which the Bitnami image looks for a configuration file, in search order. */
 export const bitnamiPaths = (variables: ImageVariables, file: string): ReadonlyArray<string> =>
   [variables.consume("KAFKA_MOUNTED_CONF_DIR") ?? "/bitnami/kafka/config", "/opt/bitnami/kafka/config"].map(
     (directory) => `${directory}/${file}`
@@ -120,8 +120,8 @@ function* tlsProperties(variables: ImageVariables, own: Properties): Generator<K
 }
 
 /**
- * Returns the image's defaults for properties that are not in `own`, which holds the properties that the operator set
- * directly.
+ * Returns the defaults of the Bitnami image for properties that are not in `own`, which holds the properties that the
+ * operator set directly.
  */
 export function bitnamiProperties(variables: ImageVariables, own: Properties): ReadonlyArray<KafkaProperty> {
   const plaintext = listenersIn(own).find(({ protocol }) => protocol === "PLAINTEXT")

@@ -123,7 +123,10 @@ function nodePassword({ name }: KafkaListener, properties: Properties, { environ
     .find((password) => password && !/\$\{.*\}/.test(password))
 }
 
-/** Checks that the inter-broker listener exists. Without it, the peer port would lack that listener's protection. */
+/**
+ * Checks that the configured inter-broker listener exists. Otherwise the peer port would silently miss the TLS or
+ * authentication that the operator intended for traffic between nodes.
+ */
 function checkInterBroker(properties: Properties): void {
   const named = properties.get(INTER_BROKER)
   const protocol = properties.get(PEER_PROTOCOL)
@@ -135,8 +138,9 @@ function checkInterBroker(properties: Properties): void {
 }
 
 /**
- * Checks that certificates alone protect the peer port. Without a secret, the port accepts every trusted certificate as
- * a node, while Kafka's controller listener may accept fewer.
+ * Fails if client certificates alone would protect the peer port less than they protect Kafka's controller listener.
+ * Without a secret, the peer port accepts every trusted certificate as a node, while Kafka may accept fewer because of
+ * ACLs or principal mapping rules.
  */
 function checkCertificatesSuffice(controller: KafkaListener, properties: Properties): void {
   if (clientAuthOf({ text: (name) => properties.get(name)?.value.trim() }, controller) !== "required") return
@@ -158,7 +162,8 @@ function protectPeerPort(controller: KafkaListener, properties: Properties, reso
   checkInterBroker(properties)
   const interBroker = interBrokerListener(properties) ?? controller
   if (usesTls(controller.protocol) || usesTls(interBroker.protocol)) {
-    // The inter-broker listener may have been selected by the protocol, which is overwritten below, so record its name.
+    // Store the inter-broker listener's name first. The listener may have been selected through
+    // `security.inter.broker.protocol`, which is overwritten below.
     if (interBroker !== controller && !draft.broker.has(INTER_BROKER)) {
       draft.broker.set(INTER_BROKER, interBroker.name)
       origins.set(INTER_BROKER, properties.get("listeners")!.origin)
@@ -225,8 +230,8 @@ export function applyKafkaCluster(given: ReadonlyArray<KafkaProperty>, resolutio
     attempt(resolution, () =>
       voters === undefined ? checkStandalone(properties) : applyVoters(voters, properties, resolution)
     )
-    // Kafka verifies host names by default. That applies only if the controller listener uses TLS: other listeners'
-    // certificates may name other hosts.
+    // Verify host names by default, as Kafka does, but only if the controller listener uses TLS. The certificates of
+    // other listeners may name other hosts.
     const checksNames = usesTls(controller?.protocol ?? "PLAINTEXT")
     if (checksNames && !resolution.draft.broker.has(HOST_CHECK)) resolution.draft.broker.set(HOST_CHECK, "https")
   } else if (controller !== undefined) checkOwnPeerPort(controller, resolution)

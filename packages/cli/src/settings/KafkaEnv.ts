@@ -1,5 +1,6 @@
 /**
- * `--kafka-env`: translates the variables of the Apache, Confluent and Bitnami Kafka images into Kafka properties.
+ * `--kafka-env`: translates the variables of the Apache, Confluent and Bitnami Kafka Docker images into Kafka
+ * properties.
  *
  * This module only translates. `ServerProperties.ts` and `KafkaCluster.ts` decide whether a property is applied,
  * rejected, or accepted without effect.

@@ -48,8 +48,8 @@ export function checkListeners(values: NodeConfigValues, resolution: Resolution)
 }
 
 /**
- * Applies `--tls-client-ca`. Unlike Kafka's `ssl.client.auth`, it also covers SASL_SSL listeners, and requires a port
- * with TLS.
+ * Applies `--tls-client-ca`. Unlike Kafka's `ssl.client.auth`, the flag also covers SASL_SSL listeners, and is an error
+ * if no port uses TLS.
  */
 function applyClientCa(values: NodeConfigValues, { draft, origins, problems }: Resolution): void {
   const listeners = Result.getOrElse(listenersOf(values, values.broker), () => [])

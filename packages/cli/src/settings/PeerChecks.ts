@@ -64,8 +64,8 @@ function withoutSecret(values: NodeConfigValues, isExposed: boolean): ReadonlyAr
 }
 
 /**
- * Returns whether the authorizer allows anonymous nodes. Only then can Kafka's nodes form a cluster over a listener
- * without authentication.
+ * Returns whether the authorizer allows anonymous nodes. Kafka needs that to form a cluster over a listener without
+ * authentication, so the operator has already accepted the risk.
  */
 const allowsAnonymousNodes = (values: NodeConfigValues): boolean =>
   isAnonymousSuperUser(values) || values.broker.get("allow.everyone.if.no.acl.found")?.trim().toLowerCase() === "true"
@@ -87,19 +87,21 @@ function withSecret(values: NodeConfigValues, isExposed: boolean): ReadonlyArray
 }
 
 /**
- * Returns the peer host of a node that has listeners but no `--host`: the address at which the other nodes look for it.
+ * Returns the host that the peer port binds, for a node that has listeners but no `--host`. By default, it is the
+ * node's own address in `--peer`.
  */
 export function peerHostOf(values: NodeConfigValues, draft: Pick<Draft, "host">): Pick<NodeConfigValues, "peerHost"> {
   const own = values.peers?.find(({ node }) => node === values.nodeId)
   const hasListeners = values.listeners !== undefined || values.broker.has("listeners")
   if (own === undefined || values.peerHost !== undefined || draft.host !== undefined || !hasListeners) return {}
   const listeners = Result.getOrElse(listenersOf(values, values.broker), () => [])
-  // In a container the name in --peer may be an address that this host does not have.
+  // Prefer a listener's wildcard address, because in a container the name in --peer may resolve to an address that this
+  // host does not have.
   const wildcard = LOOPBACK.test(own.host) ? undefined : listeners.find(({ host }) => bindsEverywhere(host))
   return { peerHost: wildcard?.host ?? (own.host === "localhost" ? values.host : own.host) }
 }
 
-/** Reads the files that the draft names. `read` resolves a path and returns the file's text. */
+/** Reads the cluster secret files that the settings name. `read` resolves a path and returns the file's text. */
 export function secretsOf(
   { clusterSecretFile: current, previousClusterSecretFile: previous }: Draft,
   read: (path: string) => string

@@ -1,6 +1,6 @@
 /**
- * Determines whether a node restricts its clients. If it does, its admin port and its peer port must not offer a way
- * around that.
+ * Determines whether a node restricts its clients through authentication or authorization. If it does, its admin port
+ * and its peer port must be protected too, so that clients cannot bypass the restriction.
  */
 import { listenersOf, usesSasl, usesTls } from "@chronik-effect/server/config/Listeners.ts"
 import type { NodeConfigValues } from "@chronik-effect/server/config/NodeConfig.ts"

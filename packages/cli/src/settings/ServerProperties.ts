@@ -1,7 +1,7 @@
 /**
  * Applies Kafka's `server.properties` as the settings of this node. Keys with a different name in chronik-effect are
- * translated, broker configs are used as they are, and unsupported keys are listed in one warning. Unsupported security
- * settings are rejected, never ignored.
+ * translated, broker configs are used as they are, and unsupported keys are listed in one warning. An unsupported
+ * security setting is rejected, never ignored.
  */
 import { BROKER_CONFIGS } from "@chronik-effect/core/config/BrokerConfigDefinitions.ts"
 import { resolvePlaceholders } from "@chronik-effect/core/config/ConfigProviders.ts"
@@ -64,11 +64,17 @@ function resolveEarly(properties: Map<string, KafkaProperty>, { draft, environme
   }
 }
 
-/** Hides a name without dots, which is probably part of a key or password with an unescaped line break. */
+/**
+ * Returns the name for use in messages. A name that does not look like a config is hidden, because it is probably part
+ * of a private key or password with an unescaped line break.
+ */
 const nameToShow = (name: string): string =>
   /^[\w-]+(\.[\w-]+)+$|^[a-z]{1,12}$/.test(name) ? name : "(a line that is not a property)"
 
-/** Keys that must not be empty, as in Kafka. Their defaults would give the node another identity or less protection. */
+/**
+ * Keys that must not be empty, as in Kafka. Falling back to their defaults would give the node another identity or less
+ * protection.
+ */
 export const NEVER_EMPTY: ReadonlySet<string> = new Set([
   "node.id",
   "broker.id",
@@ -77,8 +83,8 @@ export const NEVER_EMPTY: ReadonlySet<string> = new Set([
 ])
 
 /**
- * Returns whether a property is ignored. Kerberos keys are passed on, because whether they are harmless depends on the
- * enabled mechanisms.
+ * Returns whether a property has no effect and is only listed in a warning. Kerberos keys are never ignored here,
+ * because they may matter, depending on the enabled SASL mechanisms.
  */
 const isIgnored = (name: string, value: string): boolean =>
   !BROKER_CONFIGS.has(name) && !KERBEROS_KEY.test(name) && ["harmless", "unknown"].includes(verdictOf(name, value).kind)
@@ -105,8 +111,8 @@ export const propertiesOfFile = (path: string, text: string): ReadonlyArray<Kafk
   }))
 
 /**
- * Reads the properties of one source into the draft. The last property of each name takes precedence. `source`
- * describes the source in messages.
+ * Reads the properties of one source into the draft (the settings read so far). The last property of each name takes
+ * precedence. `source` describes the source in messages.
  */
 export function applyKafkaProperties(
   given: ReadonlyArray<KafkaProperty>,

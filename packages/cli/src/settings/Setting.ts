@@ -28,7 +28,7 @@ export type Draft = {
 } & {
   /** Broker configs, by Kafka's names. */
   readonly broker: Map<string, string>
-  /** These files are read after all sources have been combined. */
+  /** The paths of secret files. The files are read after all sources have been combined. */
   clusterSecretFile?: string
   previousClusterSecretFile?: string
   adminHost?: string
@@ -235,7 +235,7 @@ export const SETTINGS: ReadonlyArray<Setting> = [
     doc: "Cluster ID, the same on all nodes. A new cluster generates one if this is not set",
     show: ({ clusterId }) => clusterId ?? "",
     read: (text, where, draft) => {
-      // Kafka also accepts any text, not only a UUID.
+      // Accept any printable text, not only a UUID, as Kafka does.
       if (!/^\P{C}{1,255}$/u.test(text.trim())) throw usage(`${where} must have 1 to 255 printable characters.`)
       draft.clusterId = text.trim()
     }

@@ -84,7 +84,10 @@ function applySources(input: SourceInput, resolution: Resolution): void {
   else warnOfKafkaEnv(input, resolution)
 }
 
-/** Expands `~/data`. A shell does not expand it after "=" or in a file, and a directory named "~" is never intended. */
+/**
+ * Expands `~` in a path such as `~/data`. A shell does not expand it after "=" or in a file, and a directory named "~"
+ * is never intended.
+ */
 const expandHome = (path: string, env: SourceInput["env"]): string => {
   const home = env.HOME ?? env.USERPROFILE
   return home !== undefined && /^~(?=$|[/\\])/.test(path) ? home + path.slice(1) : path
@@ -152,7 +155,10 @@ function applyEnvironment(env: SourceInput["env"], resolution: Resolution): void
   }
 }
 
-/** Applies a TOML file. The properties of a `server.properties` are returned instead, to be merged with `KAFKA_*` variables. */
+/**
+ * Applies a TOML file. If the file is a `server.properties`, returns its properties instead, so that the caller can
+ * merge them with the `KAFKA_*` variables.
+ */
 function applyFile(path: string, text: string, resolution: Resolution): ReadonlyArray<KafkaProperty> {
   const table = path.endsWith(".properties") || areProperties(text, isKafkaName) ? undefined : parseFile(path, text)
   if (table === undefined) return propertiesOfFile(path, text)

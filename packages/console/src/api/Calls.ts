@@ -74,8 +74,8 @@ export async function call<T extends CallTag>(
 }
 
 /**
- * Follows a stream, and passes on the values that arrive together in one call. Ends with the stream, or when `signal`
- * aborts.
+ * Reads a stream, and calls `onItems` once for each group of values that arrive together. Resolves when the stream ends
+ * or `signal` aborts.
  */
 export async function follow<T extends StreamTag>(
   tag: T,

@@ -8,7 +8,10 @@ import { Empty, Problem, Waiting } from "../parts/Notes.tsx"
 
 type Config = Success<"Configs">[number]
 
-/** The value is null both for a sensitive config and for an unset one. Only a config that is set has a source other than the default. */
+/**
+ * Returns the text for a config's value. The value is null both for a sensitive config and for an unset config. The
+ * source tells them apart, because an unset config always has the default source.
+ */
 const valueText = ({ value, source }: Config): string => value ?? (source === "default" ? "(not set)" : "(hidden)")
 
 export function ConfigsPage() {

@@ -130,7 +130,9 @@ const prettyPrinted = (text: string): string => {
   }
 }
 
-/** Pretty-printing would round numbers that are too large for JavaScript. */
+/**
+ * Whether the text may contain a number that is too large for JavaScript. Pretty-printing would round such a number.
+ */
 const hasLargeNumbers = (text: string): boolean => /\d{16}/.test(text)
 
 function RecordDetails({ record }: { readonly record: RecordItem }) {

@@ -1,5 +1,6 @@
 /**
- * The throughput and latency tiles of the connected node, computed from the growth of its counters between two samples.
+ * The throughput and latency tiles for the connected node. They are computed from the growth of the node's counters
+ * between two samples.
  */
 import { useRef } from "preact/hooks"
 import type { Success } from "../api/Calls.ts"
@@ -30,7 +31,10 @@ export function rateOf(before: Metrics | undefined, now: Metrics, name: string):
   return Math.max(0, ((sumOf(now, name) - sumOf(before, name)) / (now.atMs - before.atMs)) * 1_000)
 }
 
-/** Returns the upper bucket bound of a quantile of the values between two samples, in the metric's unit. */
+/**
+ * Estimates a quantile of the values that a histogram recorded between two samples. Returns the upper bound of the
+ * quantile's bucket, in the metric's unit.
+ */
 export function quantileOf(
   before: Metrics | undefined,
   now: Metrics,

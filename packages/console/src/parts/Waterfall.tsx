@@ -14,7 +14,10 @@ interface Range {
   readonly to: number
 }
 
-/** Returns the range of a trace. A pause may extend beyond the request on both sides; only the overlap is drawn. */
+/**
+ * Returns the time range of a trace. A pause (a stall of the node) may extend beyond the request on both sides; only
+ * the overlap is drawn.
+ */
 const rangeOf = ({ durationMs, spans }: Trace): Range => {
   const steps = spans.filter(({ kind }) => kind !== "pause")
   return {

@@ -6,8 +6,8 @@
  * /api/<Call>  one call as plain JSON       /rpc    the same calls over effect/rpc, as NDJSON
  * /api         the list of calls            others  see `Routes.ts`
  * ```
- * It is loaded on the first connection. `nodeRef` holds the node's services once the node serves clients. Until then, the
- * server reports only the node's state.
+ * This module is loaded on the first connection. `nodeRef` holds the node's services once the node serves clients.
+ * Until then, the server reports only the node's state.
  */
 import { Cause, Context, Effect, Fiber, type Scope } from "effect"
 import { NodeConfig } from "../config/NodeConfig.ts"
@@ -94,8 +94,8 @@ const respond = (
   })
 
 /**
- * Responds to a readiness probe. Probes need no key, so the response lists only the kinds of problems: their messages
- * name topics and files.
+ * Responds to a readiness probe. Probes need no key, so the response lists only the kinds of problems, without the
+ * messages, which name topics and files.
  */
 const readiness = (exchange: HttpExchange, node: NodeRef["node"]): Effect.Effect<void> => {
   if (node === undefined) return reply(exchange, 503, { status: "starting" })

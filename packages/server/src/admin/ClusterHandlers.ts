@@ -4,7 +4,7 @@ import * as ClusterAdmin from "../client/kafka/ClusterAdmin.ts"
 import { clusterHealth } from "../client/kafka/ClusterHealth.ts"
 import type { InternalClient } from "./InternalClient.ts"
 
-/** The limit that the admin API documents. */
+/** The maximum number of problems, and of unhealthy partitions, in a response. The admin API documents this limit. */
 const TROUBLE_MAX = 1_000
 
 export const clusterHandlers = (kafka: InternalClient) => ({

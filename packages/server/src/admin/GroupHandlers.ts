@@ -9,7 +9,7 @@ import { type InternalClient, pageOf } from "./InternalClient.ts"
 
 /** The number of groups whose lag is computed concurrently. Each group requests the end offsets of its partitions. */
 const CONCURRENCY = 4
-/** The value that Kafka's protocol uses. */
+/** The offset that Kafka's protocol uses for an unknown offset. */
 const UNKNOWN_OFFSET = -1
 
 interface ResetRequest {

@@ -1,10 +1,12 @@
 /**
  * Access control for the admin port.
  *
- * A web page from another origin must not control a broker through the user's browser. Such requests are recognized by
- * their `Origin` or `Sec-Fetch-Site` header or, after DNS rebinding, by a foreign `Host`. If an admin key is
- * configured, requests must present it. Otherwise the command line ensures that the port listens only on loopback, even
- * if the node generates keys.
+ * A web page from another origin must not control a broker through the user's browser. The guard therefore rejects
+ * requests whose `Origin` or `Sec-Fetch-Site` header shows another origin. Without a configured admin key, it also
+ * rejects a `Host` other than loopback, which indicates DNS rebinding.
+ *
+ * If an admin key is configured, requests must present it. Without a configured key, the command line ensures that the
+ * port listens only on loopback, even if the node generates its own keys.
  */
 import type { AdminSetting } from "../config/NodeConfig.ts"
 import { keyedHash, nonce, sameHash } from "../io/Secret.ts"
@@ -22,7 +24,10 @@ const OWN_HOST = /^(localhost|127(\.\d{1,3}){3}|\[::1\])(:\d+)?$/i
 
 const forbidden = (message: string): Rejection => ({ status: 403, _tag: "Forbidden", message })
 
-/** Strips either scheme, because the page is served over https behind a proxy that terminates TLS. */
+/**
+ * Returns the host of an origin. The scheme is ignored, because the page may be served over https by a proxy that
+ * terminates TLS.
+ */
 const hostOf = (origin: string | ReadonlyArray<string>): string => String(origin).replace(/^https?:\/\//, "")
 
 /**

@@ -35,8 +35,8 @@ const strict = new TextDecoder("utf-8", { fatal: true, ignoreBOM: true })
 const lenient = new TextDecoder()
 
 /**
- * Decodes UTF-8, or returns undefined if the bytes are invalid. Truncation may split a character; its remainder is
- * dropped.
+ * Decodes UTF-8, or returns undefined if the bytes are invalid. If truncation has split the last character, its bytes
+ * are dropped.
  */
 const textOf = (bytes: Uint8Array, isTruncated: boolean): string | undefined => {
   for (let dropped = 0; dropped < (isTruncated ? 4 : 1); dropped++) {
@@ -127,7 +127,8 @@ const readTopic = (kafka: InternalClient, request: RecordsRequest) =>
         const wanted = found.filter(
           (record) => record.offset < endOf(record.partition) && (search === "" || has(record, search))
         )
-        // Do not wait for records that an open transaction holds back.
+        // Without `follow`, stop when a read makes no progress, instead of waiting for records that an open transaction
+        // holds back.
         const isOver = !follow && [...reader.positions.values()].join() === before
         return [wanted, isOver ? Option.none() : Option.some(open.filter(isOpen))] satisfies Page as Page
       })

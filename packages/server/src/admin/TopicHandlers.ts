@@ -1,4 +1,7 @@
-/** Admin handlers for topics. They read from the metadata image, and make changes through the Kafka protocol. */
+/**
+ * Admin handlers for topics. They read from this node's copy of the cluster metadata, and make changes through the
+ * Kafka protocol.
+ */
 import { NotFound } from "@chronik-effect/core/admin/AdminErrors.ts"
 import type { PartitionImage, TopicImage } from "@chronik-effect/core/metadata/MetadataImage.ts"
 import { Effect } from "effect"

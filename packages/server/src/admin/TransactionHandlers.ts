@@ -6,7 +6,7 @@ import type { Rpc } from "effect/rpc"
 import * as TransactionAdmin from "../client/kafka/TransactionAdmin.ts"
 import { type InternalClient, pageOf } from "./InternalClient.ts"
 
-/** The default that the admin API documents. */
+/** The default idle time after which a transaction is checked for hanging. The admin API documents this value. */
 const HANGING_MS = 15 * 60_000
 
 const summaryOf = ({ transactionalId, transactionState, producerId }: TransactionAdmin.ListedTransaction) => ({
@@ -46,7 +46,8 @@ export const transactionHandlers = (kafka: InternalClient) => ({
     const open = yield* kafka((client) => TransactionAdmin.openTransactions(client, topic, partition))
     const found = open.find(({ producer }) => producer.currentTxnStartOffset === offset)
     if (found === undefined) return yield* new NotFound({ message: `No open transaction starts at ${place}.` })
-    // A live transaction could be aborted here and committed in its other partitions, which would break atomicity.
+    // Abort only a hanging transaction. A live transaction could be aborted in this partition and committed in its
+    // other partitions, which would break atomicity.
     const hanging = yield* kafka((client) => TransactionAdmin.hangingAmong(client, [found]))
     if (hanging.length === 0) {
       return yield* new InvalidInput({

@@ -1,8 +1,8 @@
 /**
  * Metrics for partitions, their replicas, and per-topic traffic.
  *
- * **Bounds** The topic is a label of several metrics, so at most `TOPICS_MAX` topics are exported. Free slots go to the
- * busiest topics. A topic keeps its slot until it is deleted, so that its counters stay continuous.
+ * **Bounds** Each topic adds a series to several metrics, so at most `TOPICS_MAX` topics are exported. Free slots go to
+ * the busiest topics. A topic keeps its slot until it is deleted, so that its counters stay continuous.
  * `chronik_topics_unnamed` counts the omitted topics.
  */
 import type { MetadataImage } from "@chronik-effect/core/metadata/MetadataImage.ts"
@@ -14,7 +14,10 @@ import type { Partitions } from "../../replication/Partitions.ts"
 
 export const TOPICS_MAX = 100
 const MICROS = 1e-6
-/** The number of partitions per event-loop tick. Each partition inspects its batches in the log. */
+/**
+ * The number of partitions that are measured per event-loop tick. Measuring a partition inspects its batches in the
+ * log.
+ */
 const PARTITIONS_PER_TICK = 256
 
 interface TopicSums {

@@ -1,6 +1,7 @@
 /**
- * Sends one signal to a collector, with the retries that OTLP/HTTP prescribes. Effect's exporter is not used, because
- * it retries every 5xx, discards the response, and drops data without reporting how much.
+ * Sends one signal (traces or metrics) to an OpenTelemetry collector, with the retries that OTLP/HTTP prescribes.
+ * Effect's exporter is not used, because it retries every 5xx, discards the response, and drops data without reporting
+ * how much.
  *
  * @see https://opentelemetry.io/docs/specs/otlp/#otlphttp-response
  */

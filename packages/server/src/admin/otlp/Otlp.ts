@@ -1,8 +1,9 @@
 /**
- * Exports metrics and traces to an OpenTelemetry collector, one supervised fiber per signal.
+ * Exports metrics and traces to an OpenTelemetry collector, with one supervised fiber for each of the two signals.
  *
- * Each period sends all metrics and a bounded number of requests: those that carry a sampled `traceparent`, a random sample, and the
- * slowest, the failed and the newest. There is no queue: a fiber builds its next export when the last one has been sent or dropped.
+ * Each export sends all metrics, or the traces of a bounded number of requests: requests that carry a sampled
+ * `traceparent`, a random sample, and the slowest, failed and newest requests. There is no queue: a fiber builds its
+ * next export when the previous export has been sent or dropped.
  */
 import type { Trace } from "@chronik-effect/core/admin/TraceRpcs.ts"
 import { Prng } from "@chronik-effect/core/base/Prng.ts"

@@ -1,4 +1,7 @@
-/** The `partial_success` of a collector's response: how many items it rejected and why. Traces and metrics have the same shape. */
+/**
+ * Decodes the `partial_success` field of a collector's response: how many items the collector rejected, and why. The
+ * field is the same for traces and metrics.
+ */
 import { Option, Schema } from "effect"
 
 export interface Rejection {
@@ -30,7 +33,10 @@ function ofJson(body: Uint8Array): Rejection {
   }
 }
 
-/** The varint and length-delimited fields of a protobuf message, by field number, up to the first field of another type. */
+/**
+ * Returns the varint and length-delimited fields of a protobuf message, by field number. It stops at the first field of
+ * another type.
+ */
 function fieldsOf(bytes: Uint8Array): ReadonlyMap<number, number | Uint8Array> {
   const fields = new Map<number, number | Uint8Array>()
   let at = 0

@@ -1,8 +1,8 @@
 /**
  * Requests the other nodes' parts of a trace over the peer port. No admin key is involved.
  *
- * A node is skipped if it is disconnected, is slow, or runs a release without tunnels. The trace is then incomplete
- * rather than late.
+ * A node is skipped if it is disconnected, is slow, or runs a release without tunnels (byte streams over the peer
+ * connection). The trace is then incomplete rather than late.
  */
 import type { Trace } from "@chronik-effect/core/admin/TraceRpcs.ts"
 import { Deferred, Effect, Option } from "effect"
@@ -42,7 +42,8 @@ export const makeCallNode: Effect.Effect<CallNode> = Effect.map(Effect.serviceOp
   }, Effect.scoped)
   return (node, call) =>
     exchange(node, call).pipe(
-      // For `Traces`, the other node calls its own followers, and may wait for one that is down.
+      // `Traces` gets twice the timeout, because the other node calls its own followers and may wait for one that is
+      // down.
       Effect.timeout(call._tag === "Traces" ? 2 * TIMEOUT_MS : TIMEOUT_MS),
       Effect.catchCause((cause) =>
         Effect.as(Effect.logDebug(`Node ${node} did not send its part of a trace`, cause), undefined)

@@ -1,5 +1,6 @@
 /**
- * Derives the consecutive stages of a request from its flight recorder row, each with the component that did the work.
+ * Derives the consecutive stages of a request, each with the component that did the work. The input is the request's
+ * row of timestamps in the flight recorder (`observe/Recorder`).
  */
 import type { TraceSpan } from "@chronik-effect/core/admin/TraceRpcs.ts"
 import { ProduceApi } from "@chronik-effect/core/protocol/messages/00_Produce.ts"

@@ -1,6 +1,6 @@
 /**
- * Builds a trace from a flight recorder row: the request's stages, the concurrent work of the followers, any stalls,
- * and a summary of what took the most time.
+ * Builds a trace from a request's row of timestamps in the flight recorder (`observe/Recorder`). A trace has the
+ * request's stages, the concurrent work of the followers, any stalls, and a summary of what took the most time.
  */
 import type { Trace, TraceSpan } from "@chronik-effect/core/admin/TraceRpcs.ts"
 import { errorName } from "@chronik-effect/core/model/ErrorCode.ts"
@@ -106,12 +106,12 @@ const overlap = (a: TraceSpan, b: TraceSpan): number =>
 const longest = (spans: ReadonlyArray<TraceSpan>): TraceSpan | undefined =>
   spans.reduce<TraceSpan | undefined>((a, b) => (a === undefined || lengthOf(b) > lengthOf(a) ? b : a), undefined)
 
-/** A pause explains a stage if it covers more than this fraction of it. */
+/** A stall is reported as the cause of a slow stage if it covers more than this fraction of the stage. */
 const EXPLAINS = 0.5
 
 /**
- * Summarizes the longest stage, or the stall that explains it, on this node or on the follower that the request waited
- * for.
+ * Returns the main cause of a request's latency: the longest stage, or a stall that covers most of that stage. If the
+ * request waited for a follower, the cause may be on that follower.
  */
 const causeOf = (spans: ReadonlyArray<TraceSpan>, node: number): string => {
   const stage = longest(spans.filter(({ kind, name }) => kind === "stage" && name !== "wait"))

@@ -1,6 +1,6 @@
 /**
- * Admin handlers for traces. They build traces on demand from the flight recorder's rows, and add the spans of other
- * nodes.
+ * Admin handlers for traces. They build traces on demand from the flight recorder (`observe/Recorder`), which has one
+ * row of timestamps per request, and add the spans of other nodes.
  */
 import { InvalidInput, NotFound } from "@chronik-effect/core/admin/AdminErrors.ts"
 import type { Trace } from "@chronik-effect/core/admin/TraceRpcs.ts"
@@ -55,7 +55,10 @@ const latencyMicros = (row: Float64Array): number => {
   return Math.max(row[At.responded]!, row[At.sent]!) - row[At.received]! + row[At.stalled]! - waited
 }
 
-/** Removes duplicates. A request may be kept twice: when its response was ready, and when the client had read it. */
+/**
+ * Removes duplicates. The recorder may keep a request twice: when its response was ready, and when the client had read
+ * the response.
+ */
 const deduplicate = (all: ReadonlyArray<Recorded>): Array<Recorded> => {
   const last = new Map<number, Recorded>()
   for (const one of all) {
@@ -66,8 +69,8 @@ const deduplicate = (all: ReadonlyArray<Recorded>): Array<Recorded> => {
 }
 
 /**
- * Returns the slowest requests that are still in the ring. In a minute with many slow requests, they may not be among
- * the few that are kept.
+ * Returns the slowest requests in the recorder's ring of recent requests. The recorder keeps only a few slow requests
+ * per minute beyond that ring, so in a minute with many slow requests the ring may have more.
  */
 const slowestInRing = (recorder: Recorder, isWanted: (row: Float64Array) => boolean): ReadonlyArray<Recorded> => {
   const micros: Array<number> = []
@@ -97,7 +100,7 @@ const rowsOf = (
       )
 }
 
-/** Fetches the followers' parts of these rows, with one request per node. */
+/** Fetches the followers' timings for these requests, with one call per node. */
 const partsOf = (
   rows: ReadonlyArray<Recorded>,
   sources: Sources
@@ -150,8 +153,8 @@ const replicaWrite = (recorder: Recorder, pauses: Pauses, stream: number, endOff
 }
 
 /**
- * Fetches the traces of the other nodes. An address may lead back to this node, so traces from any other than the
- * intended node are dropped.
+ * Fetches the traces of the other nodes. Only traces of the node that was called are kept, because an address may lead
+ * back to this node.
  */
 const tracesOfOtherNodes = (
   { callNode, others }: Sources,

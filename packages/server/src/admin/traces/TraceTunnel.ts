@@ -1,6 +1,6 @@
 /**
- * The server side of `OtherNodes`: one JSON request and one JSON response per tunnel. The handlers are loaded on the
- * first request.
+ * The server side of `OtherNodes`. Each tunnel (a byte stream over the peer connection) carries one JSON request and
+ * one JSON response. The handlers are loaded on the first request.
  */
 import { Effect } from "effect"
 import type { ClientSocket, ClientSocketHandlers } from "../../io/NetClient.ts"

@@ -32,8 +32,8 @@ export function parseTraceparent(text: string): TraceContext | undefined {
 }
 
 /**
- * Calls `visit` with each valid header in the batch that holds `offset`, until it returns false. The search is charged to `budget`.
- * A batch that exceeds the budget or is no longer in memory is skipped.
+ * Calls `visit` with each valid header in the batch that holds `offset`, until `visit` returns false. The searched
+ * bytes are subtracted from `budget`. A batch that exceeds the budget or is no longer in memory is skipped.
  */
 export function visitTraceparents(
   { store }: Partition,
