@@ -28,7 +28,10 @@ function install(): void {
   writeFileSync(join(folder, "package.json"), JSON.stringify({ name: "empty", private: true, type: "module" }))
   npm(["install", "--offline", "--no-audit", "--no-fund", join(folder, packed.filename)], folder)
   const installed = readdirSync(join(folder, "node_modules")).filter((name) => !name.startsWith("."))
-  check(installed.join() === "chronik-effect", `the package installs no other packages (found: ${installed.join(", ")})`)
+  check(
+    installed.join() === "chronik-effect",
+    `the package installs no other packages (found: ${installed.join(", ")})`
+  )
   const chunks = join(folder, "node_modules/chronik-effect/packages/cli/dist/chunks")
   const terminal = readdirSync(chunks).find((name) => name.startsWith("ClusterDev-"))
   check(terminal !== undefined, "`cluster dev` has a chunk of its own")

@@ -87,7 +87,7 @@ export async function startBroker(options: BrokerOptions = {}): Promise<Broker> 
     admin: node.report.admin === undefined ? undefined : `${node.report.admin.host}:${node.report.admin.port}`,
     readyMs: node.report.readyMs,
     failed: new Promise((fail) => {
-      // `node.failed` also resolves when the node is closed, which is not a failure.
+      // Ignore a failure that is reported after `close` was called.
       void node.failed.then((reason) => closing || fail(reason))
     }),
     close,

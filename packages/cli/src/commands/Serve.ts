@@ -182,7 +182,7 @@ function untilStopped(config: NodeConfigValues, node: RunningNode, signals: Sign
       stop(0)
     }
     node.failed.then((reason) => {
-      // `failed` may also resolve during a graceful shutdown, which is not a failure.
+      // Ignore a failure that is reported while the node is already stopping.
       if (stopping) return
       failed(`The node has to stop: ${reason}`)
       stop(EXIT_FAILED)

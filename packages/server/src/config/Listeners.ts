@@ -88,7 +88,10 @@ export const protocolMap = (broker: ReadonlyMap<string, string>): ReadonlyMap<st
   return protocols
 }
 
-/** Checks that a listener not defined by `listeners` has at least the protection that the protocol map specifies. */
+/**
+ * Checks that each listener has at least the protection that the protocol map specifies. It is for listeners that do
+ * not come from Kafka's `listeners` config, and so have their own protocol.
+ */
 const checkProtocols = (
   listeners: ReadonlyArray<ListenerSetting>,
   protocols: ReadonlyMap<string, string>

@@ -2,8 +2,8 @@
  * The key stores and trust stores that were set at run time (`listener.name.X.ssl.keystore.location` through
  * AlterConfigs).
  *
- * Ports are bound before the metadata log is open, so they cannot read the log. They read this object instead, and
- * `metadata/StoreChanges.ts` keeps it up to date.
+ * These configs are stored in the metadata log, but the TLS ports are bound before that log is open. The ports
+ * therefore read this object instead, and `metadata/StoreChanges.ts` keeps it up to date.
  */
 export type StoreValues = ReadonlyMap<string, string>
 

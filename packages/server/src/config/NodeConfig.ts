@@ -59,10 +59,10 @@ export interface AdminSetting {
   readonly generated?: GeneratedKeys | undefined
 }
 
-/** Admin keys that `serve` generates. It publishes them when the node calls these hooks. */
+/** The admin keys that `serve` generates, and the hooks that the node calls so that `serve` can publish them. */
 export interface GeneratedKeys {
   readonly accepted: ReadonlyArray<Uint8Array>
-  /** Returns the proof for the client's challenge, if the request headers contain one. */
+  /** Returns the proof that this node knows the generated key, if the request headers contain a client's challenge. */
   readonly prove: (headers: Readonly<Record<string, unknown>>) => string | undefined
   readonly onBound: (address: string, port: number) => void
   /** Called when the data directory is formatted and locked, and the node is about to report that it is ready. */
@@ -140,7 +140,7 @@ export interface NodeConfigValues extends NodeSettings {
   readonly broker: ReadonlyMap<string, string>
 }
 
-/** Static broker configs are unknown or invalid. `problems` has one message for each. */
+/** The error for static broker configs that are unknown or invalid. `problems` has one message for each config. */
 export class InvalidNodeConfig extends Data.TaggedError("InvalidNodeConfig")<{
   readonly problems: ReadonlyArray<string>
 }> {
@@ -191,7 +191,7 @@ export class NodeConfig extends Context.Service<NodeConfig, NodeConfigShape>()("
     Layer.effect(NodeConfig, Effect.fromResult(makeNodeConfig(values)))
 }
 
-/** Hosts that bind all interfaces. Other hosts cannot connect to them if they are advertised. */
+/** The wildcard addresses, which bind all interfaces. Clients cannot connect to them, so they cannot be advertised. */
 const WILDCARDS: ReadonlySet<string> = new Set(["0.0.0.0", "::", "[::]", "*", ""])
 
 /** Returns whether the host binds all interfaces, in which case it cannot be advertised. */

@@ -1,6 +1,6 @@
 /** Where and how a node exports metrics and traces over OTLP/HTTP. */
 
-/** The destination of one signal. */
+/** The destination of one signal (traces or metrics). */
 export interface OtlpTarget {
   /** The full URL, including the path. It has no credentials, because it appears in the log. */
   readonly url: string

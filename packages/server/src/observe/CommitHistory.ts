@@ -2,8 +2,8 @@
  * The history of the WAL's group commits: when each block was written and when it became durable, looked up by WAL
  * address.
  *
- * An append therefore needs no notification to learn its timing. It remembers its address, and looks the timing up here
- * later.
+ * With this history, an append needs no notification to learn its timing. The request's record keeps the append's WAL
+ * address, and the timing is looked up here later.
  */
 import { Ring } from "./Rows.ts"
 
@@ -36,7 +36,8 @@ export class CommitHistory {
       if (endAt(middle) <= address) low = middle + 1
       else high = middle
     }
-    // The start address of the oldest retained commit is unknown.
+    // Once older commits have been overwritten, the oldest retained commit is not a safe match, because its start
+    // address is unknown.
     if (low === count || (low === oldest && oldest > 0)) return undefined
     const at = (low % CAPACITY) * COLUMNS
     this.#found.writtenMicros = rows[at + 1]!

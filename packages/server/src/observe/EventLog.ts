@@ -28,7 +28,7 @@ export class EventLog {
 
   add(kind: EventKind, text: string, facts: EventFacts = {}): void {
     this.#events.push({ id: this.#next++, atMicros: monotonicMicros(), kind, text, facts })
-    // Trim in bulk: dropping 1,000 events costs as much as dropping one.
+    // Trim in bulk, because each trim copies the array, however many events it drops.
     if (this.#events.length >= 2 * KEPT_MAX) this.#events = this.#events.slice(-KEPT_MAX)
     for (const listener of [...this.#listeners]) listener()
   }
@@ -57,7 +57,7 @@ export class EventLog {
   }
 }
 
-/** One per node. Components that are started outside a node share a default. */
+/** The node's event log. Components that are started outside a node share a default instance. */
 export const Events: Context.Reference<EventLog> = Context.Reference("chronik/Events", {
   defaultValue: () => new EventLog()
 })

@@ -36,7 +36,7 @@ export interface FiberOptions {
   /** The component of the node that the fiber belongs to. Default: the component of its parent. */
   readonly part?: string | undefined
   readonly waits?: WaitDescriptions | undefined
-  /** Returns the number of messages in the fiber's mailbox. */
+  /** Returns the number of messages in the fiber's mailbox (its input queue). */
   readonly mailbox?: (() => number) | undefined
 }
 
@@ -100,7 +100,10 @@ export class FiberEntry implements Supervisor.Supervisor {
     this.parent = parent?.options.name ?? null
   }
 
-  /** The first fiber is the entry's own. Its short-lived children report here too, and are ignored. */
+  /**
+   * Remembers the first fiber that starts, which is the fiber that this entry describes. Its short-lived children
+   * report here too, and are ignored.
+   */
   onStart(fiber: Fiber.Fiber<unknown, unknown>): void {
     this.#fiber ??= fiber
   }
@@ -230,7 +233,7 @@ export class FiberRegistry {
   }
 }
 
-/** One per node. Components that are started outside a node share a default. */
+/** The node's fiber registry. Components that are started outside a node share a default instance. */
 export const Fibers: Context.Reference<FiberRegistry> = Context.Reference("chronik/Fibers", {
   defaultValue: () => new FiberRegistry()
 })

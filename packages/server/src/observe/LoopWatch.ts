@@ -34,8 +34,8 @@ export class LoopWatch {
   #running = false
   #dueMicros = 0
   /**
-   * The start of the last stall, until the data that arrived during it has been read. Timers run before sockets are
-   * polled.
+   * When the last stall started. It is kept until the data that arrived during the stall has been read, because Node
+   * runs timers before it polls sockets.
    */
   #stalledSince: number | undefined
 

@@ -1,12 +1,13 @@
 /**
- * The measurements that all layers record as they work: plain numbers and preallocated histograms, one set per node.
+ * The measurements that the node's components record as they work: plain numbers and preallocated histograms, one set
+ * per node.
  *
- * It holds only values that cannot be computed later. Values that a service knows anyway (connections, log end offsets,
- * in-sync replicas) are read from that service on a scrape (`admin/metrics`), and cost nothing until then. Times are in
- * microseconds.
+ * The set holds only values that cannot be computed later. Values that a service knows anyway (connections, log end
+ * offsets, in-sync replicas) are read from that service on a scrape (`admin/metrics`), and cost nothing until then.
+ * Times are in microseconds.
  *
- * It is a context reference, not a service: a layer that is built without a node, as in a test, writes to a default set
- * that nothing reads.
+ * `Measures` is a context reference, not a service, so it has a default. A component that is built without a node, as
+ * in a test, writes to that default set, which nothing reads.
  */
 import { Context } from "effect"
 import { durations, Histogram } from "./Histogram.ts"
@@ -69,8 +70,8 @@ export class MeasureSet {
   produced(received: number, appended: number, written: number, durable: number, committed: number): void {
     if (!this.enabled || appended === 0) return
     this.produceAppend.record(appended - received)
-    // The times are those of the block that completed the request. If the request completed for another reason, they
-    // belong to a different block.
+    // Skip the remaining stages if the times are out of order. The times come from the WAL block that completed the
+    // request. If the request completed for another reason, they belong to a different block.
     if (written < appended || durable < written || committed < durable) return
     this.produceWrite.record(written - appended)
     this.produceSync.record(durable - written)

@@ -109,7 +109,8 @@ const histogramSample = (labels: Labels, histogram: Histogram, scale: number): S
   let count = 0
   histogram.counts.forEach((each, i) => {
     count += each
-    // 2^i microseconds is not a round number of seconds. Six digits are enough to keep the bounds distinct.
+    // Round the bound, because 2^i microseconds is not a round number of seconds. Six digits are enough to keep the
+    // bounds distinct.
     buckets.push({ atMost: Number((histogram.boundAt(i) * scale).toPrecision(6)), count })
   })
   return { labels, value: count, sum: histogram.sum * scale, buckets }

@@ -52,7 +52,7 @@ export class ProblemList {
   }
 }
 
-/** One per node. Components that are started outside a node share a default. */
+/** The node's problem list. Components that are started outside a node share a default instance. */
 export const NodeHealth: Context.Reference<ProblemList> = Context.Reference("chronik/NodeHealth", {
   defaultValue: () => new ProblemList()
 })

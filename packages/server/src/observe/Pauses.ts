@@ -13,7 +13,7 @@ export interface Pause {
   readonly toMicros: number
 }
 
-/** Shorter pauses are not recorded, because they explain nothing. */
+/** Shorter pauses are not recorded, because they are too short to explain a slow request. */
 export const PAUSE_MICROS_MIN = 5_000
 const CAPACITY = 1_024
 const KINDS: ReadonlyArray<PauseKind> = ["event-loop", "garbage-collection", "disk"]
@@ -43,7 +43,10 @@ export class PauseRing {
   }
 }
 
-/** The tolerance between the end of an event loop stall and the end of a disk operation whose completion it delayed. */
+/**
+ * The tolerance for matching the end of an event loop stall with the end of a disk operation. Within it, the stall is
+ * taken to have delayed the operation's completion.
+ */
 const SLACK_MICROS = 2_000
 
 /** The stalls that may have affected a node's requests. */

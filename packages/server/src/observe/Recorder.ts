@@ -1,5 +1,6 @@
 /**
- * The flight recorder stores when each request passed each stage. It is always on, and costs a few stores per request.
+ * The flight recorder stores when each request passed each stage, as one row of numbers per request. It is always on,
+ * and costs a few memory writes per request. Four columns of a row depend on the API:
  *
  * | API | first | second | third | fourth |
  * |---|---|---|---|---|
@@ -7,9 +8,10 @@
  * | Fetch | long poll started | long poll ended | | |
  * | others | handling started | called the metadata log or a coordinator | got its response | which of the two |
  *
- * One ring holds the newest requests, and another holds this node's writes as a follower. `Hour`s keep the slowest and
- * the failed requests per API and minute. Callers pass timestamps that they already have. Data that requests share (the
- * WAL block, the acknowledgments of other nodes) is recorded once, and joined when a row is read or kept.
+ * One ring buffer holds the newest requests, and another holds this node's writes as a follower. In addition, the
+ * slowest and the failed requests of each API and minute are kept for an hour (`Hour`). Callers pass timestamps that
+ * they already have. Data that requests share (the WAL block, the acknowledgments of other nodes) is recorded once, and
+ * is joined with a row when the row is read or kept.
  *
  * `admin/` builds traces and their texts from these rows on demand.
  */
@@ -24,7 +26,7 @@ const ACKNOWLEDGED = 4_096
 const ACK_COLUMNS = 4
 /** API keys are small numbers. */
 const KEY_MASK = 127
-/** How many requests to search back for the one whose response the client is not reading. */
+/** The number of recent requests that `unreadResponse` searches. */
 const SEARCH_BACK_MAX = 1_024
 
 export interface RecordedRequest {
@@ -54,7 +56,10 @@ export interface Recorded extends Extra {
   readonly row: Float64Array
 }
 
-/** The partitions of a Produce request, as in its response. A row has space for only one of them. */
+/**
+ * The partitions of a Produce request, as in its response. They are passed to listeners, because a row has space for
+ * only one partition.
+ */
 export type Produced = ReadonlyArray<{
   readonly name?: string | undefined
   readonly topicId?: string | undefined
@@ -94,7 +99,10 @@ export class Recorder {
 
   // --- Recording
 
-  /** Records a completed request. `waitedMicros` is the time that it waited at the client's request. */
+  /**
+   * Records a completed request. `waitedMicros` is the time that it waited because the client asked for that, as in a
+   * long poll.
+   */
   responded(
     request: RecordedRequest,
     respondedMicros: number,
@@ -116,7 +124,7 @@ export class Recorder {
     const place = sequence % REQUESTS
     const at = place * COLUMNS
     const { apiKey, clientId, receivedAtMicros, stalledMicros } = request
-    // Literal indexes, in the order of `At`: looking each one up there would double the cost.
+    // The indexes are literals, in the order of `At`, because looking each one up in `At` would double the cost.
     rows[at] = sequence
     rows[at + 1] = apiKey
     rows[at + 2] = request.connection.id
@@ -134,7 +142,7 @@ export class Recorder {
     rows[at + 14] = endOffset
     rows[at + 15] = address
     rows[at + 16] = stalledMicros
-    // The client id rarely changes. Skipping the store then avoids the garbage collector's write barrier.
+    // Write the client id only if it has changed, which is rare. That avoids the garbage collector's write barrier.
     if (this.#clients[place] !== clientId) this.#clients[place] = clientId
     const micros = respondedMicros - receivedAtMicros + stalledMicros - waitedMicros
     if (errorCode !== 0 || respondedMicros >= this.#minuteEnd || micros > this.#slowEnough[apiKey & KEY_MASK]!) {
@@ -157,7 +165,10 @@ export class Recorder {
   }
 
   #keptAt = 0
-  /** One shared function, because a closure per row would allocate. */
+  /**
+   * Copies the row at `#keptAt` into a slot that is kept for an hour. It is one shared function, because a closure per
+   * row would allocate.
+   */
   readonly #keep = (kept: Kept<Extra>): void => {
     const { row, clientId, acknowledged } = this.#read(this.#requests.rows, this.#keptAt)
     kept.row.set(row)
@@ -245,7 +256,7 @@ export class Recorder {
     const row = rows.slice(at, at + COLUMNS)
     const address = row[At.address]!
     const commit = address < 0 ? undefined : this.commits.of(address)
-    // A group commit that completed after the response was not part of the request.
+    // Use the group commit only if it completed before the response. A later commit was not part of the request.
     if (commit !== undefined && commit.durableMicros <= row[At.responded]!) {
       row[At.second] = commit.writtenMicros
       row[At.third] = commit.durableMicros
@@ -272,8 +283,8 @@ export class Recorder {
   }
 
   /**
-   * Returns those of the newest `n` requests that pass `isWanted`, newest first. The filter sees the row before it is
-   * joined.
+   * Returns the requests among the newest `n` that pass `isWanted`, newest first. The filter sees the raw row, without
+   * the times of its group commit.
    */
   last(n: number, isWanted: (row: Float64Array) => boolean = () => true): ReadonlyArray<Recorded> {
     const { rows, count, oldest } = this.#requests
@@ -320,7 +331,7 @@ export class Recorder {
   }
 }
 
-/** One per node. Components that are started outside a node share a default. */
+/** The node's flight recorder. Components that are started outside a node share a default instance. */
 export const FlightRecorder: Context.Reference<Recorder> = Context.Reference("chronik/FlightRecorder", {
   defaultValue: () => new Recorder()
 })

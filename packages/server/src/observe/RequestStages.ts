@@ -1,6 +1,6 @@
 /**
- * The stage times of a request with a forked handler. The components that the handler calls write them, and they are
- * read when the response is ready.
+ * The stage times of a request whose handler runs in its own fiber. The metadata log or the coordinator that the
+ * handler calls records these times, and they are read when the response is ready.
  */
 import { Context } from "effect"
 import { monotonicMicros } from "../io/EventLoopTick.ts"

@@ -1,8 +1,10 @@
 /**
- * The flight recorder's storage: rows of numbers in preallocated rings, and the few rows that are kept for an hour.
+ * The flight recorder's storage: rows of numbers in preallocated ring buffers, and the few rows that are kept for an
+ * hour.
  *
- * Writing a row costs only its stores. The slowest and the first failed rows of each minute are copied aside, which
- * costs most rows one comparison. A minute's memory is allocated with its first row, and reused an hour later.
+ * Writing a row allocates nothing. The slowest rows and the first failed rows of each minute are also copied to that
+ * minute's slots. For most rows, that check costs one comparison. A minute's memory is allocated with its first row,
+ * and reused an hour later.
  */
 
 /** The columns of a row. Times are from `monotonicMicros`, or 0 if the stage did not occur. */
@@ -19,7 +21,7 @@ export const At = {
   third: 8,
   fourth: 9,
   responded: 10,
-  /** When the client had read the response. Set only if it did not read it at once. */
+  /** When the client finished reading the response. Set only if the client did not read the response at once. */
   sent: 11,
   errorCode: 12,
   /** The partition's log id in the WAL, or -1. */
@@ -56,7 +58,10 @@ export class Ring {
   }
 }
 
-/** A kept row, with a copy of the data that the rings will have overwritten by the time it is read. */
+/**
+ * A row that is kept for an hour. `extra` is a copy of related data, which the ring buffers will have overwritten by
+ * the time the row is read.
+ */
 export interface Kept<Extra> {
   readonly row: Float64Array
   extra: Extra | undefined

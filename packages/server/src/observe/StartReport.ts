@@ -57,7 +57,7 @@ export interface StartReport {
   /** The admin port, if there is one. */
   readonly admin?: AdminAddress | undefined
   readonly durability: Durability
-  /** Set on a cluster node that acknowledges config changes before a quorum has them. */
+  /** Set if this cluster node acknowledges config changes before a quorum has them (`metadata.acks=leader`). */
   readonly metadataAcks?: "leader" | undefined
   /** An absolute path. Undefined for an ephemeral node. */
   readonly dataDir?: string | undefined

@@ -122,7 +122,8 @@ export const deleteTopic = (client: KafkaClient, name: string): Effect.Effect<vo
       const code = deleted?.errorCode ?? ErrorCode.UNKNOWN_SERVER_ERROR
       if (code === ErrorCode.NONE) return
       const error = brokerError(code, `Deleting topic ${name}`, deleted?.errorMessage)
-      // The error is retriable for a caller that waits for a topic to appear, but here it is final.
+      // A caller that waits for a topic to appear retries UNKNOWN_TOPIC_OR_PARTITION, but for a deletion that error is
+      // final.
       return yield* code === ErrorCode.UNKNOWN_TOPIC_OR_PARTITION ? notRetriable(error) : error
     })
   )

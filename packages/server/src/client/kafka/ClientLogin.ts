@@ -1,8 +1,8 @@
 /**
  * SASL authentication for the client: SCRAM, or PLAIN for brokers that offer nothing else.
  *
- * SCRAM does not send the password, and the broker must prove that it knows the credentials too. A broker that cannot
- * is rejected.
+ * SCRAM does not send the password, and the broker must prove that it knows the credentials too. The client rejects a
+ * broker that cannot prove it.
  */
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import { SaslHandshakeApi } from "@chronik-effect/core/protocol/messages/17_SaslHandshake.ts"

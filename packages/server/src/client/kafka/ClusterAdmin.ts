@@ -108,7 +108,8 @@ const listReassignments = Effect.fnUntraced(function* (connection: Connection) {
 export const clusterStatus = (client: KafkaClient): Effect.Effect<ClusterStatus, ClientError> =>
   client.atAny(() =>
     Effect.gen(function* () {
-      // Metadata comes first, because that call skips brokers that are disconnected from the controller.
+      // Fetch the metadata first: that call finds out which brokers are disconnected from the controller, so that
+      // `client.any` avoids them.
       const { topics } = yield* client.metadata(null)
       const connection = yield* client.any
       const cluster = yield* describe(connection)

@@ -38,7 +38,10 @@ export interface ClusterHealth extends ClusterStatus {
 }
 
 const LIVE_NODE_TIMEOUT_MS = 5_000
-/** A fenced node is usually down. If it is up, it responds after waiting one second for newer metadata. */
+/**
+ * The timeout for a fenced node. It is short, because such a node is usually down. A fenced node that is up responds
+ * after waiting one second for newer metadata.
+ */
 const FENCED_NODE_TIMEOUT_MS = 1_500
 const NODES_AT_ONCE = 16
 
@@ -93,7 +96,8 @@ export const clusterHealth: (client: KafkaClient) => Effect.Effect<ClusterHealth
       const rejectsWrites = one.leader < 0 || report?.rejectsWrites === true
       return rejectsWrites || behind.length > 0 ? [{ ...one, rejectsWrites, behind }] : []
     })
-    // A report about a partition whose leader has changed since the metadata was read still counts against the cluster.
+    // Count `reported` too: if a partition's leader has changed since the metadata was read, its report is missing from
+    // `trouble`, but the cluster is still unhealthy.
     const healthy = status.controller >= 0 && problems.length + trouble.length + reported.size === 0
     return { ...status, healthy, problems, trouble, unchecked }
   }

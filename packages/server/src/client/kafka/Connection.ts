@@ -174,7 +174,8 @@ export class Connection {
       )
       return
     }
-    // The callbacks refer to the request's bytes, which would stay in memory until the next splice.
+    // Clear the slot now. Its callbacks refer to the request's bytes, which would otherwise stay in memory until the
+    // next splice.
     this.pending[this.head++] = undefined
     if (this.head === this.pending.length) {
       this.pending.length = 0

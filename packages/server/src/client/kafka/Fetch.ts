@@ -37,7 +37,8 @@ export interface FetchedRecords {
   /** Whole batches, possibly followed by a partial batch. The first batch may start before the requested offset. */
   readonly records: Uint8Array | null
   /**
-   * The records of these producers must be skipped, from the first offset to the producer's next transaction marker.
+   * The aborted transactions. Skip each producer's records from `firstOffset` to that producer's next transaction
+   * marker.
    */
   readonly abortedTransactions: ReadonlyArray<{ readonly producerId: number; readonly firstOffset: number }> | null
 }
@@ -49,7 +50,7 @@ export interface Fetched extends FetchedRecords {
 }
 
 const READ_COMMITTED = 1
-/** No batch that a broker accepts decompresses to more than this. */
+/** The decompression limit. No batch that a broker accepts decompresses to more than this. */
 const DECOMPRESSED_BYTES_MAX = 256 * 1024 * 1024
 
 /** Sends one Fetch request for one partition. */

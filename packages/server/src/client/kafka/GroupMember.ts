@@ -1,10 +1,10 @@
 /**
- * Membership in a consumer group with the KIP-848 protocol: the broker assigns partitions, and this member reports what
- * it owns.
+ * Membership in a consumer group with the KIP-848 protocol: the broker assigns partitions, and this member reports the
+ * partitions that it owns.
  *
- * `beat` sends one heartbeat and applies the response; the caller decides when. Revoked partitions are reported to the
- * caller first, so that it can commit their offsets before the broker reassigns them. This class deliberately reads no
- * records.
+ * `beat` sends one heartbeat and applies the response; the caller decides when to call it. The caller is notified of
+ * revoked partitions before the broker is, so that the caller can commit their offsets before the broker reassigns
+ * them. This class deliberately reads no records.
  */
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import { OffsetCommitApi } from "@chronik-effect/core/protocol/messages/08_OffsetCommit.ts"

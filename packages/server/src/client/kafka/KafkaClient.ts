@@ -28,8 +28,8 @@ export interface KafkaClientOptions {
   /** Whether to wait for a broker that is not up yet, for example in a script that has just started it. */
   readonly waitForBroker?: boolean | undefined
   /**
-   * If any broker will do, a broker that does not respond within this time is tried last. Default: each broker gets
-   * `timeoutMs`.
+   * For calls that any broker can serve: a broker that does not respond within this time is skipped, and is tried last.
+   * Default: each broker gets `timeoutMs`.
    */
   readonly passOverMs?: number | undefined
   /** Maps a broker's advertised address to the address to connect to, for callers that know a better route. */
@@ -105,8 +105,8 @@ export class KafkaClient {
   private readonly waitForBroker: boolean
   private readonly passOverMs: number | undefined
   /**
-   * Addresses that timed out. They are tried last until they respond, because a frozen process or a dead host does not
-   * refuse connections.
+   * Addresses that timed out. They are tried last until they respond again, because each attempt to reach a frozen
+   * process or a dead host takes a full timeout.
    */
   private readonly unresponsive = new Set<string>()
   /**
@@ -126,8 +126,8 @@ export class KafkaClient {
   private controllerId = -1
   private notified = false
   /**
-   * Counts failed attempts, to rotate through the brokers: a partitioned broker still responds, but with stale
-   * metadata.
+   * The number of failed attempts. It rotates the order of the brokers, so that a retry goes to another broker: a
+   * broker that is cut off from the cluster still responds, but with stale metadata.
    */
   private failures = 0
   private readonly topics = new Map<string, TopicMetadata>()
@@ -166,7 +166,8 @@ export class KafkaClient {
    */
   private advertised(broker: BrokerAddress): Effect.Effect<Connection, ClientError> {
     return Effect.mapError(this.shared(broker), (error) =>
-      // With `connect`, the caller chooses the route, and the advertised address plays no part.
+      // Keep the original error if the advertised address is not the cause: the caller supplied its own transport
+      // (`connect`), or the address is also in the bootstrap list.
       error.kind !== "connect" ||
       this.transport.connect !== undefined ||
       this.bootstrap.some(({ host, port }) => host === broker.host && port === broker.port)

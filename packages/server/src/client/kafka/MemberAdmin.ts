@@ -1,8 +1,9 @@
 /**
  * Client calls for the membership of a chronik-effect cluster, its metadata quorum and its controller.
  *
- * Only membership is specific to chronik-effect. It is set through the broker config `cluster.membership`, which any node
- * accepts. The controller is transferred like a partition's leader, by reassigning partition 0 of `__cluster_metadata`.
+ * Only membership is specific to chronik-effect. It is set through the broker config `cluster.standing`, which any node
+ * accepts. The controller role is transferred like a partition's leadership, by reassigning partition 0 of
+ * `__cluster_metadata`.
  */
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import { IncrementalAlterConfigsApi } from "@chronik-effect/core/protocol/messages/44_IncrementalAlterConfigs.ts"
@@ -43,7 +44,10 @@ const topicsOf = (partitions: ClusterStatus["partitions"]): string => {
   return `${topics.slice(0, NAMED_MAX).join(", ")}${more}`
 }
 
-/** Returns an error message if a leaving node has replicas without a leader to copy from. */
+/**
+ * Returns an error message if a leaving node has replicas that cannot be moved, because their partitions have no leader
+ * to copy from.
+ */
 export const leavingProblem = ({ partitions }: ClusterStatus, node: number): string | undefined => {
   const stuck = partitions.filter(({ leader, replicas }) => leader < 0 && replicas.includes(node))
   if (stuck.length === 0) return undefined

@@ -46,8 +46,8 @@ export interface FoundRecord extends ReadRecord {
 const BYTES_MAX = 1024 * 1024
 const READ_COMMITTED = 1
 /**
- * The long-poll time of a round with one leader, and with several. An idle leader delays the other leaders' records by
- * this long.
+ * The long-poll time of a round with one leader, and with several. The second is shorter, because an idle leader delays
+ * the other leaders' records by this long.
  */
 const WAIT_ALONE_MS = 500
 const WAIT_MS = 100

@@ -113,7 +113,10 @@ export const hangingAmong = Effect.fnUntraced(function* (client: KafkaClient, op
   })
 })
 
-/** Returns the hanging transactions of all partitions whose producer has not written there for `olderThanMs`. */
+/**
+ * Returns the hanging transactions in all partitions. It checks only producers that have not written to the partition
+ * for `olderThanMs`.
+ */
 export const findHanging = Effect.fnUntraced(function* (client: KafkaClient, olderThanMs: number) {
   const beforeMs = (yield* Clock.currentTimeMillis) - olderThanMs
   const old: Array<OpenTransaction> = []
