@@ -137,7 +137,7 @@ const Replicas = Layer.unwrap(Effect.map(ClusterHost, Partitions.layerReplicated
   )
 )
 
-/** The parts of the broker lifecycle that the code running the node needs. */
+/** The hooks into the broker lifecycle that `startCluster` uses to stop the node and to detect its rejection. */
 export interface Lifecycle {
   /** Transfers the node's leaderships. Does nothing until the node has joined the cluster. */
   leave: (timeoutMs: number) => Effect.Effect<void>
@@ -152,12 +152,12 @@ const ControllerRequestsLayer = Layer.effect(
 
 export const makeLifecycle = (): Lifecycle => ({ leave: () => Effect.void, rejected: Deferred.makeUnsafe<string>() })
 
-/** The part of a shutdown that may be spent on leadership transfers. */
+/** How long a shutdown may spend on leadership transfers. */
 const LEAVE_MS = 1_000
 
 /**
- * Warns if nodes advertise the same address. Clients would loop: a broker that does not lead a partition redirects them
- * to that address again.
+ * Warns if nodes advertise the same address. Clients would loop: a broker that does not lead a partition would redirect
+ * them to the leader's address, which is also its own.
  */
 const warnOfSharedAddresses = Effect.fnUntraced(function* ({ nodeId, listeners }: NodeConfigShape) {
   const { image } = yield* MetadataStore
@@ -180,7 +180,8 @@ const layerRegistration = (config: NodeConfigShape, lifecycle: Lifecycle) => {
   const markUnusable = <E>(mark: { readonly rejected: true } | { readonly removed: true }, error: E) =>
     Effect.gen(function* () {
       const { clusterId } = yield* ClusterBootstrap
-      // The node stops even if this fails: nothing else would stop a node that the cluster no longer talks to.
+      // Only warn if the mark cannot be written. The node must still stop, and nothing else would stop a node that the
+      // cluster no longer talks to.
       yield* Effect.catch(writeClusterFile(directory, { clusterId, voters: [], ...mark }), ({ message }) =>
         Effect.logWarning(`Cannot mark ${directory} as unusable. Do not start a node on it again. ${message}`)
       )
@@ -245,7 +246,10 @@ const TunnelServices = Layer.effectDiscard(
   })
 )
 
-/** Builds a layer so that the build can be retried: on failure, all of its parts are closed first. */
+/**
+ * Builds a layer in a scope of its own. If the build fails, everything that it has acquired is closed, so the build can
+ * be retried.
+ */
 const buildRetryable = <A, E, R>(layer: Layer.Layer<A, E, R>) =>
   Effect.flatMap(Effect.flatMap(Effect.scope, Scope.fork), (scope) =>
     Effect.onError(Layer.buildWithScope(Layer.fresh(layer), scope), (cause) =>
@@ -253,7 +257,10 @@ const buildRetryable = <A, E, R>(layer: Layer.Layer<A, E, R>) =>
     )
   )
 
-/** A cluster node with the given configuration. If its files are damaged, it starts a second time without them. */
+/**
+ * A cluster node with the given configuration. If the node finds its files damaged, it abandons them and starts a
+ * second time.
+ */
 export const layerClusterNode = (
   config: NodeConfigShape,
   lifecycle: Lifecycle,

@@ -52,7 +52,7 @@ import * as PartitionStores from "./storage/log/PartitionStores.ts"
 import { Wal, type WalOptions } from "./storage/wal/Wal.ts"
 import * as WalLayer from "./storage/wal/WalLayer.ts"
 
-/** The part of the one-second shutdown that may be spent waiting for in-flight responses. */
+/** How long a shutdown waits for in-flight responses. The whole shutdown should take at most one second. */
 const DRAIN_MS = 300
 /** The fraction of memory that is assumed to hold recently written data in the page cache. */
 const WARM_SHARE = 1 / 4
@@ -77,7 +77,8 @@ const WalNotifications = Layer.effectDiscard(
     const flusher = yield* Flusher.Flusher
     const metadata = yield* MetadataStore
     proposer.register(METADATA_LOG_ID, { durable: log.durable, failed: log.failed })
-    // In a cluster, the metadata log has already started writing.
+    // In a cluster, the metadata log has already started writing, so let it process any writes that became durable
+    // before it was registered.
     log.durable()
     proposer.onSealed(log.sealed)
     proposer.onSealed(flusher.sealed)
@@ -146,7 +147,10 @@ const makeStarted = Effect.gen(function* () {
   })
 })
 
-/** Warns once if directories cannot be synced. It runs after the start has created and renamed files. */
+/**
+ * Warns once if directories cannot be synced. It must run after startup has created and renamed files, because only an
+ * attempted sync reveals this.
+ */
 const warnOfDirectories = Effect.suspend(() => {
   const directory = directoryWithoutSync()
   if (directory === undefined) return Effect.void
@@ -232,7 +236,10 @@ const layerSaslIfUsed = (config: NodeConfigShape) =>
 export const directoryOf = (config: NodeConfigShape): string =>
   config.durability === "ephemeral" ? MEMORY_DIRECTORY : config.dataDir
 
-/** Deletes the leftovers of unassigned partitions and starts the flusher. All partitions must be open. */
+/**
+ * Deletes the leftover files of partitions that are not assigned to this node, and starts the flusher. All partitions
+ * must be open.
+ */
 export const startFlushing = Effect.gen(function* () {
   const metadata = yield* MetadataStore
   const stores = yield* PartitionStores.PartitionStores
@@ -295,7 +302,8 @@ const layerWal = (config: NodeConfigShape, platform: Platform) =>
         durability: config.durability,
         startBlocks: WAL_START_BLOCKS,
         stallMs: config.broker.integer("disk.stall.timeout.ms"),
-        // Without fsync, a power loss may keep any subset of the last writes.
+        // Check the end of the WAL only with fsync enabled. Without fsync, a power loss may keep any subset of the last
+        // writes.
         expectedEnd: isDurable ? expectedEnd : undefined,
         lockLost
       })
@@ -337,7 +345,10 @@ const layerOtlp = ({ otlp }: NodeConfigShape) =>
 export interface NodeParts<OM, EM, RM, EP, RP, OR, ER, RR> {
   readonly Metadata: Layer.Layer<MetadataLog | MetadataStore | OM, EM, RM>
   readonly Replicas: Layer.Layer<Partitions.Partitions, EP, RP>
-  /** Completes when the cluster has registered this incarnation of the node, and all earlier metadata is applied. */
+  /**
+   * Completes when the cluster has registered this incarnation (process run) of the node, and all earlier metadata is
+   * applied.
+   */
   readonly Registration: Layer.Layer<OR, ER, RR>
 }
 

@@ -21,7 +21,10 @@ import * as Partitions from "./replication/Partitions.ts"
 import { NodeIdentity } from "./storage/directory/NodeIdentity.ts"
 import { Wal } from "./storage/wal/Wal.ts"
 
-/** The metadata rejects this node: its data directory is older than the state that the cluster has seen from it. */
+/**
+ * The registration was rejected, because the node's data directory is older than the node's last registration in the
+ * metadata.
+ */
 class RegistrationRejected extends Data.TaggedError("RegistrationRefused")<{ readonly reason: string }> {
   override get message() {
     return `The node cannot register: ${this.reason} A data directory restored from an old copy must be reformatted.`
@@ -29,8 +32,8 @@ class RegistrationRejected extends Data.TaggedError("RegistrationRefused")<{ rea
 }
 
 /**
- * Registers this incarnation of the node. All partitions are then open, so it starts the flusher and the cleanup of
- * orphaned files.
+ * Registers this incarnation (process run) of the node. All partitions are open by then, so this layer also starts the
+ * flusher and the cleanup of orphaned files.
  */
 const Registration = Layer.effectDiscard(
   Effect.gen(function* () {
@@ -39,7 +42,7 @@ const Registration = Layer.effectDiscard(
     const identity = yield* NodeIdentity
     const metadata = yield* MetadataStore
     yield* Partitions.Partitions
-    // No timeout, however long the host or its disk stalls: nothing would retry the proposal.
+    // Wait without a timeout, however long the host or its disk stalls, because nothing would retry the proposal.
     const propose = (command: Command) => metadata.propose(command, Number.POSITIVE_INFINITY)
     const registered = yield* propose({
       _tag: "RegisterNode",
@@ -51,7 +54,8 @@ const Registration = Layer.effectDiscard(
     })
     if (registered._tag === "Rejected") return yield* new RegistrationRejected({ reason: registered.message })
     if (config.durability === "unsafe-no-fsync" && !(yield* Wal).recovered.cleanStop) {
-      // Acknowledged records may be lost. A new leader epoch lets clients detect that the log was truncated.
+      // Start a new leader epoch, so that clients can detect a truncated log. Without fsync, the crash may have lost
+      // acknowledged records.
       yield* Effect.forEach(decideElectionsAfterRestart(metadata.image(), config.nodeId), propose)
     }
     yield* startFlushing

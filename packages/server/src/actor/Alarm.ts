@@ -12,7 +12,10 @@
 import { nextRound } from "../io/EventLoopTick.ts"
 import type { Deadline, Deadlines } from "./Deadlines.ts"
 
-/** More than the normal timer delay on a host that is not overloaded. */
+/**
+ * A timer that fires later than this counts as late. It exceeds the normal timer delay on a host that is not
+ * overloaded.
+ */
 const LATE_MS = 20
 
 export class Alarm {

@@ -1,7 +1,7 @@
 /**
- * Creates a fiber's mailbox from outside any fiber. The process's own event loop wakes the waiting fiber after the
- * callback that enqueued a message returns. A queue created with `Effect.runSync` would use the real event loop's
- * microtasks instead.
+ * Creates mailboxes (the queues that fibers read their messages from) in code that runs outside any fiber. A waiting
+ * fiber is woken through `afterCallback`, once the callback that enqueued a message has returned. A queue created with
+ * `Effect.runSync` would use the real event loop's microtasks instead, which a simulation cannot control.
  */
 import { Effect, Queue, Scheduler } from "effect"
 import { afterCallback } from "../io/EventLoopTick.ts"

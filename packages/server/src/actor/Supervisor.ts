@@ -44,7 +44,7 @@ export const supervise = <E, R>(
 ): Effect.Effect<Fiber.Fiber<void>, never, R | Scope.Scope> =>
   Effect.flatMap(Fibers, (fibers) =>
     Effect.flatMap(Supervisor.Supervisor, (outer) => {
-      // An outer supervisor, such as that of a program that embeds a node, still sees these fibers.
+      // Keep any outer supervisor informed of these fibers, for example the supervisor of a program that embeds a node.
       const parent = outer instanceof FiberEntry ? outer : undefined
       const entry = fibers.start(options, parent)
       const supervisor = outer === undefined || parent !== undefined ? entry : Supervisor.combine(outer, entry)

@@ -33,7 +33,7 @@ export interface CodecFault {
 }
 
 export interface CodecResult {
-  /** The output. For an accepted batch, this is only the header if nothing else changed. */
+  /** The output. If an `accept` job leaves everything but the batch header unchanged, this is only the header. */
   readonly bytes?: Uint8Array
   readonly fault?: CodecFault
   /** The reason why a batch was rejected. */

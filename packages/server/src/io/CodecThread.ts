@@ -37,8 +37,8 @@ interface PendingJob {
 
 const IDLE_MS_MAX = 30_000
 /**
- * How much input is posted to the thread in advance: enough that it never waits for the event loop, without copying
- * much ahead.
+ * How much input is posted to the thread in advance. It is enough that the thread never waits for the event loop, and
+ * small because posted input is copied.
  */
 const AHEAD_BYTES_MAX = 1024 * 1024
 
@@ -95,7 +95,10 @@ export class CodecThread {
     }
   }
 
-  /** Returns the thread and keeps it from exiting. Returns undefined if threads are unavailable. */
+  /**
+   * Returns the thread, starting it if necessary, and cancels its idle timeout. Returns undefined if threads are
+   * unavailable.
+   */
   #ready(): Worker | undefined {
     clearTimeout(this.#idle)
     if (!runtime.hasThreads) return undefined
@@ -175,9 +178,9 @@ function runInline({ job, done }: PendingJob): void {
 }
 
 function startWorker(): Worker {
-  // Inherit none of the process's options: a debugger port or a loader would be used twice. The heap is small because
-  // the data lives outside it. By default V8 reserves 128 MB or more for code, which crashes a process that has a
-  // memory limit.
+  // The thread inherits none of the process's options, because a debugger port or a loader would be used twice. Its
+  // heap is small, because the data lives outside the heap. Its code range is limited too: by default, V8 reserves 128
+  // MB or more for code, which crashes a process that has a memory limit.
   const resourceLimits = { codeRangeSizeMb: 16, maxYoungGenerationSizeMb: 8, maxOldGenerationSizeMb: 128 }
   return new Worker(codecThreadSource, { env: {}, execArgv: [], name: "codecs", resourceLimits })
 }

@@ -63,7 +63,9 @@ const RATIO_MAX = { [Codec.GZIP]: 1032, [Codec.ZSTD]: 32_768 } as const
 const CHUNK_BYTES_MIN = 64
 const CHUNK_BYTES = 16 * 1024
 
-/** Runs one of Node's codecs. Its exceptions are caused by client data, so they are returned as values. */
+/**
+ * Runs one of Node's codecs. The codec's exceptions are caused by client data, so this function returns them as values.
+ */
 function guarded(
   codec: typeof Codec.GZIP | typeof Codec.ZSTD,
   nodeDecompress: NodeDecompress,
@@ -71,7 +73,8 @@ function guarded(
   bytesMax: number
 ): Uint8Array | CompressionFault {
   const announced = contentBytes(codec, bytes)
-  // The declared size of gzip data is not checked, because the last bytes of truncated gzip data are arbitrary.
+  // Check the declared size only for zstd. gzip stores the size in its last bytes, which are arbitrary if the data is
+  // truncated.
   if (codec === Codec.ZSTD && announced > bytesMax) return tooLarge(codec, bytesMax)
   // Decompress into one chunk if the size is known. Otherwise Node concatenates chunks, which holds the content in
   // memory twice.

@@ -47,8 +47,8 @@ const randomName = (bytes: number): string => Buffer.from(runtime.randomBytes(by
 /** A claim from another host is dead after this long without a change. */
 const CLAIM_TIMEOUT_MS = 10_000
 /**
- * How long a successful check of this process's claim stays valid. If the claim has heartbeats, each heartbeat is a
- * check.
+ * How long a successful check of this process's claim stays valid. A claim with heartbeats is checked at every
+ * heartbeat.
  */
 const VERIFIED_MS = 100
 const VERIFIED_MS_WITH_HEARTBEAT = 3_000
@@ -101,8 +101,8 @@ export const claimDirectory: (
       }
       const next = number + 1
       if (!(yield* Effect.try({ try: () => publish(folder, next, own), catch: failed }))) continue
-      // If the previous claimant resumed at the last moment, it has either updated its file by now or will see the new
-      // claim.
+      // Watch the previous claim once more, in case its claimant resumed at the last moment. That claimant will either
+      // update its file during this wait or see the new claim.
       if (claimant !== undefined && own.beats && claimant.machine !== machine) {
         if (yield* changes(folder, number, 2 * HEARTBEAT_MS)) {
           fs.rmSync(path.join(folder, String(next)), { force: true })
@@ -217,8 +217,9 @@ const newest = (folder: string, shared: boolean): { readonly number: number; rea
   try {
     return { number, claimant: JSON.parse(text.split("\n")[0]!) as Claimant }
   } catch {
-    // The file was complete when it was linked. On a local file system, a crash tore it. On a shared one, the content
-    // may still be arriving from another host.
+    // Every claim file is complete when it is linked, so unreadable content has two causes. On a local file system, a
+    // crash tore the file, so its claimant is dead. On a shared file system, the content may still be arriving from
+    // another host, so wait for heartbeats.
     return shared ? { number, claimant: { id: "", machine: "", pid: 0, socket: null, beats: true } } : { number }
   }
 }
@@ -241,8 +242,8 @@ const publish = (folder: string, number: number, own: Claimant): boolean => {
 }
 
 /**
- * Removes the files of dead claimants. A process that is about to claim also loses its socket, and then finds this
- * claim.
+ * Removes the files of all other claimants, which are dead. If another process is just about to claim the directory,
+ * its socket is removed too, and that process then finds this claim.
  */
 const sweep = (folder: string, number: number, id: string): void => {
   for (const name of fs.readdirSync(folder)) {
@@ -269,7 +270,10 @@ class HeldClaim {
   #lost: string | undefined
   #beat = 0
   #verifiedAt = performance.now()
-  /** Wall-clock time of the last check. The monotonic clock may not advance while the host is suspended. */
+  /**
+   * The wall-clock time of the last check. It is needed because the monotonic clock may not advance while the host is
+   * suspended.
+   */
   #verifiedWall = Date.now()
 
   constructor(folder: string, number: number, own: Claimant) {
@@ -315,8 +319,8 @@ class HeldClaim {
   }
 
   /**
-   * Running out of file descriptors does not lose the lock: a claim without heartbeats can be checked without a
-   * descriptor.
+   * Returns whether the claim is still held, if the regular check failed because the process ran out of file
+   * descriptors. A claim without heartbeats can be checked by its inode, which needs no descriptor.
    */
   #holdsWithoutDescriptor(cause: unknown): boolean {
     if (this.#own.beats || (codeOf(cause) !== "EMFILE" && codeOf(cause) !== "ENFILE")) return false

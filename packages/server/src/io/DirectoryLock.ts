@@ -1,12 +1,12 @@
 /**
- * The directory lock allows one process per data directory, and is released when the process dies.
+ * The directory lock allows one process per data directory, and is released when the process dies. It consists of two
+ * locks, acquired in sequence.
  *
- * It consists of two locks, acquired in sequence. The first is a listening local socket named after the directory's
- * device and inode, so that different paths to the same directory conflict. On Linux it is an abstract socket and on
- * Windows a pipe. Both disappear with their process, but are visible only within the same network namespace. On other
- * platforms it is a socket file in the temporary directory; a file with no listener is left over from a dead process
- * and is taken over. Any user can bind an abstract name, so if a user unrelated to the directory holds the name, only
- * the second lock is acquired.
+ * The first lock is a listening local socket. It is named after the directory's device and inode, so that different
+ * paths to the same directory conflict. On Linux it is an abstract socket, and on Windows a pipe. Both kinds disappear
+ * with their process, but are visible only within the same network namespace. On other platforms it is a socket file in
+ * the temporary directory; a file with no listener is left over from a dead process and is taken over. Any user can
+ * bind an abstract name, so the first lock is skipped if a user unrelated to the directory holds the name.
  *
  * The second lock is stored in the directory itself (`DirectoryClaim`). It is visible from other containers and,
  * through its heartbeat, from other hosts.
@@ -61,7 +61,7 @@ export const lockDirectory: (
   directory: string
 ) {
   yield* lockAt(directory, yield* addressOf(directory))
-  // Windows has no socket files, and a pipe is visible to the whole host.
+  // Skip the second lock on Windows, which has no socket files. The pipe is already visible to the whole host.
   if (process.platform === "win32") return { lost: () => undefined }
   const claim = yield* claimDirectory(directory)
   return "heldBy" in claim ? yield* new DirectoryLocked({ directory, pid: claim.heldBy, elsewhere: true }) : claim
@@ -113,9 +113,9 @@ const addressOf = (directory: string): Effect.Effect<LockAddress, LockImpossible
   })
 
 /**
- * Removes a socket file that has no listener. Only the process that created the takeover directory may do so, and only
- * after probing again. Otherwise it could remove a socket that another process has just created. Returns false if
- * another process is taking over.
+ * Removes a socket file that has no listener. To avoid removing a socket that another process has just created, this
+ * function first creates a `.takeover` directory as a mutex, and then probes the socket again. Returns false if another
+ * process is already taking over.
  */
 const clearStale = (name: string): Effect.Effect<boolean> =>
   Effect.acquireUseRelease(

@@ -1,15 +1,15 @@
 /**
- * The disk port: files, directories, and two things that a commit needs (a monotonic clock and zlib's native CRC-32).
- * Everything in `storage/` does its I/O through this service, so a simulated disk can lose, tear and reject writes as a
- * real disk can.
+ * The disk interface: files, directories, and two other things that a WAL commit needs (a monotonic clock and zlib's
+ * native CRC-32). Everything in `storage/` does its I/O through this service, so a simulated disk can lose, tear and
+ * reject writes as a real disk can.
  *
  * Operations are synchronous and throw `DiskError`, because commits and reads of cached pages must not pay for a round
  * trip through the thread pool. Only `datasync` and the `…Later` operations use the pool, and they complete by
- * callback. The port deliberately knows nothing about segments, blocks or indexes, and never retries: after a failed
- * write or sync, the caller must fence itself.
+ * callback. This service deliberately knows nothing about segments, blocks or indexes, and never retries: after a
+ * failed write or sync, the caller must fence itself (stop writing).
  *
- * Buffers belong to the caller. An implementation keeps no reference to them after the call returns (for `readLater`,
- * after the callback).
+ * Buffers belong to the caller. An implementation keeps no reference to them after the call returns (for `readLater`
+ * and `writeLater`, after the callback).
  */
 import { Context, Data, Effect } from "effect"
 
@@ -53,9 +53,9 @@ export interface DiskFile {
    */
   readonly write: (bytes: Uint8Array, start: number, length: number, position: number) => void
   /**
-   * Like `write`, but in the thread pool, for large writes that no client is waiting for. Neither the copy into the
-   * page cache nor the kernel's dirty-page throttling may block the event loop. The disk owns `bytes` until `done`,
-   * which is called exactly once and never before `writeLater` returns.
+   * Like `write`, but in the thread pool, for large writes that no client is waiting for. This keeps the copy into the
+   * page cache and the kernel's dirty-page throttling off the event loop. The disk owns `bytes` until `done`, which is
+   * called exactly once and never before `writeLater` returns.
    */
   readonly writeLater: (
     bytes: Uint8Array,

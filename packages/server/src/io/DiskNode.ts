@@ -1,9 +1,9 @@
 /**
- * The real disk: implements the `Disk` port with `node:fs`.
+ * The real disk: implements the `Disk` service with `node:fs`.
  *
  * Writes, and reads of cached pages, are plain system calls on the event loop (80 µs per MiB). Syncs and cold reads run
- * in the thread pool. A short write is continued until it is complete or the kernel returns an error. This module
- * deliberately caches nothing and never retries a failed operation.
+ * in the thread pool. A short synchronous write is continued until it is complete or the kernel returns an error. This
+ * module deliberately caches nothing and never retries a failed operation.
  */
 import * as fs from "node:fs"
 import * as path from "node:path"
@@ -169,7 +169,8 @@ const UNLINK_STEP_BYTES = 128 * 1024 * 1024
 /** Truncates a file step by step, then calls `then` even if that failed. Only the unlink has to succeed. */
 const shorten = (at: string, bytes: number, then: () => void): void => {
   if (bytes <= UNLINK_STEP_BYTES) return then()
-  // Truncating within a page would zero the rest of that page, which a socket may still have to send.
+  // Truncate only at page boundaries. Truncating within a page would zero the rest of that page, which a socket may
+  // still have to send.
   const left = (Math.ceil(bytes / UNLINK_STEP_BYTES) - 1) * UNLINK_STEP_BYTES
   fs.truncate(at, left, (cause) => (cause === null ? shorten(at, left, then) : then()))
 }

@@ -1,11 +1,13 @@
 /**
  * Defers output to the end of the current event-loop tick.
  *
- * Each component with output to flush adds itself once, and all of them run together: after the current callback and
- * its `nextTick` queue or, while sockets are being polled, after all sockets have been read. A commit that completes
- * hundreds of requests therefore causes one write per connection. Requests that complete immediately do not alternate
- * reads with writes either: a write after each read wakes the peer each time, which costs a third of the throughput for
- * small requests. Items added while the list is running run in the same tick.
+ * Each component with output to flush adds itself once, and all of them run together. They normally run after the
+ * current callback and its `nextTick` queue. While sockets are being polled, they run after all sockets have been read.
+ * Items added while the list is running run in the same tick.
+ *
+ * A commit that completes hundreds of requests therefore causes one write per connection. Responses that are ready
+ * immediately are batched too, because a write after each read wakes the peer each time, which costs a third of the
+ * throughput for small requests.
  *
  * There are deliberately no timers and no priorities. This module also exports the data path's monotonic clock.
  */

@@ -1,10 +1,10 @@
 /**
- * Concurrent fdatasync calls on one open file.
+ * Runs concurrent fdatasync calls on one open file without losing their errors.
  *
  * Linux reports a failed write-back once per open file description. If two syncs ran concurrently on one descriptor,
  * only one would see the error, and the other would report lost bytes as durable. An overlapping sync therefore reopens
- * the file, or queues if it cannot. An error that an earlier sync has seen is not reported again, so callers must
- * process the results in call order.
+ * the file, or waits in a queue if the file cannot be reopened. An error that an earlier sync has seen is not reported
+ * again, so callers must process the results in call order.
  */
 import * as fs from "node:fs"
 

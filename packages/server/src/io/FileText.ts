@@ -1,7 +1,10 @@
 /** Reads small files that may be replaced while the node is running. */
 import { existsSync, readFileSync, statSync } from "node:fs"
 
-/** Both return a function that rereads the file if it has changed since the last call. Node's errors are passed on. */
+/**
+ * Returns a function that returns the file's content, and rereads the file only if it has changed. Node's errors are
+ * passed on. `bytesOfFile` does the same for bytes.
+ */
 export const textOfFile = (path: string | URL): (() => string) => watched(path, () => readFileSync(path, "utf8"))
 export const bytesOfFile = (path: string | URL): (() => Buffer) => watched(path, () => readFileSync(path))
 

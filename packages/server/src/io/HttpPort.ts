@@ -29,8 +29,8 @@ export interface HttpExchange {
   readonly headersSent: () => boolean
   readonly begin: (status: number, headers: Readonly<Record<string, string>>) => void
   /**
-   * Keeps a long-idle response alive. Whenever nothing has been written for a while, it sends the headers or a `beat`,
-   * so that neither end nor a proxy considers the connection dead.
+   * Keeps an idle response alive, so that neither the client, the server nor a proxy considers the connection dead.
+   * Whenever nothing has been written for a while, it sends the headers or, after that, the heartbeat text.
    */
   readonly keepAlive: (status: number, headers: Readonly<Record<string, string>>, beat: string) => void
   /** Completes when more can be written. A client that does not read for `UNREAD_MS_MAX` is disconnected. */

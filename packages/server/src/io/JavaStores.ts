@@ -38,8 +38,8 @@ forge.pki.oids["2.16.840.1.113894.746875.1.1"] = TRUSTED
 const derOf = (value: forge.asn1.Asn1): Buffer => Buffer.from(forge.asn1.toDer(value).getBytes(), "latin1")
 
 /**
- * The library re-encodes the signature algorithm, incorrectly for RSA-PSS, so take the original from the signed part
- * (RFC 5280, 4.1.1.2).
+ * Encodes a certificate with the signature algorithm copied from its signed part (RFC 5280, 4.1.1.2). The library would
+ * re-encode the algorithm, and does so incorrectly for RSA-PSS.
  */
 const certificateAsn1 = (certificate: forge.pki.Certificate): forge.asn1.Asn1 => {
   const whole = forge.pki.certificateToAsn1(certificate)
@@ -55,8 +55,8 @@ const openPkcs12 = (bytes: Buffer, password: string): forge.pkcs12.Pkcs12Pfx => 
   } catch (error) {
     const utf8 = forge.util.encodeUtf8(password)
     if (utf8 === password || /MAC/.test(String(error))) throw error
-    // The MAC, which has just been verified, uses the password in UTF-16. AES uses it in UTF-8, which the library does
-    // not handle.
+    // Retry with the password in UTF-8, and without the MAC, which the first attempt has verified. The MAC uses the
+    // password in UTF-16, but AES uses it in UTF-8, and the library does not handle this difference.
     const whole = parsed()
     return forge.pkcs12.pkcs12FromAsn1({ ...whole, value: whole.value.slice(0, 2) }, utf8)
   }

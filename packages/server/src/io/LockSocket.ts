@@ -50,8 +50,8 @@ export interface Holder {
 }
 
 /**
- * Probes the lock's holder. It is dead only if the connection is refused or the socket is missing; a timeout means that
- * it is busy.
+ * Probes the lock's holder. The holder is dead only if the connection is refused or the socket is missing. After a
+ * timeout, the holder counts as alive but busy.
  */
 export const probe = (name: string): Effect.Effect<Holder> =>
   Effect.callback<Holder>((resume) => {

@@ -1,8 +1,8 @@
 /**
  * Caches the addresses of one hostname, for a connection that is reopened repeatedly.
  *
- * Every attempt looks the name up, but at most one lookup runs at a time. If the name server is slow or unreachable,
- * the attempt uses the last known addresses, and the late result is kept for the next attempt.
+ * Every connection attempt looks the name up, but at most one lookup runs at a time. If the name server is slow or
+ * unreachable, the attempt uses the last known addresses, and the late result is kept for the next attempt.
  */
 import type { LookupAddress } from "node:dns"
 
@@ -39,7 +39,7 @@ export class NameCache {
     this.#resolve(host, (error, addresses) => {
       this.#isResolving = false
       if (error === null) this.#known = addresses
-      // The name no longer exists, so its old address may now belong to another host.
+      // Drop the cached addresses: the name no longer exists, so they may now belong to another host.
       else if (error.code === "ENOTFOUND") this.#known = undefined
       for (const waiter of [...this.#waiting]) waiter(this.#known === undefined ? error : null, this.#known ?? [])
     })

@@ -1,11 +1,11 @@
 /**
  * TCP for the Kafka listener: binds ports, accepts connections, and reads into memory that the caller provides.
  *
- * Node lets a *client* socket read into a given buffer (`onread`), but not an accepted socket. The accepted handle is
- * therefore moved into a new socket that has `onread`. This needs three fields that are not part of Node's API, so they
- * are checked on each accept. If they are missing (or with `receive: "data"`), the socket's ordinary 'data' events are
- * copied into the same buffer. Both modes have the same interface: `target` returns where the next bytes go, and
- * `onRead` reports that they have arrived.
+ * Node can read into a given buffer (`onread`) for a *client* socket, but not for an accepted socket. The accepted
+ * handle is therefore moved into a new socket that has `onread`. This needs three fields that are not part of Node's
+ * API, so they are checked on each accept. If they are missing (or with `receive: "data"`), the data of the socket's
+ * ordinary 'data' events is copied into the same buffer. Both modes have the same interface: `target` returns the
+ * buffer for the next bytes, and `onRead` reports that they have arrived.
  *
  * Framing, output buffering, timers and TLS are deliberately left to other modules.
  *
@@ -140,9 +140,9 @@ export const Ports: Context.Reference<Listen> = Context.Reference("chronik/io/Po
 const IPV4 = /^\d{1,3}(\.\d{1,3}){3}$/
 
 /**
- * Returns a bound handle for an address that needs no resolver, because loading Node's resolver and its address checks
- * adds 5 ms to startup. `_createServerHandle` is not part of Node's API. If it is missing or fails, `listen` does the
- * work and reports the error.
+ * Binds an IPv4 address without Node's resolver and returns the handle. Loading the resolver and its address checks
+ * would add 5 ms to startup. `_createServerHandle` is not part of Node's API. If it is missing or fails, this function
+ * returns undefined, and `listen` binds the port and reports any error.
  */
 function boundHandle({ host, port }: ListenOptions): object | undefined {
   if (!IPV4.test(host) || !("_createServerHandle" in net) || typeof net._createServerHandle !== "function")
@@ -299,7 +299,8 @@ function adopt(accepted: net.Socket, handle: RawHandle, events: SocketEvents): n
   const onread = { buffer: events.target, callback: events.onRead }
   // `handle` is a constructor option that Node's own server uses, but that its type declarations omit.
   const socket = new net.Socket({ handle, onread, manualStart: true } as unknown as net.SocketConstructorOpts)
-  // The server counts connections through this field, and reports that it is closed only when none remain.
+  // Move `_server` to the new socket. The server counts connections through this field, and reports that it is closed
+  // only when none remain.
   const counted = accepted as unknown as RawSocket
   const counting = socket as unknown as RawSocket
   counting._server = counted._server

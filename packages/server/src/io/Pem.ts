@@ -68,8 +68,8 @@ export const identityOf = (
 const TRUSTED_FOR_TLS = Buffer.from("3016301406082b0601050507030106082b06010505070302", "hex")
 
 /**
- * Makes every certificate a trust anchor, as in Java. OpenSSL ends a chain only at a self-signed certificate or at one that is marked as
- * trusted, and Node's TLS server does not pass `allowPartialTrustChain` on.
+ * Marks every certificate as a trust anchor, as Java treats them. The mark is needed because OpenSSL ends a chain only
+ * at a self-signed or marked certificate, and Node's TLS server ignores `allowPartialTrustChain`.
  */
 export const anchorsOf = (text: string): string => {
   const anchors = blocksOf(text).flatMap((block) => {

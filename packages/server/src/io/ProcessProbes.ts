@@ -6,8 +6,8 @@ export function after(ms: number, callback: () => void): void {
 }
 
 /**
- * Calls back after the sockets that have data now have been read. It does not use `Turn`, because process monitoring is
- * not part of a simulation.
+ * Calls back after the sockets that have data now have been read. It bypasses the replaceable `Runtime`, because
+ * process monitoring is not part of a simulation.
  */
 export function afterReading(callback: () => void): void {
   setImmediate(callback)
@@ -34,8 +34,8 @@ export type CollectionKind = "minor" | "major" | "incremental" | "weakcb"
 export function watchCollections(
   onCollection: (kind: CollectionKind, fromMicros: number, toMicros: number) => void
 ): void {
-  // Some test environments replace or omit the global `PerformanceObserver`. This also loads the module only when it is
-  // needed.
+  // Load the class from the module, because some test environments replace or omit the global `PerformanceObserver`.
+  // Doing so here also avoids loading the module until it is needed.
   const { PerformanceObserver } = process.getBuiltinModule("node:perf_hooks")
   new PerformanceObserver((list) => {
     for (const { startTime, duration, detail } of list.getEntries() as unknown as ReadonlyArray<Collection>) {

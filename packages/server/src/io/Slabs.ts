@@ -1,15 +1,17 @@
 /**
- * Slabs are the memory that sockets receive into. They are pooled, pre-touched and reference-counted.
+ * Slabs are the memory that received requests are kept in. They are pooled, pre-touched and reference-counted.
  *
- * All sockets read into one `receive` buffer, which stays hot in the CPU cache. (Node asks for the address of the next
- * read when the previous read ends, so a buffer that advances with every read cannot be shared.) Complete frames are
- * copied from there into the current *slab*, with one copy per read, before any reader sees them, so a frame never
- * moves while it is being read. A slab with no references left is rewound to its start. A slab that is still referenced
- * when it fills up is set aside, and returns to the pool when its last reference is released. Frames larger than one
- * read are assembled in dedicated slabs of a suitable size class.
+ * All sockets read into one `receive` buffer, which stays hot in the CPU cache. Each read starts at the same address.
+ * (The address cannot advance from read to read: Node asks for a socket's next address as soon as its previous read
+ * ends, before other sockets have read.) Complete frames are copied from there into the current *slab*, with one copy
+ * per read, before any reader sees them. A frame therefore never moves while it is being read.
  *
- * Slabs come from the CRC module's memory (`crcMemory`) while it lasts, so that record batches can be checksummed in
- * place. That memory is never freed, so the free lists belong to the process and not to a listener.
+ * A slab with no references left is rewound to its start. A slab that is still referenced when it fills up is set
+ * aside, and returns to the pool when its last reference is released. Frames larger than one read are assembled in
+ * dedicated slabs of a suitable size class.
+ *
+ * Slabs come from the CRC module's WebAssembly memory (`crcMemory`) while it lasts, so that record batches can be
+ * checksummed in place. That memory is never freed, so the free lists belong to the process and not to a listener.
  *
  * **Ownership** A new slab has one reference, held by the caller that acquired it. After the last `release`, its memory
  * may be reused.
@@ -17,7 +19,7 @@
 import { assert } from "@chronik-effect/core/base/Assert.ts"
 import { crcMemory, isCrcMemory } from "@chronik-effect/core/base/Crc32c.ts"
 
-/** A hold on borrowed memory. Call `release` exactly once per lease. */
+/** A reference that keeps pooled memory from being reused. Call `release` exactly once per lease. */
 export interface Lease {
   readonly release: () => void
 }
@@ -48,7 +50,8 @@ function acquireRegion(sizeClass: number): Uint8Array {
     return region
   }
   const bytes = SIZE_CLASSES[sizeClass]!
-  // Small regions hold only the first bytes of a frame, so no batch is ever checksummed in them.
+  // Small regions use ordinary memory: they hold only the first bytes of a frame, so no batch is ever checksummed in
+  // them.
   if (bytes < 16 * KIB || crcBytes + bytes > CRC_BYTES_MAX) return new Uint8Array(bytes)
   crcBytes += bytes
   return crcMemory(bytes)
@@ -124,7 +127,8 @@ export class Slabs {
     assert(length <= SLAB_BYTES, "staged bytes must fit into one slab")
     let slab = this.current
     if (slab.used + length > SLAB_BYTES) {
-      // A slab without references has used === 0, so this slab is still referenced and will return through `reclaim`.
+      // Set the full slab aside; it returns to the pool through `reclaim`. It must still be referenced, because a slab
+      // without references has `used === 0`.
       this.bytesInUse += SLAB_BYTES
       slab = this.freeSlabs.pop() ?? this.newSlab(SLAB_CLASS)
       slab.references = 0
@@ -160,7 +164,7 @@ export class Slabs {
   }
 
   /**
-   * Returns the memory to the process-wide free lists. Slabs that are still referenced follow when they are released.
+   * Returns the memory to the process-wide free lists. A slab that is still referenced is returned when it is released.
    * Do not acquire slabs afterwards.
    */
   close(): void {

@@ -16,7 +16,8 @@ const inspect = <A>(read: () => A): A | undefined => {
 }
 
 /**
- * Returns whether the name is bound, but not by a visible process of the given users. `name` excludes the leading NUL.
+ * Returns whether the name is bound, and no visible process of the given users holds it. `name` excludes the leading
+ * NUL.
  */
 export const isBoundByOthers = (name: string, uids: ReadonlyArray<number>): boolean => {
   const rows = (inspect(() => fs.readFileSync("/proc/net/unix", "utf8")) ?? "")

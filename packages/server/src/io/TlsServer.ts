@@ -27,7 +27,10 @@ export interface TlsFiles extends Pick<SecureContextOptions, "minVersion" | "max
 export interface TlsSettings {
   /** Reads the files. Called repeatedly, because they may change. Node's errors are passed on. */
   readonly read: () => TlsFiles
-  /** When this value changes, `read` is called for the next connection without the usual delay. */
+  /**
+   * Returns a version of the settings. When it changes, `read` is called for the next connection without the usual
+   * delay.
+   */
   readonly generation?: () => unknown
   /** Throws if `next` must not replace `current`. */
   readonly checkRenewal?: (current: TlsFiles, next: TlsFiles) => void
@@ -61,7 +64,10 @@ export interface TlsServer {
   readonly settings: () => TlsFiles
   /** Throws if these files would be rejected as a replacement for the current ones. */
   readonly check: (files: TlsFiles) => void
-  /** Wraps a socket of another server in TLS. Calls back with the TLS socket only if the handshake succeeds. */
+  /**
+   * Wraps a socket of a port other than a Kafka listener in TLS. Calls back with the TLS socket only if the handshake
+   * succeeds.
+   */
   readonly wrap: (socket: net.Socket, secured: (socket: TLSSocket) => void) => void
 }
 

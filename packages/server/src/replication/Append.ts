@@ -1,14 +1,14 @@
 /**
  * The mailbox message for an append to a partition, and the callbacks that report its outcome.
  *
- * An `Append` is one record batch for one partition. It is also the entry in the partition's wait queue: the partition
- * keeps it, ordered by end offset, until that offset is durable (acks=1) or committed (acks=all). It then calls
- * `waiter.appended` exactly once, with success or an error code. Every append ends with that call, regardless of its
- * acks.
+ * An `Append` is one record batch for one partition. Its waiter is the object that receives the outcome, such as a
+ * produce request. The partition keeps the append in a queue, ordered by end offset, until that offset is durable
+ * (acks=1) or committed (acks=all). The partition then calls `waiter.appended` exactly once, with success or an error
+ * code. Every append ends with that call, regardless of its acks.
  *
- * **Bytes** The batch is in memory that the waiter owns (a receive slab or a coordinator's buffer). The partition
- * copies it once, into the commit ring, and then immediately calls `waiter.copied`. After that, the memory may be
- * reused.
+ * **Bytes** The batch is in memory that the waiter owns (a socket's receive memory or a coordinator's buffer). The
+ * partition copies the batch once, into the commit ring (the in-memory buffer of the newest WAL records), and then
+ * immediately calls `waiter.copied`. After that, the memory may be reused.
  */
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import { Data, Deferred, type Effect, Exit } from "effect"
@@ -48,8 +48,8 @@ export class Append {
   /** For the first batch of a transaction, the verification that the partition is part of that transaction. */
   verification: Verification | undefined = undefined
   /**
-   * Whether the broker itself wrote this batch. Its writer must learn of a rejection immediately: it then reloads its
-   * state from the log, and would miss anything appended after that.
+   * Whether the broker itself wrote this batch. Such a batch must be rejected immediately or not at all: after a
+   * rejection, its writer reloads its state from the log, and would miss anything appended later.
    */
   isInternal = false
   /** For a coordinator's own transactional batch, the transaction version. -1 for a producer's batch. */

@@ -1,13 +1,14 @@
 /**
  * Queues append requests from remote leaders that cannot be accepted yet, preserving their order within each partition.
  *
- * A request waits for one of two reasons. While the write-ahead log is full, no request is accepted. While it is under
- * pressure, requests that contain only committed records wait: no client is waiting for a replica that is catching up,
- * so it must not fill the WAL ahead of the records that clients write to this node.
+ * A request waits for one of two reasons. While the write-ahead log (WAL) is full, all requests wait. While the WAL is
+ * under pressure, requests that contain only committed records wait. Those requests are for a replica that is catching
+ * up. No client is waiting for them, so they must not fill the WAL ahead of the records that clients write to this
+ * node.
  *
  * The queue is bounded. Requests beyond `HELD_BYTES_MAX` are dropped as if the connection had broken, and the leader
  * resends them. Requests with records are also dropped while the disk is full or stalled. Requests without records are
- * still accepted, because they say which data may be deleted.
+ * still accepted then, because they tell the follower which data it may delete.
  */
 import { ownedAppendRequest } from "@chronik-effect/core/peer/ReplicaCodec.ts"
 import type { AppendRequest } from "@chronik-effect/core/replication/AppendRequest.ts"

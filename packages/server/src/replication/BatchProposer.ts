@@ -1,12 +1,12 @@
 /**
- * The batch proposer is the node's single fiber between the WAL and everything that waits for it.
+ * The batch proposer is the fiber that reports WAL progress to everything on the node that waits for it.
  *
- * After each group commit, the WAL's committer sends one notification for everything that became durable. One pass of
- * this fiber proposes that whole batch to the replicas. With a single replica the local fsync is the quorum, so the
- * pass advances the high watermarks of all logs in the batch, completes their waiters in offset order, and wakes
- * waiting readers. There is one wake-up per group commit, however many producers and partitions it covers.
+ * After each group commit, the WAL committer sends one notification (a proposal) for everything that became durable.
+ * This fiber then tells each affected log how far it is durable. With a single replica, the local fsync is the quorum,
+ * so each log advances its high watermark, completes its pending appends in offset order, and wakes waiting readers.
+ * There is one wake-up per group commit, however many producers and partitions it covers.
  *
- * The batch proposer also implements the `WalEvents` port, so the WAL does not depend on higher layers. If the WAL
+ * The batch proposer also implements the `WalEvents` interface, so the WAL does not depend on higher layers. If the WAL
  * fails, each log's owner is notified once and `failure` completes. The node then stops; nothing is retried.
  */
 import { Context, Deferred, Effect, Exit, Layer, Queue } from "effect"
@@ -128,7 +128,7 @@ const make = Effect.gen(function* () {
     stats.frames += proposal.count
     for (let i = 0; i < proposal.count; i++) {
       const endOffset = proposal.endOffsets[i]!
-      // Relocated batches and control records have no offset to report.
+      // Relocated batches (old batches copied to the end of the WAL) and control records have no offset to report.
       const owner = endOffset > 0 ? owners.get(proposal.logIds[i]!) : undefined
       const defect = owner === undefined ? undefined : notifyDurable(owner, endOffset)
       if (defect !== undefined) defects.push(defect)

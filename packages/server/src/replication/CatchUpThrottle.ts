@@ -19,8 +19,8 @@ export interface CatchUpReader {
 export const CHUNK_BYTES = 1024 * 1024
 const TICK_BYTES_MAX = 2 * CHUNK_BYTES
 /**
- * The minimum size charged for a read. The slower of two followers is always missing a few committed records in every
- * partition.
+ * The minimum size charged for a read. Tiny reads are common, because the slower of two followers is always missing a
+ * few committed records in every partition.
  */
 const READ_BYTES_MIN = 4 * 1024
 export const PEER_BYTES_MAX = 16 * CHUNK_BYTES
@@ -37,12 +37,15 @@ interface Peer {
 
 export class CatchUpThrottle {
   readonly #peers = new Map<number, Peer>()
-  /** The logs that read a chunk in this tick. Each gets only one, so that all make progress. */
+  /**
+   * The logs that have read a chunk in this tick. Each log gets only one chunk per tick, so that all logs make
+   * progress.
+   */
   readonly #served = new Set<CatchUpReader>()
   #tickBytes = 0
   #isTickEnding = false
 
-  /** Returns whether the reader may read now. If not, it is notified when it may. */
+  /** Returns whether the reader may read now. If not, its `readable` is called once it may. */
   mayRead(reader: CatchUpReader, peer: number): boolean {
     const state = this.#peer(peer)
     if (this.#hasBudgetFor(1) && !this.#served.has(reader) && state.bytes < PEER_BYTES_MAX) return true
@@ -117,7 +120,7 @@ export class CatchUpThrottle {
       this.#served.clear()
       this.#tickBytes = 0
       for (const { waiting, woken } of this.#peers.values()) {
-        // These readers were woken but had nothing to read.
+        // Remove the readers that were woken but had nothing to read.
         for (const reader of woken) waiting.delete(reader)
         woken.clear()
       }

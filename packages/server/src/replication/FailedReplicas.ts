@@ -32,15 +32,15 @@ const outlook = ({ kind }: ReplicaFailure, replicas: number): string => {
 }
 
 /**
- * Returns whether this node's replica is a full member again, which requires every batch to be verified, or the
- * partition has finished moving to other nodes.
+ * Returns whether the failed replica has been replaced. Either this node's replica is a full member again, which
+ * requires every batch to be verified, or the partition has finished moving to other nodes.
  */
 const isReplaced = ({ replicas, adding, target }: PartitionImage, node: number): boolean =>
   replicas.includes(node) ? !adding.includes(node) : target.length === 0
 
 /**
- * Returns whether a reset, an unclean election or `cluster recover` since `at` has dropped the replicas that this one
- * was to be rebuilt from.
+ * Returns whether the replicas that this replica was to be rebuilt from have been dropped since metadata offset `at`,
+ * by a reset, an unclean election or `cluster recover`.
  */
 const hasLostSource = ({ replicas, unclean, electedAt }: PartitionImage, node: number, at: number): boolean =>
   electedAt > at && (unclean || (replicas.length === 1 && replicas[0] === node))
@@ -110,7 +110,8 @@ export class FailedReplicas {
     for (const [logId, { at, path }] of this.#context.keptLogs) {
       const place = this.#kept.get(logId) ?? partitionOfLog(image, logId)
       const assignment = place && image.topicById(place.topicId)?.partitions[place.partition]
-      // Startup first applies an old metadata image, in which the failed replica is still a full member.
+      // Wait until the metadata has reached `at`. Startup first applies older metadata, in which the failed replica is
+      // still a full member.
       const isDone = image.offset >= at && (assignment === undefined || isReplaced(assignment, this.#node))
       if (place !== undefined) this.#keep(logId, place, path)
       if (place !== undefined && assignment !== undefined && hasLostSource(assignment, this.#node, at)) {

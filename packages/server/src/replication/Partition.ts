@@ -1,11 +1,13 @@
 /**
- * One partition on this node: its mailbox, its log state, and the fiber that appends to it.
+ * One partition on this node: its log state, the fiber that appends to the log, and that fiber's mailbox (message
+ * queue).
  *
- * For each append, the partition validates the batch, assigns offsets, copies the batch into the commit ring and
- * registers the waiter, all without suspending. Because of this serial section, offsets have no gaps and WAL order
- * equals offset order. While nothing is queued, the section runs synchronously in the caller. Otherwise (the ring is
- * full, or another log change is in progress), appends go through the mailbox, which only the fiber reads. Nothing here
- * ever waits for the disk.
+ * For each append, the partition validates the batch, assigns offsets, copies the batch into the commit ring (the
+ * in-memory buffer of the newest WAL records) and registers the waiter (the callback that receives the result). It does
+ * all this without suspending. Because of this serial section, offsets are assigned without gaps and WAL order equals
+ * offset order. While nothing is queued, the section runs synchronously in the caller. Otherwise (the ring is full, or
+ * another log change is in progress), appends go through the mailbox, which only the fiber reads. Nothing here ever
+ * waits for the disk.
  *
  * The batch proposer reports durable offsets through `durable`, which advances the high watermark, completes waiters in
  * offset order and wakes waiting readers. Reads are plain method calls and need no message.
@@ -45,18 +47,20 @@ export interface Control {
   readonly run: Effect.Effect<void>
 }
 
-/** A replicated partition's handle to its state machine, and to the shell that must be notified of appends. */
+/** A replicated partition's handle to its state machine, and to the driver code that must be notified of appends. */
 export interface ReplicaHandle {
   readonly replica: Replica<Uint8Array>
   /** Returns the state machine's monotonic time in milliseconds. */
   readonly nowMs: () => number
   /** Whether state machine writes are waiting for WAL space. An append must not overtake them. */
   readonly hasQueuedWrites: () => boolean
-  /** Completes when those writes are in the WAL. Until then, any free space is reserved for them. */
+  /**
+   * Completes when the state machine's queued writes are in the WAL. Until then, any free space is reserved for them.
+   */
   readonly written: Effect.Effect<void>
   /** Whether this node has lost contact with the controller, so that another node may be the leader by now. */
   readonly isIsolated: () => boolean
-  /** Whether another node may already be the leader and have newer producer state than this one. */
+  /** Whether another node may already be the leader and have newer producer state than this node. */
   readonly mayBeDeposed: () => boolean
   /** Holds appends while this node temporarily cannot accept them. */
   readonly pause: Pause
@@ -114,7 +118,7 @@ export class Partition {
   readonly #nowMillis: () => number
   readonly #returning = new ExpectedRetries()
   readonly #waiters = new WaiterQueue()
-  /** With a state machine, the acks=1 appends, which wait only for this node's disk. */
+  /** The acks=1 appends of a replicated partition, which wait only for this node's disk. */
   readonly #localWaiters = new WaiterQueue()
   #replicaHandle: ReplicaHandle | undefined
   /** Whether the next append is waiting for `ReplicaHandle.pause` to end, as opposed to waiting for space. */
@@ -152,7 +156,8 @@ export class Partition {
     this.#nowMicros = parts.nowMicros
     this.#nowMillis = parts.nowMillis
     this.#run = run
-    // Recovery has verified every batch below the log end on this node's disk, and this node is the whole quorum.
+    // Start with the whole log committed: recovery has verified every batch on this node's disk, and without a state
+    // machine this node is the whole quorum.
     this.watermarks = new Watermarks(parts.store.logStartOffset, parts.store.logEndOffset, parts.store.logEndOffset)
     this.transactions = new PartitionTransactions(parts.store.producers)
     this.transactions.updateLastStableOffset(this.watermarks)
@@ -170,7 +175,7 @@ export class Partition {
   get logEndOffset(): number {
     return this.watermarks.logEndOffset
   }
-  /** The offset below which every replica has the log. */
+  /** The offset below which every replica has all records. */
   get heldByAll(): number {
     return this.#replicaHandle === undefined ? Number.POSITIVE_INFINITY : this.#replicaHandle.replica.heldByAll
   }
@@ -200,13 +205,16 @@ export class Partition {
   get isIsolated(): boolean {
     return this.#replicaHandle?.isIsolated() === true
   }
-  /** On the leader, returns the offset up to which a follower durably has the same log, or -1 if that is unknown. */
+  /**
+   * On the leader, returns the offset up to which a follower's durable log matches the leader's, or -1 if that is
+   * unknown.
+   */
   matchOffsetOf(node: number): number {
     return this.#replicaHandle?.replica.progress(node)?.match?.offset ?? -1
   }
   /**
-   * Whether this leader knows everything that earlier leaders committed. Only then may it report the log end offset,
-   * and may coordinators load the log.
+   * Whether this leader's epoch is committed, so that it knows everything that earlier leaders committed. Only then may
+   * the leader report the log end offset, and only then may coordinators load the log.
    */
   get isEpochCommitted(): boolean {
     return this.#epochCommitted
@@ -243,7 +251,7 @@ export class Partition {
     const stack = defect instanceof Error ? defect.stack : undefined
     if (stack !== undefined) this.store.context.report(`Internal error in ${this.topic}-${this.partition}: ${stack}`)
     this.store.fail(brokenBy(defect))
-    // In a cluster, clients are sent to the next leader instead.
+    // Close the partition only on a standalone node. In a cluster, clients are sent to the next leader instead.
     if (this.#replicaHandle === undefined) this.close(ErrorCode.KAFKA_STORAGE_ERROR)
   }
 
@@ -330,7 +338,7 @@ export class Partition {
     this.onLeadership()
   }
 
-  /** Fails everything that waits in the epoch that is ending, before anything happens in the next epoch (rule 5). */
+  /** Fails all pending requests of the epoch that is ending, before anything happens in the next epoch (rule 5). */
   leftEpoch(): void {
     const led = this.#epochCommitted
     this.#epochCommitted = false
@@ -352,7 +360,8 @@ export class Partition {
   /** Advances the log start offset. Records below `offset` are no longer served. */
   startAt(offset: number): void {
     if (this.#replicaHandle !== undefined) {
-      // Followers get their log start offset from the leader. The state machine writes it in both roles.
+      // Only the leader moves the log start offset here; followers get theirs from the leader. In both roles, the state
+      // machine writes the new offset to the log.
       if (this.leads && offset > this.logStartOffset)
         this.#replicaHandle.replica.startAt(this.#replicaHandle.nowMs(), offset)
       return this.#replicaHandle.appended()
@@ -437,7 +446,8 @@ export class Partition {
         if (message._tag === "Append") reject(message, errorCode)
         this.#queued--
       }
-      // Otherwise each deleted partition would leave a fiber that waits for messages until the node stops.
+      // Shut the mailbox down, or each deleted partition would leave a fiber that waits for messages until the node
+      // stops.
       Queue.shutdownUnsafe(this.#mailbox)
     }
     this.#waiters.failAll(errorCode)
@@ -470,8 +480,8 @@ export class Partition {
   }
 
   /**
-   * Waits until the next append can proceed. The WAL may have space while older state machine writes are still queued,
-   * so waiting only for space would spin.
+   * Waits until the next append can proceed. If state machine writes are queued, it waits for those writes and not for
+   * WAL space. The WAL may already have space, so waiting for space would be a busy loop.
    */
   readonly #awaitSpace = Effect.suspend(() =>
     this.#replicaHandle?.hasQueuedWrites() ? this.#replicaHandle.written : this.#wal.awaitSpace
@@ -519,7 +529,10 @@ export class Partition {
     this.#batch = []
   }
 
-  /** Runs the serial section. Returns false if the ring is full, in which case the same message is retried. */
+  /**
+   * Runs the serial section. Returns false if the append has to wait, for space or for a pause to end. The same message
+   * is then retried.
+   */
   #appendNow(message: Append, nowMicros: number): boolean {
     const { bytes, start, end } = message
     if (this.#closed !== ErrorCode.NONE) return rejected(message, this.#closed)
@@ -590,8 +603,8 @@ export class Partition {
         errorCode = ErrorCode.OUT_OF_ORDER_SEQUENCE_NUMBER
     }
     if (errorCode === ErrorCode.NONE) return false
-    // Many clients treat these errors as fatal, so a node must not return them if it may have missed batches sent to a
-    // newer leader.
+    // Return NOT_LEADER_OR_FOLLOWER instead if this node may have missed batches sent to a newer leader. Its producer
+    // state could then be stale, and many clients treat producer errors as fatal.
     const isKnown = coordinatorVersion >= 0 || this.#replicaHandle?.mayBeDeposed() !== true
     return rejected(message, isKnown ? errorCode : ErrorCode.NOT_LEADER_OR_FOLLOWER)
   }
@@ -616,8 +629,8 @@ export class Partition {
   }
 
   /**
-   * Handles a retry of a batch that is already in the log. It completes with the original, which may not be durable
-   * yet.
+   * Handles a retry of a batch that is already in the log. The retry completes together with the original batch, which
+   * may not be durable yet.
    */
   #completeDuplicate(message: Append, baseOffset: number, endOffset: number): boolean {
     message.baseOffset = baseOffset
@@ -626,7 +639,7 @@ export class Partition {
     if (this.settings.timestampType === "LogAppendTime") {
       const time = storedTime(this.store, baseOffset, endOffset)
       if (typeof time !== "number") {
-        // Data in segment files is committed, so only the timestamp lookup has to be awaited.
+        // The batch is in a segment file and therefore committed, so wait only for the timestamp lookup.
         const responded = Effect.map(time, (found) => {
           message.storedTime = found
           message.waiter.appended(message, ErrorCode.NONE)
@@ -643,8 +656,9 @@ export class Partition {
 }
 
 /**
- * Returns the log append time of the batch at `baseOffset`, directly or through a disk read, or -1 if the batch is
- * gone. A damaged file is no reason to reject a batch that is already stored; the damage is reported to readers.
+ * Returns the log append time of the batch at `baseOffset`, or an effect that reads it from disk. Returns -1 if the
+ * batch is gone or unreadable: a damaged file is no reason to reject the retry of a stored batch, and the damage is
+ * reported to readers.
  */
 const storedTime = (store: PartitionStore, baseOffset: number, endOffset: number): number | Effect.Effect<number> => {
   const inWal = store.index.indexOfExact(baseOffset)
@@ -666,7 +680,7 @@ const timeIn = (read: Read): number => {
 }
 
 const REJECTIONS = {
-  // The append has waited long enough, so the client should look for the new leader.
+  // The append has waited too long for a leadership transfer, so the client should look for the new leader.
   parked: ErrorCode.NOT_LEADER_OR_FOLLOWER,
   "not-enough-replicas": ErrorCode.NOT_ENOUGH_REPLICAS
 } as const

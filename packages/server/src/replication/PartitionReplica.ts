@@ -1,9 +1,10 @@
 /**
- * Connects one replica's state machine to its log in storage and to its partition's waiters.
+ * Connects one replica's state machine to its log in storage and to the requests that are waiting on its partition.
  *
  * Each state machine write becomes WAL records and a change to the `PartitionStore` in a single step. Append requests
- * for followers use the stored bytes without copying: slices of the commit ring or of files, leased until they have
- * been sent.
+ * for followers use the stored bytes without copying. They are slices of the commit ring (the in-memory buffer of the
+ * newest WAL records) or of file buffers, and a lease keeps that memory from being reused until the request has been
+ * sent.
  */
 import { unreachable } from "@chronik-effect/core/base/Assert.ts"
 import { fillerBatch } from "@chronik-effect/core/log/CleanBatch.ts"
@@ -43,7 +44,7 @@ export interface ReplicaParts {
   readonly writes: ReplicaWrites
   readonly nowMillis: () => number
   readonly runFork: (effect: Effect.Effect<void>) => void
-  /** Called when data that could not be read for the peer immediately is available. */
+  /** Called when a read for the peer can be retried, because the data that it had to wait for is available. */
   readonly readable: (replica: PartitionReplica, peer: number) => void
   readonly history: CatchUpThrottle
   readonly saved?: SavedRecords
@@ -80,7 +81,10 @@ export class PartitionReplica implements ReplicaShell<Uint8Array>, CatchUpReader
   readonly #readFrom = new Map<number, number>()
   /** The last read error that was logged, by peer. */
   readonly #readErrors = new Map<number, string>()
-  /** Whether a write has thrown. Later writes must not reach the log without it. */
+  /**
+   * Whether a write has thrown. Later writes are then dropped, because they must not reach the log without the failed
+   * write.
+   */
   #isBroken = false
   #notedMicros = Number.NEGATIVE_INFINITY
 
@@ -106,8 +110,9 @@ export class PartitionReplica implements ReplicaShell<Uint8Array>, CatchUpReader
   }
 
   /**
-   * Queues a write. If the replica is removed while the write waits, only a promise is still written: after a
-   * checkpoint, recovery would attribute any other write to the replica's next log.
+   * Queues a write. If the replica is removed while the write waits, the write is dropped: after a checkpoint, recovery
+   * would attribute it to the replica's next log. The exception is a promise (the stored vow to reject older leader
+   * epochs), which is always written.
    */
   #put(sequence: number, write: ReplicaWrite<Uint8Array>): void {
     const store = this.#store
@@ -125,8 +130,8 @@ export class PartitionReplica implements ReplicaShell<Uint8Array>, CatchUpReader
   }
 
   /**
-   * The fast path for nearly every write: appends batches that continue the log. Returns how many batches did so and
-   * found space.
+   * The fast path for nearly every write: appends batches as long as they start at the log end and the WAL has space.
+   * Returns the number appended.
    */
   #appendNext(
     { batches, endOffset }: Extract<ReplicaWrite<Uint8Array>, { _tag: "Batches" }>,
@@ -179,8 +184,8 @@ export class PartitionReplica implements ReplicaShell<Uint8Array>, CatchUpReader
   }
 
   /**
-   * Returns an attempt to append the batches. Offsets that no batch covers were compacted away; storage does not allow
-   * gaps, so empty batches fill them.
+   * Returns an attempt to append the batches. Offsets that no batch covers were compacted away. Storage does not allow
+   * gaps, so empty batches (fillers) cover those offsets.
    */
   #append(batches: ReadonlyArray<Batch<Uint8Array>>, endOffset: number, sequence: number): Attempt {
     let dense: ReadonlyArray<Batch<Uint8Array>> | undefined
@@ -197,8 +202,8 @@ export class PartitionReplica implements ReplicaShell<Uint8Array>, CatchUpReader
   }
 
   /**
-   * Truncates the log. Truncating within a compacted range removes its whole filler batch, so the part before the
-   * truncation point is appended again.
+   * Truncates the log. A truncation point inside a compacted range removes the whole filler batch that covers the
+   * range, so a new filler is appended up to that point.
    */
   #truncate({ epoch, offset }: OffsetAndEpoch): boolean {
     const store = this.#store
@@ -239,8 +244,8 @@ export class PartitionReplica implements ReplicaShell<Uint8Array>, CatchUpReader
   }
 
   /**
-   * Saves the producer state. The reset does not wait for disk space, because it may be what frees that space. If
-   * saving fails, the state is lost only by a crash before the next flush.
+   * Saves the producer state after a reset. If the disk is full, the reset continues anyway, because the reset may be
+   * what frees space. The unsaved state is lost only if the node crashes before the next flush.
    */
   #saveProducers(): void {
     try {
@@ -262,7 +267,10 @@ export class PartitionReplica implements ReplicaShell<Uint8Array>, CatchUpReader
 
   // --- reads for followers
 
-  /** Returns 0, so the whole log is sent as a tail: flushed segment files are read in the same way as the rest. */
+  /**
+   * Returns 0, so the state machine treats the whole log as its tail and sends it in ordinary append requests. Flushed
+   * segment files are read in the same way as newer records.
+   */
   tailOffset(): number {
     return 0
   }
@@ -282,7 +290,7 @@ export class PartitionReplica implements ReplicaShell<Uint8Array>, CatchUpReader
     if (isCatchUp && (throttle?.isThrottled(this, node) || !history.mayRead(this, node))) return undefined
     const newest = isCatchUp ? undefined : this.#newest(from, limit)
     if (newest !== undefined) return newest
-    // A follower rejects a damaged batch, so the leader verifies data that it has to resend.
+    // Verify data that has to be resent, because the follower may have rejected it as damaged.
     const isRepeated = from <= (this.#readFrom.get(node) ?? -1)
     this.#readFrom.set(node, from)
     const read = this.#readNow(from, limit, Math.min(plan.maxBytes, CHUNK_BYTES), isCatchUp || isRepeated)
@@ -295,7 +303,7 @@ export class PartitionReplica implements ReplicaShell<Uint8Array>, CatchUpReader
     }
     if (isCatchUp) throttle?.wasRead(this, node, read.bytes)
     if (read.bytes > 0) return logRead(read, limit)
-    // The state machine has records that have not reached the store yet.
+    // The state machine has records that have not reached the store yet. Retry the read after the queued writes.
     release(read)
     this.#parts.writes.put(() => {
       this.#parts.readable(this, node)
@@ -319,7 +327,10 @@ export class PartitionReplica implements ReplicaShell<Uint8Array>, CatchUpReader
     }
   }
 
-  /** The fast path for what a follower nearly always needs: only the most recent batch, which is still in the ring. */
+  /**
+   * The fast path for what a follower nearly always needs: only the most recent batch, which is still in the commit
+   * ring.
+   */
   #newest(baseOffset: number, endOffset: number): LogRead<Uint8Array> | undefined {
     const { index } = this.#store
     const i = index.size - 1
@@ -341,9 +352,9 @@ export class PartitionReplica implements ReplicaShell<Uint8Array>, CatchUpReader
   }
 
   /**
-   * Reads from disk for a follower. `isAwaited` says whether this replica is still the leader. A failed read must be
-   * retried here because nothing else will retry it: the log may have been truncated or compacted meanwhile, and on an
-   * idle partition the follower would wait for the rest until the next write.
+   * Reads from disk for a follower. `isAwaited` returns whether the result is still needed, which ends when this
+   * replica stops leading. A read can fail because the log was truncated or compacted meanwhile. This method then
+   * schedules a retry, because on an idle partition the follower would otherwise wait until the next write.
    */
   #fetch({ from, node }: SendPlan, cold: NonNullable<Read["cold"]>, isAwaited: () => boolean): void {
     const { runFork, readable } = this.#parts
@@ -387,8 +398,8 @@ export class PartitionReplica implements ReplicaShell<Uint8Array>, CatchUpReader
   }
 
   /**
-   * Returns the producer state as of the log start offset. The follower learns about later writes from the records
-   * themselves, so the current state truncated to the log start is sufficient.
+   * Returns the producer state as of the log start offset, by truncating a copy of the current state. That is
+   * sufficient, because the follower learns about later writes from the records themselves.
    */
   startState(): Uint8Array | undefined {
     const { producers, logStartOffset } = this.#store
@@ -407,8 +418,9 @@ export class PartitionReplica implements ReplicaShell<Uint8Array>, CatchUpReader
   }
 
   /**
-   * Writes the high watermark to the WAL. Records committed by a bare majority are lost if one of its members is
-   * restored from a snapshot. After a restart, only this WAL record can prove the loss.
+   * Writes the high watermark to the WAL, so that this node can detect lost records after a restart. Records committed
+   * by a bare majority are lost if a member of that majority is restored from a snapshot, and only this WAL record can
+   * prove the loss.
    */
   #noteCommitted(): void {
     const nowMicros = monotonicMicros()

@@ -3,8 +3,8 @@
  * may read.
  *
  * A transaction's first batch in this partition is accepted only after its coordinator has confirmed that the partition
- * is part of the transaction. Otherwise no marker would ever end it. The caller holds an `Verification` during that
- * verification, and a marker that arrives before the batch invalidates it.
+ * is part of the transaction. Otherwise no marker would ever end the transaction. The caller holds a `Verification`
+ * token while it asks the coordinator. A marker that arrives before the batch invalidates the token.
  *
  * @see KIP-890
  */
@@ -15,7 +15,10 @@ import { readMarker } from "@chronik-effect/core/record/ControlRecord.ts"
 import * as RecordBatch from "@chronik-effect/core/record/RecordBatch.ts"
 import type { Watermarks } from "@chronik-effect/core/replication/Watermarks.ts"
 
-/** From this version on, ending a transaction bumps the producer epoch, and the marker carries the new epoch. */
+/**
+ * From this transaction version on, ending a transaction bumps the producer epoch, and the marker carries the new
+ * epoch.
+ */
 const EPOCH_BUMP_VERSION = 2
 const EPOCH_MAX = 32_767
 
@@ -72,13 +75,15 @@ export class PartitionTransactions {
   /** Returns the error for a producer's batch that is in sequence, or NONE. */
   checkProducerBatch(bytes: Uint8Array, at: number, verification: Verification | undefined): ErrorCode {
     const producerId = RecordBatch.producerId(bytes, at)
-    // Reject this in any epoch, because a newer epoch would fence the marker that ends the open transaction.
+    // Reject a non-transactional batch during an open transaction, whatever its epoch. A newer epoch would fence the
+    // marker that ends the transaction.
     if (!RecordBatch.isTransactional(bytes, at))
       return this.isOpen(producerId) ? ErrorCode.INVALID_TXN_STATE : ErrorCode.NONE
     if (this.hasBegun(producerId, RecordBatch.producerEpoch(bytes, at))) return ErrorCode.NONE
     if (verification === undefined || this.#verifications.get(producerId) !== verification)
       return ErrorCode.INVALID_TXN_STATE
-    // Each transaction has its own epoch and starts at sequence 0, so an earlier batch is still to come.
+    // With transactions v2, each transaction has its own epoch and starts at sequence 0. A higher sequence from an
+    // unknown producer means that an earlier batch is still to come.
     const isNew = this.#producers.epochOf(producerId) < 0
     const isLate = verification.joins && isNew && RecordBatch.baseSequence(bytes, at) !== 0
     return isLate ? ErrorCode.OUT_OF_ORDER_SEQUENCE_NUMBER : ErrorCode.NONE
@@ -98,8 +103,8 @@ export class PartitionTransactions {
       const takesPart = this.isOpen(producerId) || this.#verifications.has(producerId)
       return takesPart ? ErrorCode.NONE : ErrorCode.INVALID_TXN_STATE
     }
-    // A transaction cannot be ended with the epoch it was written with. If no transaction is open, the marker is a
-    // retry.
+    // With epoch bumps, the marker that ends an open transaction must have a newer epoch than the transaction's
+    // batches. If no transaction is open, a marker with the current epoch is a retry.
     const bumpsEpoch = version >= EPOCH_BUMP_VERSION && epoch < EPOCH_MAX
     if (bumpsEpoch && epoch === current && this.isOpen(producerId)) return ErrorCode.INVALID_PRODUCER_EPOCH
     const known = this.#producers.transactions.coordinatorEpochOf(producerId)
@@ -108,7 +113,10 @@ export class PartitionTransactions {
     return ErrorCode.NONE
   }
 
-  /** Discards all verifications when another node becomes the leader. Their callers must verify again there. */
+  /**
+   * Discards all verifications when another node becomes the leader. The producers must be verified again on the new
+   * leader.
+   */
   deposed(): void {
     this.#verifications.clear()
   }
@@ -126,7 +134,8 @@ export class PartitionTransactions {
     const { transactions } = this.#producers
     if (transactions.isEmpty) return
     const first = transactions.firstUnstable(watermarks.highWatermark)
-    // The store may still contain records that the state machine has already truncated.
+    // Ignore a transaction that starts beyond the log end: the store may still contain records that the state machine
+    // has already truncated.
     watermarks.unstableFrom(first > watermarks.logEndOffset ? -1 : first)
   }
 }

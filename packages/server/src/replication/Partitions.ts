@@ -1,12 +1,12 @@
 /**
  * The partitions that this node hosts. They are created, changed and deleted only by the metadata log.
  *
- * Replicas are created when a CreateTopic command is applied. The subscription runs as part of applying the command,
- * before its waiters wake, so a caller that learns of a topic finds its partitions already serving.
+ * Replicas are created when a CreateTopic command is applied. That happens before the callers that wait for the command
+ * are woken, so a caller that learns of a topic finds its partitions already serving.
  *
  * The produce path looks partitions up by topic name and number, using plain maps and no Effect. In a cluster,
- * `core/node/HostedReplicas` decides which partitions of a topic are on this node, and its state machines decide which of them
- * this node leads.
+ * `core/node/HostedReplicas` decides which partitions of a topic are on this node, and the replica state machines
+ * decide which partitions this node leads.
  */
 import { assert } from "@chronik-effect/core/base/Assert.ts"
 import { reassignmentBytesPerSecond } from "@chronik-effect/core/config/ReassignmentThrottle.ts"
@@ -48,7 +48,8 @@ export class Partitions extends Context.Service<
     readonly find: (topic: string, partition: number) => Partition | undefined
     readonly findById: (topicId: string, partition: number) => Partition | undefined
     /**
-     * Returns the partition if this node leads it. Otherwise returns an error code: it is led elsewhere, or is unknown.
+     * Returns the partition if this node leads it. Otherwise returns an error code: the partition has another leader,
+     * or is unknown.
      */
     readonly serving: (topic: string, partition: number) => Partition | ErrorCode
     readonly servingById: (topicId: string, partition: number) => Partition | ErrorCode
@@ -56,8 +57,9 @@ export class Partitions extends Context.Service<
     readonly readable: (topic: string, partition: number) => Partition | ErrorCode
     readonly readableById: (topicId: string, partition: number) => Partition | ErrorCode
     /**
-     * Registers a listener for when this node starts or stops leading a partition with a committed epoch; see
-     * `Partition.isEpochCommitted`. It is not called for existing leaderships. Returns a function that unsubscribes.
+     * Registers a listener that is called when this node has committed its epoch as a partition's leader
+     * (`Partition.isEpochCommitted`), and when it stops leading. The listener is not called for existing leaderships.
+     * Returns a function that unsubscribes.
      */
     readonly onLeadership: (listener: (partition: Partition) => void) => () => void
     readonly knows: (topic: string) => boolean
@@ -217,8 +219,8 @@ class LocalPartitions {
   }
 
   /**
-   * Opens a replica in a cluster. Returns undefined if an earlier replica's directory cannot be moved aside, which must
-   * not affect other partitions.
+   * Opens a replica in a cluster. If an earlier replica's directory cannot be moved aside, it returns undefined instead
+   * of throwing, so that other partitions are not affected.
    */
   tryOpen(topic: TopicImage, image: PartitionImage): Partition | undefined {
     try {
@@ -242,7 +244,9 @@ class LocalPartitions {
     if (isOffline) partition.close(ErrorCode.KAFKA_STORAGE_ERROR)
   }
 
-  /** Attaches the state machine, which from now on is notified of durable writes instead of the partition. */
+  /**
+   * Attaches the state machine. From now on, durable writes are reported to the state machine instead of the partition.
+   */
   attachReplica(
     hosted: HostedReplica<Uint8Array, PartitionReplica>,
     replication: Replication,
@@ -279,7 +283,7 @@ class LocalPartitions {
     this.byId.delete(topic.topicId)
     if (this.byName.get(topic.name) === hosted) this.byName.delete(topic.name)
     for (const { logId } of topic.partitions) this.#stores.forget(logId)
-    // In a cluster, the state machines stop first.
+    // In a cluster, the state machines stop first, and `leave` then removes the partitions.
     if (this.replication !== undefined) return
     for (const partition of localPartitionsOf(hosted)) {
       partition.close(ErrorCode.UNKNOWN_TOPIC_OR_PARTITION)
@@ -383,7 +387,8 @@ const makeReplication = Effect.fnUntraced(function* (hostedReplicas: LocalPartit
   const frames = new AppendQueue(wal, writes, yield* Queue.unbounded<void>())
   const history = new CatchUpThrottle()
   const recorder = yield* FlightRecorder
-  // This is how long the cluster takes to detect a failed node and elect another leader.
+  // Hold appends for at most a session timeout, which is how long the cluster takes to detect a failed node and elect
+  // another leader.
   const pauseMsMax = metadata.brokerConfig().integer("broker.session.timeout.ms")
   const parts: ReplicaParts = {
     wal,
@@ -426,7 +431,8 @@ const makeReplication = Effect.fnUntraced(function* (hostedReplicas: LocalPartit
           replicaHandleOf(hosted, replication, host.nowMs, writes, pauseMsMax)
         ),
       since: (_, { logId }) => stores.hostedAt(logId),
-      // This is the log's first WAL record. It supersedes anything left by an earlier incarnation of the log.
+      // This is the log's first WAL record. It supersedes anything left by an earlier replica of the partition on this
+      // node.
       created: ({ shell }, at) => writes.put(() => shell.partition.store.noteHosted(at)),
       dropped: () => {},
       reaches: peers.isConnected,

@@ -10,9 +10,15 @@ import { TokenBucket } from "@chronik-effect/core/quota/TokenBucket.ts"
 import type { Alarm } from "../actor/Alarm.ts"
 import type { CatchUpReader } from "./CatchUpThrottle.ts"
 
-/** The delay before a throttled reader retries. By then the rate or the replica's membership may have changed too. */
+/**
+ * The delay before a throttled reader retries. The retry also picks up changes to the rate or to the replica's
+ * membership.
+ */
 const PAUSE_MS = 100
-/** The maximum burst. It must be longer than a pause, or pausing would lower the effective rate. */
+/**
+ * The maximum burst, in seconds at the full rate. It must be longer than `PAUSE_MS`, or pausing would lower the
+ * effective rate.
+ */
 const BURST_SECONDS = 0.25
 
 export interface ThrottlePorts<R> {

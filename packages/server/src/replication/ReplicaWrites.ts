@@ -13,8 +13,8 @@ import type { Wal } from "../storage/wal/Wal.ts"
 export type Attempt = () => boolean
 
 /**
- * Each attempt makes the WAL try to grow, and that failure triggers the next attempt. Without a delay, this would be a
- * busy loop.
+ * The delay between attempts while the disk is full. Each attempt makes the WAL try to grow, and the failure to grow
+ * triggers the next attempt. Without a delay, this would be a busy loop.
  */
 const FULL_DISK_RETRY_MS = 50
 

@@ -5,8 +5,8 @@
  * processed once, at the end of the event-loop tick, so the append requests of all partitions for one peer are sent
  * together, as are the responses to one leader.
  *
- * A peer that does not read costs a bounded number of bytes; beyond that, nothing more is read for it (`CatchUpThrottle`).
- * Append requests that cannot be accepted yet wait in `AppendQueue`.
+ * Memory per peer is bounded: if a peer stops reading, `CatchUpThrottle` stops reading the logs for it. Incoming append
+ * requests that cannot be accepted yet wait in `AppendQueue`.
  */
 
 import type { MetadataImage } from "@chronik-effect/core/metadata/MetadataImage.ts"
@@ -28,8 +28,8 @@ import { type Pause, wakeAll } from "./Pause.ts"
 import type { ReplicaWrites } from "./ReplicaWrites.ts"
 
 /**
- * Updates from many partitions within this interval share one message and one timer. An example is a high watermark
- * that no record has carried.
+ * Updates from many partitions within this interval share one message and one timer. An example is a new high watermark
+ * that could not be sent along with records.
  */
 const COALESCE_MS = 10
 
@@ -109,8 +109,8 @@ export class Replication implements EndOfTickTask {
   }
 
   /**
-   * Records an acknowledgement before the state machine gets it, because the state machine may respond to a client
-   * immediately.
+   * Stores an acknowledgement's time in the flight recorder. This must happen before the state machine gets the
+   * acknowledgement, because the state machine may respond to a client immediately.
    */
   #record({ topicId, partition, from, verified }: Acknowledgement): void {
     const hosted = this.hostedReplicas.get(topicId, partition)
@@ -118,7 +118,10 @@ export class Replication implements EndOfTickTask {
     this.#recorder.acknowledged(hosted.shell.partition.logId, from.node, verified.offset, monotonicMicros())
   }
 
-  /** Validates an append request. The leader resends a dropped request, as it does after a broken connection. */
+  /**
+   * Returns whether an append request is valid. An invalid request is dropped, and the leader resends it as it does
+   * after a broken connection.
+   */
   #isValid(request: AppendRequest<Uint8Array>): boolean {
     const problem = appendProblem(request)
     const { node } = request.from
@@ -139,7 +142,7 @@ export class Replication implements EndOfTickTask {
     this.wake()
   }
 
-  /** Called when data that could not be read for the peer immediately is available. */
+  /** Called when a read for the peer can be retried, because the data that it had to wait for is available. */
   readable(shell: PartitionReplica, peer: number): void {
     const hosted = this.hostedReplicas.get(shell.partition.topicId, shell.partition.partition)
     if (hosted?.shell === shell) this.hostedReplicas.sendable(hosted, peer)

@@ -1,12 +1,12 @@
 /**
  * Saves the records that a follower is about to truncate (`SavedFiles`). The leader's append request waits here until
- * the file is durable.
+ * the file is durable. There are two folders:
  *
  * - `conflicts/`: some of the records were known to be committed. The log is not truncated until they are saved, and
  *   the node reports `records-conflict` for as long as the file exists.
  * - `truncated/`: the records were not known to be committed, as after most failovers, or an unclean election discarded
- *   them. A node cannot always know what was acknowledged, so they are kept for a day, within a size limit. A failure
- *   to save them does not block the replica.
+ *   them. A node cannot always know what was acknowledged, so these records are kept for a day, within a size limit. A
+ *   failure to save them does not block the replica.
  */
 import type { Problem } from "@chronik-effect/core/node/Problem.ts"
 import { ownedAppendRequest } from "@chronik-effect/core/peer/ReplicaCodec.ts"
@@ -30,7 +30,10 @@ const TRUNCATED_BYTES_MAX = 2 ** 30
 /** Charged for each file in addition to its size, which also limits the number of files. */
 const FILE_BYTES = 16 * 1024
 const TRUNCATED_KEPT_MS = 24 * 3_600_000
-/** How often the folders are listed while a conflict is reported, and while there are only truncated records. */
+/**
+ * The intervals between folder checks: the first while a conflict is reported, the second while there are only
+ * truncated records.
+ */
 const CONFLICTS_CHECK_MS = 2_000
 const TRUNCATED_CHECK_MS = 600_000
 const SAVES_AT_ONCE = 8
@@ -132,7 +135,10 @@ export class SavedRecords {
     })
   }
 
-  /** Charges the bytes against the limit until the next check finds the actual sizes. */
+  /**
+   * Charges the bytes against the size limit, and returns whether they fit. The next check replaces this estimate with
+   * the actual sizes.
+   */
   #hasSpace(bytes: number): boolean {
     this.#truncatedBytes += bytes + FILE_BYTES
     return this.#truncatedBytes <= this.#parts.truncatedBytesMax
@@ -204,7 +210,10 @@ export class SavedRecords {
 
 const none = () => Effect.succeed<ReadonlyArray<Save>>([])
 
-/** Returns whether a save covers the wanted range. Logs with the same end position are identical. */
+/**
+ * Returns whether a save covers the wanted range. Comparing the end positions is enough, because logs that end at the
+ * same epoch and offset are identical.
+ */
 const covers = (saved: Discard, wanted: Discard): boolean =>
   saved.fromOffset <= wanted.fromOffset &&
   comparePositions(saved.end, wanted.end) === 0 &&

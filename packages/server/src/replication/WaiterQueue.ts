@@ -1,9 +1,9 @@
 /**
  * The appends of one partition that are waiting for an offset, in offset order.
  *
- * The queue is a growable ring. Pushing at the end and completing from the front are O(1), and allocate nothing once
- * the ring has grown. A duplicate's end offset may be lower than that of the entry before it. It then completes
- * together with that entry, never before its own offset.
+ * The queue is a growable ring buffer. Pushing at the end and completing from the front are O(1), and allocate nothing
+ * once the buffer has grown. The end offset of a duplicate (a producer's retry) may be lower than that of the entry
+ * before it. The duplicate then completes together with that entry, never before its own offset.
  */
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import type { Append } from "./Append.ts"

@@ -17,7 +17,7 @@ class FollowedEnd {
   #countedTo = 0
 
   at(end: number): ReadableBytes {
-    // Bytes were not counted while no reader was waiting.
+    // Restart counting from here, because bytes were not counted while no reader was waiting.
     if (this.bytes.waiting === 0) this.#countedTo = end
     return this.bytes
   }

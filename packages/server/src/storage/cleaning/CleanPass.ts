@@ -4,10 +4,9 @@
  * one at a time.
  *
  * A pass may stop before the end of the dirty range if the keys fill their memory limit; the next pass continues from
- * there. A pass is aborted if the log is truncated or moved meanwhile. Files already swapped in stay, because each swap
- * on its own keeps the newest record of every key: a dropped record always has a newer record in a later file, below
- * the high watermark. For the same reason, files are swapped in offset order, so a tombstone is removed only after all
- * the records that it hides.
+ * there. A pass is aborted if the log is truncated or moved meanwhile. Files already swapped in then stay. That is
+ * safe, because a dropped record always has a newer record with the same key in a later file, below the high watermark.
+ * Files are swapped in offset order, so that a tombstone is removed only after all the records that it hides.
  */
 import { assert } from "@chronik-effect/core/base/Assert.ts"
 import { type CleanedBatch, type CleanRules, cleanBatch, gatherKeys } from "@chronik-effect/core/log/CleanBatch.ts"
@@ -61,8 +60,8 @@ interface Pass extends CleanPassParts {
 }
 
 /**
- * Closes the files that a plan covers, so that nothing more is appended to them. Call it in the same tick as the
- * planning, which excluded the files that the flusher was writing to.
+ * Closes the files that a plan covers, so that nothing more is appended to them. Call it in the same tick in which the
+ * plan was made: the plan excludes only the files that the flusher was writing to at that moment.
  */
 export const closeFiles = (store: PartitionStore, plan: CleanPlan): void => {
   for (const file of filesOf(store, plan)) {
@@ -71,7 +70,7 @@ export const closeFiles = (store: PartitionStore, plan: CleanPlan): void => {
   }
 }
 
-/** Returns the offset below which every replica has the log, including replicas that are being added. */
+/** Returns the offset below which every replica has all records, including replicas that are being added. */
 export const heldByAll = ({ owner }: PartitionStore): number => owner?.heldByAll?.() ?? Number.POSITIVE_INFINITY
 
 const filesOf = (store: PartitionStore, plan: CleanPlan): ReadonlyArray<SegmentFile> =>
@@ -103,7 +102,7 @@ export const runCleanPass = Effect.fnUntraced(function* (
 
 const cleanFiles = Effect.fnUntraced(function* (pass: Pass, files: ReadonlyArray<SegmentFile>) {
   const { store, plan } = pass
-  // Since the plan was made, its files may have been deleted, or truncated and rewritten.
+  // Abort if the plan's files have since been deleted, or truncated and rewritten.
   const lacksDirty = plan.endOffset > plan.dirtyFrom && files.at(-1)?.endOffset !== plan.endOffset
   if (lacksDirty || !files.every(({ closed }) => closed)) return true
   const keys = new OffsetMap(pass.dedupeBufferBytes, plan.dirtyFrom, plan.endOffset, pass.seed)
@@ -126,7 +125,7 @@ const cleanFiles = Effect.fnUntraced(function* (pass: Pass, files: ReadonlyArray
   let horizon = Number.POSITIVE_INFINITY
   for (const group of groupsOf(pass, files, endOffset)) {
     const file = yield* cleanGroup(pass, group, rules)
-    // After a truncation, the keys may belong to records that no longer exist.
+    // Abort after a truncation, because the collected keys may belong to records that no longer exist.
     if (file === undefined || wasTruncated(pass, endOffset)) return true
   }
   store.cleanedOffset = Math.max(store.cleanedOffset, endOffset)
@@ -250,7 +249,8 @@ const cleanGroup = Effect.fnUntraced(function* (pass: Pass, group: ReadonlyArray
       Effect.sync(() => {
         gather.release()
         written.release()
-        // After the first step of the swap the file has a different name, and the swap is responsible for it.
+        // Discard the new file only if it was not swapped in. After the first step of the swap, the file has a
+        // different name and the swap is responsible for it.
         if (Exit.isFailure(exit) || exit.value !== "swapped") written.discard()
       })
     )
@@ -272,7 +272,8 @@ const rewriteGroup = Effect.fnUntraced(function* (
     const start = { position: 0, baseOffset: old.baseOffset, lastOffset: -1 }
     const isComplete = yield* walkBatches(old, start, pass, (bytes, pos, size) =>
       pass.work.run(cleanBatch(bytes, pos, rules), (result) => {
-        // A filler batch is dropped and then recreated, so it is not a change.
+        // Dropping a filler (an empty batch that covers removed offsets) is not a change, because the new file
+        // recreates it.
         if (result._tag !== "Kept" && !isFiller(bytes, pos)) isChanged = true
         if (result._tag === "Broken") return broken(old, bytes, pos, result.problem)
         if (result._tag === "Gone") {
@@ -294,7 +295,7 @@ const rewriteGroup = Effect.fnUntraced(function* (
   yield* checkCleanedFile(file, pass.work)
   file.flushedMark = Math.min(...group.map((old) => old.flushedMark))
   file.verified(0, file.size)
-  // A replica that was added meanwhile may have copied records whose tombstones are missing from the new file.
+  // Abort if a replica was added meanwhile. It may have copied records whose tombstones are missing from the new file.
   const lacksTombstones = heldByAll(store) < Math.min(rules.heldByAll, file.endOffset)
   const isAborted = store.deleted || lacksTombstones || wasTruncated(pass, rules.endOffset)
   const isSwapped = isAborted ? false : yield* swapIn(store.segments, group, file)

@@ -30,7 +30,7 @@ export interface Throttle {
   readonly used: (bytes: number) => Effect.Effect<void>
 }
 
-/** The I/O throttle and the CPU time slicing of a pass. */
+/** The two limits on a pass: its I/O throttle, and the work runner that slices its CPU time. */
 export interface Pace {
   readonly throttle: Throttle
   readonly work: CleanWork
@@ -120,7 +120,7 @@ class Walk {
     const { disk } = this.#file.context
     const since = disk.nowMicros()
     for (let seen = 0; this.#pos + RecordBatch.HEADER_BYTES <= this.#length; seen++) {
-      // A crash may have restored a truncated tail, so the offsets decide where the file ends.
+      // Stop at the file's end offset, not at its last byte, because a crash may have restored a truncated tail.
       if (this.#expected === this.#file.endOffset) return "stop"
       if (seen > 0 && (seen === BATCHES_PER_SLICE || disk.nowMicros() - since > SLICE_MICROS)) return PAUSE
       const pos = this.#pos

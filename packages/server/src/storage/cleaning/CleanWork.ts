@@ -20,8 +20,8 @@ import { attempt } from "../flush/FlusherSync.ts"
 import { StorageError, type StoreContext } from "../log/SegmentsContext.ts"
 
 /**
- * The time after which the cleaner yields. Acknowledging a record takes several ticks, and each of them may have to
- * wait for a slice.
+ * The time after which the cleaner yields. It is short because acknowledging a record takes several ticks, and each
+ * tick may have to wait for one slice.
  */
 export const SLICE_MICROS = 300
 
@@ -102,8 +102,8 @@ const inCodecThread = (request: CodecRequest): Effect.Effect<CodecResult, Storag
   ).pipe(Effect.mapError(asStorageError))
 
 /**
- * A codec thread failure says nothing about the log. It counts as a resource shortage, which may be over by the next
- * round.
+ * Reports a codec thread failure as a resource shortage, which may be over by the next round. Such a failure says
+ * nothing about the log.
  */
 const asStorageError = (error: CodecThreadFailed): StorageError =>
   new StorageError({ path: "memory", reason: `ENOMEM: ${error.message}` })

@@ -1,10 +1,10 @@
 /**
- * Writes one cleaned file, which holds the surviving batches of a few adjacent segment files. It has a temporary name
- * until the swap.
+ * Writes one cleaned file, which holds the surviving batches of a few adjacent segment files. The file has a temporary
+ * name until it is swapped in for those files.
  *
- * Filler batches (`core/log/CleanBatch`) cover the offsets of removed batches, so the file holds every offset from its
- * base to its end, and ends where the last of the old files ended. The indexes are built while writing and stay in
- * memory until the swap, because their file names still belong to the old file.
+ * Fillers (empty batches, see `core/log/CleanBatch`) cover the offsets of removed batches. The file therefore holds
+ * every offset from its base to its end, and ends where the last of the old files ended. The indexes are built while
+ * writing and stay in memory until the swap, because their file names still belong to the old file.
  */
 import { assert } from "@chronik-effect/core/base/Assert.ts"
 import type { TopicSettings } from "@chronik-effect/core/config/TopicSettings.ts"
@@ -45,7 +45,10 @@ export class CleanedFile {
   #largest: number = RecordBatch.NO_TIMESTAMP
   #largestOffset: number
 
-  /** Creates the file. The `gather` buffer is in use until the file is finished. Throws `DiskError`. */
+  /**
+   * Creates the file. `gather` is the buffer that collects batches for one write, and is in use until the file is
+   * finished. Throws `DiskError`.
+   */
   constructor(
     segments: Segments,
     baseOffset: number,
@@ -88,9 +91,9 @@ export class CleanedFile {
   }
 
   /**
-   * Appends the batch `bytes[pos, pos + size)`, preceded by a filler if offsets were removed. Returns undefined if that
-   * is done. Otherwise returns an effect that writes first; until it completes, the bytes must not change and nothing
-   * else may be added.
+   * Appends the batch `bytes[pos, pos + size)`, preceded by a filler if offsets were removed. Returns undefined if the
+   * batch fit into the write buffer. Otherwise returns an effect that writes the buffer out and then adds the batch.
+   * Until that effect completes, the bytes must not change and nothing else may be added.
    */
   add(bytes: Uint8Array, pos: number, size: number): Effect.Effect<void, DiskError> | undefined {
     if (this.#gathered + RecordBatch.HEADER_BYTES + size > this.#gather.length) return this.#addAlone(bytes, pos, size)
@@ -100,8 +103,8 @@ export class CleanedFile {
   }
 
   /**
-   * Adds a batch that does not fit behind the gathered bytes. A batch larger than the gather buffer is written from its
-   * own memory.
+   * Adds a batch that does not fit into the rest of the write buffer. A batch larger than the whole buffer is written
+   * from its own memory.
    */
   readonly #addAlone = Effect.fnUntraced(function* (this: CleanedFile, bytes: Uint8Array, pos: number, size: number) {
     yield* this.#flush
@@ -122,7 +125,7 @@ export class CleanedFile {
     )
   }).pipe(Effect.uninterruptible)
 
-  /** Writes at the end of the file, which is always where the gathered bytes belong. */
+  /** Appends bytes to the end of the file, and syncs the file every `SYNC_BYTES`. */
   #write(bytes: Uint8Array, start: number, length: number): Effect.Effect<void, DiskError> {
     return Effect.callback<void, DiskError>((resume) => {
       const position = this.#written
@@ -175,7 +178,7 @@ export class CleanedFile {
     }
   }
 
-  /** Adds a filler up to `offset`. The gather buffer must have space for a header. */
+  /** Adds a filler up to `offset`. The write buffer must have space for a header. */
   #fillTo(offset: number): void {
     if (offset > this.#nextOffset) {
       const filler = fillerBatch(this.#nextOffset, offset, this.#removedEpoch)
@@ -190,7 +193,7 @@ export class CleanedFile {
     this.#gathered += size
   }
 
-  /** Records the file's next batch, whether it is gathered or written directly. */
+  /** Records the file's next batch, whether it goes through the write buffer or is written directly. */
   #noteBatch(bytes: Uint8Array, pos: number, size: number): void {
     assert(RecordBatch.baseOffset(bytes, pos) === this.#nextOffset, "the batches of a cleaned file must have no gaps")
     this.#indexBatch(bytes, pos, size)

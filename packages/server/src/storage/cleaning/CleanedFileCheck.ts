@@ -13,7 +13,7 @@ import { StorageError } from "../log/SegmentsContext.ts"
 import { type Throttle, walkBatches } from "./CleanReader.ts"
 import type { CleanWork } from "./CleanWork.ts"
 
-/** The file was just written and is in the page cache, so reading it causes no disk I/O. */
+/** The check is not throttled, because the file was just written and is read from the page cache. */
 const UNTHROTTLED: Throttle = { used: () => Effect.void }
 
 /** Checks a file whose size and end offset are set. Fails if the file must not become part of the log. */

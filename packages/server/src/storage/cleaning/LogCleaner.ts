@@ -73,7 +73,7 @@ interface Cleaner {
   readonly context: StoreContext
   readonly stats: CleanerStats
   readonly throttle: Throttle
-  /** The partitions whose compaction is waiting for disk space and has already been logged. */
+  /** The partitions for which a warning about missing disk space has already been logged. */
   readonly warned: Set<PartitionStore>
   seed: number
 }
@@ -136,15 +136,15 @@ const needsCheckpoint = ({ store, plan }: Due): boolean =>
   (store.cleanedOffset > store.checkpointedCleanedOffset && !store.producers.transactions.isEmpty)
 
 /**
- * Writes a checkpoint. If there is no space for it, there is none for cleaned files either, so uncovered partitions
- * wait for the next round.
+ * Writes a checkpoint, ignoring a lack of disk space. There is then no space for cleaned files either, so partitions
+ * that the checkpoint would have covered wait for the next round.
  */
 const tryCheckpoint = (stores: PartitionStores["Service"]) =>
   Effect.catchTag(stores.checkpoint, "StorageError", (error) => (isShortage(error) ? Effect.void : Effect.fail(error)))
 
 /**
  * Returns the offset up to which the log must be flushed, if a pass is due over complete segments that are still in the
- * WAL. Without a pass they stay in the WAL, to avoid a small file for each segment of a quiet partition.
+ * WAL. If no pass is due, those segments stay in the WAL, to avoid a small file for each segment of a quiet partition.
  */
 const offsetToFlush = Effect.fnUntraced(function* (cleaner: Cleaner, store: PartitionStore) {
   const settings = store.identity.settings()
@@ -160,7 +160,7 @@ const offsetToFlush = Effect.fnUntraced(function* (cleaner: Cleaner, store: Part
         return plan !== undefined && plan.filesEndOffset > segments.endOffset ? plan.filesEndOffset : undefined
       })
     ),
-    // Read errors are found and reported when the files are examined.
+    // Ignore read errors here. They are found and reported when the files are examined.
     Effect.orElseSucceed(() => undefined)
   )
 })
@@ -176,7 +176,7 @@ const duePassOf = (cleaner: Cleaner, store: PartitionStore): ReadonlyArray<Due> 
     context.uncleaned.delete(store)
     return []
   }
-  // Compaction would fill a gap with empty batches, which would hide that records are missing.
+  // Skip a failed replica. Compaction would fill a gap with empty batches, which would hide that records are missing.
   if (store.failure !== undefined) return []
   const { segments } = store
   const isClean = segments.endOffset <= store.cleanedOffset
@@ -221,8 +221,8 @@ const stateOf = (store: PartitionStore) => ({
 })
 
 /**
- * Returns when the first tombstone may be removed. Tombstones that a replica does not have yet must wait for that
- * replica.
+ * Returns the time at which the first tombstone may be removed. Tombstones that some replica does not have yet are not
+ * considered.
  */
 const tombstonesDueMillis = (store: PartitionStore): number => {
   const held = heldByAll(store)
@@ -239,7 +239,7 @@ const committedEnd = (store: PartitionStore): number =>
 /** Runs one pass and returns whether it made progress. A failure affects only this partition. */
 const clean = Effect.fnUntraced(function* (cleaner: Cleaner, { store, plan }: Due) {
   const { context, stats, options } = cleaner
-  // The checkpoint may have been taken before all of the planned range was in files.
+  // Skip the pass if the checkpoint was taken before all of the planned range was in files.
   if (store.deleted || plan.filesEndOffset > store.checkpointedOffset) return false
   const parts = {
     compress: options.compress,
@@ -254,7 +254,8 @@ const clean = Effect.fnUntraced(function* (cleaner: Cleaner, { store, plan }: Du
       stats.bytesWritten += bytesWritten
       stats.filesReplaced += filesReplaced
       cleaner.warned.delete(store)
-      // The coordinators' records are superseded all the time and are not user data.
+      // Have the removed records erased from the WAL too. Internal topics are exempt: their records are superseded all
+      // the time and are not user data.
       if (filesReplaced > 0 && !isInternalTopic(store.identity.topic)) context.dropped(store.logId)
       if (isAborted) stats.abortedPasses++
       else stats.passes++
@@ -294,7 +295,7 @@ const giveUp = (
   )
 }
 
-/** The throttle sleeps once it owes this much time. */
+/** The throttle sleeps once its accumulated delay reaches this. */
 const DEBT_MS_MAX = 100
 
 const makeThrottle = (bytesPerSecondMax: () => number): Throttle => {

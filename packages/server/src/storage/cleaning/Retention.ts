@@ -38,7 +38,7 @@ const make = Effect.fnUntraced(function* (options: RetentionOptions) {
     let moved = 0
     let seen = 0
     for (const store of [...stores.all()]) {
-      // `applyRetention` reports read errors.
+      // Ignore read errors here, because `applyRetention` reports them.
       if (hasLimits(store)) yield* Effect.ignore(updateRollsFully(store))
       if (applyRetention(store, stores.context.nowMillis())) moved++
       if (++seen % STORES_PER_TICK === 0) yield* Effect.yieldNow
@@ -85,7 +85,10 @@ export const applyRetention = (store: PartitionStore, nowMillis: number): boolea
   }
 }
 
-/** Records without timestamps are considered as old as the last observed change to their segment. */
+/**
+ * Returns a segment's input for retention planning. Records without timestamps count as being as old as the last
+ * observed change to their segment.
+ */
 const ageable = ({ baseOffset, endOffset, bytes, maxTimestamp, changedMillis }: LogSegment): RetentionSegment => ({
   baseOffset,
   endOffset,

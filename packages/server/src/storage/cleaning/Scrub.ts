@@ -80,8 +80,8 @@ const verify = Effect.fnUntraced(function* (scrubber: Scrubber, store: Partition
 })
 
 /**
- * Marks the replica as healthy, unless its producer state is incomplete: it would then serve aborted records and store
- * retries twice. Only a restart rebuilds that state.
+ * Marks the replica as healthy, unless its producer state is incomplete. With incomplete state, the replica would serve
+ * aborted records and store retries twice. Only a restart rebuilds that state.
  */
 const repair = (store: PartitionStore): void =>
   store.hasPartialProducers
@@ -97,7 +97,8 @@ const scrub = (scrubber: Scrubber, store: PartitionStore): Effect.Effect<void> =
       if (problem !== undefined) store.fail({ kind: "damaged", reason: problem })
       else if (before?.kind === "damaged" && store.failure === before) repair(store)
     },
-    // Any other error is temporary, such as a truncation during the read: the next pass tries again.
+    // Fail the replica only for damage. Any other error, such as a truncation during the read, is temporary, and the
+    // next pass tries again.
     onFailure: (error) => store.failIfDamaged(storageError(store.segments.directory, error))
   })
 }

@@ -37,8 +37,8 @@ export const finishMove: (directory: string, file: NodeFile) => Effect.Effect<No
   })
 
 /**
- * Deletes the moved files, except for salvaged replicas, which only an operator may delete. Returns the paths of the
- * salvaged replicas.
+ * Deletes the moved files, except for salvaged replicas (`*.salvaged`), which only an operator may delete. Returns the
+ * paths of the salvaged replicas.
  */
 export const deleteDamaged: (
   directory: string,

@@ -1,9 +1,10 @@
 /**
- * Lets a cluster member detect that its checkpoint or the end of its write-ahead log is missing. Otherwise it would
- * start normally, having forgotten what it promised and acknowledged.
+ * Lets a cluster member detect that its checkpoint or the end of its write-ahead log (WAL) is missing. Otherwise the
+ * node would start normally, having forgotten the leader epochs that it promised and the records that it acknowledged.
  *
- * Each of the two is evidence that the other existed. The checkpoint contains an address that the WAL has reached, and
- * the empty file `wal/has-checkpoint` shows that a checkpoint was written. The first startup writes both.
+ * The checkpoint and the WAL each hold evidence that the other existed. The checkpoint contains an address that the WAL
+ * has reached, and the empty file `wal/has-checkpoint` shows that a checkpoint was written. The first startup writes
+ * both.
  */
 import { Data, Effect } from "effect"
 import { attemptDisk, Disk, type DiskError, writeWhole } from "../../io/Disk.ts"
@@ -35,7 +36,8 @@ export const expectedWalEnd: (
     }
   )
   const isExpected = yield* attemptDisk(() => disk.list(disk.join(directory, "wal")).includes(HAS_CHECKPOINT))
-  // The last checkpoint of an older release may be ahead of the WAL.
+  // Trust the checkpoint's address only if `has-checkpoint` exists. The last checkpoint of an older release may be
+  // ahead of the WAL.
   if (checkpoint !== undefined) return isExpected ? checkpoint.address : 0
   return isExpected ? yield* lost("is missing") : undefined
 })
@@ -51,8 +53,9 @@ export const expectFiles = (directory: string, log: Wal["Service"]): Effect.Effe
         const empty = encodeCheckpoint({ address: 0, clean: false, partitions: [] }, disk.crc32)
         writeWhole(disk, directory, CHECKPOINT_FILE, empty)
       } else {
-        // An older release's checkpoint may be ahead of the WAL, and would stay ahead if this process stopped before
-        // writing its first block.
+        // Do not create `has-checkpoint` yet if the checkpoint is ahead of the WAL, as an older release's may be. If
+        // this process stopped before writing its first block, the next startup would conclude that the WAL's end is
+        // missing.
         if (checkpoint.address > (log.segments().findLast(({ sealed }) => sealed)?.endAddress ?? 0)) return
         disk.syncDirectory(directory)
       }
@@ -62,8 +65,8 @@ export const expectFiles = (directory: string, log: Wal["Service"]): Effect.Effe
   )
 
 /**
- * Removes the expectation, for a node that runs without fsync. After a power loss, its checkpoint may be ahead of its
- * WAL, even if the next run uses fsync.
+ * Stops later startups from expecting the checkpoint and the WAL to match, for a node that runs without fsync. After a
+ * power loss, that node's checkpoint may be ahead of its WAL, even if the next run uses fsync.
  */
 export const expectNoFiles = (directory: string): Effect.Effect<void, DiskError, Disk> =>
   Effect.flatMap(Disk, (disk) =>

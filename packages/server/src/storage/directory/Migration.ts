@@ -5,10 +5,10 @@
  * all of the node's partitions are open and before any client is served. After each step, `node.json` is replaced with
  * the new format number. That rename is the only moment at which the format changes.
  *
- * Wherever a step is interrupted, it must therefore leave a directory that is valid in format N. Running it again must
- * give the same result, even if a format N version has written to the directory in between. Deleting old data must be a
- * separate step, after the step that copies it. Data that is read before the partitions are open (the write-ahead log,
- * file names) cannot wait for a step, so its reader must accept both formats.
+ * A step that is interrupted at any point must therefore leave a directory that is valid in format N. Running the step
+ * again must give the same result, even if a version that uses format N has written to the directory in between.
+ * Deleting old data must be a separate step, after the step that copies it. Data that is read before the partitions are
+ * open (the write-ahead log, file names) cannot wait for a step, so its reader must accept both formats.
  */
 import { assert } from "@chronik-effect/core/base/Assert.ts"
 import { Data, Effect } from "effect"

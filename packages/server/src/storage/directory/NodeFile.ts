@@ -8,7 +8,8 @@
  * An older format number stays in the file until `Migration` has run its step.
  *
  * This module deliberately never repairs the file. It rejects a file that is unreadable, has an unknown format or
- * belongs to another node, because treating the directory as empty would make the node forget its promises.
+ * belongs to another node. Treating the directory as empty instead would make the node forget the leader epochs that it
+ * has promised to honor.
  */
 import { makeUuid } from "@chronik-effect/core/base/Uuid.ts"
 import { Data, Effect, Predicate, Random } from "effect"
@@ -57,7 +58,10 @@ export interface NodeIdentity {
   readonly hasPeers?: boolean
 }
 
-/** Avoids Schema, which a standalone node would load on every startup only for these five fields. */
+/**
+ * Validates the fields without Effect's `Schema`, which a standalone node would otherwise load on every startup only
+ * for these five fields.
+ */
 const isNodeFile = (json: unknown): json is NodeFile =>
   Predicate.isObject(json) &&
   [json.format, json.nodeId, json.incarnation].every(Number.isSafeInteger) &&
@@ -95,8 +99,8 @@ export const writeNodeFile: (directory: string, file: NodeFile) => Effect.Effect
   })
 
 /**
- * Gives the directory a new identity, as if the node had a new disk. Its incarnations must be higher than those of the
- * old identity.
+ * Gives the directory a new identity, as if the node had a new disk. The incarnation never decreases, so later startups
+ * are newer than any under the old identity.
  */
 export const replaceNodeFile: (directory: string, old: NodeFile) => Effect.Effect<void, DiskError, Disk> =
   Effect.fnUntraced(function* (directory: string, old: NodeFile) {

@@ -25,8 +25,8 @@ export interface NodeIdentityOptions {
   readonly lock: boolean
   readonly hasPeers?: boolean
   /**
-   * The configured cluster id. In a cluster, `cluster/ClusterBootstrap` checks it, because the id is then stored in another
-   * file.
+   * The configured cluster id. In a cluster, the id is stored in another file, and `cluster/ClusterBootstrap` checks
+   * it.
    */
   readonly clusterId?: string | undefined
 }
@@ -68,7 +68,7 @@ const prepare = (disk: Disk["Service"], directory: string): Effect.Effect<boolea
       disk.makeDirectory(directory, 0o700)
       const entries = disk.list(directory)
       if (entries.includes(NODE_FILE)) {
-        // This must happen before locking, which writes a file.
+        // Free space before locking, because locking writes a file.
         freeSpaceForStartup(disk, disk.join(directory, "wal"))
         return Effect.succeed(false)
       }

@@ -3,12 +3,12 @@
  * still start and delete some of them.
  *
  * `wal/reserve` is a file filled with zeros. If the disk is full at startup, the file is shortened by the amount that
- * startup needs. It grows back, one slice at a time, once the write-ahead log has all the space that it needs. In
+ * startup needs. It grows back, one slice at a time, once the write-ahead log (WAL) has all the space that it needs. In
  * addition, the WAL never uses the last few megabytes of the disk, which are left for checkpoints, snapshots and
  * directory entries. A directory that has never held a full WAL segment has no reserve yet.
  *
- * A running node draws on the reserve for metadata and for other WAL records that free space. It deliberately does not
- * use it for new client records: a full disk rejects those until space is available.
+ * A running node draws on the reserve for metadata, and for WAL records that lead to space being freed. It deliberately
+ * does not use the reserve for new client records, which are rejected until space is available.
  */
 import type { Disk, DiskFile } from "../../io/Disk.ts"
 

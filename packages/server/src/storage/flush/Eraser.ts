@@ -1,11 +1,11 @@
 /**
- * The eraser makes sure that deleted records leave the disk even if the write-ahead log is idle. Records below a log
- * start, records of deleted topics, and records superseded by compaction are still present in open or recycled WAL
- * segments.
+ * The eraser makes sure that deleted records leave the disk even if the write-ahead log (WAL) is idle. Without it, open
+ * and recycled WAL segments would still contain records below a log start offset, records of deleted topics, and
+ * records superseded by compaction.
  *
  * An hour after a deletion, the eraser closes the open segment, waits for it to be flushed, and overwrites the old
  * blocks in recycled segments with zeros. There is one timer for the whole node, and none while nothing is deleted.
- * Startup triggers the same for deletions in earlier runs, whose segments are all closed by then.
+ * Startup also schedules an erase, for deletions in earlier runs, whose segments are all closed by then.
  *
  * Partition files are not erased here; `log/Removals` unlinks them.
  */
@@ -25,7 +25,8 @@ export const eraseDropped = Effect.fnUntraced(function* (
   const { wal } = context
   const logId = context.droppedLogId
   context.droppedLogId = undefined
-  // Erase first, so that the WAL continues in a clean segment. Otherwise old bytes would remain between its new blocks.
+  // Erase first, so that the WAL continues in a zeroed segment. Otherwise old bytes would remain between the new blocks
+  // in that segment.
   yield* wal.erase
   if (logId !== undefined) yield* endSegment(context, logId)
   yield* allFlushed
@@ -60,6 +61,7 @@ const endSegment = Effect.fnUntraced(function* (context: StoreContext, logId: nu
   writeOffsetRecord(wal.chunkAt(address), wal.positionAt(address), 0)
   context.controlWritten(address)
   yield* wal.awaitDurable
-  // Other writes were in flight, or no segment was ready. Retry in an hour, unless the segment has filled up by then.
+  // The segment is still open if other writes were in flight or no new segment was ready. Retry in an hour, unless the
+  // segment has filled up by then.
   if (openSegment().sequence === sequence) context.dropped(logId)
 })

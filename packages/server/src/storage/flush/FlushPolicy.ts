@@ -1,10 +1,11 @@
 /**
- * The flush policy decides when a sealed WAL segment is flushed: as late as the WAL can afford. Data that retention or
- * a deletion removes first is then never copied, and a burst is written only once while its producers are waiting for
- * the disk.
+ * The flush policy decides when a sealed WAL segment is copied to the partitions' segment files: as late as the WAL can
+ * afford. This has two benefits. Data that retention or a deletion removes first is never copied. And during a burst,
+ * the copy does not compete for the disk with the writes that producers are waiting for.
  *
- * A segment is due when writes are quiet, or when the backlog exceeds a limit. The limits are on segments, on batches
- * (each costs memory, and time in crash recovery), and on the backlog's size relative to free disk space.
+ * A segment is due when writes are quiet, or when the unflushed data exceeds a limit. The limits are on the number of
+ * segments, on the number of batches (each costs memory, and time in crash recovery), and on the size relative to free
+ * disk space.
  */
 import { Effect } from "effect"
 import type { Disk } from "../../io/Disk.ts"
@@ -14,11 +15,12 @@ import type { Wal, WalSegment } from "../wal/Wal.ts"
 const QUIET_CHECK_AFTER = "200 millis"
 const QUIET_BYTES = 1 << 20
 /**
- * Each batch costs 24 bytes in the index and is visited in crash recovery. This many small batches fill only a segment
- * or two, part of which is still in the ring. Later, each would need its own disk read.
+ * The maximum number of unflushed batches. Each batch costs 24 bytes in the index and is visited in crash recovery.
+ * This many small batches fill only a segment or two, so some are still in memory (the commit ring). If they were
+ * flushed later, each would need its own disk read.
  */
 const BATCHES_MAX = 100_000
-/** The free disk space required per unflushed byte, which exists twice while it is being copied. */
+/** The free disk space required per unflushed byte. The data exists twice while it is being copied. */
 const FREE_SHARE = 4
 
 export class FlushPolicy {

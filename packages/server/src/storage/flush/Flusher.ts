@@ -1,17 +1,17 @@
 /**
  * The flusher moves data out of the WAL. It rewrites each sealed WAL segment into the segment files of its partitions,
- * and then releases it for recycling.
+ * and then releases the WAL segment for recycling.
  *
- * Consider a partition with batches in the WAL segment. If its unflushed data up to that point is 64 KiB or more, the
- * data is appended to its files. Smaller amounts are relocated, which means that the same Batch records are written
- * again at the head of the WAL. Thousands of quiet partitions therefore do not create thousands of tiny files. At most
- * an eighth of a segment is relocated; beyond that, the largest portions go to files.
+ * A partition's *portion* is its unflushed data up to the end of that WAL segment. A portion of 64 KiB or more is
+ * appended to the partition's files. A smaller portion is *relocated*: its Batch records are written again at the head
+ * of the WAL. Thousands of quiet partitions therefore do not create thousands of tiny files. At most an eighth of a
+ * segment is relocated; beyond that, the largest portions go to files.
  *
- * A crash at any point is harmless because of this order:
+ * A crash at any point is safe because of this order:
  * 1. The files are written beyond their confirmed end, and synced.
  * 2. The batches are removed from the WAL index.
- * 3. Once all partitions are done, a checkpoint covers the segment's control records, and the registered dependents
- *    (metadata log, votes, …) move their records.
+ * 3. Once all partitions are done, a checkpoint covers the segment's control records, and the WAL's other users
+ *    (dependents, such as the metadata log) move their records out of the segment.
  * 4. The segment is released. Until then, recovery finds everything in the WAL, and truncates the files where the WAL's
  *    data starts.
  *
@@ -50,18 +50,18 @@ export const RELOCATED_BYTES_MAX = 64 * 1024
 /** The share of a segment that relocated records may fill. */
 const RELOCATED_SHARE = 1 / 8
 /**
- * The amount of backlog, as a share of a segment, to copy before returning to sealed segments, for which producers may
- * be waiting.
+ * How much backlog (see `Work.backlogs`) to copy at a time, as a share of a WAL segment. The flusher then returns to
+ * sealed segments, for which producers may be waiting.
  */
 const BACKLOG_SHARE = 1 / 4
 /**
- * The partitions flushed concurrently. Each holds two pooled buffers and at most one pool thread. The number is small
- * because the WAL's syncs queue behind theirs.
+ * The number of partitions flushed concurrently. Each holds two pooled buffers and at most one pool thread. The number
+ * is small because the WAL's syncs queue behind the partitions' syncs.
  */
 const PARTITIONS_AT_ONCE = 2
 /**
- * The concurrency while producers are waiting for the flusher. A busy event loop delays each step by a whole tick,
- * during which the disk would be idle.
+ * The concurrency while producers are waiting for the flusher. It is higher because a busy event loop delays each step
+ * by a whole tick, during which the disk would be idle.
  */
 const PARTITIONS_UNDER_PRESSURE = 6
 
@@ -123,7 +123,10 @@ interface FlushRequest {
 /** The flusher's work other than segments that are due. */
 interface Work {
   readonly requests: Array<FlushRequest>
-  /** The partitions that cannot use direct writes until their data in the WAL has been flushed. */
+  /**
+   * The partitions whose backlog (their data in the WAL) must be flushed before they can write large batches directly
+   * to segment files.
+   */
   readonly backlogs: Set<PartitionStore>
   /** The callers that are waiting for all sealed segments to be flushed. */
   readonly waiters: Array<Deferred.Deferred<void>>
@@ -208,7 +211,8 @@ const flushAll = Effect.fnUntraced(function* (
   policy: FlushPolicy
 ) {
   while (true) {
-    // No segment is being flushed, so data copied now does not free space for producers.
+    // Report no flush progress for this work: no segment is being flushed, so data copied now does not free space for
+    // producers.
     parts.bytes = 0
     for (let request = requests.shift(); request !== undefined; request = requests.shift()) {
       yield* flushRequested(parts, request)
@@ -343,13 +347,14 @@ const flushBacklogs = Effect.fnUntraced(function* (parts: Parts, backlogs: Set<P
   const enough = parts.stats.flushedBytes + parts.wal.segmentBytes * BACKLOG_SHARE
   for (const store of [...backlogs]) {
     if (parts.stats.flushedBytes >= enough) return
-    // A replica may know of commits that are not yet durable on its own disk.
+    // Wait for the disk first, because a replica may know of commits that are not yet durable on its own disk.
     const { logEndOffset, version } = store
     yield* parts.wal.awaitDurable
     backlogs.delete(store)
     if (parts.unflushed.has(store)) continue
     const portion = () => (store.version === version ? committedPortion(store, logEndOffset) : undefined)
-    // A resource shortage is reported when the segment is due. It must not keep that segment from being flushed first.
+    // Only log a resource shortage here, so that it cannot keep a due segment from being flushed. It is reported when
+    // that flush fails.
     yield* Effect.catch(parts.unflushed.watch(store, flushPortion(parts, store, portion)), (error) =>
       error instanceof WalFailed ? Effect.fail(error) : Effect.logDebug(error.message)
     )
@@ -444,7 +449,8 @@ const relocatePortions = Effect.fnUntraced(function* (
 
 const relocate = (wal: Wal["Service"], store: PartitionStore, i: number, buffer: Uint8Array): number => {
   const length = store.index.length(i)
-  // Copy the bytes out first, because reserving space may overwrite their old place in the ring.
+  // Copy the bytes out first, because reserving space may overwrite their old place in the commit ring (the WAL's
+  // memory buffer).
   const view = walBatch(store, i, buffer)
   const batch = view.buffer === buffer.buffer ? view : copyInto(buffer, view)
   const to = wal.relocate(store.logId, length)

@@ -1,6 +1,6 @@
 /**
- * The syncs that a flush needs before it releases data from the WAL: the written files, the producer snapshot, and the
- * names of both.
+ * The syncs that a flush needs before it releases data from the WAL: the written files, the producer snapshot, and
+ * their directory entries.
  *
  * Syncs run in the thread pool, and a handle stays pinned until its sync completes. Each sync is tried once. After a
  * failure the data is written again from the WAL, never just synced again.
@@ -101,7 +101,8 @@ const datasync = (file: DiskFile): Effect.Effect<void, DiskError> =>
 
 const syncSnapshot = Effect.fnUntraced(function* (store: PartitionStore) {
   if (store.producers.isEmpty && !store.hasPartialProducers) return
-  // Once the WAL has recycled the batches, only the checkpoint shows that a snapshot is missing.
+  // Request a checkpoint that records that this partition has a snapshot. Once the WAL has recycled the batches, only
+  // the checkpoint can show that the snapshot is missing.
   if (!store.checkpointHasProducers) store.context.controlWritten(0)
   if (store.hasPartialProducers) return
   yield* Effect.acquireUseRelease(writeSnapshot(store), datasync, (file) => Effect.sync(() => file.close()))

@@ -34,7 +34,7 @@ export interface Portion {
   readonly bytes: number
   /** The bytes that are in this WAL segment itself, which is the cost of relocating them. */
   readonly ownBytes: number
-  /** Whether some of the batches were relocated earlier. */
+  /** Whether some of the batches were relocated (written again at the head of the WAL) earlier. */
   readonly hasRelocated: boolean
 }
 
@@ -77,8 +77,8 @@ export const committedPortion = (store: PartitionStore, endOffset: number): Port
   const committed = Math.min(store.owner?.highWatermark() ?? store.logEndOffset, endOffset)
   let count = 0
   let bytes = 0
-  // A replica may know of commits that are not yet durable on its own disk. If it flushed those, nothing would say
-  // where the files end after a crash.
+  // Stop at the first batch that is not durable in the WAL. A replica may know of commits that are not yet on its own
+  // disk. If it flushed those batches, nothing would record where the files end after a crash.
   const durable = store.context.wal.durableAddress()
   while (count < index.size && index.endOffsetOf(count) <= committed && index.address(count) < durable) {
     bytes += index.length(count++)
@@ -144,11 +144,13 @@ const writePortion = Effect.fnUntraced(function* (parts: PortionParts, written: 
   yield* syncWritten(store, writer)
   if (store.version !== version || store.deleted) return yield* abort(writer)
   yield* attempt(() => confirm(parts, written))
-  // Relocated copies stay in the WAL longer than this segment. Recovery must not mistake them for the log end when the
-  // batches after them are only in files, so a checkpoint must record how far the files are valid. That must happen
-  // before any segment is recycled, because the batches after a copy may be in an older segment than the copy itself.
+  // Request a checkpoint that records how far the files are valid. Relocated copies stay in the WAL longer than this
+  // segment, and recovery must not mistake them for the log end when the later batches are only in files. The
+  // checkpoint is needed before any segment is recycled, because those later batches may be in an older segment than
+  // the copy.
   if (portion.hasRelocated) parts.context.controlWritten(0)
-  // If the last file is lost, only the checkpoint can now tell recovery where the log ends, and elections rely on that.
+  // Request a checkpoint if the partition has no batch left in the WAL. If its last file is lost, only the checkpoint
+  // can tell recovery where the log ends, and elections rely on that offset.
   if (parts.context.hasPeers && store.index.size === 0) parts.context.controlWritten(0)
   return true
 })

@@ -2,10 +2,10 @@
  * Tracks partitions whose files cannot be written although other partitions' files can, for example because of a
  * damaged directory, a missing permission or a name that is too long.
  *
- * Such a partition does not affect the others. Its records stay in the write-ahead log and are relocated when their
- * segment is recycled, and each later segment retries its files. Once it holds more than one segment's worth of the
- * shared WAL, it is taken offline. Problems that affect all partitions (a full disk, a failed WAL) are not handled
- * here.
+ * Such a partition does not affect the others. Its records stay in the write-ahead log (WAL), and are copied to the
+ * head of the WAL before their segment is recycled. Each later segment flush tries its files again. Once the partition
+ * holds more than one segment's worth of the shared WAL, it is taken offline. Problems that affect all partitions (a
+ * full disk, a failed WAL) are not handled here.
  */
 import { Cause, Effect } from "effect"
 import type { PartitionStore } from "../log/PartitionStore.ts"
