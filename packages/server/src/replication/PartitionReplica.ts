@@ -352,7 +352,7 @@ export class PartitionReplica implements ReplicaShell<Uint8Array>, CatchUpReader
   }
 
   /**
-   * Reads from disk for a follower. `isAwaited` returns whether the result is still needed, which ends when this
+   * Reads from disk for a follower. `isAwaited` returns whether the result is still needed; it is not needed once this
    * replica stops leading. A read can fail because the log was truncated or compacted meanwhile. This method then
    * schedules a retry, because on an idle partition the follower would otherwise wait until the next write.
    */

@@ -1,19 +1,20 @@
 /**
- * `partitions.checkpoint` holds the state of each partition, apart from its batches, as of one WAL address.
+ * `partitions.checkpoint` holds the state of each partition, apart from its batches, as of one address in the
+ * write-ahead log (WAL).
  *
  * The log start offset, high watermark and leader epochs are written to the WAL as they change. Before a WAL segment
  * that holds such a record is recycled, a checkpoint taken at or after that record must be on disk. One checkpoint
- * covers all segments before its address, so it is written about once per cycle of the WAL. Recovery loads it and skips
- * the WAL records below its address.
+ * covers all segments before its address, so it is written about once per cycle of the WAL. Recovery loads the
+ * checkpoint and skips the WAL records below its address.
  *
- * After a clean shutdown, it also holds what recovery would otherwise have to work out (`clean`): the files, the WAL
- * index and the producers. Startup then reads neither the directories nor the WAL. That part is used only once, because
- * startup replaces it.
+ * After a clean shutdown, the checkpoint also has a `clean` part with what recovery would otherwise have to work out:
+ * the files, the WAL index and the producers. Startup then reads neither the directories nor the WAL. The `clean` part
+ * is used only once, because startup rewrites the checkpoint without it.
  *
  * **Format** Little-endian: magic u32 "CKPR", a u32 CRC-32 of the rest, then only float64 numbers. Lists are prefixed
- * with their length. A producer state is its length in bytes followed by its bytes, padded to a multiple of 8. It uses
- * plain numbers and no schema, because startup may read 10,000 partitions. The file is written under a temporary name,
- * synced and renamed.
+ * with their length. A producer state is its length in bytes followed by its bytes, padded to a multiple of 8. The
+ * format uses plain numbers and no schema, because startup may read 10,000 partitions. The file is written under a
+ * temporary name, synced and renamed.
  *
  * A damaged checkpoint fails startup, because continuing without it would bring back deleted records and lose epochs.
  */
@@ -23,7 +24,7 @@ import { StorageError } from "./SegmentsContext.ts"
 
 export const CHECKPOINT_FILE = "partitions.checkpoint"
 const MAGIC = 0x5250_4b43
-/** "CKPC": the format without a replica's promised epoch and the offset at which it was created. */
+/** "CKPC": the older format that lacks `promised`, `hostedAt` and the state field. */
 const MAGIC_BEFORE_REPLICAS = 0x4350_4b43
 /**
  * "CKP2": the format without compaction state. The magic numbers differ in more than one bit, so a bit flip cannot turn
@@ -64,15 +65,15 @@ export interface PartitionEntry {
   readonly cleanedOffset: number
   readonly deleteHorizonMillis: number
   /**
-   * The epoch that the replica has promised, and the metadata offset at which its log was created on this node or, if
-   * `dropped`, removed.
+   * `promised` is the leader epoch below which the replica has promised to reject all requests. `hostedAt` is the
+   * metadata offset at which the log was created on this node or, if `dropped`, removed.
    */
   readonly promised: number
   readonly hostedAt: number
   readonly dropped: boolean
   /**
-   * Whether the log had producer state. If so and no snapshot exists, recovery must read the files. Never set together
-   * with `dropped`.
+   * Whether the log had producer state. If so and no snapshot exists, recovery must rebuild that state from the files.
+   * Never set together with `dropped`.
    */
   readonly hasProducers: boolean
   /** Flattened pairs of leader epoch and start offset. */

@@ -1,10 +1,10 @@
 /**
  * Recovers batches that were written directly to segment files (`DirectWrites`).
  *
- * Each `Placed` record states that the files are valid up to the end of its batch. That is not certain for the last
- * group commits before a crash, so their data is read back, and the log ends before the first batch with an invalid
- * checksum. Such a batch was never acknowledged. Valid data may exist only in the page cache, so it is rewritten and
- * synced, together with the file names, before it becomes visible.
+ * Each `Placed` record in the WAL states that the files are valid up to the end of its batch. For the last group
+ * commits before a crash, the file sync may not have finished. Their data is therefore read back, and the log ends
+ * before the first batch with an invalid checksum. Such a batch was never acknowledged. Valid data may exist only in
+ * the page cache, so it is rewritten and synced, together with its directory entry, before it becomes visible.
  */
 import { endOffset, sizeInBytes, verifyCrc } from "@chronik-effect/core/record/RecordBatch.ts"
 import { Effect, Queue } from "effect"
@@ -28,9 +28,9 @@ const CHUNK_BYTES = 1 << 20
 const PROOF_DELAY_MS = 50
 
 /**
- * Ensures that a WAL block follows each direct write, even if the node goes idle. A later block proves that the large
- * batch reached its file. Without it, recovery would mistake damage for a torn write, and the replica would forget a
- * batch that it has acknowledged.
+ * Ensures that a WAL block follows each direct write, even if the node goes idle. That later block proves that the
+ * large batch reached its file. Without the proof, recovery would mistake damage for a torn write, and the replica
+ * would forget a batch that it has acknowledged.
  */
 export const confirmDirectWrites = Effect.fnUntraced(function* (context: StoreContext) {
   const placed = yield* Queue.sliding<PartitionStore>(1)
@@ -39,7 +39,7 @@ export const confirmDirectWrites = Effect.fnUntraced(function* (context: StoreCo
     const store = yield* Queue.take(placed)
     yield* Effect.sleep(PROOF_DELAY_MS)
     yield* context.wal.awaitDurable
-    // If the WAL has no space, other blocks are about to be written anyway.
+    // Write a no-op record. It may fail for lack of WAL space, but then other blocks are about to be written anyway.
     if (!store.deleted) store.mark(0)
   })
   yield* supervise(
@@ -49,13 +49,13 @@ export const confirmDirectWrites = Effect.fnUntraced(function* (context: StoreCo
 })
 
 /**
- * Verifies the direct writes, and removes the batches that are in files from the WAL tier. Returns whether the log had
- * to be truncated, which must then be recorded in the WAL before anything is appended.
+ * Verifies the direct writes, and removes the batches that are in files from the recovered list of WAL batches. Returns
+ * whether the log had to be truncated. The caller must record such a truncation in the WAL before anything is appended.
  */
 export const recoverDirectWrites = (context: StoreContext, directory: string, recovered: RecoveredLog): boolean => {
   const unproven = recovered.direct.filter(({ written }) => !written.isProven)
   const torn = unproven.find(({ written, endOffset }) => !isIntact(context, directory, written, endOffset))
-  // The names of new files may not be durable yet either.
+  // Sync the directory too, because the names of new files may not be durable yet.
   if (unproven.length > 0 && torn !== unproven[0]) context.disk.syncDirectory(directory)
   if (torn !== undefined) recovered.truncateDirect(torn)
   recovered.markDirectFlushed()

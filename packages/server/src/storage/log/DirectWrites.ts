@@ -2,18 +2,19 @@
  * Direct writes: a large batch is written only once, straight to its partition's segment file, and the WAL gets only a
  * `Placed` record that points to it.
  *
- * The group commit that contains this record is durable only when the segment file has been synced too. Earlier small
- * batches that are still in the ring are written to the file along with the large one. Afterwards, all of them are
- * ordinary flushed data to `read`, retention and the flusher.
+ * The group commit that contains this record is durable only when the segment file has been synced too. The partition's
+ * earlier small batches, which are still in the commit ring (the in-memory buffer of the newest WAL records), are
+ * written to the file along with the large batch. Afterwards, all these batches are ordinary flushed data to `read`,
+ * retention and the flusher.
  *
  * **After a crash**, the end of such a file cannot be trusted, because unsynced writes may be partly present. A direct
- * write is therefore allowed only if the WAL holds a record that bounds this partition's files: a truncation at the log
- * end, or an earlier `Placed`. That record must be durable, and must stay until a newer one is durable.
+ * write is therefore allowed only if the WAL holds a record that states where this partition's files end: a truncation
+ * at the log end, or an earlier `Placed`. That record must be durable, and must stay until a newer one is durable.
  * `DirectWriteRecovery` reads these records back.
  *
  * A batch goes through the WAL as usual if there is no such record, if the flusher or the cleaner is using the files,
- * or if the file write fails. It also does so if too much unflushed data precedes it. The flusher is then asked to move
- * that data, because under a steady load no later batch would ever be written directly otherwise.
+ * or if the file write fails. It also goes through the WAL if too much unflushed data precedes it. The flusher is then
+ * asked to move that data; otherwise, under a steady load, no later batch would ever be written directly.
  */
 import { DIRECT_RECORD_BYTES, writeDirectRecord } from "@chronik-effect/core/log/WalRecords.ts"
 import {
@@ -190,7 +191,7 @@ const writeAll = (
     return parts
   } catch (error) {
     if (!(error instanceof DiskError || error instanceof StorageError)) throw error
-    // The flusher will hit the same error and report it.
+    // Fall back to the WAL without logging. The flusher will hit the same error and report it.
     if (writer !== undefined) discard(store, writer)
     return undefined
   } finally {

@@ -28,8 +28,8 @@ export const deletedDirectoryName = (name: string): string =>
 export const topicIdOfDirectory = (name: string): string | undefined => /^.+-\d+\.([\w-]{22})$/.exec(name)?.[1]
 
 /**
- * Returns the name for a replica that was removed from this node by the metadata entry ending at `at`. The name records
- * the removal before the WAL does.
+ * Returns the directory name for a replica that was removed from this node by the metadata entry that ends at offset
+ * `at`. Renaming the directory records the removal even before the WAL does.
  */
 export const droppedDirectoryName = (logId: number, at: number): string => `${logId}.${at}.dropped${DELETED_SUFFIX}`
 

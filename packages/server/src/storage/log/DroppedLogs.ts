@@ -1,12 +1,13 @@
 /**
- * Removes logs from this node: those of deleted topics, those of replicas that have moved away, and what a crash left
- * of either.
+ * Removes logs from this node: the logs of deleted topics, the logs of replicas that have moved away, and any leftovers
+ * of such logs after a crash.
  *
- * A directory is renamed immediately and deleted later (`Removals`). When a replica is removed, the node still
- * remembers its promised epoch and the metadata offset of the removal. That offset is recorded in the directory's new
- * name, in a WAL record and in checkpoints. `PartitionStores` owns the maps that this module changes.
+ * A directory is renamed immediately and deleted later (`Removals`). When a replica is removed (dropped), the node
+ * still remembers two things: the leader epoch below which the replica promised to reject requests, and the metadata
+ * offset of the removal. That offset is recorded in the directory's new name, in a WAL record and in checkpoints.
+ * `PartitionStores` owns the maps that this module changes.
  *
- * The directory of a failed replica is also renamed, but kept until `deleteKeptLog` or `salvageKeptLog`.
+ * The directory of a failed replica is also renamed, but is *kept* until `deleteKeptLog` or `salvageKeptLog`.
  */
 import { DiskError } from "../../io/Disk.ts"
 import {
@@ -67,12 +68,13 @@ export const deleteStore = (
   stores.delete(store.logId)
   context.uncleaned.delete(store)
   const { segments, identity } = store
-  // The flusher may have just created the directory.
+  // Check the disk too, because the flusher may have just created the directory.
   const hasDirectory = segments.directoryExists || context.disk.exists(segments.directory)
   segments.abandon()
   if (!hasDirectory) return
   const name = partitionDirectoryName(identity.topic, identity.partition, identity.topicId)
-  // A starting node may learn of the deletion before it sweeps unclaimed directories.
+  // Keep the startup sweep of unclaimed directories from removing this directory again. A starting node may learn of
+  // the deletion before that sweep.
   recovering.directories.delete(name)
   try {
     const delayMs = identity.settings().fileDeleteDelayMs
@@ -121,8 +123,9 @@ export const dropRemains = (
 }
 
 /**
- * Moves the directory of a failed replica aside, and returns whether it did. If a directory is already being kept, this
- * one is a learner's partial copy and holds nothing that the leader lacks. Throws `DiskError`.
+ * Moves the directory of a failed replica aside, and returns whether it did. It does nothing if an earlier directory of
+ * the log is already being kept: the current directory is then a partly rebuilt copy, and holds nothing that the leader
+ * lacks. Throws `DiskError`.
  */
 export const keepIfFailed = (
   { disk, directory, keptLogs }: StoreContext,
@@ -154,8 +157,8 @@ export const deleteKeptLog = (context: StoreContext, logId: number): void => {
 
 /**
  * Deletes kept files on a full disk, to make space for the copy that replaces them. A file is deleted only if the copy
- * has all its offsets, because the leader and this node have then verified those batches. The last file stays, because
- * its name does not show where it ends.
+ * has all its offsets, because the leader and this node have then verified those batches. The last kept file always
+ * stays, because only the next file's name shows where a file ends.
  */
 export const trimKeptLog = ({ disk, keptLogs, removals, warn }: StoreContext, copy: PartitionStore): void => {
   const { path, at } = keptLogs.get(copy.logId)!
@@ -174,8 +177,8 @@ export const trimKeptLog = ({ disk, keptLogs, removals, warn }: StoreContext, co
 }
 
 /**
- * Renames the kept files so that nothing deletes them. Used when the partition has continued without the replicas that
- * were to replace these files.
+ * Renames the kept directory so that nothing deletes it. Used when the partition has lost the replicas that this
+ * replica was to be rebuilt from.
  */
 export const salvageKeptLog = (context: StoreContext, logId: number, partition: string): void => {
   const { disk, directory, keptLogs } = context
@@ -202,8 +205,8 @@ export const removeDirectory = (
   doomedName = deletedDirectoryName(name)
 ): void => {
   let doomed = disk.join(directory, doomedName)
-  // A replica that is added and removed again may leave a second directory while the first is still waiting to be
-  // deleted.
+  // Find an unused name. A replica that is added and removed again may leave a second directory while the first is
+  // still waiting to be deleted.
   for (let n = 2; disk.exists(doomed); n++) doomed = disk.join(directory, deletedDirectoryName(`${name}.${n}`))
   disk.rename(disk.join(directory, name), doomed)
   removals.later(doomed, delayMs)

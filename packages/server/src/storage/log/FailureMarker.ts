@@ -1,6 +1,7 @@
 /**
  * The failure marker is `replica-failed.json` in a partition's directory, with `{ kind, reason }`. It preserves a
- * failure across restarts. It moves with the directory, so it never applies to the partition's next log.
+ * replica's failure across restarts. The marker is renamed away with its directory, so it never applies to the
+ * partition's next log.
  */
 import { utf8Text } from "@chronik-effect/core/base/Bytes.ts"
 import type { ReplicaFailure } from "@chronik-effect/core/node/ReplicaFailure.ts"
@@ -34,7 +35,8 @@ export const savedFailure = ({ context: { disk }, directory }: Segments): Replic
   try {
     if (!disk.exists(path)) return undefined
     const { kind, reason } = JSON.parse(utf8Text(readWhole(disk, path))) as ReplicaFailure
-    // A restart discards the in-memory state of a broken replica, just as a crash does.
+    // Load `broken` as `damaged`: the broken in-memory state does not survive a restart, so only the files are in
+    // doubt.
     return { kind: kind === "damaged" || kind === "broken" ? "damaged" : "incomplete", reason: String(reason) }
   } catch (error) {
     return { kind: "incomplete", reason: `Cannot read ${path}: ${String(error)}` }

@@ -46,9 +46,9 @@ const missingOffsets = (directory: string, from: number, to: number): string =>
   `Offsets ${from} to ${to - 1} are missing from the files in ${directory}.`
 
 /**
- * Returns an error message if a file does not end where the next one starts. No list of sizes exists after a crash, so
- * this is how a short file, or a missing file after it, is detected. The full index is loaded only if its last entry
- * does not lead to the end. Throws `StorageError` or `DiskError`.
+ * Returns an error message if a file does not end where the next file starts. After a crash, no list of file sizes
+ * exists, so this check is the way to detect a short file or a missing file after it. The full index is loaded only if
+ * a scan from its last entry does not reach the expected end. Throws `StorageError` or `DiskError`.
  */
 export const endProblem = (file: SegmentFile): string | undefined => {
   const endFrom = (landing: ScanStart): number => {

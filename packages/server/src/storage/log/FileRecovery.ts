@@ -2,10 +2,10 @@
  * Recovers the segment files of one partition at startup, either from the list saved by a clean shutdown or from the
  * directory.
  *
- * If both have an offset, the WAL wins over the files. Files are truncated where the WAL's data starts (an interrupted
- * flush may have written more), and where a truncation record in the WAL says so. The end of the last file is found
- * through its index and a scan of the rest. A gap between the files and the WAL is never closed: offsets do not change,
- * and reading the missing ones fails.
+ * If an offset is in both the WAL and the files, the WAL wins. Files are truncated where the WAL's data starts (an
+ * interrupted flush may have written more), and where a truncation record in the WAL says so. The end of the last file
+ * is found through its index and a scan of the rest. A gap between the files and the WAL is never closed: offsets do
+ * not change, and reads of the missing offsets fail.
  */
 import * as RecordBatch from "@chronik-effect/core/record/RecordBatch.ts"
 import type { CleanPartition } from "./Checkpoint.ts"
@@ -43,9 +43,9 @@ const removeFile = (segments: Segments, base: number): void => {
 }
 
 /**
- * Removes stray files before the log's files grow from `offset`. Startup after a clean shutdown does not list the
- * directory, and a power loss may have brought back a file from an unfinished flush. Once the log had grown past such a
- * file, crash recovery would mistake it for part of the log.
+ * Removes stray files at or after `offset`, before the log's files grow from there. A power loss may have brought back
+ * a file from an unfinished flush, and startup after a clean shutdown misses it because it does not list the directory.
+ * Once the log had grown past such a file, crash recovery would mistake the file for part of the log.
  */
 export const removeStrays = (segments: Segments, offset: number): void => {
   if (segments.hasUnappliedTruncations) return
@@ -56,8 +56,8 @@ export const removeStrays = (segments: Segments, offset: number): void => {
 }
 
 /**
- * Lists the directory after completing interrupted swaps. Startup may list 10,000 directories, so each is listed twice
- * only if it had such a swap.
+ * Lists the directory after completing any compaction file swaps that a crash interrupted. Startup may list 10,000
+ * directories, so a directory is listed twice only if it had such a swap.
  */
 const namesAfterSwaps = (segments: Segments): ReadonlyArray<string> => {
   const { context, directory } = segments
@@ -75,7 +75,8 @@ export const findFiles = (segments: Segments, recovered: RecoveredLog, walFirst:
   const end = Math.min(filesEndMax, walFirst < 0 ? Number.MAX_SAFE_INTEGER : walFirst)
   const bases: Array<number> = []
   const names = namesAfterSwaps(segments)
-  // Batches that are still in the WAL become part of the log again, until retention deletes them once more.
+  // Apply the start marker (`StartMarker`) only up to the first batch in the WAL. Batches that are still in the WAL
+  // become part of the log again, until retention deletes them once more.
   const marked = walFirst < 0 ? markedStart(names) : Math.min(markedStart(names), walFirst)
   recovered.logStartOffset = Math.max(recovered.logStartOffset, marked)
   for (const name of names) {
@@ -86,7 +87,7 @@ export const findFiles = (segments: Segments, recovered: RecoveredLog, walFirst:
     const base = Number(name.slice(0, -LOG_SUFFIX.length))
     if (!Number.isSafeInteger(base)) continue
     if (base < end) bases.push(base)
-    // The file is from an unfinished flush or was truncated away. Any valid part of it is in the WAL.
+    // Remove the file: it is from an unfinished flush or was truncated away. Any valid part of it is in the WAL.
     else removeFile(segments, base)
   }
   bases.sort((a, b) => a - b)
@@ -125,12 +126,13 @@ const truncateTail = (
     return true
   }
   let stopped = file.scan(file.scanStart(endMax === Number.MAX_SAFE_INTEGER ? endMax : endMax - 1), visit)
-  // The index entry was wrong, which can happen because the index is not synced with the file.
+  // Scan again from the start if the index entry was wrong. That can happen because the index is not synced with the
+  // file.
   if (end === file.baseOffset && stopped > 0) {
     stopped = file.scan({ position: 0, baseOffset: file.baseOffset, lastOffset: -1 }, visit)
   }
-  // The file is from an interrupted flush of records that have since been deleted. It is removed with the rest of the
-  // data below the log start.
+  // A file that ends below `deletedEnd` is not damaged. It is from an interrupted flush of records that have since been
+  // deleted, and is removed with the rest of the data below the log start.
   const isDeleted = end < deletedEnd
   if (stopped < bytes && endMax === Number.MAX_SAFE_INTEGER && !isDeleted) {
     context.report(`There is no valid next batch at position ${stopped} of ${bytes} in ${file.logPath}.`)
@@ -138,12 +140,13 @@ const truncateTail = (
   file.size = stopped
   file.endOffset = Math.max(end, file.baseOffset)
   file.truncateIndexes()
-  // If the scan stopped below the checkpointed offset, it found damage and not a torn write, so the remaining bytes are
-  // kept.
+  // Truncate the remaining bytes, unless the scan stopped below the checkpointed offset. In that case it found damage
+  // and not a torn write, so the bytes are kept.
   if (stopped < bytes && endMax !== Number.MAX_SAFE_INTEGER && (end >= flushedOffset || isDeleted)) {
     const handle = context.handles.get(file.logPath)
     handle.truncate(stopped)
-    // Sync a truncation, because its WAL record may be recycled soon. An interrupted flush is repeated anyway.
+    // Sync if a truncation record caused this, because that record may be recycled soon. The leftover of an interrupted
+    // flush needs no sync, because the flush is repeated anyway.
     if (truncatedTo === endMax) handle.datasyncNow()
   }
   return end > file.baseOffset || stopped > 0 || isDeleted

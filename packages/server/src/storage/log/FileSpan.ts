@@ -1,10 +1,12 @@
 /**
- * A file span is a contiguous run of whole batches in a segment file, which is sent to a socket without being read.
+ * A file span is a contiguous run of whole batches in a segment file, which is sent to a socket with sendfile(2),
+ * without being read.
  *
- * It covers only bytes that a read would not verify either: recently written or verified, and therefore probably in the
- * page cache. Its ends are found through the index and a few batch headers.
+ * A span's checksums cannot be verified. It therefore covers only bytes that an ordinary read would not verify either:
+ * bytes that were recently written or verified, and so are probably in the page cache. Its ends are found through the
+ * index and a few batch headers.
  *
- * **Ownership** A span holds no lease, so it is valid only within the callback that found it.
+ * **Ownership** Nothing keeps the file from changing, so a span is valid only within the callback that found it.
  */
 import * as RecordBatch from "@chronik-effect/core/record/RecordBatch.ts"
 import type { Lease } from "../../io/Slabs.ts"
@@ -16,7 +18,7 @@ import { recordLateReadError, recordReadTime } from "./SlowReads.ts"
 
 /** Below this size, finding the ends costs as much as copying. */
 export const SPAN_BYTES_MIN = 128 * 1024
-/** Twice the default index interval. */
+/** How much is read at a time to find batch headers: twice the default index interval. */
 const HEADERS_BYTES = 8 * 1024
 
 export class FileSpan {

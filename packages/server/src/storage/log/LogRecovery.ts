@@ -47,8 +47,8 @@ export const recoverStore = (
     const segments = noFiles()
     const { filesEndMax, flushedOffset } = recovered
     segments.needsTruncation = filesEndMax >= flushedOffset && filesEndMax < Number.MAX_SAFE_INTEGER
-    // The flusher repeats the truncation at the log end, so the log end must include everything that the files hold
-    // below the truncation point.
+    // Make the log end at the truncation point. The flusher will rewrite the truncation record at the log end, and that
+    // must not remove anything that the files hold below this point.
     if (segments.needsTruncation && recovered.batches.length === 0) recovered.flushedOffset = filesEndMax
     found = { store: makeStore(segments, identity, recovered, recovered.logStartOffset), failure }
     found.store.hasPartialProducers = true
@@ -89,9 +89,10 @@ const withFiles = (
   if (recovered.clean !== undefined) problem = restoreFiles(segments, recovered.clean)
   else if (directoryExists) problem = findFiles(segments, recovered, walFirst)
   segments.removeBelow(recovered.logStartOffset)
-  // After a crash, a standalone node starts its log at its first file, because a full disk may have had no space even
-  // for a `StartMarker`. In a cluster, that would make the other replicas delete those records too. Retention never
-  // removes the directory.
+  // After a crash, a standalone node starts its log at its first file. Retention may have deleted the earlier files on
+  // a disk that had no space even for a `StartMarker`. A cluster node must not do this, because the other replicas
+  // would then delete those records too. A missing directory does not count either, because retention never removes the
+  // directory.
   const keepsStart = context.hasPeers || hasFailed || !directoryExists || recovered.clean !== undefined
   const firstHeld = segments.files.length > 0 ? segments.firstOffset : walFirst
   const logStartOffset = keepsStart ? recovered.logStartOffset : Math.max(recovered.logStartOffset, firstHeld)
@@ -106,7 +107,8 @@ const withFiles = (
     broken = unreadable(segments.directory, error)
   }
   let failure: ReplicaFailure | undefined =
-    // In a damaged log, a large batch that looks torn may have been acknowledged.
+    // In a cluster, report a damaged log as `incomplete` if a direct write was truncated too. That batch looked torn,
+    // but may have been acknowledged and then damaged.
     problem === undefined
       ? undefined
       : { kind: wasTruncated && context.hasPeers ? "incomplete" : "damaged", reason: problem }
@@ -146,7 +148,7 @@ const makeStore = (
   store.cleanedOffset = recovered.cleanedOffset
   store.deleteHorizonMillis = recovered.deleteHorizonMillis
   store.checkpointed(recovered)
-  // The flusher must save the producer state from these WAL records before any of them is recycled.
+  // Register these WAL records with the flusher, which must save their producer state before any of them is recycled.
   for (const { address } of recovered.belowStart) store.touch(address)
   if (recovered.directAddress >= 0) {
     for (const { address } of recovered.inFiles) store.touch(address)

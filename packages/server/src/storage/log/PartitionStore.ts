@@ -1,16 +1,18 @@
 /**
- * The stored log of one partition: where each offset is, in the WAL or in segment files, and how to read it.
+ * The stored log of one partition: where each offset is, in the write-ahead log (WAL) or in segment files, and how to
+ * read it.
  *
  * There are two tiers with disjoint offsets: segment files below `segments.endOffset`, and the WAL (through `index`)
- * from there to the log end. The commit ring is not a separate tier, only a fast way to read the WAL. The flusher moves
- * batches from the WAL to files, and `read` always sees a batch in exactly one tier.
+ * from there to the log end. The commit ring (the in-memory buffer of the newest WAL records) is not a separate tier,
+ * only a fast way to read the WAL. The flusher moves batches from the WAL to files, and `read` always sees a batch in
+ * exactly one tier.
  *
  * This is a plain class. Appends, reads and truncations are synchronous calls on the node's single thread. Only reads
  * that probably need the disk (`cold`) and timestamp searches are effects. The high watermark and last stable offset
  * belong to `Partition`; this class knows only where the stored data starts and ends.
  *
- * **Bytes** The slices of a `Read` are views of the ring or of pooled buffers, and stay unchanged until its leases are
- * released.
+ * **Bytes** The slices of a `Read` are views of the ring or of pooled buffers. They stay unchanged until the read's
+ * leases (its holds on that memory) are released.
  * **Memory** An idle partition costs a few hundred bytes, plus 24 bytes per batch in the WAL. Data in files costs
  * nothing.
  */
@@ -65,15 +67,15 @@ export interface StoreOwner {
   /** Compaction never changes anything at or above this offset. */
   readonly lastStableOffset: () => number
   /**
-   * The offset below which every replica has the log, so tombstones there may be removed. Absent if there are no other
-   * replicas.
+   * The offset below which every replica has all records, so tombstones there may be removed. Absent if there are no
+   * other replicas.
    */
   readonly heldByAll?: () => number
   /** Advances the log start offset that clients see, and calls `PartitionStore.startAt`. */
   readonly startAt: (offset: number) => void
   /**
-   * Called if the files cannot be written and the WAL can hold no more for this partition. It stays offline until the
-   * next startup.
+   * Called if the files cannot be written and the WAL can hold no more for this partition. The partition stays offline
+   * until the next startup.
    */
   readonly rejectAppends?: () => void
   /** Called when `PartitionStore.failure` has changed. */
@@ -108,7 +110,7 @@ export class PartitionStore {
   deleted = false
   /** Changed only by `fail` and `repaired`. */
   failure: ReplicaFailure | undefined
-  /** The newest epoch that this replica has promised, or 0 on a standalone node. */
+  /** The leader epoch below which this replica has promised to reject all requests, or 0 on a standalone node. */
   promised = 0
   /**
    * The metadata offset at which this log was created on this node. Older entries that are replayed at startup do not
@@ -116,8 +118,8 @@ export class PartitionStore {
    */
   hostedAt = 0
   /**
-   * Whether an earlier log ended at `hostedAt` and the WAL may lack the drop record. Only that record hides WAL records
-   * from before a checkpoint.
+   * Whether an earlier log of this partition was dropped at `hostedAt`, and the WAL may lack the drop record. That
+   * record is needed because only it makes recovery ignore the earlier log's WAL records from before a checkpoint.
    */
   followsDrop = false
   /**
@@ -134,8 +136,8 @@ export class PartitionStore {
   /** Whether the flusher is writing to this log's files. */
   isFlushing = false
   /**
-   * Whether batches have bypassed the flusher, by a direct write or by deletion, and the producer state that recovery
-   * needs from them is not saved yet.
+   * Whether a producer snapshot is still to be written for batches that bypassed the flusher, by a direct write or by
+   * deletion. Recovery needs their producer state.
    */
   needsSnapshot = false
   /**
@@ -145,9 +147,9 @@ export class PartitionStore {
   hasPartialProducers = false
   /** Whether the checkpoint tells recovery to expect a snapshot. */
   checkpointHasProducers = false
-  /** How many of `producers.rewinds` are known to be durable in the WAL. */
+  /** How many truncations of the producer state (`producers.rewinds`) are known to be durable in the WAL. */
   durableRewinds = 0
-  /** The WAL records that bound the files. Set after the first direct write. */
+  /** The WAL records that state where the files end. Set after the first attempt at a direct write. */
   bounds: DirectWriteBounds | undefined
 
   /** The value of `cleanedOffset` in the checkpoint. */
@@ -274,8 +276,8 @@ export class PartitionStore {
     const epoch = readInt32(wal.chunkAt(address), wal.positionAt(address) + PARTITION_LEADER_EPOCH_AT)
     if (epoch > this.epochs.latestEpoch) {
       this.epochs.assign(epoch, baseOffset)
-      // A checkpoint must record the new epoch, because relocated batches would appear too late in the WAL to show
-      // where it starts.
+      // Require a checkpoint that records the new epoch. The flusher may relocate this batch (rewrite it later in the
+      // WAL), and the WAL would then no longer show where the epoch starts.
       this.context.controlWritten(address)
     }
     this.touch(address)
@@ -343,8 +345,8 @@ export class PartitionStore {
 
   /**
    * Truncates everything at or above `offset`. A batch that contains `offset` is removed entirely, so the log may end
-   * before `offset`. `epoch` is the epoch of the position that remains, if known; an epoch start record for it at the
-   * truncation point is then kept.
+   * before `offset`. `epoch` is the leader epoch in which the log should end, if known. That epoch is kept even if it
+   * starts exactly at the truncation point.
    *
    * **Gotchas** Returns false, with nothing changed, if the WAL has no space for the record. Wait for space and call
    * again.
@@ -378,16 +380,17 @@ export class PartitionStore {
     this.cleanedOffset = Math.min(this.cleanedOffset, end)
     this.truncatedDuringPass = Math.min(this.truncatedDuringPass, end)
     this.#checkpointedOffset = Math.min(this.#checkpointedOffset, end)
-    // If a producer lost all of its remembered batches, its older batches can only be found in the log.
+    // Replay the log if a producer lost all of its remembered batches, because its older batches can only be found
+    // there.
     if (!this.producers.truncateTo(end)) replayProducers(this)
     rewindSnapshots(this)
     return true
   }
 
   /**
-   * Rewrites a truncation record at the head of the WAL, for when it is about to be recycled while the files still hold
-   * the truncated data. This is unnecessary if the WAL holds batches of this log, which imply the same bound. Returns
-   * false if there is no space.
+   * Writes a truncation record again at the head of the WAL. Call it if the original is about to be recycled while the
+   * files still hold the truncated data. Nothing is written if the WAL holds batches of this log, because recovery
+   * truncates the files where those batches start. Returns false if there is no space.
    */
   repeatTruncation(): boolean {
     return this.index.size > 0 || this.deleted || this.noteEnd() >= 0
@@ -420,10 +423,11 @@ export class PartitionStore {
     this.rolls?.dropBelow(offset)
     if (this.index.firstOffset < offset) this.#losesBatches()
     if (this.index.size > 0 && this.index.firstOffset < offset && !this.producers.isEmpty) this.needsSnapshot = true
-    // Advancing exactly to the log end keeps the producers' sequence numbers, which expire only by time.
+    // Reset only if `offset` is beyond the log end. Advancing exactly to the log end keeps the producers' sequence
+    // numbers, which expire only by time.
     if (offset > this.#logEndOffset) {
       this.index.clear()
-      // The skipped records are unknown, and so is their effect on the producer state.
+      // Clear the producer state, because the effect of the skipped records on it is unknown.
       if (offset > this.#logEndOffset) this.producers.clear()
       this.#logEndOffset = offset
     } else this.index.dropFirst(this.index.indexOf(offset))
@@ -448,8 +452,8 @@ export class PartitionStore {
    * Records that this log was created, empty, by the metadata entry that ends at `offset`. Returns false if there is no
    * space; wait and retry.
    *
-   * **Gotchas** Recovery discards everything before this record, so it is not written for a log that already has
-   * content. That is the case for a replica that restarts while it is being added, and that may be a full member by
+   * **Gotchas** Recovery discards everything before this record, so the record is not written for a log that already
+   * has content. A replica has content here if it restarted while it was being added, and it may be a full member by
    * now.
    */
   noteHosted(offset: number): boolean {
@@ -544,8 +548,8 @@ export class PartitionStore {
   }
 
   /**
-   * Batches removed from the index are never flushed, so no WAL segment may be recycled until a checkpoint explains the
-   * removal. Otherwise a crash would leave a gap.
+   * Requires a checkpoint before any WAL segment is recycled. Call it before removing batches from the index. Those
+   * batches are never flushed, so without a checkpoint that explains the removal, a crash would leave a gap.
    */
   #losesBatches(): void {
     if (this.index.size > 0) this.context.controlWritten(0)

@@ -1,9 +1,9 @@
 /**
- * Assembles the result of a read from the two tiers: first from segment files, then from the WAL.
+ * Assembles the result of a read: first from segment files, then from the write-ahead log (WAL).
  *
- * Files yield one slice per read of up to 1 MiB, ending at a batch boundary. The ring yields one view per batch, with a
- * lease on its chunk. WAL data that has left the ring is read in runs of adjacent batches, with one system call per
- * run.
+ * Files yield one slice per read of up to 1 MiB, ending at a batch boundary. The commit ring (the in-memory buffer of
+ * the newest WAL records) yields one view per batch, with a lease that keeps its memory from being reused. WAL data
+ * that has left the ring is read in runs of adjacent batches, with one system call per run.
  *
  * Data from disk is verified before it is returned. Each batch's CRC is checked (once while the bytes are recent, and
  * on every read after that). Batches must also be contiguous and have the recorded leader epoch, because the CRC covers
@@ -288,8 +288,8 @@ class FileScan {
         break
       }
       if (end > this.#endOffset) {
-        // Read limits fall on batch boundaries, so this batch's last offset may be corrupt. Verify it, because an empty
-        // result would look like "no data yet".
+        // Verify this batch before stopping. Read limits fall on batch boundaries, so its last offset may be corrupt,
+        // and an empty result would look like "no data yet".
         this.#verify(bytes, pos, pos + size, this.position)
         this.full = true
         break
@@ -473,8 +473,9 @@ export const walBatch = (store: PartitionStore, i: number, buffer: Uint8Array): 
 }
 
 /**
- * Returns the append time to assume for a batch found in the log, which is never earlier than now. Record timestamps
- * come from the client and may be years old, and a producer that expires too early could have a retry stored twice.
+ * Returns the append time to assume for a batch found in the log: its timestamp, or the current time if that is later.
+ * Record timestamps come from the client and may be years old, and a producer that expires too early could have a retry
+ * stored twice.
  */
 export const seenMillis = (store: PartitionStore, maxTimestamp: number): number =>
   Math.max(maxTimestamp, store.context.nowMillis())
@@ -488,7 +489,8 @@ export const replayProducers = (
   producers: ProducerState = store.producers,
   fromOffset = -1
 ): void => {
-  // Keep the state for deleted records, which the log cannot provide. The log start may be within a batch or a file.
+  // Keep the state for deleted records, which the log cannot provide. Truncate it at the first stored batch and not at
+  // the log start, which may be within a batch or a file.
   if (fromOffset < 0) producers.truncateTo(firstHeld(store))
   replayFiles(store, producers, fromOffset)
   const buffer = store.context.buffers.lease(BUFFER_BYTES)
@@ -524,7 +526,8 @@ export const replayFiles = (store: PartitionStore, producers: ProducerState, fro
   for (const file of store.segments.files) {
     if (file.endOffset <= fromOffset) continue
     const landing = file.scanStart(Math.max(fromOffset, file.baseOffset))
-    // An index is not synced with its file, so the entry may be wrong.
+    // If the scan finds nothing at the index entry, scan from the start. An index is not synced with its file, so the
+    // entry may be wrong.
     if (file.scan(landing, visit) === landing.position)
       file.scan({ position: 0, baseOffset: file.baseOffset, lastOffset: -1 }, visit)
   }

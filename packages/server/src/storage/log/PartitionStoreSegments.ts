@@ -1,11 +1,12 @@
 /**
- * Presents a partition's log as Kafka segments, across both tiers. Each file is one segment. The data in the WAL is
- * divided as Kafka would have rolled it (`core/log/SegmentRolls`), and its first part continues the last file if that
- * file can still grow.
+ * Presents a partition's log as Kafka segments, whether the data is in files or still in the write-ahead log (WAL).
+ * Each file is one segment. The data in the WAL is divided where Kafka would have rolled a segment
+ * (`core/log/SegmentRolls`); these segment boundaries are called *rolls*. The first part in the WAL continues the last
+ * file if that file can still grow.
  *
- * The division is computed on demand for retention, the cleaner and the flusher; appends do no work for it. Each call
+ * The rolls are computed on demand for retention, the cleaner and the flusher; appends do no work for them. Each call
  * processes only the batches added since the previous call, so an idle partition costs one comparison. The result is
- * not stored, because it can be recomputed from the same bytes.
+ * not stored on disk, because it can be recomputed from the same bytes.
  */
 
 import type { LogSegment } from "@chronik-effect/core/log/SegmentRolls.ts"
@@ -79,7 +80,7 @@ const isCurrent = ({ rolls, index, segments }: PartitionStore): boolean => {
 const beginRolls = (store: PartitionStore): SegmentRolls => {
   const rolls = new SegmentRolls(store.logId)
   const last = store.segments.files.at(-1)
-  // A compacted file was already complete.
+  // Continue the last file only if it is open and not compacted. A compacted file was already a complete segment.
   if (last === undefined || last.closed || last.endOffset <= store.cleanedOffset) return rolls
   rolls.segments.push(ofFile(store, last))
   return rolls

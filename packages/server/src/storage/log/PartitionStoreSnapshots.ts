@@ -116,8 +116,8 @@ class SnapshotWrite {
   readonly #disk: Disk["Service"]
   readonly #fromOffset: number
   /**
-   * If a table is replaced by a larger one meanwhile, the old table still holds everything known when the snapshot
-   * started.
+   * The producer tables when the snapshot started. If a table is replaced by a larger one meanwhile, the old table
+   * still holds everything that was known at the start.
    */
   readonly #tables: ReadonlyArray<ProducerTable>
   /** The encoded transactions, until they are written. */
@@ -137,8 +137,8 @@ class SnapshotWrite {
     this.#transactionsBytes = this.#transactions?.length ?? 0
     const path = this.#disk.join(segments.directory, olderName(segments))
     if (segments.isAbandoned) throw new DiskError({ operation: "open", path, code: "ENOENT" })
-    // A synced file is lost if its name is not durable, and without a snapshot, recovery assumes that the files contain
-    // no producers.
+    // Have the directory synced for a new file. A synced file is lost if its name is not durable, and without a
+    // snapshot, recovery assumes that the files contain no producers.
     if (!this.#disk.exists(path)) segments.namesUnsynced = true
     this.file = this.#disk.open(path, "create")
   }
@@ -263,7 +263,10 @@ const endOffsetOf = (disk: Disk["Service"], segments: Segments, name: string): n
   return readSnapshot(disk, path).endOffset
 }
 
-/** Opens the newer snapshot. Returns undefined unless both exist, because nothing is overwritten then. */
+/**
+ * Opens the newer snapshot. Returns undefined if either file is missing, because the next write then overwrites
+ * nothing.
+ */
 const openNewer = (segments: Segments): DiskFile | undefined => {
   const { disk } = segments.context
   if (segments.isAbandoned || !NAMES.every((name) => disk.exists(disk.join(segments.directory, name)))) return undefined
@@ -342,8 +345,8 @@ export const saveProducers = (store: PartitionStore, fromOffset?: number): void 
 }
 
 /**
- * Replaces snapshots that are damaged or ahead of the recovered log with a snapshot of the recovered state. Snapshots
- * that are ahead describe batches lost in a crash. Once the log grew past them they would be trusted, and a retry of a
+ * Replaces snapshots that are damaged or ahead of the recovered log with a snapshot of the recovered state. A snapshot
+ * that is ahead describes batches lost in a crash. Once the log grew past it, recovery would trust it, and a retry of a
  * lost batch would be treated as a duplicate.
  *
  * Runs only at startup, on the calling thread, because nothing may be appended until it is done. Throws `DiskError`.
@@ -360,7 +363,7 @@ export const replaceAhead = (store: PartitionStore, snapshots: ReadonlyArray<Pro
   for (const { path, producers } of wrong) if (producers === undefined) empty(disk, path)
   syncNewer(segments)
   const written = store.hasPartialProducers ? undefined : writeNow(store)
-  // An empty file makes the next startup read the log again.
+  // If no new snapshot was written, leave an empty file, which makes the next startup read the log again.
   for (const { path } of wrong) {
     if (written === undefined) empty(disk, path)
     else if (path !== written) disk.remove(path)
@@ -370,8 +373,9 @@ export const replaceAhead = (store: PartitionStore, snapshots: ReadonlyArray<Pro
 
 /**
  * Like `replaceAhead`, but for a running replica that truncates its log. A snapshot is taken at the log end, so it may
- * include uncommitted batches. Such a snapshot is emptied, which needs no disk space, and recovery treats it as
- * damaged. The new snapshot is written first, because it is the only source of state for deleted records.
+ * include the uncommitted batches that were just truncated. Such a snapshot is emptied, which needs no disk space, and
+ * recovery treats it as damaged. A new snapshot is written first, because snapshots are the only source of state for
+ * deleted records.
  */
 export const rewindSnapshots = (store: PartitionStore): void => {
   const { segments, context } = store

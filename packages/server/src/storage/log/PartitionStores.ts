@@ -77,8 +77,9 @@ export class PartitionStores extends Context.Service<
      */
     readonly delete: (store: PartitionStore) => void
     /**
-     * Removes a replica from this node, as of the metadata entry that ends at `at`. Its log is deleted, but its
-     * promised epoch is kept in case the replica returns. Also call `noteDropped`.
+     * Removes a replica from this node, as of the metadata entry that ends at `at`. Its log is deleted. In case the
+     * replica returns, the node keeps the leader epoch below which it promised to reject requests. Also call
+     * `noteDropped`.
      */
     readonly drop: (store: PartitionStore, at: number) => void
     /** Records the removal in the WAL. Returns false if there is no space; wait and retry. */
@@ -107,14 +108,16 @@ export class PartitionStores extends Context.Service<
     readonly sweep: (isKnown: (topicId: string) => boolean) => number
     readonly context: StoreContext
     /**
-     * For the flusher: returns the stores that have records in a WAL segment. It calls `forgetSegment` when it is done
-     * with the segment.
+     * Returns the stores that have records in a WAL segment. The flusher calls this, and calls `forgetSegment` when it
+     * is done with the segment.
      */
     readonly touchedIn: (segment: number) => ReadonlySet<PartitionStore>
     readonly forgetSegment: (segment: number) => void
     /** Writes a checkpoint now. Afterwards, recovery never looks in the WAL for data that is currently in files. */
     readonly checkpoint: Effect.Effect<void, WalFailed | StorageError>
-    /** Ensures that a checkpoint covers every control record below `address`. */
+    /**
+     * Ensures that a checkpoint covers every control record (a WAL record that changes a log's state) below `address`.
+     */
     readonly coverBelow: (address: number) => Effect.Effect<void, WalFailed | StorageError>
   }
 >()("chronik/PartitionStores") {}
@@ -156,7 +159,7 @@ const make = Effect.fnUntraced(function* (options: PartitionStoresOptions) {
     yield* Effect.andThen(wal.awaitDurable, writeCheckpoint(context, content)).pipe(Effect.onError(() => restore))
     for (const entry of content.partitions) {
       const store = stores.get(entry.logId)
-      // The entry is outdated if the log was truncated or replaced meanwhile.
+      // Skip the entry if the log was truncated or replaced meanwhile, which makes the entry outdated.
       if (store !== undefined && rewinds.get(store) === store.producers.rewinds) store.checkpointed(entry)
     }
   })
@@ -319,10 +322,11 @@ const readLogs = (context: StoreContext, dataDir: string, uncovered: Uncovered):
   const logs = collectLogs(context.wal, checkpoint)
   uncovered.address = logs.uncoveredAddress
   const directories = new Set(disk.list(directory))
-  // A killed process may have left the partition directories' names only in the page cache, and from here on they count
-  // as durable. If there are none yet, the same applies to the name of their parent.
+  // Sync the partition directories' names, because a killed process may have left them only in the page cache, and from
+  // here on they count as durable. If there are no partition directories yet, sync the name of their parent instead.
   disk.syncDirectory(directories.size > 0 ? directory : dataDir)
-  // The clean part describes the WAL of the last run, and would be wrong after the first append.
+  // Remove the checkpoint's `clean` part. It describes the WAL of the last run, and would be wrong after the first
+  // append.
   if (checkpoint?.clean)
     writeWhole(disk, dataDir, CHECKPOINT_FILE, encodeCheckpoint(withoutClean(checkpoint), disk.crc32))
   const recovering = { logs: logs.logs, directories }
@@ -340,7 +344,7 @@ const openStore = (
   if (opened !== undefined) return opened
   const name = partitionDirectoryName(identity.topic, identity.partition, identity.topicId)
   const recovered = recovering.logs.get(identity.logId)
-  // A crash may have happened between recording the drop and removing the files.
+  // Finish removing a dropped log. A crash may have happened between recording the drop and removing the files.
   if (recovered?.dropped) {
     recovering.directories.delete(name)
     const exists = context.disk.exists(context.disk.join(context.directory, name))
@@ -369,8 +373,8 @@ const takeCheckpoint = (
     producers += store.producers.size
   }
   const isSmall = batches <= CLEAN_BATCHES_MAX && producers <= CLEAN_PRODUCERS_MAX
-  // The next startup must examine the files of a failed log again, and must not assume that the in-memory list is
-  // complete.
+  // Write no `clean` part if a log has failed. The next startup must examine that log's files again, and must not
+  // assume that the in-memory file list is complete.
   const isHealthy = [...stores.values()].every(({ failure }) => failure === undefined)
   const isClean = clean && isSmall && isHealthy && [...recovering.logs.values()].every(({ dropped }) => dropped)
   for (const store of stores.values()) partitions.push(entryOf(store, isClean))
@@ -382,7 +386,7 @@ const takeCheckpoint = (
 const withoutClean = ({ address, partitions }: CheckpointContent): CheckpointContent => ({
   address,
   clean: false,
-  // Format 6 did not record `hasProducers`.
+  // Derive `hasProducers` from the `clean` part, because format 6 did not record it.
   partitions: partitions.map(({ clean, ...entry }) => ({ ...entry, hasProducers: (clean?.producers.length ?? 0) > 0 }))
 })
 
@@ -401,8 +405,8 @@ const entryOfRecovered = (logId: number, recovered: RecoveredLog): PartitionEntr
 })
 
 /**
- * Returns the flushed offset to checkpoint. Even if the last file is lost, the log must not end earlier at the next
- * startup.
+ * Returns the flushed offset to checkpoint. For a failed log, it includes offsets whose files are lost, so that the log
+ * does not end earlier at the next startup.
  */
 const flushedOffsetOf = ({ segments, failure, index, logEndOffset }: PartitionStore): number => {
   if (failure === undefined) return Math.max(segments.endOffset, 0)
@@ -419,7 +423,8 @@ const entryOf = (store: PartitionStore, clean: boolean): PartitionEntry => {
     deleteHorizonMillis: store.deleteHorizonMillis,
     promised: store.promised,
     hostedAt: store.hostedAt,
-    // Until the next log has rewritten the drop record, only this flag hides the WAL records of the previous log.
+    // Until the new log has rewritten the drop record, only this flag makes recovery ignore the WAL records of the
+    // previous log.
     dropped: store.followsDrop && store.isBlank,
     hasProducers: store.hasPartialProducers || !store.producers.isEmpty,
     epochs: store.epochs.toPairs()

@@ -55,7 +55,8 @@ export const recoverProducers = (store: PartitionStore, recovered: RecoveredLog)
   store.hasPartialProducers =
     readTo !== undefined && readTo < (store.index.size > 0 ? store.index.firstOffset : store.logEndOffset)
   replay([...recovered.belowStart, ...(known < 0 ? recovered.inFiles : []), ...recovered.batches])
-  // The WAL may still contain aborted transactions that compaction has removed from the files, including their markers.
+  // Forget aborted transactions in the compacted range. The WAL may still contain transactions that compaction has
+  // removed from the files, including their markers.
   producers.transactions.startAt(Math.max(store.logStartOffset, store.cleanedOffset))
   replaceAhead(store, snapshots)
   if (snapshots.length === 0 && known >= 0) store.needsSnapshot = true

@@ -2,12 +2,12 @@
  * Deletes files and directories that no log needs any more. They are deleted after `file.delete.delay.ms`, one at a
  * time, in the thread pool.
  *
- * The delay is only for people and tools that inspect the files; the broker's own readers keep their files open. It is
- * therefore skipped when disk space is low. It is also skipped at shutdown, because a clean startup does not list the
- * partition directories and would never find the leftovers.
+ * The delay is only for people and tools that inspect the files; the broker's own readers keep their files open. The
+ * delay is therefore skipped when disk space is low. It is also skipped at shutdown, because a clean startup does not
+ * list the partition directories and would never find the leftovers.
  *
- * The list is lost in a crash. The next startup finds the files by their names, or because they are below the start of
- * their log.
+ * A crash loses the list of pending deletions. The next startup finds the files by their names, or because they are
+ * below the start of their log.
  */
 import { DeadlineHeap } from "@chronik-effect/core/base/DeadlineHeap.ts"
 import { Effect, Queue } from "effect"
@@ -32,8 +32,8 @@ export interface RemovalParts {
 interface Removal {
   readonly path: string
   /**
-   * The log that the file belonged to. Once that log is abandoned, the file has gone with its directory, and the path
-   * may belong to another log.
+   * The log that the file belonged to. Once that log is abandoned (removed from this node), the file has gone with its
+   * directory, and the path may belong to another log.
    */
   readonly of: Segments | undefined
 }

@@ -22,8 +22,8 @@ const SCAN_BYTES = 64 * 1024
 export const segmentName = (baseOffset: number): string => String(baseOffset).padStart(20, "0")
 
 /**
- * A position at which a scan may start, and the batch expected there: its base offset or its last offset. The other one
- * is -1.
+ * A position at which a scan may start, and the batch expected there. The batch is identified by either `baseOffset` or
+ * `lastOffset`; the unused field is -1.
  */
 export interface ScanStart {
   readonly position: number
@@ -105,8 +105,8 @@ export class SegmentFile {
   }
 
   /**
-   * Records that the `.log` has a different name. Used during a swap, for the cleaned file and for the files it
-   * replaces.
+   * Records that the `.log` has a different name. Used when compaction swaps a cleaned file in, for both the cleaned
+   * file and the files that it replaces.
    */
   movedTo(logPath: string): void {
     this.context.handles.close(this.#logPath)

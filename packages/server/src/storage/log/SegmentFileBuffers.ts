@@ -2,9 +2,9 @@
  * A pool of buffers in two sizes, for file reads and for the flusher. Buffers are reused because touching fresh memory
  * costs more than filling it.
  *
- * The pooled buffers are in the CRC module's memory, so a batch can be checksummed without a copy. If all buffers of a
- * size are in use, an ordinary buffer is allocated, and reused unless it is garbage collected first. There is one such
- * buffer per in-flight response beyond the pool, so the connections bound their number.
+ * The pooled buffers are in the CRC module's WebAssembly memory, so a batch can be checksummed without a copy. If all
+ * buffers of a size are in use, an ordinary buffer is allocated, and reused unless it is garbage collected first. Each
+ * in-flight response needs at most one such extra buffer, so the number of connections bounds their number.
  */
 import { crcMemory } from "@chronik-effect/core/base/Crc32c.ts"
 import type { Lease } from "../../io/Slabs.ts"
@@ -12,8 +12,8 @@ import type { Lease } from "../../io/Slabs.ts"
 export const BUFFER_BYTES = 1024 * 1024
 export const BUFFERS_KEPT = 16
 /**
- * The size for clients that fetch small amounts. It fits a batch of Kafka's usual maximum size, plus the bytes scanned
- * to reach it.
+ * The buffer size for clients that fetch small amounts. A buffer must also hold the bytes that are scanned to reach the
+ * first batch.
  */
 const SMALL_BYTES = 128 * 1024
 const SMALL_KEPT = 48

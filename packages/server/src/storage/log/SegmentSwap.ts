@@ -92,7 +92,10 @@ export const swapIn = Effect.fnUntraced(function* (
   return true
 })
 
-/** Removes the file of an abandoned swap. A later startup must not complete it over files that have changed since. */
+/**
+ * Removes the file of an abandoned swap, so that a later startup cannot complete the swap over files that have changed
+ * since.
+ */
 const abandonSwap = (segments: Segments, swapPath: string): Effect.Effect<void> =>
   Effect.sync(() => {
     segments.context.handles.close(swapPath)
@@ -168,7 +171,8 @@ const foundSwaps = (names: ReadonlyArray<string>): ReadonlyArray<FoundSwap> =>
       const match = SWAP_NAME.exec(name)
       return match === null ? [] : [{ name, baseOffset: Number(match[1]), endOffset: Number(match[2]) }]
     })
-    // If two swaps overlap, the later one was built from the earlier one, so it is the larger and must come last.
+    // Sort by size. If two swaps overlap, the later swap was built from the earlier one, so it is larger and must be
+    // completed last.
     .sort((a, b) => a.endOffset - a.baseOffset - (b.endOffset - b.baseOffset))
 
 /** Completes the swaps that a crash interrupted. Runs at startup, on the calling thread. Throws `DiskError`. */

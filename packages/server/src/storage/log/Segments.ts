@@ -2,9 +2,10 @@
  * The segment files of one partition, in offset order, and their directory (`DirectoryName`), which is created with the
  * first file.
  *
- * The files are disjoint and adjacent. A truncation (`truncateTo`) takes effect in memory immediately. `applyTruncations`
- * applies it on disk, and the flusher calls that only when the truncation's WAL record is durable, because until then a
- * crash must still find the old bytes. Files removed by `removeBelow` or a truncation are unlinked in the background.
+ * The files are disjoint and adjacent. A truncation (`truncateTo`) takes effect in memory immediately, and on disk with
+ * `applyTruncations`. The flusher calls `applyTruncations` only when the truncation's WAL record is durable, because
+ * until then a crash must still find the old bytes. Files removed by `removeBelow` or a truncation are unlinked in the
+ * background.
  */
 import { assert } from "@chronik-effect/core/base/Assert.ts"
 import { DiskError } from "../../io/Disk.ts"
@@ -40,7 +41,10 @@ export class Segments {
    * page cache.
    */
   snapshotRecovered = false
-  /** The cleaner's swaps that have taken effect in memory but whose renames are incomplete, oldest first. */
+  /**
+   * The compaction file swaps (`SegmentSwap`) that have taken effect in memory but whose renames are incomplete, oldest
+   * first.
+   */
   readonly unfinished: Array<Swap> = []
   /** The reason why the cleaner must skip this partition until the next startup. */
   notCleanable: string | undefined
@@ -54,8 +58,8 @@ export class Segments {
   /** The end offset of the last file that `removeBelow` removed. */
   removedBelow = 0
   /**
-   * Whether recovery could not read the files, and so could not truncate them as the WAL requires. The WAL must keep
-   * that record for the next startup.
+   * Whether recovery could not read the files, and so could not apply a truncation record from the WAL to them. The WAL
+   * must keep that record for the next startup.
    */
   needsTruncation = false
   /** The truncations that have taken effect in memory but not on disk. */

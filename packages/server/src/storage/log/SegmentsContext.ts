@@ -51,13 +51,14 @@ export interface StoreContext {
   /** Whether this node is in a cluster, where other nodes rely on its log start and end offsets. */
   readonly hasPeers: boolean
   /**
-   * Whether this cluster node has not run the sweep yet. Until then, the metadata may still list a topic whose files
-   * were deleted with it, so a failure takes effect immediately but is reported only after the sweep.
+   * Whether this cluster node has not yet run `PartitionStores.sweep`, the last step of startup. Until then, the
+   * metadata may still list a deleted topic whose files are gone. A replica failure therefore takes effect immediately,
+   * but is reported only after the sweep.
    */
   isStarting: boolean
   /**
-   * The kept files of failed replicas, by log id. `at` is the end offset of the metadata entry that removed the
-   * replica.
+   * The directories of failed replicas that were moved aside and are kept until a healthy copy exists, by log id. `at`
+   * is the end offset of the metadata entry that removed the replica.
    */
   readonly keptLogs: Map<number, { readonly path: string; readonly at: number }>
   /** `<data directory>/topics`. */
@@ -87,7 +88,10 @@ export interface StoreContext {
   /** The id of a log with deleted records that the WAL may still hold. `drops` is signaled on each deletion. */
   droppedLogId: number | undefined
   readonly drops: Queue.Queue<void>
-  /** Called when a control record is reserved. Its WAL segment may be recycled only after a checkpoint covers it. */
+  /**
+   * Called when a control record (a WAL record that changes a log's state) is reserved. Its WAL segment may be recycled
+   * only after a checkpoint covers the record. Pass 0 to require a checkpoint before any segment is recycled.
+   */
   readonly controlWritten: (address: number) => void
   /** The files and directories to remove in the background. */
   readonly removals: Removals

@@ -29,7 +29,9 @@ export class SegmentsWriter {
   readonly #segments: Segments
   readonly #settings: TopicSettings
   readonly #beginsAt: (offset: number) => boolean
-  /** The gather buffer. It belongs to the flusher, and the writers use it one after another. */
+  /**
+   * The buffer that gathers batches for one write. It belongs to the flusher, and the writers use it one after another.
+   */
   readonly #gather: Uint8Array
   #gathered = 0
   readonly #pending: Array<Pending> = []

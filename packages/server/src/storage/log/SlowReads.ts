@@ -7,8 +7,8 @@ import type { StoreContext } from "./SegmentsContext.ts"
 /** A read that takes longer than this went to the disk, or the process got no CPU time meanwhile. */
 const SLOW_MICROS = 4_000
 /**
- * Reads use the pool for this multiple of the slow read's duration, which limits the share of event-loop time spent
- * finding that reads are still slow.
+ * After a slow read, reads use the pool for this multiple of its duration. That limits the share of event-loop time
+ * spent finding out that reads are still slow.
  */
 const POOL_TIMES = 20
 const POOL_AFTER_ERROR_MICROS = 10_000_000
@@ -19,8 +19,8 @@ export const recordReadTime = (context: StoreContext, startedMicros: number): vo
 }
 
 /**
- * Handles a read error that occurred too late to put into the response. For a while, data is read before the response
- * starts, so that a retry can get the error.
+ * Handles a read error that occurred after the response had started, too late to be reported in it. For a while, data
+ * is then read before the response starts, so that the client's retry can get the error.
  */
 export const recordLateReadError = (context: StoreContext): void => {
   context.poolUntilMicros = context.disk.nowMicros() + POOL_AFTER_ERROR_MICROS

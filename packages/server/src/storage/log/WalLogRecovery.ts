@@ -1,9 +1,10 @@
 /**
- * Collects what the checkpoint and the WAL say about each partition at startup. It does not read any partition's files.
+ * Collects what the checkpoint and the write-ahead log (WAL) say about each partition at startup. It does not read any
+ * partition's files.
  *
  * `collectLogs` reads the WAL records once, in order, and tracks where each log's batches are. Truncations and log
- * starts take effect as they are read. A batch below the log end that no truncation precedes was relocated by the
- * flusher, and belongs at its offset regardless of its address.
+ * starts take effect as they are read. A batch may appear below the log end without a preceding truncation. It is then
+ * a copy that the flusher relocated to the head of the WAL, and belongs at its offset regardless of its address.
  */
 import { assert } from "@chronik-effect/core/base/Assert.ts"
 import { LeaderEpochs } from "@chronik-effect/core/log/LeaderEpochs.ts"
@@ -67,8 +68,8 @@ export class RecoveredLog {
   #sorted = true
 
   /**
-   * The end offset of the WAL's batches below the log start, or 0 if the files are known to extend beyond the log
-   * start.
+   * The offset up to which the WAL's batches are below the log start and therefore deleted, or 0 if the files are known
+   * to extend beyond the log start.
    */
   get deletedEnd(): number {
     return this.flushedOffset > this.logStartOffset ? 0 : Math.min(this.#endOffset, this.logStartOffset)
@@ -85,8 +86,8 @@ export class RecoveredLog {
   #addDirect(batch: DirectBatch): void {
     if (this.directAddress < 0) this.directAddress = batch.address
     this.direct.push(batch)
-    // Anything after this batch in the files was written later. A newer WAL record or the checkpoint says how much of
-    // that is valid.
+    // Trust the files only up to the end of this batch. Anything after it was written later, and a newer WAL record or
+    // the checkpoint says how much of that is valid.
     this.filesEndMax = batch.endOffset
   }
 
@@ -109,8 +110,8 @@ export class RecoveredLog {
   }
 
   /**
-   * Drops `torn` and all later direct writes, which the files do not hold. Small batches that were written along with
-   * it are still in the WAL.
+   * Drops `torn` and all later direct writes, which the files do not hold. Small batches that were written to the file
+   * along with `torn` are kept, because they are still in the WAL.
    */
   truncateDirect(torn: DirectBatch): void {
     this.direct = this.direct.slice(0, this.direct.indexOf(torn))
@@ -144,7 +145,8 @@ export class RecoveredLog {
       .filter(({ header }) => header !== undefined)
       .sort((a, b) => a.baseOffset - b.baseOffset)
     this.belowStart = withProducer.filter(({ endOffset }) => endOffset <= this.logStartOffset)
-    // A relocated copy stays in the WAL even after it has been flushed along with the batches that followed it.
+    // Ignore batches that are already in files. A relocated copy stays in the WAL even after it has been flushed along
+    // with the batches that followed it.
     const first = Math.max(this.logStartOffset, this.flushedOffset)
     this.inFiles = withProducer.filter(({ endOffset }) => endOffset > this.logStartOffset && endOffset <= first)
     this.batches = this.batches.filter((batch) => batch.endOffset > first)
@@ -177,7 +179,8 @@ export const collectLogs = (wal: Wal["Service"], checkpoint: CheckpointContent |
       logs.set(logId, recovered)
     }
     const fresh = address >= checkpointAddress
-    // A checkpoint may contain a drop for which the WAL had no space.
+    // Skip the older records of a log that the checkpoint lists as dropped. The WAL may have had no space for the drop
+    // record.
     if (!fresh && entries.get(logId)?.dropped) return
     if (kind === WalRecordKind.Batch) {
       const epoch = recovered.epochs.latestEpoch
@@ -187,7 +190,8 @@ export const collectLogs = (wal: Wal["Service"], checkpoint: CheckpointContent |
       const written = { ...readDirectRecord(payload, at), isProven: wal.recovered.isProven(address) }
       visitBatch(recovered, address, payload, at + DIRECT_HEADER_AT, 0, fresh, written)
     } else if (kind === WalRecordKind.Hosted) {
-      // The checkpoint describes the state after the drop. The WAL records read so far belong to the dropped log.
+      // For a drop from before the checkpoint, start again from the checkpoint entry, which describes the state after
+      // the drop. The WAL records read so far belong to the dropped log.
       const entry = !fresh && isDroppedRecord(payload, at, length) ? entries.get(logId) : undefined
       logs.set(logId, entry === undefined ? visitHosted(recovered, payload, at, length) : fromCheckpoint(entry))
     } else visitControl(recovered, kind, payload, at, length, fresh)
@@ -200,10 +204,13 @@ export const collectLogs = (wal: Wal["Service"], checkpoint: CheckpointContent |
   return { logs, uncoveredAddress }
 }
 
-/** Handles a record that creates or drops a log. Only the promised epoch is kept from the earlier state. */
+/**
+ * Handles a record that creates or drops a log. Of the earlier state, only `promised` is kept: the leader epoch below
+ * which the replica rejects requests.
+ */
 const visitHosted = (before: RecoveredLog, payload: Uint8Array, at: number, length: number): RecoveredLog => {
   const hostedAt = readOffsetRecord(payload, at)
-  // A checkpoint taken after this record already contains the later state.
+  // Ignore the record if a later checkpoint already contains its effect.
   if (hostedAt < before.hostedAt || (hostedAt === before.hostedAt && !isDroppedRecord(payload, at, length)))
     return before
   const after = new RecoveredLog()

@@ -1,14 +1,14 @@
 /**
- * The commit ring holds the head of the WAL in memory: four chunks, used in rotation, that mirror its last 48 to 64
- * MiB.
+ * The commit ring keeps the newest 48 to 64 MiB of the write-ahead log (WAL) in memory, in four chunks that are used in
+ * rotation.
  *
  * It serves as commit buffer, replication buffer and tail cache at once: bytes are copied in once and read as views. An
  * address is in chunk `floor(address / chunkBytes) % 4`, at position `address % chunkBytes`. A chunk is allocated on
  * first use, and its pages are touched as it fills.
  *
- * A view is valid until the ring wraps around to its chunk. A reader that needs it longer takes a lease. A leased chunk
- * is detached and replaced with a new one, so a stalled reader blocks nothing. Once `DETACHED_CHUNKS_MAX` chunks are
- * detached, leases are denied and readers must copy.
+ * A view is valid until the ring wraps around to its chunk. A reader that needs the view longer takes a lease. When the
+ * ring reaches a leased chunk, it detaches that chunk and allocates a new one, so a stalled reader blocks nothing. Once
+ * `DETACHED_CHUNKS_MAX` chunks are detached, leases are denied and readers must copy.
  */
 import { assert } from "@chronik-effect/core/base/Assert.ts"
 import type { Lease } from "../../io/Slabs.ts"
@@ -50,7 +50,7 @@ export class CommitRing {
   }
 
   positionAt(address: number): number {
-    // The low bits survive the conversion to 32 bits for any address.
+    // `&` converts the address to 32 bits, which is safe because only the low bits are needed.
     return address & this.#mask
   }
 

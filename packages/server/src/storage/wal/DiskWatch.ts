@@ -1,8 +1,8 @@
 /**
- * Detects whether the disk under the write-ahead log is full or stalled, and reports that to `NodeHealth`.
+ * Detects whether the disk under the write-ahead log (WAL) is full or stalled, and reports that to `NodeHealth`.
  *
- * - **Full**: the WAL rejected a record for lack of space and has not allocated a useful amount since. The cluster
- *   treats a lack of file descriptors in the same way, but the operator is told which of the two it is.
+ * - **Full**: the WAL rejected a record for lack of space and has not allocated a useful amount since. A lack of file
+ *   descriptors also counts as full, but is reported to the operator as a separate problem.
  * - **Stalled**: a WAL write or fsync has been running for longer than the limit. Waiting for the flusher, or for a
  *   slow disk that does complete its fsyncs, is backpressure and does not count.
  *

@@ -1,10 +1,11 @@
 /**
  * The node's write-ahead log (WAL). Everything that must be durable goes through it, in a single order.
  *
- * A caller reserves a WAL record and immediately copies its payload into the ring. The committer seals the reserved
- * records into a block, writes it with one system call, syncs it in the thread pool, and then emits one notification.
- * This is a group commit. At most two blocks are in flight, and records reserved meanwhile join the next block, so the
- * sync in flight is the only linger.
+ * A caller reserves a WAL record and immediately copies its payload into the commit ring, the in-memory buffer of the
+ * newest records. The committer seals the reserved records into a block, writes the block with one system call, syncs
+ * it in the thread pool, and then emits one notification. This is a group commit. At most two blocks are in flight, and
+ * records reserved meanwhile join the next block. There is no linger timer: records accumulate only while a sync is
+ * running.
  *
  * **Addresses** An address is one monotonic number: `segment sequence * segmentBytes + position`. A record's payload
  * lies entirely within one 16 MiB chunk of the ring, which mirrors the last 48 to 64 MiB of the WAL.
@@ -32,7 +33,7 @@ export class WalFailed extends Data.TaggedError("WalFailed")<{ readonly reason: 
 
 /**
  * Bytes that were once durable can no longer be read. This is not a torn tail: truncating here would drop acknowledged
- * data. The node must not vote, promise or lead with this directory, and has to rejoin with an empty one.
+ * data. The node must not take part in elections or lead with this directory, and has to rejoin with an empty one.
  */
 export class WalCorrupt extends Data.TaggedError("WalCorrupt")<{
   readonly path: string
@@ -78,9 +79,12 @@ export interface WalOptions {
   readonly metadataReserveBytes?: number
   /** `disk.stall.timeout.ms`. Default 10 s. */
   readonly stallMs?: number
-  /** The number of blocks that node startup writes. The next segments are prepared only after them. Default 1. */
+  /**
+   * The number of blocks that node startup writes. The next segments are prepared only after these blocks are on disk.
+   * Default 1.
+   */
   readonly startBlocks?: number
-  /** The address up to which another file proves that the WAL exists and was durable. */
+  /** The address that the WAL must reach, because the checkpoint proves that it was durable up to there. */
   readonly expectedEnd?: number | undefined
   /**
    * Returns why this process no longer owns the directory, or undefined. Checked before each block is reported as
@@ -180,16 +184,21 @@ export class Wal extends Context.Service<
     readonly reserve: (kind: number, logId: number, length: number, endOffset: number) => number
     readonly chunkAt: (address: number) => Uint8Array
     readonly positionAt: (address: number) => number
-    /** Like `reserve`, but for a batch that the flusher relocates. Backpressure on producers does not apply to it. */
+    /**
+     * Like `reserve`, but for an old batch that the flusher relocates (rewrites at the head of the WAL). Backpressure
+     * on producers does not apply to it.
+     */
     readonly relocate: (logId: number, length: number) => number
     /**
-     * Returns whether `reserveDirect` will succeed in this tick, for `bytes` in other files and WAL records totaling `length`
-     * with their headers. If not, wait on `awaitSpace`. The call may evict the oldest data from the ring.
+     * Returns whether `reserveDirect` will succeed in this tick. `bytes` is the size of the data for other files, and
+     * `length` is the total size of the WAL records, with their headers. If it returns false, wait on `awaitSpace`. The
+     * call may evict the oldest data from the ring.
      */
     readonly canReserveDirect: (bytes: number, length: number) => boolean
     /**
-     * Reserves a record for a direct write of `bytes` to other files. Its block is reported as durable only when `also`
-     * has been synced too. If such a sync fails, the WAL fails, as it does for its own syncs.
+     * Reserves the record for a direct write, in which `bytes` bytes went straight to segment files. The record's block
+     * is reported as durable only when the files in `also` have been synced too. If such a sync fails, the WAL fails,
+     * as it does for its own syncs.
      */
     readonly reserveDirect: (
       logId: number,
@@ -211,8 +220,9 @@ export class Wal extends Context.Service<
     /** Returns the current disk problem; see `DiskWatch`. A change completes `awaitSpace` and `progress`. */
     readonly problem: () => DiskProblem | undefined
     /**
-     * Signals that the batch that was just rejected cannot be dropped, and that records that free space are waiting
-     * behind it. On a full disk it then gets space from the reserve, as control records do.
+     * Requests space for the batch that was just rejected. Call it if that batch cannot be dropped and is blocking
+     * records that would free space. On a full disk, the batch then gets space from the disk reserve (`Reserve`), as
+     * control records do.
      */
     readonly demandSpace: () => void
     /**
@@ -255,9 +265,10 @@ export class Wal extends Context.Service<
      */
     readonly release: (sequence: number) => void
     /**
-     * Reports the fraction of the oldest segment that has been flushed. With a large backlog, producers may write as
-     * fast as the flusher copies, so each is slowed a little instead of all being stopped for a whole segment. Infinity
-     * means that the flusher is stuck and writers should not wait for it; `cause` then says why.
+     * Reports the fraction of the oldest segment that has been flushed. When many segments are unflushed, producers may
+     * write only as fast as the flusher copies. Each producer is then slowed a little, instead of all being stopped for
+     * a whole segment. Infinity means that the flusher is stuck and writers should not wait for it; `cause` then says
+     * why.
      */
     readonly reportFlushProgress: (part: number, cause?: string) => void
     /**
@@ -286,7 +297,7 @@ export class Wal extends Context.Service<
 >()("chronik/Wal") {}
 
 /**
- * The WAL's event port, which the replication layer implements. The callbacks run synchronously and in order on the
+ * The WAL's event callbacks, which the replication layer implements. They run synchronously and in order on the
  * committer's fiber, and must not throw. Records that they reserve join the next block.
  */
 export class WalEvents extends Context.Service<

@@ -1,14 +1,14 @@
 /**
- * The appender is the front end of the WAL. It places records into the current block in the ring, and passes finished
- * blocks to the committer.
+ * The appender is the front end of the write-ahead log (WAL). It places records into the current block in the commit
+ * ring (the WAL's memory buffer), and passes finished blocks to the committer.
  *
  * `reserve` is the hot path of the whole node: it writes nine bytes, appends to two typed arrays and allocates nothing.
  * All limits (the end of the chunk, the block and the preallocated file, and the pending bytes) are combined into one
  * address when a block is opened. A record that crosses this address takes the slow path, which opens the next block or
  * rejects the record.
  *
- * The appender deliberately does no I/O and never waits. It returns -1 for a rejection, and `Wal.room` later signals
- * that a retry is worthwhile. Blocks are pooled; a block belongs to the committer from `take` until `recycle`.
+ * The appender deliberately does no I/O and never waits. It returns -1 for a rejection, and `Wal.awaitSpace` later
+ * signals that a retry is worthwhile. Blocks are pooled; a block belongs to the committer from `take` until `recycle`.
  */
 import { assert } from "@chronik-effect/core/base/Assert.ts"
 import {
@@ -199,7 +199,8 @@ export class WalAppender {
     const isProducers = kind === WalRecordKind.Batch && !isRelocated
     if (isProducers && start + size + STOP_MARK_BYTES > this.#segments.producerEnd) return this.#reject()
     const { head, spare } = this.#segments
-    // On a full disk, recycled segments may occupy exactly the space that the head needs to grow.
+    // If the head segment cannot grow on a full disk, move on to a complete spare. Recycled segments may occupy exactly
+    // the space that the head would need.
     const isStuck =
       this.#segments.noSpace && this.#end > head.startAddress && start + size > head.startAddress + head.filled
     const mustEnd = this.#isEnding || (isStuck && spare?.filled === this.#limits.segmentBytes)
@@ -221,9 +222,9 @@ export class WalAppender {
   }
 
   /**
-   * Ends the head segment, unless it is empty. This takes effect with the first record that finds everything durable
-   * and a spare segment ready, because the ring cannot skip over data in flight. A node that is never that idle fills
-   * its segments soon anyway.
+   * Ends the head (open) segment, unless it is empty. The ring cannot skip over data in flight, so this takes effect
+   * with the first record that is reserved while everything is durable and a spare segment is ready. A node that is
+   * never that idle fills its segments soon anyway.
    */
   endSegment(): void {
     this.#isEnding = this.#end > this.#segments.head.startAddress
@@ -236,8 +237,8 @@ export class WalAppender {
   }
 
   /**
-   * Like `#tail`, but for the end of the head's allocated part on a full disk. The node must still be able to learn of
-   * a deletion.
+   * Returns the bytes at the end of the head's allocated part that a record of this kind must not use. On a full disk,
+   * batches leave this space to metadata, so that the node can still learn of a deletion.
    */
   #kept(kind: number): number {
     const { noSpace, isOutOfSpace, spare } = this.#segments
@@ -378,7 +379,8 @@ const makeBlock = (segment: WalSegmentFile): WalBlock => ({
 })
 
 /**
- * Returns whether a record of this kind carries record batches. Such records leave the end of a segment to metadata.
+ * Returns whether a record of this kind carries record batches. Such records must leave the last part of a segment free
+ * for metadata.
  */
 const isBatchKind = (kind: number): boolean => kind === WalRecordKind.Batch || kind === WalRecordKind.Placed
 

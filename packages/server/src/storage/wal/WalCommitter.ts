@@ -138,8 +138,8 @@ export class WalCommitter {
     const isTickOver = this.#signal.tickEnded
     this.#signal.tickEnded = false
     this.#complete()
-    // Without syncs a launch completes immediately, and records that its waiters reserve must not keep this loop
-    // running.
+    // Bound the loop. Without syncs, a launch completes immediately, and the callers that it notifies could keep the
+    // loop running by reserving more records.
     for (let launches = 0; launches < COMMITS_IN_FLIGHT_MAX && this.#mayLaunch(isTickOver); launches++) {
       this.#launch(this.#appender.take())
       this.#complete()
@@ -242,7 +242,8 @@ export class WalCommitter {
         this.fail(commit.error!.message)
         return
       }
-      // If another process owns the directory by now, it may have overwritten this block.
+      // Check the lock before reporting the block: if another process owns the directory by now, it may have
+      // overwritten the block.
       const lost = this.#options.lockLost()
       if (lost !== undefined) {
         this.fail(`Writing has stopped: ${lost}.`)

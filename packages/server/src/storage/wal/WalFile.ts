@@ -6,9 +6,15 @@ export interface WalSegmentFile {
   readonly sequence: number
   path: string
   readonly file: DiskFile
-  /** The number of bytes from the start of the file that are written, as zeros or as old blocks. */
+  /**
+   * The number of bytes from the start of the file that are preallocated, which means written as zeros or as old
+   * blocks.
+   */
   filled: number
-  /** The position up to which the file may hold blocks from an earlier use or, once it is released, from this use. */
+  /**
+   * The position up to which the file may hold obsolete blocks: blocks from an earlier use of the file or, once the
+   * segment is released, from the current use.
+   */
   staleBytes: number
   readonly startAddress: number
   /** The end of the last block. Meaningful once the segment is no longer the head. */
@@ -31,7 +37,7 @@ export function createSegment(
   return asSegment({ file: disk.open(path, "create"), filled: 0, staleBytes: 0 }, sequence, path, segmentBytes)
 }
 
-/** Returns the state of a file under a new sequence number, discarding the state of its previous use. */
+/** Returns the state of a reused file under a new sequence number, discarding the state of its previous use. */
 export function asSegment(
   from: Pick<WalSegmentFile, "file" | "filled" | "staleBytes">,
   sequence: number,

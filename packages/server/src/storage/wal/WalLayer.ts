@@ -126,7 +126,10 @@ function assemble(
   return { geometry, log: { ...log, live: [...log.live] }, ring, segments, appender, committer }
 }
 
-/** Finalizers run in reverse order: sync and write the mark, stop the fibers, close the files. */
+/**
+ * Starts the fibers and registers the finalizers. They run in reverse order: sync and write the clean shutdown mark,
+ * stop the fibers, close the files.
+ */
 const start = Effect.fnUntraced(function* ({ segments, committer }: Parts, watch: DiskWatch) {
   yield* Effect.addFinalizer(() =>
     Effect.andThen(

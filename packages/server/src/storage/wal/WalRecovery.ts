@@ -1,19 +1,19 @@
 /**
- * Opens the WAL directory at startup: reads the files, determines which blocks form the WAL, and creates a new head
- * segment.
+ * Opens the directory of the write-ahead log (WAL) at startup: reads the files, determines which blocks form the WAL,
+ * and creates a new head segment.
  *
- * Each startup continues in a new segment, with a higher number than all existing ones and a new salt, so that blocks
- * beyond the end of the old WAL can never become part of the new one (rule 32). Files that hold no part of the WAL are
- * marked as free *before* the new head gets its first block. From then on, a gap between live files always means
- * damage.
+ * Each startup continues in a new segment, with a higher number than all existing ones and a new salt (a random number
+ * in each block header). Blocks beyond the end of the old WAL can therefore never become part of the new WAL (rule 32).
+ * Files that hold no part of the WAL are marked as free *before* the new head gets its first block. From then on, a gap
+ * between live files always means damage.
  *
- * Data that a crashed process wrote but did not sync is read back from the page cache. Before anything acts on it, it
- * is rewritten and synced. A sync alone would not be enough after a failed sync, because the kernel then marks the lost
- * pages clean.
+ * Data that a crashed process wrote but did not sync is read back from the page cache. That data is rewritten and
+ * synced before anything acts on it. A sync alone would not be enough after a failed sync, because the kernel then
+ * marks the lost pages clean.
  *
- * The file `start` holds the salt of the last startup: 8 bytes and their CRC. Losing it only weakens damage detection.
- * This module deliberately does not interpret the records, and keeps only the runs (the address ranges of valid blocks)
- * in memory.
+ * The file `start` holds the salt of the last startup: 8 bytes and their CRC. Losing that file only weakens damage
+ * detection. This module deliberately does not interpret the records, and keeps only the runs (the address ranges of
+ * valid blocks) in memory.
  */
 import { alignUp, type Crc32, type Geometry, segmentBytesOf } from "@chronik-effect/core/wal/Block.ts"
 import {
@@ -83,7 +83,8 @@ export function openLog(
     if (files.length + freeFiles.length === 0)
       throw reject(new WalCorrupt({ path: directory, reason: "All of its segments are missing." }))
     const position = expectedEnd % segmentBytes
-    // An address at the start of a segment was an empty head, which does not prove that any block existed.
+    // Skip the check if `expectedEnd` is the start of a segment. That segment was still empty, so the address does not
+    // prove that any block existed.
     if (position > 0 && (scan.runs.at(-1)?.end ?? 0) < expectedEnd) {
       const reason = "The checkpoint shows that the log was durable up to that position, but the log ends earlier."
       throw reject(corruptAt(disk, directory, { segment: Math.floor(expectedEnd / segmentBytes), position, reason }))
@@ -101,7 +102,7 @@ export function openLog(
     free.push(asideOf(found, path, segmentBytes))
   }
   live.push(makeHead(disk, directory, next, free, segmentBytes))
-  // This also syncs the directory, which makes the new names durable before any block can be.
+  // This also syncs the directory, so the new file names are durable before any block is written to those files.
   writeSalt(disk, directory, salt, crc32)
   const { runs, unprovenOfAll, metadataBlocks, lastSequence, lastCrc, cleanStop, tornBytes } = scan
   return { live, free, runs, unprovenOfAll, metadataBlocks, lastSequence, lastCrc, cleanStop, tornBytes }
@@ -237,7 +238,7 @@ function liveOf(files: ReadonlyArray<Found>, runs: ReadonlyArray<Run>, segmentBy
 const asideOf = (found: Found, path: string, segmentBytes: number) =>
   asSegment(used(found.file, Math.min(found.size, segmentBytes)), found.sequence, path, segmentBytes)
 
-/** The file's earlier content is unknown, so all of it counts as stale. */
+/** Returns the state of a file from an earlier run. Its content is unknown, so all of it counts as stale. */
 const used = (file: DiskFile, bytes: number) => ({ file, filled: bytes, staleBytes: bytes })
 
 function makeHead(
@@ -254,7 +255,8 @@ function makeHead(
     recycled === undefined
       ? createSegment(disk, sequence, path, segmentBytes)
       : asSegment(recycled, sequence, path, segmentBytes)
-  // Startup writes before the maintainer starts, and a crash may have left a spare without any of its zeros.
+  // Preallocate the first slice here, because startup writes before the fiber that fills segments (`WalSegments`)
+  // starts. A recycled file may need this too: a crash may have left it without any of its zeros.
   const length = Math.min(SLICE_BYTES, segmentBytes)
   if (head.filled < length) {
     head.file.allocate(head.filled, length - head.filled)

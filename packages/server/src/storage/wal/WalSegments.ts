@@ -1,29 +1,29 @@
 /**
- * Manages the files of the write-ahead log.
+ * Manages the files of the write-ahead log (WAL).
  *
- * `<sequence, 20 digits>.wal` files are live segments. The highest is the head, or a spare that is ready to follow it.
- * `<sequence>.free` files are waiting to be recycled. A file is filled with zeros once, and after that is only
+ * `<sequence, 20 digits>.wal` files are live segments. The highest is the head, or a spare that is ready to follow the
+ * head. `<sequence>.free` files are waiting to be recycled. A file is filled with zeros once, and after that is only
  * overwritten and renamed, because syncing a growing file goes through the file system's journal every time.
  *
  * **States** spare → head → sealed → released → spare under the next number, or free if there are enough spares. A
  * spare may follow the head as soon as part of it is filled and its name is durable. Records are reserved only in the
  * filled part of a file, so a full disk is detected here and never by a block write.
  *
- * **Filling** stays ahead of the writer, in slices, by an eighth of a segment plus as much as has been written. A
- * broker with little data therefore uses little disk space, and a busy one has a whole segment and a spare before it
- * needs them.
+ * **Filling** happens in slices. It stays ahead of the writer by an eighth of a segment plus as much as has been
+ * written. A broker with little data therefore uses little disk space, and a busy broker has a whole segment and a
+ * spare before it needs them.
  *
- * **Recycling** Released segments are recycled in order, lowest first, and each rename is synced before its number can
- * matter. The files on disk therefore always form one contiguous range of the WAL.
+ * **Recycling** Released segments are recycled in order, lowest first, and each rename is synced before the next rename
+ * or any use of the new name. The files on disk therefore always form one contiguous range of the WAL.
  *
  * **Backpressure** A quarter of the segments may wait for the flusher, because data that is flushed late may not have
- * to be flushed at all. The share is no larger because crash recovery reads all of them. Once all but two segments are
- * waiting, producers get space gradually, as fast as the flusher frees it (`producerEnd`). Freeing a whole segment at a
- * time would stall them for the whole flush.
+ * to be flushed at all. The share is no larger because crash recovery reads all waiting segments. Once all but two
+ * segments are waiting, producers get space gradually, as fast as the flusher frees it (`producerEnd`). Freeing a whole
+ * segment at a time would stall producers for the whole flush.
  *
- * **Essential records** are all WAL records other than batches. They are how a node frees space, and how the metadata
- * that the flusher waits for gets committed. They may use a segment beyond `segmentsMax`, and on a full disk they get
- * space from the reserve.
+ * **Essential records** are all WAL records other than batches. A node needs them to free space, and to commit the
+ * metadata that the flusher waits for. They may use a segment beyond `segmentsMax`, and on a full disk they get space
+ * from the reserve (`Reserve`, a file that sets disk space aside).
  *
  * **The maintainer** is a fiber (`maintain`) that owns the spare and free files, and does every file operation except
  * block writes, syncs and reads. It starts once the blocks from node startup are on disk, or when a record first finds
@@ -56,7 +56,10 @@ interface Erasure {
 /** The size of one fill step, which is small enough not to affect commit latency. */
 export const SLICE_BYTES = 1 << 20
 const SPARES_MAX = 2
-/** The segments that producers leave for the flusher's own records and for the segment being flushed. */
+/**
+ * The number of segments that producers may not use. They are left for the flusher's own records and for the segment
+ * being flushed.
+ */
 const KEPT_SEGMENTS = 2
 /** The share of `segmentsMax` that may wait to be flushed. */
 const DEFERRED_SHARE = 1 / 4
@@ -67,8 +70,8 @@ const AHEAD_SHARE = 1 / 8
 /** Once this share of the head is written, a spare is worth its disk space. */
 const SPARE_SHARE = 1 / 4
 /**
- * Recycled files beyond this number are removed. With ample disk space, that happens only after a quiet period, because
- * the next burst would have to fill them again and so write each byte one extra time.
+ * The number of free files to keep; the rest are removed. With ample disk space, they are removed only after a quiet
+ * period, because the next burst would have to fill new files and so write each byte one extra time.
  */
 const FREE_MAX = 3
 const SURPLUS_KEPT_FOR = "1 minute"
@@ -147,8 +150,8 @@ export class WalSegments {
   }
 
   /**
-   * Whether more segments are waiting than intended. The flusher is then always busy, and further segments would have
-   * to be filled first.
+   * Whether more segments are waiting for the flusher than intended. The flusher is then always busy, and the WAL would
+   * have to fill new files to grow further.
    */
   get isUnderPressure(): boolean {
     return this.live.length > this.deferredMax + 2
@@ -255,14 +258,15 @@ export class WalSegments {
   }
 
   /**
-   * Requests space urgently. It is called again after each step that was not enough, because the maintainer may have
-   * gone to sleep in between.
+   * Requests space urgently. The appender calls it again after each step that did not free enough, because the
+   * maintainer may have gone to sleep in between.
    */
   demand(isEssential: boolean): void {
     this.demanded = true
     this.#isEssential ||= isEssential
     this.#start()
-    // Waiters that retry when they are notified of a failure would keep the maintainer spinning.
+    // Do not wake the maintainer while it is reporting a failure. Writers that retry on that report would otherwise
+    // keep it in a busy loop.
     if (!this.#isReportingFailure) this.#signal.notifyLater()
   }
 
@@ -315,7 +319,7 @@ export class WalSegments {
   readonly #step = Effect.fnUntraced(function* (this: WalSegments): Effect.fn.Return<"worked" | "idle", DiskError> {
     if (this.#hasRecovered) this.#ranOutAt = undefined
     const wanted = this.#wanted
-    // The WAL has moved on to recycled segments and needs no new space.
+    // The shortage is over if a complete recycled segment is ready, because the WAL then needs no new space.
     const isRelieved = this.noSpace && this.spare?.filled === this.#limits.segmentBytes
     if (wanted === "recycle") yield* this.#recycle()
     else if (wanted === "spare") yield* this.#makeSpare()
@@ -328,8 +332,9 @@ export class WalSegments {
   })
 
   /**
-   * The next task; a file means that it should be filled. If a writer is waiting for space, everything possible is
-   * filled. The same applies to a full disk, because only another attempt shows whether it has space again.
+   * The maintainer's next task. A file as the result means that this file should be filled. If a writer is waiting for
+   * space, everything possible is filled. Everything is also filled on a full disk, because only another attempt shows
+   * whether the disk has space again.
    */
   get #wanted(): "recycle" | "spare" | WalSegmentFile | undefined {
     if (this.live.length > 1 && this.live[0]!.released) return "recycle"
@@ -340,8 +345,8 @@ export class WalSegments {
     const ahead = pressing ? segmentBytes : 2 * written + segmentBytes * AHEAD_SHARE
     if (head.filled < Math.min(segmentBytes, ahead)) return head
     const isNear = pressing || written >= segmentBytes * SPARE_SHARE
-    // The eraser ends the head early, however little it holds, and needs only the first slice of a spare to continue
-    // in.
+    // A pending erasure also needs a spare, because the eraser (`flush/Eraser`) ends the head early, however little it
+    // holds. The first slice of a spare is enough for that.
     if (!isNear && this.#erasures.length === 0) return undefined
     if (this.#spares.length === 0) return this.live.length < segmentsMax || this.#isEssential ? "spare" : undefined
     const enough = isNear ? segmentBytes : Math.min(SLICE_BYTES, segmentBytes)
@@ -387,8 +392,8 @@ export class WalSegments {
    * Erases one slice, working backward from the end of the stale range, because the head is written from the other end.
    */
   readonly #eraseSome = Effect.fnUntraced(function* (this: WalSegments, erasure: Erasure) {
-    // Fix the list now, after the released segments have been recycled. A busy WAL overwrites any segment that it
-    // recycles later.
+    // Choose the files to erase only now, after the released segments have been recycled. Segments that are recycled
+    // later need no erasing, because a busy WAL overwrites them.
     erasure.segments ??= [this.head, ...this.#spares, ...this.free]
     const usedBytes = (one: WalSegmentFile) => (one === this.head ? erasure.headEnd() - one.startAddress : 0)
     const isUnused = (one: WalSegmentFile) => one === this.head || this.#spares.includes(one) || this.free.includes(one)
@@ -444,8 +449,8 @@ export class WalSegments {
   ).pipe(Effect.catch((error) => (isShortage(error) ? Effect.succeed(false) : Effect.fail(error))))
 
   /**
-   * Recycles one segment at a time, because until the directory is synced, a crash may keep a later rename and lose an
-   * earlier one.
+   * Recycles the oldest segment and syncs the directory. Segments are recycled one at a time, because until the
+   * directory is synced, a crash may keep a later rename and lose an earlier one.
    */
   readonly #recycle = Effect.fnUntraced(function* (this: WalSegments) {
     const segment = this.live[0]!
@@ -471,8 +476,8 @@ export class WalSegments {
   })
 
   /**
-   * Tolerates a file that was deleted externally. It stayed readable through its descriptor, and its content is no
-   * longer needed.
+   * Runs a rename, but tolerates a file that was deleted externally. The file stayed readable through its descriptor,
+   * and its content is no longer needed.
    */
   #unlessDeleted<A>({ file, path }: WalSegmentFile, renamed: Effect.Effect<A, DiskError>) {
     return Effect.catchIf(
@@ -491,8 +496,8 @@ export class WalSegments {
   }
 
   /**
-   * Closes the file before removing it: dropping the last reference frees its blocks, and that should happen in the
-   * thread pool.
+   * Closes a file and then removes it. In this order, the removal drops the last reference, so the file's blocks are
+   * freed in the thread pool.
    */
   #removed({ file, path }: WalSegmentFile): Effect.Effect<void, DiskError> {
     return Effect.suspend(() => {

@@ -1,9 +1,9 @@
 /**
  * A signal that wakes one fiber and is never lost. A signal that arrives while the fiber is busy is kept, and all
- * signals until it waits again count as one.
+ * signals that arrive before the fiber waits again count as one.
  *
- * `notify` runs the waiter synchronously in the caller (a disk callback). `notifyLater` runs it at the end of the
- * event-loop tick, through the waiting fiber's scheduler, so that it sees everything from that tick together.
+ * `notify` resumes the waiting fiber synchronously in the caller (a disk callback). `notifyLater` resumes it at the end
+ * of the event-loop tick, through the fiber's scheduler, so that the fiber sees everything from that tick together.
  */
 import { Effect, Scheduler } from "effect"
 
