@@ -159,7 +159,7 @@ const make = Effect.fnUntraced(function* (options: PartitionStoresOptions) {
     yield* Effect.andThen(wal.awaitDurable, writeCheckpoint(context, content)).pipe(Effect.onError(() => restore))
     for (const entry of content.partitions) {
       const store = stores.get(entry.logId)
-      // Skip the entry if the log was truncated or replaced meanwhile, which makes the entry outdated.
+      // Skip an entry that is outdated because its log was truncated or replaced meanwhile.
       if (store !== undefined && rewinds.get(store) === store.producers.rewinds) store.checkpointed(entry)
     }
   })
