@@ -1,11 +1,13 @@
 /**
  * The cluster controller. It decides which nodes are up, which node leads each partition, and which replicas a
  * partition has. It is a pure state machine: it takes heartbeats, responses and committed metadata, and produces
- * commands, promise requests and leadership transfer requests.
+ * commands, promise requests and leadership transfer requests. A promise request asks a replica to reject older leader
+ * epochs from now on and to report its log position.
  *
- * The controller is active only on the leader of the metadata log. The metadata image is its only source of truth. Each
- * decision leaves as a command that carries the state it was based on, and takes effect only once applied. All other
- * state is volatile: nodes report it again to the next controller, so a failover loses nothing.
+ * The controller is active only on the leader of the metadata log. The metadata image is its only source of truth. The
+ * controller proposes each decision as a command that names the state it was based on, and the decision takes effect
+ * only once that command is applied. All other state is volatile: nodes report it again to the next controller, so a
+ * failover loses nothing.
  *
  * By design, the controller knows no client offsets, does no I/O, has no timer of its own, and never decides whether
  * records are safe. The replicas decide that (`core/replication`).
@@ -17,9 +19,9 @@
  *
  * | rules | module |
  * |---|---|
- * | 16, 20 sessions and incarnations | `Liveness` |
+ * | 16, 20 sessions and incarnations (process runs) | `Liveness` |
  * | 11, 12, 13, 15, 18, 19, 21, 26 elections | `Elections`, with its timers in `Round` |
- * | 14, 26 leader selection | `Choice` |
+ * | 14, 26 leader selection | `LeaderSelection` |
  * | 14 leadership transfer, draining, preferred replicas | `LeaderBalancer` |
  * | decommissioning nodes | `Decommission` |
  * | topics with too few replicas | `ReplicationIncrease` |
@@ -57,7 +59,7 @@ import { Revisit } from "./Revisit.ts"
 export * from "./ControllerOptions.ts"
 export * from "./Messages.ts"
 
-/** The result of a batch of work that produced no output, when more work is pending. */
+/** An empty result of `ready()`, which tells the caller that more work is pending. */
 const NOTHING_YET: ControllerReady = { commands: [], promises: [], transfers: [] }
 const STARTED: OperatorResponse = { _tag: "Started" }
 const rejected = (errorCode: number, message: string): OperatorResponse => ({ _tag: "Refused", errorCode, message })
@@ -71,7 +73,9 @@ export class Controller {
   readonly #decommission: Decommission
   readonly #replicationIncrease: ReplicationIncrease
   readonly #reports: Reports
-  /** Partitions whose in-sync set command was lost. It is proposed again after a delay, not in the same tick. */
+  /**
+   * Partitions whose in-sync set command was lost. The command is proposed again after a delay, not in the same tick.
+   */
   readonly #lostInSync: Revisit<TrackedPartition>
   #active = false
 
@@ -233,7 +237,10 @@ export class Controller {
     for (const response of responses) this.#elections.onPromiseResponse(nodeId, response)
   }
 
-  /** Handles the result of a command from `ready()`. Tickets from an earlier activation are ignored. */
+  /**
+   * Handles the result of a command. `ticket` is the id that `ready()` gave the command. Results of commands from an
+   * earlier activation are ignored.
+   */
   commandEnded(nowMs: number, ticket: number, result: CommandResult | "lost"): void {
     const purpose = this.#work.ended(ticket)
     if (purpose === undefined || purpose._tag === "Untracked" || !this.#enter(nowMs)) return
@@ -251,8 +258,8 @@ export class Controller {
   }
 
   /**
-   * Handles the result of an in-sync set command. A rejected set was stale (rule 30); a lost set is proposed again from
-   * the stored report.
+   * Handles the result of an in-sync set command. A rejected set was stale and is dropped (rule 30). A lost command is
+   * proposed again from the stored report.
    */
   #inSyncEnded(tracked: TrackedPartition, failure: boolean, lost: boolean): void {
     if (tracked.deleted) return
@@ -393,7 +400,8 @@ export class Controller {
   /** Reviews partitions up to the given budget, and returns the unused budget. */
   #reviewSome(waiting: ReadonlySet<TrackedPartition>, budget: number): number {
     let left = budget
-    // Iterating a Set also visits items added meanwhile, so a slot freed here is reused in the same tick.
+    // Iterating a Set also visits items added meanwhile, so a partition that a review marks dirty can be reviewed in
+    // the same call.
     for (const tracked of waiting) {
       if (left === 0) break
       left--

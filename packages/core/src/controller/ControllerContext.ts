@@ -1,9 +1,10 @@
 /**
- * The state that the parts of an active controller share: the committed image, the current time, the partitions to
- * review, and the pending outputs.
+ * The state that the parts of an active controller share: the committed metadata image, the current time, the
+ * partitions to review, and the pending outputs.
  *
  * The parts add partition changes one by one, and this module batches them into a few commands. Each kind of change
- * gets its own commands, because each kind handles a rejection differently.
+ * gets its own commands, because each kind handles a rejection differently. Each command gets a ticket, a number that
+ * matches the command with its result.
  */
 import { assert } from "../base/Assert.ts"
 import type { Prng } from "../base/Prng.ts"
@@ -37,8 +38,8 @@ export class ControllerContext {
   /** Partitions whose next step needs to be decided. */
   readonly dirty = new Set<TrackedPartition>()
   /**
-   * Dirty partitions whose clients are waiting for an election. They go before the thousands that a fence affects only
-   * indirectly.
+   * Dirty partitions whose clients are waiting for an election. They are reviewed first, because fencing a node also
+   * marks thousands of partitions that only had a follower there.
    */
   readonly urgent = new Set<TrackedPartition>()
   image: MetadataImage = emptyImage("")
@@ -141,7 +142,7 @@ export class ControllerContext {
   }
 
   #flush(kind: Kind): void {
-    // A topic may have been deleted since the decision. Its operations would only be rejected.
+    // Skip topics that were deleted after the change was queued. Their operations would only be rejected.
     const changes = this.#changes[kind].filter(({ tracked }) => !tracked.deleted)
     this.#changes[kind] = []
     for (let i = 0; i < changes.length; i += this.options.opsMax) {

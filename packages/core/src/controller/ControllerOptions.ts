@@ -9,10 +9,11 @@ export interface ControllerOptions {
   /** The session time that a node has left once its connection breaks. */
   readonly disconnectedMs: number
   /**
-   * How long to wait for the other live replicas after a majority has promised, so that the highest position is seen.
+   * How long an election waits for the other live replicas after a majority has responded, so that it sees the highest
+   * log position.
    */
   readonly electionGraceMs: number
-  /** How long to wait for a replica's promise before retrying. Doubles with each attempt. */
+  /** How long an election waits for a replica's response before retrying. Doubles with each attempt. */
   readonly electionTimeoutMs: number
   readonly electionTimeoutMsMax: number
   /**
@@ -28,7 +29,7 @@ export interface ControllerOptions {
   readonly compacts: (topic: TopicImage) => boolean
   /** Returns a topic's desired replication factor, which may exceed the current one. 0 means no change. */
   readonly wantedReplicas: (topic: TopicImage) => number
-  /** How long a decommission waits for a node that is down, if no other node could take over the replica. */
+  /** How long a decommission waits for a node that is down, if only that node could take over a replica. */
   readonly successorWaitMs: number
   /** How long a partition must be leaderless before an unclean election is allowed (rule 21). */
   readonly uncleanWaitMs: number
@@ -39,15 +40,15 @@ export interface ControllerOptions {
   readonly transferMs: number
   /** The maximum number of concurrent leadership transfers. */
   readonly transfersMax: number
-  /** How often leadership moves back to preferred replicas, while some partition has another leader. 0 means never. */
+  /** How often leadership moves back to the preferred replicas. 0 means never. */
   readonly balanceIntervalMs: number
-  /** The maximum number of partitions that have a learner at once. */
+  /** The maximum number of partitions that copy their log to a new replica (a learner) at once. */
   readonly reassignmentsMax: number
   /** The delay before a lost or rejected command is retried. */
   readonly retryMs: number
   /**
-   * The maximum number of partitions per command and per tick. Each costs about 20 µs on every node that applies the
-   * command.
+   * The maximum number of partitions per command and per tick. Each partition costs about 20 µs on every node that
+   * applies the command.
    */
   readonly opsMax: number
 }

@@ -2,12 +2,12 @@
  * Node decommissioning: moves every replica off a leaving node, then unregisters the node.
  *
  * Each replica moves to a node that does not host the partition yet, preferably in a rack that the other replicas do
- * not cover. If every remaining node already hosts the partition, it continues with one replica fewer until a suitable
- * node joins; the topic records its desired replication factor for that (`ReplicationIncrease`). If a suitable node is briefly
- * down, the decommission waits for it. The move itself is an ordinary reassignment (`Reassignment`), with the same
- * limits and steps.
+ * not cover. If every remaining node already hosts the partition, the partition continues with one replica fewer. The
+ * topic then records its desired replication factor, so that `ReplicationIncrease` restores it when a suitable node
+ * joins. If a suitable node is briefly down, the decommission waits for that node. The move itself is an ordinary
+ * reassignment (`Reassignment`), with the same limits and steps.
  *
- * All decisions derive from the image, so a new controller continues where the previous one stopped.
+ * All decisions derive from the metadata image, so a new controller continues where the previous one stopped.
  */
 
 import { desiredMembershipOf, isLeaving, membershipCommand } from "../metadata/DesiredMembership.ts"
@@ -45,7 +45,9 @@ export class Decommission {
     return this.#leaving.has(node)
   }
 
-  /** Handles a change to the brokers or their desired membership. */
+  /**
+   * Handles a change to the brokers or to their desired membership, which says whether a node is being decommissioned.
+   */
   follow(): void {
     const { image, nowMs, partitions, dirty } = this.#work
     this.#trackDownNodes()
@@ -77,9 +79,9 @@ export class Decommission {
   }
 
   /**
-   * Finds replicas on unregistered nodes, where a command that was decided earlier may have placed them. Such a node
-   * counts as leaving whatever its desired membership is, because UnregisterBroker does not set one. Call this before
-   * any other review of the partition.
+   * Treats any unregistered node that has a replica of this partition as leaving. A command built before the node was
+   * unregistered may have placed the replica there. The node's desired membership is not checked, because
+   * UnregisterBroker does not set one. Call this before any other review of the partition.
    */
   detectUnregistered({ image: { replicas, target } }: TrackedPartition): void {
     for (const node of replicas) this.#detectUnregisteredNode(node)
@@ -116,8 +118,8 @@ export class Decommission {
   }
 
   /**
-   * Returns whether the partition may lose a replica. It may not while a node that could take over might still come
-   * back, or before the topic's desired replication factor is recorded.
+   * Returns whether the partition may continue with fewer replicas. Returns false while a node that could take over
+   * might still come back, and until the topic's desired replication factor is recorded.
    */
   #mayShrink({ topicId }: TrackedPartition, wanted: ReadonlyArray<number>, target: ReadonlyArray<number>): boolean {
     const { image, nowMs, options } = this.#work

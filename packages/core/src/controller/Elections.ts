@@ -1,25 +1,27 @@
 /**
- * Partition leader elections. The controller collects promises and log positions from the replicas, chooses a leader,
- * and proposes all results of one event-loop tick as one command.
+ * Partition leader elections. The controller asks the replicas for a promise: each replica durably agrees to reject
+ * leader epochs below the new one, and returns its log position. The controller then chooses a leader, and proposes all
+ * results of one event-loop tick as one command. Only counted replicas take part. These are the replicas that count
+ * toward a quorum, unlike learners, which are still copying the log.
  *
  * | rule | implemented in |
  * |---|---|
  * | 11 a promise request names the metadata offset that it is based on | `ControllerContext.take` |
- * | 12 any promise above the image's epoch means that an election is open | `TrackedPartition.promised`, `#isNeeded` |
+ * | 12 a promise above the image's epoch means an open election | `TrackedPartition.promised`, `#isNeeded` |
  * | 13 used-up epochs are skipped; decisions use only the committed image | `#open`, `#onRejected` |
- * | 14 a candidate must be as up to date as a majority; a transfer's target goes first | `Choice` |
+ * | 14 a candidate must be as up to date as a majority; a transfer's target goes first | `LeaderSelection` |
  * | 15 a leader without a quorum is replaced, with backoff | `#isForced` |
- * | 18 a replica takes part only on the disk that was counted | `#live`, `#accept`, `#promised` |
+ * | 18 a replica takes part only with the disk that the image records for it | `#live`, `#accept`, `#promised` |
  * | 19 a leader that has registered again must be re-elected | `leaderIsLost` |
- * | 21 unclean elections: by config after a wait, or on request; flagged in the command | `#decideUnclean`,
- * `wantUnclean` |
- * | a failed replica leads only as a last resort; a stopped replica counts as a lost disk | `#isForced`, `#promised`,
- * `#isLost` |
- * | 26 a majority of the counted replicas is required | `Choice` |
+ * | 21 unclean elections: by config after a wait, or on request | `#decideUnclean`, `wantUnclean` |
+ * | a failed replica leads only as a last resort | `#isForced`, `#promised` |
+ * | a stopped replica counts as a lost disk | `#isLost` |
+ * | 26 a majority of the counted replicas is required | `LeaderSelection` |
  *
  * Elections that start in the same tick share a round and its deadlines, so hundreds of partitions need only two
- * timers. An election ends when the image changes, not when its command is proposed. By design, no state here is needed
- * by the next controller: the replicas store their promises and report them.
+ * timers. An election ends when the metadata image changes, not when its command is proposed. The command flags an
+ * unclean election. By design, the next controller needs no state from here: the replicas store their promises and
+ * report them.
  */
 import { assert } from "../base/Assert.ts"
 import type { PartitionOp } from "../metadata/Command.ts"
@@ -51,8 +53,8 @@ export interface Election {
 }
 
 /**
- * How long a request for an unclean election stays valid. The operator based it on the replicas that are up now, not an
- * hour later.
+ * How long a request for an unclean election stays valid. It expires because the operator decided based on the replicas
+ * that were up at the time.
  */
 const UNCLEAN_REQUEST_MS = 10_000
 
@@ -61,7 +63,7 @@ export class Elections {
   readonly #isDraining: (nodeId: number) => boolean
   readonly #isGivenUp: (replica: ReplicaId) => boolean
   readonly #clock: RoundClock
-  /** The round that elections opened in this tick join. */
+  /** The round shared by the elections that open in this tick. */
   #currentRound: Round | undefined
   /** Elections to retry after a lost or rejected command, and partitions that are waiting for their backoff. */
   readonly #retry: Revisit<TrackedPartition>
@@ -135,8 +137,8 @@ export class Elections {
 
   /**
    * Returns whether the partition has no valid leader. A leader is invalid if it is unregistered, fenced or on another
-   * disk (rule 18). It is also invalid if it was elected before its current incarnation registered, because it may have
-   * sent records that it then lost (rule 19).
+   * disk (rule 18). A leader that has restarted since its election is also invalid, because it may have sent records to
+   * followers and then lost them (rule 19).
    */
   leaderIsLost(tracked: TrackedPartition): boolean {
     const leader = leaderReplica(tracked.image)
@@ -196,10 +198,10 @@ export class Elections {
   }
 
   /**
-   * Returns how many promises an election needs: normally a majority (rule 26). If the other replicas are lost for
-   * good, it is enough to overlap every majority. With two replicas that means one, because it has every committed
-   * record and the other cannot commit without it. This exception does not apply while a leader may still have
-   * committed under the previous replica set (rule 17).
+   * Returns how many promises an election needs: normally a majority (rule 26). If too many replicas are lost for good,
+   * fewer promises are enough, provided that they overlap every majority. With two replicas, one promise is enough: the
+   * survivor has every committed record, and the other replica cannot commit alone. This exception does not apply while
+   * a leader may have committed records under the previous replica set (rule 17).
    */
   #needed(tracked: TrackedPartition): number {
     const { image, confirmedVersion } = tracked
@@ -233,7 +235,7 @@ export class Elections {
     return topic !== undefined && this.#work.options.uncleanElection(topic)
   }
 
-  /** Returns the counted replicas that can vote: their node is up and has the disk that was counted. */
+  /** Returns the counted replicas that can vote: their node is up and has the disk that the image records for them. */
   #live(tracked: TrackedPartition): ReadonlyArray<ReplicaId> {
     return countedReplicas(tracked.image).filter((replica) => this.#isLive(tracked, replica))
   }
@@ -310,8 +312,8 @@ export class Elections {
   }
 
   /**
-   * Returns whether a response counts: it must be for the requested epoch, from a counted replica, on the disk that was
-   * counted (rules 1 and 18).
+   * Returns whether a response is valid: it must be for the requested epoch, and come from a counted replica with the
+   * disk that the image records (rules 1 and 18).
    */
   #accept(tracked: TrackedPartition, election: Election, nodeId: number, response: PromiseResponse): boolean {
     if (response.epoch !== election.epoch || !election.asked.has(nodeId)) return false
@@ -354,8 +356,8 @@ export class Elections {
     const allResponded = live.every(({ node }) => election.positions.has(node) || this.#isSkipped(tracked, node))
     const needed = this.#needed(tracked)
     const needsMajority = needed === majorityOf(counted.length)
-    // Ignore replicas that responded and were then given up. Uncommitted records may put them ahead of all remaining
-    // replicas.
+    // Ignore replicas that were declared lost after they responded. Uncommitted records may put them ahead of all
+    // remaining replicas.
     const considered = needsMajority ? counted : counted.filter((replica) => !this.#isLost(tracked, replica))
     const promised = this.#promised(tracked, election, considered)
     if (promised.length < needed) {
@@ -378,7 +380,7 @@ export class Elections {
       const position = election.positions.get(replica.node)
       const { node } = replica
       const failure = failureOf(this.#work, tracked, node)
-      // A replica that stopped after it responded may have reported too low a position.
+      // Ignore a replica that stopped after it responded, because it may have reported too low a position.
       if (position === undefined || failure === "stopped") continue
       if (this.#isSkipped(tracked, node)) continue
       found.push({
@@ -448,8 +450,8 @@ export class Elections {
   }
 
   /**
-   * Marks the partition offline. This tells clients to wait, and tells an isolated leader that it no longer leads. It
-   * needs no promises.
+   * Marks the partition offline, which needs no promises. Clients then wait, and an isolated leader learns that it no
+   * longer leads.
    */
   #markOffline(tracked: TrackedPartition): void {
     const { leaderEpoch, configVersion } = tracked.image
@@ -502,7 +504,7 @@ export class Elections {
     for (const tracked of round.members) if (tracked.election?.round === round) this.#work.urgent.add(tracked)
   }
 
-  /** Asks the replicas that have not responded again, in a new round with a longer timeout. */
+  /** Repeats the request to the replicas that have not responded, in a new round with a longer timeout. */
   #timedOut(round: Round): void {
     const { nowMs, random, options } = this.#work
     let next: Round | undefined

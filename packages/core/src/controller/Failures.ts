@@ -9,14 +9,14 @@ import type { PartitionReport } from "./Messages.ts"
 import type { TrackedPartition } from "./PartitionTable.ts"
 
 /**
- * A `damaged` replica still responds to promise requests, and acknowledges appends when needed. A `stopped` replica
- * does neither, like a lost disk.
+ * A `damaged` replica still takes part in elections, and acknowledges appends if the leader needs it for a quorum. A
+ * `stopped` replica does neither, like a lost disk.
  */
 export type FailureState = "damaged" | "stopped"
 
 export interface Failed {
   readonly state: FailureState
-  /** The incarnation of the process that reported the failure. */
+  /** The incarnation (process run) of the node that reported the failure. */
   readonly incarnation: number | undefined
   readonly sinceMs: number
 }

@@ -3,8 +3,8 @@
  * breaks ties in elections. The safety of a commit never depends on it.
  *
  * The last report is kept while its epoch and config version are current (rule 30). A fenced node is removed from the
- * set because it may miss records while it is down, and only a new report from the leader adds it back. The same
- * applies to a follower whose disk is full or stalled: it leaves the set without waiting for a report.
+ * set because it may miss records while it is down, and only a new report from the leader adds the node back. A
+ * follower whose disk is full or stalled is also removed without waiting for a report.
  */
 import { countedReplicas, mayBeInSync } from "../metadata/Replicas.ts"
 import { isUnhealthy } from "../metadata/UnhealthyNodes.ts"

@@ -132,11 +132,11 @@ export class LeaderBalancer {
   }
 
   /**
-   * Handles the leader's response: it has either paused appends for the target or aborted. Returns whether the state
-   * changed.
+   * Handles the leader's response to a transfer request: the leader has either paused appends for the target (`ready`)
+   * or aborted. Returns whether the state changed.
    *
-   * **Gotchas** Heartbeats may repeat the result of an earlier attempt, so an abort counts for this attempt only after
-   * the attempt was reported as ready. Until then, only the timeout ends it.
+   * **Gotchas** An abort is ignored unless this transfer was already reported as ready, because heartbeats may repeat
+   * the result of an earlier transfer. Before that, only the timeout ends the transfer.
    */
   onTransferResponse(tracked: TrackedPartition, target: number, ready: boolean): boolean {
     const { transfer } = tracked

@@ -7,11 +7,14 @@ import { majorityOf } from "../metadata/Replicas.ts"
 import type { ReplicaId } from "../replication/AppendRequest.ts"
 import { comparePositions, type OffsetAndEpoch } from "../replication/OffsetAndEpoch.ts"
 
-/** A counted replica that has promised the election's epoch. */
+/**
+ * A candidate: a replica that counts toward the quorum and has promised to reject epochs below the election's epoch.
+ */
 export interface Promised extends ReplicaId {
   readonly position: OffsetAndEpoch
   /**
-   * Whether the replica is up and on the directory that was counted. The election command requires both of a leader.
+   * Whether the replica is up and has the directory that the metadata records for it. A leader must meet both
+   * conditions.
    */
   readonly electable: boolean
   /** Whether the replica is a last resort: it lacked a quorum as leader (rule 15), or it is about to stop. */
@@ -20,10 +23,10 @@ export interface Promised extends ReplicaId {
 }
 
 /**
- * Chooses a leader (rule 14). A candidate is eligible if its position is at or beyond the positions of a majority of
- * the counted replicas, itself included, so it has every record that a quorum ever acknowledged. The target of a
- * leadership transfer wins if it is eligible. Otherwise the highest position wins. Ties go to the preferred replica,
- * then to an in-sync replica, then to the first in order.
+ * Chooses a leader (rule 14). `counted` is the number of replicas that count toward the quorum. A candidate is eligible
+ * if its position is at or beyond the positions of a majority of them, itself included, so it has every record that a
+ * quorum ever acknowledged. The target of a leadership transfer wins if it is eligible. Otherwise the highest position
+ * wins. Ties go to the preferred replica, then to an in-sync replica, then to the first in order.
  *
  * `promised` is in order of preference. Returns undefined if no eligible candidate can lead.
  */
@@ -46,7 +49,7 @@ export const choose = (
 }
 
 /**
- * Chooses a leader among all remaining replicas after the others were given up. The remaining replicas must overlap
+ * Chooses a leader among all remaining replicas when the others are lost for good. The remaining replicas must overlap
  * every majority of the set, so the replica with the highest position has every acknowledged record. Returns undefined
  * if that replica cannot lead.
  */

@@ -1,13 +1,14 @@
 /**
- * Node liveness. Each node has a session that its heartbeats renew, and is fenced when the session expires. This module
- * also records in the metadata which nodes report a full or stalled disk (`metadata/UnhealthyNodes`).
+ * Node liveness. Each node has a session that its heartbeats renew, and the node is fenced when the session expires.
+ * This module also records in the metadata which nodes report a full or stalled disk (`metadata/UnhealthyNodes`).
  *
  * | rule | implemented in |
  * |---|---|
- * | 16 every node gets a full session after activation; controller pauses do not count | `follow`, `compensateForPause` |
- * | 18, 20 only the newest incarnation, on its own directory, is accepted | `heartbeat` |
+ * | 16 every node gets a full session after activation | `follow` |
+ * | 16 controller pauses do not count against a session | `compensateForPause` |
+ * | 18, 20 only a node's newest incarnation (process run), on its own directory, is accepted | `heartbeat` |
  *
- * It holds no elections itself. A committed fence or registration marks the node's partitions dirty, and `Elections`
+ * This module runs no elections. A committed fence or registration marks the node's partitions dirty, and `Elections`
  * then reviews them.
  */
 
@@ -82,7 +83,7 @@ export class Liveness {
     const { broker } = session
     // Rule 20: the newer incarnation wins, and the older process exits when it gets this response.
     if (heartbeat.incarnation < broker.incarnation) return { _tag: "Refused", reason: "newer-incarnation" }
-    // This also covers the same incarnation on another directory. That process learns that it is not allowed when it
+    // Reject any other mismatch, including the same incarnation on another directory. Such a process learns why when it
     // tries to register.
     if (heartbeat.incarnation !== broker.incarnation || heartbeat.directoryId !== broker.directoryId) {
       return { _tag: "Refused", reason: "not-registered" }
@@ -141,9 +142,9 @@ export class Liveness {
   }
 
   /**
-   * Compensates for controller pauses; called before each input. A deadline that is overdue by more than one heartbeat
-   * interval means that this controller was paused. The pause then counts against no session (rule 16), because
-   * heartbeats from that time may still be waiting in the sockets.
+   * Extends all sessions by the time that this controller was paused (rule 16), because heartbeats from that time may
+   * still be waiting in the sockets. A deadline that is overdue by more than one heartbeat interval indicates a pause.
+   * Called before each input.
    */
   compensateForPause(nowMs: number): void {
     const pausedMs = nowMs - this.#lastRunMs
@@ -181,7 +182,8 @@ export class Liveness {
   #noteDisk(session: Session, problem: DiskProblem | undefined): void {
     const { image } = this.#work
     const { nodeId } = session.broker
-    // The disk state is recorded through a registration, which would bring back a node that is being unregistered.
+    // Skip a node that is about to be unregistered. The disk state is recorded through a registration command, which
+    // would bring the node back.
     if (session.commandInFlight || (isLeaving(image, nodeId) && replicasOn(image, nodeId) === 0)) return
     session.commandInFlight = true
     this.#work.proposeForNode(nodeId, registrationWithDiskProblem(session.broker, problem))

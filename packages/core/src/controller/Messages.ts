@@ -7,9 +7,9 @@ import type { DiskProblem } from "../metadata/UnhealthyNodes.ts"
 import type { OffsetAndEpoch } from "../replication/OffsetAndEpoch.ts"
 
 /**
- * A fact that a node reports about one of its replicas, with the epoch and config version under which it became true.
- * The controller drops a report if these differ from the image (rule 30), except for `PromiseAhead`, because a promise
- * never decreases.
+ * A fact that a node reports about one of its replicas, with the leader epoch and config version (the version of the
+ * replica set) under which it became true. The controller drops a report if either differs from the metadata image
+ * (rule 30). `PromiseAhead` is exempt, because a promised epoch never decreases.
  */
 export interface PartitionReport {
   readonly topicId: string
@@ -22,11 +22,17 @@ export interface PartitionReport {
 export type Report =
   /** From the leader: these replicas are in sync. */
   | { readonly _tag: "InSync"; readonly isr: ReadonlyArray<number> }
-  /** From the leader: the config version is in effect and safe under its own quorum (rule 17). */
+  /**
+   * From the leader: this version of the replica set is in effect, and a quorum of that set has every committed record
+   * (rule 17).
+   */
   | { readonly _tag: "Confirmed" }
-  /** From the leader: this learner has caught up and may be counted. */
+  /** From the leader: this learner (a new replica) has caught up and may count toward the quorum. */
   | { readonly _tag: "CaughtUp"; readonly node: number; readonly directoryId: string }
-  /** From any replica: it has promised a higher epoch than the image has (rule 12). */
+  /**
+   * From any replica: it has promised to reject leader epochs below `promised`, which is above the image's epoch (rule
+   * 12).
+   */
   | { readonly _tag: "PromiseAhead"; readonly promised: number }
   /** From the leader: it has lacked a quorum for too long, or has regained it (rule 15). */
   | { readonly _tag: "Quorum"; readonly lacking: boolean }
@@ -35,8 +41,9 @@ export type Report =
   /** From the leader: it accepts requests in this epoch (rule 24). */
   | { readonly _tag: "Serves" }
   /**
-   * From any replica: it has failed (`node/ReplicaFailure`) or has been repaired. If `replica` is absent, or the
-   * controller runs the first release, only a report from the leader counts, and that leader is replaced (rule 15).
+   * From any replica: it has failed (`node/ReplicaFailure`) or has been repaired. Controllers of the first release
+   * ignore `replica`. Without that field, only a report from the leader counts, and the leader is then replaced (rule
+   * 15).
    */
   | { readonly _tag: "Offline"; readonly reason: string; readonly replica?: "damaged" | "stopped" | "repaired" }
 
@@ -79,8 +86,8 @@ export interface PromiseResponse {
 }
 
 /**
- * A batch of promise requests for one node. The node responds once it has applied the metadata up to `metadataOffset`
- * (rule 11).
+ * A batch of promise requests for one node. Each asks a replica to reject leader epochs below `epoch` and to report its
+ * log position. The node responds once it has applied the metadata up to `metadataOffset` (rule 11).
  */
 export interface PromiseRequest {
   readonly nodeId: number
@@ -98,7 +105,10 @@ export interface TransferRequest {
 }
 
 export interface ControllerReady {
-  /** The commands to propose, in order. Pass each ticket back exactly once through `commandEnded`. */
+  /**
+   * The commands to propose, in order. Report each command's result exactly once, by passing its ticket to
+   * `commandEnded`.
+   */
   readonly commands: ReadonlyArray<{ readonly ticket: number; readonly command: Command }>
   /** At most one request per node. Requests may be lost; the controller retries. */
   readonly promises: ReadonlyArray<PromiseRequest>

@@ -29,7 +29,7 @@ export interface TrackedPartition {
   image: PartitionImage
   deleted: boolean
 
-  // Reported by the leader of image.leaderEpoch, under image.configVersion.
+  // Whether the current leader has confirmed that it commits under the current replica set (`image.configVersion`).
   confirmed: boolean
   /**
    * The last config version that a leader confirmed. Every leader from then on commits under that replica set, also in
@@ -38,7 +38,7 @@ export interface TrackedPartition {
   confirmedVersion: number
   caughtUp: ReplicaId | undefined
   inSync: ReadonlyArray<number> | undefined
-  // Reported by the leader of image.leaderEpoch.
+  // The flags that the current leader has reported: it accepts requests, lacks a quorum, or has failed.
   serves: boolean
   lacking: boolean
   offline: boolean
@@ -46,8 +46,8 @@ export interface TrackedPartition {
   failed: Map<number, Failed> | undefined
 
   /**
-   * The highest epoch that any replica may have promised. If it is above image.leaderEpoch, an election is open (rule
-   * 12).
+   * The highest leader epoch that any replica may have promised, that is, agreed to reject all lower epochs. If it is
+   * above `image.leaderEpoch`, an election is open (rule 12).
    */
   promised: number
   election: Election | undefined
@@ -138,7 +138,8 @@ export class PartitionTable {
       tracked.caughtUp = undefined
       tracked.inSync = undefined
     }
-    // Adding a learner raises the version but does not change the quorum.
+    // A new version stays confirmed if the quorum is unchanged, as when a learner (a replica that is still copying the
+    // log) is added.
     const isNext = tracked.confirmedVersion === before.configVersion && image.configVersion === before.configVersion + 1
     if (isSetConfirmed(image) || (isNext && hasSameCountedReplicas(before, image))) {
       tracked.confirmedVersion = image.configVersion
@@ -184,8 +185,8 @@ export const involvesNode = ({ image }: TrackedPartition, node: number): boolean
 const NONE: ReadonlySet<TrackedPartition> = new Set()
 
 /**
- * Returns whether two successive versions have the same counted replicas. Comparing sizes is enough, because they
- * differ by one replica at most (rule 17).
+ * Returns whether the same replicas count toward the quorum in two successive versions. Comparing sizes is enough,
+ * because the sets differ by one replica at most (rule 17).
  */
 const hasSameCountedReplicas = (a: PartitionImage, b: PartitionImage): boolean =>
   a.replicas.length - a.adding.length === b.replicas.length - b.adding.length

@@ -1,5 +1,6 @@
 /**
  * Reassignment execution: proposes each step of `ReassignmentPlan` once the leader has reported that the step is safe.
+ * A new replica starts as a learner, which only copies the log. Once it has caught up, it is counted toward the quorum.
  *
  * | rule | implemented in |
  * |---|---|
@@ -66,9 +67,9 @@ export class Reassignment {
   }
 
   /**
-   * Returns whether the replica is known never to respond, so that there is no need to wait `replica.lag.time.max.ms`
-   * for the leader to notice: it has stopped, or its node now runs on another disk (rule 18). A node that was removed
-   * while it was down may still return, so it gets the full time.
+   * Returns whether the replica is known never to respond: it has stopped, or its node now runs on another disk (rule
+   * 18). The controller then need not wait `replica.lag.time.max.ms` for the leader to notice. A node that was removed
+   * while it was down does not qualify, because it may still return.
    */
   #neverResponds(tracked: TrackedPartition, node: number): boolean {
     const { image, confirmedVersion } = tracked
@@ -104,9 +105,10 @@ export class Reassignment {
   }
 
   /**
-   * Returns the next operation (rule 36). A change is first announced in its own config version, and is made once the
-   * leader has confirmed that version. The announcement is withdrawn if the plan changes or the new set lags, so that
-   * the current set can commit again.
+   * Returns the next operation (rule 36). A change is first announced in its own config version, which makes the leader
+   * commit with a majority of both the old and the new set. The change is made once the leader has confirmed that
+   * version. The announcement is withdrawn if the plan changes or the new set lags, so that the old set alone can
+   * commit again.
    */
   #next(tracked: TrackedPartition, step: Step): Partial<PartitionOp> | undefined {
     const { image } = tracked
@@ -137,8 +139,8 @@ export class Reassignment {
   }
 
   /**
-   * Updates the partition's reassignment slot. It holds no slot while it has no leader or its learner's node is down,
-   * so that others can proceed.
+   * Updates whether the partition counts toward `reassignmentsMax`. It does not count while it has no leader or its
+   * learner's node is down, so that other partitions can proceed.
    */
   #updateSlot(tracked: TrackedPartition): void {
     const { adding, leader } = tracked.image
@@ -189,7 +191,7 @@ export class Reassignment {
       case "MoveLeader":
         return undefined
       case "Count": {
-        // The previous change must be safe under its own quorum (rule 17), and this exact disk must hold the log (rule
+        // Wait until the leader has confirmed the previous change (rule 17) and this exact disk holds the log (rule
         // 18).
         const { learner } = step
         const ready = tracked.caughtUp?.node === learner.node && tracked.caughtUp.directoryId === learner.directoryId
@@ -199,8 +201,8 @@ export class Reassignment {
       case "Abandon":
       case "Remove": {
         assert(step.node !== image.leader, "the current leader must not be removed (rule 17)")
-        // Abandoning is safe: the leader has every committed record, and every election in the remaining set will
-        // include it.
+        // Abandoning needs no confirmation: the leader has every committed record, and every election in the remaining
+        // set will include the leader.
         const lacksQuorum = tracked.lacking || (tracked.serves && this.#neverResponds(tracked, step.node))
         if (!tracked.confirmed && !(step._tag === "Abandon" && lacksQuorum)) return undefined
         return {

@@ -1,10 +1,11 @@
 /**
- * Reassignment planning: computes the next step from the image alone, changing one replica at a time (rule 17).
+ * Reassignment planning: computes the next step from the metadata image alone, changing one replica at a time (rule
+ * 17).
  *
- * A missing replica is added as a learner and is counted once it has caught up. Then an unwanted replica is removed.
- * The leader's replica is removed last, after leadership has moved. A replica whose disk was lost is first removed and
- * then added like a new replica (rule 18). The image stores the goal in `target`, so a new controller continues where
- * the previous one stopped.
+ * A missing replica is added as a learner, which only copies the log. Once it has caught up, it is counted toward the
+ * quorum. Then an unwanted replica is removed. The leader's replica is removed last, after leadership has moved. A
+ * replica whose disk was lost is first removed and then added like a new replica (rule 18). The image stores the goal
+ * in `target`, so a new controller continues where the previous one stopped.
  *
  * A failed replica is replaced in the same way as a lost disk. No healthy replica is removed while a counted replica is
  * damaged.
@@ -17,13 +18,16 @@ import type { FailureState } from "./Failures.ts"
 
 export type Step =
   | { readonly _tag: "None" }
-  /** Requires a confirmed config version and a report that the learner has caught up. */
+  /**
+   * Counts a learner toward the quorum. The leader must have confirmed the current replica set and reported that the
+   * learner has caught up.
+   */
   | { readonly _tag: "Count"; readonly learner: ReplicaId }
-  /** Requires a confirmed config version. */
+  /** Removes a counted replica. The leader must have confirmed the current replica set. */
   | { readonly _tag: "Remove"; readonly node: number; readonly target: ReadonlyArray<number> }
   /**
-   * Like `Remove`, for when so many replicas are lost for good that no version can be confirmed. The leader's report
-   * that it lacks a quorum is enough.
+   * Like `Remove`, but used if so many replicas are lost for good that the leader cannot confirm the replica set. The
+   * leader's report that it lacks a quorum is enough.
    */
   | { readonly _tag: "Abandon"; readonly node: number; readonly target: ReadonlyArray<number> }
   | { readonly _tag: "Add"; readonly node: number }
@@ -52,8 +56,8 @@ export const nextStep = (
   const keepsQuorum = (after: ReadonlyArray<ReplicaId>) => hasLiveMajority(after, brokers, isStopped)
   const without = (gone: ReplicaId) => counted.filter((replica) => replica !== gone)
   const givenUp = counted.filter((one) => one.node !== partition.leader && (isGivenUp(one) || isStopped(one)))
-  // Replicas that are only down are never abandoned. Abandoning stops once the survivors are a bare majority, so every
-  // election includes the leader.
+  // Abandon only replicas that are lost for good, never replicas that are merely down. Stop once the survivors are a
+  // bare majority, so that every election includes the leader.
   if (counted.length - givenUp.length < majorityOf(counted.length)) {
     return { _tag: "Abandon", node: givenUp[0]!.node, target: wanted }
   }
@@ -102,8 +106,8 @@ const hasLiveMajority = (
 
 /**
  * Finds a counted replica whose node has come back with another disk (rule 18). A node that is down does not qualify,
- * because it may return with its data. Neither does the last replica or the leader, because there would be nothing left
- * to copy from.
+ * because it may return with its data. The leader and a sole replica do not qualify either, because there would be
+ * nothing left to copy from.
  */
 const lostReplica = (
   partition: PartitionImage,
@@ -118,9 +122,9 @@ const lostReplica = (
 }
 
 /**
- * Returns the node whose addition or removal must be announced before `step`, so that the leader commits with a joint
- * quorum (rule 36). Only a change to an odd-sized set needs this: a majority of an even-sized set is a majority of
- * every set that differs by one replica.
+ * Returns the node whose addition or removal must be announced before `step`, so that the leader commits with a
+ * majority of both the old and the new set (a joint quorum, rule 36). Only a change that starts from an odd number of
+ * replicas needs this: a majority of an even-sized set contains a majority of every set that differs by one replica.
  */
 export const nodeToAnnounce = (partition: PartitionImage, step: Step): number | undefined => {
   if (countedReplicas(partition).length % 2 === 0) return undefined

@@ -2,9 +2,9 @@
  * Handling of the partition reports that nodes send with their heartbeats. A report for an epoch, config version or
  * leader that is no longer current is dropped (rule 30). The node reports again once it has applied the change.
  *
- * A node can be ahead of the controller's image, because the metadata leader applies only entries that are durable on
- * its own disk, and other nodes may be faster. Reports from such a node are held until the image catches up. At most
- * one report of each kind is held per node and partition.
+ * A node's metadata image can be ahead of the controller's, because the controller applies only entries that are
+ * durable on its own disk, and other nodes may be faster. Reports from such a node are held until the controller
+ * catches up. At most one report of each kind is held per node and partition.
  */
 import { countedReplicas } from "../metadata/Replicas.ts"
 import type { ControllerContext } from "./ControllerContext.ts"
@@ -57,7 +57,7 @@ export class Reports {
 
   #isAheadOfImage(report: PartitionReport): boolean {
     const tracked = this.#work.partitions.get(report.topicId, report.partition)
-    // An in-sync set may name a node that is still fenced in this image.
+    // Always hold an in-sync set, because it may name a node that is still fenced in the controller's image.
     if (tracked === undefined || report.report._tag === "InSync") return true
     const { leaderEpoch, configVersion } = tracked.image
     return report.epoch > leaderEpoch || (report.epoch === leaderEpoch && report.configVersion > configVersion)
@@ -126,8 +126,8 @@ export class Reports {
   }
 
   /**
-   * Handles a promise above the image's epoch (rule 12). Only the promise of a counted replica, on the disk that was
-   * counted, is binding.
+   * Handles a replica that has promised an epoch above the image's epoch, and so rejects the current leader (rule 12).
+   * The report is ignored unless the replica counts toward the quorum and has the disk that the image records.
    */
   #promiseAhead(tracked: TrackedPartition, nodeId: number, promised: number): boolean {
     const replica = countedReplicas(tracked.image).find((one) => one.node === nodeId)

@@ -1,7 +1,7 @@
 /**
- * Election timers. Elections that start in the same tick form a round with one deadline. Once any of them has a
- * majority, that deadline is the end of a short grace period. Otherwise it is the timeout after which unresponsive
- * replicas are asked again.
+ * Election timers. Elections that start in the same tick form a round with one deadline. At first, the deadline is the
+ * timeout after which unresponsive replicas are asked again. Once any election in the round has a majority, the
+ * deadline moves to the end of a short grace period for the remaining replicas.
  */
 import { assert } from "../base/Assert.ts"
 import { type DeadlineHandle, DeadlineHeap } from "../base/DeadlineHeap.ts"

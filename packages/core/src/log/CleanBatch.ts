@@ -31,8 +31,8 @@ export interface CleanRules {
   readonly nowMillis: number
   readonly deleteRetentionMs: number
   /**
-   * The offset up to which every replica has the log. Later tombstones are kept, or a replica that missed them would
-   * keep the deleted records.
+   * The offset up to which every replica has the log. Later tombstones are kept, because a replica that missed them
+   * would keep the deleted records.
    */
   readonly heldByAll: number
   /** The latest offset of each key in the dirty section. */
@@ -182,10 +182,10 @@ const emptied = (bytes: Uint8Array, pos: number, rules: CleanRules): CleanedBatc
 }
 
 /**
- * Creates an empty batch, without a producer, that covers the offsets [baseOffset, endOffset) of removed batches.
- * Fillers keep the batches of a compacted log contiguous, which makes a flipped bit in a base offset detectable
- * although no CRC covers that field. A filler takes 61 bytes. Clients already handle empty batches, because Kafka's
- * compaction produces them too.
+ * Creates a filler batch: an empty batch, without a producer, that covers the offsets [baseOffset, endOffset) of
+ * removed batches. Fillers keep the batches of a compacted log contiguous, which makes a flipped bit in a base offset
+ * detectable although no CRC covers that field. A filler takes 61 bytes. Clients already handle empty batches, because
+ * Kafka's compaction produces them too.
  */
 export const fillerBatch = (baseOffset: number, endOffset: number, leaderEpoch: number): Uint8Array => {
   assert(

@@ -15,7 +15,7 @@ export type CompressionLevel = (codec: RecordBatch.Codec) => number | undefined
 /** The retained records of a batch, as ranges of its bytes. */
 export class RetainedRecords {
   readonly reader: RecordReader
-  /** start, end, start, end, … */
+  /** The byte ranges as a flat list: start, end, start, end, … */
   readonly ranges: Array<number> = []
   count = 0
   bytes = 0

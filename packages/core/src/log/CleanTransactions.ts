@@ -1,12 +1,13 @@
 /**
- * Transaction tracking for a compaction pass.
+ * Transaction tracking for a compaction pass. It decides when a transaction marker may be removed: a marker gets its
+ * expiry time only when no record of its transaction is left, and is removed only after a checkpoint has recorded that
+ * those records are gone.
  *
- * The records of an aborted transaction are removed at once, together with its entry in the table of aborted
- * transactions that consumers receive. The abort marker must outlive that entry, because a consumer that was told of
- * the abort drops the producer's records until it sees the marker. A commit marker must outlive its records. Otherwise
- * a reader that starts from the beginning of the log (a new replica, or a broker starting without a snapshot) would
- * wait forever for the transaction to end. So a marker gets its expiry time only when no record of its transaction is
- * left, and is removed only after a checkpoint has recorded that.
+ * The records of an aborted transaction are removed at once, together with the transaction's entry in the list of
+ * aborted transactions that consumers receive. The abort marker must outlive that entry, because a consumer that
+ * received the entry drops the producer's records until it sees the marker. A commit marker must outlive its records.
+ * Otherwise a reader that starts from the beginning of the log (a new replica, or a broker starting without a snapshot)
+ * would wait forever for the transaction to end.
  */
 import type { TransactionMarker } from "../record/ControlRecord.ts"
 import type { ProducerState } from "./ProducerState.ts"
@@ -42,7 +43,10 @@ export class CleanTransactions {
     return !this.#withRetainedBatches.delete(producerId) && this.#fromStart
   }
 
-  /** Returns whether an expired marker can be removed. It is kept if it is the only record of its producer's epoch. */
+  /**
+   * Returns whether an expired marker can be removed. The marker is kept if no other batch has its producer's current
+   * epoch.
+   */
   canRemove({ producerId, producerEpoch }: TransactionMarker, offset: number): boolean {
     return offset < this.#checkpointedTo && !this.#producers.isOnlyMarked(producerId, producerEpoch)
   }

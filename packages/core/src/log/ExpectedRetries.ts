@@ -1,13 +1,13 @@
 /**
- * Tracks the first batch of a new producer when it was rejected with a retriable error and is expected to be retried.
+ * Keeps a new producer's batches in order when its first batch is rejected with a retriable error.
  *
- * A producer has several requests in flight. A partition accepts any sequence from an unknown producer, because its
- * earlier records may have been deleted. So if the first batch is rejected temporarily (too few replicas, or a
- * coordinator change), the next batch must be rejected as out of order. Otherwise the first batch could never be
+ * A producer has several requests in flight. A partition accepts any sequence from an unknown producer, because the
+ * producer's earlier records may have been deleted. So if the first batch is rejected temporarily (too few replicas, or
+ * a coordinator change), the next batch must be rejected as out of order. Otherwise the first batch could never be
  * stored.
  *
  * This state concerns only in-flight requests, so the partition leader keeps it in memory until the producer has
- * written. If the retry does not arrive in time, the batch is assumed to be abandoned, because some clients carry on
+ * written. If the retry does not arrive in time, the batch is assumed to be abandoned, because some clients continue
  * with later sequences anyway.
  */
 import { baseSequence, producerEpoch, producerId } from "../record/RecordBatch.ts"

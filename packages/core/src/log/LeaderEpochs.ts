@@ -19,15 +19,15 @@ export interface EpochEnd {
 
 export const UNKNOWN_EPOCH: EpochEnd = { leaderEpoch: -1, endOffset: -1 }
 
-/** Shared by all logs without an unclean epoch, which is nearly all of them. */
+/** The empty list of unclean epochs, shared to save memory. Nearly all logs use it. */
 const NONE: ReadonlyArray<number> = []
 
 export class LeaderEpochs {
   #epochs: Array<number> = []
   #starts: Array<number> = []
   /**
-   * The epochs that started with an unclean election, in ascending order. The oldest known epoch inherits the flag from
-   * evicted epochs.
+   * The epochs that started with an unclean election, in ascending order. If an evicted epoch was unclean, the oldest
+   * known epoch counts as unclean.
    */
   #unclean: ReadonlyArray<number> = NONE
 

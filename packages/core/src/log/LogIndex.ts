@@ -6,8 +6,8 @@
  *   0 f64 maxTimestamp    8 u32 baseOffset - origin    12 u32 address - origin    16 u32 length    20 u32 offsets
  * ```
  * Offsets and WAL addresses are relative to per-partition origins, which move when the buffer is rebuilt. Addresses do
- * not always increase with offsets: small leftovers in old WAL segments are relocated to the head of the WAL, after
- * newer batches.
+ * not always increase with offsets: the last few batches in an old WAL segment may be copied (relocated) to the end of
+ * the WAL, after newer batches.
  *
  * By design, the index holds no record data and knows nothing about segments. The flusher drops the entries of batches
  * that it has flushed.
@@ -103,7 +103,8 @@ export class LogIndex {
   indexOf(offset: number): number {
     let low = 0
     let high = this.size
-    // Most readers are near the end, and a full binary search would touch cold memory.
+    // Search only the last few batches if possible. Most readers are near the end, and a full binary search would touch
+    // cold memory.
     if (high > NEAR_END && this.endOffsetOf(high - NEAR_END) <= offset) low = high - NEAR_END
     while (low < high) {
       const middle = (low + high) >>> 1

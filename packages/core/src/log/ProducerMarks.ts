@@ -1,12 +1,13 @@
 /**
  * The history of producer epoch changes made by batches that have no sequence number: transaction markers and
  * transactional offset commits. Such a batch sets the producer epoch and coordinator epoch, but is not among the
- * producer's remembered batches. The latest changes ("marks") are stored with their offsets, so that a truncation
- * undoes exactly the changes that it removes.
+ * batches that `ProducerState` remembers. The latest changes ("marks") are stored with their offsets, so that a
+ * truncation undoes exactly the changes that it removes.
  *
  * **Shape** The encoding is a list of (producer id, number) pairs. A producer has three pairs per mark (offset, epoch,
- * coordinator epoch), oldest first, or a single pair with its coordinator epoch. Either way the last pair is the
- * coordinator epoch, so reading the pairs into a map yields just that.
+ * coordinator epoch), oldest first, or a single pair with its coordinator epoch. Either way, its last pair holds the
+ * coordinator epoch, so reading the pairs into a map yields each producer's coordinator epoch.
+ *
  * **Memory** Up to 500 bytes per transactional producer, and nothing for other producers.
  */
 

@@ -96,8 +96,8 @@ const ACCEPTED: ProducerCheck = { errorCode: ErrorCode.NONE, duplicate: undefine
 const FENCED: ProducerCheck = { errorCode: ErrorCode.INVALID_PRODUCER_EPOCH, duplicate: undefined }
 const OUT_OF_ORDER: ProducerCheck = { errorCode: ErrorCode.OUT_OF_ORDER_SEQUENCE_NUMBER, duplicate: undefined }
 /**
- * librdkafka and the Java client abort and bump their epoch on this code. OUT_OF_ORDER_SEQUENCE_NUMBER would be fatal
- * in librdkafka.
+ * The result for a sequence that an ended transaction already used. librdkafka and the Java client abort and bump their
+ * epoch on UNKNOWN_PRODUCER_ID, whereas OUT_OF_ORDER_SEQUENCE_NUMBER would be fatal in librdkafka.
  */
 const SEQUENCE_REUSED: ProducerCheck = { errorCode: ErrorCode.UNKNOWN_PRODUCER_ID, duplicate: undefined }
 const TOO_MANY: ProducerCheck = { errorCode: ErrorCode.POLICY_VIOLATION, duplicate: undefined }
@@ -159,8 +159,8 @@ export class ProducerState {
   }
 
   /**
-   * Checks whether the batch at `pos` may be appended, without changing the state. A batch without a producer id always
-   * may.
+   * Checks whether the batch at `pos` may be appended, without changing the state. A batch without a producer id is
+   * always accepted.
    */
   check(bytes: Uint8Array, pos: number, nowMillis: number): ProducerCheck {
     const producerId = readInt64(bytes, pos + PRODUCER_ID)
@@ -196,7 +196,8 @@ export class ProducerState {
       if (table.lastOffsetDelta(batch) !== count - 1) continue
       return { errorCode: ErrorCode.NONE, duplicate: { baseOffset, endOffset: baseOffset + count } }
     }
-    // Its last batches were truncated and the earlier ones deleted, so accept any sequence, as for an unknown producer.
+    // The producer's remembered batches were truncated and its earlier batches evicted, so accept any sequence, as for
+    // an unknown producer.
     if (newest === NO_ROW && table.hasForgotten(row)) return ACCEPTED
     const expected =
       newest === NO_ROW || table.batchEpoch(newest) !== epoch ? 0 : sequenceAfter(table.lastSequence(newest), 1)
@@ -283,9 +284,9 @@ export class ProducerState {
   }
 
   /**
-   * Resets a producer's epoch from its remaining batches and marks. Returns false if the epoch can be recovered only
-   * from the log. This also runs for producers that lost nothing, because a snapshot's tables may be newer than its
-   * marks.
+   * Recomputes a producer's epoch from its remaining batches and marks (the epoch changes in `ProducerMarks`). Returns
+   * false if the epoch can be recovered only from the log. This also runs for producers that lost nothing, because a
+   * snapshot's tables may be newer than its marks.
    */
   #rewind(table: ProducerTable, row: number, isTruncated: boolean): boolean {
     const producerId = table.producerId(row)
@@ -342,9 +343,9 @@ export class ProducerState {
   }
 
   /**
-   * Encodes the state as a count (i32) followed by the producers in the `ProducerStateCodec` format. If there were
-   * transactions, this is preceded by -1 (i32), their length (i32) and their encoding. The enclosing record has the
-   * checksum.
+   * Encodes the state as a count (i32) followed by the producers in the `ProducerStateCodec` format. If the partition
+   * has had transactions, the count is preceded by -1 (i32), the length of the encoded transactions (i32), and that
+   * encoding. The enclosing record has the checksum.
    */
   encode(): Uint8Array {
     const transactions = this.transactions.isEmpty ? undefined : this.transactions.encode()

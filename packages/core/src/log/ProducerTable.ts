@@ -25,8 +25,8 @@ const WORDS_MIN = 16
 const BUCKETS_MIN = 2
 const FORGOTTEN = 256
 /**
- * The ratio of allocated words to producer words above which a table is compacted. Even with five batches per producer,
- * the words in use give a ratio below 5.
+ * The ratio of allocated words to the words in producer rows above which a table is compacted. A table without free
+ * space stays below 5, even with five batches per producer.
  */
 const WASTE_MAX = 10
 

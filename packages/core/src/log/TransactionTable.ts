@@ -52,8 +52,8 @@ export class TransactionTable {
   #replicatedTo = 0
 
   /**
-   * Incremented when aborted transactions are removed. If it changes during a read, the records read earlier must not
-   * be returned.
+   * A counter that is incremented when aborted transactions are removed. If it changes during a fetch, the fetch must
+   * discard the records that it has read.
    */
   cleanings = 0
 
@@ -190,9 +190,9 @@ export class TransactionTable {
   }
 
   /**
-   * Handles compaction up to `offset`. The aborted records below it are gone, so their transactions must no longer be
-   * reported to consumers. No transaction is still open below `offset`. So if this table has seen only lower offsets,
-   * every transaction that it lists as open has since ended, and its marker may be gone too.
+   * Handles compaction up to `offset`. Drops the aborted transactions below it, because their records are gone. If this
+   * table has seen only lower offsets, it also drops all open transactions: compaction never passes an open
+   * transaction, so they have ended, and their markers may be gone too.
    */
   cleanedTo(offset: number): void {
     if (offset > this.#appliedTo) this.#open.clear()

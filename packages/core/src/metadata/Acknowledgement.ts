@@ -2,9 +2,9 @@
  * The acknowledgement policy for metadata commands (`metadata.acks`): respond after the controller's own fsync, or once
  * a quorum has the command.
  *
- * Whatever the policy, only commands that are harmless to lose are acknowledged early (rule 27). A lost producer id
- * block would be handed out twice. A lost registration, fence, election or topic would undo something that other nodes
- * have already acted on.
+ * Whatever the policy, a command is acknowledged early only if losing it is safe (rule 27). All other commands wait for
+ * a quorum: a lost producer id block would be handed out twice, and a lost registration, fence, election or topic would
+ * undo something that other nodes have already acted on.
  */
 import { unreachable } from "../base/Assert.ts"
 import type { Command } from "./Command.ts"
@@ -16,7 +16,7 @@ export type MetadataAcks = "quorum" | "leader"
 export const acksOf = (command: Command, policy: MetadataAcks): MetadataAcks => {
   switch (command._tag) {
     case "AlterConfigs":
-      // Membership and replica counts are stored as configs, but must not be lost.
+      // Node membership and replica counts are stored as configs, but must not be lost, so they wait for a quorum.
       return command.changes.some(({ name }) => name === MEMBERSHIP_CONFIG || name === REPLICAS_CONFIG)
         ? "quorum"
         : policy

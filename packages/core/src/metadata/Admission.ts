@@ -23,8 +23,8 @@ export const rejectedAdmission = (image: MetadataImage, command: Command): Comma
 }
 
 /**
- * Rejects a delayed decommission request for a node that has already left. It would undo an `add-node` issued in the
- * meantime.
+ * Rejects a delayed decommission request for a node that has already left. The request would undo an `add-node` issued
+ * in the meantime.
  */
 const rejectedRemoval = (
   image: MetadataImage,

@@ -51,7 +51,8 @@ export interface EffectiveQuota {
   /** The entity that defines the quota, with null names for defaults. */
   readonly entity: QuotaEntity
   /**
-   * The key under which usage is counted against the limit: the types of `entity` with the client's own names.
+   * The key under which usage is counted against the limit. It is `entity` with each default replaced by the client's
+   * own name.
    *
    * **Gotchas** A default quota applies to each user or client separately, not to all of them combined.
    */
@@ -80,9 +81,9 @@ const pair = (user: string | null, clientId: string | null): QuotaEntity => [
 /**
  * Returns the effective quota for a client, or undefined if it has no limit.
  *
- * Each key is resolved separately, most specific first: user and client id, user and default client id, user, default
- * user and client id, both defaults, default user, client id, default client id. `connection_creation_rate` is resolved
- * by address: ip, then default ip.
+ * Each key is resolved separately, most specific entity first: (user, client id), (user, default client id), user,
+ * (default user, client id), (default user, default client id), default user, client id, default client id.
+ * `connection_creation_rate` is resolved by address: ip, then default ip.
  */
 export const quotaOf = (image: MetadataImage, client: QuotaClient, key: QuotaKey): EffectiveQuota | undefined => {
   const quotas = image.clientQuotas

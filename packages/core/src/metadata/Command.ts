@@ -1,5 +1,5 @@
 /**
- * The commands of the metadata log, as a tagged union. A command is decided once and carries every choice that was made
+ * The commands of the metadata log, as a tagged union. A command is built once and carries every choice that was made
  * (topic ids, epochs, assignments), so `replay` applies it identically on every node.
  *
  * `commandId` identifies a command that may be proposed more than once, such as a forwarded command that is retried
@@ -34,12 +34,13 @@ export interface ElectionOp {
 /**
  * A change to one partition. Null fields are left unchanged.
  *
- * **Errors** `replay` rejects the whole operation, and lists the partition in its result, unless both expected values
- * are current and the change is legal. See `ReplayPartitions`.
- * **Gotchas** A change to the counted replicas may be proposed only for an (epoch, config version) that the leader has
- * confirmed (rule 17). The confirmation is held in the controller's memory, not in the image. The two expected values
- * ensure that it still holds when the command is applied, because a confirmation stays valid while its epoch and
- * version are current.
+ * **Errors** `replay` rejects the whole operation, and lists the partition in its result, unless `expectedEpoch` and
+ * `expectedConfigVersion` are current and the change is legal. See `ReplayPartitions`.
+ *
+ * **Gotchas** The replicas that count toward the quorum may change only after the leader has confirmed the current
+ * epoch and config version (rule 17). The confirmation is held in the controller's memory, not in the metadata image.
+ * It stays valid while that epoch and version are current, so the two expected values ensure that it still holds when
+ * the command is applied.
  */
 export interface PartitionOp {
   readonly topicId: string
@@ -47,15 +48,23 @@ export interface PartitionOp {
   readonly expectedEpoch: number
   readonly expectedConfigVersion: number
   readonly election: ElectionOp | null
-  /** Counted replicas only. Fenced replicas are dropped when the command is applied. */
+  /**
+   * The in-sync set, which must not include learners (`adding`). Fenced replicas are dropped when the command is
+   * applied.
+   */
   readonly isr: ReadonlyArray<number> | null
   readonly replicas: ReadonlyArray<number> | null
   readonly adding: ReadonlyArray<number> | null
   readonly removing: ReadonlyArray<number> | null
   readonly target?: ReadonlyArray<number> | null
-  /** The directory id of the learner that this operation promotes, as of when the learner caught up. */
+  /**
+   * The directory id that the learner (a replica that is still being added) had when it caught up. Set if this
+   * operation makes the learner count toward the quorum.
+   */
   readonly countedDirectory?: string | null
-  /** Sets `Move.pending`. Allowed only if every node supports `JointQuorum` (`KnownCommands`). */
+  /**
+   * The new value of `ReassignmentState.pending`. Allowed only if every node supports `JointQuorum` (`KnownCommands`).
+   */
   readonly pending?: number
 }
 
@@ -104,7 +113,7 @@ export interface CreateTopic extends Identified {
   readonly name: string
   readonly topicId: string
   readonly internal: boolean
-  /** The full assignment. Applying it is the only trigger for creating the replicas. */
+  /** The full replica assignment. Nodes create the replicas only when they apply this command. */
   readonly partitions: ReadonlyArray<NewPartition>
   readonly configs: ReadonlyArray<readonly [name: string, value: string]>
 }

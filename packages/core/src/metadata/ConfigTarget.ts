@@ -31,12 +31,12 @@ import { visibleConfigs } from "./WantedReplicas.ts"
 /** The maximum number of groups with their own configs. The same limit applies to client metrics subscriptions. */
 export const NAMED_RESOURCES_MAX = 10_000
 /**
- * The maximum number of keys for one broker or for the cluster default. It is needed because unknown keys are stored
- * too.
+ * The maximum number of keys for one broker or for the cluster default. The limit is needed because unknown keys are
+ * stored too.
  */
 const BROKER_KEYS_MAX = 1_000
 const KEY_LENGTH_MAX = 249
-/** Limits the problems listed in one error message, which can be at most 32,767 bytes. */
+/** The maximum number of problems listed in one error message, which can be at most 32,767 bytes. */
 const PROBLEMS_SHOWN_MAX = 10
 
 export interface ConfigTarget {

@@ -1,9 +1,10 @@
 /**
- * Validation of requests that change topics and configs. Each function takes a request and the current image, and
- * returns either a command or a rejection. The functions are pure: ids and random values are arguments.
+ * Validation of requests that change topics and configs. Each function takes a request and the current metadata image,
+ * and returns either a command or a rejection. The functions are pure: ids and random values are arguments.
  *
- * The state may change before a command is applied, because of commands in flight or other nodes. `replay` then rejects
- * the command. Error codes and messages follow Kafka's controller, because client tools show them to users.
+ * The metadata may change before the command is applied, because of commands in flight or from other nodes. If the
+ * command is then no longer valid, `replay` rejects it. Error codes and messages follow Kafka's controller, because
+ * client tools show them to users.
  */
 import { Result } from "effect"
 import type { BrokerConfig } from "../config/BrokerConfig.ts"
@@ -29,7 +30,7 @@ export const reject = (errorCode: number, message: string): Result.Result<never,
 /** The inputs to a decision other than the request. */
 export interface DecisionContext {
   readonly image: MetadataImage
-  /** The config of the deciding broker, which supplies the defaults. */
+  /** The config of the broker that handles the request, which supplies the defaults. */
   readonly broker: BrokerConfig
   /**
    * The position in the ring of brokers at which placement starts. Using the image's next log id spreads topics evenly.
@@ -316,8 +317,8 @@ export const decideCreatePartitions = (
 const OPS_PER_COMMAND_MAX = 10_000
 
 /**
- * Returns elections for the partitions that have this node as their only replica and elected it before its current
- * incarnation registered. A restarted node must never keep leading in an epoch from before its restart.
+ * Returns commands that re-elect a restarted node in a new epoch, for each partition whose only replica is on that
+ * node. A restarted node must never keep leading in an epoch from before its restart.
  */
 export const decideElectionsAfterRestart = (image: MetadataImage, nodeId: number): ReadonlyArray<PartitionOps> => {
   const broker = image.brokers.get(nodeId)

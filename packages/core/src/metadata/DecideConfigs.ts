@@ -47,8 +47,8 @@ export const decideAlterConfigs = (
 }
 
 /**
- * Returns the requested membership, if that is what the request sets. This is the only broker config that any node may
- * change, because the broker itself may be down for good.
+ * Returns the requested membership if the request sets only `MEMBERSHIP_CONFIG`. Unlike other per-broker configs, any
+ * node may handle this change, because the broker concerned may be down for good.
  */
 const requestedMembership = ({ resourceType, resourceName, changes }: ConfigsRequest): string | undefined => {
   const [only, ...others] = changes

@@ -10,8 +10,7 @@
  * leaving   gets no new replicas; once its replicas have moved away, it becomes gone
  * gone      may not rejoin
  * ```
- * If the config is not set, a node that the others were started with (`--peer`) is a voter, and any other node is
- * unknown.
+ * If the config is not set, a node that the other nodes list in `--peer` is a voter, and any other node is unknown.
  *
  * Other modules act on the value: `controller/Decommission` moves partitions away, and `node/VoterPlan` changes the
  * voters.
@@ -26,7 +25,8 @@ export type DesiredMembership = (typeof DESIRED_MEMBERSHIPS)[number]
 
 export const desiredMembershipOf = (image: MetadataImage, node: number): DesiredMembership | undefined => {
   const value = image.brokerConfigs.get(String(node))?.get(MEMBERSHIP_CONFIG)
-  // A decommission request may be applied after the node was unregistered. That must not bring the node back.
+  // Treat an unregistered node as gone. A decommission request may be applied after the node was unregistered, and must
+  // not bring the node back.
   if (value === "leaving" && !image.brokers.has(node)) return "gone"
   return DESIRED_MEMBERSHIPS.find((known) => known === value)
 }

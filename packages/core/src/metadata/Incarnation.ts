@@ -2,13 +2,14 @@
  * Incarnation numbers, which identify one process run of a node. The number combines the start count of the data
  * directory with a random part.
  *
- * The count orders runs, but cannot always tell them apart. If a copy of a directory is restored after the node has
- * started once more from the original, the copy reaches the same count. It would pass for the lost process, and could
- * lead that process's epoch without the records that it had acknowledged (rules 18 and 19). The random part makes the
- * two numbers differ, so the second process is rejected.
+ * The count orders runs, but cannot always tell them apart. Suppose that a directory is copied, the node starts once
+ * more from the original, and the copy is then restored. The next start has the same count as the previous one. The new
+ * process would pass for the previous process, and could lead in its epoch without the records that the previous
+ * process had acknowledged (rules 18 and 19). The random part makes the two numbers differ, so the new process is
+ * rejected.
  *
- * A rejected process must record the rejection in its directory and never start from it again, because its next start
- * would have a higher number.
+ * A rejected process must record the rejection in its directory and never start from that directory again, because the
+ * next start would have a higher count and be accepted.
  */
 import { assert } from "../base/Assert.ts"
 import type { Prng } from "../base/Prng.ts"

@@ -2,8 +2,9 @@
  * Tracks which metadata commands every node supports. A node stops if it meets a command that is newer than its
  * release, so a new command is proposed only once all nodes have registered with a release that supports it.
  *
- * A node advertises its command level in its registration, as a pseudo-endpoint that is never given to clients. This
- * works with older nodes because they preserve endpoints with unknown names.
+ * A node advertises its command level, a number that says which commands it supports, in its registration. The level is
+ * the port of a pseudo-endpoint that is never given to clients. This works with older nodes because they preserve
+ * endpoints with unknown names.
  */
 import type { SecurityCommand } from "./Command.ts"
 import type { EndpointImage, MetadataImage } from "./MetadataImage.ts"

@@ -14,15 +14,17 @@ import type { ReassignmentState } from "./ReassignmentState.ts"
 
 export interface PartitionImage {
   readonly partition: number
-  /** The log id of this partition's WAL records. It is assigned by `replay` and never reused. */
+  /** The id that tags this partition's records in the WAL. It is assigned by `replay` and never reused. */
   readonly logId: number
-  /** The replica set in order of preference, including learners. */
+  /** The replica set in order of preference, including learners (see `adding`). */
   readonly replicas: ReadonlyArray<number>
   /**
    * The directory id of each replica, parallel to `replicas`. A wiped disk is a different replica (rule 18).
    *
    * **Shape** The id that the node had registered when the replica was created, or "" until the node first registers.
-   * **Gotchas** A counted replica keeps its directory id forever. A learner follows its node to a new directory.
+   *
+   * **Gotchas** A replica that counts toward the quorum keeps its directory id forever. A learner's id changes if its
+   * node registers with a new directory.
    */
   readonly directories: ReadonlyArray<string>
   /** The in-sync set, used for clients and `min.insync.replicas`. The safety of a commit never depends on it. */
@@ -32,17 +34,20 @@ export interface PartitionImage {
   readonly leaderEpoch: number
   /** Whether the leader of `leaderEpoch` was elected without a quorum, so that records may have been lost (rule 21). */
   readonly unclean: boolean
-  /** Incremented when the counted replicas change, when a learner is added, and when `move.pending` changes. */
+  /**
+   * The version of the replica set. It is incremented when the replicas that count toward the quorum change, when a
+   * learner is added, and when `move.pending` changes.
+   */
   readonly configVersion: number
   /** The learners: replicas that receive the log but do not count toward any quorum. */
   readonly adding: ReadonlyArray<number>
   /**
-   * The end offset of the command that added each learner, parallel to `adding`. A local log that was created earlier
-   * belongs to a previous assignment of the replica, which a node that loads a snapshot cannot detect otherwise. 0 if
-   * the snapshot came from a release that did not record it.
+   * The end offset of the command that added each learner, parallel to `adding`. A node compares it with the offset at
+   * which it created its local log, to detect a log left from an earlier assignment. A node that loads a snapshot has
+   * no other way to tell. The value is 0 if the snapshot came from a release that did not record it.
    */
   readonly addedAt: ReadonlyArray<number>
-  /** The counted replicas that are not in `target`. Used to display a reassignment in progress. */
+  /** The replicas that count toward the quorum but are not in `target`. Used to display a reassignment in progress. */
   readonly removing: ReadonlyArray<number>
   /** The target replica set of a reassignment, in order of preference. Empty if there is no reassignment. */
   readonly target: ReadonlyArray<number>
@@ -77,7 +82,7 @@ export interface EndpointImage {
 
 export interface BrokerImage {
   readonly nodeId: number
-  /** Increases with each start of the node. */
+  /** The id of the node's process run. It increases with each start of the node. */
   readonly incarnation: number
   /** Generated when the data directory is formatted, so a wiped disk is a different replica. */
   readonly directoryId: string
@@ -97,7 +102,10 @@ export interface AppliedCommand {
 
 export type CommandResult =
   | { readonly _tag: "Applied" }
-  /** The command was rejected when applied, because the state had changed since it was decided. It had no effect. */
+  /**
+   * The command was rejected when applied, because the metadata had changed since the command was built. It had no
+   * effect.
+   */
   | { readonly _tag: "Rejected"; readonly errorCode: number; readonly message: string }
   | { readonly _tag: "ProducerIds"; readonly first: number; readonly count: number }
   /**

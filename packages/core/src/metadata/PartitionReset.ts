@@ -37,13 +37,16 @@ const isRemoved = (image: MetadataImage, node: number): boolean => {
 const isLost = (image: MetadataImage, { node, directoryId }: ReplicaId): boolean =>
   isRemoved(image, node) || image.brokers.get(node)!.directoryId !== directoryId
 
-/** Finds a learner on a running node. It has a prefix of the lost log, which is better than nothing. */
+/**
+ * Finds a learner (a replica that was still being added) on a running node. Its partial copy of the lost log is better
+ * than nothing.
+ */
 const survivingLearner = (image: MetadataImage, partition: PartitionImage): ReplicaId | undefined =>
   learners(partition).find((learner) => isLive(image.brokers, learner))
 
 /**
- * A hint for the operator. The metadata does not show whether a replica has stopped, and a stopped replica is never
- * elected.
+ * A hint for the operator that covers both possible causes, because the metadata does not show whether a replica has
+ * stopped. A stopped replica is never elected.
  */
 const ELECTION_HINT =
   ' If "cluster status" reports replica-failed for it, repair it first (docs/failures.md, "A damaged replica"). To elect a replica that has not failed, set unclean.leader.election.enable=true.'
@@ -72,8 +75,8 @@ export const decideReset = (
 ): Decision<ResetPlan> => {
   const problem = obstacle(image, partition)
   if (problem !== undefined) return reject(ErrorCode.ELECTION_NOT_NEEDED, problem)
-  // Ignore the release of a node that is down and being removed: its removal cannot finish until this partition is
-  // reset.
+  // All nodes must support the command, except a node that is down and being removed: its removal cannot finish until
+  // this partition is reset.
   const old = nodesWithout(image, { _tag: "ResetPartition" }).filter((node) => !isRemoved(image, node))
   if (old.length > 0) {
     return reject(

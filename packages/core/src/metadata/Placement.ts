@@ -1,16 +1,16 @@
 /**
  * Replica placement for new partitions, as a pure function of the registered brokers.
  *
- * Placement is round-robin. The leader of partition p is the p-th live broker from the start position, and its
- * followers are the next brokers in the ring, so three partitions on three nodes get [1,2,3], [2,3,1], [3,1,2]. If
- * racks are configured, the ring alternates between racks, and a partition uses every rack once before it uses any rack
- * twice. Each lap of the ring rotates the followers. The first follower takes over when the leader fails, so rotating
- * prevents one neighbor from inheriting all of a node's partitions.
+ * Placement is round-robin over a ring of brokers. The leader of partition p is the p-th live broker from the start
+ * position, and its followers are the next brokers in the ring, so three partitions on three nodes get [1,2,3],
+ * [2,3,1], [3,1,2]. If racks are configured, the ring alternates between racks, and a partition uses every rack once
+ * before it uses any rack twice. The order of the followers rotates with each lap of the ring. The first follower takes
+ * over when the leader fails, so rotating prevents one neighbor from inheriting all of a node's partitions.
  *
  * Fenced brokers also get replicas if there are not enough live brokers, so a brief outage does not block topic
- * creation. Such a replica is counted from the start, and has an empty log when its node returns, like any replica that
- * has received nothing yet. A majority is therefore placed on live brokers first, because the partition could not
- * commit otherwise.
+ * creation. Such a replica counts toward the quorum from the start, and begins with an empty log when its node returns.
+ * A majority of the replicas is therefore placed on live brokers first, because the partition could not commit
+ * otherwise.
  */
 import { assert } from "../base/Assert.ts"
 import type { NewPartition } from "./Command.ts"

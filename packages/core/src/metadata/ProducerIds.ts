@@ -1,10 +1,10 @@
 /**
- * The starting point of a cluster's producer ids.
+ * The starting point of a cluster's producer ids, which differs between clusters.
  *
  * A producer keeps its id while brokers come and go. If a broker is reset at the same address, as in tests, on laptops
  * and in containers without a volume, the old broker's producers keep writing to the new broker. If both clusters
- * counted from 0, two producers would share an id, and the records of one would be mistaken for retries of the other:
- * acknowledged but lost.
+ * counted from 0, two producers would share an id. One producer's records would be mistaken for the other's retries,
+ * and be acknowledged but lost.
  *
  * By design, the starting point is not in the metadata image. The image counts from 0, and the starting point is added
  * when ids are handed out. Existing clusters therefore need no migration and never reuse their older ids.

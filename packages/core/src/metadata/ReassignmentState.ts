@@ -1,6 +1,7 @@
 /**
- * The state of a reassignment that the image stores in addition to its target. A new controller needs all of it, so
- * none of it can be volatile.
+ * The state of a reassignment that the metadata image stores in addition to its target, so that a new controller can
+ * continue it. Counted replicas are the replicas that count toward the quorum. A learner is a new replica that does not
+ * count yet.
  */
 import type { PartitionOp } from "./Command.ts"
 import type { PartitionImage } from "./MetadataImage.ts"

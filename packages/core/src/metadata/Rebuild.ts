@@ -3,7 +3,8 @@
  * when that is complete.
  *
  * The node discards all of its replicas at once. That is lossless only if, for each of its partitions, every other
- * counted replica is healthy: a committed record may exist only on this node and any one of the others.
+ * replica in the quorum is healthy. The reason is that a committed record may exist only on this node and one other,
+ * and that could be any of them.
  */
 import type { ReplicaId } from "../replication/AppendRequest.ts"
 import type { MetadataImage, PartitionImage } from "./MetadataImage.ts"
@@ -21,7 +22,10 @@ export interface RebuildPlan {
   readonly obstacle: Obstacle | null
   /** The log ids of the partitions that have a replica on the node. */
   readonly streams: ReadonlyArray<number>
-  /** The nodes that host the other replicas. Only each of those nodes knows whether its own replicas have failed. */
+  /**
+   * The nodes that host the other replicas. The caller must ask each of them, because only a node itself knows whether
+   * its replicas have failed.
+   */
   readonly sources: ReadonlyArray<number>
 }
 
@@ -96,7 +100,7 @@ export const rebuildState = (
   return state
 }
 
-/** Returns whether the new copy is counted, or the partition has finished moving to other nodes. */
+/** Returns whether the new copy counts toward the quorum, or the partition has finished moving to other nodes. */
 const isRebuilt = (partitionImage: PartitionImage, { node, directoryId }: ReplicaId): boolean =>
   partitionImage.replicas.includes(node)
     ? countedReplicas(partitionImage).some((one) => one.node === node && one.directoryId === directoryId)

@@ -1,11 +1,11 @@
 /**
- * Metadata replay: applies a command to an image, and returns the next image and what changed. It is total and
- * deterministic: all nodes that apply the same entries get the same image, whatever their configuration, clock or
- * version of `decide`.
+ * Metadata replay: applies a command to a metadata image, and returns the next image and what changed. Replay has a
+ * result for every command and is deterministic: all nodes that apply the same entries get the same image, whatever
+ * their configuration, clock or request validation (`Decide`).
  *
- * A command is decided against an image that may not include commands still in flight, so its preconditions are checked
+ * A command is built from an image that may not include commands still in flight, so its preconditions are checked
  * again here (the name is free, the epoch is current). If they fail, the command has no effect and its result is
- * `Rejected`. Checks that only `decide` can make (limits, config values) are not repeated.
+ * `Rejected`. Checks that only `Decide` can make (limits, config values) are not repeated.
  *
  * `ReplayNodes` handles nodes, `ReplayPartitions` partitions, `ReplayConfigs` configs and quotas, and `ReplaySecurity`
  * ACLs and credentials.

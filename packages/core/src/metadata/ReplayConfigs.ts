@@ -1,6 +1,6 @@
 /**
- * Replay of config and client quota changes. Like the rest of `replay`, it is total and deterministic. It rechecks only
- * that the topic still exists.
+ * Replay of config and client quota changes. Like the rest of `replay`, it is deterministic and has a result for every
+ * command. It rechecks only that the topic still exists.
  */
 import { HashMap, Option } from "effect"
 import { listElements } from "../config/ConfigDefinition.ts"
@@ -70,8 +70,9 @@ const alterNamed = (all: Named, { resource, changes }: AlterConfigs): Named => {
 }
 
 /**
- * Returns the overrides after the changes. `inherited` gives the starting value of a list that has no override.
- * `decide` resolves such a change into a SET, so that replay depends only on the image.
+ * Returns the overrides after the changes. `inherited` gives the starting value for an APPEND or SUBTRACT on a list
+ * that has no override. `DecideConfigs` turns such a change into a SET, so that replay depends only on the metadata
+ * image.
  */
 export const changedConfigs = (
   overrides: ReadonlyMap<string, string>,

@@ -1,7 +1,7 @@
 /**
  * Replay of node registrations and fences. The same command also updates the affected partitions: a fenced node leaves
- * the in-sync sets, and a learner follows its node to a new disk. Elections follow later, in a `PartitionOps` command
- * from the controller.
+ * the in-sync sets, and a learner (a replica that is still being added) moves to its node's new disk. Elections follow
+ * later, in a `PartitionOps` command from the controller.
  */
 import { ErrorCode } from "../model/ErrorCode.ts"
 import type { FenceNode, RegisterNode } from "./Command.ts"
@@ -12,8 +12,8 @@ import { APPLIED, type Outcome, rejected } from "./Outcome.ts"
 import { movedDirectories, replicasOn, withoutInSync } from "./ReplayPartitions.ts"
 
 /**
- * Registers a node, which also unfences it. The controller then holds new elections for the partitions that it led
- * (rule 19).
+ * Registers a node, which also unfences it. After a restart, the controller holds new elections for the partitions that
+ * the node led (rule 19).
  */
 export const registerNode = (image: MetadataImage, command: RegisterNode, endOffset: number): Outcome => {
   const { nodeId, incarnation, directoryId, endpoints, rack } = command
@@ -23,7 +23,7 @@ export const registerNode = (image: MetadataImage, command: RegisterNode, endOff
     isOlder ||
     (known !== undefined && known.incarnation !== incarnation && isSameStart(known.incarnation, incarnation))
   ) {
-    // Rules 18 and 20.
+    // Reject an older incarnation (process run), or a restored copy of the disk (rules 18 and 20).
     return rejected(
       ErrorCode.DUPLICATE_BROKER_REGISTRATION,
       `Node ${nodeId} has registered with incarnation ${known.incarnation}, and ${incarnation} is not newer: ` +
@@ -73,8 +73,9 @@ export const fenceNode = (image: MetadataImage, command: FenceNode): Outcome => 
 }
 
 /**
- * Unregisters a node. This also forgets the incarnation that keeps a restored old disk out (rule 18), so the node must
- * have no replicas. Otherwise an old copy of its disk could rejoin under its id and pass for a valid replica.
+ * Unregisters a node, which must have no replicas. Unregistering drops the node's incarnation number, which is what
+ * keeps a restored old disk out (rule 18). If the node still had replicas, an old copy of its disk could rejoin and
+ * pass for a valid replica.
  */
 export const unregisterNode = (image: MetadataImage, nodeId: number): Outcome => {
   if (!image.brokers.has(nodeId)) {

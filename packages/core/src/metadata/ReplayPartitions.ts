@@ -1,16 +1,17 @@
 /**
  * Replay of partition changes: the preconditions of a `PartitionOp`, and the effects of a node change on the node's
- * partitions.
+ * partitions. Counted replicas are the replicas that count toward the quorum. A learner is a new replica that does not
+ * count yet.
  *
  * | rule | implemented in |
  * |---|---|
- * | 13, 19 an election needs the current epoch, a counted replica, its directory and a live broker | `electionApplies`
- * |
+ * | 13, 19 an election needs the current epoch and a counted replica that is up, on its own disk | `electionApplies` |
  * | 17 one counted replica changes at a time, never the leader, and never with an election | `replicasApply` |
  * | 18 a counted replica keeps its directory; a learner follows its node | `directoriesAfter`, `movedDirectories` |
  * | 30 in-sync sets contain only counted replicas that are not fenced | `withinCounted`, `withoutInSync` |
  *
- * Only the controller knows whether a majority promised and whether the leader confirmed, so neither is checked here.
+ * Only the controller knows whether a majority took part in an election and whether the leader confirmed the replica
+ * set, so neither is checked here.
  */
 import { HashMap } from "effect"
 import { assert } from "../base/Assert.ts"
@@ -37,7 +38,7 @@ export const newPartitions = (
     logId: image.nextLogId + i,
     replicas: partition.replicas,
     directories: partition.replicas.map((node) => image.brokers.get(node)?.directoryId ?? ""),
-    // A node that was fenced after the command was decided is not in sync (rule 30).
+    // Leave out any node that was fenced after the command was built (rule 30).
     isr: partition.isr.filter((node) => image.brokers.get(node)?.fenced !== true),
     leader: partition.leader,
     leaderEpoch: 0,
@@ -119,8 +120,8 @@ const replicasApply = (op: PartitionOp, partition: PartitionImage): boolean => {
   const gained = after.filter((node) => !before.includes(node))
   const lost = before.filter((node) => !after.includes(node))
   if (gained.length + lost.length === 0) return true
-  // Rule 17: change one replica at a time. Never together with an election, whose promises came from the old set, and
-  // never while offline, when no leader has confirmed.
+  // Rule 17: change one replica at a time. Never change one together with an election, because the election's majority
+  // came from the old set. Never change one while the partition is offline, because no leader has confirmed the set.
   if (gained.length + lost.length > 1 || op.election !== null || partition.leader === -1) return false
   // Rule 17: the current leader cannot be removed.
   if (lost.includes(partition.leader)) return false
@@ -163,9 +164,11 @@ const changedPartition = (
   const flipped = [...counted, ...before].find((node) => counted.includes(node) !== before.includes(node))
   const sameCounted = flipped === undefined
   const move = reassignmentAfter(partition, op, flipped)
-  // A change of `pending` raises the version, so that a confirmation always refers to the current joint quorum.
+  // A change of `pending` (the announced next replica change) raises the version, so that the leader must confirm again
+  // under the new quorum.
   const samePending = (move?.pending ?? NO_NODE) === pendingOf(partition)
-  // A replica that is removed and added again starts from scratch. The version distinguishes the two assignments.
+  // Adding a learner raises the version too. A replica that is removed and added again starts from scratch, and the
+  // version distinguishes the two assignments.
   const sameLearners = adding.every((node) => partition.adding.includes(node))
   const next: PartitionImage = {
     ...partition,
@@ -208,7 +211,7 @@ const directoriesAfter = (
     return at >= 0 ? partition.directories[at]! : (brokers.get(node)?.directoryId ?? "")
   })
 
-/** Restricts the in-sync set to counted replicas whose node is up with the counted disk. */
+/** Restricts the in-sync set to counted replicas whose node is up and has the disk that holds the replica. */
 const withinCounted = (partition: PartitionImage, brokers: Brokers): PartitionImage => {
   const may = countedReplicas(partition).filter((replica) => mayBeInSync(brokers, replica))
   return { ...partition, isr: partition.isr.filter((node) => may.some((replica) => replica.node === node)) }

@@ -39,8 +39,8 @@ export const leaderReplica = (partition: PartitionImage): ReplicaId | null => {
 }
 
 /**
- * Returns how many of `counted` replicas must promise before a leader can be elected. No topic config lowers this (rule
- * 26).
+ * Returns the size of a majority of `counted` replicas. An election needs this many responses, and no topic config
+ * lowers that (rule 26).
  */
 export const majorityOf = (counted: number): number => Math.floor(counted / 2) + 1
 

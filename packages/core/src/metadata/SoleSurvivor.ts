@@ -82,8 +82,8 @@ export const soleSurvivorImage = (
     partitions: topic.partitions.map((partitionImage) => placedOn(partitionImage, self, offset))
   }))
   const broker = image.brokers.get(self.node)
-  // Reset the incarnation, because the directory may be an old copy with a lower start count than the old cluster had
-  // seen.
+  // Reset the incarnation number, which is based on the directory's start count. The directory may be an old copy with
+  // a lower count than the old cluster had seen.
   const own = broker && { ...broker, directoryId: self.directoryId, incarnation: 0, fenced: false }
   const configs = new Map(image.brokerConfigs.get(String(self.node))).set(MEMBERSHIP_CONFIG, "voter")
   return image.with({
@@ -99,7 +99,7 @@ export const soleSurvivorImage = (
 
 /**
  * Records the topic's replication factor, so that the controller restores it when nodes join. Internal topics take
- * theirs from the broker configs.
+ * their factor from the broker configs.
  */
 const withWantedReplicas = (topic: TopicImage): TopicImage["configs"] => {
   const count = topic.partitions.reduce(

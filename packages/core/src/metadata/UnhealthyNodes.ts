@@ -4,7 +4,7 @@
  * An unhealthy node is not fenced, so it keeps serving reads for partitions that no other node can lead. The controller
  * records the problem in the node's registration, as a pseudo-endpoint that is never given to clients. Older releases
  * preserve unknown endpoints, so all nodes apply the change identically. After a restart, the node registers without
- * it.
+ * that endpoint.
  */
 import type { RegisterNode } from "./Command.ts"
 import type { BrokerImage, PartitionImage } from "./MetadataImage.ts"
@@ -40,8 +40,8 @@ export const registrationWithDiskProblem = (broker: BrokerImage, problem: DiskPr
 }
 
 /**
- * Returns whether a majority of the partition's replicas can store records without the nodes that match `isOut`. Only
- * then would a new leader help.
+ * Returns whether a majority of the partition's replicas can store records without the nodes that match `isOut`. If
+ * not, replacing the leader would not help.
  */
 export const isWritableWithout = (
   brokers: Brokers,

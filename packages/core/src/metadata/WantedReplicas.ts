@@ -2,10 +2,10 @@
  * The desired replication factor of a topic that has fewer replicas because there are too few nodes. It is stored as a
  * chronik-effect-specific topic config, which clients can neither see nor change.
  *
- * The config is written when a node leaves and no other node can take its replicas. Kafka's internal topics are created
- * with as many replicas as there are nodes, and take their desired factor from the broker configs.
- * `controller/ReplicationIncrease` adds the missing replicas when nodes join. If an operator explicitly reduces a topic's
- * replicas, that becomes the desired factor.
+ * The config is written when a node leaves and no other node can take its replicas. Kafka's internal topics may be
+ * created with fewer replicas than configured, and take their desired factor from the broker configs.
+ * `controller/ReplicationIncrease` adds the missing replicas when nodes join. If an operator explicitly reduces a
+ * topic's replicas, the new number becomes the desired factor.
  */
 import type { BrokerConfig } from "../config/BrokerConfig.ts"
 import { type AlterConfigs, ConfigOp, ConfigResource } from "./Command.ts"

@@ -3,10 +3,10 @@
  *
  * **An acknowledged request survives a controller failover.** A requested reassignment is volatile until it is in the
  * metadata, so it is acknowledged only then. If the controller steps down first, or a message is lost, the submitting
- * node retries until the request times out. A request may therefore be started twice, which is harmless.
+ * node retries until the request times out. A request may therefore be started twice, which is safe.
  *
- * `core/controller` carries out the requests. Changes to the members of the metadata quorum are handled elsewhere, and
- * are not resent if the response is lost.
+ * `core/controller` carries out the requests. Requests that change the members of the metadata quorum go to
+ * `changeQuorum` instead, and are not resent if the response is lost.
  */
 import type { Controller } from "../controller/Controller.ts"
 import { ErrorCode } from "../model/ErrorCode.ts"
@@ -95,14 +95,14 @@ export class AdminRequests {
       return
     }
     this.#submitted.delete(id)
-    // The response to an earlier attempt was lost, and the retry found the work already done.
+    // Report success if a retry finds the work already done: the response to an earlier attempt was lost.
     const isDone = errorCode === ErrorCode.NO_REASSIGNMENT_IN_PROGRESS && submitted.attempts > 1
     submitted.respond(isDone ? ErrorCode.NONE : errorCode)
   }
 
   /**
-   * Executes a request on the controller's node. NOT_CONTROLLER means that it had no effect and should be sent to
-   * another node.
+   * Executes a request on the controller's node. NOT_CONTROLLER means that the request had no effect and should be sent
+   * to another node.
    */
   execute(order: AdminRequest, respond: AdminCallback): void {
     this.#host.cover(`operator ${order._tag}`)

@@ -6,8 +6,8 @@ import { storesRecords } from "../metadata/UnhealthyNodes.ts"
 import type { Assignment } from "../replication/Assignment.ts"
 
 /**
- * Caps `min.insync.replicas` at the size of the current or target replica set, whichever is larger. A lost replica
- * still counts.
+ * Caps `min.insync.replicas` at the size of the current or target replica set, whichever is larger. Using the target
+ * keeps the minimum unchanged while a lost replica is being replaced.
  */
 const minInSyncOf = ({ replicas, target }: PartitionImage, configured: number): number =>
   Math.min(configured, Math.max(replicas.length, target.length))
@@ -37,8 +37,8 @@ export const assignmentOf = (
 }
 
 /**
- * Returns whether two partition images give the same assignment. In-sync sets are ignored: a fence changes thousands of
- * them, and replicas need not know.
+ * Returns whether two partition images give the same assignment. In-sync sets are ignored, because fencing a node
+ * changes thousands of them and replicas do not need those changes.
  */
 export const hasSameAssignment = (a: PartitionImage, b: PartitionImage): boolean =>
   a.leaderEpoch === b.leaderEpoch &&

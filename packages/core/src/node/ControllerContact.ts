@@ -3,12 +3,13 @@
  * records, because other nodes may have taken over its partitions.
  *
  * A heartbeat response proves contact only as of when the *request* was sent, because a node that was paused finds old
- * responses in its sockets. A node that regains contact has also missed decisions, so it counts as in contact only once
- * its metadata reaches the controller's offset.
+ * responses in its sockets. A node that regains contact has also missed metadata changes, so it counts as in contact
+ * only once its metadata reaches the controller's offset.
  *
- * Other nodes may take over before the session expires: a controller does not wait that long if it loses the node's
- * connection, or if it replaces that node as controller. No data is lost, because the old leader no longer has a
- * quorum. But from then on, the old leader may not know everything that its clients have done.
+ * Other nodes may take over before the session expires (see `isDoubtful`). The controller fences a node early if it
+ * loses the node's connection, or if that node was the previous controller. No data is lost, because the old leader no
+ * longer has a quorum. But from then on, the old leader may be unaware of requests that its clients sent to the new
+ * leader.
  */
 export class ControllerContact {
   readonly #sessionMs: number

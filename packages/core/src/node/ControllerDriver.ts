@@ -1,7 +1,8 @@
 /**
  * Connects a node to the controller, and drives the controller itself while this node leads the metadata log. It
- * handles registration, heartbeats, promises, leadership transfers and admin requests. It makes no decisions of its
- * own; it only routes messages between the state machines.
+ * handles registration, heartbeats, leadership transfers, admin requests and promise requests. In a promise request,
+ * the controller asks a replica to reject older leader epochs and report its log position. The driver makes no
+ * decisions of its own; it only routes messages between the state machines.
  *
  * **Usage** Call `applied` after each metadata entry, and `termOpened` once the first entry of this node's term is
  * applied. Call `pump` after any input, and `tick` at `nextDeadline`.
@@ -43,7 +44,8 @@ export type Proposed = (errorCode: ErrorCode, result: CommandResult | null) => v
 export interface DriverPorts extends AdminRequestPorts {
   readonly term: () => number
   /**
-   * On the metadata leader, returns the send time of the last request with which a majority confirmed its leadership.
+   * Returns when this node last had its metadata leadership confirmed: the send time of the last request that a
+   * majority responded to.
    */
   readonly confirmedMs: () => number
   readonly image: () => MetadataImage
@@ -100,7 +102,7 @@ export class ControllerDriver {
   #heartbeatTarget = -1
   readonly #contact: ControllerContact
   readonly #disk: OwnDisk
-  /** The controller and term that the full set of reports was sent, or is being sent, to. */
+  /** The controller and term to which all reports have been sent, or are being sent. */
   #reportedTo = ""
   /**
    * Whether the controller accepts heartbeats, so that new reports can be sent without waiting for the next interval.
@@ -274,8 +276,8 @@ export class ControllerDriver {
   }
 
   /**
-   * Returns the send time to echo in a heartbeat response. For this node's own heartbeat, that is capped at the last
-   * quorum confirmation: if the node was paused, another node may lead the metadata log by now.
+   * Returns the send time to echo in a heartbeat response. For this node's own heartbeat, the time is capped at the
+   * last quorum confirmation, because another node may lead the metadata log by now if this node was paused.
    */
   #echoedSendMs(from: number, askedMs: number): number {
     return from === this.#host.node ? Math.min(askedMs, this.#ports.confirmedMs()) : askedMs
@@ -323,8 +325,8 @@ export class ControllerDriver {
   }
 
   /**
-   * Gives up leadership by making a promise, which takes effect before it is durable. This is always safe, because no
-   * election counts this promise.
+   * Gives up leadership of a partition by promising a higher epoch, which takes effect before the promise is durable.
+   * This is always safe, because no election counts this promise.
    */
   #resign({ topicId, partition }: Pick<PartitionReport, "topicId" | "partition">, epoch: number): void {
     const { replicas } = this.#ports
@@ -398,8 +400,8 @@ export class ControllerDriver {
     if (this.#registering || this.#ports.leader() === undefined) return false
     const { node, incarnation, directoryId } = this.#host
     const image = this.#ports.image()
-    // The node has left and is only waiting to be removed as a voter. It registers again only if a command decided
-    // earlier has given it a replica.
+    // Do not register a node that has left and is only waiting to be removed as a voter, unless an earlier command has
+    // given it a replica.
     if (desiredMembershipOf(image, node) === "gone" && replicasOn(image, node) === 0) return false
     this.#registering = true
     const { endpoints, rack } = this.#ports.registration

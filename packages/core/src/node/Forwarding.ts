@@ -115,7 +115,8 @@ export class Forwarding {
       write.retryMs = this.#host.nowMs() + this.#options.retryMs
       return
     }
-    // A node whose registration is rejected gets no more metadata, so it would wait forever.
+    // Complete a rejected registration without waiting for the local image. The node gets no more metadata, so it would
+    // wait forever.
     const isUnwanted = write.command._tag === "RegisterNode" && result?._tag === "Rejected"
     if (errorCode !== ErrorCode.NONE || isUnwanted) return this.#complete(write, errorCode, result, endOffset)
     write.applied = true

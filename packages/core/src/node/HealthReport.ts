@@ -12,8 +12,8 @@ import type { Problem } from "./Problem.ts"
 export const HEALTH_KEY = "chronik.health"
 
 /**
- * The maximum lag of a healthy follower. A follower that lags more would delay writes noticeably if another replica
- * stopped.
+ * The maximum lag of a healthy follower. A follower that lags more would delay writes noticeably if the quorum came to
+ * depend on it.
  */
 export const FOLLOWER_LAG_MS_MAX = 2_000
 
@@ -43,7 +43,7 @@ export const partitionHealth = <D>(
     const progress = replica.progress(node)
     // The leader itself.
     if (progress === undefined) return true
-    // Nothing is known about a follower that has not responded in this epoch, or since its connection broke.
+    // Count a follower as lagging if it has not responded in this epoch, or since its connection broke.
     if (progress.mode === "probe" || progress.match?.epoch !== replica.epoch) return false
     return progress.match.offset === replica.logEndOffset || nowMs - progress.lastCaughtUpMs <= FOLLOWER_LAG_MS_MAX
   }

@@ -21,17 +21,17 @@ export interface LogRead<D> {
  */
 export interface ReplicaShell<D> {
   /**
-   * Appends a write to the write-ahead log and applies it to the partition's log. The shell calls `Hosting.durable`
-   * once this write and all earlier writes are durable.
+   * Appends a write to the write-ahead log and applies it to the partition's log. The shell calls
+   * `HostedReplicas.durable` once this write and all earlier writes are durable.
    */
   readonly write: (sequence: number, write: ReplicaWrite<D>) => void
-  /** See `Outbox.save`. */
+  /** Saves records before a truncation discards them. See `Outbox.save`. */
   readonly save?: (discard: Discard, frame: AppendRequest<D>) => SaveState
   /** Returns the offset below which the log exists only in segment files. It is always a batch boundary. */
   readonly tailOffset: () => number
   /**
    * Reads whole batches for a send plan. Returns undefined if they are not available yet; the shell then calls
-   * `Hosting.sendable` for the peer once they are.
+   * `HostedReplicas.sendable` for the peer once they are.
    */
   readonly read: (plan: SendPlan) => LogRead<D> | undefined
   /** Returns the state derived from the records before the log start offset (rules 7 and 22). */
@@ -56,7 +56,7 @@ export interface ReplicaShell<D> {
   readonly transferAborted?: () => void
   /**
    * Reports that the replica has failed. `defect` is the exception that its code threw, if any. The handler may call
-   * `Hosting.fail`. If there is no handler, the exception propagates to the caller of `Hosting`.
+   * `HostedReplicas.fail`. If there is no handler, the exception propagates to the caller of `HostedReplicas`.
    */
   readonly failed?: (failure: ReplicaFailure, defect?: unknown) => void
   /** Reports that the node no longer hosts this replica as of metadata offset `at`. Its log is never read again. */
@@ -75,7 +75,7 @@ export class HostedReplica<D, S extends ReplicaShell<D> = ReplicaShell<D>> {
   leads: number | undefined
   /** The latest report of each kind. Heartbeats repeat them until the epoch ends. */
   readonly reports = new Map<string, PartitionReport>()
-  /** The state machine's deadline in the timer heap of its `Hosting`. */
+  /** The state machine's deadline in the node's timer heap. */
   deadline: DeadlineHandle<HostedReplica<D, S>> | undefined
   /** Whether the replica has had an input since its deadline was last checked. */
   isTouched = false

@@ -3,14 +3,15 @@
  * their messages to peers and the controller.
  *
  * It sits between the metadata image and the state machines in `core/replication`. It creates and drops replicas, turns
- * images into assignments, keeps promises that outlive a replica, sends the leaders' data to their followers, and
- * collects reports. It makes no replication decisions and holds no log data; each replica's `ReplicaShell` owns its
- * log.
+ * images into assignments, sends the leaders' data to their followers, and collects reports. It also remembers each
+ * replica's promise (the lowest leader epoch that the replica still accepts) after the replica is dropped. It makes no
+ * replication decisions and holds no log data: each replica's I/O side, its `ReplicaShell`, owns the log.
  *
  * **Each log is tied to the metadata offset at which it was created or dropped** (`since`). A restart replays old
- * entries, so a removal that was later undone must not drop the log, and an old creation must not revive a dropped log.
- * A log that predates the addition of its node is dropped: a snapshot has skipped its removal, and other replicas may
- * have compacted away tombstones that it lacks.
+ * metadata entries, so a removal that was later undone must not drop the log, and an old creation must not revive a
+ * dropped log. A log is also dropped if it is older than the entry that last added this node to the partition. That
+ * happens if a snapshot skipped the node's removal, and the log may then have missed tombstones that other replicas
+ * have compacted away.
  *
  * **An exception from a state machine or its shell fails only that replica** (`fail`), whichever input caused it.
  *
@@ -65,7 +66,7 @@ export interface HostedReplicasPorts<D, S extends ReplicaShell<D>> {
    * anything else in the log.
    */
   readonly created: (hosted: HostedReplica<D, S>, at: number) => void
-  /** Called when the log is dropped at this metadata offset. Its promise is kept (rule 11). */
+  /** Called when the log is dropped at this metadata offset. The replica's promised epoch must be kept (rule 11). */
   readonly dropped: (topicId: string, partition: number, at: number) => void
   /** Sends a message. Must call `sent` once, when the message has been sent or discarded. */
   readonly send: (message: ReplicaMessage<D>, sent: (() => void) | undefined) => void
@@ -79,8 +80,8 @@ export interface HostedReplicasPorts<D, S extends ReplicaShell<D>> {
 }
 
 /**
- * The maximum number of empty append requests (probes) per peer in one `pump`. When a node fails or recovers, every
- * leader probes it.
+ * The maximum number of empty append requests (probes) per peer in one `pump`. The limit spreads the work when a node
+ * fails or recovers, and every leader probes it.
  */
 export const PROBES_MAX = 256
 
@@ -99,7 +100,7 @@ export class HostedReplicas<D, S extends ReplicaShell<D>> implements Outbox<D> {
   readonly #self: ReplicaId
   readonly #options: ReplicaOptions
   readonly #ports: HostedReplicasPorts<D, S>
-  /** Promises outlive the replica object (rule 11). */
+  /** The promised epochs of dropped replicas, which still apply if the replica is created again (rule 11). */
   readonly #promised = new Map<string, number>()
   /**
    * The metadata offsets at which this process created or dropped logs. They override the offsets found on disk at
@@ -114,8 +115,8 @@ export class HostedReplicas<D, S extends ReplicaShell<D>> implements Outbox<D> {
   #events: Array<readonly [Replica<D>, ReplicaEvent, epoch: number]> = []
   readonly #sendable = new Map<number, Set<HostedReplica<D, S>>>()
   /**
-   * Peers with no traffic in either direction since `disconnected`. This avoids repeated work, because each of a peer's
-   * connections reports its own close.
+   * Peers with no traffic in either direction since `disconnected` was called. Further calls for them are ignored,
+   * because each of a peer's connections reports its own close.
    */
   readonly #disconnected = new Set<number>()
   /** The number of probes sent to each peer in the last `pump`. */
@@ -186,8 +187,8 @@ export class HostedReplicas<D, S extends ReplicaShell<D>> implements Outbox<D> {
     const reconfigured = delta.brokerConfigsChanged ? image.topics() : delta.topicConfigsChanged
     for (const topic of reconfigured) for (const p of topic.partitions) this.#assign(topic, p)
     if (delta.brokersChanged) this.#probeRecovered(before, image)
-    // This node's own registration determines which partitions it may lead (rule 19). Changes to learners' directories
-    // were already handled as partition changes.
+    // Reassign all replicas if this node's own registration changed, because it determines which partitions the node
+    // may lead (rule 19). Other nodes' new directories were already handled as partition changes.
     if (image.brokers.get(this.#self.node) === before.get(this.#self.node)) return
     for (const topic of image.topics()) for (const p of topic.partitions) this.#place(topic, p, true)
   }
@@ -220,7 +221,8 @@ export class HostedReplicas<D, S extends ReplicaShell<D>> implements Outbox<D> {
       hosted = this.#open(topic, partition)
       if (hosted === undefined) return
     }
-    // A reset makes a node the leader without making it a learner first.
+    // A node is added as a learner (a replica that is still copying the log), or directly as the leader by a partition
+    // reset.
     const isAdded = partition.adding.includes(node) || (partition.unclean && partition.leader === node)
     if (hosted !== before && mayExist && isAdded) {
       this.#since.set(key, this.#image.offset)
@@ -251,7 +253,7 @@ export class HostedReplicas<D, S extends ReplicaShell<D>> implements Outbox<D> {
     const key = partitionKey(topicId, partition)
     const hosted = this.hosted.get(key)
     if (hosted === undefined) return
-    // This removal is being replayed after a restart, and was undone before the current log was created.
+    // Keep the log if this is an old removal, replayed after a restart, from before the current log was created.
     if ((this.#since.get(key) ?? 0) > this.#image.offset) return
     this.#remove(hosted)
     this.#reportQueue.forget(hosted)
@@ -406,7 +408,7 @@ export class HostedReplicas<D, S extends ReplicaShell<D>> implements Outbox<D> {
         return shell.epochCommitted(event.epoch)
       case "Confirmed":
         shell.confirmed(event.epoch, event.configVersion)
-        // The confirmation is urgent only if a replica change is waiting for it.
+        // Report the confirmation immediately only if a replica change may be waiting for it.
         if (event.configVersion === 0 && hosted.partitionImage?.target.length === 0)
           return this.#reportQueue.routine(hosted)
         return this.#reportQueue.urgent(hosted)
@@ -427,8 +429,8 @@ export class HostedReplicas<D, S extends ReplicaShell<D>> implements Outbox<D> {
       case "Promised":
         return this.#respondToPromises(hosted, event.epoch, event.position)
       case "Forgot":
-        // Ignore this on a learner. It may have restarted from an empty log since that acknowledgement, and it counts
-        // toward no quorum.
+        // Lost records are not a failure on a learner. It may have restarted from an empty log since it acknowledged
+        // them, and it counts toward no quorum.
         if (hosted.partitionImage?.adding.includes(this.#self.node) !== false) return
         return this.fail(hosted, lostAcknowledged(event.acknowledged.offset))
       case "Sendable":
@@ -597,8 +599,8 @@ export class HostedReplicas<D, S extends ReplicaShell<D>> implements Outbox<D> {
   }
 
   /**
-   * Probes recovered nodes immediately. Probes to an unresponsive node back off, and the node is missing from every
-   * quorum until the next probe.
+   * Probes recovered nodes immediately. Otherwise a node would be missing from every quorum until its next scheduled
+   * probe, which may be late because of backoff.
    */
   #probeRecovered(before: MetadataImage["brokers"], image: MetadataImage): void {
     const returned = [...image.brokers.values()].filter((one) => !one.fenced && one !== before.get(one.nodeId))
@@ -610,7 +612,8 @@ export class HostedReplicas<D, S extends ReplicaShell<D>> implements Outbox<D> {
   }
 
   /**
-   * Reports the in-sync sets that include a recovered node. Only the leaders know that its replicas never fell behind.
+   * Reports the in-sync sets that include a recovered node. Only the leaders know that the node's replicas never fell
+   * behind.
    */
   #reportRecovered({ brokers }: MetadataImage): void {
     for (const hosted of this.hosted.values()) {

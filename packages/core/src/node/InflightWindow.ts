@@ -14,8 +14,8 @@ export const INFLIGHT_MAX = 2
 export const WAIT_MS_MAX = 50
 
 /**
- * An in-flight request, tracked by its last append with records. That is enough because a peer persists appends in the
- * order received.
+ * An in-flight request. Only its last append with records is tracked, because a peer persists appends in the order
+ * received.
  */
 interface InflightRequest<H> {
   readonly sender: H
@@ -77,7 +77,7 @@ export class InflightWindow<H> {
     empty(this.#sending)
   }
 
-  /** Returns when a blocked peer can be sent to again, even if it never responds. */
+  /** Returns the time at which sending to a blocked peer may resume, even if the peer never responds. */
   unblocksAtMs(node: number): number {
     return this.#peers.get(node)?.unacknowledged[0]?.untilMs ?? Number.NEGATIVE_INFINITY
   }
