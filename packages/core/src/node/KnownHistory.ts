@@ -2,12 +2,12 @@
  * Fork detection: detects that the cluster's metadata log has lost entries that this node has acted on.
  *
  * That happens when a voter is restored from a volume snapshot and forms a majority with a lagging voter. The cluster
- * then assigns the same leader epochs and log ids a second time, so this node could no longer tell its records from the
- * leader's. It must not let the leader replace such entries.
+ * then assigns the same leader epochs and log ids a second time, so this node could no longer tell its own records from
+ * the leader's. The node therefore must not let the leader replace such entries.
  *
- * The commit index is lost on restart, but the partition logs give a lower bound for it: a log contains an epoch only
- * if the entry that started the epoch was committed. Other lost entries, such as fences, endanger no records and are
- * truncated like any uncommitted entry.
+ * The Raft commit index is lost on restart, but the partition logs give a lower bound for it: a partition log contains
+ * an epoch only if the metadata entry that started the epoch was committed. Other lost entries, such as fences,
+ * endanger no records and are truncated like any uncommitted entry.
  */
 import { decodeCommand } from "../metadata/CommandCodec.ts"
 import type { MetadataImage, PartitionImage } from "../metadata/MetadataImage.ts"
@@ -18,7 +18,7 @@ import type { Message, SnapshotChunk } from "../raft/Message.ts"
 import { Assembly } from "../raft/SnapshotAssembly.ts"
 
 export interface HistoryPorts {
-  /** Returns the applied image. */
+  /** Returns the applied metadata image. */
   readonly image: () => MetadataImage
   readonly term: () => number
   readonly entryAt: (index: number) => Entry | undefined
@@ -30,10 +30,13 @@ export interface HistoryPorts {
   readonly latestEpoch: () => ((logId: number) => number) | undefined
 }
 
-/** On `undecided`, drop the message. The leader sends it again. */
+/** The result of a check. On `undecided`, the caller drops the message, and the leader sends it again. */
 export type Verdict = "consistent" | "undecided" | "forked"
 
-/** A partition whose local log contains the leader epoch of `partitionImage`. */
+/**
+ * A partition whose local log contains the leader epoch of `partitionImage`, which proves that the election of that
+ * epoch was committed.
+ */
 interface Proof {
   readonly topicId: string
   readonly partitionImage: PartitionImage
@@ -57,7 +60,10 @@ export class KnownHistory {
     this.#ports = ports
   }
 
-  /** Checks a message before Raft processes it. This replays the log only if the message would replace part of it. */
+  /**
+   * Checks a message before Raft processes it. The check replays the local log only if the message would replace part
+   * of that log.
+   */
   check(message: Message): Verdict {
     const ports = this.#ports
     const index = ports.contradictedAt(message)
@@ -96,8 +102,8 @@ const proofsIn = (image: MetadataImage, latestEpoch: (logId: number) => number):
   )
 
 /**
- * Returns whether the leader's image contradicts the local logs. Within one history, epochs and their election offsets
- * increase together, and a log id is assigned only once.
+ * Returns whether the leader's image contradicts the local partition logs. Without a fork, epochs and their election
+ * offsets increase together, and a log id is assigned only once.
  */
 const lacksProven = (theirs: MetadataImage, proofs: ReadonlyArray<Proof>): boolean => {
   const streams = new Set([...theirs.topics()].flatMap(({ partitions }) => partitions.map(({ logId }) => logId)))
@@ -111,8 +117,8 @@ const lacksProven = (theirs: MetadataImage, proofs: ReadonlyArray<Proof>): boole
 }
 
 /**
- * Returns whether the images have conflicting registrations. The restored node registers right after the fork, at an
- * offset where this node has a different entry.
+ * Returns whether the images have conflicting registrations. That reveals a fork, because the restored node registers
+ * right after the fork, at an offset where this node has a different entry.
  */
 const hasOtherStarts = (theirs: MetadataImage, own: MetadataImage, committedOffset: number): boolean =>
   [...theirs.brokers.values()].some(({ nodeId, registeredAt, incarnation }) => {

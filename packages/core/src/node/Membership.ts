@@ -25,7 +25,8 @@ export const maySend = (view: MembershipView, from: number, message: PeerLanes["
   if (message._tag !== "ForwardWrite" && message._tag !== "Order" && message._tag !== "TransactionQuestion") return true
   if (isMember(view, from)) return true
   if (message._tag !== "ForwardWrite") return false
-  // A node that an operator has added or removed may send its own registration, so that it gets a response.
+  // A node that an operator has added or removed may send its own registration, so that it learns whether it is
+  // accepted.
   const { command } = message
   return (
     command._tag === "RegisterNode" && command.nodeId === from && desiredMembershipOf(view.image(), from) !== undefined

@@ -7,7 +7,7 @@ import type { ControlMessage } from "../peer/PeerMessage.ts"
 export interface NodeHost {
   readonly node: number
   readonly directoryId: string
-  /** Increases with each start; see `metadata/Incarnation`. */
+  /** The id of this process run. It increases with each start; see `metadata/Incarnation`. */
   readonly incarnation: number
   /** Monotonic milliseconds. */
   readonly nowMs: () => number

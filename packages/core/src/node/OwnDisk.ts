@@ -1,12 +1,13 @@
 /**
  * A node's handling of its own full or stalled disk. Normally the node only reports the problem in its heartbeats, and
- * the controller moves its leaderships. Two cases need more:
+ * the controller moves the node's leaderships. Two cases need more:
  *
  * - **The node cannot apply metadata**, so it would never learn that it was replaced. Once it lags behind the
  *   controller, it resigns from the partitions that other replicas can lead.
  * - **The controller runs an older release** and ignores the disk state in heartbeats. The node asks to be fenced, as
- *   for a shutdown. If that would take a partition offline, it reports its other replicas as failed instead. Such a
- *   controller also never clears a recorded disk problem, so a node that has recovered registers again to clear it.
+ *   for a shutdown. If fencing would take a partition offline, the node instead reports a failure for each partition
+ *   that another replica can lead. Such a controller also never clears a recorded disk problem, so a node that has
+ *   recovered registers again to clear it.
  */
 import type { PartitionReport } from "../controller/Messages.ts"
 import { isLeaving } from "../metadata/DesiredMembership.ts"
@@ -31,8 +32,8 @@ export class OwnDisk {
   readonly #image: () => MetadataImage
   #isControllerOld = false
   /**
-   * A metadata offset that the controller had applied, and when. It is replaced only once this node has applied that
-   * offset too.
+   * A metadata offset that the controller had applied, and when this node learned of it. The value is replaced only
+   * once this node has applied that offset too.
    */
   #due = { offset: 0, atMs: 0 }
   #leaderships: Leaderships | undefined

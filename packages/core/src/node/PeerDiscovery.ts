@@ -2,10 +2,10 @@
  * Peer discovery: tracks the addresses of the other nodes, and introduces a new node to the cluster.
  *
  * A node starts with the addresses of some peers, and learns the rest from the metadata, where each node registers its
- * own address. A node that is not in the metadata quorum yet, or knows no leader, sends `Knock` to every peer that it
- * knows. The receiver responds with all addresses and forwards the message to the controller, so that the new node and
- * the controller can reach each other. `VoterPlan` decides whether the node is added. A node that was removed is
- * notified, and exits.
+ * own address. A node that is not in the metadata quorum yet, or knows no leader, introduces itself by sending `Knock`
+ * to every peer that it knows. This module calls such a node a caller. The receiver responds with all addresses and
+ * forwards the message to the controller, so that the caller and the controller can reach each other. `VoterPlan`
+ * decides whether the caller is added. A caller that was removed from the cluster is notified, and exits.
  *
  * An address that this node was started with takes precedence over addresses learned from others.
  */
@@ -25,7 +25,10 @@ export interface DiscoveryPorts {
   /** Returns whether this node is the controller and has applied everything that earlier controllers committed. */
   readonly isController: () => boolean
   readonly leader: () => { readonly node: number } | undefined
-  /** Returns whether the node is a voter or learner of the metadata log, as far as this node knows. */
+  /**
+   * Returns whether the node is a voter or a learner (non-voting member) of the metadata log, as far as this node
+   * knows.
+   */
   readonly participates: (node: number) => boolean
   /** Connects to exactly these peers. */
   readonly connectTo: (peers: ReadonlyArray<PeerAddress>) => void
@@ -96,8 +99,8 @@ export class PeerDiscovery {
       if (hasLeft && !this.#ports.participates(node)) found.delete(node)
       else found.set(node, address)
     }
-    // A node leaves the image before it leaves the metadata quorum. Stay connected until then, because it may still be
-    // the leader.
+    // Stay connected to an unregistered node until it has also left the metadata quorum, because it may still be the
+    // leader.
     for (const address of this.#before) {
       if (!found.has(address.node) && this.#ports.participates(address.node)) found.set(address.node, address)
     }

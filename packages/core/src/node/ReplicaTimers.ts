@@ -59,7 +59,7 @@ export class ReplicaTimers<D, S extends ReplicaShell<D>> {
         hosted.deadline = undefined
         continue
       }
-      // The current deadline is already earlier than any timeout that could have just been set.
+      // Keep the current deadline if it is earlier than any timeout that the input could have set.
       if (known !== undefined && known.deadline <= soonMs) continue
       const due = hosted.replica.nextDeadline()
       if (known === undefined) {

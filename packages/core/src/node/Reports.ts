@@ -3,8 +3,8 @@
  * replica's current state. Reports are derived from state every time, so a report that was lost or went to an old
  * controller is sent again.
  *
- * `ReportQueue` chooses the replicas for each heartbeat: first those with changes, in bounded batches, then a few of the
- * others. Reporting thousands of idle replicas every time would cost more than everything else.
+ * `ReportQueue` chooses the replicas for each heartbeat: first a bounded batch of replicas with changes, then a few
+ * unchanged replicas. Reporting thousands of idle replicas every time would cost more than everything else.
  */
 import type { PartitionReport, Report } from "../controller/Messages.ts"
 import type { MetadataImage } from "../metadata/MetadataImage.ts"
@@ -14,8 +14,8 @@ const sameMembers = (a: ReadonlyArray<number>, b: ReadonlyArray<number>): boolea
   a.length === b.length && a.every((node) => b.includes(node))
 
 /**
- * Returns whether the replica has promised an epoch above its own. Its partition may stall until a controller learns of
- * that (rule 12).
+ * Returns whether the replica has promised an epoch above its current epoch, and so rejects the current leader. Its
+ * partition may stall until a controller learns of that (rule 12).
  */
 const isAhead = <D>({ replica }: HostedReplica<D>): boolean => replica.highestPromise > replica.epoch
 
@@ -44,8 +44,8 @@ export const reportsOf = <D>(
     }
     if (promised > image.leaderEpoch) add({ _tag: "PromiseAhead", promised })
     if (replica.role !== "leader" || epoch !== image.leaderEpoch) continue
-    // This also reports a recovered node that never fell behind. Fenced nodes are ignored, because the controller would
-    // not accept them.
+    // Report the in-sync set if it differs from the image's set, as it does when a recovered node never fell behind.
+    // Fenced nodes are ignored, because the controller would not accept them.
     const unfenced = replica.isr.filter((node) => metadata.brokers.get(node)?.fenced !== true)
     if (!sameMembers(unfenced, image.isr)) add({ _tag: "InSync", isr: replica.isr })
     if (replica.confirmed) add({ _tag: "Confirmed" })

@@ -1,11 +1,11 @@
 /**
- * Planning of changes to the metadata quorum. It moves the voters and learners toward the desired membership, one
- * change at a time, each after the previous change is committed.
+ * Planning of changes to the metadata quorum. It moves the voters and learners (non-voting members) toward the desired
+ * membership, one change at a time, each after the previous change is committed.
  *
  * A node that joins an existing cluster starts as a learner, and becomes a voter once it has caught up. A node that
- * comes back with another disk is a different participant (rule 18); its old participant is removed first, because it
- * will never return. No node is removed just for being unresponsive, and no voter is removed unless a majority of the
- * remaining voters is connected. A leader that has to leave transfers its leadership first.
+ * comes back with another disk is a different member (rule 18). The member with the old disk is removed first, because
+ * it will never return. No node is removed just for being unresponsive, and no voter is removed unless a majority of
+ * the remaining voters is connected. A leader that has to leave transfers its leadership first.
  */
 
 import { desiredMembershipOf } from "../metadata/DesiredMembership.ts"
@@ -48,8 +48,8 @@ export const desiredRole = (image: MetadataImage, node: number, isConfigured: bo
 }
 
 /**
- * Returns the next change, or undefined if none is needed or possible now. `present` lists the connected nodes: first
- * this node, the leader, and then the others with the longest log first.
+ * Returns the next change, or undefined if none is needed or possible now. `present` lists the connected nodes. The
+ * first is this node, which is the leader. The others follow, longest log first.
  */
 export const nextVoterChange = (
   configuration: Configuration,

@@ -1,10 +1,11 @@
 /**
  * The handshake that opens every peer connection, in which two nodes verify that they belong to the same cluster.
  *
- * The connecting node sends `Hello`. The other node responds with `Welcome` and its proof of the shared secret,
- * receives the connecting node's `Proof`, and sends `Accepted`. Any mismatch ends in `Refused`, with a message that
- * both sides log. A proof is a keyed hash over both nonces and the claims, so it is valid for only one connection and
- * one direction. The secret itself is never sent.
+ * The connecting node sends `Hello` with its claims: its version, identity and cluster id. The other node responds with
+ * `Welcome`, which holds its own claims and its proof of the shared secret. It then receives the connecting node's
+ * `Proof`, and sends `Accepted`. Any mismatch ends in `Refused`, with a message that both sides log. A proof is a keyed
+ * hash over both nonces and the claims, so it is valid for only one connection and one direction. The secret itself is
+ * never sent.
  *
  * A node that has not joined a cluster yet has no cluster id, and matches any cluster.
  *
@@ -30,17 +31,17 @@ export interface PeerClaims {
   readonly directoryId: string
   /** Null if the node is not in a cluster yet. */
   readonly clusterId: string | null
-  /** Whether the node's metadata log is not empty. If so, its peers must not bootstrap a new cluster. */
+  /** Whether the node's metadata log has entries. If so, its peers must not bootstrap a new cluster. */
   readonly holdsMetadata: boolean
   readonly nonce: Uint8Array
   /**
-   * The incarnation of this process (`metadata/Incarnation`). The first release did not send it, so it is not part of
-   * the proof.
+   * The id of this process run (`metadata/Incarnation`). The first release did not send it, so it is not part of the
+   * proof.
    */
   readonly incarnation?: number | undefined
   /**
-   * The nodes that it needs to bootstrap a cluster, including itself. Not part of the proof, for the same reason as
-   * `incarnation`.
+   * The ids of the nodes that this node needs to bootstrap a cluster, including its own id. Not part of the proof, for
+   * the same reason as `incarnation`.
    */
   readonly founders?: ReadonlyArray<number> | undefined
   /**

@@ -1,7 +1,7 @@
 /**
- * The messages that the nodes of a cluster exchange, grouped by lane. All messages are one-way. A message may be lost
- * when a connection breaks, but is never altered, and messages within a lane arrive in order. The state machines retry
- * as needed.
+ * The messages that the nodes of a cluster exchange, grouped into lanes: Raft, control and replication. All messages
+ * are one-way. A message may be lost when a connection breaks, but is never altered, and messages within a lane arrive
+ * in order. The state machines retry as needed.
  *
  * Responses are separate messages that identify their request, so that the simulator and the server can share the code
  * that sends and handles them (`core/node`).
@@ -30,7 +30,9 @@ export type ForwardMessage =
       readonly errorCode: ErrorCode
       /** Null unless the command was applied. */
       readonly result: CommandResult | null
-      /** The metadata offset after the command. The requester waits until its own image reaches it. */
+      /**
+       * The metadata offset after the command. The requester waits until it has applied the metadata up to this offset.
+       */
       readonly endOffset: number
     }
 
@@ -59,7 +61,7 @@ export type ControllerMessage =
   | {
       readonly _tag: "HeartbeatAnswer"
       readonly answer: HeartbeatResponse
-      /** The requesting process's incarnation and send time, echoed from the heartbeat. */
+      /** The requester's incarnation (the id of its process run) and send time, echoed from the heartbeat. */
       readonly incarnation: number
       readonly askedMs?: number
       /**

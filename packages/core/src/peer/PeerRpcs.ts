@@ -1,9 +1,9 @@
 /**
  * The RPC contract between nodes.
  *
- * `Raft` and `Control` run over `effect/rpc`. `Replicate` is declared here but uses its own lane with a custom encoding
- * (`ReplicaCodec`), because `effect/rpc` copies the bytes three times in each direction. No call returns a result.
- * Responses are separate messages (`PeerMessage`), so a lost connection has the same effect on all calls.
+ * `Raft` and `Control` run over `effect/rpc`. `Replicate` is declared here but uses its own connection with a custom
+ * encoding (`ReplicaCodec`), because `effect/rpc` copies the bytes three times in each direction. No call returns a
+ * result. Responses are separate messages (`PeerMessage`), so a lost connection has the same effect on all calls.
  */
 
 import { Rpc, RpcGroup } from "effect/rpc"

@@ -6,7 +6,7 @@
  * Small batches are copied, which is cheaper than adding a buffer to the vectored write. Larger batches are passed as
  * slices. The decoder returns views of the received bytes.
  *
- * Decoding is total: corrupt input throws only `ProtocolError`.
+ * The decoder throws only `ProtocolError`, whatever the input.
  */
 import { unreachable } from "../base/Assert.ts"
 import { ProtocolError } from "../protocol/ProtocolError.ts"
@@ -18,8 +18,8 @@ import type { OffsetAndEpoch } from "../replication/OffsetAndEpoch.ts"
 const TAGS = ["Frame", "Acknowledgement", "Mismatch", "Refusal", "NotYet"] as const
 
 /**
- * A value of the `AppendRequest.bulk` byte. Older nodes read it as true, which has no effect on a request without epoch starts
- * or batches.
+ * The value of the `bulk` byte that encodes `AppendRequest.acknowledged`. Older nodes read it as `bulk: true`, which
+ * has no effect on a request without epoch starts or batches.
  */
 const ACKNOWLEDGED = 2
 /** The position of the `AppendRequest.bulk` byte, relative to the session field. */

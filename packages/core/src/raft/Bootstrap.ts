@@ -5,14 +5,15 @@
  * Automatic bootstrap requires *all* configured voters, including this node, to report that they are empty. A majority
  * is not enough, because the remaining voters may hold a cluster whose majority was just wiped. If any voter holds a
  * cluster, this node joins that cluster instead. An explicit operator command creates a cluster of this node alone, and
- * the others join as learners.
+ * the others join as learners (non-voting members).
  *
- * **The caller must persist the configuration.** Until it becomes the first log entry, only the bootstrapping node has
- * it. Write it to disk before creating the state machine, and pass it in again at each start (`Recovered.bootstrap`).
- * Otherwise a crash in between would leave a cluster that no node can lead. A joining node gets no configuration.
+ * **The caller must persist the Raft configuration.** Until it becomes the first log entry, only the bootstrapping node
+ * has it. Write it to disk before creating the state machine, and pass it in again at each start
+ * (`Recovered.bootstrap`). Otherwise a crash before the first entry would leave a cluster that no node can lead. A
+ * joining node gets no configuration.
  *
  * This module does no I/O. The caller must collect the responses again after each restart, because a response names a
- * directory, and a directory that was formatted since is a different participant.
+ * directory, and a directory that was formatted since then is a different participant.
  */
 import { assert } from "../base/Assert.ts"
 import { type Configuration, type Member, sameMember } from "./Entry.ts"

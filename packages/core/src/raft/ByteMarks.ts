@@ -1,9 +1,9 @@
 /**
- * An approximate record of how many entry bytes precede a log index, kept after the entries have left memory.
+ * An approximate count of the entry bytes that precede a log index, kept after the entries have left memory.
  *
- * It stores one mark per fixed number of bytes. When there are too many marks, every second mark is dropped and the
- * spacing doubles, so the error stays a small fraction of the total. The log owns it, and uses it only to decide when
- * to take a snapshot.
+ * The class stores one mark, an index with its byte total, per fixed number of bytes. When there are too many marks,
+ * every second mark is dropped and the spacing doubles, so the error stays a small fraction of the total. The log uses
+ * the count only to decide when to take a snapshot.
  */
 const MARKS_MAX = 256
 const SPACING_BYTES = 16 * 1024

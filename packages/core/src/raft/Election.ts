@@ -56,9 +56,11 @@ function leaveLeadership(p: Participant, leadership: Leadership): void {
 
 /**
  * Returns whether this node has heard from a live leader recently. If so, it grants no votes, so that a node that
- * returns from a network partition cannot disrupt the cluster (dissertation 4.2.3). The leader's lease relies on the
- * same guarantee (rule 28). With leases on, it therefore outlasts the term: learning of a newer term does not revoke
- * what this voter's response gave the leader.
+ * returns from a network partition cannot disrupt the cluster (dissertation 4.2.3).
+ *
+ * A leader's lease, the period in which it serves reads without contacting the voters, relies on the same guarantee
+ * (rule 28). With leases on, contact with a leader of an earlier term therefore counts too, because that leader may
+ * still hold its lease.
  */
 function hasRecentLeader(p: Participant): boolean {
   if (p.role === "leader") return true
@@ -67,8 +69,8 @@ function hasRecentLeader(p: Participant): boolean {
 }
 
 /**
- * Rule 28: a restarted voter has forgotten which leader it last heard from. With leases on, it therefore grants no
- * votes for one election timeout.
+ * Returns whether this voter has just restarted, and so has forgotten which leader it last heard from. With leases on,
+ * it then grants no votes for one election timeout (rule 28).
  */
 function mayHaveForgottenLeader(p: Participant): boolean {
   return p.options.lease && p.nowMs < p.startedAtMs + p.options.electionTimeoutMs
@@ -123,8 +125,8 @@ function beginPreVote(p: Participant): void {
   p.votes = [p.self]
   p.restartElectionTimer()
   if (isElected(p)) return beginElection(p, false)
-  // Retry soon: a voter that rejects this pre-vote may not have noticed the failure yet, and may be unable to win
-  // itself.
+  // Schedule a quick retry. A voter may reject this pre-vote because it has not noticed the failure yet, and that voter
+  // may be unable to win an election itself.
   if (p.nowMs < p.fastRetryUntilMs) p.electionDueMs = Math.min(p.electionDueMs, p.nowMs + STAGGER_MS)
   const { lastIndex, lastTerm } = p.log
   for (const voter of p.membership.configuration.voters) {
@@ -197,8 +199,9 @@ export function onPreVote(p: Participant, m: PreVote): void {
 }
 
 /**
- * Breaks the tie between two simultaneous pre-candidates, which would otherwise grant each other's pre-votes and then
- * split the vote. The more up-to-date log continues, or else the lower node id.
+ * Returns whether this node should drop its own campaign in favor of the sender's. Two simultaneous pre-candidates
+ * would otherwise grant each other's pre-votes and then split the vote. The node with the more up-to-date log
+ * continues, or else the node with the lower id.
  */
 function yieldsTo(p: Participant, m: PreVote): boolean {
   if (!p.membership.isVoter(m.from)) return false
@@ -226,7 +229,7 @@ export function onVote(p: Participant, m: Vote): void {
     p.send({ _tag: "VoteResponse", from: p.self, to: m.from, term: p.term, granted: false })
     return
   }
-  // Do not adopt the term either, because that would also depose the leader (dissertation 4.2.3).
+  // Ignore the request without adopting its term, because a higher term would depose the leader (dissertation 4.2.3).
   if (mayHaveForgottenLeader(p) || (!m.transfer && hasRecentLeader(p))) return
   if (m.term > p.term) becomeFollower(p, m.term, undefined)
   const { vote } = p.persistence.hardState

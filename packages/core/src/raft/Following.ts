@@ -3,7 +3,8 @@
  * acknowledges them once they are durable.
  *
  * The follower acknowledges only the durable prefix that requests from *this* leader in *this* term have proven to
- * match. It never acknowledges its local log end (rule 1), because an unverified tail must not count.
+ * match. It never acknowledges its local log end (rule 1), because entries beyond that prefix may differ from the
+ * leader's.
  */
 import { assert } from "../base/Assert.ts"
 import { equalBytes } from "../base/Bytes.ts"
@@ -54,8 +55,8 @@ export function onAppend(p: Participant, m: Append): void {
   const commit = Math.min(m.commit, verifiedEnd)
   if (commit > p.log.commitIndex) p.log.commitTo(commit)
   dropPassedAssembly(p)
-  // `advance` acknowledges entries once they are durable. A new round is still acknowledged immediately, so that a slow
-  // disk does not look like a failed node.
+  // Respond now if the entries are already durable; otherwise `advance` responds once they are. A new round (a numbered
+  // broadcast from the leader) is also acknowledged immediately, so that a slow disk does not look like a failed node.
   if (verifiedEnd <= p.persistence.persistedIndex || m.round > following.acknowledgedRound) following.owesAppend = true
   respondToLeader(p)
 }
@@ -68,7 +69,7 @@ export function detectLostEntries(p: Participant, { acknowledged, from, term }: 
   if (acknowledged === undefined || term < p.term || acknowledged.index <= p.log.commitIndex) return
   if (p.log.termAt(acknowledged.index) === acknowledged.term) return
   p.log.forgotten = acknowledged
-  // Its vote in this term may have been lost too, so prevent it from voting again.
+  // This node may also have lost its vote in this term. Record a vote for the leader, so that it cannot vote again.
   if (p.persistence.hardState.vote === null) p.persistence.setHardState({ term: p.term, vote: from })
 }
 
@@ -123,8 +124,8 @@ function appendEntries(p: Participant, m: Append): number {
 }
 
 /**
- * Compares an entry's content with the local entry. Equal terms are not enough: a term can have two successive leaders
- * if a voter that elected the first was restored from a snapshot.
+ * Returns whether the entry's content differs from the local entry's. Comparing terms is not enough: a term can have
+ * two successive leaders if a voter that elected the first was restored from a snapshot.
  */
 function hasOtherContent(p: Participant, entry: Entry): boolean {
   const held = p.log.entryAt(entry.index)

@@ -1,8 +1,9 @@
 /**
  * The leader's state for one term: its peers, rounds and timers. It is discarded when the leader steps down.
  *
- * A round is one broadcast. Its send time is recorded because an acknowledged round proves leadership as of when it was
- * *sent*, not when the response arrived. The lease (rule 28) and ReadIndex both rely on that.
+ * A round is one broadcast to all peers. Its send time is recorded because an acknowledged round proves leadership as
+ * of when it was *sent*, not when the response arrived. ReadIndex relies on that, and so does the lease (rule 28), the
+ * period in which the leader serves reads without contacting the voters.
  */
 import { assert } from "../base/Assert.ts"
 import { type Configuration, type Member, sameMember } from "./Entry.ts"

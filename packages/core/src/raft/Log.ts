@@ -29,7 +29,10 @@ export interface SnapshotInfo {
 
 export class RaftLog {
   #snapshot: SnapshotInfo
-  /** Slot 0 holds `#slotFirst`; slots below `#cacheFirst` are empty and reclaimed in bulk. */
+  /**
+   * The cached entries. Slot 0 is for index `#slotFirst`. Slots for indexes below `#cacheFirst` are empty, and are
+   * reclaimed in bulk.
+   */
   #slots: Array<Entry | undefined> = []
   #slotFirst: number
   #cacheFirst: number
@@ -52,8 +55,8 @@ export class RaftLog {
   #snapshotBytes = 0
   readonly #marks = new ByteMarks()
   /**
-   * An entry that this directory acknowledged and then lost, as a leader has proven. Elections treat the log as if it
-   * still had the entry.
+   * An entry that this node acknowledged and then lost, as shown by a leader's request. Elections treat the log as if
+   * it still had the entry.
    */
   forgotten: EntryId | undefined = undefined
 
@@ -119,7 +122,7 @@ export class RaftLog {
     return next - 1 >= this.#firstKnownIndex && next >= this.#cacheFirst && next <= this.#lastIndex + 1
   }
 
-  /** Whether the log has yet to regain an acknowledged entry that it lost. */
+  /** Whether the log still lacks an entry that it acknowledged and then lost. */
   get isIncomplete(): boolean {
     return this.#isBeforeForgotten(this.#lastIndex, this.#lastTerm)
   }

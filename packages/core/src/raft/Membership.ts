@@ -55,8 +55,8 @@ export class Membership {
   }
 
   /**
-   * Returns whether the member was a voter in the previous configuration. A voter that is being removed stays one until
-   * the removal is committed.
+   * Returns whether the member was a voter in the previous configuration. A voter that is being removed may still
+   * campaign until the removal is committed.
    */
   wasVoter(member: Member): boolean {
     const before = this.#history.at(-2)
@@ -113,7 +113,7 @@ export function changedConfiguration(before: Configuration, change: MembershipCh
       if (isVoter || isLearner || voters.length + learners.length >= MEMBERS_MAX) return undefined
       return { voters, learners: [...learners, member] }
     case "PromoteLearner":
-      // Rule 18: one node, one vote. The voter with this node's old directory still counts until it is removed.
+      // Rule 18: a node has one vote at most. A voter with this node's old directory must be removed first.
       if (!isLearner || voters.some((voter) => voter.node === member.node)) return undefined
       return { voters: [...voters, member], learners: learners.filter((one) => !sameMember(one, member)) }
     case "RemoveMember":

@@ -4,7 +4,7 @@
  *
  * Every message has its sender and receiver, including their directory ids, and the sender's term. A `round` numbers
  * the leader's broadcasts within its term, and responses echo it. A response therefore proves that its sender still
- * followed this leader *after* that round was sent, which check-quorum, ReadIndex and the lease rely on.
+ * followed this leader *after* that round was sent. Check-quorum, ReadIndex and the leader's read lease rely on that.
  */
 import type { Configuration, Entry, EntryId, Member } from "./Entry.ts"
 
@@ -52,7 +52,7 @@ export interface Append extends Envelope {
   readonly commit: number
   readonly round: number
   /**
-   * The last entry that the receiver's directory acknowledged in this term, sent while the leader is unsure of the
+   * The last entry that the receiver acknowledged in this term. The leader includes it while it is unsure of the
    * receiver's log. Only a later term can truncate that entry, so a log that lacks it has lost data, however late this
    * message arrives.
    */
@@ -63,8 +63,8 @@ export interface AppendResponse extends Envelope {
   readonly _tag: "AppendResponse"
   readonly round: number
   /**
-   * The end of the prefix that was verified against this leader in this term and is durable. Never simply the local log
-   * end.
+   * The index up to which the follower's log is durable and is known, from requests in this term, to match the leader's
+   * log. It may be below the follower's log end.
    */
   readonly matchIndex: number
   /**

@@ -27,9 +27,12 @@ export type Role = "follower" | "preCandidate" | "candidate" | "leader"
 
 /** A follower's state for the leader of the current term. */
 export interface Following {
-  /** The end of the prefix that this leader's requests in this term have proven to match, whether durable or not. */
+  /**
+   * The index up to which the log is known to match the leader's log, from that leader's requests in this term. The
+   * entries need not be durable yet.
+   */
   verifiedIndex: number
-  /** The latest round received. */
+  /** The number of the latest round (broadcast from the leader) received. */
   round: number
   acknowledgedRound: number
   acknowledgedMatch: number
@@ -133,9 +136,9 @@ export class Participant {
     return this.membership.isVoter(this.self)
   }
   /**
-   * Whether this node may campaign. Voters may. So may a former voter whose removal is not known to be committed,
-   * because it may be the only node with that entry, in which case no other node can win (dissertation 4.2.2, figure
-   * 4.6). It counts votes by the new configuration, which excludes its own vote.
+   * Whether this node may campaign. Voters may. So may a former voter whose removal is not known to be committed: it
+   * may be the only node with the removal entry, in which case no other node can win (dissertation 4.2.2, figure 4.6).
+   * It counts votes by the new configuration, which excludes its own vote.
    */
   get mayCampaign(): boolean {
     if (this.log.isIncomplete) return false

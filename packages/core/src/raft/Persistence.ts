@@ -1,12 +1,13 @@
 /**
- * Tracks which part of a participant's state is durable, with any number of writes in flight.
+ * Tracks which part of a Raft participant's state is durable, with any number of writes in flight.
  *
  * Writes become durable in order. Each in-flight write records the index up to which it makes the *current* log
- * durable. A truncation lowers that index for all of them, so the write of a truncated entry never counts for its
- * replacement. For example, if entry 7 of term 1 is in flight and is replaced by entry 7 of term 2, the first `advance`
- * does not make the new entry durable.
+ * durable. A truncation lowers that index for all in-flight writes, so the write of a truncated entry never counts for
+ * its replacement. For example, if entry 7 of term 1 is in flight and is replaced by entry 7 of term 2, the first
+ * `advance` does not make the new entry durable.
  *
- * This class also holds back messages that depend on a vote. It does no I/O: `take` returns the next write.
+ * This class also holds back messages until the hard state (the term and vote) is durable. It does no I/O: `take`
+ * returns the next write.
  */
 import { assert } from "../base/Assert.ts"
 import type { Entry, HardState, Snapshot } from "./Entry.ts"
@@ -91,8 +92,9 @@ export class Persistence {
   }
 
   /**
-   * Records that a snapshot replaces the log, which was committed up to `agreedIndex`. Until the snapshot is durable, a
-   * crash restores the old log, and only its committed part is a prefix of the new log.
+   * Records that a snapshot replaces the log, which was committed up to `agreedIndex`. Only entries up to that index
+   * count as durable until the snapshot is durable, because a crash would restore the old log, whose later entries may
+   * differ from the leader's.
    */
   replacedBy(snapshot: Snapshot, agreedIndex: number): void {
     this.#lowerTo(agreedIndex)

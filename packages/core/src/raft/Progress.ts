@@ -36,8 +36,8 @@ export class Progress {
   readonly member: Member
   state: "probe" | "replicate" | "snapshot" = "probe"
   /**
-   * The last index that is durable on the peer and verified against this leader in this term. Invariant: 0 <= match <
-   * next.
+   * The index up to which the peer's log is durable and is known, in this term, to match the leader's log. Invariant: 0
+   * <= match < next.
    */
   match = 0
   next: number
@@ -48,7 +48,7 @@ export class Progress {
   acknowledged: EntryId | undefined = undefined
   /** Whether a probe is in flight. */
   probing = false
-  /** The latest round that the peer has acknowledged. */
+  /** The number of the latest round (broadcast) that the peer has acknowledged. */
   acknowledgedRound = 0
   /** Whether the peer has responded since the last quorum check. */
   active = true

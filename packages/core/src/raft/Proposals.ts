@@ -1,8 +1,9 @@
 /**
  * Tracks the proposals that this process has accepted until their outcome is known, even after it stops leading.
  *
- * A proposal is an entry (index, term) plus the proposer's ticket. Truncating the entry locally decides nothing,
- * because another node may still have it, win an election and commit it. Only *committed* entries decide the outcome:
+ * A proposal is an entry (index, term) plus a ticket, the number by which the proposer recognizes the outcome.
+ * Truncating the entry locally decides nothing, because another node may still have it, win an election and commit it.
+ * Only *committed* entries decide the outcome:
  * - If the entry with the same index and term commits, the proposal succeeded (`apply` carries the ticket).
  * - If an entry of a later term commits first, the proposal is `Lost`, because terms never decrease along a log.
  * - If a snapshot covers its index, the outcome is unknown here: `Superseded`.
