@@ -2,8 +2,8 @@
  * Incremental processing of a record batch, so that even the largest batch does not block the event loop. The work is a
  * generator that pauses often, and yields compression requests instead of running codecs itself.
  *
- * The caller decides when to resume and where codecs run; `runToCompletion` runs everything at once. The input bytes must not
- * change between steps.
+ * The caller decides when to resume and where codecs run; `runToCompletion` runs everything at once. The input bytes
+ * must not change between steps.
  */
 import { readInt32, writeInt32 } from "../base/Bytes.ts"
 import { crc32c } from "../base/Crc32c.ts"

@@ -20,8 +20,8 @@ export class CleanTransactions {
   readonly #withRetainedBatches = new Set<number>()
 
   /**
-   * `checkpointedTo`: the offset below which a checkpoint records the log as clean. `fromStart`: whether the pass starts at
-   * the log start.
+   * `checkpointedTo` is the offset below which a checkpoint records the log as clean. `fromStart` is whether the pass
+   * starts at the log start.
    */
   constructor(producers: ProducerState, checkpointedTo: number, fromStart: boolean) {
     this.#producers = producers

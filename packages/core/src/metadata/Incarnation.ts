@@ -32,8 +32,8 @@ export const incarnationOf = (starts: number, random: Prng): number => {
 export const firstIdOf = (incarnation: number): number => (Math.floor(incarnation / RANDOM_RANGE) % 2 ** 20) * 2 ** 32
 
 /**
- * Returns whether two incarnations have the same start count. Numbers below `RANDOM_RANGE` are plain counts written by older
- * versions.
+ * Returns whether two incarnations have the same start count. Numbers below `RANDOM_RANGE` are plain counts written by
+ * older versions.
  */
 export const isSameStart = (a: number, b: number): boolean =>
   a === b || (a >= RANDOM_RANGE && Math.floor(a / RANDOM_RANGE) === Math.floor(b / RANDOM_RANGE))

@@ -30,8 +30,8 @@ export interface ReassignmentState {
 export const pendingOf = ({ move }: PartitionImage): number => move?.pending ?? NO_NODE
 
 /**
- * Returns whether the current replica set is confirmed (`ReassignmentState.confirmed`). A reassignment finishes only once its final
- * set is confirmed.
+ * Returns whether the current replica set is confirmed (`ReassignmentState.confirmed`). A reassignment finishes only
+ * once its final set is confirmed.
  */
 export const isSetConfirmed = ({ move, target }: PartitionImage): boolean => move?.confirmed ?? target.length === 0
 

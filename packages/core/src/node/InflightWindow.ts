@@ -40,7 +40,8 @@ export class InflightWindow<H> {
   }
 
   /**
-   * Returns whether data may be sent to the peer now. If so, everything sent until the next `endRequests` forms one request.
+   * Returns whether data may be sent to the peer now. If so, everything sent until the next `endRequests` forms one
+   * request.
    */
   maySend(nowMs: number, node: number): boolean {
     let peer = this.#peers.get(node)

@@ -39,7 +39,8 @@ export class RaftLog {
   #lastIndex: number
   #lastTerm: number
   /**
-   * The first index of each term, ascending. The first run starts at `#firstKnownIndex`, the lowest index whose term is known.
+   * The first index of each term, ascending. The first entry is `#firstKnownIndex`, the lowest index whose term is
+   * known.
    */
   #runFirsts: Array<number>
   #runTerms: Array<number>

@@ -127,7 +127,10 @@ export class Raft {
   get lostLeader(): Member | undefined {
     return this.#p.lostLeader
   }
-  /** The send time of the last round that a majority acknowledged. Infinity if this leader is the only voter. */
+  /**
+   * The send time of the last round (broadcast to all peers) that a majority acknowledged. Infinity if this leader is
+   * the only voter.
+   */
   get confirmedAtMs(): number {
     const p = this.#p
     if (p.leadership === undefined) return Number.NEGATIVE_INFINITY
@@ -164,7 +167,10 @@ export class Raft {
   get leaderReady(): boolean {
     return this.#p.leaderReady
   }
-  /** An entry that this directory had acknowledged and then lost, if a leader has proven that to this process. */
+  /**
+   * An entry that this node had acknowledged and then lost, if a leader's request has shown that since this process
+   * started.
+   */
   get forgotten(): EntryId | undefined {
     return this.#p.log.forgotten
   }
@@ -295,7 +301,10 @@ export class Raft {
     return true
   }
 
-  /** Appends a command. `ticket` is returned later, in `apply` or in `fates`. */
+  /**
+   * Appends a command. `ticket` is a number that the caller chooses to recognize the outcome. It is returned later, in
+   * `apply` or in `fates`.
+   */
   propose(nowMs: number, ticket: number, payload: Uint8Array): Proposing.ProposeOutcome {
     this.#at(nowMs)
     return Proposing.propose(this.#p, ticket, payload)
@@ -317,8 +326,8 @@ export class Raft {
   }
 
   /**
-   * Returns whether the lease is valid. Call this with the current time *after* reading the image (rule 28). Always
-   * false if leases are off.
+   * Returns whether the leader's lease is valid, which lets it serve reads without contacting the voters. Call this
+   * with the current time *after* reading the application state (rule 28). Always false if leases are off.
    */
   leaseHolds(nowMs: number): boolean {
     return ReadIndexing.leaseHolds(this.#p, nowMs)
@@ -391,8 +400,8 @@ export class Raft {
   }
 
   /**
-   * Records that this entry's proposer got a response before the commit. For the rest of this leadership, reads also
-   * wait for the entry.
+   * Records that this entry was acknowledged to its proposer before it was committed. For the rest of this term, reads
+   * also wait for the entry.
    */
   announced(index: number): void {
     const { leadership } = this.#p

@@ -8,7 +8,10 @@ export interface RaftOptions {
    */
   readonly electionTimeoutMs: number
   readonly heartbeatMs: number
-  /** Whether to serve reads from a lease (rule 28). If off, each read is confirmed by a ReadIndex round. */
+  /**
+   * Whether the leader serves reads without contacting the voters while they are bound not to elect another leader (its
+   * lease, rule 28). If off, each read is confirmed by a ReadIndex round.
+   */
   readonly lease: boolean
   /** The maximum clock drift between two nodes, as a fraction. The lease is shortened by this fraction. */
   readonly clockDriftMax: number

@@ -2,9 +2,10 @@
  * Linearizable reads (dissertation 6.4) and the leader lease (6.4.1, rule 28): decides when a read may be served, and
  * at which index.
  *
- * ReadIndex is the default: a read waits until a majority acknowledges a round that was sent after the read arrived.
- * With leases on, the leader responds immediately while its lease is valid. The reader must then check `leaseHolds`
- * again *after* reading the image.
+ * ReadIndex is the default: a read waits until a majority acknowledges a round (a broadcast from the leader) that was
+ * sent after the read arrived. With leases on, the leader responds immediately while its lease is valid, that is, while
+ * the voters are bound not to elect another leader. The reader must then check `leaseHolds` again *after* reading the
+ * application state.
  */
 
 import { sameMember } from "./Entry.ts"
@@ -45,9 +46,9 @@ export function onReadIndex(p: Participant, m: ReadIndex): void {
 }
 
 /**
- * Returns whether the request itself confirms leadership. Like a round's acknowledgement, it proves that the sender was
- * in this term after its reads arrived. If the sender and the leader form a majority, no later term had a leader at
- * that time.
+ * Returns whether the forwarded request itself confirms leadership, which is the case if the sender and the leader form
+ * a majority. The request proves that the sender was still in this term after its reads arrived, so no later term had a
+ * leader at that time.
  */
 function confirmsItself(p: Participant, m: ReadIndex): boolean {
   if (m.term !== p.term || !p.leaderReady || !p.isVoter || !p.membership.isVoter(m.from)) return false
@@ -72,8 +73,9 @@ export function expireForwarded(p: Participant): void {
 }
 
 /**
- * Returns whether waiting reads need a new round. Only one read round is in flight at a time. Under load, reads that
- * arrive meanwhile share the next round, and round send times are remembered long enough for the lease.
+ * Returns whether waiting reads need a new round. Only one read round is in flight at a time, so under load the reads
+ * that arrive meanwhile share the next round. That also limits the number of rounds, so that their send times are
+ * remembered long enough for the lease.
  */
 export function readsWantRound(p: Participant, leadership: Leadership): boolean {
   if (!leadership.reads.anyWaiting || !p.leaderReady) return false

@@ -1,17 +1,17 @@
 /**
- * The queues of pending linearizable reads (dissertation 6.4). On the leader, reads wait for a confirmed round. On a
- * follower, they wait for the leader's response.
+ * The queues of pending linearizable reads (dissertation 6.4). On the leader, reads wait until a majority acknowledges
+ * a round (a broadcast from the leader). On a follower, they wait for the leader's response.
  *
- * A read is assigned the commit index once the leader has committed an entry of its own term. It completes once a
- * majority has acknowledged a round sent *after* the read arrived. `ReadIndexing` sends and confirms the rounds.
+ * A read is assigned the commit index once the leader has committed an entry of its own term. The read completes once a
+ * majority has acknowledged a round sent *after* it arrived. `ReadIndexing` sends and confirms the rounds.
  * `pendingReadsMax` bounds both queues together.
  */
 import { assert } from "../base/Assert.ts"
 import type { Member } from "./Entry.ts"
 
 /**
- * A read pending on the leader. `from` is the follower that forwarded it, or undefined for a local read, whose `id` is
- * its ticket.
+ * A read pending on the leader. `from` is the follower that forwarded it, or undefined for a local read. The `id` of a
+ * local read is its ticket, the number by which the caller recognizes the result.
  */
 export interface LeaderRead {
   readonly from: Member | undefined

@@ -37,11 +37,12 @@ export type Apply =
   | { readonly _tag: "Snapshot"; readonly snapshot: Snapshot }
 
 /**
- * The outcome of a proposal that was not applied here. A committed proposal is reported in `apply` instead, with its
- * ticket.
- * `Lost`: another entry replaced it, so it will never be applied.
- * `Superseded`: a snapshot replaced it, so Raft cannot tell whether it was applied. The application can, from its
- * command ids.
+ * The outcome of a proposal that was not applied here. `ticket` is the number that the caller passed to `propose`. A
+ * committed proposal is reported in `apply` instead.
+ * - `Lost`: another entry replaced the proposal, so it will never be applied.
+ * - `Superseded`: a snapshot replaced the proposal, so Raft cannot tell whether it was applied. The application can
+ *   tell
+ *   from its command ids.
  */
 export interface ProposalOutcome {
   readonly ticket: number
@@ -56,8 +57,8 @@ export interface ReadOutcome {
   readonly ticket: number
   readonly index: number | null
   /**
-   * Whether the index came from the lease and not from a round. If so, retry unless `leaseHolds` is still true *after*
-   * reading the image (rule 28).
+   * Whether the index came from the leader's lease, without confirmation by the voters. If so, retry unless
+   * `leaseHolds` is still true *after* reading the application state (rule 28).
    */
   readonly lease: boolean
 }

@@ -61,8 +61,8 @@ function sendLog(p: Participant, leadership: Leadership, peer: Progress): boolea
 }
 
 /**
- * Sends a probe. It includes entries, so that a correct guess costs no extra round trip. They do not count as bytes in
- * flight.
+ * Sends a probe, which tests where the peer's log matches. The probe includes entries, so that a correct guess costs no
+ * extra round trip. Those entries do not count as bytes in flight.
  */
 function sendProbe(p: Participant, leadership: Leadership, peer: Progress): void {
   peer.probing = true
@@ -143,7 +143,8 @@ export function onAppendResponse(p: Participant, m: AppendResponse): void {
   const peer = respondingPeer(p, m)
   if (peer === undefined) return
   assert(m.matchIndex <= p.log.lastIndex, "a peer must not hold more of this leader's log than the leader")
-  // A late duplicate of this response costs only a probe, because lowering the match index is always safe.
+  // Lower the match index if the peer has lost entries. That is always safe, so a late duplicate of this response costs
+  // only a probe.
   if (m.forgot === true) peer.match = Math.min(peer.match, m.matchIndex)
   const moved = peer.matched(m.matchIndex)
   noteAcknowledged(p, peer)

@@ -2,8 +2,9 @@
  * The leader side of a snapshot transfer: sends the latest durable snapshot in ordered chunks, with a bounded number in
  * flight.
  *
- * If a chunk is lost, the transfer rewinds to the receiver's offset. If its snapshot is deleted, it restarts with a
- * newer snapshot. This module takes no snapshots; `snapshotWanted` tells the caller when a peer needs a newer one.
+ * If a chunk is lost, the transfer rewinds to the receiver's offset. If the snapshot is deleted, the transfer restarts
+ * with a newer snapshot. This module takes no snapshots; `snapshotWanted` tells the caller when a peer needs a newer
+ * one.
  */
 import { assert } from "../base/Assert.ts"
 import type { Leadership } from "./Leadership.ts"

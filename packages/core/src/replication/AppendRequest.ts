@@ -18,17 +18,18 @@ export interface EpochStartRecord {
   readonly epoch: number
   readonly offset: number
   /**
-   * Whether the leader was elected without a quorum. A replica may truncate below its high watermark only across such
-   * an epoch (rule 21).
+   * Whether the leader was elected without a quorum. A replica may truncate below its high watermark only if it has
+   * missed such an epoch (rule 21).
    */
   readonly unclean: boolean
 }
 
 /**
- * A single record batch. Storage may cover compacted offsets with empty filler batches, and may send them. A filler can
- * span an epoch start, or the position at which another log ends. No other batch can, because logs that agree on a
- * position also agree on the batches before it. So a follower skips any batch that spans such a position, and leaves a
- * gap.
+ * A single record batch.
+ *
+ * Storage may cover compacted offsets with empty batches, called fillers, and may send them. A follower skips any batch
+ * that spans an epoch start or the position at which its own log ends, and leaves a gap. Only a filler can span such a
+ * position, because logs that agree on a position also agree on the real batches before it.
  */
 export interface Batch<D> {
   readonly epoch: number
@@ -55,9 +56,10 @@ export interface AppendRequest<D> extends Envelope {
   /** The leader's epoch. */
   readonly epoch: number
   /**
-   * The `configVersion` in which the leader started replicating to this follower. It distinguishes a replica that was
-   * removed and added again, which starts with an empty log. A follower with older metadata does not accept the request
-   * yet. Every response echoes the session, so that acknowledgements from an earlier assignment are ignored.
+   * The `configVersion` (version of the replica set) in which the leader started replicating to this follower. It
+   * distinguishes a replica that was removed and added again, which starts with an empty log. A follower with older
+   * metadata does not accept the request yet. Every response echoes the session, so that acknowledgements from an
+   * earlier assignment are ignored.
    */
   readonly session: number
   readonly previous: OffsetAndEpoch
@@ -69,13 +71,14 @@ export interface AppendRequest<D> extends Envelope {
   readonly logStartEpoch: number
   readonly highWatermark: number
   /**
-   * The offset up to which every replica, including learners, has the log. Compaction may remove tombstones only below
-   * it, or a replica that was down would keep the deleted records. No request is sent just to update this value.
+   * The offset up to which every replica has the log, including replicas that are still being added. Compaction may
+   * remove tombstones only below it, because a replica that was down would otherwise keep the deleted records. No
+   * request is sent just to update this value.
    */
   readonly heldByAll: number
   /**
-   * The latest epoch in the leader's log that started with an unclean election, or -1. A follower may truncate
-   * committed records across it (rule 21).
+   * The latest epoch in the leader's log that started with an unclean election, or -1. A follower whose log lacks this
+   * epoch may truncate committed records (rule 21).
    */
   readonly uncleanEpoch: number
   /**
@@ -91,7 +94,7 @@ export interface AppendRequest<D> extends Envelope {
   readonly bulk: boolean
   /**
    * Set on a probe if the receiver has acknowledged `previous` in this epoch and session. Only a later epoch can
-   * truncate that position, so a counted replica that lacks it has lost data, however late this request arrives.
+   * truncate that position, so a voting replica that lacks it has lost data, however late this request arrives.
    */
   readonly acknowledged?: true
 }
@@ -102,8 +105,8 @@ export interface Acknowledgement extends Envelope {
   readonly epoch: number
   readonly session: number
   /**
-   * The end of the prefix that was verified against this leader in this epoch and is durable. Never simply the local
-   * log end.
+   * The position up to which the follower's log is durable and is known, from requests in this epoch, to match the
+   * leader's log. It may be before the follower's log end.
    */
   readonly verified: OffsetAndEpoch
   readonly highWatermark: number
@@ -124,7 +127,10 @@ export interface Mismatch extends Envelope {
   readonly hint: OffsetAndEpoch
 }
 
-/** Follower to leader: the follower has promised a newer epoch. The leader steps down and reports it. */
+/**
+ * Follower to leader: the follower has promised to reject epochs below `promised`. The leader steps down and reports
+ * that epoch to the controller.
+ */
 export interface Rejection extends Envelope {
   readonly _tag: "Refusal"
   readonly epoch: number

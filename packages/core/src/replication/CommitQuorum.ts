@@ -1,4 +1,7 @@
-/** Quorum arithmetic: computes how much of a leader's log the counted replicas have committed (rules 6, 17 and 26). */
+/**
+ * Quorum arithmetic: computes how much of a leader's log is committed (rules 6, 17 and 26). Only the counted replicas
+ * matter: all replicas except those that are still being added.
+ */
 import { assert } from "../base/Assert.ts"
 
 export const majorityOf = (counted: number): number => Math.floor(counted / 2) + 1
@@ -25,8 +28,8 @@ export interface Held {
 }
 
 /**
- * Returns the `rank`-th largest offset (1 is the largest), or `NOT_HELD` if there are too few. It does not allocate,
- * because it runs for every acknowledgement.
+ * Returns the `rank`-th largest offset (1 is the largest), or `NOT_HELD` if there are too few. The function does not
+ * allocate, because it runs for every acknowledgement.
  */
 export const greatest = (offsets: ReadonlyArray<number>, rank: number): number => {
   for (let i = 0; i < offsets.length; i++) {
@@ -44,9 +47,9 @@ export const greatest = (offsets: ReadonlyArray<number>, rank: number): number =
 }
 
 /**
- * Computes how much of the log a majority and a quorum hold. `offsets` has one entry per counted replica: the end of
- * its verified, durable prefix if that is in the leader's epoch, or else `NOT_HELD`. Reaching the epoch's start offset
- * does not prove that a replica has the epoch start record (rule 1).
+ * Computes how much of the log a majority and a quorum hold. `offsets` has one entry per counted replica: the offset up
+ * to which it durably has the leader's log, or `NOT_HELD` if it lacks the leader's epoch start record. An offset alone
+ * would not show that a replica has that record, which takes up no offset (rule 1).
  */
 export function heldBy(offsets: ReadonlyArray<number>, minInSync: number): Held {
   const held = {
@@ -58,8 +61,8 @@ export function heldBy(offsets: ReadonlyArray<number>, minInSync: number): Held 
 }
 
 /**
- * Limits `held` to what a majority of the next replica set also holds (rule 36). `next` has that set's offsets, as for
- * `heldBy`.
+ * Limits `held` to what a majority of the next replica set also holds, while a change to the set is pending (rule 36).
+ * `next` has that set's offsets, in the same form as for `heldBy`.
  */
 export const heldJointly = (held: Held, next: ReadonlyArray<number>): Held => {
   const byNext = greatest(next, majorityOf(next.length))

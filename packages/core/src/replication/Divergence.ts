@@ -21,8 +21,8 @@ export interface Agreement {
 
 /**
  * Returns whether this log contains the position that the request continues from. A position before the local log start
- * counts as contained, because that prefix is committed and every later leader has it. The exception is an unclean
- * election in between (rule 21).
+ * counts as contained, because that prefix is committed and every later leader has it. That does not apply if this log
+ * has missed an unclean election (rule 21).
  */
 export function holdsPrevious<D>(log: ReplicaLog<D>, request: AppendRequest<D>): boolean {
   if (log.contains(request.previous)) return true
@@ -101,7 +101,7 @@ export function wellFormed<D>(request: AppendRequest<D>): boolean {
   let end = request.previous.offset
   for (let i = 0; i < request.batches.length; i++) {
     const batch = request.batches[i]!
-    // The first batch may start before `previous`; see `Batch`.
+    // The first batch may start before `previous` if it covers compacted offsets; see `Batch`.
     if ((i > 0 && batch.baseOffset < end) || batch.endOffset <= Math.max(end, batch.baseOffset)) return false
     if (batch.epoch > request.end.epoch) return false
     end = batch.endOffset

@@ -12,7 +12,7 @@ import { LeaderEpochs } from "../log/LeaderEpochs.ts"
 import type { EpochStartRecord } from "./AppendRequest.ts"
 import type { OffsetAndEpoch } from "./OffsetAndEpoch.ts"
 
-/** Shared by all logs without an unclean epoch, which is nearly all of them. */
+/** The empty list of unclean epochs, shared to save memory. Nearly all logs use it. */
 const NONE: ReadonlyArray<number> = []
 
 export class EpochStart {

@@ -24,13 +24,13 @@ export class Follower<D> {
   #acknowledged: OffsetAndEpoch = NO_POSITION
   /** The end of the latest request that has not been fully acknowledged. */
   #owed: OffsetAndEpoch | undefined
-  /** The latest session between the leader and this replica. Requests from an older session may still arrive. */
+  /** The highest `AppendRequest.session` received. Requests from an older session may still arrive. */
   #session = 0
   /** The value from the leader's last request; see `AppendRequest.heldByAll`. */
   heldByAll = 0
   /**
-   * The sequence number of a write that must be durable before any acknowledgement is sent. That write stores either
-   * the promise of this epoch (rule 9) or a new log start offset.
+   * The sequence number of a write that must be durable before any acknowledgement is sent. That write stores either a
+   * new log start offset or this replica's promise to reject earlier epochs (rule 9).
    */
   #acknowledgeAfter = 0
   /** Whether the records that the current request truncates were saved to a file. */
@@ -63,7 +63,8 @@ export class Follower<D> {
       return
     }
     if (!continues && !this.#mayAccept(request, held)) return
-    // Rule 9: accepting a request also promises its epoch. The promise is written before anything in the request.
+    // Rule 9: by accepting a request, the replica promises to reject earlier epochs. The promise is written before
+    // anything in the request.
     if (log.promised < this.epoch) this.#acknowledgeAfter = log.promise(this.epoch, false)
     if (!held) this.#truncate(request.previous, request, true)
     this.#session = Math.max(this.#session, request.session)
@@ -173,8 +174,8 @@ export class Follower<D> {
     const { highWatermark } = log.watermarks
     if (whole) log.reset(to, unclean, request.uncleanEpoch >= 0 && request.uncleanEpoch <= to.epoch, request.startState)
     else log.truncate(to, unclean && to.offset < highWatermark)
-    // The high watermark fell in an unclean election or rose in a reset. Announce it, so that no cached copy keeps the
-    // old value.
+    // Announce a changed high watermark, so that no cached copy keeps the old value. It can fall after an unclean
+    // election, or rise in a reset.
     const { highWatermark: offset } = log.watermarks
     if (offset !== highWatermark) this.#context.event({ _tag: "HighWatermark", offset })
   }

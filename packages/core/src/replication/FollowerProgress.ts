@@ -26,28 +26,31 @@ const DOUBLINGS_MAX = 3
 interface InflightAppend {
   readonly end: OffsetAndEpoch
   readonly bytes: number
-  /** The follower's minimum high watermark once it has this request (rule 3). */
+  /** The high watermark that the follower will at least have once it has processed this request (rule 3). */
   readonly highWatermark: number
-  /** The follower's minimum log start offset once it has this request. */
+  /** The log start offset that the follower will at least have once it has processed this request. */
   readonly logStart: number
 }
 
 export class FollowerProgress {
   readonly replica: ReplicaId
   /**
-   * The `configVersion` in which this session started. Responses with another session come from an earlier assignment
-   * of the replica.
+   * The `configVersion` (version of the replica set) in which the leader started replicating to this follower.
+   * Responses with another session come from an earlier assignment of the replica.
    */
   readonly session: number
   /**
-   * The leader's log end offset when this session started. Until a learner reaches it, other replicas may have
-   * compacted away tombstones that the learner lacks (`Frame.heldByAll`).
+   * The leader's log end offset when this session started. A new replica is not caught up until it reaches this offset,
+   * because other replicas may have compacted away tombstones that it lacks (`AppendRequest.heldByAll`).
    */
   readonly sessionStartOffset: number
-  /** Whether the replica is a voter. A learner receives the log but counts toward no quorum. */
+  /** Whether the replica counts toward the quorum. If not, it is a learner, which only receives the log. */
   counted: boolean
   mode: "probe" | "replicate" = "probe"
-  /** The position that is verified against this leader in its epoch, and durable on the follower (rule 1). */
+  /**
+   * The position up to which the follower's log is durable and is known, in this epoch, to match the leader's log (rule
+   * 1).
+   */
   match: OffsetAndEpoch | undefined
   next: OffsetAndEpoch
   inflightBytes = 0
@@ -137,7 +140,7 @@ export class FollowerProgress {
 
   acknowledged(nowMs: number, message: Acknowledgement, options: ReplicaOptions): void {
     const { verified } = message
-    // Use the latest value, not the maximum, because a follower that restarted may have lost it.
+    // Use the latest values, not the maximum, because a follower that restarted may have lower values than before.
     this.highWatermarkHeld = message.highWatermark
     this.logStartHeld = message.logStartOffset
     const advanced = this.match === undefined || comparePositions(verified, this.match) > 0
@@ -177,8 +180,8 @@ export class FollowerProgress {
   }
 
   /**
-   * Handles a mismatch for data sent after `match`. The first is probably a lost request, so probe immediately. If it
-   * repeats at the same position, pause before retrying.
+   * Handles a mismatch for data sent after `match`. The first mismatch probably means that a request was lost, so the
+   * leader probes immediately. If the mismatch repeats at the same position, the leader pauses before retrying.
    */
   rejected(nowMs: number, options: ReplicaOptions): void {
     const match = this.match ?? NO_POSITION
@@ -188,7 +191,7 @@ export class FollowerProgress {
     else this.probeAgain()
   }
 
-  /** Returns whether the request is a probe at exactly `match`; see `Frame.acknowledged`. */
+  /** Returns whether the request is a probe at exactly `match`; see `AppendRequest.acknowledged`. */
   isProbeAtMatch({ previous, end }: { readonly previous: OffsetAndEpoch; readonly end: OffsetAndEpoch }): boolean {
     if (this.mode !== "probe" || this.match === undefined) return false
     return comparePositions(previous, this.match) === 0 && comparePositions(previous, end) === 0

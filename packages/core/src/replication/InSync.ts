@@ -1,11 +1,11 @@
 /**
- * A leader's in-sync set: the leader itself, and the counted followers that had the whole log at some time within
- * `lagTimeMaxMs` (Kafka's definition). Learners are never in it. The set is used for clients, for the
- * `min.insync.replicas` check before an append, and to break ties in elections. The safety of a commit never depends on
- * it.
+ * A leader's in-sync set: the leader itself, and the followers that had the whole log at some time within
+ * `lagTimeMaxMs` (Kafka's definition). Learners, the replicas that do not count toward the quorum yet, are never in it.
+ * The set is used for clients, for the `min.insync.replicas` check before an append, and to break ties in elections.
+ * The safety of a commit never depends on it.
  *
- * An epoch starts with the set from the image. In epoch 0 that is all initial replicas, because the log is empty. A
- * follower that does not catch up within `lagTimeMaxMs` leaves the set.
+ * An epoch starts with the set from the metadata image. In epoch 0 that is all initial replicas, because the log is
+ * empty. A follower that does not catch up within `lagTimeMaxMs` leaves the set.
  */
 import type { Assignment } from "./Assignment.ts"
 import type { FollowerProgress } from "./FollowerProgress.ts"
@@ -38,7 +38,7 @@ export class InSyncSet<D> {
     return this.#members
   }
 
-  /** Handles a change of the counted replicas. */
+  /** Handles a change of the replicas that count toward the quorum. */
   assigned(): void {
     this.#stale = true
   }

@@ -1,9 +1,10 @@
 /**
- * The leader of one partition in one epoch. It appends records, sends them to followers and learners, counts
- * acknowledgements, advances the high watermark, and reports the state of its replica set to the controller.
+ * The leader of one partition in one epoch. It appends records, sends them to the other replicas, counts
+ * acknowledgements, advances the high watermark, and reports the state of its replica set to the controller. Counted
+ * replicas are those that count toward the quorum. Learners are new replicas that only receive the log.
  *
- * It never decides which replica leads. `Replica` creates it when an epoch starts and drops it when the epoch ends, so
- * nothing learned in one epoch counts in another (rule 1).
+ * This class never decides which replica leads. `Replica` creates it when an epoch starts and drops it when the epoch
+ * ends, so nothing learned in one epoch counts in another (rule 1).
  */
 import { assert } from "../base/Assert.ts"
 import type { Acknowledgement, AppendRequest, Batch, Mismatch, NotYet, ReplicaId } from "./AppendRequest.ts"
@@ -41,8 +42,8 @@ export class Leader<D> {
   #assignment: Assignment
   #epochCommitted: boolean
   /**
-   * The log end offset when `#assignment.configVersion` was applied. A majority of that version must reach it to
-   * confirm the version (rule 17).
+   * The log end offset when the current version of the replica set (`configVersion`) was applied. The version is
+   * confirmed once a majority of that set reaches this offset (rule 17).
    */
   #confirmTarget: number
   #confirmed = false
@@ -207,8 +208,8 @@ export class Leader<D> {
     if (follower.match !== undefined && comparePositions(message.previous, follower.match) <= 0) {
       // Ignore a response to an earlier request. The position has been verified since.
       if (follower.mode !== "probe" || comparePositions(message.previous, follower.next) !== 0) return
-      // The replica was removed and added again with an empty log, and learned of it before this leader did. Its match
-      // is no longer valid.
+      // Discard the match position, because the follower no longer has it. This happens if the replica was removed and
+      // added again with an empty log, and learned of that before this leader did.
       follower.forgetMatch()
     }
     if (follower.mode === "replicate") follower.rejected(nowMs, this.#context.options)
@@ -284,7 +285,8 @@ export class Leader<D> {
     if (!follower.hasWork(nowMs, log.end, log.watermarks, options)) return undefined
     if (comparePositions(plan.previous, this.#sendableFrom(follower.next)) !== 0) return undefined
     assert(endOffset >= plan.from && endOffset <= plan.limit, "an append request must end within its plan")
-    // The log start has passed the cursor. Probe at the log start, where a follower with a shorter log resets (rule 7).
+    // The log start has passed the follower's next position. Probe at the log start, where a follower with a shorter
+    // log resets (rule 7).
     if (comparePositions(plan.previous, follower.next) !== 0) follower.probeFrom(plan.previous)
     const { markers: planned } = plan
     const markers = planned.length === 0 ? planned : planned.filter((marker) => marker.offset <= endOffset)
@@ -399,8 +401,8 @@ export class Leader<D> {
       this.#context.event({ _tag: "EpochCommitted", epoch: this.epoch })
     }
     this.#confirm(held)
-    // An unconfirmed version needs a quorum just as a record does, even if an earlier replica set committed the whole
-    // log.
+    // Keep watching for a lost quorum while the config version is unconfirmed, even if an earlier replica set committed
+    // the whole log. Confirming needs a quorum just as a record does.
     const settled = this.#confirmed && log.watermarks.highWatermark === log.end.offset
     if (settled) this.#watch.allCommitted()
     else this.#watch.uncommitted(nowMs)
@@ -412,7 +414,7 @@ export class Leader<D> {
 
   /**
    * Adopts the followers' log start offset, up to the high watermark, so that records deleted on a majority stay
-   * deleted. The majority that commits this epoch's start record has reported its log start by then.
+   * deleted. By the time this epoch's start record is committed, a majority has reported its log start.
    */
   #syncLogStart(): void {
     const { log } = this.#context
@@ -429,9 +431,9 @@ export class Leader<D> {
   }
 
   /**
-   * Confirms the config version once a majority of *this* version has the epoch start record and everything that the
-   * log held when the version was applied (rule 17). A majority is used instead of Q because elections need only a
-   * majority, and with Q a set smaller than `minInSync` could never be repaired.
+   * Confirms the config version once a majority of *this* version's replicas has the epoch start record and everything
+   * that the log held when the version was applied (rule 17). A majority is enough because elections need only a
+   * majority. Requiring the full commit quorum would mean that a set smaller than `minInSync` could never be repaired.
    */
   #confirm(held: Held): void {
     if (this.#confirmed || !this.#epochCommitted || held.byMajority < this.#confirmTarget) return
@@ -446,8 +448,7 @@ export class Leader<D> {
     for (const follower of this.#followers) {
       if (follower.counted) continue
       const offset = this.#offsetOf(follower)
-      // Under load a learner always lags by the data in flight, which only reflects latency, so a short lag in time
-      // also counts.
+      // Also accept a short lag in time, because under load a learner always lags by the data in flight.
       const isClose = end - offset <= caughtUpOffsets || nowMs - follower.lastCaughtUpMs <= caughtUpMs
       const close = offset >= follower.sessionStartOffset && isClose
       if (close && !follower.caughtUp) {
@@ -467,9 +468,9 @@ export class Leader<D> {
   }
 
   /**
-   * Returns the cursor, or the log start if the cursor's position was deleted. That includes a position whose offset
-   * remains but whose epoch is gone: the leader has forgotten the empty epochs before its log start, but a follower may
-   * still have them.
+   * Returns `next`, or the log start if that position was deleted. A position also counts as deleted if its offset
+   * remains but its epoch is gone: the leader drops the empty epochs before its log start, but a follower may still
+   * have them.
    */
   #sendableFrom(next: OffsetAndEpoch): OffsetAndEpoch {
     const { log } = this.#context
@@ -529,9 +530,9 @@ export class Leader<D> {
 const allOf = ({ counted }: Assignment): ReadonlyArray<number> => counted.map(({ node }) => node)
 
 /**
- * Returns whether it is certain that a follower was not removed and added again within the last `versions` versions.
- * Each removal of a counted replica, each addition and each promotion takes its own version, so a single version cannot
- * hide two of them.
+ * Returns whether it is certain that a follower was not removed and added again within the last `versions` config
+ * versions. Each removal of a counted replica, each addition and each promotion takes its own version, so a single
+ * version cannot contain two such changes.
  */
 const isSameSession = (follower: FollowerProgress, votes: boolean, versions: number): boolean =>
   versions === 0 ? follower.counted === votes : versions === 1 && votes

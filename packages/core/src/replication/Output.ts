@@ -12,7 +12,7 @@ import type { OffsetAndEpoch } from "./OffsetAndEpoch.ts"
 import type { Replica } from "./Replica.ts"
 
 export type ReplicaWrite<D> =
-  /** From now on, the replica accepts, appends and sends nothing in an epoch below `epoch`. */
+  /** A promise: from now on, the replica accepts, appends and sends nothing in an epoch below `epoch`. */
   | { readonly _tag: "Promise"; readonly epoch: number }
   | { readonly _tag: "Marker"; readonly marker: EpochStartRecord }
   /**
@@ -27,8 +27,8 @@ export type ReplicaWrite<D> =
    */
   | { readonly _tag: "Truncate"; readonly to: OffsetAndEpoch }
   /**
-   * Drops the whole log and restarts it at this position (rule 7). `state` is the leader's `AppendRequest.startState`. It is
-   * undefined if the log resets to its own start, for which the shell already has the state.
+   * Drops the whole log and restarts it at this position (rule 7). `state` is the leader's `AppendRequest.startState`.
+   * It is undefined if the log resets to its own start, for which the shell already has the state.
    */
   | {
       readonly _tag: "Reset"
@@ -82,9 +82,12 @@ export type ReplicaEvent =
       readonly configVersion: number
       readonly isr: ReadonlyArray<number>
     }
-  /** For the controller: `configVersion` is in effect and safe under its own quorum (rule 17). */
+  /**
+   * For the controller: this version of the replica set is in effect, and a majority of that set has every committed
+   * record (rule 17).
+   */
   | { readonly _tag: "Confirmed"; readonly epoch: number; readonly configVersion: number }
-  /** For the controller: this learner has caught up enough to be counted. */
+  /** For the controller: this learner (a new replica) has caught up enough to count toward the quorum. */
   | {
       readonly _tag: "CaughtUp"
       readonly epoch: number
@@ -92,8 +95,8 @@ export type ReplicaEvent =
       readonly replica: { readonly node: number; readonly directoryId: string }
     }
   /**
-   * For the controller: the promise is above the image's epoch, so an election is open or was abandoned (rules 12 and
-   * 13).
+   * For the controller: the promised epoch is above the epoch in the metadata, so an election is open or was abandoned
+   * (rules 12 and 13).
    */
   | { readonly _tag: "PromiseAhead"; readonly promised: number }
   /**
@@ -106,7 +109,7 @@ export type ReplicaEvent =
    * aborted and appends resume.
    */
   | { readonly _tag: "HandOver"; readonly epoch: number; readonly target: number; readonly ready: boolean }
-  /** The promise is now durable, and `position` is the response to it. */
+  /** The promise of `epoch` is now durable. `position` is the log position to report to the controller. */
   | { readonly _tag: "Promised"; readonly epoch: number; readonly position: OffsetAndEpoch }
   /** This follower's log lacks a position that it acknowledged to the leader, so its directory has lost data. */
   | { readonly _tag: "Forgot"; readonly acknowledged: OffsetAndEpoch }
@@ -129,13 +132,14 @@ export interface Discard {
 }
 
 /**
- * While the state is `saving`, the request is not accepted. The shell passes it in again once the records are saved.
+ * The state of saving discarded records to a file. While it is `saving`, the append request is not accepted. The shell
+ * passes the request in again once the records are saved.
  */
 export type SaveState = "saving" | "saved" | "not-saved"
 
 export interface Outbox<D> {
   /**
-   * The fenced nodes. Replicas read this on append, because notifying thousands of them of each fence would be too
+   * The fenced nodes. Replicas read this on append, because notifying thousands of replicas of each fence would be too
    * costly.
    */
   readonly fenced?: ReadonlySet<number>

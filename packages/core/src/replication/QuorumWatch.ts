@@ -1,8 +1,8 @@
 /**
- * Detects a leader that is up but has lost its quorum, and reports it to the controller (rule 15). That is the case if
- * a record or config version is waiting to be committed, and fewer counted replicas than the commit quorum have
- * responded within `lagTimeMaxMs`. A follower that responds but lags is no reason for a new election, and neither is a
- * replica set that is too small.
+ * Detects a leader that is up but has lost its quorum, and reports it to the controller (rule 15). The quorum is lost
+ * if a record or a new replica set is waiting to be committed, and too few replicas for a commit have responded within
+ * `lagTimeMaxMs`. A follower that responds but lags is not a reason for a new election, and neither is a replica set
+ * that is too small.
  */
 import type { Assignment } from "./Assignment.ts"
 import { greatest, quorumOf } from "./CommitQuorum.ts"
@@ -14,7 +14,7 @@ type Followers = ReadonlyArray<FollowerProgress>
 export class QuorumWatch<D> {
   readonly #context: ReplicaContext<D>
   readonly #epoch: number
-  /** Since when something has been waiting to be committed, or undefined if nothing is. */
+  /** When the wait for a commit started, or undefined if nothing is waiting to be committed. */
   #sinceMs: number | undefined
   #lacking = false
 

@@ -3,37 +3,41 @@
  * inputs are method calls that include the time, and outputs go to the `Outbox`. The code that drives it and does its
  * I/O is called the shell.
  *
- * Its only part in elections is making promises; `assign` tells it which replica leads. It holds the epoch start
- * records, the watermarks, its promise and, as leader, one cursor per follower. It has no clock, and never stores
- * batches, which only pass from a request to a write. It compares positions and never contents. Within one epoch, equal
- * positions have equal content, because an epoch has one leader in one process run.
+ * The replica's only part in elections is to make promises. To promise an epoch is to agree, durably, to reject all
+ * lower leader epochs. `assign` then tells the replica which replica leads.
+ *
+ * The replica holds the epoch start records, the watermarks, its promise and, as leader, one cursor per follower. It
+ * has no clock, and never stores batches, which only pass from a request to a write. It compares log positions and
+ * never contents. Within one epoch, equal positions have equal content, because an epoch has one leader in one process
+ * run.
  *
  * **Contract with the shell**
  * - Writes enter the write-ahead log in sequence order. `durable` reports the last write that would survive a crash.
- * - Messages in the outbox may be sent immediately. A message that depends on a write is held until that is durable.
+ * - Messages in the outbox may be sent immediately. A message that depends on a write is held until the write is
+ *   durable.
  * - `append` emits no write. The shell must log the batch under the returned sequence before any other input.
- * - The shell calls `assign` for each change to the partition in the image, in order, with `mayLead` and replica ids.
+ * - The shell calls `assign` for each change to the partition's metadata, in order, with `mayLead` and replica ids.
  * - Events are ordered: `LeftEpoch` comes before any event of the next epoch (rule 5).
  *
  * **Index of the rules** in docs/internals/replication.md
  * | rule | module |
  * |---|---|
- * | 1 verified positions | `Follower` (`#acknowledge`), `Leader` (`#respondingFollower`, `#offsetOf`), `WriteSequence` (`cut`) |
+ * | 1 verified positions | `Follower` (`#acknowledge`), `Leader` (`#offsetOf`), `WriteSequence` (`truncate`) |
  * | 2 when to truncate | `Divergence` (`lastAgreed`), `Follower` (`#append`), `ReplicaLog` (`truncate`) |
  * | 3 a follower's high watermark | `Follower` (`#commit`), `ReplicaLog` (`committed`) |
  * | 4 epoch starts are sent at once | `Leader` (constructor), `FollowerProgress` (`hasWork`), `OffsetAndEpoch` |
  * | 5 waiting requests fail when an epoch ends | `Replica` (`#leave`) |
  * | 6, 26 majority and commit quorum | `CommitQuorum`, `Leader` (`#advance`, `assign`) |
- * | 7 follower reset | `Follower` (`receive`, `#cut`), `Leader` (`#sendableFrom`), `Divergence` (`largestHeld`) |
+ * | 7 follower reset | `Follower` (`receive`, `#truncate`), `Leader` (`#sendableFrom`), `Divergence` |
  * | 8 probing | `FollowerProgress`, `Divergence` (`hintFor`, `largestHeld`), `Leader` (`mismatch`) |
- * | 9 promises bind every role | `Replica` (`promise`, `assign`, `#onAppendRequest`), `Follower` (`receive`), `ReplicaLog` |
+ * | 9 promises bind every role | `Replica` (`promise`, `assign`, `#onAppendRequest`), `Follower`, `ReplicaLog` |
  * | 10 the position in a promise response | `ReplicaLog` (`promise`), `WriteSequence` (`durable`) |
  * | 12, 13 open or abandoned elections | `Replica` (`#reportAhead`, `#onRejection`) |
- * | 14 leadership transfer | `HandOver` |
+ * | 14 leadership transfer | `LeadershipTransfer` |
  * | 15 a leader without a quorum | `QuorumWatch` |
  * | 17 confirming a config version | `Leader` (`#confirm`) |
- * | 18, 19 identity and incarnation | `Replica` (`#roleIn`, `#onAppendRequest`), `Leader` (`#respondingFollower`) |
- * | 21 unclean elections | `EpochStart` (`lacksUnclean`), `Follower` (`#cut`), `Watermarks` (`truncatedUncleanly`) |
+ * | 1, 18, 19 identity and restarts | `Replica` (`#roleIn`, `#onAppendRequest`), `Leader` (`#respondingFollower`) |
+ * | 21 unclean elections | `EpochStart` (`lacksUnclean`), `Follower` (`#truncate`), `Watermarks` |
  * | 22 rolling back producer state | the `Truncate` write |
  * | 23 committing an epoch | `Leader` (`#advance`), `serves` |
  * | 30 reports carry (epoch, configVersion) | `Leader`, `InSync` |
@@ -86,7 +90,7 @@ export class Replica<D> {
   #follower: Follower<D> | undefined
   /** Holding one request is enough, because a leader sends one probe at a time until the logs match. */
   #heldRequest: HeldRequest<D> | undefined
-  /** The promise with which a follower rejected this leader in the current epoch. */
+  /** The promised epoch of a follower that rejected this leader in the current epoch, or -1. */
   #rejectedBy = -1
   #stopped = false
 
@@ -118,8 +122,9 @@ export class Replica<D> {
   }
 
   /**
-   * "none" if there is no assignment yet, the partition is offline, or this is not one of its replicas. Also "none"
-   * until the next epoch after a promise or a rejection.
+   * The replica's role. It is "none" if there is no assignment yet, the partition is offline, or this replica is not
+   * assigned to it. After a promise of a higher epoch or a rejection by a follower, it is "none" until the next epoch
+   * starts.
    */
   get role(): "leader" | "follower" | "none" {
     return this.#leader !== undefined ? "leader" : this.#follower !== undefined ? "follower" : "none"
@@ -133,9 +138,9 @@ export class Replica<D> {
     return this.#log.promised
   }
   /**
-   * The highest promise known here: this replica's own, or the one that deposed it as leader. It is reported until the
-   * image reaches it (rule 12). A deposed leader reports it too, because the rejecting replica may have lost that
-   * promise in a crash.
+   * The highest promised epoch known here: this replica's own, or that of the follower that rejected it as leader. It
+   * is reported to the controller until the metadata reaches that epoch (rule 12). A deposed leader reports the
+   * follower's promise because the follower may have lost it in a crash.
    */
   get highestPromise(): number {
     return Math.max(this.promised, this.#rejectedBy)
@@ -192,8 +197,8 @@ export class Replica<D> {
     return this.#log.markers.epochAt(offset)
   }
   /**
-   * Whether this is a leader with a committed epoch whose appends are not paused. Appends are accepted earlier, from
-   * `Leads` on (rule 23).
+   * Whether this is a leader whose epoch start record is committed and whose appends are not paused. Appends are
+   * accepted earlier than that, starting with the `Leads` event (rule 23).
    */
   get serves(): boolean {
     return this.#leader?.epochCommitted === true && !this.#leader.paused
@@ -210,7 +215,7 @@ export class Replica<D> {
     return this.#leader?.quorum ?? 0
   }
   /**
-   * Whether this is a leader with fewer counted replicas than `min.insync.replicas`. Its committed records can be read,
+   * Whether this is a leader with fewer voting replicas than `min.insync.replicas`. Its committed records can be read,
    * but an acks=all append that was in progress when the set shrank fails with NOT_ENOUGH_REPLICAS_AFTER_APPEND.
    */
   get lacksReplicas(): boolean {
@@ -220,11 +225,17 @@ export class Replica<D> {
   get isr(): ReadonlyArray<number> {
     return this.#leader?.isr ?? []
   }
-  /** Whether the current config version is confirmed (rule 17). Used to report to a new controller. */
+  /**
+   * Whether a majority of the current replica set is confirmed to have every committed record (rule 17). Used to report
+   * to a new controller.
+   */
   get confirmed(): boolean {
     return this.#leader?.confirmed ?? false
   }
-  /** The learners that have caught up enough to be counted. Used to report to a new controller. */
+  /**
+   * The learners (new replicas) that have caught up enough to count toward the quorum. Used to report to a new
+   * controller.
+   */
   get caughtUp(): ReadonlyArray<ReplicaId> {
     return this.#leader?.caughtUp ?? []
   }
@@ -269,7 +280,8 @@ export class Replica<D> {
     const held = this.#assignment
     if (held !== undefined && assignment.epoch < held.epoch) return
     if (held?.epoch === assignment.epoch && assignment.configVersion < held.configVersion) return
-    // A fence changes the image of every partition, but rarely changes an assignment.
+    // Skip unchanged assignments. Fencing a node changes the metadata of all its partitions, but rarely their
+    // assignments.
     if (held !== undefined && sameAssignment(held, assignment)) return
     this.#assignment = assignment
     if (held?.epoch === assignment.epoch) this.#reassigned(nowMs, assignment)
@@ -284,8 +296,9 @@ export class Replica<D> {
 
   /**
    * Handles a promise request from the controller. From now on, the replica appends, sends and accepts nothing in an
-   * epoch below `epoch`, in any role (rule 9). The response is the `Promised` event, which has the current log end and
-   * is emitted once that is durable (rule 10). A repeated request for the same epoch gets a response again.
+   * epoch below `epoch`, in any role (rule 9). The response is the `Promised` event. It has the current log end, and is
+   * emitted once the promise and the log up to there are durable (rule 10). A repeated request for the same epoch gets
+   * a response again.
    */
   promise(_nowMs: number, epoch: number): PromiseResult {
     const { promised } = this.#log
@@ -468,7 +481,7 @@ export class Replica<D> {
     const { epoch } = this
     const { promised } = this.#log
     const newest = Math.max(promised, epoch)
-    // Rule 9: reject anything below the promise, even from the leader in the metadata.
+    // Rule 9: reject any request below the promised epoch, even from the leader that the metadata names.
     if (request.epoch < newest)
       return this.#respond(request.from, { _tag: "Refusal", epoch: request.epoch, promised: newest })
     if (this.isEarly(request)) {
@@ -484,9 +497,9 @@ export class Replica<D> {
   }
 
   /**
-   * Returns whether the request is for an epoch or config version that is not in the local metadata yet. A newer
-   * version may mean that this replica was removed and added again, in which case its log will be reset and anything
-   * that it acknowledged now would be lost. Only such requests are kept after `receive` returns.
+   * Returns whether the request is for an epoch or config version that is not in the local metadata yet. Such a request
+   * is held, and is the only kind that is kept after `receive` returns. A newer version may mean that this replica was
+   * removed and added again. Its log will then be reset, and anything that it acknowledged now would be lost.
    */
   isEarly(request: AppendRequest<D>): boolean {
     const { epoch } = this

@@ -1,6 +1,6 @@
 /**
- * A replica's view of its own log: epoch start records, watermarks, the promise, and which writes are durable. It holds
- * no batches.
+ * A replica's view of its own log: epoch start records, watermarks, which writes are durable, and the promise (the
+ * lowest leader epoch that the replica still accepts). It holds no batches.
  *
  * Each method that changes the log also emits the write, so writes are in the same order as changes. The leader and the
  * follower decide when to change the log. This class asserts the invariants that apply to both:
@@ -33,7 +33,8 @@ export class ReplicaLog<D> {
   #promised: number
   #writtenHighWatermark: number
   /**
-   * The last write that moved the log start, and the log start that a crash would restore until that write is durable.
+   * The sequence number of the last write that moved the log start. Until that write is durable, a crash would restore
+   * the log start to `#startBefore`.
    */
   #startSequence = 0
   #startBefore: number
@@ -95,8 +96,8 @@ export class ReplicaLog<D> {
   }
 
   /**
-   * Numbers the leader's own append. No write is emitted, because the shell writes the batch itself before any other
-   * input.
+   * Records the leader's own append and returns its write sequence number. No write is emitted, because the caller
+   * writes the batch itself before any other input.
    */
   appendOwn(count: number): number {
     const base = this.watermarks.logEndOffset
@@ -156,8 +157,8 @@ export class ReplicaLog<D> {
   }
 
   /**
-   * Advances the high watermark to `offset` and returns whether it moved. It is written to the WAL only periodically
-   * (rule 3).
+   * Advances the high watermark to `offset` and returns whether it moved. The high watermark is written to the WAL only
+   * periodically (rule 3).
    */
   committed(offset: number): boolean {
     if (!this.watermarks.committed(offset)) return false

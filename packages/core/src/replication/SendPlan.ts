@@ -1,6 +1,6 @@
 /**
- * A plan for the leader's next request to one follower. `planSend` creates the plan, the shell reads the batches, and
- * `confirmSend` builds the request.
+ * A plan for the leader's next request to one follower. `planSend` creates the plan, the shell (the code that does the
+ * I/O) reads the batches, and `confirmSend` builds the request.
  */
 import type { EpochStartRecord } from "./AppendRequest.ts"
 import type { OffsetAndEpoch } from "./OffsetAndEpoch.ts"

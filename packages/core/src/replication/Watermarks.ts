@@ -64,7 +64,7 @@ export class Watermarks {
   }
 
   /**
-   * Records a truncation across an unclean election, which also lowers the high watermark (rule 21). The caller has
+   * Records a truncation caused by an unclean election, which also lowers the high watermark (rule 21). The caller has
    * asserted that there was such an election.
    */
   truncatedUncleanly(endOffset: number): void {

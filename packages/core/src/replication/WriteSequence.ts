@@ -3,8 +3,9 @@
  *
  * `durablePosition` is the end of the prefix of the *current* log that would survive a crash. A truncation lowers the
  * positions of all earlier pending writes, so truncated data is never acknowledged, even if its write completes later.
- * Promises also wait here until they are durable; the position in the response is the log end when the promise was
- * enqueued (rule 10).
+ *
+ * A replica's promise to reject older leader epochs is also a write, and its response waits here until that write is
+ * durable. The position in the response is the log end when the promise was enqueued (rule 10).
  *
  * The queue is bounded. Beyond `PENDING_MAX`, a write shares the previous write's entry, and both become durable
  * together.

@@ -2,7 +2,8 @@
  * The on-disk format of the write-ahead log: blocks of WAL records.
  *
  * A block is the unit of one write and one sync. It starts at a multiple of 512 bytes, so that a torn write cannot
- * touch a sector of the previous block, and it never crosses the end of a chunk. All numbers are little-endian:
+ * touch a sector of the previous block, and it never crosses the end of a chunk, one of the fixed-size parts of a
+ * segment file. All numbers are little-endian:
  * ```
  *  0 crc u32             covers byte 4 to the end of the block, except the parts described below
  *  4 magic u32           "CWAL"
@@ -55,8 +56,8 @@ export const BATCH_COVERED_WHOLE_BELOW = 2048
 export const BATCH_HEADER_BYTES = 61
 
 /**
- * The chunk and segment sizes. A power of two and a small count fit in every block header, so a log with other sizes is
- * rejected with a clear error.
+ * The WAL's sizes. A segment file consists of `segmentChunks` chunks, and a chunk holds whole blocks. Every block
+ * header stores both sizes, so a log with other sizes is rejected with a clear error.
  */
 export interface Geometry {
   readonly chunkBytes: number

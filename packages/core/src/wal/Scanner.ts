@@ -1,17 +1,20 @@
 /**
  * The write-ahead log scanner. It finds the longest valid chain of blocks, and decides whether the data after it is a
- * torn tail or corruption.
+ * torn tail (an incomplete last write) or corruption. Blocks lie within chunks, the fixed-size parts of a segment file;
+ * see `Block.ts`.
  *
  * **The chain.** It starts with the first block of the lowest segment. Each further block must have the next sequence
- * number, the previous block's CRC, its own address, and valid checksums. It starts at the next multiple of 512 or, if
- * the writer left a gap, at the start of the next chunk or of a later segment. Nothing else continues the chain, so old
- * blocks in a recycled file and blocks after a hole (rule 32) are never replayed.
+ * number, the previous block's CRC, its own address, and valid checksums. That block starts at the next multiple of 512
+ * or, if the writer left a gap, at the start of the next chunk or of a later segment. Nothing else continues the chain,
+ * so old blocks in a recycled file and blocks after a hole (rule 32) are never replayed.
  *
  * **Torn tail or corruption (rule 33).** Valid blocks can follow the end of the chain if two group commits were in
  * flight and the first was torn. But if any later block reports the missing block as durable, the missing block was
- * once on disk. That is corruption, and the log must not be truncated. Later blocks are found by their magic, address
- * and checksums. To stop a client from forging a block inside a record, they count only if they have a trusted salt:
- * the salt of the last start, or of a block at the start of a chunk, where no payload can be.
+ * once on disk. That is corruption, and the log must not be truncated.
+ *
+ * Later blocks are found by their magic, address and checksums. To stop a client from forging a block inside a record,
+ * a later block counts only if it has a trusted salt, the random value that the node picks at each start. The trusted
+ * salts are the salt of the last start, and the salt of any block at the start of a chunk, where no payload can be.
  *
  * **Limit.** Corruption in the last block, or in the last two if they were in flight together, is indistinguishable
  * from a torn tail, because no later block reports them as durable.
@@ -79,12 +82,13 @@ export interface ScannedLog {
    */
   readonly unproven: ReadonlyArray<Run>
   /**
-   * The unproven blocks of every run of the node, at most two per run. The writes to other files that they describe may
-   * never have reached the disk.
+   * The blocks that were unproven when each process run of the node ended, at most two per process run. The writes to
+   * other files that they describe may never have reached the disk.
    */
   readonly unprovenOfAll: ReadonlyArray<Run>
   /**
-   * The blocks that hold metadata or votes, one run per block. On a busy node they are a small fraction of all blocks.
+   * The blocks that hold metadata or votes, one entry per block. On a busy node they are a small fraction of all
+   * blocks.
    */
   readonly metadataBlocks: ReadonlyArray<Run>
 }
@@ -299,8 +303,8 @@ class LogScan {
     this.#tornBytes = verdict === "broken" && continues ? Math.min(header.length, this.#chunkBytes - at) : 0
     if (verdict !== "valid" || !continues) return false
     const salt = saltOf(header.saltLow, header.saltHigh)
-    // After a restart, the node reports the blocks that it found as durable. That holds for the WAL, but not for the
-    // files that they describe.
+    // A new salt means a restart, so remember the blocks that were unproven then. The restarted node reports them as
+    // durable, which is true for the WAL but not for the files that they describe.
     if (salt !== this.#salt) this.#unprovenOfAll.push(...this.#unproven())
     this.#salt = salt
     this.#sequence = header.sequence
@@ -373,8 +377,8 @@ class LogScan {
   }
 
   /**
-   * Evaluates a valid block after the end of the chain. If the chain is empty, the first block found bounds the missing
-   * block's sequence number.
+   * Reports corruption if this valid block, found after the end of the chain, shows that the missing block was durable.
+   * If the chain is empty, the first block found bounds the missing block's sequence number.
    */
   #checkLaterBlock(place: number): void {
     const { header } = this.#reader
