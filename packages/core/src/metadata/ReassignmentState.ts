@@ -1,6 +1,7 @@
 /**
- * The state of a reassignment that the image stores in addition to its target. A new controller needs all of it, so
- * none of it can be volatile.
+ * The state of a reassignment that the metadata image stores in addition to its target, so that a new controller can
+ * continue it. Counted replicas are the replicas that count toward the quorum. A learner is a new replica that does not
+ * count yet.
  */
 import type { PartitionOp } from "./Command.ts"
 import type { PartitionImage } from "./MetadataImage.ts"
@@ -29,8 +30,8 @@ export interface ReassignmentState {
 export const pendingOf = ({ move }: PartitionImage): number => move?.pending ?? NO_NODE
 
 /**
- * Returns whether the current replica set is confirmed (`ReassignmentState.confirmed`). A reassignment finishes only once its final
- * set is confirmed.
+ * Returns whether the current replica set is confirmed (`ReassignmentState.confirmed`). A reassignment finishes only
+ * once its final set is confirmed.
  */
 export const isSetConfirmed = ({ move, target }: PartitionImage): boolean => move?.confirmed ?? target.length === 0
 
