@@ -13,11 +13,11 @@ const find = (prototype, name) => {
     return original.apply(this, values)
   }
 }
-find(Recorder.prototype, "landed")
+find(Recorder.prototype, "committed")
 find(MeasureSet.prototype, "committed")
 
 process.on("SIGUSR2", () => {
-  for (const one of found) one.on = !one.on
+  for (const one of found) one.enabled = !one.enabled
 })
 
 await import("../../packages/cli/bin/chronik-effect.js")

@@ -144,7 +144,7 @@ describe("chronik-effect", () => {
       [["serve", "--data-dir", occupied, "--kafka-port", "0"], "is not a directory"],
       [["serve", "--ephemeral", "--host", "203.0.113.1", "--kafka-port", "0"], "is not an address of this host"],
       [["serve", "--config", broken], "is not valid TOML: line 2"],
-      [["serve", "--kafka-port", "ninety"], "--kafka-port is"],
+      [["serve", "--kafka-port", "ninety"], "--kafka-port must be a port"],
       [["serve", "--efemeral"], 'Did you mean "--ephemeral"?'],
       [["topic", "list", "-b", "http://x"], "must be a comma-separated list of HOST:PORT"]
     ]

@@ -13,7 +13,7 @@ import { supervise } from "./actor/Supervisor.ts"
 import { serveTraces } from "./admin/traces/TraceTunnel.ts"
 import { BrokerLifecycle } from "./cluster/BrokerLifecycle.ts"
 import { ClusterBootstrap, SelfIdentity } from "./cluster/ClusterBootstrap.ts"
-import { NodeRejected, NodeRemoved, writeClusterFile } from "./cluster/ClusterFile.ts"
+import { type ClusterFile, NodeRejected, NodeRemoved, writeClusterFile } from "./cluster/ClusterFile.ts"
 import { ClusterHost } from "./cluster/ClusterHost.ts"
 import { abandonDirectory, damageOf } from "./cluster/DamagedStart.ts"
 import { LostHistory } from "./cluster/LostHistory.ts"
@@ -177,7 +177,7 @@ const warnOfSharedAddresses = Effect.fnUntraced(function* ({ nodeId, listeners }
 const layerRegistration = (config: NodeConfigShape, lifecycle: Lifecycle) => {
   const directory = directoryOf(config)
   /** Marks the data directory so that no node starts on it again. */
-  const markUnusable = <E>(mark: { readonly rejected: true } | { readonly removed: true }, error: E) =>
+  const markUnusable = <E>(mark: Pick<ClusterFile, "refused" | "removed">, error: E) =>
     Effect.gen(function* () {
       const { clusterId } = yield* ClusterBootstrap
       // Only warn if the mark cannot be written. The node must still stop, and nothing else would stop a node that the
@@ -192,7 +192,7 @@ const layerRegistration = (config: NodeConfigShape, lifecycle: Lifecycle) => {
       const node = yield* BrokerLifecycle
       const { failure } = yield* BatchProposer
       const metadata = yield* MetadataStore
-      const rejected = markUnusable({ rejected: true }, new NodeRejected({ directory }))
+      const rejected = markUnusable({ refused: true }, new NodeRejected({ directory }))
       const removed = markUnusable({ removed: true }, new NodeRemoved({ directory, node: config.nodeId }))
       const history = yield* LostHistory
       history.logsRead((yield* PartitionStores).latestEpoch)

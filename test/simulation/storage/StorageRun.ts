@@ -174,12 +174,12 @@ export class StorageRun {
     if (random.chance(0.5)) this.#store.noteHighWatermark(history.committed)
   }
 
-  truncation(random: Prng): Promise<void> {
+  truncateTail(random: Prng): Promise<void> {
     return this.#truncateAbove(random, this.#history.committed)
   }
 
   /** Truncates committed records, as after an unclean election. */
-  deepTruncation(random: Prng): Promise<void> {
+  truncateDeep(random: Prng): Promise<void> {
     return this.#truncateAbove(random, 0)
   }
 
@@ -255,7 +255,7 @@ export class StorageRun {
     if (random.chance(0.7)) await this.#work(random, "flush segments", this.#layers.flusher.idle)
   }
 
-  settle(random: Prng): Promise<void> {
+  flushPartition(random: Prng): Promise<void> {
     const end = random.chance(0.5) ? undefined : this.#history.committed
     return this.#work(random, "flush the partition", this.#layers.flusher.flushNow(this.#store, end))
   }

@@ -23,6 +23,6 @@ it("a recorded history replays identically, down to each disk operation", async 
 it("a file that is deleted while the flusher syncs others causes no error", async () => {
   const steps =
     "compact:819 small:9 commit:727 commit:421 crash:587 others:345 crash:966 others:736 large:168 large:82 commit:646 crash:293 " +
-    "others:842 settle:613 stop:744 look:678 small:263 settle:192 cut:295 settle:649 small:418 large:44 start:155 others:706"
+    "others:842 flushPartition:613 stop:744 look:678 small:263 flushPartition:192 truncateTail:295 flushPartition:649 small:418 large:44 start:155 others:706"
   expect(await simulate(12105, parseSteps(steps))).toBeUndefined()
 })

@@ -15,13 +15,13 @@ const ALWAYS = { small: 6, commit: 4, flush: 1, wait: 1, look: 1, crash: 3 }
 const SOMETIMES = {
   large: 4,
   epoch: 1,
-  truncation: 2,
-  deepTruncation: 1,
+  truncateTail: 2,
+  truncateDeep: 1,
   start: 2,
   reset: 1,
   move: 1,
   others: 2,
-  flush: 3,
+  flushPartition: 3,
   checkpoint: 1,
   compact: 3,
   stop: 1

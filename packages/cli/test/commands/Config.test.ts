@@ -43,7 +43,7 @@ describe("config", () => {
     [["describe", "topics", "t"], 'but is "topics". Did you mean "topic"?'],
     [["describe", "topic"], '"topic" must be followed by a topic name.'],
     [["describe", "broker", "one"], '"broker" must be followed by a broker ID, or by nothing for all brokers.'],
-    [["describe", "broker", "7"], "The cluster has no broker 7; it has 1."],
+    [["describe", "broker", "7"], "The cluster has no broker 7. Its brokers are 1."],
     [["describe", "topic", "absent"], "UNKNOWN_TOPIC_OR_PARTITION"],
     [["alter", "topic", "t"], "Specify a change with --set NAME=VALUE or --unset NAME."],
     [

@@ -106,7 +106,7 @@ describe("a partition without a leader", () => {
     await using cluster = await startCluster()
     const { stderr } = await cluster.run("consume", "t", "--timeout", "1")
     expect(stderr).toContain("Partition 1 of t")
-    expect(stderr).toContain("none of its replicas (on 2) leads")
+    expect(stderr).toContain("none of its replicas (on 2) is the leader")
     expect(cluster.asked.filter(({ apiKey }) => apiKey === MetadataApi.key).length).toBeGreaterThan(1)
   })
 })

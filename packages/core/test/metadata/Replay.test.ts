@@ -141,7 +141,7 @@ describe("replay", () => {
       configVersion: 0
     })
     expect(elected.delta.partitionsChanged.map((change) => change.partition)).toEqual([0])
-    const rejected = { _tag: "PartitionsChanged", rejected: [[topicIdOf(0), 0]] }
+    const rejected = { _tag: "PartitionsChanged", refused: [[topicIdOf(0), 0]] }
     expect(apply(elected.image, op({ isr: [1] })).result).toEqual(rejected)
     expect(apply(image, op({ expectedConfigVersion: 1 })).result).toEqual(rejected)
     // Rejects an epoch that does not increase, and a leader outside the replica set.

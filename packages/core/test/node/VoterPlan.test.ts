@@ -50,7 +50,7 @@ describe("the plan for voters", () => {
 
   it("promotes eligible nodes, up to five, and ignores unknown nodes", () => {
     const seven = Array.from({ length: 7 }, (_, i) => member(i + 1))
-    const wishes: Record<number, DesiredRole> = { 4: "may vote", 5: "may vote", 6: "may vote", 7: "stranger" }
+    const wishes: Record<number, DesiredRole> = { 4: "may vote", 5: "may vote", 6: "may vote", 7: "unknown" }
     expect(changes({ voters: [ONE, TWO, THREE], learners: [] }, seven, wishes)).toEqual([
       ...[4, 5].flatMap((node) => [`AddLearner ${node}/d${node}`, `PromoteLearner ${node}/d${node}`]),
       "AddLearner 6/d6"

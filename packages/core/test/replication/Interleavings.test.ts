@@ -52,7 +52,7 @@ export class Model {
   constructor(minInSync: number) {
     const options = {
       ...defaultReplicaOptions,
-      inflightFramesMax: 3,
+      inflightRequestsMax: 3,
       highWatermarkDelayMs: 0,
       highWatermarkNoteOffsets: 3,
       caughtUpOffsets: 2

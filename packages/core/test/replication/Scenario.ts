@@ -51,7 +51,7 @@ export class Scenario {
   }
 
   #make(names: Words, highWatermarkDelayMs = 0): World {
-    const options = { ...defaultReplicaOptions, caughtUpOffsets: 2, inflightFramesMax: 3, highWatermarkDelayMs }
+    const options = { ...defaultReplicaOptions, caughtUpOffsets: 2, inflightRequestsMax: 3, highWatermarkDelayMs }
     const print = (text: string): void => {
       if (!this.#quiet) this.#trace.push(text)
     }

@@ -116,7 +116,7 @@ export class LogImage {
       durableSequence: options.durable ?? sequence - 1,
       address,
       length,
-      frames: frames.length,
+      recordCount: frames.length,
       previousCrc: options.previousCrc ?? this.crc,
       saltLow: this.salt.low,
       saltHigh: this.salt.high

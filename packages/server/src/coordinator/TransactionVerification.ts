@@ -99,10 +99,7 @@ export class TransactionVerification extends Context.Service<
           )
         })
 
-      /**
-       * Waits for the producer's previous transaction to end if its coordinator is on this node. Otherwise, pauses
-       * briefly.
-       */
+      /** Waits for the producer's previous transaction to end. If its coordinator is remote, pauses briefly instead. */
       const endedOrPaused = (transactionalId: string) => {
         const ended = coordinator.ending(transactionalId) ?? Effect.sleep(ENDING_PAUSE_MS)
         return Effect.timeoutOption(ended, ENDING_WAIT_MS)

@@ -14,7 +14,7 @@ import type { Disk } from "../io/Disk.ts"
 import { runtime } from "../io/Runtime.ts"
 import { SCRAM_MECHANISMS } from "../io/ScramKeys.ts"
 import { MetadataStore } from "../metadata/MetadataStore.ts"
-import { type AuthenticatingConnection, CurrentAuthenticator } from "../network/Authenticator.ts"
+import { type AuthenticatingConnection, type Authenticator, CurrentAuthenticator } from "../network/Authenticator.ts"
 import { NodeIdentity } from "../storage/directory/NodeIdentity.ts"
 import { fixedUsers, listenerJaas } from "./FixedUsers.ts"
 import { bytesOf, type Mechanism } from "./Mechanism.ts"
@@ -103,27 +103,34 @@ export const layerAuthentication = (
         }
       })
       yield* Effect.addFinalizer(() => Effect.sync(unsubscribe))
-      return {
-        accept: (connection, next, warn) => {
-          const rules = rulesByListener.get(connection.listener)!
-          let step: Fiber.Fiber<void> | undefined
-          const run = (effect: Effect.Effect<void>) => {
-            step = runFork(effect)
-          }
-          const session = new SaslSession(
-            connection,
-            { ...rules, run, rejected: (message) => warn("authentication", message) },
-            next
-          )
-          sessions.set(connection, session)
-          connection.onClosed = () => {
-            sessions.delete(connection)
-            // Interrupt the authentication in progress. Otherwise its password would stay in the key derivation queue,
-            // which could then grow beyond the connection limit.
-            step?.interruptUnsafe()
-          }
-          return session.handle
-        }
-      }
+      return makeAuthenticator(rulesByListener, sessions, runFork)
     })
   )
+
+/** Returns an authenticator that starts a SASL session per connection, and keeps the open sessions in `sessions`. */
+const makeAuthenticator = (
+  rulesByListener: ReadonlyMap<string, Omit<SaslRules, "rejected" | "run">>,
+  sessions: Map<AuthenticatingConnection, SaslSession>,
+  runFork: (effect: Effect.Effect<void>) => Fiber.Fiber<void>
+): Authenticator => ({
+  accept: (connection, next, warn) => {
+    const rules = rulesByListener.get(connection.listener)!
+    let step: Fiber.Fiber<void> | undefined
+    const run = (effect: Effect.Effect<void>) => {
+      step = runFork(effect)
+    }
+    const session = new SaslSession(
+      connection,
+      { ...rules, run, rejected: (message) => warn("authentication", message) },
+      next
+    )
+    sessions.set(connection, session)
+    connection.onClosed = () => {
+      sessions.delete(connection)
+      // Interrupt the authentication in progress. Otherwise its password would stay in the key derivation queue,
+      // which could then grow beyond the connection limit.
+      step?.interruptUnsafe()
+    }
+    return session.handle
+  }
+})

@@ -23,8 +23,8 @@ const shards = () =>
     .fibers.map(({ name }) => name)
 
 /** Whether the node has lost contact with the controller. */
-const cutOff = (node: MemoryNode, isCutOff: boolean) => {
-  for (const partition of node.hosted.get(OFFSETS_TOPIC)!) partition.isCutOff = isCutOff
+const cutOff = (node: MemoryNode, isIsolated: boolean) => {
+  for (const partition of node.hosted.get(OFFSETS_TOPIC)!) partition.isIsolated = isIsolated
 }
 
 it.effect("a caller that retries immediately after a rejection gets the same shard as all others", () => {

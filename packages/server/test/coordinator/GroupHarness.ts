@@ -48,10 +48,10 @@ export class MemoryPartition {
   readonly batches: Array<Uint8Array> = []
   closedWith: ErrorCode = ErrorCode.NONE
   readonly leads = true
-  readonly isSettled = true
+  readonly isEpochCommitted = true
   readonly logStartOffset = 0
   logEndOffset = 0
-  isCutOff = false
+  isIsolated = false
   /** While this is set, appends wait for it before they commit. */
   quorum: Deferred.Deferred<void> | undefined
 

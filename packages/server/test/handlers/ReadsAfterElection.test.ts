@@ -17,7 +17,7 @@ import { callerOf } from "./Caller.ts"
 const partition = {
   partition: 0,
   leads: true,
-  isSettled: false,
+  isEpochCommitted: false,
   closedWith: ErrorCode.NONE,
   epoch: 6,
   leaderEpoch: 6,

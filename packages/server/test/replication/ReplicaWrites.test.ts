@@ -12,7 +12,7 @@ it("a write that would fit waits behind the one that does not", () =>
         const rested = Deferred.makeUnsafe<void>()
         const writes = new ReplicaWrites(
           {
-            space: Deferred.await(space),
+            awaitSpace: Deferred.await(space),
             problem: () => undefined,
             demandSpace: () => {}
           } as unknown as Wal["Service"],

@@ -223,7 +223,7 @@ export const REPLICATION_MUTATIONS: ReadonlyArray<Mutation> = [
     find: "if (this.epoch < epoch) this.#leave()",
     replace: "if (this.epoch < epoch && this.#leader === undefined) this.#leave()",
     seedsMax: 150,
-    sets: [...CONTROLLER_DIES, "handOverEveryMs=60", "handOverMs=50"]
+    sets: [...CONTROLLER_DIES, "handOverEveryMs=60", "transferMs=50"]
   },
   {
     name: "partition: a promise does not bind followers",

@@ -122,7 +122,7 @@ const unasked = (scene: Scene): void => {
   scene.start(Effect.flatMap(scene.connection(node), (connection) => commitAt(connection, 2)))
   scene.until("a write is under way", () => partition.logEndOffset > partition.highWatermark)
   for (const value of [true, false]) {
-    Object.defineProperty(partition, "isCutOff", { value, configurable: true })
+    Object.defineProperty(partition, "isIsolated", { value, configurable: true })
     const found = scene.finish("the request", Effect.flatMap(scene.connection(node), committedAt))
     scene.must("it returns no offset yet", found === undefined)
   }

@@ -122,6 +122,7 @@ export class PartitionStores extends Context.Service<
   }
 >()("chronik/PartitionStores") {}
 
+const NO_FINAL_CHECKPOINT = "Cannot write a checkpoint at shutdown, so the next start will read the WAL."
 const EMPTY: ReadonlySet<PartitionStore> = new Set()
 
 const asStorageError = (path: string) => (error: unknown) =>
@@ -179,9 +180,7 @@ const make = Effect.fnUntraced(function* (options: PartitionStoresOptions) {
   }
   yield* Effect.addFinalizer(() =>
     whenAllIsDurable(wal, writeFinalCheckpoint).pipe(
-      Effect.catchCause((cause) =>
-        Effect.logWarning("Cannot write a checkpoint at shutdown, so the next start will read the WAL.", cause)
-      ),
+      Effect.catchCause((cause) => Effect.logWarning(NO_FINAL_CHECKPOINT, cause)),
       Effect.ensuring(Effect.sync(() => context.handles.closeAll()))
     )
   )
