@@ -16,7 +16,7 @@ import { freePort } from "../../test/support/Ports.ts"
 /** Far longer than a shutdown takes. A broker that is still running by then has missed the signal. */
 const STOP_MS_MAX = 20_000
 /** ApiVersions v0: the smallest request that only a Kafka server responds to. */
-const QUESTION = Buffer.from([0, 0, 0, 10, 0, 18, 0, 0, 0, 0, 0, 1, 0xff, 0xff])
+const API_VERSIONS_REQUEST = Buffer.from([0, 0, 0, 10, 0, 18, 0, 0, 0, 0, 0, 1, 0xff, 0xff])
 
 const REPOSITORY = resolve(import.meta.dirname, "../..")
 const folder = mkdtempSync(join(tmpdir(), "chronik-smoke-"))
@@ -46,10 +46,10 @@ function check(holds: boolean, message: string): asserts holds {
   if (!holds) throw new Error(`Check failed: ${message}.`)
 }
 
-async function responded(port: number, child: ChildProcess): Promise<void> {
+async function waitUntilResponding(port: number, child: ChildProcess): Promise<void> {
   while (child.exitCode === null) {
-    const yes = await new Promise<boolean>((settle) => {
-      const socket = net.connect(port, "127.0.0.1", () => socket.write(QUESTION))
+    const hasResponded = await new Promise<boolean>((settle) => {
+      const socket = net.connect(port, "127.0.0.1", () => socket.write(API_VERSIONS_REQUEST))
       const done = (response: boolean) => {
         socket.destroy()
         settle(response)
@@ -57,7 +57,7 @@ async function responded(port: number, child: ChildProcess): Promise<void> {
       socket.once("data", () => done(true))
       socket.once("error", () => done(false))
     })
-    if (yes) return
+    if (hasResponded) return
     // Pause between attempts, because a busy loop would take a CPU core from the starting broker.
     await pause(1)
   }
@@ -82,12 +82,12 @@ const exit = (child: ChildProcess): Promise<number | null> =>
  * Starts a broker with npx, produces and consumes with kafkajs, runs a short benchmark, and stops the broker
  * gracefully.
  */
-async function useIt(): Promise<void> {
+async function testWithNpx(): Promise<void> {
   const port = await freePort()
   const args = ["--offline", "chronik-effect", "serve", "--kafka-port", String(port)]
   const child = spawn("npx", args, { cwd: folder, stdio: "ignore", detached: true })
   try {
-    await responded(port, child)
+    await waitUntilResponding(port, child)
     const kafka = new Kafka({ brokers: [`127.0.0.1:${port}`], logLevel: logLevel.NOTHING })
     const producer = kafka.producer()
     await producer.connect()
@@ -129,7 +129,7 @@ async function useIt(): Promise<void> {
 }
 
 /** Uses `chronik-effect/testing` from the installed package, as a user's program would. */
-function embedIt(): void {
+function testEmbedded(): void {
   const program = `
     import { startBroker } from "chronik-effect/testing"
     await using broker = await startBroker({ partitions: 2 })
@@ -141,8 +141,8 @@ function embedIt(): void {
 
 try {
   install()
-  await useIt()
-  embedIt()
+  await testWithNpx()
+  testEmbedded()
   console.log("the package works")
 } finally {
   rmSync(folder, { recursive: true, force: true })

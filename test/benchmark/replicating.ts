@@ -14,8 +14,8 @@ import type { HostedReplica, ReplicaShell } from "../../packages/core/src/node/H
 import { HostedReplicas } from "../../packages/core/src/node/HostedReplicas.ts"
 import {
   decodeReplicaMessages,
-  encodeReplicaEnds,
-  encodeReplicaMessage
+  encodeReplicaMessage,
+  encodeSenderAndReceiver
 } from "../../packages/core/src/peer/ReplicaCodec.ts"
 import { Writer } from "../../packages/core/src/protocol/Writer.ts"
 import { buildBatch } from "../../packages/core/src/record/BatchBuilder.ts"
@@ -146,7 +146,7 @@ class BenchNode {
     const out = [...this.#out]
     this.#out = new Map()
     return out.map(([to, messages]) => {
-      encodeReplicaEnds(writer, messages[0]!)
+      encodeSenderAndReceiver(writer, messages[0]!)
       for (const message of messages) encodeReplicaMessage(writer, message)
       return [to, concatBytes(writer.finish())] as const
     })

@@ -5,7 +5,7 @@ import { AdminRpcs } from "@chronik-effect/core/admin/AdminRpcs.ts"
 import { BROKER_CONFIGS } from "@chronik-effect/core/config/BrokerConfigDefinitions.ts"
 import { TOPIC_CONFIGS } from "@chronik-effect/core/config/TopicConfig.ts"
 import { PeerRpcs } from "@chronik-effect/core/peer/PeerRpcs.ts"
-import type { SchemaAST } from "effect"
+import type { Schema, SchemaAST } from "effect"
 import type { Command } from "../../packages/cli/src/args/Command.ts"
 import { ROOT } from "../../packages/cli/src/Commands.ts"
 import { listFiles } from "./Source.ts"
@@ -41,7 +41,7 @@ function schemaNames(ast: SchemaAST.AST): ReadonlyArray<string> {
 
 const rpcNames = (kind: string, rpcs: typeof AdminRpcs | typeof PeerRpcs): ReadonlyArray<Group> =>
   [...rpcs.requests.values()].map((rpc) => {
-    const success = "success" in rpc.successSchema ? (rpc.successSchema.success as typeof rpc.successSchema) : undefined
+    const { success } = rpc.successSchema as { readonly success?: Schema.Top }
     const schemas = [rpc.payloadSchema, success ?? rpc.successSchema, rpc.errorSchema]
     return [`${kind} ${rpc._tag}`, schemas.flatMap(({ ast }) => schemaNames(ast))]
   })

@@ -34,7 +34,7 @@ export class CodeCache {
     const script = new Script(`(function(exports,require,module,__filename,__dirname){\n${source}\n})`, {
       filename: file,
       lineOffset: -1,
-      cachedData: codeAt(path, sourceCrc)
+      cachedData: readCachedCode(path, sourceCrc)
     })
     const isFound = script.cachedDataRejected === false
     if (!isFound) this.#missed.push({ path, sourceCrc, code: () => script.createCachedData() })
@@ -61,7 +61,7 @@ export class CodeCache {
 }
 
 /** Reads cached code only if this user wrote it: the folder is usually inside the shared temporary directory. */
-const codeAt = (path: string, sourceCrc: number): Buffer | undefined => {
+const readCachedCode = (path: string, sourceCrc: number): Buffer | undefined => {
   let descriptor: number | undefined
   try {
     descriptor = openSync(path, "r")

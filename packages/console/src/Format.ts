@@ -18,7 +18,7 @@ export function bytes(value: number): string {
   return `${step === 0 || scaled >= 100 ? Math.round(scaled) : scaled.toFixed(1)} ${UNITS[step]}`
 }
 
-export function span(ms: number): string {
+export function formatDuration(ms: number): string {
   if (ms < 1) return `${Math.round(ms * 1_000)} µs`
   if (ms < 10) return `${ms.toFixed(1)} ms`
   if (ms < 1_000) return `${Math.round(ms)} ms`
@@ -28,16 +28,16 @@ export function span(ms: number): string {
   return plural(Math.floor(ms / 86_400_000), "day")
 }
 
-const two = (value: number): string => String(value).padStart(2, "0")
+const twoDigits = (value: number): string => String(value).padStart(2, "0")
 
 /** Formats a time of day, with the date unless it is today. */
-export function clock(atMs: number, withMs = false): string {
+export function formatTime(atMs: number, withMs = false): string {
   if (atMs < 0) return "no timestamp"
   const at = new Date(atMs)
-  const time = `${two(at.getHours())}:${two(at.getMinutes())}:${two(at.getSeconds())}`
+  const time = `${twoDigits(at.getHours())}:${twoDigits(at.getMinutes())}:${twoDigits(at.getSeconds())}`
   const day =
     at.toDateString() === new Date().toDateString()
       ? ""
-      : `${at.getFullYear()}-${two(at.getMonth() + 1)}-${two(at.getDate())} `
+      : `${at.getFullYear()}-${twoDigits(at.getMonth() + 1)}-${twoDigits(at.getDate())} `
   return `${day}${time}${withMs ? `.${String(at.getMilliseconds()).padStart(3, "0")}` : ""}`
 }

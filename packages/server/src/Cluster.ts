@@ -99,15 +99,15 @@ const layerMetadata = (config: NodeConfigShape, peers: ReadonlyArray<PeerSetting
       const { shared, image } = yield* MetadataStore
       if (shared === undefined) return yield* Effect.die("the metadata log of a cluster is shared")
       const { log } = shared
-      const isOld = makeStaleIncarnationCheck(log, image)
+      const isStale = makeStaleIncarnationCheck(log, image)
       const history = yield* LostHistory
       incoming.raft = (message) => {
         const sender = incoming.senders.get(message.from.node)
-        if (sender === undefined || !isOld(sender)) history.step(message)
+        if (sender === undefined || !isStale(sender)) history.step(message)
       }
       incoming.accepts = (from, message) => maySend({ image, configuration: log.configuration }, from, message)
       incoming.forwards = shared.receive
-      for (const question of incoming.earlyPreVotes.values()) log.step(question)
+      for (const preVote of incoming.earlyPreVotes.values()) log.step(preVote)
       incoming.earlyPreVotes.clear()
       const links = yield* Peers
       incoming.identified = () => {
@@ -153,13 +153,13 @@ const ControllerRequestsLayer = Layer.effect(
 export const makeLifecycle = (): Lifecycle => ({ leave: () => Effect.void, rejected: Deferred.makeUnsafe<string>() })
 
 /** How long a shutdown may spend on leadership transfers. */
-const LEAVE_MS = 1_000
+const LEADERSHIP_TRANSFER_MS = 1_000
 
 /**
  * Warns if nodes advertise the same address. Clients would loop: a broker that does not lead a partition would redirect
  * them to the leader's address, which is also its own.
  */
-const warnOfSharedAddresses = Effect.fnUntraced(function* ({ nodeId, listeners }: NodeConfigShape) {
+const warnAboutSharedAddresses = Effect.fnUntraced(function* ({ nodeId, listeners }: NodeConfigShape) {
   const { image } = yield* MetadataStore
   for (const { name } of listeners) {
     const brokers = liveBrokerViews(image(), name).map(({ nodeId, endpoint }) => ({ nodeId, ...endpoint }))
@@ -214,7 +214,7 @@ const layerRegistration = (config: NodeConfigShape, lifecycle: Lifecycle) => {
       if (startError !== undefined) return yield* startError
       yield* checkStoredAcls(config)
       lifecycle.leave = node.leave
-      yield* warnOfSharedAddresses(config)
+      yield* warnAboutSharedAddresses(config)
       yield* startFlushing
       yield* trackRebuilds(directory)
       yield* supervise(
@@ -236,11 +236,11 @@ const TunnelServices = Layer.effectDiscard(
     const { image } = yield* MetadataStore
     const { quorum } = yield* MetadataLog
     const traces = yield* serveTraces
-    const refills = yield* serveRebuildPlans
+    const rebuildPlans = yield* serveRebuildPlans
     const { serve } = yield* PeerTunnels
     serve((from, kind, handlers) => {
       if (!isMember({ image, configuration: () => quorum().configuration }, from)) return undefined
-      if (kind === "refill") return refills(from, handlers)
+      if (kind === "refill") return rebuildPlans(from, handlers)
       return kind === "kafka" ? connectInProcess(nodePrincipal(from), handlers) : traces(handlers)
     })
   })
@@ -302,6 +302,6 @@ export const startCluster = async (values: NodeConfigValues): Promise<RunningNod
     ...node,
     failed: Promise.race([node.failed, Effect.runPromise(Deferred.await(lifecycle.rejected))]),
     // Leadership is transferred first, so that clients find the new leaders while the old leader still responds.
-    close: () => (closing ??= Effect.runPromise(lifecycle.leave(LEAVE_MS)).then(node.close))
+    close: () => (closing ??= Effect.runPromise(lifecycle.leave(LEADERSHIP_TRANSFER_MS)).then(node.close))
   }
 }

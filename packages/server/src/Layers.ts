@@ -55,7 +55,7 @@ import * as WalLayer from "./storage/wal/WalLayer.ts"
 /** How long a shutdown waits for in-flight responses. The whole shutdown should take at most one second. */
 const DRAIN_MS = 300
 /** The fraction of memory that is assumed to hold recently written data in the page cache. */
-const WARM_SHARE = 1 / 4
+const PAGE_CACHE_SHARE = 1 / 4
 /** The fraction of memory for the sequence numbers of idempotent producers. */
 const PRODUCERS_SHARE = 1 / 8
 /** The WAL blocks needed at startup: those of the metadata log, plus one for the registration. */
@@ -109,7 +109,7 @@ const makeStarted = Effect.gen(function* () {
   }
   const { listeners } = yield* KafkaPort
   const { advertised } = listeners[0]!
-  yield* warnOfDirectories
+  yield* warnAboutUnsyncedDirectories
   return Started.of({
     failure: Effect.raceFirst(
       Effect.map(proposer.failure, (error) => error.message),
@@ -151,7 +151,7 @@ const makeStarted = Effect.gen(function* () {
  * Warns once if directories cannot be synced. It must run after startup has created and renamed files, because only an
  * attempted sync reveals this.
  */
-const warnOfDirectories = Effect.suspend(() => {
+const warnAboutUnsyncedDirectories = Effect.suspend(() => {
   const directory = directoryWithoutSync()
   if (directory === undefined) return Effect.void
   return Effect.logWarning(
@@ -213,11 +213,13 @@ const layerListener = ({ broker, listeners }: NodeConfigShape, descriptors: Desc
 const layerPort = (config: NodeConfigShape) => {
   const backlog = config.broker.integer("socket.listen.backlog.size")
   const withTls = config.listeners.filter(({ protocol }) => usesTls(protocol))
-  const named = Effect.forEach(withTls, (listener) =>
+  const certificatesByListener = Effect.forEach(withTls, (listener) =>
     Effect.map(makeListenerCertificates(config, listener), (made) => [listener.name, made] as const)
   )
   return Layer.unwrap(
-    Effect.map(named, (all) => KafkaPort.layerOf(config.listeners, { backlog, certificates: new Map(all) }))
+    Effect.map(certificatesByListener, (all) =>
+      KafkaPort.layerOf(config.listeners, { backlog, certificates: new Map(all) })
+    )
   )
 }
 
@@ -356,7 +358,7 @@ export interface NodeParts<OM, EM, RM, EP, RP, OR, ER, RR> {
  * The node's observability state. These are context references, so that every fiber and layer writes to its own node's
  * instance.
  */
-const Observed = Layer.mergeAll(
+const Observability = Layer.mergeAll(
   Layer.sync(Measures, () => new MeasureSet()),
   Layer.sync(Fibers, () => new FiberRegistry()),
   Layer.sync(NodeHealth, () => new ProblemList()),
@@ -407,7 +409,7 @@ export const layerNode = <OM, EM, RM, EP, RP, OR, ER, RR>(
         dataDir: directory,
         decompress,
         hasPeers: config.peers !== undefined,
-        warmBytes: platform.memoryBytes * WARM_SHARE,
+        warmBytes: platform.memoryBytes * PAGE_CACHE_SHARE,
         producerBytesMax: platform.memoryBytes * PRODUCERS_SHARE,
         ...(platform.directBytesMin === undefined ? {} : { directBytesMin: platform.directBytesMin }),
         ...(descriptors === undefined ? {} : { openFilesMax: descriptors.segmentFiles })
@@ -431,6 +433,6 @@ export const layerNode = <OM, EM, RM, EP, RP, OR, ER, RR>(
     Layer.provideMerge(layerStoreChanges.pipe(Layer.provideMerge(Metadata))),
     Layer.provideMerge(Storage),
     Layer.provideMerge(Base),
-    Layer.provideMerge(Observed)
+    Layer.provideMerge(Observability)
   )
 }

@@ -15,7 +15,7 @@ import {
 import { replay } from "../../../packages/core/src/metadata/Replay.ts"
 import { decodeSnapshot } from "../../../packages/core/src/metadata/Snapshot.ts"
 import { ErrorCode } from "../../../packages/core/src/model/ErrorCode.ts"
-import { Forwarding, type Written } from "../../../packages/core/src/node/Forwarding.ts"
+import { Forwarding, type WriteCallback } from "../../../packages/core/src/node/Forwarding.ts"
 import type { NodeHost } from "../../../packages/core/src/node/NodeHost.ts"
 import { EntryKind, type Snapshot } from "../../../packages/core/src/raft/Entry.ts"
 import type { Raft } from "../../../packages/core/src/raft/Raft.ts"
@@ -50,7 +50,7 @@ export class MetadataDriver {
   /** The next ticket. */
   #next: number
   readonly forwarding: Forwarding
-  readonly #tickets = new Map<number, Written>()
+  readonly #tickets = new Map<number, WriteCallback>()
   readonly #reads = new Map<number, Waiting & { readonly done: (ok: boolean, lease: boolean) => void }>()
   #offsetWaiters: Array<{ readonly offset: number; readonly wake: () => void }> = []
 
@@ -157,7 +157,7 @@ export class MetadataDriver {
   // --- writing
 
   /** Proposes a command on the leader. Other nodes forward it instead. */
-  proposeHere(command: Command, respond: Written): void {
+  proposeHere(command: Command, respond: WriteCallback): void {
     const ticket = this.ticket(respond)
     const outcome = this.#raft!.propose(this.#host.nowMs(), ticket, encodeCommand(command))
     if (outcome === "proposed") return
@@ -166,7 +166,7 @@ export class MetadataDriver {
   }
 
   /** A ticket for something that goes through Raft other than by `proposeHere`. */
-  ticket(respond: Written): number {
+  ticket(respond: WriteCallback): number {
     const ticket = this.#next++
     this.#tickets.set(ticket, respond)
     return ticket
@@ -176,7 +176,7 @@ export class MetadataDriver {
     this.#settle(ticket, error, null, -1)
   }
 
-  propose(command: Command, respond: Written): void {
+  propose(command: Command, respond: WriteCallback): void {
     this.forwarding.write(command, this.#host.nowMs() + WAIT_MS, respond)
   }
 

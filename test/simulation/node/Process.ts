@@ -67,7 +67,7 @@ export class Process {
       },
       restored: (image) => {
         this.replicas.hostedReplicas.restored(image)
-        this.control.reached(image)
+        this.control.onImageAdvanced(image)
       }
     })
     this.replicas = new ReplicaDriver(host, node, replicas, found, this.metadata.image)

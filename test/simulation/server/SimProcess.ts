@@ -58,7 +58,7 @@ const here = (): SimProcess => {
 export const simulatedRuntime: Runtime = {
   micros: () => here().nowMicros(),
   afterCallback: (callback) => here().afterCallback(callback),
-  nextRound: (callback) => void here().nextRound(callback),
+  afterNextPoll: (callback) => void here().nextRound(callback),
   randomBytes: (length) => here().random.bytes(length),
   hasThreads: false
 }

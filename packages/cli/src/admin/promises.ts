@@ -108,7 +108,7 @@ const urlOf = ({ address = variable("CHRONIK_ADMIN") ?? DEFAULT_ADDRESS }: Admin
  * Adds the address of a running `cluster dev` to options that have no address. Throws instead if the caller gave an
  * admin key, because that key may belong to another node.
  */
-const located = async (options: AdminOptions): Promise<AdminOptions> => {
+const withDevClusterAddress = async (options: AdminOptions): Promise<AdminOptions> => {
   if ((options.address ?? variable("CHRONIK_ADMIN")) !== undefined) return options
   const address = await localAdminAddress(DEFAULT_ADDRESS)
   if (address === undefined) return options
@@ -186,7 +186,7 @@ const rejection = (url: string, tag: string, status: number, body: string): Fail
 }
 
 const call = async (options: AdminOptions, tag: string, payload: object): Promise<unknown> => {
-  options = await located(options)
+  options = await withDevClusterAddress(options)
   const signal = AbortSignal.timeout(options.timeoutMs ?? TIMEOUT_MS)
   const response = await post(options, tag, payload, signal)
   try {
@@ -201,7 +201,7 @@ const call = async (options: AdminOptions, tag: string, payload: object): Promis
  */
 async function* stream(options: AdminOptions, tag: string, payload: object): AsyncGenerator<unknown, void, void> {
   const controller = new AbortController()
-  options = await located(options)
+  options = await withDevClusterAddress(options)
   try {
     const response = await post(options, tag, payload, controller.signal)
     const decoder = new TextDecoder()

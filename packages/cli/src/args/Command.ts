@@ -79,7 +79,7 @@ export function* commandsOf(
 const fullName = (path: ReadonlyArray<string>): string => ["chronik-effect", ...path].join(" ")
 
 /** Follows the leading words into subcommands. The remaining words are flags and arguments. */
-function descend(root: Command, words: ReadonlyArray<string>): { command: Command; path: Array<string> } {
+function findSubcommand(root: Command, words: ReadonlyArray<string>): { command: Command; path: Array<string> } {
   let command = root
   const path: Array<string> = []
   for (const word of words) {
@@ -134,7 +134,7 @@ function checkArguments(command: Command, path: ReadonlyArray<string>, given: Re
 
 /** Parses a command line. Throws a `CliFailure` if it is invalid. */
 export function parse(root: Command, argv: ReadonlyArray<string>): Parsed {
-  const { command, path } = descend(root, argv)
+  const { command, path } = findSubcommand(root, argv)
   const flags = new Map<string, Array<string>>()
   const positional: Array<string> = []
   const rest = argv.slice(path.length)

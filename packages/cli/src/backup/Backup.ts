@@ -54,7 +54,7 @@ export function backUp(
   const { directory } = options
   const locked = Effect.gen(function* () {
     attempt("write", directory, () => mkdirSync(directory, { recursive: true, mode: DIRECTORY_MODE }))
-    unfinishedIn(directory)
+    readUnfinishedManifest(directory)
     yield* Effect.mapError(
       lockDirectory(directory),
       (error) =>
@@ -77,7 +77,7 @@ export function backUp(
 }
 
 /** Returns the manifest of an interrupted backup, or undefined for an empty directory. Throws for any other directory. */
-function unfinishedIn(directory: string): Manifest | undefined {
+function readUnfinishedManifest(directory: string): Manifest | undefined {
   const manifest = readManifest(directory)
   if (manifest?.complete === true) {
     throw new CliFailure(
@@ -99,7 +99,7 @@ const planOrResume = Effect.fnUntraced(function* (
   progress: Progress
 ): Effect.fn.Return<Manifest, ClientError | CliFailure> {
   const selection = [...new Set(topics)].sort()
-  const unfinished = unfinishedIn(directory)
+  const unfinished = readUnfinishedManifest(directory)
   if (unfinished === undefined) {
     const plan = yield* planBackup(client, selection, withGroups, progress)
     writeManifest(directory, plan)

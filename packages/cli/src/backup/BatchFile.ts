@@ -52,7 +52,7 @@ export class BatchFile {
     if (prefix === undefined || readUint32(prefix, 0) !== crc32c(prefix, CRC_BYTES, PREFIX_BYTES)) return undefined
     const frame = this.#bytes(CRC_BYTES + RecordBatch.sizeInBytes(prefix, CRC_BYTES))
     if (frame === undefined || !RecordBatch.verifyCrc(frame, CRC_BYTES)) return undefined
-    this.#passed(frame)
+    this.#advance(frame)
     return frame.subarray(CRC_BYTES)
   }
 
@@ -70,14 +70,14 @@ export class BatchFile {
       })
     )
     attempt("write", this.path, () => fs.appendFileSync(this.#fd, frames))
-    this.#passed(frames)
+    this.#advance(frames)
   }
 
   flush(): void {
     attempt("write", this.path, () => fs.fsyncSync(this.#fd))
   }
 
-  #passed(bytes: Uint8Array): void {
+  #advance(bytes: Uint8Array): void {
     this.#hash.update(bytes)
     this.position += bytes.length
   }

@@ -49,7 +49,7 @@ export const planTopic = Effect.fnUntraced(function* (
   const found =
     existing === undefined
       ? { state: "absent" as const, restored: saved.partitions.map(() => 0) }
-      : yield* inspect(client, saved, existing, progress)
+      : yield* checkExistingTopic(client, saved, existing, progress)
   if (found.state === "restored") return { ...saved, name, ...found }
   const replicationFactor =
     existing?.partitions[0]?.replicaNodes.length ??
@@ -137,7 +137,7 @@ const rejectExpired = Effect.fnUntraced(function* (plan: TopicPlan): Effect.fn.R
 })
 
 /** Fails unless the topic is empty, or holds exactly what an earlier restore of this backup has written. */
-const inspect = Effect.fnUntraced(function* (
+const checkExistingTopic = Effect.fnUntraced(function* (
   client: KafkaClient,
   saved: VerifiedTopic,
   existing: TopicMetadata,

@@ -6,15 +6,15 @@ import * as Admin from "@chronik-effect/server/client/kafka/Admin.ts"
 import { ClientError, clientError } from "@chronik-effect/server/client/kafka/ClientError.ts"
 import { fetchOnce, recordsOf, visitBatches } from "@chronik-effect/server/client/kafka/Fetch.ts"
 import * as Effect from "effect/Effect"
-import { inspect, type RecordHeader } from "./Content.ts"
+import { type RecordHeader, readHeader } from "./Content.ts"
 import type { Ledger } from "./Ledger.ts"
 import type { Setup } from "./Setup.ts"
 
 const FETCH_BYTES = 4 * 1024 * 1024
 const READERS = 4
 /** How long to wait for the end offsets to include records that were sent with acks=0. */
-const SETTLE_MS = 10_000
-const SETTLE_PAUSE_MS = 50
+const ARRIVAL_TIMEOUT_MS = 10_000
+const ARRIVAL_POLL_MS = 50
 
 /** Reads [start, end) of every partition. Calls `progress` with the record count of each response. */
 export const readBack = (
@@ -34,10 +34,10 @@ export const readBack = (
     // Acknowledged records must be there already. With acks=0, the last records may still be in transit.
     for (
       let waited = 0;
-      pending && arrived() < ledger.confirmedTotal && waited < SETTLE_MS;
-      waited += SETTLE_PAUSE_MS
+      pending && arrived() < ledger.confirmedTotal && waited < ARRIVAL_TIMEOUT_MS;
+      waited += ARRIVAL_POLL_MS
     ) {
-      yield* Effect.sleep(SETTLE_PAUSE_MS)
+      yield* Effect.sleep(ARRIVAL_POLL_MS)
       endOffsets = yield* ends
     }
     const read = (partition: number) =>
@@ -64,7 +64,12 @@ const readPartition = (
       while (reader.next()) {
         if (reader.offset < start || reader.offset >= end) continue
         count++
-        const ours = inspect(reader.bytes, reader.valueStart, reader.valueStart + Math.max(reader.valueLength, 0), seen)
+        const ours = readHeader(
+          reader.bytes,
+          reader.valueStart,
+          reader.valueStart + Math.max(reader.valueLength, 0),
+          seen
+        )
         if (ours) ledger.readBack(partition, seen.tag, seen.lane, seen.sequence, seen.intact)
         else ledger.countForeign()
       }

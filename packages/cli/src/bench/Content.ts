@@ -41,7 +41,7 @@ export interface RecordHeader {
  * Reads the header of the value at [start, end) into `seen`. Returns false if the value is too short to be a benchmark
  * record.
  */
-export function inspect(bytes: Uint8Array, start: number, end: number, seen: RecordHeader): boolean {
+export function readHeader(bytes: Uint8Array, start: number, end: number, seen: RecordHeader): boolean {
   if (end - start < VALUE_BYTES_MIN) return false
   seen.tag = readUint32(bytes, start)
   seen.lane = readUint32(bytes, start + 4)
@@ -124,7 +124,7 @@ export class BatchSource {
   }
 
   /** Adds a producer id and sequence numbers to all later batches. */
-  identify(producer: { readonly producerId: number; readonly producerEpoch: number }): void {
+  setProducer(producer: { readonly producerId: number; readonly producerEpoch: number }): void {
     this.producer = producer
   }
 

@@ -57,7 +57,7 @@ class Run {
     this.sending = false
   }
 
-  private over(): boolean {
+  private isOver(): boolean {
     return !this.sending || performance.now() >= this.drive.meter.endMs
   }
 
@@ -65,7 +65,7 @@ class Run {
    * Sends one batch that was due at `dueMs`. `next` runs when the batch completes, and is never called synchronously
    * unless acks=0.
    */
-  private fire(lane: Lane, dueMs: number, next: () => void): void {
+  private sendBatch(lane: Lane, dueMs: number, next: () => void): void {
     const { meter, ledger, arrivals } = this.drive
     const { source, sink } = lane
     const start = source.nextSequence
@@ -98,8 +98,8 @@ class Run {
 
   private loop(lane: Lane): void {
     const again = () => {
-      if (this.over()) this.ended()
-      else this.fire(lane, performance.now(), again)
+      if (this.isOver()) this.ended()
+      else this.sendBatch(lane, performance.now(), again)
     }
     again()
   }
@@ -109,11 +109,11 @@ class Run {
     const ignore = () => {}
     const burst = () => {
       const { connection } = lane.sink
-      for (let i = 0; i < BURST && connection.isOpen && !this.over(); i++) {
+      for (let i = 0; i < BURST && connection.isOpen && !this.isOver(); i++) {
         if (connection.bufferedBytes() > BUFFERED_BYTES_MAX) break
-        this.fire(lane, performance.now(), ignore)
+        this.sendBatch(lane, performance.now(), ignore)
       }
-      if (this.over() || !connection.isOpen) this.ended()
+      if (this.isOver() || !connection.isOpen) this.ended()
       else setImmediate(burst)
     }
     burst()
@@ -129,10 +129,10 @@ class Run {
       const now = Math.min(performance.now(), meter.endMs)
       while (dueMs < now && this.sending && this.inFlight < IN_FLIGHT_MAX) {
         const lane = lanes[turn++ % lanes.length]!
-        if (lane.sink.connection.isOpen) this.fire(lane, dueMs, settled)
+        if (lane.sink.connection.isOpen) this.sendBatch(lane, dueMs, settled)
         dueMs += pauseMs
       }
-      if (!this.over()) return
+      if (!this.isOver()) return
       clearInterval(timer)
       this.sending = false
       this.ended()
@@ -142,7 +142,7 @@ class Run {
 
   private ended(): void {
     const allClosed = this.drive.lanes.every((lane) => !lane.sink.connection.isOpen)
-    if (this.inFlight === 0 && (this.over() || allClosed)) this.finished()
+    if (this.inFlight === 0 && (this.isOver() || allClosed)) this.finished()
   }
 }
 

@@ -139,7 +139,8 @@ export class Ledger {
     const confirmed = this.confirmedTotal
     const unconfirmed = this.lanes.reduce((sum, lane) => sum + lane.sent - lane.confirmed, 0)
     const { lost, duplicated, reordered, corrupt, misplaced, foreign, offsetsOff } = this
-    const off = lost + duplicated + reordered + corrupt + misplaced + offsetsOff + (this.foreignAllowed ? 0 : foreign)
+    const problemCount =
+      lost + duplicated + reordered + corrupt + misplaced + offsetsOff + (this.foreignAllowed ? 0 : foreign)
     const read = this.lanes.reduce((sum, lane) => sum + lane.read, 0)
     return {
       confirmed,
@@ -152,7 +153,7 @@ export class Ledger {
       misplaced,
       foreign,
       offsetsOff,
-      ok: off === 0
+      ok: problemCount === 0
     }
   }
 }

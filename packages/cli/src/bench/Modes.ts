@@ -12,7 +12,7 @@ import { fetchOnce, recordsOf, visitBatches } from "@chronik-effect/server/clien
 import * as Effect from "effect/Effect"
 import * as Fiber from "effect/Fiber"
 import type * as Scope from "effect/Scope"
-import { inspect, type RecordHeader } from "./Content.ts"
+import { type RecordHeader, readHeader } from "./Content.ts"
 import { type Arrivals, drive } from "./Drive.ts"
 import type { Ledger } from "./Ledger.ts"
 import type { Meter } from "./Meter.ts"
@@ -51,7 +51,7 @@ export const roundTrip = (context: ModeContext): Effect.Effect<void, ClientError
       const reader = recordsOf(bytes, pos)
       if (!("next" in reader)) return reader
       while (reader.next()) {
-        if (!inspect(reader.bytes, reader.valueStart, reader.valueStart + Math.max(reader.valueLength, 0), seen))
+        if (!readHeader(reader.bytes, reader.valueStart, reader.valueStart + Math.max(reader.valueLength, 0), seen))
           continue
         if (seen.tag !== ledger.tag) continue
         const lane = waiting.get(seen.lane)
@@ -123,7 +123,7 @@ export const consume = (context: ModeContext): Effect.Effect<void, ClientError, 
       { concurrency: 32 }
     )
     const meter = context.startMeter()
-    yield* Effect.forEach(connections, (one) => readAgain(setup, plan, one.connection, one.partition, meter), {
+    yield* Effect.forEach(connections, (one) => readRepeatedly(setup, plan, one.connection, one.partition, meter), {
       concurrency: "unbounded",
       discard: true
     })
@@ -156,7 +156,7 @@ const preload = (setup: Setup, plan: Plan, ledger: Ledger): Effect.Effect<void, 
     )
   })
 
-const readAgain = (
+const readRepeatedly = (
   setup: Setup,
   plan: Plan,
   connection: Connection,

@@ -18,7 +18,7 @@ export interface ModeResult {
 
 const MB = 1_000_000
 
-const whole = (n: number): string => Math.round(n).toLocaleString("en-US")
+const formatInteger = (n: number): string => Math.round(n).toLocaleString("en-US")
 export const milliseconds = (ms: number): string => (ms < 10 ? ms.toFixed(2) : ms < 100 ? ms.toFixed(1) : ms.toFixed(0))
 
 const perSecond = (count: number, window: Window): number => (window.seconds > 0 ? count / window.seconds : 0)
@@ -45,11 +45,11 @@ export function renderResults(results: ReadonlyArray<ModeResult>): string {
     const { window } = result
     return [
       result.mode,
-      whole(perSecond(window.records, window)),
+      formatInteger(perSecond(window.records, window)),
       (perSecond(window.bytes, window) / MB).toFixed(1),
-      whole(perSecond(window.requests, window)),
+      formatInteger(perSecond(window.requests, window)),
       ...LATENCIES.map(([, key]) => milliseconds(window.latency[key])),
-      whole(window.errors),
+      formatInteger(window.errors),
       verdict(result)
     ]
   })
@@ -66,16 +66,16 @@ const verdict = ({ findings, unread }: ModeResult): string =>
     : findings === undefined
       ? "responses"
       : findings.ok
-        ? `${whole(findings.read)} ok`
+        ? `${formatInteger(findings.read)} ok`
         : "FAILED"
 
 /** Returns one line per problem, or no lines if the run passed. */
 export function problemLines(result: ModeResult): ReadonlyArray<string> {
-  const lines = [...result.problems].map(([message, count]) => `${result.mode}: ${whole(count)} × ${message}`)
+  const lines = [...result.problems].map(([message, count]) => `${result.mode}: ${formatInteger(count)} × ${message}`)
   const { findings, unread } = result
   if (unread !== undefined) lines.push(`${result.mode}: the records could not be read back: ${unread}`)
   if (findings === undefined || findings.ok) return lines
-  const off: ReadonlyArray<readonly [number, string]> = [
+  const problemCounts: ReadonlyArray<readonly [number, string]> = [
     [findings.lost, "acknowledged records are missing"],
     [findings.duplicated, "records are duplicated"],
     [findings.reordered, "records are out of order"],
@@ -84,7 +84,8 @@ export function problemLines(result: ModeResult): ReadonlyArray<string> {
     [findings.offsetsOff, "responses returned an offset that did not increase"],
     [findings.foreign, "records are not from this run"]
   ]
-  for (const [count, what] of off) if (count > 0) lines.push(`${result.mode}: ${whole(count)} ${what}`)
+  for (const [count, what] of problemCounts)
+    if (count > 0) lines.push(`${result.mode}: ${formatInteger(count)} ${what}`)
   return lines
 }
 
@@ -148,7 +149,7 @@ export function toCsv(plan: Plan, results: ReadonlyArray<ModeResult>): string {
 export const renderProgress = (elapsedSeconds: number, warmingUp: boolean, window: Window): string => {
   const rate =
     window.records > 0
-      ? `${whole(perSecond(window.records, window))} records/s`
-      : `${whole(perSecond(window.requests, window))} requests/s`
-  return `${String(Math.round(elapsedSeconds)).padStart(4)} s  ${rate.padStart(20)}  ${(perSecond(window.bytes, window) / MB).toFixed(1).padStart(7)} MB/s  p50 ${milliseconds(window.latency.p50Ms)} ms  p99 ${milliseconds(window.latency.p99Ms)} ms${window.errors > 0 ? `  ${whole(window.errors)} errors` : ""}${warmingUp ? "  (warm-up)" : ""}`
+      ? `${formatInteger(perSecond(window.records, window))} records/s`
+      : `${formatInteger(perSecond(window.requests, window))} requests/s`
+  return `${String(Math.round(elapsedSeconds)).padStart(4)} s  ${rate.padStart(20)}  ${(perSecond(window.bytes, window) / MB).toFixed(1).padStart(7)} MB/s  p50 ${milliseconds(window.latency.p50Ms)} ms  p99 ${milliseconds(window.latency.p99Ms)} ms${window.errors > 0 ? `  ${formatInteger(window.errors)} errors` : ""}${warmingUp ? "  (warm-up)" : ""}`
 }

@@ -79,7 +79,7 @@ export const openLanes = (
       const connection = yield* client.dedicated(yield* client.leaderAddress(topic, partition))
       const sink = yield* produceLane(connection, { topic, topicId, partition }, plan.acks, client.timeoutMs)
       const source = new BatchSource(plan, ledger.tag, index, recordsPerBatch)
-      if (plan.idempotent) source.identify(yield* initProducerId(client))
+      if (plan.idempotent) source.setProducer(yield* initProducerId(client))
       return { index, partition, sink, source }
     })
   const partitions = Array.from({ length: count }, (_, i) => i % startOffsets.length)

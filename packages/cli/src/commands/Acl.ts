@@ -57,7 +57,7 @@ const patternOf = (resourceType: ResourceType, text: string): Resource => {
 /** Whether a flag's value names a resource. `--user` names the SASL user, unless its value is a principal or a pattern. */
 const isResource = (flag: string, text: string): boolean => flag !== "user" || /:|\*$/.test(text)
 
-function withLogin(parsed: Parsed): Parsed {
+function withSaslUserOnly(parsed: Parsed): Parsed {
   const logins = (parsed.flags.get("user") ?? []).filter((text) => !isResource("user", text))
   if (logins.length > 1) {
     throw usage(
@@ -133,7 +133,7 @@ function aclsOf(parsed: Parsed): ReadonlyArray<Acl> {
 
 export async function add(parsed: Parsed): Promise<number> {
   const acls = aclsOf(parsed)
-  await withClient(withLogin(parsed), (client) => AclAdmin.createAcls(client, acls))
+  await withClient(withSaslUserOnly(parsed), (client) => AclAdmin.createAcls(client, acls))
   show(parsed, acls, "")
   return 0
 }
@@ -152,7 +152,7 @@ function filtersOf(parsed: Parsed): ReadonlyArray<AclFilter> {
 }
 
 export async function list(parsed: Parsed): Promise<number> {
-  const found = await withClient(withLogin(parsed), (client) =>
+  const found = await withClient(withSaslUserOnly(parsed), (client) =>
     Effect.forEach(filtersOf(parsed), (filter) => AclAdmin.listAcls(client, filter))
   )
   show(parsed, found.flat(), "No ACLs match.")
@@ -160,7 +160,7 @@ export async function list(parsed: Parsed): Promise<number> {
 }
 
 export async function remove(parsed: Parsed): Promise<number> {
-  const removed = await withClient(withLogin(parsed), (client) => AclAdmin.deleteAcls(client, filtersOf(parsed)))
+  const removed = await withClient(withSaslUserOnly(parsed), (client) => AclAdmin.deleteAcls(client, filtersOf(parsed)))
   show(parsed, removed, "No ACLs match. Nothing was removed.")
   return 0
 }
@@ -176,7 +176,7 @@ export async function test(parsed: Parsed): Promise<number> {
   }
   checkSupported([operation], [resource])
   const requester = { principal: read.success, host: parsed.flags.get("host")?.[0] ?? "127.0.0.1" }
-  const { settings, acls } = await withClient(withLogin(parsed), (client) =>
+  const { settings, acls } = await withClient(withSaslUserOnly(parsed), (client) =>
     Effect.all({
       settings: AclAdmin.authorizerSettings(client),
       acls: AclAdmin.listAcls(client, { ...EVERY_ACL, resourceType: resource.resourceType })

@@ -19,7 +19,7 @@ interface Summary {
 }
 
 /** Runs a command with a progress line, and prints its summary. */
-async function reported(parsed: Parsed, run: (progress: Progress) => Promise<Summary>): Promise<number> {
+async function runWithProgress(parsed: Parsed, run: (progress: Progress) => Promise<Summary>): Promise<number> {
   const progress = new Progress(process.stderr, isSet(parsed, "quiet"))
   const { sentence: message, fields } = await run(progress)
     .catch((error: unknown) => {
@@ -36,7 +36,7 @@ async function reported(parsed: Parsed, run: (progress: Progress) => Promise<Sum
 export function backup(parsed: Parsed): Promise<number> {
   const directory = parsed.arguments[0]!
   const options = { directory, topics: parsed.flags.get("topic") ?? [], withGroups: !isSet(parsed, "skip-groups") }
-  return reported(parsed, async (progress) => {
+  return runWithProgress(parsed, async (progress) => {
     const manifest = await withClient(parsed, (client) => backUp(client, options, progress))
     const topics = manifest.topics.map(({ name }) => name)
     const bytes = manifest.topics.flatMap(({ partitions }) => partitions).reduce((sum, { bytes = 0 }) => sum + bytes, 0)
@@ -72,7 +72,7 @@ function restoreOptionsOf(parsed: Parsed): RestoreOptions {
 export function restore(parsed: Parsed): Promise<number> {
   const directory = parsed.arguments[0]!
   const options = restoreOptionsOf(parsed)
-  return reported(parsed, async (progress) => {
+  return runWithProgress(parsed, async (progress) => {
     const manifest = completeManifest(directory)
     const verified = await Effect.runPromise(verifyTopics(directory, manifest, [...options.topics.keys()], progress))
     const topics = verified.map(({ name }) => options.topics.get(name) ?? name)

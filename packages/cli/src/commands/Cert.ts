@@ -28,8 +28,9 @@ export async function dev(parsed: Parsed): Promise<number> {
   const names = [...new Set(["localhost", "127.0.0.1", "::1", ...(parsed.flags.get("name") ?? [])])]
   const days = readInt(parsed.flags.get("days")?.[0] ?? "30", "--days", 1, 825, "a number of days")
   const clients = parsed.flags.get("client") ?? []
-  const wrong = clients.find((client) => !/^[\w.@-]+$/.test(client))
-  if (wrong !== undefined) throw usage(`--client may contain only letters, digits and ._@-, but is "${wrong}".`)
+  const invalidName = clients.find((client) => !/^[\w.@-]+$/.test(client))
+  if (invalidName !== undefined)
+    throw usage(`--client may contain only letters, digits and ._@-, but is "${invalidName}".`)
   if (existsSync(join(directory, "ca.pem"))) {
     throw new CliFailure(
       `${directory} already contains certificates. Remove it, or choose another directory with --dir.`
@@ -39,9 +40,9 @@ export async function dev(parsed: Parsed): Promise<number> {
     { file: "broker.pem", subject: `CN=${names.at(-1)}`, names },
     ...clients.map((client) => ({ file: `${client}.pem`, subject: `CN=${client}`, names: [] }))
   ]
-  const made = await signedCertificates(wanted, days)
+  const certificates = await signedCertificates(wanted, days)
   mkdirSync(directory, { recursive: true })
-  for (const [file, text] of made)
+  for (const [file, text] of certificates)
     writeFileSync(join(directory, file), text, { mode: file === "ca.pem" ? 0o644 : 0o600 })
   print(
     [
@@ -70,10 +71,10 @@ export async function signedCertificates(
   const keyPair = () => subtle.generateKey(ALGORITHM, true, ["sign", "verify"])
   // Backdated by an hour to allow for clock skew.
   const dates = { notBefore: new Date(Date.now() - 3_600_000), notAfter: new Date(Date.now() + days * DAY_MS) }
-  const authorityKeys = await keyPair()
+  const caKeys = await keyPair()
   const authority = await x509.X509CertificateGenerator.createSelfSigned({
     name: "CN=chronik-effect development authority",
-    keys: authorityKeys,
+    keys: caKeys,
     signingAlgorithm: ALGORITHM,
     ...dates,
     extensions: [
@@ -88,7 +89,7 @@ export async function signedCertificates(
       subject,
       issuer: authority.subject,
       publicKey: keys.publicKey,
-      signingKey: authorityKeys.privateKey,
+      signingKey: caKeys.privateKey,
       signingAlgorithm: ALGORITHM,
       ...dates,
       extensions: [

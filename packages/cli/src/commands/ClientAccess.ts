@@ -33,7 +33,7 @@ function readBytes(path: string, what: string): Buffer {
 }
 
 /** Reads a password file, ignoring the trailing newline that editors add. */
-export const passwordIn = (path: string): string => {
+export const readPasswordFile = (path: string): string => {
   const password = readText(path, "password file").replace(/\r?\n$/, "")
   if (password === "") throw usage(`The password file ${path} is empty.`)
   return password
@@ -41,7 +41,7 @@ export const passwordIn = (path: string): string => {
 
 export async function accessOf(parsed: Parsed): Promise<ClientAccess> {
   const config = given(parsed, "command-config", "CHRONIK_COMMAND_CONFIG")
-  const fromFile = config === undefined ? {} : accessIn(config)
+  const fromFile = config === undefined ? {} : readCommandConfig(config)
   const user = given(parsed, "user", "CHRONIK_USER")
   const ca = given(parsed, "tls-ca", "CHRONIK_TLS_CA")
   const login = user === undefined ? fromFile.login : await loginOf(user, parsed, fromFile.login)
@@ -55,7 +55,7 @@ export async function accessOf(parsed: Parsed): Promise<ClientAccess> {
 async function loginOf(user: string, parsed: Parsed, inFile: ClientLogin | undefined): Promise<ClientLogin> {
   const file = given(parsed, "password-file", "CHRONIK_PASSWORD_FILE")
   const password =
-    file === undefined ? await promptPassword(`Password for ${user}`, "Use --password-file.") : passwordIn(file)
+    file === undefined ? await promptPassword(`Password for ${user}`, "Use --password-file.") : readPasswordFile(file)
   return { user, password, ...(inFile?.mechanism === undefined ? {} : { mechanism: inFile.mechanism }) }
 }
 
@@ -68,7 +68,7 @@ const jaasField = (text: string, name: string): string | undefined => {
   return match === null ? undefined : (match[1] ?? match[2] ?? match[3] ?? "").replace(/\\(.)/gs, "$1")
 }
 
-function accessIn(path: string): ClientAccess {
+function readCommandConfig(path: string): ClientAccess {
   const all = new Map(parseProperties(readText(path, "--command-config file")).map(({ name, value }) => [name, value]))
   const protocol = all.get("security.protocol") ?? "PLAINTEXT"
   const jaas = all.get("sasl.jaas.config") ?? ""
@@ -88,7 +88,7 @@ function accessIn(path: string): ClientAccess {
 function tlsIn(path: string, all: ReadonlyMap<string, string>): ClientTls {
   const text = (key: string, store: string): string | undefined => {
     const file = all.get(`${store}.location`)
-    return all.get(key) ?? (file === undefined ? undefined : pemIn(path, store, file))
+    return all.get(key) ?? (file === undefined ? undefined : readPemStore(path, store, file))
   }
   const authorities = text("ssl.truststore.certificates", "ssl.truststore")
   const anyName = all.get("ssl.endpoint.identification.algorithm") === ""
@@ -109,13 +109,13 @@ function tlsIn(path: string, all: ReadonlyMap<string, string>): ClientTls {
 }
 
 /** Detects a store's format from its content and ignores the declared type, as Java does. */
-const pemIn = (path: string, store: string, file: string): string => {
+const readPemStore = (path: string, store: string, file: string): string => {
   const bytes = readBytes(file, store)
   const format = storeFormat(bytes)
   if (format === "PEM") return new TextDecoder().decode(bytes)
   if (format === undefined) throw usage(`${file} (the ${store} in ${path}) is not a PEM file.`)
   if (store === "ssl.truststore")
     throw usage(`${file} (the ${store} in ${path}) is not a PEM file. ${trustStoreConversionHint(format, file)}.`)
-  const way = format === "JKS" ? jksConversionHint(file) : "Set ssl.keystore.type=PKCS12"
-  throw usage(`${file} (the ${store} in ${path}) is not a PEM file. ${way}.`)
+  const hint = format === "JKS" ? jksConversionHint(file) : "Set ssl.keystore.type=PKCS12"
+  throw usage(`${file} (the ${store} in ${path}) is not a PEM file. ${hint}.`)
 }

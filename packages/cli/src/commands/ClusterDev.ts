@@ -39,7 +39,7 @@ export async function dev(parsed: Parsed): Promise<number> {
   const portText = parsed.flags.get("kafka-port")?.[0] ?? String(DEFAULT_KAFKA_PORT)
   const kafkaPort = readInt(portText, "--kafka-port", 1, PORT_MAX - nodes, "the first node's port")
   const directory = directoryOf(parsed)
-  const began = performance.now()
+  const startMs = performance.now()
   mkdirSync(directory, { recursive: true })
   const paint = paintFor(process.stdout, process.env)
   const report = (node: DevNode, what: string) =>
@@ -57,7 +57,7 @@ export async function dev(parsed: Parsed): Promise<number> {
     await cluster.start()
     if (!stopped.asked) {
       print(
-        `${paint("green", "Ready")} in ${((performance.now() - began) / 1_000).toFixed(1)} s. Web console: http://${cluster.nodes[0]!.admin}/\n`
+        `${paint("green", "Ready")} in ${((performance.now() - startMs) / 1_000).toFixed(1)} s. Web console: http://${cluster.nodes[0]!.admin}/\n`
       )
       print(nextSteps(cluster, parsed))
     }

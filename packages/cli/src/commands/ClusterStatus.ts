@@ -80,7 +80,10 @@ function renderFindings(health: ClusterHealth): ReadonlyArray<string> {
     ...firstLines(problems, describeProblem),
     ...firstLines(rejecting, (partition) => `${nameOf(partition)}  ${rejectionOf(partition)}`),
     ...firstLines(behind, (partition) => `${nameOf(partition)}  out of sync on ${nodeList(partition.behind)}`),
-    ...firstLines(moves ?? [], (move) => `${nameOf(move)}  ${changeOf(move)}; waiting for ${awaitedBy(move, health)}`),
+    ...firstLines(
+      moves ?? [],
+      (move) => `${nameOf(move)}  ${changeOf(move)}; waiting for ${findObstacle(move, health)}`
+    ),
     ...(fragile === 0
       ? []
       : [
@@ -120,7 +123,7 @@ const blocks = (problem: NodeProblem, move: Reassignment): boolean =>
  * Returns what a reassignment is waiting for. The controller does not publish that, so this function infers the first
  * obstacle from the metadata and the health reports.
  */
-function awaitedBy(move: Reassignment, { controller, nodes, partitions, problems, trouble }: ClusterHealth): string {
+function findObstacle(move: Reassignment, { controller, nodes, partitions, problems, trouble }: ClusterHealth): string {
   const isMoved = (one: Pick<Reassignment, "topic" | "partition">) =>
     one.topic === move.topic && one.partition === move.partition
   const { leader = -1, replicas = [] } = partitions.find(isMoved) ?? {}
@@ -133,8 +136,8 @@ function awaitedBy(move: Reassignment, { controller, nodes, partitions, problems
       : "not registered"
     return kind === undefined ? [] : [`node ${node} (${kind})`]
   }
-  const ofNew = move.adding.flatMap(obstacleOn)
-  if (ofNew.length > 0) return ofNew.join(", ")
+  const newReplicaObstacles = move.adding.flatMap(obstacleOn)
+  if (newReplicaObstacles.length > 0) return newReplicaObstacles.join(", ")
   const behind = trouble.find(isMoved)?.behind ?? []
   const others = staying.flatMap(obstacleOn)
   const copying = move.adding.filter((node) => behind.includes(node) || !replicas.includes(node))

@@ -9,7 +9,7 @@ import { didYouMean } from "../args/Suggest.ts"
 import { usage } from "../CliFailure.ts"
 import { renderTable } from "../render/table.ts"
 import { isSecret } from "../settings/BrokerSettings.ts"
-import { plainAmount } from "../settings/Quantity.ts"
+import { toConfigUnit } from "../settings/Quantity.ts"
 import { isSet, print } from "./Flags.ts"
 import { withClient } from "./WithClient.ts"
 
@@ -112,7 +112,7 @@ function changesOf(parsed: Parsed, flag: "set" | "unset"): ReadonlyArray<ConfigA
     const equals = text.indexOf("=")
     if (equals <= 0) throw usage(`--set must be NAME=VALUE, such as retention.ms=1000, but is "${text}".`)
     const name = text.slice(0, equals).trim()
-    return { _tag: "Set", name, value: plainAmount(name, text.slice(equals + 1).trim()) }
+    return { _tag: "Set", name, value: toConfigUnit(name, text.slice(equals + 1).trim()) }
   })
 }
 

@@ -118,12 +118,12 @@ const consumeInGroup = (state: ConsumeState, groupId: string, start: StartAt, fo
         })
       )
     const body = Effect.gen(function* () {
-      let nextBeat = 0
+      let nextHeartbeatMs = 0
       let joined = false
       while (state.remaining > 0) {
-        if (performance.now() >= nextBeat) {
+        if (performance.now() >= nextHeartbeatMs) {
           yield* commit(positions.keys())
-          const { assigned, nextMs } = yield* member.beat((lost) =>
+          const { assigned, nextMs } = yield* member.heartbeat((lost) =>
             Effect.andThen(
               commit(lost),
               Effect.sync(() => {
@@ -133,7 +133,7 @@ const consumeInGroup = (state: ConsumeState, groupId: string, start: StartAt, fo
           )
           // A member that was removed from the group no longer owns its partitions.
           for (const partition of positions.keys()) if (!assigned.has(partition)) positions.delete(partition)
-          nextBeat = performance.now() + nextMs
+          nextHeartbeatMs = performance.now() + nextMs
           const fresh = [...assigned].filter((partition) => !positions.has(partition))
           if (fresh.length > 0) {
             const committed = yield* groupOffsets(client, groupId)
@@ -148,7 +148,8 @@ const consumeInGroup = (state: ConsumeState, groupId: string, start: StartAt, fo
           joined ||= assigned.size > 0
         }
         const gotRecords = positions.size > 0 && (yield* fetchAll(state))
-        if (positions.size === 0) yield* Effect.sleep(Math.min(WAIT_MS, Math.max(1, nextBeat - performance.now())))
+        if (positions.size === 0)
+          yield* Effect.sleep(Math.min(WAIT_MS, Math.max(1, nextHeartbeatMs - performance.now())))
         if (!follow && joined && !gotRecords && [...positions.keys()].every((partition) => isAtEnd(state, partition)))
           break
       }
@@ -167,7 +168,7 @@ const consumeInGroup = (state: ConsumeState, groupId: string, start: StartAt, fo
     yield* finish
   })
 
-function formOf(parsed: Parsed): OutputFormat {
+function outputFormatOf(parsed: Parsed): OutputFormat {
   const keySeparator =
     textOf(parsed, "key-separator")?.replaceAll("\\t", "\t") ?? (isSet(parsed, "keys") ? "\t" : undefined)
   const [json, raw, format] = [isSet(parsed, "json"), isSet(parsed, "raw"), textOf(parsed, "format")]
@@ -190,7 +191,7 @@ export async function consume(parsed: Parsed): Promise<number> {
   const count = textOf(parsed, "count")
   const remaining =
     count === undefined ? Number.POSITIVE_INFINITY : readInt(count, "--count", 0, 10 ** 15, "a number of records")
-  const form = formOf(parsed)
+  const form = outputFormatOf(parsed)
   const level = readChoice(textOf(parsed, "isolation-level") ?? "read_committed", "--isolation-level", ISOLATION_LEVELS)
   const partitionText = textOf(parsed, "partition")
   const only =

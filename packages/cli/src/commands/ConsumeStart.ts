@@ -2,7 +2,7 @@
 import * as Admin from "@chronik-effect/server/client/kafka/Admin.ts"
 import type { StartAt } from "@chronik-effect/server/client/kafka/TopicReader.ts"
 import { usage } from "../CliFailure.ts"
-import { plainAmount } from "../settings/Quantity.ts"
+import { toConfigUnit } from "../settings/Quantity.ts"
 
 /** The smallest number with 13 digits, which is September 2001 in epoch milliseconds. */
 const EPOCH_MS_MIN = 10 ** 12
@@ -17,7 +17,7 @@ export function startOf(text: string, nowMs: number = Date.now()): StartAt {
   if (/^-\d{1,15}$/.test(word)) return { _tag: "Last", count: -Number(word) }
   if (/^\d{1,15}$/.test(word)) return { _tag: "Offset", offset: Number(word) }
   if (/^-.*[a-z]$/i.test(word)) {
-    const agoMs = plainAmount("time.ms", word.slice(1))
+    const agoMs = toConfigUnit("time.ms", word.slice(1))
     // Clamp the time to 0, because negative timestamps have special meanings in Kafka.
     if (/^\d+$/.test(agoMs)) return at(Math.max(0, nowMs - Number(agoMs)))
   } else if (/\b\d{4}\b/.test(word) && Number.isNaN(Number(word)) && !Number.isNaN(Date.parse(word))) {

@@ -23,7 +23,7 @@ export interface KeyFiles extends GeneratedKeys {
 const newKey = (): string => randomBytes(32).toString("base64url")
 
 /** Reads a token file. Returns undefined if the file is missing, unreadable or damaged. The token is then replaced. */
-const keyAt = (path: string): string | undefined => {
+const readKeyFile = (path: string): string | undefined => {
   try {
     return /^[\x21-\x7e]{16,}$/.exec(readFileSync(path, "utf8").trim())?.[0]
   } catch {
@@ -59,7 +59,7 @@ const prepareFolder = (folder: string): string | undefined => {
 export function generateKeys(dataDir: string | undefined, warn: (message: string) => void): KeyFiles {
   const processKey = newKey()
   const storedFile = dataDir === undefined ? undefined : join(dataDir, KEY_FILE)
-  const found = storedFile === undefined ? undefined : keyAt(storedFile)
+  const found = storedFile === undefined ? undefined : readKeyFile(storedFile)
   const storedKey = found ?? newKey()
   const published: Array<string> = []
   let isStored = false
@@ -92,7 +92,7 @@ export function generateKeys(dataDir: string | undefined, warn: (message: string
     remove: () => {
       // Remove only files that still hold this token. Another node may have bound the address since this node closed
       // it.
-      for (const file of published) if (keyAt(file) === processKey) rmSync(file, { force: true })
+      for (const file of published) if (readKeyFile(file) === processKey) rmSync(file, { force: true })
     }
   }
 }

@@ -18,7 +18,7 @@ import { plural } from "../render/plural.ts"
 import { readChoice, readInt } from "../settings/Setting.ts"
 import { isSet } from "./Flags.ts"
 import { type InputFormat, isSkipped, Lines, recordOf, recordOfLine } from "./RecordInput.ts"
-import type { Addressed } from "./RecordJson.ts"
+import type { PartitionedRecord } from "./RecordJson.ts"
 import { withClient } from "./WithClient.ts"
 
 const LINE_BYTES_MAX = 64 * 1024 * 1024
@@ -30,7 +30,7 @@ const textOf = (parsed: Parsed, name: string): string | undefined => parsed.flag
 const bytesOf = (text: string | undefined): Uint8Array | undefined =>
   text === undefined ? undefined : new TextEncoder().encode(text.replaceAll("\\t", "\t"))
 
-function formOf(parsed: Parsed): InputFormat {
+function inputFormatOf(parsed: Parsed): InputFormat {
   const headers: Array<RecordHeader> = (parsed.flags.get("header") ?? []).map((pair) => {
     const equals = pair.indexOf("=")
     if (equals <= 0) throw usage(`--header must be NAME=VALUE, such as source=shop, but is "${pair}".`)
@@ -50,7 +50,7 @@ function formOf(parsed: Parsed): InputFormat {
 }
 
 interface Chunk {
-  readonly records: ReadonlyArray<Addressed>
+  readonly records: ReadonlyArray<PartitionedRecord>
   /** The end of the chunk, for messages: "line 7 of FILE". */
   readonly end: string
 }
@@ -62,7 +62,7 @@ async function* chunksOf(path: string, whole: boolean, form: InputFormat): Async
   const lines = new Lines(LINE_BYTES_MAX)
   const pieces: Array<Uint8Array> = []
   const read = (found: Iterable<Uint8Array>): Chunk => {
-    const records: Array<Addressed> = []
+    const records: Array<PartitionedRecord> = []
     for (const line of found) {
       if (!isSkipped(line, form)) records.push(recordOfLine(line, form, `Line ${lines.count} of ${name}`))
     }
@@ -80,7 +80,7 @@ async function* chunksOf(path: string, whole: boolean, form: InputFormat): Async
   yield whole ? { records: [recordOf(form.key, Buffer.concat(pieces), form)], end: name } : read(lines.end())
 }
 
-const highestPartition = (records: ReadonlyArray<Addressed>): number =>
+const highestPartition = (records: ReadonlyArray<PartitionedRecord>): number =>
   records.reduce((highest, { partition = 0 }) => Math.max(highest, partition), 0)
 
 /**
@@ -119,13 +119,13 @@ interface SendTarget {
 }
 
 /** Sends one batch per partition. The records of a chunk that have no key all go to the same random partition. */
-const send = (target: SendTarget, records: ReadonlyArray<Addressed>): Effect.Effect<void, ClientError> =>
+const send = (target: SendTarget, records: ReadonlyArray<PartitionedRecord>): Effect.Effect<void, ClientError> =>
   Effect.suspend(() => {
-    const byPartition = new Map<number, Array<Addressed>>()
-    const free = Math.floor(Math.random() * target.partitions)
+    const byPartition = new Map<number, Array<PartitionedRecord>>()
+    const randomPartition = Math.floor(Math.random() * target.partitions)
     for (const record of records) {
       const { key } = record
-      const hashed = key === null || key === undefined ? free : partitionOfKey(key, target.partitions)
+      const hashed = key === null || key === undefined ? randomPartition : partitionOfKey(key, target.partitions)
       const partition = record.partition ?? target.partition ?? hashed
       const known = byPartition.get(partition)
       if (known === undefined) byPartition.set(partition, [record])
@@ -139,7 +139,7 @@ const send = (target: SendTarget, records: ReadonlyArray<Addressed>): Effect.Eff
     )
   })
 
-function* batchesOf(records: ReadonlyArray<Addressed>): Generator<ReadonlyArray<Addressed>> {
+function* batchesOf(records: ReadonlyArray<PartitionedRecord>): Generator<ReadonlyArray<PartitionedRecord>> {
   let from = 0
   let bytes = 0
   const timestamp = Date.now()
@@ -177,7 +177,7 @@ const partitionsOf = (client: KafkaClient, topic: string): Effect.Effect<number,
 
 export async function produce(parsed: Parsed): Promise<number> {
   const topic = parsed.arguments[0]!
-  const form = formOf(parsed)
+  const form = inputFormatOf(parsed)
   const acks = ACKS[textOf(parsed, "acks") ?? "all"]
   if (acks === undefined) throw usage(`--acks must be all, 1 or 0, but is "${textOf(parsed, "acks")}".`)
   const codec =

@@ -4,7 +4,7 @@
  */
 import type { RecordHeader } from "@chronik-effect/core/record/Records.ts"
 import { usage } from "../CliFailure.ts"
-import { type Addressed, recordOfJson } from "./RecordJson.ts"
+import { type PartitionedRecord, recordOfJson } from "./RecordJson.ts"
 
 export interface InputFormat {
   readonly json: boolean
@@ -23,7 +23,7 @@ export const isSkipped = (line: Uint8Array, form: InputFormat): boolean =>
   (form.json || form.keySeparator !== undefined) && (line.length === 0 || (line.length === 1 && line[0] === 0x0d))
 
 /** Parses a line. `place` identifies the line in error messages. */
-export function recordOfLine(line: Uint8Array, form: InputFormat, place: string): Addressed {
+export function recordOfLine(line: Uint8Array, form: InputFormat, place: string): PartitionedRecord {
   if (form.json) {
     const record = recordOfJson(line, (reason) =>
       usage(`${place} is not a valid JSON record: ${reason}. A record looks like {"key":"a","value":"b"}.`)
@@ -40,7 +40,7 @@ export function recordOfLine(line: Uint8Array, form: InputFormat, place: string)
   return recordOf(line.subarray(0, at), line.subarray(at + form.keySeparator.length), form)
 }
 
-export const recordOf = (key: Uint8Array | null, value: Uint8Array, form: InputFormat): Addressed => ({
+export const recordOf = (key: Uint8Array | null, value: Uint8Array, form: InputFormat): PartitionedRecord => ({
   key,
   value: form.tombstones && value.length === 0 ? null : value,
   headers: form.headers

@@ -8,7 +8,7 @@ import type { RecordInput } from "@chronik-effect/core/record/BatchBuilder.ts"
 import type { ReadRecord, RecordHeader } from "@chronik-effect/core/record/Records.ts"
 import { decodeBase64 } from "@chronik-effect/server/client/kafka/Base64.ts"
 
-export interface Addressed extends RecordInput {
+export interface PartitionedRecord extends RecordInput {
   readonly partition?: number
 }
 
@@ -61,7 +61,7 @@ export const recordAsJson = (topic: string, partition: number, record: ReadRecor
  * Parses a JSON line into a record. `offset` and `topic` are accepted and ignored, so that the output of `consume
  * --json` can be produced again.
  */
-export function recordOfJson(line: Uint8Array, invalid: Invalid): Addressed {
+export function recordOfJson(line: Uint8Array, invalid: Invalid): PartitionedRecord {
   let text: string
   let parsed: unknown
   try {

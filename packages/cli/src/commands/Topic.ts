@@ -12,7 +12,7 @@ import type { Parsed } from "../args/Command.ts"
 import { usage } from "../CliFailure.ts"
 import { plural } from "../render/plural.ts"
 import { type Column, renderTable } from "../render/table.ts"
-import { plainAmount } from "../settings/Quantity.ts"
+import { toConfigUnit } from "../settings/Quantity.ts"
 import { readInt } from "../settings/Setting.ts"
 import { isSet, print } from "./Flags.ts"
 import { explainUnknownTopic } from "./UnknownTopic.ts"
@@ -29,7 +29,7 @@ export function pairs(parsed: Parsed, name: string): ReadonlyMap<string, string>
     const equals = text.indexOf("=")
     if (equals <= 0) throw usage(`--${name} must be NAME=VALUE, such as retention.ms=1000, but is "${text}".`)
     const config = text.slice(0, equals).trim()
-    found.set(config, plainAmount(config, text.slice(equals + 1).trim()))
+    found.set(config, toConfigUnit(config, text.slice(equals + 1).trim()))
   }
   return found
 }

@@ -9,7 +9,7 @@ import { promptPassword } from "../args/Prompt.ts"
 import { CliFailure, usage } from "../CliFailure.ts"
 import { renderTable } from "../render/table.ts"
 import { readInt } from "../settings/Setting.ts"
-import { passwordIn } from "./ClientAccess.ts"
+import { readPasswordFile } from "./ClientAccess.ts"
 import { isSet, print } from "./Flags.ts"
 import { writePendingUser } from "./PendingUser.ts"
 import { withClient } from "./WithClient.ts"
@@ -23,7 +23,7 @@ const nameOf = (parsed: Parsed): string => {
 
 async function newPassword(parsed: Parsed, name: string): Promise<string> {
   const file = parsed.flags.get("new-password-file")?.[0]
-  if (file !== undefined) return passwordIn(file)
+  if (file !== undefined) return readPasswordFile(file)
   const instead = "Use --new-password-file."
   const password = await promptPassword(`New password for ${name}`, instead)
   if ((await promptPassword("Repeat the password", instead)) !== password) throw usage("The passwords do not match.")
@@ -78,7 +78,7 @@ export async function list(parsed: Parsed): Promise<number> {
 
 export async function remove(parsed: Parsed): Promise<number> {
   const name = nameOf(parsed)
-  await withClient(parsed, (client) => UserAdmin.removeNamed(client, name))
+  await withClient(parsed, (client) => UserAdmin.removeUserByName(client, name))
   print(`User ${name} removed.`)
   return 0
 }

@@ -8,7 +8,7 @@ import { localAdminAddress } from "../admin/LocalCluster.ts"
 import { connectAdmin } from "../admin/promises.ts"
 import type { Parsed } from "../args/Command.ts"
 import { CliFailure, EXIT_FAILED, usage } from "../CliFailure.ts"
-import { plainAmount } from "../settings/Quantity.ts"
+import { toConfigUnit } from "../settings/Quantity.ts"
 import { readInt } from "../settings/Setting.ts"
 import { readText } from "./ClientAccess.ts"
 
@@ -94,7 +94,7 @@ export const timeOf = (parsed: Parsed, flag: string): number | undefined => {
   return text === undefined
     ? undefined
     : readInt(
-        plainAmount("time.ms", text),
+        toConfigUnit("time.ms", text),
         `--${flag}`,
         0,
         10 ** 12,

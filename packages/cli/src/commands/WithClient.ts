@@ -11,14 +11,14 @@ import type * as Scope from "effect/Scope"
 import { localBootstrap } from "../admin/LocalCluster.ts"
 import type { Parsed } from "../args/Command.ts"
 import { CliFailure, EXIT_FAILED, usage } from "../CliFailure.ts"
-import { plainAmount } from "../settings/Quantity.ts"
+import { toConfigUnit } from "../settings/Quantity.ts"
 import { readInt } from "../settings/Setting.ts"
 import { accessOf } from "./ClientAccess.ts"
 import { explainUnknownTopic } from "./UnknownTopic.ts"
 
 const DEFAULT_BOOTSTRAP = "127.0.0.1:9092"
 const DEFAULT_TIMEOUT_SECONDS = "30"
-const PASS_OVER_MS = 2_000
+const SKIP_BROKER_AFTER_MS = 2_000
 
 /** An empty variable counts as unset. */
 const givenBootstrap = (parsed: Parsed): string | undefined =>
@@ -36,7 +36,7 @@ export function bootstrapOf(parsed: Parsed): string {
 
 export function timeoutOf(parsed: Parsed): number {
   const text = parsed.flags.get("timeout")?.[0] ?? DEFAULT_TIMEOUT_SECONDS
-  return 1_000 * readInt(plainAmount("timeout.seconds", text), "--timeout", 1, 3_600, "a number of seconds")
+  return 1_000 * readInt(toConfigUnit("timeout.seconds", text), "--timeout", 1, 3_600, "a number of seconds")
 }
 
 /**
@@ -65,7 +65,7 @@ export async function withClient<A>(
     timeoutMs,
     clientId: "chronik-effect-cli",
     waitForBroker: true,
-    passOverMs: PASS_OVER_MS,
+    passOverMs: SKIP_BROKER_AFTER_MS,
     onWaiting,
     ...access
   }

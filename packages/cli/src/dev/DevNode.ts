@@ -41,7 +41,7 @@ const STOP_MS_MAX = 12_000
  * Whether the nodes inherit a variable. They do not inherit node settings, which must differ between nodes, or npm's
  * variables, which would make them watch npm instead of this process.
  */
-const isForNodes = ([name]: readonly [string, unknown]): boolean =>
+const isInherited = ([name]: readonly [string, unknown]): boolean =>
   !/^(CHRONIK|npm)_/.test(name) || name.startsWith("CHRONIK_BROKER_") || name === "CHRONIK_LOG_LEVEL"
 
 export class DevNode {
@@ -87,7 +87,7 @@ export class DevNode {
       [...process.execArgv, "--require", preloaded, program, "serve", ...this.#options.args],
       {
         detached: true,
-        env: { ...Object.fromEntries(Object.entries(process.env).filter(isForNodes)), NO_COLOR: "1" },
+        env: { ...Object.fromEntries(Object.entries(process.env).filter(isInherited)), NO_COLOR: "1" },
         stdio: ["ignore", "pipe", "pipe", "ipc"]
       }
     )
@@ -110,18 +110,18 @@ export class DevNode {
       }
       child.stdout!.setEncoding("utf8").on("data", read)
       child.stderr!.setEncoding("utf8").on("data", read)
-      this.#exited = new Promise((gone) => {
-        const over = (how: string) => {
+      this.#exited = new Promise((resolveExited) => {
+        const onExit = (how: string) => {
           const before = this.state
           if (before === "stopped" || this.#child !== child) return
           this.#enter("stopped")
-          gone()
+          resolveExited()
           if (before === "starting") failed(new Error(`Node ${this.node} did not start: ${this.#reason(how)}`))
           else if (!this.#expected) this.#options.ended(this.#reason(how))
         }
-        child.once("error", (error) => over(error.message))
+        child.once("error", (error) => onExit(error.message))
         const ended = (code: number | null, signal: NodeJS.Signals | null) =>
-          over(signal === null ? `exit code ${code}.` : `signal ${signal}.`)
+          onExit(signal === null ? `exit code ${code}.` : `signal ${signal}.`)
         child.once("exit", (code, signal) => setTimeout(ended, LAST_OUTPUT_MS_MAX, code, signal).unref())
         child.once("close", ended)
       })

@@ -3,12 +3,12 @@
  */
 import { type Command, type Flag, HELP } from "../args/Command.ts"
 
-const left = ({ alias, name, synonym, value }: Flag): string => {
+const flagSyntax = ({ alias, name, synonym, value }: Flag): string => {
   const names = synonym === undefined ? `--${name}` : `--${name}, --${synonym}`
   return `${alias === undefined ? "    " : `-${alias}, `}${names}${value === undefined ? "" : ` <${value}>`}`
 }
 
-function right({ doc, fallback, repeated, variable }: Flag): string {
+function flagDescription({ doc, fallback, repeated, variable }: Flag): string {
   const facts = [fallback && `default: ${fallback}`, repeated && "repeatable", variable && `env: ${variable}`].filter(
     Boolean
   )
@@ -20,7 +20,7 @@ const WIDTH = 80
 const NAME_WIDTH_MAX = 28
 
 /** Wraps text at spaces into lines of at most `width` characters, unless a single word is longer. */
-function wrapped(text: string, width: number): ReadonlyArray<string> {
+function wrap(text: string, width: number): ReadonlyArray<string> {
   const lines: Array<string> = []
   let line = ""
   for (const word of text.split(/(?<!default:|env:) /)) {
@@ -36,7 +36,7 @@ function columns(rows: ReadonlyArray<readonly [string, string]>): ReadonlyArray<
   const width = Math.min(NAME_WIDTH_MAX, Math.max(...rows.map(([name]) => name.length)))
   const indent = " ".repeat(width + 4)
   return rows.flatMap(([name, doc]) => {
-    const [first = "", ...rest] = wrapped(doc, WIDTH - indent.length).map((line) => indent + line)
+    const [first = "", ...rest] = wrap(doc, WIDTH - indent.length).map((line) => indent + line)
     const head = `  ${name}`
     return head.length + 2 > indent.length ? [head, first, ...rest] : [head + first.slice(head.length), ...rest]
   })
@@ -56,7 +56,7 @@ const section = (title: string, rows: ReadonlyArray<readonly [string, string]>):
   rows.length === 0 ? [] : ["", `${title}:`, ...columns(rows)]
 
 const flagRows = (flags: ReadonlyArray<Flag>): ReadonlyArray<readonly [string, string]> =>
-  flags.map((flag) => [left(flag), right(flag)])
+  flags.map((flag) => [flagSyntax(flag), flagDescription(flag)])
 
 export function renderHelp(command: Command, path: ReadonlyArray<string>): string {
   const { doc, notes = [], subcommands = [], flags, examples } = command
@@ -64,7 +64,7 @@ export function renderHelp(command: Command, path: ReadonlyArray<string>): strin
     doc,
     "",
     `Usage: ${usageLine(command, path)}`,
-    ...notes.flatMap((note) => ["", ...wrapped(note, WIDTH)]),
+    ...notes.flatMap((note) => ["", ...wrap(note, WIDTH)]),
     ...section(
       "Commands",
       subcommands.map(({ name, synonym, doc }) => [synonym === undefined ? name : `${name}, ${synonym}`, doc])

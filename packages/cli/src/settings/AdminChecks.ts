@@ -29,7 +29,7 @@ export function adminOf(draft: AdminDraft, readKey: (path: string) => string): A
  * Moves the default admin port to a free port if a listener uses the same port. Kafka configurations often give 9094 to
  * a listener.
  */
-export function adminBesideListeners(values: NodeConfigValues): Pick<NodeConfigValues, "admin"> {
+export function avoidListenerPorts(values: NodeConfigValues): Pick<NodeConfigValues, "admin"> {
   const { admin = DEFAULT_ADMIN } = values
   if (admin === "off" || admin.exactly) return {}
   const listeners = Result.getOrElse(listenersOf(values, values.broker), () => [])

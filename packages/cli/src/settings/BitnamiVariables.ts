@@ -9,7 +9,7 @@ import { listenerKey } from "@chronik-effect/core/config/ListenerConfig.ts"
 import { JAAS_FILE } from "@chronik-effect/core/config/SettingRule.ts"
 import { usesSasl, usesTls } from "@chronik-effect/server/config/Listeners.ts"
 import { usage } from "../CliFailure.ts"
-import { type Env, exists, given } from "./Environment.ts"
+import { type Env, exists, nonEmptyEnv } from "./Environment.ts"
 import { type ImageVariables, propertyOf } from "./ImageVariables.ts"
 import { controllerListener, listenersIn, listOf, type Properties } from "./KafkaListeners.ts"
 import type { KafkaProperty } from "./ServerProperties.ts"
@@ -22,7 +22,7 @@ const MECHANISMS = "PLAIN,SCRAM-SHA-256,SCRAM-SHA-512"
 export const isBitnamiVariable = (name: string): boolean => OWN_VARIABLE.test(name)
 
 export const isBitnami = (env: Env): boolean =>
-  Object.keys(env).some((name) => isBitnamiVariable(name) && given(env, name) !== undefined)
+  Object.keys(env).some((name) => isBitnamiVariable(name) && nonEmptyEnv(env, name) !== undefined)
 
 /** Returns the paths at which the Bitnami image looks for a configuration file, in search order. */
 export const bitnamiPaths = (variables: ImageVariables, file: string): ReadonlyArray<string> =>

@@ -11,10 +11,10 @@ import { isAboutSecurity, verdictOf } from "@chronik-effect/core/config/SettingR
 import { TOPIC_CONFIGS } from "@chronik-effect/core/config/TopicConfig.ts"
 import { didYouMean } from "../args/Suggest.ts"
 import { usage } from "../CliFailure.ts"
-import { plainAmount } from "./Quantity.ts"
+import { toConfigUnit } from "./Quantity.ts"
 
 /** Kafka configs that are set with a dedicated flag instead. */
-const OURS: ReadonlyMap<string, string> = new Map([
+const REPLACED_BY_FLAG: ReadonlyMap<string, string> = new Map([
   ["log.dir", "--data-dir"],
   ["log.dirs", "--data-dir"],
   ["node.id", "--node-id"],
@@ -32,15 +32,15 @@ export const isSecret = (name: string): boolean =>
  * with placeholders are validated together later (`core/config/SettingReview.ts`).
  */
 export function applyBrokerSetting(name: string, written: string, where: string, broker: Map<string, string>): void {
-  const text = plainAmount(name, written)
-  const ours = OURS.get(name)
-  if (ours !== undefined) throw usage(`${where}: use ${ours} instead of the broker config "${name}".`)
+  const text = toConfigUnit(name, written)
+  const flag = REPLACED_BY_FLAG.get(name)
+  if (flag !== undefined) throw usage(`${where}: use ${flag} instead of the broker config "${name}".`)
   if (verdictOf(name, text).kind === "unknown") {
-    const ofTopics = TOPIC_CONFIGS.get(name)?.synonyms[0]
+    const brokerSynonym = TOPIC_CONFIGS.get(name)?.synonyms[0]
     const hint =
-      ofTopics === undefined
+      brokerSynonym === undefined
         ? didYouMean(name, BROKER_CONFIGS.keys())
-        : ` That is a topic config. The broker-wide default is "${ofTopics.name}".`
+        : ` That is a topic config. The broker-wide default is "${brokerSynonym.name}".`
     throw usage(`${where}: there is no broker config "${name}".${hint}`)
   }
   const definition = isAboutSecurity(name) || hasPlaceholder(text) ? undefined : BROKER_CONFIGS.get(name)

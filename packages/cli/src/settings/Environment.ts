@@ -16,7 +16,7 @@ export interface SourceInput {
  * Returns a variable's value. An empty variable counts as unset, because Compose files and CI systems set one for each
  * missing value.
  */
-export const given = (env: Env, name: string): string | undefined => {
+export const nonEmptyEnv = (env: Env, name: string): string | undefined => {
   const text = env[name]
   return text === undefined || text.trim() === "" ? undefined : text
 }

@@ -2,7 +2,7 @@
  * Reads the environment variables of a Kafka Docker image, and tracks which of them have been translated into
  * properties.
  */
-import { given, injectedNames, readFile, type SourceInput } from "./Environment.ts"
+import { injectedNames, nonEmptyEnv, readFile, type SourceInput } from "./Environment.ts"
 import type { KafkaProperty } from "./ServerProperties.ts"
 
 export class ImageVariables {
@@ -18,13 +18,13 @@ export class ImageVariables {
       .filter((name) => name.startsWith("KAFKA_") && !injected.has(name))
       .sort()
     this.input = input
-    this.unused = new Set(names.filter((name) => given(input.env, name) !== undefined))
+    this.unused = new Set(names.filter((name) => nonEmptyEnv(input.env, name) !== undefined))
     this.empty = names.filter((name) => input.env[name]?.trim() === "")
   }
 
   consume(name: string): string | undefined {
     this.unused.delete(name)
-    return given(this.input.env, name)?.trim()
+    return nonEmptyEnv(this.input.env, name)?.trim()
   }
 
   /** Like `consume`, but if `NAME_FILE` is set, the content of that file takes precedence. */

@@ -172,16 +172,16 @@ function protectPeerPort(controller: KafkaListener, properties: Properties, reso
     origins.set(PEER_PROTOCOL, properties.get("listeners")!.origin)
   }
   if (draft.clusterSecretFile !== undefined) return
-  const withLogin = [controller, interBroker].find(({ protocol }) => usesSasl(protocol))
-  if (withLogin === undefined) {
+  const saslListener = [controller, interBroker].find(({ protocol }) => usesSasl(protocol))
+  if (saslListener === undefined) {
     checkCertificatesSuffice(controller, properties)
     draft.peersWithoutSecret = true
     return
   }
-  const password = nodePassword(withLogin, properties, resolution)
+  const password = nodePassword(saslListener, properties, resolution)
   if (password === undefined) {
     throw usage(
-      `The nodes use the ${withLogin.protocol} listener ${withLogin.name}, but its JAAS config has no ` +
+      `The nodes use the ${saslListener.protocol} listener ${saslListener.name}, but its JAAS config has no ` +
         `password="…" for them. Add the same password on all nodes, or give them the same --cluster-secret-file.`
     )
   }
@@ -204,7 +204,7 @@ function checkOwnPeerPort({ name, protocol }: KafkaListener, { draft, problems }
 }
 
 /** Resolves placeholders. An unresolvable placeholder is left unchanged, and fails the start when its value is read. */
-function resolved(given: ReadonlyArray<KafkaProperty>, { environment }: Resolution): Properties {
+function resolveProperties(given: ReadonlyArray<KafkaProperty>, { environment }: Resolution): Properties {
   const values = new Map(given.map(({ name, value }) => [name, value]))
   const resolve = ({ name, value }: KafkaProperty) =>
     Result.getOrElse(resolvePlaceholders(name, value, values, environment), () => value)
@@ -222,7 +222,7 @@ const propertiesOfDraft = ({ draft, origins }: Resolution): ReadonlyArray<KafkaP
  * topology.
  */
 export function applyKafkaCluster(given: ReadonlyArray<KafkaProperty>, resolution: Resolution): void {
-  const properties = resolved([...given, ...propertiesOfDraft(resolution)], resolution)
+  const properties = resolveProperties([...given, ...propertiesOfDraft(resolution)], resolution)
   const voters = properties.get(VOTERS)
   const controller = controllerListener(properties)
   if (resolution.draft.peers === undefined) {

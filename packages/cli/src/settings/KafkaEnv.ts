@@ -8,7 +8,7 @@
 import { isAboutSecurity, JAAS_FILE, keepsEmptyValue } from "@chronik-effect/core/config/SettingRule.ts"
 import { bitnamiPaths, bitnamiProperties, isBitnami, isBitnamiVariable } from "./BitnamiVariables.ts"
 import { isKafkaName } from "./BrokerSettings.ts"
-import { exists, given, readFile, type SourceInput } from "./Environment.ts"
+import { exists, nonEmptyEnv, readFile, type SourceInput } from "./Environment.ts"
 import { ImageVariables, propertyOf } from "./ImageVariables.ts"
 import { MEMBERSHIP_KEYS } from "./KafkaCluster.ts"
 import { byName, type Properties } from "./KafkaListeners.ts"
@@ -74,8 +74,8 @@ function directProperties(variables: ImageVariables, resolution: Resolution): Re
   // derive its value from the advertised listeners.
   for (const variable of variables.empty) {
     const name = keyOf(variable)
-    const counts = isAboutSecurity(name) || keepsEmptyValue(name) || (NEVER_EMPTY.has(name) && name !== "listeners")
-    if (counts && !found.has(name)) found.set(name, propertyOf(variable, name, ""))
+    const keepsEmpty = isAboutSecurity(name) || keepsEmptyValue(name) || (NEVER_EMPTY.has(name) && name !== "listeners")
+    if (keepsEmpty && !found.has(name)) found.set(name, propertyOf(variable, name, ""))
   }
   return [...found.values()]
 }
@@ -121,7 +121,7 @@ const JVM_VARIABLES = [
 /** Applies the JVM option for the JAAS file, and rejects other JVM security options. */
 function* jvmProperties(variables: ImageVariables, { problems }: Resolution): Generator<KafkaProperty> {
   for (const variable of JVM_VARIABLES) {
-    const options = (given(variables.input.env, variable) ?? "").matchAll(/-D([\w.]+)(?:=+["']?([^\s"']*))?/g)
+    const options = (nonEmptyEnv(variables.input.env, variable) ?? "").matchAll(/-D([\w.]+)(?:=+["']?([^\s"']*))?/g)
     for (const [, name = "", value = ""] of options) {
       if (name === JAAS_FILE) {
         variables.consume(variable)
@@ -141,9 +141,9 @@ function* jvmProperties(variables: ImageVariables, { problems }: Resolution): Ge
  */
 function applyClusterId(variables: ImageVariables, { draft, origins }: Resolution): void {
   const { env } = variables.input
-  const ofBitnami = ["KAFKA_CLUSTER_ID", "KAFKA_KRAFT_CLUSTER_ID"]
-  const names = isBitnami(env) ? [...ofBitnami, "CLUSTER_ID"] : ["CLUSTER_ID", ...ofBitnami]
-  const name = names.find((one) => given(env, one) !== undefined)
+  const bitnamiNames = ["KAFKA_CLUSTER_ID", "KAFKA_KRAFT_CLUSTER_ID"]
+  const names = isBitnami(env) ? [...bitnamiNames, "CLUSTER_ID"] : ["CLUSTER_ID", ...bitnamiNames]
+  const name = names.find((one) => nonEmptyEnv(env, one) !== undefined)
   if (name === undefined) return
   settingByName.get("cluster-id")!.read(variables.consume(name)!, `The variable ${name}`, draft)
   origins.set("cluster-id", name)
@@ -172,7 +172,7 @@ export function withKafkaEnv(
   variables.consume("KAFKA_MOUNTED_CONF_DIR")
   attempt(resolution, () => applyClusterId(variables, resolution))
   const others = ["CLUSTER_ID", "BROKER_ID_COMMAND"].filter(
-    (name) => given(input.env, name) !== undefined && name !== resolution.origins.get("cluster-id")
+    (name) => nonEmptyEnv(input.env, name) !== undefined && name !== resolution.origins.get("cluster-id")
   )
   const unused = [...others, ...variables.unused]
   const commands = unused.filter((name) => name.endsWith("_COMMAND"))
@@ -213,7 +213,7 @@ export function applyImageDefaults(input: SourceInput, { draft, origins }: Resol
 }
 
 /** Warns about variables that can only be meant for a broker, if `--kafka-env` is not set. */
-export function warnOfKafkaEnv(input: SourceInput, { warnings }: Resolution): void {
+export function warnAboutIgnoredKafkaEnv(input: SourceInput, { warnings }: Resolution): void {
   const isForBrokers = (key: string) =>
     (isKafkaName(key) || MEMBERSHIP_KEYS.has(key) || key.startsWith("listener.name.")) && !SHARED_KEY.test(key)
   const names = [...new ImageVariables(input).unused].filter(

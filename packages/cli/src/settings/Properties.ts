@@ -7,7 +7,7 @@ export { type Property, parseProperties } from "@chronik-effect/core/config/Prop
  * Returns whether the text is a Kafka properties file, regardless of its file name: it has no TOML tables, and has a
  * top-level key that only Kafka uses.
  */
-export const areProperties = (text: string, isKafkas: (name: string) => boolean): boolean => {
+export const isPropertiesFile = (text: string, isKafkaKey: (name: string) => boolean): boolean => {
   const properties = parseProperties(text)
-  return properties.some(({ name }) => isKafkas(name)) && properties.every(({ name }) => /^[\w.-]+$/.test(name))
+  return properties.some(({ name }) => isKafkaKey(name)) && properties.every(({ name }) => /^[\w.-]+$/.test(name))
 }

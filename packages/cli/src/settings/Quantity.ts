@@ -27,7 +27,7 @@ const timeUnitOf = (name: string): number | undefined => {
 const isSize = (name: string): boolean => /bytes|buffer\.size|[.-]size$/.test(name)
 
 /** Converts a quantity to the config's unit. For example, `7d` for `log.retention.ms` becomes `604800000`. */
-export function plainAmount(name: string, text: string): string {
+export function toConfigUnit(name: string, text: string): string {
   const match = /^\s*(\d+(?:\.\d+)?)\s*([a-zA-Z]+)\s*$/.exec(text)
   if (match === null) return text
   const [, digits = "", word = ""] = match

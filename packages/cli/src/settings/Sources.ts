@@ -11,15 +11,15 @@ import { defaultNodeConfig } from "@chronik-effect/server/config/NodeDefaults.ts
 import { parse as parseToml, TomlError } from "smol-toml"
 import { didYouMean, nearest } from "../args/Suggest.ts"
 import { usage } from "../CliFailure.ts"
-import { adminBesideListeners, adminOf } from "./AdminChecks.ts"
+import { adminOf, avoidListenerPorts } from "./AdminChecks.ts"
 import { applyBrokerSetting, brokerNameOfVariable, isKafkaName, isSecret } from "./BrokerSettings.ts"
-import { given, injectedNames, readFile, type SourceInput } from "./Environment.ts"
+import { injectedNames, nonEmptyEnv, readFile, type SourceInput } from "./Environment.ts"
 import { applyKafkaCluster, MEMBERSHIP_KEYS } from "./KafkaCluster.ts"
-import { applyImageDefaults, mountedProperties, warnOfKafkaEnv, withKafkaEnv } from "./KafkaEnv.ts"
+import { applyImageDefaults, mountedProperties, warnAboutIgnoredKafkaEnv, withKafkaEnv } from "./KafkaEnv.ts"
 import { checkListeners, resolveNonSecretValues } from "./ListenerChecks.ts"
 import { applyOtelVariables } from "./OtelVariables.ts"
 import { checkPeers, peerHostOf, secretsOf } from "./PeerChecks.ts"
-import { areProperties } from "./Properties.ts"
+import { isPropertiesFile } from "./Properties.ts"
 import { attempt, newResolution, type Resolution, throwProblems } from "./Resolution.ts"
 import { applyKafkaProperties, type KafkaProperty, propertiesOfFile } from "./ServerProperties.ts"
 import { readSwitch, SETTINGS, type Setting, settingByName, variableOf } from "./Setting.ts"
@@ -53,7 +53,7 @@ export function resolveSettings(input: SourceInput): ResolvedSettings {
   const secret = secretsOf(resolution.draft, (file) => readFile(expandHome(file, input.env), input, "cluster secret"))
   const admin = adminOf(resolution.draft, (file) => readFile(expandHome(file, input.env), input, "admin key"))
   const values = { ...defaultNodeConfig, ...resolved, ...secret, ...(admin === undefined ? {} : { admin }) }
-  Object.assign(values, peerHostOf(values, resolution.draft), adminBesideListeners(values))
+  Object.assign(values, peerHostOf(values, resolution.draft), avoidListenerPorts(values))
   attempt(resolution, () => void resolution.warnings.push(...checkPeers(values)))
   checkListeners(values, resolution)
   throwProblems(resolution)
@@ -67,7 +67,7 @@ function applySources(input: SourceInput, resolution: Resolution): void {
     "The variable CHRONIK_KAFKA_ENV"
   )
   const path =
-    flags.get("config")?.[0] ?? given(env, "CHRONIK_CONFIG") ?? (kafkaEnv ? mountedProperties(input) : undefined)
+    flags.get("config")?.[0] ?? nonEmptyEnv(env, "CHRONIK_CONFIG") ?? (kafkaEnv ? mountedProperties(input) : undefined)
   const file = path === undefined ? [] : applyFile(path, readFile(expandHome(path, env), input), resolution)
   const properties = kafkaEnv ? withKafkaEnv(file, input, resolution) : file
   const source = [...(file.length > 0 ? [path] : []), ...(kafkaEnv ? ["the environment"] : [])].join(" and ")
@@ -81,7 +81,7 @@ function applySources(input: SourceInput, resolution: Resolution): void {
   applyKafkaCluster(properties, resolution)
   applyOtelVariables(env, resolution)
   if (kafkaEnv) applyImageDefaults(input, resolution)
-  else warnOfKafkaEnv(input, resolution)
+  else warnAboutIgnoredKafkaEnv(input, resolution)
 }
 
 /**
@@ -135,22 +135,22 @@ function applyEnvironment(env: SourceInput["env"], resolution: Resolution): void
   const injected = injectedNames(env)
   for (const setting of SETTINGS) {
     const name = variableOf(setting.name)
-    const text = injected.has(name) ? undefined : given(env, name)
+    const text = injected.has(name) ? undefined : nonEmptyEnv(env, name)
     if (text !== undefined) applySetting(setting, text, `The variable ${name}`, name, resolution)
   }
   const known = [...SETTINGS.map((setting) => variableOf(setting.name)), ...OTHER_VARIABLES]
   for (const name of Object.keys(env)) {
     if (!name.startsWith(VARIABLE_PREFIX) || known.includes(name) || injected.has(name)) continue
-    const text = given(env, name)
+    const text = nonEmptyEnv(env, name)
     if (text === undefined) continue
     if (name.startsWith(BROKER_VARIABLE_PREFIX)) {
       applyBroker(brokerNameOfVariable(name, BROKER_VARIABLE_PREFIX), text, `The variable ${name}`, name, resolution)
       continue
     }
     // Only a warning, because other programs may use variables with the same prefix.
-    const meant = nearest(name, known)
-    if (meant !== undefined) {
-      resolution.warnings.push(`The variable ${name} is unknown and is ignored. Did you mean ${meant}?`)
+    const suggestion = nearest(name, known)
+    if (suggestion !== undefined) {
+      resolution.warnings.push(`The variable ${name} is unknown and is ignored. Did you mean ${suggestion}?`)
     }
   }
 }
@@ -160,7 +160,7 @@ function applyEnvironment(env: SourceInput["env"], resolution: Resolution): void
  * merge them with the `KAFKA_*` variables.
  */
 function applyFile(path: string, text: string, resolution: Resolution): ReadonlyArray<KafkaProperty> {
-  const table = path.endsWith(".properties") || areProperties(text, isKafkaName) ? undefined : parseFile(path, text)
+  const table = path.endsWith(".properties") || isPropertiesFile(text, isKafkaName) ? undefined : parseFile(path, text)
   if (table === undefined) return propertiesOfFile(path, text)
   rejectTwoModes((name) => table[name] === true, `The keys "ephemeral" and "unsafe-no-fsync" of ${path}`)
   for (const [key, value] of Object.entries(table)) {

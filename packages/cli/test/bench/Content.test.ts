@@ -3,7 +3,7 @@ import { recordsOf } from "@chronik-effect/server/client/kafka/Fetch.ts"
 import fc from "fast-check"
 import { describe, expect, it } from "vitest"
 import { parse } from "../../src/args/Command.ts"
-import { BatchSource, inspect, type RecordHeader, VALUE_BYTES_MIN } from "../../src/bench/Content.ts"
+import { BatchSource, type RecordHeader, readHeader, VALUE_BYTES_MIN } from "../../src/bench/Content.ts"
 import { type Plan, readPlan } from "../../src/bench/Plan.ts"
 import { ROOT } from "../../src/Commands.ts"
 
@@ -17,7 +17,7 @@ const readAll = (batch: Uint8Array) => {
   const records: Array<RecordHeader & { key: string | null }> = []
   while (reader.next()) {
     const seen: RecordHeader = { tag: 0, lane: 0, sequence: 0, intact: false }
-    expect(inspect(reader.bytes, reader.valueStart, reader.valueStart + reader.valueLength, seen)).toBe(true)
+    expect(readHeader(reader.bytes, reader.valueStart, reader.valueStart + reader.valueLength, seen)).toBe(true)
     const key = reader.key()
     records.push({ ...seen, key: key === null ? null : Buffer.from(key).toString() })
   }
@@ -38,7 +38,7 @@ describe("BatchSource", () => {
 
   it("carries the producer's identity and the sequence of its first record", () => {
     const source = new BatchSource(planOf("--idempotent"), 1, 0, 5)
-    source.identify({ producerId: 70_000, producerEpoch: 2 })
+    source.setProducer({ producerId: 70_000, producerEpoch: 2 })
     source.next(1)
     const batch = source.next(1)
     expect([
@@ -60,7 +60,7 @@ describe("BatchSource", () => {
         const value = batch.slice(valueStart, valueStart + valueLength)
         value[bit >> 3] = value[bit >> 3]! ^ (1 << (bit & 7))
         const seen: RecordHeader = { tag: 0, lane: 0, sequence: 0, intact: true }
-        inspect(value, 0, value.length, seen)
+        readHeader(value, 0, value.length, seen)
         return !seen.intact
       }),
       { numRuns: 300 }

@@ -33,20 +33,21 @@ export function useCall<T extends CallTag>(tag: T, payload: Payload<T>, everyMs?
   const text = JSON.stringify(payload)
   // The effect depends on the payload's JSON text. Incrementing `round` repeats the call.
   useEffect(() => {
-    const ended = new AbortController()
+    const controller = new AbortController()
     let timer: number | undefined
     const later = (ms: number) => {
-      timer = window.setTimeout(() => (document.hidden ? wake() : run()), ms)
+      timer = window.setTimeout(() => (document.hidden ? runWhenVisible() : run()), ms)
     }
-    const wake = () => document.addEventListener("visibilitychange", run, { once: true, signal: ended.signal })
+    const runWhenVisible = () =>
+      document.addEventListener("visibilitychange", run, { once: true, signal: controller.signal })
     const run = () => {
-      call(tag, payload, ended.signal).then(
+      call(tag, payload, controller.signal).then(
         (value) => {
           setState({ value })
           if (everyMs !== undefined) later(everyMs)
         },
         (error: unknown) => {
-          if (ended.signal.aborted) return
+          if (controller.signal.aborted) return
           const failure = errorOf(error)
           setState((before) => ({ ...before, error: failure }))
           if (everyMs !== undefined || failure.tag === "Gone") later(Math.max(everyMs ?? 0, RETRY_MS))
@@ -55,7 +56,7 @@ export function useCall<T extends CallTag>(tag: T, payload: Payload<T>, everyMs?
     }
     run()
     return () => {
-      ended.abort()
+      controller.abort()
       window.clearTimeout(timer)
     }
   }, [tag, text, everyMs, round])
@@ -63,7 +64,7 @@ export function useCall<T extends CallTag>(tag: T, payload: Payload<T>, everyMs?
   return { value: state.value, error: state.error, refresh }
 }
 
-export interface Followed<A> {
+export interface StreamState<A> {
   /** Newest first. */
   readonly items: ReadonlyArray<A>
   readonly state: "open" | "ended"
@@ -75,19 +76,19 @@ export function useStream<T extends StreamTag>(
   tag: T,
   payload: Payload<T> | undefined,
   keep: number
-): Followed<Item<T>> {
-  const [followed, setFollowed] = useState<Followed<Item<T>>>({ items: [], state: "open", error: undefined })
+): StreamState<Item<T>> {
+  const [followed, setFollowed] = useState<StreamState<Item<T>>>({ items: [], state: "open", error: undefined })
   const waiting = useRef<Array<Item<T>>>([])
   const text = JSON.stringify(payload)
   useEffect(() => {
     if (payload === undefined) return
-    const ended = new AbortController()
-    let frame: number | undefined
+    const controller = new AbortController()
+    let renderTimer: number | undefined
     waiting.current = []
     setFollowed({ items: [], state: "open", error: undefined })
     // Rendering is batched, however fast values arrive.
     const draw = () => {
-      frame = undefined
+      renderTimer = undefined
       const fresh = waiting.current.reverse()
       waiting.current = []
       setFollowed((before) => ({ ...before, items: [...fresh, ...before.items].slice(0, keep) }))
@@ -95,18 +96,18 @@ export function useStream<T extends StreamTag>(
     const take = (items: ReadonlyArray<Item<T>>) => {
       waiting.current.push(...items.slice(-keep))
       if (waiting.current.length > keep) waiting.current = waiting.current.slice(-keep)
-      frame ??= window.setTimeout(draw, 50)
+      renderTimer ??= window.setTimeout(draw, 50)
     }
     const finish = (error: CallError | undefined) => {
-      if (!ended.signal.aborted) setFollowed((before) => ({ ...before, state: "ended", error }))
+      if (!controller.signal.aborted) setFollowed((before) => ({ ...before, state: "ended", error }))
     }
-    follow(tag, payload, take, ended.signal).then(
+    follow(tag, payload, take, controller.signal).then(
       () => finish(undefined),
       (error: unknown) => finish(errorOf(error))
     )
     return () => {
-      ended.abort()
-      window.clearTimeout(frame)
+      controller.abort()
+      window.clearTimeout(renderTimer)
     }
   }, [tag, text, keep])
   return followed

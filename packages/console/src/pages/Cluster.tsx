@@ -1,13 +1,13 @@
 /** The cluster overview page: health, nodes, throughput and recent events. */
 import type { Success } from "../api/Calls.ts"
 import { useCall, useStream } from "../api/Hooks.ts"
-import { clock, count, plural } from "../Format.ts"
+import { count, formatTime, plural } from "../Format.ts"
 import { NodeActions } from "../parts/NodeActions.tsx"
 import { Empty, Problem, Waiting } from "../parts/Notes.tsx"
 import { Throughput } from "../parts/Throughput.tsx"
 import { hrefOf } from "../Route.ts"
 
-const EVERY_MS = 2_000
+const POLL_MS = 2_000
 const EVENTS = 100
 
 type ClusterView = Success<"Cluster">
@@ -31,9 +31,9 @@ function stateOf(view: ClusterView): readonly [well: boolean, text: string] {
 }
 
 export function ClusterPage() {
-  const { value, error } = useCall("Cluster", undefined, EVERY_MS)
-  const status = useCall("Status", undefined, EVERY_MS)
-  const dev = useCall("DevNodes", undefined, EVERY_MS)
+  const { value, error } = useCall("Cluster", undefined, POLL_MS)
+  const status = useCall("Status", undefined, POLL_MS)
+  const dev = useCall("DevNodes", undefined, POLL_MS)
   if (value === undefined) return error === undefined ? <Waiting /> : <Problem error={error} />
   const [isHealthy, text] = stateOf(value)
   return (
@@ -92,7 +92,7 @@ export function ClusterPage() {
   )
 }
 
-const TROUBLE_SHOWN = 50
+const PROBLEMS_SHOWN_MAX = 50
 
 function NodeProblems({ view: { problems = [] } }: { readonly view: ClusterView }) {
   if (problems.length === 0) return null
@@ -100,22 +100,22 @@ function NodeProblems({ view: { problems = [] } }: { readonly view: ClusterView 
     <section>
       <h2>Node problems</h2>
       <ul>
-        {problems.slice(0, TROUBLE_SHOWN).map(({ node, kind, message, topic, partition }) => (
+        {problems.slice(0, PROBLEMS_SHOWN_MAX).map(({ node, kind, message, topic, partition }) => (
           <li key={`${node} ${kind} ${topic} ${partition}`}>
             <span class="bad">{`Node ${node}, ${kind}${topic === undefined ? "" : ` on ${topic}-${partition}`}: `}</span>
             {message}
           </li>
         ))}
       </ul>
-      {problems.length > TROUBLE_SHOWN && (
-        <p class="soft">{plural(problems.length - TROUBLE_SHOWN, "other")} not shown.</p>
+      {problems.length > PROBLEMS_SHOWN_MAX && (
+        <p class="soft">{plural(problems.length - PROBLEMS_SHOWN_MAX, "other")} not shown.</p>
       )}
     </section>
   )
 }
 
 function UnhealthyPartitions({ view: { trouble, troubleLeftOut } }: { readonly view: ClusterView }) {
-  const more = trouble.length - Math.min(trouble.length, TROUBLE_SHOWN) + troubleLeftOut
+  const more = trouble.length - Math.min(trouble.length, PROBLEMS_SHOWN_MAX) + troubleLeftOut
   return (
     <section>
       <h2>Unhealthy partitions</h2>
@@ -131,17 +131,21 @@ function UnhealthyPartitions({ view: { trouble, troubleLeftOut } }: { readonly v
             </tr>
           </thead>
           <tbody>
-            {trouble.slice(0, TROUBLE_SHOWN).map(({ topic, partition, leader, inSync, rejectsWrites, behind = [] }) => (
-              <tr key={`${topic} ${partition}`}>
-                <td>
-                  <a data-row href={hrefOf("topics", topic, "partitions")} class="code">{`${topic}-${partition}`}</a>
-                </td>
-                <td class={rejectsWrites ? "bad" : "warn"}>{rejectsWrites ? "rejects writes" : "under-replicated"}</td>
-                <td class={leader === -1 ? "bad" : ""}>{leader === -1 ? "none" : leader}</td>
-                <td>{inSync.join(", ") || "none"}</td>
-                <td class="warn">{behind.join(", ")}</td>
-              </tr>
-            ))}
+            {trouble
+              .slice(0, PROBLEMS_SHOWN_MAX)
+              .map(({ topic, partition, leader, inSync, rejectsWrites, behind = [] }) => (
+                <tr key={`${topic} ${partition}`}>
+                  <td>
+                    <a data-row href={hrefOf("topics", topic, "partitions")} class="code">{`${topic}-${partition}`}</a>
+                  </td>
+                  <td class={rejectsWrites ? "bad" : "warn"}>
+                    {rejectsWrites ? "rejects writes" : "under-replicated"}
+                  </td>
+                  <td class={leader === -1 ? "bad" : ""}>{leader === -1 ? "none" : leader}</td>
+                  <td>{inSync.join(", ") || "none"}</td>
+                  <td class="warn">{behind.join(", ")}</td>
+                </tr>
+              ))}
           </tbody>
         </table>
       </div>
@@ -164,7 +168,7 @@ function RecentEvents() {
         <ol class="events">
           {items.map((event) => (
             <li key={event.id}>
-              <time>{clock(event.atMs)}</time>
+              <time>{formatTime(event.atMs)}</time>
               <span>{event.text}</span>
             </li>
           ))}

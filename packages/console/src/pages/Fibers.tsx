@@ -2,11 +2,11 @@
 import { useState } from "preact/hooks"
 import type { Success } from "../api/Calls.ts"
 import { useCall } from "../api/Hooks.ts"
-import { count, plural, span } from "../Format.ts"
+import { count, formatDuration, plural } from "../Format.ts"
 import { Bar, Search } from "../parts/Fields.tsx"
 import { Empty, Problem, Waiting } from "../parts/Notes.tsx"
 
-const EVERY_MS = 1_000
+const POLL_MS = 1_000
 const SHOWN = 300
 
 type View = Success<"Fibers">
@@ -14,7 +14,7 @@ type Fiber = View["fibers"][number]
 
 export function FibersPage() {
   const [search, setSearch] = useState("")
-  const { value, error } = useCall("Fibers", { search, limit: SHOWN }, EVERY_MS)
+  const { value, error } = useCall("Fibers", { search, limit: SHOWN }, POLL_MS)
   return (
     <>
       <header>
@@ -89,13 +89,13 @@ function Line({ fiber }: { readonly fiber: Fiber }) {
       <span class="code">{name}</span>
       <span class={TONES[status]}>
         {status === "waiting" && waitsFor !== null ? `waiting for ${waitsFor}` : status}
-        <small> {span(sinceMs)}</small>
+        <small> {formatDuration(sinceMs)}</small>
       </span>
       {mailbox !== null && mailbox > 0 && <span>{plural(mailbox, "message")}</span>}
       {restarts > 0 && <span class="warn">{plural(restarts, "restart")}</span>}
       {lastFailure !== null && (
         <details>
-          <summary>failed {span(lastFailure.agoMs)} ago</summary>
+          <summary>failed {formatDuration(lastFailure.agoMs)} ago</summary>
           <pre>{lastFailure.cause}</pre>
         </details>
       )}

@@ -9,15 +9,15 @@ import { Empty, Problem, Waiting } from "../parts/Notes.tsx"
 import { goTo, hrefOf } from "../Route.ts"
 import { ResetGroup } from "./ResetGroup.tsx"
 
-const EVERY_MS = 2_000
+const POLL_MS = 2_000
 
 type GroupView = Success<"Group">
 
 export function GroupPage({ group }: { readonly group: string }) {
-  const { value, error, refresh } = useCall("Group", { group }, EVERY_MS)
+  const { value, error, refresh } = useCall("Group", { group }, POLL_MS)
   const [open, setOpen] = useState<"reset" | "delete" | undefined>(undefined)
   const lag = value?.positions.reduce((sum, position) => sum + (position.lag ?? 0), 0)
-  const points = useHistory(`lag ${group}`, lag, useMomentOf(value))
+  const points = useHistory(`lag ${group}`, lag, useFirstSeenMs(value))
   if (value === undefined || lag === undefined) return error === undefined ? <Waiting /> : <Problem error={error} />
   return (
     <>
@@ -55,13 +55,13 @@ export function GroupPage({ group }: { readonly group: string }) {
 }
 
 /** Returns the time at which this result was first seen. */
-function useMomentOf(value: unknown): number {
-  const [moments] = useState(() => new WeakMap<object, number>())
+function useFirstSeenMs(value: unknown): number {
+  const [firstSeen] = useState(() => new WeakMap<object, number>())
   if (typeof value !== "object" || value === null) return 0
-  const known = moments.get(value)
+  const known = firstSeen.get(value)
   if (known !== undefined) return known
   const now = Date.now()
-  moments.set(value, now)
+  firstSeen.set(value, now)
   return now
 }
 

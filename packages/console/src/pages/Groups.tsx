@@ -5,18 +5,18 @@ import { count, plural } from "../Format.ts"
 import { Bar, Search } from "../parts/Fields.tsx"
 import { Empty, Problem, Waiting } from "../parts/Notes.tsx"
 import { hrefOf } from "../Route.ts"
-import { More, STEP } from "./Topics.tsx"
+import { More, PAGE_SIZE } from "./Topics.tsx"
 
-const EVERY_MS = 5_000
+const POLL_MS = 5_000
 
 const lagText = (lag: number | undefined): string => (lag === undefined ? "–" : count(lag))
 
 export function GroupsPage() {
   const [search, setSearch] = useState("")
-  const [limit, setLimit] = useState(STEP)
-  const { value, error } = useCall("Groups", { search, limit }, EVERY_MS)
+  const [limit, setLimit] = useState(PAGE_SIZE)
+  const { value, error } = useCall("Groups", { search, limit }, POLL_MS)
   // Lag takes longer to compute, so it is loaded by a separate call.
-  const lags = useCall("Groups", { search, limit, lag: true }, EVERY_MS).value?.groups
+  const lags = useCall("Groups", { search, limit, lag: true }, POLL_MS).value?.groups
   const lagOf = useMemo(() => new Map(lags?.map(({ group, lag }) => [group, lag])), [lags])
   return (
     <>

@@ -6,17 +6,17 @@
 import { useMemo, useState } from "preact/hooks"
 import type { Item, Payload } from "../api/Calls.ts"
 import { useStream } from "../api/Hooks.ts"
-import { bytes, clock, plural } from "../Format.ts"
+import { bytes, formatTime, plural } from "../Format.ts"
 import { Bar, Choice, Search } from "../parts/Fields.tsx"
 import { Empty, Problem } from "../parts/Notes.tsx"
 
-const KEPT = 500
+const RECORDS_MAX = 500
 /** Per partition in live mode: the number of earlier records to show, and the number to scan when searching. */
-const BEFORE = 50
-const SEARCHED = 100_000
+const LIVE_BACKLOG = 50
+const LIVE_SEARCH_BACKLOG = 100_000
 const VALUE_BYTES_MAX = 64 * 1024
 /** The number of characters of a value that its row shows. */
-const PREVIEW = 400
+const PREVIEW_LENGTH = 400
 
 type RecordItem = Item<"Records">
 type StartPosition = "live" | "beginning" | "hour" | "day"
@@ -37,8 +37,13 @@ function payloadOf(topic: string, begin: StartPosition, search: string, partitio
     ...(search === "" ? {} : { search }),
     ...(partition === "" ? {} : { partitions: [Number(partition)] })
   }
-  if (begin === "live") return { ...common, follow: true, from: { last: search === "" ? BEFORE : SEARCHED } }
-  return { ...common, limit: KEPT, from: begin === "beginning" ? "earliest" : { timeMs: Date.now() - AGO_MS[begin] } }
+  if (begin === "live")
+    return { ...common, follow: true, from: { last: search === "" ? LIVE_BACKLOG : LIVE_SEARCH_BACKLOG } }
+  return {
+    ...common,
+    limit: RECORDS_MAX,
+    from: begin === "beginning" ? "earliest" : { timeMs: Date.now() - AGO_MS[begin] }
+  }
 }
 
 export function Records({ topic, partitions }: { readonly topic: string; readonly partitions: number }) {
@@ -46,7 +51,7 @@ export function Records({ topic, partitions }: { readonly topic: string; readonl
   const [search, setSearch] = useState("")
   const [partition, setPartition] = useState("")
   const payload = useMemo(() => payloadOf(topic, begin, search, partition), [topic, begin, search, partition])
-  const { items, state, error } = useStream("Records", payload, KEPT)
+  const { items, state, error } = useStream("Records", payload, RECORDS_MAX)
   // Live mode shows the newest record first. The other modes show records in order from the start position.
   const shown = begin === "live" ? items : items.toReversed()
   const choices = [
@@ -73,8 +78,8 @@ export function Records({ topic, partitions }: { readonly topic: string; readonl
           ))}
         </ol>
       )}
-      {begin !== "live" && items.length === KEPT && (
-        <p class="soft">Showing the first {KEPT}. Search or select a partition to see other records.</p>
+      {begin !== "live" && items.length === RECORDS_MAX && (
+        <p class="soft">Showing the first {RECORDS_MAX}. Search or select a partition to see other records.</p>
       )}
     </>
   )
@@ -106,13 +111,13 @@ function Row({ record }: { readonly record: RecordItem }) {
   return (
     <li class={isOpen ? "open" : ""}>
       <button type="button" data-row aria-expanded={isOpen} onClick={() => setOpen(!isOpen)}>
-        <time>{clock(record.timestampMs, true)}</time>
+        <time>{formatTime(record.timestampMs, true)}</time>
         <span class="offset">{`${record.partition}:${record.offset}`}</span>
         <span class={record.key === null ? "key none" : "key"}>
           {record.key === null ? "–" : textOf(record, "key")}
         </span>
         <span class={record.value === null || isBinary ? "value none" : "value"}>
-          {isBinary ? `binary, ${bytes(record.valueBytes)}` : textOf(record, "value").slice(0, PREVIEW)}
+          {isBinary ? `binary, ${bytes(record.valueBytes)}` : textOf(record, "value").slice(0, PREVIEW_LENGTH)}
         </span>
       </button>
       {isOpen && <RecordDetails record={record} />}

@@ -1,12 +1,12 @@
 /** The requests page: traces of the slowest, failed or most recent requests, as waterfalls. */
 import { useState } from "preact/hooks"
 import { useCall, useStream } from "../api/Hooks.ts"
-import { bytes, clock, span } from "../Format.ts"
+import { bytes, formatDuration, formatTime } from "../Format.ts"
 import { Bar, Choice } from "../parts/Fields.tsx"
 import { Empty, Problem, Waiting } from "../parts/Notes.tsx"
 import { lengthOfTrace, Strip, type Trace, Waterfall } from "../parts/Waterfall.tsx"
 
-const EVERY_MS = 5_000
+const POLL_MS = 5_000
 const SHOWN = 50
 
 type Order = "slowest" | "failed" | "last" | "live"
@@ -55,7 +55,7 @@ interface Only {
 }
 
 function PolledTraces({ order, only }: Only & { readonly order: Exclude<Order, "live"> }) {
-  const { value, error } = useCall("Traces", { order, ...only, limit: SHOWN }, EVERY_MS)
+  const { value, error } = useCall("Traces", { order, ...only, limit: SHOWN }, POLL_MS)
   return (
     <>
       <Problem error={error} />
@@ -91,7 +91,7 @@ function Traces({ traces, isFailed }: { readonly traces: ReadonlyArray<Trace>; r
         return (
           <li key={trace.id} class={isOpen ? "open" : ""}>
             <button type="button" data-row aria-expanded={isOpen} onClick={() => setOpen(isOpen ? undefined : trace)}>
-              <span class="took">{span(trace.durationMs)}</span>
+              <span class="took">{formatDuration(trace.durationMs)}</span>
               <span class="api">{trace.api}</span>
               <Strip trace={trace} whole={whole} />
               <span class={trace.error === null ? "cause" : "cause bad"}>{trace.error ?? trace.cause}</span>
@@ -108,7 +108,7 @@ function TraceDetails({ trace }: { readonly trace: Trace }) {
   const where =
     trace.topic === null ? undefined : `${trace.topic}${trace.partition === null ? "" : `-${trace.partition}`}`
   const facts = [
-    clock(trace.atMs, true),
+    formatTime(trace.atMs, true),
     where,
     trace.clientId === null ? undefined : `client ${trace.clientId}`,
     bytes(trace.requestBytes),

@@ -25,7 +25,7 @@ const KINDS = [
 ] as const
 
 /** Returns the reset target, or undefined while the form is incomplete. */
-function toOf(kind: Kind, detail: string): To | undefined {
+function resetTargetOf(kind: Kind, detail: string): To | undefined {
   if (kind === "earliest" || kind === "latest") return kind
   if (detail === "") return undefined
   if (kind === "time") return { timeMs: new Date(detail).getTime() }
@@ -38,7 +38,7 @@ export function ResetGroup({ view, onDone, onClose }: Props) {
   const [detail, setDetail] = useState("")
   const [done, setDone] = useState("")
   const { busy, error, run } = useAction()
-  const to = toOf(kind, detail)
+  const to = resetTargetOf(kind, detail)
   const reset = () =>
     run(async () => {
       const moved = await call("ResetGroup", { group, to: to! })

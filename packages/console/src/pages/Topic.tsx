@@ -11,7 +11,7 @@ import { ConfigTable } from "./Configs.tsx"
 import { Produce } from "./Produce.tsx"
 import { Records } from "./Records.tsx"
 
-const EVERY_MS = 2_000
+const POLL_MS = 2_000
 const TABS = ["records", "partitions", "configs"] as const
 
 type TopicView = Success<"Topic">
@@ -20,7 +20,7 @@ const recordsOf = ({ partitions }: TopicView): number =>
   partitions.reduce((sum, { startOffset, endOffset }) => sum + ((endOffset ?? 0) - (startOffset ?? 0)), 0)
 
 export function TopicPage({ topic, tab = "records" }: { readonly topic: string; readonly tab?: string | undefined }) {
-  const { value, error } = useCall("Topic", { topic }, EVERY_MS)
+  const { value, error } = useCall("Topic", { topic }, POLL_MS)
   const [open, setOpen] = useState<"produce" | "delete" | undefined>(undefined)
   if (value === undefined) return error === undefined ? <Waiting /> : <Problem error={error} />
   return (
@@ -64,8 +64,8 @@ export function TopicPage({ topic, tab = "records" }: { readonly topic: string; 
 }
 
 function Partitions({ view: { topic, partitions } }: { readonly view: TopicView }) {
-  const most = Math.max(1, ...partitions.map(({ endOffset }) => endOffset ?? 0))
-  const share = (offset: number) => `${((offset / most) * 100).toFixed(2)}%`
+  const maxEndOffset = Math.max(1, ...partitions.map(({ endOffset }) => endOffset ?? 0))
+  const share = (offset: number) => `${((offset / maxEndOffset) * 100).toFixed(2)}%`
   return (
     <div class="wide">
       <table aria-label={`Partitions of ${topic}`}>

@@ -8,14 +8,14 @@ import { Bar, Field, Search } from "../parts/Fields.tsx"
 import { Empty, Problem, Waiting } from "../parts/Notes.tsx"
 import { goTo, hrefOf } from "../Route.ts"
 
-const EVERY_MS = 5_000
-export const STEP = 200
+const POLL_MS = 5_000
+export const PAGE_SIZE = 200
 
 export function TopicsPage() {
   const [search, setSearch] = useState("")
-  const [limit, setLimit] = useState(STEP)
+  const [limit, setLimit] = useState(PAGE_SIZE)
   const [isCreating, setCreating] = useState(false)
-  const { value, error } = useCall("Topics", { search, limit }, EVERY_MS)
+  const { value, error } = useCall("Topics", { search, limit }, POLL_MS)
   return (
     <>
       <header class="line">

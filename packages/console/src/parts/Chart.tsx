@@ -1,6 +1,6 @@
 /** A line chart over time, drawn from the values that this page has sampled. */
 import { useRef } from "preact/hooks"
-import { clock } from "../Format.ts"
+import { formatTime } from "../Format.ts"
 
 export interface Point {
   readonly atMs: number
@@ -41,10 +41,10 @@ interface ChartProps {
 }
 
 export function Chart({ points, label, text, height = 120, isSmall = false }: ChartProps) {
-  const most = Math.max(1e-9, ...points.map(({ value }) => value))
+  const maxValue = Math.max(1e-9, ...points.map(({ value }) => value))
   const [from, to] = [points[0]?.atMs ?? 0, points.at(-1)?.atMs ?? 1]
   const place = ({ atMs, value }: Point) =>
-    `${(((atMs - from) / Math.max(1, to - from)) * WIDTH).toFixed(1)},${(height - 2 - (value / most) * (height - 6)).toFixed(1)}`
+    `${(((atMs - from) / Math.max(1, to - from)) * WIDTH).toFixed(1)},${(height - 2 - (value / maxValue) * (height - 6)).toFixed(1)}`
   const line = points.map(place).join(" ")
   return (
     <figure class={isSmall ? "chart small" : "chart"}>
@@ -56,10 +56,10 @@ export function Chart({ points, label, text, height = 120, isSmall = false }: Ch
         <figcaption>
           <span>
             {points.length > 1
-              ? `since ${clock(from)}, when this page took its first sample`
+              ? `since ${formatTime(from)}, when this page took its first sample`
               : "The chart appears with the next sample."}
           </span>
-          <span>{points.length > 1 && `max ${text(most)}`}</span>
+          <span>{points.length > 1 && `max ${text(maxValue)}`}</span>
         </figcaption>
       )}
     </figure>

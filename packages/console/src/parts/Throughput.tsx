@@ -5,10 +5,10 @@
 import { useRef } from "preact/hooks"
 import type { Success } from "../api/Calls.ts"
 import { useCall } from "../api/Hooks.ts"
-import { bytes, short, span } from "../Format.ts"
+import { bytes, formatDuration, short } from "../Format.ts"
 import { Chart, useHistory } from "./Chart.tsx"
 
-const EVERY_MS = 2_000
+const POLL_MS = 2_000
 
 type Metrics = Success<"Metrics">
 type Sample = Metrics["metrics"][number]["samples"][number]
@@ -83,9 +83,9 @@ function Tile({ name, value, atMs, text }: TileProps) {
 }
 
 export function Throughput() {
-  const { value: inbound } = useCall("Metrics", { search: "chronik_in_" }, EVERY_MS)
-  const { value: outbound } = useCall("Metrics", { search: "chronik_out_bytes" }, EVERY_MS)
-  const { value: requests } = useCall("Metrics", { search: "chronik_request_duration" }, EVERY_MS)
+  const { value: inbound } = useCall("Metrics", { search: "chronik_in_" }, POLL_MS)
+  const { value: outbound } = useCall("Metrics", { search: "chronik_out_bytes" }, POLL_MS)
+  const { value: requests } = useCall("Metrics", { search: "chronik_request_duration" }, POLL_MS)
   const [inboundBefore, outboundBefore, requestsBefore] = [
     usePrevious(inbound),
     usePrevious(outbound),
@@ -119,7 +119,7 @@ export function Throughput() {
         name="Produce p99"
         value={p99 === undefined ? undefined : p99 * 1_000}
         atMs={requests?.atMs ?? 0}
-        text={span}
+        text={formatDuration}
       />
     </section>
   )

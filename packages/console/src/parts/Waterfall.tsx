@@ -1,6 +1,6 @@
 /** The waterfall of one request: one bar per span, on a common time scale. */
 import type { Item } from "../api/Calls.ts"
-import { span } from "../Format.ts"
+import { formatDuration } from "../Format.ts"
 
 export type Trace = Item<"FollowTraces">
 type Span = Trace["spans"][number]
@@ -41,15 +41,15 @@ const barOf = ({ fromMs, toMs }: Span, range: Range) => {
 }
 
 /** The last position for an axis tick. Beyond it there is no space for the label. */
-const LAST_MARK = 0.9
+const LAST_TICK = 0.9
 
 /** Returns four to nine axis ticks, in round steps from 0. */
-function marksOf(range: Range): ReadonlyArray<number> {
+function ticksOf(range: Range): ReadonlyArray<number> {
   const rough = (range.to - range.from) / 5
   const size = 10 ** Math.floor(Math.log10(rough))
   const step = [1, 2, 5, 10].map((factor) => factor * size).find((one) => one >= rough)!
   const marks = Array.from({ length: Math.floor(range.to / step) + 1 }, (_, i) => i * step)
-  return marks.filter((mark) => placeOf(mark, range) <= LAST_MARK)
+  return marks.filter((mark) => placeOf(mark, range) <= LAST_TICK)
 }
 
 /** Gives each stage its own row. Repeated pauses of the same kind share a row. */
@@ -82,7 +82,7 @@ function Row({
           <i key={one.fromMs} style={barOf(one, range)} />
         ))}
       </span>
-      <span class="took">{span(row.reduce((sum, { fromMs, toMs }) => sum + toMs - fromMs, 0))}</span>
+      <span class="took">{formatDuration(row.reduce((sum, { fromMs, toMs }) => sum + toMs - fromMs, 0))}</span>
     </li>
   )
 }
@@ -93,9 +93,9 @@ export function Waterfall({ trace }: { readonly trace: Trace }) {
     <div class="waterfall">
       <div class="scale" aria-hidden="true">
         <div>
-          {marksOf(range).map((mark) => (
+          {ticksOf(range).map((mark) => (
             <span key={mark} style={{ left: percent(placeOf(mark, range)) }}>
-              {mark === 0 ? "0" : span(mark)}
+              {mark === 0 ? "0" : formatDuration(mark)}
             </span>
           ))}
         </div>

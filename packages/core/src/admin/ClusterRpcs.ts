@@ -3,7 +3,7 @@ import { Rpc } from "effect/rpc"
 import * as Schema from "effect/Schema"
 import { AdminError } from "./AdminErrors.ts"
 
-export const PartitionTrouble = Schema.Struct({
+export const PartitionProblem = Schema.Struct({
   topic: Schema.String,
   partition: Schema.Int,
   /** The leader's node id, or -1 if there is no leader. */
@@ -47,7 +47,7 @@ export const Cluster = Rpc.make("Cluster", {
     /** The problems of unhealthy nodes, at most 1,000. */
     problems: Schema.optional(Schema.Array(NodeProblem)),
     /** Partitions that reject writes, followed by under-replicated partitions, at most 1,000 in total. */
-    trouble: Schema.Array(PartitionTrouble),
+    trouble: Schema.Array(PartitionProblem),
     troubleLeftOut: Schema.Int,
     /** Reassignments in progress, or null if the cluster does not report them. */
     moves: Schema.NullOr(

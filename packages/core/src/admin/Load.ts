@@ -54,7 +54,7 @@ const isSame = (a: Sample, b: Sample): boolean =>
   Object.entries(a.labels).every(([name, value]) => b.labels[name] === value)
 
 /** Returns the growth of a histogram since the earlier snapshot. */
-const since = (before: ReadonlyArray<Sample>, now: Sample): Sample => {
+const histogramDelta = (before: ReadonlyArray<Sample>, now: Sample): Sample => {
   const old = before.find((sample) => isSame(now, sample))
   if (old === undefined) return now
   const buckets = (now.buckets ?? []).map(({ atMost, count }, i) => ({
@@ -83,7 +83,7 @@ export const quantile = ({ value: total, buckets = [] }: Sample, share: number):
 export const loadBetween = (before: MetricsSnapshot, now: MetricsSnapshot): Load => {
   const seconds = Math.max(0.001, (now.atMs - before.atMs) / 1_000)
   const rate = (name: string) => Math.max(0, sumOf(now, name) - sumOf(before, name)) / seconds
-  const grown = (name: string) => samplesOf(now, name).map((sample) => since(samplesOf(before, name), sample))
+  const grown = (name: string) => samplesOf(now, name).map((sample) => histogramDelta(samplesOf(before, name), sample))
   const ms = (sample: Sample | undefined, share: number) => (sample === undefined ? 0 : 1_000 * quantile(sample, share))
   const apis = grown("chronik_request_duration_seconds")
     .filter(({ value }) => value > 0)

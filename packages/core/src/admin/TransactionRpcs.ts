@@ -5,7 +5,7 @@ import { AdminError } from "./AdminErrors.ts"
 
 const summary = { transactionalId: Schema.String, state: Schema.String, producerId: Schema.Int }
 /** `offset` is the first offset of the transaction in the partition. */
-const place = { topic: Schema.String, partition: Schema.Int, offset: Schema.Int }
+const transactionLocation = { topic: Schema.String, partition: Schema.Int, offset: Schema.Int }
 
 export const Transactions = Rpc.make("Transactions", {
   payload: { search: Schema.optional(Schema.String), limit: Schema.optional(Schema.Int) },
@@ -32,9 +32,9 @@ export const Transaction = Rpc.make("Transaction", {
  */
 export const HangingTransactions = Rpc.make("HangingTransactions", {
   payload: { olderThanMs: Schema.optional(Schema.Int) },
-  success: Schema.Array(Schema.Struct({ ...place, producerId: Schema.Int })),
+  success: Schema.Array(Schema.Struct({ ...transactionLocation, producerId: Schema.Int })),
   error: AdminError
 })
 
 /** Aborts a hanging transaction. Fails if the transaction's coordinator will still complete it. */
-export const AbortTransaction = Rpc.make("AbortTransaction", { payload: place, error: AdminError })
+export const AbortTransaction = Rpc.make("AbortTransaction", { payload: transactionLocation, error: AdminError })

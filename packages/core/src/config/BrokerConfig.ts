@@ -74,19 +74,19 @@ export class BrokerConfig {
    * `Number.MAX_SAFE_INTEGER`.
    */
   integer(name: string): number {
-    return integerOf(this.known(name))
+    return integerOf(this.requiredText(name))
   }
 
   double(name: string): number {
-    return Number(this.known(name))
+    return Number(this.requiredText(name))
   }
 
   boolean(name: string): boolean {
-    return booleanOf(this.known(name))
+    return booleanOf(this.requiredText(name))
   }
 
   list(name: string): ReadonlyArray<string> {
-    return listElements(this.known(name))
+    return listElements(this.requiredText(name))
   }
 
   /** Returns every value for the key on this broker with its source, highest precedence first. */
@@ -108,7 +108,7 @@ export class BrokerConfig {
     return special ?? BROKER_CONFIGS.get(name)?.default
   }
 
-  private known(name: string): string {
+  private requiredText(name: string): string {
     const text = this.text(name)
     if (text === null || text === undefined) throw new RangeError(`The broker config ${name} is unknown or not set.`)
     return text
@@ -137,8 +137,8 @@ export const makeBrokerConfig = (
   }
   if (problems.length > 0) return Result.fail(problems)
   const config = new BrokerConfig(profile, kept)
-  const broken = brokerRulesProblem(config)
-  return broken === undefined ? Result.succeed(config) : Result.fail([`${broken}.`])
+  const violation = brokerRulesProblem(config)
+  return violation === undefined ? Result.succeed(config) : Result.fail([`${violation}.`])
 }
 
 /** Returns a configuration with only default values. */

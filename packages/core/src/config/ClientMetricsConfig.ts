@@ -60,10 +60,10 @@ export const clientMetricsProblem = (values: ReadonlyMap<string, string>): Clien
       message: `Invalid value ${displayText(interval)} for interval.ms, interval must be between ${INTERVAL_MS_MIN} and ${INTERVAL_MS_MAX} (1 hour)`
     }
   }
-  const wrong = listElements(values.get("match") ?? "").find((element) => !isSelector(element))
-  return wrong === undefined
+  const invalidSelector = listElements(values.get("match") ?? "").find((element) => !isSelector(element))
+  return invalidSelector === undefined
     ? undefined
-    : { kind: "config", message: `Illegal client matching pattern: ${displayText(wrong)}` }
+    : { kind: "config", message: `Illegal client matching pattern: ${displayText(invalidSelector)}` }
 }
 
 const isInterval = (text: string): boolean =>

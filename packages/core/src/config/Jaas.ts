@@ -29,7 +29,7 @@ const FILE_TOKEN = new RegExp(String.raw`${SKIPPED}|${QUOTED}|([^\0- =;/"'{}]+)|
 const ESCAPES: Readonly<Record<string, string>> = { a: "\x07", b: "\b", f: "\f", n: "\n", r: "\r", t: "\t", v: "\v" }
 const FLAG = /^(required|requisite|sufficient|optional)$/i
 
-const unescaped = (text: string): string =>
+const unescapeText = (text: string): string =>
   text.replace(/\\(?:([0-3][0-7]{2}|[0-7]{1,2})|([\s\S]))/g, (_, octal: string | undefined, char: string) =>
     octal === undefined ? (ESCAPES[char] ?? char) : String.fromCharCode(Number.parseInt(octal, 8))
   )
@@ -41,7 +41,7 @@ const tokensOf = (text: string, pattern: RegExp): Result.Result<ReadonlyArray<To
     if (match === null) return Result.fail("a quote or a comment is not closed")
     const [, double, single, word, sign] = match
     const quoted = double ?? single
-    if (quoted !== undefined) tokens.push({ kind: "text", text: unescaped(quoted) })
+    if (quoted !== undefined) tokens.push({ kind: "text", text: unescapeText(quoted) })
     else if (word !== undefined) tokens.push({ kind: "text", text: word })
     else if (sign !== undefined) tokens.push({ kind: sign as Token["kind"], text: sign })
   }

@@ -10,7 +10,7 @@ export interface Property {
 
 const ESCAPES: Readonly<Record<string, string>> = { n: "\n", r: "\r", t: "\t", f: "\f" }
 
-const unescaped = (text: string): string =>
+const unescapeText = (text: string): string =>
   text.replace(/\\(?:u([0-9a-fA-F]{4})|(.))/g, (_, code: string | undefined, char: string) =>
     code === undefined ? (ESCAPES[char] ?? char) : String.fromCharCode(Number.parseInt(code, 16))
   )
@@ -27,7 +27,11 @@ export function parseProperties(text: string): ReadonlyArray<Property> {
     if (logical === "" || logical.startsWith("#") || logical.startsWith("!")) continue
     while (isContinued(logical) && i + 1 < lines.length) logical = logical.slice(0, -1) + lines[++i]!.trimStart()
     const match = /^((?:\\.|[^\\=:\s])*)\s*[=:]?\s*(.*)$/s.exec(logical)
-    properties.push({ name: unescaped(match?.[1] ?? logical), value: unescaped(match?.[2] ?? "").trimEnd(), line })
+    properties.push({
+      name: unescapeText(match?.[1] ?? logical),
+      value: unescapeText(match?.[2] ?? "").trimEnd(),
+      line
+    })
   }
   return properties
 }

@@ -68,7 +68,7 @@ export const reviewSettings = (given: ReadonlyMap<string, string>, node: Reviewe
       const canonical = canonicalName(name, given, node.listeners)
       // Skip an empty key for a listener that this node does not have: config templates leave such keys empty.
       if (value === "" && Result.isFailure(canonical)) continue
-      const kept = Result.flatMap(checkedValue(name, value), () => canonical)
+      const kept = Result.flatMap(checkValue(name, value), () => canonical)
       if (Result.isFailure(kept)) report(name, kept.failure)
       else values.set(kept.success, value)
     }
@@ -101,7 +101,7 @@ const modulesProblem = (modules: ReadonlyArray<LoginModule>): string | undefined
     ? undefined
     : "it names a login module other than Kafka's PlainLoginModule, ScramLoginModule and OAuthBearerLoginModule"
 
-const checkedValue = (name: string, value: string): Result.Result<string, string> => {
+const checkValue = (name: string, value: string): Result.Result<string, string> => {
   const definition = definitionOf(name)
   const reason = definition === undefined ? undefined : invalidReason(definition, value)
   if (reason !== undefined) return Result.fail(`${reason}.`)
@@ -129,14 +129,14 @@ const canonicalName = (
   if (prefixed === undefined || listeners === undefined) return Result.succeed(name)
   const names = [...listeners.map((one) => one.name), ...listElements(given.get("controller.listener.names") ?? "")]
   const dotted = (text: string) => text.toLowerCase().replace(/[_-]/g, ".")
-  const meant =
+  const matchingListener =
     names.find((one) => one.toLowerCase() === prefixed.listener.toLowerCase()) ??
     names.find((one) => dotted(one) === dotted(prefixed.listener))
-  return meant === undefined
+  return matchingListener === undefined
     ? Result.fail(
         `${name} is for a listener that this node does not have. Use one of ${names.join(", ")}, or remove the key.`
       )
-    : Result.succeed(listenerKey(meant, prefixed.key, prefixed.mechanism))
+    : Result.succeed(listenerKey(matchingListener, prefixed.key, prefixed.mechanism))
 }
 
 /**
@@ -179,10 +179,10 @@ const checkMembership = (values: Values, { listeners, hasPeers }: ReviewedNode, 
     )
   }
   const key = "inter.broker.listener.name"
-  const between = listeners?.find(({ name }) => name === values.get(key)?.toUpperCase())
+  const interBrokerListener = listeners?.find(({ name }) => name === values.get(key)?.toUpperCase())
   // Require an explicit choice instead of enabling TLS implicitly. A node that runs an earlier release with the same
   // file talks to its peers in plaintext.
-  if (hasPeers && between?.protocol.endsWith("SSL") && !values.has("security.inter.broker.protocol")) {
+  if (hasPeers && interBrokerListener?.protocol.endsWith("SSL") && !values.has("security.inter.broker.protocol")) {
     report(
       key,
       `${key} implies TLS between nodes. Set security.inter.broker.protocol=SSL on all nodes at once, or set ` +

@@ -124,7 +124,7 @@ export const keepsEmptyValue = (name: string): boolean =>
   !UNSET_IF_EMPTY.test(name) &&
   verdictOf(name, "").kind === "obeyed"
 
-const rejected = (name: string, reason: string): Verdict => ({
+const rejectionVerdict = (name: string, reason: string): Verdict => ({
   kind: "rejected",
   message: `${displayText(name)} ${reason}.`
 })
@@ -133,15 +133,15 @@ const verdictOfKey = (name: string, key: string, value: string): Verdict => {
   const definition = BROKER_CONFIGS.get(key)
   if (definition !== undefined) return { kind: definition.documentation.startsWith(NO_EFFECT) ? "harmless" : "obeyed" }
   if (PROVIDER_KEY.test(key) && key.endsWith(".class") && !PROVIDER_CLASSES.includes(value)) {
-    return rejected(name, `${NO_JAVA}. Use one of ${PROVIDER_CLASSES.join(", ")}`)
+    return rejectionVerdict(name, `${NO_JAVA}. Use one of ${PROVIDER_CLASSES.join(", ")}`)
   }
   if (PROVIDER_KEY.test(key) || key === JAAS_FILE) return { kind: "obeyed" }
   const [reason, ...harmless] = UNSUPPORTED.get(key) ?? []
   if (reason !== undefined)
-    return value === "" || harmless.includes(value) ? { kind: "harmless" } : rejected(name, reason)
+    return value === "" || harmless.includes(value) ? { kind: "harmless" } : rejectionVerdict(name, reason)
   if (HARMLESS.some((pattern) => pattern.test(key))) return { kind: "harmless" }
   return isAboutSecurity(name)
-    ? rejected(
+    ? rejectionVerdict(
         name,
         "looks like a security or cluster setting, but there is no such broker config. Correct it or remove it"
       )
@@ -155,12 +155,12 @@ const verdictOfPrefixed = (name: string, { listener, mechanism, key }: ListenerK
   if (PER_LISTENER.test(key) || LISTENER_LIMITS.includes(key)) {
     return mechanism === undefined || PER_MECHANISM.test(key)
       ? verdict
-      : rejected(name, `cannot be set per mechanism. Use ${displayText(listenerKey(listener, key))}`)
+      : rejectionVerdict(name, `cannot be set per mechanism. Use ${displayText(listenerKey(listener, key))}`)
   }
   // For every other key, Kafka ignores the form with a listener prefix. Reject that form if it looks like a security
   // setting or a connection limit, and accept it otherwise.
   return isAboutSecurity(key) || key.startsWith("max.connections")
-    ? rejected(name, `cannot be set per listener. Set ${key} for the whole node`)
+    ? rejectionVerdict(name, `cannot be set per listener. Set ${key} for the whole node`)
     : { kind: "harmless" }
 }
 
@@ -193,11 +193,11 @@ export const runTimeProblem = (name: string, value: string, protocols: string | 
     return `${displayText(name)} cannot be changed at run time. Change it in the node's configuration and restart the node.`
   }
   if (protocols === undefined) return `${displayText(name)} is a per-broker config. Specify the broker id.`
-  const fitting = listElements(protocols)
+  const validKeys = listElements(protocols)
     .filter((pair) => LISTENER_LIMITS.includes(key) || pair.endsWith("SSL"))
     .map((pair) => listenerKey(pair.split(":")[0]!, key))
-  if (listener !== undefined && fitting.includes(name)) return undefined
-  return fitting.length === 0
+  if (listener !== undefined && validKeys.includes(name)) return undefined
+  return validKeys.length === 0
     ? `${displayText(name)} has no effect, because this node has no TLS listener.`
-    : `${displayText(name)} does not name a listener that it applies to. Use ${fitting.join(" or ")}.`
+    : `${displayText(name)} does not name a listener that it applies to. Use ${validKeys.join(" or ")}.`
 }

@@ -367,12 +367,12 @@ export const topicConfigValue = (
 export const brokerValueOf = (definition: ConfigDefinition, broker: BrokerConfig): string => {
   for (const synonym of definition.synonyms) {
     const text = broker.text(synonym.name)
-    if (text !== null && text !== undefined) return scaled(text, synonym.factor)
+    if (text !== null && text !== undefined) return applyFactor(text, synonym.factor)
   }
   return definition.default ?? ""
 }
 
-const scaled = (text: string, factor: number): string => {
+const applyFactor = (text: string, factor: number): string => {
   if (factor === 1) return text
   const value = BigInt(text)
   return String(value < 0n ? -1n : value * BigInt(factor))

@@ -70,13 +70,13 @@ const NONE: ReadonlyMap<string, string> = new Map()
  * Caches the settings of topics without overrides. A broker config change affects every topic, and most can share one
  * parsed result.
  */
-const inherited = new WeakMap<BrokerConfig, TopicSettings>()
+const inheritedCache = new WeakMap<BrokerConfig, TopicSettings>()
 
 const inheritedSettings = (broker: BrokerConfig): TopicSettings => {
-  const known = inherited.get(broker)
-  if (known !== undefined) return known
+  const cached = inheritedCache.get(broker)
+  if (cached !== undefined) return cached
   const settings = settingsOf(NONE, broker)
-  inherited.set(broker, settings)
+  inheritedCache.set(broker, settings)
   return settings
 }
 

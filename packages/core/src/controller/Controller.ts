@@ -60,7 +60,7 @@ export * from "./ControllerOptions.ts"
 export * from "./Messages.ts"
 
 /** An empty result of `ready()`, which tells the caller that more work is pending. */
-const NOTHING_YET: ControllerReady = { commands: [], promises: [], transfers: [] }
+const EMPTY_READY: ControllerReady = { commands: [], promises: [], transfers: [] }
 const STARTED: OperatorResponse = { _tag: "Started" }
 const rejected = (errorCode: number, message: string): OperatorResponse => ({ _tag: "Refused", errorCode, message })
 
@@ -130,9 +130,9 @@ export class Controller {
     this.#work.nowMs = nowMs
     this.#work.image = image
     this.#liveness.activate(nowMs)
-    this.#liveness.follow(nowMs)
+    this.#liveness.syncSessions(nowMs)
     for (const topic of [...image.topics()].sort(byId)) this.#track(topic, 0)
-    this.#decommission.follow()
+    this.#decommission.onBrokersChanged()
   }
 
   /** Drops all volatile state. The next controller picks up any unfinished work. */
@@ -152,7 +152,7 @@ export class Controller {
    * Handles an applied metadata entry. `image` is the state after the entry, and `delta` lists what the entry changed.
    */
   applied(nowMs: number, image: MetadataImage, delta: MetadataDelta): void {
-    if (!this.#enter(nowMs)) return
+    if (!this.#beginInput(nowMs)) return
     assert(image.offset >= this.#work.image.offset, "the image offset must not decrease")
     this.#work.image = image
     for (const topic of delta.topicsDeleted) this.#forget(topic.topicId)
@@ -160,19 +160,19 @@ export class Controller {
     for (const { topic, from } of delta.partitionsAdded) this.#track(topic, from)
     for (const { topic, partition } of delta.partitionsChanged) this.#update(topic, partition)
     for (const topic of delta.topicConfigsChanged) {
-      this.#replicationIncrease.follow(topic)
+      this.#replicationIncrease.onTopicChanged(topic)
       this.#markDirty(this.#work.partitions.ofTopic(topic.topicId))
     }
     if (delta.brokersChanged) this.#brokersChanged(nowMs)
     if (delta.brokersChanged || delta.brokerConfigsChanged) {
-      this.#decommission.follow()
+      this.#decommission.onBrokersChanged()
       this.#replicationIncrease.brokersChanged()
     }
     this.#reports.onImageAdvanced()
   }
 
   #track(topic: TopicImage, from: number): void {
-    this.#replicationIncrease.follow(topic)
+    this.#replicationIncrease.onTopicChanged(topic)
     this.#markDirty(this.#work.partitions.add(topic, from))
   }
 
@@ -200,9 +200,9 @@ export class Controller {
   }
 
   #brokersChanged(nowMs: number): void {
-    const moved = this.#liveness.follow(nowMs)
+    const changedNodes = this.#liveness.syncSessions(nowMs)
     const { partitions, dirty, urgent } = this.#work
-    for (const node of moved) {
+    for (const node of changedNodes) {
       for (const tracked of partitions.ledBy(node)) urgent.add(tracked)
       partitions.forEachOn(node, (tracked) => dirty.add(tracked))
     }
@@ -211,29 +211,29 @@ export class Controller {
   // --- nodes
 
   heartbeat(nowMs: number, heartbeat: NodeHeartbeat): HeartbeatResponse {
-    if (!this.#enter(nowMs)) return { _tag: "Refused", reason: "not-controller" }
+    if (!this.#beginInput(nowMs)) return { _tag: "Refused", reason: "not-controller" }
     const rejection = this.#liveness.heartbeat(nowMs, heartbeat)
     if (rejection !== undefined) return rejection
     this.#reports.onHeartbeat(heartbeat)
     const { fenced } = this.#work.image.brokers.get(heartbeat.nodeId)!
     if (heartbeat.wantsToStop && !fenced && !this.#balance.canMove(heartbeat.nodeId)) {
-      this.#liveness.release(heartbeat.nodeId)
+      this.#liveness.fenceIfStopping(heartbeat.nodeId)
     }
     return { _tag: "Accepted", fenced, mayStop: heartbeat.wantsToStop && fenced }
   }
 
   /** Shortens a node's session because the connection to it broke, which suggests that the node is down. */
   disconnected(nowMs: number, nodeId: number): void {
-    if (this.#enter(nowMs)) this.#liveness.disconnected(nowMs, nodeId)
+    if (this.#beginInput(nowMs)) this.#liveness.disconnected(nowMs, nodeId)
   }
 
   /** Ends a node's session because its process has exited. A false report only costs some elections. */
   onNodeExited(nowMs: number, nodeId: number): void {
-    if (this.#enter(nowMs)) this.#liveness.onNodeExited(nowMs, nodeId)
+    if (this.#beginInput(nowMs)) this.#liveness.onNodeExited(nowMs, nodeId)
   }
 
   onPromiseResponses(nowMs: number, nodeId: number, responses: ReadonlyArray<PromiseResponse>): void {
-    if (!this.#enter(nowMs)) return
+    if (!this.#beginInput(nowMs)) return
     for (const response of responses) this.#elections.onPromiseResponse(nodeId, response)
   }
 
@@ -242,13 +242,13 @@ export class Controller {
    * earlier activation are ignored.
    */
   commandEnded(nowMs: number, ticket: number, result: CommandResult | "lost"): void {
-    const purpose = this.#work.ended(ticket)
-    if (purpose === undefined || purpose._tag === "Untracked" || !this.#enter(nowMs)) return
+    const purpose = this.#work.releaseTicket(ticket)
+    if (purpose === undefined || purpose._tag === "Untracked" || !this.#beginInput(nowMs)) return
     if (purpose._tag === "Node") {
       this.#liveness.commandEnded(nowMs, purpose.nodeId, result === "lost")
       return
     }
-    const failed = failedOf(result)
+    const failed = failurePredicate(result)
     for (const tracked of purpose.of) {
       const failure = failed(tracked)
       if (purpose._tag === "Elections") this.#elections.commandEnded(tracked, failure)
@@ -311,7 +311,7 @@ export class Controller {
     if (tracked.image.leader === tracked.image.replicas[0]) {
       return rejected(ErrorCode.ELECTION_NOT_NEEDED, "The preferred replica is already the leader.")
     }
-    if (this.#elections.leaderIsLost(tracked) || !this.#balance.wantPreferred(tracked)) {
+    if (this.#elections.leaderIsLost(tracked) || !this.#balance.requestPreferred(tracked)) {
       return rejected(ErrorCode.PREFERRED_LEADER_NOT_AVAILABLE, "The preferred replica cannot take over now.")
     }
     return STARTED
@@ -325,13 +325,13 @@ export class Controller {
     if ("_tag" in tracked) return tracked
     if (tracked.image.leader !== -1)
       return rejected(ErrorCode.ELECTION_NOT_NEEDED, "The partition already has a leader.")
-    if (this.#elections.wantUnclean(tracked)) return STARTED
+    if (this.#elections.requestUnclean(tracked)) return STARTED
     return rejected(ErrorCode.ELIGIBLE_LEADERS_NOT_AVAILABLE, "All replicas of the partition are down.")
   }
 
   /** Moves all leaderships off a node, and keeps them off until it registers again. */
   drain(nowMs: number, nodeId: number): OperatorResponse {
-    if (!this.#enter(nowMs)) return rejected(ErrorCode.NOT_CONTROLLER, "This node is not the controller.")
+    if (!this.#beginInput(nowMs)) return rejected(ErrorCode.NOT_CONTROLLER, "This node is not the controller.")
     if (!this.#work.image.brokers.has(nodeId)) {
       return rejected(ErrorCode.BROKER_ID_NOT_REGISTERED, `Node ${nodeId} is not registered.`)
     }
@@ -340,7 +340,7 @@ export class Controller {
   }
 
   #findPartition(nowMs: number, topicId: string, partition: number): TrackedPartition | OperatorResponse {
-    if (!this.#enter(nowMs)) return rejected(ErrorCode.NOT_CONTROLLER, "This node is not the controller.")
+    if (!this.#beginInput(nowMs)) return rejected(ErrorCode.NOT_CONTROLLER, "This node is not the controller.")
     const tracked = this.#work.partitions.get(topicId, partition)
     return tracked ?? rejected(ErrorCode.UNKNOWN_TOPIC_OR_PARTITION, "The partition does not exist.")
   }
@@ -355,13 +355,13 @@ export class Controller {
 
   /** Handles expired deadlines. Does nothing before `nextDeadline()`. */
   tick(nowMs: number): void {
-    if (!this.#enter(nowMs) || nowMs < this.nextDeadline()) return
+    if (!this.#beginInput(nowMs) || nowMs < this.nextDeadline()) return
     this.#liveness.expire(nowMs)
     this.#elections.tick(nowMs)
     this.#reassignment.tick(nowMs)
     this.#balance.tick(nowMs)
     this.#decommission.tick(nowMs)
-    for (const tracked of this.#lostInSync.take(nowMs)) {
+    for (const tracked of this.#lostInSync.takeDue(nowMs)) {
       tracked.reporting = false
       this.#work.dirty.add(tracked)
     }
@@ -394,7 +394,7 @@ export class Controller {
       this.#reassignment.endTick()
       this.#balance.endTick()
     }
-    return this.#work.take() ?? (dirty.size + urgent.size > 0 ? NOTHING_YET : undefined)
+    return this.#work.takeOutputs() ?? (dirty.size + urgent.size > 0 ? EMPTY_READY : undefined)
   }
 
   /** Reviews partitions up to the given budget, and returns the unused budget. */
@@ -424,7 +424,7 @@ export class Controller {
     if (healthy) reviewInSync(this.#work, tracked)
   }
 
-  #enter(nowMs: number): boolean {
+  #beginInput(nowMs: number): boolean {
     if (!this.#active) return false
     this.#liveness.compensateForPause(nowMs)
     this.#work.nowMs = nowMs
@@ -434,7 +434,7 @@ export class Controller {
 
 const byId = (a: TopicImage, b: TopicImage): number => (a.topicId < b.topicId ? -1 : 1)
 
-const failedOf = (result: CommandResult | "lost"): ((tracked: TrackedPartition) => boolean) => {
+const failurePredicate = (result: CommandResult | "lost"): ((tracked: TrackedPartition) => boolean) => {
   if (result === "lost") return () => true
   assert(
     result._tag === "PartitionsChanged",

@@ -104,7 +104,7 @@ export class ControllerContext {
    * Releases a ticket and returns its purpose, or undefined if it was already released or is from an earlier
    * activation.
    */
-  ended(ticket: number): Purpose | undefined {
+  releaseTicket(ticket: number): Purpose | undefined {
     assert(ticket <= this.#lastTicket, `ticket ${ticket} was never issued`)
     const purpose = this.#purposes.get(ticket)
     this.#purposes.delete(ticket)
@@ -112,10 +112,10 @@ export class ControllerContext {
   }
 
   /** Removes and returns all outputs queued since the last call. */
-  take(): ControllerReady | undefined {
+  takeOutputs(): ControllerReady | undefined {
     for (const kind of KINDS) this.#flush(kind)
     if (this.#commands.length + this.#promises.size + this.#transfers.length === 0) return undefined
-    const taken: ControllerReady = {
+    const outputs: ControllerReady = {
       commands: this.#commands,
       promises: [...this.#promises]
         .sort(([a], [b]) => a - b)
@@ -125,7 +125,7 @@ export class ControllerContext {
     this.#commands = []
     this.#promises.clear()
     this.#transfers = []
-    return taken
+    return outputs
   }
 
   /** Resets everything except the ticket counter, so that results for old tickets are recognized as stale. */

@@ -26,7 +26,7 @@ export class Decommission {
   /** Partitions for which no replacement node is available right now. */
   readonly #waiting = new Set<TrackedPartition>()
   /** Topics whose desired replication factor was proposed recently. */
-  readonly #noted = new Set<string>()
+  readonly #proposedTopics = new Set<string>()
   #dueMs = Number.POSITIVE_INFINITY
 
   constructor(work: ControllerContext) {
@@ -37,7 +37,7 @@ export class Decommission {
     this.#leaving = new Set()
     this.#downSinceMs.clear()
     this.#waiting.clear()
-    this.#noted.clear()
+    this.#proposedTopics.clear()
     this.#dueMs = Number.POSITIVE_INFINITY
   }
 
@@ -48,7 +48,7 @@ export class Decommission {
   /**
    * Handles a change to the brokers or to their desired membership, which says whether a node is being decommissioned.
    */
-  follow(): void {
+  onBrokersChanged(): void {
     const { image, nowMs, partitions, dirty } = this.#work
     this.#trackDownNodes()
     this.#retryWaiting()
@@ -75,7 +75,7 @@ export class Decommission {
   #retryWaiting(): void {
     for (const tracked of this.#waiting) if (!tracked.deleted) this.#work.dirty.add(tracked)
     this.#waiting.clear()
-    this.#noted.clear()
+    this.#proposedTopics.clear()
   }
 
   /**
@@ -109,7 +109,7 @@ export class Decommission {
     }
     const wanted = image.target.length > 0 ? image.target : countedReplicas(image).map(({ node }) => node)
     if (!wanted.some((node) => this.#leaving.has(node))) return
-    const target = this.#successors(wanted, image.logId)
+    const target = this.#targetWithoutLeaving(wanted, image.logId)
     // If no node can take over, the last replica stays where it is.
     if (target.length === 0) return
     if (target.length === wanted.length || this.#mayShrink(tracked, wanted, target)) {
@@ -124,24 +124,24 @@ export class Decommission {
   #mayShrink({ topicId }: TrackedPartition, wanted: ReadonlyArray<number>, target: ReadonlyArray<number>): boolean {
     const { image, nowMs, options } = this.#work
     for (const [node, sinceMs] of this.#downSinceMs) {
-      const couldTake = !this.#leaving.has(node) && !target.includes(node)
-      if (couldTake && nowMs - sinceMs < options.successorWaitMs) return false
+      const couldTakeOver = !this.#leaving.has(node) && !target.includes(node)
+      if (couldTakeOver && nowMs - sinceMs < options.successorWaitMs) return false
     }
     const topic = image.topicById(topicId)
     if (topic === undefined || options.wantedReplicas(topic) >= wanted.length) return true
-    if (!this.#noted.has(topicId)) this.#work.proposeUntracked(wantedReplicasCommand(topicId, wanted.length))
-    this.#noted.add(topicId)
+    if (!this.#proposedTopics.has(topicId)) this.#work.proposeUntracked(wantedReplicasCommand(topicId, wanted.length))
+    this.#proposedTopics.add(topicId)
     return false
   }
 
-  #successors(wanted: ReadonlyArray<number>, start: number): ReadonlyArray<number> {
+  #targetWithoutLeaving(wanted: ReadonlyArray<number>, start: number): ReadonlyArray<number> {
     const staying = [...this.#work.image.brokers.values()].filter(({ nodeId }) => !this.#leaving.has(nodeId))
     const live = staying.filter(storesRecords)
     let target = wanted.filter((node) => !this.#leaving.has(node))
     for (const node of wanted) {
       if (!this.#leaving.has(node)) continue
-      const beside = staying.filter(({ nodeId }) => target.includes(nodeId))
-      const successor = live.length === 0 ? undefined : placeReplacement(live, beside, start % live.length)
+      const existingHosts = staying.filter(({ nodeId }) => target.includes(nodeId))
+      const successor = live.length === 0 ? undefined : placeReplacement(live, existingHosts, start % live.length)
       if (successor !== undefined) target = [...target, successor]
     }
     return target

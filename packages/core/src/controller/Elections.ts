@@ -6,15 +6,15 @@
  *
  * | rule | implemented in |
  * |---|---|
- * | 11 a promise request names the metadata offset that it is based on | `ControllerContext.take` |
+ * | 11 a promise request names the metadata offset that it is based on | `ControllerContext.takeDue` |
  * | 12 a promise above the image's epoch means an open election | `TrackedPartition.promised`, `#isNeeded` |
  * | 13 used-up epochs are skipped; decisions use only the committed image | `#open`, `#onRejected` |
  * | 14 a candidate must be as up to date as a majority; a transfer's target goes first | `LeaderSelection` |
- * | 15 a leader without a quorum is replaced, with backoff | `#isForced` |
- * | 18 a replica takes part only with the disk that the image records for it | `#live`, `#accept`, `#promised` |
+ * | 15 a leader without a quorum is replaced, with backoff | `#mustReplaceLeader` |
+ * | 18 a replica takes part only with the disk that the image records for it | `#liveReplicas`, `#isValidResponse`, `#candidates` |
  * | 19 a leader that has registered again must be re-elected | `leaderIsLost` |
- * | 21 unclean elections: by config after a wait, or on request | `#decideUnclean`, `wantUnclean` |
- * | a failed replica leads only as a last resort | `#isForced`, `#promised` |
+ * | 21 unclean elections: by config after a wait, or on request | `#decideUnclean`, `requestUnclean` |
+ * | a failed replica leads only as a last resort | `#mustReplaceLeader`, `#candidates` |
  * | a stopped replica counts as a lost disk | `#isLost` |
  * | 26 a majority of the counted replicas is required | `LeaderSelection` |
  *
@@ -67,7 +67,7 @@ export class Elections {
   #currentRound: Round | undefined
   /** Elections to retry after a lost or rejected command, and partitions that are waiting for their backoff. */
   readonly #retry: Revisit<TrackedPartition>
-  readonly #forced: Revisit<TrackedPartition>
+  readonly #awaitingBackoff: Revisit<TrackedPartition>
   /** Leaderless partitions with too few live replicas for an election. They will be marked offline. */
   readonly #offline: Revisit<TrackedPartition>
   /**
@@ -87,7 +87,7 @@ export class Elections {
     this.#isDraining = isDraining
     this.#clock = new RoundClock(work.options)
     this.#retry = new Revisit(work.options.retryMs)
-    this.#forced = new Revisit(work.options.quorumBackoffMs)
+    this.#awaitingBackoff = new Revisit(work.options.quorumBackoffMs)
     this.#offline = new Revisit(work.options.electionTimeoutMs)
   }
 
@@ -95,14 +95,14 @@ export class Elections {
     this.#clock.clear()
     this.#queued.clear()
     this.#currentRound = undefined
-    for (const revisit of [this.#retry, this.#forced, this.#offline]) revisit.clear()
+    for (const revisit of [this.#retry, this.#awaitingBackoff, this.#offline]) revisit.clear()
   }
 
   /** Drops all state of a deleted partition. */
   forget(tracked: TrackedPartition): void {
     this.#close(tracked)
     this.#queued.delete(tracked)
-    for (const revisit of [this.#retry, this.#forced, this.#offline]) revisit.delete(tracked)
+    for (const revisit of [this.#retry, this.#awaitingBackoff, this.#offline]) revisit.delete(tracked)
   }
 
   /** Decides the next step for a partition whose state has changed. */
@@ -130,7 +130,7 @@ export class Elections {
       this.#queued.add(tracked)
       return
     }
-    const live = this.#live(tracked)
+    const live = this.#liveReplicas(tracked)
     if (this.#hasEnoughReplicas(tracked, live, lost)) this.#open(tracked, live)
     else if (lost && tracked.image.leader !== -1) this.#offline.add(this.#work.nowMs, tracked)
   }
@@ -161,7 +161,7 @@ export class Elections {
     // resolves that.
     if (tracked.promised > tracked.image.leaderEpoch) return true
     if (tracked.transfer?.ready === true) return true
-    return this.#isSkipped(tracked, tracked.image.leader) || this.#isForced(tracked)
+    return this.#isSkipped(tracked, tracked.image.leader) || this.#mustReplaceLeader(tracked)
   }
 
   /**
@@ -181,7 +181,7 @@ export class Elections {
    * Returns whether to replace a live leader (rule 15). That happens only if the other replicas could do better, and
    * with exponential backoff so that leadership does not bounce between nodes.
    */
-  #isForced(tracked: TrackedPartition): boolean {
+  #mustReplaceLeader(tracked: TrackedPartition): boolean {
     const { leader } = tracked.image
     if (!tracked.lacking && !tracked.offline && failureOf(this.#work, tracked, leader) === undefined) return false
     if (!this.#hasHealthyMajorityWithout(tracked, leader)) return false
@@ -189,7 +189,7 @@ export class Elections {
     const pauseMs = Math.min(options.quorumBackoffMs * 2 ** Math.min(tracked.forced, 16), options.quorumBackoffMsMax)
     if (nowMs - tracked.forcedAtMs > 2 * options.quorumBackoffMsMax) tracked.forced = 0
     else if (nowMs - tracked.forcedAtMs < pauseMs) {
-      this.#forced.add(nowMs, tracked)
+      this.#awaitingBackoff.add(nowMs, tracked)
       return false
     }
     tracked.forced++
@@ -203,7 +203,7 @@ export class Elections {
    * survivor has every committed record, and the other replica cannot commit alone. This exception does not apply while
    * a leader may have committed records under the previous replica set (rule 17).
    */
-  #needed(tracked: TrackedPartition): number {
+  #promisesNeeded(tracked: TrackedPartition): number {
     const { image, confirmedVersion } = tracked
     const counted = countedReplicas(image)
     const majority = majorityOf(counted.length)
@@ -214,13 +214,13 @@ export class Elections {
 
   /** Returns whether enough replicas are up for an election to succeed. An unclean election needs only one. */
   #hasEnoughReplicas(tracked: TrackedPartition, live: ReadonlyArray<ReplicaId>, lost: boolean): boolean {
-    if (live.length >= this.#needed(tracked)) return true
+    if (live.length >= this.#promisesNeeded(tracked)) return true
     return lost && live.length > 0 && (this.#isUncleanWanted(tracked) || this.#mayBeUnclean(tracked))
   }
 
   /** Allows one unclean election. Returns false if no replica is up. */
-  wantUnclean(tracked: TrackedPartition): boolean {
-    if (this.#live(tracked).length === 0) return false
+  requestUnclean(tracked: TrackedPartition): boolean {
+    if (this.#liveReplicas(tracked).length === 0) return false
     tracked.wantsUncleanUntilMs = this.#work.nowMs + UNCLEAN_REQUEST_MS
     this.#work.urgent.add(tracked)
     return true
@@ -236,7 +236,7 @@ export class Elections {
   }
 
   /** Returns the counted replicas that can vote: their node is up and has the disk that the image records for them. */
-  #live(tracked: TrackedPartition): ReadonlyArray<ReplicaId> {
+  #liveReplicas(tracked: TrackedPartition): ReadonlyArray<ReplicaId> {
     return countedReplicas(tracked.image).filter((replica) => this.#isLive(tracked, replica))
   }
 
@@ -300,7 +300,11 @@ export class Elections {
   onPromiseResponse(nodeId: number, response: PromiseResponse): void {
     const tracked = this.#work.partitions.get(response.topicId, response.partition)
     const election = tracked?.election
-    if (tracked === undefined || election?.round === undefined || !this.#accept(tracked, election, nodeId, response))
+    if (
+      tracked === undefined ||
+      election?.round === undefined ||
+      !this.#isValidResponse(tracked, election, nodeId, response)
+    )
       return
     if (response.answer._tag === "Position") {
       // A replica with an epoch start record of this epoch or a later one would have rejected the request.
@@ -315,7 +319,7 @@ export class Elections {
    * Returns whether a response is valid: it must be for the requested epoch, and come from a counted replica with the
    * disk that the image records (rules 1 and 18).
    */
-  #accept(tracked: TrackedPartition, election: Election, nodeId: number, response: PromiseResponse): boolean {
+  #isValidResponse(tracked: TrackedPartition, election: Election, nodeId: number, response: PromiseResponse): boolean {
     if (response.epoch !== election.epoch || !election.asked.has(nodeId)) return false
     const replica = countedReplicas(tracked.image).find((one) => one.node === nodeId)
     return replica !== undefined && replica.directoryId === response.directoryId
@@ -335,7 +339,7 @@ export class Elections {
    * Records that a replica has promised this epoch (rule 12), and closes any election for a lower epoch, which would
    * only be rejected. Returns whether the promise was new.
    */
-  promiseAhead(tracked: TrackedPartition, promised: number): boolean {
+  onPromiseAhead(tracked: TrackedPartition, promised: number): boolean {
     if (promised <= tracked.promised) return false
     tracked.promised = promised
     const { election } = tracked
@@ -347,19 +351,19 @@ export class Elections {
 
   #advance(tracked: TrackedPartition, election: Election, round: Round): void {
     const counted = countedReplicas(tracked.image)
-    const live = this.#live(tracked)
+    const live = this.#liveReplicas(tracked)
     this.#requestPromises(
       tracked,
       election,
       live.filter(({ node }) => !election.asked.has(node))
     )
     const allResponded = live.every(({ node }) => election.positions.has(node) || this.#isSkipped(tracked, node))
-    const needed = this.#needed(tracked)
+    const needed = this.#promisesNeeded(tracked)
     const needsMajority = needed === majorityOf(counted.length)
     // Ignore replicas that were declared lost after they responded. Uncommitted records may put them ahead of all
     // remaining replicas.
     const considered = needsMajority ? counted : counted.filter((replica) => !this.#isLost(tracked, replica))
-    const promised = this.#promised(tracked, election, considered)
+    const promised = this.#candidates(tracked, election, considered)
     if (promised.length < needed) {
       if (allResponded) this.#decideUnclean(tracked, election, promised)
       return
@@ -374,7 +378,11 @@ export class Elections {
     else this.#clock.startGrace(this.#work.nowMs, round)
   }
 
-  #promised(tracked: TrackedPartition, election: Election, counted: ReadonlyArray<ReplicaId>): ReadonlyArray<Promised> {
+  #candidates(
+    tracked: TrackedPartition,
+    election: Election,
+    counted: ReadonlyArray<ReplicaId>
+  ): ReadonlyArray<Promised> {
     const found: Array<Promised> = []
     for (const replica of counted) {
       const position = election.positions.get(replica.node)
@@ -413,7 +421,7 @@ export class Elections {
   }
 
   #elect(tracked: TrackedPartition, election: Election, chosen: Promised, unclean: boolean): void {
-    const needed = this.#needed(tracked)
+    const needed = this.#promisesNeeded(tracked)
     assert(
       unclean || election.positions.size >= needed,
       "the replicas that promised must overlap every majority (rule 26)"
@@ -482,22 +490,27 @@ export class Elections {
 
   tick(nowMs: number): void {
     for (;;) {
-      const expired = this.#clock.expired(nowMs)
+      const expired = this.#clock.popExpired(nowMs)
       if (expired === undefined) break
-      if (expired.ended) this.#timedOut(expired.round)
+      if (expired.ended) this.#onTimeout(expired.round)
       else this.#onGraceEnded(expired.round)
     }
-    for (const tracked of this.#offline.take(nowMs)) {
+    for (const tracked of this.#offline.takeDue(nowMs)) {
       if (tracked.election !== undefined || !this.leaderIsLost(tracked) || tracked.image.leader === -1) continue
       if (!this.#retry.has(tracked)) this.#markOffline(tracked)
     }
-    for (const revisit of [this.#retry, this.#forced]) {
-      for (const tracked of revisit.take(nowMs)) this.#work.dirty.add(tracked)
+    for (const revisit of [this.#retry, this.#awaitingBackoff]) {
+      for (const tracked of revisit.takeDue(nowMs)) this.#work.dirty.add(tracked)
     }
   }
 
   nextDeadline(): number {
-    return Math.min(this.#clock.nextDeadline(), this.#retry.deadline, this.#forced.deadline, this.#offline.deadline)
+    return Math.min(
+      this.#clock.nextDeadline(),
+      this.#retry.deadline,
+      this.#awaitingBackoff.deadline,
+      this.#offline.deadline
+    )
   }
 
   #onGraceEnded(round: Round): void {
@@ -505,21 +518,21 @@ export class Elections {
   }
 
   /** Repeats the request to the replicas that have not responded, in a new round with a longer timeout. */
-  #timedOut(round: Round): void {
+  #onTimeout(round: Round): void {
     const { nowMs, random, options } = this.#work
     let next: Round | undefined
     for (const tracked of round.members) {
       const { election } = tracked
       if (election?.round !== round) continue
       const counted = countedReplicas(tracked.image)
-      this.#decideUnclean(tracked, election, this.#promised(tracked, election, counted))
+      this.#decideUnclean(tracked, election, this.#candidates(tracked, election, counted))
       if (election.round === undefined) continue
       const lost = this.leaderIsLost(tracked)
       if (lost && tracked.image.leader !== -1 && round.attempt + 1 >= options.offlineAttempts) {
         this.#markOffline(tracked)
         continue
       }
-      const live = this.#live(tracked)
+      const live = this.#liveReplicas(tracked)
       if (!this.#hasEnoughReplicas(tracked, live, lost)) {
         // The election reopens when a node comes back. Until then it costs nothing.
         this.#close(tracked)

@@ -34,7 +34,7 @@ export const failureOf = (
  * Records a failure report and returns whether it changed anything. A failure reported under another config version is
  * ignored, because the log may have been replaced since.
  */
-export const noteFailure = (
+export const recordFailure = (
   work: ControllerContext,
   tracked: TrackedPartition,
   node: number,

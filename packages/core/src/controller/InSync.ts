@@ -23,9 +23,9 @@ export const reviewInSync = (work: ControllerContext, tracked: TrackedPartition)
   if (tracked.image.isr.some(isUnhealthyFollower)) tracked.inSync ??= tracked.image.isr
   if (tracked.inSync === undefined) return
   // Filter as `replay` does. Otherwise a set that `replay` shrinks would be proposed forever.
-  const may = countedReplicas(tracked.image).filter((replica) => mayBeInSync(work.image.brokers, replica))
+  const eligible = countedReplicas(tracked.image).filter((replica) => mayBeInSync(work.image.brokers, replica))
   const isr = tracked.inSync.filter(
-    (node) => !isUnhealthyFollower(node) && may.some((replica) => replica.node === node)
+    (node) => !isUnhealthyFollower(node) && eligible.some((replica) => replica.node === node)
   )
   tracked.inSync = isr
   if (tracked.reporting) return

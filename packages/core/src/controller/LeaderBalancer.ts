@@ -110,7 +110,7 @@ export class LeaderBalancer {
   }
 
   /** Requests a transfer to the preferred replica. Returns false if that replica cannot take over now. */
-  wantPreferred(tracked: TrackedPartition): boolean {
+  requestPreferred(tracked: TrackedPartition): boolean {
     if (this.#preferredTarget(tracked) === undefined) return false
     tracked.wantsPreferred = true
     this.#work.dirty.add(tracked)
@@ -172,10 +172,10 @@ export class LeaderBalancer {
   }
 
   tick(nowMs: number): void {
-    for (const tracked of this.#overdue.take(nowMs)) this.#abort(tracked)
-    for (const tracked of this.#retry.take(nowMs)) this.#work.dirty.add(tracked)
-    for (const tracked of this.#notOnPreferred.take(nowMs)) {
-      if (!this.wantPreferred(tracked)) this.#work.dirty.add(tracked)
+    for (const tracked of this.#overdue.takeDue(nowMs)) this.#abort(tracked)
+    for (const tracked of this.#retry.takeDue(nowMs)) this.#work.dirty.add(tracked)
+    for (const tracked of this.#notOnPreferred.takeDue(nowMs)) {
+      if (!this.requestPreferred(tracked)) this.#work.dirty.add(tracked)
     }
   }
 

@@ -44,8 +44,8 @@ export const choose = (
     const reached = promised.filter((other) => comparePositions(other.position, candidate.position) <= 0)
     return candidate.electable && reached.length >= majority
   })
-  const aimed = eligible.find((candidate) => candidate.node === target)
-  return aimed ?? best(eligible, preferred)
+  const transferTarget = eligible.find((candidate) => candidate.node === target)
+  return transferTarget ?? bestCandidate(eligible, preferred)
 }
 
 /**
@@ -55,7 +55,7 @@ export const choose = (
  */
 export const chooseAmongAll = (promised: ReadonlyArray<Promised>, preferred: number): Promised | undefined => {
   const isAhead = (one: Promised) => promised.every((other) => comparePositions(other.position, one.position) <= 0)
-  return best(
+  return bestCandidate(
     promised.filter((candidate) => candidate.electable && isAhead(candidate)),
     preferred
   )
@@ -66,17 +66,17 @@ export const chooseAmongAll = (promised: ReadonlyArray<Promised>, preferred: num
  * acknowledged record, so the highest reported position loses the least.
  */
 export const chooseUnclean = (promised: ReadonlyArray<Promised>, preferred: number): Promised | undefined =>
-  best(
+  bestCandidate(
     promised.filter((candidate) => candidate.electable),
     preferred
   )
 
-const best = (candidates: ReadonlyArray<Promised>, preferred: number): Promised | undefined => {
+const bestCandidate = (candidates: ReadonlyArray<Promised>, preferred: number): Promised | undefined => {
   const wanted = candidates.filter((candidate) => !candidate.avoided)
-  const among = wanted.length > 0 ? wanted : candidates
+  const pool = wanted.length > 0 ? wanted : candidates
   const score = (candidate: Promised) => (candidate.node === preferred ? 2 : candidate.inSync ? 1 : 0)
   let found: Promised | undefined
-  for (const candidate of among) {
+  for (const candidate of pool) {
     const order = found === undefined ? 1 : comparePositions(candidate.position, found.position)
     if (order > 0 || (order === 0 && score(candidate) > score(found!))) found = candidate
   }

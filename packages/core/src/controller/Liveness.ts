@@ -4,7 +4,7 @@
  *
  * | rule | implemented in |
  * |---|---|
- * | 16 every node gets a full session after activation | `follow` |
+ * | 16 every node gets a full session after activation | `syncSessions` |
  * | 16 controller pauses do not count against a session | `compensateForPause` |
  * | 18, 20 only a node's newest incarnation (process run), on its own directory, is accepted | `heartbeat` |
  *
@@ -49,18 +49,18 @@ export class Liveness {
    * Syncs the sessions with the brokers in the image, and returns the nodes that changed. A node seen for the first
    * time gets a full session, however old its last heartbeat is (rule 16).
    */
-  follow(nowMs: number): ReadonlySet<number> {
+  syncSessions(nowMs: number): ReadonlySet<number> {
     const { brokers } = this.#work.image
-    const moved = new Set<number>()
+    const changedNodes = new Set<number>()
     for (const nodeId of this.#sessions.keys()) {
       if (brokers.has(nodeId)) continue
       this.#sessions.delete(nodeId)
-      moved.add(nodeId)
+      changedNodes.add(nodeId)
     }
     for (const broker of brokers.values()) {
       const session = this.#sessions.get(broker.nodeId)
       if (session?.broker === broker) continue
-      moved.add(broker.nodeId)
+      changedNodes.add(broker.nodeId)
       const fresh = session === undefined || session.broker.incarnation !== broker.incarnation
       if (fresh) this.#sessions.set(broker.nodeId, this.#newSession(nowMs, broker))
       else {
@@ -68,7 +68,7 @@ export class Liveness {
         session.broker = broker
       }
     }
-    return moved
+    return changedNodes
   }
 
   #newSession(nowMs: number, broker: BrokerImage): Session {
@@ -92,10 +92,10 @@ export class Liveness {
     const stoppingBefore = session.stopping
     session.stopping = heartbeat.wantsToStop
     if (stoppingBefore !== session.stopping) this.#drainChanged(heartbeat.nodeId)
-    const current = heartbeat.appliedOffset >= broker.registeredAt
-    if (!session.stopping && current && heartbeat.disk !== diskProblemOf(broker))
-      this.#noteDisk(session, heartbeat.disk)
-    if (broker.fenced && !session.stopping && current) this.#fence(session, false)
+    const isCaughtUp = heartbeat.appliedOffset >= broker.registeredAt
+    if (!session.stopping && isCaughtUp && heartbeat.disk !== diskProblemOf(broker))
+      this.#recordDiskState(session, heartbeat.disk)
+    if (broker.fenced && !session.stopping && isCaughtUp) this.#setFenced(session, false)
     return undefined
   }
 
@@ -128,9 +128,9 @@ export class Liveness {
    * Fences a stopping node whose remaining leaderships cannot be moved, so that it is not elected again before it
    * stops.
    */
-  release(nodeId: number): void {
+  fenceIfStopping(nodeId: number): void {
     const session = this.#sessions.get(nodeId)
-    if (session?.stopping === true && !session.broker.fenced) this.#fence(session, true)
+    if (session?.stopping === true && !session.broker.fenced) this.#setFenced(session, true)
   }
 
   commandEnded(nowMs: number, nodeId: number, lost: boolean): void {
@@ -156,7 +156,7 @@ export class Liveness {
 
   expire(nowMs: number): void {
     for (const session of this.#sessions.values()) {
-      if (this.#expectsHeartbeat(session) && session.deadlineMs <= nowMs) this.#fence(session, true)
+      if (this.#expectsHeartbeat(session) && session.deadlineMs <= nowMs) this.#setFenced(session, true)
     }
   }
 
@@ -172,14 +172,14 @@ export class Liveness {
     return !session.broker.fenced && !session.commandInFlight
   }
 
-  #fence(session: Session, fenced: boolean): void {
+  #setFenced(session: Session, fenced: boolean): void {
     if (session.commandInFlight) return
     session.commandInFlight = true
     const { nodeId, incarnation } = session.broker
     this.#work.proposeForNode(nodeId, { _tag: "FenceNode", nodeId, incarnation, fenced })
   }
 
-  #noteDisk(session: Session, problem: DiskProblem | undefined): void {
+  #recordDiskState(session: Session, problem: DiskProblem | undefined): void {
     const { image } = this.#work
     const { nodeId } = session.broker
     // Skip a node that is about to be unregistered. The disk state is recorded through a registration command, which

@@ -4,16 +4,16 @@
  *
  * | rule | implemented in |
  * |---|---|
- * | 17 counted replicas change only after the current (epoch, config version) is confirmed | `#propose` |
- * | 18 a learner is counted only on the disk that caught up | `#propose`, `countedDirectory` |
- * | 36 a majority of the new set has every committed record before the set changes | `#next` |
+ * | 17 counted replicas change only after the current (epoch, config version) is confirmed | `#operationFor` |
+ * | 18 a learner is counted only on the disk that caught up | `#operationFor`, `countedDirectory` |
+ * | 36 a majority of the new set has every committed record before the set changes | `#nextOperation` |
  *
  * At most `reassignmentsMax` partitions have a learner at once; the others wait in arrival order. This module never
  * moves leadership. Instead, `mustMoveLeader` tells the balancer when a leader has to move.
  */
 import { assert } from "../base/Assert.ts"
 import type { PartitionOp } from "../metadata/Command.ts"
-import { nodesWithout } from "../metadata/KnownCommands.ts"
+import { nodesWithoutSupport } from "../metadata/KnownCommands.ts"
 import { NO_NODE, pendingOf } from "../metadata/ReassignmentState.ts"
 import { countedReplicas } from "../metadata/Replicas.ts"
 import type { ReplicaId } from "../replication/AppendRequest.ts"
@@ -100,8 +100,8 @@ export class Reassignment {
     if (tracked.intent !== undefined && this.#recordIntent(tracked, tracked.intent)) return
     if (!healthy) return
     const step = this.#step(tracked)
-    const op = this.#next(tracked, step)
-    if (op !== undefined) this.#change(tracked, op)
+    const op = this.#nextOperation(tracked, step)
+    if (op !== undefined) this.#proposeChange(tracked, op)
   }
 
   /**
@@ -110,30 +110,31 @@ export class Reassignment {
    * version. The announcement is withdrawn if the plan changes or the new set lags, so that the old set alone can
    * commit again.
    */
-  #next(tracked: TrackedPartition, step: Step): Partial<PartitionOp> | undefined {
+  #nextOperation(tracked: TrackedPartition, step: Step): Partial<PartitionOp> | undefined {
     const { image } = tracked
     const node = nodeToAnnounce(image, step)
     const pending = pendingOf(image)
-    const helps = (one: number) =>
+    const stillAcknowledges = (one: number) =>
       failureOf(this.#work, tracked, one) === "damaged" && this.#work.image.brokers.get(one)?.fenced === false
-    const keepsUp = node !== undefined && nextSetKeepsUp(image, node, helps)
-    if (pending !== NO_NODE) return pending === node && keepsUp ? this.#propose(tracked, step) : { pending: NO_NODE }
-    if (node === undefined) return this.#propose(tracked, step)
-    if (!this.#isUpgraded()) return this.#duringUpgrade(tracked, step)
+    const keepsUp = node !== undefined && nextSetKeepsUp(image, node, stillAcknowledges)
+    if (pending !== NO_NODE)
+      return pending === node && keepsUp ? this.#operationFor(tracked, step) : { pending: NO_NODE }
+    if (node === undefined) return this.#operationFor(tracked, step)
+    if (!this.#isUpgraded()) return this.#operationDuringUpgrade(tracked, step)
     if (!keepsUp) return undefined
     if (step._tag === "Remove") return { pending: node, target: step.target }
     return tracked.caughtUp?.node === node ? { pending: node } : undefined
   }
 
   #isUpgraded(): boolean {
-    return nodesWithout(this.#work.image, { _tag: "JointQuorum" }).length === 0
+    return nodesWithoutSupport(this.#work.image, { _tag: "JointQuorum" }).length === 0
   }
 
   /** Allows only the steps that delete no copy of a record, for use until all nodes support joint quorums. */
-  #duringUpgrade(tracked: TrackedPartition, step: Step): Partial<PartitionOp> | undefined {
+  #operationDuringUpgrade(tracked: TrackedPartition, step: Step): Partial<PartitionOp> | undefined {
     const dropped = countedReplicas(tracked.image).find(({ node }) => step._tag === "Remove" && step.node === node)
     if (dropped === undefined || this.#isGivenUp(dropped) || this.#isStopped(tracked, dropped.node))
-      return this.#propose(tracked, step)
+      return this.#operationFor(tracked, step)
     this.#awaitingUpgrade.add(tracked)
     return undefined
   }
@@ -172,7 +173,7 @@ export class Reassignment {
     const same = wanted.length === image.target.length && wanted.every((node, i) => node === image.target[i])
     if (same) return false
     const adding = image.adding.filter((node) => wanted.includes(node))
-    this.#change(tracked, {
+    this.#proposeChange(tracked, {
       replicas: image.replicas.filter((node) => counted.includes(node) || adding.includes(node)),
       adding,
       removing: counted.filter((node) => !wanted.includes(node)),
@@ -184,7 +185,7 @@ export class Reassignment {
   }
 
   /** Returns the operation for a step, or undefined until the leader has sent the reports that the step needs. */
-  #propose(tracked: TrackedPartition, step: Step): Partial<PartitionOp> | undefined {
+  #operationFor(tracked: TrackedPartition, step: Step): Partial<PartitionOp> | undefined {
     const { image } = tracked
     switch (step._tag) {
       case "None":
@@ -234,7 +235,7 @@ export class Reassignment {
     }
   }
 
-  #change(tracked: TrackedPartition, op: Partial<PartitionOp>): void {
+  #proposeChange(tracked: TrackedPartition, op: Partial<PartitionOp>): void {
     tracked.changing = true
     this.#waiting.delete(tracked)
     this.#work.propose("Changes", tracked, op)
@@ -248,7 +249,7 @@ export class Reassignment {
   }
 
   tick(nowMs: number): void {
-    for (const tracked of this.#retry.take(nowMs)) this.#work.dirty.add(tracked)
+    for (const tracked of this.#retry.takeDue(nowMs)) this.#work.dirty.add(tracked)
   }
 
   nextDeadline(): number {

@@ -71,12 +71,12 @@ export const nextStep = (
     return { _tag: "Remove", node: damaged.node, target: wanted }
   }
   if (partition.target.length === 0) return NONE
-  const strays = partition.adding.filter((node) => !wanted.includes(node) || failureOf(node) !== undefined)
-  if (strays.length > 0) return { _tag: "DropLearners", nodes: strays }
-  const learning = partition.adding[0]
-  if (learning !== undefined) {
-    const directoryId = partition.directories[partition.replicas.indexOf(learning)]!
-    const learner = { node: learning, directoryId }
+  const unwantedLearners = partition.adding.filter((node) => !wanted.includes(node) || failureOf(node) !== undefined)
+  if (unwantedLearners.length > 0) return { _tag: "DropLearners", nodes: unwantedLearners }
+  const learnerNode = partition.adding[0]
+  if (learnerNode !== undefined) {
+    const directoryId = partition.directories[partition.replicas.indexOf(learnerNode)]!
+    const learner = { node: learnerNode, directoryId }
     return keepsQuorum([...counted, learner]) && isLive(brokers, learner) ? { _tag: "Count", learner } : NONE
   }
   const surplus = counted.filter(({ node }) => !wanted.includes(node))
@@ -86,9 +86,9 @@ export const nextStep = (
   if (surplus.length > 0 && (counted.length > wanted.length || missing.length === 0)) {
     if (damaged !== undefined) return NONE
     const others = surplus.filter(({ node }) => node !== partition.leader)
-    const going = others.find((replica) => !isLive(brokers, replica)) ?? others[0]
-    if (going === undefined) return { _tag: "MoveLeader" }
-    return keepsQuorum(without(going)) ? { _tag: "Remove", node: going.node, target: wanted } : NONE
+    const toRemove = others.find((replica) => !isLive(brokers, replica)) ?? others[0]
+    if (toRemove === undefined) return { _tag: "MoveLeader" }
+    return keepsQuorum(without(toRemove)) ? { _tag: "Remove", node: toRemove.node, target: wanted } : NONE
   }
   if (addable !== undefined) return { _tag: "Add", node: addable }
   return missing.length === 0 ? { _tag: "Finish" } : NONE
@@ -161,6 +161,6 @@ export const cancelledTarget = (partition: PartitionImage): ReadonlyArray<number
   if (counted.length !== partition.target.length + 1) return counted
   const surplus = counted.filter((node) => !partition.target.includes(node))
   // Avoid removing the leader, which would need a leadership transfer first.
-  const going = surplus.find((node) => node !== partition.leader) ?? surplus[0]
-  return counted.filter((node) => node !== going)
+  const toRemove = surplus.find((node) => node !== partition.leader) ?? surplus[0]
+  return counted.filter((node) => node !== toRemove)
 }

@@ -28,7 +28,7 @@ export class ReplicationIncrease {
   }
 
   /** Handles a new topic or a change to a topic's configs. */
-  follow(topic: TopicImage): void {
+  onTopicChanged(topic: TopicImage): void {
     const wanted = this.#work.options.wantedReplicas(topic)
     if (wanted > 1) this.#wanted.set(topic.topicId, wanted)
     else this.#wanted.delete(topic.topicId)
@@ -60,8 +60,8 @@ export class ReplicationIncrease {
     const target = countedReplicas(image).map(({ node }) => node)
     const before = target.length
     while (target.length < wanted && live.length > 0) {
-      const beside = brokers.filter(({ nodeId }) => target.includes(nodeId))
-      const next = placeReplacement(live, beside, image.logId % live.length)
+      const existingHosts = brokers.filter(({ nodeId }) => target.includes(nodeId))
+      const next = placeReplacement(live, existingHosts, image.logId % live.length)
       if (next === undefined) break
       target.push(next)
     }

@@ -9,12 +9,12 @@
 import { countedReplicas } from "../metadata/Replicas.ts"
 import type { ControllerContext } from "./ControllerContext.ts"
 import type { Elections } from "./Elections.ts"
-import { noteFailure } from "./Failures.ts"
+import { recordFailure } from "./Failures.ts"
 import type { LeaderBalancer } from "./LeaderBalancer.ts"
 import type { NodeHeartbeat, PartitionReport } from "./Messages.ts"
 import type { TrackedPartition } from "./PartitionTable.ts"
 
-interface Ahead {
+interface HeldReports {
   readonly incarnation: number
   appliedOffset: number
   readonly reports: Map<string, PartitionReport>
@@ -24,7 +24,7 @@ export class Reports {
   readonly #work: ControllerContext
   readonly #elections: Elections
   readonly #balance: LeaderBalancer
-  readonly #ahead = new Map<number, Ahead>()
+  readonly #ahead = new Map<number, HeldReports>()
 
   constructor(work: ControllerContext, elections: Elections, balance: LeaderBalancer) {
     this.#work = work
@@ -40,7 +40,7 @@ export class Reports {
   onHeartbeat(heartbeat: NodeHeartbeat): void {
     const isAhead = heartbeat.appliedOffset > this.#work.image.offset
     for (const report of heartbeat.partitions) {
-      if (isAhead && this.#isAheadOfImage(report)) this.#keep(heartbeat, report)
+      if (isAhead && this.#isAheadOfImage(report)) this.#holdReport(heartbeat, report)
       else this.#handle(heartbeat.nodeId, report)
     }
   }
@@ -63,7 +63,7 @@ export class Reports {
     return report.epoch > leaderEpoch || (report.epoch === leaderEpoch && report.configVersion > configVersion)
   }
 
-  #keep(heartbeat: NodeHeartbeat, report: PartitionReport): void {
+  #holdReport(heartbeat: NodeHeartbeat, report: PartitionReport): void {
     const { nodeId, incarnation, appliedOffset } = heartbeat
     let ahead = this.#ahead.get(nodeId)
     if (ahead?.incarnation !== incarnation) ahead = { incarnation, appliedOffset, reports: new Map() }
@@ -76,19 +76,19 @@ export class Reports {
     const tracked = this.#work.partitions.get(report.topicId, report.partition)
     if (tracked === undefined) return
     if (report.report._tag === "Offline" && report.report.replica !== undefined) {
-      if (noteFailure(this.#work, tracked, nodeId, report, report.report.replica)) this.#work.urgent.add(tracked)
+      if (recordFailure(this.#work, tracked, nodeId, report, report.report.replica)) this.#work.urgent.add(tracked)
       return
     }
     const { promised } = report.report._tag === "PromiseAhead" ? report.report : { promised: undefined }
     const changed =
       promised === undefined
-        ? isFromCurrentLeader(tracked, nodeId, report) && this.#fromLeader(tracked, report)
-        : this.#promiseAhead(tracked, nodeId, promised)
+        ? isFromCurrentLeader(tracked, nodeId, report) && this.#applyLeaderReport(tracked, report)
+        : this.#onPromiseAhead(tracked, nodeId, promised)
     if (changed) this.#work.dirty.add(tracked)
   }
 
   /** Applies a report from the leader. Returns whether it changed anything, so that repeated reports cause no work. */
-  #fromLeader(tracked: TrackedPartition, { report }: PartitionReport): boolean {
+  #applyLeaderReport(tracked: TrackedPartition, { report }: PartitionReport): boolean {
     switch (report._tag) {
       case "InSync": {
         const before = tracked.inSync
@@ -129,10 +129,10 @@ export class Reports {
    * Handles a replica that has promised an epoch above the image's epoch, and so rejects the current leader (rule 12).
    * The report is ignored unless the replica counts toward the quorum and has the disk that the image records.
    */
-  #promiseAhead(tracked: TrackedPartition, nodeId: number, promised: number): boolean {
+  #onPromiseAhead(tracked: TrackedPartition, nodeId: number, promised: number): boolean {
     const replica = countedReplicas(tracked.image).find((one) => one.node === nodeId)
     if (replica === undefined || this.#work.image.brokers.get(nodeId)?.directoryId !== replica.directoryId) return false
-    return this.#elections.promiseAhead(tracked, promised)
+    return this.#elections.onPromiseAhead(tracked, promised)
   }
 }
 

@@ -29,7 +29,7 @@ export class Revisit<A> {
   }
 
   /** Removes and returns all items in insertion order if the delay has ended. */
-  take(nowMs: number): ReadonlyArray<A> {
+  takeDue(nowMs: number): ReadonlyArray<A> {
     if (nowMs < this.#deadline) return []
     const items = [...this.#items]
     this.clear()

@@ -73,7 +73,7 @@ export class RoundClock {
    * Returns a round whose deadline has passed. `ended` is true if the round timed out, and false if only its grace
    * period is over.
    */
-  expired(nowMs: number): { readonly round: Round; readonly ended: boolean } | undefined {
+  popExpired(nowMs: number): { readonly round: Round; readonly ended: boolean } | undefined {
     const round = this.#heap.popExpired(nowMs)
     if (round === undefined) return undefined
     round.graceEnded ||= round.graceMs !== undefined

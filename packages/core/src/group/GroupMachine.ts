@@ -42,7 +42,7 @@ import {
   renewSession,
   syncPhaseExpired
 } from "./classic/Rebalance.ts"
-import { assignmentCommitted, assignmentLost, sync } from "./classic/Sync.ts"
+import { onAssignmentCommitted, onAssignmentLost, sync } from "./classic/Sync.ts"
 import { type ConsumerEnvironment, defaultConsumerEnvironment } from "./consumer/ConsumerEnvironment.ts"
 import type { ConsumerGroup } from "./consumer/ConsumerGroup.ts"
 import { ConsumerGroups } from "./consumer/ConsumerGroups.ts"
@@ -187,7 +187,7 @@ export class GroupMachine implements CoordinatorMachine<GroupCommand, GroupRecor
       this.#dropIfUnused(record.groupId)
     } else if (group !== undefined) {
       group.persisted = true
-      assignmentCommitted(this.#context, builder, group, record.value)
+      onAssignmentCommitted(this.#context, builder, group, record.value)
     }
     return builder
   }
@@ -219,7 +219,7 @@ export class GroupMachine implements CoordinatorMachine<GroupCommand, GroupRecor
       this.#dropIfUnused(record.groupId)
       if (record._tag !== "GroupMetadata" || record.value === null) continue
       const group = this.#groups.get(record.groupId)?.group
-      if (group?.type === "classic") assignmentLost(this.#context, builder, group, record.value, errorCode)
+      if (group?.type === "classic") onAssignmentLost(this.#context, builder, group, record.value, errorCode)
     }
     return builder
   }
@@ -255,7 +255,10 @@ export class GroupMachine implements CoordinatorMachine<GroupCommand, GroupRecor
     const creates = command._tag === "Join" && command.memberId === ""
     const group = this.#groups.get(command.groupId)?.group ?? (creates ? this.#create(command.groupId) : undefined)
     if (group === undefined) {
-      builder.respond(ticket, creates ? rejection(command, ErrorCode.COORDINATOR_NOT_AVAILABLE) : noSuchGroup(command))
+      builder.respond(
+        ticket,
+        creates ? rejection(command, ErrorCode.COORDINATOR_NOT_AVAILABLE) : unknownGroupResult(command)
+      )
       return
     }
     if (group.type === "consumer") {
@@ -339,7 +342,7 @@ export class GroupMachine implements CoordinatorMachine<GroupCommand, GroupRecor
     builder.divisible = true
     for (const [groupId, { offsets }] of this.#groups) {
       for (const topic of topics) {
-        for (const partition of offsets.heldOf(topic)) {
+        for (const partition of offsets.partitionsWithOffsetsOf(topic)) {
           builder.append({ _tag: "Offset", groupId, topic, partition, value: null })
         }
       }
@@ -347,7 +350,7 @@ export class GroupMachine implements CoordinatorMachine<GroupCommand, GroupRecor
   }
 
   #endTransaction({ producer, value }: GroupRecord & { _tag: "TransactionEnd" }): void {
-    const groups = this.#transactions.ended(producer.producerId, value.committed, this.#groups)
+    const groups = this.#transactions.endTransaction(producer.producerId, value.committed, this.#groups)
     for (const groupId of groups) this.#dropIfUnused(groupId)
   }
 
@@ -356,7 +359,7 @@ export class GroupMachine implements CoordinatorMachine<GroupCommand, GroupRecor
     if (producer !== undefined && value !== null) {
       const { offsets } = entry ?? this.#addEntry(groupId)
       offsets.setPending(producer.producerId, topic, partition, value)
-      this.#transactions.wrote(producer.producerId, groupId)
+      this.#transactions.addGroup(producer.producerId, groupId)
       return
     }
     // As in Kafka, a group whose last offset is deleted stays until the next expiration check.
@@ -396,7 +399,7 @@ export class GroupMachine implements CoordinatorMachine<GroupCommand, GroupRecor
 }
 
 /** Returns the result for a group that does not exist: UNKNOWN_MEMBER_ID, which LeaveGroup reports per member. */
-const noSuchGroup = (command: MemberCommand): GroupResult => {
+const unknownGroupResult = (command: MemberCommand): GroupResult => {
   const errorCode = ErrorCode.UNKNOWN_MEMBER_ID
   if (command._tag !== "Leave") return rejection(command, errorCode)
   const members = command.members.map((member) => ({ ...member, errorCode }))

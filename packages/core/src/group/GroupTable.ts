@@ -67,13 +67,14 @@ export class GroupTable {
     }
     // A consumer record tombstone changes nothing if the group has already become classic.
     if (record.value === null && entry?.group.type !== "consumer") return NOTHING
-    const own = entry ?? this.create(record.groupId)
-    const unswap = own.group.type === "consumer" ? NOTHING : this.swap(own, new ConsumerGroup(record.groupId))
-    const group = own.group as ConsumerGroup
+    const groupEntry = entry ?? this.create(record.groupId)
+    const undoSwap =
+      groupEntry.group.type === "consumer" ? NOTHING : this.swap(groupEntry, new ConsumerGroup(record.groupId))
+    const group = groupEntry.group as ConsumerGroup
     const inverse = group.apply(record)
     return () => {
       group.apply(inverse)
-      unswap()
+      undoSwap()
     }
   }
 

@@ -55,7 +55,7 @@ export const describeGroup = (machine: GroupMachine, groupId: string): GroupDesc
 }
 
 /** Returns the error message, in Kafka's wording, for a group that `describeGroup` did not find. */
-export const noClassicGroup = (machine: GroupMachine, groupId: string): string =>
+export const notClassicGroupMessage = (machine: GroupMachine, groupId: string): string =>
   machine.groups.has(groupId) ? `Group ${groupId} is not a classic group.` : `Group ${groupId} not found.`
 
 export const describeConsumerGroup = (machine: GroupMachine, groupId: string): ConsumerGroupDescription => {
@@ -170,8 +170,8 @@ export const fetchOffsets = (
   requireStable: boolean
 ): ReadonlyArray<FetchedTopic> => {
   const entry = machine.groups.get(groupId)
-  const asked = topics ?? allOf(entry)
-  return asked.map(({ name, topicId, partitionIndexes }) => ({
+  const requestedTopics = topics ?? allOf(entry)
+  return requestedTopics.map(({ name, topicId, partitionIndexes }) => ({
     name,
     topicId,
     partitions: partitionIndexes.map((partition) => fetchOffset(entry, name, topicId, partition, requireStable))
@@ -201,8 +201,8 @@ const fetchOffset = (
   }
   const committed = entry.offsets.get(topic, partitionIndex)
   // If the topic was deleted and recreated with the same name, the old offset does not apply to it.
-  const foreign = topicId !== ZERO_UUID && committed?.topicId !== ZERO_UUID && committed?.topicId !== topicId
-  if (committed === undefined || foreign) return { ...none, errorCode: ErrorCode.NONE }
+  const isOtherTopic = topicId !== ZERO_UUID && committed?.topicId !== ZERO_UUID && committed?.topicId !== topicId
+  if (committed === undefined || isOtherTopic) return { ...none, errorCode: ErrorCode.NONE }
   return {
     partitionIndex,
     committedOffset: committed.offset,

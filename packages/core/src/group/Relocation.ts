@@ -29,30 +29,30 @@ const latin1 = new TextDecoder("latin1")
 
 export class Relocation {
   readonly #partitions: number
-  readonly #before: PartitionRule
-  readonly #after: PartitionRule
+  readonly #oldRule: PartitionRule
+  readonly #newRule: PartitionRule
   /** Live records by old partition, then by new partition. */
   readonly #live = new Map<number, Map<number, LiveRecords>>()
   /** Existing copies, by new partition. */
-  readonly #found = new Map<number, LiveRecords>()
+  readonly #existingCopies = new Map<number, LiveRecords>()
 
   constructor(partitions: number, before: PartitionRule, after: PartitionRule) {
     this.#partitions = partitions
-    this.#before = before
-    this.#after = after
+    this.#oldRule = before
+    this.#newRule = after
   }
 
   /** Processes the next record of a partition. Copies the bytes that it keeps. */
   read(partition: number, key: Uint8Array, value: Uint8Array | null, timestamp: number): void {
     const groupId = decodeGroupRecord(key, null)?.groupId
     if (groupId === undefined) return
-    const from = this.#before(groupId, this.#partitions)
-    const to = this.#after(groupId, this.#partitions)
+    const from = this.#oldRule(groupId, this.#partitions)
+    const to = this.#newRule(groupId, this.#partitions)
     if (from === to || (partition !== from && partition !== to)) return
     const records =
       partition === from
         ? at(at(this.#live, from, newTargets), to, newLiveRecords)
-        : at(this.#found, to, newLiveRecords)
+        : at(this.#existingCopies, to, newLiveRecords)
     const name = latin1.decode(key)
     records.delete(name)
     if (value !== null) records.set(name, { key: key.slice(), value: value.slice(), timestamp })
@@ -64,7 +64,7 @@ export class Relocation {
     const live = new Set<string>()
     for (const byTarget of this.#live.values())
       for (const records of byTarget.values()) for (const name of records.keys()) live.add(name)
-    for (const [to, found] of this.#found) {
+    for (const [to, found] of this.#existingCopies) {
       const stale = [...found].filter(([name]) => !live.has(name)).map(([, record]) => record)
       at(result, to, newList).push(...tombstonesOf(stale))
     }
@@ -93,9 +93,9 @@ const newLiveRecords = (): LiveRecords => new Map()
 const newList = (): Array<RelocatedRecord> => []
 
 const at = <K, V>(map: Map<K, V>, key: K, make: () => V): V => {
-  const held = map.get(key)
-  if (held !== undefined) return held
-  const made = make()
-  map.set(key, made)
-  return made
+  const existing = map.get(key)
+  if (existing !== undefined) return existing
+  const created = make()
+  map.set(key, created)
+  return created
 }

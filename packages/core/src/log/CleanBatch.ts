@@ -22,7 +22,7 @@ import { CompressionFault } from "../record/Compression.ts"
 import { readMarker } from "../record/ControlRecord.ts"
 import * as RecordBatch from "../record/RecordBatch.ts"
 import { openRecords, type RecordReader } from "../record/Records.ts"
-import { type CompressionLevel, RetainedRecords, rewritten, writeHeader } from "./CleanRewrite.ts"
+import { type CompressionLevel, RetainedRecords, rewriteBatch, writeHeader } from "./CleanRewrite.ts"
 import { RECORDS_PER_STEP, type Steps } from "./CleanSteps.ts"
 import type { CleanTransactions } from "./CleanTransactions.ts"
 import type { OffsetMap } from "./OffsetMap.ts"
@@ -90,8 +90,8 @@ function* openDecompressed(bytes: Uint8Array, pos: number, bytesMax: number): St
   const codec = RecordBatch.codecId(bytes, pos)
   if (codec === RecordBatch.Codec.NONE || !RecordBatch.isCodec(codec))
     return openRecords(bytes, pos, identity, bytesMax)
-  const packed = bytes.subarray(pos + RecordBatch.RECORDS_AT, pos + RecordBatch.sizeInBytes(bytes, pos))
-  const records = (yield { kind: "decompress", codec, bytes: packed, bytesMax })!
+  const compressed = bytes.subarray(pos + RecordBatch.RECORDS_AT, pos + RecordBatch.sizeInBytes(bytes, pos))
+  const records = (yield { kind: "decompress", codec, bytes: compressed, bytesMax })!
   return openRecords(bytes, pos, () => records, bytesMax)
 }
 
@@ -103,10 +103,10 @@ export function* cleanBatch(bytes: Uint8Array, pos: number, rules: CleanRules): 
   if (RecordBatch.isControl(bytes, pos)) return yield* cleanMarker(bytes, pos, rules)
   const { transactions } = rules
   const cleaned = isAborted(bytes, pos, transactions)
-    ? emptied(bytes, pos, rules)
+    ? cleanEmptyBatch(bytes, pos, rules)
     : yield* cleanRecords(bytes, pos, rules)
-  const left = cleaned._tag === "Rewritten" ? cleaned.bytes : bytes
-  if (cleaned._tag !== "Gone" && RecordBatch.isTransactional(left, left === bytes ? pos : 0)) {
+  const retained = cleaned._tag === "Rewritten" ? cleaned.bytes : bytes
+  if (cleaned._tag !== "Gone" && RecordBatch.isTransactional(retained, retained === bytes ? pos : 0)) {
     transactions.retainBatch(RecordBatch.producerId(bytes, pos))
   }
   return cleaned
@@ -119,7 +119,7 @@ export function* cleanBatch(bytes: Uint8Array, pos: number, rules: CleanRules): 
 function* cleanMarker(bytes: Uint8Array, pos: number, rules: CleanRules): Steps<CleanedBatch> {
   const marker = readMarker(bytes, pos)
   if (marker === undefined) return KEPT
-  const isLast = rules.transactions.ended(marker.producerId)
+  const isLast = rules.transactions.onMarker(marker.producerId)
   if (RecordBatch.hasDeleteHorizon(bytes, pos)) {
     const horizon = RecordBatch.baseTimestamp(bytes, pos)
     const offset = RecordBatch.baseOffset(bytes, pos)
@@ -129,34 +129,34 @@ function* cleanMarker(bytes: Uint8Array, pos: number, rules: CleanRules): Steps<
   if (!isLast) return KEPT
   const reader = yield* openDecompressed(bytes, pos, rules.decompressedBytesMax)
   if (reader instanceof CompressionFault) return { _tag: "Broken", problem: reader.message }
-  const whole = new RetainedRecords(reader)
-  while (reader.next()) whole.add(true)
+  const allRecords = new RetainedRecords(reader)
+  while (reader.next()) allRecords.add(true)
   const deleteHorizonMillis = rules.nowMillis + rules.deleteRetentionMs
-  const rewrittenBytes = yield* rewritten(bytes, pos, whole, deleteHorizonMillis, rules.compressionLevel)
+  const rewrittenBytes = yield* rewriteBatch(bytes, pos, allRecords, deleteHorizonMillis, rules.compressionLevel)
   return { _tag: "Rewritten", bytes: rewrittenBytes, deleteHorizonMillis }
 }
 
 function* cleanRecords(bytes: Uint8Array, pos: number, rules: CleanRules): Steps<CleanedBatch> {
-  if (RecordBatch.recordsCount(bytes, pos) === 0) return emptied(bytes, pos, rules)
+  if (RecordBatch.recordsCount(bytes, pos) === 0) return cleanEmptyBatch(bytes, pos, rules)
   const reader = yield* openDecompressed(bytes, pos, rules.decompressedBytesMax)
   if (reader instanceof CompressionFault) return { _tag: "Broken", problem: reader.message }
-  const left = new RetainedRecords(reader)
+  const retained = new RetainedRecords(reader)
   const horizon = RecordBatch.hasDeleteHorizon(bytes, pos) ? RecordBatch.baseTimestamp(bytes, pos) : NO_HORIZON
   while (reader.next()) {
-    left.add(isRetained(reader, rules, horizon))
+    retained.add(isRetained(reader, rules, horizon))
     if (reader.index % RECORDS_PER_STEP === RECORDS_PER_STEP - 1) yield undefined
   }
   if (reader.malformed) return { _tag: "Broken", problem: reader.problem }
-  if (left.count === 0) return emptied(bytes, pos, rules)
-  const needsHorizon = left.tombstones > 0 && horizon === NO_HORIZON
-  if (left.whole && !needsHorizon) {
-    return left.tombstones === 0 ? KEPT : { _tag: "Kept", deleteHorizonMillis: horizon }
+  if (retained.count === 0) return cleanEmptyBatch(bytes, pos, rules)
+  const needsHorizon = retained.tombstones > 0 && horizon === NO_HORIZON
+  if (retained.whole && !needsHorizon) {
+    return retained.tombstones === 0 ? KEPT : { _tag: "Kept", deleteHorizonMillis: horizon }
   }
   const newHorizon = needsHorizon ? rules.nowMillis + rules.deleteRetentionMs : horizon
   return {
     _tag: "Rewritten",
-    bytes: yield* rewritten(bytes, pos, left, needsHorizon ? newHorizon : undefined, rules.compressionLevel),
-    deleteHorizonMillis: left.tombstones === 0 ? NO_HORIZON : newHorizon
+    bytes: yield* rewriteBatch(bytes, pos, retained, needsHorizon ? newHorizon : undefined, rules.compressionLevel),
+    deleteHorizonMillis: retained.tombstones === 0 ? NO_HORIZON : newHorizon
   }
 }
 
@@ -167,7 +167,7 @@ const isRetained = (record: RecordReader, rules: CleanRules, horizon: number): b
 }
 
 /** Handles a batch with no records left. It is kept only if it holds its producer's last sequence number. */
-const emptied = (bytes: Uint8Array, pos: number, rules: CleanRules): CleanedBatch => {
+const cleanEmptyBatch = (bytes: Uint8Array, pos: number, rules: CleanRules): CleanedBatch => {
   const producerId = RecordBatch.producerId(bytes, pos)
   const isLast = producerId >= 0 && rules.isLastOfProducer(producerId, RecordBatch.baseOffset(bytes, pos))
   if (!isLast) return GONE

@@ -32,11 +32,11 @@ export class RetainedRecords {
   }
 
   /** Retains or drops the current record. */
-  add(stays: boolean): void {
+  add(isRetained: boolean): void {
     const { reader, ranges } = this
     const start = this.#at
     this.#at = start + reader.sizeInBytes
-    if (!stays) {
+    if (!isRetained) {
       this.whole = false
       return
     }
@@ -58,10 +58,10 @@ export const writeHeader = (batch: Uint8Array, count: number, baseTimestamp: num
 }
 
 /** Returns the rewritten batch. If `horizon` is given, it is stored as the batch's delete horizon. */
-export function* rewritten(
+export function* rewriteBatch(
   bytes: Uint8Array,
   pos: number,
-  left: RetainedRecords,
+  retained: RetainedRecords,
   horizon: number | undefined,
   levelOf: CompressionLevel
 ): Steps<Uint8Array> {
@@ -70,13 +70,13 @@ export function* rewritten(
   const isPlain = codec === RecordBatch.Codec.NONE
   let plain: Uint8Array
   if (horizon !== undefined)
-    plain = yield* rebased(left, baseTimestamp - horizon, isPlain ? RecordBatch.HEADER_BYTES : 0)
+    plain = yield* shiftTimestamps(retained, baseTimestamp - horizon, isPlain ? RecordBatch.HEADER_BYTES : 0)
   // Work in place: the decompressed buffer is not shared, and allocating many MiB would block the event loop for
   // milliseconds.
-  else plain = yield* isPlain ? copied(left) : packInPlace(left)
-  const batch = isPlain ? plain : yield* packed(codec, plain, levelOf)
+  else plain = yield* isPlain ? copyRetained(retained) : packInPlace(retained)
+  const batch = isPlain ? plain : yield* compressIntoBatch(codec, plain, levelOf)
   batch.set(bytes.subarray(pos, pos + RecordBatch.HEADER_BYTES))
-  writeHeader(batch, left.count, horizon ?? baseTimestamp, left.maxTimestamp)
+  writeHeader(batch, retained.count, horizon ?? baseTimestamp, retained.maxTimestamp)
   if (horizon !== undefined) {
     writeInt16(batch, RecordBatch.ATTRIBUTES_AT, RecordBatch.attributes(bytes, pos) | RecordBatch.DELETE_HORIZON_FLAG)
   }
@@ -84,7 +84,7 @@ export function* rewritten(
   return batch
 }
 
-function* packed(codec: RecordBatch.Codec, bytes: Uint8Array, levelOf: CompressionLevel): Steps<Uint8Array> {
+function* compressIntoBatch(codec: RecordBatch.Codec, bytes: Uint8Array, levelOf: CompressionLevel): Steps<Uint8Array> {
   const records = (yield { kind: "compress", codec, bytes, level: levelOf(codec) }) as Uint8Array
   const batch = new Uint8Array(RecordBatch.HEADER_BYTES + records.length)
   yield* copyBytes(records, 0, records.length, batch, RecordBatch.HEADER_BYTES)
@@ -92,9 +92,9 @@ function* packed(codec: RecordBatch.Codec, bytes: Uint8Array, levelOf: Compressi
 }
 
 /** Copies the retained records into a new buffer, leaving space for a header at the start. */
-function* copied(left: RetainedRecords): Steps<Uint8Array> {
-  const plain = new Uint8Array(RecordBatch.HEADER_BYTES + left.bytes)
-  yield* join(left, plain, RecordBatch.HEADER_BYTES)
+function* copyRetained(retained: RetainedRecords): Steps<Uint8Array> {
+  const plain = new Uint8Array(RecordBatch.HEADER_BYTES + retained.bytes)
+  yield* join(retained, plain, RecordBatch.HEADER_BYTES)
   return plain
 }
 
@@ -102,9 +102,9 @@ function* copied(left: RetainedRecords): Steps<Uint8Array> {
  * Packs the retained records together in place, with no space for a header. This is safe because they only move toward
  * the front.
  */
-function* packInPlace(left: RetainedRecords): Steps<Uint8Array> {
-  yield* join(left, left.reader.bytes, 0)
-  return left.reader.bytes.subarray(0, left.bytes)
+function* packInPlace(retained: RetainedRecords): Steps<Uint8Array> {
+  yield* join(retained, retained.reader.bytes, 0)
+  return retained.reader.bytes.subarray(0, retained.bytes)
 }
 
 function* join({ reader, ranges }: RetainedRecords, into: Uint8Array, start: number): Steps<void> {
@@ -122,9 +122,9 @@ const LENGTH_BYTES_MAX = 5
 const VARLONG_BYTES_MAX = 10
 
 /** Copies the retained records into a new buffer, adding `shift` to each timestamp delta. */
-function* rebased(left: RetainedRecords, shift: number, start: number): Steps<Uint8Array> {
-  const { reader, ranges } = left
-  const into = new Uint8Array(start + left.bytes + left.count * (LENGTH_BYTES_MAX + VARLONG_BYTES_MAX))
+function* shiftTimestamps(retained: RetainedRecords, shift: number, start: number): Steps<Uint8Array> {
+  const { reader, ranges } = retained
+  const into = new Uint8Array(start + retained.bytes + retained.count * (LENGTH_BYTES_MAX + VARLONG_BYTES_MAX))
   let at = start
   let count = 0
   for (let i = 0; i < ranges.length; i += 2) {

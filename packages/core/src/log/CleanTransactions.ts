@@ -39,7 +39,7 @@ export class CleanTransactions {
   }
 
   /** Handles the transaction's marker. Returns whether the marker is all that remains of the transaction. */
-  ended(producerId: number): boolean {
+  onMarker(producerId: number): boolean {
     return !this.#withRetainedBatches.delete(producerId) && this.#fromStart
   }
 

@@ -33,15 +33,19 @@ export class ExpectedRetries {
   }
 
   /** Records that the batch at `pos`, from an unknown producer, was rejected with a retriable error. */
-  rejected(bytes: Uint8Array, pos: number, nowMs: number): void {
+  recordRejection(bytes: Uint8Array, pos: number, nowMs: number): void {
     const id = producerId(bytes, pos)
     const epoch = producerEpoch(bytes, pos)
     const sequence = baseSequence(bytes, pos)
     // Markers have no sequence.
     if (sequence < 0) return
-    const known = this.#producers.get(id)
-    if (known !== undefined && (known.epoch > epoch || (known.epoch === epoch && known.sequence < sequence))) return
-    if (known === undefined && this.#producers.size >= EXPECTED_RETRIES_MAX) {
+    const expected = this.#producers.get(id)
+    if (
+      expected !== undefined &&
+      (expected.epoch > epoch || (expected.epoch === epoch && expected.sequence < sequence))
+    )
+      return
+    if (expected === undefined && this.#producers.size >= EXPECTED_RETRIES_MAX) {
       for (const oldest of this.#producers.keys()) {
         this.#producers.delete(oldest)
         break
@@ -53,13 +57,13 @@ export class ExpectedRetries {
   /** Returns whether an earlier batch from the same producer is still expected before the batch at `pos`. */
   isExpectedBefore(bytes: Uint8Array, pos: number, nowMs: number): boolean {
     const id = producerId(bytes, pos)
-    const known = this.#producers.get(id)
-    if (known === undefined) return false
-    if (nowMs - known.rejectedAt > RETRY_WITHIN_MS) {
+    const expected = this.#producers.get(id)
+    if (expected === undefined) return false
+    if (nowMs - expected.rejectedAt > RETRY_WITHIN_MS) {
       this.#producers.delete(id)
       return false
     }
-    return known.epoch === producerEpoch(bytes, pos) && baseSequence(bytes, pos) > known.sequence
+    return expected.epoch === producerEpoch(bytes, pos) && baseSequence(bytes, pos) > expected.sequence
   }
 
   /**

@@ -79,10 +79,10 @@ export class OffsetMap {
     if (relative > this.#relativeMax) return false
     const at = this.#find(bytes, start, length)
     const words = this.#words
-    const known = (words[at]! & this.#offsetMask) >>> 0
-    assert(relative > known, "the offsets of a key must increase")
+    const storedOffset = (words[at]! & this.#offsetMask) >>> 0
+    assert(relative > storedOffset, "the offsets of a key must increase")
     const key = this.#key
-    if (known === 0) {
+    if (storedOffset === 0) {
       if (this.#size === this.sizeMax) return false
       this.#size++
       words[at + 1] = key[2]!
@@ -133,35 +133,35 @@ export const fingerprint = (bytes: Uint8Array, start: number, length: number, se
     const word =
       at + 4 <= end
         ? bytes[at]! | (bytes[at + 1]! << 8) | (bytes[at + 2]! << 16) | (bytes[at + 3]! << 24)
-        : restOf(bytes, at, end)
-    a ^= Math.imul(rotated(Math.imul(word, 0x239b_961b), 15), 0xab0e_9789 | 0)
-    a = (Math.imul(rotated(a, 19) + b, 5) + 0x561c_cd1b) | 0
-    b ^= Math.imul(rotated(Math.imul(word, 0xab0e_9789 | 0), 16), 0x38b3_4ae5)
-    b = (Math.imul(rotated(b, 17) + c, 5) + 0x0bca_a747) | 0
-    c ^= Math.imul(rotated(Math.imul(word, 0x38b3_4ae5), 17), 0xa1e3_8b93 | 0)
-    c = (Math.imul(rotated(c, 15) + d, 5) + 0x96cd_1c35) | 0
-    d ^= Math.imul(rotated(Math.imul(word, 0xa1e3_8b93 | 0), 18), 0x239b_961b)
-    d = (Math.imul(rotated(d, 13) + a, 5) + 0x32ac_3b17) | 0
+        : lastWord(bytes, at, end)
+    a ^= Math.imul(rotateLeft(Math.imul(word, 0x239b_961b), 15), 0xab0e_9789 | 0)
+    a = (Math.imul(rotateLeft(a, 19) + b, 5) + 0x561c_cd1b) | 0
+    b ^= Math.imul(rotateLeft(Math.imul(word, 0xab0e_9789 | 0), 16), 0x38b3_4ae5)
+    b = (Math.imul(rotateLeft(b, 17) + c, 5) + 0x0bca_a747) | 0
+    c ^= Math.imul(rotateLeft(Math.imul(word, 0x38b3_4ae5), 17), 0xa1e3_8b93 | 0)
+    c = (Math.imul(rotateLeft(c, 15) + d, 5) + 0x96cd_1c35) | 0
+    d ^= Math.imul(rotateLeft(Math.imul(word, 0xa1e3_8b93 | 0), 18), 0x239b_961b)
+    d = (Math.imul(rotateLeft(d, 13) + a, 5) + 0x32ac_3b17) | 0
   }
-  a = finished(a ^ length)
-  b = finished(b + a)
-  c = finished(c + b)
-  d = finished(d + c)
+  a = finalMix(a ^ length)
+  b = finalMix(b + a)
+  c = finalMix(c + b)
+  d = finalMix(d + c)
   into[0] = a + d
   into[1] = b + d
   into[2] = c + d
   into[3] = d
 }
 
-const restOf = (bytes: Uint8Array, start: number, end: number): number => {
+const lastWord = (bytes: Uint8Array, start: number, end: number): number => {
   let rest = end - start
   for (let at = start; at < end; at++) rest = (rest << 8) | bytes[at]!
   return rest
 }
 
-const rotated = (word: number, bits: number): number => (word << bits) | (word >>> (32 - bits))
+const rotateLeft = (word: number, bits: number): number => (word << bits) | (word >>> (32 - bits))
 
-const finished = (word: number): number => {
+const finalMix = (word: number): number => {
   let hash = Math.imul(word ^ (word >>> 16), 0x85eb_ca6b)
   hash = Math.imul(hash ^ (hash >>> 13), 0xc2b2_ae35)
   return hash ^ (hash >>> 16)

@@ -198,7 +198,7 @@ export class ProducerState {
     }
     // The producer's remembered batches were truncated and its earlier batches evicted, so accept any sequence, as for
     // an unknown producer.
-    if (newest === NO_ROW && table.hasForgotten(row)) return ACCEPTED
+    if (newest === NO_ROW && table.hasEvicted(row)) return ACCEPTED
     const expected =
       newest === NO_ROW || table.batchEpoch(newest) !== epoch ? 0 : sequenceAfter(table.lastSequence(newest), 1)
     return first === expected ? ACCEPTED : OUT_OF_ORDER
@@ -223,28 +223,29 @@ export class ProducerState {
     if (table === undefined || row === NO_ROW) {
       table = this.#tableFor(producerId)
       row = table.add(producerId, NO_EPOCH, nowMillis)
-      this.#count(1)
+      this.#adjustCount(1)
     }
     table.setLastAppendMillis(row, nowMillis)
     if (epoch > table.epoch(row)) table.setEpoch(row, epoch)
     // A control batch (transaction marker) has no sequence and only updates the epoch.
     const flags = bytes[pos + FLAGS]!
-    if (first < 0 || (flags & CONTROL_FLAG) !== 0) return this.#unnumbered(bytes, pos, producerId, epoch, baseOffset)
-    if ((flags & TRANSACTIONAL_FLAG) !== 0) this.transactions.wrote(producerId, baseOffset)
+    if (first < 0 || (flags & CONTROL_FLAG) !== 0)
+      return this.#onUnsequencedBatch(bytes, pos, producerId, epoch, baseOffset)
+    if ((flags & TRANSACTIONAL_FLAG) !== 0) this.transactions.onBatch(producerId, baseOffset)
     const newest = table.newest(row)
     if (newest !== NO_ROW && baseOffset <= table.baseOffset(newest)) return
     if (table.batches(row) === BATCHES_REMEMBERED) {
       table.dropOldest(row)
-      table.setForgotten(row)
+      table.setEvicted(row)
     }
     table.addBatch(row, epoch, first, readInt32(bytes, pos + LAST_OFFSET_DELTA), baseOffset)
   }
 
-  #unnumbered(bytes: Uint8Array, pos: number, producerId: number, epoch: number, baseOffset: number): void {
+  #onUnsequencedBatch(bytes: Uint8Array, pos: number, producerId: number, epoch: number, baseOffset: number): void {
     const flags = bytes[pos + FLAGS]! & (TRANSACTIONAL_FLAG | CONTROL_FLAG)
     const marker = (flags & CONTROL_FLAG) === 0 ? undefined : readMarker(bytes, pos)
-    if (marker !== undefined) this.transactions.ended(marker, baseOffset)
-    else this.transactions.wroteUnnumbered(producerId, epoch, baseOffset, flags === TRANSACTIONAL_FLAG)
+    if (marker !== undefined) this.transactions.onMarker(marker, baseOffset)
+    else this.transactions.onUnsequencedBatch(producerId, epoch, baseOffset, flags === TRANSACTIONAL_FLAG)
   }
 
   /**
@@ -293,7 +294,7 @@ export class ProducerState {
     const newest = table.newest(row)
     const marked = this.transactions.marks.epochOf(producerId)
     const epoch = Math.max(marked, newest === NO_ROW ? NO_EPOCH : table.batchEpoch(newest))
-    const lacksBatches = isTruncated && newest === NO_ROW && table.hasForgotten(row)
+    const lacksBatches = isTruncated && newest === NO_ROW && table.hasEvicted(row)
     const lacksMarks = marked === FORGOTTEN || (epoch === NO_EPOCH && this.transactions.firstOffsetOf(producerId) >= 0)
     if (lacksMarks && !isTruncated) return true
     if (newest === NO_ROW && epoch === NO_EPOCH) this.#remove(table, row)
@@ -318,7 +319,7 @@ export class ProducerState {
 
   clear(): void {
     this.rewinds++
-    this.#count(-this.#size)
+    this.#adjustCount(-this.#size)
     this.#tables = undefined
     this.transactions.clear()
   }
@@ -377,7 +378,7 @@ export class ProducerState {
   /** Adds encoded producers (without a leading count). They must not be present yet. */
   add(bytes: Uint8Array): void {
     decodeProducers(bytes, (producerId) => {
-      this.#count(1)
+      this.#adjustCount(1)
       return this.#tableFor(producerId)
     })
   }
@@ -390,10 +391,10 @@ export class ProducerState {
   #remove(table: ProducerTable, row: number): void {
     this.transactions.forget(table.producerId(row))
     table.remove(row)
-    this.#count(-1)
+    this.#adjustCount(-1)
   }
 
-  #count(producers: number): void {
+  #adjustCount(producers: number): void {
     this.#size += producers
     this.#budget.used += producers
   }
@@ -407,11 +408,11 @@ export class ProducerState {
   /** Like `#tableOf`, but ensures that there is space for one more producer. */
   #tableFor(producerId: number): ProducerTable {
     this.#tables ??= [new ProducerTable()]
-    if (this.#tables.length === 1 && this.#tables[0]!.size === PRODUCERS_PER_TABLE) this.#spread(this.#tables[0]!)
+    if (this.#tables.length === 1 && this.#tables[0]!.size === PRODUCERS_PER_TABLE) this.#splitTable(this.#tables[0]!)
     return this.#tableOf(producerId)!
   }
 
-  #spread(single: ProducerTable): void {
+  #splitTable(single: ProducerTable): void {
     this.#tables = Array.from({ length: TABLES }, () => new ProducerTable())
     for (const row of single.rows()) single.copyTo(row, this.#tableOf(single.producerId(row))!)
   }

@@ -25,7 +25,7 @@ export const encodeProducers = (table: ProducerTable, bytes: Uint8Array, start: 
     writeInt64(bytes, pos, table.producerId(row))
     writeInt16(bytes, pos + 8, table.epoch(row))
     writeInt64(bytes, pos + 10, Math.floor(table.lastAppendMillis(row)))
-    bytes[pos + 18] = table.hasForgotten(row) ? 1 : 0
+    bytes[pos + 18] = table.hasEvicted(row) ? 1 : 0
     bytes[pos + 19] = batches
     pos += PRODUCER_BYTES + batches * BATCH_BYTES
     let at = pos
@@ -60,6 +60,6 @@ export const decodeProducers = (bytes: Uint8Array, tableFor: (producerId: number
       const lastOffsetDelta = readInt64(bytes, pos + 18) - baseOffset - 1
       table.addBatch(row, readInt16(bytes, pos), readInt32(bytes, pos + 2), lastOffsetDelta, baseOffset)
     }
-    if (forgotten) table.setForgotten(row)
+    if (forgotten) table.setEvicted(row)
   }
 }

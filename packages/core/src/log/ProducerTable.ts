@@ -23,7 +23,7 @@ const PRODUCER_WORDS = 4
 const BATCH_WORDS = 3
 const WORDS_MIN = 16
 const BUCKETS_MIN = 2
-const FORGOTTEN = 256
+const EVICTED_FLAG = 256
 /**
  * The ratio of allocated words to the words in producer rows above which a table is compacted. A table without free
  * space stays below 5, even with five batches per producer.
@@ -113,14 +113,14 @@ export class ProducerTable {
     this.#ints[2 * row + 6] = epoch
   }
   batches(row: number): number {
-    return this.#ints[2 * row + 7]! & (FORGOTTEN - 1)
+    return this.#ints[2 * row + 7]! & (EVICTED_FLAG - 1)
   }
   /** Returns whether older batches of the producer were evicted. */
-  hasForgotten(row: number): boolean {
-    return this.#ints[2 * row + 7]! >= FORGOTTEN
+  hasEvicted(row: number): boolean {
+    return this.#ints[2 * row + 7]! >= EVICTED_FLAG
   }
-  setForgotten(row: number): void {
-    this.#ints[2 * row + 7] = this.#ints[2 * row + 7]! | FORGOTTEN
+  setEvicted(row: number): void {
+    this.#ints[2 * row + 7] = this.#ints[2 * row + 7]! | EVICTED_FLAG
   }
 
   newest(row: number): number {
@@ -202,7 +202,7 @@ export class ProducerTable {
       const delta = this.lastOffsetDelta(batch)
       other.addBatch(copy, this.batchEpoch(batch), this.firstSequence(batch), delta, this.baseOffset(batch))
     }
-    if (this.hasForgotten(row)) other.setForgotten(copy)
+    if (this.hasEvicted(row)) other.setEvicted(copy)
   }
 
   /** Whether most of the table's memory belongs to removed producers. */

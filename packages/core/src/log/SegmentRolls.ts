@@ -48,12 +48,12 @@ const INDEX_ENTRY_BYTES = 8
  * all roll at once.
  */
 export const rollJitterMs = (seed: number, baseOffset: number, limits: RollLimits): number => {
-  const most = Math.min(limits.segmentJitterMs, limits.segmentMs)
-  if (most <= 0) return 0
+  const jitterMax = Math.min(limits.segmentJitterMs, limits.segmentMs)
+  if (jitterMax <= 0) return 0
   let hash = Math.imul(seed ^ 0x9e37_79b9, 0x85eb_ca6b) ^ Math.imul(baseOffset | 0, 0xc2b2_ae35)
   hash = Math.imul(hash ^ (hash >>> 15), 0x2c1b_3c6d)
   hash = Math.imul(hash ^ (hash >>> 12), 0x297a_2d39)
-  return ((hash ^ (hash >>> 15)) >>> 0) % most
+  return ((hash ^ (hash >>> 15)) >>> 0) % jitterMax
 }
 
 /**
@@ -150,7 +150,7 @@ export class SegmentRolls {
     if (active.bytes + bytes > limits.segmentBytes) return true
     if (endOffset - 1 - active.baseOffset > RELATIVE_OFFSET_MAX) return true
     if ((active.indexEntries + 1) * INDEX_ENTRY_BYTES > limits.segmentIndexBytes) return true
-    const waited = firstTimestamp >= 0 ? maxTimestamp - firstTimestamp : nowMillis - createdMillis
-    return waited > segmentMsMax(limits) - rollJitterMs(this.#seed, active.baseOffset, limits)
+    const ageMs = firstTimestamp >= 0 ? maxTimestamp - firstTimestamp : nowMillis - createdMillis
+    return ageMs > segmentMsMax(limits) - rollJitterMs(this.#seed, active.baseOffset, limits)
   }
 }

@@ -88,7 +88,7 @@ export class TransactionTable {
   }
 
   /** Records a transactional batch at `baseOffset`. */
-  wrote(producerId: number, baseOffset: number): void {
+  onBatch(producerId: number, baseOffset: number): void {
     if (baseOffset < this.#appliedTo) return
     this.#appliedTo = baseOffset + 1
     if (!this.#open.has(producerId)) this.#open.set(producerId, baseOffset)
@@ -98,15 +98,15 @@ export class TransactionTable {
    * Records a batch at `baseOffset` that has no sequence and is not a marker. `opens`: whether it belongs to a
    * transaction.
    */
-  wroteUnnumbered(producerId: number, epoch: number, baseOffset: number, opens: boolean): void {
+  onUnsequencedBatch(producerId: number, epoch: number, baseOffset: number, opens: boolean): void {
     if (baseOffset < this.#appliedTo) return
     this.marks.add(producerId, baseOffset, epoch, this.coordinatorEpochOf(producerId))
-    if (opens) this.wrote(producerId, baseOffset)
+    if (opens) this.onBatch(producerId, baseOffset)
     this.#appliedTo = baseOffset + 1
   }
 
   /** Records a marker at `offset`. A marker without an open transaction has no effect on consumers. */
-  ended({ producerId, producerEpoch, committed, coordinatorEpoch }: TransactionMarker, offset: number): void {
+  onMarker({ producerId, producerEpoch, committed, coordinatorEpoch }: TransactionMarker, offset: number): void {
     if (offset < this.#appliedTo) return
     this.#appliedTo = offset + 1
     this.marks.add(producerId, offset, producerEpoch, coordinatorEpoch)
@@ -142,7 +142,7 @@ export class TransactionTable {
   /** Returns the aborted transactions that may have records in [from, end), sorted by first offset. */
   abortedBetween(from: number, end: number): ReadonlyArray<AbortedTransaction> {
     const found: Array<AbortedTransaction> = []
-    for (let i = this.#markedFrom(from); i < this.#aborted.length; i++) {
+    for (let i = this.#firstAbortedFrom(from); i < this.#aborted.length; i++) {
       const one = this.#aborted[i]!
       if (one.firstOffset < end) found.push(one)
       if (one.lastStableOffset >= end) break
@@ -152,7 +152,7 @@ export class TransactionTable {
 
   /** Returns whether the producer's record at `offset` was aborted. The record's transaction must have ended. */
   isAborted(producerId: number, offset: number): boolean {
-    for (let i = this.#markedFrom(offset); i < this.#aborted.length; i++) {
+    for (let i = this.#firstAbortedFrom(offset); i < this.#aborted.length; i++) {
       const one = this.#aborted[i]!
       if (one.producerId === producerId && one.firstOffset <= offset) return true
       if (one.lastStableOffset > offset) return false
@@ -166,7 +166,7 @@ export class TransactionTable {
    */
   truncateTo(endOffset: number): boolean {
     const open = [...this.#open].filter(([, firstOffset]) => firstOffset < endOffset)
-    for (const { producerId, firstOffset } of this.#aborted.splice(this.#markedFrom(endOffset))) {
+    for (const { producerId, firstOffset } of this.#aborted.splice(this.#firstAbortedFrom(endOffset))) {
       if (firstOffset < endOffset) open.push([producerId, firstOffset])
     }
     for (const { producerId, firstOffset, markerOffset } of this.#unreplicated) {
@@ -200,7 +200,7 @@ export class TransactionTable {
   }
 
   #forgetAborted(below: number): void {
-    const gone = this.#markedFrom(below)
+    const gone = this.#firstAbortedFrom(below)
     if (gone === 0) return
     this.#aborted.splice(0, gone)
     this.cleanings++
@@ -272,7 +272,7 @@ export class TransactionTable {
   }
 
   /** Returns the index of the first aborted transaction whose marker is at or after `offset`. */
-  #markedFrom(offset: number): number {
+  #firstAbortedFrom(offset: number): number {
     let [low, high] = [0, this.#aborted.length]
     while (low < high) {
       const middle = (low + high) >> 1

@@ -14,19 +14,19 @@ import { desiredMembershipOf, MEMBERSHIP_CONFIG } from "./DesiredMembership.ts"
 import type { CommandResult, MetadataImage } from "./MetadataImage.ts"
 import { rejected } from "./Outcome.ts"
 
-export const rejectedAdmission = (image: MetadataImage, command: Command): CommandResult | undefined => {
+export const checkAdmission = (image: MetadataImage, command: Command): CommandResult | undefined => {
   if (command._tag !== "CreateTopic" && command._tag !== "CreatePartitions" && command._tag !== "AlterConfigs")
     return undefined
   // A retried command gets its original result.
   if (command.commandId != null && image.appliedCommand(command.commandId) !== undefined) return undefined
-  return command._tag === "AlterConfigs" ? rejectedRemoval(image, command) : rejectedPlacement(image, command)
+  return command._tag === "AlterConfigs" ? checkRemoval(image, command) : checkPlacement(image, command)
 }
 
 /**
  * Rejects a delayed decommission request for a node that has already left. The request would undo an `add-node` issued
  * in the meantime.
  */
-const rejectedRemoval = (
+const checkRemoval = (
   image: MetadataImage,
   { resourceType, resource, changes }: AlterConfigs
 ): CommandResult | undefined => {
@@ -38,10 +38,7 @@ const rejectedRemoval = (
 }
 
 /** Rejects new partitions on a node that has left. A partition whose only replica is there would never get a leader. */
-const rejectedPlacement = (
-  image: MetadataImage,
-  command: CreateTopic | CreatePartitions
-): CommandResult | undefined => {
+const checkPlacement = (image: MetadataImage, command: CreateTopic | CreatePartitions): CommandResult | undefined => {
   const hasLeft = (node: number) => !image.brokers.has(node) || desiredMembershipOf(image, node) === "gone"
   for (const { replicas } of command.partitions) {
     const node = replicas.find(hasLeft)

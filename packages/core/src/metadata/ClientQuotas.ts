@@ -59,9 +59,9 @@ export interface EffectiveQuota {
   readonly bucket: string
 }
 
-type Names = (client: QuotaClient) => QuotaEntity
+type EntityOf = (client: QuotaClient) => QuotaEntity
 
-const ORDER: ReadonlyArray<Names> = [
+const ORDER: ReadonlyArray<EntityOf> = [
   ({ user, clientId }) => pair(user, clientId),
   ({ user }) => pair(user, null),
   ({ user }) => [["user", user]],
@@ -71,7 +71,7 @@ const ORDER: ReadonlyArray<Names> = [
   ({ clientId }) => [["client-id", clientId]],
   () => [["client-id", null]]
 ]
-const IP_ORDER: ReadonlyArray<Names> = [({ ip }) => [["ip", ip]], () => [["ip", null]]]
+const IP_ORDER: ReadonlyArray<EntityOf> = [({ ip }) => [["ip", ip]], () => [["ip", null]]]
 
 const pair = (user: string | null, clientId: string | null): QuotaEntity => [
   ["client-id", clientId],
@@ -88,15 +88,15 @@ const pair = (user: string | null, clientId: string | null): QuotaEntity => [
 export const quotaOf = (image: MetadataImage, client: QuotaClient, key: QuotaKey): EffectiveQuota | undefined => {
   const quotas = image.clientQuotas
   if (HashMap.isEmpty(quotas)) return undefined
-  for (const names of key === "connection_creation_rate" ? IP_ORDER : ORDER) {
-    const entity = names(client)
+  for (const entityOf of key === "connection_creation_rate" ? IP_ORDER : ORDER) {
+    const entity = entityOf(client)
     const value = Option.getOrUndefined(HashMap.get(quotas, entityKey(entity)))?.values.get(key)
-    if (value !== undefined) return { value, entity, bucket: entityKey(entity.map(named(client))) }
+    if (value !== undefined) return { value, entity, bucket: entityKey(entity.map(withClientName(client))) }
   }
   return undefined
 }
 
-const named =
+const withClientName =
   (client: QuotaClient) =>
   ([type]: QuotaEntity[number]): QuotaEntity[number] => [type, nameOf(client, type)]
 

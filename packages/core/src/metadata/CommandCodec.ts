@@ -65,13 +65,13 @@ const TAG = {
 } as const satisfies Record<Command["_tag"], number>
 
 /** The readable versions by tag. Tags that are not listed have only version 1. */
-const READ: Readonly<Record<number, readonly [first: number, last: number]>> = {
+const READABLE_VERSIONS: Readonly<Record<number, readonly [first: number, last: number]>> = {
   // Version 1 of PartitionOps had no directory id, and it cannot be inferred. Version 3 adds `pending`.
   [TAG.PartitionOps]: [2, 3],
   // Version 2 is for groups and client metrics, which a version 1 reader would mistake for topics.
   [TAG.AlterConfigs]: [1, 2]
 }
-const readVersions = (tag: number): readonly [first: number, last: number] => READ[tag] ?? [1, 1]
+const readVersions = (tag: number): readonly [first: number, last: number] => READABLE_VERSIONS[tag] ?? [1, 1]
 
 export const encodeCommand = (command: Command): Uint8Array =>
   pack([TAG[command._tag], writtenVersion(command), command.commandId ?? null, ...fieldsOf(command)])
@@ -336,23 +336,23 @@ export class Row {
   number(): number {
     const value = this.#nextValue()
     if (typeof value === "bigint") return Number(value)
-    return typeof value === "number" ? value : this.#wrong("a number", value)
+    return typeof value === "number" ? value : this.#throwWrongType("a number", value)
   }
 
   string(): string {
     const value = this.#nextValue()
-    return typeof value === "string" ? value : this.#wrong("a string", value)
+    return typeof value === "string" ? value : this.#throwWrongType("a string", value)
   }
 
   bytes(): Uint8Array {
     const value = this.#nextValue()
     // Copy the bytes, because the unpacked value is a view of the whole message.
-    return value instanceof Uint8Array ? Uint8Array.from(value) : this.#wrong("bytes", value)
+    return value instanceof Uint8Array ? Uint8Array.from(value) : this.#throwWrongType("bytes", value)
   }
 
   boolean(): boolean {
     const value = this.#nextValue()
-    return typeof value === "boolean" ? value : this.#wrong("a boolean", value)
+    return typeof value === "boolean" ? value : this.#throwWrongType("a boolean", value)
   }
 
   nullable<A>(read: () => A): A | null {
@@ -367,27 +367,27 @@ export class Row {
 
   array<A>(read: (row: Row) => A): ReadonlyArray<A> {
     const value = this.#nextValue()
-    if (!Array.isArray(value)) return this.#wrong("an array", value)
+    if (!Array.isArray(value)) return this.#throwWrongType("an array", value)
     return value.map((element) => read(new Row(element, this.#what)))
   }
 
   strings(): ReadonlyArray<string> {
     const value = this.#nextValue()
-    const strings = Array.isArray(value) ? value : this.#wrong("an array", value)
-    return strings.every((element) => typeof element === "string") ? strings : this.#wrong("strings", value)
+    const strings = Array.isArray(value) ? value : this.#throwWrongType("an array", value)
+    return strings.every((element) => typeof element === "string") ? strings : this.#throwWrongType("strings", value)
   }
 
   numbers(): ReadonlyArray<number> {
     const value = this.#nextValue()
-    const numbers = Array.isArray(value) ? value : this.#wrong("an array", value)
-    return numbers.every((element) => typeof element === "number") ? numbers : this.#wrong("numbers", value)
+    const numbers = Array.isArray(value) ? value : this.#throwWrongType("an array", value)
+    return numbers.every((element) => typeof element === "number") ? numbers : this.#throwWrongType("numbers", value)
   }
 
   #nextValue(): unknown {
     return this.#values[this.#next++]
   }
 
-  #wrong(expected: string, found: unknown): never {
+  #throwWrongType(expected: string, found: unknown): never {
     throw new MetadataFormatError(
       `The metadata log is corrupt: field ${this.#next - 1} of ${this.#what} should be ${expected} but is ` +
         `${typeof found}.`

@@ -115,7 +115,8 @@ const groupTarget = (name: string, image: MetadataImage, broker: BrokerConfig): 
     ? reject(ErrorCode.INVALID_REQUEST, "Default group resources are not allowed.")
     : Result.succeed({
         ...namedTarget(ConfigResource.GROUP, name, image.groupConfigs, GROUP_CONFIGS),
-        problem: (values) => tooMany(name, image.groupConfigs) ?? invalidConfig(groupConfigsProblem(values, broker))
+        problem: (values) =>
+          checkResourceCount(name, image.groupConfigs) ?? invalidConfig(groupConfigsProblem(values, broker))
       })
 
 const clientMetricsTarget = (name: string, image: MetadataImage): Decision<ConfigTarget> =>
@@ -124,7 +125,7 @@ const clientMetricsTarget = (name: string, image: MetadataImage): Decision<Confi
     : Result.succeed({
         ...namedTarget(ConfigResource.CLIENT_METRICS, name, image.clientMetrics, CLIENT_METRICS_CONFIGS),
         problem: (values) => {
-          const problem = tooMany(name, image.clientMetrics) ?? tooLong(values)
+          const problem = checkResourceCount(name, image.clientMetrics) ?? checkLengths(values)
           if (problem !== undefined) return problem
           const found = clientMetricsProblem(values)
           if (found === undefined) return undefined
@@ -137,20 +138,20 @@ type Named = HashMap.HashMap<string, ReadonlyMap<string, string>>
 const namedTarget = (
   resourceType: ConfigResource,
   resource: string,
-  known: Named,
+  existing: Named,
   definitions: ReadonlyMap<string, ConfigDefinition>
 ): Omit<ConfigTarget, "problem"> => ({
   resourceType,
   resource,
-  overrides: Option.getOrElse(HashMap.get(known, resource), () => NONE),
+  overrides: Option.getOrElse(HashMap.get(existing, resource), () => NONE),
   inherited: (key) => definitions.get(key)?.default ?? "",
   // Kafka's controller has no schema for these resources, so it treats none of their keys as a list.
   isList: () => false,
   noList: notAList
 })
 
-const tooMany = (name: string, known: Named): Rejection | undefined =>
-  HashMap.has(known, name) || HashMap.size(known) < NAMED_RESOURCES_MAX
+const checkResourceCount = (name: string, existing: Named): Rejection | undefined =>
+  HashMap.has(existing, name) || HashMap.size(existing) < NAMED_RESOURCES_MAX
     ? undefined
     : {
         errorCode: ErrorCode.POLICY_VIOLATION,
@@ -179,24 +180,28 @@ const brokerTarget = (name: string, image: MetadataImage, broker: BrokerConfig):
     inherited: (key) => broker.text(key) ?? "",
     problem: (values, set) => {
       const problem =
-        fixedKeys(resource, set) ??
-        tooLong(values) ??
-        ineffectiveKeys(values, set, resource === "" ? undefined : broker.text("listener.security.protocol.map")!) ??
+        checkDynamicKeys(resource, set) ??
+        checkLengths(values) ??
+        checkIneffectiveKeys(
+          values,
+          set,
+          resource === "" ? undefined : broker.text("listener.security.protocol.map")!
+        ) ??
         brokerValuesProblem(values, set)
       if (problem !== undefined) return problem
       const changed =
         resource === ""
           ? broker.withDynamic(values, broker.dynamicOwn)
           : broker.withDynamic(broker.dynamicDefault, values)
-      const broken = brokerRulesProblem(changed)
-      return broken === undefined ? undefined : invalidRequest(broken)
+      const ruleProblem = brokerRulesProblem(changed)
+      return ruleProblem === undefined ? undefined : invalidRequest(ruleProblem)
     },
     isList: (key) => BROKER_CONFIGS.get(key)?.type === "list",
     noList: (key, operation) => `Config value ${operation.toLowerCase()} is not allowed for config key: ${key}`
   })
 }
 
-const fixedKeys = (resource: string, set: ReadonlyArray<string>): Rejection | undefined => {
+const checkDynamicKeys = (resource: string, set: ReadonlyArray<string>): Rejection | undefined => {
   const keysWhere = (is: (definition: ConfigDefinition | undefined) => boolean) =>
     set.filter((name) => is(BROKER_CONFIGS.get(name))).join(", ")
   const fixed = keysWhere((definition) => definition?.mutability === "read-only")
@@ -205,16 +210,16 @@ const fixedKeys = (resource: string, set: ReadonlyArray<string>): Rejection | un
   if (own !== "" && resource === "") {
     return invalidRequest(`Cannot update these configs at default cluster level, broker id must be specified: [${own}]`)
   }
-  const secret = keysWhere((definition) => definition?.type === "password")
-  return secret === ""
+  const passwordKeys = keysWhere((definition) => definition?.type === "password")
+  return passwordKeys === ""
     ? undefined
     : invalidRequest(
-        `These security configs can be dynamically updated only per-listener using the listener prefix: [${secret}]`
+        `These security configs can be dynamically updated only per-listener using the listener prefix: [${passwordKeys}]`
       )
 }
 
 /** Rejects security settings that would have no effect. */
-const ineffectiveKeys = (
+const checkIneffectiveKeys = (
   values: ReadonlyMap<string, string>,
   set: ReadonlyArray<string>,
   protocols: string | undefined
@@ -241,7 +246,7 @@ const brokerValuesProblem = (
   return undefined
 }
 
-const tooLong = (values: ReadonlyMap<string, string>): Rejection | undefined => {
+const checkLengths = (values: ReadonlyMap<string, string>): Rejection | undefined => {
   for (const [name, text] of values) {
     if (name === "" || name.length > KEY_LENGTH_MAX) {
       return invalidRequest(`A config key must have 1 to ${KEY_LENGTH_MAX} characters: ${displayText(name)}`)

@@ -40,16 +40,16 @@ const SETTINGS: ReadonlyMap<string, (broker: BrokerConfig) => Settings> = new Ma
 
 /** Fills in the unspecified settings if the request is for a coordinator topic. */
 export const withCoordinatorSettings = (request: TopicRequest, broker: BrokerConfig): TopicRequest => {
-  const own = SETTINGS.get(request.name)?.(broker)
-  if (own === undefined) return request
-  const named = new Set(request.configs.map(({ name }) => name))
-  const configs = [...request.configs, ...own.configs.filter(({ name }) => !named.has(name))]
+  const defaults = SETTINGS.get(request.name)?.(broker)
+  if (defaults === undefined) return request
+  const specified = new Set(request.configs.map(({ name }) => name))
+  const configs = [...request.configs, ...defaults.configs.filter(({ name }) => !specified.has(name))]
   if (request.assignments.length > 0) return { ...request, configs }
   const { numPartitions, replicationFactor } = request
   return {
     ...request,
-    numPartitions: numPartitions === -1 ? own.numPartitions : numPartitions,
-    replicationFactor: replicationFactor === -1 ? own.replicationFactor : replicationFactor,
+    numPartitions: numPartitions === -1 ? defaults.numPartitions : numPartitions,
+    replicationFactor: replicationFactor === -1 ? defaults.replicationFactor : replicationFactor,
     allowFewerReplicas: request.allowFewerReplicas ?? replicationFactor === -1,
     configs
   }

@@ -92,20 +92,22 @@ export interface TopicRequest {
 export const decideCreateTopic = (requested: TopicRequest, context: DecisionContext): Decision<CreateTopic> => {
   const { image } = context
   const request = withCoordinatorSettings(requested, context.broker)
-  const named = checkName(request.name, image)
-  if (Result.isFailure(named)) return Result.fail(named.failure)
+  const nameCheck = checkName(request.name, image)
+  if (Result.isFailure(nameCheck)) return Result.fail(nameCheck.failure)
   const configs = decideConfigs(request.configs, context.broker)
   if (Result.isFailure(configs)) return Result.fail(configs.failure)
   const partitions =
     request.assignments.length > 0 ? assignedPartitions(request, image) : placedPartitions(request, context)
-  return Result.map(partitions, (made) => ({
+  return Result.map(partitions, (newPartitions) => ({
     _tag: "CreateTopic",
     name: request.name,
     topicId: request.topicId,
     internal: isInternalTopic(request.name),
-    partitions: made,
+    partitions: newPartitions,
     configs: [
-      ...(request.allowFewerReplicas === true ? withReachableMinInSync(configs.success, made) : configs.success)
+      ...(request.allowFewerReplicas === true
+        ? withReachableMinInSync(configs.success, newPartitions)
+        : configs.success)
     ]
   }))
 }
@@ -168,12 +170,13 @@ const placedPartitions = (request: TopicRequest, context: DecisionContext): Deci
   }
   const count = numPartitions === -1 ? context.broker.integer("num.partitions") : numPartitions
   const factor = replicationFactor === -1 ? context.broker.integer("default.replication.factor") : replicationFactor
-  const possible = request.allowFewerReplicas === true ? Math.min(factor, placeable(context.image).length) : factor
+  const possible =
+    request.allowFewerReplicas === true ? Math.min(factor, placeableBrokers(context.image).length) : factor
   return placeNew(context, count, possible, context.start)
 }
 
 /** Returns the brokers that may receive new replicas. */
-const placeable = (image: MetadataImage): ReadonlyArray<BrokerImage> =>
+const placeableBrokers = (image: MetadataImage): ReadonlyArray<BrokerImage> =>
   [...image.brokers.values()].filter(({ nodeId }) => !isLeaving(image, nodeId))
 
 const placeNew = (
@@ -185,12 +188,12 @@ const placeNew = (
   if (count > NEW_PARTITIONS_MAX) {
     return reject(ErrorCode.POLICY_VIOLATION, "Excessively large number of partitions per request.")
   }
-  const brokers = placeable(context.image)
-  const cannot = (why: string) =>
+  const brokers = placeableBrokers(context.image)
+  const cannotPlace = (why: string) =>
     reject(ErrorCode.INVALID_REPLICATION_FACTOR, `Unable to replicate the partition ${factor} time(s): ${why}`)
-  if (brokers.every(({ fenced }) => fenced)) return cannot("All brokers are currently fenced.")
+  if (brokers.every(({ fenced }) => fenced)) return cannotPlace("All brokers are currently fenced.")
   if (factor > brokers.length) {
-    return cannot(
+    return cannotPlace(
       `The target replication factor of ${factor} cannot be reached because only ${brokers.length} broker(s) are registered.`
     )
   }
@@ -242,31 +245,32 @@ const checkAssignments = (
   factor: number | undefined,
   image: MetadataImage
 ): Decision<ReadonlyArray<NewPartition>> => {
-  const bad = (message: string) => reject(ErrorCode.INVALID_REPLICA_ASSIGNMENT, message)
-  const made: Array<NewPartition> = []
+  const invalid = (message: string) => reject(ErrorCode.INVALID_REPLICA_ASSIGNMENT, message)
+  const newPartitions: Array<NewPartition> = []
   if (assignments.length > NEW_PARTITIONS_MAX) {
     return reject(ErrorCode.POLICY_VIOLATION, "Excessively large number of partitions per request.")
   }
   for (const replicas of assignments) {
-    if (replicas.length === 0) return bad("The manual partition assignment includes an empty replica list.")
-    const twice = replicas.find((node, i) => replicas.indexOf(node) !== i)
-    if (twice !== undefined) return bad(`The manual partition assignment includes the broker ${twice} more than once.`)
+    if (replicas.length === 0) return invalid("The manual partition assignment includes an empty replica list.")
+    const duplicate = replicas.find((node, i) => replicas.indexOf(node) !== i)
+    if (duplicate !== undefined)
+      return invalid(`The manual partition assignment includes the broker ${duplicate} more than once.`)
     const unknown = replicas.find((node) => !image.brokers.has(node))
     if (unknown !== undefined) {
-      return bad(`The manual partition assignment includes broker ${unknown}, but no such broker is registered.`)
+      return invalid(`The manual partition assignment includes broker ${unknown}, but no such broker is registered.`)
     }
     const expected = factor ?? assignments[0]!.length
     if (replicas.length !== expected) {
-      return bad(
+      return invalid(
         `The manual partition assignment includes a partition with ${replicas.length} replica(s), but this is not ` +
           `consistent with previous partitions, which have ${expected} replica(s).`
       )
     }
     const isr = replicas.filter((node) => image.brokers.get(node)?.fenced === false)
-    if (isr.length === 0) return bad("All brokers specified in the manual partition assignment are fenced.")
-    made.push({ replicas, isr, leader: isr[0]! })
+    if (isr.length === 0) return invalid("All brokers specified in the manual partition assignment are fenced.")
+    newPartitions.push({ replicas, isr, leader: isr[0]! })
   }
-  return Result.succeed(made)
+  return Result.succeed(newPartitions)
 }
 
 // --- partitions
@@ -307,11 +311,16 @@ export const decideCreatePartitions = (
     )
   }
   const factor = topic.partitions[0]!.replicas.length
-  const made =
+  const newPartitions =
     assignments === null
       ? placeNew(context, added, factor, context.start)
       : checkAssignments(assignments, factor, context.image)
-  return Result.map(made, (partitions) => ({ _tag: "CreatePartitions", topicId: topic.topicId, from, partitions }))
+  return Result.map(newPartitions, (partitions) => ({
+    _tag: "CreatePartitions",
+    topicId: topic.topicId,
+    from,
+    partitions
+  }))
 }
 
 const OPS_PER_COMMAND_MAX = 10_000
@@ -326,8 +335,8 @@ export const decideElectionsAfterRestart = (image: MetadataImage, nodeId: number
   const ops: Array<PartitionOp> = []
   for (const topic of image.topics()) {
     for (const partition of topic.partitions) {
-      const alone = partition.replicas.length === 1 && partition.replicas[0] === nodeId
-      if (!alone || partition.electedAt > registeredAt) continue
+      const isOnlyReplica = partition.replicas.length === 1 && partition.replicas[0] === nodeId
+      if (!isOnlyReplica || partition.electedAt > registeredAt) continue
       ops.push({
         topicId: topic.topicId,
         partition: partition.partition,

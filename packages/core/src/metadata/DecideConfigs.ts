@@ -37,8 +37,8 @@ export const decideAlterConfigs = (
   image: MetadataImage,
   broker: BrokerConfig
 ): Decision<AlterConfigs> => {
-  const standing = requestedMembership(request)
-  if (standing !== undefined) return decideMembership(image, Number(request.resourceName), standing)
+  const membership = requestedMembership(request)
+  if (membership !== undefined) return decideMembership(image, Number(request.resourceName), membership)
   const problem = keysProblem(request.changes)
   if (problem !== undefined) return Result.fail(problem)
   return Result.flatMap(targetOf(request, image, broker), (target) =>
@@ -58,14 +58,14 @@ const requestedMembership = ({ resourceType, resourceName, changes }: ConfigsReq
 
 /** Validates an operator's membership request. Only the controller may mark a node as gone. */
 const decideMembership = (image: MetadataImage, node: number, wanted: string): Decision<AlterConfigs> => {
-  const standing = DESIRED_MEMBERSHIPS.find((known) => known === wanted)
-  if (standing === undefined || standing === "gone") {
+  const membership = DESIRED_MEMBERSHIPS.find((known) => known === wanted)
+  if (membership === undefined || membership === "gone") {
     return reject(
       ErrorCode.INVALID_REQUEST,
       `A node's membership must be member, voter, observer or leaving, but is ${wanted}.`
     )
   }
-  if (standing === "leaving") {
+  if (membership === "leaving") {
     if (!image.brokers.has(node)) {
       return reject(ErrorCode.BROKER_ID_NOT_REGISTERED, `Node ${node} is not a member of this cluster.`)
     }
@@ -74,7 +74,7 @@ const decideMembership = (image: MetadataImage, node: number, wanted: string): D
       return reject(ErrorCode.INVALID_REQUEST, `Node ${node} cannot leave, because no other live node would remain.`)
     }
   }
-  return Result.succeed(membershipCommand(node, standing))
+  return Result.succeed(membershipCommand(node, membership))
 }
 
 export const decideReplaceConfigs = (
@@ -85,8 +85,8 @@ export const decideReplaceConfigs = (
   const problem = keysProblem(request.values)
   if (problem !== undefined) return Result.fail(problem)
   return Result.flatMap(targetOf(request, image, broker), (target) => {
-    const named = new Set(request.values.map(({ name }) => name))
-    const removed = [...target.overrides.keys()].filter((name) => !named.has(name))
+    const listed = new Set(request.values.map(({ name }) => name))
+    const removed = [...target.overrides.keys()].filter((name) => !listed.has(name))
     const changes: Array<ConfigChange> = removed.map((name) => ({ name, op: ConfigOp.DELETE, value: null }))
     for (const { name, value } of request.values) {
       if (value === null) return Result.fail(nullValue(name))
@@ -143,11 +143,11 @@ const resolveChanges = (
     else if (value === null) return Result.fail(nullValue(name))
     else known.push({ name, op, value })
   }
-  const definite: Array<ConfigChange> = []
+  const resolved: Array<ConfigChange> = []
   for (const change of known) {
     const { name, op } = change
     if (op === ConfigOp.DELETE || op === ConfigOp.SET) {
-      definite.push(change)
+      resolved.push(change)
       continue
     }
     if (!target.isList(name)) {
@@ -156,11 +156,11 @@ const resolveChanges = (
         target.noList(displayText(name), op === ConfigOp.APPEND ? "APPEND" : "SUBTRACT")
       )
     }
-    if (target.overrides.has(name)) definite.push(change)
+    if (target.overrides.has(name)) resolved.push(change)
     else {
       const outcome = changedConfigs(target.overrides, [change], target.inherited).get(name) ?? ""
-      definite.push({ name, op: ConfigOp.SET, value: outcome })
+      resolved.push({ name, op: ConfigOp.SET, value: outcome })
     }
   }
-  return Result.succeed(definite)
+  return Result.succeed(resolved)
 }

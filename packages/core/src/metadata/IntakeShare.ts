@@ -9,7 +9,7 @@ import type { MetadataImage } from "./MetadataImage.ts"
 
 type Senders = ReadonlyMap<number, ReadonlySet<number>>
 
-const known = new WeakMap<MetadataImage, Senders>()
+const sendersCache = new WeakMap<MetadataImage, Senders>()
 
 /** Returns, for each node, the leaders of the replicas being added to it. */
 const sendersOf = (image: MetadataImage): Senders => {
@@ -20,15 +20,15 @@ const sendersOf = (image: MetadataImage): Senders => {
       for (const node of adding) senders.set(node, (senders.get(node) ?? new Set<number>()).add(leader))
     }
   }
-  known.set(image, senders)
+  sendersCache.set(image, senders)
   return senders
 }
 
 /** Returns one leader's share in bytes per second, or undefined if there is no limit. */
 export const intakeShare = (image: MetadataImage, node: number): number | undefined => {
-  const setFor = (name: string) => image.brokerConfigs.get(name)?.get(FOLLOWER_THROTTLED_RATE.name)
-  const rate = rateOf(setFor(String(node)) ?? setFor(""))
+  const rateSetFor = (name: string) => image.brokerConfigs.get(name)?.get(FOLLOWER_THROTTLED_RATE.name)
+  const rate = rateOf(rateSetFor(String(node)) ?? rateSetFor(""))
   if (rate === undefined) return undefined
-  const senders = known.get(image) ?? sendersOf(image)
+  const senders = sendersCache.get(image) ?? sendersOf(image)
   return rate / (senders.get(node)?.size ?? 1)
 }

@@ -12,13 +12,13 @@ import type { EndpointImage, MetadataImage } from "./MetadataImage.ts"
 const LISTENER = "chronik-commands"
 
 /** A command, or a new field of a command. `JointQuorum` stands for `PartitionOp.pending`. */
-type Gated = SecurityCommand["_tag"] | "JointQuorum" | "ResetPartition"
+type GatedCommand = SecurityCommand["_tag"] | "JointQuorum" | "ResetPartition"
 
 /**
  * The level that each command requires. Each release that adds commands raises the level. The first release advertises
  * none.
  */
-const LEVEL_OF: Readonly<Record<Gated, number>> = {
+const LEVEL_OF: Readonly<Record<GatedCommand, number>> = {
   CreateAcls: 1,
   DeleteAcls: 1,
   AlterScramCredentials: 1,
@@ -36,7 +36,10 @@ export const KNOWN_COMMANDS: EndpointImage = {
 }
 
 /** Returns the sorted ids of the nodes that do not support the command, and would stop if it were proposed. */
-export const nodesWithout = (image: MetadataImage, { _tag }: { readonly _tag: Gated }): ReadonlyArray<number> =>
+export const nodesWithoutSupport = (
+  image: MetadataImage,
+  { _tag }: { readonly _tag: GatedCommand }
+): ReadonlyArray<number> =>
   [...image.brokers.values()]
     .filter(({ endpoints }) => {
       const known = endpoints.find(({ listener }) => listener === LISTENER)

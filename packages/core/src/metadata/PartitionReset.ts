@@ -10,7 +10,7 @@ import type { ReplicaId } from "../replication/AppendRequest.ts"
 import type { ResetPartition } from "./Command.ts"
 import { type Decision, reject } from "./Decide.ts"
 import { isLeaving } from "./DesiredMembership.ts"
-import { nodesWithout } from "./KnownCommands.ts"
+import { nodesWithoutSupport } from "./KnownCommands.ts"
 import { EMPTY_DELTA } from "./MetadataDelta.ts"
 import type { MetadataImage, PartitionImage, TopicImage } from "./MetadataImage.ts"
 import { APPLIED, type Outcome, rejected } from "./Outcome.ts"
@@ -52,9 +52,9 @@ const ELECTION_HINT =
   ' If "cluster status" reports replica-failed for it, repair it first (docs/failures.md, "A damaged replica"). To elect a replica that has not failed, set unclean.leader.election.enable=true.'
 
 /** Returns the reason why the partition must not be reset, if a replica may still have records. */
-const obstacle = (image: MetadataImage, partition: PartitionImage): string | undefined => {
-  const awaited = learners(partition).filter((learner) => !isLive(image.brokers, learner))
-  const holder = [...countedReplicas(partition), ...awaited].find((replica) => !isLost(image, replica))
+const resetObstacle = (image: MetadataImage, partition: PartitionImage): string | undefined => {
+  const downLearners = learners(partition).filter((learner) => !isLive(image.brokers, learner))
+  const holder = [...countedReplicas(partition), ...downLearners].find((replica) => !isLost(image, replica))
   if (holder === undefined) return undefined
   const { node } = holder
   if (!isLive(image.brokers, holder)) {
@@ -65,7 +65,7 @@ const obstacle = (image: MetadataImage, partition: PartitionImage): string | und
 }
 
 /** Returns the reassignment target if there is one, or else the current replicas. */
-const wantedOf = ({ replicas, target }: PartitionImage): ReadonlyArray<number> =>
+const wantedNodesOf = ({ replicas, target }: PartitionImage): ReadonlyArray<number> =>
   target.length > 0 ? target : replicas
 
 export const decideReset = (
@@ -73,15 +73,15 @@ export const decideReset = (
   topic: TopicImage,
   partition: PartitionImage
 ): Decision<ResetPlan> => {
-  const problem = obstacle(image, partition)
+  const problem = resetObstacle(image, partition)
   if (problem !== undefined) return reject(ErrorCode.ELECTION_NOT_NEEDED, problem)
   // All nodes must support the command, except a node that is down and being removed: its removal cannot finish until
   // this partition is reset.
-  const old = nodesWithout(image, { _tag: "ResetPartition" }).filter((node) => !isRemoved(image, node))
-  if (old.length > 0) {
+  const outdatedNodes = nodesWithoutSupport(image, { _tag: "ResetPartition" }).filter((node) => !isRemoved(image, node))
+  if (outdatedNodes.length > 0) {
     return reject(
       ErrorCode.UNSUPPORTED_VERSION,
-      `These nodes do not support resetting a partition and must be upgraded first: ${old}.`
+      `These nodes do not support resetting a partition and must be upgraded first: ${outdatedNodes}.`
     )
   }
   const usable = image
@@ -90,7 +90,7 @@ export const decideReset = (
     .filter((node) => !isLeaving(image, node) && !isUnhealthy(image.brokers, node))
   const learner = survivingLearner(image, partition)?.node
   const node =
-    learner ?? wantedOf(partition).find((one) => usable.includes(one)) ?? usable[partition.logId % usable.length]
+    learner ?? wantedNodesOf(partition).find((one) => usable.includes(one)) ?? usable[partition.logId % usable.length]
   if (node === undefined) {
     return reject(
       ErrorCode.ELIGIBLE_LEADERS_NOT_AVAILABLE,
@@ -124,13 +124,13 @@ export const resetPartition = (image: MetadataImage, command: ResetPartition, en
   if (topic === undefined || before === undefined) {
     return rejected(ErrorCode.UNKNOWN_TOPIC_OR_PARTITION, "The topic has been deleted.")
   }
-  const problem = obstacle(image, before)
+  const problem = resetObstacle(image, before)
   if (problem !== undefined) return rejected(ErrorCode.ELECTION_NOT_NEEDED, problem)
   const learner = survivingLearner(image, before)?.node ?? node
   if (before.configVersion !== command.expectedConfigVersion || learner !== node || !isLive(image.brokers, command)) {
     return rejected(ErrorCode.ELIGIBLE_LEADERS_NOT_AVAILABLE, "The partition or its nodes have changed. Try again.")
   }
-  const wanted = wantedOf(before)
+  const wanted = wantedNodesOf(before)
   const isComplete = wanted.length === 1 && wanted[0] === node
   const after: PartitionImage = {
     ...before,

@@ -9,7 +9,7 @@ import { isSameStart } from "./Incarnation.ts"
 import { EMPTY_DELTA } from "./MetadataDelta.ts"
 import type { MetadataImage } from "./MetadataImage.ts"
 import { APPLIED, type Outcome, rejected } from "./Outcome.ts"
-import { movedDirectories, replicasOn, withoutInSync } from "./ReplayPartitions.ts"
+import { applyNewDirectory, replicasOn, withoutInSync } from "./ReplayPartitions.ts"
 
 /**
  * Registers a node, which also unfences it. After a restart, the controller holds new elections for the partitions that
@@ -17,21 +17,23 @@ import { movedDirectories, replicasOn, withoutInSync } from "./ReplayPartitions.
  */
 export const registerNode = (image: MetadataImage, command: RegisterNode, endOffset: number): Outcome => {
   const { nodeId, incarnation, directoryId, endpoints, rack } = command
-  const known = image.brokers.get(nodeId)
-  const isOlder = known !== undefined && known.incarnation > incarnation
+  const registered = image.brokers.get(nodeId)
+  const isOlder = registered !== undefined && registered.incarnation > incarnation
   if (
     isOlder ||
-    (known !== undefined && known.incarnation !== incarnation && isSameStart(known.incarnation, incarnation))
+    (registered !== undefined &&
+      registered.incarnation !== incarnation &&
+      isSameStart(registered.incarnation, incarnation))
   ) {
     // Reject an older incarnation (process run), or a restored copy of the disk (rules 18 and 20).
     return rejected(
       ErrorCode.DUPLICATE_BROKER_REGISTRATION,
-      `Node ${nodeId} has registered with incarnation ${known.incarnation}, and ${incarnation} is not newer: ` +
+      `Node ${nodeId} has registered with incarnation ${registered.incarnation}, and ${incarnation} is not newer: ` +
         "another process runs under this id, or an old copy of its disk was restored, which must be formatted."
     )
   }
-  const again = known !== undefined && known.incarnation === incarnation
-  if (again && known.directoryId !== directoryId) {
+  const isRepeated = registered !== undefined && registered.incarnation === incarnation
+  if (isRepeated && registered.directoryId !== directoryId) {
     // Rule 20: an incarnation is one start of one directory, so these are two different processes.
     return rejected(
       ErrorCode.DUPLICATE_BROKER_REGISTRATION,
@@ -39,35 +41,35 @@ export const registerNode = (image: MetadataImage, command: RegisterNode, endOff
     )
   }
   // A repeated registration comes from the same process, so its elections since the first registration stay valid.
-  const registeredAt = again ? known.registeredAt : endOffset
+  const registeredAt = isRepeated ? registered.registeredAt : endOffset
   const brokers = new Map(image.brokers)
   brokers.set(nodeId, { nodeId, incarnation, directoryId, endpoints, rack, fenced: false, registeredAt })
-  const moved =
-    known?.directoryId === directoryId
+  const partitionChanges =
+    registered?.directoryId === directoryId
       ? { fields: {}, partitionsChanged: [] }
-      : movedDirectories(image, nodeId, directoryId)
+      : applyNewDirectory(image, nodeId, directoryId)
   return {
-    fields: { ...moved.fields, brokers },
-    delta: { ...EMPTY_DELTA, brokersChanged: true, partitionsChanged: moved.partitionsChanged },
+    fields: { ...partitionChanges.fields, brokers },
+    delta: { ...EMPTY_DELTA, brokersChanged: true, partitionsChanged: partitionChanges.partitionsChanged },
     result: APPLIED
   }
 }
 
 export const fenceNode = (image: MetadataImage, command: FenceNode): Outcome => {
-  const known = image.brokers.get(command.nodeId)
-  if (known === undefined || known.incarnation !== command.incarnation) {
+  const registered = image.brokers.get(command.nodeId)
+  if (registered === undefined || registered.incarnation !== command.incarnation) {
     return rejected(
       ErrorCode.STALE_BROKER_EPOCH,
       `Node ${command.nodeId} is not registered with incarnation ${command.incarnation}.`
     )
   }
-  if (known.fenced === command.fenced) return { fields: {}, delta: EMPTY_DELTA, result: APPLIED }
+  if (registered.fenced === command.fenced) return { fields: {}, delta: EMPTY_DELTA, result: APPLIED }
   const brokers = new Map(image.brokers)
-  brokers.set(command.nodeId, { ...known, fenced: command.fenced })
-  const moved = command.fenced ? withoutInSync(image, command.nodeId) : { fields: {}, partitionsChanged: [] }
+  brokers.set(command.nodeId, { ...registered, fenced: command.fenced })
+  const partitionChanges = command.fenced ? withoutInSync(image, command.nodeId) : { fields: {}, partitionsChanged: [] }
   return {
-    fields: { ...moved.fields, brokers },
-    delta: { ...EMPTY_DELTA, brokersChanged: true, partitionsChanged: moved.partitionsChanged },
+    fields: { ...partitionChanges.fields, brokers },
+    delta: { ...EMPTY_DELTA, brokersChanged: true, partitionsChanged: partitionChanges.partitionsChanged },
     result: APPLIED
   }
 }
@@ -81,9 +83,12 @@ export const unregisterNode = (image: MetadataImage, nodeId: number): Outcome =>
   if (!image.brokers.has(nodeId)) {
     return rejected(ErrorCode.BROKER_ID_NOT_REGISTERED, `Node ${nodeId} is not registered.`)
   }
-  const held = replicasOn(image, nodeId)
-  if (held > 0) {
-    return rejected(ErrorCode.INVALID_REQUEST, `Node ${nodeId} still holds ${held} replica(s): move them away first.`)
+  const replicaCount = replicasOn(image, nodeId)
+  if (replicaCount > 0) {
+    return rejected(
+      ErrorCode.INVALID_REQUEST,
+      `Node ${nodeId} still holds ${replicaCount} replica(s): move them away first.`
+    )
   }
   const brokers = new Map(image.brokers)
   brokers.delete(nodeId)

@@ -7,8 +7,8 @@
  * |---|---|
  * | 13, 19 an election needs the current epoch and a counted replica that is up, on its own disk | `electionApplies` |
  * | 17 one counted replica changes at a time, never the leader, and never with an election | `replicasApply` |
- * | 18 a counted replica keeps its directory; a learner follows its node | `directoriesAfter`, `movedDirectories` |
- * | 30 in-sync sets contain only counted replicas that are not fenced | `withinCounted`, `withoutInSync` |
+ * | 18 a counted replica keeps its directory; a learner follows its node | `directoriesAfter`, `applyNewDirectory` |
+ * | 30 in-sync sets contain only counted replicas that are not fenced | `withEligibleIsr`, `withoutInSync` |
  *
  * Only the controller knows whether a majority took part in an election and whether the leader confirmed the replica
  * set, so neither is checked here.
@@ -125,11 +125,11 @@ const replicasApply = (op: PartitionOp, partition: PartitionImage): boolean => {
   if (gained.length + lost.length > 1 || op.election !== null || partition.leader === -1) return false
   // Rule 17: the current leader cannot be removed.
   if (lost.includes(partition.leader)) return false
-  return gained.every((node) => countable(op, partition, node))
+  return gained.every((node) => mayBeCounted(op, partition, node))
 }
 
 /** Returns whether a node may become a counted replica. It must be a learner, on the disk that caught up (rule 18). */
-const countable = (op: PartitionOp, partition: PartitionImage, node: number): boolean => {
+const mayBeCounted = (op: PartitionOp, partition: PartitionImage, node: number): boolean => {
   if (!partition.adding.includes(node)) return false
   const directory = partition.directories[partition.replicas.indexOf(node)]
   return op.countedDirectory == null || op.countedDirectory === directory
@@ -161,9 +161,9 @@ const changedPartition = (
   const adding = op.adding ?? partition.adding
   const counted = countedOf(replicas, adding)
   const before = countedOf(partition.replicas, partition.adding)
-  const flipped = [...counted, ...before].find((node) => counted.includes(node) !== before.includes(node))
-  const sameCounted = flipped === undefined
-  const move = reassignmentAfter(partition, op, flipped)
+  const changedNode = [...counted, ...before].find((node) => counted.includes(node) !== before.includes(node))
+  const sameCounted = changedNode === undefined
+  const move = reassignmentAfter(partition, op, changedNode)
   // A change of `pending` (the announced next replica change) raises the version, so that the leader must confirm again
   // under the new quorum.
   const samePending = (move?.pending ?? NO_NODE) === pendingOf(partition)
@@ -190,7 +190,7 @@ const changedPartition = (
           electedAt: endOffset
         })
   }
-  const changed = withinCounted(next, brokers)
+  const changed = withEligibleIsr(next, brokers)
   assert(changed.directories.length === replicas.length, "each replica must have a directory")
   assert(changed.leader === -1 || counted.includes(changed.leader), "a leader must be a counted replica")
   assert(changed.leaderEpoch >= partition.leaderEpoch, "a leader epoch must not decrease")
@@ -212,14 +212,14 @@ const directoriesAfter = (
   })
 
 /** Restricts the in-sync set to counted replicas whose node is up and has the disk that holds the replica. */
-const withinCounted = (partition: PartitionImage, brokers: Brokers): PartitionImage => {
-  const may = countedReplicas(partition).filter((replica) => mayBeInSync(brokers, replica))
-  return { ...partition, isr: partition.isr.filter((node) => may.some((replica) => replica.node === node)) }
+const withEligibleIsr = (partition: PartitionImage, brokers: Brokers): PartitionImage => {
+  const eligible = countedReplicas(partition).filter((replica) => mayBeInSync(brokers, replica))
+  return { ...partition, isr: partition.isr.filter((node) => eligible.some((replica) => replica.node === node)) }
 }
 
 // --- effects of a node change
 
-interface PartitionsMoved {
+interface PartitionChanges {
   readonly fields: Partial<MetadataFields>
   readonly partitionsChanged: MetadataDelta["partitionsChanged"]
 }
@@ -228,7 +228,7 @@ interface PartitionsMoved {
 const changePartitions = (
   image: MetadataImage,
   change: (partition: PartitionImage) => PartitionImage | undefined
-): PartitionsMoved => {
+): PartitionChanges => {
   const touched = new Map<string, ReadonlyArray<PartitionImage>>()
   for (const { topicId, partitions } of image.topics()) {
     const after = partitions.map((partition) => change(partition) ?? partition)
@@ -253,7 +253,7 @@ const without = (nodes: ReadonlyArray<number>, gone: number): ReadonlyArray<numb
   nodes.filter((node) => node !== gone).slice()
 
 /** Removes a fenced or departed node from all in-sync sets (rule 30). */
-export const withoutInSync = (image: MetadataImage, node: number): PartitionsMoved =>
+export const withoutInSync = (image: MetadataImage, node: number): PartitionChanges =>
   changePartitions(image, (partition) =>
     partition.isr.includes(node) ? { ...partition, isr: without(partition.isr, node) } : undefined
   )
@@ -263,7 +263,7 @@ export const withoutInSync = (image: MetadataImage, node: number): PartitionsMov
  * scratch. A counted replica keeps its old directory, so after a disk wipe it stays lost until it is removed (rule 18).
  * A replica whose directory was never known has no data yet, and adopts this directory.
  */
-export const movedDirectories = (image: MetadataImage, node: number, directoryId: string): PartitionsMoved =>
+export const applyNewDirectory = (image: MetadataImage, node: number, directoryId: string): PartitionChanges =>
   changePartitions(image, (partition) => {
     const at = partition.replicas.indexOf(node)
     if (at < 0 || partition.directories[at] === directoryId) return undefined

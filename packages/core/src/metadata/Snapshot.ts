@@ -34,8 +34,8 @@ const VERSION_WITHOUT_SECURITY = 3
 
 export const encodeSnapshot = (image: MetadataImage): Uint8Array => {
   const { acls, scramUsers, delegationTokens } = image
-  const open = HashMap.isEmpty(acls) && HashMap.isEmpty(scramUsers) && HashMap.isEmpty(delegationTokens)
-  return pack(open ? rowOf(image, VERSION_WITHOUT_SECURITY) : [...rowOf(image, VERSION), ...securityOf(image)])
+  const hasNoSecurity = HashMap.isEmpty(acls) && HashMap.isEmpty(scramUsers) && HashMap.isEmpty(delegationTokens)
+  return pack(hasNoSecurity ? rowOf(image, VERSION_WITHOUT_SECURITY) : [...rowOf(image, VERSION), ...securityOf(image)])
 }
 
 const rowOf = (image: MetadataImage, version: number): ReadonlyArray<unknown> => [
@@ -151,10 +151,10 @@ export const decodeSnapshot = (bytes: Uint8Array): MetadataImage => {
   const groupConfigs = later ? row.array(configsOf) : []
   const clientMetrics = later ? row.array(configsOf) : []
   const clientQuotas = later ? row.array(quotaOf) : []
-  const secured = version >= 4
-  const acls = secured ? row.array(aclOf) : []
-  const scramUsers = secured ? row.array(scramUserOf) : []
-  const tokens = secured ? row.array(tokenOf) : []
+  const hasSecurity = version >= 4
+  const acls = hasSecurity ? row.array(aclOf) : []
+  const scramUsers = hasSecurity ? row.array(scramUserOf) : []
+  const tokens = hasSecurity ? row.array(tokenOf) : []
   return new MetadataImage({
     ...empty.fields,
     offset,

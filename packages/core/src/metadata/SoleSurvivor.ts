@@ -79,12 +79,12 @@ export const soleSurvivorImage = (
   const topics = [...image.topics()].map((topic) => ({
     ...topic,
     configs: withWantedReplicas(topic),
-    partitions: topic.partitions.map((partitionImage) => placedOn(partitionImage, self, offset))
+    partitions: topic.partitions.map((partitionImage) => withOnlyReplica(partitionImage, self, offset))
   }))
   const broker = image.brokers.get(self.node)
   // Reset the incarnation number, which is based on the directory's start count. The directory may be an old copy with
   // a lower count than the old cluster had seen.
-  const own = broker && { ...broker, directoryId: self.directoryId, incarnation: 0, fenced: false }
+  const survivor = broker && { ...broker, directoryId: self.directoryId, incarnation: 0, fenced: false }
   const configs = new Map(image.brokerConfigs.get(String(self.node))).set(MEMBERSHIP_CONFIG, "voter")
   return image.with({
     offset,
@@ -92,7 +92,7 @@ export const soleSurvivorImage = (
     nextProducerId: image.nextProducerId + PRODUCER_ID_GAP,
     topicsByName: HashMap.fromIterable(topics.map((topic) => [topic.name, topic])),
     topicsById: HashMap.fromIterable(topics.map((topic) => [topic.topicId, topic])),
-    brokers: new Map(own === undefined ? [] : [[self.node, own]]),
+    brokers: new Map(survivor === undefined ? [] : [[self.node, survivor]]),
     brokerConfigs: new Map(image.brokerConfigs).set(String(self.node), configs)
   })
 }
@@ -110,7 +110,7 @@ const withWantedReplicas = (topic: TopicImage): TopicImage["configs"] => {
   return isKnown ? topic.configs : new Map(topic.configs).set(REPLICAS_CONFIG, String(count))
 }
 
-const placedOn = (
+const withOnlyReplica = (
   partitionImage: PartitionImage,
   { node, directoryId }: ReplicaId,
   offset: number

@@ -23,7 +23,7 @@ export interface PlacedPartition {
  * The smallest difference between two nodes that justifies a move. With less, the move would only reverse the
  * imbalance.
  */
-const UNEVEN = 2
+const GAP_MIN = 2
 
 type Count = Map<number, number>
 
@@ -44,8 +44,8 @@ export const spread = (
     for (const place of topic) plan.resize(place, topic, factorOf(place.was))
   }
   // Repeat until stable, because a move in one topic may enable a move in another.
-  while (plan.eachTopic((topic) => plan.even(topic))) {}
-  while (plan.eachTopic((topic) => plan.shareLeads(topic))) {}
+  while (plan.eachTopic((topic) => plan.evenOut(topic))) {}
+  while (plan.eachTopic((topic) => plan.balanceLeaders(topic))) {}
   return [...plan.topics.values()]
     .flat()
     .filter(
@@ -54,34 +54,34 @@ export const spread = (
     .map(({ was, replicas }) => ({ topic: was.topic, partition: was.partition, replicas }))
 }
 
-interface Place {
+interface Placement {
   readonly was: PlacedPartition
   replicas: ReadonlyArray<number>
 }
 
 class Plan {
-  readonly topics = new Map<string, Array<Place>>()
+  readonly topics = new Map<string, Array<Placement>>()
   readonly #nodes: ReadonlyArray<number>
   readonly #racks: ReadonlyMap<number, string | null>
   /** The number of replicas per node, across all topics. */
-  readonly #held: Count = new Map()
-  readonly #led: Count = new Map()
+  readonly #replicaCounts: Count = new Map()
+  readonly #leaderCounts: Count = new Map()
 
   constructor(nodes: ReadonlyArray<SpreadNode>, partitions: ReadonlyArray<PlacedPartition>) {
     this.#nodes = nodes.map(({ node }) => node).sort((a, b) => a - b)
     this.#racks = new Map(nodes.map(({ node, rack }) => [node, rack]))
     for (const was of partitions) {
       const topic = this.topics.get(was.topic)
-      const place: Place = { was, replicas: was.replicas }
+      const place: Placement = { was, replicas: was.replicas }
       if (topic === undefined) this.topics.set(was.topic, [place])
       else topic.push(place)
-      for (const node of was.replicas) add(this.#held, node, 1)
-      add(this.#led, was.replicas[0]!, 1)
+      for (const node of was.replicas) add(this.#replicaCounts, node, 1)
+      add(this.#leaderCounts, was.replicas[0]!, 1)
     }
   }
 
   /** Runs `change` on every topic, and returns whether any topic changed. */
-  eachTopic(change: (topic: ReadonlyArray<Place>) => boolean): boolean {
+  eachTopic(change: (topic: ReadonlyArray<Placement>) => boolean): boolean {
     let changed = false
     for (const topic of this.topics.values()) changed = change(topic) || changed
     return changed
@@ -91,65 +91,67 @@ class Plan {
    * Changes a partition's replication factor. Adds replicas on the least loaded nodes and removes them from the most
    * loaded, keeping the preferred leader if possible.
    */
-  resize(place: Place, topic: ReadonlyArray<Place>, factor: number): void {
-    const held = heldOf(topic)
+  resize(place: Placement, topic: ReadonlyArray<Placement>, factor: number): void {
+    const topicCounts = replicaCountsOf(topic)
     while (place.replicas.length < factor) {
-      const free = this.#byLoad(held).filter((node) => !place.replicas.includes(node))
+      const free = this.#byLoad(topicCounts).filter((node) => !place.replicas.includes(node))
       const racks = new Set(place.replicas.map((node) => this.#rackOf(node)))
       const next = free.find((node) => !racks.has(this.#rackOf(node))) ?? free[0]
       if (next === undefined) return
       place.replicas = [...place.replicas, next]
-      this.#moved(held, undefined, next)
+      this.#recordMove(topicCounts, undefined, next)
     }
     while (place.replicas.length > Math.max(factor, 1)) {
       const followers = place.replicas.slice(1)
       // Remove a replica on a node that is down first, so that the remaining replicas form a quorum.
-      const away = place.replicas.findLast((node) => !this.#nodes.includes(node))
-      const gone = away ?? followers.reduce((a, b) => (this.#weight(held, b) > this.#weight(held, a) ? b : a))
-      if (gone === place.replicas[0]) {
-        add(this.#led, gone, -1)
-        add(this.#led, followers[0]!, 1)
+      const downNode = place.replicas.findLast((node) => !this.#nodes.includes(node))
+      const removed =
+        downNode ?? followers.reduce((a, b) => (this.#weight(topicCounts, b) > this.#weight(topicCounts, a) ? b : a))
+      if (removed === place.replicas[0]) {
+        add(this.#leaderCounts, removed, -1)
+        add(this.#leaderCounts, followers[0]!, 1)
       }
-      place.replicas = place.replicas.filter((node) => node !== gone)
-      this.#moved(held, gone, undefined)
+      place.replicas = place.replicas.filter((node) => node !== removed)
+      this.#recordMove(topicCounts, removed, undefined)
     }
   }
 
   /**
    * Moves replicas one by one from more loaded to less loaded nodes, until no move helps. Returns whether any moved.
    */
-  even(topic: ReadonlyArray<Place>): boolean {
-    const held = heldOf(topic)
+  evenOut(topic: ReadonlyArray<Placement>): boolean {
+    const topicCounts = replicaCountsOf(topic)
     let any = false
     for (let moved = true; moved; any ||= moved) {
       moved = false
-      const order = this.#byLoad(held)
+      const order = this.#byLoad(topicCounts)
       for (let high = order.length - 1; high > 0 && !moved; high--) {
-        for (let low = 0; low < high && !moved; low++) moved = this.#move(topic, held, order[high]!, order[low]!)
+        for (let low = 0; low < high && !moved; low++) moved = this.#move(topic, topicCounts, order[high]!, order[low]!)
       }
     }
     return any
   }
 
-  #move(topic: ReadonlyArray<Place>, held: Count, from: number, to: number): boolean {
-    const gap = count(held, from) - count(held, to)
-    const isWorth = gap >= UNEVEN || (gap === 1 && count(this.#held, from) - count(this.#held, to) >= UNEVEN)
+  #move(topic: ReadonlyArray<Placement>, topicCounts: Count, from: number, to: number): boolean {
+    const gap = count(topicCounts, from) - count(topicCounts, to)
+    const isWorth =
+      gap >= GAP_MIN || (gap === 1 && count(this.#replicaCounts, from) - count(this.#replicaCounts, to) >= GAP_MIN)
     if (!isWorth) return false
-    const fits = (place: Place) =>
+    const fits = (place: Placement) =>
       place.replicas.includes(from) && !place.replicas.includes(to) && this.#keepsRacks(place, from, to)
     // Prefer moving a follower, which clients do not notice.
     const place = topic.find((one) => one.replicas[0] !== from && fits(one)) ?? topic.find(fits)
     if (place === undefined) return false
     if (place.replicas[0] === from) {
-      add(this.#led, from, -1)
-      add(this.#led, to, 1)
+      add(this.#leaderCounts, from, -1)
+      add(this.#leaderCounts, to, 1)
     }
     place.replicas = place.replicas.map((node) => (node === from ? to : node))
-    this.#moved(held, from, to)
+    this.#recordMove(topicCounts, from, to)
     return true
   }
 
-  #keepsRacks({ replicas }: Place, from: number, to: number): boolean {
+  #keepsRacks({ replicas }: Placement, from: number, to: number): boolean {
     const racks = (of: ReadonlyArray<number>) => new Set(of.map((node) => this.#rackOf(node))).size
     return racks(replicas.map((node) => (node === from ? to : node))) >= racks(replicas)
   }
@@ -158,9 +160,9 @@ class Plan {
    * Reorders each partition's replicas so that nodes with the fewest leaderships lead. Returns whether anything
    * changed.
    */
-  shareLeads(topic: ReadonlyArray<Place>): boolean {
-    const led: Count = new Map()
-    for (const { replicas } of topic) add(led, replicas[0]!, 1)
+  balanceLeaders(topic: ReadonlyArray<Placement>): boolean {
+    const topicLeaderCounts: Count = new Map()
+    for (const { replicas } of topic) add(topicLeaderCounts, replicas[0]!, 1)
     let any = false
     for (let moved = true; moved; any ||= moved) {
       moved = false
@@ -169,12 +171,15 @@ class Plan {
         const next = place.replicas
           .filter((node) => this.#racks.has(node))
           .find((node) => {
-            const gap = count(led, first) - count(led, node)
-            return gap >= UNEVEN || (gap === 1 && count(this.#led, first) - count(this.#led, node) >= UNEVEN)
+            const gap = count(topicLeaderCounts, first) - count(topicLeaderCounts, node)
+            return (
+              gap >= GAP_MIN ||
+              (gap === 1 && count(this.#leaderCounts, first) - count(this.#leaderCounts, node) >= GAP_MIN)
+            )
           })
         if (next === undefined) continue
         place.replicas = [next, ...place.replicas.filter((node) => node !== next)]
-        for (const counts of [led, this.#led]) {
+        for (const counts of [topicLeaderCounts, this.#leaderCounts]) {
           add(counts, first, -1)
           add(counts, next, 1)
         }
@@ -184,20 +189,20 @@ class Plan {
     return any
   }
 
-  #moved(held: Count, from: number | undefined, to: number | undefined): void {
-    for (const counts of [held, this.#held]) {
+  #recordMove(topicCounts: Count, from: number | undefined, to: number | undefined): void {
+    for (const counts of [topicCounts, this.#replicaCounts]) {
       if (from !== undefined) add(counts, from, -1)
       if (to !== undefined) add(counts, to, 1)
     }
   }
 
   /** Sorts the nodes by their replica count for this topic, then by their total replica count, lowest first. */
-  #byLoad(held: Count): ReadonlyArray<number> {
-    return [...this.#nodes].sort((a, b) => this.#weight(held, a) - this.#weight(held, b) || a - b)
+  #byLoad(topicCounts: Count): ReadonlyArray<number> {
+    return [...this.#nodes].sort((a, b) => this.#weight(topicCounts, a) - this.#weight(topicCounts, b) || a - b)
   }
 
-  #weight(held: Count, node: number): number {
-    return count(held, node) * ALL_MAX + count(this.#held, node)
+  #weight(topicCounts: Count, node: number): number {
+    return count(topicCounts, node) * ALL_MAX + count(this.#replicaCounts, node)
   }
 
   #rackOf(node: number): string {
@@ -208,10 +213,10 @@ class Plan {
 /** An upper bound on the number of replicas on one node. */
 const ALL_MAX = 2 ** 26
 
-const heldOf = (topic: ReadonlyArray<Place>): Count => {
-  const held: Count = new Map()
-  for (const { replicas } of topic) for (const node of replicas) add(held, node, 1)
-  return held
+const replicaCountsOf = (topic: ReadonlyArray<Placement>): Count => {
+  const topicCounts: Count = new Map()
+  for (const { replicas } of topic) for (const node of replicas) add(topicCounts, node, 1)
+  return topicCounts
 }
 
 const count = (counts: Count, node: number): number => counts.get(node) ?? 0

@@ -78,8 +78,8 @@ export class AdminRequests {
   #send(submitted: Submitted): void {
     const { id, order } = submitted
     const leader = this.#ports.leader()
-    const again = leader === undefined ? RETRY_MS : "topicId" in order ? RESPONSE_MS : Number.POSITIVE_INFINITY
-    submitted.retryMs = this.#host.nowMs() + again
+    const retryAfterMs = leader === undefined ? RETRY_MS : "topicId" in order ? RESPONSE_MS : Number.POSITIVE_INFINITY
+    submitted.retryMs = this.#host.nowMs() + retryAfterMs
     if (leader === undefined) return
     submitted.attempts++
     if (this.#ports.leads()) this.execute(order, (errorCode) => this.onResponse(id, errorCode))

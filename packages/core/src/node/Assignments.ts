@@ -48,5 +48,5 @@ export const hasSameAssignment = (a: PartitionImage, b: PartitionImage): boolean
   a.adding === b.adding
 
 /** Returns the nodes that cannot be in any in-sync set, because they are fenced or unhealthy. */
-export const fencedIn = ({ brokers }: MetadataImage): ReadonlySet<number> =>
+export const unavailableNodes = ({ brokers }: MetadataImage): ReadonlySet<number> =>
   new Set([...brokers.values()].filter((broker) => !storesRecords(broker)).map(({ nodeId }) => nodeId))

@@ -39,7 +39,7 @@ export type { QuorumRequest } from "./AdminRequests.ts"
  * Receives the result of a proposal. On an error, `result` is null: as far as this node knows, the command was not
  * applied.
  */
-export type Proposed = (errorCode: ErrorCode, result: CommandResult | null) => void
+export type ProposalCallback = (errorCode: ErrorCode, result: CommandResult | null) => void
 
 export interface DriverPorts extends AdminRequestPorts {
   readonly term: () => number
@@ -50,9 +50,9 @@ export interface DriverPorts extends AdminRequestPorts {
   readonly confirmedMs: () => number
   readonly image: () => MetadataImage
   /** Proposes a command on this node, which must be the leader. */
-  readonly proposeHere: (command: Command, ended: Proposed) => void
+  readonly proposeHere: (command: Command, ended: ProposalCallback) => void
   /** Proposes a command, forwarding it to the leader if necessary. */
-  readonly propose: (command: Command, ended: Proposed) => void
+  readonly propose: (command: Command, ended: ProposalCallback) => void
   readonly replicas: {
     readonly hasUrgentReports: boolean
     readonly reports: () => ReadonlyArray<PartitionReport>
@@ -175,16 +175,16 @@ export class ControllerDriver {
   applied(image: MetadataImage, delta: MetadataDelta): void {
     if (this.controller.active) this.controller.applied(this.#host.nowMs(), image, delta)
     this.#topics.applied(delta)
-    this.reached(image)
+    this.onImageAdvanced(image)
   }
 
   /** Handles the promise requests that were waiting for the image to advance this far. */
-  reached(image: MetadataImage): void {
+  onImageAdvanced(image: MetadataImage): void {
     this.#topics.recheck()
     if (this.#waiting.length === 0) return
     const ready = this.#waiting.filter(({ request }) => request.metadataOffset <= image.offset)
     this.#waiting = this.#waiting.filter(({ request }) => request.metadataOffset > image.offset)
-    for (const { from, request } of ready) this.#promise(from, request)
+    for (const { from, request } of ready) this.#makePromises(from, request)
   }
 
   /**
@@ -193,22 +193,22 @@ export class ControllerDriver {
    */
   pump(): boolean {
     if (this.controller.active && !this.#ports.leads()) this.controller.deactivate()
-    let any = false
+    let didWork = false
     const ready = this.controller.ready()
     if (ready !== undefined) {
-      any = true
+      didWork = true
       this.#dispatch(ready)
     }
     this.#adminRequests.completeStarted()
     this.#topics.recheck()
     for (const [to, responses] of this.#responses) this.#send(to, { _tag: "Promised", answers: responses })
-    any ||= this.#responses.size > 0
+    didWork ||= this.#responses.size > 0
     this.#responses.clear()
     const leader = this.#ports.leader()?.node ?? this.#heartbeatTarget
     if ((this.#isAccepted && this.#ports.replicas.hasUrgentReports) || leader !== this.#heartbeatTarget) {
-      any ||= this.#sendHeartbeat()
+      didWork ||= this.#sendHeartbeat()
     }
-    return any
+    return didWork
   }
 
   #dispatch({ commands, promises, transfers }: ControllerReady): void {
@@ -317,7 +317,7 @@ export class ControllerDriver {
    * (rule 11).
    */
   #onPromiseRequest(from: number, request: PromiseRequest): void {
-    if (request.metadataOffset <= this.#ports.image().offset) return this.#promise(from, request)
+    if (request.metadataOffset <= this.#ports.image().offset) return this.#makePromises(from, request)
     this.#host.cover("promise waits for metadata")
     if (this.#disk.problem !== undefined) for (const one of request.partitions) this.#resign(one, one.epoch)
     const expiresMs = this.#host.nowMs() + this.#options.promiseWaitMs
@@ -333,7 +333,7 @@ export class ControllerDriver {
     if (replicas.leads(topicId, partition)) replicas.promise(topicId, partition, epoch, () => {})
   }
 
-  #promise(from: number, { partitions }: PromiseRequest): void {
+  #makePromises(from: number, { partitions }: PromiseRequest): void {
     for (const { topicId, partition, epoch } of partitions) {
       const reply = (response: PromiseResponse["answer"]) => this.#respond(from, topicId, partition, epoch, response)
       if (!this.#ports.replicas.promise(topicId, partition, epoch, reply)) reply({ _tag: "NotHosted" })

@@ -16,7 +16,7 @@ import type { Member } from "../raft/Entry.ts"
 import type { NodeHost } from "./NodeHost.ts"
 
 /** Receives the result of a write. `endOffset` is the offset after the entry that applied it. */
-export type Written = (errorCode: ErrorCode, result: CommandResult | null, endOffset: number) => void
+export type WriteCallback = (errorCode: ErrorCode, result: CommandResult | null, endOffset: number) => void
 
 export interface ForwardingPorts {
   readonly leads: () => boolean
@@ -25,7 +25,7 @@ export interface ForwardingPorts {
    * Writes on this node, which must be the leader. Fails with NOT_CONTROLLER if the command is not in the log and never
    * will be.
    */
-  readonly writeHere: (command: Command, ended: Written) => void
+  readonly writeHere: (command: Command, ended: WriteCallback) => void
   /** Calls `wake` once everything below `endOffset` is applied here. */
   readonly whenApplied: (endOffset: number, wake: () => void) => void
 }
@@ -44,7 +44,7 @@ interface Write {
   readonly id: number
   readonly command: Command
   readonly expiresMs: number
-  readonly respond: Written
+  readonly respond: WriteCallback
   /** The node that the write was last sent to, or undefined while it waits to be sent. */
   sentTo: Member | undefined
   retryMs: number
@@ -71,7 +71,7 @@ export class Forwarding {
     return this.#writes.size
   }
 
-  write(command: Command, expiresMs: number, respond: Written): void {
+  write(command: Command, expiresMs: number, respond: WriteCallback): void {
     if (this.#writes.size >= this.#options.writesMax) return respond(ErrorCode.THROTTLING_QUOTA_EXCEEDED, null, -1)
     const id = this.#next++
     const commandId = command.commandId ?? `${this.#host.node}.${this.#host.incarnation}.${id}`
@@ -89,7 +89,7 @@ export class Forwarding {
     if (this.#ports.leads()) {
       // No retry timer is needed for a write to this node's own log, because its outcome is always reported.
       write.retryMs = Number.POSITIVE_INFINITY
-      this.#ports.writeHere(write.command, (...outcome) => this.#ended(write.id, ...outcome))
+      this.#ports.writeHere(write.command, (...outcome) => this.#onResult(write.id, ...outcome))
     } else if (leader !== undefined) {
       this.#host.cover("write forwarded")
       this.#host.send(leader.node, { _tag: "ForwardWrite", id: write.id, command: write.command })
@@ -98,15 +98,15 @@ export class Forwarding {
 
   receive(from: number, message: ForwardMessage): void {
     if (message._tag === "ForwardAnswer") {
-      return this.#ended(message.id, message.errorCode, message.result, message.endOffset)
+      return this.#onResult(message.id, message.errorCode, message.result, message.endOffset)
     }
-    const respond: Written = (errorCode, result, endOffset) =>
+    const respond: WriteCallback = (errorCode, result, endOffset) =>
       this.#host.send(from, { _tag: "ForwardAnswer", id: message.id, errorCode, result, endOffset })
     if (this.#ports.leads()) this.#ports.writeHere(message.command, respond)
     else respond(ErrorCode.NOT_CONTROLLER, null, -1)
   }
 
-  #ended(id: number, errorCode: ErrorCode, result: CommandResult | null, endOffset: number): void {
+  #onResult(id: number, errorCode: ErrorCode, result: CommandResult | null, endOffset: number): void {
     const write = this.#writes.get(id)
     if (write === undefined || write.applied) return
     if (errorCode === ErrorCode.NOT_CONTROLLER || errorCode === ErrorCode.REQUEST_TIMED_OUT) {
@@ -117,8 +117,9 @@ export class Forwarding {
     }
     // Complete a rejected registration without waiting for the local image. The node gets no more metadata, so it would
     // wait forever.
-    const isUnwanted = write.command._tag === "RegisterNode" && result?._tag === "Rejected"
-    if (errorCode !== ErrorCode.NONE || isUnwanted) return this.#complete(write, errorCode, result, endOffset)
+    const isRejectedRegistration = write.command._tag === "RegisterNode" && result?._tag === "Rejected"
+    if (errorCode !== ErrorCode.NONE || isRejectedRegistration)
+      return this.#complete(write, errorCode, result, endOffset)
     write.applied = true
     write.retryMs = Number.POSITIVE_INFINITY
     this.#ports.whenApplied(endOffset, () => this.#complete(write, errorCode, result, endOffset))
@@ -133,8 +134,8 @@ export class Forwarding {
     const leader = this.#ports.leader()
     if (leader === undefined) return
     for (const write of [...this.#writes.values()]) {
-      const here = write.retryMs === Number.POSITIVE_INFINITY
-      if (!here && !write.applied && write.sentTo?.node !== leader.node) this.#send(write)
+      const isLocal = write.retryMs === Number.POSITIVE_INFINITY
+      if (!isLocal && !write.applied && write.sentTo?.node !== leader.node) this.#send(write)
     }
   }
 

@@ -29,12 +29,19 @@ import type { RecoveredReplica, ReplicaOptions } from "../replication/Assignment
 import { comparePositions, type OffsetAndEpoch, ORIGIN } from "../replication/OffsetAndEpoch.ts"
 import type { Discard, Outbox, ReplicaEvent, ReplicaWrite, SaveState } from "../replication/Output.ts"
 import { Replica } from "../replication/Replica.ts"
-import { assignmentOf, fencedIn, hasSameAssignment } from "./Assignments.ts"
+import { assignmentOf, hasSameAssignment, unavailableNodes } from "./Assignments.ts"
 import { EarlyAppends } from "./EarlyAppends.ts"
 import { HostedReplica, type ReplicaShell } from "./HostedReplica.ts"
 import { InflightWindow } from "./InflightWindow.ts"
 import type { NodeHost } from "./NodeHost.ts"
-import { brokenBy, isSpare, isWorse, lostAcknowledged, mustStop, type ReplicaFailure } from "./ReplicaFailure.ts"
+import {
+  failureFromDefect,
+  hasQuorumWithout,
+  isWorse,
+  lostRecordsFailure,
+  mustStop,
+  type ReplicaFailure
+} from "./ReplicaFailure.ts"
 import { ReplicaTimers } from "./ReplicaTimers.ts"
 import { hasReports, isUrgent, ReportQueue, reportsOf } from "./Reports.ts"
 
@@ -137,7 +144,7 @@ export class HostedReplicas<D, S extends ReplicaShell<D>> implements Outbox<D> {
     this.#options = options
     this.#ports = ports
     this.#image = image
-    this.fenced = fencedIn(image)
+    this.fenced = unavailableNodes(image)
     this.#timers = new ReplicaTimers(options, (hosted, defect) => this.#onDefect(hosted, defect))
     this.#early = new EarlyAppends(options.metadataWaitMs)
   }
@@ -170,17 +177,17 @@ export class HostedReplicas<D, S extends ReplicaShell<D>> implements Outbox<D> {
   applied(image: MetadataImage, delta: MetadataDelta): void {
     const before = this.#image.brokers
     this.#image = image
-    if (delta.brokersChanged) this.fenced = fencedIn(image)
+    if (delta.brokersChanged) this.fenced = unavailableNodes(image)
     for (const topic of delta.topicsDeleted) for (const p of topic.partitions) this.#drop(topic.topicId, p.partition)
-    for (const topic of delta.topicsCreated) for (const p of topic.partitions) this.#place(topic, p, false)
+    for (const topic of delta.topicsCreated) for (const p of topic.partitions) this.#reconcile(topic, p, false)
     for (const { topic, from } of delta.partitionsAdded) {
-      for (const p of topic.partitions.slice(from)) this.#place(topic, p, false)
+      for (const p of topic.partitions.slice(from)) this.#reconcile(topic, p, false)
     }
     for (const { topic, partition } of delta.partitionsChanged) {
       const changed = topic.partitions[partition]!
       const hosted = this.get(topic.topicId, partition)
       if (hosted?.partitionImage === undefined || !hasSameAssignment(hosted.partitionImage, changed))
-        this.#place(topic, changed, true)
+        this.#reconcile(topic, changed, true)
       else hosted.partitionImage = changed
     }
     // Topics inherit `min.insync.replicas` from the broker.
@@ -190,24 +197,24 @@ export class HostedReplicas<D, S extends ReplicaShell<D>> implements Outbox<D> {
     // Reassign all replicas if this node's own registration changed, because it determines which partitions the node
     // may lead (rule 19). Other nodes' new directories were already handled as partition changes.
     if (image.brokers.get(this.#self.node) === before.get(this.#self.node)) return
-    for (const topic of image.topics()) for (const p of topic.partitions) this.#place(topic, p, true)
+    for (const topic of image.topics()) for (const p of topic.partitions) this.#reconcile(topic, p, true)
   }
 
   /** Handles a complete replacement of the image, at startup or by a snapshot from the leader. */
   restored(image: MetadataImage): void {
     this.#image = image
-    this.fenced = fencedIn(image)
+    this.fenced = unavailableNodes(image)
     for (const { replica } of [...this.hosted.values()]) {
       if (image.topicById(replica.topicId) === undefined) this.#drop(replica.topicId, replica.partition)
     }
-    for (const topic of image.topics()) for (const p of topic.partitions) this.#place(topic, p, true)
+    for (const topic of image.topics()) for (const p of topic.partitions) this.#reconcile(topic, p, true)
   }
 
-  #place(topic: TopicImage, partition: PartitionImage, mayExist: boolean): void {
+  #reconcile(topic: TopicImage, partition: PartitionImage, mayExist: boolean): void {
     const { node, directoryId } = this.#self
-    const mine = partition.replicas.findIndex((id, i) => id === node && partition.directories[i] === directoryId)
+    const ownIndex = partition.replicas.findIndex((id, i) => id === node && partition.directories[i] === directoryId)
     const key = partitionKey(topic.topicId, partition.partition)
-    if (mine < 0) return this.#drop(topic.topicId, partition.partition)
+    if (ownIndex < 0) return this.#drop(topic.topicId, partition.partition)
     const before = this.hosted.get(key)
     const since = this.#since.get(key) ?? this.#ports.since(topic.topicId, partition)
     // The log was created or dropped after this replayed entry, so the entry must not affect it.
@@ -271,9 +278,9 @@ export class HostedReplicas<D, S extends ReplicaShell<D>> implements Outbox<D> {
     const hosted = this.get(topic.topicId, partition.partition)
     if (hosted === undefined) return
     const minInSync = this.#ports.minInSync(topic)
-    if (hosted.failure !== undefined) this.#followFailure(hosted, partition)
+    if (hosted.failure !== undefined) this.#applyFailure(hosted, partition)
     const assignment = assignmentOf(this.#image, partition, this.#host, minInSync)
-    this.#guarded(hosted, () => hosted.replica.assign(this.#host.nowMs(), assignment))
+    this.#runGuarded(hosted, () => hosted.replica.assign(this.#host.nowMs(), assignment))
   }
 
   // --- failures
@@ -287,8 +294,8 @@ export class HostedReplicas<D, S extends ReplicaShell<D>> implements Outbox<D> {
     hosted.failure = failure
     hosted.reports.delete("Offline")
     hosted.shell.failed?.(failure)
-    const placed = this.#image.topicById(hosted.replica.topicId)?.partitions[hosted.replica.partition]
-    if (placed !== undefined) this.#followFailure(hosted, placed)
+    const partitionImage = this.#image.topicById(hosted.replica.topicId)?.partitions[hosted.replica.partition]
+    if (partitionImage !== undefined) this.#applyFailure(hosted, partitionImage)
   }
 
   /** Clears a replica's failure after it was repaired. */
@@ -302,14 +309,14 @@ export class HostedReplicas<D, S extends ReplicaShell<D>> implements Outbox<D> {
    * Applies and reports a failure. It runs again for each assignment, because the controller accepts the report only
    * under the current config version.
    */
-  #followFailure(hosted: HostedReplica<D, S>, partition: PartitionImage): void {
+  #applyFailure(hosted: HostedReplica<D, S>, partition: PartitionImage): void {
     hosted.replica.setStopped(mustStop(hosted.failure, partition))
     this.#healthChanged = true
     this.#reportQueue.urgent(hosted)
   }
 
   /** Runs an input against the replica, and fails the replica if it throws. */
-  #guarded(hosted: HostedReplica<D, S>, input: () => void): void {
+  #runGuarded(hosted: HostedReplica<D, S>, input: () => void): void {
     this.touched(hosted)
     try {
       input()
@@ -320,8 +327,8 @@ export class HostedReplicas<D, S extends ReplicaShell<D>> implements Outbox<D> {
 
   #onDefect(hosted: HostedReplica<D, S>, defect: unknown): void {
     if (hosted.shell.failed === undefined) throw defect
-    hosted.shell.failed(brokenBy(defect), defect)
-    this.fail(hosted, brokenBy(defect))
+    hosted.shell.failed(failureFromDefect(defect), defect)
+    this.fail(hosted, failureFromDefect(defect))
   }
 
   /**
@@ -329,7 +336,7 @@ export class HostedReplicas<D, S extends ReplicaShell<D>> implements Outbox<D> {
    * without it.
    */
   #isMuted({ failure, partitionImage }: HostedReplica<D, S>): boolean {
-    return failure !== undefined && partitionImage !== undefined && isSpare(partitionImage, this.#self.node)
+    return failure !== undefined && partitionImage !== undefined && hasQuorumWithout(partitionImage, this.#self.node)
   }
 
   // --- state machine outputs
@@ -356,16 +363,16 @@ export class HostedReplicas<D, S extends ReplicaShell<D>> implements Outbox<D> {
 
   /** Handles pending events and sends whatever may be sent now. Returns whether there was any work. */
   pump(): boolean {
-    let any = this.#events.length > 0 || this.#healthChanged
+    let didWork = this.#events.length > 0 || this.#healthChanged
     this.#healthChanged = false
     if (this.#probes.size > 0) this.#probes.clear()
     this.handleEvents()
     while (this.#sendAll()) {
-      any = true
+      didWork = true
       this.handleEvents()
     }
     this.#inflight.endRequests(this.#host.nowMs())
-    return any
+    return didWork
   }
 
   /**
@@ -432,7 +439,7 @@ export class HostedReplicas<D, S extends ReplicaShell<D>> implements Outbox<D> {
         // Lost records are not a failure on a learner. It may have restarted from an empty log since it acknowledged
         // them, and it counts toward no quorum.
         if (hosted.partitionImage?.adding.includes(this.#self.node) !== false) return
-        return this.fail(hosted, lostAcknowledged(event.acknowledged.offset))
+        return this.fail(hosted, lostRecordsFailure(event.acknowledged.offset))
       case "Sendable":
         return this.sendable(hosted, event.peer)
     }
@@ -447,20 +454,20 @@ export class HostedReplicas<D, S extends ReplicaShell<D>> implements Outbox<D> {
 
   /** Sends pending data peer by peer, so that all appends for one peer travel together. */
   #sendAll(): boolean {
-    let any = false
+    let didWork = false
     for (const [peer, replicas] of this.#sendable) {
       if (this.#ports.reaches?.(peer) === false) continue
       const nowMs = this.#host.nowMs()
       if (this.#hasReachedProbeLimit(peer) || !this.#inflight.maySend(nowMs, peer)) continue
       this.#sendable.delete(peer)
       this.#disconnected.delete(peer)
-      any = true
+      didWork = true
       for (const hosted of replicas) {
         if (this.#hasReachedProbeLimit(peer)) this.sendable(hosted, peer)
-        else this.#guarded(hosted, () => this.#sendTo(nowMs, hosted, peer))
+        else this.#runGuarded(hosted, () => this.#sendTo(nowMs, hosted, peer))
       }
     }
-    return any
+    return didWork
   }
 
   #hasReachedProbeLimit(peer: number): boolean {
@@ -489,14 +496,14 @@ export class HostedReplicas<D, S extends ReplicaShell<D>> implements Outbox<D> {
   receive(message: ReplicaMessage<D>): void {
     this.#disconnected.delete(message.from.node)
     const hosted = this.get(message.topicId, message.partition)
-    if (hosted !== undefined) return this.#guarded(hosted, () => hosted.replica.receive(this.#host.nowMs(), message))
+    if (hosted !== undefined) return this.#runGuarded(hosted, () => hosted.replica.receive(this.#host.nowMs(), message))
     this.#host.cover("message for a replica that is not here")
     this.#early.keep(this.#host.nowMs(), partitionKey(message.topicId, message.partition), message)
   }
 
   /** Reports that the replica's writes up to `sequence` are durable. Ignored if the replica has been dropped. */
   durable(hosted: HostedReplica<D, S>, sequence: number): void {
-    if (!hosted.dropped) this.#guarded(hosted, () => hosted.replica.durable(this.#host.nowMs(), sequence))
+    if (!hosted.dropped) this.#runGuarded(hosted, () => hosted.replica.durable(this.#host.nowMs(), sequence))
   }
 
   /**
@@ -506,7 +513,7 @@ export class HostedReplicas<D, S extends ReplicaShell<D>> implements Outbox<D> {
   promise(topicId: string, partition: number, epoch: number, reply: PromiseReply): boolean {
     const hosted = this.get(topicId, partition)
     if (hosted === undefined || hosted.replica.stopped) return false
-    this.#guarded(hosted, () => this.#promise(hosted, epoch, reply))
+    this.#runGuarded(hosted, () => this.#promise(hosted, epoch, reply))
     return true
   }
 
@@ -537,7 +544,7 @@ export class HostedReplicas<D, S extends ReplicaShell<D>> implements Outbox<D> {
   transfer(topicId: string, partition: number, epoch: number, target: number): void {
     const hosted = this.get(topicId, partition)
     if (hosted?.replica.epoch !== epoch) return
-    this.#guarded(hosted, () => hosted.replica.transfer(this.#host.nowMs(), target))
+    this.#runGuarded(hosted, () => hosted.replica.transfer(this.#host.nowMs(), target))
   }
 
   /** Handles a broken connection. Messages to the node may have been lost, so every leader probes it again. */
@@ -546,7 +553,7 @@ export class HostedReplicas<D, S extends ReplicaShell<D>> implements Outbox<D> {
     this.#disconnected.add(node)
     const nowMs = this.#host.nowMs()
     for (const hosted of this.hosted.values()) {
-      if (hosted.replica.role === "leader") this.#guarded(hosted, () => hosted.replica.disconnected(nowMs, node))
+      if (hosted.replica.role === "leader") this.#runGuarded(hosted, () => hosted.replica.disconnected(nowMs, node))
     }
   }
 
@@ -606,7 +613,7 @@ export class HostedReplicas<D, S extends ReplicaShell<D>> implements Outbox<D> {
     const returned = [...image.brokers.values()].filter((one) => !one.fenced && one !== before.get(one.nodeId))
     for (const { nodeId } of returned) {
       this.disconnected(nodeId)
-      for (const { replica } of this.hosted.values()) replica.returned(this.#host.nowMs(), nodeId)
+      for (const { replica } of this.hosted.values()) replica.onNodeRecovered(this.#host.nowMs(), nodeId)
     }
     if (returned.length > 0) this.#reportRecovered(image)
   }

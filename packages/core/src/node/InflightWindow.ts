@@ -7,7 +7,7 @@
  * A request holds its slot for at most `WAIT_MS_MAX`, because an append may be lost and other partitions should not
  * wait for its retry.
  */
-import { empty } from "../base/Lists.ts"
+import { clearList } from "../base/Lists.ts"
 import type { OffsetAndEpoch } from "../replication/OffsetAndEpoch.ts"
 
 export const INFLIGHT_MAX = 2
@@ -75,7 +75,7 @@ export class InflightWindow<H> {
       peer.isSending = false
       peer.last = undefined
     }
-    empty(this.#sending)
+    clearList(this.#sending)
   }
 
   /** Returns the time at which sending to a blocked peer may resume, even if the peer never responds. */

@@ -43,7 +43,7 @@ interface Proof {
 }
 
 /** Returns `image` with all following entries applied, whether committed or not. */
-export const replayed = (image: MetadataImage, entryAt: (index: number) => Entry | undefined): MetadataImage => {
+export const replayAll = (image: MetadataImage, entryAt: (index: number) => Entry | undefined): MetadataImage => {
   let result = image
   for (let entry = entryAt(Math.max(1, image.offset)); entry !== undefined; entry = entryAt(entry.index + 1)) {
     const { kind, payload, index } = entry
@@ -73,14 +73,17 @@ export class KnownHistory {
     if (index === undefined && !isChunk) return "consistent"
     const latestEpoch = ports.latestEpoch()
     if (latestEpoch === undefined) return "undecided"
-    const theirs = isChunk ? this.#assemble(message) : undefined
-    if (index === undefined && theirs === undefined) return "consistent"
-    const own = replayed(ports.image(), ports.entryAt)
-    const proofs = proofsIn(own, latestEpoch)
-    const committedOffset = proofs.reduce((most, { partitionImage }) => Math.max(most, partitionImage.electedAt), 0)
+    const leaderImage = isChunk ? this.#assemble(message) : undefined
+    if (index === undefined && leaderImage === undefined) return "consistent"
+    const localImage = replayAll(ports.image(), ports.entryAt)
+    const proofs = proofsIn(localImage, latestEpoch)
+    const committedOffset = proofs.reduce((max, { partitionImage }) => Math.max(max, partitionImage.electedAt), 0)
     if (index !== undefined && index < committedOffset) return "forked"
-    if (theirs === undefined) return "consistent"
-    return lacksProven(theirs, proofs) || hasOtherStarts(theirs, own, committedOffset) ? "forked" : "consistent"
+    if (leaderImage === undefined) return "consistent"
+    return contradictsLocalLogs(leaderImage, proofs) ||
+      hasConflictingRegistrations(leaderImage, localImage, committedOffset)
+      ? "forked"
+      : "consistent"
   }
 
   /** Collects snapshot chunks, and returns the leader's image once the last chunk has arrived. */
@@ -105,12 +108,12 @@ const proofsIn = (image: MetadataImage, latestEpoch: (logId: number) => number):
  * Returns whether the leader's image contradicts the local partition logs. Without a fork, epochs and their election
  * offsets increase together, and a log id is assigned only once.
  */
-const lacksProven = (theirs: MetadataImage, proofs: ReadonlyArray<Proof>): boolean => {
-  const streams = new Set([...theirs.topics()].flatMap(({ partitions }) => partitions.map(({ logId }) => logId)))
+const contradictsLocalLogs = (leaderImage: MetadataImage, proofs: ReadonlyArray<Proof>): boolean => {
+  const logIds = new Set([...leaderImage.topics()].flatMap(({ partitions }) => partitions.map(({ logId }) => logId)))
   return proofs.some(({ topicId, partitionImage: { partition, logId, leaderEpoch, electedAt } }) => {
-    if (electedAt > theirs.offset) return false
-    const other = theirs.topicById(topicId)?.partitions[partition]
-    if (other === undefined) return logId >= theirs.nextLogId || streams.has(logId)
+    if (electedAt > leaderImage.offset) return false
+    const other = leaderImage.topicById(topicId)?.partitions[partition]
+    if (other === undefined) return logId >= leaderImage.nextLogId || logIds.has(logId)
     if (other.logId !== logId || other.leaderEpoch < leaderEpoch) return true
     return other.leaderEpoch === leaderEpoch ? other.electedAt !== electedAt : other.electedAt <= electedAt
   })
@@ -120,9 +123,13 @@ const lacksProven = (theirs: MetadataImage, proofs: ReadonlyArray<Proof>): boole
  * Returns whether the images have conflicting registrations. That reveals a fork, because the restored node registers
  * right after the fork, at an offset where this node has a different entry.
  */
-const hasOtherStarts = (theirs: MetadataImage, own: MetadataImage, committedOffset: number): boolean =>
-  [...theirs.brokers.values()].some(({ nodeId, registeredAt, incarnation }) => {
-    const known = own.brokers.get(nodeId)
+const hasConflictingRegistrations = (
+  leaderImage: MetadataImage,
+  localImage: MetadataImage,
+  committedOffset: number
+): boolean =>
+  [...leaderImage.brokers.values()].some(({ nodeId, registeredAt, incarnation }) => {
+    const known = localImage.brokers.get(nodeId)
     if (known === undefined || registeredAt > committedOffset || known.registeredAt > registeredAt) return false
     return known.incarnation !== incarnation
   })

@@ -35,7 +35,7 @@ export class OwnDisk {
    * A metadata offset that the controller had applied, and when this node learned of it. The value is replaced only
    * once this node has applied that offset too.
    */
-  #due = { offset: 0, atMs: 0 }
+  #catchUpTarget = { offset: 0, atMs: 0 }
   #leaderships: Leaderships | undefined
   #nextReport = 0
 
@@ -48,21 +48,22 @@ export class OwnDisk {
   /** Records that the controller has accepted a heartbeat. */
   onHeartbeatAccepted(nowMs: number, metadataOffset: number, knowsDisks: boolean): void {
     this.#isControllerOld = !knowsDisks
-    if (this.#image().offset >= this.#due.offset) this.#due = { offset: metadataOffset, atMs: nowMs }
+    if (this.#image().offset >= this.#catchUpTarget.offset)
+      this.#catchUpTarget = { offset: metadataOffset, atMs: nowMs }
   }
 
   /** Returns whether this node has lagged behind the controller's metadata for too long. */
   isBehind(nowMs: number): boolean {
-    return this.#image().offset < this.#due.offset && nowMs - this.#due.atMs > this.#lagMsMax
+    return this.#image().offset < this.#catchUpTarget.offset && nowMs - this.#catchUpTarget.atMs > this.#lagMsMax
   }
 
   /** The partitions that this node leads and that could accept writes under another leader. */
   get movable(): ReadonlyArray<Leadership> {
-    return this.#led().movable
+    return this.#currentLeaderships().movable
   }
 
   get asksForFence(): boolean {
-    return this.problem !== undefined && this.#isControllerOld && this.#led().areAllMovable
+    return this.problem !== undefined && this.#isControllerOld && this.#currentLeaderships().areAllMovable
   }
 
   /**
@@ -84,7 +85,7 @@ export class OwnDisk {
     return this.movable.slice(from, this.#nextReport).map((leadership) => ({ ...leadership, report }))
   }
 
-  #led(): Leaderships {
+  #currentLeaderships(): Leaderships {
     const image = this.#image()
     if (this.#leaderships?.image === image) return this.#leaderships
     const movable: Array<Leadership> = []

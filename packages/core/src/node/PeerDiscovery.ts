@@ -47,9 +47,9 @@ interface Caller {
 }
 
 /** The interval between `Knock` messages. */
-const KNOCK_MS = 250
+const INTRODUCTION_MS = 250
 /** A caller that sends no `Knock` for this long is forgotten. */
-const CALLER_MS = 5_000
+const CALLER_EXPIRY_MS = 5_000
 /** The maximum number of tracked peers that are not in the metadata. */
 const UNKNOWN_PEERS_MAX = 64
 
@@ -61,8 +61,8 @@ export class PeerDiscovery {
   /** Addresses learned from other nodes, used until this node has joined. */
   #learned: ReadonlyArray<PeerAddress> = []
   /** The peers as of the last refresh. */
-  #before: ReadonlyArray<PeerAddress> = []
-  #reached = ""
+  #previousPeers: ReadonlyArray<PeerAddress> = []
+  #connectedKey = ""
   #dueMs = 0
 
   /** `configured` includes this node's own address. */
@@ -101,7 +101,7 @@ export class PeerDiscovery {
     }
     // Stay connected to an unregistered node until it has also left the metadata quorum, because it may still be the
     // leader.
-    for (const address of this.#before) {
+    for (const address of this.#previousPeers) {
       if (!found.has(address.node) && this.#ports.participates(address.node)) found.set(address.node, address)
     }
     found.delete(this.#host.node)
@@ -111,10 +111,10 @@ export class PeerDiscovery {
   /** Refreshes the connections after the brokers in the metadata may have changed. */
   refresh(): void {
     const peers = this.others()
-    this.#before = peers
-    const reached = peers.map(({ node, host, port }) => `${node}@${host}:${port}`).join()
-    if (reached === this.#reached) return
-    this.#reached = reached
+    this.#previousPeers = peers
+    const peersKey = peers.map(({ node, host, port }) => `${node}@${host}:${port}`).join()
+    if (peersKey === this.#connectedKey) return
+    this.#connectedKey = peersKey
     this.#ports.connectTo(peers)
   }
 
@@ -127,16 +127,16 @@ export class PeerDiscovery {
     }
     const { caller } = message
     const before = this.#callers.get(caller.node)
-    const known: Caller = { address: caller, untilMs: this.#host.nowMs() + CALLER_MS, isUnknown: false }
+    const entry: Caller = { address: caller, untilMs: this.#host.nowMs() + CALLER_EXPIRY_MS, isUnknown: false }
     if (this.#callers.size < UNKNOWN_PEERS_MAX || before !== undefined) {
-      this.#callers.set(caller.node, known)
+      this.#callers.set(caller.node, entry)
       this.refresh()
     }
     const { own } = this
     const peers = own === undefined ? this.others() : [...this.others(), own]
     const verdict = this.#verdictOn(caller.node)
-    known.isUnknown = verdict === "unknown"
-    if (known.isUnknown && before?.isUnknown !== true) this.#ports.onUnknownNode(caller.node)
+    entry.isUnknown = verdict === "unknown"
+    if (entry.isUnknown && before?.isUnknown !== true) this.#ports.onUnknownNode(caller.node)
     this.#host.send(caller.node, { _tag: "Acquainted", peers, verdict })
     const leader = this.#ports.leader()?.node
     // Forward only a message that came directly from the caller, so that it is forwarded once at most.
@@ -146,15 +146,15 @@ export class PeerDiscovery {
   #verdictOn(node: number): "gone" | "unknown" | null {
     if (!this.#ports.isController() || this.#ports.participates(node)) return null
     const image = this.#ports.image()
-    const standing = desiredMembershipOf(image, node)
-    if (standing === "gone") return image.brokers.has(node) ? null : "gone"
-    return standing === undefined && !this.isConfigured(node) && !image.brokers.has(node) ? "unknown" : null
+    const membership = desiredMembershipOf(image, node)
+    if (membership === "gone") return image.brokers.has(node) ? null : "gone"
+    return membership === undefined && !this.isConfigured(node) && !image.brokers.has(node) ? "unknown" : null
   }
 
   tick(): void {
     const nowMs = this.#host.nowMs()
     if (nowMs < this.#dueMs) return
-    this.#dueMs = nowMs + KNOCK_MS
+    this.#dueMs = nowMs + INTRODUCTION_MS
     for (const [node, { untilMs }] of this.#callers) if (untilMs <= nowMs) this.#callers.delete(node)
     this.refresh()
     const { own } = this

@@ -27,7 +27,7 @@ export const isWorse = (failure: ReplicaFailure, before: ReplicaFailure | undefi
   before === undefined || FAILURE_KINDS.indexOf(failure.kind) > FAILURE_KINDS.indexOf(before.kind)
 
 /** Returns the failure of a replica whose code threw `defect`. */
-export const brokenBy = (defect: unknown): ReplicaFailure => ({
+export const failureFromDefect = (defect: unknown): ReplicaFailure => ({
   kind: "broken",
   reason: `An internal error occurred: ${String(defect).replace(/\.$/, "")}.`
 })
@@ -43,11 +43,11 @@ export const mustStop = (failure: ReplicaFailure | undefined, { replicas, adding
  * Returns whether the other in-sync replicas are a majority, so that the partition can commit without acknowledgements
  * from `node`.
  */
-export const isSpare = ({ replicas, adding, isr }: PartitionImage, node: number): boolean =>
+export const hasQuorumWithout = ({ replicas, adding, isr }: PartitionImage, node: number): boolean =>
   isr.filter((other) => other !== node).length >= majorityOf(replicas.length - adding.length)
 
 /** Returns the failure for a replica that has lost acknowledged records. A request from its leader proves the loss. */
-export const lostAcknowledged = (offset: number): ReplicaFailure => ({
+export const lostRecordsFailure = (offset: number): ReplicaFailure => ({
   kind: "incomplete",
   reason: `The log lacks records up to offset ${offset} that this replica had acknowledged: the data directory was restored from a snapshot, or the disk lost synced writes.`
 })

@@ -6,7 +6,7 @@
  * than an update on every input.
  */
 import { DeadlineHeap } from "../base/DeadlineHeap.ts"
-import { empty } from "../base/Lists.ts"
+import { clearList } from "../base/Lists.ts"
 import type { ReplicaOptions } from "../replication/Assignment.ts"
 import type { HostedReplica, ReplicaShell } from "./HostedReplica.ts"
 
@@ -53,19 +53,19 @@ export class ReplicaTimers<D, S extends ReplicaShell<D>> {
     const soonMs = nowMs + this.#soonestMs
     for (const hosted of this.#touched) {
       hosted.isTouched = false
-      const known = hosted.deadline
+      const handle = hosted.deadline
       if (hosted.dropped) {
-        if (known !== undefined) this.#deadlines.remove(known)
+        if (handle !== undefined) this.#deadlines.remove(handle)
         hosted.deadline = undefined
         continue
       }
       // Keep the current deadline if it is earlier than any timeout that the input could have set.
-      if (known !== undefined && known.deadline <= soonMs) continue
+      if (handle !== undefined && handle.deadline <= soonMs) continue
       const due = hosted.replica.nextDeadline()
-      if (known === undefined) {
+      if (handle === undefined) {
         if (due < Number.POSITIVE_INFINITY) hosted.deadline = this.#deadlines.add(due, hosted)
-      } else if (due < known.deadline) this.#deadlines.move(known, due)
+      } else if (due < handle.deadline) this.#deadlines.move(handle, due)
     }
-    empty(this.#touched)
+    clearList(this.#touched)
   }
 }

@@ -17,23 +17,23 @@ const sameMembers = (a: ReadonlyArray<number>, b: ReadonlyArray<number>): boolea
  * Returns whether the replica has promised an epoch above its current epoch, and so rejects the current leader. Its
  * partition may stall until a controller learns of that (rule 12).
  */
-const isAhead = <D>({ replica }: HostedReplica<D>): boolean => replica.highestPromise > replica.epoch
+const isPromiseAhead = <D>({ replica }: HostedReplica<D>): boolean => replica.highestPromise > replica.epoch
 
 /** Returns whether a new controller needs this replica's reports immediately. */
-export const isUrgent = <D>(hosted: HostedReplica<D>): boolean => isAhead(hosted) || hosted.failure !== undefined
+export const isUrgent = <D>(hosted: HostedReplica<D>): boolean => isPromiseAhead(hosted) || hosted.failure !== undefined
 
 /** Returns whether `reportsOf` may have anything for this replica. False for an idle follower. */
 export const hasReports = <D>(hosted: HostedReplica<D>): boolean =>
-  hosted.reports.size > 0 || hosted.failure !== undefined || hosted.replica.role === "leader" || isAhead(hosted)
+  hosted.reports.size > 0 || hosted.failure !== undefined || hosted.replica.role === "leader" || isPromiseAhead(hosted)
 
 export const reportsOf = <D>(
   hosted: Iterable<HostedReplica<D>>,
   metadata: MetadataImage
 ): ReadonlyArray<PartitionReport> => {
   const reports: Array<PartitionReport> = []
-  for (const { replica, reports: held, failure } of hosted) {
+  for (const { replica, reports: stored, failure } of hosted) {
     // "Confirmed" implies "Serves".
-    for (const one of held.values()) if (one.report._tag !== "Serves" || !replica.confirmed) reports.push(one)
+    for (const one of stored.values()) if (one.report._tag !== "Serves" || !replica.confirmed) reports.push(one)
     const { topicId, partition, highestPromise: promised, epoch } = replica
     const image = metadata.topicById(topicId)?.partitions[partition]
     if (image === undefined) continue

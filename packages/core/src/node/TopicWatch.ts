@@ -19,7 +19,7 @@ export interface TopicWatchPorts {
 
 type ServingRequest = Extract<ControllerMessage, { readonly _tag: "AskServing" }>
 
-interface Awaited {
+interface AwaitedTopic {
   readonly id: number
   readonly topicId: string
   readonly expiresMs: number
@@ -45,7 +45,7 @@ const RETRY_MS = 200
 export class TopicWatch {
   readonly #host: NodeHost
   readonly #ports: TopicWatchPorts
-  readonly #awaited = new Map<number, Awaited>()
+  readonly #awaited = new Map<number, AwaitedTopic>()
   readonly #served = new WeakSet<TopicImage>()
   #pending: Array<PendingRequest> = []
   #next: number
@@ -62,7 +62,7 @@ export class TopicWatch {
    */
   wait(topicId: string, timeoutMs: number, done: (serves: boolean) => void): void {
     const nowMs = this.#host.nowMs()
-    const awaited: Awaited = {
+    const awaited: AwaitedTopic = {
       id: this.#next++,
       topicId,
       expiresMs: nowMs + timeoutMs,
@@ -76,26 +76,26 @@ export class TopicWatch {
     this.#check(awaited)
   }
 
-  #check(awaited: Awaited): void {
+  #check(awaited: AwaitedTopic): void {
     const { id, topicId, asked, serving } = awaited
     const image = this.#ports.image()
     const topic = image.topicById(topicId)
     if (topic === undefined || this.#served.has(topic)) return this.#end(awaited, true)
     awaited.waitsForLocalReplica = !this.#leadsAll(topic)
-    let open = awaited.waitsForLocalReplica
+    let isWaiting = awaited.waitsForLocalReplica
     for (const [node, epoch] of leadersOf(topic)) {
       if (node === this.#host.node || serving.get(node) === epoch) continue
-      open = true
+      isWaiting = true
       if (asked.get(node) === epoch) continue
       asked.set(node, epoch)
       this.#host.send(node, { _tag: "AskServing", id, topicId, epoch, metadataOffset: image.offset })
     }
-    if (open) return
+    if (isWaiting) return
     this.#served.add(topic)
     this.#end(awaited, true)
   }
 
-  #end(awaited: Awaited, serves: boolean): void {
+  #end(awaited: AwaitedTopic, serves: boolean): void {
     if (this.#awaited.delete(awaited.id)) awaited.done(serves)
   }
 

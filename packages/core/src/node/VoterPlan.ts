@@ -58,19 +58,21 @@ export const nextVoterChange = (
 ): VoterChange | undefined => {
   const { voters, learners } = configuration
   for (const member of [...voters, ...learners]) {
-    const change = roleOf(member.node) === "out" ? removal(configuration, present, member) : undefined
+    const change = roleOf(member.node) === "out" ? planRemoval(configuration, present, member) : undefined
     if (change !== undefined) return change
   }
   for (const member of present) {
     const role = roleOf(member.node)
     if (role === "unknown" || role === "out") continue
     if (voters.some((voter) => sameMember(voter, member))) {
-      const change = role === "listens" ? removal(configuration, present, member) : undefined
+      const change = role === "listens" ? planRemoval(configuration, present, member) : undefined
       if (change !== undefined) return change
       continue
     }
-    const former = [...voters, ...learners].find((other) => other.node === member.node && !sameMember(other, member))
-    if (former !== undefined) return { _tag: "RemoveMember", member: former }
+    const oldDiskMember = [...voters, ...learners].find(
+      (other) => other.node === member.node && !sameMember(other, member)
+    )
+    if (oldDiskMember !== undefined) return { _tag: "RemoveMember", member: oldDiskMember }
     if (!learners.some((learner) => sameMember(learner, member))) return { _tag: "AddLearner", member }
     if (role === "votes" || (role === "may vote" && voters.length < VOTERS_WANTED)) {
       return { _tag: "PromoteLearner", member }
@@ -79,7 +81,7 @@ export const nextVoterChange = (
   return undefined
 }
 
-const removal = (
+const planRemoval = (
   { voters }: Configuration,
   present: ReadonlyArray<Member>,
   member: Member

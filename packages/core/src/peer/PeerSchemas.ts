@@ -139,32 +139,32 @@ const Result = Union([
   Struct({ _tag: Schema.tag("PartitionsChanged"), refused: List(Schema.Tuple([Text, Int])) })
 ])
 
-const ofPartition = { topicId: Text, partition: Int }
+const partitionFields = { topicId: Text, partition: Int }
 const AdminRequestSchema = Union([
-  Struct({ _tag: Schema.tag("Reassign"), ...ofPartition, target: List(Int) }),
-  Struct({ _tag: Schema.tag("CancelReassignment"), ...ofPartition }),
-  Struct({ _tag: Schema.tag("ElectPreferred"), ...ofPartition }),
-  Struct({ _tag: Schema.tag("ElectUnclean"), ...ofPartition }),
+  Struct({ _tag: Schema.tag("Reassign"), ...partitionFields, target: List(Int) }),
+  Struct({ _tag: Schema.tag("CancelReassignment"), ...partitionFields }),
+  Struct({ _tag: Schema.tag("ElectPreferred"), ...partitionFields }),
+  Struct({ _tag: Schema.tag("ElectUnclean"), ...partitionFields }),
   Struct({ _tag: Schema.tag("AddLearner"), member: Member }),
   Struct({ _tag: Schema.tag("PromoteLearner"), member: Member }),
   Struct({ _tag: Schema.tag("RemoveMember"), member: Member }),
   Struct({ _tag: Schema.tag("TransferLeadership"), member: Member })
 ])
 
-const ofTransaction = {
+const transactionFields = {
   producerId: Int,
   producerEpoch: Int,
   topics: List(Struct({ name: Text, partitions: List(Int) }))
 }
 const TransactionRequestSchema = Union([
-  Struct({ _tag: Schema.tag("Join"), transactionalId: Text, ...ofTransaction }),
-  Struct({ _tag: Schema.tag("Verify"), transactionalId: Text, ...ofTransaction }),
+  Struct({ _tag: Schema.tag("Join"), transactionalId: Text, ...transactionFields }),
+  Struct({ _tag: Schema.tag("Verify"), transactionalId: Text, ...transactionFields }),
   Struct({
     _tag: Schema.tag("End"),
     committed: Flag,
     coordinatorEpoch: Int,
     transactionVersion: Int,
-    ...ofTransaction
+    ...transactionFields
   })
 ])
 const Address = Struct({ node: Int, host: Text, port: Int })
@@ -200,7 +200,7 @@ export const ControlMessageSchema = Union([
 
 /** Fails to compile if a message type and its schema diverge. */
 type Same<A, B> = [A] extends [B] ? ([B] extends [A] ? true : never) : never
-const held: ReadonlyArray<true> = [
+const typeChecks: ReadonlyArray<true> = [
   true satisfies Same<Message, typeof RaftMessage.Type>,
   true satisfies Same<Entry, typeof LogEntry.Type>,
   true satisfies Same<PartitionReport, typeof ReportOfPartition.Type>,
@@ -209,4 +209,4 @@ const held: ReadonlyArray<true> = [
   true satisfies Same<CommandResult, typeof Result.Type>,
   true satisfies Same<ControlMessage, typeof ControlMessageSchema.Type>
 ]
-void held
+void typeChecks

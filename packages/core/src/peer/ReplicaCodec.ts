@@ -26,7 +26,7 @@ const ACKNOWLEDGED = 2
 const BULK_AT = 60
 
 const BATCH_HEADER_BYTES = 24
-const MARKER_BYTES = 13
+const EPOCH_START_BYTES = 13
 const COPIED_BYTES_MAX = 2 * 1024
 
 const writeId = (out: Writer, id: ReplicaId): void => {
@@ -36,15 +36,18 @@ const writeId = (out: Writer, id: ReplicaId): void => {
 
 const readId = (input: Reader): ReplicaId => ({ node: input.int32(), directoryId: input.string() })
 
-const writePosition = (out: Writer, point: OffsetAndEpoch): void => {
-  out.int32(point.epoch)
-  out.int64(point.offset)
+const writePosition = (out: Writer, position: OffsetAndEpoch): void => {
+  out.int32(position.epoch)
+  out.int64(position.offset)
 }
 
 const readPosition = (input: Reader): OffsetAndEpoch => ({ epoch: input.int32(), offset: input.int64() })
 
 /** Writes the sender and receiver of all following messages. Call this before the first message. */
-export const encodeReplicaEnds = (out: Writer, { from, to }: Pick<ReplicaMessage<Uint8Array>, "from" | "to">): void => {
+export const encodeSenderAndReceiver = (
+  out: Writer,
+  { from, to }: Pick<ReplicaMessage<Uint8Array>, "from" | "to">
+): void => {
   writeId(out, from)
   writeId(out, to)
 }
@@ -91,9 +94,9 @@ const writeAppendRequest = (out: Writer, request: AppendRequest<Uint8Array>): vo
   out.int8(request.acknowledged ? ACKNOWLEDGED : Number(request.bulk))
   out.nullableByteString(request.startState ?? null)
   out.arrayLength(request.markers.length)
-  for (const marker of request.markers) {
-    writePosition(out, marker)
-    out.bool(marker.unclean)
+  for (const epochStart of request.markers) {
+    writePosition(out, epochStart)
+    out.bool(epochStart.unclean)
   }
   out.arrayLength(request.batches.length)
   for (const { epoch, baseOffset, endOffset, data } of request.batches) {
@@ -211,7 +214,7 @@ const readAppendRequest = (
     markers,
     batches
   }
-  for (let left = input.arrayLength(MARKER_BYTES); left > 0; left--) {
+  for (let left = input.arrayLength(EPOCH_START_BYTES); left > 0; left--) {
     markers.push({ epoch: input.int32(), offset: input.int64(), unclean: input.bool() })
   }
   const count = input.arrayLength(BATCH_HEADER_BYTES)

@@ -38,7 +38,7 @@ export class ReadableBytes {
   }
 
   /** Adds newly readable bytes, and wakes the readers that now have enough. */
-  arrived(bytes: number): void {
+  addBytes(bytes: number): void {
     assert(bytes >= 0, "the number of newly readable bytes must not be negative")
     this.#total += bytes
     let share = this.#shares.popExpired(this.#total)
@@ -91,7 +91,7 @@ class Share {
   }
 
   /** Sets the threshold. A share larger than the remaining capacity can never be reached. */
-  wakesAfter(bytes: number): void {
+  setThreshold(bytes: number): void {
     this.remove()
     this.bytes = bytes
     const reachable = bytes > 0 && bytes <= this.capacity
@@ -150,19 +150,19 @@ export class ByteWait {
     this.#missing -= counted
     this.#reserve += share.bytes - counted
     if (this.#missing <= 0) {
-      share.wakesAfter(0)
+      share.setThreshold(0)
       return this.wake()
     }
     if (this.#reserve < 2) return this.#countAll(share)
     const bytes = Math.ceil(this.#reserve / 2)
     this.#reserve -= bytes
-    share.wakesAfter(bytes)
+    share.setThreshold(bytes)
   }
 
   #countAll(reached: Share): void {
     for (const share of this.#shares) this.#missing -= share.count()
     if (this.#missing > 0) return this.#distribute()
-    reached.wakesAfter(0)
+    reached.setThreshold(0)
     this.wake()
   }
 
@@ -173,9 +173,9 @@ export class ByteWait {
     const parts = this.#shares.length
     const reachable = capacity >= this.#missing
     // Rounding up to one byte is safe: until a one-byte share is reached, its partition has received nothing.
-    const whole = parts === 1 ? this.#missing : Math.max(1, Math.floor(this.#missing / (2 * parts)))
-    const bytes = reachable ? whole : 0
+    const shareBytes = parts === 1 ? this.#missing : Math.max(1, Math.floor(this.#missing / (2 * parts)))
+    const bytes = reachable ? shareBytes : 0
     this.#reserve = Math.max(0, this.#missing - bytes * parts)
-    for (const share of this.#shares) share.wakesAfter(bytes)
+    for (const share of this.#shares) share.setThreshold(bytes)
   }
 }

@@ -14,7 +14,7 @@ export class ByteMarks {
   readonly #totals: Array<number> = []
 
   /** Records that the entries up to `index` total `totalBytes`. Indexes must increase. */
-  note(index: number, totalBytes: number): void {
+  record(index: number, totalBytes: number): void {
     const count = this.#totals.length
     if (count > 0 && totalBytes - this.#totals[count - 1]! < this.#spacingBytes) return
     this.#indexes.push(index)

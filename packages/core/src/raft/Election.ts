@@ -233,8 +233,8 @@ export function onVote(p: Participant, m: Vote): void {
   if (mayHaveForgottenLeader(p) || (!m.transfer && hasRecentLeader(p))) return
   if (m.term > p.term) becomeFollower(p, m.term, undefined)
   const { vote } = p.persistence.hardState
-  const free = vote === null ? p.leader === undefined : sameMember(vote, m.from)
-  if (!free || !p.log.isUpToDate(m.lastIndex, m.lastTerm)) {
+  const mayGrant = vote === null ? p.leader === undefined : sameMember(vote, m.from)
+  if (!mayGrant || !p.log.isUpToDate(m.lastIndex, m.lastTerm)) {
     p.send({ _tag: "VoteResponse", from: p.self, to: m.from, term: p.term, granted: false })
     return
   }

@@ -153,7 +153,7 @@ export function onSnapshotChunk(p: Participant, m: SnapshotChunk): void {
   const following = p.following
   if (m.round > following.round) following.round = m.round
   const held = p.log.termAt(m.snapshotIndex)
-  if (m.snapshotIndex <= p.log.commitIndex || held === m.snapshotTerm) alreadyHeld(p, m)
+  if (m.snapshotIndex <= p.log.commitIndex || held === m.snapshotTerm) skipSnapshot(p, m)
   else if (m.totalBytes <= p.options.snapshotBytesMax) assemble(p, m)
   else following.rejectedSnapshotBytes = m.totalBytes
   respondToLeader(p)
@@ -163,7 +163,7 @@ export function onSnapshotChunk(p: Participant, m: SnapshotChunk): void {
  * Handles a snapshot that is not needed, because appends overtook it or it was already installed. A snapshot covers
  * only committed entries, so the log matches up to its index.
  */
-function alreadyHeld(p: Participant, m: SnapshotChunk): void {
+function skipSnapshot(p: Participant, m: SnapshotChunk): void {
   const { following, log } = p
   if (m.snapshotIndex > following.verifiedIndex) following.verifiedIndex = m.snapshotIndex
   if (m.snapshotIndex > log.commitIndex) log.commitTo(m.snapshotIndex)

@@ -127,15 +127,15 @@ export class Leadership {
    * Returns whether a majority has responded since the last call, and starts a new period (check-quorum, dissertation
    * 6.2).
    */
-  heardFromMajority(configuration: Configuration, self: Member): boolean {
-    let heard = 0
+  checkQuorum(configuration: Configuration, self: Member): boolean {
+    let responded = 0
     for (const voter of configuration.voters) {
-      if (sameMember(voter, self) || this.peer(voter)?.active === true) heard++
+      if (sameMember(voter, self) || this.peer(voter)?.active === true) responded++
     }
     for (const peer of this.peers) {
       if (!peer.active && !peer.unresponsive) peer.becomeUnresponsive()
       peer.active = false
     }
-    return heard >= majority(configuration.voters.length)
+    return responded >= majority(configuration.voters.length)
   }
 }

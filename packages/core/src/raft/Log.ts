@@ -119,7 +119,7 @@ export class RaftLog {
   }
 
   /** Returns whether a peer that has every entry below `next` can be served from the cache. */
-  reaches(next: number): boolean {
+  canServeFrom(next: number): boolean {
     return next - 1 >= this.#firstKnownIndex && next >= this.#cacheFirst && next <= this.#lastIndex + 1
   }
 
@@ -169,7 +169,7 @@ export class RaftLog {
     this.#lastIndex = entry.index
     this.#cacheBytes += bytes
     this.#appendedBytes += bytes
-    this.#marks.note(entry.index, this.#appendedBytes)
+    this.#marks.record(entry.index, this.#appendedBytes)
   }
 
   /** Removes the entry at `index` and all later entries. */

@@ -6,7 +6,7 @@
  * its replacement. For example, if entry 7 of term 1 is in flight and is replaced by entry 7 of term 2, the first
  * `advance` does not make the new entry durable.
  *
- * This class also holds back messages until the hard state (the term and vote) is durable. It does no I/O: `take`
+ * This class also holds back messages until the hard state (the term and vote) is durable. It does no I/O: `takeWrite`
  * returns the next write.
  */
 import { assert } from "../base/Assert.ts"
@@ -28,7 +28,7 @@ export class Persistence {
   #hardStateSequence = 0
   #snapshot: Snapshot | undefined
   #unwrittenFirst: number
-  #takenSequence = 0
+  #issuedSequence = 0
   #durableSequence = 0
   #persistedIndex: number
   #inflight: Array<InflightWrite> = []
@@ -57,7 +57,7 @@ export class Persistence {
 
   /** Marks the whole log as durable after it was loaded from disk at startup. */
   recovered(lastIndex: number): void {
-    assert(this.#takenSequence === 0, "a log must be recovered before anything is written")
+    assert(this.#issuedSequence === 0, "a log must be recovered before anything is written")
     this.#persistedIndex = lastIndex
     this.#unwrittenFirst = lastIndex + 1
   }
@@ -103,11 +103,11 @@ export class Persistence {
   }
 
   /** Returns the next write, or undefined if there is nothing to write. */
-  take(log: RaftLog): Write | undefined {
+  takeWrite(log: RaftLog): Write | undefined {
     const first = this.#unwrittenFirst
     const last = log.lastIndex
     if (!this.#hardStateDirty && this.#snapshot === undefined && first > last) return undefined
-    const sequence = ++this.#takenSequence
+    const sequence = ++this.#issuedSequence
     const entries: Array<Entry> = []
     for (let index = first; index <= last; index++) entries.push(log.entryAt(index)!)
     const hardState = this.#hardStateDirty ? this.#hardState : undefined
@@ -124,7 +124,7 @@ export class Persistence {
 
   /** Records that write `sequence` and all earlier writes are durable. */
   advance(sequence: number): void {
-    assert(sequence <= this.#takenSequence, "a write must be issued before it is durable")
+    assert(sequence <= this.#issuedSequence, "a write must be issued before it is durable")
     if (sequence <= this.#durableSequence) return
     this.#durableSequence = sequence
     let done = 0

@@ -29,7 +29,7 @@ export class Proposals {
     return this.#queue.length - this.#head
   }
 
-  accepted(index: number, term: number, ticket: number): void {
+  add(index: number, term: number, ticket: number): void {
     if (this.count > 0) {
       const last = this.#queue[this.#queue.length - 1]!
       assert(
@@ -43,41 +43,42 @@ export class Proposals {
   /**
    * Records that the entry (index, term) is committed and is being applied. Returns its ticket if it was proposed here.
    */
-  committed(index: number, term: number, fates: Array<ProposalOutcome>): number | undefined {
+  committed(index: number, term: number, outcomes: Array<ProposalOutcome>): number | undefined {
     if (this.count === 0) return undefined
-    this.#lose(term, fates)
+    this.#failOlderTerms(term, outcomes)
     const first = this.#queue[this.#head]
     if (first === undefined || first.term > term) return undefined
     assert(first.index >= index, "an entry must not be skipped by a later entry of the same term")
     if (first.index > index) return undefined
-    this.#pass()
+    this.#dequeue()
     return first.ticket
   }
 
   /** Resolves the proposals affected by a snapshot that replaces everything up to (index, term). */
-  superseded(index: number, term: number, fates: Array<ProposalOutcome>): void {
+  superseded(index: number, term: number, outcomes: Array<ProposalOutcome>): void {
     const kept: Array<Proposal> = []
     for (let i = this.#head; i < this.#queue.length; i++) {
       const proposal = this.#queue[i]!
       // Entries up to `index` have terms <= `term`, and later entries have terms >= `term`.
-      if (proposal.index <= index && proposal.term <= term) fates.push({ ticket: proposal.ticket, fate: "Superseded" })
-      else if (proposal.index <= index || proposal.term < term) fates.push({ ticket: proposal.ticket, fate: "Lost" })
+      if (proposal.index <= index && proposal.term <= term)
+        outcomes.push({ ticket: proposal.ticket, fate: "Superseded" })
+      else if (proposal.index <= index || proposal.term < term) outcomes.push({ ticket: proposal.ticket, fate: "Lost" })
       else kept.push(proposal)
     }
     this.#queue = kept
     this.#head = 0
   }
 
-  #lose(committedTerm: number, fates: Array<ProposalOutcome>): void {
+  #failOlderTerms(committedTerm: number, outcomes: Array<ProposalOutcome>): void {
     while (this.#head < this.#queue.length) {
       const first = this.#queue[this.#head]!
       if (first.term >= committedTerm) return
-      fates.push({ ticket: first.ticket, fate: "Lost" })
-      this.#pass()
+      outcomes.push({ ticket: first.ticket, fate: "Lost" })
+      this.#dequeue()
     }
   }
 
-  #pass(): void {
+  #dequeue(): void {
     this.#head++
     if (this.#head === this.#queue.length) {
       this.#queue.length = 0

@@ -19,7 +19,7 @@ export type ProposeOutcome = "proposed" | "not-leader" | "busy" | "too-large" | 
 export type ChangeOutcome = ProposeOutcome | "pending" | "invalid" | "behind"
 export type TransferOutcome = "started" | "not-leader" | "invalid"
 
-function rejection(p: Participant, bytes: number): Exclude<ProposeOutcome, "proposed"> | undefined {
+function checkProposal(p: Participant, bytes: number): Exclude<ProposeOutcome, "proposed"> | undefined {
   const leadership = p.leadership
   if (leadership === undefined) return "not-leader"
   if (leadership.pendingTransfer !== undefined) return "transferring"
@@ -31,12 +31,12 @@ function rejection(p: Participant, bytes: number): Exclude<ProposeOutcome, "prop
 
 function appendOwn(p: Participant, ticket: number, kind: EntryKind, payload: Uint8Array): void {
   const entry: Entry = { term: p.term, index: p.log.lastIndex + 1, kind, payload }
-  p.proposals.accepted(entry.index, entry.term, ticket)
+  p.proposals.add(entry.index, entry.term, ticket)
   p.append(entry)
 }
 
 export function propose(p: Participant, ticket: number, payload: Uint8Array): ProposeOutcome {
-  const rejected = rejection(p, payload.length + ENTRY_OVERHEAD_BYTES)
+  const rejected = checkProposal(p, payload.length + ENTRY_OVERHEAD_BYTES)
   if (rejected !== undefined) return rejected
   appendOwn(p, ticket, EntryKind.Command, payload)
   return "proposed"
@@ -52,7 +52,7 @@ export function changeMembership(p: Participant, ticket: number, change: Members
   if (configuration === undefined) return "invalid"
   if (change._tag === "PromoteLearner" && !isCaughtUp(p, leadership.peer(change.member))) return "behind"
   const payload = encodeConfiguration(configuration)
-  const rejected = rejection(p, payload.length + ENTRY_OVERHEAD_BYTES)
+  const rejected = checkProposal(p, payload.length + ENTRY_OVERHEAD_BYTES)
   if (rejected !== undefined) return rejected
   appendOwn(p, ticket, EntryKind.Configuration, payload)
   leadership.updatePeers(p.membership.configuration, p.self, p.log.lastIndex)
@@ -73,12 +73,12 @@ function restartTimers(p: Participant, leadership: Leadership): void {
  */
 function isCaughtUp(p: Participant, learner: Progress | undefined): boolean {
   if (learner === undefined || learner.state !== "replicate" || learner.acknowledgedRound === 0) return false
-  let lacking = 0
+  let missingBytes = 0
   for (let index = p.log.lastIndex; index > learner.match; index--) {
     const entry = p.log.entryAt(index)
     if (entry === undefined) return false
-    lacking += entryBytes(entry)
-    if (lacking > p.options.appendBytesMax) return false
+    missingBytes += entryBytes(entry)
+    if (missingBytes > p.options.appendBytesMax) return false
   }
   return true
 }
@@ -91,8 +91,8 @@ export function transferLeadership(p: Participant, target: Member): TransferOutc
   const leadership = p.leadership
   if (leadership === undefined) return "not-leader"
   if (sameMember(target, p.self) || !p.membership.isVoter(target)) return "invalid"
-  const under = leadership.pendingTransfer
-  if (under !== undefined && sameMember(under.target, target)) return "started"
+  const current = leadership.pendingTransfer
+  if (current !== undefined && sameMember(current.target, target)) return "started"
   leadership.pendingTransfer = { target, deadlineMs: p.nowMs + p.options.electionTimeoutMs, timeoutNowSent: false }
   return "started"
 }

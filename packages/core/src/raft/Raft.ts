@@ -24,13 +24,13 @@
  * |---|---|
  * | terms, roles, votes, one leader per term (5.2), up-to-date logs (5.4.1) | `Election`, `RaftLog.isUpToDate` |
  * | pre-vote (d. 9.6), no votes while a leader is live (d. 4.2.3), rule 28 after a restart | `Election` |
- * | check-quorum (d. 6.2) | `Leadership.heardFromMajority`, `Raft.tick` |
+ * | check-quorum (d. 6.2) | `Leadership.checkQuorum`, `Raft.tick` |
  * | log matching (5.3), rules 1-3: verified prefix, truncation, the follower's commit index | `Following` |
  * | probing (rule 8), pipelining, flow control (d. 10.2) | `Replication`, `Progress` |
  * | commit by counting, current term only (5.4.2, figure 8) | `Replication.commitByQuorum`, `Quorum` |
  * | configurations apply on append (d. 4.1), valid changes, rule 18 | `Membership`, `Proposing`, `Participant.append` |
  * | learners (d. 4.2.1) | `Proposing.isCaughtUp` |
- * | a leader that removes itself (d. 4.2.2) | `Replication.retire`, `Participant.mayCampaign` |
+ * | a leader that removes itself (d. 4.2.2) | `Replication.stepDownAfterRemoval`, `Participant.mayCampaign` |
  * | transfer (d. 3.10) | `Proposing.transferLeadership`, `Replication.sendTimeoutNow`, `Election.onTimeoutNow` |
  * | snapshots (7, d. 5) | `SnapshotTransfer` (leader), `Following` and `SnapshotAssembly` (follower) |
  * | ReadIndex (d. 6.4), lease (d. 6.4.1, rule 28) | `ReadIndexing`, `Reads` |
@@ -202,8 +202,8 @@ export class Raft {
    * Returns the first index at which a current leader's message proves that the two logs differ. Has no side effects.
    */
   contradictedAt(message: Message): number | undefined {
-    const isOfLeader = message._tag === "Append" || message._tag === "SnapshotChunk"
-    return isOfLeader && sameMember(message.to, this.self) ? Following.contradictedAt(this.#p, message) : undefined
+    const isFromLeader = message._tag === "Append" || message._tag === "SnapshotChunk"
+    return isFromLeader && sameMember(message.to, this.self) ? Following.contradictedAt(this.#p, message) : undefined
   }
 
   /**
@@ -229,7 +229,7 @@ export class Raft {
   tick(nowMs: number): void {
     if (nowMs < this.nextDeadline()) return
     const p = this.#p
-    this.#at(nowMs)
+    this.#advanceClock(nowMs)
     ReadIndexing.expireForwarded(p)
     if (p.leadership !== undefined) this.#tickLeader(p.leadership)
     else if (p.mayCampaign && p.nowMs >= p.electionDueMs) Election.electionTimedOut(p)
@@ -241,7 +241,7 @@ export class Raft {
       leadership.checkQuorumDueMs = p.nowMs + p.options.electionTimeoutMs
       // Check-quorum (dissertation 6.2): a leader without responses from a majority steps down and fails its pending
       // reads.
-      if (!leadership.heardFromMajority(p.membership.configuration, p.self)) {
+      if (!leadership.checkQuorum(p.membership.configuration, p.self)) {
         Election.becomeFollower(p, p.term, undefined)
         return
       }
@@ -256,7 +256,7 @@ export class Raft {
   /** Handles a message from a peer. Stale, duplicate, misdirected and foreign messages have no effect. */
   step(nowMs: number, message: Message): void {
     const p = this.#p
-    this.#at(nowMs)
+    this.#advanceClock(nowMs)
     // Rule 18: ignore a message meant for this node's previous directory, or from a participant that claims this node's
     // identity.
     if (!sameMember(message.to, p.self) || sameMember(message.from, p.self)) return
@@ -306,13 +306,13 @@ export class Raft {
    * `apply` or in `fates`.
    */
   propose(nowMs: number, ticket: number, payload: Uint8Array): Proposing.ProposeOutcome {
-    this.#at(nowMs)
+    this.#advanceClock(nowMs)
     return Proposing.propose(this.#p, ticket, payload)
   }
 
   /** Appends a configuration that differs by one member. */
   changeMembership(nowMs: number, ticket: number, change: MembershipChange): Proposing.ChangeOutcome {
-    this.#at(nowMs)
+    this.#advanceClock(nowMs)
     return Proposing.changeMembership(this.#p, ticket, change)
   }
 
@@ -321,7 +321,7 @@ export class Raft {
    * request to its leader.
    */
   readIndex(nowMs: number, ticket: number): void {
-    this.#at(nowMs)
+    this.#advanceClock(nowMs)
     ReadIndexing.readIndex(this.#p, ticket)
   }
 
@@ -338,19 +338,19 @@ export class Raft {
    * election timeout.
    */
   transferLeadership(nowMs: number, target: Member): Proposing.TransferOutcome {
-    this.#at(nowMs)
+    this.#advanceClock(nowMs)
     return Proposing.transferLeadership(this.#p, target)
   }
 
   /** Starts an election immediately, with a pre-vote, if this node is a voter and no lease prevents it. */
   campaign(nowMs: number): void {
-    this.#at(nowMs)
+    this.#advanceClock(nowMs)
     Election.campaign(this.#p)
   }
 
   /** Reports a broken connection. If it was the connection to the leader, this node campaigns sooner. */
   disconnected(nowMs: number, node: number): void {
-    this.#at(nowMs)
+    this.#advanceClock(nowMs)
     const { leader } = this.#p
     if (leader?.node === node) Election.leaderDisconnected(this.#p, leader)
   }
@@ -363,7 +363,7 @@ export class Raft {
     const p = this.#p
     if (p.leadership !== undefined) Replication.flush(p, p.leadership)
     else ReadIndexing.forwardReads(p)
-    const write = p.persistence.take(p.log)
+    const write = p.persistence.takeWrite(p.log)
     const apply = applies ? this.#takeApply() : []
     const { messages, fates, reads } = p
     if (write === undefined && messages.length + apply.length + fates.length + reads.length === 0) return undefined
@@ -452,7 +452,7 @@ export class Raft {
     p.membership.compacted(index)
   }
 
-  #at(nowMs: number): void {
+  #advanceClock(nowMs: number): void {
     if (nowMs > this.#p.nowMs) this.#p.nowMs = nowMs
   }
 }

@@ -69,7 +69,7 @@ export function forwardReads(p: Participant): void {
 
 export function expireForwarded(p: Participant): void {
   if (p.forwarded.deadlineMs > p.nowMs) return
-  for (const ticket of p.forwarded.expired(p.nowMs)) p.readRejected(ticket)
+  for (const ticket of p.forwarded.takeExpired(p.nowMs)) p.readRejected(ticket)
 }
 
 /**
@@ -92,7 +92,7 @@ export function attachReads(p: Participant, leadership: Leadership): void {
 export function respondConfirmed(p: Participant, leadership: Leadership): void {
   if (leadership.reads.count === 0) return
   const round = leadership.confirmedRound(p.membership.configuration, p.self)
-  leadership.reads.confirmed(round, (read, index) => respond(p, read, index))
+  leadership.reads.completeUpTo(round, (read, index) => respond(p, read, index))
 }
 
 function respond(p: Participant, read: LeaderRead, index: number): void {

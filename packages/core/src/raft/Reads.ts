@@ -48,7 +48,7 @@ export class LeaderReads {
   }
 
   /** Completes, in order, the reads of all rounds up to the confirmed `round`. */
-  confirmed(round: number, respond: (read: LeaderRead, index: number) => void): void {
+  completeUpTo(round: number, respond: (read: LeaderRead, index: number) => void): void {
     let done = 0
     for (const one of this.#confirming) {
       if (one.round > round) break
@@ -115,10 +115,10 @@ export class ForwardedReads {
   complete(id: number): ReadonlyArray<number> {
     const at = this.#sent.findIndex((one) => one.id === id)
     if (at < 0) return []
-    return this.#take(this.#sent.splice(at, 1))
+    return this.#releaseTickets(this.#sent.splice(at, 1))
   }
 
-  expired(nowMs: number): ReadonlyArray<number> {
+  takeExpired(nowMs: number): ReadonlyArray<number> {
     let count = 0
     while (count < this.#sent.length && this.#sent[count]!.deadlineMs <= nowMs) count++
     const late = this.#sent.splice(0, count)
@@ -126,7 +126,7 @@ export class ForwardedReads {
       late.push(this.#open)
       this.#open = undefined
     }
-    return this.#take(late)
+    return this.#releaseTickets(late)
   }
 
   takeAll(): ReadonlyArray<number> {
@@ -134,10 +134,10 @@ export class ForwardedReads {
     if (this.#open !== undefined) all.push(this.#open)
     this.#sent = []
     this.#open = undefined
-    return this.#take(all)
+    return this.#releaseTickets(all)
   }
 
-  #take(requests: ReadonlyArray<Forwarded>): ReadonlyArray<number> {
+  #releaseTickets(requests: ReadonlyArray<Forwarded>): ReadonlyArray<number> {
     const tickets: Array<number> = []
     for (const request of requests) tickets.push(...request.tickets)
     this.#count -= tickets.length

@@ -32,7 +32,7 @@ export function flush(p: Participant, leadership: Leadership): void {
 }
 
 function sendTo(p: Participant, leadership: Leadership, peer: Progress, broadcast: boolean): void {
-  if (peer.state !== "snapshot" && !p.log.reaches(peer.next)) peer.becomeSnapshot()
+  if (peer.state !== "snapshot" && !p.log.canServeFrom(peer.next)) peer.becomeSnapshot()
   const sent = !peer.unresponsive && sendLog(p, leadership, peer)
   if (sent) return
   // Send a new commit index immediately, even without entries, because the follower's readers are waiting for it.
@@ -66,14 +66,14 @@ function sendLog(p: Participant, leadership: Leadership, peer: Progress): boolea
  */
 function sendProbe(p: Participant, leadership: Leadership, peer: Progress): void {
   peer.probing = true
-  sendAppend(p, leadership, peer, takeFrom(p, peer.next, p.options.appendBytesMax))
+  sendAppend(p, leadership, peer, entriesFrom(p, peer.next, p.options.appendBytesMax))
 }
 
 function sendEntries(p: Participant, leadership: Leadership, peer: Progress): boolean {
   const space = p.options.inflightBytesMax - peer.inflightBytes
   // If nothing else is in flight, one entry is always allowed, however large.
   if (peer.inflightBytes > 0 && space < entryBytes(p.log.entryAt(peer.next)!)) return false
-  const entries = takeFrom(p, peer.next, Math.min(p.options.appendBytesMax, space))
+  const entries = entriesFrom(p, peer.next, Math.min(p.options.appendBytesMax, space))
   sendAppend(p, leadership, peer, entries)
   let bytes = 0
   for (const entry of entries) bytes += entryBytes(entry)
@@ -82,7 +82,7 @@ function sendEntries(p: Participant, leadership: Leadership, peer: Progress): bo
 }
 
 /** Returns as many entries from `first` on as fit in `bytesMax`, but at least one if there are any. */
-function takeFrom(p: Participant, first: number, bytesMax: number): Array<Entry> {
+function entriesFrom(p: Participant, first: number, bytesMax: number): Array<Entry> {
   const entries: Array<Entry> = []
   let bytes = 0
   for (let index = first; index <= p.log.lastIndex; index++) {
@@ -119,7 +119,7 @@ function sendAppend(p: Participant, leadership: Leadership, peer: Progress, entr
   p.send(isInDoubt ? { ...append, acknowledged } : append)
 }
 
-function noteAcknowledged(p: Participant, peer: Progress): void {
+function recordAcknowledged(p: Participant, peer: Progress): void {
   const term = p.log.termAt(peer.match)
   if (term !== undefined && peer.match > (peer.acknowledged?.index ?? 0))
     peer.acknowledged = { index: peer.match, term }
@@ -146,14 +146,14 @@ export function onAppendResponse(p: Participant, m: AppendResponse): void {
   // Lower the match index if the peer has lost entries. That is always safe, so a late duplicate of this response costs
   // only a probe.
   if (m.forgot === true) peer.match = Math.min(peer.match, m.matchIndex)
-  const moved = peer.matched(m.matchIndex)
-  noteAcknowledged(p, peer)
+  const matchAdvanced = peer.matched(m.matchIndex)
+  recordAcknowledged(p, peer)
   if (m.mismatch !== null) onMismatch(p, peer, m.mismatch)
   else if (peer.state === "probe" && peer.match >= peer.next - 1) peer.becomeReplicate()
   // The peer can now be served from the cache, thanks to its snapshot or to appends that overtook it. The remaining
   // chunks are not needed.
-  else if (peer.state === "snapshot" && p.log.reaches(peer.match + 1)) peer.becomeReplicate()
-  if (moved) commitByQuorum(p)
+  else if (peer.state === "snapshot" && p.log.canServeFrom(peer.match + 1)) peer.becomeReplicate()
+  if (matchAdvanced) commitByQuorum(p)
 }
 
 /**
@@ -173,7 +173,7 @@ export function onSnapshotResponse(p: Participant, m: SnapshotResponse): void {
   if (peer === undefined) return
   const before = peer.match
   if (onChunkResponse(p, peer, m)) peer.becomeReplicate()
-  noteAcknowledged(p, peer)
+  recordAcknowledged(p, peer)
   if (peer.match > before) commitByQuorum(p)
 }
 
@@ -190,14 +190,14 @@ export function commitByQuorum(p: Participant): void {
   assert(p.log.termAt(reached) === p.term, "entries after a leader's first entry must have its term")
   p.log.commitTo(reached)
   // A leader that has removed itself steps down as soon as the removal is committed (dissertation 4.2.2).
-  if (p.membership.fromIndex <= reached && !p.isVoter) retire(p, leadership)
+  if (p.membership.fromIndex <= reached && !p.isVoter) stepDownAfterRemoval(p, leadership)
 }
 
 /**
  * Steps down after sending the commit index to the peers. The most up-to-date voter takes over without waiting for a
  * timeout.
  */
-function retire(p: Participant, leadership: Leadership): void {
+function stepDownAfterRemoval(p: Participant, leadership: Leadership): void {
   flush(p, leadership)
   let best: Progress | undefined
   for (const peer of leadership.peers) {

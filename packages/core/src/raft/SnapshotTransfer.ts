@@ -18,7 +18,7 @@ import type { Progress, SnapshotSend } from "./Progress.ts"
  */
 function isLatestUseful(p: Participant, peer: Progress): boolean {
   const { index } = p.log.snapshot
-  return index > peer.match && p.log.reaches(index + 1)
+  return index > peer.match && p.log.canServeFrom(index + 1)
 }
 
 /** Returns whether some peer lags too much for the cache, and the latest snapshot does not bridge the gap. */

@@ -69,8 +69,8 @@ export function acceptRecords(
   if (code !== ErrorCode.NONE) return code
   const target = form.codec ?? codec
   if (target === codec && scan.inOrder) return correctHeader(batch, rules) ? withCrc(batch) : batch
-  const numbered = scan.inOrder ? records.subarray(start) : renumbered(records, start)
-  const stored = rebuilt(batch, numbered, target, form.level, codecs, rules.maxMessageBytes)
+  const numbered = scan.inOrder ? records.subarray(start) : renumberRecords(records, start)
+  const stored = rebuildBatch(batch, numbered, target, form.level, codecs, rules.maxMessageBytes)
   if (stored.length <= rules.maxMessageBytes) {
     correctHeader(stored, rules)
     return withCrc(stored)
@@ -107,7 +107,7 @@ function withCrc(batch: Uint8Array): Uint8Array {
  * Builds a batch from the header of `batch` and `records`, compressed with `codec`. The CRC is stale. If the records
  * exceed `bytesMax`, returns them without a header, and the caller rejects them for their size.
  */
-function rebuilt(
+function rebuildBatch(
   batch: Uint8Array,
   records: Uint8Array,
   codec: RecordBatch.Codec,
@@ -129,7 +129,7 @@ function rebuilt(
 }
 
 /** Returns the records from `start` on, renumbered with offset deltas 0 … n-1. The records must be well formed. */
-function renumbered(bytes: Uint8Array, start: number): Uint8Array {
+function renumberRecords(bytes: Uint8Array, start: number): Uint8Array {
   // Twice the size is enough: a record is at least 7 bytes, and its offset and length fields grow by at most 4.
   const output = new Uint8Array(2 * (bytes.length - start))
   const cursor = { bytes, pos: start, end: bytes.length }

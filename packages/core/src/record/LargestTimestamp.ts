@@ -18,18 +18,18 @@ export function largestTimestamp(
   decompress: Decompressor | undefined,
   decompressedBytesMax: number
 ): number {
-  const claimed = RecordBatch.maxTimestamp(bytes, pos)
-  if (RecordBatch.isLogAppendTime(bytes, pos) || RecordBatch.hasDeleteHorizon(bytes, pos)) return claimed
+  const headerTimestamp = RecordBatch.maxTimestamp(bytes, pos)
+  if (RecordBatch.isLogAppendTime(bytes, pos) || RecordBatch.hasDeleteHorizon(bytes, pos)) return headerTimestamp
   const codec = RecordBatch.codecId(bytes, pos)
   const end = pos + RecordBatch.sizeInBytes(bytes, pos)
   let records = bytes.subarray(pos + RecordBatch.RECORDS_AT, end)
   if (codec !== RecordBatch.Codec.NONE) {
-    if (decompress === undefined || !RecordBatch.isCodec(codec)) return claimed
+    if (decompress === undefined || !RecordBatch.isCodec(codec)) return headerTimestamp
     const decompressed = decompress(codec, records, decompressedBytesMax)
-    if (decompressed instanceof CompressionFault) return claimed
+    if (decompressed instanceof CompressionFault) return headerTimestamp
     records = decompressed
   }
   const count = RecordBatch.recordsCount(bytes, pos)
-  if (count <= 0 || !scan.scan(records, 0, records.length, count)) return claimed
+  if (count <= 0 || !scan.scan(records, 0, records.length, count)) return headerTimestamp
   return Math.max(RecordBatch.NO_TIMESTAMP, RecordBatch.baseTimestamp(bytes, pos) + scan.timestampDeltaMax)
 }

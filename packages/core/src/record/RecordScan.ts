@@ -41,7 +41,7 @@ export class RecordScan {
       let byte = bytes[pos++]!
       if (byte > 0x7f) {
         const next = bytes[pos++]!
-        byte = next < 0x80 ? (byte & 0x7f) | (next << 7) : this.longer(pos - 2)
+        byte = next < 0x80 ? (byte & 0x7f) | (next << 7) : this.readLongVarint(pos - 2)
         if (next > 0x7f) pos = cursor.pos
       }
       // In zigzag form, the value is twice the length, and odd values are negative.
@@ -60,14 +60,14 @@ export class RecordScan {
       byte = bytes[pos++]!
       if (byte > 0x7f) {
         const next = bytes[pos++]!
-        byte = next < 0x80 ? (byte & 0x7f) | (next << 7) : this.longer(pos - 2)
+        byte = next < 0x80 ? (byte & 0x7f) | (next << 7) : this.readLongVarint(pos - 2)
         if (next > 0x7f) pos = cursor.pos
       }
       disorder |= byte ^ (i << 1)
       byte = bytes[pos++]!
       if (byte > 0x7f) {
         const next = bytes[pos++]!
-        byte = next < 0x80 ? (byte & 0x7f) | (next << 7) : this.longer(pos - 2)
+        byte = next < 0x80 ? (byte & 0x7f) | (next << 7) : this.readLongVarint(pos - 2)
         if (next > 0x7f) pos = cursor.pos
       }
       if ((byte & 1) === 0) pos += byte >>> 1
@@ -77,14 +77,14 @@ export class RecordScan {
       byte = bytes[pos++]!
       if (byte > 0x7f) {
         const next = bytes[pos++]!
-        byte = next < 0x80 ? (byte & 0x7f) | (next << 7) : this.longer(pos - 2)
+        byte = next < 0x80 ? (byte & 0x7f) | (next << 7) : this.readLongVarint(pos - 2)
         if (next > 0x7f) pos = cursor.pos
       }
       if ((byte & 1) === 0) pos += byte >>> 1
       else if (byte !== NULL) return false
       if (pos >= recordEnd) return false
       if (bytes[pos] === 0) pos++
-      else pos = this.afterHeaders(pos, recordEnd)
+      else pos = this.skipHeaders(pos, recordEnd)
       if (pos !== recordEnd) return false
     }
     if (pos !== end) return false
@@ -100,17 +100,17 @@ export class RecordScan {
    * Reads a varint of any size, leaving it in zigzag form. If it is malformed, returns 0 and moves the cursor past any
    * possible end, so the next bounds check fails.
    */
-  private longer(pos: number): number {
+  private readLongVarint(pos: number): number {
     this.cursor.pos = pos
-    return this.orBeyond(readUnsignedVarint(this.cursor))
+    return this.checkVarint(readUnsignedVarint(this.cursor))
   }
 
   private timestampDelta(pos: number): number {
     this.cursor.pos = pos
-    return this.orBeyond(readVarlong(this.cursor))
+    return this.checkVarint(readVarlong(this.cursor))
   }
 
-  private orBeyond(value: number): number {
+  private checkVarint(value: number): number {
     if (!Number.isNaN(value)) return value
     this.cursor.pos = Number.MAX_SAFE_INTEGER
     return 0
@@ -120,7 +120,7 @@ export class RecordScan {
    * Skips the headers, starting with their count at `pos`. Returns the position after them, or -1 if they are malformed
    * or pass `end`.
    */
-  private afterHeaders(pos: number, end: number): number {
+  private skipHeaders(pos: number, end: number): number {
     const { cursor } = this
     cursor.pos = pos
     const count = readVarint(cursor)

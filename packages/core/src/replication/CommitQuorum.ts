@@ -31,7 +31,7 @@ export interface Held {
  * Returns the `rank`-th largest offset (1 is the largest), or `NOT_HELD` if there are too few. The function does not
  * allocate, because it runs for every acknowledgement.
  */
-export const greatest = (offsets: ReadonlyArray<number>, rank: number): number => {
+export const nthLargest = (offsets: ReadonlyArray<number>, rank: number): number => {
   for (let i = 0; i < offsets.length; i++) {
     const offset = offsets[i]!
     let greater = 0
@@ -53,8 +53,8 @@ export const greatest = (offsets: ReadonlyArray<number>, rank: number): number =
  */
 export function heldBy(offsets: ReadonlyArray<number>, minInSync: number): Held {
   const held = {
-    byMajority: greatest(offsets, majorityOf(offsets.length)),
-    byQuorum: greatest(offsets, quorumOf(offsets.length, minInSync))
+    byMajority: nthLargest(offsets, majorityOf(offsets.length)),
+    byQuorum: nthLargest(offsets, quorumOf(offsets.length, minInSync))
   }
   assert(held.byQuorum <= held.byMajority, "a majority must hold everything that a quorum holds")
   return held
@@ -65,7 +65,7 @@ export function heldBy(offsets: ReadonlyArray<number>, minInSync: number): Held 
  * `next` has that set's offsets, in the same form as for `heldBy`.
  */
 export const heldJointly = (held: Held, next: ReadonlyArray<number>): Held => {
-  const byNext = greatest(next, majorityOf(next.length))
+  const byNext = nthLargest(next, majorityOf(next.length))
   return { byMajority: Math.min(held.byMajority, byNext), byQuorum: Math.min(held.byQuorum, byNext) }
 }
 

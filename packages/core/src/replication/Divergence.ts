@@ -24,7 +24,7 @@ export interface Agreement {
  * counts as contained, because that prefix is committed and every later leader has it. That does not apply if this log
  * has missed an unclean election (rule 21).
  */
-export function holdsPrevious<D>(log: ReplicaLog<D>, request: AppendRequest<D>): boolean {
+export function containsPrevious<D>(log: ReplicaLog<D>, request: AppendRequest<D>): boolean {
   if (log.contains(request.previous)) return true
   const { start } = log
   const before = comparePositions(request.previous, start) < 0 && request.previous.offset <= start.offset
@@ -37,25 +37,25 @@ export function lastAgreed<D>(log: ReplicaLog<D>, request: AppendRequest<D>): Ag
   const logEnd = log.end.offset
   let epoch = request.previous.epoch
   for (let i = 0; ; i++) {
-    const marker = request.markers[i]
+    const remoteStart = request.markers[i]
     // The request has records of `epoch` up to this offset, where either the next epoch starts or the request ends.
-    const until = marker?.offset ?? request.end.offset
+    const until = remoteStart?.offset ?? request.end.offset
     if (epoch < start.epoch) {
       // This epoch was deleted locally, so only data beyond the local log start can conflict.
       if (until > start.offset) return { agreed: { epoch, offset: start.offset }, contradicted: true }
-      if (marker === undefined) return { agreed: { epoch, offset: until }, contradicted: false }
-      if (marker.epoch > start.epoch) return { agreed: { epoch, offset: until }, contradicted: true }
+      if (remoteStart === undefined) return { agreed: { epoch, offset: until }, contradicted: false }
+      if (remoteStart.epoch > start.epoch) return { agreed: { epoch, offset: until }, contradicted: true }
     } else {
-      const held = log.markers.after(epoch)
-      const heldUntil = held?.offset ?? logEnd
-      if (until < heldUntil) return { agreed: { epoch, offset: until }, contradicted: marker !== undefined }
-      if (until > heldUntil) return { agreed: { epoch, offset: heldUntil }, contradicted: held !== undefined }
-      const differs = held !== undefined && marker !== undefined && held.epoch !== marker.epoch
-      if (marker === undefined || held === undefined || differs) {
+      const localStart = log.markers.after(epoch)
+      const localUntil = localStart?.offset ?? logEnd
+      if (until < localUntil) return { agreed: { epoch, offset: until }, contradicted: remoteStart !== undefined }
+      if (until > localUntil) return { agreed: { epoch, offset: localUntil }, contradicted: localStart !== undefined }
+      const differs = localStart !== undefined && remoteStart !== undefined && localStart.epoch !== remoteStart.epoch
+      if (remoteStart === undefined || localStart === undefined || differs) {
         return { agreed: { epoch, offset: until }, contradicted: differs }
       }
     }
-    epoch = marker.epoch
+    epoch = remoteStart.epoch
   }
 }
 
@@ -72,7 +72,7 @@ export function hintFor<D>(log: ReplicaLog<D>, previous: OffsetAndEpoch): Offset
  * Returns the highest position in the leader's log that a follower with this hint may have, or the log start if there
  * is none (rules 7 and 8).
  */
-export function largestHeld(
+export function nextProbePosition(
   markers: EpochStart,
   start: OffsetAndEpoch,
   logEnd: number,
@@ -89,13 +89,13 @@ export function largestHeld(
 }
 
 /** Returns whether an append request is well formed: its entries are in order and within its bounds. */
-export function wellFormed<D>(request: AppendRequest<D>): boolean {
+export function isWellFormed<D>(request: AppendRequest<D>): boolean {
   let epoch = request.previous.epoch
   let offset = request.previous.offset
-  for (const marker of request.markers) {
-    if (marker.epoch <= epoch || marker.offset < offset) return false
-    epoch = marker.epoch
-    offset = marker.offset
+  for (const remoteStart of request.markers) {
+    if (remoteStart.epoch <= epoch || remoteStart.offset < offset) return false
+    epoch = remoteStart.epoch
+    offset = remoteStart.offset
   }
   if (request.end.epoch !== epoch || request.end.offset < offset || epoch > request.epoch) return false
   let end = request.previous.offset

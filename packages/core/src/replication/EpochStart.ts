@@ -22,7 +22,7 @@ export class EpochStart {
 
   constructor(markers: ReadonlyArray<EpochStartRecord>) {
     assert(markers.length > 0, "a log must have the epoch start record for its log start")
-    for (const marker of markers) this.append(marker)
+    for (const record of markers) this.append(record)
   }
 
   get first(): OffsetAndEpoch {
@@ -51,22 +51,22 @@ export class EpochStart {
   epochAt(offset: number): number {
     return this.#epochs.epochAt(offset)
   }
-  contains(point: OffsetAndEpoch, logEndOffset: number): boolean {
-    return this.#epochs.contains(point.epoch, point.offset, logEndOffset)
+  contains(position: OffsetAndEpoch, logEndOffset: number): boolean {
+    return this.#epochs.contains(position.epoch, position.offset, logEndOffset)
   }
 
   /** Returns the start record of the first epoch after `epoch`. */
   after(epoch: number): EpochStartRecord | undefined {
     const next = this.#epochs.firstAfter(epoch)
-    return next < 0 ? undefined : this.#marker(next)
+    return next < 0 ? undefined : this.#recordOf(next)
   }
 
   /** Returns the start records of the epochs after `epoch` that start at or before `endOffset`, in log order. */
   between(epoch: number, endOffset: number): Array<EpochStartRecord> {
     const markers: Array<EpochStartRecord> = []
-    for (let marker = this.after(epoch); marker !== undefined && marker.offset <= endOffset; ) {
-      markers.push(marker)
-      marker = this.after(marker.epoch)
+    for (let record = this.after(epoch); record !== undefined && record.offset <= endOffset; ) {
+      markers.push(record)
+      record = this.after(record.epoch)
     }
     return markers
   }
@@ -85,17 +85,17 @@ export class EpochStart {
     return !(this.#unclean.includes(first) && uncleanEpoch <= first)
   }
 
-  append(marker: EpochStartRecord): void {
+  append(record: EpochStartRecord): void {
     const first = this.#epochs.firstEpoch
-    const added = this.#epochs.assign(marker.epoch, marker.offset)
+    const added = this.#epochs.assign(record.epoch, record.offset)
     assert(added, "an epoch start record must have a newer epoch than the log")
-    if (marker.unclean) this.#unclean = [...this.#unclean, marker.epoch]
+    if (record.unclean) this.#unclean = [...this.#unclean, record.epoch]
     if (this.#epochs.firstEpoch !== first) this.#inheritUnclean()
   }
 
-  truncateTo(point: OffsetAndEpoch): void {
-    this.#epochs.truncateToPosition(point.epoch, point.offset)
-    if (this.#unclean.length > 0) this.#unclean = this.#unclean.filter((epoch) => epoch <= point.epoch)
+  truncateTo(position: OffsetAndEpoch): void {
+    this.#epochs.truncateToPosition(position.epoch, position.offset)
+    if (this.#unclean.length > 0) this.#unclean = this.#unclean.filter((epoch) => epoch <= position.epoch)
   }
 
   startAt(offset: number): void {
@@ -103,11 +103,11 @@ export class EpochStart {
     this.#inheritUnclean()
   }
 
-  /** Resets the log to start at `point`. */
-  reset(point: OffsetAndEpoch, unclean: boolean): void {
+  /** Resets the log to start at `position`. */
+  reset(position: OffsetAndEpoch, unclean: boolean): void {
     this.#epochs.clear()
     this.#unclean = NONE
-    this.append({ epoch: point.epoch, offset: point.offset, unclean })
+    this.append({ epoch: position.epoch, offset: position.offset, unclean })
   }
 
   #inheritUnclean(): void {
@@ -118,7 +118,7 @@ export class EpochStart {
     this.#unclean = later
   }
 
-  #marker(epoch: number): EpochStartRecord {
+  #recordOf(epoch: number): EpochStartRecord {
     return { epoch, offset: this.#epochs.startOf(epoch), unclean: this.#unclean.includes(epoch) }
   }
 }

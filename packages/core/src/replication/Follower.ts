@@ -8,7 +8,7 @@
  */
 import { assert } from "../base/Assert.ts"
 import type { AppendRequest, Batch, EpochStartRecord, ReplicaId } from "./AppendRequest.ts"
-import { type Agreement, hintFor, holdsPrevious, lastAgreed, wellFormed } from "./Divergence.ts"
+import { type Agreement, containsPrevious, hintFor, isWellFormed, lastAgreed } from "./Divergence.ts"
 import { comparePositions, maxPosition, minPosition, NO_POSITION, type OffsetAndEpoch } from "./OffsetAndEpoch.ts"
 import type { ReplicaContext } from "./ReplicaContext.ts"
 
@@ -23,7 +23,7 @@ export class Follower<D> {
   #verified: OffsetAndEpoch | undefined
   #acknowledged: OffsetAndEpoch = NO_POSITION
   /** The end of the latest request that has not been fully acknowledged. */
-  #owed: OffsetAndEpoch | undefined
+  #pendingAckEnd: OffsetAndEpoch | undefined
   /** The highest `AppendRequest.session` received. Requests from an older session may still arrive. */
   #session = 0
   /** The value from the leader's last request; see `AppendRequest.heldByAll`. */
@@ -52,9 +52,9 @@ export class Follower<D> {
       request.epoch === this.epoch && log.promised <= this.epoch,
       "an accepted append request must be from this epoch, and no later epoch may have been promised"
     )
-    if (!wellFormed(request)) return
-    const continues = this.#continues(request)
-    const held = continues || holdsPrevious(log, request)
+    if (!isWellFormed(request)) return
+    const continues = this.#continuesAtEnd(request)
+    const held = continues || containsPrevious(log, request)
     if (!held && request.previous.offset !== request.logStartOffset) {
       const hint = hintFor(log, request.previous)
       const { session, previous } = request
@@ -73,20 +73,20 @@ export class Follower<D> {
     else if (request.end.offset > request.previous.offset) log.appendBatches(request.batches, request.end.offset)
     this.#verified = maxPosition(this.#verified ?? NO_POSITION, request.end)
     this.#commit(request)
-    this.#owed = maxPosition(this.#owed ?? NO_POSITION, request.end)
+    this.#pendingAckEnd = maxPosition(this.#pendingAckEnd ?? NO_POSITION, request.end)
     this.#acknowledge(false)
   }
 
   /** Sends one acknowledgement for all requests that have just become durable. */
   durable(): void {
-    if (this.#owed !== undefined) this.#acknowledge(true)
+    if (this.#pendingAckEnd !== undefined) this.#acknowledge(true)
   }
 
   /**
    * Returns whether the request continues exactly at the log end, in the latest epoch, so that there is nothing to
    * compare. Nearly all requests do.
    */
-  #continues({ previous, markers, batches, bulk }: AppendRequest<D>): boolean {
+  #continuesAtEnd({ previous, markers, batches, bulk }: AppendRequest<D>): boolean {
     const { markers: held, watermarks } = this.#context.log
     if (bulk || markers.length > 0) return false
     if (previous.offset !== watermarks.logEndOffset || previous.epoch !== held.latestEpoch) return false
@@ -146,17 +146,17 @@ export class Follower<D> {
 
   #appendInOrder(markers: ReadonlyArray<EpochStartRecord>, batches: ReadonlyArray<Batch<D>>, endOffset: number): void {
     const { log } = this.#context
-    let taken = 0
-    const takeUntil = (offset: number): void => {
-      const from = taken
-      while (taken < batches.length && batches[taken]!.baseOffset < offset) taken++
-      if (offset > log.end.offset) log.appendBatches(batches.slice(from, taken), offset)
+    let appendedCount = 0
+    const appendUntil = (offset: number): void => {
+      const from = appendedCount
+      while (appendedCount < batches.length && batches[appendedCount]!.baseOffset < offset) appendedCount++
+      if (offset > log.end.offset) log.appendBatches(batches.slice(from, appendedCount), offset)
     }
     for (const marker of markers) {
-      takeUntil(marker.offset)
+      appendUntil(marker.offset)
       log.appendEpochStart(marker)
     }
-    takeUntil(endOffset)
+    appendUntil(endOffset)
   }
 
   /**
@@ -186,28 +186,28 @@ export class Follower<D> {
     const { log } = this.#context
     if (log.committed(offset)) this.#context.event({ _tag: "HighWatermark", offset })
     // Delete the records that the leader has deleted, or they would reappear if this replica became the leader.
-    const moved = log.startAt(Math.min(request.logStartOffset, log.watermarks.highWatermark))
-    if (moved !== undefined) this.#acknowledgeAfter = moved
+    const startSequence = log.startAt(Math.min(request.logStartOffset, log.watermarks.highWatermark))
+    if (startSequence !== undefined) this.#acknowledgeAfter = startSequence
   }
 
   /** Acknowledges the verified prefix that is durable, never the log end (rule 1). */
-  #acknowledge(partly: boolean): void {
+  #acknowledge(allowPartial: boolean): void {
     const { log } = this.#context
     const { writes } = log
     assert(
-      this.#verified !== undefined && this.#owed !== undefined,
+      this.#verified !== undefined && this.#pendingAckEnd !== undefined,
       "an acknowledgement must follow an accepted request"
     )
     if (writes.durableSequence < this.#acknowledgeAfter) return
     const verified = minPosition(this.#verified, writes.durablePosition)
-    const whole = comparePositions(verified, this.#owed) >= 0
-    if (!whole && !(partly && comparePositions(verified, this.#acknowledged) > 0)) return
+    const whole = comparePositions(verified, this.#pendingAckEnd) >= 0
+    if (!whole && !(allowPartial && comparePositions(verified, this.#acknowledged) > 0)) return
     assert(
       comparePositions(verified, this.#acknowledged) >= 0,
       "an acknowledgement must not be lower than an earlier one"
     )
     this.#acknowledged = verified
-    if (whole) this.#owed = undefined
+    if (whole) this.#pendingAckEnd = undefined
     const { highWatermark } = log.watermarks
     this.#context.respond(this.leader, {
       _tag: "Acknowledgement",

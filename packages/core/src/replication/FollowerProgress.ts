@@ -75,7 +75,7 @@ export class FollowerProgress {
   lastResponseMs: number
   #sampledMs: number
   #sentAtMs = Number.NEGATIVE_INFINITY
-  #pending = 0
+  #timeouts = 0
   /** The value of `match` when the follower last rejected data sent after it. */
   #rejectedAt: OffsetAndEpoch | undefined
   #sampledLogEnd: number
@@ -131,7 +131,7 @@ export class FollowerProgress {
       "only one probe may be in flight at a time (rule 8)"
     )
     this.#sentAtMs = nowMs
-    if (this.inflight.length === 0) this.retryAtMs = nowMs + options.retryMs * 2 ** this.#pending
+    if (this.inflight.length === 0) this.retryAtMs = nowMs + options.retryMs * 2 ** this.#timeouts
     const highWatermark = Math.min(log.highWatermark, end.offset)
     this.inflight.push({ end, bytes, highWatermark, logStart: Math.min(log.logStartOffset, end.offset) })
     this.inflightBytes += bytes
@@ -145,12 +145,12 @@ export class FollowerProgress {
     this.logStartHeld = message.logStartOffset
     const advanced = this.match === undefined || comparePositions(verified, this.match) > 0
     this.match = maxPosition(this.match ?? verified, verified)
-    while (this.inflight.length > 0 && this.#has(this.inflight[0]!, this.match)) {
+    while (this.inflight.length > 0 && this.#isAcknowledged(this.inflight[0]!, this.match)) {
       this.inflightBytes -= this.inflight.shift()!.bytes
     }
     assert(this.inflightBytes >= 0, "in-flight bytes must not be negative")
     if (this.mode === "probe" && comparePositions(this.match, this.next) >= 0) {
-      this.#forget()
+      this.#clearInflight()
       this.mode = "replicate"
       this.next = this.match
     } else if (this.mode === "replicate") {
@@ -161,14 +161,14 @@ export class FollowerProgress {
     else if (advanced) this.retryAtMs = nowMs + options.retryMs
   }
 
-  #has(request: InflightAppend, match: OffsetAndEpoch): boolean {
+  #isAcknowledged(request: InflightAppend, match: OffsetAndEpoch): boolean {
     if (request.highWatermark > this.highWatermarkHeld || request.logStart > this.logStartHeld) return false
     return comparePositions(request.end, match) <= 0
   }
 
   /** Probes at an earlier position, because the follower does not have the previous one. */
   probeFrom(next: OffsetAndEpoch): void {
-    this.#forget()
+    this.#clearInflight()
     this.mode = "probe"
     this.next = next
   }
@@ -176,18 +176,18 @@ export class FollowerProgress {
   /** Probes again after a timeout, with backoff. */
   retry(): void {
     this.probeAgain()
-    this.#pending = Math.min(this.#pending + 1, DOUBLINGS_MAX)
+    this.#timeouts = Math.min(this.#timeouts + 1, DOUBLINGS_MAX)
   }
 
   /**
    * Handles a mismatch for data sent after `match`. The first mismatch probably means that a request was lost, so the
    * leader probes immediately. If the mismatch repeats at the same position, the leader pauses before retrying.
    */
-  rejected(nowMs: number, options: ReplicaOptions): void {
+  onMismatch(nowMs: number, options: ReplicaOptions): void {
     const match = this.match ?? NO_POSITION
-    const again = this.#rejectedAt !== undefined && comparePositions(this.#rejectedAt, match) === 0
+    const isRepeated = this.#rejectedAt !== undefined && comparePositions(this.#rejectedAt, match) === 0
     this.#rejectedAt = match
-    if (again) this.pause(nowMs + options.retryMs)
+    if (isRepeated) this.pause(nowMs + options.retryMs)
     else this.probeAgain()
   }
 
@@ -221,7 +221,7 @@ export class FollowerProgress {
   /** Records a response of any kind. */
   onResponse(nowMs: number): void {
     this.lastResponseMs = nowMs
-    this.#pending = 0
+    this.#timeouts = 0
   }
 
   /**
@@ -239,7 +239,7 @@ export class FollowerProgress {
     this.#sampledLogEnd = logEnd
   }
 
-  #forget(): void {
+  #clearInflight(): void {
     this.inflight.length = 0
     this.inflightBytes = 0
     this.retryAtMs = Number.POSITIVE_INFINITY

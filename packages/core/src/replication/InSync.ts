@@ -16,7 +16,7 @@ type Followers = ReadonlyArray<FollowerProgress>
 export class InSyncSet<D> {
   readonly #context: ReplicaContext<D>
   readonly #epoch: number
-  readonly #known: boolean
+  readonly #isFromImage: boolean
   /**
    * The members in assignment order. Rebuilt only when they may have changed, because every acks=all append reads them.
    */
@@ -26,12 +26,12 @@ export class InSyncSet<D> {
   /** When to report the set even if it has not changed, because the controller's copy may predate this epoch. */
   #reportAtMs: number
 
-  /** `known`: whether the initial set came from the image, so that it needs no report. */
-  constructor(nowMs: number, context: ReplicaContext<D>, epoch: number, known: boolean) {
+  /** `isFromImage`: whether the initial set came from the image, so that it needs no report. */
+  constructor(nowMs: number, context: ReplicaContext<D>, epoch: number, isFromImage: boolean) {
     this.#context = context
     this.#epoch = epoch
-    this.#known = known
-    this.#reportAtMs = known ? Number.POSITIVE_INFINITY : nowMs + context.options.lagTimeMaxMs
+    this.#isFromImage = isFromImage
+    this.#reportAtMs = isFromImage ? Number.POSITIVE_INFINITY : nowMs + context.options.lagTimeMaxMs
   }
 
   get members(): ReadonlyArray<number> {
@@ -39,7 +39,7 @@ export class InSyncSet<D> {
   }
 
   /** Handles a change of the replicas that count toward the quorum. */
-  assigned(): void {
+  onAssignment(): void {
     this.#stale = true
   }
 
@@ -47,7 +47,7 @@ export class InSyncSet<D> {
    * Handles a follower whose node was fenced or has restarted. It gets no grace period: if it lacks records, it must
    * catch up before it is in sync.
    */
-  returned(nowMs: number, assignment: Assignment, followers: Followers, follower: FollowerProgress): void {
+  onNodeRecovered(nowMs: number, assignment: Assignment, followers: Followers, follower: FollowerProgress): void {
     if (this.#leavesAt(follower, this.#context.log.end.offset) === Number.POSITIVE_INFINITY) return
     follower.inSync = false
     this.#stale = true
@@ -74,7 +74,7 @@ export class InSyncSet<D> {
     }
     if (!this.#stale) return
     this.#recount(assignment, followers)
-    if (this.#reported === undefined && this.#known) this.#reported = this.#members
+    if (this.#reported === undefined && this.#isFromImage) this.#reported = this.#members
     // There is nothing to report until a follower has responded.
     if (this.#reported === undefined && this.#members.length === 1 && assignment.counted.length > 1) return
     this.#report(assignment)

@@ -11,15 +11,15 @@ import type { Acknowledgement, AppendRequest, Batch, Mismatch, NotYet, ReplicaId
 import type { Assignment } from "./Assignment.ts"
 import {
   committedBy,
-  greatest,
   type Held,
   heldBy,
   heldJointly,
   majorityOf,
   NOT_HELD,
+  nthLargest,
   quorumOf
 } from "./CommitQuorum.ts"
-import { largestHeld } from "./Divergence.ts"
+import { nextProbePosition } from "./Divergence.ts"
 import { FollowerProgress } from "./FollowerProgress.ts"
 import { InSyncSet } from "./InSync.ts"
 import { LeadershipTransfer } from "./LeadershipTransfer.ts"
@@ -212,10 +212,10 @@ export class Leader<D> {
       // added again with an empty log, and learned of that before this leader did.
       follower.forgetMatch()
     }
-    if (follower.mode === "replicate") follower.rejected(nowMs, this.#context.options)
+    if (follower.mode === "replicate") follower.onMismatch(nowMs, this.#context.options)
     else if (comparePositions(message.previous, follower.next) === 0) {
       const { log } = this.#context
-      const next = largestHeld(log.markers, log.start, log.end.offset, message.hint)
+      const next = nextProbePosition(log.markers, log.start, log.end.offset, message.hint)
       follower.probeFrom(comparePositions(next, follower.next) < 0 ? next : log.start)
     } else return
     this.#wake(nowMs, follower)
@@ -234,13 +234,13 @@ export class Leader<D> {
     this.#wake(nowMs, follower)
   }
 
-  returned(nowMs: number, node: number): void {
+  onNodeRecovered(nowMs: number, node: number): void {
     const follower = this.progress(node)
-    if (follower !== undefined) this.#inSync.returned(nowMs, this.#assignment, this.#followers, follower)
+    if (follower !== undefined) this.#inSync.onNodeRecovered(nowMs, this.#assignment, this.#followers, follower)
   }
 
   /** Returns whether the replica is one of this leader's followers. Rejections from any other replica are ignored. */
-  knows(replica: ReplicaId): boolean {
+  hasFollower(replica: ReplicaId): boolean {
     return this.#followerOf(replica) !== undefined
   }
 
@@ -319,7 +319,7 @@ export class Leader<D> {
 
   transfer(nowMs: number, target: number): void {
     this.#transfer.start(nowMs, target)
-    this.#offerTransfer()
+    this.#checkTransfer()
   }
 
   tick(nowMs: number): void {
@@ -369,7 +369,7 @@ export class Leader<D> {
     return match !== undefined && match.epoch === this.epoch ? match.offset : NOT_HELD
   }
 
-  #held(): Held {
+  #heldOffsets(): Held {
     const { durablePosition } = this.#context.log.writes
     const own = durablePosition.epoch === this.epoch ? durablePosition.offset : NOT_HELD
     for (let i = 0; i < this.#counted.length; i++) {
@@ -386,7 +386,7 @@ export class Leader<D> {
   /** Updates all state that depends on the replicas' positions. The high watermark never decreases (rule 6). */
   #advance(nowMs: number): void {
     const { log } = this.#context
-    const held = this.#held()
+    const held = this.#heldOffsets()
     const committed = committedBy(held, this.epochStartOffset)
     if (log.committed(committed)) {
       this.#context.event({ _tag: "HighWatermark", offset: log.watermarks.highWatermark })
@@ -403,13 +403,13 @@ export class Leader<D> {
     this.#confirm(held)
     // Keep watching for a lost quorum while the config version is unconfirmed, even if an earlier replica set committed
     // the whole log. Confirming needs a quorum just as a record does.
-    const settled = this.#confirmed && log.watermarks.highWatermark === log.end.offset
-    if (settled) this.#watch.allCommitted()
+    const isAllCommitted = this.#confirmed && log.watermarks.highWatermark === log.end.offset
+    if (isAllCommitted) this.#watch.allCommitted()
     else this.#watch.uncommitted(nowMs)
     this.#watch.heard(nowMs, this.#assignment, this.#followers)
     this.#inSync.update(nowMs, this.#assignment, this.#followers, this.#offsetOf)
-    this.#offerLearners(nowMs)
-    this.#offerTransfer()
+    this.#reportCaughtUpLearners(nowMs)
+    this.#checkTransfer()
   }
 
   /**
@@ -424,7 +424,7 @@ export class Leader<D> {
     for (let i = 0; i < this.#counted.length; i++) {
       this.#offsets[i] = this.#counted[i]?.logStartHeld ?? log.durableStart
     }
-    const held = greatest(this.#offsets, majorityOf(this.#offsets.length))
+    const held = nthLargest(this.#offsets, majorityOf(this.#offsets.length))
     if (held <= this.#heldStart) return
     this.#heldStart = held
     if (held > 0) this.#context.event({ _tag: "LogStart", offset: held })
@@ -442,7 +442,7 @@ export class Leader<D> {
     this.#context.event({ _tag: "Confirmed", epoch: this.epoch, configVersion })
   }
 
-  #offerLearners(nowMs: number): void {
+  #reportCaughtUpLearners(nowMs: number): void {
     const end = this.#context.log.end.offset
     const { caughtUpOffsets, caughtUpMs } = this.#context.options
     for (const follower of this.#followers) {
@@ -450,21 +450,21 @@ export class Leader<D> {
       const offset = this.#offsetOf(follower)
       // Also accept a short lag in time, because under load a learner always lags by the data in flight.
       const isClose = end - offset <= caughtUpOffsets || nowMs - follower.lastCaughtUpMs <= caughtUpMs
-      const close = offset >= follower.sessionStartOffset && isClose
-      if (close && !follower.caughtUp) {
+      const isCaughtUp = offset >= follower.sessionStartOffset && isClose
+      if (isCaughtUp && !follower.caughtUp) {
         const { configVersion } = this.#assignment
         this.#context.event({ _tag: "CaughtUp", epoch: this.epoch, configVersion, replica: follower.replica })
       }
-      follower.caughtUp = close
+      follower.caughtUp = isCaughtUp
     }
   }
 
-  #offerTransfer(): void {
+  #checkTransfer(): void {
     const { target } = this.#transfer
     if (target === undefined) return
     const follower = this.progress(target)
     if (follower === undefined || !follower.counted) this.#transfer.abort()
-    else if (this.#offsetOf(follower) === this.#context.log.end.offset) this.#transfer.reached()
+    else if (this.#offsetOf(follower) === this.#context.log.end.offset) this.#transfer.onTargetCaughtUp()
   }
 
   /**
@@ -485,23 +485,30 @@ export class Leader<D> {
       "a leader must be counted"
     )
     const known = this.#followers
-    this.#inSync.assigned()
-    const made = [
+    this.#inSync.onAssignment()
+    const replicas = [
       ...counted.map((replica) => [replica, true] as const),
       ...learners.map((replica) => [replica, false] as const)
     ]
-    this.#followers = made
+    this.#followers = replicas
       .filter(([replica]) => !sameReplica(replica, self))
-      .map(([replica, votes]) => {
+      .map(([replica, isCounted]) => {
         const old = known.find((follower) => sameReplica(follower.replica, replica))
         const follower =
-          old !== undefined && isSameSession(old, votes, versions)
+          old !== undefined && isSameSession(old, isCounted, versions)
             ? old
-            : new FollowerProgress(replica, configVersion, votes, next, votes && inSync.includes(replica.node), nowMs)
+            : new FollowerProgress(
+                replica,
+                configVersion,
+                isCounted,
+                next,
+                isCounted && inSync.includes(replica.node),
+                nowMs
+              )
         // Reset this so that it is reported again, because the controller needs a report for each (epoch,
         // configVersion).
         follower.caughtUp = false
-        follower.counted = votes
+        follower.counted = isCounted
         return follower
       })
     this.#counted = counted.map((replica) => {
@@ -534,5 +541,5 @@ const allOf = ({ counted }: Assignment): ReadonlyArray<number> => counted.map(({
  * versions. Each removal of a counted replica, each addition and each promotion takes its own version, so a single
  * version cannot contain two such changes.
  */
-const isSameSession = (follower: FollowerProgress, votes: boolean, versions: number): boolean =>
-  versions === 0 ? follower.counted === votes : versions === 1 && votes
+const isSameSession = (follower: FollowerProgress, isCounted: boolean, versions: number): boolean =>
+  versions === 0 ? follower.counted === isCounted : versions === 1 && isCounted

@@ -33,7 +33,7 @@ export class LeadershipTransfer<D> {
     this.deadline = nowMs + this.#context.options.transferMs
   }
 
-  reached(): void {
+  onTargetCaughtUp(): void {
     this.#ready = true
     this.#report(true)
   }

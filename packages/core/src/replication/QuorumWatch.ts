@@ -5,7 +5,7 @@
  * that is too small.
  */
 import type { Assignment } from "./Assignment.ts"
-import { greatest, quorumOf } from "./CommitQuorum.ts"
+import { nthLargest, quorumOf } from "./CommitQuorum.ts"
 import type { FollowerProgress } from "./FollowerProgress.ts"
 import type { ReplicaContext } from "./ReplicaContext.ts"
 
@@ -33,18 +33,18 @@ export class QuorumWatch<D> {
   }
 
   heard(nowMs: number, assignment: Assignment, followers: Followers): void {
-    if (this.#lacking && nowMs < this.#lacksAt(assignment, followers)) this.#report(false)
+    if (this.#lacking && nowMs < this.#quorumLostAtMs(assignment, followers)) this.#report(false)
   }
 
   tick(nowMs: number, assignment: Assignment, followers: Followers): void {
-    if (!this.#lacking && nowMs >= this.#lacksAt(assignment, followers)) this.#report(true)
+    if (!this.#lacking && nowMs >= this.#quorumLostAtMs(assignment, followers)) this.#report(true)
   }
 
   deadline(assignment: Assignment, followers: Followers): number {
-    return this.#lacking ? Number.POSITIVE_INFINITY : this.#lacksAt(assignment, followers)
+    return this.#lacking ? Number.POSITIVE_INFINITY : this.#quorumLostAtMs(assignment, followers)
   }
 
-  #lacksAt(assignment: Assignment, followers: Followers): number {
+  #quorumLostAtMs(assignment: Assignment, followers: Followers): number {
     const since = this.#sinceMs
     if (since === undefined) return Number.POSITIVE_INFINITY
     const size = assignment.counted.length
@@ -52,7 +52,7 @@ export class QuorumWatch<D> {
     if (others <= 0) return Number.POSITIVE_INFINITY
     const heard: Array<number> = []
     for (const one of followers) if (one.counted) heard.push(one.lastResponseMs)
-    return Math.max(since, greatest(heard, others)) + this.#context.options.lagTimeMaxMs
+    return Math.max(since, nthLargest(heard, others)) + this.#context.options.lagTimeMaxMs
   }
 
   #report(lacking: boolean): void {

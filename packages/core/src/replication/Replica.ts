@@ -26,10 +26,10 @@
  * | 2 when to truncate | `Divergence` (`lastAgreed`), `Follower` (`#append`), `ReplicaLog` (`truncate`) |
  * | 3 a follower's high watermark | `Follower` (`#commit`), `ReplicaLog` (`committed`) |
  * | 4 epoch starts are sent at once | `Leader` (constructor), `FollowerProgress` (`hasWork`), `OffsetAndEpoch` |
- * | 5 waiting requests fail when an epoch ends | `Replica` (`#leave`) |
+ * | 5 waiting requests fail when an epoch ends | `Replica` (`#leaveRole`) |
  * | 6, 26 majority and commit quorum | `CommitQuorum`, `Leader` (`#advance`, `assign`) |
  * | 7 follower reset | `Follower` (`receive`, `#truncate`), `Leader` (`#sendableFrom`), `Divergence` |
- * | 8 probing | `FollowerProgress`, `Divergence` (`hintFor`, `largestHeld`), `Leader` (`mismatch`) |
+ * | 8 probing | `FollowerProgress`, `Divergence` (`hintFor`, `nextProbePosition`), `Leader` (`mismatch`) |
  * | 9 promises bind every role | `Replica` (`promise`, `assign`, `#onAppendRequest`), `Follower`, `ReplicaLog` |
  * | 10 the position in a promise response | `ReplicaLog` (`promise`), `WriteSequence` (`durable`) |
  * | 12, 13 open or abandoned elections | `Replica` (`#reportAhead`, `#onRejection`) |
@@ -272,25 +272,25 @@ export class Replica<D> {
     this.#stopped = stopped
     if (!stopped) return
     this.#heldRequest = undefined
-    this.#leave()
+    this.#leaveRole()
   }
 
   /** Applies a new assignment from the image. An assignment older than the current one is ignored. */
   assign(nowMs: number, assignment: Assignment): void {
-    const held = this.#assignment
-    if (held !== undefined && assignment.epoch < held.epoch) return
-    if (held?.epoch === assignment.epoch && assignment.configVersion < held.configVersion) return
+    const current = this.#assignment
+    if (current !== undefined && assignment.epoch < current.epoch) return
+    if (current?.epoch === assignment.epoch && assignment.configVersion < current.configVersion) return
     // Skip unchanged assignments. Fencing a node changes the metadata of all its partitions, but rarely their
     // assignments.
-    if (held !== undefined && sameAssignment(held, assignment)) return
+    if (current !== undefined && sameAssignment(current, assignment)) return
     this.#assignment = assignment
-    if (held?.epoch === assignment.epoch) this.#reassigned(nowMs, assignment)
-    else this.#enter(nowMs, assignment)
+    if (current?.epoch === assignment.epoch) this.#onReassignment(nowMs, assignment)
+    else this.#enterRole(nowMs, assignment)
     this.#reportAhead()
-    const parked = this.#heldRequest
-    if (parked !== undefined && !this.isEarly(parked.request)) {
+    const pending = this.#heldRequest
+    if (pending !== undefined && !this.isEarly(pending.request)) {
       this.#heldRequest = undefined
-      this.#onAppendRequest(nowMs, parked.request)
+      this.#onAppendRequest(nowMs, pending.request)
     }
   }
 
@@ -305,13 +305,13 @@ export class Replica<D> {
     // Rule 13: a rejection includes the current promise.
     if (epoch < promised) return { _tag: "Refused", promised }
     if (epoch === promised) {
-      const again = { epoch, position: this.#log.end }
-      if (this.#log.writes.repeatPromise(again)) this.#event({ _tag: "Promised", ...again })
+      const response = { epoch, position: this.#log.end }
+      if (this.#log.writes.repeatPromise(response)) this.#event({ _tag: "Promised", ...response })
       return { _tag: "Pending" }
     }
     this.#log.promise(epoch, true)
     // Rule 9: a promise binds leaders too. Requests that are waiting in the old epoch fail.
-    if (this.epoch < epoch) this.#leave()
+    if (this.epoch < epoch) this.#leaveRole()
     this.#reportAhead()
     return { _tag: "Pending" }
   }
@@ -389,8 +389,8 @@ export class Replica<D> {
   }
 
   /** Handles a node that has restarted or is no longer fenced. */
-  returned(nowMs: number, node: number): void {
-    this.#leader?.returned(nowMs, node)
+  onNodeRecovered(nowMs: number, node: number): void {
+    this.#leader?.onNodeRecovered(nowMs, node)
   }
 
   /** Pauses appends until `target` has every record (rule 14). */
@@ -408,13 +408,13 @@ export class Replica<D> {
 
   tick(nowMs: number): void {
     this.#leader?.tick(nowMs)
-    const parked = this.#heldRequest
-    if (parked !== undefined && nowMs >= parked.untilMs) {
+    const pending = this.#heldRequest
+    if (pending !== undefined && nowMs >= pending.untilMs) {
       this.#heldRequest = undefined
-      this.#respond(parked.request.from, {
+      this.#respond(pending.request.from, {
         _tag: "NotYet",
-        epoch: parked.request.epoch,
-        session: parked.request.session
+        epoch: pending.request.epoch,
+        session: pending.request.session
       })
     }
   }
@@ -427,8 +427,8 @@ export class Replica<D> {
     )
   }
 
-  #enter(nowMs: number, assignment: Assignment): void {
-    this.#leave()
+  #enterRole(nowMs: number, assignment: Assignment): void {
+    this.#leaveRole()
     this.#rejectedBy = -1
     switch (this.#roleIn(assignment)) {
       case "leader":
@@ -444,14 +444,14 @@ export class Replica<D> {
    * Handles a new assignment within the same epoch. The replica set may change, but a replica becomes leader only with
    * a new epoch (rule 19).
    */
-  #reassigned(nowMs: number, assignment: Assignment): void {
+  #onReassignment(nowMs: number, assignment: Assignment): void {
     if (this.#leader !== undefined) {
       if (this.#roleIn(assignment) === "leader") this.#leader.assign(nowMs, assignment)
-      else this.#leave()
+      else this.#leaveRole()
     } else if (this.#follower !== undefined) {
-      if (this.#roleIn(assignment) !== "follower") this.#leave()
+      if (this.#roleIn(assignment) !== "follower") this.#leaveRole()
     } else if (this.#roleIn(assignment) === "follower") {
-      this.#enter(nowMs, assignment)
+      this.#enterRole(nowMs, assignment)
     }
   }
 
@@ -461,16 +461,16 @@ export class Replica<D> {
     // Rule 9: a replica takes no role in an epoch below its promise.
     if (leader === null || epoch < this.#log.promised) return "none"
     // Rule 18: another directory under this node's id is a different replica.
-    const votes = counted.some((replica) => sameReplica(replica, this.self))
-    if (!votes && !learners.some((replica) => sameReplica(replica, this.self))) return "none"
+    const isCounted = counted.some((replica) => sameReplica(replica, this.self))
+    if (!isCounted && !learners.some((replica) => sameReplica(replica, this.self))) return "none"
     if (!sameReplica(leader, this.self)) return leader.node === this.self.node ? "none" : "follower"
     // Rule 19: never lead an epoch from before this process started. The previous process may have sent records that it
     // then lost.
-    return votes && assignment.mayLead ? "leader" : "none"
+    return isCounted && assignment.mayLead ? "leader" : "none"
   }
 
   /** Gives up the current role. This must happen before anything of another epoch is handled (rule 5). */
-  #leave(): void {
+  #leaveRole(): void {
     const left = this.#leader ?? this.#follower
     this.#leader = undefined
     this.#follower = undefined
@@ -514,8 +514,8 @@ export class Replica<D> {
   #onRejection(message: Rejection): void {
     const leader = this.#leader
     if (leader === undefined || message.epoch !== leader.epoch || message.promised <= leader.epoch) return
-    if (!leader.knows(message.from)) return
-    this.#leave()
+    if (!leader.hasFollower(message.from)) return
+    this.#leaveRole()
     this.#rejectedBy = message.promised
     this.#reportAhead()
   }

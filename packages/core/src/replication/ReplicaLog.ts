@@ -27,7 +27,7 @@ export class ReplicaLog<D> {
   readonly watermarks: Watermarks
   readonly writes: WriteSequence
   readonly #sink: WriteSink<D>
-  readonly #noteOffsets: number
+  readonly #highWatermarkPersistInterval: number
   /** The cached log end position. It is read often and changes only with a write. */
   #end: OffsetAndEpoch
   #promised: number
@@ -39,7 +39,7 @@ export class ReplicaLog<D> {
   #startSequence = 0
   #startBefore: number
 
-  constructor(recovered: RecoveredReplica, noteOffsets: number, sink: WriteSink<D>) {
+  constructor(recovered: RecoveredReplica, highWatermarkPersistInterval: number, sink: WriteSink<D>) {
     this.markers = new EpochStart(recovered.markers)
     this.watermarks = new Watermarks(recovered.logStartOffset, recovered.highWatermark, recovered.logEndOffset)
     assert(
@@ -47,7 +47,7 @@ export class ReplicaLog<D> {
       "the first epoch must start at or before the log start"
     )
     this.#sink = sink
-    this.#noteOffsets = noteOffsets
+    this.#highWatermarkPersistInterval = highWatermarkPersistInterval
     // A log without a stored promise, such as files from another tool, has implicitly promised its latest epoch.
     this.#promised = Math.max(recovered.promised, this.markers.latestEpoch)
     this.#writtenHighWatermark = recovered.highWatermark
@@ -69,8 +69,10 @@ export class ReplicaLog<D> {
     return { epoch: this.markers.first.epoch, offset: this.watermarks.logStartOffset }
   }
 
-  contains(point: OffsetAndEpoch): boolean {
-    return point.offset >= this.watermarks.logStartOffset && this.markers.contains(point, this.watermarks.logEndOffset)
+  contains(position: OffsetAndEpoch): boolean {
+    return (
+      position.offset >= this.watermarks.logStartOffset && this.markers.contains(position, this.watermarks.logEndOffset)
+    )
   }
 
   /**
@@ -139,7 +141,7 @@ export class ReplicaLog<D> {
     if (unclean) this.watermarks.truncatedUncleanly(to.offset)
     else this.watermarks.truncated(to.offset)
     this.writes.truncate(to)
-    this.#highWatermarkFell()
+    this.#capWrittenHighWatermark()
     this.#write({ _tag: "Truncate", to }, undefined)
   }
 
@@ -151,7 +153,7 @@ export class ReplicaLog<D> {
     this.watermarks.reset(to.offset, unclean)
     this.markers.reset(to, uncleanBefore)
     this.writes.drop()
-    this.#highWatermarkFell()
+    this.#capWrittenHighWatermark()
     this.#startBefore = 0
     this.#startSequence = this.#write({ _tag: "Reset", to, unclean: uncleanBefore, state }, undefined)
   }
@@ -162,7 +164,7 @@ export class ReplicaLog<D> {
    */
   committed(offset: number): boolean {
     if (!this.watermarks.committed(offset)) return false
-    if (offset - this.#writtenHighWatermark >= this.#noteOffsets) {
+    if (offset - this.#writtenHighWatermark >= this.#highWatermarkPersistInterval) {
       this.#writtenHighWatermark = offset
       this.#write({ _tag: "HighWatermark", offset }, undefined)
     }
@@ -191,7 +193,7 @@ export class ReplicaLog<D> {
     return { epoch: this.markers.latestEpoch, offset: this.watermarks.logEndOffset }
   }
 
-  #highWatermarkFell(): void {
+  #capWrittenHighWatermark(): void {
     this.#writtenHighWatermark = Math.min(this.#writtenHighWatermark, this.watermarks.highWatermark)
   }
 

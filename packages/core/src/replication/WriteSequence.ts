@@ -12,7 +12,7 @@
  */
 
 import { assert } from "../base/Assert.ts"
-import { empty } from "../base/Lists.ts"
+import { clearList } from "../base/Lists.ts"
 import { comparePositions, minPosition, NO_POSITION, type OffsetAndEpoch } from "./OffsetAndEpoch.ts"
 
 export const PENDING_MAX = 1024
@@ -117,7 +117,7 @@ export class WriteSequence {
       this.#durablePosition = write.position
       if (write.promise !== undefined) responses = [...responses, write.promise]
     }
-    if (count === this.#pending.length) empty(this.#pending)
+    if (count === this.#pending.length) clearList(this.#pending)
     else this.#pending.splice(0, count)
     return responses
   }

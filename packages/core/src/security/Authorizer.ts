@@ -198,9 +198,9 @@ export class Authorizer {
     const patterns = this.#byType.get(acl.resourceType) ?? new Patterns()
     this.#byType.set(acl.resourceType, patterns)
     const byName = patterns.of(acl.patternType)
-    const beside = byName.get(acl.resourceName)
-    if (beside !== undefined) {
-      beside.set(aclKey(acl), acl)
+    const existing = byName.get(acl.resourceName)
+    if (existing !== undefined) {
+      existing.set(aclKey(acl), acl)
       return
     }
     byName.set(acl.resourceName, new Map([[aclKey(acl), acl]]))

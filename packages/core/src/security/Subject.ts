@@ -37,17 +37,17 @@ interface Element {
  * not a DER certificate.
  */
 export const subjectOf = (certificate: Uint8Array): string | undefined => {
-  const fields = inside(inside(elementsOf(certificate)?.[0])?.[0])
+  const fields = childrenOf(childrenOf(elementsOf(certificate)?.[0])?.[0])
   const subject = fields?.[FIELDS_BEFORE_SUBJECT + (fields[0]?.tag === VERSION ? 1 : 0)]
-  const parts = inside(subject)?.map((part) => joined(inside(part)?.map(attributeText), "+"))
-  return joined(parts?.reverse(), ",")
+  const parts = childrenOf(subject)?.map((part) => joinAll(childrenOf(part)?.map(attributeText), "+"))
+  return joinAll(parts?.reverse(), ",")
 }
 
 /** Joins the parts, or returns undefined if any is missing, because a partial name could belong to another user. */
-const joined = (texts: ReadonlyArray<string | undefined> | undefined, separator: string): string | undefined =>
+const joinAll = (texts: ReadonlyArray<string | undefined> | undefined, separator: string): string | undefined =>
   texts?.includes(undefined) ? undefined : texts?.join(separator)
 
-const inside = (element: Element | undefined) => element && elementsOf(element.content)
+const childrenOf = (element: Element | undefined) => element && elementsOf(element.content)
 
 const elementsOf = (bytes: Uint8Array): ReadonlyArray<Element> | undefined => {
   const elements: Array<Element> = []
@@ -66,7 +66,7 @@ const elementsOf = (bytes: Uint8Array): ReadonlyArray<Element> | undefined => {
 }
 
 const attributeText = (attribute: Element): string | undefined => {
-  const [type, value] = inside(attribute) ?? []
+  const [type, value] = childrenOf(attribute) ?? []
   if (type === undefined || value === undefined) return undefined
   const number = dotted(type.content)
   const keyword = KEYWORDS.get(number)

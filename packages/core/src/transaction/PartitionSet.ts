@@ -27,9 +27,9 @@ export const partitionSet = (
 export const union = (set: PartitionSet, added: PartitionSet): PartitionSet => {
   let grown: Map<string, ReadonlyArray<number>> | undefined
   for (const [topic, partitions] of added) {
-    const held = set.get(topic) ?? NONE
-    const all = merged(held, partitions)
-    if (all.length === held.length) continue
+    const existing = set.get(topic) ?? NONE
+    const all = mergeSorted(existing, partitions)
+    if (all.length === existing.length) continue
     grown ??= new Map(set)
     grown.set(topic, all)
   }
@@ -39,7 +39,7 @@ export const union = (set: PartitionSet, added: PartitionSet): PartitionSet => {
 const NONE: ReadonlyArray<number> = []
 
 /** Merges two sorted lists in one pass, because a transaction can add all partitions of a large topic one at a time. */
-const merged = (a: ReadonlyArray<number>, b: ReadonlyArray<number>): ReadonlyArray<number> => {
+const mergeSorted = (a: ReadonlyArray<number>, b: ReadonlyArray<number>): ReadonlyArray<number> => {
   const all: Array<number> = []
   let [i, j] = [0, 0]
   while (i < a.length || j < b.length) {
@@ -52,14 +52,14 @@ const merged = (a: ReadonlyArray<number>, b: ReadonlyArray<number>): ReadonlyArr
 }
 
 export const hasPartition = (set: PartitionSet, topic: string, partition: number): boolean => {
-  const held = set.get(topic) ?? NONE
-  let [low, high] = [0, held.length]
+  const existing = set.get(topic) ?? NONE
+  let [low, high] = [0, existing.length]
   while (low < high) {
     const middle = (low + high) >> 1
-    if (held[middle]! < partition) low = middle + 1
+    if (existing[middle]! < partition) low = middle + 1
     else high = middle
   }
-  return held[low] === partition
+  return existing[low] === partition
 }
 
 export const countPartitions = (set: PartitionSet): number => {

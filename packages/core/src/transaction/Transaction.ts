@@ -189,15 +189,15 @@ const endWithoutBump = (current: Transaction, producer: ProducerIdentity, commit
   if (current.producerEpoch !== producer.producerEpoch) return ErrorCode.PRODUCER_FENCED
   if (current.state === TransactionState.Ongoing) {
     const previousProducerId = current.producerId
-    return { ...current, state: prepared(committed), previousProducerId, updatedAt: now, clientVersion: 0 }
+    return { ...current, state: prepareState(committed), previousProducerId, updatedAt: now, clientVersion: 0 }
   }
-  return repeated(current, committed)
+  return retryResult(current, committed)
 }
 
 /** Returns the error code for an EndTxn that arrives when the transaction is already ending or has ended. */
-const repeated = ({ state }: Transaction, committed: boolean): ErrorCode => {
-  if (state === prepared(committed)) return ErrorCode.CONCURRENT_TRANSACTIONS
-  return state === completed(committed) ? ErrorCode.NONE : ErrorCode.INVALID_TXN_STATE
+const retryResult = ({ state }: Transaction, committed: boolean): ErrorCode => {
+  if (state === prepareState(committed)) return ErrorCode.CONCURRENT_TRANSACTIONS
+  return state === completeState(committed) ? ErrorCode.NONE : ErrorCode.INVALID_TXN_STATE
 }
 
 const endWithBump = (
@@ -212,26 +212,26 @@ const endWithBump = (
     producer.producerEpoch === EPOCH_MAX - 1 &&
     current.producerEpoch === 0
   if (current.producerId !== producer.producerId && !retriedAcrossIds) return ErrorCode.INVALID_PRODUCER_ID_MAPPING
-  const retried = retriedAcrossIds || current.producerEpoch === producer.producerEpoch + 1
+  const isRetry = retriedAcrossIds || current.producerEpoch === producer.producerEpoch + 1
   const isCurrent = !retriedAcrossIds && current.producerEpoch === producer.producerEpoch
   if (isEnding(current)) {
-    if (retried) return repeated(current, committed)
+    if (isRetry) return retryResult(current, committed)
     // Make the current producer retry instead of fencing it: it may end its next, empty transaction before all markers
     // for this one are written.
     return isCurrent ? ErrorCode.CONCURRENT_TRANSACTIONS : ErrorCode.PRODUCER_FENCED
   }
   if (
-    retried &&
+    isRetry &&
     (current.state === TransactionState.CompleteCommit || current.state === TransactionState.CompleteAbort)
   ) {
-    return repeated(current, committed)
+    return retryResult(current, committed)
   }
   if (!isCurrent) return ErrorCode.PRODUCER_FENCED
-  if (current.state === TransactionState.Ongoing) return bumped(current, committed, now, takeProducerId)
+  if (current.state === TransactionState.Ongoing) return prepareWithBump(current, committed, now, takeProducerId)
   // No partitions were added, so a commit is invalid. An abort is accepted and bumps the epoch, because the producer
   // does not know which of its writes reached the partitions.
   if (committed) return ErrorCode.INVALID_TXN_STATE
-  const ended = bumped({ ...current, startedAt: now }, false, now, takeProducerId)
+  const ended = prepareWithBump({ ...current, startedAt: now }, false, now, takeProducerId)
   return typeof ended === "number" ? ended : complete(ended, now)
 }
 
@@ -240,15 +240,20 @@ const endWithBump = (
  * epoch.
  */
 export const fence = (current: Transaction, now: number, takeProducerId: TakeProducerId): Step =>
-  bumped(current, false, now, takeProducerId)
+  prepareWithBump(current, false, now, takeProducerId)
 
-const bumped = (current: Transaction, committed: boolean, now: number, takeProducerId: TakeProducerId): Step => {
+const prepareWithBump = (
+  current: Transaction,
+  committed: boolean,
+  now: number,
+  takeProducerId: TakeProducerId
+): Step => {
   const { producerEpoch } = current
   const nextProducerId = isExhausted(producerEpoch) ? takeProducerId() : NO_PRODUCER_ID
   if (isExhausted(producerEpoch) && nextProducerId < 0) return ErrorCode.CONCURRENT_TRANSACTIONS
   return {
     ...current,
-    state: prepared(committed),
+    state: prepareState(committed),
     previousProducerId: current.producerId,
     nextProducerId,
     producerEpoch: Math.min(producerEpoch + 1, EPOCH_MAX),
@@ -258,9 +263,9 @@ const bumped = (current: Transaction, committed: boolean, now: number, takeProdu
   }
 }
 
-const prepared = (committed: boolean): TransactionState =>
+const prepareState = (committed: boolean): TransactionState =>
   committed ? TransactionState.PrepareCommit : TransactionState.PrepareAbort
-const completed = (committed: boolean): TransactionState =>
+const completeState = (committed: boolean): TransactionState =>
   committed ? TransactionState.CompleteCommit : TransactionState.CompleteAbort
 
 /** Completes the transaction once all partitions have its marker. */
@@ -268,7 +273,7 @@ export const complete = (current: Transaction, now: number): Transaction => {
   const rotated = current.nextProducerId !== NO_PRODUCER_ID
   return {
     ...current,
-    state: completed(current.state === TransactionState.PrepareCommit),
+    state: completeState(current.state === TransactionState.PrepareCommit),
     producerId: rotated ? current.nextProducerId : current.producerId,
     previousProducerId: current.producerId,
     nextProducerId: NO_PRODUCER_ID,

@@ -135,7 +135,7 @@ export class BlockReader {
     const { header } = this
     const end = at + header.length
     if (header.length < BLOCK_HEADER_BYTES || end > bytes.length) return "broken"
-    const gapCount = this.#walk(bytes, at + BLOCK_HEADER_BYTES, end, header.recordCount)
+    const gapCount = this.#checkRecords(bytes, at + BLOCK_HEADER_BYTES, end, header.recordCount)
     if (gapCount < 0) return "broken"
     if (blockCrc(bytes, at, end, this.#gaps, gapCount, this.#crc32) >>> 0 !== header.crc) return "broken"
     for (let i = 0; i < gapCount; i++) {
@@ -165,7 +165,7 @@ export class BlockReader {
    * Checks that the records fill the block exactly, and collects the ranges excluded from the CRC. Returns their count,
    * or -1 if the check fails.
    */
-  #walk(bytes: Uint8Array, start: number, end: number, recordCount: number): number {
+  #checkRecords(bytes: Uint8Array, start: number, end: number, recordCount: number): number {
     let at = start
     let gapCount = 0
     this.hasMetadata = false
@@ -235,7 +235,7 @@ class LogScan {
   readonly #unprovenOfAll: Array<Run> = []
   readonly #metadataBlocks: Array<Run> = []
   /** The lowest possible sequence number of the first missing block, once known. */
-  #missing = 0
+  #missingSequence = 0
   #damage: DamagedLog | undefined
 
   constructor(source: LogSource, geometry: Geometry, crc32: Crc32) {
@@ -281,7 +281,7 @@ class LogScan {
     const base = segment * this.#segmentBytes + chunk * this.#chunkBytes
     const verdict = this.#reader.inspectHeader(this.#source.peek(segment, chunk), 0, base)
     if (verdict === "version" || verdict === "geometry") {
-      this.#damage = this.#foreign(verdict, base)
+      this.#damage = this.#foreignBlockError(verdict, base)
       return false
     }
     if (verdict !== "valid") return false
@@ -332,17 +332,17 @@ class LogScan {
    * Reports a block in another format. Only the start of a chunk is checked: another program's first block would be
    * there, and no payload can be.
    */
-  #foreign(verdict: "version" | "geometry", address: number): DamagedLog {
+  #foreignBlockError(verdict: "version" | "geometry", address: number): DamagedLog {
     const { header } = this.#reader
     const reason =
       verdict === "version"
         ? `A block has format version ${header.version}, but this program supports only version ${VERSION}.`
         : `A block was written with ${header.segmentChunks} chunks of 2^${header.chunkLog2} bytes per segment, ` +
           `but this node is configured for ${this.#chunks} chunks of ${this.#chunkBytes} bytes.`
-    return { ...this.#damaged(address, reason), isForeign: true }
+    return { ...this.#damageAt(address, reason), isForeign: true }
   }
 
-  #damaged(address: number, reason: string): DamagedLog {
+  #damageAt(address: number, reason: string): DamagedLog {
     const segment = Math.floor(address / this.#segmentBytes)
     return { _tag: "Damaged", segment, position: address - segment * this.#segmentBytes, reason }
   }
@@ -353,18 +353,18 @@ class LogScan {
    * always searched. Any other chunk is searched only if its first block belongs to this log.
    */
   #searchAfterEnd(): void {
-    if (this.#sequence > 0) this.#missing = this.#sequence + 1
-    let whole = 2
+    if (this.#sequence > 0) this.#missingSequence = this.#sequence + 1
+    let chunksToSearch = 2
     const next = this.#source.segments.find((segment) => segment * this.#segmentBytes >= this.#end)
     for (const segment of this.#source.segments) {
       for (let chunk = 0; chunk < this.#chunks; chunk++) {
         const base = segment * this.#segmentBytes + chunk * this.#chunkBytes
         if (base + this.#chunkBytes <= this.#end) continue
-        const mine = this.#reader.inspectHeader(this.#source.peek(segment, chunk), 0, base) === "valid"
-        if (mine || whole > 0 || (segment === next && chunk === 0))
+        const isOwnBlock = this.#reader.inspectHeader(this.#source.peek(segment, chunk), 0, base) === "valid"
+        if (isOwnBlock || chunksToSearch > 0 || (segment === next && chunk === 0))
           this.#searchChunk(this.#source.chunk(segment, chunk), base)
         if (this.#damage !== undefined) return
-        whole--
+        chunksToSearch--
       }
     }
   }
@@ -383,11 +383,11 @@ class LogScan {
   #checkLaterBlock(place: number): void {
     const { header } = this.#reader
     if (place !== 0 && this.#salts.size > 0 && !this.#salts.has(saltOf(header.saltLow, header.saltHigh))) return
-    if (this.#missing === 0) this.#missing = Math.max(1, header.sequence - 1)
-    if (header.durableSequence < this.#missing) return
-    this.#damage = this.#damaged(
+    if (this.#missingSequence === 0) this.#missingSequence = Math.max(1, header.sequence - 1)
+    if (header.durableSequence < this.#missingSequence) return
+    this.#damage = this.#damageAt(
       this.#end,
-      `Block ${this.#missing} cannot be read, but the later block ${header.sequence} shows that it was on ` +
+      `Block ${this.#missingSequence} cannot be read, but the later block ${header.sequence} shows that it was on ` +
         "disk. Truncating the log here would lose acknowledged data."
     )
   }

@@ -62,8 +62,8 @@ test("agrees with a full read of the log", () => {
       const append = (entry: Entry) => {
         const { producerId, marker } = entry
         const committed = marker === "commit"
-        if (marker === undefined) table.wrote(producerId, log.length)
-        else table.ended({ producerId, producerEpoch: 0, committed, coordinatorEpoch: 1, timestamp: 0 }, log.length)
+        if (marker === undefined) table.onBatch(producerId, log.length)
+        else table.onMarker({ producerId, producerEpoch: 0, committed, coordinatorEpoch: 1, timestamp: 0 }, log.length)
         log = [...log, entry]
       }
       for (const next of steps) {
@@ -109,8 +109,8 @@ test("agrees with a full read of the log", () => {
 
 test("a truncation below the committed offset requires rereading the log", () => {
   const table = new TransactionTable()
-  table.wrote(1, 0)
-  table.ended({ producerId: 1, producerEpoch: 0, committed: true, coordinatorEpoch: 1, timestamp: 0 }, 1)
+  table.onBatch(1, 0)
+  table.onMarker({ producerId: 1, producerEpoch: 0, committed: true, coordinatorEpoch: 1, timestamp: 0 }, 1)
   expect(table.firstUnstable(2)).toBe(-1)
   expect(table.truncateTo(1)).toBe(false)
 })
@@ -118,11 +118,11 @@ test("a truncation below the committed offset requires rereading the log", () =>
 test("forgets entries below the log start, and counts a repeated entry once", () => {
   const table = new TransactionTable()
   const abort = { producerId: 1, producerEpoch: 0, committed: false, coordinatorEpoch: 3, timestamp: 0 }
-  table.wrote(1, 0)
-  table.ended(abort, 1)
-  table.wrote(1, 5)
-  table.ended(abort, 6)
-  table.wrote(1, 5)
+  table.onBatch(1, 0)
+  table.onMarker(abort, 1)
+  table.onBatch(1, 5)
+  table.onMarker(abort, 6)
+  table.onBatch(1, 5)
   expect([table.openCount, table.aborted.length, table.coordinatorEpochOf(1)]).toEqual([0, 2, 3])
   table.startAt(4)
   expect(table.aborted.map(brief)).toEqual(["1@5"])
@@ -132,8 +132,8 @@ test("notifies earlier readers that aborted transactions have been removed since
   const table = new TransactionTable()
   const abort = (producerId: number, offset: number) => {
     const marker = { producerId, producerEpoch: 0, committed: false, coordinatorEpoch: 0, timestamp: 0 }
-    table.wrote(producerId, offset)
-    table.ended(marker, offset + 1)
+    table.onBatch(producerId, offset)
+    table.onMarker(marker, offset + 1)
   }
   abort(1, 0)
   abort(2, 2)

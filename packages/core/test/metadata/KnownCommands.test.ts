@@ -1,4 +1,4 @@
-import { KNOWN_COMMANDS, nodesWithout } from "@chronik-effect/core/metadata/KnownCommands.ts"
+import { KNOWN_COMMANDS, nodesWithoutSupport } from "@chronik-effect/core/metadata/KnownCommands.ts"
 import { emptyImage } from "@chronik-effect/core/metadata/MetadataImage.ts"
 import { replay } from "@chronik-effect/core/metadata/Replay.ts"
 import { expect, it } from "vitest"
@@ -23,8 +23,8 @@ const registered = (image = emptyImage("c"), nodeId = 1, incarnation = 1, knows 
 it("a new command waits until the last node supports it", () => {
   const command = { _tag: "CreateAcls", acls: [] } as const
   const mixed = registered(registered(registered(), 3, 1, false), 2, 1, false)
-  expect(nodesWithout(mixed, command)).toEqual([2, 3])
+  expect(nodesWithoutSupport(mixed, command)).toEqual([2, 3])
   const upgraded = registered(registered(mixed, 2, 2), 3, 2)
-  expect(nodesWithout(upgraded, command)).toEqual([])
-  expect(nodesWithout(registered(upgraded, 2, 3, false), command)).toEqual([2])
+  expect(nodesWithoutSupport(upgraded, command)).toEqual([])
+  expect(nodesWithoutSupport(registered(upgraded, 2, 3, false), command)).toEqual([2])
 })

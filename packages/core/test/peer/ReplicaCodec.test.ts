@@ -1,7 +1,7 @@
 import * as fc from "fast-check"
 import { describe, expect, it } from "vitest"
 import type { PeerLanes } from "../../src/peer/PeerMessage.ts"
-import { decodeReplicaMessages, encodeReplicaEnds, encodeReplicaMessage } from "../../src/peer/ReplicaCodec.ts"
+import { decodeReplicaMessages, encodeReplicaMessage, encodeSenderAndReceiver } from "../../src/peer/ReplicaCodec.ts"
 import { ProtocolError } from "../../src/protocol/ProtocolError.ts"
 import { Writer } from "../../src/protocol/Writer.ts"
 
@@ -52,7 +52,7 @@ const message: fc.Arbitrary<Message> = fc.oneof(
 
 const encode = (values: ReadonlyArray<Message>): Uint8Array => {
   const out = new Writer()
-  encodeReplicaEnds(out, values[0]!)
+  encodeSenderAndReceiver(out, values[0]!)
   for (const value of values) encodeReplicaMessage(out, value)
   return out.finishBytes()
 }
@@ -95,7 +95,7 @@ describe("messages between replicas", () => {
       fc.property(message, fc.double({ min: 0, max: 0.999, noNaN: true }), (value, share) => {
         const encoded = encode([value])
         const ends = new Writer()
-        encodeReplicaEnds(ends, value)
+        encodeSenderAndReceiver(ends, value)
         const end = Math.floor(encoded.length * share)
         // A header that is complete but has no messages decodes to nothing.
         if (end === ends.length) return

@@ -41,7 +41,7 @@ describe("ByteWait", () => {
             const named = of.places.map((i) => places[i]!)
             waiting.push({ reader: parked(named, of.missing, of.rooms), of, came: new Map() })
           }
-          places[at]!.arrived(bytes)
+          places[at]!.addBytes(bytes)
           for (const { reader, of, came } of waiting) {
             came.set(at, (came.get(at) ?? 0) + bytes)
             const counted = of.places.map((place, i) => Math.min(came.get(place) ?? 0, of.rooms[i]!))
@@ -59,10 +59,10 @@ describe("ByteWait", () => {
     const reached = vi.spyOn(ByteWait.prototype, "reached")
     const place = new ReadableBytes()
     const readers = Array.from({ length: 1000 }, () => parked([place], 1_000_000, []))
-    for (let i = 0; i < 9_999; i++) place.arrived(100)
+    for (let i = 0; i < 9_999; i++) place.addBytes(100)
     expect(reached.mock.calls.length).toBe(0)
     expect(readers.filter(({ woken }) => woken > 0)).toHaveLength(0)
-    place.arrived(100)
+    place.addBytes(100)
     expect(readers.filter(({ woken }) => woken > 0)).toHaveLength(1000)
   })
 
@@ -71,10 +71,10 @@ describe("ByteWait", () => {
     const places = Array.from({ length: 100 }, () => new ReadableBytes())
     const reader = parked(places, 1 << 20, [])
     // All of it in one partition, in small pieces.
-    for (let i = 0; i < 16_383; i++) places[7]!.arrived(64)
+    for (let i = 0; i < 16_383; i++) places[7]!.addBytes(64)
     expect(reader.woken).toBe(0)
     expect(reached.mock.calls.length).toBeLessThan(400)
-    places[7]!.arrived(64)
+    places[7]!.addBytes(64)
     expect(reader.woken).toBe(1)
   })
 
@@ -82,7 +82,7 @@ describe("ByteWait", () => {
     const [here, there] = [new ReadableBytes(), new ReadableBytes()]
     const reader = parked([here], 1, [])
     const other = parked([there], 1, [])
-    here.arrived(61)
+    here.addBytes(61)
     expect([reader.woken, other.woken]).toEqual([1, 0])
   })
 
@@ -90,7 +90,7 @@ describe("ByteWait", () => {
     const reached = vi.spyOn(ByteWait.prototype, "reached")
     const place = new ReadableBytes()
     const reader = parked([place], 1000, [999])
-    place.arrived(1e9)
+    place.addBytes(1e9)
     expect([reader.woken, reached.mock.calls.length]).toEqual([0, 0])
     place.wakeAll()
     expect(reader.woken).toBe(1)
@@ -102,28 +102,28 @@ describe("ByteWait", () => {
   it("a partition listed twice counts twice, each with its own limit", () => {
     const place = new ReadableBytes()
     const reader = parked([place, place], 100, [30, 80])
-    place.arrived(69)
+    place.addBytes(69)
     expect(reader.woken).toBe(0)
-    place.arrived(1)
+    place.addBytes(1)
     expect(reader.woken).toBe(1)
   })
 
   it("waits again for the bytes still missing", () => {
     const place = new ReadableBytes()
     const reader = parked([place], 10, [])
-    place.arrived(10)
+    place.addBytes(10)
     reader.wait.cancel()
     reader.wait.addPartition(place, 1000)
     reader.wait.waitFor(5)
-    place.arrived(4)
+    place.addBytes(4)
     expect(reader.woken).toBe(1)
-    place.arrived(1)
+    place.addBytes(1)
     expect(reader.woken).toBe(2)
   })
 
   it("rejects waiting for zero bytes, and a shrinking byte count", () => {
     const place = new ReadableBytes()
     expect(() => parked([place], 0, [])).toThrow("must be missing at least one byte")
-    expect(() => place.arrived(-1)).toThrow("must not be negative")
+    expect(() => place.addBytes(-1)).toThrow("must not be negative")
   })
 })

@@ -42,7 +42,7 @@ describe("terms", () => {
     expect(log.termAt(1)).toBe(1)
     log.compacted(point(3, 3))
     expect([2, 3, 4, 5].map((index) => log.termAt(index))).toEqual([undefined, 3, 3, 7])
-    expect([3, 4, 5, 6, 7, 8].map((next) => log.reaches(next))).toEqual([false, false, true, true, true, false])
+    expect([3, 4, 5, 6, 7, 8].map((next) => log.canServeFrom(next))).toEqual([false, false, true, true, true, false])
     expect(log.lastAtMost(6, 2)).toBeUndefined()
   })
 
@@ -127,7 +127,7 @@ describe("bytes since the snapshot", () => {
     const marks = new ByteMarks()
     const size = 1000
     const count = 200_000
-    for (let index = 1; index <= count; index++) marks.note(index, index * size)
+    for (let index = 1; index <= count; index++) marks.record(index, index * size)
     const passed = marks.takeUpTo(count / 2, 0)
     expect(passed).toBeLessThanOrEqual((count / 2) * size)
     expect(passed).toBeGreaterThan((count / 2) * size * 0.97)

@@ -11,7 +11,7 @@ const begin = () => {
   const persistence = new Persistence(INITIAL_HARD_STATE, 0)
   const append = (...entries: ReadonlyArray<Entry>) => {
     for (const one of entries) log.append(one)
-    return persistence.take(log)!
+    return persistence.takeWrite(log)!
   }
   const cut = (index: number) => {
     log.truncateFrom(index)
@@ -29,7 +29,7 @@ describe("the durable part of the current log", () => {
     const second = append(entry(3, 1))
     const third = append(entry(4, 1))
     expect([first, second, third].map((write) => write.entries.map((one) => one.index))).toEqual([[1, 2], [3], [4]])
-    expect(persistence.take(log)).toBeUndefined()
+    expect(persistence.takeWrite(log)).toBeUndefined()
     persistence.advance(second.sequence)
     expect(persistence.persistedIndex).toBe(3)
     persistence.advance(first.sequence)
@@ -101,7 +101,7 @@ describe("votes", () => {
     persistence.hold({ _tag: "VoteResponse", from: self, to: { node: 2, directoryId: "a" }, term: 1, granted: true })
     persistence.advance(term.sequence)
     expect(persistence.release()).toEqual([])
-    const vote = persistence.take(log)!
+    const vote = persistence.takeWrite(log)!
     expect(vote.hardState).toEqual({ term: 1, vote: self })
     expect(persistence.release()).toEqual([])
     persistence.advance(vote.sequence)

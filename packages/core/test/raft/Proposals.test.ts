@@ -6,8 +6,8 @@ const fates = (): Array<ProposalOutcome> => []
 
 test("an entry gives its ticket back once, in order; entries of others give none", () => {
   const proposals = new Proposals()
-  proposals.accepted(2, 1, 20)
-  proposals.accepted(4, 1, 40)
+  proposals.add(2, 1, 20)
+  proposals.add(4, 1, 40)
   const ended = fates()
   expect([1, 2, 3, 4].map((index) => proposals.committed(index, 1, ended))).toEqual([undefined, 20, undefined, 40])
   expect([proposals.count, ended]).toEqual([0, []])
@@ -15,8 +15,8 @@ test("an entry gives its ticket back once, in order; entries of others give none
 
 test("another term's entry at the same index resolves nothing if it is older, and a later term resolves all", () => {
   const proposals = new Proposals()
-  proposals.accepted(5, 3, 1)
-  proposals.accepted(6, 3, 2)
+  proposals.add(5, 3, 1)
+  proposals.add(6, 3, 2)
   const ended = fates()
   expect(proposals.committed(5, 2, ended)).toBeUndefined()
   expect(ended).toEqual([])
@@ -29,8 +29,8 @@ test("another term's entry at the same index resolves nothing if it is older, an
 
 test("two leaderships, the second at lower indexes", () => {
   const proposals = new Proposals()
-  proposals.accepted(8, 1, 1)
-  proposals.accepted(3, 4, 2)
+  proposals.add(8, 1, 1)
+  proposals.add(3, 4, 2)
   const ended = fates()
   expect(proposals.committed(2, 4, ended)).toBeUndefined()
   expect(ended).toEqual([{ ticket: 1, fate: "Lost" }])
@@ -39,10 +39,10 @@ test("two leaderships, the second at lower indexes", () => {
 
 test("a snapshot leaves pending only the proposals after it, in its term or a later one", () => {
   const proposals = new Proposals()
-  proposals.accepted(4, 2, 1)
-  proposals.accepted(9, 2, 2)
-  proposals.accepted(5, 6, 3)
-  proposals.accepted(7, 6, 4)
+  proposals.add(4, 2, 1)
+  proposals.add(9, 2, 2)
+  proposals.add(5, 6, 3)
+  proposals.add(7, 6, 4)
   const ended = fates()
   proposals.superseded(5, 4, ended)
   expect(ended).toEqual([
@@ -55,7 +55,7 @@ test("a snapshot leaves pending only the proposals after it, in its term or a la
 
 test("the order of (term, index) is asserted", () => {
   const proposals = new Proposals()
-  proposals.accepted(4, 2, 1)
-  expect(() => proposals.accepted(4, 2, 2)).toThrow("order")
-  expect(() => proposals.accepted(9, 1, 2)).toThrow("order")
+  proposals.add(4, 2, 1)
+  expect(() => proposals.add(4, 2, 2)).toThrow("order")
+  expect(() => proposals.add(9, 1, 2)).toThrow("order")
 })

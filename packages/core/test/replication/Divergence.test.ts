@@ -1,7 +1,13 @@
 import fc from "fast-check"
 import { describe, expect, it } from "vitest"
 import type { AppendRequest, EpochStartRecord } from "../../src/replication/AppendRequest.ts"
-import { hintFor, holdsPrevious, largestHeld, lastAgreed, wellFormed } from "../../src/replication/Divergence.ts"
+import {
+  containsPrevious,
+  hintFor,
+  isWellFormed,
+  lastAgreed,
+  nextProbePosition
+} from "../../src/replication/Divergence.ts"
 import type { OffsetAndEpoch } from "../../src/replication/OffsetAndEpoch.ts"
 import { ReplicaLog } from "../../src/replication/ReplicaLog.ts"
 
@@ -78,11 +84,11 @@ describe("Divergence", () => {
 
   it("treats positions before its log start as held, but not unknown positions at the start", () => {
     const log = logOf("3@5", 9, 5)
-    expect(holdsPrevious(log, frameOf(at(1, 2), "", 4))).toBe(true)
-    expect(holdsPrevious(log, frameOf(at(2, 5), "", 5))).toBe(true)
-    expect(holdsPrevious(log, frameOf(at(4, 5), "", 5))).toBe(false)
-    expect(holdsPrevious(log, frameOf(at(2, 6), "", 7))).toBe(false)
-    expect(holdsPrevious(log, frameOf(at(1, 2), "", 4, { uncleanEpoch: 2 }))).toBe(false)
+    expect(containsPrevious(log, frameOf(at(1, 2), "", 4))).toBe(true)
+    expect(containsPrevious(log, frameOf(at(2, 5), "", 5))).toBe(true)
+    expect(containsPrevious(log, frameOf(at(4, 5), "", 5))).toBe(false)
+    expect(containsPrevious(log, frameOf(at(2, 6), "", 7))).toBe(false)
+    expect(containsPrevious(log, frameOf(at(1, 2), "", 4, { uncleanEpoch: 2 }))).toBe(false)
     expect(agreement(log, frameOf(at(1, 2), "", 4))).toBe("(1,4)")
     expect(agreement(log, frameOf(at(1, 2), "3@4", 7))).toBe("(3,7)")
     expect(agreement(log, frameOf(at(1, 2), "", 7))).toBe("(1,5) contradicted")
@@ -95,24 +101,24 @@ describe("Divergence", () => {
     expect(hintFor(log, at(7, 30))).toEqual(at(3, 10))
     expect(hintFor(logOf("3@5", 9, 5), at(2, 7))).toEqual(at(-1, -1))
     const { markers, start } = logOf("0@0 2@6 4@9", 20)
-    expect(largestHeld(markers, start, 20, at(3, 10))).toEqual(at(2, 9))
-    expect(largestHeld(markers, start, 20, at(2, 8))).toEqual(at(2, 8))
-    expect(largestHeld(markers, start, 20, at(1, 8))).toEqual(at(0, 6))
-    expect(largestHeld(markers, start, 20, at(-1, -1))).toEqual(at(0, 0))
+    expect(nextProbePosition(markers, start, 20, at(3, 10))).toEqual(at(2, 9))
+    expect(nextProbePosition(markers, start, 20, at(2, 8))).toEqual(at(2, 8))
+    expect(nextProbePosition(markers, start, 20, at(1, 8))).toEqual(at(0, 6))
+    expect(nextProbePosition(markers, start, 20, at(-1, -1))).toEqual(at(0, 0))
     const late = logOf("2@7 4@9", 20, 7)
-    expect(largestHeld(late.markers, late.start, 20, at(2, 3))).toEqual(at(2, 7))
+    expect(nextProbePosition(late.markers, late.start, 20, at(2, 3))).toEqual(at(2, 7))
   })
 
   it("rejects an append request that is not a valid piece of a log", () => {
-    expect(wellFormed(frameOf(at(1, 5), "2@7 3@7", 9))).toBe(true)
-    expect(wellFormed(frameOf(at(1, 5), "2@7 2@8", 9))).toBe(false)
-    expect(wellFormed(frameOf(at(1, 5), "2@4", 9))).toBe(false)
-    expect(wellFormed(frameOf(at(1, 5), "2@7", 6))).toBe(false)
-    expect(wellFormed(frameOf(at(1, 5), "", 9, { end: at(2, 9) }))).toBe(false)
-    expect(wellFormed(frameOf(at(1, 5), "", 9, { epoch: 0 }))).toBe(false)
+    expect(isWellFormed(frameOf(at(1, 5), "2@7 3@7", 9))).toBe(true)
+    expect(isWellFormed(frameOf(at(1, 5), "2@7 2@8", 9))).toBe(false)
+    expect(isWellFormed(frameOf(at(1, 5), "2@4", 9))).toBe(false)
+    expect(isWellFormed(frameOf(at(1, 5), "2@7", 6))).toBe(false)
+    expect(isWellFormed(frameOf(at(1, 5), "", 9, { end: at(2, 9) }))).toBe(false)
+    expect(isWellFormed(frameOf(at(1, 5), "", 9, { epoch: 0 }))).toBe(false)
     const batch = (baseOffset: number, endOffset: number) => ({ epoch: 1, baseOffset, endOffset, data: "x" })
     const holds = (...batches: ReadonlyArray<ReturnType<typeof batch>>) =>
-      wellFormed(frameOf(at(1, 5), "2@8", 9, { batches }))
+      isWellFormed(frameOf(at(1, 5), "2@8", 9, { batches }))
     expect(holds(batch(5, 6), batch(7, 8))).toBe(true)
     expect(holds(batch(4, 6)), "a log may start inside of it").toBe(true)
     expect(holds(batch(5, 7), batch(6, 8)), "overlap").toBe(false)
@@ -153,8 +159,8 @@ describe("Divergence", () => {
         const follower = make(2, 2)
         let previous = leader.end
         let steps = 0
-        while (!holdsPrevious(follower, frameOf(previous, "", previous.offset))) {
-          const next = largestHeld(leader.markers, leader.start, leader.end.offset, hintFor(follower, previous))
+        while (!containsPrevious(follower, frameOf(previous, "", previous.offset))) {
+          const next = nextProbePosition(leader.markers, leader.start, leader.end.offset, hintFor(follower, previous))
           expect(next.epoch < previous.epoch || next.offset < previous.offset).toBe(true)
           previous = next
           expect(++steps).toBeLessThanOrEqual(list.length + 1)

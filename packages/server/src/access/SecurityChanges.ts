@@ -2,7 +2,7 @@
  * Proposes changes of ACLs, users and tokens to the metadata log, and maps the result to an error code for the client.
  */
 import type { SecurityCommand } from "@chronik-effect/core/metadata/Command.ts"
-import { nodesWithout } from "@chronik-effect/core/metadata/KnownCommands.ts"
+import { nodesWithoutSupport } from "@chronik-effect/core/metadata/KnownCommands.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import { Effect } from "effect"
 import type { MetadataStore } from "../metadata/MetadataStore.ts"
@@ -22,7 +22,7 @@ export const proposeSecurity = (
   command: SecurityCommand
 ): Effect.Effect<ProposalResult> =>
   Effect.suspend(() => {
-    const old = store.shared === undefined ? [] : nodesWithout(store.image(), command)
+    const old = store.shared === undefined ? [] : nodesWithoutSupport(store.image(), command)
     if (old.length > 0) {
       return Effect.succeed({
         errorCode: ErrorCode.UNSUPPORTED_VERSION,

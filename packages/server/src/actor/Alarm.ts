@@ -9,7 +9,7 @@
  * that arrived meanwhile, before it calls its owner. Otherwise a state machine would consider its peers dead only
  * because it was stalled itself.
  */
-import { nextRound } from "../io/EventLoopTick.ts"
+import { afterNextPoll } from "../io/EventLoopTick.ts"
 import type { Deadline, Deadlines } from "./Deadlines.ts"
 
 /**
@@ -25,7 +25,7 @@ export class Alarm {
   #deadline: Deadline | undefined
   #dueMs = Number.POSITIVE_INFINITY
   /** Whether the alarm fired late and is waiting for the sockets to be read before it calls `onAlarm`. */
-  #isHeld = false
+  #isDeferred = false
 
   /**
    * `nowMs` is the clock that the deadlines refer to. `onAlarm` must not throw, and is expected to set the alarm again.
@@ -47,7 +47,7 @@ export class Alarm {
     if (this.#deadline !== undefined) this.#deadlines.remove(this.#deadline)
     this.#deadline = undefined
     this.#dueMs = Number.POSITIVE_INFINITY
-    this.#isHeld = false
+    this.#isDeferred = false
   }
 
   readonly #onTimer = (): void => {
@@ -56,17 +56,17 @@ export class Alarm {
     if (isLate) {
       // Keep the alarm due, so that `set` has no effect in the meantime.
       this.#dueMs = Number.NEGATIVE_INFINITY
-      this.#isHeld = true
-      nextRound(this.#fireIfHeld)
+      this.#isDeferred = true
+      afterNextPoll(this.#fireIfDeferred)
     } else this.#fire()
   }
 
-  readonly #fireIfHeld = (): void => {
-    if (this.#isHeld) this.#fire()
+  readonly #fireIfDeferred = (): void => {
+    if (this.#isDeferred) this.#fire()
   }
 
   #fire(): void {
-    this.#isHeld = false
+    this.#isDeferred = false
     this.#dueMs = Number.POSITIVE_INFINITY
     this.#onAlarm()
   }

@@ -27,7 +27,7 @@ export class Deadlines extends Context.Service<
     Effect.gen(function* () {
       const heap = new DeadlineHeap<() => void>()
       const clock = yield* Effect.clockWith(Effect.succeed)
-      const earlier = yield* Queue.sliding<void>(1)
+      const wakeUps = yield* Queue.sliding<void>(1)
       const nowMillis = () => Number(clock.monotonicTimeNanosUnsafe()) / 1e6
       let sleepingUntil = Number.POSITIVE_INFINITY
 
@@ -36,9 +36,9 @@ export class Deadlines extends Context.Service<
           const now = nowMillis()
           for (let expired = heap.popExpired(now); expired !== undefined; expired = heap.popExpired(now)) expired()
           sleepingUntil = heap.nextDeadline()
-          const woken = Queue.take(earlier)
-          if (sleepingUntil === Number.POSITIVE_INFINITY) yield* woken
-          else yield* Effect.raceFirst(Effect.sleep(Math.max(1, Math.ceil(sleepingUntil - nowMillis()))), woken)
+          const nextWakeUp = Queue.take(wakeUps)
+          if (sleepingUntil === Number.POSITIVE_INFINITY) yield* nextWakeUp
+          else yield* Effect.raceFirst(Effect.sleep(Math.max(1, Math.ceil(sleepingUntil - nowMillis()))), nextWakeUp)
         }
       })
       yield* supervise(
@@ -52,7 +52,7 @@ export class Deadlines extends Context.Service<
           const handle = heap.add(deadline, onExpired)
           if (deadline < sleepingUntil) {
             sleepingUntil = deadline
-            Queue.offerUnsafe(earlier, undefined)
+            Queue.offerUnsafe(wakeUps, undefined)
           }
           return handle
         },

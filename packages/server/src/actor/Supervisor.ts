@@ -33,9 +33,9 @@ const BACKOFF_MS_MIN = 50
 const BACKOFF_MS_MAX = 1_000
 
 /** Failure counts of supervised fibers since the process started, by fiber name. Only tests read it. */
-export const restarts: Map<string, number> = new Map()
+export const failureCounts: Map<string, number> = new Map()
 
-const countRestart = (name: string) => restarts.set(name, (restarts.get(name) ?? 0) + 1)
+const countFailure = (name: string) => failureCounts.set(name, (failureCounts.get(name) ?? 0) + 1)
 
 /** Starts `run` in the current scope under the given policy. If `run` succeeds, it is not restarted. */
 export const supervise = <E, R>(
@@ -49,7 +49,7 @@ export const supervise = <E, R>(
       const entry = fibers.start(options, parent)
       const supervisor = outer === undefined || parent !== undefined ? entry : Supervisor.combine(outer, entry)
       const watched = Effect.ensuring(
-        watch(options, entry, run),
+        runWithRestarts(options, entry, run),
         Effect.sync(() => fibers.ended(entry))
       )
       return Effect.provideService(
@@ -70,7 +70,7 @@ const reportFailure = (events: EventLog, name: string, cause: Cause.Cause<unknow
   })
 }
 
-const watch = Effect.fnUntraced(function* <E, R>(
+const runWithRestarts = Effect.fnUntraced(function* <E, R>(
   options: SupervisedOptions,
   entry: FiberEntry,
   run: Effect.Effect<unknown, E, R>
@@ -81,7 +81,7 @@ const watch = Effect.fnUntraced(function* <E, R>(
     if (Exit.isSuccess(exit)) return
     if (Cause.hasInterruptsOnly(exit.cause)) return yield* Effect.interrupt
     options.onDown?.(exit.cause)
-    countRestart(options.name)
+    countFailure(options.name)
     // Use the monotonic clock: a wall-clock jump must not make old failures look recent.
     const now = yield* Effect.clockWith((clock) => Effect.succeed(Number(clock.monotonicTimeNanosUnsafe()) / 1e6))
     while (failures.length > 0 && failures[0]! < now - WINDOW_MS) failures.shift()

@@ -38,7 +38,7 @@ export const accessHandlers = (kafka: InternalClient) => ({
     if (message !== undefined) return Effect.fail(new InvalidInput({ message }))
     return kafka((client) => UserAdmin.setPassword(client, user, password, UserAdmin.DEFAULT_ITERATIONS))
   },
-  DeleteUser: ({ user }: { readonly user: string }) => kafka((client) => UserAdmin.removeNamed(client, user)),
+  DeleteUser: ({ user }: { readonly user: string }) => kafka((client) => UserAdmin.removeUserByName(client, user)),
   Acls: ({ principal }: { readonly principal?: string | undefined }) =>
     kafka((client) => Effect.map(AclAdmin.listAcls(client, { ...EVERY_ACL, principal: principal ?? null }), viewsOf)),
   CreateAcls: ({ acls }: { readonly acls: ReadonlyArray<AclAsked> }) =>

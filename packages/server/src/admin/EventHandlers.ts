@@ -6,7 +6,7 @@ import { Effect, Stream } from "effect"
 import { NodeConfig } from "../config/NodeConfig.ts"
 import { monotonicMicros } from "../io/EventLoopTick.ts"
 import { Events, type LoggedEvent } from "../observe/EventLog.ts"
-import { type Followed, following } from "./Following.ts"
+import { type FollowedLog, followLog } from "./Following.ts"
 
 interface EventsRequest {
   readonly kinds?: ReadonlyArray<string> | undefined
@@ -30,7 +30,7 @@ export const eventHandlers = Effect.gen(function* () {
     facts: {}
   })
 
-  const followed: Followed<LoggedEvent> = {
+  const followed: FollowedLog<LoggedEvent> = {
     listen: (listener) => log.listen(listener),
     next: () => log.next,
     from: (position) => {
@@ -42,8 +42,8 @@ export const eventHandlers = Effect.gen(function* () {
   return {
     Events: ({ kinds, last = 0, follow: shouldFollow = true }: EventsRequest) =>
       Stream.suspend(() => {
-        const from = log.back(last)
-        const events = shouldFollow ? following(followed, from) : Stream.fromArray(log.from(from).events)
+        const from = log.idOfLast(last)
+        const events = shouldFollow ? followLog(followed, from) : Stream.fromArray(log.from(from).events)
         const wanted = kinds === undefined ? events : Stream.filter(events, ({ kind }) => kinds.includes(kind))
         return Stream.map(wanted, toClusterEvent)
       })

@@ -3,7 +3,7 @@
  */
 import { Effect, Option, Queue, Stream } from "effect"
 
-export interface Followed<A> {
+export interface FollowedLog<A> {
   /** Calls the listener on each write, until the returned function is called. */
   readonly listen: (listener: () => void) => () => void
   /** Returns the position after the newest entry. */
@@ -12,7 +12,7 @@ export interface Followed<A> {
   readonly from: (position: number) => ReadonlyArray<A>
 }
 
-export const following = <A>({ listen, next, from }: Followed<A>, start: number): Stream.Stream<A> =>
+export const followLog = <A>({ listen, next, from }: FollowedLog<A>, start: number): Stream.Stream<A> =>
   Stream.unwrap(
     Effect.gen(function* () {
       const notifications = yield* Queue.sliding<void>(1)

@@ -20,7 +20,7 @@ export interface Rejection {
 type Headers = Readonly<Record<string, string | ReadonlyArray<string> | undefined>>
 
 /** The loopback host names. */
-const OWN_HOST = /^(localhost|127(\.\d{1,3}){3}|\[::1\])(:\d+)?$/i
+const LOOPBACK_HOST = /^(localhost|127(\.\d{1,3}){3}|\[::1\])(:\d+)?$/i
 
 const forbidden = (message: string): Rejection => ({ status: 403, _tag: "Forbidden", message })
 
@@ -37,7 +37,7 @@ const hostOf = (origin: string | ReadonlyArray<string>): string => String(origin
 const followsLink = (headers: Headers): boolean =>
   headers.origin === undefined && headers["sec-fetch-mode"] === "navigate" && headers["sec-fetch-dest"] === "document"
 
-const foreignPage = (headers: Headers, isPublic: boolean): Rejection | undefined => {
+const rejectCrossOrigin = (headers: Headers, isPublic: boolean): Rejection | undefined => {
   if (isPublic && followsLink(headers)) return undefined
   const { host, origin } = headers
   const site = headers["sec-fetch-site"]
@@ -63,7 +63,7 @@ export const makeGuard = ({ key, generated }: AdminKeys): Guard => {
   const expected = (key === undefined ? generated?.accepted : [key])?.map(hashOf)
   const where =
     key === undefined ? " The node generated the key: see admin.key in its data directory, or its startup output." : ""
-  const wrongKey = (headers: Headers): Rejection | undefined => {
+  const rejectWrongKey = (headers: Headers): Rejection | undefined => {
     if (expected === undefined) return undefined
     const given = /^Bearer +(\S+) *$/i.exec(String(headers.authorization ?? ""))?.[1]
     const hash = hashOf(new TextEncoder().encode(given))
@@ -76,15 +76,15 @@ export const makeGuard = ({ key, generated }: AdminKeys): Guard => {
     return { status: 401, _tag: "Unauthorized", message }
   }
   return (headers, exposure) => {
-    const page = foreignPage(headers, exposure === "public")
+    const page = rejectCrossOrigin(headers, exposure === "public")
     if (page !== undefined) return page
-    if (key === undefined && !OWN_HOST.test(String(headers.host ?? ""))) {
+    if (key === undefined && !LOOPBACK_HOST.test(String(headers.host ?? ""))) {
       return forbidden(
         `The request's Host header is "${headers.host ?? ""}", but without --admin-key-file the admin port ` +
           "accepts only localhost."
       )
     }
     const needsKey = exposure === "private" || (exposure === "metrics" && key !== undefined)
-    return needsKey ? wrongKey(headers) : undefined
+    return needsKey ? rejectWrongKey(headers) : undefined
   }
 }

@@ -15,7 +15,7 @@ import { makeNodeAccess } from "../security/NodeClient.ts"
 import { nodePrincipal } from "../security/NodeLogin.ts"
 
 const TIMEOUT_MS = 15_000
-const PASS_OVER_MS = 2_000
+const SKIP_BROKER_AFTER_MS = 2_000
 /** A placeholder host for this node. The `.invalid` domain never resolves. */
 const LOCAL_HOST = "this-node.invalid"
 
@@ -52,7 +52,7 @@ export const makeInternalClient = Effect.gen(function* () {
     bootstrap: `${LOCAL_HOST}:${listener.port}`,
     clientId: "chronik-effect-admin",
     timeoutMs: TIMEOUT_MS,
-    passOverMs: PASS_OVER_MS,
+    passOverMs: SKIP_BROKER_AFTER_MS,
     ...others,
     connect,
     // This node is reached in process, because its listeners may require authentication.

@@ -10,7 +10,7 @@ import { clusterStatus, type Spreading, spreadReplicas } from "../client/kafka/C
 import * as MemberAdmin from "../client/kafka/MemberAdmin.ts"
 import type { InternalClient } from "./InternalClient.ts"
 
-const counted = ({ moves, refused: rejected }: Spreading) => ({ moves: moves.length, refused: rejected })
+const withMoveCount = ({ moves, refused: rejected }: Spreading) => ({ moves: moves.length, refused: rejected })
 
 export const memberHandlers = (kafka: InternalClient) => ({
   Quorum: () => kafka(MemberAdmin.describeQuorum),
@@ -27,12 +27,12 @@ export const memberHandlers = (kafka: InternalClient) => ({
     const [rejected] = yield* kafka((client) => MemberAdmin.transferController(client, node))
     if (rejected !== undefined) return yield* new InvalidInput({ message: rejected.reason })
   }),
-  SpreadReplicas: () => Effect.map(kafka(spreadReplicas), counted),
+  SpreadReplicas: () => Effect.map(kafka(spreadReplicas), withMoveCount),
   SetReplicationFactor: Effect.fnUntraced(function* (request: Rpc.Payload<typeof SetReplicationFactor>) {
     const { topic, replicationFactor: factor } = request
     yield* kafka((client) => client.placement(topic, true))
     const problem = MemberAdmin.factorProblem(yield* kafka(clusterStatus), topic, factor)
     if (problem !== undefined) return yield* new InvalidInput({ message: problem })
-    return counted(yield* kafka((client) => spreadReplicas(client, { topic, factor })))
+    return withMoveCount(yield* kafka((client) => spreadReplicas(client, { topic, factor })))
   })
 })

@@ -85,7 +85,7 @@ export const viewOf = (topic: string, record: FoundRecord, valueBytesMax: number
 }
 
 /** Returns whether the record contains `search`, ignoring case. */
-const has = (record: FoundRecord, search: string): boolean => {
+const matchesSearch = (record: FoundRecord, search: string): boolean => {
   const holds = (bytes: Uint8Array | null) => bytes !== null && lenient.decode(bytes).toLowerCase().includes(search)
   return (
     holds(record.value) ||
@@ -125,7 +125,7 @@ const readTopic = (kafka: InternalClient, request: RecordsRequest) =>
         const before = [...reader.positions.values()].join()
         const found = yield* reader.round(open)
         const wanted = found.filter(
-          (record) => record.offset < endOf(record.partition) && (search === "" || has(record, search))
+          (record) => record.offset < endOf(record.partition) && (search === "" || matchesSearch(record, search))
         )
         // Without `follow`, stop when a read makes no progress, instead of waiting for records that an open transaction
         // holds back.
@@ -186,13 +186,14 @@ export const recordHandlers = (kafka: InternalClient) => ({
             const { topic, records } = request
             const now = yield* Clock.currentTimeMillis
             const { length: count } = (yield* client.placement(topic)).partitions
-            const free = now % count
+            const keylessPartition = now % count
             const placed = records.map((record, at) => {
               const input = toWrite(record, now)
               return {
                 at,
                 input,
-                partition: record.partition ?? (input.key === null ? free : partitionOfKey(input.key, count))
+                partition:
+                  record.partition ?? (input.key === null ? keylessPartition : partitionOfKey(input.key, count))
               }
             })
             const producer = yield* makeProducer(client)

@@ -23,7 +23,7 @@ import type { AdminRequest } from "@chronik-effect/core/peer/PeerMessage.ts"
 import { Context, Deferred, Effect, Exit, Layer, Random } from "effect"
 import type { Alarm } from "../actor/Alarm.ts"
 import { NodeConfig } from "../config/NodeConfig.ts"
-import { nextRound } from "../io/EventLoopTick.ts"
+import { afterNextPoll } from "../io/EventLoopTick.ts"
 import { MetadataLog, type QuorumState } from "../metadata/MetadataLog.ts"
 import { MetadataStore } from "../metadata/MetadataStore.ts"
 import type { SharedStore } from "../metadata/SharedStore.ts"
@@ -153,7 +153,7 @@ class Lifecycle {
   readonly mayStop = Deferred.makeUnsafe<void>()
   readonly #parts: LifecycleParts
   readonly #alarm: Alarm
-  #passing = false
+  #isDriving = false
   #isSkipping = false
   /**
    * The time from which a missing controller counts as a problem. It is infinite until the node has registered, and 0
@@ -198,7 +198,7 @@ class Lifecycle {
       proposeHere: (command, ended) =>
         shared.proposeHere(command, (errorCode, result) => {
           ended(errorCode, result)
-          this.pass()
+          this.drive()
         }),
       propose: (command, ended) => shared.write(command, sessionMs, (errorCode, result) => ended(errorCode, result)),
       changeQuorum: (request, respond) => changeLog(shared, request, respond),
@@ -208,25 +208,25 @@ class Lifecycle {
     })
     this.#alarm = host.alarm(() => {
       this.driver.tick()
-      this.pass()
+      this.drive()
     })
   }
 
   /** Lets the driver do the work that the last input caused, including any immediate follow-up work. */
-  readonly pass = (): void => {
-    if (this.#passing) return
-    this.#passing = true
+  readonly drive = (): void => {
+    if (this.#isDriving) return
+    this.#isDriving = true
     const { driver } = this
     const { metadata, shared, replication } = this.#parts
     try {
       const image = metadata.image()
       if (!driver.controller.active && shared.log.leadsAndCommittedBelow(image.offset)) this.#startTerm(image)
-      this.#pump()
+      this.#runSlice()
     } finally {
-      this.#passing = false
+      this.#isDriving = false
     }
     this.#alarm.set(driver.nextDeadline())
-    replication.contacted()
+    replication.onControllerContact()
     this.#reportContact()
     if (driver.registered) Deferred.doneUnsafe(this.registered, Exit.void)
     if (driver.mayStop) Deferred.doneUnsafe(this.mayStop, Exit.void)
@@ -252,7 +252,7 @@ class Lifecycle {
    * Runs one slice of the driver's work, within the time budget. Each slice causes inputs that trigger the next slice,
    * so without a budget a large failover would block the event loop.
    */
-  #pump(): void {
+  #runSlice(): void {
     const { host, shared } = this.#parts
     const nowMs = host.nowMs()
     const isDeposed = this.driver.controller.active && !shared.log.leads()
@@ -260,9 +260,9 @@ class Lifecycle {
     if (isOverBudget && !isDeposed) return
     if (!this.driver.pump() || this.#busySinceMs !== undefined) return
     this.#busySinceMs = nowMs
-    nextRound(() => {
+    afterNextPoll(() => {
       this.#busySinceMs = undefined
-      this.pass()
+      this.drive()
     })
   }
 
@@ -272,10 +272,10 @@ class Lifecycle {
    */
   #skipIteration(): void {
     this.#isSkipping = true
-    nextRound(() =>
-      nextRound(() => {
+    afterNextPoll(() =>
+      afterNextPoll(() => {
         this.#isSkipping = false
-        this.pass()
+        this.drive()
       })
     )
   }
@@ -287,52 +287,52 @@ class Lifecycle {
   #startTerm(image: MetadataImage): void {
     const { host, shared, peers } = this.#parts
     this.driver.termOpened(image)
-    const missed = shared.log.unresponsiveLeader()?.node
+    const unresponsiveNode = shared.log.unresponsiveLeader()?.node
     for (const node of image.brokers.keys()) {
       if (node === host.node) continue
       if (peers.hasExited(node)) this.driver.onPeerExited(node)
-      else if (node === missed || !peers.isConnected(node)) this.driver.disconnected(node)
+      else if (node === unresponsiveNode || !peers.isConnected(node)) this.driver.disconnected(node)
     }
   }
 
   /** Subscribes the driver to all of its inputs. Returns a function that unsubscribes. */
   listen(incoming: PeerSwitch["Service"]): () => void {
-    const { driver, pass } = this
+    const { driver, drive } = this
     const { metadata, shared, replication, peers, discovery } = this.#parts
     const unsubscribe = metadata.subscribe((delta, image, whole) => {
-      if (whole === true) driver.reached(image)
+      if (whole === true) driver.onImageAdvanced(image)
       else driver.applied(image, delta)
       if (delta.partitionsChanged.length > CHANGES_PER_ITERATION_MAX) this.#skipIteration()
       if (whole === true || delta.brokersChanged) discovery.refresh()
     })
     shared.onChange(() => {
-      driver.reached(metadata.image())
-      pass()
+      driver.onImageAdvanced(metadata.image())
+      drive()
     })
-    replication.onIdle = pass
+    replication.onIdle = drive
     replication.isIsolated = () => driver.lostController
     replication.mayBeDeposed = () => driver.doubtsLeadership
     replication.awaitLeaders = (topicId) =>
       Effect.callback((resume) => {
         driver.awaitServing(topicId, SERVING_MS, () => resume(Effect.void))
-        pass()
+        drive()
       })
     incoming.controls = (from, message) => {
       driver.receive(from, message)
-      pass()
+      drive()
     }
     incoming.connected = () => replication.wake()
     incoming.disconnected = (peer) => {
       replication.disconnected(peer)
       driver.disconnected(peer)
       if (!peers.isConnected(peer)) shared.log.disconnected(peer)
-      pass()
+      drive()
     }
     incoming.exited = (peer) => {
       driver.onPeerExited(peer)
-      pass()
+      drive()
     }
-    pass()
+    drive()
     return () => {
       unsubscribe()
       this.#alarm.stop()
@@ -368,7 +368,7 @@ const make = Effect.fnUntraced(function* () {
   yield* Effect.addFinalizer(() => Effect.sync(stop))
   yield* watchLocalDisk(shared.log, (problem) => {
     lifecycle.driver.diskChanged(problem)
-    lifecycle.pass()
+    lifecycle.drive()
   })
   return BrokerLifecycle.of({
     registered: Deferred.await(lifecycle.registered),
@@ -378,7 +378,7 @@ const make = Effect.fnUntraced(function* () {
       Effect.suspend(() => {
         lifecycle.driver.wantsToStop = true
         lifecycle.driver.tick()
-        lifecycle.pass()
+        lifecycle.drive()
         return Deferred.await(lifecycle.mayStop)
       }).pipe(
         Effect.andThen(Effect.sync(() => transferLogLeadership(parts, log.quorum()))),
@@ -388,7 +388,7 @@ const make = Effect.fnUntraced(function* () {
     request: (request) =>
       Effect.callback((resume) => {
         lifecycle.driver.submit(request, (errorCode) => resume(Effect.succeed(errorCode)))
-        lifecycle.pass()
+        lifecycle.drive()
       })
   })
 })

@@ -133,7 +133,7 @@ const make = Effect.fnUntraced(function* (options: {
   // The node has run alone until now. It becomes the first member of a cluster that other nodes may join.
   if (!identity.fresh && (yield* holdsMetadata)) return yield* adoptCluster(identity.clusterId, [self])
   if (options.voters.every((node) => node === self.node)) yield* failIfClusterExists(self.node)
-  const found = yield* search(self, options.voters, configured)
+  const found = yield* findOrCreateCluster(self, options.voters, configured)
   yield* writeClusterFile(options.directory, found)
   return yield* adoptCluster(found.clusterId, found.voters)
 })
@@ -152,22 +152,26 @@ const holdsMetadata = Effect.map(Wal, (wal) => {
  */
 const failIfClusterExists = Effect.fnUntraced(function* (node: number) {
   const peers = yield* PeerSwitch
-  const missed = yield* Deferred.make<never, ExistingClusterFound>()
+  const clusterFound = yield* Deferred.make<never, ExistingClusterFound>()
   const check = (): void => {
     const member = [...peers.senders.values()].find(({ holdsMetadata: holds }) => holds)
     if (member !== undefined)
-      Deferred.doneUnsafe(missed, Exit.fail(new ExistingClusterFound({ node, by: member.node })))
+      Deferred.doneUnsafe(clusterFound, Exit.fail(new ExistingClusterFound({ node, by: member.node })))
   }
   peers.introduced = check
   check()
-  yield* Effect.timeoutOption(Deferred.await(missed), LISTEN_MS)
+  yield* Effect.timeoutOption(Deferred.await(clusterFound), LISTEN_MS)
 })
 
 /**
  * Queries the peers until this node can create or join a cluster. Creating a cluster needs a response from every voter,
  * not just from a majority (rule 18).
  */
-const search = Effect.fnUntraced(function* (self: Member, configuredVoters: ReadonlyArray<number>, ownId?: string) {
+const findOrCreateCluster = Effect.fnUntraced(function* (
+  self: Member,
+  configuredVoters: ReadonlyArray<number>,
+  ownId?: string
+) {
   const peers = yield* PeerSwitch
   const links = yield* Peers
   const greetings = yield* Queue.sliding<void>(1)
@@ -183,10 +187,10 @@ const search = Effect.fnUntraced(function* (self: Member, configuredVoters: Read
     if (decision._tag === "Bootstrap") {
       const { voters } = decision.configuration
       // A cluster id that is configured on one founder applies to all of them.
-      const ofOther = identities.find(
+      const peerClusterId = identities.find(
         (peer) => configuredVoters.includes(peer.node) && peer.clusterId !== null
       )?.clusterId
-      return { clusterId: ownId ?? ofOther ?? clusterIdOf(voters), voters }
+      return { clusterId: ownId ?? peerClusterId ?? clusterIdOf(voters), voters }
     }
     if (decision._tag === "Join") {
       const clusterId = peers.identities.get(decision.node)?.clusterId

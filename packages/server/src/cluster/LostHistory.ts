@@ -53,8 +53,8 @@ const make = Effect.fnUntraced(function* () {
   const forked = Deferred.makeUnsafe<HistoryForked>()
   // Use the partition logs as evidence only if writes are synced. Without fsync, any subset of the last writes may
   // survive a power failure, so a partition log proves nothing about the metadata log.
-  const isProof = durability === "durable"
-  let epochOf: ((logId: number) => number) | undefined = isProof ? undefined : () => -1
+  const logsAreEvidence = durability === "durable"
+  let epochOf: ((logId: number) => number) | undefined = logsAreEvidence ? undefined : () => -1
   const history = new KnownHistory({ ...log, image, latestEpoch: () => epochOf })
   return LostHistory.of({
     step: (message) => {
@@ -67,7 +67,7 @@ const make = Effect.fnUntraced(function* () {
       if (!knew && log.hasForgotten()) runFork(Effect.logWarning(ROLLED_BACK))
     },
     logsRead: (latestEpoch) => {
-      if (isProof) epochOf = latestEpoch
+      if (logsAreEvidence) epochOf = latestEpoch
     },
     forked: Deferred.await(forked)
   })

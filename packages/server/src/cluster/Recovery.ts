@@ -15,7 +15,7 @@ import {
   soleSurvivorImage,
   survivingPartitions
 } from "@chronik-effect/core/metadata/SoleSurvivor.ts"
-import { replayed } from "@chronik-effect/core/node/KnownHistory.ts"
+import { replayAll } from "@chronik-effect/core/node/KnownHistory.ts"
 import { decodeConfiguration } from "@chronik-effect/core/raft/ConfigurationCodec.ts"
 import { EntryKind } from "@chronik-effect/core/raft/Entry.ts"
 import type { Geometry } from "@chronik-effect/core/wal/Block.ts"
@@ -62,9 +62,9 @@ export const recover = Effect.fnUntraced(function* (options: RecoveryOptions) {
     removedNodes: [...others].sort((a, b) => a - b),
     partitions
   }
-  const isMarked = "recovering" in file || "refused" in file || "removed" in file
+  const hasBlockingFlag = "recovering" in file || "refused" in file || "removed" in file
   const isAlone = others.size === 0 && partitions.every(({ state }) => state === "only-replica")
-  if (isAlone && !isMarked) return { ...report, outcome: "unchanged" } satisfies RecoveryReport
+  if (isAlone && !hasBlockingFlag) return { ...report, outcome: "unchanged" } satisfies RecoveryReport
   if (!execute) return { ...report, outcome: "planned" } satisfies RecoveryReport
   const random = yield* Effect.replicateEffect(Random.nextIntBetween(0, 255), 16)
   const next = { clusterId: makeUuid(Uint8Array.from(random)), voters: [self] }
@@ -100,10 +100,13 @@ const readMetadata = Effect.fnUntraced(function* (
   if (term === undefined) {
     return yield* new RecoveryRejected({ message: `${directory} holds no metadata, so there is nothing to recover.` })
   }
-  const changed = entries.findLast(({ kind }) => kind === EntryKind.Configuration)
-  const configuration = (changed && decodeConfiguration(changed.payload)) ?? snapshot?.configuration ?? bootstrap
+  const lastConfigurationEntry = entries.findLast(({ kind }) => kind === EntryKind.Configuration)
+  const configuration =
+    (lastConfigurationEntry && decodeConfiguration(lastConfigurationEntry.payload)) ??
+    snapshot?.configuration ??
+    bootstrap
   return {
-    image: replayed(base, (index) => entries[index - firstIndex]),
+    image: replayAll(base, (index) => entries[index - firstIndex]),
     members: [...configuration.voters, ...configuration.learners],
     endOffset: firstIndex + entries.length,
     term

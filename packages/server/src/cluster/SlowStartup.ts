@@ -10,7 +10,8 @@ import { Peers } from "../peer/Peers.ts"
  */
 const LOG_DELAY_MS = 4_000
 
-const named = (nodes: ReadonlyArray<number>): string => `${nodes.length === 1 ? "node" : "nodes"} ${nodes.join(", ")}`
+const formatNodes = (nodes: ReadonlyArray<number>): string =>
+  `${nodes.length === 1 ? "node" : "nodes"} ${nodes.join(", ")}`
 
 /** Waits for `registered`, and logs the reason if that takes long. */
 export const explainSlowStartup = Effect.fnUntraced(function* (
@@ -25,13 +26,13 @@ export const explainSlowStartup = Effect.fnUntraced(function* (
   const down = others.filter((node) => !isConnected(node))
   if (oneWay.length > 0) {
     yield* Effect.logWarning(
-      `This node can connect to ${named(oneWay)} but receives no connection in return, so it cannot serve ` +
+      `This node can connect to ${formatNodes(oneWay)} but receives no connection in return, so it cannot serve ` +
         "clients. If this node's address has changed, update --peer on every node that lists the old address, " +
         "and restart those nodes."
     )
   } else if (down.length > 0) {
     yield* Effect.logInfo(
-      `This node will serve clients when a majority of the voters is up. Still waiting for ${named(down)}.`
+      `This node will serve clients when a majority of the voters is up. Still waiting for ${formatNodes(down)}.`
     )
   }
   yield* registered

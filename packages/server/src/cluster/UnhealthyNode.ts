@@ -20,7 +20,7 @@ const RETRY_MS = 1_500
 
 export const watchLocalDisk = Effect.fnUntraced(function* (
   log: SharedLog,
-  changed: (problem: DiskProblem | undefined) => void
+  onChange: (problem: DiskProblem | undefined) => void
 ) {
   const host = yield* ClusterHost
   const wal = yield* Wal
@@ -57,7 +57,7 @@ export const watchLocalDisk = Effect.fnUntraced(function* (
     alarm.set(host.nowMs() + (log.leads() && transfer() ? RETRY_MS : CHECK_MS))
   })
   const follow = (): void => {
-    changed(wal.problem())
+    onChange(wal.problem())
     earlierEnd = Number.POSITIVE_INFINITY
     alarm.set(host.nowMs())
   }

@@ -53,7 +53,7 @@ const RESERVED_NAMES: ReadonlySet<string> = new Set(["ADMIN", "PEER"])
 export const isSecurityProtocol = (text: string): text is SecurityProtocol =>
   (SECURITY_PROTOCOLS as ReadonlyArray<string>).includes(text)
 
-interface Given {
+interface ListenerInput {
   readonly host: string
   readonly kafkaPort: number
   readonly advertised?: Advertised | undefined
@@ -62,7 +62,7 @@ interface Given {
 
 /** Returns all listeners of a node, or an error message. */
 export const listenersOf = (
-  given: Given,
+  given: ListenerInput,
   broker: ReadonlyMap<string, string>
 ): Result.Result<ReadonlyArray<ListenerSetting>, string> => {
   const { host, kafkaPort: port, advertised } = given
@@ -74,8 +74,8 @@ export const listenersOf = (
   const listeners = given.listeners ?? (text === undefined || text === "" ? [single] : undefined)
   const keyed = listeners === undefined ? keyedListeners(text!, broker) : checkProtocols(listeners, protocols)
   return Result.flatMap(keyed, (found) => {
-    const told = given.listeners === undefined ? withAdvertised(found, broker) : Result.succeed(found)
-    return Result.flatMap(told, checked)
+    const advertisedEntry = given.listeners === undefined ? withAdvertised(found, broker) : Result.succeed(found)
+    return Result.flatMap(advertisedEntry, validateListeners)
   })
 }
 
@@ -173,14 +173,18 @@ const withAdvertised = (
     }
     return Result.succeed(
       listeners.map((listener) => {
-        const told = entries.find(({ name }) => name === listener.name)
-        return told === undefined ? listener : { ...listener, advertised: { host: told.host, port: told.port } }
+        const advertisedEntry = entries.find(({ name }) => name === listener.name)
+        return advertisedEntry === undefined
+          ? listener
+          : { ...listener, advertised: { host: advertisedEntry.host, port: advertisedEntry.port } }
       })
     )
   })
 }
 
-const checked = (listeners: ReadonlyArray<ListenerSetting>): Result.Result<ReadonlyArray<ListenerSetting>, string> => {
+const validateListeners = (
+  listeners: ReadonlyArray<ListenerSetting>
+): Result.Result<ReadonlyArray<ListenerSetting>, string> => {
   if (listeners.length === 0)
     return Result.fail("There is no listener for clients. Add one, such as PLAINTEXT://0.0.0.0:9092.")
   for (const [i, { name, host, port }] of listeners.entries()) {

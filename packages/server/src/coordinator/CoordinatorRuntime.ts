@@ -213,9 +213,9 @@ class HostedShards<Machine, Command, Record, Response> {
     }
     for (const { topic, partition } of delta.partitionsChanged) {
       if (topic.name !== this.#topic) continue
-      const held = this.#shards.get(partition)
-      if (held !== undefined && this.#current(topic, partition, held)) continue
-      if (held !== undefined) this.#close(partition, ErrorCode.NOT_COORDINATOR)
+      const hosted = this.#shards.get(partition)
+      if (hosted !== undefined && this.#isCurrent(topic, partition, hosted)) continue
+      if (hosted !== undefined) this.#close(partition, ErrorCode.NOT_COORDINATOR)
       this.#startIfUsed(topic, partition)
     }
   }
@@ -237,15 +237,15 @@ class HostedShards<Machine, Command, Record, Response> {
    * within this call; the new shard that the retry creates must stay in the map.
    */
   #close(number: number, errorCode: ErrorCode): void {
-    const held = this.#shards.get(number)
+    const hosted = this.#shards.get(number)
     this.#shards.delete(number)
     this.#needsReload.delete(number)
-    held?.shard.close(errorCode)
+    hosted?.shard.close(errorCode)
   }
 
-  #current(topic: TopicImage, number: number, held: HostedShard<Machine, Command, Record, Response>): boolean {
+  #isCurrent(topic: TopicImage, number: number, hosted: HostedShard<Machine, Command, Record, Response>): boolean {
     const image = topic.partitions[number]
-    return image?.leader === this.#nodeId && image.leaderEpoch === held.leaderEpoch
+    return image?.leader === this.#nodeId && image.leaderEpoch === hosted.leaderEpoch
   }
 
   #startIfUsed(topic: TopicImage, number: number): void {
@@ -254,8 +254,8 @@ class HostedShards<Machine, Command, Record, Response> {
   }
 
   #shard(topic: TopicImage, number: number): CoordinatorShard<Machine, Command, Record, Response> | undefined {
-    const held = this.#shards.get(number)
-    if (held !== undefined) return held.shard
+    const hosted = this.#shards.get(number)
+    if (hosted !== undefined) return hosted.shard
     const partition = this.#partitions.find(this.#topic, number)
     const image = topic.partitions[number]
     const serves = partition?.closedWith === ErrorCode.NONE && partition.leads && partition.isEpochCommitted

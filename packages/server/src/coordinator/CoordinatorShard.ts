@@ -142,7 +142,7 @@ export class CoordinatorShard<Machine, Command, Record, Response> {
 
   ask(command: Command): Effect.Effect<Response> {
     return Effect.suspend(() => {
-      const rejected = this.#rejected()
+      const rejected = this.#admissionError()
       if (rejected !== ErrorCode.NONE) return Effect.succeed(this.#kind.rejection(command, rejected))
       const ask = Effect.suspend(() => {
         const response = Deferred.makeUnsafe<Response>()
@@ -161,7 +161,7 @@ export class CoordinatorShard<Machine, Command, Record, Response> {
   /** Reads the committed state. */
   read<A>(view: (machine: Machine) => A, reject: (errorCode: ErrorCode) => A): Effect.Effect<A> {
     return Effect.suspend(() => {
-      const rejected = this.#rejected()
+      const rejected = this.#admissionError()
       if (rejected !== ErrorCode.NONE) return Effect.succeed(reject(rejected))
       const ask = Effect.suspend(() => {
         const response = Deferred.makeUnsafe<A>()
@@ -187,7 +187,7 @@ export class CoordinatorShard<Machine, Command, Record, Response> {
     Queue.offerUnsafe(this.#mailbox, { _tag: "Wake" })
   }
 
-  #rejected(): ErrorCode {
+  #admissionError(): ErrorCode {
     if (this.#closed !== ErrorCode.NONE) return this.#closed
     // Report a full mailbox as COORDINATOR_LOAD_IN_PROGRESS, the only error code that makes all clients back off and
     // retry.
@@ -341,7 +341,7 @@ export class CoordinatorShard<Machine, Command, Record, Response> {
         const outcome = bytes > capacity ? ErrorCode.MESSAGE_TOO_LARGE : yield* this.#append(part)
         // A closed shard has already failed all requests and discarded its state machine.
         if (this.#closed !== ErrorCode.NONE) return
-        if (outcome === ErrorCode.NONE) this.#committed(machine, part)
+        if (outcome === ErrorCode.NONE) this.#onCommitted(machine, part)
         else this.#failDecisions(machine, part, outcome)
       }
     }
@@ -380,7 +380,7 @@ export class CoordinatorShard<Machine, Command, Record, Response> {
         }
         const responses = end === encoded.length ? decision.responses : []
         const records = decision.records.slice(from, end)
-        this.#committed(machine, [{ ...whole, decision: { ...decision, records, responses } }])
+        this.#onCommitted(machine, [{ ...whole, decision: { ...decision, records, responses } }])
         from = end
       }
     }
@@ -400,7 +400,7 @@ export class CoordinatorShard<Machine, Command, Record, Response> {
     )
   }
 
-  #committed(
+  #onCommitted(
     machine: Machine & CoordinatorMachine<Command, Record, Response>,
     part: ReadonlyArray<Decided<Command, Record, Response>>
   ): void {

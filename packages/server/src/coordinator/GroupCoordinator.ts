@@ -27,7 +27,7 @@ import {
   type GroupListing,
   type GroupSummary,
   listGroups,
-  noClassicGroup,
+  notClassicGroupMessage,
   type OffsetsOfTopic,
   summarizeGroups,
   validateOffsetFetch
@@ -223,7 +223,10 @@ const make = Effect.gen(function* () {
       }) as Effect.Effect<never>,
     endTransaction: (partition, end) => Effect.suspend(() => endTransaction(runtime.shardAt(partition), end)),
     describe: (groupId) =>
-      read(groupId, (machine) => describeGroup(machine, groupId) ?? { missing: noClassicGroup(machine, groupId) }),
+      read(
+        groupId,
+        (machine) => describeGroup(machine, groupId) ?? { missing: notClassicGroupMessage(machine, groupId) }
+      ),
     describeConsumer: (groupId) => read(groupId, (machine) => describeConsumerGroup(machine, groupId)),
     list: (states, types) => Effect.suspend(() => listAll(runtime.shards(), states, types)),
     summarize: (endOf) => Effect.suspend(() => summarize(runtime.shards(), endOf)),

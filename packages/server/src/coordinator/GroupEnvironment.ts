@@ -53,19 +53,19 @@ interface BrokerValues {
 
 /** Caches the parsed broker settings, because every heartbeat needs them and configs are stored as text. */
 const brokerValues = (metadata: MetadataStore["Service"]): (() => BrokerValues) => {
-  let of = metadata.brokerConfig()
+  let config = metadata.brokerConfig()
   const compute = (): BrokerValues => ({
-    settings: consumerGroupSettings(undefined, of),
-    membersMax: of.integer("group.consumer.max.size"),
+    settings: consumerGroupSettings(undefined, config),
+    membersMax: config.integer("group.consumer.max.size"),
     // The casts are safe: the definitions of both keys allow no other values.
-    assignors: of.list("group.consumer.assignors") as ReadonlyArray<AssignorName>,
-    migrationPolicy: of.text("group.consumer.migration.policy") as MigrationPolicy
+    assignors: config.list("group.consumer.assignors") as ReadonlyArray<AssignorName>,
+    migrationPolicy: config.text("group.consumer.migration.policy") as MigrationPolicy
   })
   let values = compute()
   return () => {
     const now = metadata.brokerConfig()
-    if (now !== of) {
-      of = now
+    if (now !== config) {
+      config = now
       values = compute()
     }
     return values

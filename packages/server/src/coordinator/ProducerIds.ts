@@ -60,7 +60,7 @@ export class ProducerIds extends Context.Service<
         blocks.push({ next, end: next + result.count })
       })
       /** Refills in the background. If the metadata log has no leader, the next caller that needs an id tries again. */
-      const fill = Effect.ensuring(
+      const refill = Effect.ensuring(
         Effect.catch(allocate.pipe(oneAtATime.withPermits(1)), (error) =>
           Effect.logDebug(`Cannot preallocate producer ids: ${error.message}`)
         ),
@@ -78,7 +78,7 @@ export class ProducerIds extends Context.Service<
           const id = takeNow()
           if (!isFilling && left() < RESERVE_IDS) {
             isFilling = true
-            runFork(Effect.forkIn(fill, scope))
+            runFork(Effect.forkIn(refill, scope))
           }
           return id
         }

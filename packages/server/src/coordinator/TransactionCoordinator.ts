@@ -91,7 +91,7 @@ type Ask = TransactionCoordinator["Service"]["ask"]
  * Returns a callback that starts one fiber for each transaction that is committing or aborting. The fiber writes the
  * transaction's markers on the nodes that lead its partitions.
  */
-const makeEndings = Effect.fnUntraced(function* (ask: Ask, ending: Map<string, Deferred.Deferred<void>>) {
+const makeMarkerWriter = Effect.fnUntraced(function* (ask: Ask, ending: Map<string, Deferred.Deferred<void>>) {
   const metadata = yield* MetadataStore
   const markers = yield* TransactionMarkers
   const peers = yield* TransactionPeers
@@ -101,7 +101,7 @@ const makeEndings = Effect.fnUntraced(function* (ask: Ask, ending: Map<string, D
   const parts: Omit<EndingParts, "isCurrent"> = {
     nodeId,
     image: metadata.image,
-    caughtUp: Effect.suspend(() => metadata.shared?.current(CATCH_UP_MS) ?? Effect.succeed(true)),
+    caughtUp: Effect.suspend(() => metadata.shared?.awaitCurrent(CATCH_UP_MS) ?? Effect.succeed(true)),
     write: (leader, partitions, end) =>
       leader === nodeId
         ? markers.writeAll(partitions, end)
@@ -114,7 +114,7 @@ const makeEndings = Effect.fnUntraced(function* (ask: Ask, ending: Map<string, D
       const name = `end of transaction ${transactionalId}`
       const done = Deferred.makeUnsafe<void>()
       ending.set(transactionalId, done)
-      const over = Effect.sync(() => {
+      const cleanUp = Effect.sync(() => {
         if (ending.get(transactionalId) === done) ending.delete(transactionalId)
         Deferred.doneUnsafe(done, Effect.void)
       })
@@ -125,7 +125,7 @@ const makeEndings = Effect.fnUntraced(function* (ask: Ask, ending: Map<string, D
           log.leaderEpoch()
         ),
         // Do not clean up after a defect: the fiber restarts and is still responsible for this transactional id.
-        (exit) => (Exit.isSuccess(exit) || Cause.hasInterruptsOnly(exit.cause) ? over : Effect.void)
+        (exit) => (Exit.isSuccess(exit) || Cause.hasInterruptsOnly(exit.cause) ? cleanUp : Effect.void)
       )
       runFork(
         Scope.provide(supervise({ name, part: "transactions", waits: WAITS, restart: "always" }, markersWritten), scope)
@@ -150,7 +150,7 @@ const makeRuntime = Effect.fnUntraced(function* (ask: Ask, ending: Map<string, D
     encode: encodeTransactionRecord,
     decode: decodeTransactionRecord,
     rejection: rejectedResult,
-    onStateChanged: yield* makeEndings(ask, ending)
+    onStateChanged: yield* makeMarkerWriter(ask, ending)
   })
   yield* periodically(
     deadlines,

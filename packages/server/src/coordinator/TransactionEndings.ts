@@ -108,14 +108,14 @@ const groupsOf = ({ image, nodeId }: EndingParts, partitions: ReadonlyArray<Topi
   const groups: Array<Group> = []
   const byLeader = new Map<number, Array<TopicPartition>>()
   for (const one of partitions) {
-    const held = image().topic(one.topic)?.partitions[one.partition]
-    if (held === undefined) continue
-    const led = byLeader.get(held.leader)
+    const partitionImage = image().topic(one.topic)?.partitions[one.partition]
+    if (partitionImage === undefined) continue
+    const led = byLeader.get(partitionImage.leader)
     if (led !== undefined) led.push(one)
     else {
       const partitions = [one]
-      groups.push({ leader: held.leader, partitions })
-      if (held.leader !== nodeId) byLeader.set(held.leader, partitions)
+      groups.push({ leader: partitionImage.leader, partitions })
+      if (partitionImage.leader !== nodeId) byLeader.set(partitionImage.leader, partitions)
     }
   }
   return groups
@@ -131,17 +131,17 @@ const writeMarkersTo = (
   end: EndOfTransaction
 ): Effect.Effect<void, Replaced> =>
   Effect.gen(function* () {
-    let left = partitions
+    let remaining = partitions
     for (let backoffMs = BACKOFF_MS_MIN; parts.isCurrent(); backoffMs = Math.min(backoffMs * 2, BACKOFF_MS_MAX)) {
-      const groups = groupsOf(parts, left)
+      const groups = groupsOf(parts, remaining)
       if (groups.length > 1) {
         const each = (group: Group) => writeMarkersTo(parts, group.partitions, end)
         return yield* Effect.forEach(groups, each, { concurrency: "unbounded", discard: true })
       }
       const [group] = groups
       if (group === undefined) return
-      left = group.leader < 0 ? group.partitions : yield* writeAll(parts, group, end)
-      if (left.length === 0) return
+      remaining = group.leader < 0 ? group.partitions : yield* writeAll(parts, group, end)
+      if (remaining.length === 0) return
       yield* Effect.sleep(Duration.millis(backoffMs))
     }
   })
@@ -153,7 +153,7 @@ const writeAll = Effect.fnUntraced(function* (
   end: EndOfTransaction
 ) {
   const codes = yield* write(leader, partitions, end)
-  const left: Array<TopicPartition> = []
+  const remaining: Array<TopicPartition> = []
   for (const [i, one] of partitions.entries()) {
     const errorCode = codes[i] ?? ErrorCode.UNKNOWN_SERVER_ERROR
     if (errorCode === ErrorCode.TRANSACTION_COORDINATOR_FENCED) return yield* Effect.fail<Replaced>("replaced")
@@ -163,7 +163,7 @@ const writeAll = Effect.fnUntraced(function* (
     yield* Effect.logDebug(
       `${one.topic}-${one.partition} has no marker for producer ${end.producerId} yet: ${errorName(errorCode)}`
     )
-    left.push(one)
+    remaining.push(one)
   }
-  return left
+  return remaining
 })

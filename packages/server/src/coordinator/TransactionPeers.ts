@@ -44,7 +44,7 @@ const OUTGOING_REQUESTS_MAX = 10_000
  */
 export const INCOMING_REQUESTS_MAX = 2_048
 
-const rejected = (question: TransactionRequest): Codes =>
+const unavailableCodes = (question: TransactionRequest): Codes =>
   Array.from({ length: countOf(question) }, () => ErrorCode.COORDINATOR_NOT_AVAILABLE)
 
 export const TransactionPeers = Context.Reference<TransactionPeersShape>("chronik/TransactionPeers", {
@@ -74,7 +74,7 @@ export const layerTransactionPeers: Layer.Layer<never, never, PeerSwitch | Peers
 
     const ask = (node: number, question: TransactionRequest): Effect.Effect<Codes> =>
       Effect.suspend(() => {
-        const failed = () => rejected(question)
+        const failed = () => unavailableCodes(question)
         if (waiting.size >= OUTGOING_REQUESTS_MAX) return Effect.succeed(failed())
         const id = next++
         const responded = Deferred.makeUnsafe<Codes>()
@@ -113,10 +113,13 @@ const makeRequestHandler = (reply: (node: number, id: number, errorCodes: Codes)
       handler: (question: TransactionRequest) => Effect.Effect<Codes>
     ) => {
       const before = inProgress.get(from) ?? 0
-      if (before >= INCOMING_REQUESTS_MAX) return reply(from, id, rejected(question))
+      if (before >= INCOMING_REQUESTS_MAX) return reply(from, id, unavailableCodes(question))
       inProgress.set(from, before + 1)
       const responded = Effect.suspend(() => handler(question)).pipe(
-        Effect.timeoutOrElse({ duration: REQUEST_TIMEOUT_MS, orElse: () => Effect.succeed(rejected(question)) }),
+        Effect.timeoutOrElse({
+          duration: REQUEST_TIMEOUT_MS,
+          orElse: () => Effect.succeed(unavailableCodes(question))
+        }),
         Effect.map((errorCodes) => reply(from, id, errorCodes)),
         Effect.ensuring(Effect.sync(() => inProgress.set(from, inProgress.get(from)! - 1)))
       )
@@ -125,7 +128,7 @@ const makeRequestHandler = (reply: (node: number, id: number, errorCodes: Codes)
         part: "transactions",
         waits: WAITS,
         restart: "never",
-        onDown: () => reply(from, id, rejected(question))
+        onDown: () => reply(from, id, unavailableCodes(question))
       } as const
       runFork(Scope.provide(supervise(options, responded), scope))
     }

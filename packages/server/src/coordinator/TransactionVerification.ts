@@ -85,12 +85,12 @@ export class TransactionVerification extends Context.Service<
         Effect.suspend(() => {
           // Create the verification tokens before sending the request, so that a transaction marker that arrives in the
           // meantime invalidates them.
-          const held = requested.map(({ topic, partition: number }) => {
+          const pending = requested.map(({ topic, partition: number }) => {
             const partition = partitions.find(topic, number)
             return { partition, verification: partition?.transactions.startVerification(request) }
           })
           return Effect.map(send(request, requested.length), (codes) =>
-            held.map(({ partition, verification }, i): VerificationResult => {
+            pending.map(({ partition, verification }, i): VerificationResult => {
               const errorCode = codes[i]!
               if (errorCode === ErrorCode.NONE) return { errorCode, verification }
               if (verification !== undefined) partition!.transactions.abandonVerification(verification)
@@ -100,7 +100,7 @@ export class TransactionVerification extends Context.Service<
         })
 
       /** Waits for the producer's previous transaction to end. If its coordinator is remote, pauses briefly instead. */
-      const endedOrPaused = (transactionalId: string) => {
+      const awaitPreviousTransaction = (transactionalId: string) => {
         const ended = coordinator.ending(transactionalId) ?? Effect.sleep(ENDING_PAUSE_MS)
         return Effect.timeoutOption(ended, ENDING_WAIT_MS)
       }
@@ -114,7 +114,7 @@ export class TransactionVerification extends Context.Service<
           const ends = results.some(({ errorCode }) => errorCode === ErrorCode.CONCURRENT_TRANSACTIONS)
           if (!ends || clock.currentTimeMillisUnsafe() >= until) return Effect.succeed(results)
           return Effect.andThen(
-            endedOrPaused(transactionalId),
+            awaitPreviousTransaction(transactionalId),
             Effect.suspend(() => withRetries(transactionalId, ask, until))
           )
         })

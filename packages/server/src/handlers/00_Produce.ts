@@ -35,7 +35,7 @@ import { type Deadline, Deadlines } from "../actor/Deadlines.ts"
 import { TransactionVerification, type VerificationResult } from "../coordinator/TransactionVerification.ts"
 import type { AcceptJob, CodecResult } from "../io/CodecJobs.ts"
 import { type CodecThreadFailed, codecThread } from "../io/CodecThread.ts"
-import { monotonicMicros, nextRound } from "../io/EventLoopTick.ts"
+import { afterNextPoll, monotonicMicros } from "../io/EventLoopTick.ts"
 import { MetadataStore } from "../metadata/MetadataStore.ts"
 import type { Request } from "../network/RequestHandler.ts"
 import { type MeasureSet, Measures } from "../observe/Measures.ts"
@@ -50,8 +50,8 @@ import { CurrentLeaders } from "./CurrentLeaders.ts"
 import type { HotHandler } from "./Handler.ts"
 import {
   acceptBatch,
-  acceptedOffThread,
   type DecompressionBudget,
+  finishOffThread,
   REQUEST_DECOMPRESSED_BYTES_MAX,
   type RejectedBatch,
   seemsTransactional,
@@ -84,7 +84,7 @@ interface Services {
 
 /** The first version that supports TRANSACTION_ABORTABLE (KIP-890). */
 const ABORTABLE_FROM = 11
-const JOINS_FROM = 12
+const IMPLICIT_ADD_FROM = 12
 /** The first version whose errors include the current leader (KIP-951). */
 const LEADERS_FROM = 10
 
@@ -151,7 +151,7 @@ class PendingProduce implements AppendWaiter, DecompressionBudget {
   #responded = false
   #deadline: Deadline | undefined
   #failed: ErrorCode = ErrorCode.NONE
-  #ledElsewhere = false
+  #needsLeaderHints = false
   #throttleMs = 0
   /** The append that completed last. */
   #last: Append | undefined
@@ -220,7 +220,7 @@ class PendingProduce implements AppendWaiter, DecompressionBudget {
    * coordinator's response, and so does every later batch in the request.
    */
   #verifyTransaction(transactionalId: string, body: ProduceRequest): void {
-    const begins: Array<Partition> = []
+    const toVerify: Array<Partition> = []
     let producer: ProducerIdentity | undefined
     for (const { name, topicId, partitionData } of body.topicData) {
       for (const { index, records } of partitionData) {
@@ -233,16 +233,16 @@ class PendingProduce implements AppendWaiter, DecompressionBudget {
         // transaction marker would not end a transaction that started with a different pair.
         if (producer.producerId !== id || producer.producerEpoch !== epoch) return this.#rejectMixedProducers()
         const partition = this.#find(name, topicId, index)
-        if (typeof partition !== "number" && !partition.transactions.hasBegun(id, epoch)) begins.push(partition)
+        if (typeof partition !== "number" && !partition.transactions.hasStarted(id, epoch)) toVerify.push(partition)
       }
     }
-    if (producer === undefined || begins.length === 0) return
+    if (producer === undefined || toVerify.length === 0) return
     this.#suspend()
     const { apiVersion } = this.#request
     const { verification, runFork } = this.#services
-    const options = { joins: apiVersion >= JOINS_FROM, knowsAbortable: apiVersion >= ABORTABLE_FROM }
-    const verify = Effect.map(verification.ask(transactionalId, producer, begins, options), (verified) => {
-      this.#verified = new Map(begins.map((partition, i) => [partition, verified[i]!]))
+    const options = { joins: apiVersion >= IMPLICIT_ADD_FROM, knowsAbortable: apiVersion >= ABORTABLE_FROM }
+    const verify = Effect.map(verification.ask(transactionalId, producer, toVerify, options), (verified) => {
+      this.#verified = new Map(toVerify.map((partition, i) => [partition, verified[i]!]))
       this.#resume()
     })
     // Yield first, so that all batches of the request are queued before the result arrives.
@@ -319,7 +319,7 @@ class PendingProduce implements AppendWaiter, DecompressionBudget {
     this.#validated(partition, response, accepted)
     if (this.inlineBytes > 0) return
     this.#suspend()
-    nextRound(() => this.#resume())
+    afterNextPoll(() => this.#resume())
   }
 
   #validated(partition: Partition, response: PartitionResponse, accepted: Uint8Array | RejectedBatch): void {
@@ -335,7 +335,7 @@ class PendingProduce implements AppendWaiter, DecompressionBudget {
     result: CodecResult | CodecThreadFailed
   ): void {
     this.#nowMillis = this.#services.nowMillis()
-    this.#validated(partition, response, acceptedOffThread(job, result, partition.settings, this.#nowMillis, this))
+    this.#validated(partition, response, finishOffThread(job, result, partition.settings, this.#nowMillis, this))
     this.#resume()
   }
 
@@ -368,7 +368,7 @@ class PendingProduce implements AppendWaiter, DecompressionBudget {
     if (partition.lacksReplicas && this.#acks === -1) return this.#rejectRetriable(partition, batch, response)
     const verified = this.#verified?.get(partition)
     if (verified !== undefined && verified.errorCode !== ErrorCode.NONE) {
-      const errorCode = toProduceError(verified.errorCode, this.#request.apiVersion >= JOINS_FROM)
+      const errorCode = toProduceError(verified.errorCode, this.#request.apiVersion >= IMPLICIT_ADD_FROM)
       this.#rejectRetriable(partition, batch, response, errorCode)
       response.logStartOffset = -1
       response.errorMessage = VERIFICATION_MESSAGES.get(errorCode) ?? null
@@ -398,7 +398,7 @@ class PendingProduce implements AppendWaiter, DecompressionBudget {
     response.logAppendTimeMs = -1
     if (WITHOUT_LOG_START.has(errorCode)) response.logStartOffset = -1
     this.#failed = errorCode
-    if (errorCode === ErrorCode.NOT_LEADER_OR_FOLLOWER) this.#ledElsewhere = true
+    if (errorCode === ErrorCode.NOT_LEADER_OR_FOLLOWER) this.#needsLeaderHints = true
     if (this.#acks === 0 && this.#responded) this.#closeOnError()
   }
 
@@ -475,14 +475,14 @@ class PendingProduce implements AppendWaiter, DecompressionBudget {
       encodeResponseFrame(ProduceApi, request.apiVersion, request.correlationId, {
         responses: this.#topics,
         throttleTimeMs: this.#throttleMs,
-        nodeEndpoints: this.#ledElsewhere ? this.#leaders() : undefined
+        nodeEndpoints: this.#needsLeaderHints ? this.#leaders() : undefined
       })
     )
     const { writtenMicros, durableMicros } = proposer.times
     // Use the commit time that the proposer recorded only on a standalone node. In a cluster, an append is committed by
     // the followers' acknowledgments, not by the local write.
-    const alone = this.#services.partitions.replication === undefined && proposer.times.committedMicros > 0
-    const committedMicros = alone ? proposer.times.committedMicros : monotonicMicros()
+    const isStandalone = this.#services.partitions.replication === undefined && proposer.times.committedMicros > 0
+    const committedMicros = isStandalone ? proposer.times.committedMicros : monotonicMicros()
     this.#record(committedMicros)
     const appendedMicros = this.#last === undefined ? 0 : this.#last.appendedMicros
     measures.produced(request.receivedAtMicros, appendedMicros, writtenMicros, durableMicros, committedMicros)

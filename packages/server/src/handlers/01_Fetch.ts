@@ -138,12 +138,12 @@ class PendingFetch implements EndOfTickTask {
       try {
         task()
       } catch (cause) {
-        this.#failed(cause instanceof Error ? (cause.stack ?? cause.message) : String(cause))
+        this.#fail(cause instanceof Error ? (cause.stack ?? cause.message) : String(cause))
       }
     })
   }
 
-  #failed(reason: string): void {
+  #fail(reason: string): void {
     this.#responded = true
     this.#cancelDelay()
     this.#request.close(`a fetch request failed because of a bug in the broker; please report it: ${reason}`)
@@ -153,7 +153,7 @@ class PendingFetch implements EndOfTickTask {
     if (!this.#request.connection.isOpen) return this.#request.respondNothing()
     const { quotas } = this.#services
     const pauseMs = quotas.active.fetch ? quotas.fetchThrottleMs(this.#request) : 0
-    if (pauseMs > 0) return this.#throttled(pauseMs)
+    if (pauseMs > 0) return this.#respondThrottled(pauseMs)
     const { catchUp } = this.#services
     const reads = this.#read()
     if (catchUp === undefined || !reads.some(({ errorCode }) => isUnknownTopic(errorCode)))
@@ -168,7 +168,7 @@ class PendingFetch implements EndOfTickTask {
       releaseReads(reads)
       return this.#request.respondNothing()
     }
-    const missing = this.#missing(reads)
+    const missing = this.#missingBytes(reads)
     if (maxWaitMs <= 0 || missing <= 0) return this.#complete(reads)
     this.#deadline = this.#services.deadlines.add(maxWaitMs, () =>
       this.#withinBudget(() => this.#complete(this.#read()))
@@ -218,7 +218,7 @@ class PendingFetch implements EndOfTickTask {
     this.#woken = false
     if (this.#responded) return
     const reads = this.#read()
-    const missing = this.#missing(reads)
+    const missing = this.#missingBytes(reads)
     if (missing <= 0) return this.#complete(reads)
     this.#wait?.cancel()
     this.#delay(reads, missing)
@@ -234,10 +234,10 @@ class PendingFetch implements EndOfTickTask {
   }
 
   /** Returns how many more bytes the fetch needs. The result is 0 or less if it should respond now. */
-  #missing(reads: ReadonlyArray<PartitionRead>): number {
+  #missingBytes(reads: ReadonlyArray<PartitionRead>): number {
     if (reads.length === 0) return 0
     let missing = this.#minBytes
-    for (const look of reads) missing -= look.countedBytes
+    for (const partitionRead of reads) missing -= partitionRead.countedBytes
     return missing
   }
 
@@ -254,7 +254,7 @@ class PendingFetch implements EndOfTickTask {
     this.#responded = true
     if (this.#delayedMicros !== 0) this.#foundMicros = monotonicMicros()
     this.#cancelDelay()
-    if (reads.every((look) => look.read?.cold === undefined)) return this.#respond(reads)
+    if (reads.every((partitionRead) => partitionRead.read?.cold === undefined)) return this.#respond(reads)
     const { coldReads, runFork } = this.#services
     runFork(coldReads.withPermits(1)(Effect.suspend(() => this.#respondCold(reads))))
   }
@@ -265,17 +265,18 @@ class PendingFetch implements EndOfTickTask {
       releaseReads(reads)
       return Effect.sync(() => this.#request.respondNothing())
     }
-    const warmed = Effect.forEach(reads, (look) => {
-      const cold = look.read?.cold
-      if (look.partition === undefined || look.read === undefined || cold === undefined) return Effect.succeed(look)
-      return look.partition.store.readCold(cold).pipe(
-        Effect.map((read): PartitionRead => ({ ...look, read })),
+    const warmed = Effect.forEach(reads, (partitionRead) => {
+      const cold = partitionRead.read?.cold
+      if (partitionRead.partition === undefined || partitionRead.read === undefined || cold === undefined)
+        return Effect.succeed(partitionRead)
+      return partitionRead.partition.store.readCold(cold).pipe(
+        Effect.map((read): PartitionRead => ({ ...partitionRead, read })),
         Effect.catchCause((cause) =>
           Effect.as(
             Effect.logError(
-              `A cold fetch from ${look.partition?.topic}-${look.partition?.partition} failed: ${Cause.pretty(cause)}`
+              `A cold fetch from ${partitionRead.partition?.topic}-${partitionRead.partition?.partition} failed: ${Cause.pretty(cause)}`
             ),
-            { ...look, read: undefined, errorCode: ErrorCode.KAFKA_STORAGE_ERROR } as PartitionRead
+            { ...partitionRead, read: undefined, errorCode: ErrorCode.KAFKA_STORAGE_ERROR } as PartitionRead
           )
         )
       )
@@ -283,7 +284,7 @@ class PendingFetch implements EndOfTickTask {
     return Effect.map(warmed, (all) => this.#respond(all)).pipe(
       Effect.catchCause((cause) =>
         Effect.sync(() => {
-          if (this.#request.connection.isOpen) this.#failed(Cause.pretty(cause))
+          if (this.#request.connection.isOpen) this.#fail(Cause.pretty(cause))
         })
       )
     )
@@ -301,7 +302,7 @@ class PendingFetch implements EndOfTickTask {
   }
 
   /** Sends an empty response that tells the client to retry after `pauseMs`. */
-  #throttled(pauseMs: number): void {
+  #respondThrottled(pauseMs: number): void {
     const { apiVersion, correlationId } = this.#request
     const { sessionId, incremental } = this.#context
     this.#responded = true
@@ -322,7 +323,7 @@ class PendingFetch implements EndOfTickTask {
     const pauseMs = quotas.active.fetch ? this.#pauseMs(reads) : 0
     if (pauseMs > 0) {
       releaseReads(reads)
-      return this.#throttled(pauseMs)
+      return this.#respondThrottled(pauseMs)
     }
     const request = this.#request
     const leaders =
@@ -350,7 +351,8 @@ class PendingFetch implements EndOfTickTask {
 }
 
 /** Returns how many more bytes a partition can contribute: its own limit minus the bytes that are already available. */
-const remainingBytes = (target: FetchTarget, counts: number): number => Math.max(target.maxBytes, 1) - counts
+const remainingBytes = (target: FetchTarget, availableBytes: number): number =>
+  Math.max(target.maxBytes, 1) - availableBytes
 
 /** The delayed fetches by connection, so that they can be canceled when the connection closes. */
 class DelayedFetches {

@@ -135,7 +135,7 @@ const currentLookupOf =
     Effect.suspend(() => {
       const found = known()
       if (found !== undefined || store.shared === undefined) return Effect.succeed(found)
-      return Effect.map(store.shared.current(PROPOSE_TIMEOUT_MS), known)
+      return Effect.map(store.shared.awaitCurrent(PROPOSE_TIMEOUT_MS), known)
     })
 
 const responseTo = (

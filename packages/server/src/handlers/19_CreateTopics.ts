@@ -68,7 +68,7 @@ export const make = Effect.gen(function* () {
     handle: (request, client) => {
       const quota = quotas.mutations(client, client.apiVersion >= 6)
       const timeoutMs = request.timeoutMs > 0 ? request.timeoutMs : PROPOSE_TIMEOUT_MS
-      const { once, twice } = byOccurrence(request.topics)
+      const { once, twice } = splitDuplicates(request.topics)
       const tooMany = partitionsOf(once, store.brokerConfig()) > NEW_PARTITIONS_MAX
       return Effect.forEach(
         once,
@@ -99,7 +99,7 @@ const TOO_MANY: Rejection = {
   message: "Excessively large number of partitions per request."
 }
 
-const byOccurrence = (
+const splitDuplicates = (
   topics: ReadonlyArray<RequestedTopic>
 ): { readonly once: ReadonlyArray<RequestedTopic>; readonly twice: ReadonlyArray<string> } => {
   const times = new Map<string, number>()

@@ -105,8 +105,8 @@ const disabled = (requested: RequestedTopic, apiVersion: number): TopicResponse 
   )
 
 const resolve = (requested: ReadonlyArray<RequestedTopic>, image: MetadataImage): ReadonlyArray<Resolved> => {
-  const names = counted(requested.map(({ name }) => name))
-  const ids = counted(requested.map(({ topicId }) => (topicId === ZERO_UUID ? null : topicId)))
+  const names = countOccurrences(requested.map(({ name }) => name))
+  const ids = countOccurrences(requested.map(({ topicId }) => (topicId === ZERO_UUID ? null : topicId)))
   const responded = new Set<string>()
   return requested.flatMap((one): ReadonlyArray<Resolved> => {
     const found = lookUp(one, image)
@@ -129,7 +129,7 @@ const resolve = (requested: ReadonlyArray<RequestedTopic>, image: MetadataImage)
 
 const TWO_WAYS = "The provided topic name maps to an ID that was already supplied."
 
-const counted = (values: ReadonlyArray<string | null>): ReadonlyMap<string, number> => {
+const countOccurrences = (values: ReadonlyArray<string | null>): ReadonlyMap<string, number> => {
   const times = new Map<string, number>()
   for (const value of values) if (value !== null) times.set(value, (times.get(value) ?? 0) + 1)
   return times

@@ -19,7 +19,7 @@ import { ProducerIds } from "../coordinator/ProducerIds.ts"
 import { TransactionCoordinator } from "../coordinator/TransactionCoordinator.ts"
 import type { MetadataError } from "../metadata/MetadataState.ts"
 import type { Handler } from "./Handler.ts"
-import { fencedIn } from "./TransactionErrors.ts"
+import { downgradeFenced } from "./TransactionErrors.ts"
 
 const FENCED_FROM = 4
 
@@ -32,8 +32,8 @@ export const make = Effect.gen(function* () {
     handle: (request, { apiVersion }) => {
       const { transactionalId, transactionTimeoutMs: timeoutMs, producerId, producerEpoch } = request
       // The producer id and epoch must be both set or both unset.
-      const isHalf = (producerId === -1) !== (producerEpoch === -1)
-      if (isHalf || transactionalId === "") return Effect.succeed(rejected(ErrorCode.INVALID_REQUEST))
+      const isOnlyOneSet = (producerId === -1) !== (producerEpoch === -1)
+      if (isOnlyOneSet || transactionalId === "") return Effect.succeed(rejected(ErrorCode.INVALID_REQUEST))
       if (transactionalId === null) {
         return retryIfNoIds(
           Effect.map(producerIds.take, (fresh) => ({
@@ -53,7 +53,7 @@ export const make = Effect.gen(function* () {
           Effect.map(asked, (result) => ({
             throttleTimeMs: 0,
             ...result,
-            errorCode: fencedIn(result.errorCode, apiVersion >= FENCED_FROM)
+            errorCode: downgradeFenced(result.errorCode, apiVersion >= FENCED_FROM)
           }))
         )
       )

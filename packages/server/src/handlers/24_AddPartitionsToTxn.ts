@@ -19,7 +19,7 @@ import { Effect } from "effect"
 import { TransactionCoordinator } from "../coordinator/TransactionCoordinator.ts"
 import { MetadataStore } from "../metadata/MetadataStore.ts"
 import type { Handler } from "./Handler.ts"
-import { fencedIn } from "./TransactionErrors.ts"
+import { downgradeFenced } from "./TransactionErrors.ts"
 
 const FENCED_FROM = 2
 const BATCHED_FROM = 4
@@ -117,6 +117,6 @@ const inVersion = (topics: TopicResults, apiVersion: number): TopicResults =>
         name,
         resultsByPartition: resultsByPartition.map(({ partitionIndex, partitionErrorCode }) => ({
           partitionIndex,
-          partitionErrorCode: fencedIn(partitionErrorCode as ErrorCode, false)
+          partitionErrorCode: downgradeFenced(partitionErrorCode as ErrorCode, false)
         }))
       }))

@@ -18,7 +18,7 @@ import { GroupCoordinator, OFFSETS_TOPIC } from "../coordinator/GroupCoordinator
 import { TransactionCoordinator } from "../coordinator/TransactionCoordinator.ts"
 import { MetadataStore } from "../metadata/MetadataStore.ts"
 import type { Handler } from "./Handler.ts"
-import { fencedIn } from "./TransactionErrors.ts"
+import { downgradeFenced } from "./TransactionErrors.ts"
 
 const FENCED_FROM = 2
 
@@ -46,7 +46,7 @@ export const make = Effect.gen(function* () {
           partitions,
           clientVersion: 0
         })
-        return { throttleTimeMs: 0, errorCode: fencedIn(errorCode, apiVersion >= FENCED_FROM) }
+        return { throttleTimeMs: 0, errorCode: downgradeFenced(errorCode, apiVersion >= FENCED_FROM) }
       })
   }
   return handler

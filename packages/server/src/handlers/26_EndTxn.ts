@@ -11,22 +11,22 @@ import { TRANSACTIONS_V2 } from "@chronik-effect/core/transaction/Transaction.ts
 import { Effect } from "effect"
 import { TransactionCoordinator } from "../coordinator/TransactionCoordinator.ts"
 import type { Handler } from "./Handler.ts"
-import { fencedIn } from "./TransactionErrors.ts"
+import { downgradeFenced } from "./TransactionErrors.ts"
 
 const FENCED_FROM = 2
-const RAISES_FROM = 5
+const EPOCH_BUMP_FROM = 5
 
 export const make = Effect.gen(function* () {
   const coordinator = yield* TransactionCoordinator
   const handler: Handler<EndTxnRequest, EndTxnResponse> = {
     api: EndTxnApi,
     handle: ({ transactionalId, producerId, producerEpoch, committed }, { apiVersion }) => {
-      const clientVersion = apiVersion >= RAISES_FROM ? TRANSACTIONS_V2 : 0
+      const clientVersion = apiVersion >= EPOCH_BUMP_FROM ? TRANSACTIONS_V2 : 0
       const command = { _tag: "End", transactionalId, producerId, producerEpoch, committed, clientVersion } as const
       return Effect.map(coordinator.ask(command), (result) => ({
         throttleTimeMs: 0,
         ...result,
-        errorCode: fencedIn(result.errorCode, apiVersion >= FENCED_FROM)
+        errorCode: downgradeFenced(result.errorCode, apiVersion >= FENCED_FROM)
       }))
     }
   }

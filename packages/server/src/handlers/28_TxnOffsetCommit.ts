@@ -24,7 +24,7 @@ import type { Handler } from "./Handler.ts"
 import { offsetResponses, planOffsets } from "./OffsetsToCommit.ts"
 
 const ABORTABLE_FROM = 4
-const JOINS_FROM = 5
+const IMPLICIT_ADD_FROM = 5
 const BY_ID_FROM = 6
 
 export const make = Effect.gen(function* () {
@@ -53,7 +53,7 @@ export const make = Effect.gen(function* () {
         // Check this first, so that a request to the wrong node does not add the partition to the transaction.
         if (topic.partitions[partition]!.leader !== nodeId) return rejected(ErrorCode.NOT_COORDINATOR)
         const producer = { producerId, producerEpoch }
-        const joins = apiVersion >= JOINS_FROM
+        const joins = apiVersion >= IMPLICIT_ADD_FROM
         const options = { joins, knowsAbortable: apiVersion >= ABORTABLE_FROM }
         const asked = [{ topic: OFFSETS_TOPIC, partition }]
         const [verified] = yield* verification.ask(transactionalId, producer, asked, options)

@@ -64,13 +64,13 @@ export const make = Effect.gen(function* () {
       case ConfigResource.BROKER:
         if (name === "") return { entries: clusterDefaultEntries(store.brokerConfig()) }
         return (
-          otherNode(name, nodeId, `expected ${nodeId} or empty string,`) ?? {
+          checkNodeId(name, nodeId, `expected ${nodeId} or empty string,`) ?? {
             entries: keys?.join() === HEALTH_KEY ? healthReport().map(healthEntry) : brokerEntries(store.brokerConfig())
           }
         )
       case BROKER_LOGGER:
         if (name === "") return invalid("Broker id must not be empty")
-        return otherNode(name, nodeId, `expected ${nodeId}`) ?? { entries: loggerEntries(levels) }
+        return checkNodeId(name, nodeId, `expected ${nodeId}`) ?? { entries: loggerEntries(levels) }
       case ConfigResource.CLIENT_METRICS:
         if (name === "") return invalid("Client metrics subscription name must not be empty")
         return {
@@ -119,7 +119,7 @@ const describeTopic = (store: MetadataStore["Service"], name: string): Described
 }
 
 /** Returns an error if `name` is not this node's id, and undefined otherwise. */
-const otherNode = (name: string, nodeId: number, expected: string): Described | undefined => {
+const checkNodeId = (name: string, nodeId: number, expected: string): Described | undefined => {
   if (!/^[+-]?\d{1,10}$/.test(name)) return invalid(`Broker id must be an integer, but it is: ${displayText(name)}`)
   return Number(name) === nodeId ? undefined : invalid(`Unexpected broker id, ${expected} but received ${name}`)
 }

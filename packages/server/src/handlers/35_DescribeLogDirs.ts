@@ -56,29 +56,32 @@ export const make = Effect.gen(function* () {
   const handler: Handler<DescribeLogDirsRequest, DescribeLogDirsResponse> = {
     api: DescribeLogDirsApi,
     handle: ({ topics }) =>
-      Effect.map(describe([...(topics === null ? partitions.all() : named(partitions, topics))]), (responses) => {
-        const space = disk.space(dataDirectory)
-        return {
-          throttleTimeMs: 0,
-          errorCode: ErrorCode.NONE,
-          results: [
-            {
-              errorCode: ErrorCode.NONE,
-              logDir: disk.absolute(dataDirectory),
-              topics: responses,
-              totalBytes: space?.totalBytes ?? UNKNOWN_BYTES,
-              usableBytes: space?.usableBytes ?? UNKNOWN_BYTES,
-              isCordoned: false
-            }
-          ]
+      Effect.map(
+        describe([...(topics === null ? partitions.all() : hostedPartitions(partitions, topics))]),
+        (responses) => {
+          const space = disk.space(dataDirectory)
+          return {
+            throttleTimeMs: 0,
+            errorCode: ErrorCode.NONE,
+            results: [
+              {
+                errorCode: ErrorCode.NONE,
+                logDir: disk.absolute(dataDirectory),
+                topics: responses,
+                totalBytes: space?.totalBytes ?? UNKNOWN_BYTES,
+                usableBytes: space?.usableBytes ?? UNKNOWN_BYTES,
+                isCordoned: false
+              }
+            ]
+          }
         }
-      })
+      )
   }
   return handler
 })
 
 /** Returns the requested partitions that this node hosts, without duplicates. */
-const named = (
+const hostedPartitions = (
   partitions: Partitions["Service"],
   topics: NonNullable<DescribeLogDirsRequest["topics"]>
 ): ReadonlySet<Partition> => {

@@ -31,16 +31,16 @@ export const make = Effect.gen(function* () {
   const tokens = yield* makeDelegationTokens
   const { authorizer, audit } = yield* AccessControl
 
-  const rejection = (owner: Principal, request: CreateDelegationTokenRequest, asker: RequestContext): ErrorCode => {
-    if (!mayRequestTokens(asker.principal)) return ErrorCode.DELEGATION_TOKEN_REQUEST_NOT_ALLOWED
+  const rejection = (owner: Principal, request: CreateDelegationTokenRequest, requester: RequestContext): ErrorCode => {
+    if (!mayRequestTokens(requester.principal)) return ErrorCode.DELEGATION_TOKEN_REQUEST_NOT_ALLOWED
     const name = principalText(owner)
     // Reject a node as the owner of a token, because ACLs do not apply to nodes. Check the full principal text, because
     // the type that the client sent may contain a colon.
     if (name.startsWith(`${NODE}:`)) return ErrorCode.INVALID_PRINCIPAL_TYPE
     const [operation, resourceType] = [Operation.CREATE_TOKENS, ResourceType.USER]
-    const forOthers = !samePrincipal(owner, asker.principal)
-    if (forOthers && authorizer?.authorize(asker, operation, resourceType, name) === false) {
-      audit?.logDenial(asker, CreateDelegationTokenApi.key, { operation, resourceType, name })
+    const forOthers = !samePrincipal(owner, requester.principal)
+    if (forOthers && authorizer?.authorize(requester, operation, resourceType, name) === false) {
+      audit?.logDenial(requester, CreateDelegationTokenApi.key, { operation, resourceType, name })
       return ErrorCode.DELEGATION_TOKEN_AUTHORIZATION_FAILED
     }
     if (request.renewers.some(({ principalType }) => principalType !== USER)) return ErrorCode.INVALID_PRINCIPAL_TYPE

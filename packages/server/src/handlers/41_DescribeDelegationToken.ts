@@ -25,12 +25,12 @@ export const make = Effect.gen(function* () {
   const tokens = yield* makeDelegationTokens
   const { authorizer } = yield* AccessControl
 
-  const maySee = (token: DelegationToken, asker: RequestContext): boolean => {
-    const who = principalText(asker.principal)
+  const maySee = (token: DelegationToken, requester: RequestContext): boolean => {
+    const who = principalText(requester.principal)
     if (token.owner === who || token.renewers.includes(who) || authorizer === undefined) return true
     return (
-      authorizer.authorize(asker, Operation.DESCRIBE, ResourceType.DELEGATION_TOKEN, token.tokenId) ||
-      authorizer.authorize(asker, Operation.DESCRIBE_TOKENS, ResourceType.USER, token.owner)
+      authorizer.authorize(requester, Operation.DESCRIBE, ResourceType.DELEGATION_TOKEN, token.tokenId) ||
+      authorizer.authorize(requester, Operation.DESCRIBE_TOKENS, ResourceType.USER, token.owner)
     )
   }
 

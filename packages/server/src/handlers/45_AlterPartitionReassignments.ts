@@ -151,17 +151,17 @@ const validate = (
   const { topicId } = found
   if (replicas === null) {
     const wanted = effectiveWantedReplicas(found, config)
-    return notCancellable(image, partition, wanted) ?? { _tag: "CancelReassignment", topicId, partition: number }
+    return checkCancellation(image, partition, wanted) ?? { _tag: "CancelReassignment", topicId, partition: number }
   }
   return (
-    invalid(image, replicas) ??
-    factorChanged(partition, replicas, mayChangeFactor) ??
+    checkReplicas(image, replicas) ??
+    checkFactorChange(partition, replicas, mayChangeFactor) ??
     (isAssignedTo(partition, replicas) ? NONE : { _tag: "Reassign", topicId, partition: number, target: replicas })
   )
 }
 
 /** Returns the error for a cancellation that would change nothing, or that the controller would undo immediately. */
-const notCancellable = (image: MetadataImage, partition: PartitionImage, wanted: number): Verdict | undefined => {
+const checkCancellation = (image: MetadataImage, partition: PartitionImage, wanted: number): Verdict | undefined => {
   if (!isReassigning(partition))
     return rejected(ErrorCode.NO_REASSIGNMENT_IN_PROGRESS, "The partition has no reassignment in progress.")
   const original = originalOf(partition)
@@ -183,7 +183,7 @@ const notCancellable = (image: MetadataImage, partition: PartitionImage, wanted:
   return isRestoringFactor ? cannot(`the cluster is restoring the topic's replication factor of ${wanted}`) : undefined
 }
 
-const invalid = (image: MetadataImage, replicas: ReadonlyArray<number>): Verdict | undefined => {
+const checkReplicas = (image: MetadataImage, replicas: ReadonlyArray<number>): Verdict | undefined => {
   if (replicas.length === 0) return rejected(ErrorCode.INVALID_REPLICA_ASSIGNMENT, "The list of replicas is empty.")
   const twice = replicas.find((node, i) => replicas.indexOf(node) !== i)
   if (twice !== undefined) {
@@ -201,7 +201,7 @@ const invalid = (image: MetadataImage, replicas: ReadonlyArray<number>): Verdict
 const intendedReplicas = (partition: PartitionImage): ReadonlyArray<number> =>
   isReassigning(partition) ? partition.target : partition.replicas
 
-const factorChanged = (
+const checkFactorChange = (
   partition: PartitionImage,
   replicas: ReadonlyArray<number>,
   mayChangeFactor: boolean

@@ -41,7 +41,7 @@ export const make = Effect.gen(function* () {
     api: DescribeClientQuotasApi,
     handle: ({ components, strict }) =>
       Effect.sync(() => {
-        const wrong = wrongFilter(components)
+        const wrong = checkFilter(components)
         if (wrong !== undefined) return { throttleTimeMs: 0, ...wrong, entries: null }
         const found = [...HashMap.entries(store.image().clientQuotas)]
           .filter(([, quota]) => matches(quota, components, strict))
@@ -53,7 +53,7 @@ export const make = Effect.gen(function* () {
   return handler
 })
 
-const wrongFilter = (
+const checkFilter = (
   components: ReadonlyArray<Component>
 ): { readonly errorCode: ErrorCode; readonly errorMessage: string } | undefined => {
   const invalid = (errorMessage: string) => ({ errorCode: ErrorCode.INVALID_REQUEST, errorMessage })

@@ -66,24 +66,24 @@ const validateAll = (entries: ReadonlyArray<Entry>): ReadonlyArray<ValidatedEntr
   const validated: Array<ValidatedEntry> = []
   const byEntity = new Map<string, ValidatedEntry>()
   for (const { entity, ops } of entries) {
-    const named = entityOf(entity)
-    if (typeof named === "string") {
-      validated.push({ entity, apply: undefined, errorMessage: named })
+    const entityOrError = entityOf(entity)
+    if (typeof entityOrError === "string") {
+      validated.push({ entity, apply: undefined, errorMessage: entityOrError })
       continue
     }
-    const before = byEntity.get(entityKey(named))
+    const before = byEntity.get(entityKey(entityOrError))
     if (before !== undefined) {
       before.errorMessage = "The request lists this entity more than once. All entries after the first were ignored."
       continue
     }
     const keys = new Set(ops.map(({ key }) => key))
-    const changes = keys.size < ops.length ? "The entry lists a key twice." : changesOf(named, ops)
+    const changes = keys.size < ops.length ? "The entry lists a key twice." : changesOf(entityOrError, ops)
     const one: ValidatedEntry = {
-      entity: named.map(([entityType, entityName]) => ({ entityType, entityName })),
-      apply: typeof changes === "string" ? undefined : { entity: named, changes },
+      entity: entityOrError.map(([entityType, entityName]) => ({ entityType, entityName })),
+      apply: typeof changes === "string" ? undefined : { entity: entityOrError, changes },
       errorMessage: typeof changes === "string" ? changes : null
     }
-    byEntity.set(entityKey(named), one)
+    byEntity.set(entityKey(entityOrError), one)
     validated.push(one)
   }
   return validated

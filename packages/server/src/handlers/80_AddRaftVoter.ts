@@ -16,7 +16,7 @@ import {
 import { Effect } from "effect"
 import { MetadataLog } from "../metadata/MetadataLog.ts"
 import { MetadataStore } from "../metadata/MetadataStore.ts"
-import { changeDesiredMembership, otherCluster, voterIn, voterResponse } from "../metadata/VoterRequests.ts"
+import { changeDesiredMembership, checkClusterId, formatVoterAndSet, voterResponse } from "../metadata/VoterRequests.ts"
 import type { Handler } from "./Handler.ts"
 
 export const make = Effect.gen(function* () {
@@ -27,10 +27,10 @@ export const make = Effect.gen(function* () {
     handle: ({ clusterId, voterId, voterDirectoryId, timeoutMs }) =>
       Effect.suspend(() => {
         const { voters } = log.quorum().configuration
-        const other = otherCluster(clusterId, store.image().clusterId)
+        const other = checkClusterId(clusterId, store.image().clusterId)
         if (other !== undefined) return Effect.succeed(other)
         if (voters.some(({ node }) => node === voterId)) {
-          const { voter, set } = voterIn({ node: voterId, directoryId: voterDirectoryId }, voters)
+          const { voter, set } = formatVoterAndSet({ node: voterId, directoryId: voterDirectoryId }, voters)
           return Effect.succeed(
             voterResponse(ErrorCode.DUPLICATE_VOTER, `The voter id for ${voter} is already part of ${set}.`)
           )

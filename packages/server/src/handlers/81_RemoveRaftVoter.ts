@@ -14,7 +14,7 @@ import {
 import { Effect } from "effect"
 import { MetadataLog } from "../metadata/MetadataLog.ts"
 import { MetadataStore } from "../metadata/MetadataStore.ts"
-import { changeDesiredMembership, otherCluster, voterIn, voterResponse } from "../metadata/VoterRequests.ts"
+import { changeDesiredMembership, checkClusterId, formatVoterAndSet, voterResponse } from "../metadata/VoterRequests.ts"
 import type { Handler } from "./Handler.ts"
 
 /** How long to wait for the change. It is fixed, because the request has no timeout field. */
@@ -28,13 +28,13 @@ export const make = Effect.gen(function* () {
     handle: ({ clusterId, voterId, voterDirectoryId }) =>
       Effect.suspend(() => {
         const { voters } = log.quorum().configuration
-        const other = otherCluster(clusterId, store.image().clusterId)
+        const other = checkClusterId(clusterId, store.image().clusterId)
         if (other !== undefined) return Effect.succeed(other)
         const known = voters.some(({ node, directoryId }) => node === voterId && directoryId === voterDirectoryId)
         // The last voter cannot be removed, because the metadata could never change again. Kafka uses the same message
         // for an unknown voter and for the last voter.
         if (!known || voters.length === 1) {
-          const { voter, set } = voterIn({ node: voterId, directoryId: voterDirectoryId }, voters)
+          const { voter, set } = formatVoterAndSet({ node: voterId, directoryId: voterDirectoryId }, voters)
           return Effect.succeed(voterResponse(ErrorCode.VOTER_NOT_FOUND, `Cannot remove voter ${voter} from ${set}`))
         }
         return changeDesiredMembership(store, voterId, "observer", TIMEOUT_MS, ({ voters: now }) =>

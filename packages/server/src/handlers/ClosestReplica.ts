@@ -28,13 +28,13 @@ const closest = (image: MetadataImage, partition: Partition, offset: number, rac
   const isInRack = (node: number) => image.brokers.get(node)?.rack === rack
   if (isInRack(described.leader)) return -1
   let node = -1
-  let held = -1
+  let bestEndOffset = -1
   for (const replica of described.isr) {
     const broker = image.brokers.get(replica)
     const end = partition.matchOffsetOf(replica)
-    if (broker?.fenced !== false || !isInRack(replica) || end < offset || end <= held) continue
+    if (broker?.fenced !== false || !isInRack(replica) || end < offset || end <= bestEndOffset) continue
     node = replica
-    held = end
+    bestEndOffset = end
   }
   return node
 }

@@ -143,7 +143,7 @@ const runHandler = (
   return handler.handle(body as never, context).pipe(
     // Encode before `catchCause`, so that a value that does not fit its field closes the connection instead of silently
     // ending the fiber.
-    Effect.map((value) => throttled(value as Throttled, request, quotas)),
+    Effect.map((value) => applyThrottle(value as Throttled, request, quotas)),
     Effect.map((response) => respond(response)),
     Effect.provideService(RequestStages, stages),
     Effect.catchCause((cause) => {
@@ -163,7 +163,7 @@ interface Throttled {
   readonly throttleTimeMs?: number
 }
 
-const throttled = (value: Throttled, request: Request, quotas: ClientQuotas["Service"]): object => {
+const applyThrottle = (value: Throttled, request: Request, quotas: ClientQuotas["Service"]): object => {
   const own = value.throttleTimeMs ?? 0
   const pauseMs = quotas.active.time ? Math.max(own, quotas.timeThrottleMs(request)) : own
   if (pauseMs === 0) return value

@@ -107,7 +107,7 @@ const readPartition = (
     const limit = Math.min(target.maxBytes, Math.max(left, 0))
     const span = spans ? readSpan(partition.store, fetchOffset, end, limit) : undefined
     const read = span ?? partition.read(fetchOffset, end, limit, first)
-    return found(target, partition, read, undefined, countOf(read, end, limit))
+    return found(target, partition, read, undefined, countedBytesOf(read, end, limit))
   } catch (cause) {
     options.runFork(
       Effect.logError(`A fetch from ${partition.topic}-${partition.partition} at offset ${fetchOffset} failed`, cause)
@@ -146,7 +146,7 @@ const rejection = (target: FetchTarget, partition: Partition, followersServe: bo
  * limit, because waiting would add nothing. A cold read (one that needs the disk) has the rest of a file ahead of it
  * and counts as enough, like a read from an older segment in Kafka.
  */
-const countOf = (read: Read, end: number, limit: number): number => {
+const countedBytesOf = (read: Read, end: number, limit: number): number => {
   if (read.cold !== undefined) return Number.POSITIVE_INFINITY
   return read.nextOffset < end ? Math.max(read.bytes, limit) : read.bytes
 }

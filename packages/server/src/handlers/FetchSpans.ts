@@ -11,14 +11,14 @@ import type { Lease, Request } from "../network/RequestHandler.ts"
 import type { FileSpan } from "../storage/log/FileSpan.ts"
 
 /** The backing store of all placeholders. It is never read or written, so it uses no physical memory. */
-let untouched = new Uint8Array(0)
+let placeholderStore = new Uint8Array(0)
 
 export class FetchSpans {
   readonly #spans = new Map<Uint8Array, FileSpan>()
 
   placeholder(span: FileSpan): Uint8Array {
-    if (untouched.length < span.length) untouched = new Uint8Array(2 ** Math.ceil(Math.log2(span.length)))
-    const bytes = untouched.subarray(0, span.length)
+    if (placeholderStore.length < span.length) placeholderStore = new Uint8Array(2 ** Math.ceil(Math.log2(span.length)))
+    const bytes = placeholderStore.subarray(0, span.length)
     this.#spans.set(bytes, span)
     return bytes
   }
@@ -27,15 +27,15 @@ export class FetchSpans {
    * Sends the response, in place of `request.respond`. If reading a file fails, it releases the buffer leases and
    * rethrows.
    */
-  respond(request: Request, parts: ReadonlyArray<Uint8Array>, given: ReadonlyArray<Lease>): void {
-    const leases = [...given]
+  respond(request: Request, parts: ReadonlyArray<Uint8Array>, initialLeases: ReadonlyArray<Lease>): void {
+    const leases = [...initialLeases]
     const rest: Array<Uint8Array> = []
     try {
       for (const part of parts) {
         const span = this.#spans.get(part)
         const send = (socket: number) => (span === undefined ? writeTo(socket, part) : span.sendTo(socket))
         const sent = rest.length === 0 ? (request.sendAhead?.(send) ?? 0) : 0
-        if (sent < part.length) rest.push(...(span?.rest(sent, leases) ?? [part.subarray(sent)]))
+        if (sent < part.length) rest.push(...(span?.readRemainder(sent, leases) ?? [part.subarray(sent)]))
       }
     } catch (error) {
       for (const lease of leases) lease.release()

@@ -6,7 +6,7 @@
  * acknowledged, so an unreadable batch is rejected while its producer still has the data.
  *
  * Small batches are decompressed inline, on the main thread. Work that could block the event loop for too long goes to
- * the codec thread (a worker thread): `acceptBatch` then returns a job, and `acceptedOffThread` interprets the job's
+ * the codec thread (a worker thread): `acceptBatch` then returns a job, and `finishOffThread` interprets the job's
  * result.
  */
 import type { CompressionType, TopicSettings } from "@chronik-effect/core/config/TopicSettings.ts"
@@ -125,7 +125,7 @@ export const acceptBatch = (
   const size = sizeInBytes(records, 0)
   const batch = size === records.length ? records : records.subarray(0, size)
   errorCode = validateForLog(batch, 0, rules, rejection)
-  const place = errorCode === ErrorCode.NONE ? undefined : rejected(errorCode)
+  const logRejection = errorCode === ErrorCode.NONE ? undefined : rejected(errorCode)
   const codec = codecId(batch, 0)
   const target = CODEC_OF[settings.compressionType]
   form.codec = target === codec ? undefined : target
@@ -136,16 +136,16 @@ export const acceptBatch = (
   const large =
     (codec !== Codec.NONE || compresses) &&
     (size > bytesMax || contentBytes(codec as Codec, batch.subarray(HEADER_BYTES)) > bytesMax)
-  if (large || recordsCount(batch, 0) > INLINE_RECORDS_MAX) return place ?? jobOf(batch)
+  if (large || recordsCount(batch, 0) > INLINE_RECORDS_MAX) return logRejection ?? jobOf(batch)
   codecs.decompressedBytesMax = bytesMax
   codecs.decompressedBytes = 0
   const accepted = acceptRecords(batch, rules, form, codecs, rejection)
   budget.inlineBytes -= codecs.decompressedBytes
   budget.bytes -= codecs.decompressedBytes
-  if (accepted instanceof CompressionFault) return place ?? jobOf(batch)
-  // As in Kafka, errors in the records take precedence over `place`, the error from checking the batch against the
+  if (accepted instanceof CompressionFault) return logRejection ?? jobOf(batch)
+  // As in Kafka, errors in the records take precedence over `logRejection`, the error from checking the batch against the
   // topic's settings.
-  if (accepted instanceof Uint8Array) return place ?? stamped(accepted, settings, nowMillis)
+  if (accepted instanceof Uint8Array) return logRejection ?? applyLogAppendTime(accepted, settings, nowMillis)
   return rejected(accepted)
 }
 
@@ -153,7 +153,7 @@ export const acceptBatch = (
  * Returns the batch to store, or a rejection, from the codec thread's result. If the records are unchanged, the result
  * is only a corrected header, which is written into the original batch.
  */
-export const acceptedOffThread = (
+export const finishOffThread = (
   job: AcceptJob,
   result: CodecResult | CodecThreadFailed,
   settings: TopicSettings,
@@ -167,12 +167,12 @@ export const acceptedOffThread = (
   budget.bytes -= result.decompressedBytes ?? 0
   if (result.rejected !== undefined) return { beforeLog: false, ...result.rejected }
   const bytes = result.bytes!
-  if (bytes.length > HEADER_BYTES) return stamped(bytes, settings, nowMillis)
+  if (bytes.length > HEADER_BYTES) return applyLogAppendTime(bytes, settings, nowMillis)
   job.bytes.set(bytes)
-  return stamped(job.bytes, settings, nowMillis)
+  return applyLogAppendTime(job.bytes, settings, nowMillis)
 }
 
-const stamped = (batch: Uint8Array, settings: TopicSettings, nowMillis: number): Uint8Array => {
+const applyLogAppendTime = (batch: Uint8Array, settings: TopicSettings, nowMillis: number): Uint8Array => {
   if (settings.timestampType === "LogAppendTime") setLogAppendTime(batch, 0, nowMillis)
   return batch
 }

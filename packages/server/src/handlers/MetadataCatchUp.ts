@@ -30,7 +30,7 @@ export const makeCatchUp: Effect.Effect<CatchUp, never, MetadataStore | Scope.Sc
   const context = yield* Effect.context<Scope.Scope>()
   return (then: () => void) => {
     const caughtUp = Effect.andThen(
-      shared.current(TIMEOUT_MS),
+      shared.awaitCurrent(TIMEOUT_MS),
       Effect.sync(() => then())
     )
     Effect.runForkWith(context)(Effect.forkScoped(caughtUp))
@@ -53,7 +53,7 @@ export const withCurrentMetadata =
         : {
             ...handler,
             handle: (request, context) =>
-              Effect.flatMap(shared.current(timeoutMs), () => handler.handle(request, context))
+              Effect.flatMap(shared.awaitCurrent(timeoutMs), () => handler.handle(request, context))
           }
     )
 
@@ -71,7 +71,7 @@ export const retryOnUnknownTopic = (handler: AnyHandler): Effect.Effect<AnyHandl
             Effect.flatMap(handler.handle(request, context), (response) =>
               firstErrorIn(response, isUnknownTopic) === ErrorCode.NONE
                 ? Effect.succeed(response)
-                : Effect.flatMap(shared.current(TIMEOUT_MS), () => handler.handle(request, context))
+                : Effect.flatMap(shared.awaitCurrent(TIMEOUT_MS), () => handler.handle(request, context))
             )
         }
   )

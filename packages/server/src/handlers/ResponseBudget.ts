@@ -36,7 +36,7 @@ export class ResponseBudget {
   #schedule(): void {
     if (this.#scheduled) return
     this.#scheduled = true
-    this.#turn.nextRound(this.#nextRound)
+    this.#turn.afterNextPoll(this.#nextRound)
   }
 
   readonly #nextRound = (): void => {

@@ -2,5 +2,5 @@
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 
 /** Replaces PRODUCER_FENCED with INVALID_PRODUCER_EPOCH for clients that predate it (KIP-588). */
-export const fencedIn = (errorCode: ErrorCode, knows: boolean): ErrorCode =>
-  errorCode === ErrorCode.PRODUCER_FENCED && !knows ? ErrorCode.INVALID_PRODUCER_EPOCH : errorCode
+export const downgradeFenced = (errorCode: ErrorCode, supportsFenced: boolean): ErrorCode =>
+  errorCode === ErrorCode.PRODUCER_FENCED && !supportsFenced ? ErrorCode.INVALID_PRODUCER_EPOCH : errorCode

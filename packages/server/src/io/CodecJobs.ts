@@ -42,16 +42,18 @@ export interface CodecResult {
   readonly decompressedBytes?: number
 }
 
-export function doCodecJob(job: CodecJob): CodecResult {
-  if (job.kind === "accept") return doAccept(job)
-  const made =
+export function runCodecJob(job: CodecJob): CodecResult {
+  if (job.kind === "accept") return runAcceptJob(job)
+  const output =
     job.kind === "decompress"
       ? decompress(job.codec, job.bytes, job.bytesMax)
       : compress(job.codec, job.bytes, job.level)
-  return made instanceof CompressionFault ? { fault: { kind: made.kind, message: made.message } } : { bytes: made }
+  return output instanceof CompressionFault
+    ? { fault: { kind: output.kind, message: output.message } }
+    : { bytes: output }
 }
 
-function doAccept({ bytes, rules, form, bytesMax }: AcceptJob): CodecResult {
+function runAcceptJob({ bytes, rules, form, bytesMax }: AcceptJob): CodecResult {
   let decompressedBytes = 0
   const codecs = {
     compress,

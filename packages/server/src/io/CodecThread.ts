@@ -14,7 +14,7 @@ import { Worker } from "node:worker_threads"
 import { CompressionFault } from "@chronik-effect/core/record/Compression.ts"
 import type { Codec } from "@chronik-effect/core/record/RecordBatch.ts"
 import { Data, Effect } from "effect"
-import { type CodecJob, type CodecResult, doCodecJob } from "./CodecJobs.ts"
+import { type CodecJob, type CodecResult, runCodecJob } from "./CodecJobs.ts"
 import type { CodecResponse } from "./CodecThreadMain.ts"
 import { codecThreadSource } from "./CodecThreadSource.ts"
 import { runtime } from "./Runtime.ts"
@@ -48,7 +48,7 @@ export class CodecThread {
   #waiting: Array<PendingJob> = []
   #inFlight: Array<PendingJob> = []
   #inFlightBytes = 0
-  #idle: NodeJS.Timeout | undefined
+  #idleTimer: NodeJS.Timeout | undefined
 
   /** `start` is a parameter so that tests can replace it. */
   constructor(start: () => Worker = startWorker) {
@@ -73,7 +73,7 @@ export class CodecThread {
   /** Stops the thread, which fails the jobs in progress. The next job starts a new thread. */
   async close(): Promise<void> {
     const worker = this.#worker
-    this.#lost(worker, "it was closed", true)
+    this.#onWorkerLost(worker, "it was closed", true)
     await worker?.terminate()
   }
 
@@ -82,9 +82,9 @@ export class CodecThread {
       const { bytes } = this.#waiting[0]!.job
       if (this.#inFlight.length > 0 && this.#inFlightBytes + bytes.length > AHEAD_BYTES_MAX) return
       const next = this.#waiting.shift()!
-      const worker = this.#ready()
+      const worker = this.#ensureWorker()
       if (worker === undefined) {
-        runtime.nextRound(() => runInline(next))
+        runtime.afterNextPoll(() => runInline(next))
         continue
       }
       this.#inFlight.push(next)
@@ -99,8 +99,8 @@ export class CodecThread {
    * Returns the thread, starting it if necessary, and cancels its idle timeout. Returns undefined if threads are
    * unavailable.
    */
-  #ready(): Worker | undefined {
-    clearTimeout(this.#idle)
+  #ensureWorker(): Worker | undefined {
+    clearTimeout(this.#idleTimer)
     if (!runtime.hasThreads) return undefined
     if (this.#worker !== undefined) {
       if (this.#inFlight.length === 0) this.#worker.ref()
@@ -116,8 +116,8 @@ export class CodecThread {
     worker.on("message", (response: CodecResponse) => {
       if (this.#worker === worker) this.#onResponse(response)
     })
-    worker.on("error", (error) => this.#lost(worker, error instanceof Error ? error.message : String(error)))
-    worker.on("exit", (code) => this.#lost(worker, `it exited with code ${code}`))
+    worker.on("error", (error) => this.#onWorkerLost(worker, error instanceof Error ? error.message : String(error)))
+    worker.on("exit", (code) => this.#onWorkerLost(worker, `it exited with code ${code}`))
     this.#worker = worker
     return worker
   }
@@ -149,13 +149,13 @@ export class CodecThread {
   /** Marks the thread as idle: the process may exit, and the thread exits after a while. */
   #markIdle(): void {
     this.#worker?.unref()
-    this.#idle = setTimeout(() => void this.close(), IDLE_MS_MAX)
-    this.#idle.unref()
+    this.#idleTimer = setTimeout(() => void this.close(), IDLE_MS_MAX)
+    this.#idleTimer.unref()
   }
 
-  #lost(worker: Worker | undefined, reason: string, closed = false): void {
+  #onWorkerLost(worker: Worker | undefined, reason: string, closed = false): void {
     if (worker === undefined || this.#worker !== worker) return
-    clearTimeout(this.#idle)
+    clearTimeout(this.#idleTimer)
     this.#worker = undefined
     const [first] = this.#inFlight
     if (first !== undefined && !first.retried && !closed) {
@@ -174,7 +174,7 @@ export class CodecThread {
 }
 
 function runInline({ job, done }: PendingJob): void {
-  done(doCodecJob(job))
+  done(runCodecJob(job))
 }
 
 function startWorker(): Worker {
@@ -210,4 +210,4 @@ export const compressInThread = (
   bytes: Uint8Array,
   level?: number
 ): Effect.Effect<Uint8Array, CodecThreadFailed> =>
-  run({ kind: "compress", codec, bytes, level }).pipe(Effect.map((made) => made as Uint8Array))
+  run({ kind: "compress", codec, bytes, level }).pipe(Effect.map((output) => output as Uint8Array))

@@ -35,13 +35,13 @@ export const decompress: Decompressor = (codec, bytes, bytesMax) => {
     case Codec.NONE:
       return bytes.length <= bytesMax ? bytes : tooLarge(codec, bytesMax)
     case Codec.GZIP:
-      return guarded(codec, gunzipSync, bytes, bytesMax)
+      return decompressWithNode(codec, gunzipSync, bytes, bytesMax)
     case Codec.SNAPPY:
       return snappyDecompress(bytes, bytesMax)
     case Codec.LZ4:
       return lz4Decompress(bytes, bytesMax)
     case Codec.ZSTD:
-      return guarded(codec, zstdDecompressSync, bytes, bytesMax)
+      return decompressWithNode(codec, zstdDecompressSync, bytes, bytesMax)
   }
 }
 
@@ -66,19 +66,20 @@ const CHUNK_BYTES = 16 * 1024
 /**
  * Runs one of Node's codecs. The codec's exceptions are caused by client data, so this function returns them as values.
  */
-function guarded(
+function decompressWithNode(
   codec: typeof Codec.GZIP | typeof Codec.ZSTD,
   nodeDecompress: NodeDecompress,
   bytes: Uint8Array,
   bytesMax: number
 ): Uint8Array | CompressionFault {
-  const announced = contentBytes(codec, bytes)
+  const declaredBytes = contentBytes(codec, bytes)
   // Check the declared size only for zstd. gzip stores the size in its last bytes, which are arbitrary if the data is
   // truncated.
-  if (codec === Codec.ZSTD && announced > bytesMax) return tooLarge(codec, bytesMax)
+  if (codec === Codec.ZSTD && declaredBytes > bytesMax) return tooLarge(codec, bytesMax)
   // Decompress into one chunk if the size is known. Otherwise Node concatenates chunks, which holds the content in
   // memory twice.
-  const expected = announced < 0 ? CHUNK_BYTES : Math.min(announced, bytes.length * RATIO_MAX[codec], bytesMax) + 1
+  const expected =
+    declaredBytes < 0 ? CHUNK_BYTES : Math.min(declaredBytes, bytes.length * RATIO_MAX[codec], bytesMax) + 1
   try {
     // Node does not accept a limit of 0 bytes.
     const options = { maxOutputLength: Math.max(1, bytesMax), chunkSize: Math.max(CHUNK_BYTES_MIN, expected) }

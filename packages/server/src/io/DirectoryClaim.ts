@@ -75,7 +75,7 @@ export const claimDirectory: (
   options?: ClaimOptions
 ) => Effect.Effect<DirectoryClaim | { readonly heldBy: number }, LockImpossible, Scope.Scope> = Effect.fnUntraced(
   function* (directory: string, options: ClaimOptions = {}) {
-    const failed = (cause: unknown) => new LockImpossible({ directory, reason: reasonOf(cause) })
+    const toLockError = (cause: unknown) => new LockImpossible({ directory, reason: reasonOf(cause) })
     const folder = path.join(directory, FOLDER)
     const machine = options.machine ?? thisHost()
     const shared = yield* Effect.try({
@@ -83,13 +83,13 @@ export const claimDirectory: (
         makeDirectory(folder)
         return options.shared ?? !isLocal(folder)
       },
-      catch: failed
+      catch: toLockError
     })
     const id = randomName(6)
     const socket = yield* listenIn(directory, folder, `${id}.socket`)
     const own: Claimant = { id, machine, pid: process.pid, socket, beats: shared || socket === null }
     while (true) {
-      const { number, claimant } = yield* Effect.try({ try: () => newest(folder, shared), catch: failed })
+      const { number, claimant } = yield* Effect.try({ try: () => newestClaim(folder, shared), catch: toLockError })
       if (claimant !== undefined && !claimant.beats && shared && claimant.machine !== machine) {
         const reason =
           `process ${claimant.pid} on another host holds or held the lock and cannot be reached. If that process ` +
@@ -100,20 +100,20 @@ export const claimDirectory: (
         return { heldBy: claimant.pid }
       }
       const next = number + 1
-      if (!(yield* Effect.try({ try: () => publish(folder, next, own), catch: failed }))) continue
+      if (!(yield* Effect.try({ try: () => publish(folder, next, own), catch: toLockError }))) continue
       // Watch the previous claim once more, in case its claimant resumed at the last moment. That claimant will either
       // update its file during this wait or see the new claim.
       if (claimant !== undefined && own.beats && claimant.machine !== machine) {
-        if (yield* changes(folder, number, 2 * HEARTBEAT_MS)) {
+        if (yield* claimChangesWithin(folder, number, 2 * HEARTBEAT_MS)) {
           fs.rmSync(path.join(folder, String(next)), { force: true })
           return { heldBy: claimant.pid }
         }
       }
-      sweep(folder, next, id)
+      removeOtherClaims(folder, next, id)
       if (socket !== null && !fs.existsSync(path.join(folder, socket))) {
         return yield* new LockImpossible({ directory, reason: "another process started at the same time. Try again" })
       }
-      return yield* hold(folder, next, own)
+      return yield* holdClaim(folder, next, own)
     }
   }
 )
@@ -187,11 +187,11 @@ const isAlive = Effect.fnUntraced(function* (
     `The data directory was last used by process ${claimant.pid}, which is on another host or cannot be ` +
       `reached. Waiting up to ${CLAIM_TIMEOUT_MS / 1000} s for its heartbeat.`
   )
-  return yield* changes(folder, number, CLAIM_TIMEOUT_MS)
+  return yield* claimChangesWithin(folder, number, CLAIM_TIMEOUT_MS)
 })
 
 /** Returns whether the claim file changes within `withinMs`. */
-const changes = Effect.fnUntraced(function* (folder: string, number: number, withinMs: number) {
+const claimChangesWithin = Effect.fnUntraced(function* (folder: string, number: number, withinMs: number) {
   const before = textOf(folder, number)
   for (let waited = 0; waited < withinMs; waited += HEARTBEAT_MS / 2) {
     yield* Effect.sleep(HEARTBEAT_MS / 2)
@@ -209,7 +209,7 @@ const textOf = (folder: string, number: number): string | undefined => {
   }
 }
 
-const newest = (folder: string, shared: boolean): { readonly number: number; readonly claimant?: Claimant } => {
+const newestClaim = (folder: string, shared: boolean): { readonly number: number; readonly claimant?: Claimant } => {
   const numbers = fs.readdirSync(folder).filter((name) => /^\d+$/.test(name))
   const number = Math.max(0, ...numbers.map(Number))
   const text = number === 0 ? undefined : textOf(folder, number)
@@ -245,13 +245,13 @@ const publish = (folder: string, number: number, own: Claimant): boolean => {
  * Removes the files of all other claimants, which are dead. If another process is just about to claim the directory,
  * its socket is removed too, and that process then finds this claim.
  */
-const sweep = (folder: string, number: number, id: string): void => {
+const removeOtherClaims = (folder: string, number: number, id: string): void => {
   for (const name of fs.readdirSync(folder)) {
     if (name !== String(number) && !name.startsWith(id)) fs.rmSync(path.join(folder, name), { force: true })
   }
 }
 
-const hold = (folder: string, number: number, own: Claimant): Effect.Effect<DirectoryClaim, never, Scope.Scope> =>
+const holdClaim = (folder: string, number: number, own: Claimant): Effect.Effect<DirectoryClaim, never, Scope.Scope> =>
   Effect.map(
     Effect.acquireRelease(
       Effect.sync(() => new HeldClaim(folder, number, own)),

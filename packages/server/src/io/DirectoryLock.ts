@@ -41,7 +41,7 @@ export class DirectoryLocked extends Data.TaggedError("DirectoryLocked")<{
 }
 
 const ATTEMPTS_MAX = 20
-const ATTEMPT_AGAIN_AFTER = "50 millis"
+const RETRY_DELAY = "50 millis"
 
 /**
  * The lock's socket address. It either `vanishes` with its process, or is a `file` that a dead process leaves behind.
@@ -80,7 +80,7 @@ const acquire = Effect.fnUntraced(function* (directory: string, address: LockAdd
   for (let attempt = 0; attempt < ATTEMPTS_MAX; attempt++) {
     const server = yield* listen(directory, address.name)
     if (server !== undefined) return server
-    if (isSquatted(directory, address.name)) {
+    if (isHeldByOtherUser(directory, address.name)) {
       yield* Effect.logWarning(
         `Another user's process holds the lock socket of ${directory}, so only the lock inside the directory ` +
           "is used."
@@ -89,7 +89,7 @@ const acquire = Effect.fnUntraced(function* (directory: string, address: LockAdd
     }
     const holder = yield* probe(address.name)
     if (holder.alive) return yield* new DirectoryLocked({ directory, pid: holder.pid })
-    if (address.kind === "file" && !(yield* clearStale(address.name))) yield* Effect.sleep(ATTEMPT_AGAIN_AFTER)
+    if (address.kind === "file" && !(yield* clearStale(address.name))) yield* Effect.sleep(RETRY_DELAY)
   }
   const reason =
     `no process is listening on ${address.name}, but it cannot be taken over. Remove it and its .takeover ` +
@@ -97,7 +97,7 @@ const acquire = Effect.fnUntraced(function* (directory: string, address: LockAdd
   return yield* new LockImpossible({ directory, reason })
 })
 
-const isSquatted = (directory: string, name: string): boolean =>
+const isHeldByOtherUser = (directory: string, name: string): boolean =>
   name.startsWith("\0") && isBoundByOthers(name.slice(1), [0, process.getuid!(), fs.statSync(directory).uid])
 
 const addressOf = (directory: string): Effect.Effect<LockAddress, LockImpossible> =>
@@ -119,18 +119,18 @@ const addressOf = (directory: string): Effect.Effect<LockAddress, LockImpossible
  */
 const clearStale = (name: string): Effect.Effect<boolean> =>
   Effect.acquireUseRelease(
-    Effect.sync(() => unless("EEXIST", () => fs.mkdirSync(`${name}.takeover`))),
-    Effect.fnUntraced(function* (mine: boolean) {
-      if (!mine) return false
+    Effect.sync(() => succeedsUnless("EEXIST", () => fs.mkdirSync(`${name}.takeover`))),
+    Effect.fnUntraced(function* (hasMutex: boolean) {
+      if (!hasMutex) return false
       const holder = yield* probe(name)
-      if (!holder.alive) unless("ENOENT", () => fs.unlinkSync(name))
+      if (!holder.alive) succeedsUnless("ENOENT", () => fs.unlinkSync(name))
       return true
     }),
-    (mine) => Effect.sync(() => (mine ? fs.rmdirSync(`${name}.takeover`) : undefined))
+    (hasMutex) => Effect.sync(() => (hasMutex ? fs.rmdirSync(`${name}.takeover`) : undefined))
   )
 
 /** Runs `change`. Returns false if it fails with `code`, which means that another process got there first. */
-const unless = (code: string, change: () => void): boolean => {
+const succeedsUnless = (code: string, change: () => void): boolean => {
   try {
     change()
     return true

@@ -11,7 +11,7 @@ import * as fs from "node:fs"
 import { codeOf } from "./Thrown.ts"
 
 /** Windows journals directory entries itself. */
-const directoriesSync = process.platform !== "win32"
+const needsDirectorySync = process.platform !== "win32"
 
 const UNSUPPORTED_CODES = new Set(["EINVAL", "ENOTSUP", "EOPNOTSUPP", "ENOSYS", "EBADF"])
 
@@ -28,7 +28,7 @@ const isUnsupported = (at: string, cause: unknown): boolean => {
 
 /** Syncs a directory on the calling thread. */
 export const syncDirectory = (at: string): void => {
-  if (!directoriesSync) return
+  if (!needsDirectorySync) return
   const descriptor = fs.openSync(at, "r")
   try {
     fs.fsyncSync(descriptor)
@@ -41,7 +41,7 @@ export const syncDirectory = (at: string): void => {
 
 /** Syncs a directory in the thread pool, then calls `done` with the error or null. */
 export const syncDirectoryLater = (at: string, done: (cause: unknown) => void): void => {
-  if (!directoriesSync) return setImmediate(done, null) as unknown as void
+  if (!needsDirectorySync) return setImmediate(done, null) as unknown as void
   fs.open(at, "r", (openCause, descriptor) => {
     if (openCause !== null) return done(openCause)
     fs.fsync(descriptor, (cause) =>

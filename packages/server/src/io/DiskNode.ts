@@ -72,17 +72,17 @@ class NodeDiskFile implements DiskFile {
   }
 
   read(into: Uint8Array, at: number, length: number, position: number): number {
-    let got = 0
+    let bytesSoFar = 0
     try {
-      while (got < length) {
-        const n = fs.readSync(this.#descriptor, into, at + got, length - got, position + got)
+      while (bytesSoFar < length) {
+        const n = fs.readSync(this.#descriptor, into, at + bytesSoFar, length - bytesSoFar, position + bytesSoFar)
         if (n === 0) break
-        got += n
+        bytesSoFar += n
       }
     } catch (cause) {
       throw diskError("read", this.path, cause)
     }
-    return got
+    return bytesSoFar
   }
 
   readLater(
@@ -92,11 +92,11 @@ class NodeDiskFile implements DiskFile {
     position: number,
     done: (error: DiskError | undefined, bytesRead: number) => void
   ): void {
-    const next = (got: number): void =>
-      fs.read(this.#descriptor, into, at + got, length - got, position + got, (cause, n) => {
+    const next = (bytesSoFar: number): void =>
+      fs.read(this.#descriptor, into, at + bytesSoFar, length - bytesSoFar, position + bytesSoFar, (cause, n) => {
         if (cause !== null) done(diskError("read", this.path, cause), 0)
-        else if (n === 0 || got + n === length) done(undefined, got + n)
-        else next(got + n)
+        else if (n === 0 || bytesSoFar + n === length) done(undefined, bytesSoFar + n)
+        else next(bytesSoFar + n)
       })
     next(0)
   }
@@ -167,12 +167,12 @@ const FLAGS: Record<OpenMode, string> = { create: "w+", write: "r+", read: "r" }
 const UNLINK_STEP_BYTES = 128 * 1024 * 1024
 
 /** Truncates a file step by step, then calls `then` even if that failed. Only the unlink has to succeed. */
-const shorten = (at: string, bytes: number, then: () => void): void => {
+const truncateInSteps = (at: string, bytes: number, then: () => void): void => {
   if (bytes <= UNLINK_STEP_BYTES) return then()
   // Truncate only at page boundaries. Truncating within a page would zero the rest of that page, which a socket may
   // still have to send.
   const left = (Math.ceil(bytes / UNLINK_STEP_BYTES) - 1) * UNLINK_STEP_BYTES
-  fs.truncate(at, left, (cause) => (cause === null ? shorten(at, left, then) : then()))
+  fs.truncate(at, left, (cause) => (cause === null ? truncateInSteps(at, left, then) : then()))
 }
 
 const disk = Disk.of({
@@ -194,7 +194,9 @@ const disk = Disk.of({
       fs.rm(at, { recursive: true, force: true }, (cause) =>
         done(cause === null ? undefined : diskError("remove", at, cause))
       )
-    fs.stat(at, (cause, stats) => (cause === null && stats.isFile() ? shorten(at, stats.size, remove) : remove()))
+    fs.stat(at, (cause, stats) =>
+      cause === null && stats.isFile() ? truncateInSteps(at, stats.size, remove) : remove()
+    )
   },
   syncDirectory: (at) => attempt("syncDirectory", at, () => syncDirectory(at)),
   syncDirectoryLater: (at, done) =>

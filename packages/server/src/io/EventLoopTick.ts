@@ -11,7 +11,7 @@
  *
  * There are deliberately no timers and no priorities. This module also exports the data path's monotonic clock.
  */
-import { empty } from "@chronik-effect/core/base/Lists.ts"
+import { clearList } from "@chronik-effect/core/base/Lists.ts"
 import { runtime } from "./Runtime.ts"
 
 /** A task that runs once at the end of the tick. `onTickEnd` must not throw. */
@@ -34,12 +34,12 @@ export class EventLoopTick {
     this.waiting.push(item)
     if (!this.scheduled) {
       this.scheduled = true
-      if (this.polling) runtime.nextRound(this.run)
+      if (this.polling) runtime.afterNextPoll(this.run)
       else runtime.afterCallback(this.run)
     }
   }
 
-  readonly nextRound: typeof nextRound = nextRound
+  readonly afterNextPoll: typeof afterNextPoll = afterNextPoll
 
   private readonly run = (): void => {
     // Alternate between two lists, so that a tick allocates nothing.
@@ -47,7 +47,7 @@ export class EventLoopTick {
       const batch = this.waiting
       this.waiting = this.spare
       for (let i = 0; i < batch.length; i++) batch[i]!.onTickEnd()
-      empty(batch)
+      clearList(batch)
       this.spare = batch
     }
     this.scheduled = false
@@ -55,8 +55,8 @@ export class EventLoopTick {
 }
 
 /** Runs `callback` after the event loop has next polled its sockets. */
-export function nextRound(callback: () => void): void {
-  runtime.nextRound(callback)
+export function afterNextPoll(callback: () => void): void {
+  runtime.afterNextPoll(callback)
 }
 
 /** Runs `callback` as soon as the current callback returns, before any other event. */

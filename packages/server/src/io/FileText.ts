@@ -5,10 +5,11 @@ import { existsSync, readFileSync, statSync } from "node:fs"
  * Returns a function that returns the file's content, and rereads the file only if it has changed. Node's errors are
  * passed on. `bytesOfFile` does the same for bytes.
  */
-export const textOfFile = (path: string | URL): (() => string) => watched(path, () => readFileSync(path, "utf8"))
-export const bytesOfFile = (path: string | URL): (() => Buffer) => watched(path, () => readFileSync(path))
+export const textOfFile = (path: string | URL): (() => string) =>
+  cachedUntilChanged(path, () => readFileSync(path, "utf8"))
+export const bytesOfFile = (path: string | URL): (() => Buffer) => cachedUntilChanged(path, () => readFileSync(path))
 
-const watched = <A>(path: string | URL, read: () => A): (() => A) => {
+const cachedUntilChanged = <A>(path: string | URL, read: () => A): (() => A) => {
   let seen: { readonly stamp: string; readonly content: A } | undefined
   return () => {
     const { mtimeMs, size, ino } = statSync(path)

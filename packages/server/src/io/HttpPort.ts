@@ -32,7 +32,7 @@ export interface HttpExchange {
    * Keeps an idle response alive, so that neither the client, the server nor a proxy considers the connection dead.
    * Whenever nothing has been written for a while, it sends the headers or, after that, the heartbeat text.
    */
-  readonly keepAlive: (status: number, headers: Readonly<Record<string, string>>, beat: string) => void
+  readonly keepAlive: (status: number, headers: Readonly<Record<string, string>>, heartbeat: string) => void
   /** Completes when more can be written. A client that does not read for `UNREAD_MS_MAX` is disconnected. */
   readonly write: (text: string | Uint8Array) => Effect.Effect<void>
   readonly end: (text?: string | Uint8Array) => void
@@ -56,7 +56,7 @@ export interface HttpPort {
  * Loads the request handler on the first connection. If loading fails, the error goes to `report` and the connection is
  * closed.
  */
-export type LoadExchanges = () => Promise<(exchange: HttpExchange) => void>
+export type LoadHandler = () => Promise<(exchange: HttpExchange) => void>
 
 export const CONNECTIONS_MAX = 64
 const BODY_BYTES_MAX = 1024 * 1024
@@ -70,13 +70,13 @@ export const UNREAD_MS_MAX = 10_000
 /**
  * The headers of a response are sent after this much idle time, so that the client knows that its request was accepted.
  */
-const BEGIN_MS = 200
+const SEND_HEADERS_AFTER_MS = 200
 const HEARTBEAT_MS = 15_000
 
 /** Binds the port. Closing the scope closes the port and all its connections. */
 export const listenHttp = (
   { tls, ...options }: ListenOptions & { readonly tls?: TlsServer | undefined },
-  load: LoadExchanges,
+  load: LoadHandler,
   report: (message: string) => void
 ): Effect.Effect<HttpPort, ListenError, Scope.Scope> =>
   Effect.gen(function* () {
@@ -89,10 +89,10 @@ export const listenHttp = (
       if (socket.destroyed) return
       http ??= makeServer(load, connections)
       http.then(
-        (made) => {
+        (httpServer) => {
           const serve = (httpSocket: net.Socket) => {
             track(httpSocket)
-            made.emit("connection", httpSocket)
+            httpServer.emit("connection", httpSocket)
             httpSocket.resume()
           }
           if (socket.destroyed) return
@@ -110,7 +110,7 @@ export const listenHttp = (
       Effect.sync(() => {
         connections.closeAll()
         http?.then(
-          (made) => void made.close(),
+          (httpServer) => void httpServer.close(),
           () => {}
         )
       })
@@ -150,7 +150,7 @@ class Connections {
     return (httpSocket) => void this.#byHttpSocket.set(httpSocket, connection)
   }
 
-  requested(request: IncomingMessage, response: ServerResponse): void {
+  onRequest(request: IncomingMessage, response: ServerResponse): void {
     const connection = this.#byHttpSocket.get(request.socket)!
     clearTimeout(connection.deadline)
     connection.response = response
@@ -181,7 +181,7 @@ const detectTls = (socket: net.Socket, begin: (isTls: boolean) => void): void =>
   socket.on("readable", check)
 }
 
-async function makeServer(load: LoadExchanges, connections: Connections): Promise<Server> {
+async function makeServer(load: LoadHandler, connections: Connections): Promise<Server> {
   const { createServer } = await import("node:http")
   const handle = await load()
   const server = createServer(
@@ -192,7 +192,7 @@ async function makeServer(load: LoadExchanges, connections: Connections): Promis
       keepAliveTimeout: KEEP_ALIVE_MS
     },
     (request, response) => {
-      connections.requested(request, response)
+      connections.onRequest(request, response)
       handle(exchangeOf(request, response))
     }
   )
@@ -210,8 +210,8 @@ const exchangeOf = (request: IncomingMessage, response: ServerResponse): HttpExc
     body: bodyOf(request),
     headersSent: () => response.headersSent,
     begin: (status, headers) => void response.writeHead(status, headers),
-    keepAlive: (status, headers, beat) => keepAlive(response, status, headers, beat),
-    write: (text) => written(response, text),
+    keepAlive: (status, headers, heartbeat) => keepAlive(response, status, headers, heartbeat),
+    write: (text) => writeWithBackpressure(response, text),
     end: (text) => void response.end(text),
     onClosed: (callback) => void response.once("close", callback)
   }
@@ -221,7 +221,7 @@ const keepAlive = (
   response: ServerResponse,
   status: number,
   headers: Readonly<Record<string, string>>,
-  beat: string
+  heartbeat: string
 ): void => {
   let sent = 0
   const check = () => {
@@ -229,10 +229,10 @@ const keepAlive = (
     const before = sent
     sent = response.socket?.bytesWritten ?? 0
     if (!response.headersSent) response.writeHead(status, headers).flushHeaders()
-    else if (sent === before && !response.writableNeedDrain) response.write(beat)
+    else if (sent === before && !response.writableNeedDrain) response.write(heartbeat)
     timer = setTimeout(check, HEARTBEAT_MS).unref()
   }
-  let timer = setTimeout(check, BEGIN_MS).unref()
+  let timer = setTimeout(check, SEND_HEADERS_AFTER_MS).unref()
   response.once("close", () => clearTimeout(timer))
 }
 
@@ -253,7 +253,7 @@ const bodyOf = (request: IncomingMessage): Effect.Effect<string, BodyRejected> =
     request.on("error", (error) => resume(Effect.fail(new BodyRejected({ status: 400, message: error.message }))))
   })
 
-const written = (response: ServerResponse, text: string | Uint8Array): Effect.Effect<void> =>
+const writeWithBackpressure = (response: ServerResponse, text: string | Uint8Array): Effect.Effect<void> =>
   Effect.callback((resume) => {
     if (response.destroyed || response.write(text)) return resume(Effect.void)
     const done = () => {

@@ -12,7 +12,7 @@ export type Resolve = (host: string, done: Resolved) => void
 /** How long an attempt waits for a lookup if it has addresses to fall back on. */
 const FRESH_WAIT_MS = 200
 
-const resolveHere: Resolve = (host, done) => process.getBuiltinModule("node:dns").lookup(host, { all: true }, done)
+const resolveWithDns: Resolve = (host, done) => process.getBuiltinModule("node:dns").lookup(host, { all: true }, done)
 
 export class NameCache {
   readonly #resolve: Resolve
@@ -20,7 +20,7 @@ export class NameCache {
   #known: ReadonlyArray<LookupAddress> | undefined
   #isResolving = false
 
-  constructor(resolve: Resolve = resolveHere) {
+  constructor(resolve: Resolve = resolveWithDns) {
     this.#resolve = resolve
   }
 

@@ -108,7 +108,7 @@ export const listen: Listen = (options) => Effect.flatMap(Ports, (bindPort) => b
 const bindLocal: Listen = (options) =>
   Effect.suspend(() => {
     const server = net.createServer({ pauseOnConnect: true, noDelay: true, keepAlive: true })
-    const listening = gate(server, options)
+    const listening = makeAcceptQueue(server, options)
     return Effect.map(bind(server, options, listening.failed), (port) => ({ ...listening.port, port }))
   })
 
@@ -151,10 +151,10 @@ function boundHandle({ host, port }: ListenOptions): object | undefined {
   return typeof handle === "object" && handle !== null ? handle : undefined
 }
 
-function gate(server: net.Server, options: ListenOptions) {
-  const early: Array<NetSocket> = []
+function makeAcceptQueue(server: net.Server, options: ListenOptions) {
+  const pendingSockets: Array<NetSocket> = []
   let onSocket = (socket: NetSocket): void => {
-    early.push(socket)
+    pendingSockets.push(socket)
   }
   // A failed accept (out of descriptors) affects only that client. The port stays open.
   let onFailure = (_message: string): void => {}
@@ -165,11 +165,11 @@ function gate(server: net.Server, options: ListenOptions) {
     accept: (socketHandler, failureHandler) => {
       onSocket = socketHandler
       onFailure = failureHandler
-      for (const socket of early.splice(0)) socketHandler(socket)
+      for (const socket of pendingSockets.splice(0)) socketHandler(socket)
     },
     stopAccepting: () => {
       server.close()
-      for (const socket of early.splice(0)) socket.destroy()
+      for (const socket of pendingSockets.splice(0)) socket.destroy()
     }
   }
   return { port, failed: (message: string) => onFailure(message) }
@@ -301,10 +301,10 @@ function adopt(accepted: net.Socket, handle: RawHandle, events: SocketEvents): n
   const socket = new net.Socket({ handle, onread, manualStart: true } as unknown as net.SocketConstructorOpts)
   // Move `_server` to the new socket. The server counts connections through this field, and reports that it is closed
   // only when none remain.
-  const counted = accepted as unknown as RawSocket
-  const counting = socket as unknown as RawSocket
-  counting._server = counted._server
-  counted._server = null
+  const oldSocket = accepted as unknown as RawSocket
+  const newSocket = socket as unknown as RawSocket
+  newSocket._server = oldSocket._server
+  oldSocket._server = null
   return socket
 }
 

@@ -158,7 +158,7 @@ export const Addresses: Context.Reference<Connect> = Context.Reference("chronik/
 
 /** Below this size, one copy is cheaper than a vectored write. */
 const JOINED_BYTES_MAX = 16 * 1024
-const joined = new Uint8Array(JOINED_BYTES_MAX)
+const joinBuffer = new Uint8Array(JOINED_BYTES_MAX)
 
 const attach = (socket: net.Socket, handlers: ClientSocketHandlers, isPlain: boolean): ClientSocket => {
   let reason = "the peer closed it"
@@ -175,11 +175,11 @@ const attach = (socket: net.Socket, handlers: ClientSocketHandlers, isPlain: boo
       if (bytes <= JOINED_BYTES_MAX) {
         let at = 0
         for (const part of parts) {
-          joined.set(part, at)
+          joinBuffer.set(part, at)
           at += part.length
         }
-        const taken = isPlain ? writeTo(idleDescriptor(socket), joined, bytes) : 0
-        if (taken < bytes) socket.write(joined.slice(taken, bytes), sent)
+        const writtenBytes = isPlain ? writeTo(idleDescriptor(socket), joinBuffer, bytes) : 0
+        if (writtenBytes < bytes) socket.write(joinBuffer.slice(writtenBytes, bytes), sent)
         else sent?.()
         return
       }

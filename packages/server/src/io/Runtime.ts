@@ -16,7 +16,7 @@ export interface Runtime {
   /** Runs `callback` as soon as the current callback returns, before any other event. */
   readonly afterCallback: (callback: () => void) => void
   /** Runs `callback` after the event loop has next polled its sockets. */
-  readonly nextRound: (callback: () => void) => void
+  readonly afterNextPoll: (callback: () => void) => void
   /** Returns cryptographically secure random bytes. */
   readonly randomBytes: (length: number) => Uint8Array
   readonly hasThreads: boolean
@@ -26,7 +26,7 @@ export interface Runtime {
  * Reads random bytes from /dev/urandom if possible. Loading Node's crypto module adds 12 ms to startup, and many nodes
  * do not need it otherwise.
  */
-const fromKernel = (length: number): Uint8Array => {
+const kernelRandomBytes = (length: number): Uint8Array => {
   const bytes = new Uint8Array(length)
   let file: number | undefined
   try {
@@ -44,8 +44,8 @@ const fromKernel = (length: number): Uint8Array => {
 export let runtime: Runtime = {
   micros: () => Math.trunc(performance.now() * 1000),
   afterCallback: (callback) => process.nextTick(callback),
-  nextRound: (callback) => void setImmediate(callback),
-  randomBytes: fromKernel,
+  afterNextPoll: (callback) => void setImmediate(callback),
+  randomBytes: kernelRandomBytes,
   hasThreads: true
 }
 

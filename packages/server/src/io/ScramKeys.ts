@@ -2,7 +2,7 @@
 import { type ScramCredential, ScramMechanism } from "@chronik-effect/core/security/Credentials.ts"
 import { Effect } from "effect"
 import { runtime } from "./Runtime.ts"
-import { type Digest, derivedKey, hashOf, hmac, sameHash } from "./Secret.ts"
+import { type Digest, deriveKey, hashOf, hmac, sameHash } from "./Secret.ts"
 import { credentialOfSalted } from "./StoredSecrets.ts"
 
 export const SCRAM_MECHANISMS: ReadonlyMap<string, ScramMechanism> = new Map([
@@ -24,7 +24,7 @@ export const scramCredential = (
   salt: Uint8Array,
   iterations: number
 ): Effect.Effect<ScramCredential> =>
-  Effect.map(derivedKey(digestOf(mechanism), password, salt, iterations), (salted) =>
+  Effect.map(deriveKey(digestOf(mechanism), password, salt, iterations), (salted) =>
     credentialOfSalted(mechanism, salted, salt, iterations)
   )
 
@@ -58,7 +58,7 @@ export const clientProof = (
   iterations: number,
   authMessage: string
 ): Effect.Effect<{ readonly proof: Uint8Array; readonly serverSignature: Uint8Array }> =>
-  Effect.map(derivedKey(digestOf(mechanism), password, salt, iterations), (salted) => {
+  Effect.map(deriveKey(digestOf(mechanism), password, salt, iterations), (salted) => {
     const digest = digestOf(mechanism)
     const { storedKey, serverKey } = credentialOfSalted(mechanism, salted, salt, iterations)
     const clientKey = hmac(digest, salted, "Client Key")

@@ -24,7 +24,7 @@ export const hashOf = (digest: Digest, input: Uint8Array): Uint8Array =>
 const DIGEST_BYTES = { sha256: 32, sha512: 64 } as const
 
 /** Computes PBKDF2. It is deliberately slow (milliseconds), so it runs in the thread pool. */
-export const derivedKey = (
+export const deriveKey = (
   digest: Digest,
   password: string,
   salt: Uint8Array,

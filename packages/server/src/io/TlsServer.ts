@@ -108,16 +108,16 @@ export const makeTlsServer = ({ read, generation, checkRenewal, clients, warn }:
   /** Pending handshakes, keyed by remote address, because Node does not say which plain socket a TLS socket wraps. */
   const pending = new Map<string, Outcome>()
   const addressOf = (socket: net.Socket) => `${socket.remoteAddress} ${socket.remotePort}`
-  const settle = (socket: TLSSocket, rejection: string | undefined) => {
+  const completeHandshake = (socket: TLSSocket, rejection: string | undefined) => {
     const outcome = pending.get(addressOf(socket))
     pending.delete(addressOf(socket))
     if (outcome === undefined) socket.destroy()
     else outcome(rejection === undefined ? socket : undefined, rejection ?? "")
   }
   server.on("secureConnection", (socket) =>
-    settle(socket, hasUntrustedCertificate(socket, clients) ? rejectionReason(socket) : undefined)
+    completeHandshake(socket, hasUntrustedCertificate(socket, clients) ? rejectionReason(socket) : undefined)
   )
-  server.on("tlsClientError", (error, socket) => settle(socket, messageOf(error)))
+  server.on("tlsClientError", (error, socket) => completeHandshake(socket, messageOf(error)))
   server.on("tlsClientError", logRejections(warn))
   const handshake = (socket: net.Socket, outcome: Outcome) => {
     reloadIfChanged()

@@ -43,7 +43,7 @@ export const alterEach = <R extends ConfigResourceName>(
   validateOnly: boolean,
   decide: (resource: R) => Decision<AlterConfigs | null>
 ): Effect.Effect<ReadonlyArray<ResourceResponse>> => {
-  const { unique, twice } = byOccurrence(resources)
+  const { unique, twice } = splitDuplicates(resources)
   return Effect.forEach(
     unique,
     (resource) =>
@@ -87,7 +87,7 @@ export const tooManyResources = (
 
 const TWICE: Rejection = { errorCode: ErrorCode.INVALID_REQUEST, message: "Each resource must appear at most once." }
 
-const byOccurrence = <R extends ConfigResourceName>(
+const splitDuplicates = <R extends ConfigResourceName>(
   resources: ReadonlyArray<R>
 ): { readonly unique: ReadonlyArray<R>; readonly twice: ReadonlyArray<R> } => {
   const keyOf = ({ resourceType, resourceName }: R) => `${resourceType} ${resourceName}`

@@ -13,7 +13,7 @@ import type { RaftOptions } from "@chronik-effect/core/raft/RaftOptions.ts"
 import type { ProposalOutcome, ReadOutcome } from "@chronik-effect/core/raft/Ready.ts"
 import { Deferred, Effect, Exit, Queue } from "effect"
 import type { Alarm } from "../actor/Alarm.ts"
-import { nextRound } from "../io/EventLoopTick.ts"
+import { afterNextPoll } from "../io/EventLoopTick.ts"
 import type { WalFailed } from "../storage/wal/Wal.ts"
 import type { CommittedEntry, ShellPorts } from "./RaftShell.ts"
 import type * as SnapshotFile from "./SnapshotFile.ts"
@@ -86,7 +86,7 @@ export class Outlet implements ShellPorts {
   #snapshot: SnapshotFile.StoredSnapshot | undefined
   snapshotOffset = 0
   /** Completes when the next snapshot is stored. */
-  #kept = Deferred.makeUnsafe<void>()
+  #snapshotStored = Deferred.makeUnsafe<void>()
 
   constructor(
     stalls: Queue.Enqueue<void>,
@@ -124,17 +124,17 @@ export class Outlet implements ShellPorts {
   keep(snapshot: SnapshotFile.StoredSnapshot): void {
     this.snapshotOffset = snapshot.endOffset
     if (this.#peers !== undefined) this.#snapshot = snapshot
-    const kept = this.#kept
-    this.#kept = Deferred.makeUnsafe<void>()
+    const kept = this.#snapshotStored
+    this.#snapshotStored = Deferred.makeUnsafe<void>()
     Deferred.doneUnsafe(kept, Exit.void)
   }
 
   /** Completes when a durable snapshot covers everything below `endOffset`. */
-  covers(endOffset: number): Effect.Effect<void> {
+  awaitSnapshot(endOffset: number): Effect.Effect<void> {
     return Effect.suspend(() =>
       endOffset <= this.snapshotOffset
         ? Effect.void
-        : Effect.andThen(Deferred.await(this.#kept), this.covers(endOffset))
+        : Effect.andThen(Deferred.await(this.#snapshotStored), this.awaitSnapshot(endOffset))
     )
   }
 
@@ -170,7 +170,7 @@ export class Outlet implements ShellPorts {
 
   pause(resume: () => void): boolean {
     if (this.#sink === undefined) return false
-    nextRound(resume)
+    afterNextPoll(resume)
     return true
   }
 

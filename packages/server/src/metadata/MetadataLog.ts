@@ -149,7 +149,7 @@ const makeSingle = Effect.fnUntraced(function* (directory: string, self: Member)
   const stalls = yield* Queue.sliding<void>(1)
   const outlet = new Outlet(stalls, log.snapshot)
   const shell = new RaftShell(raft, wal, log, outlet, nowMillis)
-  yield* lead(shell, wal)
+  yield* electSoleVoter(shell, wal)
   assert(shell.raft.nextDeadline() === Number.POSITIVE_INFINITY, "a sole voter that leads must have no deadline")
   yield* supervise(LOG_FIBER, resumeStalledWrites(shell, wal, stalls))
   return serviceOf(shell, outlet, wal, files, log.snapshot)
@@ -186,7 +186,7 @@ const makeShared = Effect.fnUntraced(function* (options: {
   outlet.attachMachine(raft, alarm)
   yield* Effect.addFinalizer(() => Effect.sync(() => alarm.stop()))
   const others = raft.configuration.voters.some((voter) => !sameMember(voter, self))
-  if (isAlone && !others) yield* lead(shell, wal)
+  if (isAlone && !others) yield* electSoleVoter(shell, wal)
   else shell.start()
   yield* supervise(LOG_FIBER, resumeStalledWrites(shell, wal, stalls))
   const shared = sharedOf(shell, log.recovered.entries, abstention, nowMillis)
@@ -267,8 +267,8 @@ const serviceOf = (
         const isOvertaken = () => endOffset <= shell.raft.firstIndex
         // Save this snapshot even if it is overtaken. Saving the leader's snapshot first needs WAL space for its term,
         // and only saving this snapshot can free that space.
-        const header = isOvertaken() ? shell.formerHeaderAt(endOffset - 1) : shell.headerAt(endOffset - 1)
-        if (header === undefined || endOffset <= outlet.snapshotOffset) return outlet.covers(endOffset)
+        const header = isOvertaken() ? shell.lastDeliveredHeaderAt(endOffset - 1) : shell.headerAt(endOffset - 1)
+        if (header === undefined || endOffset <= outlet.snapshotOffset) return outlet.awaitSnapshot(endOffset)
         const snapshot = { endOffset, ...header, payload }
         return Effect.map(files.save(snapshot), () => {
           if (endOffset <= outlet.snapshotOffset) return
@@ -310,7 +310,7 @@ const requireSoleMember = (raft: Raft, self: Member): Effect.Effect<void, Metada
 }
 
 /** Elects a sole voter, and waits for the two writes that this needs: the vote, then the first entry of the term. */
-const lead = Effect.fnUntraced(function* (shell: RaftShell, wal: Wal["Service"]) {
+const electSoleVoter = Effect.fnUntraced(function* (shell: RaftShell, wal: Wal["Service"]) {
   shell.campaign()
   while (!shell.isReady) {
     assert(shell.pendingWrites > 0, "a sole voter must wait only for its own writes")

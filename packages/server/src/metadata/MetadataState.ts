@@ -218,7 +218,7 @@ export class State {
   }
 
   /** Fails the proposals that were lost, or whose outcome this node cannot know. */
-  lost(fates: ReadonlyArray<ProposalOutcome>): void {
+  failLostProposals(fates: ReadonlyArray<ProposalOutcome>): void {
     for (const { ticket, fate } of fates) {
       const waiter = this.#waiters.get(ticket)
       if (waiter !== undefined) this.#end(waiter, Exit.fail(fate === "Lost" ? notLeader() : timedOut(0)), -1)
@@ -231,7 +231,7 @@ export class State {
     this.#offsetWaiters.push({ endOffset, wake })
   }
 
-  reached(endOffset: number): Effect.Effect<void> {
+  awaitOffset(endOffset: number): Effect.Effect<void> {
     if (this.image.offset >= endOffset) return Effect.void
     const applied = Deferred.makeUnsafe<void>()
     const waiter = { endOffset, wake: () => void Deferred.doneUnsafe(applied, Exit.void) }

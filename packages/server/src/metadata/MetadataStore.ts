@@ -130,7 +130,7 @@ const make = Effect.fnUntraced(function* ({ clusterId, listeners, host }: Metada
       Queue.offerUnsafe(mailbox, { _tag: "Restored", snapshot })
       Queue.flushUnsafe(mailbox)
     },
-    fates: (fates) => state.lost(fates),
+    fates: (fates) => state.failLostProposals(fates),
     reads: (reads) => shared?.reads(reads),
     leaderChanged: () => shared?.leaderChanged()
   })
@@ -162,11 +162,11 @@ const make = Effect.fnUntraced(function* ({ clusterId, listeners, host }: Metada
     partitionsInFlight: () => creations.partitions,
     shared,
     image: () => state.image,
-    awaitOffset: (endOffset) => Effect.suspend(() => state.reached(endOffset)),
+    awaitOffset: (endOffset) => Effect.suspend(() => state.awaitOffset(endOffset)),
     subscribe: (listener) => state.subscribe(listener),
     brokerConfig: () => state.brokerConfig(),
     releaseSegment: (segment) =>
-      appliedBelow(state, log, segment.endAddress).pipe(
+      awaitAppliedBelow(state, log, segment.endAddress).pipe(
         Effect.flatMap(snapshot),
         Effect.andThen(log.keepVote(segment.endAddress))
       ),
@@ -180,8 +180,8 @@ const make = Effect.fnUntraced(function* ({ clusterId, listeners, host }: Metada
  * after every entry, because a new leader may replace those entries with fewer entries, and an idle cluster would then
  * never reach the old end offset.
  */
-const appliedBelow = Effect.fnUntraced(function* (state: State, log: MetadataLog["Service"], address: number) {
-  while (state.image.offset < log.endOffsetBelow(address)) yield* state.reached(state.image.offset + 1)
+const awaitAppliedBelow = Effect.fnUntraced(function* (state: State, log: MetadataLog["Service"], address: number) {
+  while (state.image.offset < log.endOffsetBelow(address)) yield* state.awaitOffset(state.image.offset + 1)
   return log.endOffsetBelow(address)
 })
 

@@ -64,18 +64,18 @@ export const recoverLog: (
     if (kind === WalRecordKind.Metadata) {
       const truncateAt = readTruncationRecord(payload, at)
       if (truncateAt === undefined) builder.entry(readEntryRecord(payload, at, length), address, length)
-      else builder.cut(truncateAt)
+      else builder.truncate(truncateAt)
     }
     if (kind === WalRecordKind.Vote) builder.vote(readVoteRecord(payload, at, length), address)
   })
-  if (builder.gapAt !== undefined) return yield* lost(builder.endIndex, builder.gapAt)
+  if (builder.gapAt !== undefined) return yield* entriesLost(builder.endIndex, builder.gapAt)
   // Drop entries that have an older term than the snapshot. A snapshot from the leader replaced them, but the
   // truncation record did not reach the disk.
-  if ((builder.entries[0]?.term ?? 0) < (snapshot?.term ?? 0)) builder.cut(builder.entries[0]?.index ?? 0)
+  if ((builder.entries[0]?.term ?? 0) < (snapshot?.term ?? 0)) builder.truncate(builder.entries[0]?.index ?? 0)
   // Fail if a damaged snapshot covered more than was recovered. Its file name still shows how far the metadata log had
   // reached.
   for (const { endOffset } of damaged) {
-    if (endOffset > builder.endIndex) return yield* lost(builder.endIndex, endOffset)
+    if (endOffset > builder.endIndex) return yield* entriesLost(builder.endIndex, endOffset)
   }
   const lastTerm = builder.entries.at(-1)?.term ?? snapshot?.term ?? 0
   let { hardState } = builder
@@ -138,18 +138,20 @@ class LogBuilder {
   }
 
   /** Removes the entries at and after `index`, because a snapshot from the leader replaced the log. */
-  cut(index: number): void {
+  truncate(index: number): void {
     if (this.gapAt !== undefined && this.gapAt >= index) this.gapAt = undefined
     this.entries.splice(Math.max(0, index - this.#snapshotIndex - 1))
     this.addresses.truncate(index)
   }
 
   vote(state: HardState, address: number): void {
-    const held = this.hardState
-    assert(state.term >= held.term, "terms in vote records must never decrease")
+    const previous = this.hardState
+    assert(state.term >= previous.term, "terms in vote records must never decrease")
     // A node votes once per term (Raft section 5.2). A second vote would have gone to another candidate.
     assert(
-      state.term > held.term || held.vote === null || (state.vote !== null && sameMember(state.vote, held.vote)),
+      state.term > previous.term ||
+        previous.vote === null ||
+        (state.vote !== null && sameMember(state.vote, previous.vote)),
       "a vote must never change within its term"
     )
     this.hardState = state
@@ -160,7 +162,7 @@ class LogBuilder {
 const unreadable = (damage: string, advice: string): Effect.Effect<never, MetadataUnreadable> =>
   Effect.fail(new MetadataUnreadable({ message: `${damage} ${advice}`, damage }))
 
-const lost = (from: number, end: number): Effect.Effect<never, MetadataUnreadable> =>
+const entriesLost = (from: number, end: number): Effect.Effect<never, MetadataUnreadable> =>
   unreadable(
     `The metadata log is damaged: entries ${from} to ${end - 1} are neither in an intact snapshot nor in the ` +
       "write-ahead log.",

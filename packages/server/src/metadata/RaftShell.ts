@@ -198,7 +198,7 @@ export class RaftShell {
 
   #input(input: () => void): void {
     if (this.#ended) return
-    this.#guarded(input)
+    this.#runOrStop(input)
     this.#run()
   }
 
@@ -244,7 +244,7 @@ export class RaftShell {
     if (count === 0) return
     const { sequence } = this.#written[count - 1]!
     this.#written.splice(0, count)
-    this.#guarded(() => this.raft.advance(sequence))
+    this.#runOrStop(() => this.raft.advance(sequence))
     this.#run()
     this.#respondDurable()
   }
@@ -272,7 +272,7 @@ export class RaftShell {
    * Like `headerAt`, for use when the state machine has a snapshot from the leader that the applier has not received
    * yet.
    */
-  formerHeaderAt(index: number): Header | undefined {
+  lastDeliveredHeaderAt(index: number): Header | undefined {
     return this.#lastDelivered?.index === index ? this.#lastDelivered.header : undefined
   }
 
@@ -281,7 +281,7 @@ export class RaftShell {
     const { term, configuration } = this.headerAt(index)
     this.addresses.dropThrough(index)
     if (this.#ended) return
-    this.#guarded(() => this.raft.snapshotSaved({ index, term, configuration, totalBytes }))
+    this.#runOrStop(() => this.raft.snapshotSaved({ index, term, configuration, totalBytes }))
     this.#run()
   }
 
@@ -306,7 +306,7 @@ export class RaftShell {
   #run(): void {
     if (this.#running || this.#ended) return
     this.#running = true
-    this.#guarded(() => {
+    this.#runOrStop(() => {
       this.#write()
       for (let ready = this.raft.ready(this.#applies); ready !== undefined; ready = this.raft.ready(this.#applies)) {
         const { write, messages, apply, fates, reads } = ready
@@ -323,7 +323,7 @@ export class RaftShell {
   }
 
   /** Runs `body`, and stops the shell if it throws. After a defect, the state machine's output cannot be trusted. */
-  #guarded(body: () => void): void {
+  #runOrStop(body: () => void): void {
     try {
       body()
     } catch (defect) {

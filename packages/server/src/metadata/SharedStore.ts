@@ -8,13 +8,13 @@
 
 import { assert } from "@chronik-effect/core/base/Assert.ts"
 import { acksOf, type MetadataAcks } from "@chronik-effect/core/metadata/Acknowledgement.ts"
-import { rejectedAdmission } from "@chronik-effect/core/metadata/Admission.ts"
+import { checkAdmission } from "@chronik-effect/core/metadata/Admission.ts"
 import type { Command } from "@chronik-effect/core/metadata/Command.ts"
 import { encodeCommand } from "@chronik-effect/core/metadata/CommandCodec.ts"
 import { firstIdOf } from "@chronik-effect/core/metadata/Incarnation.ts"
 import type { CommandResult } from "@chronik-effect/core/metadata/MetadataImage.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
-import { Forwarding, type Written } from "@chronik-effect/core/node/Forwarding.ts"
+import { Forwarding, type WriteCallback } from "@chronik-effect/core/node/Forwarding.ts"
 import type { NodeHost } from "@chronik-effect/core/node/NodeHost.ts"
 import type { ForwardMessage } from "@chronik-effect/core/peer/PeerMessage.ts"
 import type { ChangeOutcome, MembershipChange } from "@chronik-effect/core/raft/Raft.ts"
@@ -34,17 +34,17 @@ export interface SharedStore {
   readonly log: SharedLog
   readonly receive: (from: number, message: ForwardMessage) => void
   /** Proposes a command directly on this node, which must lead the log. The controller uses this. */
-  readonly proposeHere: (command: Command, ended: Written) => void
+  readonly proposeHere: (command: Command, ended: WriteCallback) => void
   readonly propose: (command: Command, timeoutMs: number) => Effect.Effect<CommandResult, MetadataError>
   /** Like `propose`, but with a callback instead of a fiber. */
-  readonly write: (command: Command, timeoutMs: number, respond: Written) => void
+  readonly write: (command: Command, timeoutMs: number, respond: WriteCallback) => void
   /** Proposes a change of the log's membership. `ended` is called only if the outcome is `proposed`. */
   readonly changeMembership: (change: MembershipChange, ended: (committed: boolean) => void) => ChangeOutcome
   /**
    * Waits until the image includes everything that was committed before the call (ReadIndex). Returns false if that
    * could not be confirmed in time. Concurrent callers share one request.
    */
-  readonly current: (timeoutMs: number) => Effect.Effect<boolean>
+  readonly awaitCurrent: (timeoutMs: number) => Effect.Effect<boolean>
   /** Sets the single listener that is called when the log's leader changes or entries are applied. */
   readonly onChange: (listener: () => void) => void
   readonly reads: (reads: ReadonlyArray<ReadOutcome>) => void
@@ -100,11 +100,11 @@ const proposerOf =
  * Wraps `propose` in the admission check, which can reject a command before it enters the log. A rejection carries this
  * node's image offset, so that the caller can catch up to that offset before it validates its request again.
  */
-const admitting =
+const withAdmissionCheck =
   (state: State, log: SharedLog, propose: SharedStore["proposeHere"]): SharedStore["proposeHere"] =>
   (command, ended) => {
     const { image } = state
-    const rejection = rejectedAdmission(image, command)
+    const rejection = checkAdmission(image, command)
     if (rejection === undefined) return propose(command, ended)
     // Reject the command only if this leader has applied everything from earlier terms. A new leader may not know about
     // an existing node yet.
@@ -130,11 +130,11 @@ export const makeShared = (
     {
       leads: log.leads,
       leader: log.leader,
-      writeHere: admitting(state, log, proposerOf(state, mailbox, policy)),
+      writeHere: withAdmissionCheck(state, log, proposerOf(state, mailbox, policy)),
       whenApplied
     }
   )
-  const write = (command: Command, timeoutMs: number, respond: Written): void => {
+  const write = (command: Command, timeoutMs: number, respond: WriteCallback): void => {
     forwarding.write(command, host.nowMs() + timeoutMs, respond)
     alarm.set(forwarding.nextDeadline())
   }
@@ -163,7 +163,7 @@ export const makeShared = (
       if (outcome !== "proposed") state.unregister(waiter)
       return outcome
     },
-    current: (timeoutMs) =>
+    awaitCurrent: (timeoutMs) =>
       Effect.callback((resume) => barrier.wait(timeoutMs, (isCurrent) => resume(Effect.succeed(isCurrent)))),
     onChange: (listener) => {
       changed = listener

@@ -44,14 +44,16 @@ export const withUsableStores = (
   stores: LiveStores
 ): Decision<AlterConfigs> =>
   Result.flatMap(decision, ({ resourceType, resource, changes }) => {
-    const ofStores = changes.filter(({ name }) => isStoreOfListener(name))
-    if (resourceType !== ConfigResource.BROKER || resource === "" || ofStores.length === 0) return decision
+    const storeChanges = changes.filter(({ name }) => isStoreOfListener(name))
+    if (resourceType !== ConfigResource.BROKER || resource === "" || storeChanges.length === 0) return decision
     // Accept only small regular files. The file is read on the event loop, which a pipe or a device would block.
-    const odd = ofStores.find(({ name, value }) => name.endsWith(".location") && value && !isSmallFile(value))
-    if (odd !== undefined) {
-      return reject(ErrorCode.INVALID_REQUEST, `${odd.name} must name a file of at most 4 MiB on this node.`)
+    const invalidFile = storeChanges.find(
+      ({ name, value }) => name.endsWith(".location") && value && !isSmallFile(value)
+    )
+    if (invalidFile !== undefined) {
+      return reject(ErrorCode.INVALID_REQUEST, `${invalidFile.name} must name a file of at most 4 MiB on this node.`)
     }
-    const values = storeValuesOf(changedConfigs(broker.dynamicOwn, ofStores, () => ""))
+    const values = storeValuesOf(changedConfigs(broker.dynamicOwn, storeChanges, () => ""))
     const [problem] = [...stores.checks].flatMap((check) => check(values) ?? [])
     return problem === undefined ? decision : reject(ErrorCode.INVALID_REQUEST, problem)
   })

@@ -25,7 +25,7 @@ export const voterResponse = (errorCode: number, errorMessage: string | null): V
 /** Formats a member as Kafka does. */
 const keyOf = ({ node, directoryId }: Member): string => `ReplicaKey(id=${node}, directoryId=${directoryId})`
 
-export const voterIn = (
+export const formatVoterAndSet = (
   voter: Member,
   voters: ReadonlyArray<Member>
 ): { readonly voter: string; readonly set: string } => ({
@@ -34,7 +34,7 @@ export const voterIn = (
 })
 
 /** Returns the error for a request that names another cluster, or undefined if it names this cluster or none. */
-export const otherCluster = (requested: string | null, clusterId: string): VoterResponse | undefined =>
+export const checkClusterId = (requested: string | null, clusterId: string): VoterResponse | undefined =>
   requested === null || requested === clusterId
     ? undefined
     : voterResponse(

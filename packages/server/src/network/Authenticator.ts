@@ -11,7 +11,7 @@ import type { Connection, Request } from "./RequestHandler.ts"
 
 export interface AuthenticatingConnection extends Connection {
   /** Marks the connection as authenticated and lifts the limits for unauthenticated clients. */
-  readonly admit: (principal: Principal) => void
+  readonly markAuthenticated: (principal: Principal) => void
   /**
    * Whether frames are raw SASL tokens without a Kafka header. They are delivered as SaslAuthenticate requests with
    * version -1.

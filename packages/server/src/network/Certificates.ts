@@ -137,12 +137,12 @@ const certificatesOf = Effect.fnUntraced(function* (
   })
   // Do not verify host names by default, because certificates rarely list the peers' addresses. The CA and the cluster
   // secret identify a node.
-  const anyName = !checkedAs.some((name) =>
+  const skipsHostNameCheck = !checkedAs.some((name) =>
     listenerView(config.broker, name).text("ssl.endpoint.identification.algorithm")
   )
   const asClient = (): ClientTls => {
     const { ca, ...shown } = server.settings()
-    return { ...shown, ...(ca === undefined ? {} : { authorities: ca }), anyName }
+    return { ...shown, ...(ca === undefined ? {} : { authorities: ca }), anyName: skipsHostNameCheck }
   }
   return { server, asClient, principalOf: principalOf(mapping.success) } satisfies Certificates as Certificates
 })

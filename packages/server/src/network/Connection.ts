@@ -116,9 +116,9 @@ export class Connection implements RequestOwner, SocketEvents, FrameOwner, EndOf
   }
 
   handleFrame(slab: Slab, start: number, end: number): void {
-    const wrong = this.bareTokens ? this.header.bareToken(start) : this.header.read(slab.bytes, start, end)
-    if (wrong !== undefined) {
-      this.closeMalformed(`a request cannot be parsed: ${wrong}`)
+    const parseError = this.bareTokens ? this.header.bareToken(start) : this.header.read(slab.bytes, start, end)
+    if (parseError !== undefined) {
+      this.closeMalformed(`a request cannot be parsed: ${parseError}`)
       return
     }
     const request = new IncomingRequest(this, this.header, slab, slab.bytes, end, this.input.receivedAtMicros)
@@ -147,11 +147,11 @@ export class Connection implements RequestOwner, SocketEvents, FrameOwner, EndOf
     if (request === this.first) {
       this.output.stage(parts, leases)
       this.dequeue(request)
-      this.stageHeld()
+      this.stageReadyResponses()
       this.scheduleFlush()
       return
     }
-    const held = keptParts(parts, leases)
+    const held = retainParts(parts, leases)
     let bytes = 0
     for (const part of held) bytes += part.length
     this.output.hold(bytes)
@@ -166,7 +166,7 @@ export class Connection implements RequestOwner, SocketEvents, FrameOwner, EndOf
     this.traffic.stats.bytesOut += bytes
   }
 
-  private stageHeld(): void {
+  private stageReadyResponses(): void {
     for (let request = this.first; request?.state === RequestState.HELD; request = this.first) {
       this.output.hold(-request.heldBytes)
       this.output.stage(request.heldParts, request.heldLeases)
@@ -224,7 +224,7 @@ export class Connection implements RequestOwner, SocketEvents, FrameOwner, EndOf
   }
 
   /** Marks the connection as authenticated and lifts the limits for unauthenticated clients. */
-  readonly admit = (principal: Principal): void => {
+  readonly markAuthenticated = (principal: Principal): void => {
     this.principal = principal
     this.frameBytesMax = this.traffic.limits.requestBytesMax
     this.handler.admitted(this)
@@ -269,7 +269,7 @@ export class Connection implements RequestOwner, SocketEvents, FrameOwner, EndOf
     this.socket.resumeReading()
   }
 
-  halt(): void {
+  pauseReading(): void {
     if (!this.isOpen || this.finished || this.paused) return
     this.paused = true
     this.traffic.stats.connectionsPaused++
@@ -288,8 +288,8 @@ export class Connection implements RequestOwner, SocketEvents, FrameOwner, EndOf
   readonly hold = (): void => {
     assert(!this.held, "only one request at a time may hold a connection")
     this.held = true
-    this.halt()
-    this.traffic.yieldPrivilege(this)
+    this.pauseReading()
+    this.traffic.releasePrivilege(this)
   }
 
   readonly unhold = (): void => {
@@ -300,8 +300,8 @@ export class Connection implements RequestOwner, SocketEvents, FrameOwner, EndOf
   readonly mute = (): void => {
     if (!this.isOpen || this.finished) return
     this.muted = true
-    this.halt()
-    this.traffic.yieldPrivilege(this)
+    this.pauseReading()
+    this.traffic.releasePrivilege(this)
   }
 
   readonly unmute = (): void => {
@@ -346,7 +346,7 @@ export class Connection implements RequestOwner, SocketEvents, FrameOwner, EndOf
     if (reason !== null) this.log("closed", reason)
     this.closing = true
     this.idleSweeps = 0
-    this.halt()
+    this.pauseReading()
     this.scheduleFlush()
   }
 
@@ -427,7 +427,7 @@ export class Connection implements RequestOwner, SocketEvents, FrameOwner, EndOf
  * Returns response parts that stay valid while the response waits for its turn. Large parts are kept by reference if
  * leases protect their memory (see `Request.respond`), and the rest are copied.
  */
-function keptParts(
+function retainParts(
   parts: ReadonlyArray<Uint8Array>,
   leases: ReadonlyArray<Lease> | undefined
 ): ReadonlyArray<Uint8Array> {

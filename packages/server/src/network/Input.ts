@@ -195,7 +195,7 @@ export class Input {
       this.assembly.bytes.set(old.bytes.subarray(0, this.assemblyBytes))
       old.release()
     }
-    this.traffic.assembles(this.owner, this.assembly.bytes.length)
+    this.traffic.setAssemblyBytes(this.owner, this.assembly.bytes.length)
   }
 
   /** Copies the bytes that the frame still needs from the shared buffer, and returns their count. */
@@ -225,7 +225,7 @@ export class Input {
     }
     assert(this.assemblyBytes === need, "an assembly must hold exactly one frame")
     this.assembly = undefined
-    this.traffic.assembles(this.owner, 0)
+    this.traffic.setAssemblyBytes(this.owner, 0)
     if (this.owner.mayHandle()) {
       this.handleFrames(slab, 0, need)
       slab.release()

@@ -286,7 +286,7 @@ class Connections implements ConnectionHandler {
           connection.close(
             `no rule in ssl.principal.mapping.rules matches the subject of the client certificate, ${subject}`
           )
-        else connection.admit(principal)
+        else connection.markAuthenticated(principal)
       }
     }
     unauthenticated.set(connection, 0)

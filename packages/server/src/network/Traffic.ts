@@ -66,7 +66,7 @@ export interface Participant {
    */
   readonly mayRead: boolean
   /** Stops reading, because the node is over its limit. */
-  halt(): void
+  pauseReading(): void
   /** Resumes reading. The connection may be halted again before it has read anything. */
   resume(): void
   shed(reason: string): void
@@ -114,7 +114,7 @@ export class Traffic {
       for (const other of this.participants) {
         if (other === participant) continue
         this.waiting.add(other)
-        other.halt()
+        other.pauseReading()
       }
       this.scheduleResume()
     }
@@ -153,7 +153,7 @@ export class Traffic {
   }
 
   /** Records that a connection holds `bytes` of memory for an incomplete frame. Pass 0 when the frame is complete. */
-  assembles(participant: Participant, bytes: number): void {
+  setAssemblyBytes(participant: Participant, bytes: number): void {
     this.assemblingBytes += bytes - (this.assembling.get(participant) ?? 0)
     if (bytes > 0) this.assembling.set(participant, bytes)
     else if (this.assembling.delete(participant)) {
@@ -167,7 +167,7 @@ export class Traffic {
     this.participants.delete(participant)
     this.stuck.delete(participant)
     this.waiting.delete(participant)
-    this.assembles(participant, 0)
+    this.setAssemblyBytes(participant, 0)
   }
 
   /**
@@ -187,7 +187,7 @@ export class Traffic {
   private scheduleResume(): void {
     if (this.resuming) return
     this.resuming = true
-    this.turn.nextRound(() => {
+    this.turn.afterNextPoll(() => {
       this.resuming = false
       this.resumeWaiting()
     })
@@ -201,14 +201,14 @@ export class Traffic {
       return
     }
     this.overLimit = false
-    const crowded = this.assemblingBytes > inFlightBytesMax * 0.75
-    if (crowded) this.choosePrivileged()
+    const isAssemblyNearLimit = this.assemblingBytes > inFlightBytesMax * 0.75
+    if (isAssemblyNearLimit) this.choosePrivileged()
     else this.privileged = undefined
     // Resume only as many connections as there are free slabs (receive buffers). Each may fill a slab before the limit
     // is checked again.
     let slots = Math.max(1, Math.floor((inFlightBytesMax - this.handledBytes) / SLAB_BYTES))
     for (const participant of this.waiting) {
-      if (crowded && this.assembling.has(participant)) continue
+      if (isAssemblyNearLimit && this.assembling.has(participant)) continue
       if (slots-- === 0) {
         this.scheduleResume()
         return
@@ -222,7 +222,7 @@ export class Traffic {
   /**
    * Passes the privilege to the next connection if `participant` has it. Called when a connection may no longer read.
    */
-  yieldPrivilege(participant: Participant): void {
+  releasePrivilege(participant: Participant): void {
     if (participant !== this.privileged) return
     this.privileged = undefined
     this.choosePrivileged()

@@ -39,7 +39,7 @@ export class EventLog {
   }
 
   /** Returns the id at which the last `count` retained events start. */
-  back(count: number): number {
+  idOfLast(count: number): number {
     return this.#next - Math.max(0, Math.min(count, this.#events.length, KEPT_MAX))
   }
 

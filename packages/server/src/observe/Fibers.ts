@@ -58,7 +58,7 @@ export interface FiberView {
 }
 
 /** A component of the node, with totals across all of its fibers, whether they are listed or not. */
-export interface PartView {
+export interface ComponentView {
   readonly part: string
   readonly fibers: number
   readonly mailbox: number
@@ -66,7 +66,7 @@ export interface PartView {
 }
 
 export interface FibersView {
-  readonly parts: ReadonlyArray<PartView>
+  readonly parts: ReadonlyArray<ComponentView>
   readonly fibers: ReadonlyArray<FiberView>
   /** The number of matching fibers that are not in `fibers`. */
   readonly leftOut: number
@@ -203,7 +203,7 @@ export class FiberRegistry {
     return this.#givenUp.length
   }
 
-  parts(): ReadonlyArray<PartView> {
+  parts(): ReadonlyArray<ComponentView> {
     const parts = new Map<string, { part: string; fibers: number; mailbox: number; restarts: number }>()
     const partOf = (part: string) => {
       const known = parts.get(part) ?? { part, fibers: 0, mailbox: 0, restarts: this.#pastRestarts.get(part) ?? 0 }

@@ -81,7 +81,7 @@ export class Recorder {
   readonly #clients: Array<string | null> = new Array(REQUESTS).fill(null)
   readonly #hours: Array<Hour<Extra> | undefined> = new Array(KEY_MASK + 1).fill(undefined)
   /** Per API, the latency that a request must exceed to be among the slowest of this minute. */
-  readonly #slowEnough = new Float64Array(KEY_MASK + 1).fill(-1)
+  readonly #slowThresholds = new Float64Array(KEY_MASK + 1).fill(-1)
   #minuteEnd = 0
   readonly #replicated = new Ring(REPLICATED)
   readonly #replicatedHour = new Hour<Extra>()
@@ -145,7 +145,7 @@ export class Recorder {
     // Write the client id only if it has changed, which is rare. That avoids the garbage collector's write barrier.
     if (this.#clients[place] !== clientId) this.#clients[place] = clientId
     const micros = respondedMicros - receivedAtMicros + stalledMicros - waitedMicros
-    if (errorCode !== 0 || respondedMicros >= this.#minuteEnd || micros > this.#slowEnough[apiKey & KEY_MASK]!) {
+    if (errorCode !== 0 || respondedMicros >= this.#minuteEnd || micros > this.#slowThresholds[apiKey & KEY_MASK]!) {
       this.#offer(at, apiKey & KEY_MASK, micros, respondedMicros)
     }
     if (this.#listeners.length > 0) for (const listener of this.#listeners) listener(produced)
@@ -154,13 +154,13 @@ export class Recorder {
   #offer(at: number, key: number, micros: number, nowMicros: number): void {
     if (nowMicros >= this.#minuteEnd) {
       this.#minuteEnd = minuteEndOf(nowMicros)
-      this.#slowEnough.fill(-1)
+      this.#slowThresholds.fill(-1)
     }
     this.#keptAt = at
     const hour = this.#hours[key] ?? new Hour<Extra>()
     this.#hours[key] = hour
     hour.offer(micros, this.#requests.rows[at + At.errorCode] !== 0, nowMicros, this.#keep)
-    this.#slowEnough[key] = Math.min(hour.slowThreshold, this.slowMicros)
+    this.#slowThresholds[key] = Math.min(hour.slowThreshold, this.slowMicros)
     if (micros > this.slowMicros) this.onSlow?.(this.#read(this.#requests.rows, at), micros)
   }
 

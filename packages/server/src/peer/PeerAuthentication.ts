@@ -38,7 +38,7 @@ const proofOf = (
 ) => (secret === undefined ? NO_PROOF : keyedHash(secret, proofInput(prover, caller, called)))
 
 /** Returns the error message for an invalid proof. */
-const secretsDiffer = (self: PeerIdentity, peer: PeerClaims, has: boolean, peerHas: boolean): string => {
+const secretMismatchMessage = (self: PeerIdentity, peer: PeerClaims, has: boolean, peerHas: boolean): string => {
   const [one, other] = [`node ${self.node}`, `node ${peer.node}`]
   if (has === peerHas) {
     return `The cluster secrets of ${one} and ${other} differ: give all nodes the same --cluster-secret-file.`
@@ -61,7 +61,7 @@ const reject = (message: string): Step => ({
  * Completes the handshake after checking the peer again. This node may have had no cluster id when the handshake
  * started, which matches any cluster, and may have learned its id since.
  */
-const done = (credentials: Credentials, peer: PeerClaims, response: HandshakeMessage | undefined): Step => {
+const finishHandshake = (credentials: Credentials, peer: PeerClaims, response: HandshakeMessage | undefined): Step => {
   const message = mismatchReason({ ...credentials.identity(), version: PEER_PROTOCOL_VERSION }, peer, undefined)
   return message === undefined ? { _tag: "Done", peer, answer: response } : reject(message)
 }
@@ -95,7 +95,7 @@ export class HandshakeInitiator {
     const { secret } = this.#credentials
     if (message._tag === "Refused") return { _tag: "Refused", sentence: message.sentence, answer: undefined }
     if (message._tag === "Accepted" && this.#peer !== undefined) {
-      return done(this.#credentials, this.#peer, undefined)
+      return finishHandshake(this.#credentials, this.#peer, undefined)
     }
     if (message._tag !== "Welcome" || this.#peer !== undefined) return UNEXPECTED_MESSAGE
     const { claims, proof, nextProof = proof } = message
@@ -107,7 +107,7 @@ export class HandshakeInitiator {
       return sameHash(proof, expected) || sameHash(nextProof, expected)
     })
     if (shared < 0) {
-      return reject(secretsDiffer(this.#self, claims, secret !== undefined, proof.length > 0))
+      return reject(secretMismatchMessage(this.#self, claims, secret !== undefined, proof.length > 0))
     }
     this.#peer = claims
     const own = proofOf(secrets[shared], "caller", this.#claims, claims)
@@ -148,8 +148,8 @@ export class HandshakeAcceptor {
     if (message._tag !== "Proof" || this.#peer === undefined) return UNEXPECTED_MESSAGE
     const peer = this.#peer
     if (!secrets.some((one) => sameHash(message.proof, proofOf(one, "caller", peer, this.#claims)))) {
-      return reject(secretsDiffer(this.#self, this.#peer, secret !== undefined, message.proof.length > 0))
+      return reject(secretMismatchMessage(this.#self, this.#peer, secret !== undefined, message.proof.length > 0))
     }
-    return done(this.#credentials, this.#peer, { _tag: "Accepted" })
+    return finishHandshake(this.#credentials, this.#peer, { _tag: "Accepted" })
   }
 }

@@ -55,7 +55,7 @@ export class PeerLink implements EndOfTickTask {
   /** Set while the link waits before its next attempt. */
   #pause: Deferred.Deferred<void> | undefined
   /** Whether `retryNow` was called during the current attempt. */
-  #isExpected = false
+  #skipNextPause = false
   /** The failure reason that was logged last. The same reason is not logged twice in a row. */
   #lastLogged = ""
 
@@ -120,7 +120,7 @@ export class PeerLink implements EndOfTickTask {
   readonly run: Effect.Effect<never> = Effect.gen({ self: this }, function* () {
     let failures = 0
     while (true) {
-      this.#isExpected = false
+      this.#skipNextPause = false
       const reason = yield* this.#runOnce().pipe(Effect.onExit(() => Effect.sync(() => this.#close())))
       failures = reason.wasOpen ? 0 : failures + 1
       if (reason.sentence !== this.#lastLogged) {
@@ -130,7 +130,7 @@ export class PeerLink implements EndOfTickTask {
       }
       const most = Math.min(RETRY_MS_MIN * 2 ** failures, RETRY_MS_MAX)
       const pauseMs = reason.wasOpen ? RECONNECT_MS : RETRY_MS_MIN + (most - RETRY_MS_MIN) * (yield* Random.next)
-      if (this.#isExpected) continue
+      if (this.#skipNextPause) continue
       this.#pause = Deferred.makeUnsafe<void>()
       yield* Effect.timeoutOption(Deferred.await(this.#pause), Duration.millis(pauseMs))
       this.#pause = undefined
@@ -142,20 +142,20 @@ export class PeerLink implements EndOfTickTask {
    */
   retryNow(): void {
     if (this.#pause !== undefined) Deferred.doneUnsafe(this.#pause, Exit.void)
-    else this.#isExpected = !this.#open
+    else this.#skipNextPause = !this.#open
   }
 
   /** Runs one connection from connect to close, and returns the reason why it ended. */
   #runOnce(): Effect.Effect<{ readonly wasOpen: boolean; readonly sentence: string }> {
     const { peer, kind, credentials } = this.#parts
     return Effect.gen({ self: this }, function* () {
-      const over = Deferred.makeUnsafe<string>()
-      const welcomed = Deferred.makeUnsafe<PeerIdentity>()
-      const end = (message: string) => void Deferred.doneUnsafe(over, Effect.succeed(message))
+      const ended = Deferred.makeUnsafe<string>()
+      const handshakeDone = Deferred.makeUnsafe<PeerIdentity>()
+      const end = (message: string) => void Deferred.doneUnsafe(ended, Effect.succeed(message))
       const caller = new HandshakeInitiator(credentials, peer.node)
       const frames = new IncomingFrames((type, bytes, start, stop) => {
         this.#responded = true
-        if (type === FrameType.Handshake) this.#handshake(caller.receive(bytes.slice(start, stop)), end, welcomed)
+        if (type === FrameType.Handshake) this.#handshake(caller.receive(bytes.slice(start, stop)), end, handshakeDone)
       })
       const connected = yield* Effect.result(
         this.connect({
@@ -170,8 +170,8 @@ export class PeerLink implements EndOfTickTask {
       this.#socket = connected.success
       this.#socket.write(frame(FrameType.Handshake, [encodeHandshake(caller.hello(kind))]))
       const greeted = yield* Effect.raceFirst(
-        Effect.map(Deferred.await(welcomed), (identity) => ({ identity, sentence: "" })),
-        Effect.map(Deferred.await(over), (message) => ({ identity: undefined, sentence: message }))
+        Effect.map(Deferred.await(handshakeDone), (identity) => ({ identity, sentence: "" })),
+        Effect.map(Deferred.await(ended), (message) => ({ identity: undefined, sentence: message }))
       ).pipe(
         Effect.timeoutOrElse({
           duration: HANDSHAKE_MS_MAX,
@@ -184,23 +184,23 @@ export class PeerLink implements EndOfTickTask {
       )
       if (greeted.identity === undefined) return { wasOpen: false, sentence: greeted.sentence }
       this.#open = true
-      this.#isExpected = false
+      this.#skipNextPause = false
       this.#lastLogged = ""
       this.#parts.opened(greeted.identity)
-      const message = yield* Effect.raceFirst(Deferred.await(over), this.#watch())
+      const message = yield* Effect.raceFirst(Deferred.await(ended), this.#pingUntilSilent())
       return { wasOpen: true, sentence: message }
     })
   }
 
-  #handshake(step: Step, end: (message: string) => void, welcomed: Deferred.Deferred<PeerIdentity>): void {
+  #handshake(step: Step, end: (message: string) => void, handshakeDone: Deferred.Deferred<PeerIdentity>): void {
     const response = step._tag === "Answer" ? step.message : step.answer
     if (response !== undefined) this.#socket?.write(frame(FrameType.Handshake, [encodeHandshake(response)]))
     if (step._tag === "Refused") end(printable(step.sentence))
-    else if (step._tag === "Done") Deferred.doneUnsafe(welcomed, Effect.succeed(step.peer))
+    else if (step._tag === "Done") Deferred.doneUnsafe(handshakeDone, Effect.succeed(step.peer))
   }
 
   /** Pings the peer, and completes when it has not responded for too long. */
-  #watch(): Effect.Effect<string> {
+  #pingUntilSilent(): Effect.Effect<string> {
     return Effect.gen({ self: this }, function* () {
       let silentMs = 0
       this.#responded = true

@@ -2,7 +2,7 @@
  * Batches the messages that this node's replicas send to one peer in one event-loop tick. All partitions share a frame,
  * which keeps the overhead per message small.
  */
-import { encodeReplicaEnds, encodeReplicaMessage, isCopied } from "@chronik-effect/core/peer/ReplicaCodec.ts"
+import { encodeReplicaMessage, encodeSenderAndReceiver, isCopied } from "@chronik-effect/core/peer/ReplicaCodec.ts"
 import { Writer } from "@chronik-effect/core/protocol/Writer.ts"
 import type { ReplicaMessage } from "@chronik-effect/core/replication/AppendRequest.ts"
 import { sameReplica } from "@chronik-effect/core/replication/ReplicaContext.ts"
@@ -40,7 +40,7 @@ export class ReplicaRequests implements EndOfTickTask {
     if (first !== undefined && (this.#writer.length >= BATCH_BYTES_MAX || !hasSameEnds(first, message))) this.#flush()
     if (this.#first === undefined) {
       this.#first = message
-      encodeReplicaEnds(this.#writer, message)
+      encodeSenderAndReceiver(this.#writer, message)
     }
     encodeReplicaMessage(this.#writer, message)
     if (sent !== undefined) {

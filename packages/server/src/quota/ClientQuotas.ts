@@ -101,7 +101,7 @@ export class ClientQuotas extends Context.Service<
 }
 
 /** The periods over which usage is averaged. An idle client may use one period's worth of its quota in a burst. */
-interface Spans {
+interface QuotaPeriods {
   readonly seconds: number
   readonly mutationSeconds: number
   readonly windowMs: number
@@ -134,7 +134,7 @@ class Quotas {
   }
 
   changed(): void {
-    for (const each of [this.produce, this.fetch, this.time, this.mutation, this.connections]) each.changed()
+    for (const each of [this.produce, this.fetch, this.time, this.mutation, this.connections]) each.invalidate()
   }
 
   readonly produced: ClientQuotas["Service"]["produced"] = (request, bytes) => {
@@ -247,7 +247,7 @@ const activeOf = ({ produce, fetch, time, mutation, connections }: Quotas): Acti
   }
 })
 
-const spansOf = (store: MetadataStore["Service"]): Spans => {
+const spansOf = (store: MetadataStore["Service"]): QuotaPeriods => {
   const broker = store.brokerConfig()
   const windowSeconds = broker.integer("quota.window.size.seconds")
   return {

@@ -38,11 +38,11 @@ export class Meters {
     this.#unit = unit
     this.#image = image
     this.#nowMs = nowMs
-    this.changed()
+    this.invalidate()
   }
 
   /** Clears the cache after quotas have changed. The buckets keep their usage. */
-  changed(): void {
+  invalidate(): void {
     this.active = false
     for (const { values } of HashMap.values(this.#image().clientQuotas)) {
       if (values.has(this.#key)) this.active = true
@@ -55,17 +55,17 @@ export class Meters {
     const client = `${user}\n${clientId}`
     return this.#byClient.has(client)
       ? this.#byClient.get(client)
-      : this.#found(client, this.#resolve({ user, clientId, ip: "" }))
+      : this.#remember(client, this.#resolve({ user, clientId, ip: "" }))
   }
 
   /** Returns the meter that all connections from an address share. */
   ofAddress(ip: string): Meter | undefined {
     return this.#byClient.has(ip)
       ? this.#byClient.get(ip)
-      : this.#found(ip, this.#resolve({ user: "", clientId: "", ip }))
+      : this.#remember(ip, this.#resolve({ user: "", clientId: "", ip }))
   }
 
-  #found(client: string, meter: Meter | undefined): Meter | undefined {
+  #remember(client: string, meter: Meter | undefined): Meter | undefined {
     if (this.#byClient.size >= METERS_MAX) this.#byClient.clear()
     this.#byClient.set(client, meter)
     return meter

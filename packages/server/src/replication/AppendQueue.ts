@@ -6,7 +6,7 @@
  * up. No client is waiting for them, so they must not fill the WAL ahead of the records that clients write to this
  * node.
  *
- * The queue is bounded. Requests beyond `HELD_BYTES_MAX` are dropped as if the connection had broken, and the leader
+ * The queue is bounded. Requests beyond `QUEUED_BYTES_MAX` are dropped as if the connection had broken, and the leader
  * resends them. Requests with records are also dropped while the disk is full or stalled. Requests without records are
  * still accepted then, because they tell the follower which data it may delete.
  */
@@ -19,14 +19,14 @@ import type { ReplicaWrites } from "./ReplicaWrites.ts"
 
 type PeerAppend = AppendRequest<Uint8Array>
 
-export const HELD_BYTES_MAX = 64 * 1024 * 1024
+export const QUEUED_BYTES_MAX = 64 * 1024 * 1024
 /** The size charged for a request, excluding its records. */
 const REQUEST_OVERHEAD_BYTES = 512
 
 export class AppendQueue {
   /** The queued requests, by topic and partition. No list is empty. */
-  readonly #held = new Map<string, Array<PeerAppend>>()
-  #heldBytes = 0
+  readonly #queued = new Map<string, Array<PeerAppend>>()
+  #queuedBytes = 0
   readonly #wal: Wal["Service"]
   readonly #writes: ReplicaWrites
   readonly #stalls: Queue.Queue<void>
@@ -40,21 +40,21 @@ export class AppendQueue {
   }
 
   get heldBytes(): number {
-    return this.#heldBytes
+    return this.#queuedBytes
   }
 
   receive(request: PeerAppend): void {
     if (this.#isDropped(request)) return
-    if (this.#held.size === 0 && this.#mayProceed(request)) return this.accept(request)
+    if (this.#queued.size === 0 && this.#mayProceed(request)) return this.accept(request)
     const key = keyOf(request)
-    const before = this.#held.get(key)
-    if (before === undefined && this.#mayProceed(request)) return this.accept(request)
+    const queuedBefore = this.#queued.get(key)
+    if (queuedBefore === undefined && this.#mayProceed(request)) return this.accept(request)
     const bytes = bytesOf(request)
-    if (this.#heldBytes + bytes > HELD_BYTES_MAX) return
-    this.#heldBytes += bytes
-    if (before !== undefined) return void before.push(ownedAppendRequest(request))
-    this.#held.set(key, [ownedAppendRequest(request)])
-    if (this.#held.size === 1) Queue.offerUnsafe(this.#stalls, undefined)
+    if (this.#queuedBytes + bytes > QUEUED_BYTES_MAX) return
+    this.#queuedBytes += bytes
+    if (queuedBefore !== undefined) return void queuedBefore.push(ownedAppendRequest(request))
+    this.#queued.set(key, [ownedAppendRequest(request)])
+    if (this.#queued.size === 1) Queue.offerUnsafe(this.#stalls, undefined)
   }
 
   #isDropped({ previous, end }: PeerAppend): boolean {
@@ -63,20 +63,20 @@ export class AppendQueue {
 
   #mayProceed(request: PeerAppend): boolean {
     if (this.#writes.isWaiting) return false
-    const isOld = request.batches.length > 0 && request.end.offset <= request.highWatermark
-    return !isOld || !this.#wal.isUnderPressure()
+    const isCatchUp = request.batches.length > 0 && request.end.offset <= request.highWatermark
+    return !isCatchUp || !this.#wal.isUnderPressure()
   }
 
   /** Releases requests round-robin, so that no partition waits for another partition's backlog. */
   #resume(): void {
     for (let progressed = true; progressed; ) {
       progressed = false
-      for (const [key, requests] of this.#held) {
+      for (const [key, requests] of this.#queued) {
         const isDropped = this.#isDropped(requests[0]!)
         if (!isDropped && !this.#mayProceed(requests[0]!)) continue
         const request = requests.shift()!
-        if (requests.length === 0) this.#held.delete(key)
-        this.#heldBytes -= bytesOf(request)
+        if (requests.length === 0) this.#queued.delete(key)
+        this.#queuedBytes -= bytesOf(request)
         if (!isDropped) this.accept(request)
         progressed = true
       }
@@ -95,9 +95,9 @@ export class AppendQueue {
         },
         Effect.forever(
           Effect.gen({ self: this }, function* (this: AppendQueue) {
-            if (this.#held.size === 0) yield* Queue.take(this.#stalls)
+            if (this.#queued.size === 0) yield* Queue.take(this.#stalls)
             this.#resume()
-            if (this.#held.size > 0) yield* this.#wal.progress
+            if (this.#queued.size > 0) yield* this.#wal.progress
           })
         ).pipe(Effect.catchTag("WalFailed", () => Effect.void))
       )

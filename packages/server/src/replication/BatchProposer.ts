@@ -71,7 +71,7 @@ class Proposal {
     this.durableMicros = notification.durableAtMicros
   }
 
-  keep(): void {
+  copyIfUnprocessed(): void {
     if (this.isProcessed) return
     this.logIds = Array.prototype.slice.call(this.logIds, 0, this.count)
     this.endOffsets = Array.prototype.slice.call(this.endOffsets, 0, this.count)
@@ -154,7 +154,7 @@ const make = Effect.gen(function* () {
       Queue.offerUnsafe(mailbox, proposal)
       // Wake the fiber now instead of on the next tick. Waiting between the fsync and the response gains nothing.
       Queue.flushUnsafe(mailbox)
-      proposal.keep()
+      proposal.copyIfUnprocessed()
     },
     failed: (error) => {
       // Complete this first, so that the node stops however the owners react.

@@ -6,7 +6,7 @@
  * and the unacknowledged chunks per peer, so that neither side buffers too much. New records are not counted: they are
  * in memory, and clients are waiting for them.
  */
-import { nextRound } from "../io/EventLoopTick.ts"
+import { afterNextPoll } from "../io/EventLoopTick.ts"
 
 /** A log that is read on behalf of followers. */
 export interface CatchUpReader {
@@ -55,7 +55,7 @@ export class CatchUpThrottle {
   }
 
   /** Records that `bytes` were read for the peer and are being sent. */
-  wasRead(reader: CatchUpReader, peer: number, bytes: number): void {
+  recordRead(reader: CatchUpReader, peer: number, bytes: number): void {
     const state = this.#peer(peer)
     state.waiting.delete(reader)
     state.woken.delete(reader)
@@ -70,13 +70,13 @@ export class CatchUpThrottle {
   wakeWaiting(): void {
     for (const [peer, state] of this.#peers) {
       if (state.waiting.size === 0) continue
-      if (state.bytes >= PEER_BYTES_MAX) count(state, peer)
+      if (state.bytes >= PEER_BYTES_MAX) recountInFlight(state, peer)
       if (state.bytes < PEER_BYTES_MAX) this.#wake(state, peer)
     }
   }
 
   /** Removes a log that is no longer on this node. */
-  forget(reader: CatchUpReader): void {
+  remove(reader: CatchUpReader): void {
     for (const state of this.#peers.values()) {
       state.waiting.delete(reader)
       state.woken.delete(reader)
@@ -115,7 +115,7 @@ export class CatchUpThrottle {
   #endTick(): void {
     if (this.#isTickEnding) return
     this.#isTickEnding = true
-    nextRound(() => {
+    afterNextPoll(() => {
       this.#isTickEnding = false
       this.#served.clear()
       this.#tickBytes = 0
@@ -129,7 +129,7 @@ export class CatchUpThrottle {
   }
 }
 
-const count = (state: Peer, peer: number): void => {
+const recountInFlight = (state: Peer, peer: number): void => {
   state.bytes = 0
   for (const reader of state.inFlight.keys()) {
     const bytes = reader.unconfirmedBytes(peer)

@@ -26,7 +26,7 @@ const REPLACED =
 const ONLY_COPY =
   "This is the only replica, so it keeps serving the records that are readable. Restore the others from a backup."
 
-const outlook = ({ kind }: ReplicaFailure, replicas: number): string => {
+const describeNextStep = ({ kind }: ReplicaFailure, replicas: number): string => {
   if (replicas > 1) return REPLACED
   return kind === "broken" ? "The partition is offline until the node is restarted." : ONLY_COPY
 }
@@ -70,12 +70,12 @@ export class FailedReplicas {
   }
 
   /** Called when the failure state of the partition's store has changed. */
-  changed(partition: Partition, replication: Replication | undefined): void {
+  onFailureChanged(partition: Partition, replication: Replication | undefined): void {
     const { failure } = partition.store
     if (failure === undefined) this.#forget(partition)
     else {
       this.#failed.set(partition.logId, partition)
-      const message = `${failure.reason} ${outlook(failure, partition.replicas)}`
+      const message = `${failure.reason} ${describeNextStep(failure, partition.replicas)}`
       if (!this.#context.isStarting) this.#health.report({ ...keyOf(partition), message })
     }
     const hosted = replication?.hostedReplicas.get(partition.topicId, partition.partition)
@@ -85,51 +85,51 @@ export class FailedReplicas {
     replication.wake()
   }
 
-  block(logId: number, place: PartitionRef, { message: cause }: DiskError): void {
-    this.#blocked.set(logId, place)
+  block(logId: number, partitionRef: PartitionRef, { message: cause }: DiskError): void {
+    this.#blocked.set(logId, partitionRef)
     const message =
       `The replica cannot be created, because its old directory cannot be moved aside. ${cause} Fix the mount or ` +
       "the permissions, then restart the node."
-    this.#health.report({ ...keyOf(place), message })
+    this.#health.report({ ...keyOf(partitionRef), message })
   }
 
   /** Clears the problem once the replica exists or no longer belongs on this node. */
   unblock(logId: number): void {
-    const place = this.#blocked.get(logId)
-    if (place === undefined) return
+    const partitionRef = this.#blocked.get(logId)
+    if (partitionRef === undefined) return
     this.#blocked.delete(logId)
-    if (!this.#failed.has(logId)) this.#health.clear(keyOf(place))
+    if (!this.#failed.has(logId)) this.#health.clear(keyOf(partitionRef))
   }
 
   /** Called after each metadata change, and once at startup. */
-  applied(image: MetadataImage): void {
+  onMetadataApplied(image: MetadataImage): void {
     for (const partition of this.#failed.values()) if (partition.store.deleted) this.#forget(partition)
     for (const [logId, { topicId, partition }] of this.#blocked) {
       if (!image.topicById(topicId)?.partitions[partition]?.replicas.includes(this.#node)) this.unblock(logId)
     }
     for (const [logId, { at, path }] of this.#context.keptLogs) {
-      const place = this.#kept.get(logId) ?? partitionOfLog(image, logId)
-      const assignment = place && image.topicById(place.topicId)?.partitions[place.partition]
+      const partitionRef = this.#kept.get(logId) ?? partitionOfLog(image, logId)
+      const assignment = partitionRef && image.topicById(partitionRef.topicId)?.partitions[partitionRef.partition]
       // Wait until the metadata has reached `at`. Startup first applies older metadata, in which the failed replica is
       // still a full member.
       const isDone = image.offset >= at && (assignment === undefined || isReplaced(assignment, this.#node))
-      if (place !== undefined) this.#keep(logId, place, path)
-      if (place !== undefined && assignment !== undefined && hasLostSource(assignment, this.#node, at)) {
-        salvageKeptLog(this.#context, logId, `${place.topic}-${place.partition}`)
+      if (partitionRef !== undefined) this.#keep(logId, partitionRef, path)
+      if (partitionRef !== undefined && assignment !== undefined && hasLostSource(assignment, this.#node, at)) {
+        salvageKeptLog(this.#context, logId, `${partitionRef.topic}-${partitionRef.partition}`)
       } else if (isDone) deleteKeptLog(this.#context, logId)
       else continue
       this.#kept.delete(logId)
-      if (place !== undefined && !this.#failed.has(logId)) this.#health.clear(keyOf(place))
+      if (partitionRef !== undefined && !this.#failed.has(logId)) this.#health.clear(keyOf(partitionRef))
     }
   }
 
-  #keep(logId: number, place: PartitionRef, path: string): void {
-    this.#kept.set(logId, place)
+  #keep(logId: number, partitionRef: PartitionRef, path: string): void {
+    this.#kept.set(logId, partitionRef)
     if (this.#failed.has(logId) || this.#blocked.has(logId)) return
     const message =
       `The replica failed and is being rebuilt from the leader. Its old files stay in ${path} until the rebuild ` +
       "is complete."
-    this.#health.report({ ...keyOf(place), message })
+    this.#health.report({ ...keyOf(partitionRef), message })
   }
 
   #forget(partition: Partition): void {

@@ -25,7 +25,7 @@ import { assert } from "@chronik-effect/core/base/Assert.ts"
 import type { TopicSettings } from "@chronik-effect/core/config/TopicSettings.ts"
 import { ExpectedRetries } from "@chronik-effect/core/log/ExpectedRetries.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
-import { brokenBy } from "@chronik-effect/core/node/ReplicaFailure.ts"
+import { failureFromDefect } from "@chronik-effect/core/node/ReplicaFailure.ts"
 import type { ReadableBytes } from "@chronik-effect/core/purgatory/ByteWait.ts"
 import { lastOffsetDelta, maxTimestamp, NO_PRODUCER_ID, producerId } from "@chronik-effect/core/record/RecordBatch.ts"
 import type { Replica } from "@chronik-effect/core/replication/Replica.ts"
@@ -116,7 +116,7 @@ export class Partition {
   readonly #wal: Wal["Service"]
   readonly #nowMicros: () => number
   readonly #nowMillis: () => number
-  readonly #returning = new ExpectedRetries()
+  readonly #expectedRetries = new ExpectedRetries()
   readonly #waiters = new WaiterQueue()
   /** The acks=1 appends of a replicated partition, which wait only for this node's disk. */
   readonly #localWaiters = new WaiterQueue()
@@ -125,7 +125,7 @@ export class Partition {
   #isPaused = false
   /** DeleteRecords requests that are waiting for a majority to advance the log start offset. */
   #logStartWaiters: Array<{ readonly offset: number; readonly held: Deferred.Deferred<number, AppendFailed> }> = []
-  #namedMicros = 0
+  #electedMicros = 0
   /** Whether the epoch that this node leads is committed (replication rule 23). */
   #epochCommitted = true
   #readers: WaitingReaders | undefined
@@ -135,11 +135,11 @@ export class Partition {
    * behind them.
    */
   #queued = 0
-  #batch: ReadonlyArray<Append | Control> = []
-  #taken = 0
+  #dequeued: ReadonlyArray<Append | Control> = []
+  #processedCount = 0
   #run: ((start: Effect.Effect<unknown, never, Scope.Scope>) => void) | undefined
   /** The reason why the partition no longer accepts appends, or NONE. */
-  #closed: ErrorCode = ErrorCode.NONE
+  #closeError: ErrorCode = ErrorCode.NONE
 
   constructor(parts: PartitionParts, run: (start: Effect.Effect<unknown, never, Scope.Scope>) => void) {
     this.topic = parts.topic
@@ -181,7 +181,7 @@ export class Partition {
   }
   /** NONE while the partition is serving; otherwise the error code that every append gets. */
   get closedWith(): ErrorCode {
-    return this.#closed
+    return this.#closeError
   }
   /** Whether this node is the leader. Only the leader accepts records. */
   get leads(): boolean {
@@ -233,7 +233,7 @@ export class Partition {
    * the CPU cache, and each append saves an event-loop tick and a fiber wake-up.
    */
   append(message: Append): void {
-    if (this.#closed !== ErrorCode.NONE) return reject(message, this.#closed)
+    if (this.#closeError !== ErrorCode.NONE) return reject(message, this.#closeError)
     if (this.#queued > 0) {
       if (this.#isPaused && message.isInternal) return reject(message, ErrorCode.NOT_LEADER_OR_FOLLOWER)
       return this.#offer(message)
@@ -250,7 +250,7 @@ export class Partition {
   failWithDefect(defect: unknown): void {
     const stack = defect instanceof Error ? defect.stack : undefined
     if (stack !== undefined) this.store.context.report(`Internal error in ${this.topic}-${this.partition}: ${stack}`)
-    this.store.fail(brokenBy(defect))
+    this.store.fail(failureFromDefect(defect))
     // Close the partition only on a standalone node. In a cluster, clients are sent to the next leader instead.
     if (this.#replicaHandle === undefined) this.close(ErrorCode.KAFKA_STORAGE_ERROR)
   }
@@ -273,12 +273,12 @@ export class Partition {
   noteRejected(batch: Uint8Array, start = 0): void {
     const id = producerId(batch, start)
     if (id !== NO_PRODUCER_ID && this.store.producers.epochOf(id) < 0)
-      this.#returning.rejected(batch, start, this.#nowMicros() / 1000)
+      this.#expectedRetries.recordRejection(batch, start, this.#nowMicros() / 1000)
   }
 
   /** Runs `change` on the partition's fiber, between appends. */
   control(change: Effect.Effect<void>): void {
-    if (this.#closed === ErrorCode.NONE) this.#offer({ _tag: "Control", run: change })
+    if (this.#closeError === ErrorCode.NONE) this.#offer({ _tag: "Control", run: change })
   }
 
   /** Reads whole batches, from the batch that contains `offset` up to `endOffset` (exclusive). */
@@ -309,8 +309,8 @@ export class Partition {
   /** Called when the high watermark has advanced to `offset`. */
   committed(offset: number): void {
     this.transactions.updateLastStableOffset(this.watermarks)
-    const short = this.#replicaHandle?.replica.lacksReplicas === true
-    this.#waiters.completeBelow(offset, short ? ErrorCode.NOT_ENOUGH_REPLICAS_AFTER_APPEND : ErrorCode.NONE)
+    const lacksReplicas = this.#replicaHandle?.replica.lacksReplicas === true
+    this.#waiters.completeBelow(offset, lacksReplicas ? ErrorCode.NOT_ENOUGH_REPLICAS_AFTER_APPEND : ErrorCode.NONE)
     this.#readers?.moved(offset, this.watermarks.lastStableOffset, this.store.index)
   }
 
@@ -325,7 +325,7 @@ export class Partition {
   }
 
   becameLeader(epoch: number): void {
-    this.#namedMicros = this.#nowMicros()
+    this.#electedMicros = this.#nowMicros()
     this.leaderEpoch = Math.max(this.leaderEpoch, epoch)
     this.transactions.updateLastStableOffset(this.watermarks)
     this.wakeReaders()
@@ -333,23 +333,23 @@ export class Partition {
 
   epochCommitted(): void {
     this.#epochCommitted = true
-    this.takeoverMicros = this.#nowMicros() - this.#namedMicros
+    this.takeoverMicros = this.#nowMicros() - this.#electedMicros
     this.wakeReaders()
     this.onLeadership()
   }
 
   /** Fails all pending requests of the epoch that is ending, before anything happens in the next epoch (rule 5). */
   leftEpoch(): void {
-    const led = this.#epochCommitted
+    const wasLeader = this.#epochCommitted
     this.#epochCommitted = false
-    this.#returning.clear()
+    this.#expectedRetries.clear()
     this.transactions.deposed()
     this.#waiters.failAll(ErrorCode.NOT_LEADER_OR_FOLLOWER)
     this.#localWaiters.failAll(ErrorCode.NOT_LEADER_OR_FOLLOWER)
     this.#failLogStartWaiters(ErrorCode.NOT_LEADER_OR_FOLLOWER)
     this.#replicaHandle?.pause.wake()
     this.wakeReaders()
-    if (led) this.onLeadership()
+    if (wasLeader) this.onLeadership()
   }
 
   /** Resumes appends after the leadership transfer that they were waiting for has been abandoned. */
@@ -377,17 +377,17 @@ export class Partition {
    */
   deleteRecords(offset: number): Effect.Effect<number, AppendFailed | WalFailed> {
     return Effect.suspend(() => {
-      if (this.#closed !== ErrorCode.NONE) return Effect.fail(new AppendFailed({ errorCode: this.#closed }))
+      if (this.#closeError !== ErrorCode.NONE) return Effect.fail(new AppendFailed({ errorCode: this.#closeError }))
       assert(offset <= this.highWatermark, "records beyond the high watermark must not be deleted")
       this.startAt(offset)
       return this.#replicaHandle === undefined
-        ? this.#logStartNoted
-        : this.#awaitLogStartHeld(this.#replicaHandle.replica, offset)
+        ? this.#persistLogStart
+        : this.#awaitLogStartCommitted(this.#replicaHandle.replica, offset)
     })
   }
 
   /** Waits until a majority has the new log start offset. After that, no failover can bring the records back. */
-  #awaitLogStartHeld(replica: Replica<Uint8Array>, offset: number): Effect.Effect<number, AppendFailed> {
+  #awaitLogStartCommitted(replica: Replica<Uint8Array>, offset: number): Effect.Effect<number, AppendFailed> {
     if (replica.heldStartOffset >= offset) return Effect.succeed(this.logStartOffset)
     const held = Deferred.makeUnsafe<number, AppendFailed>()
     this.#logStartWaiters.push({ offset, held })
@@ -407,7 +407,7 @@ export class Partition {
     for (const { held } of failed) Deferred.doneUnsafe(held, Exit.fail(new AppendFailed({ errorCode })))
   }
 
-  readonly #logStartNoted = Effect.gen({ self: this }, function* (this: Partition) {
+  readonly #persistLogStart = Effect.gen({ self: this }, function* (this: Partition) {
     while (!this.store.noteLogStart()) {
       if (this.#wal.full()) return yield* new AppendFailed({ errorCode: ErrorCode.KAFKA_STORAGE_ERROR })
       yield* this.#wal.awaitSpace
@@ -437,8 +437,8 @@ export class Partition {
   /** Fails everything that is waiting and rejects all further appends. Used on deletion, shutdown and disk failure. */
   close(errorCode: ErrorCode): void {
     assert(errorCode !== ErrorCode.NONE, "a partition must be closed with an error code")
-    if (this.#closed !== ErrorCode.NONE) return
-    this.#closed = errorCode
+    if (this.#closeError !== ErrorCode.NONE) return
+    this.#closeError = errorCode
     this.#rejectDequeued(errorCode)
     this.#replicaHandle?.pause.wake()
     if (this.#mailbox !== undefined) {
@@ -490,20 +490,20 @@ export class Partition {
   readonly #loop = Effect.fnUntraced(
     { self: this },
     function* (this: Partition, mailbox: Queue.Queue<Append | Control>) {
-      while (this.#closed === ErrorCode.NONE) {
-        this.#batch = yield* Queue.takeAll(mailbox)
+      while (this.#closeError === ErrorCode.NONE) {
+        this.#dequeued = yield* Queue.takeAll(mailbox)
         const now = this.#nowMicros()
-        for (this.#taken = 0; this.#taken < this.#batch.length; ) {
-          const message = this.#batch[this.#taken]!
+        for (this.#processedCount = 0; this.#processedCount < this.#dequeued.length; ) {
+          const message = this.#dequeued[this.#processedCount]!
           if (message._tag === "Control") yield* message.run
           else if (!this.#appendNow(message, now)) {
             yield* this.#isPaused ? this.#replicaHandle!.pause.wait : this.#awaitSpace
             continue
           }
-          this.#taken++
+          this.#processedCount++
           this.#queued--
         }
-        this.#batch = []
+        this.#dequeued = []
       }
     }
   )
@@ -513,7 +513,7 @@ export class Partition {
    * this replica as failed.
    */
   #onFiberFailure(cause: Cause.Cause<unknown>): void {
-    const message = this.#batch[this.#taken++]
+    const message = this.#dequeued[this.#processedCount++]
     if (message?._tag === "Append") reject(message, ErrorCode.UNKNOWN_SERVER_ERROR)
     if (message !== undefined) this.#queued--
     if (Cause.hasDies(cause)) this.failWithDefect(Cause.squash(cause))
@@ -521,12 +521,12 @@ export class Partition {
   }
 
   #rejectDequeued(errorCode: ErrorCode): void {
-    for (let i = this.#taken; i < this.#batch.length; i++) {
-      const message = this.#batch[i]!
+    for (let i = this.#processedCount; i < this.#dequeued.length; i++) {
+      const message = this.#dequeued[i]!
       if (message._tag === "Append") reject(message, errorCode)
       this.#queued--
     }
-    this.#batch = []
+    this.#dequeued = []
   }
 
   /**
@@ -535,12 +535,12 @@ export class Partition {
    */
   #appendNow(message: Append, nowMicros: number): boolean {
     const { bytes, start, end } = message
-    if (this.#closed !== ErrorCode.NONE) return rejected(message, this.#closed)
+    if (this.#closeError !== ErrorCode.NONE) return rejectAsHandled(message, this.#closeError)
     const handle = this.#replicaHandle
     if (handle !== undefined) {
       if (this.#mustWait(handle, message)) return false
       const errorCode = this.#replicaRejection(handle, message)
-      if (errorCode !== ErrorCode.NONE) return rejected(message, errorCode)
+      if (errorCode !== ErrorCode.NONE) return rejectAsHandled(message, errorCode)
       if (handle.hasQueuedWrites()) return false
     }
     const hasProducerId = producerId(bytes, start) !== NO_PRODUCER_ID
@@ -551,7 +551,7 @@ export class Partition {
     const writeSequence = handle === undefined ? endOffset : handle.replica.nextSequence
     const epoch = handle === undefined ? this.leaderEpoch : handle.replica.epoch
     const address = this.store.append(bytes, start, end, baseOffset, epoch, writeSequence)
-    if (address < 0) return this.#wal.full() ? rejected(message, ErrorCode.KAFKA_STORAGE_ERROR) : false
+    if (address < 0) return this.#wal.full() ? rejectAsHandled(message, ErrorCode.KAFKA_STORAGE_ERROR) : false
     if (hasProducerId) this.store.producers.appended(bytes, start, baseOffset, this.#nowMillis())
     if (handle === undefined) this.watermarks.appended(baseOffset, endOffset)
     else {
@@ -564,7 +564,7 @@ export class Partition {
     }
     if (hasProducerId) {
       this.transactions.appended(producerId(bytes, start))
-      if (this.#returning.size > 0) this.#returning.remove(producerId(bytes, start))
+      if (this.#expectedRetries.size > 0) this.#expectedRetries.remove(producerId(bytes, start))
       this.transactions.updateLastStableOffset(this.watermarks)
     }
     this.appendedBytes += length
@@ -597,16 +597,16 @@ export class Partition {
         errorCode = this.transactions.checkProducerBatch(bytes, start, message.verification)
       if (
         errorCode === ErrorCode.NONE &&
-        this.#returning.size > 0 &&
-        this.#returning.isExpectedBefore(bytes, start, this.#nowMicros() / 1000)
+        this.#expectedRetries.size > 0 &&
+        this.#expectedRetries.isExpectedBefore(bytes, start, this.#nowMicros() / 1000)
       )
         errorCode = ErrorCode.OUT_OF_ORDER_SEQUENCE_NUMBER
     }
     if (errorCode === ErrorCode.NONE) return false
     // Return NOT_LEADER_OR_FOLLOWER instead if this node may have missed batches sent to a newer leader. Its producer
     // state could then be stale, and many clients treat producer errors as fatal.
-    const isKnown = coordinatorVersion >= 0 || this.#replicaHandle?.mayBeDeposed() !== true
-    return rejected(message, isKnown ? errorCode : ErrorCode.NOT_LEADER_OR_FOLLOWER)
+    const isStateCurrent = coordinatorVersion >= 0 || this.#replicaHandle?.mayBeDeposed() !== true
+    return rejectAsHandled(message, isStateCurrent ? errorCode : ErrorCode.NOT_LEADER_OR_FOLLOWER)
   }
 
   /** Returns whether the append should wait, because it may be accepted shortly. See `Pause`. */
@@ -690,7 +690,7 @@ const reject = (message: Append, errorCode: ErrorCode): void => {
   message.waiter.appended(message, errorCode)
 }
 
-const rejected = (message: Append, errorCode: ErrorCode): true => {
+const rejectAsHandled = (message: Append, errorCode: ErrorCode): true => {
   reject(message, errorCode)
   return true
 }

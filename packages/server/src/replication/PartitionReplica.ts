@@ -10,7 +10,7 @@ import { unreachable } from "@chronik-effect/core/base/Assert.ts"
 import { fillerBatch } from "@chronik-effect/core/log/CleanBatch.ts"
 import { ProducerState } from "@chronik-effect/core/log/ProducerState.ts"
 import type { LogRead, ReplicaShell } from "@chronik-effect/core/node/HostedReplica.ts"
-import { brokenBy, type ReplicaFailure } from "@chronik-effect/core/node/ReplicaFailure.ts"
+import { failureFromDefect, type ReplicaFailure } from "@chronik-effect/core/node/ReplicaFailure.ts"
 import { ownedBatches } from "@chronik-effect/core/peer/ReplicaCodec.ts"
 import {
   baseOffset as baseOffsetOf,
@@ -58,25 +58,25 @@ export interface ReplicaParts {
 }
 
 /** One disk read for a peer that is far behind. */
-interface WarmRead {
+interface DiskRead {
   readonly from: number
   readonly read: Read | undefined
 }
 
 /** The delay before a failed read is retried. */
-const READ_AGAIN_MS = 1_000
+const READ_RETRY_MS = 1_000
 
 /** The minimum interval between high watermark records while a replica is missing. */
-const NOTE_MS = 100
+const HIGH_WATERMARK_WRITE_INTERVAL_MS = 100
 
-const NOTHING: LogRead<Uint8Array> = { batches: [], bytes: 0 }
+const EMPTY_READ: LogRead<Uint8Array> = { batches: [], bytes: 0 }
 
 export class PartitionReplica implements ReplicaShell<Uint8Array>, CatchUpReader {
   readonly partition: Partition
   readonly #store: PartitionStore
   readonly #parts: ReplicaParts
   /** Disk reads in progress or ready, by peer. */
-  readonly #warm = new Map<number, WarmRead>()
+  readonly #diskReads = new Map<number, DiskRead>()
   /** The offset at which the last read from the store started, by peer. */
   readonly #readFrom = new Map<number, number>()
   /** The last read error that was logged, by peer. */
@@ -86,7 +86,7 @@ export class PartitionReplica implements ReplicaShell<Uint8Array>, CatchUpReader
    * write.
    */
   #isBroken = false
-  #notedMicros = Number.NEGATIVE_INFINITY
+  #persistedMicros = Number.NEGATIVE_INFINITY
 
   constructor(partition: Partition, parts: ReplicaParts) {
     this.partition = partition
@@ -98,7 +98,7 @@ export class PartitionReplica implements ReplicaShell<Uint8Array>, CatchUpReader
 
   write(sequence: number, write: ReplicaWrite<Uint8Array>): void {
     const { writes } = this.#parts
-    if (write._tag !== "Batches" && write._tag !== "Bulk") return this.#put(sequence, write)
+    if (write._tag !== "Batches" && write._tag !== "Bulk") return this.#enqueue(sequence, write)
     const { batches } = write
     let appended = 0
     if (write._tag === "Batches" && !writes.isWaiting && !this.#isBroken) {
@@ -106,7 +106,7 @@ export class PartitionReplica implements ReplicaShell<Uint8Array>, CatchUpReader
       if (appended > 0 && batches[appended - 1]!.endOffset === write.endOffset) return
     }
     // The remaining batches may have to wait, and their bytes are only borrowed, so copy them.
-    this.#put(sequence, { ...write, batches: ownedBatches(batches.slice(appended)) })
+    this.#enqueue(sequence, { ...write, batches: ownedBatches(batches.slice(appended)) })
   }
 
   /**
@@ -114,7 +114,7 @@ export class PartitionReplica implements ReplicaShell<Uint8Array>, CatchUpReader
    * would attribute it to the replica's next log. The exception is a promise (the stored vow to reject older leader
    * epochs), which is always written.
    */
-  #put(sequence: number, write: ReplicaWrite<Uint8Array>): void {
+  #enqueue(sequence: number, write: ReplicaWrite<Uint8Array>): void {
     const store = this.#store
     const attempt = this.#attempt(sequence, write)
     this.#parts.writes.put(() => {
@@ -123,7 +123,7 @@ export class PartitionReplica implements ReplicaShell<Uint8Array>, CatchUpReader
         return attempt()
       } catch (defect) {
         this.#isBroken = true
-        this.failed(brokenBy(defect), defect)
+        this.failed(failureFromDefect(defect), defect)
         return true
       }
     })
@@ -170,9 +170,9 @@ export class PartitionReplica implements ReplicaShell<Uint8Array>, CatchUpReader
         return () => {
           while (appends.length > 0 || epochs.length > 0) {
             const next = write.batches[write.batches.length - appends.length]
-            const begins = epochs[0] !== undefined && (next === undefined || epochs[0].offset <= next.baseOffset)
-            if (!(begins ? store.beginEpoch(epochs[0]!.epoch, epochs[0]!.unclean) : appends[0]!())) return false
-            if (begins) epochs.shift()
+            const startsEpoch = epochs[0] !== undefined && (next === undefined || epochs[0].offset <= next.baseOffset)
+            if (!(startsEpoch ? store.beginEpoch(epochs[0]!.epoch, epochs[0]!.unclean) : appends[0]!())) return false
+            if (startsEpoch) epochs.shift()
             else appends.shift()
           }
           return store.mark(sequence)
@@ -277,31 +277,31 @@ export class PartitionReplica implements ReplicaShell<Uint8Array>, CatchUpReader
 
   read(plan: SendPlan): LogRead<Uint8Array> | undefined {
     const { from, limit, node } = plan
-    if (limit <= from) return NOTHING
-    const warm = this.#warm.get(node)
-    if (warm !== undefined) {
-      if (warm.read === undefined) return undefined
-      this.#warm.delete(node)
-      if (warm.from === from) return logRead(warm.read, limit)
-      release(warm.read)
+    if (limit <= from) return EMPTY_READ
+    const diskRead = this.#diskReads.get(node)
+    if (diskRead !== undefined) {
+      if (diskRead.read === undefined) return undefined
+      this.#diskReads.delete(node)
+      if (diskRead.from === from) return logRead(diskRead.read, limit)
+      release(diskRead.read)
     }
     const isCatchUp = from < this.partition.highWatermark
     const { history, throttle } = this.#parts
     if (isCatchUp && (throttle?.isThrottled(this, node) || !history.mayRead(this, node))) return undefined
-    const newest = isCatchUp ? undefined : this.#newest(from, limit)
+    const newest = isCatchUp ? undefined : this.#readNewestBatch(from, limit)
     if (newest !== undefined) return newest
     // Verify data that has to be resent, because the follower may have rejected it as damaged.
     const isRepeated = from <= (this.#readFrom.get(node) ?? -1)
     this.#readFrom.set(node, from)
     const read = this.#readNow(from, limit, Math.min(plan.maxBytes, CHUNK_BYTES), isCatchUp || isRepeated)
-    if (isCatchUp) history.wasRead(this, node, read.bytes)
+    if (isCatchUp) history.recordRead(this, node, read.bytes)
     if (read.cold !== undefined) {
       const pendingRead = { from, read: undefined }
-      this.#warm.set(node, pendingRead)
-      this.#fetch(plan, read.cold, () => this.#warm.get(node) === pendingRead)
+      this.#diskReads.set(node, pendingRead)
+      this.#readFromDisk(plan, read.cold, () => this.#diskReads.get(node) === pendingRead)
       return undefined
     }
-    if (isCatchUp) throttle?.wasRead(this, node, read.bytes)
+    if (isCatchUp) throttle?.recordRead(this, node, read.bytes)
     if (read.bytes > 0) return logRead(read, limit)
     // The state machine has records that have not reached the store yet. Retry the read after the queued writes.
     release(read)
@@ -313,7 +313,7 @@ export class PartitionReplica implements ReplicaShell<Uint8Array>, CatchUpReader
   }
 
   /**
-   * Reads without waiting. Disk errors and damage are left to `#fetch`, which logs them and retries, because throwing
+   * Reads without waiting. Disk errors and damage are left to `#readFromDisk`, which logs them and retries, because throwing
    * here would abort the tick for all replicas.
    */
   #readNow(offset: number, endOffset: number, maxBytes: number, verifiesAll: boolean): Read {
@@ -331,7 +331,7 @@ export class PartitionReplica implements ReplicaShell<Uint8Array>, CatchUpReader
    * The fast path for what a follower nearly always needs: only the most recent batch, which is still in the commit
    * ring.
    */
-  #newest(baseOffset: number, endOffset: number): LogRead<Uint8Array> | undefined {
+  #readNewestBatch(baseOffset: number, endOffset: number): LogRead<Uint8Array> | undefined {
     const { index } = this.#store
     const i = index.size - 1
     if (i < 0 || index.baseOffset(i) !== baseOffset || index.endOffsetOf(i) !== endOffset) return undefined
@@ -348,7 +348,7 @@ export class PartitionReplica implements ReplicaShell<Uint8Array>, CatchUpReader
   }
 
   unconfirmedBytes(peer: number): number {
-    return this.#parts.unconfirmedBytes(this, peer) + (this.#warm.has(peer) ? CHUNK_BYTES : 0)
+    return this.#parts.unconfirmedBytes(this, peer) + (this.#diskReads.has(peer) ? CHUNK_BYTES : 0)
   }
 
   /**
@@ -356,12 +356,12 @@ export class PartitionReplica implements ReplicaShell<Uint8Array>, CatchUpReader
    * replica stops leading. A read can fail because the log was truncated or compacted meanwhile. This method then
    * schedules a retry, because on an idle partition the follower would otherwise wait until the next write.
    */
-  #fetch({ from, node }: SendPlan, cold: NonNullable<Read["cold"]>, isAwaited: () => boolean): void {
+  #readFromDisk({ from, node }: SendPlan, cold: NonNullable<Read["cold"]>, isAwaited: () => boolean): void {
     const { runFork, readable } = this.#parts
     const { topic, partition } = this.partition
     const tryAgain = Effect.sync(() => {
       if (!isAwaited()) return
-      this.#warm.delete(node)
+      this.#diskReads.delete(node)
       readable(this, node)
     })
     const failed = (cause: Cause.Cause<unknown>) =>
@@ -371,15 +371,15 @@ export class PartitionReplica implements ReplicaShell<Uint8Array>, CatchUpReader
         const line = `Cannot read ${topic}-${partition} at offset ${from} for node ${node}; retrying. ${reason}`
         if (this.#readErrors.get(node) !== line) this.#store.context.report(line)
         this.#readErrors.set(node, line)
-        return Effect.andThen(Effect.sleep(READ_AGAIN_MS), tryAgain)
+        return Effect.andThen(Effect.sleep(READ_RETRY_MS), tryAgain)
       })
     runFork(
       this.#store.readCold(cold).pipe(
         Effect.tap((read) =>
           Effect.sync(() => {
             if (!isAwaited()) return release(read)
-            this.#warm.set(node, { from, read })
-            this.#parts.throttle?.wasRead(this, node, read.bytes)
+            this.#diskReads.set(node, { from, read })
+            this.#parts.throttle?.recordRead(this, node, read.bytes)
             readable(this, node)
           })
         ),
@@ -390,9 +390,9 @@ export class PartitionReplica implements ReplicaShell<Uint8Array>, CatchUpReader
   }
 
   /** Releases the reads for followers, once this replica no longer leads. */
-  #forgetReads(): void {
-    for (const { read } of this.#warm.values()) if (read !== undefined) release(read)
-    this.#warm.clear()
+  #releaseReads(): void {
+    for (const { read } of this.#diskReads.values()) if (read !== undefined) release(read)
+    this.#diskReads.clear()
     this.#readFrom.clear()
     this.#readErrors.clear()
   }
@@ -414,7 +414,7 @@ export class PartitionReplica implements ReplicaShell<Uint8Array>, CatchUpReader
 
   committed(offset: number): void {
     this.partition.committed(offset)
-    if (this.#parts.isDegraded?.(this.partition) === true) this.#noteCommitted()
+    if (this.#parts.isDegraded?.(this.partition) === true) this.#persistHighWatermark()
   }
 
   /**
@@ -422,13 +422,17 @@ export class PartitionReplica implements ReplicaShell<Uint8Array>, CatchUpReader
    * by a bare majority are lost if a member of that majority is restored from a snapshot, and only this WAL record can
    * prove the loss.
    */
-  #noteCommitted(): void {
+  #persistHighWatermark(): void {
     const nowMicros = monotonicMicros()
     const { highWatermark } = this.partition
     const isStored = !this.#parts.writes.isWaiting && !this.#store.deleted && highWatermark <= this.#store.logEndOffset
-    if (!isStored || highWatermark <= this.#store.notedHighWatermark || nowMicros - this.#notedMicros < NOTE_MS * 1_000)
+    if (
+      !isStored ||
+      highWatermark <= this.#store.notedHighWatermark ||
+      nowMicros - this.#persistedMicros < HIGH_WATERMARK_WRITE_INTERVAL_MS * 1_000
+    )
       return
-    if (this.#store.noteHighWatermark(highWatermark)) this.#notedMicros = nowMicros
+    if (this.#store.noteHighWatermark(highWatermark)) this.#persistedMicros = nowMicros
   }
 
   leads(epoch: number): void {
@@ -440,7 +444,7 @@ export class PartitionReplica implements ReplicaShell<Uint8Array>, CatchUpReader
   }
 
   leftEpoch(): void {
-    this.#forgetReads()
+    this.#releaseReads()
     this.partition.leftEpoch()
   }
 
@@ -460,8 +464,8 @@ export class PartitionReplica implements ReplicaShell<Uint8Array>, CatchUpReader
   }
 
   dropped(at: number): void {
-    this.#forgetReads()
-    this.#parts.history.forget(this)
+    this.#releaseReads()
+    this.#parts.history.remove(this)
     this.#parts.drop(this.partition, at)
   }
 }

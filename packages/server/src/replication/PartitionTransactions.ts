@@ -52,7 +52,7 @@ export class PartitionTransactions {
    * Returns whether the producer's current transaction has started in this partition, so that further batches need no
    * verification. An open transaction from an earlier epoch does not count: it has ended, and its marker is on the way.
    */
-  hasBegun(producerId: number, producerEpoch: number): boolean {
+  hasStarted(producerId: number, producerEpoch: number): boolean {
     return this.isOpen(producerId) && this.#producers.epochOf(producerId) === producerEpoch
   }
 
@@ -79,14 +79,14 @@ export class PartitionTransactions {
     // marker that ends the transaction.
     if (!RecordBatch.isTransactional(bytes, at))
       return this.isOpen(producerId) ? ErrorCode.INVALID_TXN_STATE : ErrorCode.NONE
-    if (this.hasBegun(producerId, RecordBatch.producerEpoch(bytes, at))) return ErrorCode.NONE
+    if (this.hasStarted(producerId, RecordBatch.producerEpoch(bytes, at))) return ErrorCode.NONE
     if (verification === undefined || this.#verifications.get(producerId) !== verification)
       return ErrorCode.INVALID_TXN_STATE
     // With transactions v2, each transaction has its own epoch and starts at sequence 0. A higher sequence from an
     // unknown producer means that an earlier batch is still to come.
     const isNew = this.#producers.epochOf(producerId) < 0
-    const isLate = verification.joins && isNew && RecordBatch.baseSequence(bytes, at) !== 0
-    return isLate ? ErrorCode.OUT_OF_ORDER_SEQUENCE_NUMBER : ErrorCode.NONE
+    const skipsSequence = verification.joins && isNew && RecordBatch.baseSequence(bytes, at) !== 0
+    return skipsSequence ? ErrorCode.OUT_OF_ORDER_SEQUENCE_NUMBER : ErrorCode.NONE
   }
 
   /**
@@ -100,15 +100,15 @@ export class PartitionTransactions {
     if (epoch < current) return ErrorCode.INVALID_PRODUCER_EPOCH
     const marker = readMarker(bytes, at)
     if (marker === undefined) {
-      const takesPart = this.isOpen(producerId) || this.#verifications.has(producerId)
-      return takesPart ? ErrorCode.NONE : ErrorCode.INVALID_TXN_STATE
+      const isInTransaction = this.isOpen(producerId) || this.#verifications.has(producerId)
+      return isInTransaction ? ErrorCode.NONE : ErrorCode.INVALID_TXN_STATE
     }
     // With epoch bumps, the marker that ends an open transaction must have a newer epoch than the transaction's
     // batches. If no transaction is open, a marker with the current epoch is a retry.
     const bumpsEpoch = version >= EPOCH_BUMP_VERSION && epoch < EPOCH_MAX
     if (bumpsEpoch && epoch === current && this.isOpen(producerId)) return ErrorCode.INVALID_PRODUCER_EPOCH
-    const known = this.#producers.transactions.coordinatorEpochOf(producerId)
-    if (marker.coordinatorEpoch < known) return ErrorCode.TRANSACTION_COORDINATOR_FENCED
+    const knownCoordinatorEpoch = this.#producers.transactions.coordinatorEpochOf(producerId)
+    if (marker.coordinatorEpoch < knownCoordinatorEpoch) return ErrorCode.TRANSACTION_COORDINATOR_FENCED
     this.#verifications.delete(producerId)
     return ErrorCode.NONE
   }

@@ -127,26 +127,26 @@ class LocalPartitions {
     this.#nowMillis = nowMillis
   }
 
-  applied(delta: MetadataDelta, image: MetadataImage, whole = false): void {
+  applied(delta: MetadataDelta, image: MetadataImage, isFullImage = false): void {
     // Apply deletions first: a topic recreated under the same name comes from a later command, but may be in the same
     // delta.
-    for (const topic of delta.topicsDeleted) this.#drop(topic)
+    for (const topic of delta.topicsDeleted) this.#dropTopic(topic)
     for (const topic of delta.topicsCreated) {
       this.#steps.applied(topic, image.offset)
       this.host(topic)
     }
-    if (this.replication !== undefined) this.#replicate(this.replication, delta, image, whole)
-    for (const { topic, from } of delta.partitionsAdded) this.#extend(topic, from)
-    for (const { topic, partition } of delta.partitionsChanged) this.#change(topic, partition)
+    if (this.replication !== undefined) this.#replicate(this.replication, delta, image, isFullImage)
+    for (const { topic, from } of delta.partitionsAdded) this.#addPartitions(topic, from)
+    for (const { topic, partition } of delta.partitionsChanged) this.#updatePartition(topic, partition)
     for (const topic of delta.topicConfigsChanged) this.#reconfigure(topic)
     if (delta.brokerConfigsChanged) for (const topic of image.topics()) this.#reconfigure(topic)
-    this.#failures.applied(image)
+    this.#failures.onMetadataApplied(image)
   }
 
-  #replicate({ hostedReplicas }: Replication, delta: MetadataDelta, image: MetadataImage, whole: boolean): void {
+  #replicate({ hostedReplicas }: Replication, delta: MetadataDelta, image: MetadataImage, isFullImage: boolean): void {
     // Deliver the events that occurred under the previous metadata image before switching to the new one.
     hostedReplicas.handleEvents()
-    if (whole) hostedReplicas.restored(image)
+    if (isFullImage) hostedReplicas.restored(image)
     else hostedReplicas.applied(image, delta)
     hostedReplicas.handleEvents()
     this.replication!.wake()
@@ -202,9 +202,9 @@ class LocalPartitions {
       heldByAll: () => partition.heldByAll,
       startAt: (offset) => partition.startAt(offset),
       rejectAppends: () => store.fail({ kind: "broken", reason: `Cannot write to ${store.segments.directory}.` }),
-      failureChanged: () => this.#failureChanged(partition)
+      failureChanged: () => this.#onFailureChanged(partition)
     }
-    if (this.replication === undefined && store.failure !== undefined) this.#failureChanged(partition)
+    if (this.replication === undefined && store.failure !== undefined) this.#onFailureChanged(partition)
     const failed = () => partition.close(ErrorCode.KAFKA_STORAGE_ERROR)
     this.#proposer.register(image.logId, { durable: (endOffset) => partition.durable(endOffset), failed })
     partition.onLeadership = () => {
@@ -238,8 +238,8 @@ class LocalPartitions {
     }
   }
 
-  #failureChanged(partition: Partition): void {
-    this.#failures.changed(partition, this.replication)
+  #onFailureChanged(partition: Partition): void {
+    this.#failures.onFailureChanged(partition, this.replication)
     const isOffline = this.replication === undefined && partition.store.failure?.kind === "broken"
     if (isOffline) partition.close(ErrorCode.KAFKA_STORAGE_ERROR)
   }
@@ -254,7 +254,7 @@ class LocalPartitions {
   ): void {
     const { partition } = hosted.shell
     partition.attachReplica(handle)
-    if (partition.store.failure !== undefined) this.#failureChanged(partition)
+    if (partition.store.failure !== undefined) this.#onFailureChanged(partition)
     this.#proposer.register(partition.logId, {
       durable: (sequence) => {
         replication.hostedReplicas.durable(hosted, sequence)
@@ -277,7 +277,7 @@ class LocalPartitions {
     writes.put(() => this.#stores.noteDropped(partition.logId, at))
   }
 
-  #drop(topic: TopicImage): void {
+  #dropTopic(topic: TopicImage): void {
     const hosted = this.byId.get(topic.topicId)
     if (hosted === undefined) return
     this.byId.delete(topic.topicId)
@@ -293,7 +293,7 @@ class LocalPartitions {
     }
   }
 
-  #extend(topic: TopicImage, from: number): void {
+  #addPartitions(topic: TopicImage, from: number): void {
     const hosted = this.byId.get(topic.topicId)
     if (hosted === undefined) return
     hosted.count = topic.partitions.length
@@ -301,7 +301,7 @@ class LocalPartitions {
     for (const partition of topic.partitions.slice(from)) this.open(topic, partition)
   }
 
-  #change(topic: TopicImage, number: number): void {
+  #updatePartition(topic: TopicImage, number: number): void {
     const partition = this.byId.get(topic.topicId)?.partitions[number]
     const image = topic.partitions[number]
     if (partition === undefined || image === undefined) return
@@ -468,8 +468,10 @@ const make = Effect.fnUntraced(function* (cluster: ClusterContext | undefined) {
   if (cluster !== undefined) hostedReplicas.replication = yield* makeReplication(hostedReplicas, cluster)
   for (const topic of metadata.image().topics()) hostedReplicas.host(topic)
   hostedReplicas.replication?.hostedReplicas.restored(metadata.image())
-  failures.applied(metadata.image())
-  const unsubscribe = metadata.subscribe((delta, image, whole) => hostedReplicas.applied(delta, image, whole))
+  failures.onMetadataApplied(metadata.image())
+  const unsubscribe = metadata.subscribe((delta, image, isFullImage) =>
+    hostedReplicas.applied(delta, image, isFullImage)
+  )
   yield* Effect.addFinalizer(() =>
     Effect.sync(() => {
       unsubscribe()

@@ -41,9 +41,9 @@ export class ReassignmentThrottle<R extends CatchUpReader> {
   constructor(ports: ThrottlePorts<R>) {
     this.#ports = ports
     this.#alarm = ports.alarm(() => {
-      const held = this.#throttled
+      const throttled = this.#throttled
       this.#throttled = new Map()
-      for (const [reader, peers] of held) for (const peer of peers) reader.readable(peer)
+      for (const [reader, peers] of throttled) for (const peer of peers) reader.readable(peer)
     })
   }
 
@@ -69,7 +69,7 @@ export class ReassignmentThrottle<R extends CatchUpReader> {
     return bucket.tokens(nowMs) > 0
   }
 
-  wasRead(reader: R, peer: number, bytes: number): void {
+  recordRead(reader: R, peer: number, bytes: number): void {
     if (this.#buckets.size === 0 || !this.#ports.isLearner(reader, peer)) return
     for (const to of ["all", peer] as const) this.#buckets.get(to)?.take(bytes, this.#ports.nowMs())
   }

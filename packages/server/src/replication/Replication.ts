@@ -52,14 +52,14 @@ export interface ReplicationParts {
 
 export class Replication implements EndOfTickTask {
   readonly hostedReplicas: HostedReplicas<Uint8Array, PartitionReplica>
-  readonly #frames: AppendQueue
-  readonly #history: CatchUpThrottle
+  readonly #appendQueue: AppendQueue
+  readonly #catchUpThrottle: CatchUpThrottle
   readonly #alarm: Alarm
   readonly #tick = new EventLoopTick()
   readonly #report: (message: string) => void
   readonly #recorder: Recorder
   /** The peers that have sent damaged records since they connected. Each is reported once. */
-  readonly #damaged = new Set<number>()
+  readonly #peersWithDamage = new Set<number>()
   #scheduled = false
   /** Called after the state machines have finished processing new input, when their reports may have changed. */
   onIdle: () => void = () => {}
@@ -78,8 +78,8 @@ export class Replication implements EndOfTickTask {
   constructor({ host, peers, writes, frames, history, options, image, report, recorder, ports }: ReplicationParts) {
     this.#report = report
     this.#recorder = recorder
-    this.#frames = frames
-    this.#history = history
+    this.#appendQueue = frames
+    this.#catchUpThrottle = history
     // Send the output of one event-loop tick together.
     this.#tick.polling = true
     const send = (message: ReplicaMessage<Uint8Array>, sent: (() => void) | undefined) =>
@@ -98,12 +98,12 @@ export class Replication implements EndOfTickTask {
   }
 
   receive(message: ReplicaMessage<Uint8Array>): void {
-    if (message._tag === "Frame") this.#frames.receive(message)
+    if (message._tag === "Frame") this.#appendQueue.receive(message)
     else this.#deliver(message)
   }
 
   #deliver(message: ReplicaMessage<Uint8Array>): void {
-    if (message._tag === "Acknowledgement") this.#record(message)
+    if (message._tag === "Acknowledgement") this.#recordAcknowledgement(message)
     this.hostedReplicas.receive(message)
     this.wake()
   }
@@ -112,7 +112,7 @@ export class Replication implements EndOfTickTask {
    * Stores an acknowledgement's time in the flight recorder. This must happen before the state machine gets the
    * acknowledgement, because the state machine may respond to a client immediately.
    */
-  #record({ topicId, partition, from, verified }: Acknowledgement): void {
+  #recordAcknowledgement({ topicId, partition, from, verified }: Acknowledgement): void {
     const hosted = this.hostedReplicas.get(topicId, partition)
     if (hosted === undefined) return
     this.#recorder.acknowledged(hosted.shell.partition.logId, from.node, verified.offset, monotonicMicros())
@@ -126,8 +126,8 @@ export class Replication implements EndOfTickTask {
     const problem = appendProblem(request)
     const { node } = request.from
     if (problem === undefined) return true
-    if (!this.#damaged.has(node)) {
-      this.#damaged.add(node)
+    if (!this.#peersWithDamage.has(node)) {
+      this.#peersWithDamage.add(node)
       this.#report(
         `Rejected damaged records from node ${node} for partition ${request.partition} of topic ` +
           `${request.topicId}: ${problem}. Check that node's memory and disk, and the network between the nodes.`
@@ -137,7 +137,7 @@ export class Replication implements EndOfTickTask {
   }
 
   disconnected(peer: number): void {
-    this.#damaged.delete(peer)
+    this.#peersWithDamage.delete(peer)
     this.hostedReplicas.disconnected(peer)
     this.wake()
   }
@@ -163,13 +163,13 @@ export class Replication implements EndOfTickTask {
 
   onTickEnd(): void {
     this.#scheduled = false
-    this.#history.wakeWaiting()
+    this.#catchUpThrottle.wakeWaiting()
     if (this.hostedReplicas.pump()) this.onIdle()
     this.#alarm.set(this.hostedReplicas.nextDeadline(COALESCE_MS))
   }
 
   /** Called on contact with the controller. Resumes the appends that were waiting for it. */
-  contacted(): void {
+  onControllerContact(): void {
     if (this.pauses.size === 0 || this.isIsolated()) return
     wakeAll(this.pauses)
   }

@@ -77,12 +77,12 @@ export class SavedRecords {
   /** See `ReplicaShell.save`. The request's bytes are borrowed. */
   save(store: PartitionStore, discard: Discard, request: AppendRequest<Uint8Array>): SaveState {
     if (discard.fromOffset === discard.end.offset) return "saved"
-    const known = this.#saves.get(store)
-    if (known !== undefined && known.state !== "saving" && covers(known.discard, discard)) {
+    const existing = this.#saves.get(store)
+    if (existing !== undefined && existing.state !== "saving" && covers(existing.discard, discard)) {
       this.#saves.delete(store)
-      return known.state
+      return existing.state
     }
-    if (known?.state === "saving") known.request = ownedAppendRequest(request)
+    if (existing?.state === "saving") existing.request = ownedAppendRequest(request)
     else {
       const save: Save = { store, discard, request: ownedAppendRequest(request), state: "saving" }
       this.#saves.set(store, save)

@@ -28,7 +28,7 @@ class FollowedEnd {
     this.#countedTo = end
     const bytes = bytesBetween(index, from, end)
     if (bytes === undefined) this.bytes.wakeAll()
-    else this.bytes.arrived(bytes)
+    else this.bytes.addBytes(bytes)
   }
 }
 

@@ -34,7 +34,7 @@ export interface SaslRules {
 }
 
 /** The API version that marks raw tokens, which old clients send without a header after a v0 handshake. */
-const BARE = -1
+const RAW_TOKEN_VERSION = -1
 
 export class SaslSession {
   identity: Identity | undefined
@@ -99,7 +99,7 @@ export class SaslSession {
       )
     }
     const changed = this.identity !== undefined && mechanism !== this.#mechanism
-    this.#exchange = changed ? CHANGED : mechanism.start()
+    this.#exchange = changed ? MECHANISM_CHANGED : mechanism.start()
     this.#mechanism = mechanism
     respond(ErrorCode.NONE)
     // After a v0 handshake, the client sends raw tokens without a header, starting with the next frame.
@@ -112,7 +112,7 @@ export class SaslSession {
       if (this.identity !== undefined) return this.#next(request)
       return request.close("the client sent a SASL token before selecting a mechanism")
     }
-    const bare = request.apiVersion === BARE
+    const bare = request.apiVersion === RAW_TOKEN_VERSION
     if (!bare && !SaslAuthenticateApi.serves(request.apiVersion)) {
       return request.close("the client's SaslAuthenticate version is not supported")
     }
@@ -162,12 +162,12 @@ export class SaslSession {
     this.identity = identity
     this.#exchange = undefined
     this.#connection.bareTokens = false
-    this.#connection.admit(identity.principal)
+    this.#connection.markAuthenticated(identity.principal)
     return Effect.succeed(step)
   }
 
   #respond(request: Request, errorCode: ErrorCode, errorMessage: string | null, authBytes: Uint8Array): void {
-    if (request.apiVersion === BARE) return request.respond([sized(authBytes)])
+    if (request.apiVersion === RAW_TOKEN_VERSION) return request.respond([withLengthPrefix(authBytes)])
     const left = this.identity === undefined || this.#exchange !== undefined ? 0 : this.#expiresMs - this.#rules.nowMs()
     const sessionLifetimeMs = Number.isFinite(left) ? Math.max(0, Math.floor(left)) : 0
     const response = { errorCode, errorMessage, authBytes, sessionLifetimeMs }
@@ -188,7 +188,7 @@ export class SaslSession {
 const NO_BYTES = new Uint8Array(0)
 
 /** The exchange that rejects a client that tries to re-authenticate with a different mechanism. */
-const CHANGED: Exchange = {
+const MECHANISM_CHANGED: Exchange = {
   next: () =>
     Effect.fail(
       new LoginRejected({
@@ -202,7 +202,7 @@ const CHANGED: Exchange = {
 const ELEMENTS_MAX = 16
 const bodyOf = ({ bytes, start, end }: Request): Reader => new Reader(bytes, start, end, ELEMENTS_MAX)
 
-const sized = (bytes: Uint8Array): Uint8Array => {
+const withLengthPrefix = (bytes: Uint8Array): Uint8Array => {
   const frame = new Uint8Array(4 + bytes.length)
   new DataView(frame.buffer).setInt32(0, bytes.length)
   frame.set(bytes, 4)

@@ -45,7 +45,7 @@ export interface TokenAccess {
 }
 
 const always = () => true
-const endOf = ({ maxMs, expiresMs }: DelegationToken): number => Math.min(maxMs, expiresMs)
+const expiryOf = ({ maxMs, expiresMs }: DelegationToken): number => Math.min(maxMs, expiresMs)
 const SALT_BYTES = 24
 
 export class Users {
@@ -60,7 +60,7 @@ export class Users {
 
   readonly #saltSecret: Uint8Array
   /** A cache of `#usualIterations`, valid until the users change. */
-  readonly #usual = new WeakMap<object, number>()
+  readonly #usualIterationsCache = new WeakMap<object, number>()
 
   /** `fixed` holds the static passwords by user. `saltSecret` must be unknown to clients and stable across restarts. */
   constructor(
@@ -81,7 +81,10 @@ export class Users {
       const password = this.#fixed.get(user)
       return password === undefined
         ? Effect.succeed(this.#stored(user, mechanism))
-        : Effect.map(this.#ofFixed(user, password, mechanism), (credential) => ({ credential, isValid: always }))
+        : Effect.map(this.#staticCredential(user, password, mechanism), (credential) => ({
+            credential,
+            isValid: always
+          }))
     })
   }
 
@@ -96,7 +99,7 @@ export class Users {
   }
 
   /** Returns the credential of a static user. It is derived on first use. */
-  #ofFixed(user: string, password: string, mechanism: ScramMechanism): Effect.Effect<ScramCredential> {
+  #staticCredential(user: string, password: string, mechanism: ScramMechanism): Effect.Effect<ScramCredential> {
     const key = `${mechanism} ${user}`
     const made = this.#fixedCredentials.get(key)
     if (made !== undefined) return Effect.succeed(made)
@@ -127,12 +130,12 @@ export class Users {
    */
   #usualIterations(): number {
     const { scramUsers } = this.#image()
-    const known = this.#usual.get(scramUsers)
+    const known = this.#usualIterationsCache.get(scramUsers)
     if (known !== undefined) return known
     const credentials = [...HashMap.values(scramUsers)].flatMap((byMechanism) => [...byMechanism.values()])
     const groups = [...Map.groupBy(credentials, ({ iterations }) => iterations)]
     const usual = groups.sort((a, b) => b[1].length - a[1].length || a[0] - b[0])[0]?.[0] ?? SCRAM_ITERATIONS_DEFAULT
-    this.#usual.set(scramUsers, usual)
+    this.#usualIterationsCache.set(scramUsers, usual)
     return usual
   }
 
@@ -174,7 +177,9 @@ export class Users {
       const current = () => {
         const token = secretKey === "" ? undefined : this.#image().delegationToken(tokenId)
         // An older release could issue a token owned by a node. Reject it, because ACLs do not apply to nodes.
-        return token === undefined || endOf(token) < nowMs() || token.owner.startsWith(`${NODE}:`) ? undefined : token
+        return token === undefined || expiryOf(token) < nowMs() || token.owner.startsWith(`${NODE}:`)
+          ? undefined
+          : token
       }
       const token = current()
       const isValid = () => current() !== undefined
@@ -184,7 +189,7 @@ export class Users {
       return Effect.map(this.#derive(mechanism, password, newSalt(), SCRAM_ITERATIONS_MIN), (credential) => ({
         credential,
         principal,
-        expiresMs: endOf(token),
+        expiresMs: expiryOf(token),
         isValid
       }))
     })

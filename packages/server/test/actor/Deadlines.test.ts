@@ -1,5 +1,5 @@
 import { Deadlines } from "@chronik-effect/server/actor/Deadlines.ts"
-import { restarts } from "@chronik-effect/server/actor/Supervisor.ts"
+import { failureCounts } from "@chronik-effect/server/actor/Supervisor.ts"
 import { expect, it } from "@effect/vitest"
 import { Effect, Layer, Logger } from "effect"
 import { TestClock } from "effect/testing"
@@ -66,7 +66,7 @@ it.effect("accepts a deadline that an expiring one adds", () =>
 it.effect("expires the rest when one of them throws, and is started again", () =>
   onDeadlines((deadlines, fired) =>
     Effect.gen(function* () {
-      const before = restarts.get("deadlines") ?? 0
+      const before = failureCounts.get("deadlines") ?? 0
       deadlines.add(10, () => {
         throw new Error("planted")
       })
@@ -75,7 +75,7 @@ it.effect("expires the rest when one of them throws, and is started again", () =
       yield* TestClock.adjust("10 millis")
       yield* TestClock.adjust("5 seconds")
       expect(fired).toEqual(["beside it", "after it"])
-      expect((restarts.get("deadlines") ?? 0) - before).toBe(1)
+      expect((failureCounts.get("deadlines") ?? 0) - before).toBe(1)
     })
   )
 )

@@ -1,4 +1,4 @@
-import { restarts, supervise } from "@chronik-effect/server/actor/Supervisor.ts"
+import { failureCounts, supervise } from "@chronik-effect/server/actor/Supervisor.ts"
 import { expect, it } from "@effect/vitest"
 import { Cause, Effect, Exit, Fiber, Logger, Scope } from "effect"
 import { TestClock } from "effect/testing"
@@ -32,7 +32,7 @@ it.effect("restarts a fiber with a growing backoff, and counts restarts", () =>
     expect(state.runs).toBe(3)
     yield* TestClock.adjust("200 millis")
     expect([state.runs, deaths]).toEqual([4, ["death 1", "death 2", "death 3"]])
-    expect(restarts.get("phoenix")).toBe(3)
+    expect(failureCounts.get("phoenix")).toBe(3)
   }).pipe(Effect.scoped, quiet)
 )
 

@@ -14,7 +14,7 @@ const LIMITS = {
 class Sender implements Participant {
   mayRead = true
   resumed = 0
-  readonly halt = () => {}
+  readonly pauseReading = () => {}
   readonly shed = () => {}
   readonly resume = () => void this.resumed++
 }
@@ -24,8 +24,8 @@ describe("half-received frames that fill the memory", () => {
     const traffic = new Traffic(LIMITS, () => {})
     const [first, second] = [new Sender(), new Sender()]
     first.mayRead = false
-    traffic.assembles(first, 80)
-    traffic.assembles(second, 80)
+    traffic.setAssemblyBytes(first, 80)
+    traffic.setAssemblyBytes(second, 80)
     expect(traffic.mustWait(first)).toBe(true)
     expect([traffic.isPrivileged(first), traffic.isPrivileged(second), second.resumed]).toEqual([false, true, 1])
   })
@@ -33,13 +33,13 @@ describe("half-received frames that fill the memory", () => {
   it("continue with the next one if the chosen sender is muted", () => {
     const traffic = new Traffic(LIMITS, () => {})
     const [first, second] = [new Sender(), new Sender()]
-    traffic.assembles(first, 80)
-    traffic.assembles(second, 80)
+    traffic.setAssemblyBytes(first, 80)
+    traffic.setAssemblyBytes(second, 80)
     expect([traffic.mustWait(second), traffic.isPrivileged(first)]).toEqual([true, true])
     first.mayRead = false
-    traffic.yieldPrivilege(second)
+    traffic.releasePrivilege(second)
     expect(traffic.isPrivileged(first)).toBe(true)
-    traffic.yieldPrivilege(first)
+    traffic.releasePrivilege(first)
     expect([traffic.isPrivileged(second), second.resumed]).toEqual([true, 1])
   })
 })

@@ -1,5 +1,5 @@
 import type { AppendRequest } from "@chronik-effect/core/replication/AppendRequest.ts"
-import { AppendQueue, HELD_BYTES_MAX } from "@chronik-effect/server/replication/AppendQueue.ts"
+import { AppendQueue, QUEUED_BYTES_MAX } from "@chronik-effect/server/replication/AppendQueue.ts"
 import type { ReplicaWrites } from "@chronik-effect/server/replication/ReplicaWrites.ts"
 import type { Wal } from "@chronik-effect/server/storage/wal/Wal.ts"
 import { Deferred, Effect, Logger, Queue } from "effect"
@@ -115,8 +115,8 @@ describe("append requests that cannot be processed yet", () => {
       log.waiting = true
       for (let i = 0; i < 1_000; i++) queue.receive(frameOf(i % 10, i, i % 2 === 0))
       expect(taken).toEqual([])
-      expect(queue.heldBytes).toBeGreaterThan(HELD_BYTES_MAX / 2)
-      expect(queue.heldBytes).toBeLessThanOrEqual(HELD_BYTES_MAX)
+      expect(queue.heldBytes).toBeGreaterThan(QUEUED_BYTES_MAX / 2)
+      expect(queue.heldBytes).toBeLessThanOrEqual(QUEUED_BYTES_MAX)
       log.waiting = false
       await progress()
       expect(queue.heldBytes).toBe(0)

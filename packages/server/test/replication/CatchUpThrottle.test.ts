@@ -1,4 +1,4 @@
-import { EventLoopTick, nextRound } from "@chronik-effect/server/io/EventLoopTick.ts"
+import { afterNextPoll, EventLoopTick } from "@chronik-effect/server/io/EventLoopTick.ts"
 import {
   type CatchUpReader,
   CatchUpThrottle,
@@ -8,7 +8,7 @@ import {
 import { describe, expect, it } from "vitest"
 
 const rounds = async (count: number): Promise<void> => {
-  for (let i = 0; i < count; i++) await new Promise<void>((resolve) => nextRound(resolve))
+  for (let i = 0; i < count; i++) await new Promise<void>((resolve) => afterNextPoll(resolve))
 }
 
 /** The part of a node that reads for peers. All follow-up work runs at the end of the same event-loop tick. */
@@ -56,7 +56,7 @@ class Log implements CatchUpReader {
 
   send(peer: number): void {
     while (this.#node.reads.mayRead(this, peer)) {
-      this.#node.reads.wasRead(this, peer, CHUNK_BYTES)
+      this.#node.reads.recordRead(this, peer, CHUNK_BYTES)
       this.unconfirmed += CHUNK_BYTES
       this.pieces++
     }
@@ -68,7 +68,7 @@ describe("catch-up data for replicas", () => {
     const node = new Node()
     let served = 0
     for (let log = new Log(node); served < 5_000 && node.reads.mayRead(log, 3); log = new Log(node), served++) {
-      node.reads.wasRead(log, 3, 170)
+      node.reads.recordRead(log, 3, 170)
     }
     expect(served).toBeGreaterThan(200)
     expect(served).toBeLessThan(1_000)

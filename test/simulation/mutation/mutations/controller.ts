@@ -59,8 +59,8 @@ export const CONTROLLER_MUTATIONS: ReadonlyArray<Mutation> = [
       "A node responds before it has caught up with the controller's metadata, and a missing replica counts as " +
       "an empty log.",
     file: `${NODE}/ControllerDriver.ts`,
-    find: "if (request.metadataOffset <= this.#ports.image().offset) return this.#promise(from, request)",
-    replace: "if (request.metadataOffset >= 0) return this.#promise(from, request)",
+    find: "if (request.metadataOffset <= this.#ports.image().offset) return this.#makePromises(from, request)",
+    replace: "if (request.metadataOffset >= 0) return this.#makePromises(from, request)",
     also: [
       {
         file: `${NODE}/ControllerDriver.ts`,
@@ -211,8 +211,8 @@ export const CONTROLLER_MUTATIONS: ReadonlyArray<Mutation> = [
     rule: "rule 12",
     what: "Replicas' reports of promises beyond the image's epoch are ignored.",
     file: `${CONTROLLER}/Reports.ts`,
-    find: "return this.#elections.promiseAhead(tracked, promised)",
-    replace: "return promised < 0 && this.#elections.promiseAhead(tracked, promised)",
+    find: "return this.#elections.onPromiseAhead(tracked, promised)",
+    replace: "return promised < 0 && this.#elections.onPromiseAhead(tracked, promised)",
     seedsMax: 80,
     sets: CONTROLLER_DIES
   },

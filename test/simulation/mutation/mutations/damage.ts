@@ -46,7 +46,7 @@ export const DAMAGE_MUTATIONS: ReadonlyArray<Mutation> = [
   seenBy("a new controller replaces a replica that was needed before")(
     "a damaged replica is silent although the quorum needs it",
     "core/src/node/HostedReplicas.ts",
-    " && isSpare(partitionImage, this.#self.node)",
+    " && hasQuorumWithout(partitionImage, this.#self.node)",
     ""
   ),
   seenBy("damage is not sent to a follower")(
@@ -76,7 +76,7 @@ export const DAMAGE_MUTATIONS: ReadonlyArray<Mutation> = [
   position(
     "a missing first file moves the log start",
     `${LOG}/LogRecovery.ts`,
-    "keepsStart ? recovered.logStartOffset : ",
+    "keepsStart\n    ? recovered.logStartOffset\n    : ",
     ""
   ),
   position(

@@ -69,7 +69,7 @@ export const DISK_MUTATIONS: ReadonlyArray<Mutation> = [
   mutation(
     "a stalled node does not notice that its metadata is old",
     "core/src/node/OwnDisk.ts",
-    "nowMs - this.#due.atMs > this.#lagMsMax",
+    "nowMs - this.#catchUpTarget.atMs > this.#lagMsMax",
     "false",
     "a stalled node resigns without being notified of an election"
   ),

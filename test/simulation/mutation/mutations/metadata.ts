@@ -90,9 +90,9 @@ export const METADATA_MUTATIONS: ReadonlyArray<Mutation> = [
     rule: "rule 30",
     what: "Fencing a node leaves it in the in-sync sets of its partitions.",
     file: `${METADATA}/ReplayNodes.ts`,
-    find: "const moved = command.fenced ? withoutInSync(image, command.nodeId) : { fields: {}, partitionsChanged: [] }",
+    find: "const partitionChanges = command.fenced ? withoutInSync(image, command.nodeId) : { fields: {}, partitionsChanged: [] }",
     replace:
-      "const moved = command.nodeId < 0 ? withoutInSync(image, command.nodeId) : { fields: {}, partitionsChanged: [] }",
+      "const partitionChanges = command.nodeId < 0 ? withoutInSync(image, command.nodeId) : { fields: {}, partitionsChanged: [] }",
     seedsMax: 30,
     sets: CRASHES
   }

@@ -90,8 +90,8 @@ export const RAFT_MUTATIONS: ReadonlyArray<Mutation> = [
     also: [
       {
         file: `${RAFT}/Replication.ts`,
-        find: "const moved = peer.matched(m.matchIndex)",
-        replace: "const moved = peer.matched(Math.min(m.matchIndex, p.log.lastIndex))"
+        find: "const matchAdvanced = peer.matched(m.matchIndex)",
+        replace: "const matchAdvanced = peer.matched(Math.min(m.matchIndex, p.log.lastIndex))"
       },
       {
         file: `${RAFT}/Replication.ts`,
@@ -128,7 +128,7 @@ export const RAFT_MUTATIONS: ReadonlyArray<Mutation> = [
     rule: "Raft 5.2",
     what: "Every candidate gets the vote, even if another candidate of the same term has it.",
     file: `${RAFT}/Election.ts`,
-    find: "if (!free || !p.log.isUpToDate(m.lastIndex, m.lastTerm)) {",
+    find: "if (!mayGrant || !p.log.isUpToDate(m.lastIndex, m.lastTerm)) {",
     replace: "if (!p.log.isUpToDate(m.lastIndex, m.lastTerm)) {",
     seedsMax: 80,
     sets: ["voters=3", "safetyMs=800"]
@@ -313,8 +313,8 @@ export const RAFT_MUTATIONS: ReadonlyArray<Mutation> = [
     rule: "Raft 7",
     what: "A late snapshot replaces a log that is already beyond it, and what follows is applied a second time.",
     file: `${RAFT}/Following.ts`,
-    find: "if (m.snapshotIndex <= p.log.commitIndex || held === m.snapshotTerm) alreadyHeld(p, m)",
-    replace: "if (held === -1) alreadyHeld(p, m)",
+    find: "if (m.snapshotIndex <= p.log.commitIndex || held === m.snapshotTerm) skipSnapshot(p, m)",
+    replace: "if (held === -1) skipSnapshot(p, m)",
     also: [
       {
         file: `${RAFT}/Log.ts`,

@@ -74,7 +74,7 @@ export const REASSIGNMENT_MUTATIONS: ReadonlyArray<Mutation> = [
     rule: "upgrades",
     what: "The controller proposes a command that an old node cannot read.",
     file: `${CORE}/controller/Reassignment.ts`,
-    find: "if (!this.#isUpgraded()) return this.#duringUpgrade(tracked, step)",
+    find: "if (!this.#isUpgraded()) return this.#operationDuringUpgrade(tracked, step)",
     replace: "",
     scenario: "controller/joint-quorum-upgrade"
   }),

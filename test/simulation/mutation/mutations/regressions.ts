@@ -86,8 +86,8 @@ export const REGRESSION_MUTATIONS: ReadonlyArray<Mutation> = [
     rule: "Raft 7",
     what: "Any entry at the snapshot's index counts as the snapshot's last one.",
     file: `${RAFT}/Following.ts`,
-    find: "held === m.snapshotTerm) alreadyHeld",
-    replace: "held !== undefined) alreadyHeld",
+    find: "held === m.snapshotTerm) skipSnapshot",
+    replace: "held !== undefined) skipSnapshot",
     scenario: "raft/diverged-at-a-snapshot"
   }),
   regression({
@@ -135,8 +135,8 @@ export const REGRESSION_MUTATIONS: ReadonlyArray<Mutation> = [
     also: [
       {
         file: `${REPLICATION}/FollowerProgress.ts`,
-        find: "  #pending = 0\n",
-        replace: "  #pending = 0\n  #most = -1\n"
+        find: "  #timeouts = 0\n",
+        replace: "  #timeouts = 0\n  #most = -1\n"
       }
     ],
     scenario: "replication/idle-high-watermark"

@@ -62,8 +62,8 @@ export const REPLICATION_MUTATIONS: ReadonlyArray<Mutation> = [
     rule: "rule 2",
     what: "An append request that ends inside the log truncates the rest, although nothing conflicts.",
     file: `${REPLICATION}/Divergence.ts`,
-    find: "if (until < heldUntil) return { agreed: { epoch, offset: until }, contradicted: marker !== undefined }",
-    replace: "if (until < heldUntil) return { agreed: { epoch, offset: until }, contradicted: true }",
+    find: "if (until < localUntil) return { agreed: { epoch, offset: until }, contradicted: remoteStart !== undefined }",
+    replace: "if (until < localUntil) return { agreed: { epoch, offset: until }, contradicted: true }",
     also: [
       {
         file: `${REPLICATION}/Follower.ts`,
@@ -220,8 +220,8 @@ export const REPLICATION_MUTATIONS: ReadonlyArray<Mutation> = [
     rule: "rule 9",
     what: "The leader of an epoch promises the next one and keeps appending and committing.",
     file: `${REPLICATION}/Replica.ts`,
-    find: "if (this.epoch < epoch) this.#leave()",
-    replace: "if (this.epoch < epoch && this.#leader === undefined) this.#leave()",
+    find: "if (this.epoch < epoch) this.#leaveRole()",
+    replace: "if (this.epoch < epoch && this.#leader === undefined) this.#leaveRole()",
     seedsMax: 150,
     sets: [...CONTROLLER_DIES, "handOverEveryMs=60", "transferMs=50"]
   },
@@ -230,8 +230,8 @@ export const REPLICATION_MUTATIONS: ReadonlyArray<Mutation> = [
     rule: "rule 9",
     what: "A follower that has promised a newer epoch still accepts appends from the old leader.",
     file: `${REPLICATION}/Replica.ts`,
-    find: "if (this.epoch < epoch) this.#leave()",
-    replace: "if (this.epoch < epoch && this.#leader !== undefined) this.#leave()",
+    find: "if (this.epoch < epoch) this.#leaveRole()",
+    replace: "if (this.epoch < epoch && this.#leader !== undefined) this.#leaveRole()",
     also: [
       {
         file: `${REPLICATION}/Replica.ts`,
@@ -317,8 +317,8 @@ export const REPLICATION_MUTATIONS: ReadonlyArray<Mutation> = [
     rule: "rule 19",
     what: "A node leads every partition that the image assigns to it, even if an earlier incarnation was elected.",
     file: `${REPLICATION}/Replica.ts`,
-    find: "return votes && assignment.mayLead ? ",
-    replace: "return votes ? ",
+    find: "return isCounted && assignment.mayLead ? ",
+    replace: "return isCounted ? ",
     seedsMax: 20,
     sets: [...QUICK, "voters=3", "observers=2", "bias=restartNewLeader", "biasPartitionsOnly=true", "biasChance=0.5"]
   },

@@ -53,7 +53,7 @@ export const RESTORE_MUTATIONS: ReadonlyArray<Mutation> = [
   mutation(
     "a node follows a cluster that has forgotten its topic",
     "server/src/cluster/LostHistory.ts",
-    "if (isProof) epochOf = latestEpoch",
+    "if (logsAreEvidence) epochOf = latestEpoch",
     "epochOf = () => -1",
     "a node whose topic the cluster has lost exits and keeps the topic"
   ),

@@ -156,8 +156,8 @@ export const SERVER_MUTATIONS: ReadonlyArray<Mutation> = [
     "a coordinator's failed write counts as written",
     "groups",
     "coordinator/CoordinatorShard.ts",
-    "if (outcome === ErrorCode.NONE) this.#committed(machine, part)",
-    "if (outcome !== ErrorCode.MESSAGE_TOO_LARGE) this.#committed(machine, part)",
+    "if (outcome === ErrorCode.NONE) this.#onCommitted(machine, part)",
+    "if (outcome !== ErrorCode.MESSAGE_TOO_LARGE) this.#onCommitted(machine, part)",
     { scene: "a commit that no other node has is not acknowledged" }
   ),
   mutation(

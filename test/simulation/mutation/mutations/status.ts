@@ -8,7 +8,7 @@ export const STATUS_MUTATIONS: ReadonlyArray<Mutation> = [
   mutation(
     "a returning follower keeps its grace period",
     "core/src/replication/Replica.ts",
-    "this.#leader?.returned(nowMs, node)",
+    "this.#leader?.onNodeRecovered(nowMs, node)",
     "",
     "a restarted node is in sync only once it has caught up"
   ),

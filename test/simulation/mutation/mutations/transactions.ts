@@ -81,8 +81,8 @@ export const TRANSACTION_MUTATIONS: ReadonlyArray<Mutation> = [
   mutation(
     "a marker of a former coordinator counts",
     "server/src/replication/PartitionTransactions.ts",
-    "if (marker.coordinatorEpoch < known)",
-    "if (marker.coordinatorEpoch < known - 1)",
+    "if (marker.coordinatorEpoch < knownCoordinatorEpoch)",
+    "if (marker.coordinatorEpoch < knownCoordinatorEpoch - 1)",
     "a marker of a former coordinator ends nothing"
   ),
   mutation(

@@ -57,15 +57,15 @@ export const subscribersOf = <A>(
   topicIdsOf: (one: A) => ReadonlySet<string>
 ): ((topicId: string) => ReadonlyArray<A>) => {
   const subscriptions = [...new Set(all.map(topicIdsOf))]
-  const made = new Map<string, ReadonlyArray<A>>()
+  const cache = new Map<string, ReadonlyArray<A>>()
   return (topicId) => {
     let key = ""
     for (const [i, topicIds] of subscriptions.entries()) if (topicIds.has(topicId)) key += `${i} `
-    let subscribers = made.get(key)
+    let subscribers = cache.get(key)
     if (subscribers === undefined) {
       const who = new Set(subscriptions.filter((topicIds) => topicIds.has(topicId)))
       subscribers = all.filter((one) => who.has(topicIdsOf(one)))
-      made.set(key, subscribers)
+      cache.set(key, subscribers)
     }
     return subscribers
   }

@@ -45,7 +45,7 @@ interface Topic {
 export const uniformAssignor: Assignor = (input) => {
   const loads = sortedMembers(input.members).map((member, position): Load => ({ member, position, total: 0 }))
   const topics = topicsOf(input, loads)
-  const free = keep(topics, loads)
+  const free = keepPrevious(topics, loads)
   const byChoice = [...topics].sort((a, b) => a.subscribers.loads.length - b.subscribers.loads.length)
   for (const topic of byChoice) assignFree(topic, free.get(topic)!)
   const fair = loads.reduce((sum, { total }) => sum + total, 0) / loads.length
@@ -57,11 +57,11 @@ export const uniformAssignor: Assignor = (input) => {
 class Subscribers {
   readonly loads: ReadonlyArray<Load>
   /**
-   * The cached search position: no subscriber has a load below `#fewest`, and every subscriber before index `#at` has a
+   * The cached search position: no subscriber has a load below `#minLoad`, and every subscriber before index `#searchIndex` has a
    * higher load. The cache was last valid after `#moves` moves.
    */
-  #fewest = 0
-  #at = 0
+  #minLoad = 0
+  #searchIndex = 0
   #moves = 0
 
   constructor(loads: ReadonlyArray<Load>) {
@@ -74,24 +74,24 @@ class Subscribers {
    */
   least(moves: number): Load {
     if (moves !== this.#moves) {
-      this.#at = this.loads.length
+      this.#searchIndex = this.loads.length
       this.#moves = moves
     }
-    while (this.loads[this.#at]?.total !== this.#fewest) {
-      if (this.#at < this.loads.length) this.#at++
+    while (this.loads[this.#searchIndex]?.total !== this.#minLoad) {
+      if (this.#searchIndex < this.loads.length) this.#searchIndex++
       else {
-        this.#fewest = this.loads.reduce((least, { total }) => Math.min(least, total), Number.POSITIVE_INFINITY)
-        this.#at = 0
+        this.#minLoad = this.loads.reduce((least, { total }) => Math.min(least, total), Number.POSITIVE_INFINITY)
+        this.#searchIndex = 0
       }
     }
-    return this.loads[this.#at]!
+    return this.loads[this.#searchIndex]!
   }
 
   /**
    * Records a move between two of these subscribers. After the move, the donor still has at least as many partitions as
    * the recipient, so the cached minimum stays valid.
    */
-  movedHere(moves: number): void {
+  recordMove(moves: number): void {
     this.#moves = moves
   }
 }
@@ -111,7 +111,10 @@ const topicsOf = ({ topics }: AssignorInput, loads: ReadonlyArray<Load>): Readon
 }
 
 /** Assigns each member the partitions that it keeps. Returns the remaining partitions by topic. */
-const keep = (topics: ReadonlyArray<Topic>, loads: ReadonlyArray<Load>): ReadonlyMap<Topic, ReadonlyArray<number>> => {
+const keepPrevious = (
+  topics: ReadonlyArray<Topic>,
+  loads: ReadonlyArray<Load>
+): ReadonlyMap<Topic, ReadonlyArray<number>> => {
   const byId = new Map(topics.map((topic) => [topic.topicId, topic]))
   const taken = new Map(topics.map((topic) => [topic, new Set<number>()]))
   for (const load of loads) {
@@ -152,7 +155,7 @@ const balance = (topics: ReadonlyArray<Topic>, thresholds: ReadonlyArray<number>
       for (const topic of topics) {
         if (!moveOne(topic, threshold, moves)) continue
         moves++
-        topic.subscribers.movedHere(moves)
+        topic.subscribers.recordMove(moves)
       }
     }
   }
@@ -162,19 +165,23 @@ const balance = (topics: ReadonlyArray<Topic>, thresholds: ReadonlyArray<number>
  * Moves one partition from the topic's most loaded owner to its least loaded subscriber. Returns whether it moved one.
  */
 const moveOne = (topic: Topic, threshold: number, moves: number): boolean => {
-  let most: Load | undefined
+  let donor: Load | undefined
   for (const load of topic.owned.keys()) {
-    if (most === undefined || load.total > most.total || (load.total === most.total && load.position < most.position)) {
-      most = load
+    if (
+      donor === undefined ||
+      load.total > donor.total ||
+      (load.total === donor.total && load.position < donor.position)
+    ) {
+      donor = load
     }
   }
-  if (most === undefined || most.total <= threshold) return false
+  if (donor === undefined || donor.total <= threshold) return false
   const least = topic.subscribers.least(moves)
-  if (most.total < least.total + 2) return false
-  const partitions = topic.owned.get(most)!
+  if (donor.total < least.total + 2) return false
+  const partitions = topic.owned.get(donor)!
   const partition = partitions.pop()!
-  if (partitions.length === 0) topic.owned.delete(most)
-  most.total--
+  if (partitions.length === 0) topic.owned.delete(donor)
+  donor.total--
   assign(least, topic, partition)
   return true
 }

@@ -10,7 +10,7 @@ import { ErrorCode } from "../../model/ErrorCode.ts"
 import { type JoinCommand, joinError, syncError } from "../Commands.ts"
 import { MEMBERS_MAX, NEW_MEMBER_JOIN_TIMEOUT_MS, PENDING_MEMBERS_MAX, PROTOCOLS_MAX } from "../GroupConfig.ts"
 import type { ClassicGroup } from "./ClassicGroup.ts"
-import { type Member, makeMember, offersSame, ownProtocols } from "./Member.ts"
+import { copyProtocols, hasSameProtocols, type Member, makeMember } from "./Member.ts"
 import { validateMember } from "./Membership.ts"
 import {
   type ClassicContext,
@@ -45,7 +45,7 @@ export const join = (
   ticket: Ticket,
   command: JoinCommand
 ): void => {
-  if (!accepts(context, group, command.memberId)) {
+  if (!hasSpaceFor(context, group, command.memberId)) {
     if (group.members.has(command.memberId) || group.pendingJoins.has(command.memberId)) {
       removeMember(context, builder, group, command.memberId)
       maybeCompleteJoinPhase(context, builder, group)
@@ -69,7 +69,7 @@ export const join = (
  * Enforces `group.max.size`. During the join phase, members are admitted first come, first served, regardless of
  * previous membership.
  */
-const accepts = (context: ClassicContext, group: ClassicGroup, memberId: string): boolean => {
+const hasSpaceFor = (context: ClassicContext, group: ClassicGroup, memberId: string): boolean => {
   const membersMax = Math.min(context.config.membersMax, MEMBERS_MAX)
   switch (group.state) {
     case "Empty":
@@ -134,7 +134,7 @@ const addMember = (
     clientHost: command.clientHost,
     rebalanceTimeoutMs: command.rebalanceTimeoutMs,
     sessionTimeoutMs: command.sessionTimeoutMs,
-    protocols: ownProtocols(command.protocols)
+    protocols: copyProtocols(command.protocols)
   })
   member.isNew = true
   if (group.initialDelay !== undefined) group.initialDelay.newMemberAdded = true
@@ -153,7 +153,7 @@ const rejoin = (
   command: JoinCommand,
   member: Member
 ): void => {
-  const unchanged = offersSame(member, command.protocols)
+  const unchanged = hasSameProtocols(member, command.protocols)
   switch (group.state) {
     case "Empty":
       builder.respond(ticket, joinError(ErrorCode.UNKNOWN_MEMBER_ID, command.memberId))
@@ -176,12 +176,12 @@ const rejoin = (
     case "PreparingRebalance":
       break
   }
-  update(builder, group, ticket, command, member)
+  updateMember(builder, group, ticket, command, member)
   rebalanceOrComplete(context, builder, group)
 }
 
 /** Updates the member's protocols and timeouts, and makes its join wait for the rebalance. */
-const update = (
+const updateMember = (
   builder: GroupDecisionBuilder,
   group: ClassicGroup,
   ticket: Ticket,
@@ -191,7 +191,7 @@ const update = (
   // Fail any earlier join of this member that is still waiting. The client has abandoned it, or it would not have sent
   // another one.
   respondToJoin(builder, group, member, joinError(ErrorCode.REBALANCE_IN_PROGRESS, member.memberId))
-  group.setProtocols(member, ownProtocols(command.protocols))
+  group.setProtocols(member, copyProtocols(command.protocols))
   member.rebalanceTimeoutMs = command.rebalanceTimeoutMs
   member.sessionTimeoutMs = command.sessionTimeoutMs
   group.setJoinTicket(member, ticket)
@@ -218,7 +218,7 @@ const replaceMember = (
     clientHost: command.clientHost,
     rebalanceTimeoutMs: command.rebalanceTimeoutMs,
     sessionTimeoutMs: command.sessionTimeoutMs,
-    protocols: ownProtocols(command.protocols),
+    protocols: copyProtocols(command.protocols),
     isNew: false
   }
   group.replace(old.memberId, member)

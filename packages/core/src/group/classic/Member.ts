@@ -39,7 +39,7 @@ export const makeMember = (identity: MemberIdentity): Member => ({
   isNew: false
 })
 
-export const ownProtocols = (protocols: ReadonlyArray<JoinProtocol>): ReadonlyArray<JoinProtocol> => {
+export const copyProtocols = (protocols: ReadonlyArray<JoinProtocol>): ReadonlyArray<JoinProtocol> => {
   const names = new Set<string>()
   const own: Array<JoinProtocol> = []
   for (const { name, metadata } of protocols) {
@@ -57,7 +57,7 @@ export const sameBytes = (a: Uint8Array, b: Uint8Array): boolean => {
 }
 
 /** Whether the member offers exactly the same protocols as before, in the same order. */
-export const offersSame = (member: Member, protocols: ReadonlyArray<JoinProtocol>): boolean =>
+export const hasSameProtocols = (member: Member, protocols: ReadonlyArray<JoinProtocol>): boolean =>
   member.protocols.length === protocols.length &&
   member.protocols.every((own, i) => own.name === protocols[i]!.name && sameBytes(own.metadata, protocols[i]!.metadata))
 

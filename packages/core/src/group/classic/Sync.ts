@@ -36,16 +36,16 @@ export const sync = (
   }
   const member = group.members.get(command.memberId)!
   if (group.state === "Stable") {
-    synced(context, group, member)
+    markSynced(context, group, member)
     renewSession(context, builder, group, member.memberId, member.sessionTimeoutMs)
-    builder.respond(ticket, assigned(group, member))
+    builder.respond(ticket, syncResult(group, member))
     return
   }
   // Fail any earlier sync of this member that is still waiting. The client has abandoned it, or it would not have sent
   // another one.
   respondToSync(builder, member, syncError(ErrorCode.REBALANCE_IN_PROGRESS))
   member.syncTicket = ticket
-  synced(context, group, member)
+  markSynced(context, group, member)
   if (!group.isLeader(member.memberId) || group.writingGeneration === group.generation) return
   const assignments = new Map<string, Uint8Array>()
   for (const { memberId, assignment } of command.assignments) {
@@ -56,7 +56,7 @@ export const sync = (
 }
 
 /** Applies an assignment whose record was committed, unless the group has started another rebalance. */
-export const assignmentCommitted = (
+export const onAssignmentCommitted = (
   context: ClassicContext,
   builder: GroupDecisionBuilder,
   group: ClassicGroup,
@@ -71,13 +71,13 @@ export const assignmentCommitted = (
   }
   for (const member of group.members.values()) {
     if (member.syncTicket === NO_TICKET) continue
-    respondToSync(builder, member, assigned(group, member))
+    respondToSync(builder, member, syncResult(group, member))
     renewSession(context, builder, group, member.memberId, member.sessionTimeoutMs)
   }
 }
 
 /** Handles an assignment whose record was not committed: the members get the error and rejoin. */
-export const assignmentLost = (
+export const onAssignmentLost = (
   context: ClassicContext,
   builder: GroupDecisionBuilder,
   group: ClassicGroup,
@@ -103,12 +103,12 @@ const validate = (group: ClassicGroup, command: SyncCommand): ErrorCode => {
 const differs = (asked: string | null, ours: string | null): boolean =>
   asked !== null && ours !== null && asked !== ours
 
-const synced = (context: ClassicContext, group: ClassicGroup, member: Member): void => {
+const markSynced = (context: ClassicContext, group: ClassicGroup, member: Member): void => {
   group.pendingSyncs.delete(member.memberId)
   if (group.pendingSyncs.size === 0) cancelSyncPhase(context, group)
 }
 
-const assigned = (group: ClassicGroup, member: Member): SyncResult => ({
+const syncResult = (group: ClassicGroup, member: Member): SyncResult => ({
   _tag: "Sync",
   errorCode: ErrorCode.NONE,
   protocolType: group.protocolType,

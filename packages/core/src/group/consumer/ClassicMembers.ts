@@ -24,16 +24,16 @@ import {
 import { CONSUMER_PROTOCOL_TYPE } from "../ConsumerSubscription.ts"
 import type { ClassicGroup } from "../classic/ClassicGroup.ts"
 import { join as joinClassicGroup } from "../classic/Join.ts"
-import { ownProtocols } from "../classic/Member.ts"
+import { copyProtocols } from "../classic/Member.ts"
 import type { GroupDecisionBuilder } from "../classic/Rebalance.ts"
 import { MEMBERS_MAX } from "../GroupConfig.ts"
 import { assignmentFor, ownedOf, readSubscription } from "./ClassicProtocol.ts"
-import { type ConsumerContext, currentOf, renewSession, write } from "./ConsumerContext.ts"
+import { type ConsumerContext, currentAssignmentOf, renewSession, write } from "./ConsumerContext.ts"
 import { mayDowngrade, SUBSCRIBED_TOPICS_MAX } from "./ConsumerEnvironment.ts"
 import type { ConsumerGroup } from "./ConsumerGroup.ts"
 import { type MemberMetadata, MemberState } from "./ConsumerRecord.ts"
 import { remove } from "./Departure.ts"
-import { step } from "./MemberStep.ts"
+import { reconcileMember } from "./MemberStep.ts"
 import { rejectNonMember, sameMember, sameSubscription, sortedNames, takeOverInstance } from "./Membership.ts"
 import { becomeEmptyClassicGroup, downgrade, shouldDowngrade } from "./Migration.ts"
 import { partitionsOf } from "./PartitionSets.ts"
@@ -148,7 +148,7 @@ const join = (
     subscribedTopicRegex: "",
     rebalanceTimeoutMs: command.rebalanceTimeoutMs,
     serverAssignor: before?.serverAssignor ?? null,
-    classic: { sessionTimeoutMs: command.sessionTimeoutMs, supportedProtocols: ownProtocols(command.protocols) }
+    classic: { sessionTimeoutMs: command.sessionTimeoutMs, supportedProtocols: copyProtocols(command.protocols) }
   }
   if (before === undefined || !sameMember(before, member)) {
     write(context, builder, { _tag: "ConsumerGroupMemberMetadata", groupId, memberId, value: member })
@@ -156,7 +156,7 @@ const join = (
   const changed = before === undefined || !sameSubscription(before, member)
   refreshSubscriptions(context, builder, group, changed)
   refreshTarget(context, builder, group)
-  step(context, builder, group, memberId, ownedOf(subscription, context.environment.topics()), changed)
+  reconcileMember(context, builder, group, memberId, ownedOf(subscription, context.environment.topics()), changed)
   context.timers.stop("Rebalance", groupId, memberId)
   context.timers.stop("Join", groupId, memberId)
   context.timers.start("Sync", groupId, memberId, builder.now + command.rebalanceTimeoutMs)
@@ -164,7 +164,7 @@ const join = (
   return {
     _tag: "Join",
     errorCode: ErrorCode.NONE,
-    generationId: currentOf(group, memberId).memberEpoch,
+    generationId: currentAssignmentOf(group, memberId).memberEpoch,
     protocolType: CONSUMER_PROTOCOL_TYPE,
     protocolName: command.protocols[0]!.name,
     leader: "",
@@ -188,7 +188,7 @@ export const syncWithConsumerGroup = (
   const otherType = command.protocolType !== null && command.protocolType !== CONSUMER_PROTOCOL_TYPE
   const otherName = command.protocolName !== null && command.protocolName !== protocol?.name
   if (otherType || otherName) return syncError(ErrorCode.INCONSISTENT_GROUP_PROTOCOL)
-  const { memberEpoch, state, assigned } = currentOf(group, memberId)
+  const { memberEpoch, state, assigned } = currentAssignmentOf(group, memberId)
   // Ask a member behind the target epoch to rejoin, unless it has partitions to revoke. In that case it has already
   // joined, and is asked to rejoin after it has revoked them.
   if (group.targetEpoch > memberEpoch && state !== MemberState.UNREVOKED_PARTITIONS) {
@@ -221,7 +221,7 @@ export const heartbeatInConsumerGroup = (
   // update them.
   refreshSubscriptions(context, builder, group, false)
   refreshTarget(context, builder, group)
-  const { memberEpoch, state } = currentOf(group, memberId)
+  const { memberEpoch, state } = currentAssignmentOf(group, memberId)
   const mustJoin =
     memberEpoch < group.targetEpoch ||
     state === MemberState.UNREVOKED_PARTITIONS ||
@@ -239,7 +239,7 @@ export const leaveConsumerGroup = (
 ): LeaveResult => {
   const leaving = new Set<string>()
   const members = command.members.map((identity) => {
-    const { memberId, errorCode } = identify(group, identity)
+    const { memberId, errorCode } = resolveLeavingMember(group, identity)
     if (errorCode === ErrorCode.NONE) leaving.add(memberId)
     return { memberId, groupInstanceId: identity.groupInstanceId, errorCode }
   })
@@ -248,10 +248,13 @@ export const leaveConsumerGroup = (
 }
 
 /** Resolves a leaving member's id. An operator can remove a static member by its instance id alone. */
-const identify = (group: ConsumerGroup, { memberId, groupInstanceId }: LeavingMember) => {
-  const named = memberId === "" ? (holderOf(group, groupInstanceId) ?? "") : memberId
-  const rejection = rejectNonMember(group, named, groupInstanceId)
-  return { memberId: rejection === undefined ? named : memberId, errorCode: rejection?.errorCode ?? ErrorCode.NONE }
+const resolveLeavingMember = (group: ConsumerGroup, { memberId, groupInstanceId }: LeavingMember) => {
+  const resolvedId = memberId === "" ? (holderOf(group, groupInstanceId) ?? "") : memberId
+  const rejection = rejectNonMember(group, resolvedId, groupInstanceId)
+  return {
+    memberId: rejection === undefined ? resolvedId : memberId,
+    errorCode: rejection?.errorCode ?? ErrorCode.NONE
+  }
 }
 
 const validate = (
@@ -263,7 +266,9 @@ const validate = (
   const rejection = rejectNonMember(group, memberId, instanceId)
   if (rejection !== undefined) return rejection.errorCode
   if (group.members.get(memberId)!.classic === null) return ErrorCode.UNKNOWN_MEMBER_ID
-  return currentOf(group, memberId).memberEpoch === generationId ? ErrorCode.NONE : ErrorCode.ILLEGAL_GENERATION
+  return currentAssignmentOf(group, memberId).memberEpoch === generationId
+    ? ErrorCode.NONE
+    : ErrorCode.ILLEGAL_GENERATION
 }
 
 const expectJoin = (
@@ -279,7 +284,7 @@ const expectJoin = (
 
 /** Whether another member still owns any partition in this member's target. */
 const awaitsPartitions = (group: ConsumerGroup, memberId: string): boolean => {
-  const current = currentOf(group, memberId)
+  const current = currentAssignmentOf(group, memberId)
   for (const [topicId, partitions] of group.targetOf(memberId)) {
     const has = current.assigned.get(topicId)
     for (const partition of partitions) {

@@ -55,7 +55,7 @@ export const NO_ASSIGNMENT: CurrentAssignment = {
   pendingRevocation: NO_EPOCH_PARTITIONS
 }
 
-export const currentOf = (group: ConsumerGroup, memberId: string): CurrentAssignment =>
+export const currentAssignmentOf = (group: ConsumerGroup, memberId: string): CurrentAssignment =>
   group.currents.get(memberId) ?? NO_ASSIGNMENT
 
 /** Restarts the member's session timer. */

@@ -38,7 +38,7 @@ import {
   leaveConsumerGroup,
   syncWithConsumerGroup
 } from "./ClassicMembers.ts"
-import { type ConsumerContext, currentOf, renewSession } from "./ConsumerContext.ts"
+import { type ConsumerContext, currentAssignmentOf, renewSession } from "./ConsumerContext.ts"
 import type { ConsumerEnvironment } from "./ConsumerEnvironment.ts"
 import type { ConsumerGroup } from "./ConsumerGroup.ts"
 import { planConsumerExpiry } from "./ConsumerOffsets.ts"
@@ -174,7 +174,7 @@ export class ConsumerGroups {
     const event = this.#heap.popExpired(builder.now)
     if (event === undefined) return undefined
     const { groupId, memberId } = event
-    this.context.timers.expired(event)
+    this.context.timers.clearExpired(event)
     const group = this.table.get(groupId)?.group
     assert(
       group?.type === "consumer" && group.members.has(memberId),
@@ -197,7 +197,7 @@ export class ConsumerGroups {
     for (const [memberId, member] of group.members) {
       renewSession(this.context, builder, groupId, memberId, member)
       const mustRevoke =
-        currentOf(group, memberId).state === MemberState.UNREVOKED_PARTITIONS && member.classic === null
+        currentAssignmentOf(group, memberId).state === MemberState.UNREVOKED_PARTITIONS && member.classic === null
       if (mustRevoke) timers.start("Rebalance", groupId, memberId, builder.now + member.rebalanceTimeoutMs)
       else timers.stop("Rebalance", groupId, memberId)
     }

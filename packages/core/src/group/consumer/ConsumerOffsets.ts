@@ -9,11 +9,11 @@ import { ErrorCode } from "../../model/ErrorCode.ts"
 import type { CommitCommand, OffsetToCommit } from "../Commands.ts"
 import type { GroupRecord } from "../GroupRecord.ts"
 import type { OffsetTable } from "../offsets/OffsetTable.ts"
-import { currentOf } from "./ConsumerContext.ts"
+import { currentAssignmentOf } from "./ConsumerContext.ts"
 import type { TopicsView } from "./ConsumerEnvironment.ts"
 import type { ConsumerGroup } from "./ConsumerGroup.ts"
 
-const ALL_MAY = (): ErrorCode => ErrorCode.NONE
+const ALLOW_ALL = (): ErrorCode => ErrorCode.NONE
 
 /** Returns an error code for the whole commit, or a function that checks each offset. */
 export const validateConsumerCommit = (
@@ -22,16 +22,16 @@ export const validateConsumerCommit = (
   command: CommitCommand
 ): ErrorCode | ((offset: OffsetToCommit) => ErrorCode) => {
   const { generationId, memberId } = command
-  if (generationId < 0 && group.members.size === 0) return ALL_MAY
+  if (generationId < 0 && group.members.size === 0) return ALLOW_ALL
   const inTransaction = command.producer !== undefined
-  if (inTransaction && generationId === -1 && memberId === "" && command.groupInstanceId === null) return ALL_MAY
+  if (inTransaction && generationId === -1 && memberId === "" && command.groupInstanceId === null) return ALLOW_ALL
   const member = group.members.get(memberId)
   if (member === undefined) return ErrorCode.UNKNOWN_MEMBER_ID
   if (member.classic === null && command.beforeMemberEpochs && !inTransaction) return ErrorCode.UNSUPPORTED_VERSION
-  const current = currentOf(group, memberId)
-  const speaksEpochs = member.classic === null && !inTransaction
-  const stale = speaksEpochs ? ErrorCode.STALE_MEMBER_EPOCH : ErrorCode.ILLEGAL_GENERATION
-  if (generationId === current.memberEpoch) return ALL_MAY
+  const current = currentAssignmentOf(group, memberId)
+  const usesMemberEpochs = member.classic === null && !inTransaction
+  const stale = usesMemberEpochs ? ErrorCode.STALE_MEMBER_EPOCH : ErrorCode.ILLEGAL_GENERATION
+  if (generationId === current.memberEpoch) return ALLOW_ALL
   if (generationId > current.memberEpoch) return stale
   return ({ topic, topicId, partition }) => {
     const id = topics.topicById(topicId)?.topicId ?? topics.topic(topic)?.topicId ?? topicId
@@ -50,7 +50,9 @@ export const validateConsumerFetch = (
 ): ErrorCode => {
   if (memberId === null && memberEpoch < 0) return ErrorCode.NONE
   if (memberId === null || !group.members.has(memberId)) return ErrorCode.UNKNOWN_MEMBER_ID
-  return currentOf(group, memberId).memberEpoch === memberEpoch ? ErrorCode.NONE : ErrorCode.STALE_MEMBER_EPOCH
+  return currentAssignmentOf(group, memberId).memberEpoch === memberEpoch
+    ? ErrorCode.NONE
+    : ErrorCode.STALE_MEMBER_EPOCH
 }
 
 /**

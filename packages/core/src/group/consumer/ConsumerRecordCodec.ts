@@ -205,8 +205,8 @@ const decodeCurrent = (bytes: Uint8Array): CurrentAssignment => {
     memberEpoch: value.memberEpoch,
     previousMemberEpoch: value.previousMemberEpoch,
     state: value.state,
-    assigned: ownEpochs(value.assignedPartitions, value.memberEpoch),
-    pendingRevocation: ownEpochs(value.partitionsPendingRevocation, value.memberEpoch)
+    assigned: toEpochPartitions(value.assignedPartitions, value.memberEpoch),
+    pendingRevocation: toEpochPartitions(value.partitionsPendingRevocation, value.memberEpoch)
   }
 }
 
@@ -214,7 +214,7 @@ const decodeCurrent = (bytes: Uint8Array): CurrentAssignment => {
  * Reads partitions with their assignment epochs. Brokers before Kafka 4.3 wrote no assignment epochs, so the fallback
  * is the member epoch, the latest epoch at which a partition can have been assigned.
  */
-const ownEpochs = (
+const toEpochPartitions = (
   topics: ReadonlyArray<{
     readonly topicId: string
     readonly partitions: ReadonlyArray<number>

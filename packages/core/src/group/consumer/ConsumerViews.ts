@@ -2,7 +2,7 @@
  * The read-only view of a consumer group that ConsumerGroupDescribe returns.
  */
 import { ErrorCode } from "../../model/ErrorCode.ts"
-import { currentOf } from "./ConsumerContext.ts"
+import { currentAssignmentOf } from "./ConsumerContext.ts"
 import type { TopicsView } from "./ConsumerEnvironment.ts"
 import type { ConsumerGroup } from "./ConsumerGroup.ts"
 import { listOwned, listPartitions, type TopicPartitions } from "./PartitionSets.ts"
@@ -52,7 +52,7 @@ export const describeConsumer = (
   assignmentEpoch: group.targetEpoch,
   assignorName,
   members: Array.from(group.members, ([memberId, member]) => {
-    const { memberEpoch, assigned } = currentOf(group, memberId)
+    const { memberEpoch, assigned } = currentAssignmentOf(group, memberId)
     return {
       memberId,
       instanceId: member.instanceId,
@@ -62,8 +62,8 @@ export const describeConsumer = (
       clientHost: member.clientHost,
       subscribedTopicNames: member.subscribedTopicNames,
       subscribedTopicRegex: member.subscribedTopicRegex,
-      assignment: named(listOwned(assigned), topics),
-      targetAssignment: named(listPartitions(group.targetOf(memberId)), topics),
+      assignment: withTopicNames(listOwned(assigned), topics),
+      targetAssignment: withTopicNames(listPartitions(group.targetOf(memberId)), topics),
       memberType: member.classic === null ? 1 : 0
     }
   })
@@ -81,7 +81,10 @@ export const noConsumerGroup = (groupId: string, errorMessage: string): Consumer
 })
 
 /** Adds topic names, and omits the partitions of deleted topics. */
-const named = (owned: ReadonlyArray<TopicPartitions>, topics: TopicsView): ReadonlyArray<DescribedPartitions> => {
+const withTopicNames = (
+  owned: ReadonlyArray<TopicPartitions>,
+  topics: TopicsView
+): ReadonlyArray<DescribedPartitions> => {
   const described: Array<DescribedPartitions> = []
   for (const { topicId, partitions } of owned) {
     const topicName = topics.topicById(topicId)?.name

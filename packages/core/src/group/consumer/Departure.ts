@@ -8,7 +8,7 @@
 import { ErrorCode } from "../../model/ErrorCode.ts"
 import { type ConsumerHeartbeatCommand, type ConsumerHeartbeatResult, consumerHeartbeatError } from "../Commands.ts"
 import type { GroupDecisionBuilder } from "../classic/Rebalance.ts"
-import { type ConsumerContext, currentOf, write } from "./ConsumerContext.ts"
+import { type ConsumerContext, currentAssignmentOf, write } from "./ConsumerContext.ts"
 import type { ConsumerGroup } from "./ConsumerGroup.ts"
 import { NO_EPOCH_PARTITIONS } from "./ConsumerRecord.ts"
 import { STATIC_LEAVE_EPOCH } from "./HeartbeatValidation.ts"
@@ -58,7 +58,7 @@ const leaveTemporarily = (
 ): void => {
   const { groupId } = group
   context.timers.stop("Rebalance", groupId, memberId)
-  const current = currentOf(group, memberId)
+  const current = currentAssignmentOf(group, memberId)
   const value = {
     ...current,
     memberEpoch: STATIC_LEAVE_EPOCH,

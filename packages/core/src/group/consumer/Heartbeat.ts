@@ -12,12 +12,12 @@ import { ErrorCode } from "../../model/ErrorCode.ts"
 import { type ConsumerHeartbeatCommand, type ConsumerHeartbeatResult, consumerHeartbeatError } from "../Commands.ts"
 import type { GroupDecisionBuilder } from "../classic/Rebalance.ts"
 import { GROUPS_MAX, MEMBERS_MAX } from "../GroupConfig.ts"
-import { type ConsumerContext, consumerGroup, currentOf, renewSession, write } from "./ConsumerContext.ts"
+import { type ConsumerContext, consumerGroup, currentAssignmentOf, renewSession, write } from "./ConsumerContext.ts"
 import type { ConsumerGroup } from "./ConsumerGroup.ts"
 import { type MemberMetadata, MemberState } from "./ConsumerRecord.ts"
 import { leave } from "./Departure.ts"
 import { JOIN_EPOCH, LEAVE_EPOCH, rejectRegex, STATIC_LEAVE_EPOCH, validateHeartbeat } from "./HeartbeatValidation.ts"
-import { step } from "./MemberStep.ts"
+import { reconcileMember } from "./MemberStep.ts"
 import {
   isEmptySubscription,
   rejectNonMember,
@@ -26,7 +26,7 @@ import {
   sortedNames,
   takeOverInstance
 } from "./Membership.ts"
-import { becomeConsumerGroup, cannotUpgrade } from "./Migration.ts"
+import { becomeConsumerGroup, upgradeProblem } from "./Migration.ts"
 import { isSubset, listOwned, sameOwned } from "./PartitionSets.ts"
 import { refreshSubscriptions } from "./Subscriptions.ts"
 import { refreshTarget } from "./TargetAssignment.ts"
@@ -53,7 +53,8 @@ const heartbeat = (
   command: ConsumerHeartbeatCommand,
   memberId: string
 ): ConsumerHeartbeatResult => {
-  const rejected = reject(context, command, memberId) ?? rejectRegex(context.environment, command.subscribedTopicRegex)
+  const rejected =
+    checkHeartbeat(context, command, memberId) ?? rejectRegex(context.environment, command.subscribedTopicRegex)
   if (rejected !== undefined) return rejected
   const { groupId } = command
   if (command.memberEpoch === JOIN_EPOCH) {
@@ -63,17 +64,17 @@ const heartbeat = (
   const group = consumerGroup(context, groupId)
   const before = group.members.get(memberId)
   if (before !== undefined && before.classic !== null) stopClassicTimers(context, groupId, memberId)
-  const member = updated(before, command)
+  const member = updatedMetadata(before, command)
   if (before === undefined || !sameMember(before, member)) {
     write(context, builder, { _tag: "ConsumerGroupMemberMetadata", groupId, memberId, value: member })
   }
   const changed = before === undefined ? !isEmptySubscription(member) : !sameSubscription(before, member)
-  const assignedBefore = currentOf(group, memberId).assigned
+  const assignedBefore = currentAssignmentOf(group, memberId).assigned
   refreshSubscriptions(context, builder, group, changed, command.asker)
   refreshTarget(context, builder, group)
-  step(context, builder, group, memberId, command.topicPartitions, changed)
+  reconcileMember(context, builder, group, memberId, command.topicPartitions, changed)
   renewSession(context, builder, groupId, memberId, member)
-  const { memberEpoch, assigned } = currentOf(group, memberId)
+  const { memberEpoch, assigned } = currentAssignmentOf(group, memberId)
   return {
     _tag: "ConsumerHeartbeat",
     errorCode: ErrorCode.NONE,
@@ -101,7 +102,7 @@ const isFullRequest = ({ memberEpoch, ...command }: ConsumerHeartbeatCommand): b
     command.topicPartitions !== null)
 
 /** Returns the error for a heartbeat that must be rejected. If there is none, the heartbeat will be applied. */
-const reject = (
+const checkHeartbeat = (
   context: ConsumerContext,
   command: ConsumerHeartbeatCommand,
   memberId: string
@@ -123,7 +124,7 @@ const reject = (
     if (!joins) {
       return consumerHeartbeatError(ErrorCode.GROUP_ID_NOT_FOUND, `Group ${groupId} is not a consumer group.`)
     }
-    const reason = group.state === "Empty" ? undefined : cannotUpgrade(context.environment, group)
+    const reason = group.state === "Empty" ? undefined : upgradeProblem(context.environment, group)
     return reason === undefined ? undefined : consumerHeartbeatError(ErrorCode.GROUP_ID_NOT_FOUND, reason)
   }
   const membersMax = Math.min(context.environment.membersMax, MEMBERS_MAX)
@@ -145,7 +146,7 @@ const rejectJoin = (
   // Accept a join with the member id that already holds the instance id: it is the same process, retrying after a lost
   // response. Kafka would make it wait until its own session expires.
   if (holder === undefined || holder === memberId || group.members.get(holder)!.classic !== null) return undefined
-  if (currentOf(group, holder).memberEpoch === STATIC_LEAVE_EPOCH) return undefined
+  if (currentAssignmentOf(group, holder).memberEpoch === STATIC_LEAVE_EPOCH) return undefined
   return consumerHeartbeatError(
     ErrorCode.UNRELEASED_INSTANCE_ID,
     `Static member ${memberId} with instance id ${instanceId} cannot join the group because the instance id is owned by ${holder} member.`
@@ -159,10 +160,10 @@ const rejectHeartbeat = (
 ): ConsumerHeartbeatResult | undefined => {
   const rejection = rejectNonMember(group, memberId, command.instanceId)
   if (rejection !== undefined) return rejection
-  const { memberEpoch, previousMemberEpoch, assigned, state } = currentOf(group, memberId)
+  const { memberEpoch, previousMemberEpoch, assigned, state } = currentAssignmentOf(group, memberId)
   const received = command.memberEpoch
   const owned = command.topicPartitions
-  if (received === memberEpoch) return isKnown(state) || owned?.length === 0 ? undefined : unknownState()
+  if (received === memberEpoch) return isKnownState(state) || owned?.length === 0 ? undefined : unknownState()
   // Accept the previous epoch, because the response with the newer epoch may have been lost.
   if (received < memberEpoch && received === previousMemberEpoch && owned !== null && isSubset(owned, assigned)) {
     return undefined
@@ -174,7 +175,7 @@ const rejectHeartbeat = (
   )
 }
 
-const isKnown = (state: number): boolean =>
+const isKnownState = (state: number): boolean =>
   state === MemberState.STABLE ||
   state === MemberState.UNREVOKED_PARTITIONS ||
   state === MemberState.UNRELEASED_PARTITIONS
@@ -185,7 +186,7 @@ const unknownState = (): ConsumerHeartbeatResult =>
     "The consumer group member is in a unknown state. The member must abandon all its partitions and rejoin."
   )
 
-const updated = (before: MemberMetadata | undefined, command: ConsumerHeartbeatCommand): MemberMetadata => ({
+const updatedMetadata = (before: MemberMetadata | undefined, command: ConsumerHeartbeatCommand): MemberMetadata => ({
   instanceId: command.instanceId ?? before?.instanceId ?? null,
   rackId: command.rackId ?? before?.rackId ?? null,
   clientId: command.clientId,

@@ -23,7 +23,7 @@ export const validateHeartbeat = (
   environment: ConsumerEnvironment,
   command: ConsumerHeartbeatCommand
 ): ConsumerHeartbeatResult | undefined => {
-  const problem = problemOf(command) ?? excessOf(command)
+  const problem = findInvalidField(command) ?? findExceededLimit(command)
   if (problem !== undefined) return consumerHeartbeatError(ErrorCode.INVALID_REQUEST, problem)
   const { serverAssignor } = command
   if (serverAssignor !== null && !environment.assignors.some((name) => name === serverAssignor)) {
@@ -38,7 +38,7 @@ export const validateHeartbeat = (
 
 const isBlank = (text: string | null): boolean => text !== null && text.trim() === ""
 
-const problemOf = (command: ConsumerHeartbeatCommand): string | undefined => {
+const findInvalidField = (command: ConsumerHeartbeatCommand): string | undefined => {
   const { memberEpoch } = command
   const leaving = memberEpoch === LEAVE_EPOCH || memberEpoch === STATIC_LEAVE_EPOCH
   if (isBlank(command.memberId) && (command.requireMemberId || memberEpoch > JOIN_EPOCH || leaving)) {
@@ -61,7 +61,7 @@ const problemOf = (command: ConsumerHeartbeatCommand): string | undefined => {
   return undefined
 }
 
-const excessOf = (command: ConsumerHeartbeatCommand): string | undefined => {
+const findExceededLimit = (command: ConsumerHeartbeatCommand): string | undefined => {
   const identities = [command.memberId, command.instanceId, command.rackId]
   if (identities.some((text) => text !== null && text.length > IDENTITY_LENGTH_MAX)) {
     return `MemberId, InstanceId and RackId can have up to ${IDENTITY_LENGTH_MAX} characters.`

@@ -3,14 +3,14 @@
  */
 import { assert } from "../../base/Assert.ts"
 import type { GroupDecisionBuilder } from "../classic/Rebalance.ts"
-import { type ConsumerContext, currentOf, write } from "./ConsumerContext.ts"
+import { type ConsumerContext, currentAssignmentOf, write } from "./ConsumerContext.ts"
 import type { ConsumerGroup } from "./ConsumerGroup.ts"
 import { type CurrentAssignment, MemberState } from "./ConsumerRecord.ts"
 import { sameEpochs, type TopicPartitions } from "./PartitionSets.ts"
 import { reconcile } from "./Reconcile.ts"
 
 /** Moves the member one step toward its target assignment. */
-export const step = (
+export const reconcileMember = (
   context: ConsumerContext,
   builder: GroupDecisionBuilder,
   group: ConsumerGroup,
@@ -20,7 +20,7 @@ export const step = (
 ): void => {
   if (!subscriptionChanged && group.isReconciled(memberId)) return
   const { groupId } = group
-  const current = currentOf(group, memberId)
+  const current = currentAssignmentOf(group, memberId)
   const member = group.members.get(memberId)!
   const topics = context.environment.topics()
   const subscribed = new Set<string>()

@@ -57,7 +57,7 @@ export class MemberTimers {
   }
 
   /** Clears a timer whose event the heap has returned as expired. */
-  expired({ kind, groupId, memberId }: MemberTimerEvent): void {
+  clearExpired({ kind, groupId, memberId }: MemberTimerEvent): void {
     this.stop(kind, groupId, memberId)
   }
 

@@ -6,7 +6,7 @@ import { compare } from "../assignor/Assignor.ts"
 import { type ConsumerHeartbeatResult, consumerHeartbeatError } from "../Commands.ts"
 import { sameBytes } from "../classic/Member.ts"
 import type { GroupDecisionBuilder } from "../classic/Rebalance.ts"
-import { type ConsumerContext, currentOf, write } from "./ConsumerContext.ts"
+import { type ConsumerContext, currentAssignmentOf, write } from "./ConsumerContext.ts"
 import type { ConsumerGroup } from "./ConsumerGroup.ts"
 import type { ClassicMemberMetadata, MemberMetadata } from "./ConsumerRecord.ts"
 
@@ -45,10 +45,10 @@ export const takeOverInstance = (
   const old = instanceId === null ? undefined : group.staticMembers.get(instanceId)
   if (old === undefined) return
   const { groupId } = group
-  if (old === memberId && currentOf(group, old).memberEpoch >= 0) return
+  if (old === memberId && currentAssignmentOf(group, old).memberEpoch >= 0) return
   const member = group.members.get(old)!
   const target = group.targetOf(old)
-  const current = currentOf(group, old)
+  const current = currentAssignmentOf(group, old)
   removeMember(context, builder, group, old)
   write(context, builder, { _tag: "ConsumerGroupMemberMetadata", groupId, memberId, value: member })
   write(context, builder, { _tag: "ConsumerGroupTargetAssignmentMember", groupId, memberId, value: target })

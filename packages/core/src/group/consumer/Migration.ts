@@ -39,7 +39,7 @@ import { removeMember, sortedNames } from "./Membership.ts"
 import { withAssignmentEpoch } from "./PartitionSets.ts"
 
 /** Returns why a non-empty classic group cannot be upgraded, or undefined if it can. */
-export const cannotUpgrade = (environment: ConsumerEnvironment, group: ClassicGroup): string | undefined => {
+export const upgradeProblem = (environment: ConsumerEnvironment, group: ClassicGroup): string | undefined => {
   const cannot = `Cannot upgrade classic group ${group.groupId} to consumer group because`
   if (!mayUpgrade(environment.migrationPolicy)) return `${cannot} online upgrade is disabled.`
   if (group.protocolType !== CONSUMER_PROTOCOL_TYPE) {

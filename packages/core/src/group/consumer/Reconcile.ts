@@ -41,15 +41,15 @@ export const reconcile = (input: ReconcileInput): CurrentAssignment | undefined 
   const { current } = input
   switch (current.state) {
     case MemberState.STABLE:
-      if (current.memberEpoch !== input.targetEpoch) return next(input)
+      if (current.memberEpoch !== input.targetEpoch) return nextAssignment(input)
       return input.subscriptionChanged ? revokeUnsubscribed(input) : current
     case MemberState.UNREVOKED_PARTITIONS:
-      if (!ownsAny(input, current.pendingRevocation)) return next(input)
+      if (!ownsAny(input, current.pendingRevocation)) return nextAssignment(input)
       return input.subscriptionChanged ? revokeUnsubscribed(input) : current
     case MemberState.UNRELEASED_PARTITIONS:
-      return next(input)
+      return nextAssignment(input)
     default:
-      return input.owned !== null && input.owned.length === 0 ? next(input) : undefined
+      return input.owned !== null && input.owned.length === 0 ? nextAssignment(input) : undefined
   }
 }
 
@@ -57,7 +57,7 @@ export const reconcile = (input: ReconcileInput): CurrentAssignment | undefined 
 const ownsAny = (input: ReconcileInput, partitions: EpochPartitions): boolean =>
   partitions.size > 0 && (input.owned === null || overlaps(input.owned, partitions))
 
-const enter = (
+const enterEpoch = (
   current: CurrentAssignment,
   epoch: number
 ): Pick<CurrentAssignment, "memberEpoch" | "previousMemberEpoch"> =>
@@ -65,7 +65,7 @@ const enter = (
     ? { memberEpoch: epoch, previousMemberEpoch: current.previousMemberEpoch }
     : { memberEpoch: epoch, previousMemberEpoch: current.memberEpoch }
 
-const next = (input: ReconcileInput): CurrentAssignment => {
+const nextAssignment = (input: ReconcileInput): CurrentAssignment => {
   const { current, target, targetEpoch } = input
   const assigned = new Map<string, Map<number, number>>()
   const revoked = new Map<string, Map<number, number>>()
@@ -87,7 +87,7 @@ const next = (input: ReconcileInput): CurrentAssignment => {
     }
   }
   return {
-    ...enter(current, targetEpoch),
+    ...enterEpoch(current, targetEpoch),
     state: unreleased ? MemberState.UNRELEASED_PARTITIONS : MemberState.STABLE,
     assigned,
     pendingRevocation: NO_EPOCH_PARTITIONS

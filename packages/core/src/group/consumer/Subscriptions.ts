@@ -38,13 +38,13 @@ export const refreshSubscriptions = (
   if (!changed && !topicsChanged && !isDue && group.epoch > 0) return
   const topics = context.environment.topics()
   deleteUnusedRegexes(context, builder, group)
-  const found = requester !== undefined && resolveRegexes(context, builder, group, topics, requester, isDue)
+  const regexesChanged = requester !== undefined && resolveRegexes(context, builder, group, topics, requester, isDue)
   const metadataHash = hashOf(group, topics)
   // After a load or a rollback, check that the target still fits the members, and bump the epoch if not. Records that
   // span several batches can be partially committed, leaving a membership change without its epoch bump.
-  const isTorn =
+  const isPartiallyCommitted =
     group.topicsSeen < 0 && group.epoch > 0 && group.epoch === group.targetEpoch && !targetFits(group, topics)
-  if (changed || found || isTorn || metadataHash !== group.metadataHash)
+  if (changed || regexesChanged || isPartiallyCommitted || metadataHash !== group.metadataHash)
     bumpEpoch(context, builder, group, metadataHash)
   else if (group.epoch === 0) writeEpoch(context, builder, group, FIRST_EPOCH, metadataHash)
   group.topicsSeen = context.topicChanges
@@ -115,7 +115,7 @@ const resolveRegexes = (
   requester: Requester,
   isDue: boolean
 ): boolean => {
-  let found = false
+  let regexesChanged = false
   if (isDue) {
     group.regexesDueAt =
       group.subscribedRegexes.size === 0 ? Number.POSITIVE_INFINITY : builder.now + REGEX_PERMISSIONS_INTERVAL_MS
@@ -132,7 +132,7 @@ const resolveRegexes = (
     }
     const matching = matchingTopics(context, topics, regex, requester)
     if (before !== undefined && sameNames(before.topics, matching)) continue
-    found = true
+    regexesChanged = true
     write(context, builder, {
       _tag: "ConsumerGroupRegularExpression",
       groupId: group.groupId,
@@ -140,7 +140,7 @@ const resolveRegexes = (
       value: { topics: matching, version: topics.version, timestamp: builder.now }
     })
   }
-  return found
+  return regexesChanged
 }
 
 /** Returns the matching topics that the client can describe. As in Kafka, this includes internal topics. */

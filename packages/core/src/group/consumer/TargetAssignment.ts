@@ -47,7 +47,7 @@ const computeTarget = (context: ConsumerContext, group: ConsumerGroup) => {
     const key = JSON.stringify([member.subscribedTopicRegex ?? "", member.subscribedTopicNames])
     let topicIds = resolved.get(key)
     if (topicIds === undefined) {
-      topicIds = existing(topics, group.topicsOf(member), subscribed)
+      topicIds = existingTopicIds(topics, group.topicsOf(member), subscribed)
       resolved.set(key, topicIds)
     }
     members.push({ memberId, instanceId: member.instanceId, topicIds, last: group.targetOf(memberId) })
@@ -55,7 +55,7 @@ const computeTarget = (context: ConsumerContext, group: ConsumerGroup) => {
   return ASSIGNORS[preferredAssignor(context.environment, group)]({ members, topics: subscribed })
 }
 
-const existing = (
+const existingTopicIds = (
   topics: TopicsView,
   names: Iterable<string>,
   subscribed: Map<string, AssignorTopic>

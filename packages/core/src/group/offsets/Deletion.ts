@@ -26,7 +26,7 @@ export const planGroupDeletion = (
   if (group === undefined || offsets === undefined) return { records: [], errorCode: ErrorCode.GROUP_ID_NOT_FOUND }
   if (group.state !== "Empty") return { records: [], errorCode: ErrorCode.NON_EMPTY_GROUP }
   const records: Array<GroupRecord> = []
-  for (const [topic, partition] of offsets.held()) {
+  for (const [topic, partition] of offsets.partitionsWithOffsets()) {
     records.push({ _tag: "Offset", groupId, topic, partition, value: null })
   }
   if (group.type === "classic") records.push({ _tag: "GroupMetadata", groupId, value: null })

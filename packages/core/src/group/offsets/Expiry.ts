@@ -23,22 +23,22 @@ export const planExpiry = (
 ): ExpiryPlan => {
   const records: Array<GroupRecord> = []
   const { groupId } = group
-  const agesFrom = ageRule(group, subscribed)
+  const agesFrom = retentionStartOf(group, subscribed)
   let kept = 0
   for (const [topic, partition, value] of offsets.entries()) {
     const from = agesFrom(topic, value)
     if (from === undefined || offsets.isUnstable(topic, partition) || !isExpired(value, from, now, retentionMs)) kept++
     else records.push({ _tag: "Offset", groupId, topic, partition, value: null })
   }
-  const forgotten = kept === 0 && !offsets.hasUnstable && group.state === "Empty" && group.pendingJoins.size === 0
-  if (forgotten) records.push({ _tag: "GroupMetadata", groupId, value: null })
+  const deletesGroup = kept === 0 && !offsets.hasUnstable && group.state === "Empty" && group.pendingJoins.size === 0
+  if (deletesGroup) records.push({ _tag: "GroupMetadata", groupId, value: null })
   return { records }
 }
 
 /**
  * Returns a function that gives the start time of an offset's retention, or undefined if the offset does not expire.
  */
-const ageRule = (
+const retentionStartOf = (
   group: ClassicGroup,
   subscribed: ReadonlySet<string> | undefined
 ): ((topic: string, value: CommittedOffset) => number | undefined) => {

@@ -131,7 +131,7 @@ export class OffsetTable {
   }
 
   /** Yields the partitions that have a committed or pending offset. A deletion must cover all of them. */
-  *held(): IterableIterator<readonly [topic: string, partition: number]> {
+  *partitionsWithOffsets(): IterableIterator<readonly [topic: string, partition: number]> {
     for (const [topic, partition] of this.entries()) yield [topic, partition]
     for (const { topic, partition } of this.#unstable.values()) {
       if (this.get(topic, partition) === undefined) yield [topic, partition]
@@ -139,7 +139,7 @@ export class OffsetTable {
   }
 
   /** Returns the partitions of one topic that have a committed or pending offset. */
-  heldOf(topic: string): ReadonlyArray<number> {
+  partitionsWithOffsetsOf(topic: string): ReadonlyArray<number> {
     const partitions = new Set(this.partitionsOf(topic))
     for (const one of this.#unstable.values()) if (one.topic === topic) partitions.add(one.partition)
     return [...partitions]

@@ -7,14 +7,18 @@ import type { GroupEntry } from "../GroupTable.ts"
 export class OffsetTransactions {
   readonly #groups = new Map<number, Set<string>>()
 
-  wrote(producerId: number, groupId: string): void {
+  addGroup(producerId: number, groupId: string): void {
     const groups = this.#groups.get(producerId)
     if (groups === undefined) this.#groups.set(producerId, new Set([groupId]))
     else groups.add(groupId)
   }
 
   /** Applies or discards the transaction's offsets. Returns the groups that had any. */
-  ended(producerId: number, committed: boolean, entries: ReadonlyMap<string, GroupEntry>): ReadonlySet<string> {
+  endTransaction(
+    producerId: number,
+    committed: boolean,
+    entries: ReadonlyMap<string, GroupEntry>
+  ): ReadonlySet<string> {
     const groups = this.#groups.get(producerId)
     if (groups === undefined) return NO_GROUPS
     this.#groups.delete(producerId)

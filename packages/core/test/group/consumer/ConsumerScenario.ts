@@ -20,7 +20,7 @@ import {
   describeConsumerGroup,
   describeGroup,
   listGroups,
-  noClassicGroup,
+  notClassicGroupMessage,
   validateOffsetFetch
 } from "../../../src/group/GroupViews.ts"
 import { ErrorCode, errorName } from "../../../src/model/ErrorCode.ts"
@@ -335,7 +335,7 @@ export class ConsumerScenario {
       }
     } else if (verb === "describe-classic") {
       const described = describeGroup(machine, group)
-      if (described === undefined) trace.push(noClassicGroup(machine, group))
+      if (described === undefined) trace.push(notClassicGroupMessage(machine, group))
       else {
         const members = described.members.map((m) => `${m.memberId}:${shownAssignment(m.memberAssignment)}`)
         trace.push(`${described.groupState} ${described.protocolType} ${described.protocolData} [${members.join(" ")}]`)

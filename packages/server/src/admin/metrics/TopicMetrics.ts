@@ -39,12 +39,12 @@ const add = (sums: TopicSums, partition: Partition): void => {
 }
 
 /** Updates the set of exported topics: drops deleted topics, and fills free slots with the busiest ones. */
-const nameTopics = (named: Set<string>, topics: ReadonlyMap<string, TopicSums>): void => {
-  for (const topic of named) if (!topics.has(topic)) named.delete(topic)
-  if (named.size === TOPICS_MAX || named.size === topics.size) return
+const updateExportedTopics = (exported: Set<string>, topics: ReadonlyMap<string, TopicSums>): void => {
+  for (const topic of exported) if (!topics.has(topic)) exported.delete(topic)
+  if (exported.size === TOPICS_MAX || exported.size === topics.size) return
   const traffic = ({ inBytes, outBytes }: TopicSums) => inBytes + outBytes
-  const others = [...topics].filter(([topic]) => !named.has(topic)).sort((a, b) => traffic(b[1]) - traffic(a[1]))
-  for (const [topic] of others.slice(0, TOPICS_MAX - named.size)) named.add(topic)
+  const others = [...topics].filter(([topic]) => !exported.has(topic)).sort((a, b) => traffic(b[1]) - traffic(a[1]))
+  for (const [topic] of others.slice(0, TOPICS_MAX - exported.size)) exported.add(topic)
 }
 
 export const topicMetrics = Effect.fnUntraced(function* (
@@ -70,7 +70,7 @@ export const topicMetrics = Effect.fnUntraced(function* (
     }
     if (counts.here % PARTITIONS_PER_TICK === 0) yield* Effect.yieldNow
   }
-  nameTopics(measures.namedTopics, topics)
+  updateExportedTopics(measures.namedTopics, topics)
   partitionMetrics(page, counts, image, measures)
   page.counter(
     "chronik_in_bytes_total",

@@ -20,7 +20,7 @@ const unitOf = (name: string): string => {
   return /_bytes(_total)?$/.test(name) ? "By" : ""
 }
 
-interface Moments {
+interface Timestamps {
   readonly startTimeUnixNano: string
   readonly timeUnixNano: string
 }
@@ -28,10 +28,10 @@ interface Moments {
 const attributesOf = ({ labels }: Sample) => OtlpResource.entriesToAttributes(Object.entries(labels))
 
 /** Converts cumulative Prometheus buckets to per-bucket counts. The last bucket has no bound. */
-const histogramPoint = (sample: Sample, moments: Moments) => {
+const histogramPoint = (sample: Sample, timestamps: Timestamps) => {
   const buckets = sample.buckets ?? []
   return {
-    ...moments,
+    ...timestamps,
     attributes: attributesOf(sample),
     count: sample.value,
     sum: sample.sum ?? 0,
@@ -40,13 +40,17 @@ const histogramPoint = (sample: Sample, moments: Moments) => {
   }
 }
 
-export function otlpMetricOf({ name, kind, help, samples }: Family, moments: Moments): OtlpMetric {
+export function otlpMetricOf({ name, kind, help, samples }: Family, timestamps: Timestamps): OtlpMetric {
   const common = { name, description: help, unit: unitOf(name) }
   if (kind === "histogram") {
-    const dataPoints = samples.map((sample) => histogramPoint(sample, moments))
+    const dataPoints = samples.map((sample) => histogramPoint(sample, timestamps))
     return { ...common, histogram: { aggregationTemporality: CUMULATIVE, dataPoints } }
   }
-  const dataPoints = samples.map((sample) => ({ ...moments, attributes: attributesOf(sample), asDouble: sample.value }))
+  const dataPoints = samples.map((sample) => ({
+    ...timestamps,
+    attributes: attributesOf(sample),
+    asDouble: sample.value
+  }))
   if (kind === "gauge") return { ...common, gauge: { dataPoints } }
   return { ...common, sum: { aggregationTemporality: CUMULATIVE, isMonotonic: true, dataPoints } }
 }

@@ -25,7 +25,7 @@ const decodeJson = Schema.decodeUnknownOption(
   )
 )
 
-function ofJson(body: Uint8Array): Rejection {
+function parseJson(body: Uint8Array): Rejection {
   const partial = Option.getOrUndefined(decodeJson(new TextDecoder().decode(body)))?.partialSuccess
   return {
     count: Number(partial?.rejectedSpans ?? partial?.rejectedDataPoints ?? 0),
@@ -59,7 +59,7 @@ function fieldsOf(bytes: Uint8Array): ReadonlyMap<number, number | Uint8Array> {
   return fields
 }
 
-function ofProtobuf(body: Uint8Array): Rejection {
+function parseProtobuf(body: Uint8Array): Rejection {
   const partial = fieldsOf(body).get(1)
   const fields = fieldsOf(partial instanceof Uint8Array ? partial : new Uint8Array(0))
   const [count, message] = [fields.get(1), fields.get(2)]
@@ -71,6 +71,6 @@ function ofProtobuf(body: Uint8Array): Rejection {
 
 /** Returns undefined if the collector accepted everything without a message. */
 export function rejectionOf(body: Uint8Array, contentType: string): Rejection | undefined {
-  const { count, message } = contentType.includes("protobuf") ? ofProtobuf(body) : ofJson(body)
+  const { count, message } = contentType.includes("protobuf") ? parseProtobuf(body) : parseJson(body)
   return count > 0 || message !== "" ? { count, message: message.slice(0, MESSAGE_LENGTH_MAX) } : undefined
 }

@@ -20,7 +20,7 @@ export interface Stage {
   readonly isIntentional?: boolean
 }
 
-const produced = (row: Float64Array, partition: string, replicated: boolean): ReadonlyArray<Stage> => [
+const produceStages = (row: Float64Array, partition: string, replicated: boolean): ReadonlyArray<Stage> => [
   {
     name: "append",
     by: partition,
@@ -44,7 +44,7 @@ const produced = (row: Float64Array, partition: string, replicated: boolean): Re
     : { name: "commit", by: "batch proposer", text: "Commit", untilMicros: row[At.fourth]! }
 ]
 
-const fetched = (row: Float64Array, partition: string): ReadonlyArray<Stage> => [
+const fetchStages = (row: Float64Array, partition: string): ReadonlyArray<Stage> => [
   { name: "look", by: partition, text: "Record lookup", untilMicros: row[At.first]! },
   {
     name: "wait",
@@ -69,7 +69,7 @@ const DEPENDENCY_STAGES: Readonly<Record<number, Omit<Stage, "untilMicros">>> = 
   }
 }
 
-const handled = (row: Float64Array): ReadonlyArray<Stage> => {
+const handlerStages = (row: Float64Array): ReadonlyArray<Stage> => {
   const dependency = DEPENDENCY_STAGES[row[At.fourth]!]
   return [
     { name: "begin", by: "connection", text: "Request queue", untilMicros: row[At.first]! },
@@ -83,7 +83,7 @@ const handled = (row: Float64Array): ReadonlyArray<Stage> => {
 }
 
 /** Returns the stage in which new partitions start, between applying the metadata change and responding. */
-const started = (row: Float64Array): ReadonlyArray<Stage> => {
+const startupStages = (row: Float64Array): ReadonlyArray<Stage> => {
   const key = row[At.apiKey]!
   if ((key !== CreateTopicsApi.key && key !== CreatePartitionsApi.key) || row[At.third] === 0) return []
   const text = "Partition startup"
@@ -103,13 +103,13 @@ export const stagesOf = (
   const key = row[At.apiKey]!
   const own =
     key === ProduceApi.key
-      ? produced(row, partition, replicated)
+      ? produceStages(row, partition, replicated)
       : key === FetchApi.key
-        ? fetched(row, partition)
-        : handled(row)
+        ? fetchStages(row, partition)
+        : handlerStages(row)
   return [
     ...own,
-    ...started(row),
+    ...startupStages(row),
     { name: "answer", by: "handler", text: "Response encoding", untilMicros: row[At.responded]! },
     { name: "send", by: client, text: "Waiting for the client to read the response", untilMicros: row[At.sent]! }
   ]

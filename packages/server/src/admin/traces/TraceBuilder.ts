@@ -107,7 +107,7 @@ const longest = (spans: ReadonlyArray<TraceSpan>): TraceSpan | undefined =>
   spans.reduce<TraceSpan | undefined>((a, b) => (a === undefined || lengthOf(b) > lengthOf(a) ? b : a), undefined)
 
 /** A stall is reported as the cause of a slow stage if it covers more than this fraction of the stage. */
-const EXPLAINS = 0.5
+const CAUSE_SHARE_MIN = 0.5
 
 /**
  * Returns the main cause of a request's latency: the longest stage, or a stall that covers most of that stage. If the
@@ -116,7 +116,7 @@ const EXPLAINS = 0.5
 const causeOf = (spans: ReadonlyArray<TraceSpan>, node: number): string => {
   const stage = longest(spans.filter(({ kind, name }) => kind === "stage" && name !== "wait"))
   if (stage === undefined) return "No measurable latency"
-  const explains = (whole: TraceSpan) => (span: TraceSpan) => overlap(span, whole) > EXPLAINS * lengthOf(whole)
+  const explains = (whole: TraceSpan) => (span: TraceSpan) => overlap(span, whole) > CAUSE_SHARE_MIN * lengthOf(whole)
   const here = spans.filter((span) => span.kind === "pause" && span.node === node)
   // Disk stalls are skipped, because the `sync` stage already means waiting for the disk.
   const pause = longest(here.filter(({ name }) => name !== "disk").filter(explains(stage)))

@@ -15,7 +15,7 @@ import type { Pauses } from "../../observe/Pauses.ts"
 import { FlightRecorder, type Recorded, type Recorder } from "../../observe/Recorder.ts"
 import { At } from "../../observe/Rows.ts"
 import { Partitions } from "../../replication/Partitions.ts"
-import { following } from "../Following.ts"
+import { followLog } from "../Following.ts"
 import { type CallNode, makeCallNode } from "./OtherNodes.ts"
 import { type ReplicaPart, type TraceSources, traceOf } from "./TraceBuilder.ts"
 
@@ -230,7 +230,7 @@ export const traceHandlers = Effect.gen(function* () {
     FollowTraces: ({ slowerThanMs = 0, api, topic }: FollowRequest) =>
       Stream.unwrap(
         Effect.map(keyOf(api), (key) =>
-          following(followed, recorder.count).pipe(
+          followLog(followed, recorder.count).pipe(
             Stream.filter((one) => key === undefined || one.row[At.apiKey] === key),
             Stream.filter((one) => latencyMicros(one.row) >= slowerThanMs * 1_000),
             Stream.filter(isOf(topic)),

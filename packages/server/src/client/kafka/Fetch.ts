@@ -95,7 +95,7 @@ export function visitBatches(
   visit: (bytes: Uint8Array, pos: number) => ClientError | undefined
 ): number | ClientError {
   const bytes = records ?? EMPTY_BYTES
-  const aborted = new Aborted(abortedTransactions ?? [])
+  const aborted = new AbortedTransactions(abortedTransactions ?? [])
   let next = offset
   let pos = 0
   while (bytes.length - pos >= RecordBatch.HEADER_BYTES) {
@@ -108,7 +108,7 @@ export function visitBatches(
     }
     const end = RecordBatch.endOffset(bytes, pos)
     if (end > next) {
-      if (!aborted.hides(bytes, pos)) {
+      if (!aborted.shouldSkip(bytes, pos)) {
         const problem = visit(bytes, pos)
         if (problem !== undefined) return problem
       }
@@ -123,18 +123,18 @@ export function visitBatches(
  * Tracks which producers have an aborted transaction at the current position, while iterating over the batches of a
  * response.
  */
-class Aborted {
+class AbortedTransactions {
   readonly #producers = new Set<number>()
-  readonly #coming: Array<{ readonly producerId: number; readonly firstOffset: number }>
+  readonly #upcoming: Array<{ readonly producerId: number; readonly firstOffset: number }>
 
   constructor(transactions: NonNullable<FetchedRecords["abortedTransactions"]>) {
-    this.#coming = [...transactions].sort((a, b) => b.firstOffset - a.firstOffset)
+    this.#upcoming = [...transactions].sort((a, b) => b.firstOffset - a.firstOffset)
   }
 
   /** Returns whether to skip the batch: it is aborted, or it is a transaction marker. */
-  hides(bytes: Uint8Array, pos: number): boolean {
+  shouldSkip(bytes: Uint8Array, pos: number): boolean {
     const end = RecordBatch.endOffset(bytes, pos)
-    while ((this.#coming.at(-1)?.firstOffset ?? end) < end) this.#producers.add(this.#coming.pop()!.producerId)
+    while ((this.#upcoming.at(-1)?.firstOffset ?? end) < end) this.#producers.add(this.#upcoming.pop()!.producerId)
     const producerId = RecordBatch.producerId(bytes, pos)
     if (!RecordBatch.isControl(bytes, pos)) return this.#producers.size > 0 && this.#producers.has(producerId)
     this.#producers.delete(producerId)

@@ -2,7 +2,7 @@
  * Membership in a consumer group with the KIP-848 protocol: the broker assigns partitions, and this member reports the
  * partitions that it owns.
  *
- * `beat` sends one heartbeat and applies the response; the caller decides when to call it. The caller is notified of
+ * `heartbeat` sends one heartbeat and applies the response; the caller decides when to call it. The caller is notified of
  * revoked partitions before the broker is, so that the caller can commit their offsets before the broker reassigns
  * them. This class deliberately reads no records.
  */
@@ -18,7 +18,7 @@ const REBALANCE_TIMEOUT_MS = 45_000
 /** The errors after which the member rejoins with no assignment. */
 const MEMBERSHIP_LOST: ReadonlySet<number> = new Set([ErrorCode.UNKNOWN_MEMBER_ID, ErrorCode.FENCED_MEMBER_EPOCH])
 
-export interface Beat {
+export interface HeartbeatResult {
   /** Partitions of the topic that this member may read now. */
   readonly assigned: ReadonlySet<number>
   /** The time until the broker expects the next heartbeat. */
@@ -42,11 +42,11 @@ export class GroupMember {
   }
 
   /** Sends one heartbeat. `onRevoked` runs before the broker is told that revoked partitions are free. */
-  beat(
+  heartbeat(
     onRevoked: (partitions: ReadonlySet<number>) => Effect.Effect<void, ClientError>
-  ): Effect.Effect<Beat, ClientError> {
+  ): Effect.Effect<HeartbeatResult, ClientError> {
     return Effect.gen({ self: this }, function* () {
-      const response = yield* this.#heartbeat(this.#epoch)
+      const response = yield* this.#sendHeartbeat(this.#epoch)
       if (MEMBERSHIP_LOST.has(response.errorCode)) {
         this.#epoch = 0
         this.#owned = new Set()
@@ -71,7 +71,7 @@ export class GroupMember {
     })
   }
 
-  #heartbeat(memberEpoch: number) {
+  #sendHeartbeat(memberEpoch: number) {
     const { size } = this.#owned
     const joins = memberEpoch === 0
     return this.#client.atCoordinator(this.#groupId, (connection) =>
@@ -113,6 +113,6 @@ export class GroupMember {
 
   /** Leaves the group, so that other members need not wait for the session timeout. */
   readonly leave: Effect.Effect<void, ClientError> = Effect.suspend(() =>
-    this.#epoch === 0 ? Effect.void : Effect.asVoid(this.#heartbeat(LEAVE_EPOCH))
+    this.#epoch === 0 ? Effect.void : Effect.asVoid(this.#sendHeartbeat(LEAVE_EPOCH))
   )
 }

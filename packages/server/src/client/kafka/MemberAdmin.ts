@@ -68,11 +68,11 @@ export const removalProblem = (
   node: number,
   overrideOption: string
 ): string | undefined => {
-  const left = nodes.filter((one) => one.node !== node && one.alive).length
-  const narrow = partitions.filter(({ replicas }) => replicas.includes(node) && replicas.length > left)
-  if (narrow.length === 0) return undefined
+  const remainingNodes = nodes.filter((one) => one.node !== node && one.alive).length
+  const losingReplica = partitions.filter(({ replicas }) => replicas.includes(node) && replicas.length > remainingNodes)
+  if (losingReplica.length === 0) return undefined
   return (
-    `Without node ${node} there are too few nodes for all replicas of ${topicsOf(narrow)}. Add a node first, or ` +
+    `Without node ${node} there are too few nodes for all replicas of ${topicsOf(losingReplica)}. Add a node first, or ` +
     `accept one replica fewer with ${overrideOption}.`
   )
 }

@@ -49,10 +49,10 @@ const READ_COMMITTED = 1
  * The long-poll time of a round with one leader, and with several. The second is shorter, because an idle leader delays
  * the other leaders' records by this long.
  */
-const WAIT_ALONE_MS = 500
+const SINGLE_LEADER_WAIT_MS = 500
 const WAIT_MS = 100
 
-const MOVED: ReadonlySet<number> = new Set([
+const STALE_LEADER_ERRORS: ReadonlySet<number> = new Set([
   ErrorCode.NOT_LEADER_OR_FOLLOWER,
   ErrorCode.LEADER_NOT_AVAILABLE,
   ErrorCode.FENCED_LEADER_EPOCH,
@@ -82,7 +82,7 @@ export class TopicReader {
         partitions,
         (partition) => known.find((one) => one.partitionIndex === partition)?.leaderId
       )
-      const waitMs = leaders.size === 1 ? WAIT_ALONE_MS : WAIT_MS
+      const waitMs = leaders.size === 1 ? SINGLE_LEADER_WAIT_MS : WAIT_MS
       const parts = yield* Effect.forEach(
         leaders.values(),
         (led) =>
@@ -126,7 +126,7 @@ export class TopicReader {
           // Retention has overtaken this reader, so it continues at the log start offset.
           const first = yield* Admin.listOffset(this.#client, this.#topic, partitionIndex, Admin.EARLIEST)
           this.positions.set(partitionIndex, first)
-        } else if (MOVED.has(errorCode)) this.#stale = true
+        } else if (STALE_LEADER_ERRORS.has(errorCode)) this.#stale = true
         else if (errorCode !== ErrorCode.NONE) {
           return yield* brokerError(errorCode, `Fetching ${this.#topic}-${partitionIndex}`)
         } else if (records !== null && records.length > 0) {

@@ -9,7 +9,7 @@ import {
 import { SCRAM_ITERATIONS_DEFAULT } from "@chronik-effect/core/security/Credentials.ts"
 import * as Effect from "effect/Effect"
 import { digestOf, newSalt, SCRAM_MECHANISMS } from "../../io/ScramKeys.ts"
-import { derivedKey } from "../../io/Secret.ts"
+import { deriveKey } from "../../io/Secret.ts"
 import { brokerError, type ClientError } from "./ClientError.ts"
 import type { KafkaClient } from "./KafkaClient.ts"
 
@@ -62,7 +62,7 @@ export const setPassword = (
     SCRAM_MECHANISMS.values(),
     (mechanism) => {
       const salt = newSalt()
-      return Effect.flatMap(derivedKey(digestOf(mechanism), password, salt, iterations), (saltedPassword) =>
+      return Effect.flatMap(deriveKey(digestOf(mechanism), password, salt, iterations), (saltedPassword) =>
         alter(client, `Setting the password of ${name}`, {
           deletions: [],
           upsertions: [{ name, mechanism, iterations, salt, saltedPassword }]
@@ -83,7 +83,7 @@ export const removeUser = (client: KafkaClient, { name, credentials }: KnownUser
     { discard: true }
   )
 
-export const removeNamed = (client: KafkaClient, name: string): Effect.Effect<void, ClientError> =>
+export const removeUserByName = (client: KafkaClient, name: string): Effect.Effect<void, ClientError> =>
   Effect.flatMap(listUsers(client), (users) => {
     const user = users.find((one) => one.name === name)
     return user === undefined

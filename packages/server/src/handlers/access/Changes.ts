@@ -41,7 +41,13 @@ const names = (list: ReadonlyArray<{ readonly name: string | null }>): ReadonlyA
   list.map(({ name }) => name ?? "")
 
 /** Kafka's config resource types. */
-const CONFIGURED: Readonly<Record<string, number>> = { topic: 2, broker: 4, logger: 8, "client-metrics": 16, group: 32 }
+const CONFIG_RESOURCE_TYPES: Readonly<Record<string, number>> = {
+  topic: 2,
+  broker: 4,
+  logger: 8,
+  "client-metrics": 16,
+  group: 32
+}
 
 const configs = (
   resources: ReadonlyArray<{
@@ -52,7 +58,7 @@ const configs = (
 ) =>
   resources.map(
     ({ resourceType, resourceName, configs: keys }) =>
-      `${nameOf(CONFIGURED, resourceType)} ${resourceName} (${names(keys).join(" ")})`
+      `${nameOf(CONFIG_RESOURCE_TYPES, resourceType)} ${resourceName} (${names(keys).join(" ")})`
   )
 
 const CHANGES: ReadonlyArray<Change> = [

@@ -20,7 +20,7 @@ interface Resource {
 const TOPIC = 2
 const GROUP = 32
 /** The resource types that are authorized on the cluster: brokers, broker loggers and client metrics subscriptions. */
-const OF_CLUSTER: ReadonlySet<number> = new Set([4, 8, 16])
+const CLUSTER_RESOURCE_TYPES: ReadonlySet<number> = new Set([4, 8, 16])
 
 /**
  * Returns the error for a denied resource. Returns undefined for an allowed resource, and for a resource of an unknown
@@ -33,13 +33,13 @@ const rejection = (operation: Operation, { resourceType, resourceName }: Resourc
   if (resourceType === GROUP) {
     return access.mayGroup(operation, resourceName) ? undefined : failure(GROUP_AUTHORIZATION_FAILED)
   }
-  return !OF_CLUSTER.has(resourceType) || access.mayCluster(operation)
+  return !CLUSTER_RESOURCE_TYPES.has(resourceType) || access.mayCluster(operation)
     ? undefined
     : failure(CLUSTER_AUTHORIZATION_FAILED)
 }
 
 /** Splits the resources into the allowed resources and the error results for the rest. */
-const divided = <R extends Resource>(operation: Operation, resources: ReadonlyArray<R>, access: Access) => {
+const splitAuthorized = <R extends Resource>(operation: Operation, resources: ReadonlyArray<R>, access: Access) => {
   const rejections = new Map(resources.map((resource) => [resource, rejection(operation, resource, access)]))
   const [kept, rejected] = partition(resources, (resource) => rejections.get(resource) === undefined)
   const responses = rejected.map((resource) => ({
@@ -51,7 +51,7 @@ const divided = <R extends Resource>(operation: Operation, resources: ReadonlyAr
 }
 
 const describeConfigs = guard(DescribeConfigsApi, (request, access) => {
-  const { kept, answers: responses } = divided(Operation.DESCRIBE_CONFIGS, request.resources, access)
+  const { kept, answers: responses } = splitAuthorized(Operation.DESCRIBE_CONFIGS, request.resources, access)
   if (responses.length === 0) return undefined
   return {
     request: { ...request, resources: kept },
@@ -60,7 +60,7 @@ const describeConfigs = guard(DescribeConfigsApi, (request, access) => {
 })
 
 const alterConfigs = guard(AlterConfigsApi, (request, access) => {
-  const { kept, answers: responses } = divided(Operation.ALTER_CONFIGS, request.resources, access)
+  const { kept, answers: responses } = splitAuthorized(Operation.ALTER_CONFIGS, request.resources, access)
   if (responses.length === 0) return undefined
   return {
     request: { ...request, resources: kept },
@@ -69,7 +69,7 @@ const alterConfigs = guard(AlterConfigsApi, (request, access) => {
 })
 
 const incrementalAlterConfigs = guard(IncrementalAlterConfigsApi, (request, access) => {
-  const { kept, answers: responses } = divided(Operation.ALTER_CONFIGS, request.resources, access)
+  const { kept, answers: responses } = splitAuthorized(Operation.ALTER_CONFIGS, request.resources, access)
   if (responses.length === 0) return undefined
   return {
     request: { ...request, resources: kept },

@@ -26,7 +26,7 @@ import { StorageError } from "../log/SegmentsContext.ts"
 import { CleanedFile } from "./CleanedFile.ts"
 import { checkCleanedFile } from "./CleanedFileCheck.ts"
 import { type Throttle, walkBatches } from "./CleanReader.ts"
-import { CleanWork, type Then } from "./CleanWork.ts"
+import { CleanWork, type VisitResult } from "./CleanWork.ts"
 
 /** The maximum decompressed size of one batch's records. */
 const DECOMPRESSED_BYTES_MAX = 256 * 1024 * 1024
@@ -111,7 +111,7 @@ const cleanFiles = Effect.fnUntraced(function* (pass: Pass, files: ReadonlyArray
     store.checkpointedCleanedOffset,
     plan.reason !== "deleteHorizon"
   )
-  const endOffset = yield* gatherDirty(pass, files, keys, transactions)
+  const endOffset = yield* collectDirtyKeys(pass, files, keys, transactions)
   if (endOffset === undefined) return true
   if (endOffset === plan.dirtyFrom && plan.endOffset > plan.dirtyFrom) {
     return yield* new StorageError({
@@ -142,7 +142,7 @@ const wasTruncated = ({ store }: Pass, endOffset: number): boolean => store.trun
 /**
  * Collects the keys of the dirty range. Returns the offset up to which they fit, or undefined if the log was truncated.
  */
-const gatherDirty = Effect.fnUntraced(function* (
+const collectDirtyKeys = Effect.fnUntraced(function* (
   pass: Pass,
   files: ReadonlyArray<SegmentFile>,
   keys: OffsetMap,
@@ -154,9 +154,9 @@ const gatherDirty = Effect.fnUntraced(function* (
   for (const file of files) {
     if (file.endOffset <= plan.dirtyFrom || isFull) continue
     const from = Math.max(plan.dirtyFrom, file.baseOffset)
-    const landing = yield* attempt(() => file.scanStart(from))
-    pass.bytesRead += file.size - landing.position
-    const isComplete = yield* walkBatches(file, landing, pass, (bytes, pos) => {
+    const scanStart = yield* attempt(() => file.scanStart(from))
+    pass.bytesRead += file.size - scanStart.position
+    const isComplete = yield* walkBatches(file, scanStart, pass, (bytes, pos) => {
       const end = RecordBatch.endOffset(bytes, pos)
       if (end <= plan.dirtyFrom) return undefined
       return pass.work.run(gatherKeys(bytes, pos, keys, transactions, DECOMPRESSED_BYTES_MAX), (gathered) => {
@@ -164,7 +164,7 @@ const gatherDirty = Effect.fnUntraced(function* (
           isFull = true
           return "stop"
         }
-        if (gathered !== "gathered") return broken(file, bytes, pos, gathered.problem)
+        if (gathered !== "gathered") return failOnInvalidRecords(file, bytes, pos, gathered.problem)
         endOffset = end
         return undefined
       })
@@ -177,7 +177,7 @@ const gatherDirty = Effect.fnUntraced(function* (
 /**
  * Fails the pass without marking this replica as damaged: the checksum is correct, so every replica has the same batch.
  */
-const broken = (file: SegmentFile, bytes: Uint8Array, pos: number, problem: string) => {
+const failOnInvalidRecords = (file: SegmentFile, bytes: Uint8Array, pos: number, problem: string) => {
   const reason = `the records of the batch at offset ${RecordBatch.baseOffset(bytes, pos)}: ${problem}`
   return Effect.fail(new StorageError({ path: file.logPath, reason }))
 }
@@ -218,16 +218,19 @@ const groupsOf = (
   const { plan, store, nowMillis } = pass
   if (plan.reason === "deleteHorizon") {
     // Nothing is dirty, so only files with expired tombstones are worth rewriting.
-    const held = heldByAll(store)
-    const isDue = (file: SegmentFile) => (file.deleteHorizonMillis ?? 0) <= nowMillis && file.endOffset <= held
+    const replicatedOffset = heldByAll(store)
+    const isDue = (file: SegmentFile) =>
+      (file.deleteHorizonMillis ?? 0) <= nowMillis && file.endOffset <= replicatedOffset
     return files.filter(isDue).map((file) => [file])
   }
-  const taken = files.filter((file) => file.baseOffset < endOffset)
-  const byFacts = new Map(taken.map((file) => [file.baseOffset, file]))
-  const facts = taken.map(({ baseOffset, endOffset: end, size }) => {
+  const selectedFiles = files.filter((file) => file.baseOffset < endOffset)
+  const filesByBaseOffset = new Map(selectedFiles.map((file) => [file.baseOffset, file]))
+  const facts = selectedFiles.map(({ baseOffset, endOffset: end, size }) => {
     return { baseOffset, endOffset: end, bytes: size, maxTimestamp: -1, firstTimestamp: -1 }
   })
-  return groupFiles(facts, store.identity.settings()).map((group) => group.map((one) => byFacts.get(one.baseOffset)!))
+  return groupFiles(facts, store.identity.settings()).map((group) =>
+    group.map((one) => filesByBaseOffset.get(one.baseOffset)!)
+  )
 }
 
 const isFiller = (bytes: Uint8Array, pos: number): boolean =>
@@ -238,36 +241,36 @@ const isFiller = (bytes: Uint8Array, pos: number): boolean =>
  */
 const cleanGroup = Effect.fnUntraced(function* (pass: Pass, group: ReadonlyArray<SegmentFile>, rules: CleanRules) {
   const { segments, identity, context } = pass.store
-  const gather = context.buffers.lease(BUFFER_BYTES)
+  const writeBuffer = context.buffers.lease(BUFFER_BYTES)
   const first = group[0]!
   const { endOffset } = group.at(-1)!
-  const written = yield* attempt(
-    () => new CleanedFile(segments, first.baseOffset, endOffset, identity.settings(), gather.bytes)
-  ).pipe(Effect.onError(() => Effect.sync(() => gather.release())))
-  const isSwapped = yield* rewriteGroup(pass, group, rules, written).pipe(
+  const cleanedFile = yield* attempt(
+    () => new CleanedFile(segments, first.baseOffset, endOffset, identity.settings(), writeBuffer.bytes)
+  ).pipe(Effect.onError(() => Effect.sync(() => writeBuffer.release())))
+  const isSwapped = yield* rewriteGroup(pass, group, rules, cleanedFile).pipe(
     Effect.onExit((exit) =>
       Effect.sync(() => {
-        gather.release()
-        written.release()
+        writeBuffer.release()
+        cleanedFile.release()
         // Discard the new file only if it was not swapped in. After the first step of the swap, the file has a
         // different name and the swap is responsible for it.
-        if (Exit.isFailure(exit) || exit.value !== "swapped") written.discard()
+        if (Exit.isFailure(exit) || exit.value !== "swapped") cleanedFile.discard()
       })
     )
   )
   if (isSwapped === "unchanged") return first
-  return isSwapped === "swapped" ? written.file : undefined
+  return isSwapped === "swapped" ? cleanedFile.file : undefined
 })
 
 const rewriteGroup = Effect.fnUntraced(function* (
   pass: Pass,
   group: ReadonlyArray<SegmentFile>,
   rules: CleanRules,
-  written: CleanedFile
+  cleanedFile: CleanedFile
 ) {
   const { store } = pass
   let isChanged = group.length > 1
-  const { file } = written
+  const { file } = cleanedFile
   for (const old of group) {
     const start = { position: 0, baseOffset: old.baseOffset, lastOffset: -1 }
     const isComplete = yield* walkBatches(old, start, pass, (bytes, pos, size) =>
@@ -275,13 +278,13 @@ const rewriteGroup = Effect.fnUntraced(function* (
         // Dropping a filler (an empty batch that covers removed offsets) is not a change, because the new file
         // recreates it.
         if (result._tag !== "Kept" && !isFiller(bytes, pos)) isChanged = true
-        if (result._tag === "Broken") return broken(old, bytes, pos, result.problem)
+        if (result._tag === "Broken") return failOnInvalidRecords(old, bytes, pos, result.problem)
         if (result._tag === "Gone") {
-          written.removed(bytes, pos)
+          cleanedFile.removed(bytes, pos)
           return undefined
         }
         file.deleteHorizonMillis = Math.min(file.deleteHorizonMillis ?? 0, result.deleteHorizonMillis)
-        return addTo(pass, written, old, result, bytes, pos, size)
+        return addTo(pass, cleanedFile, old, result, bytes, pos, size)
       })
     )
     if (!isComplete) return "changed"
@@ -291,10 +294,10 @@ const rewriteGroup = Effect.fnUntraced(function* (
     group[0]!.deleteHorizonMillis = file.deleteHorizonMillis
     return "unchanged"
   }
-  yield* written.finish
+  yield* cleanedFile.finish
   yield* checkCleanedFile(file, pass.work)
   file.flushedMark = Math.min(...group.map((old) => old.flushedMark))
-  file.verified(0, file.size)
+  file.markVerified(0, file.size)
   // Abort if a replica was added meanwhile. It may have copied records whose tombstones are missing from the new file.
   const lacksTombstones = heldByAll(store) < Math.min(rules.heldByAll, file.endOffset)
   const isAborted = store.deleted || lacksTombstones || wasTruncated(pass, rules.endOffset)
@@ -307,21 +310,21 @@ const rewriteGroup = Effect.fnUntraced(function* (
 
 const addTo = (
   pass: Pass,
-  written: CleanedFile,
+  cleanedFile: CleanedFile,
   old: SegmentFile,
   result: Extract<CleanedBatch, { readonly _tag: "Kept" | "Rewritten" }>,
   bytes: Uint8Array,
   pos: number,
   size: number
-): Then => {
+): VisitResult => {
   const from = result._tag === "Kept" ? bytes : result.bytes
   const at = result._tag === "Kept" ? pos : 0
   const length = result._tag === "Kept" ? size : from.length
-  if (!written.hasSpaceFor(length)) {
+  if (!cleanedFile.hasSpaceFor(length)) {
     return Effect.fail(
       new StorageError({ path: old.logPath, reason: "it would be larger than 2^31 bytes when compacted" })
     )
   }
-  const writing = written.add(from, at, length)
+  const writing = cleanedFile.add(from, at, length)
   return writing?.pipe(Effect.andThen(pass.throttle.used(Math.max(BUFFER_BYTES, length))), Effect.as(undefined))
 }

@@ -15,7 +15,7 @@ import { attempt } from "../flush/FlusherSync.ts"
 import { batchSizeAt, type ScanStart, type SegmentFile } from "../log/SegmentFile.ts"
 import { BUFFER_BYTES, type PooledBuffer } from "../log/SegmentFileBuffers.ts"
 import type { StorageError } from "../log/SegmentsContext.ts"
-import { type CleanWork, SLICE_MICROS, type Then } from "./CleanWork.ts"
+import { type CleanWork, SLICE_MICROS, type VisitResult } from "./CleanWork.ts"
 
 /** Above this size, a checksum is computed in steps. */
 const CRC_INLINE_BYTES_MAX = 128 * 1024
@@ -23,7 +23,7 @@ const CRC_INLINE_BYTES_MAX = 128 * 1024
 const BATCH_BYTES_MAX = 4 * MAX_MESSAGE_BYTES_LIMIT
 const BATCHES_PER_SLICE = 1_000
 
-const PAUSE: Exclude<Then, undefined> = Effect.as(Effect.yieldNow, undefined)
+const PAUSE: Exclude<VisitResult, undefined> = Effect.as(Effect.yieldNow, undefined)
 
 /** Sleeps as needed to stay below a rate in bytes per second. */
 export interface Throttle {
@@ -40,16 +40,16 @@ export interface Pace {
  * A callback for each batch. Return `stop` to end the walk early. The bytes stay valid until the returned effect
  * completes.
  */
-export type Visit = (bytes: Uint8Array, pos: number, size: number) => Then
+export type Visit = (bytes: Uint8Array, pos: number, size: number) => VisitResult
 
 /** Visits the batches of a file. Returns false if the file was truncated during the walk. */
 export const walkBatches = Effect.fnUntraced(function* (
   file: SegmentFile,
-  landing: ScanStart,
+  scanStart: ScanStart,
   { throttle, work }: Pace,
   visit: Visit
 ): Effect.fn.Return<boolean, DiskError | StorageError> {
-  const walk = new Walk(file, landing, work, visit)
+  const walk = new Walk(file, scanStart, work, visit)
   const { version } = file
   return yield* Effect.gen(function* () {
     while (walk.position < file.size) {
@@ -71,19 +71,19 @@ class Walk {
   readonly #file: SegmentFile
   readonly #work: CleanWork
   readonly #visit: Visit
-  readonly #landingLastOffset: number
-  #expected: number
+  readonly #firstBatchLastOffset: number
+  #expectedOffset: number
   #buffer: PooledBuffer
   #length = 0
   #pos = 0
 
-  constructor(file: SegmentFile, landing: ScanStart, work: CleanWork, visit: Visit) {
+  constructor(file: SegmentFile, scanStart: ScanStart, work: CleanWork, visit: Visit) {
     this.#file = file
     this.#work = work
     this.#visit = visit
-    this.position = landing.position
-    this.#expected = landing.baseOffset
-    this.#landingLastOffset = landing.lastOffset
+    this.position = scanStart.position
+    this.#expectedOffset = scanStart.baseOffset
+    this.#firstBatchLastOffset = scanStart.lastOffset
     this.#buffer = file.context.buffers.lease(BUFFER_BYTES)
   }
 
@@ -114,14 +114,14 @@ class Walk {
     this.#pos = 0
   }
 
-  /** Visits batches until an effect has to run. Returns `more` when the chunk is used up. Throws `StorageError`. */
-  step(): Exclude<Then, undefined> | "more" {
+  /** Visits batches until an effect has to run. Returns `finishChunk` when the chunk is used up. Throws `StorageError`. */
+  step(): Exclude<VisitResult, undefined> | "more" {
     const { bytes } = this.#buffer
     const { disk } = this.#file.context
     const since = disk.nowMicros()
     for (let seen = 0; this.#pos + RecordBatch.HEADER_BYTES <= this.#length; seen++) {
       // Stop at the file's end offset, not at its last byte, because a crash may have restored a truncated tail.
-      if (this.#expected === this.#file.endOffset) return "stop"
+      if (this.#expectedOffset === this.#file.endOffset) return "stop"
       if (seen > 0 && (seen === BATCHES_PER_SLICE || disk.nowMicros() - since > SLICE_MICROS)) return PAUSE
       const pos = this.#pos
       const size = this.#sizeAt(pos)
@@ -129,21 +129,21 @@ class Walk {
       this.#pos += size
       const next =
         size > CRC_INLINE_BYTES_MAX
-          ? this.#work.run(verifyCrc(bytes, pos), (isValid) => this.#checked(isValid, pos, size))
-          : this.#checked(RecordBatch.verifyCrc(bytes, pos), pos, size)
+          ? this.#work.run(verifyCrc(bytes, pos), (isValid) => this.#visitIfValid(isValid, pos, size))
+          : this.#visitIfValid(RecordBatch.verifyCrc(bytes, pos), pos, size)
       if (next !== undefined) return next
     }
-    return this.#more()
+    return this.#finishChunk()
   }
 
-  #checked(isValid: boolean, pos: number, size: number): Then {
+  #visitIfValid(isValid: boolean, pos: number, size: number): VisitResult {
     const { bytes } = this.#buffer
     if (!isValid) throw this.#damaged(pos, "has an invalid checksum")
-    this.#expected = RecordBatch.endOffset(bytes, pos)
+    this.#expectedOffset = RecordBatch.endOffset(bytes, pos)
     return this.#visit(bytes, pos, size)
   }
 
-  #more(): "more" {
+  #finishChunk(): "more" {
     if (this.#pos === 0) {
       const size = this.#length < RecordBatch.HEADER_BYTES ? 0 : this.#sizeAt(0)
       if (size <= this.#buffer.bytes.length) throw this.#damaged(0, "is truncated")
@@ -159,9 +159,10 @@ class Walk {
 
   #sizeAt(pos: number): number {
     const { bytes } = this.#buffer
-    const size = batchSizeAt(bytes, pos, this.#expected, this.#file.size - this.position - pos)
-    const landed = this.#expected >= 0 || RecordBatch.lastOffset(bytes, pos) === this.#landingLastOffset
-    if (size > 0 && landed) return size
+    const size = batchSizeAt(bytes, pos, this.#expectedOffset, this.#file.size - this.position - pos)
+    const isExpectedBatch =
+      this.#expectedOffset >= 0 || RecordBatch.lastOffset(bytes, pos) === this.#firstBatchLastOffset
+    if (size > 0 && isExpectedBatch) return size
     throw this.#file.damaged(`there is no valid next batch at position ${this.position + pos}`)
   }
 

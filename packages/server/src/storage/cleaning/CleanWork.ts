@@ -30,8 +30,8 @@ const COMPRESSED_INLINE_BYTES_MAX = 8 * 1024
 const DECOMPRESSED_INLINE_BYTES_MAX = 32 * 1024
 
 /** The result of visiting a batch: `stop` to end the walk, or undefined to continue. */
-export type Next = "stop" | undefined
-export type Then = Effect.Effect<Next, DiskError | StorageError> | Next
+export type WalkDecision = "stop" | undefined
+export type VisitResult = Effect.Effect<WalkDecision, DiskError | StorageError> | WalkDecision
 
 export class CleanWork {
   readonly #context: StoreContext
@@ -46,17 +46,17 @@ export class CleanWork {
    * Runs the steps and passes their result to `then`: immediately if they finish within one slice, or else in the
    * returned effect.
    */
-  run<A>(steps: Steps<A>, then: (made: A) => Then): Then {
+  run<A>(steps: Steps<A>, then: (result: A) => VisitResult): VisitResult {
     const next = this.#advance(steps, undefined)
-    return next.done === true ? then(next.value) : this.#later(steps, next, then)
+    return next.done === true ? then(next.value) : this.#runAsync(steps, next, then)
   }
 
-  readonly #later = Effect.fnUntraced(function* <A>(
+  readonly #runAsync = Effect.fnUntraced(function* <A>(
     this: CleanWork,
     steps: Steps<A>,
     paused: IteratorYieldResult<CodecRequest | undefined>,
-    then: (made: A) => Then
-  ): Effect.fn.Return<Next, DiskError | StorageError> {
+    then: (result: A) => VisitResult
+  ): Effect.fn.Return<WalkDecision, DiskError | StorageError> {
     let next: IteratorResult<CodecRequest | undefined, A> = paused
     while (next.done !== true) {
       const request: CodecRequest | undefined = next.value
@@ -75,10 +75,10 @@ export class CleanWork {
     let next = steps.next(response)
     while (next.done !== true) {
       const request = next.value
-      const here = request && this.#runInline(request)
-      if (request !== undefined && here === undefined) return next
+      const inlineResult = request && this.#runInline(request)
+      if (request !== undefined && inlineResult === undefined) return next
       if (request === undefined && disk.nowMicros() - since > SLICE_MICROS) return next
-      next = steps.next(here)
+      next = steps.next(inlineResult)
     }
     return next
   }
@@ -88,10 +88,10 @@ export class CleanWork {
     if (request.bytes.length > COMPRESSED_INLINE_BYTES_MAX) return undefined
     if (request.kind === "compress") return runCodec(request, this.#codecs)
     const bytesMax = Math.min(request.bytesMax, DECOMPRESSED_INLINE_BYTES_MAX)
-    const made = runCodec({ ...request, bytesMax }, this.#codecs)
-    return made instanceof CompressionFault && made.kind === "tooLarge" && bytesMax < request.bytesMax
+    const result = runCodec({ ...request, bytesMax }, this.#codecs)
+    return result instanceof CompressionFault && result.kind === "tooLarge" && bytesMax < request.bytesMax
       ? undefined
-      : made
+      : result
   }
 }
 

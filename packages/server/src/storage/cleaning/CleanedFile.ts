@@ -28,11 +28,11 @@ export class CleanedFile {
   readonly file: SegmentFile
   readonly #segments: Segments
   readonly #indexIntervalBytes: number
-  readonly #gather: Uint8Array
+  readonly #writeBuffer: Uint8Array
   readonly #handle: DiskFile
   readonly #path: string
   readonly #endOffset: number
-  #gathered = 0
+  #bufferedBytes = 0
   #unsyncedBytes = 0
   /** The size of all batches so far, and the part of it that has been passed to the disk. */
   #size = 0
@@ -42,11 +42,11 @@ export class CleanedFile {
   /** The leader epoch of the first batch that was removed since the last surviving batch. */
   #removedEpoch = RecordBatch.NO_LEADER_EPOCH
   #hasRemoved = false
-  #largest: number = RecordBatch.NO_TIMESTAMP
-  #largestOffset: number
+  #maxTimestamp: number = RecordBatch.NO_TIMESTAMP
+  #maxTimestampOffset: number
 
   /**
-   * Creates the file. `gather` is the buffer that collects batches for one write, and is in use until the file is
+   * Creates the file. `writeBuffer` is the buffer that collects batches for one write, and is in use until the file is
    * finished. Throws `DiskError`.
    */
   constructor(
@@ -54,14 +54,14 @@ export class CleanedFile {
     baseOffset: number,
     endOffset: number,
     { indexIntervalBytes }: TopicSettings,
-    gather: Uint8Array
+    writeBuffer: Uint8Array
   ) {
     const { context, directory } = segments
     this.#segments = segments
     this.#indexIntervalBytes = indexIntervalBytes
-    this.#gather = gather
+    this.#writeBuffer = writeBuffer
     this.#endOffset = endOffset
-    this.#nextOffset = this.#largestOffset = baseOffset
+    this.#nextOffset = this.#maxTimestampOffset = baseOffset
     const path = context.disk.join(directory, segmentName(baseOffset))
     this.file = new SegmentFile(context, path, baseOffset, endOffset, 0)
     this.file.movedTo(cleanedPath(segments, baseOffset, endOffset))
@@ -96,9 +96,10 @@ export class CleanedFile {
    * Until that effect completes, the bytes must not change and nothing else may be added.
    */
   add(bytes: Uint8Array, pos: number, size: number): Effect.Effect<void, DiskError> | undefined {
-    if (this.#gathered + RecordBatch.HEADER_BYTES + size > this.#gather.length) return this.#addAlone(bytes, pos, size)
+    if (this.#bufferedBytes + RecordBatch.HEADER_BYTES + size > this.#writeBuffer.length)
+      return this.#flushAndAdd(bytes, pos, size)
     this.#fillTo(RecordBatch.baseOffset(bytes, pos))
-    this.#gatherBatch(bytes, pos, size)
+    this.#bufferBatch(bytes, pos, size)
     return undefined
   }
 
@@ -106,11 +107,16 @@ export class CleanedFile {
    * Adds a batch that does not fit into the rest of the write buffer. A batch larger than the whole buffer is written
    * from its own memory.
    */
-  readonly #addAlone = Effect.fnUntraced(function* (this: CleanedFile, bytes: Uint8Array, pos: number, size: number) {
+  readonly #flushAndAdd = Effect.fnUntraced(function* (
+    this: CleanedFile,
+    bytes: Uint8Array,
+    pos: number,
+    size: number
+  ) {
     yield* this.#flush
     this.#fillTo(RecordBatch.baseOffset(bytes, pos))
-    if (this.#gathered + size <= this.#gather.length) {
-      this.#gatherBatch(bytes, pos, size)
+    if (this.#bufferedBytes + size <= this.#writeBuffer.length) {
+      this.#bufferBatch(bytes, pos, size)
       return
     }
     yield* this.#flush
@@ -141,22 +147,22 @@ export class CleanedFile {
   }
 
   readonly #flush: Effect.Effect<void, DiskError> = Effect.suspend(() => {
-    const length = this.#gathered
-    this.#gathered = 0
-    return length === 0 ? Effect.void : this.#write(this.#gather, 0, length)
+    const length = this.#bufferedBytes
+    this.#bufferedBytes = 0
+    return length === 0 ? Effect.void : this.#write(this.#writeBuffer, 0, length)
   })
 
   /** Completes and syncs the file after the last batch. The caller then swaps it in or calls `discard`. */
   readonly finish: Effect.Effect<void, DiskError> = Effect.gen({ self: this }, function* () {
-    if (this.#gathered + RecordBatch.HEADER_BYTES > this.#gather.length) yield* this.#flush
+    if (this.#bufferedBytes + RecordBatch.HEADER_BYTES > this.#writeBuffer.length) yield* this.#flush
     this.#fillTo(this.#endOffset)
     yield* this.#flush
     assert(this.#written === this.#size, "every byte of a cleaned file must be written exactly once")
     const { file } = this
     file.size = this.#size
     file.firstTimestamp ??= RecordBatch.NO_TIMESTAMP
-    file.timeIndex().maybeAppend(this.#largest, this.#largestOffset)
-    file.setLargestTimestamp(this.#largest, this.#largestOffset)
+    file.timeIndex().maybeAppend(this.#maxTimestamp, this.#maxTimestampOffset)
+    file.setLargestTimestamp(this.#maxTimestamp, this.#maxTimestampOffset)
     yield* this.#sync
   })
 
@@ -182,15 +188,15 @@ export class CleanedFile {
   #fillTo(offset: number): void {
     if (offset > this.#nextOffset) {
       const filler = fillerBatch(this.#nextOffset, offset, this.#removedEpoch)
-      this.#gatherBatch(filler, 0, filler.length)
+      this.#bufferBatch(filler, 0, filler.length)
     }
     this.#hasRemoved = false
   }
 
-  #gatherBatch(bytes: Uint8Array, pos: number, size: number): void {
+  #bufferBatch(bytes: Uint8Array, pos: number, size: number): void {
     this.#noteBatch(bytes, pos, size)
-    this.#gather.set(bytes.subarray(pos, pos + size), this.#gathered)
-    this.#gathered += size
+    this.#writeBuffer.set(bytes.subarray(pos, pos + size), this.#bufferedBytes)
+    this.#bufferedBytes += size
   }
 
   /** Records the file's next batch, whether it goes through the write buffer or is written directly. */
@@ -206,13 +212,13 @@ export class CleanedFile {
     const timestamp = RecordBatch.maxTimestamp(bytes, pos)
     const lastOffset = RecordBatch.lastOffset(bytes, pos)
     if (timestamp >= 0) file.firstTimestamp ??= timestamp
-    if (timestamp > this.#largest) {
-      this.#largest = timestamp
-      this.#largestOffset = lastOffset
+    if (timestamp > this.#maxTimestamp) {
+      this.#maxTimestamp = timestamp
+      this.#maxTimestampOffset = lastOffset
     }
     if (file.bytesSinceIndex > this.#indexIntervalBytes) {
       file.offsetIndex().append(lastOffset, this.#size)
-      file.timeIndex().maybeAppend(this.#largest, this.#largestOffset)
+      file.timeIndex().maybeAppend(this.#maxTimestamp, this.#maxTimestampOffset)
       file.bytesSinceIndex = 0
     }
     file.bytesSinceIndex += size

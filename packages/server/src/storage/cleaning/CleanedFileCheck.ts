@@ -28,15 +28,15 @@ export const checkCleanedFile = Effect.fnUntraced(function* (
     checkedBytes += size
     endOffset = RecordBatch.endOffset(bytes, pos)
     return undefined
-  }).pipe(Effect.catchTag("StorageError", (error) => Effect.fail(rejected(file, error.reason))))
+  }).pipe(Effect.catchTag("StorageError", (error) => Effect.fail(mismatchError(file, error.reason))))
   if (checkedBytes === file.size && endOffset === file.endOffset) return
-  return yield* rejected(
+  return yield* mismatchError(
     file,
     `it holds ${checkedBytes} of ${file.size} bytes and ends at offset ${endOffset} instead of ${file.endOffset}`
   )
 })
 
-const rejected = (file: SegmentFile, problem: string): StorageError =>
+const mismatchError = (file: SegmentFile, problem: string): StorageError =>
   new StorageError({
     path: file.logPath,
     reason:

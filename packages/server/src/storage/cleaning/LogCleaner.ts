@@ -78,7 +78,7 @@ interface Cleaner {
   seed: number
 }
 
-interface Due {
+interface DuePass {
   readonly store: PartitionStore
   readonly plan: CleanPlan
 }
@@ -131,7 +131,7 @@ const make = Effect.fnUntraced(function* (options: LogCleanerOptions) {
  * Returns whether a pass needs a checkpoint first. Transaction markers are removed only below the checkpointed clean
  * offset.
  */
-const needsCheckpoint = ({ store, plan }: Due): boolean =>
+const needsCheckpoint = ({ store, plan }: DuePass): boolean =>
   plan.filesEndOffset > store.checkpointedOffset ||
   (store.cleanedOffset > store.checkpointedCleanedOffset && !store.producers.transactions.isEmpty)
 
@@ -169,7 +169,7 @@ const offsetToFlush = Effect.fnUntraced(function* (cleaner: Cleaner, store: Part
  * Returns the pass that is due for a partition, if any. Removes the partition from the list if nothing can become due
  * until it is added again.
  */
-const duePassOf = (cleaner: Cleaner, store: PartitionStore): ReadonlyArray<Due> => {
+const duePassOf = (cleaner: Cleaner, store: PartitionStore): ReadonlyArray<DuePass> => {
   const { context, stats } = cleaner
   const settings = store.identity.settings()
   if (store.deleted || !settings.compacts || store.segments.notCleanable !== undefined) {
@@ -195,7 +195,7 @@ const duePassOf = (cleaner: Cleaner, store: PartitionStore): ReadonlyArray<Due> 
   } catch (error) {
     const cause = storageError(segments.directory, error)
     if (!(cause instanceof StorageError)) throw error
-    giveUp(context, stats, store, cause)
+    markUncleanable(context, stats, store, cause)
     return []
   }
 }
@@ -225,11 +225,11 @@ const stateOf = (store: PartitionStore) => ({
  * considered.
  */
 const tombstonesDueMillis = (store: PartitionStore): number => {
-  const held = heldByAll(store)
-  if (held >= store.cleanedOffset || store.deleteHorizonMillis === Number.POSITIVE_INFINITY) {
+  const replicatedOffset = heldByAll(store)
+  if (replicatedOffset >= store.cleanedOffset || store.deleteHorizonMillis === Number.POSITIVE_INFINITY) {
     return store.deleteHorizonMillis
   }
-  const files = store.segments.files.filter((file) => file.endOffset <= held)
+  const files = store.segments.files.filter((file) => file.endOffset <= replicatedOffset)
   return Math.min(...files.map((file) => file.deleteHorizonMillis ?? store.deleteHorizonMillis))
 }
 
@@ -237,7 +237,7 @@ const committedEnd = (store: PartitionStore): number =>
   Math.min(store.owner?.highWatermark() ?? store.logEndOffset, store.owner?.lastStableOffset() ?? store.logEndOffset)
 
 /** Runs one pass and returns whether it made progress. A failure affects only this partition. */
-const clean = Effect.fnUntraced(function* (cleaner: Cleaner, { store, plan }: Due) {
+const clean = Effect.fnUntraced(function* (cleaner: Cleaner, { store, plan }: DuePass) {
   const { context, stats, options } = cleaner
   // Skip the pass if the checkpoint was taken before all of the planned range was in files.
   if (store.deleted || plan.filesEndOffset > store.checkpointedOffset) return false
@@ -261,15 +261,19 @@ const clean = Effect.fnUntraced(function* (cleaner: Cleaner, { store, plan }: Du
       else stats.passes++
       return isProgress
     }),
-    Effect.catch((error) => Effect.as(failed(cleaner, store, error), false))
+    Effect.catch((error) => Effect.as(handlePassFailure(cleaner, store, error), false))
   )
 })
 
-const failed = (cleaner: Cleaner, store: PartitionStore, error: DiskError | StorageError): Effect.Effect<void> => {
+const handlePassFailure = (
+  cleaner: Cleaner,
+  store: PartitionStore,
+  error: DiskError | StorageError
+): Effect.Effect<void> => {
   // The files were deleted with the topic.
   if (store.deleted) return Effect.void
   if (!isShortage(error)) {
-    return Effect.sync(() => giveUp(cleaner.context, cleaner.stats, store, error))
+    return Effect.sync(() => markUncleanable(cleaner.context, cleaner.stats, store, error))
   }
   const isFirstWarning = !cleaner.warned.has(store)
   cleaner.warned.add(store)
@@ -279,7 +283,7 @@ const failed = (cleaner: Cleaner, store: PartitionStore, error: DiskError | Stor
   return isFirstWarning ? Effect.logWarning(message) : Effect.void
 }
 
-const giveUp = (
+const markUncleanable = (
   context: StoreContext,
   stats: CleanerStats,
   store: PartitionStore,

@@ -71,7 +71,13 @@ export const applyRetention = (store: PartitionStore, nowMillis: number): boolea
   const settings = store.identity.settings()
   const endOffset = Math.min(store.owner?.highWatermark() ?? store.logEndOffset, store.logEndOffset)
   try {
-    const start = planRetention(segmentsOf(store).map(ageable), store.logStartOffset, endOffset, settings, nowMillis)
+    const start = planRetention(
+      segmentsOf(store).map(toRetentionSegment),
+      store.logStartOffset,
+      endOffset,
+      settings,
+      nowMillis
+    )
     if (start <= store.logStartOffset) return false
     if (store.owner === undefined) store.startAt(start)
     else store.owner.startAt(start)
@@ -89,7 +95,13 @@ export const applyRetention = (store: PartitionStore, nowMillis: number): boolea
  * Returns a segment's input for retention planning. Records without timestamps count as being as old as the last
  * observed change to their segment.
  */
-const ageable = ({ baseOffset, endOffset, bytes, maxTimestamp, changedMillis }: LogSegment): RetentionSegment => ({
+const toRetentionSegment = ({
+  baseOffset,
+  endOffset,
+  bytes,
+  maxTimestamp,
+  changedMillis
+}: LogSegment): RetentionSegment => ({
   baseOffset,
   endOffset,
   bytes,

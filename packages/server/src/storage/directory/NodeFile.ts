@@ -81,8 +81,8 @@ export const openNodeFile: (
     disk.makeDirectory(directory)
     return disk.exists(path)
   })
-  const stored = exists ? yield* readNodeFile(disk, path) : yield* formatted(identity)
-  const reason = conflict(stored, identity)
+  const stored = exists ? yield* readNodeFile(disk, path) : yield* newNodeFile(identity)
+  const reason = identityConflict(stored, identity)
   if (reason !== undefined) return yield* new NodeFileRejected({ path, reason })
   const next = { ...stored, incarnation: stored.incarnation + 1 }
   yield* writeNodeFile(directory, next)
@@ -104,7 +104,7 @@ export const writeNodeFile: (directory: string, file: NodeFile) => Effect.Effect
  */
 export const replaceNodeFile: (directory: string, old: NodeFile) => Effect.Effect<void, DiskError, Disk> =
   Effect.fnUntraced(function* (directory: string, old: NodeFile) {
-    const next = yield* formatted({ nodeId: old.nodeId, clusterId: old.clusterId, hasPeers: true })
+    const next = yield* newNodeFile({ nodeId: old.nodeId, clusterId: old.clusterId, hasPeers: true })
     const incarnation = Math.max(next.incarnation, old.incarnation)
     yield* writeNodeFile(directory, { ...next, incarnation, replaces: old.directoryId })
   })
@@ -135,7 +135,7 @@ export const readNodeFile = Effect.fnUntraced(function* (disk: Disk["Service"], 
   return json
 })
 
-const formatted = Effect.fnUntraced(function* (identity: NodeIdentity) {
+const newNodeFile = Effect.fnUntraced(function* (identity: NodeIdentity) {
   const directoryId = yield* uuid
   const clusterId = identity.clusterId ?? (yield* uuid)
   const seconds = yield* Effect.clockWith((clock) =>
@@ -151,7 +151,7 @@ const uuid = Effect.gen(function* () {
   return makeUuid(bytes)
 })
 
-const conflict = (stored: NodeFile, identity: NodeIdentity): string | undefined => {
+const identityConflict = (stored: NodeFile, identity: NodeIdentity): string | undefined => {
   if (stored.nodeId !== identity.nodeId) {
     return (
       `the directory belongs to node ${stored.nodeId}, but this is node ${identity.nodeId}. Give each node its own ` +

@@ -16,7 +16,13 @@ import { freeSpaceForStartup } from "./Reserve.ts"
  * Entries that an otherwise empty directory may contain: leftovers of a crash during formatting, `lost+found`, and the
  * initial users.
  */
-const HARMLESS: ReadonlySet<string> = new Set([NODE_FILE, `${NODE_FILE}.tmp`, "lock", "lost+found", PENDING_USERS])
+const ALLOWED_ENTRIES: ReadonlySet<string> = new Set([
+  NODE_FILE,
+  `${NODE_FILE}.tmp`,
+  "lock",
+  "lost+found",
+  PENDING_USERS
+])
 
 export interface NodeIdentityOptions {
   readonly directory: string
@@ -72,14 +78,14 @@ const prepare = (disk: Disk["Service"], directory: string): Effect.Effect<boolea
         freeSpaceForStartup(disk, disk.join(directory, "wal"))
         return Effect.succeed(false)
       }
-      const foreign = entries.filter((entry) => !HARMLESS.has(entry))
+      const foreign = entries.filter((entry) => !ALLOWED_ENTRIES.has(entry))
       if (foreign.length === 0) return Effect.succeed(true)
-      const named = foreign.slice(0, 3).join(", ")
+      const examples = foreign.slice(0, 3).join(", ")
       return Effect.fail(
         new NodeFileRejected({
           path: disk.join(directory, NODE_FILE),
           reason:
-            `the file does not exist, but the directory is not empty (${named}). Give the broker an empty ` +
+            `the file does not exist, but the directory is not empty (${examples}). Give the broker an empty ` +
             "directory, or restore the file if this is the broker's data."
         })
       )

@@ -21,30 +21,30 @@ const QUIET_BYTES = 1 << 20
  */
 const BATCHES_MAX = 100_000
 /** The free disk space required per unflushed byte. The data exists twice while it is being copied. */
-const FREE_SHARE = 4
+const FREE_SPACE_FACTOR = 4
 
 export class FlushPolicy {
   readonly #wal: Wal["Service"]
   readonly #disk: Disk["Service"]
   readonly #directory: string
   /** The WAL's end address when its last quiet period started, or when it was last checked. */
-  #end: number
+  #checkedEndAddress: number
   #isQuiet = true
   /**
    * The last flushed segment. It is tracked here because a released segment stays in the WAL's list until its file is
    * recycled.
    */
-  #flushed = -1
+  #lastFlushed = -1
 
   constructor(wal: Wal["Service"], disk: Disk["Service"], directory: string) {
     this.#wal = wal
     this.#disk = disk
     this.#directory = directory
-    this.#end = this.#endAddress
+    this.#checkedEndAddress = this.#endAddress
   }
 
   markFlushed(sequence: number): void {
-    this.#flushed = sequence
+    this.#lastFlushed = sequence
   }
 
   /**
@@ -52,7 +52,7 @@ export class FlushPolicy {
    * wait.
    */
   oldestDue(all: boolean): WalSegment | undefined {
-    const waiting = this.#waiting
+    const waiting = this.#unflushedSegments
     return waiting.length > 0 && (all || this.#isDue(waiting.length)) ? waiting[0] : undefined
   }
 
@@ -62,7 +62,7 @@ export class FlushPolicy {
    */
   awaitWork(wakeUp: Effect.Effect<void>): Effect.Effect<void> {
     return Effect.suspend(() =>
-      this.#waiting.length === 0
+      this.#unflushedSegments.length === 0
         ? wakeUp
         : Effect.map(Effect.timeoutOption(wakeUp, QUIET_CHECK_AFTER), (some) => {
             if (some._tag === "None") this.#checkQuiet()
@@ -70,21 +70,21 @@ export class FlushPolicy {
     )
   }
 
-  get #waiting(): ReadonlyArray<WalSegment> {
-    return this.#wal.segments().filter((segment) => segment.sealed && segment.sequence > this.#flushed)
+  get #unflushedSegments(): ReadonlyArray<WalSegment> {
+    return this.#wal.segments().filter((segment) => segment.sealed && segment.sequence > this.#lastFlushed)
   }
 
   #checkQuiet(): void {
     const end = this.#endAddress
     // A WAL that makes no progress while writes are pending is not quiet. It has a slow disk, which should not get more
     // work.
-    this.#isQuiet = end - this.#end <= QUIET_BYTES && this.#wal.stats().pendingBytes === 0
-    this.#end = end
+    this.#isQuiet = end - this.#checkedEndAddress <= QUIET_BYTES && this.#wal.stats().pendingBytes === 0
+    this.#checkedEndAddress = end
   }
 
   #isDue(waiting: number): boolean {
     // New writes during a flush end the quiet period.
-    if (this.#isQuiet && this.#endAddress - this.#end > this.#wal.segmentBytes / 4) this.#isQuiet = false
+    if (this.#isQuiet && this.#endAddress - this.#checkedEndAddress > this.#wal.segmentBytes / 4) this.#isQuiet = false
     return (
       this.#isQuiet || waiting > this.#wal.deferredSegmentsMax || this.#batches > BATCHES_MAX || !this.#fits(waiting)
     )
@@ -100,6 +100,6 @@ export class FlushPolicy {
 
   #fits(waiting: number): boolean {
     const free = this.#disk.space(this.#directory)?.usableBytes ?? Number.POSITIVE_INFINITY
-    return free >= FREE_SHARE * waiting * this.#wal.segmentBytes
+    return free >= FREE_SPACE_FACTOR * waiting * this.#wal.segmentBytes
   }
 }

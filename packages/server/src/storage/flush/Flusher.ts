@@ -37,7 +37,7 @@ import { FlushPolicy } from "./FlushPolicy.ts"
 import {
   committedPortion,
   flushPortion,
-  isIn,
+  isInSegment,
   type Portion,
   type PortionParts,
   portionOf,
@@ -185,7 +185,7 @@ const make = Effect.gen(function* () {
     dependent: (name, flush) => void parts.dependents.set(name, flush),
     start: () => {
       isStarted = true
-      eraseFromStart(stores)
+      scheduleStartupErase(stores)
       wake()
     },
     idle,
@@ -240,11 +240,11 @@ const freeDiskSpace = ({ wal, context, stores }: Parts, cause: string): void => 
 }
 
 /** Schedules an erase, because deletions from before startup are not remembered. */
-const eraseFromStart = (stores: PartitionStores["Service"]): void => {
+const scheduleStartupErase = (stores: PartitionStores["Service"]): void => {
   for (const { logId } of stores.all()) stores.context.droppedLogId ??= logId
 }
 
-const TRY_AGAIN_AFTER = "1 second"
+const RETRY_DELAY = "1 second"
 
 const retryOnShortage = (
   round: Effect.Effect<void, FlushError>,
@@ -263,7 +263,7 @@ const retryOnShortage = (
     freeSpace(problem)
     const message = `Flushing to segment files is paused: ${problem} Records stay in the write-ahead log and are served from there.`
     return (isNew ? Effect.logWarning(message) : Effect.void).pipe(
-      Effect.andThen(Effect.sleep(TRY_AGAIN_AFTER)),
+      Effect.andThen(Effect.sleep(RETRY_DELAY)),
       Effect.andThen(Effect.sync(tryAgain))
     )
   }
@@ -279,7 +279,7 @@ const flushSegment = Effect.fnUntraced(function* (
   parts.context.flushingBelow = segment.startAddress + wal.segmentBytes
   // Make the truncation records written so far durable. Only then may files be truncated.
   yield* wal.awaitDurable
-  const { files, relocated } = plan(parts, segment.sequence)
+  const { files, relocated } = planSegmentFlush(parts, segment.sequence)
   parts.bytes = files.reduce((sum, { bytes }) => sum + bytes, 0)
   parts.bytesDone = 0
   wal.reportFlushProgress(0)
@@ -288,7 +288,7 @@ const flushSegment = Effect.fnUntraced(function* (
   yield* relocatePortions(parts, segment.sequence, [...relocated, ...unflushed])
   yield* flushAllTruncations(parts)
   for (const store of [...stores.touchedIn(segment.sequence)]) {
-    if (store.needsSnapshot && !store.deleted) yield* parts.unflushed.watch(store, syncPendingState(store))
+    if (store.needsSnapshot && !store.deleted) yield* parts.unflushed.isolateFailure(store, syncPendingState(store))
   }
   yield* stores.coverBelow(segment.startAddress + wal.segmentBytes)
   for (const flush of parts.dependents.values()) yield* flush(segment)
@@ -304,7 +304,7 @@ const flushSegment = Effect.fnUntraced(function* (
 const flushAllTruncations = Effect.fnUntraced(function* ({ wal, stores, unflushed }: Parts) {
   for (const store of [...stores.all()]) {
     if (!store.segments.hasTruncations) continue
-    yield* unflushed.watch(store, flushTruncations(wal, store))
+    yield* unflushed.isolateFailure(store, flushTruncations(wal, store))
     if (!store.segments.hasTruncations) continue
     while (!store.repeatTruncation()) {
       if (wal.full()) {
@@ -318,7 +318,7 @@ const flushAllTruncations = Effect.fnUntraced(function* ({ wal, stores, unflushe
 })
 
 /** Splits the partitions of a segment into those that are flushed to files and those that are relocated. */
-const plan = (parts: Parts, sequence: number): { files: Array<Portion>; relocated: Array<Portion> } => {
+const planSegmentFlush = (parts: Parts, sequence: number): { files: Array<Portion>; relocated: Array<Portion> } => {
   const { wal, stores } = parts
   const portions: Array<Portion> = []
   for (const store of stores.touchedIn(sequence)) {
@@ -340,13 +340,13 @@ const plan = (parts: Parts, sequence: number): { files: Array<Portion>; relocate
 
 const flushRequested = (parts: Parts, { store, endOffset, done }: FlushRequest) =>
   parts.unflushed
-    .watch(store, flushCommitted(parts, store, endOffset))
+    .isolateFailure(store, flushCommitted(parts, store, endOffset))
     .pipe(Effect.ensuring(Effect.sync(() => Deferred.doneUnsafe(done, Exit.void))))
 
 const flushBacklogs = Effect.fnUntraced(function* (parts: Parts, backlogs: Set<PartitionStore>) {
-  const enough = parts.stats.flushedBytes + parts.wal.segmentBytes * BACKLOG_SHARE
+  const flushedBytesLimit = parts.stats.flushedBytes + parts.wal.segmentBytes * BACKLOG_SHARE
   for (const store of [...backlogs]) {
-    if (parts.stats.flushedBytes >= enough) return
+    if (parts.stats.flushedBytes >= flushedBytesLimit) return
     // Wait for the disk first, because a replica may know of commits that are not yet durable on its own disk.
     const { logEndOffset, version } = store
     yield* parts.wal.awaitDurable
@@ -355,7 +355,7 @@ const flushBacklogs = Effect.fnUntraced(function* (parts: Parts, backlogs: Set<P
     const portion = () => (store.version === version ? committedPortion(store, logEndOffset) : undefined)
     // Only log a resource shortage here, so that it cannot keep a due segment from being flushed. It is reported when
     // that flush fails.
-    yield* Effect.catch(parts.unflushed.watch(store, flushPortion(parts, store, portion)), (error) =>
+    yield* Effect.catch(parts.unflushed.isolateFailure(store, flushPortion(parts, store, portion)), (error) =>
       error instanceof WalFailed ? Effect.fail(error) : Effect.logDebug(error.message)
     )
   }
@@ -383,7 +383,7 @@ const flushPortions = (parts: Parts, sequence: number, portions: ReadonlyArray<P
         while (!(yield* flushPortion(parts, store, portion))) yield* Effect.yieldNow
         parts.unflushed.markFlushed(store)
       })
-      yield* parts.unflushed.watch(store, flush)
+      yield* parts.unflushed.isolateFailure(store, flush)
     }),
     { concurrency: parts.wal.isUnderPressure() ? PARTITIONS_UNDER_PRESSURE : PARTITIONS_AT_ONCE, discard: true }
   )
@@ -406,22 +406,22 @@ const relocatePortions = Effect.fnUntraced(function* (
       // Use the current index, because the log may have changed since the plan, or while this loop yielded.
       for (let i = 0; i < store.index.size && !store.deleted; i++) {
         const from = store.index.address(i)
-        if (!isIn(sequence, wal.segmentBytes, from)) {
+        if (!isInSegment(sequence, wal.segmentBytes, from)) {
           if (i >= store.index.risingFrom && from > sequence * wal.segmentBytes) break
           continue
         }
-        let moved = yield* attempt(() => relocate(wal, store, i, input.bytes))
+        let newAddress = yield* attempt(() => relocate(wal, store, i, input.bytes))
         // This partition's files cannot be written, so wait for WAL space. If the WAL is full, the next round retries.
-        while (moved < 0 && parts.unflushed.has(store) && !wal.full()) {
+        while (newAddress < 0 && parts.unflushed.has(store) && !wal.full()) {
           yield* wal.awaitSpace
-          moved = yield* attempt(() => relocate(wal, store, i, input.bytes))
+          newAddress = yield* attempt(() => relocate(wal, store, i, input.bytes))
         }
-        if (moved < 0) {
+        if (newAddress < 0) {
           const portion = portionOf(store, sequence, wal.segmentBytes)
           if (portion !== undefined) rejected.push(portion)
           break
         }
-        moves.push({ store, baseOffset: store.index.baseOffset(i), from, to: moved })
+        moves.push({ store, baseOffset: store.index.baseOffset(i), from, to: newAddress })
         sinceYield += store.index.length(i)
       }
       if (sinceYield < YIELD_BYTES) continue

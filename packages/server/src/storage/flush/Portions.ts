@@ -38,7 +38,7 @@ export interface Portion {
   readonly hasRelocated: boolean
 }
 
-export const isIn = (sequence: number, segmentBytes: number, address: number): boolean =>
+export const isInSegment = (sequence: number, segmentBytes: number, address: number): boolean =>
   Math.floor(address / segmentBytes) === sequence
 
 /** Returns the partition's batches up to its last batch in the WAL segment, or undefined if it has none left there. */
@@ -52,7 +52,7 @@ export const portionOf = (store: PartitionStore, sequence: number, segmentBytes:
   for (let i = 0; i < index.size; i++) {
     const length = index.length(i)
     total += length
-    if (isIn(sequence, segmentBytes, index.address(i))) {
+    if (isInSegment(sequence, segmentBytes, index.address(i))) {
       count = i + 1
       bytes = total
       ownBytes += length
@@ -62,7 +62,7 @@ export const portionOf = (store: PartitionStore, sequence: number, segmentBytes:
 }
 
 /** A portion that is written to files but not yet confirmed. */
-interface Written {
+interface PendingPortion {
   readonly portion: Portion
   readonly writer: SegmentsWriter
   readonly version: number
@@ -100,15 +100,15 @@ export const flushPortion = Effect.fnUntraced(function* (
   const portion = portionNow()
   if (portion === undefined) return true
   store.isFlushing = true
-  const gather = parts.context.buffers.lease(BUFFER_BYTES)
+  const writeBuffer = parts.context.buffers.lease(BUFFER_BYTES)
   const input = parts.context.buffers.lease(BUFFER_BYTES)
-  const beginsAt = (offset: number) => store.rolls?.startsAt(offset) ?? false
-  const writer = new SegmentsWriter(store.segments, store.identity.settings(), beginsAt, gather.bytes)
+  const startsSegment = (offset: number) => store.rolls?.startsAt(offset) ?? false
+  const writer = new SegmentsWriter(store.segments, store.identity.settings(), startsSegment, writeBuffer.bytes)
   return yield* writePortion(parts, { portion, writer, version }, input).pipe(
     Effect.onExit((exit) =>
       Effect.sync(() => {
         store.isFlushing = false
-        gather.release()
+        writeBuffer.release()
         input.release()
         if (Exit.isFailure(exit)) discard(parts, writer, store)
       })
@@ -127,14 +127,14 @@ const discard = (parts: PortionParts, writer: SegmentsWriter, store: PartitionSt
   }
 }
 
-const writePortion = Effect.fnUntraced(function* (parts: PortionParts, written: Written, input: PooledBuffer) {
+const writePortion = Effect.fnUntraced(function* (parts: PortionParts, written: PendingPortion, input: PooledBuffer) {
   const { portion, writer, version } = written
   const { store, count } = portion
   for (let i = 0; i < count; ) {
     if (store.version !== version || store.deleted) return yield* abort(writer)
     const from = i
     const before = writer.bytes
-    i = yield* attempt(() => addSome(written, from, input.bytes))
+    i = yield* attempt(() => addBatches(written, from, input.bytes))
     parts.bytesDone += writer.bytes - before
     const isFull = i < count && !writer.hasSpace(store.index.length(i))
     if (isFull || i === count) yield* writeGatheredLater(writer)
@@ -156,7 +156,7 @@ const writePortion = Effect.fnUntraced(function* (parts: PortionParts, written: 
 })
 
 /** Adds batches, starting at index `i`, up to the limits for one tick. Returns the index of the next batch. */
-const addSome = ({ portion, writer }: Written, i: number, input: Uint8Array): number => {
+const addBatches = ({ portion, writer }: PendingPortion, i: number, input: Uint8Array): number => {
   let bytes = 0
   let next = i
   while (next < portion.count && bytes < YIELD_BYTES && next - i < YIELD_BATCHES) {
@@ -186,7 +186,7 @@ const abort = (writer: SegmentsWriter) =>
     false
   )
 
-const confirm = (parts: PortionParts, { portion, writer }: Written): void => {
+const confirm = (parts: PortionParts, { portion, writer }: PendingPortion): void => {
   const { store, count } = portion
   writer.confirm()
   store.index.dropFirst(count)

@@ -30,7 +30,7 @@ export class Unflushed {
   }
 
   /** Runs one partition's flush. A failure that affects only this partition is recorded instead of propagated. */
-  readonly watch = <A, E extends { readonly message: string }>(
+  readonly isolateFailure = <A, E extends { readonly message: string }>(
     store: PartitionStore,
     flush: Effect.Effect<A, E>
   ): Effect.Effect<A | undefined, E> =>
@@ -38,10 +38,10 @@ export class Unflushed {
       const error = Cause.squash(cause)
       const affectsAll = Cause.hasInterrupts(cause) || error instanceof WalFailed
       if (affectsAll || (error instanceof Error && isShortage(error))) return Effect.failCause(cause)
-      return Effect.sync(() => this.#failed(store, error instanceof Error ? error.message : String(error)))
+      return Effect.sync(() => this.#recordFailure(store, error instanceof Error ? error.message : String(error)))
     })
 
-  #failed(store: PartitionStore, reason: string): undefined {
+  #recordFailure(store: PartitionStore, reason: string): undefined {
     // The files were deleted during the flush.
     if (store.deleted) return
     if (!this.#stores.has(store)) {
@@ -52,9 +52,9 @@ export class Unflushed {
       )
       store.fail({ kind: "damaged", reason: `Cannot write to ${store.segments.directory}: ${reason}` })
     }
-    let held = 0
-    for (let i = 0; i < store.index.size; i++) held += store.index.length(i)
-    if (held > this.#bytesMax) store.owner?.rejectAppends?.()
+    let bytesInWal = 0
+    for (let i = 0; i < store.index.size; i++) bytesInWal += store.index.length(i)
+    if (bytesInWal > this.#bytesMax) store.owner?.rejectAppends?.()
   }
 }
 

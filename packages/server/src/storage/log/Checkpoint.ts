@@ -140,8 +140,8 @@ export const readCheckpoint = (disk: Disk["Service"], directory: string): Checkp
 
 /** Decodes a checkpoint whose checksum is valid, so any inconsistency is a defect. */
 const decode = (input: Input, magic: number): CheckpointContent => {
-  const knowsCompaction = magic !== MAGIC_BEFORE_COMPACTION
-  const knowsReplicas = magic === MAGIC
+  const hasCompactionFields = magic !== MAGIC_BEFORE_COMPACTION
+  const hasReplicaFields = magic === MAGIC
   const address = input.number()
   const clean = input.number() === 1
   const count = input.number()
@@ -152,11 +152,11 @@ const decode = (input: Input, magic: number): CheckpointContent => {
     const highWatermark = input.number()
     const flushedOffset = input.number()
     const hasClean = input.number() === 1
-    const cleanedOffset = knowsCompaction ? input.number() : 0
-    const deleteHorizonMillis = knowsCompaction ? input.number() : Number.POSITIVE_INFINITY
-    const promised = knowsReplicas ? input.number() : 0
-    const hostedAt = knowsReplicas ? input.number() : 0
-    const state = knowsReplicas ? input.number() : 0
+    const cleanedOffset = hasCompactionFields ? input.number() : 0
+    const deleteHorizonMillis = hasCompactionFields ? input.number() : Number.POSITIVE_INFINITY
+    const promised = hasReplicaFields ? input.number() : 0
+    const hostedAt = hasReplicaFields ? input.number() : 0
+    const state = hasReplicaFields ? input.number() : 0
     const epochs = input.list()
     const offsets = { logStartOffset, highWatermark, flushedOffset, cleanedOffset }
     const flags = { dropped: state === DROPPED, hasProducers: state === HAS_PRODUCERS }

@@ -33,10 +33,10 @@ const PROOF_DELAY_MS = 50
  * would forget a batch that it has acknowledged.
  */
 export const confirmDirectWrites = Effect.fnUntraced(function* (context: StoreContext) {
-  const placed = yield* Queue.sliding<PartitionStore>(1)
-  context.onDirectWrite = (store) => void Queue.offerUnsafe(placed, store)
+  const directWrites = yield* Queue.sliding<PartitionStore>(1)
+  context.onDirectWrite = (store) => void Queue.offerUnsafe(directWrites, store)
   const prove = Effect.gen(function* () {
-    const store = yield* Queue.take(placed)
+    const store = yield* Queue.take(directWrites)
     yield* Effect.sleep(PROOF_DELAY_MS)
     yield* context.wal.awaitDurable
     // Write a no-op record. It may fail for lack of WAL space, but then other blocks are about to be written anyway.
@@ -75,7 +75,7 @@ const isIntact = (
   try {
     const length = intactLength(handle, from, end)
     if (length < 0) return false
-    writeAgain(handle, from, length)
+    rewriteAndSync(handle, from, length)
     return true
   } finally {
     handle.close()
@@ -103,7 +103,7 @@ const intactLength = (file: DiskFile, from: number, end: number): number => {
   return expected === end ? position - from : -1
 }
 
-const writeAgain = (file: DiskFile, from: number, length: number): void => {
+const rewriteAndSync = (file: DiskFile, from: number, length: number): void => {
   const chunk = new Uint8Array(Math.min(CHUNK_BYTES, length))
   for (let at = 0; at < length; at += chunk.length) {
     const read = file.read(chunk, 0, Math.min(chunk.length, length - at), from + at)

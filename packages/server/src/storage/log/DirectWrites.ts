@@ -44,7 +44,7 @@ const RECORDS_MAX = 8
 /** The result if the batch has to go through the WAL. */
 export const NOT_DIRECT = -2
 
-const NOTHING = new Uint8Array(0)
+const NO_BUFFER = new Uint8Array(0)
 
 /** Tracks the WAL records that state where a partition's files end. */
 export class DirectWriteBounds {
@@ -61,7 +61,7 @@ export class DirectWriteBounds {
   }
 
   /** Returns whether a durable record exists at or above `from`. */
-  holds(from: number, durableAddress: number): boolean {
+  hasDurableRecord(from: number, durableAddress: number): boolean {
     if (this.next >= 0 && this.next < durableAddress) {
       this.durable = this.next
       this.next = this.newest > this.next ? this.newest : -1
@@ -71,7 +71,7 @@ export class DirectWriteBounds {
 }
 
 /** The content of one `Placed` record that is yet to be written. */
-interface Part {
+interface DirectRecord {
   readonly file: SegmentFile
   readonly from: number
   /** The header of the last batch written to the file. */
@@ -94,7 +94,7 @@ export const writeDirect = (
   writeSequence: number
 ): number => {
   const { wal, disk, directory } = store.context
-  if (baseOffset !== store.logEndOffset || !isFree(store)) return NOT_DIRECT
+  if (baseOffset !== store.logEndOffset || !areFilesAvailable(store)) return NOT_DIRECT
   const preceding = precedingBytes(store)
   if (preceding < 0 && leavesSpace(disk, directory, PRECEDING_BYTES_MAX)) store.context.onBacklog(store)
   if (!isBounded(store) || preceding < 0) return NOT_DIRECT
@@ -111,17 +111,17 @@ export const writeDirect = (
   let address = -1
   for (const [i, { file, from, header }] of parts.entries()) {
     const isLast = i === parts.length - 1
-    const also = isLast ? [syncOf(store, file), ...names] : [syncOf(store, file)]
+    const extraSyncs = isLast ? [syncOf(store, file), ...names] : [syncOf(store, file)]
     address = wal.reserveDirect(
       store.logId,
       DIRECT_RECORD_BYTES,
       isLast ? writeSequence : 0,
       isLast ? written : 0,
-      also
+      extraSyncs
     )
     writeDirectRecord(wal.chunkAt(address), wal.positionAt(address), file.baseOffset, from, header, 0)
   }
-  store.directlyWritten(endOffset, address, epoch)
+  store.registerDirectWrite(endOffset, address, epoch)
   store.bounds!.add(address)
   store.context.directBytes += end - start
   return address
@@ -142,7 +142,7 @@ const precedingBytes = ({ index, context }: PartitionStore): number => {
   return bytes <= PRECEDING_BYTES_MAX ? bytes : -1
 }
 
-const isFree = ({ segments, isFlushing, identity }: PartitionStore): boolean =>
+const areFilesAvailable = ({ segments, isFlushing, identity }: PartitionStore): boolean =>
   !segments.isAbandoned &&
   !isFlushing &&
   !segments.hasTruncations &&
@@ -152,7 +152,7 @@ const isFree = ({ segments, isFlushing, identity }: PartitionStore): boolean =>
 const isBounded = (store: PartitionStore): boolean => {
   const { context } = store
   store.bounds ??= new DirectWriteBounds()
-  if (store.bounds.holds(context.flushingBelow, context.wal.durableAddress())) return true
+  if (store.bounds.hasDurableRecord(context.flushingBelow, context.wal.durableAddress())) return true
   if (store.bounds.next < context.flushingBelow) {
     const address = store.noteEnd()
     if (address >= 0) {
@@ -169,24 +169,24 @@ const writeAll = (
   bytes: Uint8Array,
   start: number,
   end: number
-): ReadonlyArray<Part> | undefined => {
+): ReadonlyArray<DirectRecord> | undefined => {
   const { index, segments, context } = store
   let writer: SegmentsWriter | undefined
   try {
     const rolls = rollsWith(store, bytes, start, end - start)
     if (rolls.segments.length > RECORDS_MAX) return undefined
     const settings = store.identity.settings()
-    writer = new SegmentsWriter(segments, settings, (offset) => rolls.startsAt(offset), NOTHING)
-    const parts: Array<Part> = []
+    writer = new SegmentsWriter(segments, settings, (offset) => rolls.startsAt(offset), NO_BUFFER)
+    const parts: Array<DirectRecord> = []
     for (let i = 0; i < index.size; i++) {
       const batch = context.wal.view(index.address(i), index.length(i))
       if (batch === undefined) {
         discard(store, writer)
         return undefined
       }
-      put(writer, parts, batch, 0, batch.length)
+      addBatch(writer, parts, batch, 0, batch.length)
     }
-    put(writer, parts, bytes, start, end - start)
+    addBatch(writer, parts, bytes, start, end - start)
     writer.confirm(false)
     return parts
   } catch (error) {
@@ -199,7 +199,13 @@ const writeAll = (
   }
 }
 
-const put = (writer: SegmentsWriter, parts: Array<Part>, bytes: Uint8Array, pos: number, size: number): void => {
+const addBatch = (
+  writer: SegmentsWriter,
+  parts: Array<DirectRecord>,
+  bytes: Uint8Array,
+  pos: number,
+  size: number
+): void => {
   writer.add(bytes, pos, size)
   const { file, position } = writer.end
   const last = parts.at(-1)
@@ -225,7 +231,10 @@ const syncOf = ({ context: { handles } }: PartitionStore, { logPath }: SegmentFi
   return { path: logPath, sync: (done) => handle.datasync(done), release: () => handles.unpin(logPath, handle) }
 }
 
-const namesToSync = ({ segments, context }: PartitionStore, parts: ReadonlyArray<Part>): ReadonlyArray<ExtraSync> => {
+const namesToSync = (
+  { segments, context }: PartitionStore,
+  parts: ReadonlyArray<DirectRecord>
+): ReadonlyArray<ExtraSync> => {
   const { disk } = context
   const namesIn = (path: string): ExtraSync => ({
     path,

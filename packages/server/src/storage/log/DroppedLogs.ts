@@ -38,12 +38,12 @@ export interface Recovering {
 export const completeDrops = (context: StoreContext, { logs, directories }: Recovering): void => {
   for (const name of directories) {
     const drop = dropOfDirectory(name)
-    const known = drop && logs.get(drop.logId)
+    const recoveredLog = drop && logs.get(drop.logId)
     if (drop !== undefined && name === keptDirectoryName(drop.logId, drop.at)) {
       context.keptLogs.set(drop.logId, { path: context.disk.join(context.directory, name), at: drop.at })
     }
-    if (drop === undefined || (known?.hostedAt ?? 0) >= drop.at) continue
-    logs.set(drop.logId, droppedLog(known?.promised ?? 0, drop.at))
+    if (drop === undefined || (recoveredLog?.hostedAt ?? 0) >= drop.at) continue
+    logs.set(drop.logId, droppedLog(recoveredLog?.promised ?? 0, drop.at))
     // If the WAL has no space for the record, keep the directory, so that the next startup sees the removal.
     if (!noteDropped(context, drop.logId, drop.at)) directories.delete(name)
   }
@@ -108,10 +108,10 @@ export const dropRemains = (
   at: number
 ): void => {
   const name = partitionDirectoryName(topic, partition, topicId)
-  const known = logs.get(logId)
-  if (!directories.has(name) && (known === undefined || known.dropped)) return
-  if ((known?.hostedAt ?? 0) > at) return
-  logs.set(logId, droppedLog(known?.promised ?? 0, at))
+  const recoveredLog = logs.get(logId)
+  if (!directories.has(name) && (recoveredLog === undefined || recoveredLog.dropped)) return
+  if ((recoveredLog?.hostedAt ?? 0) > at) return
+  logs.set(logId, droppedLog(recoveredLog?.promised ?? 0, at))
   if (!noteDropped(context, logId, at)) {
     return context.warn(
       `The leftover files of ${topic}-${partition} stay until the next start: the write-ahead log has no space ` +
@@ -202,14 +202,15 @@ export const removeDirectory = (
   { disk, directory, removals }: StoreContext,
   name: string,
   delayMs: number,
-  doomedName = deletedDirectoryName(name)
+  deletedName = deletedDirectoryName(name)
 ): void => {
-  let doomed = disk.join(directory, doomedName)
+  let deletedPath = disk.join(directory, deletedName)
   // Find an unused name. A replica that is added and removed again may leave a second directory while the first is
   // still waiting to be deleted.
-  for (let n = 2; disk.exists(doomed); n++) doomed = disk.join(directory, deletedDirectoryName(`${name}.${n}`))
-  disk.rename(disk.join(directory, name), doomed)
-  removals.later(doomed, delayMs)
+  for (let n = 2; disk.exists(deletedPath); n++)
+    deletedPath = disk.join(directory, deletedDirectoryName(`${name}.${n}`))
+  disk.rename(disk.join(directory, name), deletedPath)
+  removals.later(deletedPath, delayMs)
 }
 
 export const sweepOrphans = (
@@ -220,11 +221,11 @@ export const sweepOrphans = (
 ): number => {
   let removed = 0
   for (const name of recovering.directories) {
-    const isOurs = name.endsWith(DELETED_SUFFIX)
+    const isMarkedDeleted = name.endsWith(DELETED_SUFFIX)
     const topicId = topicIdOfDirectory(name)
     // Leave alone any name that the broker did not create.
-    if (!isOurs && (topicId === undefined || isKnown(topicId))) continue
-    if (isOurs) context.removals.later(context.disk.join(context.directory, name), 0)
+    if (!isMarkedDeleted && (topicId === undefined || isKnown(topicId))) continue
+    if (isMarkedDeleted) context.removals.later(context.disk.join(context.directory, name), 0)
     else removeDirectory(context, name, 0)
     removed++
   }

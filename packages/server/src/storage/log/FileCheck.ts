@@ -51,22 +51,22 @@ const missingOffsets = (directory: string, from: number, to: number): string =>
  * a scan from its last entry does not reach the expected end. Throws `StorageError` or `DiskError`.
  */
 export const endProblem = (file: SegmentFile): string | undefined => {
-  const endFrom = (landing: ScanStart): number => {
+  const endFrom = (scanStart: ScanStart): number => {
     let end = file.baseOffset
-    file.scan(landing, (bytes, pos) => {
+    file.scan(scanStart, (bytes, pos) => {
       end = RecordBatch.endOffset(bytes, pos)
       return end < file.endOffset
     })
     return end
   }
-  if (endFrom(lastLanding(file)) >= file.endOffset) return undefined
+  if (endFrom(lastIndexedScanStart(file)) >= file.endOffset) return undefined
   const end = endFrom(file.scanStart(file.endOffset - 1))
   return end >= file.endOffset
     ? undefined
     : `Offsets ${end} to ${file.endOffset - 1} are missing after ${file.logPath}.`
 }
 
-const lastLanding = ({ context, path, baseOffset }: SegmentFile): ScanStart => {
+const lastIndexedScanStart = ({ context, path, baseOffset }: SegmentFile): ScanStart => {
   const start = { position: 0, baseOffset, lastOffset: -1 }
   const entries = Math.floor((sizeOnDisk(context, path + INDEX_SUFFIX) ?? 0) / OFFSET_ENTRY_BYTES)
   if (entries === 0) return start

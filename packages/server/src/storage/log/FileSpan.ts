@@ -45,7 +45,7 @@ export class FileSpan {
    * Reads the bytes after the first `sent` into buffers, and adds their leases to `leases`. Throws `StorageError` or
    * `DiskError`.
    */
-  rest(sent: number, leases: Array<Lease>): ReadonlyArray<Uint8Array> {
+  readRemainder(sent: number, leases: Array<Lease>): ReadonlyArray<Uint8Array> {
     const { context, logPath } = this.#file
     const pieces: Array<Uint8Array> = []
     try {

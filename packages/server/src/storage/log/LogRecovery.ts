@@ -38,11 +38,11 @@ export const recoverStore = (
   const directory = context.disk.join(context.directory, name)
   const noFiles = () => new Segments(context, directory, () => identity.settings().fileDeleteDelayMs)
   const saved = directoryExists ? savedFailure(noFiles()) : undefined
-  let found: Found
+  let found: RecoveryResult
   try {
-    found = withFiles(noFiles(), identity, recovered, directoryExists, saved !== undefined)
+    found = recoverFromFiles(noFiles(), identity, recovered, directoryExists, saved !== undefined)
   } catch (error) {
-    const failure = unreadable(directory, error)
+    const failure = failureFromDamage(directory, error)
     recovered.markDirectFlushed()
     const segments = noFiles()
     const { filesEndMax, flushedOffset } = recovered
@@ -63,24 +63,24 @@ export const recoverStore = (
  * Turns damage into a replica failure. The log's state is unknown, so the replica stops until a restart can read its
  * files. Rethrows all other errors.
  */
-const unreadable = (directory: string, error: unknown): ReplicaFailure => {
+const failureFromDamage = (directory: string, error: unknown): ReplicaFailure => {
   const cause = storageError(directory, error)
   if (!(cause instanceof StorageError && cause.isDamage === true)) throw cause
   return { kind: "broken", reason: cause.message }
 }
 
-interface Found {
+interface RecoveryResult {
   readonly store: PartitionStore
   readonly failure: ReplicaFailure | undefined
 }
 
-const withFiles = (
+const recoverFromFiles = (
   segments: Segments,
   identity: PartitionIdentity,
   recovered: RecoveredLog,
   directoryExists: boolean,
   hasFailed: boolean
-): Found => {
+): RecoveryResult => {
   const { context } = segments
   segments.directoryExists = directoryExists
   const wasTruncated = recovered.clean === undefined && recoverDirectWrites(context, segments.directory, recovered)
@@ -94,17 +94,19 @@ const withFiles = (
   // would then delete those records too. A missing directory does not count either, because retention never removes the
   // directory.
   const keepsStart = context.hasPeers || hasFailed || !directoryExists || recovered.clean !== undefined
-  const firstHeld = segments.files.length > 0 ? segments.firstOffset : walFirst
-  const logStartOffset = keepsStart ? recovered.logStartOffset : Math.max(recovered.logStartOffset, firstHeld)
+  const firstAvailableOffset = segments.files.length > 0 ? segments.firstOffset : walFirst
+  const logStartOffset = keepsStart
+    ? recovered.logStartOffset
+    : Math.max(recovered.logStartOffset, firstAvailableOffset)
   const store = makeStore(segments, identity, recovered, logStartOffset)
   problem ??= gapProblem(segments, recovered.logStartOffset, walFirst < 0 ? store.logEndOffset : walFirst)
   let broken: ReplicaFailure | undefined
   try {
-    const unread = recoverProducers(store, recovered)
-    problem ??= unread
+    const producerProblem = recoverProducers(store, recovered)
+    problem ??= producerProblem
   } catch (error) {
     store.hasPartialProducers = true
-    broken = unreadable(segments.directory, error)
+    broken = failureFromDamage(segments.directory, error)
   }
   let failure: ReplicaFailure | undefined =
     // In a cluster, report a damaged log as `incomplete` if a direct write was truncated too. That batch looked torn,

@@ -244,12 +244,12 @@ export class PartitionStore {
     ring.set(start === 0 && end === bytes.length ? bytes : bytes.subarray(start, end), at)
     setBaseOffset(ring, at, baseOffset)
     setPartitionLeaderEpoch(ring, at, epoch)
-    this.indexed(baseOffset, endOffsetOf(ring, at), address, length, maxTimestamp(ring, at))
+    this.indexBatch(baseOffset, endOffsetOf(ring, at), address, length, maxTimestamp(ring, at))
     return address
   }
 
   /** Registers a direct write: the log up to `endOffset` is in files, as the WAL record at `address` states. */
-  directlyWritten(endOffset: number, address: number, epoch: number): void {
+  registerDirectWrite(endOffset: number, address: number, epoch: number): void {
     assert(endOffset > this.#logEndOffset, "a batch must continue the log where it ends")
     if (epoch > this.epochs.latestEpoch) this.epochs.assign(epoch, this.#logEndOffset)
     this.context.controlWritten(address)
@@ -266,11 +266,11 @@ export class PartitionStore {
    *
    * **Gotchas** `baseOffset` must be the log end offset. This is asserted, because a gap could never be filled later.
    */
-  indexed(baseOffset: number, endOffset: number, address: number, length: number, maxTimestamp: number): void {
+  indexBatch(baseOffset: number, endOffset: number, address: number, length: number, maxTimestamp: number): void {
     // A log that was reset may start in the middle of a batch, which is then stored whole.
-    const begins =
+    const isEmptyLog =
       this.#logEndOffset === this.#logStartOffset && this.index.size === 0 && this.segments.files.length === 0
-    const continues = baseOffset === this.#logEndOffset || (begins && baseOffset < this.#logEndOffset)
+    const continues = baseOffset === this.#logEndOffset || (isEmptyLog && baseOffset < this.#logEndOffset)
     assert(continues && endOffset > baseOffset, "a batch must continue the log where it ends")
     const { wal } = this.context
     const epoch = readInt32(wal.chunkAt(address), wal.positionAt(address) + PARTITION_LEADER_EPOCH_AT)
@@ -324,7 +324,7 @@ export class PartitionStore {
    */
   beginEpoch(epoch: number, unclean = false): boolean {
     if (epoch <= this.epochs.latestEpoch) return true
-    const address = this.#control(WalRecordKind.Marker, EPOCH_START_RECORD_BYTES)
+    const address = this.#reserveControlRecord(WalRecordKind.Marker, EPOCH_START_RECORD_BYTES)
     if (address < 0) return false
     const { wal } = this.context
     writeEpochStartRecord(wal.chunkAt(address), wal.positionAt(address), epoch, this.#logEndOffset, unclean)
@@ -338,7 +338,7 @@ export class PartitionStore {
    */
   noteHighWatermark(offset: number): boolean {
     if (offset <= this.notedHighWatermark) return true
-    if (!this.#offsetRecord(WalRecordKind.HighWatermark, offset)) return false
+    if (!this.#writeOffsetRecord(WalRecordKind.HighWatermark, offset)) return false
     this.notedHighWatermark = offset
     return true
   }
@@ -359,7 +359,10 @@ export class PartitionStore {
     const kept = inWal ? this.index.indexOf(offset) : 0
     const truncateAt = !removesRecords ? offset : inWal ? this.index.baseOffset(kept) : this.segments.batchStart(offset)
     const end = Math.max(truncateAt, this.#logStartOffset)
-    const address = this.#control(WalRecordKind.Truncate, epoch < 0 ? OFFSET_RECORD_BYTES : POSITION_RECORD_BYTES)
+    const address = this.#reserveControlRecord(
+      WalRecordKind.Truncate,
+      epoch < 0 ? OFFSET_RECORD_BYTES : POSITION_RECORD_BYTES
+    )
     if (address < 0) return false
     const { wal } = this.context
     if (epoch < 0) writeOffsetRecord(wal.chunkAt(address), wal.positionAt(address), truncateAt)
@@ -370,7 +373,7 @@ export class PartitionStore {
     }
     this.version++
     this.rolls = undefined
-    this.#losesBatches()
+    this.#checkpointBeforeRecycling()
     this.index.keepFirst(kept)
     this.segments.truncateTo(truncateAt)
     this.#logEndOffset = end
@@ -401,7 +404,7 @@ export class PartitionStore {
    * if there is no space.
    */
   noteEnd(): number {
-    const address = this.#control(WalRecordKind.Truncate, POSITION_RECORD_BYTES)
+    const address = this.#reserveControlRecord(WalRecordKind.Truncate, POSITION_RECORD_BYTES)
     if (address < 0) return -1
     const { wal } = this.context
     writePositionRecord(wal.chunkAt(address), wal.positionAt(address), this.epochs.latestEpoch, this.#logEndOffset)
@@ -421,7 +424,7 @@ export class PartitionStore {
     this.epochs.startAt(offset)
     this.context.dropped(this.logId)
     this.rolls?.dropBelow(offset)
-    if (this.index.firstOffset < offset) this.#losesBatches()
+    if (this.index.firstOffset < offset) this.#checkpointBeforeRecycling()
     if (this.index.size > 0 && this.index.firstOffset < offset && !this.producers.isEmpty) this.needsSnapshot = true
     // Reset only if `offset` is beyond the log end. Advancing exactly to the log end keeps the producers' sequence
     // numbers, which expire only by time.
@@ -441,7 +444,7 @@ export class PartitionStore {
    * retry.
    */
   notePromise(epoch: number): boolean {
-    const address = this.#control(WalRecordKind.Promise, PROMISE_RECORD_BYTES)
+    const address = this.#reserveControlRecord(WalRecordKind.Promise, PROMISE_RECORD_BYTES)
     if (address < 0) return false
     writePromiseRecord(this.context.wal.chunkAt(address), this.context.wal.positionAt(address), epoch)
     this.promised = Math.max(this.promised, epoch)
@@ -460,7 +463,7 @@ export class PartitionStore {
     if (!this.isBlank) return true
     if (this.followsDrop && !noteDropped(this.context, this.logId, this.hostedAt)) return false
     this.followsDrop = false
-    if (!this.#offsetRecord(WalRecordKind.Hosted, offset)) return false
+    if (!this.#writeOffsetRecord(WalRecordKind.Hosted, offset)) return false
     this.hostedAt = offset
     return true
   }
@@ -470,7 +473,7 @@ export class PartitionStore {
    * durable. Returns false if there is no space.
    */
   mark(writeSequence: number): boolean {
-    return this.#offsetRecord(WalRecordKind.HighWatermark, this.notedHighWatermark, writeSequence)
+    return this.#writeOffsetRecord(WalRecordKind.HighWatermark, this.notedHighWatermark, writeSequence)
   }
 
   /**
@@ -513,7 +516,7 @@ export class PartitionStore {
     if (this.#logEndOffset > this.#logStartOffset) this.context.dropped(this.logId)
     this.version++
     this.rolls = undefined
-    this.#losesBatches()
+    this.#checkpointBeforeRecycling()
     this.index.clear()
     this.producers.clear()
     for (const file of this.segments.files) file.version++
@@ -522,7 +525,7 @@ export class PartitionStore {
 
   /** Writes a pending log start offset to the WAL. Returns false if there is still no space. */
   noteLogStart(): boolean {
-    if (this.segments.isStartUnnoted && this.#offsetRecord(WalRecordKind.LogStart, this.#logStartOffset)) {
+    if (this.segments.isStartUnnoted && this.#writeOffsetRecord(WalRecordKind.LogStart, this.#logStartOffset)) {
       this.segments.isStartUnnoted = false
       this.#logStartAddress = this.#controlAddress
     }
@@ -551,19 +554,19 @@ export class PartitionStore {
    * Requires a checkpoint before any WAL segment is recycled. Call it before removing batches from the index. Those
    * batches are never flushed, so without a checkpoint that explains the removal, a crash would leave a gap.
    */
-  #losesBatches(): void {
+  #checkpointBeforeRecycling(): void {
     if (this.index.size > 0) this.context.controlWritten(0)
   }
 
-  #offsetRecord(kind: number, offset: number, writeSequence = 0): boolean {
-    const address = this.#control(kind, OFFSET_RECORD_BYTES, writeSequence)
+  #writeOffsetRecord(kind: number, offset: number, writeSequence = 0): boolean {
+    const address = this.#reserveControlRecord(kind, OFFSET_RECORD_BYTES, writeSequence)
     if (address < 0) return false
     const { wal } = this.context
     writeOffsetRecord(wal.chunkAt(address), wal.positionAt(address), offset)
     return true
   }
 
-  #control(kind: number, length: number, writeSequence = 0): number {
+  #reserveControlRecord(kind: number, length: number, writeSequence = 0): number {
     const address = this.context.wal.reserve(kind, this.logId, length, writeSequence)
     if (address < 0) return -1
     this.#controlAddress = address

@@ -23,7 +23,7 @@ import { StorageError } from "./SegmentsContext.ts"
 import { recordReadTime } from "./SlowReads.ts"
 
 /** The bytes that may lie between an index entry and the wanted batch. */
-const LANDING_SLACK_BYTES = 8 * 1024
+const INDEX_SLACK_BYTES = 8 * 1024
 const STEPPED_BYTES_MIN = 32 * 1024
 /**
  * A gap of up to this size between two batches of a partition is read too, which is cheaper than another system call.
@@ -80,13 +80,13 @@ export const readInto = (
     while (read.nextOffset < endOffset && read.nextOffset < segments.endOffset) {
       const file = segments.find(read.nextOffset)
       if (file.baseOffset > read.nextOffset) throw file.damaged(`offset ${read.nextOffset} is missing before this file`)
-      const landing = file.scanStart(read.nextOffset)
-      if (!file.isWarm(landing.position) || store.context.disk.nowMicros() < store.context.poolUntilMicros) {
+      const scanStart = file.scanStart(read.nextOffset)
+      if (!file.isWarm(scanStart.position) || store.context.disk.nowMicros() < store.context.poolUntilMicros) {
         // A read is either entirely cold or not at all. Return the data found so far; the next fetch starts with the
         // cold part.
         if (read.bytes > 0) return
         read.cold = { offset: read.nextOffset, endOffset, maxBytes, minOneBatch, verifiesAll: read.verifiesAll }
-        read.bytes = Math.max(1, Math.min(maxBytes, file.size - landing.position))
+        read.bytes = Math.max(1, Math.min(maxBytes, file.size - scanStart.position))
         return
       }
       const scan = new FileScan(store, file, read, endOffset, maxBytes, minOneBatch)
@@ -111,7 +111,7 @@ export const readFailed = (store: PartitionStore, error: unknown): unknown => {
   return cause
 }
 
-const missing = (store: PartitionStore, offset: number): StorageError =>
+const missingOffsetError = (store: PartitionStore, offset: number): StorageError =>
   new StorageError({
     path: store.segments.directory,
     reason: `offset ${offset} is neither in a segment file nor in the WAL`,
@@ -164,7 +164,7 @@ const readColdFile = Effect.fnUntraced(function* (
   plan: ColdRead
 ) {
   const { version } = file
-  if (file.baseOffset > plan.offset) return yield* missing(store, plan.offset)
+  if (file.baseOffset > plan.offset) return yield* missingOffsetError(store, plan.offset)
   const make = () => new FileScan(store, file, read, plan.endOffset, plan.maxBytes, plan.minOneBatch)
   const scan = yield* attempt(file, make)
   while (!scan.done) {
@@ -225,7 +225,7 @@ class FileScan {
   readonly #maxBytes: number
   readonly #minOneBatch: boolean
   #expected: number
-  readonly #landingLastOffset: number
+  readonly #firstBatchLastOffset: number
 
   constructor(
     store: PartitionStore,
@@ -241,14 +241,15 @@ class FileScan {
     this.#endOffset = Math.min(endOffset, file.endOffset)
     this.#maxBytes = maxBytes
     this.#minOneBatch = minOneBatch
-    const landing = file.scanStart(read.nextOffset)
-    this.position = landing.position
-    this.#expected = landing.baseOffset
-    this.#landingLastOffset = landing.lastOffset
-    if (landing.baseOffset === read.nextOffset) this.want = this.#chunkSize(0)
+    const scanStart = file.scanStart(read.nextOffset)
+    this.position = scanStart.position
+    this.#expected = scanStart.baseOffset
+    this.#firstBatchLastOffset = scanStart.lastOffset
+    if (scanStart.baseOffset === read.nextOffset) this.want = this.#chunkSize(0)
     // Read only the header, to skip a large batch.
-    else if (file.indexGapBytes(read.nextOffset) > STEPPED_BYTES_MIN) this.want = this.#wanted(RecordBatch.HEADER_BYTES)
-    else this.want = this.#chunkSize(LANDING_SLACK_BYTES)
+    else if (file.indexGapBytes(read.nextOffset) > STEPPED_BYTES_MIN)
+      this.want = this.#cappedToFile(RecordBatch.HEADER_BYTES)
+    else this.want = this.#chunkSize(INDEX_SLACK_BYTES)
   }
 
   /**
@@ -258,25 +259,25 @@ class FileScan {
   accept(buffer: PooledBuffer, length: number): void {
     let kept = false
     try {
-      kept = this.#take(buffer, length)
+      kept = this.#extractBatches(buffer, length)
     } finally {
       if (!kept) buffer.release()
     }
   }
 
-  #take(buffer: PooledBuffer, length: number): boolean {
+  #extractBatches(buffer: PooledBuffer, length: number): boolean {
     const { bytes } = buffer
     const read = this.#read
     const available = this.#file.size - this.position
-    const asked = this.want
+    const requestedBytes = this.want
     let pos = 0
     let start = -1
     while (read.nextOffset < this.#endOffset) {
       if (pos + RecordBatch.HEADER_BYTES > length) {
-        this.want = this.#chunkSize(LANDING_SLACK_BYTES)
+        this.want = this.#chunkSize(INDEX_SLACK_BYTES)
         break
       }
-      const size = this.#checked(bytes, pos, available - pos)
+      const size = this.#checkedSizeAt(bytes, pos, available - pos)
       const end = RecordBatch.endOffset(bytes, pos)
       const wanted = end > read.nextOffset
       if (wanted && end <= this.#endOffset && this.#isFull(size)) {
@@ -306,7 +307,7 @@ class FileScan {
     this.position += pos
     this.done = this.full || read.nextOffset >= this.#endOffset
     // Either the file is shorter than the log says, or its batches end before the offsets that it should hold.
-    if (!this.done && (this.position >= this.#file.size || (pos === 0 && length < asked))) {
+    if (!this.done && (this.position >= this.#file.size || (pos === 0 && length < requestedBytes))) {
       throw this.#file.damaged(
         `its batches end at ${this.position + (pos === 0 ? length : 0)}, before offset ${this.#endOffset}`
       )
@@ -325,40 +326,44 @@ class FileScan {
     return read.bytes + size > this.#maxBytes && !(this.#minOneBatch && !read.hasRecords)
   }
 
-  #checked(bytes: Uint8Array, pos: number, available: number): number {
+  #checkedSizeAt(bytes: Uint8Array, pos: number, available: number): number {
     const size = batchSizeAt(bytes, pos, this.#expected, available)
-    const landed = this.#expected >= 0 || RecordBatch.lastOffset(bytes, pos) === this.#landingLastOffset
-    if (size > 0 && landed && RecordBatch.endOffset(bytes, pos) <= this.#file.endOffset) return size
+    const isExpectedBatch = this.#expected >= 0 || RecordBatch.lastOffset(bytes, pos) === this.#firstBatchLastOffset
+    if (size > 0 && isExpectedBatch && RecordBatch.endOffset(bytes, pos) <= this.#file.endOffset) return size
     throw this.#file.damaged(`there is no valid next batch at position ${this.position + pos}`)
   }
 
   #verify(bytes: Uint8Array, start: number, end: number, position: number): void {
     const isVerified = !this.#read.verifiesAll && this.#file.isVerified(position + start, position + end)
     for (let pos = start; pos < end; pos += RecordBatch.sizeInBytes(bytes, pos)) {
-      if ((isVerified || RecordBatch.verifyCrc(bytes, pos)) && hasNotedEpoch(this.#store, bytes, pos)) continue
+      if ((isVerified || RecordBatch.verifyCrc(bytes, pos)) && hasRecordedEpoch(this.#store, bytes, pos)) continue
       // Make sure that no later read skips the check.
       this.#file.verifiedTo = this.#file.verifiedFrom
       throw this.#file.damaged(`the batch at position ${position + pos} has an invalid checksum`)
     }
-    this.#file.verified(position + start, position + end)
+    this.#file.markVerified(position + start, position + end)
   }
 
   /** Returns the size of the next chunk: the space left in the response, capped at one pooled buffer. */
   #chunkSize(slack: number): number {
     const space = Math.max(RecordBatch.HEADER_BYTES, this.#maxBytes - this.#read.bytes)
-    return this.#wanted(Math.min(BUFFER_BYTES, space + slack))
+    return this.#cappedToFile(Math.min(BUFFER_BYTES, space + slack))
   }
 
-  #wanted(bytes: number): number {
+  #cappedToFile(bytes: number): number {
     return Math.min(bytes, this.#file.size - this.position)
   }
 }
 
-const hasNotedEpoch = (store: PartitionStore, bytes: Uint8Array, pos: number): boolean => {
-  const noted = store.epochs.epochAt(RecordBatch.baseOffset(bytes, pos))
+const hasRecordedEpoch = (store: PartitionStore, bytes: Uint8Array, pos: number): boolean => {
+  const recordedEpoch = store.epochs.epochAt(RecordBatch.baseOffset(bytes, pos))
   const epoch = RecordBatch.partitionLeaderEpoch(bytes, pos)
   // The epoch list is bounded, so its first entry also stands for the epochs that were dropped from it.
-  return noted < 0 || noted === epoch || (noted === store.epochs.firstEpoch && epoch >= 0 && epoch < noted)
+  return (
+    recordedEpoch < 0 ||
+    recordedEpoch === epoch ||
+    (recordedEpoch === store.epochs.firstEpoch && epoch >= 0 && epoch < recordedEpoch)
+  )
 }
 
 const readWal = (
@@ -371,12 +376,12 @@ const readWal = (
   const { index, context } = store
   const { wal } = context
   let chunk: Uint8Array | undefined
-  if (index.size === 0 && read.bytes === 0) throw missing(store, read.nextOffset)
+  if (index.size === 0 && read.bytes === 0) throw missingOffsetError(store, read.nextOffset)
   for (let i = index.indexOf(read.nextOffset); i < index.size; i++) {
     const length = index.length(i)
     if (index.baseOffset(i) > read.nextOffset) {
       if (read.bytes > 0) return
-      throw missing(store, read.nextOffset)
+      throw missingOffsetError(store, read.nextOffset)
     }
     if (index.endOffsetOf(i) > endOffset) return
     if (read.bytes + length > maxBytes && !(minOneBatch && !read.hasRecords)) return
@@ -447,7 +452,7 @@ export const checkWalBatch = (store: PartitionStore, i: number, bytes: Uint8Arra
     RecordBatch.sizeInBytes(bytes, pos) === index.length(i) &&
     RecordBatch.baseOffset(bytes, pos) === index.baseOffset(i) &&
     RecordBatch.verifyCrc(bytes, pos) &&
-    hasNotedEpoch(store, bytes, pos)
+    hasRecordedEpoch(store, bytes, pos)
   if (isExpected) return
   const reason = `the batch at offset ${index.baseOffset(i)} is damaged in the WAL (address ${index.address(i)})`
   throw readFailed(store, new StorageError({ path: store.segments.directory, reason, isDamage: true }))
@@ -477,7 +482,7 @@ export const walBatch = (store: PartitionStore, i: number, buffer: Uint8Array): 
  * Record timestamps come from the client and may be years old, and a producer that expires too early could have a retry
  * stored twice.
  */
-export const seenMillis = (store: PartitionStore, maxTimestamp: number): number =>
+export const lastSeenMillis = (store: PartitionStore, maxTimestamp: number): number =>
   Math.max(maxTimestamp, store.context.nowMillis())
 
 /**
@@ -491,13 +496,13 @@ export const replayProducers = (
 ): void => {
   // Keep the state for deleted records, which the log cannot provide. Truncate it at the first stored batch and not at
   // the log start, which may be within a batch or a file.
-  if (fromOffset < 0) producers.truncateTo(firstHeld(store))
+  if (fromOffset < 0) producers.truncateTo(firstAvailableOffset(store))
   replayFiles(store, producers, fromOffset)
   const buffer = store.context.buffers.lease(BUFFER_BYTES)
   try {
     for (let i = store.index.indexOf(fromOffset); i < store.index.size; i++) {
       const batch = walBatch(store, i, buffer.bytes)
-      producers.appended(batch, 0, store.index.baseOffset(i), seenMillis(store, RecordBatch.maxTimestamp(batch, 0)))
+      producers.appended(batch, 0, store.index.baseOffset(i), lastSeenMillis(store, RecordBatch.maxTimestamp(batch, 0)))
     }
   } catch (error) {
     throw storageError(store.segments.directory, error)
@@ -507,7 +512,7 @@ export const replayProducers = (
   producers.transactions.startAt(store.cleanedOffset)
 }
 
-const firstHeld = ({ segments, index, logStartOffset }: PartitionStore): number => {
+const firstAvailableOffset = ({ segments, index, logStartOffset }: PartitionStore): number => {
   if (segments.files.length > 0) return segments.firstOffset
   return index.size > 0 ? index.firstOffset : logStartOffset
 }
@@ -519,16 +524,16 @@ export const replayFiles = (store: PartitionStore, producers: ProducerState, fro
     const baseOffset = RecordBatch.baseOffset(bytes, pos)
     const endOffset = RecordBatch.endOffset(bytes, pos)
     if (endOffset <= fromOffset) return true
-    producers.appended(bytes, pos, baseOffset, seenMillis(store, RecordBatch.maxTimestamp(bytes, pos)))
+    producers.appended(bytes, pos, baseOffset, lastSeenMillis(store, RecordBatch.maxTimestamp(bytes, pos)))
     if (baseOffset <= next) next = Math.max(next, endOffset)
     return true
   }
   for (const file of store.segments.files) {
     if (file.endOffset <= fromOffset) continue
-    const landing = file.scanStart(Math.max(fromOffset, file.baseOffset))
+    const scanStart = file.scanStart(Math.max(fromOffset, file.baseOffset))
     // If the scan finds nothing at the index entry, scan from the start. An index is not synced with its file, so the
     // entry may be wrong.
-    if (file.scan(landing, visit) === landing.position)
+    if (file.scan(scanStart, visit) === scanStart.position)
       file.scan({ position: 0, baseOffset: file.baseOffset, lastOffset: -1 }, visit)
   }
   return next

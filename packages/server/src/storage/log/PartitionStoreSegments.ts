@@ -82,11 +82,11 @@ const beginRolls = (store: PartitionStore): SegmentRolls => {
   const last = store.segments.files.at(-1)
   // Continue the last file only if it is open and not compacted. A compacted file was already a complete segment.
   if (last === undefined || last.closed || last.endOffset <= store.cleanedOffset) return rolls
-  rolls.segments.push(ofFile(store, last))
+  rolls.segments.push(segmentOfFile(store, last))
   return rolls
 }
 
-const ofFile = (store: PartitionStore, file: SegmentFile): LogSegment => {
+const segmentOfFile = (store: PartitionStore, file: SegmentFile): LogSegment => {
   const { indexIntervalBytes } = store.identity.settings()
   file.seenMillis ??= store.context.nowMillis()
   return {
@@ -109,7 +109,7 @@ export const segmentsOf = (store: PartitionStore): ReadonlyArray<LogSegment> => 
   const { files } = store.segments
   const inWal = store.rolls?.segments ?? []
   const walFrom = inWal[0]?.baseOffset ?? Number.POSITIVE_INFINITY
-  const segments = files.flatMap((file) => (file.baseOffset < walFrom ? [ofFile(store, file)] : []))
+  const segments = files.flatMap((file) => (file.baseOffset < walFrom ? [segmentOfFile(store, file)] : []))
   for (const segment of inWal) segments.push(segment)
   return segments
 }

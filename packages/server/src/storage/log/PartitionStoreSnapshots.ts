@@ -66,12 +66,14 @@ export const readSnapshots = (
   const snapshots = paths.map((path) => {
     const snapshot = readSnapshot(disk, path)
     if (snapshot.fromOffset !== FROM_LEADER) return snapshot
-    return snapshot.endOffset > logStartOffset ? unusable(path) : { ...snapshot, fromOffset: snapshot.endOffset }
+    return snapshot.endOffset > logStartOffset
+      ? unusableSnapshot(path)
+      : { ...snapshot, fromOffset: snapshot.endOffset }
   })
   return snapshots.sort((a, b) => b.endOffset - a.endOffset)
 }
 
-const unusable = (path: string): ProducerSnapshot => ({
+const unusableSnapshot = (path: string): ProducerSnapshot => ({
   path,
   fromOffset: -1,
   endOffset: -1,
@@ -81,7 +83,7 @@ const unusable = (path: string): ProducerSnapshot => ({
 
 const readSnapshot = (disk: Disk["Service"], path: string): ProducerSnapshot => {
   const bytes = readWhole(disk, path)
-  const damaged = unusable(path)
+  const damaged = unusableSnapshot(path)
   if (bytes.length < HEADER_BYTES_BEFORE_TABLES) return damaged
   if (readInt32(bytes, 0) === MAGIC_BEFORE_TABLES) {
     if (disk.crc32(bytes.subarray(8)) !== readUint32(bytes, 4)) return damaged
@@ -215,7 +217,7 @@ const writeTables = Effect.fnUntraced(function* (store: PartitionStore, write: S
   for (let chunk = write.next(); chunk !== undefined; chunk = write.next()) {
     const { bytes, at } = chunk
     if (bytes.length < CHUNK_BYTES) yield* attemptDisk(() => write.file.write(bytes, 0, bytes.length, at))
-    else yield* later((done) => write.file.writeLater(bytes, 0, bytes.length, at, done))
+    else yield* inThreadPool((done) => write.file.writeLater(bytes, 0, bytes.length, at, done))
   }
   return yield* attemptDisk(() => {
     if (store.producers.rewinds !== store.durableRewinds) return false
@@ -224,7 +226,7 @@ const writeTables = Effect.fnUntraced(function* (store: PartitionStore, write: S
   })
 })
 
-const later = (begin: (done: (error: DiskError | undefined) => void) => void): Effect.Effect<void, DiskError> =>
+const inThreadPool = (begin: (done: (error: DiskError | undefined) => void) => void): Effect.Effect<void, DiskError> =>
   Effect.callback((resume) => {
     begin((error) => resume(error === undefined ? Effect.void : Effect.fail(error)))
   })
@@ -294,8 +296,8 @@ const syncNewer = (segments: Segments): void => {
 const syncNewerLater = Effect.fnUntraced(function* (segments: Segments) {
   const file = yield* attemptDisk(() => openNewer(segments))
   if (file !== undefined) {
-    yield* later((done) => file.datasync(done)).pipe(Effect.ensuring(Effect.sync(() => file.close())))
-    yield* later((done) => segments.context.disk.syncDirectoryLater(segments.directory, done))
+    yield* inThreadPool((done) => file.datasync(done)).pipe(Effect.ensuring(Effect.sync(() => file.close())))
+    yield* inThreadPool((done) => segments.context.disk.syncDirectoryLater(segments.directory, done))
   }
   segments.snapshotRecovered = true
 })
@@ -351,28 +353,31 @@ export const saveProducers = (store: PartitionStore, fromOffset?: number): void 
  *
  * Runs only at startup, on the calling thread, because nothing may be appended until it is done. Throws `DiskError`.
  */
-export const replaceAhead = (store: PartitionStore, snapshots: ReadonlyArray<ProducerSnapshot>): void => {
-  const wrong = snapshots.filter(
+export const replaceSnapshotsBeyondLogEnd = (
+  store: PartitionStore,
+  snapshots: ReadonlyArray<ProducerSnapshot>
+): void => {
+  const invalidSnapshots = snapshots.filter(
     ({ endOffset, producers }) => producers === undefined || endOffset > store.logEndOffset
   )
-  if (wrong.length === 0) return
+  if (invalidSnapshots.length === 0) return
   const { segments } = store
   const { disk } = segments.context
   // Empty a damaged file first. Its header may claim that it is the newer one, and then the only good snapshot would be
   // overwritten.
-  for (const { path, producers } of wrong) if (producers === undefined) empty(disk, path)
+  for (const { path, producers } of invalidSnapshots) if (producers === undefined) emptyFile(disk, path)
   syncNewer(segments)
   const written = store.hasPartialProducers ? undefined : writeNow(store)
   // If no new snapshot was written, leave an empty file, which makes the next startup read the log again.
-  for (const { path } of wrong) {
-    if (written === undefined) empty(disk, path)
+  for (const { path } of invalidSnapshots) {
+    if (written === undefined) emptyFile(disk, path)
     else if (path !== written) disk.remove(path)
   }
   disk.syncDirectory(segments.directory)
 }
 
 /**
- * Like `replaceAhead`, but for a running replica that truncates its log. A snapshot is taken at the log end, so it may
+ * Like `replaceSnapshotsBeyondLogEnd`, but for a running replica that truncates its log. A snapshot is taken at the log end, so it may
  * include the uncommitted batches that were just truncated. Such a snapshot is emptied, which needs no disk space, and
  * recovery treats it as damaged. A new snapshot is written first, because snapshots are the only source of state for
  * deleted records.
@@ -389,7 +394,7 @@ export const rewindSnapshots = (store: PartitionStore): void => {
       if (!store.hasPartialProducers) written = writeNow(store)
     } finally {
       for (const path of ahead.map((name) => disk.join(segments.directory, name)))
-        if (path !== written) empty(disk, path)
+        if (path !== written) emptyFile(disk, path)
     }
   } catch (error) {
     if (!(error instanceof DiskError)) throw error
@@ -397,7 +402,7 @@ export const rewindSnapshots = (store: PartitionStore): void => {
   }
 }
 
-const empty = (disk: Disk["Service"], path: string): void => {
+const emptyFile = (disk: Disk["Service"], path: string): void => {
   const file = disk.open(path, "write")
   try {
     file.truncate(0)

@@ -168,15 +168,15 @@ const largestWithin = Effect.fnUntraced(function* (
 ): Effect.fn.Return<{ readonly timestamp: number; readonly straddling: boolean }, StorageError> {
   let timestamp = -1
   let straddling = false
-  let landing: ScanStart | undefined = yield* attempt(store, () =>
+  let scanStart: ScanStart | undefined = yield* attempt(store, () =>
     file.scanStart(Math.max(file.baseOffset, logStartOffset))
   )
   // Keep the file on disk, even if it is removed from the log meanwhile.
   file.retain()
   return yield* Effect.gen(function* () {
-    while (landing !== undefined) {
-      const from: ScanStart = landing
-      landing = yield* attempt(store, () => {
+    while (scanStart !== undefined) {
+      const from: ScanStart = scanStart
+      scanStart = yield* attempt(store, () => {
         if (store.deleted) return undefined
         let left = HEADERS_PER_TICK
         let next: ScanStart | undefined
@@ -193,7 +193,7 @@ const largestWithin = Effect.fnUntraced(function* (
         })
         return next
       })
-      if (landing !== undefined) yield* Effect.yieldNow
+      if (scanStart !== undefined) yield* Effect.yieldNow
     }
     return { timestamp, straddling }
   }).pipe(Effect.ensuring(Effect.sync(() => file.release())))
@@ -238,14 +238,14 @@ const walkInline = (store: PartitionStore, batch: Uint8Array, visit: Visit): "wh
   const reader = openRecords(batch, 0, store.context.decompress, INLINE_BYTES_MAX)
   if (reader instanceof CompressionFault) {
     if (reader.kind === "tooLarge") return "large"
-    throw broken(store, batch, reader.message)
+    throw unreadableRecordsError(store, batch, reader.message)
   }
   while (reader.next()) if (!visit(reader, batch)) return "enough"
-  if (reader.malformed) throw broken(store, batch, reader.problem)
+  if (reader.malformed) throw unreadableRecordsError(store, batch, reader.problem)
   return "whole"
 }
 
-const broken = (store: PartitionStore, batch: Uint8Array, problem: string): StorageError =>
+const unreadableRecordsError = (store: PartitionStore, batch: Uint8Array, problem: string): StorageError =>
   new StorageError({
     path: store.segments.directory,
     reason: `the records of the batch at offset ${RecordBatch.baseOffset(batch, 0)} cannot be read: ${problem}`
@@ -264,7 +264,7 @@ const walkLarge = (store: PartitionStore, offset: number, visit: Visit): Effect.
         return undefined
       })
       if (walked !== undefined && walked !== "stop") yield* Effect.mapError(walked, asStorageError(store))
-      if (problem !== undefined) return yield* broken(store, batch, problem)
+      if (problem !== undefined) return yield* unreadableRecordsError(store, batch, problem)
       return RecordBatch.endOffset(batch, 0)
     })
   )
@@ -293,11 +293,11 @@ const batchAt = (store: PartitionStore, offset: number): Uint8Array | undefined 
 /** Scans a batch in steps. Returns an error message if the batch is malformed. */
 function* walk(batch: Uint8Array, visit: Visit): Steps<string | undefined> {
   const codec = RecordBatch.codecId(batch, 0) as RecordBatch.Codec
-  const packed = batch.subarray(RecordBatch.RECORDS_AT)
+  const storedRecords = batch.subarray(RecordBatch.RECORDS_AT)
   const records =
     codec === RecordBatch.Codec.NONE
-      ? packed
-      : (yield { kind: "decompress", codec, bytes: packed, bytesMax: DECOMPRESSED_BYTES_MAX })!
+      ? storedRecords
+      : (yield { kind: "decompress", codec, bytes: storedRecords, bytesMax: DECOMPRESSED_BYTES_MAX })!
   if (records instanceof CompressionFault) return records.message
   const reader = openRecords(batch, 0, () => records, DECOMPRESSED_BYTES_MAX)
   if (reader instanceof CompressionFault) return reader.message

@@ -4,8 +4,8 @@
  * from all files.
  */
 import type { PartitionStore } from "./PartitionStore.ts"
-import { replayFiles, seenMillis } from "./PartitionStoreRead.ts"
-import { readSnapshots, replaceAhead } from "./PartitionStoreSnapshots.ts"
+import { lastSeenMillis, replayFiles } from "./PartitionStoreRead.ts"
+import { readSnapshots, replaceSnapshotsBeyondLogEnd } from "./PartitionStoreSnapshots.ts"
 import type { RecoveredBatch, RecoveredLog } from "./WalLogRecovery.ts"
 
 /** Recovers the state. Returns an error message if it needs batches that cannot be read. */
@@ -18,9 +18,12 @@ export const recoverProducers = (store: PartitionStore, recovered: RecoveredLog)
   const snapshots = segments.directoryExists ? readSnapshots(segments, store.logStartOffset) : []
   const hasFiles = segments.files.length > 0
   // If no snapshot is usable, replay the files from the beginning.
-  let known = (snapshots.length > 0 || recovered.hasProducers) && hasFiles ? segments.firstOffset : -1
-  const firstHeld = Math.min(hasFiles ? segments.firstOffset : store.logStartOffset, recovered.firstWalOffset)
-  const mayLackNewest = snapshots.filter(({ producers }) => producers !== undefined).length < 2
+  let replayFromOffset = (snapshots.length > 0 || recovered.hasProducers) && hasFiles ? segments.firstOffset : -1
+  const firstAvailableOffset = Math.min(
+    hasFiles ? segments.firstOffset : store.logStartOffset,
+    recovered.firstWalOffset
+  )
+  const newestSnapshotMayBeLost = snapshots.filter(({ producers }) => producers !== undefined).length < 2
   // Use a snapshot even if no file is left, because sequence numbers outlive the records that retention has deleted.
   for (const snapshot of snapshots) {
     if (snapshot.producers === undefined) continue
@@ -33,33 +36,34 @@ export const recoverProducers = (store: PartitionStore, recovered: RecoveredLog)
     }
     // Skip a snapshot with open transactions if the records right after it have been deleted. They may have included
     // the commit or abort markers, and those transactions would then never end.
-    const isOutdated = mayLackNewest && snapshot.fromOffset < firstHeld && producers.transactions.openCount > 0
+    const isOutdated =
+      newestSnapshotMayBeLost && snapshot.fromOffset < firstAvailableOffset && producers.transactions.openCount > 0
     // The snapshot may be ahead of the durable log. If truncating it loses state, try the older snapshot.
     if (!isOutdated && (snapshot.endOffset <= store.logEndOffset || producers.truncateTo(store.logEndOffset))) {
-      known = snapshot.fromOffset
+      replayFromOffset = snapshot.fromOffset
       break
     }
     producers.clear()
   }
   const replay = (batches: ReadonlyArray<RecoveredBatch>) => {
     for (const { baseOffset, endOffset, header, maxTimestamp } of batches) {
-      if (header !== undefined && endOffset > known)
-        producers.appended(header, 0, baseOffset, seenMillis(store, maxTimestamp))
+      if (header !== undefined && endOffset > replayFromOffset)
+        producers.appended(header, 0, baseOffset, lastSeenMillis(store, maxTimestamp))
     }
   }
   // Replay in offset order, because a batch that is replayed after a newer one counts as already known.
   replay(recovered.belowStart.filter(({ baseOffset }) => baseOffset < segments.firstOffset))
   // The files need no replay if there is no snapshot and the checkpoint recorded no producer state. In that case, only
   // batches that are still in the WAL can have a producer id.
-  const readTo = known < 0 ? undefined : replayFiles(store, producers, known)
+  const readTo = replayFromOffset < 0 ? undefined : replayFiles(store, producers, replayFromOffset)
   store.hasPartialProducers =
     readTo !== undefined && readTo < (store.index.size > 0 ? store.index.firstOffset : store.logEndOffset)
-  replay([...recovered.belowStart, ...(known < 0 ? recovered.inFiles : []), ...recovered.batches])
+  replay([...recovered.belowStart, ...(replayFromOffset < 0 ? recovered.inFiles : []), ...recovered.batches])
   // Forget aborted transactions in the compacted range. The WAL may still contain transactions that compaction has
   // removed from the files, including their markers.
   producers.transactions.startAt(Math.max(store.logStartOffset, store.cleanedOffset))
-  replaceAhead(store, snapshots)
-  if (snapshots.length === 0 && known >= 0) store.needsSnapshot = true
+  replaceSnapshotsBeyondLogEnd(store, snapshots)
+  if (snapshots.length === 0 && replayFromOffset >= 0) store.needsSnapshot = true
   return store.hasPartialProducers
     ? `The batch at offset ${readTo} in ${segments.directory} cannot be read.`
     : undefined

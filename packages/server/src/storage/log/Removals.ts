@@ -42,7 +42,7 @@ interface Removal {
  * Returns the logs whose start offset is not recorded in the WAL, each with the offset below which its files are
  * deleted.
  */
-const unnotedStarts = (due: ReadonlyArray<Removal>): ReadonlyMap<Segments, number> =>
+const unrecordedLogStarts = (due: ReadonlyArray<Removal>): ReadonlyMap<Segments, number> =>
   new Map(due.flatMap(({ of }) => (of?.isStartUnnoted ? [[of, of.removedBelow]] : [])))
 
 export class Removals {
@@ -78,8 +78,8 @@ export class Removals {
    */
   finishNow(): void {
     const { disk, handles } = this.#parts
-    const due = this.#due(Number.POSITIVE_INFINITY)
-    for (const [log, offset] of unnotedStarts(due)) if (markStart(log, offset)) disk.syncDirectory(log.directory)
+    const due = this.#popDue(Number.POSITIVE_INFINITY)
+    for (const [log, offset] of unrecordedLogStarts(due)) if (markStart(log, offset)) disk.syncDirectory(log.directory)
     for (const { path, of } of due) {
       if (of?.isAbandoned || disk.list(path).length > 0) continue
       handles.close(path)
@@ -93,7 +93,7 @@ export class Removals {
   readonly #loop = Effect.fnUntraced(function* (this: Removals) {
     while (true) {
       const now = this.#parts.monotonicMillis()
-      const due = this.#due(this.#isHurried || this.#isSpaceLow() ? Number.POSITIVE_INFINITY : now)
+      const due = this.#popDue(this.#isHurried || this.#isSpaceLow() ? Number.POSITIVE_INFINITY : now)
       this.#isHurried = false
       if (due.length > 0) {
         yield* this.#removeAll(due)
@@ -106,7 +106,7 @@ export class Removals {
     }
   })
 
-  #due(now: number): Array<Removal> {
+  #popDue(now: number): Array<Removal> {
     const due: Array<Removal> = []
     for (let one = this.#waiting.popExpired(now); one !== undefined; one = this.#waiting.popExpired(now)) due.push(one)
     return due
@@ -121,9 +121,9 @@ export class Removals {
   /** Deletes the files once the WAL records that remove them are durable. Failures are left for the next startup. */
   readonly #removeAll = Effect.fnUntraced(function* (this: Removals, due: ReadonlyArray<Removal>) {
     // Check before waiting for the WAL sync: a log start that is recorded during the sync is not yet durable after it.
-    const unnoted = unnotedStarts(due)
+    const unrecorded = unrecordedLogStarts(due)
     yield* this.#parts.wal.awaitDurable
-    for (const [log, offset] of unnoted) {
+    for (const [log, offset] of unrecorded) {
       if (!markStart(log, offset)) continue
       yield* diskCallback((done) => this.#parts.disk.syncDirectoryLater(log.directory, done)).pipe(
         Effect.catch(({ message }) => Effect.logWarning(`Cannot sync the log start in ${log.directory}. ${message}`))

@@ -75,7 +75,7 @@ export class SegmentFile {
 
   #logPath: string
   #readers = 0
-  #unread: (() => void) | undefined
+  #onNoReaders: (() => void) | undefined
   #largest: { timestamp: number; offset: number } | undefined
   #index: OffsetIndex | undefined
   #time: TimeIndex | undefined
@@ -119,15 +119,15 @@ export class SegmentFile {
   }
 
   release(): void {
-    if (--this.#readers > 0 || this.#unread === undefined) return
-    this.#unread()
-    this.#unread = undefined
+    if (--this.#readers > 0 || this.#onNoReaders === undefined) return
+    this.#onNoReaders()
+    this.#onNoReaders = undefined
   }
 
   /** Runs `then` once the file has no readers: now, or at the last `release`. Only one callback can be pending. */
-  whenUnread(then: () => void): void {
+  whenNoReaders(then: () => void): void {
     if (this.#readers === 0) then()
-    else this.#unread = then
+    else this.#onNoReaders = then
   }
 
   /** Returns whether the bytes from `position` on were flushed recently enough to be in the page cache. */
@@ -140,7 +140,7 @@ export class SegmentFile {
     return from >= this.verifiedFrom && to <= this.verifiedTo && this.isWarm(from)
   }
 
-  verified(from: number, to: number): void {
+  markVerified(from: number, to: number): void {
     if (from <= this.verifiedTo && to >= this.verifiedFrom) {
       this.verifiedFrom = Math.min(from, this.verifiedFrom)
       this.verifiedTo = Math.max(to, this.verifiedTo)

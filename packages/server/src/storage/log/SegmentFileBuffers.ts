@@ -28,7 +28,7 @@ class Pool {
   readonly #kept: number
   readonly #free: Array<Uint8Array> = []
   readonly #spare: Array<WeakRef<Uint8Array>> = []
-  #made = 0
+  #allocated = 0
 
   constructor(bytes: number, kept: number) {
     this.bytes = bytes
@@ -38,8 +38,8 @@ class Pool {
   /** Returns a pooled buffer, or undefined if all are in use. */
   acquire(): Uint8Array | undefined {
     const free = this.#free.pop()
-    if (free !== undefined || this.#made === this.#kept) return free
-    this.#made++
+    if (free !== undefined || this.#allocated === this.#kept) return free
+    this.#allocated++
     return crcMemory(this.bytes)
   }
 
@@ -78,13 +78,13 @@ export class SegmentFileBuffers {
 
   /** Leases a buffer of at least `length` bytes, with arbitrary content. */
   lease(length: number): PooledBuffer {
-    if (length > BUFFER_BYTES) return this.#leased(new Uint8Array(length), undefined)
+    if (length > BUFFER_BYTES) return this.#makeLease(new Uint8Array(length), undefined)
     const pool = length <= SMALL_BYTES ? this.#small : this.#large
     const kept = pool.acquire()
-    return kept === undefined ? this.#leased(pool.acquireSpare(), pool.putSpare) : this.#leased(kept, pool.put)
+    return kept === undefined ? this.#makeLease(pool.acquireSpare(), pool.putSpare) : this.#makeLease(kept, pool.put)
   }
 
-  #leased(bytes: Uint8Array, put: Pool["put"] | undefined): PooledBuffer {
+  #makeLease(bytes: Uint8Array, put: Pool["put"] | undefined): PooledBuffer {
     this.leased++
     this.#leasedBytes += bytes.length
     let released = false

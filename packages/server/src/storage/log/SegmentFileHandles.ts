@@ -19,7 +19,7 @@ export class SegmentFileHandles {
   /** The open files, least recently used first. */
   readonly #open = new Map<string, Entry>()
   /** Files that were closed but are still pinned. Their names may already belong to other files. */
-  readonly #doomed = new Map<DiskFile, Entry>()
+  readonly #closing = new Map<DiskFile, Entry>()
 
   constructor(disk: Disk["Service"], max = OPEN_FILES_MAX) {
     this.#disk = disk
@@ -51,9 +51,9 @@ export class SegmentFileHandles {
       entry.pins--
       return
     }
-    const doomed = this.#doomed.get(file)
-    if (doomed === undefined || --doomed.pins > 0) return
-    this.#doomed.delete(file)
+    const closing = this.#closing.get(file)
+    if (closing === undefined || --closing.pins > 0) return
+    this.#closing.delete(file)
     file.close()
   }
 
@@ -63,7 +63,7 @@ export class SegmentFileHandles {
     if (entry === undefined) return
     if (entry.pins === 0) return this.#drop(path, entry)
     this.#open.delete(path)
-    this.#doomed.set(entry.file, entry)
+    this.#closing.set(entry.file, entry)
   }
 
   closeAll(): void {

@@ -99,7 +99,7 @@ export const swapIn = Effect.fnUntraced(function* (
 const abandonSwap = (segments: Segments, swapPath: string): Effect.Effect<void> =>
   Effect.sync(() => {
     segments.context.handles.close(swapPath)
-    segments.removeOrKeepFromCleaning(swapPath)
+    segments.removeOrDisableCleaning(swapPath)
   })
 
 /** Runs steps 3 and 4 for all unfinished swaps. */
@@ -139,11 +139,11 @@ const moveOldAway = (segments: Segments, swap: Swap): void => {
       context.handles.close(path)
       context.disk.remove(path)
     }
-    const doomed = `${file.logPath}.${context.nextNumber()}${DELETED_SUFFIX}`
-    context.disk.rename(file.logPath, doomed)
-    file.movedTo(doomed)
+    const deletedPath = `${file.logPath}.${context.nextNumber()}${DELETED_SUFFIX}`
+    context.disk.rename(file.logPath, deletedPath)
+    file.movedTo(deletedPath)
     swap.old.shift()
-    file.whenUnread(() => segments.removeLater(doomed))
+    file.whenNoReaders(() => segments.removeLater(deletedPath))
   }
 }
 
@@ -204,8 +204,8 @@ const removeIndexesOf = (disk: Disk["Service"], directory: string, swap: FoundSw
 }
 
 const moveAway = (context: StoreContext, disk: Disk["Service"], path: string): void => {
-  const doomed = `${path}.${context.nextNumber()}${DELETED_SUFFIX}`
+  const deletedPath = `${path}.${context.nextNumber()}${DELETED_SUFFIX}`
   context.handles.close(path)
-  disk.rename(path, doomed)
-  context.removals.later(doomed, 0)
+  disk.rename(path, deletedPath)
+  context.removals.later(deletedPath, 0)
 }

@@ -141,7 +141,7 @@ export class Segments {
   }
 
   /** Removes the file of an abandoned swap. If that fails, the log must not be compacted while the file exists. */
-  removeOrKeepFromCleaning(path: string): void {
+  removeOrDisableCleaning(path: string): void {
     try {
       this.context.disk.remove(path)
       this.namesUnsynced = true
@@ -229,7 +229,7 @@ export class Segments {
   /** Schedules a file's deletion once its current readers are done. */
   #remove(file: SegmentFile): void {
     file.isRemoved = true
-    file.whenUnread(() => {
+    file.whenNoReaders(() => {
       for (const path of file.paths) this.removeLater(path)
     })
   }

@@ -28,7 +28,7 @@ interface Pending {
 export class SegmentsWriter {
   readonly #segments: Segments
   readonly #settings: TopicSettings
-  readonly #beginsAt: (offset: number) => boolean
+  readonly #startsSegment: (offset: number) => boolean
   /**
    * The buffer that gathers batches for one write. It belongs to the flusher, and the writers use it one after another.
    */
@@ -40,11 +40,16 @@ export class SegmentsWriter {
   /** Whether the partition's directory was created, so that its parent must be synced. */
   directoryCreated = false
 
-  /** `beginsAt` returns whether a log segment starts with the batch at the given offset. */
-  constructor(segments: Segments, settings: TopicSettings, beginsAt: (offset: number) => boolean, gather: Uint8Array) {
+  /** `startsSegment` returns whether a log segment starts with the batch at the given offset. */
+  constructor(
+    segments: Segments,
+    settings: TopicSettings,
+    startsSegment: (offset: number) => boolean,
+    gather: Uint8Array
+  ) {
     this.#segments = segments
     this.#settings = settings
-    this.#beginsAt = beginsAt
+    this.#startsSegment = startsSegment
     this.#gather = gather
   }
 
@@ -68,7 +73,7 @@ export class SegmentsWriter {
     if (this.#pending.length === 0 && !this.#segments.namesRecovered) {
       removeStrays(this.#segments, RecordBatch.baseOffset(bytes, pos))
     }
-    let pending = this.#pending.at(-1) ?? this.#adopt()
+    let pending = this.#pending.at(-1) ?? this.#resumeLastFile()
     let wrote = false
     if (pending === undefined || this.#mustRoll(pending, RecordBatch.baseOffset(bytes, pos))) {
       this.writeGathered()
@@ -144,7 +149,7 @@ export class SegmentsWriter {
       file.isBeingWritten = false
       // These bytes came from the commit ring or were checked while being copied. Reads need not check them again while
       // they are in the page cache.
-      file.verified(file.size, pending.size)
+      file.markVerified(file.size, pending.size)
       file.size = pending.size
       file.endOffset = pending.endOffset
       file.flushedMark = context.flushedBytes
@@ -177,7 +182,7 @@ export class SegmentsWriter {
     this.#pending.length = 0
   }
 
-  #adopt(): Pending | undefined {
+  #resumeLastFile(): Pending | undefined {
     const file = this.#segments.files.at(-1)
     if (file === undefined || file.closed) return undefined
     const { timestamp, offset } = file.largestTimestamp()
@@ -223,7 +228,7 @@ export class SegmentsWriter {
 
   #mustRoll(pending: Pending, baseOffset: number): boolean {
     // After data loss, start a new file, so that each file's batches stay contiguous and the gap stays visible.
-    return baseOffset !== pending.endOffset || (pending.size > 0 && this.#beginsAt(baseOffset))
+    return baseOffset !== pending.endOffset || (pending.size > 0 && this.#startsSegment(baseOffset))
   }
 
   /** Finishes a file. As in Kafka, its last time index entry holds its largest timestamp. */

@@ -10,12 +10,12 @@ const SLOW_MICROS = 4_000
  * After a slow read, reads use the pool for this multiple of its duration. That limits the share of event-loop time
  * spent finding out that reads are still slow.
  */
-const POOL_TIMES = 20
+const POOL_DURATION_FACTOR = 20
 const POOL_AFTER_ERROR_MICROS = 10_000_000
 
 export const recordReadTime = (context: StoreContext, startedMicros: number): void => {
   const now = context.disk.nowMicros()
-  if (now - startedMicros > SLOW_MICROS) context.poolUntilMicros = now + POOL_TIMES * (now - startedMicros)
+  if (now - startedMicros > SLOW_MICROS) context.poolUntilMicros = now + POOL_DURATION_FACTOR * (now - startedMicros)
 }
 
 /**

@@ -178,24 +178,24 @@ export const collectLogs = (wal: Wal["Service"], checkpoint: CheckpointContent |
       recovered = new RecoveredLog()
       logs.set(logId, recovered)
     }
-    const fresh = address >= checkpointAddress
+    const isAfterCheckpoint = address >= checkpointAddress
     // Skip the older records of a log that the checkpoint lists as dropped. The WAL may have had no space for the drop
     // record.
-    if (!fresh && entries.get(logId)?.dropped) return
+    if (!isAfterCheckpoint && entries.get(logId)?.dropped) return
     if (kind === WalRecordKind.Batch) {
       const epoch = recovered.epochs.latestEpoch
-      visitBatch(recovered, address, payload, at, length, fresh)
+      visitBatch(recovered, address, payload, at, length, isAfterCheckpoint)
       if (recovered.epochs.latestEpoch === epoch) return
     } else if (kind === WalRecordKind.Placed) {
       const written = { ...readDirectRecord(payload, at), isProven: wal.recovered.isProven(address) }
-      visitBatch(recovered, address, payload, at + DIRECT_HEADER_AT, 0, fresh, written)
+      visitBatch(recovered, address, payload, at + DIRECT_HEADER_AT, 0, isAfterCheckpoint, written)
     } else if (kind === WalRecordKind.Hosted) {
       // For a drop from before the checkpoint, start again from the checkpoint entry, which describes the state after
       // the drop. The WAL records read so far belong to the dropped log.
-      const entry = !fresh && isDroppedRecord(payload, at, length) ? entries.get(logId) : undefined
+      const entry = !isAfterCheckpoint && isDroppedRecord(payload, at, length) ? entries.get(logId) : undefined
       logs.set(logId, entry === undefined ? visitHosted(recovered, payload, at, length) : fromCheckpoint(entry))
-    } else visitControl(recovered, kind, payload, at, length, fresh)
-    if (fresh) uncoveredAddress = Math.min(uncoveredAddress, address)
+    } else visitControl(recovered, kind, payload, at, length, isAfterCheckpoint)
+    if (isAfterCheckpoint) uncoveredAddress = Math.min(uncoveredAddress, address)
   })
   for (const logId of logs.values()) {
     logId.clean = undefined
@@ -242,13 +242,13 @@ const visitBatch = (
   payload: Uint8Array,
   at: number,
   length: number,
-  fresh: boolean,
+  isAfterCheckpoint: boolean,
   written?: RecoveredDirectWrite
 ): void => {
   const isWhole = written !== undefined || RecordBatch.sizeInBytes(payload, at) === length
   assert(isWhole, "a batch record in the WAL must hold exactly one batch")
   const baseOffset = RecordBatch.baseOffset(payload, at)
-  if (fresh) {
+  if (isAfterCheckpoint) {
     const epoch = RecordBatch.partitionLeaderEpoch(payload, at)
     if (epoch > recovered.epochs.latestEpoch) recovered.epochs.assign(epoch, baseOffset)
   }
@@ -274,10 +274,10 @@ const visitControl = (
   payload: Uint8Array,
   at: number,
   length: number,
-  fresh: boolean
+  isAfterCheckpoint: boolean
 ): void => {
   if (kind === WalRecordKind.Marker) {
-    if (fresh)
+    if (isAfterCheckpoint)
       readEpochStartRecord(payload, at, length, (epoch, start, unclean) => {
         recovered.epochs.assign(epoch, start, unclean)
       })
@@ -289,10 +289,10 @@ const visitControl = (
   }
   const offset = readOffsetRecord(payload, at)
   if (kind === WalRecordKind.LogStart) recovered.logStartOffset = Math.max(recovered.logStartOffset, offset)
-  else if (kind === WalRecordKind.HighWatermark && fresh)
+  else if (kind === WalRecordKind.HighWatermark && isAfterCheckpoint)
     recovered.highWatermark = Math.max(recovered.highWatermark, offset)
   else if (kind === WalRecordKind.Truncate) {
-    if (!fresh) return recovered.truncateWalRecords(offset)
+    if (!isAfterCheckpoint) return recovered.truncateWalRecords(offset)
     recovered.truncateTo(offset)
     recovered.highWatermark = Math.min(recovered.highWatermark, offset)
     const epoch = readPositionRecordEpoch(payload, at, length)

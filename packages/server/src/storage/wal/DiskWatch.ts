@@ -71,12 +71,12 @@ export class DiskWatch {
     const isStalled = isOverdue && this.#wasOverdue
     this.#wasOverdue = isOverdue
     this.#healthyMs = isOutOfSpace() || waitingMs() >= stallMs / 4 ? 0 : this.#healthyMs + this.#checkMs
-    if (isStalled) this.#become("stalled")
-    else if (isOutOfSpace()) this.#become("full")
-    else if (this.#healthyMs > this.#recoveryMs) this.#become(undefined)
+    if (isStalled) this.#setProblem("stalled")
+    else if (isOutOfSpace()) this.#setProblem("full")
+    else if (this.#healthyMs > this.#recoveryMs) this.#setProblem(undefined)
   }
 
-  #become(problem: DiskProblem | undefined): void {
+  #setProblem(problem: DiskProblem | undefined): void {
     const before = this.problem
     const old = this.#reported
     const next = problem && this.#describe(problem)

@@ -141,9 +141,9 @@ export class WalAppender {
     const limit = !isBatchKind(kind) ? this.#limit : isRelocated ? this.#batchLimit : this.#producerLimit
     if (header + RECORD_HEADER_BYTES + length > limit) {
       if (!this.#openBlock(kind, length, isRelocated)) return -1
-      return this.#place(this.#end, kind, logId, length, endOffset)
+      return this.#appendRecord(this.#end, kind, logId, length, endOffset)
     }
-    return this.#place(header, kind, logId, length, endOffset)
+    return this.#appendRecord(header, kind, logId, length, endOffset)
   }
 
   canReserveDirect(bytes: number, length: number): boolean {
@@ -167,7 +167,7 @@ export class WalAppender {
     return address
   }
 
-  #place(header: number, kind: number, logId: number, length: number, endOffset: number): number {
+  #appendRecord(header: number, kind: number, logId: number, length: number, endOffset: number): number {
     const block = this.#open!
     const place = header - this.#chunkBase
     encodeRecordHeader(this.#bytes, place, kind, logId, length)
@@ -196,8 +196,8 @@ export class WalAppender {
     if (this.#stopped) return this.#reject()
     const pending = this.#end > this.durableAddress
     if (pending && start + size - this.durableAddress > this.#limits.pendingBytesMax) return this.#reject()
-    const isProducers = kind === WalRecordKind.Batch && !isRelocated
-    if (isProducers && start + size + STOP_MARK_BYTES > this.#segments.producerEnd) return this.#reject()
+    const isFromProducer = kind === WalRecordKind.Batch && !isRelocated
+    if (isFromProducer && start + size + STOP_MARK_BYTES > this.#segments.producerEnd) return this.#reject()
     const { head, spare } = this.#segments
     // If the head segment cannot grow on a full disk, move on to a complete spare. Recycled segments may occupy exactly
     // the space that the head would need.
@@ -205,7 +205,7 @@ export class WalAppender {
       this.#segments.noSpace && this.#end > head.startAddress && start + size > head.startAddress + head.filled
     const mustEnd = this.#isEnding || (isStuck && spare?.filled === this.#limits.segmentBytes)
     const isEnding = mustEnd && !pending && spare !== undefined && size <= spare.filled
-    if (isEnding || start + size > head.startAddress + this.#limits.segmentBytes - this.#tail(kind)) {
+    if (isEnding || start + size > head.startAddress + this.#limits.segmentBytes - this.#reservedTailBytes(kind)) {
       if (spare === undefined || size > spare.filled) return this.#rejectForSegment(kind)
       this.#seal()
       this.#segments.advance(this.#end)
@@ -213,9 +213,10 @@ export class WalAppender {
       start = spare.startAddress
       // The skipped range does not count as pending data.
       if (!pending) this.durableAddress = start
-    } else if (start + size > head.startAddress + head.filled - this.#kept(kind)) return this.#rejectForSegment(kind)
+    } else if (start + size > head.startAddress + head.filled - this.#reservedAllocatedBytes(kind))
+      return this.#rejectForSegment(kind)
     this.#seal()
-    this.#begin(start)
+    this.#startBlock(start)
     this.#setLimits(start, size)
     this.onWork()
     return true
@@ -231,7 +232,7 @@ export class WalAppender {
   }
 
   /** Returns the bytes at the end of a segment that a record of this kind must not use. */
-  #tail(kind: number): number {
+  #reservedTailBytes(kind: number): number {
     const reserved = isBatchKind(kind) && this.#segments.spare === undefined
     return reserved ? Math.max(STOP_MARK_BYTES, this.#limits.metadataReserveBytes) : STOP_MARK_BYTES
   }
@@ -240,7 +241,7 @@ export class WalAppender {
    * Returns the bytes at the end of the head's allocated part that a record of this kind must not use. On a full disk,
    * batches leave this space to metadata, so that the node can still learn of a deletion.
    */
-  #kept(kind: number): number {
+  #reservedAllocatedBytes(kind: number): number {
     const { noSpace, isOutOfSpace, spare } = this.#segments
     const isKept = isBatchKind(kind) && (noSpace || isOutOfSpace) && spare === undefined
     return isKept ? this.#limits.metadataReserveBytes : 0
@@ -260,7 +261,7 @@ export class WalAppender {
     return this.#reject()
   }
 
-  #begin(start: number): void {
+  #startBlock(start: number): void {
     const { chunkBytes } = this.#ring
     const base = start - (start % chunkBytes)
     // The constructor has already entered the very first chunk.
@@ -292,9 +293,9 @@ export class WalAppender {
       Math.max(start + size, this.durableAddress + this.#limits.pendingBytesMax)
     )
     const segmentEnd = head.startAddress + this.#limits.segmentBytes
-    this.#limit = Math.min(base, segmentEnd - this.#tail(WalRecordKind.Metadata))
-    const filledEnd = head.startAddress + head.filled - this.#kept(WalRecordKind.Batch)
-    this.#batchLimit = Math.min(base, filledEnd, segmentEnd - this.#tail(WalRecordKind.Batch))
+    this.#limit = Math.min(base, segmentEnd - this.#reservedTailBytes(WalRecordKind.Metadata))
+    const filledEnd = head.startAddress + head.filled - this.#reservedAllocatedBytes(WalRecordKind.Batch)
+    this.#batchLimit = Math.min(base, filledEnd, segmentEnd - this.#reservedTailBytes(WalRecordKind.Batch))
     this.#producerLimit = Math.min(this.#batchLimit, Math.max(start + size, this.#segments.producerEnd))
   }
 
@@ -356,7 +357,7 @@ export class WalAppender {
     const { head } = this.#segments
     const start = alignUp(this.#end)
     if (start + BLOCK_HEADER_BYTES > head.startAddress + head.filled) return undefined
-    this.#begin(start)
+    this.#startBlock(start)
     this.#open!.flags = flags
     this.#seal()
     return this.take()

@@ -251,11 +251,11 @@ export class WalCommitter {
       }
       this.#inFlight.shift()
       this.#idleCommits.push(commit)
-      this.#committed(commit, commit.block!)
+      this.#onCommitted(commit, commit.block!)
     }
   }
 
-  #committed(commit: GroupCommit, block: WalBlock): void {
+  #onCommitted(commit: GroupCommit, block: WalBlock): void {
     // Read these now. Code that is notified below may reserve a record, which reuses this block object.
     const { start, end } = block
     this.#durableSequence = block.sequence

@@ -66,4 +66,4 @@ export const isZero = (file: DiskFile, position: number, length: number): boolea
   return Buffer.compare(bytes, Buffer.alloc(length)) === 0
 }
 
-export const synced = (file: DiskFile): Effect.Effect<void, DiskError> => diskCallback((done) => file.datasync(done))
+export const syncFile = (file: DiskFile): Effect.Effect<void, DiskError> => diskCallback((done) => file.datasync(done))

@@ -48,9 +48,9 @@ const FREE = /^(\d{20})\.free$/
 const PEEK_BYTES = 64
 /** Chunks are read in windows of this size. */
 const WINDOW_BYTES = 1 << 18
-const NOTHING = new Uint8Array(WINDOW_BYTES)
+const ZEROS = new Uint8Array(WINDOW_BYTES)
 
-interface Found {
+interface FoundFile {
   readonly sequence: number
   readonly path: string
   readonly file: DiskFile
@@ -94,12 +94,12 @@ export function openLog(
   if (syncs) rewriteUnproven(live, scan.unproven, segmentBytes)
   const kept = new Set(live.map((segment) => segment.sequence))
   const next = Math.max(-1, ...files.map((f) => f.sequence), ...freeFiles.map((f) => f.sequence)) + 1
-  const free = freeFiles.map((found) => asideOf(found, found.path, segmentBytes))
+  const free = freeFiles.map((found) => freeSegmentOf(found, found.path, segmentBytes))
   for (const found of files) {
     if (kept.has(found.sequence)) continue
     const path = disk.join(directory, freeName(found.sequence))
     disk.rename(found.path, path)
-    free.push(asideOf(found, path, segmentBytes))
+    free.push(freeSegmentOf(found, path, segmentBytes))
   }
   live.push(makeHead(disk, directory, next, free, segmentBytes))
   // This also syncs the directory, so the new file names are durable before any block is written to those files.
@@ -140,8 +140,8 @@ function findAll(
   names: ReadonlyArray<string>,
   pattern: RegExp,
   mode: "read" | "write" = "write"
-): ReadonlyArray<Found> {
-  const found: Array<Found> = []
+): ReadonlyArray<FoundFile> {
+  const found: Array<FoundFile> = []
   for (const name of names) {
     const match = pattern.exec(name)
     if (match === null) continue
@@ -152,7 +152,7 @@ function findAll(
   return found.sort((a, b) => a.sequence - b.sequence)
 }
 
-function sourceOf(files: ReadonlyArray<Found>, geometry: Geometry, salt: Salt | undefined): LogSource {
+function sourceOf(files: ReadonlyArray<FoundFile>, geometry: Geometry, salt: Salt | undefined): LogSource {
   const bySequence = new Map(files.map((found) => [found.sequence, found.file]))
   const peeked = new Uint8Array(PEEK_BYTES)
   let image: ChunkImage | undefined
@@ -197,7 +197,7 @@ class ChunkImage {
         continue
       }
       const length = file.read(window, 0, Math.min(window.length, bytes.length - at), position + at)
-      if (Buffer.compare(window.subarray(0, length), NOTHING.subarray(0, length)) !== 0) {
+      if (Buffer.compare(window.subarray(0, length), ZEROS.subarray(0, length)) !== 0) {
         bytes.set(window.subarray(0, length), at)
         this.#written = Math.max(this.#written, at + length)
       } else if (at < stale) bytes.fill(0, at, at + length)
@@ -222,12 +222,16 @@ function rewriteUnproven(
 }
 
 /** Returns the files that hold part of the block chain. */
-function liveOf(files: ReadonlyArray<Found>, runs: ReadonlyArray<Run>, segmentBytes: number): Array<WalSegmentFile> {
+function liveOf(
+  files: ReadonlyArray<FoundFile>,
+  runs: ReadonlyArray<Run>,
+  segmentBytes: number
+): Array<WalSegmentFile> {
   const live: Array<WalSegmentFile> = []
   for (const found of files) {
     const last = runs.findLast((run) => Math.floor(run.start / segmentBytes) === found.sequence)
     if (last === undefined) continue
-    const segment = asSegment(used(found.file, found.size), found.sequence, found.path, segmentBytes)
+    const segment = asSegment(reusedFile(found.file, found.size), found.sequence, found.path, segmentBytes)
     segment.endAddress = last.end
     segment.sealed = true
     live.push(segment)
@@ -235,11 +239,11 @@ function liveOf(files: ReadonlyArray<Found>, runs: ReadonlyArray<Run>, segmentBy
   return live
 }
 
-const asideOf = (found: Found, path: string, segmentBytes: number) =>
-  asSegment(used(found.file, Math.min(found.size, segmentBytes)), found.sequence, path, segmentBytes)
+const freeSegmentOf = (found: FoundFile, path: string, segmentBytes: number) =>
+  asSegment(reusedFile(found.file, Math.min(found.size, segmentBytes)), found.sequence, path, segmentBytes)
 
 /** Returns the state of a file from an earlier run. Its content is unknown, so all of it counts as stale. */
-const used = (file: DiskFile, bytes: number) => ({ file, filled: bytes, staleBytes: bytes })
+const reusedFile = (file: DiskFile, bytes: number) => ({ file, filled: bytes, staleBytes: bytes })
 
 function makeHead(
   disk: Disk["Service"],

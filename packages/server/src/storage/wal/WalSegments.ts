@@ -34,7 +34,7 @@ import { assert } from "@chronik-effect/core/base/Assert.ts"
 import { Deferred, Effect, Exit } from "effect"
 import { attemptDisk, type Disk, DiskError, diskCallback } from "../../io/Disk.ts"
 import { drawOnReserve, leavesSpace, openReserve } from "../directory/Reserve.ts"
-import { asSegment, createSegment, freeName, isZero, liveName, synced, type WalSegmentFile } from "./WalFile.ts"
+import { asSegment, createSegment, freeName, isZero, liveName, syncFile, type WalSegmentFile } from "./WalFile.ts"
 import { Signal } from "./WalSignal.ts"
 
 export interface SegmentLimits {
@@ -64,7 +64,7 @@ const KEPT_SEGMENTS = 2
 /** The share of `segmentsMax` that may wait to be flushed. */
 const DEFERRED_SHARE = 1 / 4
 /** The cap on flush progress: the last part of a segment counts as unflushed until the whole flush ends. */
-const PART_MAX = 0.95
+const FLUSH_PROGRESS_MAX = 0.95
 /** The share of the head that is filled ahead of the written data. */
 const AHEAD_SHARE = 1 / 8
 /** Once this share of the head is written, a spare is worth its disk space. */
@@ -191,7 +191,7 @@ export class WalSegments {
   /** See `Wal.reportFlushProgress`. */
   reportFlushProgress(part: number, cause?: string): void {
     if (cause !== undefined && !this.noSpace) this.shortage = cause
-    this.#flushedPart = part === Number.POSITIVE_INFINITY ? part : Math.min(part, PART_MAX)
+    this.#flushedPart = part === Number.POSITIVE_INFINITY ? part : Math.min(part, FLUSH_PROGRESS_MAX)
     this.onProgress()
   }
 
@@ -236,7 +236,7 @@ export class WalSegments {
     this.#written = endAddress
     if (!this.#isStarted) {
       if (++this.#blocks >= this.#limits.startBlocks) this.#start()
-    } else if (this.#wanted !== undefined) this.#signal.notifyLater()
+    } else if (this.#nextTask !== undefined) this.#signal.notifyLater()
   }
 
   /** Counts bytes that were written directly to other files. */
@@ -282,7 +282,7 @@ export class WalSegments {
   readonly #loop = Effect.fnUntraced(function* (this: WalSegments) {
     while (!this.#isStarted) yield* this.#signal.wait
     while (true) {
-      const mayDraw = this.#mayDraw
+      const couldUseReserve = this.#mayUseReserve
       this.#stepSinceMicros = this.#disk.nowMicros()
       this.onBusy()
       const outcome = yield* Effect.result(this.#step())
@@ -296,9 +296,9 @@ export class WalSegments {
       this.noSpace = true
       this.shortage = outcome.failure.message
       this.#isReportingFailure = true
-      this.#report()
+      this.#notifyProgress()
       this.#isReportingFailure = false
-      if (this.#mayDraw && !mayDraw) continue
+      if (this.#mayUseReserve && !couldUseReserve) continue
       yield* Effect.timeoutOption(this.#signal.wait, RETRY_AFTER_NO_SPACE)
     }
   })
@@ -307,7 +307,7 @@ export class WalSegments {
     if (this.free.length <= FREE_MAX) return yield* this.#signal.wait
     if (this.#hasAmpleSpace && (yield* Effect.timeoutOption(this.#signal.wait, SURPLUS_KEPT_FOR))._tag === "Some")
       return
-    while (this.free.length > FREE_MAX && this.#wanted === undefined) yield* this.#removed(this.free.shift()!)
+    while (this.free.length > FREE_MAX && this.#nextTask === undefined) yield* this.#removeFile(this.free.shift()!)
   })
 
   get #hasAmpleSpace(): boolean {
@@ -318,16 +318,16 @@ export class WalSegments {
   /** Does one small piece of work, if there is any. */
   readonly #step = Effect.fnUntraced(function* (this: WalSegments): Effect.fn.Return<"worked" | "idle", DiskError> {
     if (this.#hasRecovered) this.#ranOutAt = undefined
-    const wanted = this.#wanted
+    const task = this.#nextTask
     // The shortage is over if a complete recycled segment is ready, because the WAL then needs no new space.
-    const isRelieved = this.noSpace && this.spare?.filled === this.#limits.segmentBytes
-    if (wanted === "recycle") yield* this.#recycle()
-    else if (wanted === "spare") yield* this.#makeSpare()
-    else if (wanted !== undefined) yield* this.#fillGently(wanted)
+    const isShortageOver = this.noSpace && this.spare?.filled === this.#limits.segmentBytes
+    if (task === "recycle") yield* this.#recycle()
+    else if (task === "spare") yield* this.#makeSpare()
+    else if (task !== undefined) yield* this.#fillGently(task)
     else if (this.#erasures.length > 0) yield* this.#eraseSome(this.#erasures[0]!)
-    else if (!isRelieved && (!this.#needsReserve || !(yield* this.#reserveGrown))) return "idle"
+    else if (!isShortageOver && (!this.#needsReserve || !(yield* this.#growReserve))) return "idle"
     this.noSpace = false
-    this.#report()
+    this.#notifyProgress()
     return "worked"
   })
 
@@ -336,24 +336,24 @@ export class WalSegments {
    * space, everything possible is filled. Everything is also filled on a full disk, because only another attempt shows
    * whether the disk has space again.
    */
-  get #wanted(): "recycle" | "spare" | WalSegmentFile | undefined {
+  get #nextTask(): "recycle" | "spare" | WalSegmentFile | undefined {
     if (this.live.length > 1 && this.live[0]!.released) return "recycle"
     const { segmentBytes, segmentsMax } = this.#limits
     const { head } = this
     const written = Math.max(0, this.#written - head.startAddress)
-    const pressing = this.demanded || this.noSpace || this.isOutOfSpace
-    const ahead = pressing ? segmentBytes : 2 * written + segmentBytes * AHEAD_SHARE
+    const isUrgent = this.demanded || this.noSpace || this.isOutOfSpace
+    const ahead = isUrgent ? segmentBytes : 2 * written + segmentBytes * AHEAD_SHARE
     if (head.filled < Math.min(segmentBytes, ahead)) return head
-    const isNear = pressing || written >= segmentBytes * SPARE_SHARE
+    const needsSpareSoon = isUrgent || written >= segmentBytes * SPARE_SHARE
     // A pending erasure also needs a spare, because the eraser (`flush/Eraser`) ends the head early, however little it
     // holds. The first slice of a spare is enough for that.
-    if (!isNear && this.#erasures.length === 0) return undefined
+    if (!needsSpareSoon && this.#erasures.length === 0) return undefined
     if (this.#spares.length === 0) return this.live.length < segmentsMax || this.#isEssential ? "spare" : undefined
-    const enough = isNear ? segmentBytes : Math.min(SLICE_BYTES, segmentBytes)
+    const enough = needsSpareSoon ? segmentBytes : Math.min(SLICE_BYTES, segmentBytes)
     return this.#spares.find((spare) => spare.filled < enough)
   }
 
-  get #mayDraw(): boolean {
+  get #mayUseReserve(): boolean {
     return this.#isEssential && this.isOutOfSpace
   }
 
@@ -372,7 +372,7 @@ export class WalSegments {
     return (this.#spares.at(-1) ?? this.head).sequence + 1
   }
 
-  #report(): void {
+  #notifyProgress(): void {
     this.demanded = false
     this.#isEssential = false
     this.onProgress()
@@ -384,7 +384,7 @@ export class WalSegments {
    */
   readonly #fillGently = Effect.fnUntraced(function* (this: WalSegments, segment: WalSegmentFile) {
     yield* this.#fill(segment)
-    if (this.#limits.syncs && !this.demanded) yield* synced(segment.file)
+    if (this.#limits.syncs && !this.demanded) yield* syncFile(segment.file)
     else yield* Effect.yieldNow
   })
 
@@ -412,7 +412,7 @@ export class WalSegments {
       return true
     })
     segment.staleBytes = from
-    if (isWritten && this.#limits.syncs) yield* synced(segment.file)
+    if (isWritten && this.#limits.syncs) yield* syncFile(segment.file)
     else yield* Effect.yieldNow
   })
 
@@ -421,7 +421,7 @@ export class WalSegments {
    */
   readonly #fill = Effect.fnUntraced(function* (this: WalSegments, segment: WalSegmentFile) {
     const { directory, segmentBytes } = this.#limits
-    const drawn = this.#mayDraw ? yield* attemptDisk(() => drawOnReserve(this.#disk, directory, segmentBytes)) : 0
+    const drawn = this.#mayUseReserve ? yield* attemptDisk(() => drawOnReserve(this.#disk, directory, segmentBytes)) : 0
     const length = Math.min(drawn > 0 ? drawn : SLICE_BYTES, segmentBytes - segment.filled)
     if (drawn === 0 && !leavesSpace(this.#disk, directory, length)) {
       return yield* new DiskError({ operation: "allocate", path: segment.path, code: "ENOSPC" })
@@ -434,14 +434,14 @@ export class WalSegments {
    * Grows the reserve by one slice. Returns false if it is complete, or if the disk has no space, in which case it is
    * retried later.
    */
-  readonly #reserveGrown: Effect.Effect<boolean, DiskError> = Effect.suspend(() =>
+  readonly #growReserve: Effect.Effect<boolean, DiskError> = Effect.suspend(() =>
     Effect.gen({ self: this }, function* (this: WalSegments) {
       const { directory, segmentBytes, syncs } = this.#limits
       const slice = yield* attemptDisk(() => openReserve(this.#disk, directory, SLICE_BYTES, segmentBytes / 2))
       if (slice === undefined) return false
       const { file, position, length } = slice
       yield* diskCallback((done) => file.allocateLater(position, length, done)).pipe(
-        Effect.andThen(syncs ? synced(file) : Effect.yieldNow),
+        Effect.andThen(syncs ? syncFile(file) : Effect.yieldNow),
         Effect.ensuring(Effect.sync(() => file.close()))
       )
       return true
@@ -459,7 +459,7 @@ export class WalSegments {
     this.live.shift()
     this.#released--
     this.#bySequence.delete(segment.sequence)
-    yield* this.#namesSynced
+    yield* this.#syncNames
     if (spare !== undefined) this.#spares.push(spare)
   })
 
@@ -471,7 +471,7 @@ export class WalSegments {
       yield* attemptDisk(() => this.#disk.rename(segment.path, path))
       segment.path = path
       this.free.push(segment)
-    } else yield* this.#removed(segment)
+    } else yield* this.#removeFile(segment)
     return undefined
   })
 
@@ -499,7 +499,7 @@ export class WalSegments {
    * Closes a file and then removes it. In this order, the removal drops the last reference, so the file's blocks are
    * freed in the thread pool.
    */
-  #removed({ file, path }: WalSegmentFile): Effect.Effect<void, DiskError> {
+  #removeFile({ file, path }: WalSegmentFile): Effect.Effect<void, DiskError> {
     return Effect.suspend(() => {
       file.close()
       return diskCallback((done) => this.#disk.removeLater(path, done))
@@ -523,7 +523,7 @@ export class WalSegments {
         )
     if (recycled !== undefined) this.free.pop()
     if (spare === undefined) return
-    yield* this.#namesSynced
+    yield* this.#syncNames
     this.#spares.push(spare)
   })
 
@@ -531,7 +531,7 @@ export class WalSegments {
     const sequence = this.#nextSequence
     const path = this.#disk.join(this.#limits.directory, liveName(sequence))
     const segment = yield* attemptDisk(() => createSegment(this.#disk, sequence, path, this.#limits.segmentBytes))
-    yield* this.#fill(segment).pipe(Effect.onError(() => Effect.ignore(this.#removed(segment))))
+    yield* this.#fill(segment).pipe(Effect.onError(() => Effect.ignore(this.#removeFile(segment))))
     return segment
   })
 
@@ -540,10 +540,10 @@ export class WalSegments {
     const spare = this.#spares.at(-1)
     if (spare === undefined || spare.filled === this.#limits.segmentBytes) return
     this.#spares.pop()
-    yield* this.#removed(spare)
+    yield* this.#removeFile(spare)
   })
 
-  readonly #namesSynced: Effect.Effect<void, DiskError> = Effect.suspend(() =>
+  readonly #syncNames: Effect.Effect<void, DiskError> = Effect.suspend(() =>
     this.#limits.syncs
       ? diskCallback((done) => this.#disk.syncDirectoryLater(this.#limits.directory, done))
       : Effect.void

@@ -37,9 +37,9 @@ it.live("a span matches a read, whatever the offset and the limits", () =>
         const leases: Array<Lease> = [...read.leases]
         const sent = below(2) * below(found.bytes)
         expect([found.bytes, found.nextOffset]).toEqual([read.bytes, read.nextOffset])
-        expect(Buffer.concat(found.span!.rest(sent, leases)).equals(Buffer.concat(read.slices).subarray(sent))).toBe(
-          true
-        )
+        expect(
+          Buffer.concat(found.span!.readRemainder(sent, leases)).equals(Buffer.concat(read.slices).subarray(sent))
+        ).toBe(true)
         for (const lease of leases) lease.release()
       }
       offset = found?.nextOffset ?? below(model.end)
@@ -62,7 +62,7 @@ it.live("there is no span for unverified bytes, or for a while after a slow or f
     clock.micros = 100_000
     const found = span()!
     store.context.handles.get(file.logPath).truncate(1_000)
-    expect(() => found.rest(0, [])).toThrow("The file is damaged")
+    expect(() => found.readRemainder(0, [])).toThrow("The file is damaged")
     expect(store.read(0, model.end, 500_000, true).cold).toBeDefined()
   })
 )
