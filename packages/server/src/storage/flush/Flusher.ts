@@ -50,7 +50,7 @@ export const RELOCATED_BYTES_MAX = 64 * 1024
 /** The share of a segment that relocated records may fill. */
 const RELOCATED_SHARE = 1 / 8
 /**
- * How much backlog (see `Work.backlogs`) to copy at a time, as a share of a WAL segment. The flusher then returns to
+ * How much backlog (see `backlogs`) to copy at a time, as a share of a WAL segment. The flusher then returns to
  * sealed segments, for which producers may be waiting.
  */
 const BACKLOG_SHARE = 1 / 4
