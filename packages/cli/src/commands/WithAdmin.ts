@@ -17,7 +17,7 @@ const DEFAULT_ADDRESS = "127.0.0.1:9094"
 export interface AdminTarget {
   readonly admin: AdminApi
   readonly address: string
-  /** Returns a client for another node of the same cluster, with the same token. */
+  /** Returns a client for another node of the same cluster, with the same admin key. */
   readonly at: (address: string) => AdminApi
 }
 
@@ -36,8 +36,8 @@ const keyOf = (parsed: Parsed): string | undefined => {
 }
 
 /**
- * Adds a CA file to the process-wide CAs, which `fetch` uses. Throws before Node 24.5, where those CAs can only be set
- * through the environment.
+ * Adds a CA file to the process-wide CAs, which `fetch` uses. Throws on Node versions older than 24.5, where those CAs
+ * can only be set through the environment.
  */
 function trust(file: string | undefined): void {
   if (file === undefined || file === "system") return
@@ -58,14 +58,14 @@ export async function withAdmin(parsed: Parsed, run: (target: AdminTarget) => Pr
   }
   const key = keyOf(parsed)
   trust(textOf(parsed, "tls-ca", "CHRONIK_TLS_CA"))
-  // If the user chose TLS, the token is not sent to the other nodes in clear text either.
+  // If the user chose TLS, the admin key is not sent to the other nodes in clear text either.
   const scheme = address.startsWith("https://") ? "https://" : ""
   const at = (other: string) => connectAdmin({ address: other.includes("://") ? other : scheme + other, key })
   // Lets `events | head` exit cleanly.
   process.stdout.on("error", () => process.exit(0))
   try {
-    // If no address was given, pass none. The client then finds `cluster dev` itself, and does not send that cluster a
-    // token that may belong to another node.
+    // If no address was given, pass none. The client then looks for a running dev cluster (`cluster dev`) itself. It
+    // refuses to send the user's admin key to that cluster, because the key may belong to another node.
     await run({ admin: given === undefined ? connectAdmin({ key }) : at(given), address, at })
     return 0
   } catch (error) {

@@ -1,8 +1,9 @@
 /**
  * The encoding of producers in snapshots and checkpoints. The enclosing record gives their count or total length.
  *
- * **Shape** Per producer: id i64, epoch i16, lastAppendMillis i64, forgotten i8, batch count i8. Then per batch, oldest
- * first: epoch i16, first sequence i32, last sequence i32, base offset i64, end offset i64.
+ * **Shape** Per producer: id i64, epoch i16, lastAppendMillis i64, a flag i8 (1 if older batches were evicted), batch
+ * count i8. Then per batch, oldest first: epoch i16, first sequence i32, last sequence i32, base offset i64, end offset
+ * i64.
  */
 import { assert } from "../base/Assert.ts"
 import { readInt16, readInt32, readInt64, writeInt16, writeInt32, writeInt64 } from "../base/Bytes.ts"

@@ -190,9 +190,9 @@ export class TransactionTable {
   }
 
   /**
-   * Handles compaction up to `offset`. Drops the aborted transactions below it, because their records are gone. If this
-   * table has seen only lower offsets, it also drops all open transactions: compaction never passes an open
-   * transaction, so they have ended, and their markers may be gone too.
+   * Handles compaction up to `offset`. Drops the aborted transactions below it, because their records are gone. If
+   * `offset` is beyond every batch that this table has seen, it also drops all open transactions. They must have ended,
+   * because compaction never passes an open transaction, and their markers may have been compacted away.
    */
   cleanedTo(offset: number): void {
     if (offset > this.#appliedTo) this.#open.clear()
@@ -218,8 +218,8 @@ export class TransactionTable {
 
   /**
    * Encodes the table. The header has four counts (i32: open, unreplicated and aborted transactions, and
-   * `ProducerMarks` pairs), then `#appliedTo` and `#replicatedTo` (i64). The entries follow in the same order, each a
-   * producer id (i64) and its offsets or the pair's number (i64).
+   * `ProducerMarks` pairs), then `#appliedTo` and `#replicatedTo` (i64). The four lists follow in the same order, with
+   * all values as i64. A transaction is a producer id and its offsets. A pair is a producer id and one number.
    */
   encode(): Uint8Array {
     const parts = [

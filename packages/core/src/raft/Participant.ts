@@ -4,6 +4,8 @@
  * `Raft` owns the state. `Election`, `Following`, `Replication`, `Proposing`, `ReadIndexing` and `SnapshotTransfer` are
  * functions that operate on it. Updates that must stay consistent are methods here: the log changes together with its
  * configuration and its durability state.
+ *
+ * "Dissertation" refers to Ongaro's dissertation on Raft.
  */
 import { assert } from "../base/Assert.ts"
 import type { Prng } from "../base/Prng.ts"
@@ -187,8 +189,8 @@ export class Participant {
     const configuration = decodeConfiguration(entry.payload)
     assert(configuration !== undefined, "a configuration entry must hold a configuration")
     const before = this.membership.configuration
-    // Entry 1 is exempt. This node's bootstrap configuration is not part of the log, and the leader may have
-    // bootstrapped with a slightly later view.
+    // Entry 1 is exempt from this check. It follows this node's bootstrap configuration, which is not part of the log,
+    // and the leader may have bootstrapped with a slightly newer list of voters.
     assert(
       entry.index === 1 || before.voters.length === 0 || voterDifference(before, configuration) <= 1,
       "successive configurations must differ by one voter at most (dissertation 4.1)"

@@ -1,6 +1,7 @@
 /**
- * The queues of pending linearizable reads (dissertation 6.4). On the leader, reads wait until a majority acknowledges
- * a round (a broadcast from the leader). On a follower, they wait for the leader's response.
+ * The queues of pending linearizable reads (section 6.4 of Ongaro's dissertation on Raft). On the leader, reads wait
+ * until a majority acknowledges a round (a broadcast from the leader). On a follower, they wait for the leader's
+ * response.
  *
  * A read is assigned the commit index once the leader has committed an entry of its own term. The read completes once a
  * majority has acknowledged a round sent *after* it arrived. `ReadIndexing` sends and confirms the rounds.

@@ -16,7 +16,6 @@ export const endOfEpoch = ({ leaderEpoch, logEndOffset, store }: Partition, epoc
   epoch === leaderEpoch ? { leaderEpoch, endOffset: logEndOffset } : store.epochs.endOffsetFor(epoch, logEndOffset)
 
 /** Returns the error for the client's current leader epoch, or NONE. -1 means that the client did not send an epoch. */
-
 export const leaderEpochError = (requested: number, current: number): ErrorCode => {
   if (requested === -1 || requested === current) return ErrorCode.NONE
   return requested < current ? ErrorCode.FENCED_LEADER_EPOCH : ErrorCode.UNKNOWN_LEADER_EPOCH

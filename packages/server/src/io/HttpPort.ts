@@ -30,7 +30,8 @@ export interface HttpExchange {
   readonly begin: (status: number, headers: Readonly<Record<string, string>>) => void
   /**
    * Keeps an idle response alive, so that neither the client, the server nor a proxy considers the connection dead.
-   * Whenever nothing has been written for a while, it sends the headers or, after that, the heartbeat text.
+   * After a short delay, it sends the headers if they are still unsent. From then on, it sends the heartbeat text
+   * whenever nothing has been written for a while.
    */
   readonly keepAlive: (status: number, headers: Readonly<Record<string, string>>, heartbeat: string) => void
   /** Completes when more can be written. A client that does not read for `UNREAD_MS_MAX` is disconnected. */

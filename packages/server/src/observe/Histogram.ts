@@ -6,7 +6,10 @@
  */
 
 export class Histogram {
-  /** The counts of values in (2^(i-1), 2^i], starting at `lowestLog2`. The last bucket counts all larger values. */
+  /**
+   * The counts of values in (2^(i-1), 2^i], starting at i = `lowestLog2`. The first bucket also counts all smaller
+   * values, and the last bucket counts all larger values.
+   */
   readonly counts: Float64Array
   readonly lowestLog2: number
   sum = 0

@@ -51,7 +51,10 @@ export interface PartitionStoresOptions {
   readonly decompress: Decompressor
   readonly hasPeers?: boolean
   readonly openFilesMax?: number
-  /** Data is read through the thread pool once this many bytes have been flushed after it. Default 512 MiB. */
+  /**
+   * How many of the most recently flushed bytes are assumed to be in the page cache. Older data is read through the
+   * thread pool. Default 512 MiB.
+   */
   readonly warmBytes?: number
   /** The size from which a batch is written directly to its partition's file. Default 256 KiB. */
   readonly directBytesMin?: number
@@ -60,9 +63,15 @@ export interface PartitionStoresOptions {
 }
 
 const WARM_BYTES = 512 * 1024 * 1024
-/** Above this many WAL index entries, a clean checkpoint would take longer than rereading the WAL. */
+/**
+ * The checkpoint written at shutdown has a `clean` part, which lets the next startup skip the WAL. Above this many WAL
+ * index entries, that part is left out, because it would take longer than rereading the WAL.
+ */
 const CLEAN_BATCHES_MAX = 50_000
-/** Above this many producers, their snapshots are read instead, because a checkpoint is built in a single buffer. */
+/**
+ * Above this many producers, the `clean` part is also left out, because a checkpoint is built in a single buffer. The
+ * next startup then reads the producer snapshots.
+ */
 const CLEAN_PRODUCERS_MAX = 100_000
 const PRODUCER_BYTES_MAX = 128 * 1024 * 1024
 
@@ -77,12 +86,12 @@ export class PartitionStores extends Context.Service<
      */
     readonly delete: (store: PartitionStore) => void
     /**
-     * Removes a replica from this node, as of the metadata entry that ends at `at`. Its log is deleted. In case the
-     * replica returns, the node keeps the leader epoch below which it promised to reject requests. Also call
-     * `noteDropped`.
+     * Removes a replica from this node, as of the metadata entry that ends at `at`. Its log is deleted. The replica
+     * has promised to reject requests below a certain leader epoch. The node remembers that epoch, because the replica
+     * may return. Also call `noteDropped`.
      */
     readonly drop: (store: PartitionStore, at: number) => void
-    /** Records the removal in the WAL. Returns false if there is no space; wait and retry. */
+    /** Records the removal in the WAL (the drop record). Returns false if there is no space; wait and retry. */
     readonly noteDropped: (logId: number, at: number) => boolean
     /**
      * Returns the metadata offset at which an unopened log was created or removed on this node, or 0 if that is
@@ -97,8 +106,8 @@ export class PartitionStores extends Context.Service<
     readonly all: () => Iterable<PartitionStore>
     /**
      * Removes the leftovers of a partition that is not on this node according to the metadata up to `at`. Call it
-     * before `sweep`. A crash may have kept the metadata but lost the drop record or the directory's new name, and the
-     * leftovers would then become part of the partition's next log on this node.
+     * before `sweep`. Removing a replica writes a drop record and renames the directory. A crash can lose either step
+     * while the metadata change survives. The leftovers would then become part of the partition's next log here.
      */
     readonly dropRemains: (partition: Omit<PartitionIdentity, "settings">, at: number) => void
     /**
@@ -404,8 +413,8 @@ const entryOfRecovered = (logId: number, recovered: RecoveredLog): PartitionEntr
 })
 
 /**
- * Returns the flushed offset to checkpoint. For a failed log, it includes offsets whose files are lost, so that the log
- * does not end earlier at the next startup.
+ * Returns the flushed offset to checkpoint. For a failed log, records whose files are lost still count as flushed.
+ * Otherwise the log end offset would move backward at the next startup.
  */
 const flushedOffsetOf = ({ segments, failure, index, logEndOffset }: PartitionStore): number => {
   if (failure === undefined) return Math.max(segments.endOffset, 0)
@@ -422,8 +431,8 @@ const entryOf = (store: PartitionStore, clean: boolean): PartitionEntry => {
     deleteHorizonMillis: store.deleteHorizonMillis,
     promised: store.promised,
     hostedAt: store.hostedAt,
-    // Until the new log has rewritten the drop record, only this flag makes recovery ignore the WAL records of the
-    // previous log.
+    // If this log replaces a dropped log, the WAL may lack the drop record. Until `noteHosted` writes that record
+    // again, only this flag makes recovery ignore the dropped log's WAL records.
     dropped: store.followsDrop && store.isBlank,
     hasProducers: store.hasPartialProducers || !store.producers.isEmpty,
     epochs: store.epochs.toPairs()

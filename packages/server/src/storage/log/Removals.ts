@@ -120,7 +120,8 @@ export class Removals {
 
   /** Deletes the files once the WAL records that remove them are durable. Failures are left for the next startup. */
   readonly #removeAll = Effect.fnUntraced(function* (this: Removals, due: ReadonlyArray<Removal>) {
-    // Check before waiting for the WAL sync: a log start that is recorded during the sync is not yet durable after it.
+    // Collect the unrecorded log starts before waiting for the WAL sync. The sync does not cover a log start that is
+    // recorded while it runs, so that log still needs a start marker.
     const unrecorded = unrecordedLogStarts(due)
     yield* this.#parts.wal.awaitDurable
     for (const [log, offset] of unrecorded) {
