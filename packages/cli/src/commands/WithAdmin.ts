@@ -65,7 +65,7 @@ export async function withAdmin(parsed: Parsed, run: (target: AdminTarget) => Pr
   process.stdout.on("error", () => process.exit(0))
   try {
     // If no address was given, pass none. The client then looks for a running dev cluster (`cluster dev`) itself. It
-    // refuses to send the user's admin key to that cluster, because the key may belong to another node.
+    // refuses to send the user's admin key to that cluster, because the key may be meant for a different broker.
     await run({ admin: given === undefined ? connectAdmin({ key }) : at(given), address, at })
     return 0
   } catch (error) {
@@ -98,7 +98,7 @@ export const timeOf = (parsed: Parsed, flag: string): number | undefined => {
         `--${flag}`,
         0,
         10 ** 12,
-        "a duration (such as 500ms, 30s or 5m) in milliseconds"
+        "a duration such as 500ms, 30s or 5m, or a number of milliseconds"
       )
 }
 

@@ -1,7 +1,7 @@
 /**
  * The encoding of producers in snapshots and checkpoints. The enclosing record gives their count or total length.
  *
- * **Shape** Per producer: id i64, epoch i16, lastAppendMillis i64, a flag i8 (1 if older batches were evicted), batch
+ * **Format** Per producer: id i64, epoch i16, lastAppendMillis i64, a flag i8 (1 if older batches were evicted), batch
  * count i8. Then per batch, oldest first: epoch i16, first sequence i32, last sequence i32, base offset i64, end offset
  * i64.
  */

@@ -4,13 +4,13 @@
  *
  * Like the producer state that owns it, the table derives only from the log. A transaction opens with its first batch
  * and ends with a marker. Until the marker is committed, the transaction is *unreplicated*: a failover may truncate the
- * marker, which reopens the transaction. Only markers above the high watermark can be undone exactly. After a deeper
- * truncation, the state is rebuilt from the log.
+ * marker, which reopens the transaction. The table can undo only the markers above the high watermark. If a truncation
+ * removes a committed marker, the state is rebuilt from the log.
  *
  * An aborted transaction is kept as long as its records exist. Consumers need the list because committed and aborted
  * records are interleaved.
  *
- * **Memory** About 100 bytes per open transaction, and 32 per aborted transaction.
+ * The table uses about 100 bytes of memory per open transaction, and 32 per aborted transaction.
  */
 import { assert } from "../base/Assert.ts"
 import { readInt32, readInt64, writeInt32, writeInt64 } from "../base/Bytes.ts"
@@ -95,8 +95,8 @@ export class TransactionTable {
   }
 
   /**
-   * Records a batch at `baseOffset` that has no sequence and is not a marker. `opens`: whether it belongs to a
-   * transaction.
+   * Records a batch at `baseOffset` that has no sequence number and is not a marker. `opens` is true if the batch
+   * belongs to a transaction.
    */
   onUnsequencedBatch(producerId: number, epoch: number, baseOffset: number, opens: boolean): void {
     if (baseOffset < this.#appliedTo) return
@@ -182,8 +182,8 @@ export class TransactionTable {
   }
 
   /**
-   * Handles the deletion of records below `offset`. A transaction that started there stays open until its marker
-   * arrives.
+   * Handles the deletion of records below `offset`. A transaction that started below `offset` stays open until its
+   * marker arrives.
    */
   startAt(offset: number): void {
     this.#forgetAborted(offset)
@@ -219,7 +219,8 @@ export class TransactionTable {
   /**
    * Encodes the table. The header has four counts (i32: open, unreplicated and aborted transactions, and
    * `ProducerMarks` pairs), then `#appliedTo` and `#replicatedTo` (i64). The four lists follow in the same order, with
-   * all values as i64. A transaction is a producer id and its offsets. A pair is a producer id and one number.
+   * all values as i64. A transaction is a producer id and its offsets. A pair is a producer id and either an offset or
+   * an epoch; `ProducerMarks` describes their order.
    */
   encode(): Uint8Array {
     const parts = [

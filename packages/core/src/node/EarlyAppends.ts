@@ -29,7 +29,7 @@ export class EarlyAppends<D> {
     return this.#requests.size
   }
 
-  /** Buffers a request. Requests with records are not kept, because their memory belongs to the receive path. */
+  /** Buffers a request. Requests with records are not kept, because the code that received them owns their memory. */
   keep(nowMs: number, key: string, message: ReplicaMessage<D>): void {
     for (const [old, { untilMs }] of this.#requests) {
       if (untilMs > nowMs && this.#requests.size < REQUESTS_MAX) break

@@ -194,7 +194,7 @@ export const struct = <F extends Fields, const O extends FieldOptions = NoOption
   options?: O
 ): Field<OrNull<O, StructOf<F>>> => field({ kind: "struct", fields }, versions, options)
 
-/** The largest int64. Kafka uses it for "no limit" and "unknown" if -1 has another meaning. */
+/** The largest int64. Kafka uses it for "no limit" or "unknown" in fields where -1 already has another meaning. */
 export const INT64_MAX = 9223372036854775807n
 
 /**

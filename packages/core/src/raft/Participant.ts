@@ -38,7 +38,10 @@ export interface Following {
   round: number
   acknowledgedRound: number
   acknowledgedMatch: number
-  /** Responses that are waiting for the term and vote to be durable. A newer response replaces an older one. */
+  /**
+   * This field and the next two describe the responses still to be sent to the leader, which wait until the term and
+   * vote are durable. A newer response replaces an older one.
+   */
   owesAppend: boolean
   owedMismatch: AppendResponse["mismatch"]
   owedChunk: Pick<SnapshotResponse, "snapshotIndex" | "receivedBytes"> | undefined

@@ -3,9 +3,9 @@
  * until a majority acknowledges a round (a broadcast from the leader). On a follower, they wait for the leader's
  * response.
  *
- * A read is assigned the commit index once the leader has committed an entry of its own term. The read completes once a
- * majority has acknowledged a round sent *after* it arrived. `ReadIndexing` sends and confirms the rounds.
- * `pendingReadsMax` bounds both queues together.
+ * Once the leader has committed an entry of its own term, it uses its commit index as the read index. The read
+ * completes once a majority has acknowledged a round sent *after* the read arrived. `ReadIndexing` sends and confirms
+ * the rounds. `pendingReadsMax` bounds both queues together.
  */
 import { assert } from "../base/Assert.ts"
 import type { Member } from "./Entry.ts"

@@ -197,7 +197,7 @@ async function makeServer(load: LoadHandler, connections: Connections): Promise<
       handle(exchangeOf(request, response))
     }
   )
-  // This server never listens itself, but the event makes it enforce its timeouts on slow connections.
+  // This server never listens itself. Emit the event anyway, because only then does Node enforce the timeouts above.
   server.emit("listening")
   return server
 }

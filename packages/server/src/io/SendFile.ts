@@ -1,10 +1,10 @@
 /**
- * sendfile(2), which sends file content to a socket without copying. Node does not expose it, so it is called in the C
+ * sendfile(2), which sends file content to a socket without copying. Node does not expose it, so this file calls the C
  * library through `node:ffi`.
  *
- * That module is experimental and available from Node 26.1. The call is therefore tested once, when the first large
- * response could use it. If it is missing, forbidden (`--no-experimental-ffi`, the permission model) or misbehaves,
- * files are read normally.
+ * `node:ffi` is experimental and available from Node 26.1. A test call is therefore made before the first large
+ * response would use sendfile. If the module is missing or forbidden (`--no-experimental-ffi`, the permission model),
+ * or the test call gives a wrong result, files are read normally.
  */
 import { closeSync, openSync } from "node:fs"
 

@@ -1,12 +1,12 @@
 /**
- * The envelope for versioned data inside records and opaque byte fields.
+ * Encodes and decodes the keys and values of coordinator records. Each starts with a 16-bit type or version.
  *
  * ```text
  * key    type int16, fields     (the type selects the schema, which has only one version)
  * value  version int16, fields
  * ```
- * Consumer protocol data and control records have the same layout as a value. The encoders return small, newly
- * allocated arrays that the caller owns.
+ * Consumer protocol data (in opaque byte fields) and control records have the same layout as a value. The encoders
+ * return small, newly allocated arrays that the caller owns.
  */
 import { assert } from "../../base/Assert.ts"
 import { includes, type Message, type Partially } from "../Descriptor.ts"

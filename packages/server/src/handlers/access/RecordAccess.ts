@@ -1,5 +1,5 @@
 /**
- * Authorization for Produce and Fetch. Each topic is checked once per request, not once per partition or record.
+ * Authorization for Produce and Fetch. Permissions are checked per topic, not per partition or record.
  */
 import { ZERO_UUID } from "@chronik-effect/core/base/Uuid.ts"
 import type { MetadataImage } from "@chronik-effect/core/metadata/MetadataImage.ts"

@@ -65,7 +65,7 @@ export interface PartitionStoresOptions {
 const WARM_BYTES = 512 * 1024 * 1024
 /**
  * The checkpoint written at shutdown has a `clean` part, which lets the next startup skip the WAL. Above this many WAL
- * index entries, that part is left out, because it would take longer than rereading the WAL.
+ * index entries, that part is left out, because rereading the WAL is then faster.
  */
 const CLEAN_BATCHES_MAX = 50_000
 /**
@@ -86,9 +86,11 @@ export class PartitionStores extends Context.Service<
      */
     readonly delete: (store: PartitionStore) => void
     /**
-     * Removes a replica from this node, as of the metadata entry that ends at `at`. Its log is deleted. The replica
-     * has promised to reject requests below a certain leader epoch. The node remembers that epoch, because the replica
-     * may return. Also call `noteDropped`.
+     * Removes a replica from this node and deletes its log. `at` is the end offset of the metadata entry that removed
+     * the replica. The caller must also call `noteDropped`.
+     *
+     * The node remembers the replica's promised leader epoch, because the partition may be assigned here again, and
+     * requests from older epochs must then still be rejected.
      */
     readonly drop: (store: PartitionStore, at: number) => void
     /** Records the removal in the WAL (the drop record). Returns false if there is no space; wait and retry. */
@@ -122,7 +124,7 @@ export class PartitionStores extends Context.Service<
      */
     readonly touchedIn: (segment: number) => ReadonlySet<PartitionStore>
     readonly forgetSegment: (segment: number) => void
-    /** Writes a checkpoint now. Afterwards, recovery never looks in the WAL for data that is currently in files. */
+    /** Writes a checkpoint now. Recovery then no longer needs the WAL for the data that was already flushed. */
     readonly checkpoint: Effect.Effect<void, WalFailed | StorageError>
     /**
      * Ensures that a checkpoint covers every control record (a WAL record that changes a log's state) below `address`.
@@ -248,8 +250,8 @@ const finishStore = (store: PartitionStore): void => {
   finishNow(segments)
   segments.applyTruncationsNow()
   if (!store.needsSnapshot) return
-  // Save what the flusher would have saved before recycling these WAL records, because the next startup does not read
-  // them.
+  // Some batches bypassed the flusher, so their indexes and producer state are not saved yet. Save them now, because a
+  // clean startup does not read the WAL.
   for (const file of segments.files) if (file.indexesBehind) file.saveIndexes()
   if (!store.producers.isEmpty) saveProducers(store)
 }
@@ -330,8 +332,8 @@ const readLogs = (context: StoreContext, dataDir: string, uncovered: Uncovered):
   const logs = collectLogs(context.wal, checkpoint)
   uncovered.address = logs.uncoveredAddress
   const directories = new Set(disk.list(directory))
-  // Sync the partition directories' names, because a killed process may have left them only in the page cache, and from
-  // here on they count as durable. If there are no partition directories yet, sync the name of their parent instead.
+  // From here on, the partition directories count as durable, but a killed process may have left their entries only in
+  // the page cache. So sync `topics`, which holds those entries. If it is empty, sync its own entry in `dataDir`.
   disk.syncDirectory(directories.size > 0 ? directory : dataDir)
   // Remove the checkpoint's `clean` part. It describes the WAL of the last run, and would be wrong after the first
   // append.
@@ -394,7 +396,7 @@ const takeCheckpoint = (
 const withoutClean = ({ address, partitions }: CheckpointContent): CheckpointContent => ({
   address,
   clean: false,
-  // Derive `hasProducers` from the `clean` part, because format 6 did not record it.
+  // Derive `hasProducers` from the `clean` part, because data directory format 6 did not record it.
   partitions: partitions.map(({ clean, ...entry }) => ({ ...entry, hasProducers: (clean?.producers.length ?? 0) > 0 }))
 })
 
@@ -431,8 +433,8 @@ const entryOf = (store: PartitionStore, clean: boolean): PartitionEntry => {
     deleteHorizonMillis: store.deleteHorizonMillis,
     promised: store.promised,
     hostedAt: store.hostedAt,
-    // If this log replaces a dropped log, the WAL may lack the drop record. Until `noteHosted` writes that record
-    // again, only this flag makes recovery ignore the dropped log's WAL records.
+    // If this log replaces a dropped log, recovery must ignore the dropped log's WAL records. The drop record that says
+    // so may be missing from the WAL. This flag stands in for it until `noteHosted` writes it again.
     dropped: store.followsDrop && store.isBlank,
     hasProducers: store.hasPartialProducers || !store.producers.isEmpty,
     epochs: store.epochs.toPairs()

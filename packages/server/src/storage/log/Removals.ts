@@ -118,7 +118,7 @@ export class Removals {
     return space !== undefined && space.usableBytes < space.totalBytes * FREE_SHARE_MIN
   }
 
-  /** Deletes the files once the WAL records that remove them are durable. Failures are left for the next startup. */
+  /** Deletes the files once their removal is durable in the WAL. The next startup retries any deletion that fails. */
   readonly #removeAll = Effect.fnUntraced(function* (this: Removals, due: ReadonlyArray<Removal>) {
     // Collect the unrecorded log starts before waiting for the WAL sync. The sync does not cover a log start that is
     // recorded while it runs, so that log still needs a start marker.

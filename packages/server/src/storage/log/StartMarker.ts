@@ -3,7 +3,8 @@
  * offset were removed on purpose.
  *
  * The WAL normally records the log start before any file is removed. A full WAL cannot do that, and it only regains
- * space when files are removed. An empty file needs no data block. The marker stays until the next one replaces it.
+ * space when files are removed. The marker then records the log start instead. It can be created on a full disk,
+ * because an empty file needs no data block. The marker stays until the next one replaces it.
  */
 import { DiskError } from "../../io/Disk.ts"
 import type { Segments } from "./Segments.ts"
@@ -12,7 +13,7 @@ const SUFFIX = ".start"
 
 const offsetOf = (name: string): number => (name.endsWith(SUFFIX) ? Number(name.slice(0, -SUFFIX.length)) || 0 : 0)
 
-/** Returns the marked log start among a directory's names, or 0 if there is no marker. */
+/** Returns the marked log start, given the file names in a directory. Returns 0 if there is no marker. */
 export const markedStart = (names: ReadonlyArray<string>): number =>
   names.reduce((start, name) => Math.max(start, offsetOf(name)), 0)
 
