@@ -54,7 +54,9 @@ export const planRebuild = (
       const others = countedReplicas(partitionImage).filter((one) => one.node !== node)
       if (others.length === 0) {
         return reject(
-          `It holds the only replica of ${name}-${partitionImage.partition}. Restore the data directory from a backup, or delete that topic and start the node again.`,
+          `It holds the only replica of ${name}-${partitionImage.partition}. Delete that topic and start the node ` +
+            "again, or restore the data directory from a backup. Restoring only one node can lose records of other " +
+            "partitions: see docs/failures.md.",
           true
         )
       }

@@ -162,16 +162,19 @@ class LogBuilder {
 const unreadable = (damage: string, advice: string): Effect.Effect<never, MetadataUnreadable> =>
   Effect.fail(new MetadataUnreadable({ message: `${damage} ${advice}`, damage }))
 
+const CLUSTER_CAUTION = "Before you restore only one node of a cluster, read docs/failures.md."
+
 const entriesLost = (from: number, end: number): Effect.Effect<never, MetadataUnreadable> =>
   unreadable(
     `The metadata log is damaged: entries ${from} to ${end - 1} are neither in an intact snapshot nor in the ` +
       "write-ahead log.",
-    "Restore the metadata folder of the data directory from a backup, or start with an empty data directory."
+    "Restore the metadata folder of the data directory from a backup, or start with an empty data directory. " +
+      CLUSTER_CAUTION
   )
 
 const voteLost = (entryTerm: number, term: number): Effect.Effect<never, MetadataUnreadable> =>
   unreadable(
     `The metadata log is damaged: it has entries from term ${entryTerm}, but the last vote in the write-ahead ` +
       `log is from term ${term}.`,
-    "Restore the whole data directory from a backup, or start with an empty data directory."
+    "Restore the whole data directory from a backup, or start with an empty data directory. " + CLUSTER_CAUTION
   )
