@@ -176,5 +176,5 @@ const voteLost = (entryTerm: number, term: number): Effect.Effect<never, Metadat
   unreadable(
     `The metadata log is damaged: it has entries from term ${entryTerm}, but the last vote in the write-ahead ` +
       `log is from term ${term}.`,
-    "Restore the whole data directory from a backup, or start with an empty data directory. " + CLUSTER_CAUTION
+    `Restore the whole data directory from a backup, or start with an empty data directory. ${CLUSTER_CAUTION}`
   )
