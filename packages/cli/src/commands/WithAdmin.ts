@@ -58,7 +58,7 @@ export async function withAdmin(parsed: Parsed, run: (target: AdminTarget) => Pr
   }
   const key = keyOf(parsed)
   trust(textOf(parsed, "tls-ca", "CHRONIK_TLS_CA"))
-  // If the user chose TLS, the admin key is not sent to the other nodes in clear text either.
+  // If the user chose TLS, use it for the other nodes too, so that the admin key is never sent in clear text.
   const scheme = address.startsWith("https://") ? "https://" : ""
   const at = (other: string) => connectAdmin({ address: other.includes("://") ? other : scheme + other, key })
   // Lets `events | head` exit cleanly.

@@ -192,7 +192,8 @@ export class TransactionTable {
   /**
    * Handles compaction up to `offset`. Drops the aborted transactions below it, because their records are gone. If
    * `offset` is beyond every batch that this table has seen, it also drops all open transactions. They must have ended,
-   * because compaction never passes an open transaction, and their markers may have been compacted away.
+   * because compaction never passes an open transaction. Their markers may never arrive, because compaction may have
+   * removed them.
    */
   cleanedTo(offset: number): void {
     if (offset > this.#appliedTo) this.#open.clear()
@@ -219,8 +220,8 @@ export class TransactionTable {
   /**
    * Encodes the table. The header has four counts (i32: open, unreplicated and aborted transactions, and
    * `ProducerMarks` pairs), then `#appliedTo` and `#replicatedTo` (i64). The four lists follow in the same order, with
-   * all values as i64. A transaction is a producer id and its offsets. A pair is a producer id and either an offset or
-   * an epoch; `ProducerMarks` describes their order.
+   * all values as i64. Each transaction is written as its producer id followed by its offsets. `ProducerMarks`
+   * describes the format of its own list.
    */
   encode(): Uint8Array {
     const parts = [

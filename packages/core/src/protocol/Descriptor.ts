@@ -15,8 +15,8 @@
  * all versions of a message. If a version lacks a field, decoding sets it to its default, and encoding accepts it only
  * if it has the default value or is `ignorable`.
  *
- * The implicit defaults are 0, false, "", the zero UUID, empty bytes, an empty array, and null for nullable records.
- * This module does not deal with bytes: `Plan.ts` resolves a table for one version.
+ * The implicit defaults are 0, false, "", the zero UUID, empty bytes, an empty array, and null for a nullable `records`
+ * field. This module does not deal with bytes: `Plan.ts` resolves a table for one version.
  */
 import { assert } from "../base/Assert.ts"
 import type { RecordSlices } from "./RecordSlices.ts"

@@ -2,8 +2,8 @@
  * The state of one Raft participant, shared only among the modules of this folder.
  *
  * `Raft` owns the state. `Election`, `Following`, `Replication`, `Proposing`, `ReadIndexing` and `SnapshotTransfer` are
- * functions that operate on it. Updates that must stay consistent are methods here: the log changes together with its
- * configuration and its durability state.
+ * functions that operate on it. An update that affects several fields is a method of this class, so that the fields
+ * stay consistent. For example, `truncateFrom` updates the log, the configuration and the durability state together.
  *
  * "Dissertation" refers to Ongaro's dissertation on Raft.
  */
@@ -30,8 +30,8 @@ export type Role = "follower" | "preCandidate" | "candidate" | "leader"
 /** A follower's state for the leader of the current term. */
 export interface Following {
   /**
-   * The index up to which the log is known to match the leader's log, from that leader's requests in this term. The
-   * entries need not be durable yet.
+   * The index up to which the log is known to match the leader's log. Only the leader's requests in this term count
+   * as evidence. The entries need not be durable yet.
    */
   verifiedIndex: number
   /** The number of the latest round (broadcast from the leader) received. */

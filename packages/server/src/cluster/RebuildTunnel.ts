@@ -2,8 +2,8 @@
  * The protocol by which a node with a damaged data directory asks the other nodes whether it may discard its files: one
  * JSON request and one JSON response over a peer tunnel (a byte stream between two nodes).
  *
- * While it asks, the damaged node does not take part in the metadata log. If a majority confirms the controller's
- * leadership during that time, this proves that the metadata log has a majority without the damaged node.
+ * While it asks, the damaged node does not take part in the metadata log. So if a majority confirms the controller's
+ * leadership during that time, the metadata log is known to work without the damaged node.
  */
 import { planRebuild, type RebuildPlan } from "@chronik-effect/core/metadata/Rebuild.ts"
 import { PEER_LISTENER } from "@chronik-effect/core/node/PeerDiscovery.ts"

@@ -2,15 +2,15 @@
  * sendfile(2), which sends file content to a socket without copying. Node does not expose it, so this file calls the C
  * library through `node:ffi`.
  *
- * `node:ffi` is experimental and available from Node 26.1. A test call is therefore made before the first large
- * response would use sendfile. If the module is missing or forbidden (`--no-experimental-ffi`, the permission model),
- * or the test call gives a wrong result, files are read normally.
+ * `node:ffi` is experimental and available from Node 26.1. This file therefore makes a test call before the first
+ * large response is sent. If the module is missing or forbidden (`--no-experimental-ffi`, the permission model), or the
+ * test call gives a wrong result, files are read normally.
  */
 import { closeSync, openSync } from "node:fs"
 
 /**
- * Returns the number of bytes sent. Returns 0 if the socket is full and on any error, which the next ordinary read or
- * write then reports.
+ * Returns the number of bytes sent, or 0 if the socket is full. An error also returns 0; the next ordinary read or
+ * write then reports that error.
  */
 export type SendFile = (socket: number, file: number, position: number, length: number) => number
 

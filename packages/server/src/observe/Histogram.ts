@@ -2,7 +2,7 @@
  * A histogram with power-of-two buckets. It is allocated once, and recording allocates nothing.
  *
  * `record` costs a few nanoseconds, so it can be on the path of every request. Values are microseconds, bytes or
- * counts. A reader that wants seconds scales the bounds.
+ * counts. To report seconds, the caller converts the bucket bounds.
  */
 
 export class Histogram {

@@ -24,7 +24,7 @@ export class PeerSwitch extends Context.Service<
     forwards: (from: number, message: ForwardMessage) => void
     controls: (from: number, message: ControllerMessage) => void
     transactions: (from: number, message: TransactionMessage) => void
-    /** Whether to accept a control message from this peer. */
+    /** Whether to accept a control message (any message except Raft and replication) from this peer. */
     accepts: (from: number, message: PeerLanes["control"]) => boolean
     connected: () => void
     disconnected: (peer: number) => void

@@ -2,9 +2,9 @@
  * All partition logs of the node. A log is opened by its log id, recovered when it is first opened, and removed when
  * its topic is deleted.
  *
- * Building this layer reads the checkpoint and the WAL, so opening a store only has to examine its directory. The
- * metadata decides which partitions exist: it calls `open` for each, and then `sweep`, which removes the directories of
- * topics that no longer exist. The flusher starts after that.
+ * Building this layer reads the checkpoint and the WAL, so opening a store only has to examine its directory. At
+ * startup, the node calls `open` for each of its partitions in the metadata. It then calls `sweep`, which removes the
+ * directories of topics that no longer exist. The flusher starts after that.
  *
  * When the scope closes, after all appenders have stopped, the layer writes the checkpoint that makes the next startup
  * fast.
@@ -96,8 +96,8 @@ export class PartitionStores extends Context.Service<
     /** Records the removal in the WAL (the drop record). Returns false if there is no space; wait and retry. */
     readonly noteDropped: (logId: number, at: number) => boolean
     /**
-     * Returns the metadata offset at which an unopened log was created or removed on this node, or 0 if that is
-     * unknown.
+     * For a log that is not open, returns the metadata offset at which it was created or removed on this node. Returns
+     * 0 if that is unknown.
      */
     readonly hostedAt: (logId: number) => number
     /** Returns the newest leader epoch in a log, open or not, or -1 if there is none. */
@@ -107,9 +107,11 @@ export class PartitionStores extends Context.Service<
     readonly find: (logId: number) => PartitionStore | undefined
     readonly all: () => Iterable<PartitionStore>
     /**
-     * Removes the leftovers of a partition that is not on this node according to the metadata up to `at`. Call it
-     * before `sweep`. Removing a replica writes a drop record and renames the directory. A crash can lose either step
-     * while the metadata change survives. The leftovers would then become part of the partition's next log here.
+     * Removes the leftovers of a partition that is not assigned to this node. `at` is the end offset of the metadata
+     * that shows this. Call it before `sweep`.
+     *
+     * Removing a replica writes a drop record and renames the directory. A crash can lose either step while the
+     * metadata change survives. If the partition were assigned here again, its new log would inherit the leftovers.
      */
     readonly dropRemains: (partition: Omit<PartitionIdentity, "settings">, at: number) => void
     /**
@@ -332,8 +334,8 @@ const readLogs = (context: StoreContext, dataDir: string, uncovered: Uncovered):
   const logs = collectLogs(context.wal, checkpoint)
   uncovered.address = logs.uncoveredAddress
   const directories = new Set(disk.list(directory))
-  // From here on, the partition directories count as durable, but a killed process may have left their entries only in
-  // the page cache. So sync `topics`, which holds those entries. If it is empty, sync its own entry in `dataDir`.
+  // Later code assumes that these partition directories survive a power loss. A killed process may have created them
+  // without syncing their parent, `topics`, so sync it now. If `topics` is empty, it may be new itself: sync `dataDir`.
   disk.syncDirectory(directories.size > 0 ? directory : dataDir)
   // Remove the checkpoint's `clean` part. It describes the WAL of the last run, and would be wrong after the first
   // append.
@@ -433,8 +435,9 @@ const entryOf = (store: PartitionStore, clean: boolean): PartitionEntry => {
     deleteHorizonMillis: store.deleteHorizonMillis,
     promised: store.promised,
     hostedAt: store.hostedAt,
-    // If this log replaces a dropped log, recovery must ignore the dropped log's WAL records. The drop record that says
-    // so may be missing from the WAL. This flag stands in for it until `noteHosted` writes it again.
+    // If this log replaces a dropped log, recovery must ignore the dropped log's WAL records. Recovery normally learns
+    // that from the drop record, which may be missing from the WAL. This flag serves the same purpose until
+    // `noteHosted` writes a new drop record.
     dropped: store.followsDrop && store.isBlank,
     hasProducers: store.hasPartialProducers || !store.producers.isEmpty,
     epochs: store.epochs.toPairs()

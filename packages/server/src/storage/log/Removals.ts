@@ -32,8 +32,8 @@ export interface RemovalParts {
 interface Removal {
   readonly path: string
   /**
-   * The log that the file belonged to. Once that log is abandoned (removed from this node), the file has gone with its
-   * directory, and the path may belong to another log.
+   * The log that the file belonged to. If that log is abandoned (removed from this node), the path must not be deleted:
+   * the file was removed with the log's directory, and another log may now use the same path.
    */
   readonly of: Segments | undefined
 }
@@ -118,10 +118,10 @@ export class Removals {
     return space !== undefined && space.usableBytes < space.totalBytes * FREE_SHARE_MIN
   }
 
-  /** Deletes the files once their removal is durable in the WAL. The next startup retries any deletion that fails. */
+  /** Waits until the WAL is durable, then deletes the files. The next startup retries any deletion that fails. */
   readonly #removeAll = Effect.fnUntraced(function* (this: Removals, due: ReadonlyArray<Removal>) {
-    // Collect the unrecorded log starts before waiting for the WAL sync. The sync does not cover a log start that is
-    // recorded while it runs, so that log still needs a start marker.
+    // Collect the unrecorded log starts before waiting for the WAL sync. A log start that is recorded during the wait
+    // is not covered by this sync, and therefore still needs a start marker.
     const unrecorded = unrecordedLogStarts(due)
     yield* this.#parts.wal.awaitDurable
     for (const [log, offset] of unrecorded) {
