@@ -47,7 +47,7 @@ const STARTUP_BUILTINS = new Set([
  * dev` loads nothing else.
  */
 const CLI_MODULES =
-  /^\0|\/packages\/cli\/src\/(args|settings|render\/(paint|help)|commands\/(Starter|Flags)|dev\/DevLink|admin\/Local(Key|Cluster)|Cli|Commands|ClusterCommands|ClientFlags|CliFailure|Version)|\/server\/src\/config\/(Listeners|NodeDefaults)|\/effect\/dist\/(Result|Equivalence|Function|Pipeable|Reducer|Equal|Hash|Formatter|Redactable|Predicate|Inspectable|Utils|internal\/(record|doNotation|option|equal|predicate|stackTraceLimit|core|result))\.js/
+  /^\0|\/packages\/cli\/src\/(args|settings|render\/(paint|help)|commands\/(ParentWatch|Flags)|dev\/DevLink|admin\/Local(Key|Cluster)|Cli|Commands|ClusterCommands|ClientFlags|CliFailure|Version)|\/server\/src\/config\/(Listeners|NodeDefaults)|\/effect\/dist\/(Result|Equivalence|Function|Pipeable|Reducer|Equal|Hash|Formatter|Redactable|Predicate|Inspectable|Utils|internal\/(record|doNotation|option|equal|predicate|stackTraceLimit|core|result))\.js/
 /**
  * The modules of the `node` chunk: a standalone node and its imports. Code for clusters, the admin port and
  * authentication is loaded on demand.
