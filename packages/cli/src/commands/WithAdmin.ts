@@ -36,8 +36,8 @@ const keyOf = (parsed: Parsed): string | undefined => {
 }
 
 /**
- * Adds a CA file to the process-wide CAs, which `fetch` uses. Throws on Node versions older than 24.5, where those CAs
- * can only be set through the environment.
+ * Adds a CA file to the process-wide CAs, which `fetch` uses. Throws on Node versions such as 24.4, which lack
+ * `setDefaultCACertificates` and can add CAs only through the environment.
  */
 function trust(file: string | undefined): void {
   if (file === undefined || file === "system") return

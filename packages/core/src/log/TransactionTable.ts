@@ -44,7 +44,7 @@ export class TransactionTable {
   #unreplicated: Array<Ended> = []
   /** Aborted transactions in marker order. */
   #aborted: Array<AbortedTransaction> = []
-  /** Internal: the producer and coordinator epochs set by markers. */
+  /** The producer epochs and coordinator epochs that markers have set. Public only for `ProducerState`. */
   readonly marks = new ProducerMarks()
   /** Batches below this offset were already applied, and are ignored if passed again. */
   #appliedTo = 0

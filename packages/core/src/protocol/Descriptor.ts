@@ -12,8 +12,8 @@
  * ```
  *
  * Both the TypeScript type and the codec are derived from the table. Fields are listed in wire order. One type covers
- * all versions of a message. If a version lacks a field, decoding sets it to its default, and encoding accepts it only
- * if it has the default value or is `ignorable`.
+ * all versions of a message. If a version lacks a field, decoding sets the field to its default. Encoding for that
+ * version fails unless the field has its default value or is `ignorable`.
  *
  * The implicit defaults are 0, false, "", the zero UUID, empty bytes, an empty array, and null for a nullable `records`
  * field. This module does not deal with bytes: `Plan.ts` resolves a table for one version.

@@ -22,7 +22,7 @@ import { ForwardedReads } from "./Reads.ts"
 import type { ProposalOutcome, ReadOutcome } from "./Ready.ts"
 import type { Assembly } from "./SnapshotAssembly.ts"
 
-/** The range from which the first id for forwarded reads is drawn. */
+/** The first request id for forwarded reads is a random number from 1 to this value. */
 const READ_REQUEST_IDS = 2 ** 48
 
 export type Role = "follower" | "preCandidate" | "candidate" | "leader"
@@ -45,7 +45,7 @@ export interface Following {
   owesAppend: boolean
   owedMismatch: AppendResponse["mismatch"]
   owedChunk: Pick<SnapshotResponse, "snapshotIndex" | "receivedBytes"> | undefined
-  /** The snapshot index to report as installed once the log is durable up to it, or 0 for none. */
+  /** The index of a snapshot to report as installed once the log is durable up to that index, or 0 for none. */
   owedSnapshotIndex: number
   /** The snapshot being received. */
   assembly: Assembly | undefined
@@ -143,7 +143,7 @@ export class Participant {
   /**
    * Whether this node may campaign. Voters may. So may a former voter whose removal is not known to be committed: it
    * may be the only node with the removal entry, in which case no other node can win (dissertation 4.2.2, figure 4.6).
-   * It counts votes by the new configuration, which excludes its own vote.
+   * The former voter needs a majority of the new configuration, so its own vote does not count.
    */
   get mayCampaign(): boolean {
     if (this.log.isIncomplete) return false
@@ -192,8 +192,8 @@ export class Participant {
     const configuration = decodeConfiguration(entry.payload)
     assert(configuration !== undefined, "a configuration entry must hold a configuration")
     const before = this.membership.configuration
-    // Entry 1 is exempt from this check. It follows this node's bootstrap configuration, which is not part of the log,
-    // and the leader may have bootstrapped with a slightly newer list of voters.
+    // Entry 1 is exempt from this check. The configuration before it is this node's bootstrap configuration, which is
+    // not part of the log. The leader may have bootstrapped with a slightly newer list of voters.
     assert(
       entry.index === 1 || before.voters.length === 0 || voterDifference(before, configuration) <= 1,
       "successive configurations must differ by one voter at most (dissertation 4.1)"

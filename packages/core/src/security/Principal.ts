@@ -9,7 +9,7 @@ export interface Principal {
   /** `User`, unless the principal is another cluster node or a mapping sets a different type. */
   readonly type: string
   readonly name: string
-  /** Whether the client authenticated with a delegation token. Such a client cannot create or describe tokens. */
+  /** Whether the client authenticated with a delegation token. Such a client cannot manage or describe tokens. */
   readonly token: boolean
 }
 

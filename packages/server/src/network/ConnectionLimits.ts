@@ -30,8 +30,8 @@ export const connectionRatesOf = (broker: BrokerConfig, listeners: ReadonlyArray
 }
 
 /**
- * Returns the limit on receive memory: half of `queued.max.request.bytes`, but at most the default limit. It is half
- * because the limit applies separately to complete requests and to partly received requests.
+ * Returns the limit on receive memory: half of `queued.max.request.bytes`, but at most the default limit. The config
+ * is halved because the limit applies twice: once to complete requests, and once to partly received requests.
  */
 export const inFlightBytesMaxOf = (broker: BrokerConfig): number => {
   const bytes = broker.integer("queued.max.request.bytes")

@@ -34,8 +34,8 @@ export class PeerSwitch extends Context.Service<
     /** Called when a peer has connected to this node and was added to `senders`. */
     introduced: () => void
     /**
-     * The pre-vote requests that arrived before Raft started, by node. Without them, a new cluster would have to wait
-     * until they are sent again.
+     * The pre-vote requests that arrived before Raft started, by node. If they were dropped, a new cluster would have
+     * to wait for the senders to retry.
      */
     readonly earlyPreVotes: Map<number, PeerLanes["raft"]>
     /** Each peer's identity from the latest outbound connection, by node. */

@@ -5,8 +5,8 @@
  * key    type int16, fields     (the type selects the schema, which has only one version)
  * value  version int16, fields
  * ```
- * Consumer protocol data (in opaque byte fields) and control records have the same layout as a value. The encoders
- * return small, newly allocated arrays that the caller owns.
+ * The value layout is also used by control records, and by the subscriptions and assignments that members of a classic
+ * consumer group send as opaque bytes. The encoders return small, newly allocated arrays that the caller owns.
  */
 import { assert } from "../../base/Assert.ts"
 import { includes, type Message, type Partially } from "../Descriptor.ts"

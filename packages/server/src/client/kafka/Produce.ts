@@ -1,7 +1,7 @@
 /**
  * Produces batches to partitions, with or without a producer id.
  *
- * `ProduceLane` is the low-level API that the benchmark uses: it sends a finished batch in a Produce request on one
+ * `ProduceLane` is the low-level API that the benchmark uses: it sends an encoded batch in a Produce request on one
  * connection. `makeProducer` is the high-level API: it builds the batch, finds the leader, assigns sequence numbers for
  * an idempotent producer, and retries with the same sequence number if the response is lost.
  */

@@ -107,8 +107,8 @@ export class PartitionStores extends Context.Service<
     readonly find: (logId: number) => PartitionStore | undefined
     readonly all: () => Iterable<PartitionStore>
     /**
-     * Removes the leftovers of a partition that is not assigned to this node. `at` is the end offset of the metadata
-     * that shows this. Call it before `sweep`.
+     * Removes the leftovers of a partition that is not assigned to this node. `at` is the offset of the metadata image
+     * in which the caller looked up the assignment. Call this before `sweep`.
      *
      * Removing a replica writes a drop record and renames the directory. A crash can lose either step while the
      * metadata change survives. If the partition were assigned here again, its new log would inherit the leftovers.
@@ -129,7 +129,8 @@ export class PartitionStores extends Context.Service<
     /** Writes a checkpoint now. Recovery then no longer needs the WAL for the data that was already flushed. */
     readonly checkpoint: Effect.Effect<void, WalFailed | StorageError>
     /**
-     * Ensures that a checkpoint covers every control record (a WAL record that changes a log's state) below `address`.
+     * Ensures that a checkpoint covers every control record below the WAL position `address`. Here, a control record is
+     * a WAL record that changes a log's state.
      */
     readonly coverBelow: (address: number) => Effect.Effect<void, WalFailed | StorageError>
   }
@@ -398,7 +399,7 @@ const takeCheckpoint = (
 const withoutClean = ({ address, partitions }: CheckpointContent): CheckpointContent => ({
   address,
   clean: false,
-  // Derive `hasProducers` from the `clean` part, because data directory format 6 did not record it.
+  // Derive `hasProducers` from the `clean` part, because checkpoints of directory format 6 lack this flag.
   partitions: partitions.map(({ clean, ...entry }) => ({ ...entry, hasProducers: (clean?.producers.length ?? 0) > 0 }))
 })
 
@@ -436,8 +437,8 @@ const entryOf = (store: PartitionStore, clean: boolean): PartitionEntry => {
     promised: store.promised,
     hostedAt: store.hostedAt,
     // If this log replaces a dropped log, recovery must ignore the dropped log's WAL records. Recovery normally learns
-    // that from the drop record, which may be missing from the WAL. This flag serves the same purpose until
-    // `noteHosted` writes a new drop record.
+    // that from the drop record, which may be missing from the WAL. This flag stands in for the drop record until
+    // `noteHosted` writes that record again, just before it records the creation of the new log.
     dropped: store.followsDrop && store.isBlank,
     hasProducers: store.hasPartialProducers || !store.producers.isEmpty,
     epochs: store.epochs.toPairs()

@@ -121,7 +121,7 @@ export class Removals {
   /** Waits until the WAL is durable, then deletes the files. The next startup retries any deletion that fails. */
   readonly #removeAll = Effect.fnUntraced(function* (this: Removals, due: ReadonlyArray<Removal>) {
     // Collect the unrecorded log starts before waiting for the WAL sync. A log start that is recorded during the wait
-    // is not covered by this sync, and therefore still needs a start marker.
+    // is not covered by this sync, and therefore still needs a start marker (see `StartMarker.ts`).
     const unrecorded = unrecordedLogStarts(due)
     yield* this.#parts.wal.awaitDurable
     for (const [log, offset] of unrecorded) {

@@ -2,8 +2,8 @@
  * The start marker is an empty file, `<offset>.start`, in a partition's directory. It shows that the files below this
  * offset were removed on purpose.
  *
- * The WAL normally records the log start before any file is removed. A full WAL cannot do that, and it only regains
- * space when files are removed. The marker then records the log start instead. It can be created on a full disk,
+ * The WAL normally records the log start before any file is removed. A full WAL cannot do that, and regains space
+ * only when files are removed. The marker then records the log start instead. It can be created on a full disk,
  * because an empty file needs no data block. The marker stays until the next one replaces it.
  */
 import { DiskError } from "../../io/Disk.ts"
@@ -18,7 +18,7 @@ export const markedStart = (names: ReadonlyArray<string>): number =>
   names.reduce((start, name) => Math.max(start, offsetOf(name)), 0)
 
 /**
- * Writes the marker and returns whether it did, in which case the caller syncs the directory. A failure is only logged,
+ * Writes the marker. Returns true if it was written; the caller must then sync the directory. A failure is only logged,
  * because it must not prevent freeing a full disk.
  */
 export const markStart = ({ context, directory, isAbandoned }: Segments, offset: number): boolean => {
