@@ -12,9 +12,8 @@
  * The batch proposer reports durable offsets through `durable`, which advances the high watermark, completes waiters in
  * offset order and wakes waiting readers. Reads are plain method calls and need no message.
  *
- * **In a cluster**, a state machine (`core/replication/Replica`) decides whether this node is the leader, assigns
- * offsets, and determines what is committed. A standalone node has no state machine, and everything durable is
- * committed.
+ * **In a cluster**, a state machine (`core/replication/Replica`) decides whether this node is the leader and
+ * what is committed. A standalone node has no state machine, and everything durable is committed.
  *
  * An idle partition costs only its state: the fiber starts with the first append, and there is no timer.
  *
