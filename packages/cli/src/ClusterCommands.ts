@@ -155,7 +155,7 @@ export const cluster: Command = {
       name: "recover",
       doc: "Turn a surviving node into a single-node cluster",
       notes: [
-        "Use this only if a majority of the nodes is permanently lost. Stop one surviving node, and run this command on its host as the user that runs the broker. Do not run it on a second node. The other nodes can never rejoin with their old data."
+        "Use this only if a majority of the metadata voters is permanently lost. Stop one surviving node, and run this command on its host as the user that runs the broker. Do not run it on a second node. The other nodes can never rejoin with their old data."
       ],
       flags: [
         { name: "data-dir", value: "DIR", doc: "Data directory of the stopped node (required)" },

@@ -191,9 +191,9 @@ export class TransactionTable {
 
   /**
    * Handles compaction up to `offset`. Drops the aborted transactions below it, because their records are gone. If
-   * `offset` is beyond every batch that this table has seen, it also drops all open transactions. They must have ended,
-   * because compaction never passes an open transaction. Their markers may never arrive, because compaction may have
-   * removed them.
+   * `offset` is beyond every batch that this table has seen, the table is out of date, so it also drops the
+   * transactions that it still lists as open. Compaction never passes an open transaction, so they have in fact ended.
+   * The table cannot wait for their markers, because compaction may have removed them.
    */
   cleanedTo(offset: number): void {
     if (offset > this.#appliedTo) this.#open.clear()
@@ -218,8 +218,9 @@ export class TransactionTable {
   }
 
   /**
-   * Encodes the table. The header has four counts (i32: open, unreplicated and aborted transactions, and
-   * `ProducerMarks` pairs), then `#appliedTo` and `#replicatedTo` (i64). The four lists follow in the same order, with
+   * Encodes the table. The header starts with the lengths (i32) of four lists: open transactions, unreplicated
+   * transactions, aborted transactions, and the encoded `ProducerMarks`. It ends with `#appliedTo` and `#replicatedTo`
+   * (i64). The four lists follow in the same order, with
    * all values as i64. Each transaction is written as its producer id followed by its offsets. `ProducerMarks`
    * describes the format of its own list.
    */

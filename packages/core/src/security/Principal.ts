@@ -6,7 +6,7 @@
 import { Result } from "effect"
 
 export interface Principal {
-  /** `User`, unless the principal is another cluster node or a mapping sets a different type. */
+  /** `User` for a client, and `Node` for a cluster node. The owner of a delegation token can have any other type. */
   readonly type: string
   readonly name: string
   /** Whether the client authenticated with a delegation token. Such a client cannot manage or describe tokens. */
@@ -15,7 +15,7 @@ export interface Principal {
 
 export const USER = "User"
 
-/** The principal type of cluster nodes. No authentication or mapping gives a client this type. */
+/** The principal type of cluster nodes. A client never gets this type. */
 export const NODE = "Node"
 
 export const userPrincipal = (name: string): Principal => ({ type: USER, name, token: false })

@@ -102,7 +102,7 @@ const CHANGES_PER_ITERATION_MAX = 1_000
 const NO_CONTROLLER: Problem = {
   kind: "no-controller",
   message:
-    "No controller has confirmed this node within broker.session.timeout.ms, so it rejects writes. Check that a majority of the nodes is running and that this node can reach them."
+    "No controller has confirmed this node within broker.session.timeout.ms, so it rejects writes. Check that a majority of the voters is running and that this node can reach them."
 }
 const STALE_METADATA: Problem = {
   kind: "no-controller",

@@ -31,7 +31,7 @@ export const connectionRatesOf = (broker: BrokerConfig, listeners: ReadonlyArray
 
 /**
  * Returns the limit on receive memory: half of `queued.max.request.bytes`, but at most the default limit. The config
- * is halved because the limit applies twice: once to complete requests, and once to partly received requests.
+ * is halved because the limit applies separately to fully received requests and to partly received requests.
  */
 export const inFlightBytesMaxOf = (broker: BrokerConfig): number => {
   const bytes = broker.integer("queued.max.request.bytes")

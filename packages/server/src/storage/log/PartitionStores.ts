@@ -221,8 +221,9 @@ const make = Effect.fnUntraced(function* (options: PartitionStoresOptions) {
 })
 
 /**
- * Runs `run` once nothing is pending in the WAL. The metadata log still writes during shutdown, and recovery treats a
- * WAL that ends before the checkpoint as damaged.
+ * Runs `run`, which writes the final checkpoint, once nothing is pending in the WAL. The metadata log still appends to
+ * the WAL during shutdown. Without this wait, the checkpoint could point beyond the durable end of the WAL, and
+ * recovery would treat the WAL as damaged.
  */
 const whenAllIsDurable = <E>(
   wal: Wal["Service"],
@@ -437,8 +438,8 @@ const entryOf = (store: PartitionStore, clean: boolean): PartitionEntry => {
     promised: store.promised,
     hostedAt: store.hostedAt,
     // If this log replaces a dropped log, recovery must ignore the dropped log's WAL records. Recovery normally learns
-    // that from the drop record, which may be missing from the WAL. This flag stands in for the drop record until
-    // `noteHosted` writes that record again, just before it records the creation of the new log.
+    // that from the drop record, which may be missing from the WAL. This flag stands in for the missing drop record.
+    // `noteHosted` later writes a new drop record, followed by the record that marks the creation of this log.
     dropped: store.followsDrop && store.isBlank,
     hasProducers: store.hasPartialProducers || !store.producers.isEmpty,
     epochs: store.epochs.toPairs()
