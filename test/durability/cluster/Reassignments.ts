@@ -5,7 +5,6 @@
  */
 import type { Prng } from "@chronik-effect/core/base/Prng.ts"
 import { reassign } from "@chronik-effect/server/client/kafka/ClusterAdmin.ts"
-import { Effect } from "effect"
 import { ask, statusOf, untilHealthy } from "./Cluster.ts"
 import type { Fault } from "./Faults.ts"
 import { NODES, type Nodes } from "./Nodes.ts"
@@ -17,18 +16,19 @@ const SLOW_MS = 50
 /** The survivor of two replicas waits `replica.lag.time.max.ms` before it continues alone. */
 const MOVE_MS_MAX = 120_000
 
-/** Reassigns every partition. `targetOf` returns a partition's nodes, numbered from 0. */
-const move = (bootstrap: string, targetOf: (partition: number) => ReadonlyArray<number>): Promise<void> =>
-  ask(bootstrap, (client) =>
-    Effect.gen(function* () {
-      for (const { partitionIndex } of (yield* client.topic(TOPIC)).partitions) {
-        const target = targetOf(partitionIndex).map((node) => node + 1)
-        const [rejected] = yield* reassign(client, TOPIC, [partitionIndex], target)
-        if (rejected !== undefined)
-          throw new Error(`the reassignment of ${TOPIC}-${partitionIndex} was rejected: ${rejected.reason}`)
-      }
-    })
-  )
+/**
+ * Reassigns every partition. `targetOf` returns a partition's nodes, numbered from 0. Each request has a new client, so
+ * it goes to `bootstrap`. A client that knows all nodes may pick one that has not noticed its isolation yet.
+ */
+const move = async (bootstrap: string, targetOf: (partition: number) => ReadonlyArray<number>): Promise<void> => {
+  const { partitions } = await ask(bootstrap, (client) => client.topic(TOPIC))
+  for (const { partitionIndex } of partitions) {
+    const target = targetOf(partitionIndex).map((node) => node + 1)
+    const [rejected] = await ask(bootstrap, (client) => reassign(client, TOPIC, [partitionIndex], target))
+    if (rejected !== undefined)
+      throw new Error(`the reassignment of ${TOPIC}-${partitionIndex} was rejected: ${rejected.reason}`)
+  }
+}
 
 const untilShrunk = async (bootstrap: string): Promise<void> => {
   const since = performance.now()

@@ -190,10 +190,10 @@ export class TransactionTable {
   }
 
   /**
-   * Handles compaction up to `offset`. Drops the aborted transactions below it, because their records are gone. If
-   * `offset` is beyond every batch that this table has seen, the table is out of date, so it also drops the
-   * transactions that it still lists as open. Compaction never passes an open transaction, so they have in fact ended.
-   * The table cannot wait for their markers, because compaction may have removed them.
+   * Handles compaction up to `offset`. Drops the aborted transactions below it, because their records are gone. A table
+   * that was loaded from an old snapshot may end before `offset`. The transactions that it lists as open have then
+   * ended, because compaction never passes an open transaction. They are dropped too, because compaction may have
+   * removed the markers that would close them.
    */
   cleanedTo(offset: number): void {
     if (offset > this.#appliedTo) this.#open.clear()

@@ -419,8 +419,8 @@ export class ControllerDriver {
    * Submits an admin request, and always calls back. Success means that the cluster will carry it out, even if the
    * controller changes.
    */
-  submit(submit: AdminRequest, respond: AdminCallback): void {
-    this.#adminRequests.submit(submit, respond)
+  submit(request: AdminRequest, respond: AdminCallback): void {
+    this.#adminRequests.submit(request, respond)
   }
 
   /** Calls `done` with true when all of the topic's leaders are serving, or with false after `timeoutMs`. */

@@ -6,7 +6,10 @@
 import { Result } from "effect"
 
 export interface Principal {
-  /** `User` for a client, and `Node` for a cluster node. The owner of a delegation token can have any other type. */
+  /**
+   * `User` for a client, and `Node` for a cluster node. The owner of a delegation token can have any type except
+   * `Node`.
+   */
   readonly type: string
   readonly name: string
   /** Whether the client authenticated with a delegation token. Such a client cannot manage or describe tokens. */

@@ -16,8 +16,6 @@ export interface Stage {
   /** A short label for the stage, such as "Waiting for fsync". */
   readonly text: string
   readonly untilMicros: number
-  /** Whether the client asked for this wait. */
-  readonly isIntentional?: boolean
 }
 
 const produceStages = (row: Float64Array, partition: string, replicated: boolean): ReadonlyArray<Stage> => [
@@ -50,8 +48,7 @@ const fetchStages = (row: Float64Array, partition: string): ReadonlyArray<Stage>
     name: "wait",
     by: partition,
     text: "Long poll for new records",
-    untilMicros: row[At.second]!,
-    isIntentional: true
+    untilMicros: row[At.second]!
   },
   { name: "read", by: "log", text: "Log read", untilMicros: row[At.responded]! }
 ]

@@ -129,8 +129,8 @@ export class PartitionStores extends Context.Service<
     /** Writes a checkpoint now. Recovery then no longer needs the WAL for the data that was already flushed. */
     readonly checkpoint: Effect.Effect<void, WalFailed | StorageError>
     /**
-     * Ensures that a checkpoint covers every control record below the WAL position `address`. Here, a control record is
-     * a WAL record that changes a log's state.
+     * Ensures that a checkpoint covers every control record below the WAL position `address`. Control records are the
+     * WAL records that hold no batch, such as a truncation or a new log start offset.
      */
     readonly coverBelow: (address: number) => Effect.Effect<void, WalFailed | StorageError>
   }
@@ -437,9 +437,9 @@ const entryOf = (store: PartitionStore, clean: boolean): PartitionEntry => {
     deleteHorizonMillis: store.deleteHorizonMillis,
     promised: store.promised,
     hostedAt: store.hostedAt,
-    // If this log replaces a dropped log, recovery must ignore the dropped log's WAL records. Recovery normally learns
-    // that from the drop record, which may be missing from the WAL. This flag stands in for the missing drop record.
-    // `noteHosted` later writes a new drop record, followed by the record that marks the creation of this log.
+    // An earlier log of this partition may have been dropped, and the WAL may lack its drop record. While the new log
+    // is still empty, keep the entry marked as dropped, so that recovery ignores the earlier log's WAL records.
+    // `noteHosted` later writes the drop record again, and the mark is then no longer needed.
     dropped: store.followsDrop && store.isBlank,
     hasProducers: store.hasPartialProducers || !store.producers.isEmpty,
     epochs: store.epochs.toPairs()
