@@ -190,10 +190,10 @@ export class TransactionTable {
   }
 
   /**
-   * Handles compaction up to `offset`. Drops the aborted transactions below it, because their records are gone. A table
-   * that was loaded from an old snapshot may end before `offset`. The transactions that it lists as open have then
-   * ended, because compaction never passes an open transaction. They are dropped too, because compaction may have
-   * removed the markers that would close them.
+   * Handles compaction up to `offset`. Drops the aborted transactions below it, because their records are gone. If the
+   * table was loaded from an old snapshot, it may not have seen all batches below `offset`. In that case, its open
+   * transactions are dropped too. They must have ended, because compaction never passes an open transaction, but
+   * compaction may have removed their markers.
    */
   cleanedTo(offset: number): void {
     if (offset > this.#appliedTo) this.#open.clear()

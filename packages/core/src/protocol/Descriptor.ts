@@ -16,7 +16,8 @@
  * version fails unless the field has its default value or is `ignorable`.
  *
  * The implicit defaults are 0, false, "", the zero UUID, empty bytes, an empty array, and null for a nullable `records`
- * field. This module does not deal with bytes: `Plan.ts` resolves a table for one version.
+ * field. This module only describes messages. `Plan.ts` works out the wire layout of one version from a table, and the
+ * codecs are built from that layout.
  */
 import { assert } from "../base/Assert.ts"
 import type { RecordSlices } from "./RecordSlices.ts"

@@ -179,7 +179,8 @@ const make = Effect.fnUntraced(function* (options: PartitionStoresOptions) {
     }
   })
   const checkpoint = writeOneCheckpoint.pipe(checkpoints.withPermits(1))
-  // Decide under the lock: a checkpoint in progress covers nothing until it is on disk.
+  // Take the lock before checking whether a checkpoint is needed. A checkpoint in progress has already reset
+  // `uncovered.address`, but covers nothing until it is on disk.
   const coverBelow = (address: number) =>
     Effect.suspend(() => (uncovered.address >= address ? Effect.void : writeOneCheckpoint)).pipe(
       checkpoints.withPermits(1)
@@ -439,7 +440,7 @@ const entryOf = (store: PartitionStore, clean: boolean): PartitionEntry => {
     hostedAt: store.hostedAt,
     // An earlier log of this partition may have been dropped, and the WAL may lack its drop record. While the new log
     // is still empty, keep the entry marked as dropped, so that recovery ignores the earlier log's WAL records.
-    // `noteHosted` later writes the drop record again, and the mark is then no longer needed.
+    // The mark is needed only until `PartitionStore.noteHosted` writes that drop record.
     dropped: store.followsDrop && store.isBlank,
     hasProducers: store.hasPartialProducers || !store.producers.isEmpty,
     epochs: store.epochs.toPairs()

@@ -120,8 +120,9 @@ export class Removals {
 
   /** Waits until the WAL is durable, then deletes the files. The next startup retries any deletion that fails. */
   readonly #removeAll = Effect.fnUntraced(function* (this: Removals, due: ReadonlyArray<Removal>) {
-    // Collect the unrecorded log starts before waiting for the WAL sync. A log start that is recorded during the wait
-    // is not covered by this sync, and therefore still needs a start marker (see `StartMarker.ts`).
+    // Before waiting for the WAL sync, find the logs whose start offset is not in the WAL yet. If such an offset is
+    // written during the wait, it may not be durable when the files are deleted. Its log therefore still needs a start
+    // marker (see `StartMarker.ts`).
     const unrecorded = unrecordedLogStarts(due)
     yield* this.#parts.wal.awaitDurable
     for (const [log, offset] of unrecorded) {
