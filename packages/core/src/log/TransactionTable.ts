@@ -191,9 +191,9 @@ export class TransactionTable {
 
   /**
    * Handles compaction up to `offset`. Drops the aborted transactions below it, because their records are gone. If the
-   * table was loaded from an old snapshot, it may not have seen all batches below `offset`. In that case, its open
-   * transactions are dropped too. They must have ended, because compaction never passes an open transaction, but
-   * compaction may have removed their markers.
+   * table was loaded from an old snapshot, it may not have seen all batches below `offset`. In that case, the
+   * transactions that the table lists as open are dropped too. They have in fact ended, because compaction never passes
+   * an open transaction. Replaying the log might never close them, because compaction may have removed their markers.
    */
   cleanedTo(offset: number): void {
     if (offset > this.#appliedTo) this.#open.clear()

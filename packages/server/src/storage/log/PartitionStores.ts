@@ -179,8 +179,7 @@ const make = Effect.fnUntraced(function* (options: PartitionStoresOptions) {
     }
   })
   const checkpoint = writeOneCheckpoint.pipe(checkpoints.withPermits(1))
-  // Take the lock before checking whether a checkpoint is needed. A checkpoint in progress has already reset
-  // `uncovered.address`, but covers nothing until it is on disk.
+  // Check under the lock: a checkpoint in progress has reset `uncovered.address`, but is not on disk yet.
   const coverBelow = (address: number) =>
     Effect.suspend(() => (uncovered.address >= address ? Effect.void : writeOneCheckpoint)).pipe(
       checkpoints.withPermits(1)
@@ -255,7 +254,8 @@ const finishStore = (store: PartitionStore): void => {
   finishNow(segments)
   segments.applyTruncationsNow()
   if (!store.needsSnapshot) return
-  // Some batches bypassed the flusher, so their indexes and producer state are not saved yet. Save them now, because a
+  // The flusher never saw the batches that were written directly to a segment file, or deleted before a flush. Their
+  // indexes and producer state may therefore be unsaved. Save them now, because a
   // clean startup does not read the WAL.
   for (const file of segments.files) if (file.indexesBehind) file.saveIndexes()
   if (!store.producers.isEmpty) saveProducers(store)

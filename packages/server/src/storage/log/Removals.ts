@@ -6,8 +6,8 @@
  * delay is therefore skipped when disk space is low. It is also skipped at shutdown, because a clean startup does not
  * list the partition directories and would never find the leftovers.
  *
- * A crash loses the list of pending deletions. The next startup finds the files by their names, or because they are
- * below the start of their log.
+ * A crash loses the list of pending deletions. The next startup finds these files again: each either has a suffix such
+ * as `.deleted`, or holds only offsets below its log's start offset.
  */
 import { DeadlineHeap } from "@chronik-effect/core/base/DeadlineHeap.ts"
 import { Effect, Queue } from "effect"
