@@ -22,7 +22,10 @@ export interface AbortedTransaction {
   readonly firstOffset: number
   /** The offset of the abort marker. */
   readonly lastOffset: number
-  /** The last stable offset when the marker was written. No transaction that ends later has records below it. */
+  /**
+   * The last stable offset when the marker was written. Transactions that end after the marker have no records below
+   * this offset.
+   */
   readonly lastStableOffset: number
 }
 
@@ -220,9 +223,8 @@ export class TransactionTable {
   /**
    * Encodes the table. The header starts with the lengths (i32) of four lists: open transactions, unreplicated
    * transactions, aborted transactions, and the encoded `ProducerMarks`. It ends with `#appliedTo` and `#replicatedTo`
-   * (i64). The four lists follow in the same order, with
-   * all values as i64. Each transaction is written as its producer id followed by its offsets. `ProducerMarks`
-   * describes the format of its own list.
+   * (i64). The four lists follow in the same order, with all values as i64. Each transaction is written as its producer
+   * id followed by its offsets. `ProducerMarks` describes the format of its own list.
    */
   encode(): Uint8Array {
     const parts = [

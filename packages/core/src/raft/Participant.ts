@@ -30,8 +30,8 @@ export type Role = "follower" | "preCandidate" | "candidate" | "leader"
 /** A follower's state for the leader of the current term. */
 export interface Following {
   /**
-   * The index up to which the log is known to match the leader's log. Only the leader's requests in this term count
-   * as evidence. The entries need not be durable yet.
+   * The index up to which the log is known to match the leader's log. Only the leader's requests in this term count as
+   * evidence. The entries need not be durable yet.
    */
   verifiedIndex: number
   /** The number of the latest round (broadcast from the leader) received. */
@@ -39,8 +39,8 @@ export interface Following {
   acknowledgedRound: number
   acknowledgedMatch: number
   /**
-   * This field and the next two describe the responses still to be sent to the leader, which wait until the term and
-   * vote are durable. A newer response replaces an older one.
+   * This field and the next two describe unsent responses to the leader. A response is held back until this node's term
+   * and vote are durable. A newer response replaces an older one.
    */
   owesAppend: boolean
   owedMismatch: AppendResponse["mismatch"]
@@ -141,8 +141,9 @@ export class Participant {
     return this.membership.isVoter(this.self)
   }
   /**
-   * Whether this node may campaign. Voters may. So may a former voter whose removal is not known to be committed: it
-   * may be the only node with the removal entry, in which case no other node can win (dissertation 4.2.2, figure 4.6).
+   * Whether this node may campaign. Voters may. A removed voter may also campaign until it knows that its removal is
+   * committed. It might be the only node that has the removal entry, and then no other node can win (dissertation
+   * 4.2.2, figure 4.6).
    * The former voter needs a majority of the new configuration, so its own vote does not count.
    */
   get mayCampaign(): boolean {

@@ -1,8 +1,8 @@
 /**
- * The protocol by which a node with a damaged data directory asks the other nodes whether it may discard its files: one
- * JSON request and one JSON response over a peer tunnel (a byte stream between two nodes). The response holds a rebuild
- * plan. If the node must keep its files, the plan gives the reason. Otherwise, it lists the node's partitions and the
- * nodes that hold their other replicas.
+ * The protocol by which a node with a damaged data directory asks the other nodes whether it may discard its files. The
+ * node sends its directory id over a peer tunnel (a byte stream between two nodes), and gets one JSON response. The
+ * response holds a rebuild plan. If the node must keep its files, the plan gives the reason. Otherwise, it lists the
+ * node's partitions and the nodes that hold their other replicas.
  *
  * While it asks, the damaged node does not take part in the metadata log. So if a majority confirms the controller's
  * leadership during that time, the metadata log is known to work without the damaged node.

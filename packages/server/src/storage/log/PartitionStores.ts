@@ -179,7 +179,7 @@ const make = Effect.fnUntraced(function* (options: PartitionStoresOptions) {
     }
   })
   const checkpoint = writeOneCheckpoint.pipe(checkpoints.withPermits(1))
-  // Check under the lock: a checkpoint in progress has reset `uncovered.address`, but is not on disk yet.
+  // Hold the lock while checking, because a checkpoint resets `uncovered.address` before it is on disk.
   const coverBelow = (address: number) =>
     Effect.suspend(() => (uncovered.address >= address ? Effect.void : writeOneCheckpoint)).pipe(
       checkpoints.withPermits(1)
@@ -254,9 +254,9 @@ const finishStore = (store: PartitionStore): void => {
   finishNow(segments)
   segments.applyTruncationsNow()
   if (!store.needsSnapshot) return
-  // The flusher never saw the batches that were written directly to a segment file, or deleted before a flush. Their
-  // indexes and producer state may therefore be unsaved. Save them now, because a
-  // clean startup does not read the WAL.
+  // Two kinds of batch bypass the flusher: those written directly to a segment file, and those deleted before a flush.
+  // Their indexes and producer state may therefore be unsaved. Save them now, because a clean startup does not read the
+  // WAL.
   for (const file of segments.files) if (file.indexesBehind) file.saveIndexes()
   if (!store.producers.isEmpty) saveProducers(store)
 }
@@ -439,8 +439,8 @@ const entryOf = (store: PartitionStore, clean: boolean): PartitionEntry => {
     promised: store.promised,
     hostedAt: store.hostedAt,
     // An earlier log of this partition may have been dropped, and the WAL may lack its drop record. While the new log
-    // is still empty, keep the entry marked as dropped, so that recovery ignores the earlier log's WAL records.
-    // The mark is needed only until `PartitionStore.noteHosted` writes that drop record.
+    // is still empty, keep the entry marked as dropped, so that recovery ignores the earlier log's WAL records. The
+    // mark is needed only until `PartitionStore.noteHosted` writes that drop record.
     dropped: store.followsDrop && store.isBlank,
     hasProducers: store.hasPartialProducers || !store.producers.isEmpty,
     epochs: store.epochs.toPairs()

@@ -120,9 +120,9 @@ export class Removals {
 
   /** Waits until the WAL is durable, then deletes the files. The next startup retries any deletion that fails. */
   readonly #removeAll = Effect.fnUntraced(function* (this: Removals, due: ReadonlyArray<Removal>) {
-    // Before waiting for the WAL sync, find the logs whose start offset is not in the WAL yet. If such an offset is
-    // written during the wait, it may not be durable when the files are deleted. Its log therefore still needs a start
-    // marker (see `StartMarker.ts`).
+    // A log whose start offset is not in the WAL needs a start marker (see `StartMarker.ts`). Find those logs before
+    // waiting for the WAL sync. A later check would miss a start offset that is written during the wait, although that
+    // offset may not be durable when the files are deleted.
     const unrecorded = unrecordedLogStarts(due)
     yield* this.#parts.wal.awaitDurable
     for (const [log, offset] of unrecorded) {
