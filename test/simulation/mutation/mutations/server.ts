@@ -46,11 +46,6 @@ const LATECOMERS: Partial<Mutation> = {
   ]
 }
 
-/** One disk is lost, early enough for many faults to occur while it is rebuilt. */
-const WIPED: Partial<Mutation> = {
-  sets: ["voters=3", "replicationFactor=3", "reassignEveryMs=0", "faultEveryMs=700", "wipeWeight=2", "wipesMax=1"]
-}
-
 export const SERVER_MUTATIONS: ReadonlyArray<Mutation> = [
   mutation(
     "a fiber crashes and is restarted, and no client notices",
@@ -65,7 +60,7 @@ export const SERVER_MUTATIONS: ReadonlyArray<Mutation> = [
     "cluster/ClusterBootstrap.ts",
     '_tag: holds ? "Holds" : "Empty",',
     '_tag: "Empty",',
-    WIPED
+    { scene: "all disks are replaced by empty ones, one after the other" }
   ),
   mutation(
     "a block counts as durable when it is written",

@@ -2,6 +2,7 @@
 
 import { createTopic } from "@chronik-effect/server/client/kafka/Admin.ts"
 import { makeProducer } from "@chronik-effect/server/client/kafka/Produce.ts"
+import { ClusterBootstrap } from "@chronik-effect/server/cluster/ClusterBootstrap.ts"
 import { MetadataLog } from "@chronik-effect/server/metadata/MetadataLog.ts"
 import { MetadataStore } from "@chronik-effect/server/metadata/MetadataStore.ts"
 import { Context, Effect } from "effect"
@@ -27,7 +28,7 @@ const wipe = ({ cluster }: Scene, number: number): void => {
 
 const quorumOf = (scene: Scene) => Context.get(scene.cluster.node(scene.controller).services!, MetadataLog).quorum()
 
-const takenIn = (scene: Scene): void => {
+const untilRejoined = (scene: Scene): void => {
   scene.until("all nodes are ready", () => scene.cluster.serves)
   scene.until("all vote and hold the topic", () =>
     scene.cluster.nodes.every(({ services }) => {
@@ -43,31 +44,33 @@ const takenIn = (scene: Scene): void => {
   )
 }
 
-const begun = (scene: Scene): void => {
+const createAndWrite = (scene: Scene): void => {
   scene.ask("the topic", (kafka) => createTopic(kafka, { name: TOPIC, partitions: 1, replicationFactor: 3 }))
   write(scene)
 }
 
-const inTurns = (scene: Scene): void => {
-  begun(scene)
+const wipeEachNode = (scene: Scene): void => {
+  createAndWrite(scene)
   for (const node of [scene.controller, ...scene.othersThan(scene.controller)]) {
     wipe(scene, node)
-    takenIn(scene)
+    untilRejoined(scene)
+    const { bootstrap } = Context.getUnsafe(scene.cluster.node(node).services!, ClusterBootstrap)
+    scene.must("the empty node joins the cluster instead of founding one", bootstrap.voters.length === 0)
     write(scene)
   }
   scene.must("no record is lost", scene.partition(scene.leaderOf(TOPIC), TOPIC)!.highWatermark === 4)
 }
 
 /** At each check the controller tries to make the node a voter, which is rejected. */
-const behind = (scene: Scene): void => {
-  begun(scene)
+const slowLearner = (scene: Scene): void => {
+  createAndWrite(scene)
   const [node] = scene.othersThan(scene.controller)
   wipe(scene, node!)
   scene.cluster.disk(node!).slowDown(1_000)
   scene.until("it is a learner", () => quorumOf(scene).configuration.learners.length === 1)
   scene.pass(1_000)
   scene.cluster.disk(node!).slowDown(1)
-  takenIn(scene)
+  untilRejoined(scene)
 }
 
 const oneOfTwo =
@@ -94,6 +97,6 @@ export const EMPTY_DISK_SCENES: ReadonlyArray<Play> = [
     broker: { "replica.lag.time.max.ms": "30000" },
     play: oneOfTwo(lost)
   })),
-  { name: "all disks are replaced by empty ones, one after the other", nodes: 3, play: inTurns },
-  { name: "a rejected voter change leaves no pending command", nodes: 3, play: behind }
+  { name: "all disks are replaced by empty ones, one after the other", nodes: 3, play: wipeEachNode },
+  { name: "a rejected voter change leaves no pending command", nodes: 3, play: slowLearner }
 ]
