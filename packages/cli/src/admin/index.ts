@@ -32,6 +32,7 @@ export type AdminEffects = {
 }
 
 const make = (options: AdminOptions): AdminEffects => {
+  // The calls are wrapped by name, so their individual types are erased here. `AdminEffects` declares them again.
   const api = connectAdmin(options) as unknown as Readonly<Record<string, (payload?: object) => never>>
   // `promises.ts` throws only `AdminError`.
   const failed = (error: unknown) => error as AdminError

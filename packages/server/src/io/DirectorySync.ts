@@ -41,7 +41,7 @@ export const syncDirectory = (at: string): void => {
 
 /** Syncs a directory in the thread pool, then calls `done` with the error or null. */
 export const syncDirectoryLater = (at: string, done: (cause: unknown) => void): void => {
-  if (!needsDirectorySync) return setImmediate(done, null) as unknown as void
+  if (!needsDirectorySync) return void setImmediate(done, null)
   fs.open(at, "r", (openCause, descriptor) => {
     if (openCause !== null) return done(openCause)
     fs.fsync(descriptor, (cause) =>

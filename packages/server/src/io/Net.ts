@@ -194,6 +194,7 @@ interface RawSocket {
 
 /** Removes the handle from an accepted, paused socket. Returns undefined if this Node version stores it elsewhere. */
 function takeHandle(socket: net.Socket): RawHandle | undefined {
+  // The casts to `RawSocket` expose private fields, which Node's type declarations omit.
   const raw = socket as unknown as RawSocket
   const handle = raw._handle
   if (handle === undefined || handle === null) return undefined
