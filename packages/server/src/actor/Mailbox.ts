@@ -1,23 +1,17 @@
 /**
- * Creates mailboxes (the queues that fibers read their messages from) in code that runs outside any fiber. A waiting
- * fiber is woken through `afterCallback`, once the callback that enqueued a message has returned. A queue created with
- * `Effect.runSync` would use the real event loop's microtasks instead, which a simulation cannot control.
+ * Creates the queue that an actor's fiber reads its messages from. The caller decides when a waiting fiber is woken. By
+ * default, a queue wakes its reader through the scheduler of the fiber that created it, which is always a tick later.
  */
-import { Effect, Queue, Scheduler } from "effect"
-import { afterCallback } from "../io/EventLoopTick.ts"
+import { Effect, Queue, type Scheduler } from "effect"
 
-const scheduler = new Scheduler.MixedScheduler("async", (task) => {
-  let cancelled = false
-  afterCallback(() => {
-    if (!cancelled) task()
-  })
-  return () => {
-    cancelled = true
+/** `schedule` is called when a message arrives for a waiting fiber, and must call `wakeFiber` now or later. */
+export const makeMailbox = <A>(capacity: number, schedule: (wakeFiber: () => void) => void): Queue.Queue<A> => {
+  const scheduler: Scheduler.Scheduler = {
+    executionMode: "async",
+    shouldYield: () => false,
+    makeDispatcher: () => ({ scheduleTask: schedule, flush: () => {} })
   }
-})
-
-export const makeMailbox = <A>(): Queue.Queue<A> => {
-  const made = Effect.runFork(Queue.unbounded<A>(), { scheduler }).pollUnsafe()
+  const made = Effect.runFork(Queue.bounded<A>(capacity), { scheduler }).pollUnsafe()
   if (made?._tag !== "Success") throw new Error("Creating a mailbox must complete synchronously")
   return made.value
 }

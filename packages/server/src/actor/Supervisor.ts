@@ -1,25 +1,31 @@
 /**
- * The supervisor is the only way to start a long-lived fiber.
+ * The supervisor is the only way to start a long-lived fiber. `Actor` uses it too.
  *
  * In Effect, a forked fiber fails silently. Every fiber that should live as long as the node (or a partition, listener
  * or peer) is therefore started here: a failure is logged with its cause, counted, and handled by the restart policy.
- *
- * Many of these fibers are actors: they process messages from a queue, their mailbox. Before a restart, `onDown` lets
- * an actor respond to the callers that the failed fiber left waiting. The mailbox belongs to the actor, not to the
- * supervisor, and survives the restart. `observe/Fibers` shows the mailbox depth, what the fiber is waiting for, and
- * why it failed.
+ * `observe/Fibers` shows what each fiber is waiting for, and why it failed.
  */
-import { Cause, Duration, Effect, Exit, type Fiber, type Scope, Supervisor } from "effect"
+import { Cause, Context, Effect, Exit, type Fiber, Pull, Schedule, type Scope, Supervisor, Tracer } from "effect"
 import { type EventLog, Events } from "../observe/EventLog.ts"
 import { FiberEntry, type FiberOptions, Fibers } from "../observe/Fibers.ts"
 
-/** `name` appears in logs and in fiber listings, for example `partition orders-3`. */
-export interface SupervisedOptions extends FiberOptions {
-  /**
-   * `always`: restart indefinitely, with backoff (replicators, listeners). `{ max }`: after that many defects within a
-   * minute, stop restarting and run `onGiveUp`. `never`: the first failure is final.
-   */
-  readonly restart: "always" | "never" | { readonly max: number }
+/**
+ * The delays before the restarts of a failed fiber. When the schedule ends, the failure is final. The schedule starts
+ * over once it is a minute old, so rare failures never add up.
+ */
+export type Restart = Schedule.Schedule<unknown> | "never"
+
+/** Restarts indefinitely. The delay doubles from 50 ms up to one second. */
+export const withBackoff: Schedule.Schedule<unknown> = Schedule.min([
+  Schedule.exponential("50 millis"),
+  Schedule.spaced("1 second")
+])
+
+/** Restarts like `withBackoff`, but at most `times` times within a minute. */
+export const atMost = (times: number): Schedule.Schedule<unknown> => Schedule.upTo(withBackoff, { times })
+
+export interface RestartPolicy {
+  readonly restart: Restart
   /**
    * Runs after each failure, before the restart, to complete work that the failed fiber left pending. Must not throw.
    */
@@ -28,14 +34,15 @@ export interface SupervisedOptions extends FiberOptions {
   readonly onGiveUp?: (cause: Cause.Cause<unknown>) => Effect.Effect<void>
 }
 
+export interface SupervisedOptions extends FiberOptions, RestartPolicy {}
+
 const WINDOW_MS = 60_000
-const BACKOFF_MS_MIN = 50
-const BACKOFF_MS_MAX = 1_000
+const CAUSE_CHARACTERS_MAX = 300
 
-/** Failure counts of supervised fibers since the process started, by fiber name. Only tests read it. */
-export const failureCounts: Map<string, number> = new Map()
-
-const countFailure = (name: string) => failureCounts.set(name, (failureCounts.get(name) ?? 0) + 1)
+/** The registry entry of the supervised fiber that the caller runs in or was forked from, if any. */
+export const currentEntry: Effect.Effect<FiberEntry | undefined> = Effect.map(Supervisor.Supervisor, (supervisor) =>
+  supervisor instanceof FiberEntry ? supervisor : undefined
+)
 
 /** Starts `run` in the current scope under the given policy. If `run` succeeds, it is not restarted. */
 export const supervise = <E, R>(
@@ -43,60 +50,63 @@ export const supervise = <E, R>(
   run: Effect.Effect<unknown, E, R>
 ): Effect.Effect<Fiber.Fiber<void>, never, R | Scope.Scope> =>
   Effect.flatMap(Fibers, (fibers) =>
-    Effect.flatMap(Supervisor.Supervisor, (outer) => {
-      // Keep any outer supervisor informed of these fibers, for example the supervisor of a program that embeds a node.
-      const parent = outer instanceof FiberEntry ? outer : undefined
-      const entry = fibers.start(options, parent)
-      const supervisor = outer === undefined || parent !== undefined ? entry : Supervisor.combine(outer, entry)
-      const watched = Effect.ensuring(
-        runWithRestarts(options, entry, run),
-        Effect.sync(() => fibers.ended(entry))
-      )
-      return Effect.provideService(
-        Effect.forkScoped(watched, { startImmediately: true }),
-        Supervisor.Supervisor,
-        supervisor
-      )
-    })
+    Effect.flatMap(currentEntry, (parent) => superviseEntry(fibers.start(options, parent), options, run))
   )
 
-const CAUSE_CHARACTERS_MAX = 300
-
-const reportFailure = (events: EventLog, name: string, cause: Cause.Cause<unknown>, final: boolean): void => {
-  const reason = Cause.pretty(cause).split("\n", 1)[0]!.slice(0, CAUSE_CHARACTERS_MAX)
-  const outcome = final ? "will not be restarted" : "will be restarted"
-  events.add(final ? "fiber-gave-up" : "fiber-restarted", `The fiber "${name}" failed and ${outcome}: ${reason}`, {
-    fiber: name
+/** Like `supervise`, for a fiber that is already in the registry. */
+export const superviseEntry = <E, R>(
+  entry: FiberEntry,
+  policy: RestartPolicy,
+  run: Effect.Effect<unknown, E, R>
+): Effect.Effect<Fiber.Fiber<void>, never, R | Scope.Scope> =>
+  Effect.withFiber((starter) => {
+    const fibers = starter.getRef(Fibers)
+    const outer = starter.getRef(Supervisor.Supervisor)
+    // Keep any outer supervisor informed of these fibers, for example the supervisor of a program that embeds a node.
+    const supervisor = outer === undefined || outer instanceof FiberEntry ? entry : Supervisor.combine(outer, entry)
+    const watched = Effect.ensuring(
+      runWithRestarts(policy, entry, run),
+      Effect.sync(() => fibers.ended(entry))
+    )
+    // A long-lived fiber does not belong to the trace of the request that happened to start it.
+    const context = Context.add(Context.omit(Tracer.ParentSpan)(starter.context), Supervisor.Supervisor, supervisor)
+    return Effect.updateContext(
+      Effect.forkScoped(watched, { startImmediately: true }),
+      // The new context has every service of the old one except the parent span, which no effect here requires.
+      (_: Context.Context<R | Scope.Scope>) => context as Context.Context<R | Scope.Scope>
+    )
   })
+
+const reportFailure = (events: EventLog, name: string, cause: Cause.Cause<unknown>, final: boolean) => {
+  const reason = Cause.pretty(cause)
+  const prefix = `The fiber "${name}" failed and ${final ? "will not be restarted" : "will be restarted"}: `
+  const firstLine = reason.split("\n", 1)[0]!.slice(0, CAUSE_CHARACTERS_MAX)
+  events.add(final ? "fiber-gave-up" : "fiber-restarted", prefix + firstLine, { fiber: name })
+  return Effect.logError(prefix + reason)
 }
 
 const runWithRestarts = Effect.fnUntraced(function* <E, R>(
-  options: SupervisedOptions,
+  { restart, onDown, onGiveUp }: RestartPolicy,
   entry: FiberEntry,
   run: Effect.Effect<unknown, E, R>
 ) {
-  const failures: Array<number> = []
+  let step: Effect.Success<ReturnType<typeof Schedule.toStep<unknown, unknown, never, never>>> | undefined
+  let startedMs = Number.NEGATIVE_INFINITY
   while (true) {
     const exit = yield* Effect.exit(run)
     if (Exit.isSuccess(exit)) return
     if (Cause.hasInterruptsOnly(exit.cause)) return yield* Effect.interrupt
-    options.onDown?.(exit.cause)
-    countFailure(options.name)
+    onDown?.(exit.cause)
     // Use the monotonic clock: a wall-clock jump must not make old failures look recent.
-    const now = yield* Effect.clockWith((clock) => Effect.succeed(Number(clock.monotonicTimeNanosUnsafe()) / 1e6))
-    while (failures.length > 0 && failures[0]! < now - WINDOW_MS) failures.shift()
-    failures.push(now)
-    const final = options.restart === "never" || (options.restart !== "always" && failures.length > options.restart.max)
-    entry.failed(exit.cause, final)
-    reportFailure(yield* Events, options.name, exit.cause, final)
-    yield* Effect.logError(
-      `The fiber "${options.name}" failed and ${final ? "will not be restarted" : "will be restarted"}: ` +
-        `${Cause.pretty(exit.cause)}`
-    )
-    if (final) {
-      if (options.onGiveUp !== undefined) yield* options.onGiveUp(exit.cause)
-      return
+    const nowMs = yield* Effect.clockWith((clock) => Effect.succeed(Number(clock.monotonicTimeNanosUnsafe()) / 1e6))
+    if (restart !== "never" && nowMs - startedMs > WINDOW_MS) {
+      step = yield* Schedule.toStep(restart)
+      startedMs = nowMs
     }
-    yield* Effect.sleep(Duration.millis(Math.min(BACKOFF_MS_MIN * 2 ** (failures.length - 1), BACKOFF_MS_MAX)))
+    const next = step && (yield* Pull.catchDone(step(nowMs, exit.cause), () => Effect.undefined))
+    entry.failed(exit.cause, next === undefined)
+    yield* reportFailure(yield* Events, entry.options.name, exit.cause, next === undefined)
+    if (next === undefined) return yield* onGiveUp?.(exit.cause) ?? Effect.void
+    yield* Effect.sleep(next[1])
   }
 })

@@ -31,7 +31,8 @@ import { BatchBuilder } from "@chronik-effect/core/record/BatchBuilder.ts"
 import { Deferred, Effect, Exit, Option, Queue, type Scope } from "effect"
 import type { Deadline, Deadlines } from "../actor/Deadlines.ts"
 import { makeMailbox } from "../actor/Mailbox.ts"
-import { supervise } from "../actor/Supervisor.ts"
+import { supervise, withBackoff } from "../actor/Supervisor.ts"
+import { afterCallback } from "../io/EventLoopTick.ts"
 import type { AppendFailed } from "../replication/Append.ts"
 import type { CoordinatorLog } from "./CoordinatorLog.ts"
 
@@ -96,7 +97,7 @@ export class CoordinatorShard<Machine, Command, Record, Response> {
   readonly #kind: CoordinatorKind<Machine, Command, Record, Response>
   readonly #deadlines: Deadlines["Service"]
   readonly #now: () => number
-  readonly #mailbox = makeMailbox<Message<Machine, Command, Response>>()
+  readonly #mailbox = makeMailbox<Message<Machine, Command, Response>>(Number.POSITIVE_INFINITY, afterCallback)
   readonly #builder = new BatchBuilder()
   #machine: (Machine & CoordinatorMachine<Command, Record, Response>) | undefined
   #loaded = Deferred.makeUnsafe<void>()
@@ -133,7 +134,7 @@ export class CoordinatorShard<Machine, Command, Record, Response> {
         part: "coordinators",
         waits: { queue: "group requests", deferred: "its records to be committed" },
         mailbox: () => Queue.sizeUnsafe(this.#mailbox),
-        restart: "always",
+        restart: withBackoff,
         onDown: () => this.#reset(ErrorCode.COORDINATOR_NOT_AVAILABLE)
       },
       this.#run

@@ -29,7 +29,7 @@ import {
 } from "@chronik-effect/core/transaction/TransactionViews.ts"
 import { Cause, Context, Deferred, Effect, Exit, Layer, Scope } from "effect"
 import { Deadlines } from "../actor/Deadlines.ts"
-import { supervise } from "../actor/Supervisor.ts"
+import { supervise, withBackoff } from "../actor/Supervisor.ts"
 import { NodeConfig } from "../config/NodeConfig.ts"
 import { MetadataStore } from "../metadata/MetadataStore.ts"
 import type { Partitions } from "../replication/Partitions.ts"
@@ -128,7 +128,10 @@ const makeMarkerWriter = Effect.fnUntraced(function* (ask: Ask, ending: Map<stri
         (exit) => (Exit.isSuccess(exit) || Cause.hasInterruptsOnly(exit.cause) ? cleanUp : Effect.void)
       )
       runFork(
-        Scope.provide(supervise({ name, part: "transactions", waits: WAITS, restart: "always" }, markersWritten), scope)
+        Scope.provide(
+          supervise({ name, part: "transactions", waits: WAITS, restart: withBackoff }, markersWritten),
+          scope
+        )
       )
     }
   }

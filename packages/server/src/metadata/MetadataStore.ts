@@ -21,7 +21,7 @@ import { encodeCommand } from "@chronik-effect/core/metadata/CommandCodec.ts"
 import { type CommandResult, emptyImage, type MetadataImage } from "@chronik-effect/core/metadata/MetadataImage.ts"
 import { decodeSnapshot, encodeSnapshot } from "@chronik-effect/core/metadata/Snapshot.ts"
 import { Cause, Context, Deferred, Effect, Exit, Layer, Queue, Semaphore } from "effect"
-import { supervise } from "../actor/Supervisor.ts"
+import { atMost, supervise, withBackoff } from "../actor/Supervisor.ts"
 import { NodeConfig } from "../config/NodeConfig.ts"
 import type { DiskError } from "../io/Disk.ts"
 import { monotonicMicros } from "../io/EventLoopTick.ts"
@@ -145,7 +145,7 @@ const make = Effect.fnUntraced(function* ({ clusterId, listeners, host }: Metada
       part: "metadata",
       waits: { queue: "proposals and committed entries" },
       mailbox: () => Queue.sizeUnsafe(mailbox),
-      restart: { max: DEFECTS_PER_MINUTE_MAX },
+      restart: atMost(DEFECTS_PER_MINUTE_MAX),
       onGiveUp: (cause) => Effect.sync(() => stop(`applying the metadata log failed: ${Cause.pretty(cause)}`))
     },
     run(state, log, mailbox, snapshotDue)
@@ -206,7 +206,7 @@ const makeSnapshots = Effect.fnUntraced(function* (
       name: "metadata snapshots",
       part: "metadata",
       waits: { queue: "enough entries for a new snapshot" },
-      restart: "always"
+      restart: withBackoff
     },
     Effect.forever(
       Effect.andThen(

@@ -14,7 +14,7 @@
 import { canonicalHost } from "@chronik-effect/core/security/HostAddress.ts"
 import type { Principal } from "@chronik-effect/core/security/Principal.ts"
 import { Clock, Context, Deferred, Duration, Effect, Exit, Layer, type Scope } from "effect"
-import { supervise } from "../actor/Supervisor.ts"
+import { supervise, withBackoff } from "../actor/Supervisor.ts"
 import { type SecurityProtocol, usesSasl } from "../config/Listeners.ts"
 import type { ListenError, NetSocket } from "../io/Net.ts"
 import type { ClientSocket, ClientSocketHandlers } from "../io/NetClient.ts"
@@ -408,7 +408,7 @@ const sweeping = (
   periodMs: number
 ): Effect.Effect<unknown, never, Scope.Scope> =>
   supervise(
-    { name: "kafka listener sweep", part: "network", waits: { time: "the next sweep" }, restart: "always" },
+    { name: "kafka listener sweep", part: "network", waits: { time: "the next sweep" }, restart: withBackoff },
     Effect.gen(function* () {
       while (true) {
         yield* Effect.sleep(Duration.millis(periodMs))

@@ -31,6 +31,22 @@ const DEFAULT_DESCRIPTIONS: Record<WaitKind, string> = {
   time: "a timer or I/O"
 }
 
+/** What an actor reports about itself. Times are from `monotonicMicros`. */
+export interface ActorStatistics {
+  readonly capacity: number
+  /** The number of waiting messages. */
+  readonly depth: number
+  /** The number of messages and signals that the actor has handled. */
+  readonly handled: number
+  /** The time spent handling them. It includes the time of other actors that they called inline. */
+  readonly busyMicros: number
+  /** Whether the actor has no waiting message and no unfinished work. */
+  readonly isIdle: boolean
+  /** Returns when the oldest waiting message was sent. */
+  oldestMicros(): number | undefined
+  waitsFor(): string | undefined
+}
+
 export interface FiberOptions {
   readonly name: string
   /** The component of the node that the fiber belongs to. Default: the component of its parent. */
@@ -38,6 +54,7 @@ export interface FiberOptions {
   readonly waits?: WaitDescriptions | undefined
   /** Returns the number of messages in the fiber's mailbox (its input queue). */
   readonly mailbox?: (() => number) | undefined
+  readonly actor?: ActorStatistics | undefined
 }
 
 export type FiberStatus = "running" | "waiting" | "restarting" | "given up"
@@ -87,7 +104,7 @@ export class FiberEntry implements Supervisor.Supervisor {
   readonly part: string
   readonly parent: string | null
   restarts = 0
-  #status: FiberStatus = "running"
+  #status: FiberStatus = "waiting"
   #fiber: Fiber.Fiber<unknown, unknown> | undefined
   #blockedOn: object | undefined
   #sinceMicros = monotonicMicros()
@@ -105,7 +122,9 @@ export class FiberEntry implements Supervisor.Supervisor {
    * report here too, and are ignored.
    */
   onStart(fiber: Fiber.Fiber<unknown, unknown>): void {
-    this.#fiber ??= fiber
+    if (this.#fiber !== undefined) return
+    this.#fiber = fiber
+    this.#status = "running"
   }
 
   onBlock(fiber: Fiber.Fiber<unknown, unknown>, blockedOn: object | undefined): void {
@@ -137,7 +156,7 @@ export class FiberEntry implements Supervisor.Supervisor {
   }
 
   get mailbox(): number {
-    return this.options.mailbox?.() ?? 0
+    return this.options.actor?.depth ?? this.options.mailbox?.() ?? 0
   }
 
   view(nowMicros: number): FiberView {
@@ -192,6 +211,11 @@ export class FiberRegistry {
       this.#pastRestarts.set(entry.part, (this.#pastRestarts.get(entry.part) ?? 0) + entry.restarts)
     }
     if (entry.status === "given up") this.#givenUp = [...this.#givenUp, entry].slice(-GIVEN_UP_MAX)
+  }
+
+  /** The entries of all fibers that have not ended. */
+  get entries(): ReadonlySet<FiberEntry> {
+    return this.#live
   }
 
   get size(): number {

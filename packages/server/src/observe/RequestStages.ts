@@ -6,19 +6,32 @@ import { Context } from "effect"
 import { monotonicMicros } from "../io/EventLoopTick.ts"
 import { Dependency } from "./Recorder.ts"
 
+/** The actor that a request is waiting in. */
+export interface Holder {
+  readonly name: string
+  /** Describes what the request is waiting for, as a noun phrase or a short sentence without a period. */
+  waitsFor(): string | undefined
+}
+
 export class Stages {
   calledMicros = 0
   returnedMicros = 0
   dependency: Dependency = Dependency.none
+  /** Set while a call is in progress. */
+  holder: Holder | undefined
+  /** What the request waited for, if the actor knows when it responds. The finished trace shows it. */
+  waitedFor: string | undefined
 
   /** Records the start of a call. A request is timed from its first call to its last response. */
-  called(of: Dependency): void {
+  called(of: Dependency, holder?: Holder): void {
+    this.holder = holder
     if (this.calledMicros !== 0) return
     this.calledMicros = monotonicMicros()
     this.dependency = of
   }
 
   returned(): void {
+    this.holder = undefined
     this.returnedMicros = monotonicMicros()
   }
 }

@@ -7,7 +7,7 @@ import type { LinkKind } from "@chronik-effect/core/peer/Handshake.ts"
 import type { PeerLane, PeerLanes } from "@chronik-effect/core/peer/PeerMessage.ts"
 import { decodeReplicaMessages } from "@chronik-effect/core/peer/ReplicaCodec.ts"
 import { Context, Duration, Effect, Exit, Layer, Scope } from "effect"
-import { supervise } from "../actor/Supervisor.ts"
+import { supervise, withBackoff } from "../actor/Supervisor.ts"
 import { EventLoopTick, monotonicMicros } from "../io/EventLoopTick.ts"
 import { type ListenError, listen } from "../io/Net.ts"
 import { Addresses, type Connect, ConnectFailed } from "../io/NetClient.ts"
@@ -178,11 +178,11 @@ class PeerLinks {
       const lanes = yield* makeCalls((bytes) => void calls.send([bytes], undefined))
       this.outbound.set(address.node, { address, scope, identities, calls, replicas, requests, lanes })
       yield* supervise(
-        { name: `calls to node ${address.node}`, part: "peers", waits: LINK_WAITS, restart: "always" },
+        { name: `calls to node ${address.node}`, part: "peers", waits: LINK_WAITS, restart: withBackoff },
         calls.run
       )
       yield* supervise(
-        { name: `replicator to node ${address.node}`, part: "peers", waits: LINK_WAITS, restart: "always" },
+        { name: `replicator to node ${address.node}`, part: "peers", waits: LINK_WAITS, restart: withBackoff },
         replicas.run
       )
     })
@@ -323,7 +323,7 @@ const make = (options: PeerLinksOptions) =>
       links.add(connection)
     }, warn)
     yield* supervise(
-      { name: "idle peer sweep", part: "peers", waits: { time: "the next sweep" }, restart: "always" },
+      { name: "idle peer sweep", part: "peers", waits: { time: "the next sweep" }, restart: withBackoff },
       Effect.forever(
         Effect.andThen(
           Effect.sleep(Duration.millis(SILENCE_MS)),

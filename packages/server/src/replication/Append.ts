@@ -28,6 +28,21 @@ export interface AppendWaiter {
   readonly appended: (append: Append, errorCode: ErrorCode) => void
 }
 
+/**
+ * Why a partition cannot accept appends for now: the write-ahead log has no space, its leadership is being transferred,
+ * or the node has lost contact with the controller.
+ */
+export type QueueReason = "wal-space" | "leadership-transfer" | "no-controller"
+
+/** What an unfinished append is waiting for. */
+export interface AppendWait {
+  readonly stage: "mailbox" | "local-disk" | "replicas"
+  /** A short sentence without a period, such as "node 3 has not acknowledged offset 41". */
+  readonly waitsFor: string
+  /** The followers that have not acknowledged the append. */
+  readonly nodes: ReadonlyArray<number>
+}
+
 export class Append {
   readonly _tag = "Append"
   readonly waiter: AppendWaiter
@@ -43,6 +58,10 @@ export class Append {
   /** The exclusive end offset. The append is complete when the log reaches it. */
   endOffset = -1
   appendedMicros = 0
+  /** When the append was sent to the partition, if it then had to wait in the mailbox. Otherwise 0. */
+  queuedMicros = 0
+  /** What held up the mailbox during that time. */
+  queuedFor: QueueReason | undefined = undefined
   /** For a duplicate on a log-append-time topic, the timestamp of the original batch. Otherwise -1. */
   storedTime = -1
   /** For the first batch of a transaction, the verification that the partition is part of that transaction. */

@@ -13,7 +13,7 @@
 import { ownedAppendRequest } from "@chronik-effect/core/peer/ReplicaCodec.ts"
 import type { AppendRequest } from "@chronik-effect/core/replication/AppendRequest.ts"
 import { Effect, Queue, type Scope } from "effect"
-import { supervise } from "../actor/Supervisor.ts"
+import { supervise, withBackoff } from "../actor/Supervisor.ts"
 import type { Wal } from "../storage/wal/Wal.ts"
 import type { ReplicaWrites } from "./ReplicaWrites.ts"
 
@@ -91,7 +91,7 @@ export class AppendQueue {
           name: "replica append queue",
           part: "partitions",
           waits: { queue: "a delayed append request", deferred: "space in the write-ahead log" },
-          restart: "always"
+          restart: withBackoff
         },
         Effect.forever(
           Effect.gen({ self: this }, function* (this: AppendQueue) {

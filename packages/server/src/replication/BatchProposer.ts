@@ -10,7 +10,7 @@
  * fails, each log's owner is notified once and `failure` completes. The node then stops; nothing is retried.
  */
 import { Context, Deferred, Effect, Exit, Layer, Queue } from "effect"
-import { type SupervisedOptions, supervise } from "../actor/Supervisor.ts"
+import { type SupervisedOptions, supervise, withBackoff } from "../actor/Supervisor.ts"
 import { monotonicMicros } from "../io/EventLoopTick.ts"
 import { FlightRecorder } from "../observe/Recorder.ts"
 import { type BatchNotification, WalEvents, type WalFailed } from "../storage/wal/Wal.ts"
@@ -105,7 +105,7 @@ const PROPOSER_FIBER: SupervisedOptions = {
   name: "batch proposer",
   part: "partitions",
   waits: { queue: "a group commit" },
-  restart: "always"
+  restart: withBackoff
 }
 
 const make = Effect.gen(function* () {

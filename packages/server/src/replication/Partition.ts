@@ -32,9 +32,10 @@ import { Watermarks } from "@chronik-effect/core/replication/Watermarks.ts"
 import { Cause, Deferred, Effect, Exit, Queue, type Scope } from "effect"
 import { makeMailbox } from "../actor/Mailbox.ts"
 import { supervise } from "../actor/Supervisor.ts"
+import { afterCallback } from "../io/EventLoopTick.ts"
 import type { PartitionStore, Read } from "../storage/log/PartitionStore.ts"
 import type { Wal, WalFailed } from "../storage/wal/Wal.ts"
-import { Append, AppendFailed, type AppendWaiter, DeferredAppend } from "./Append.ts"
+import { Append, AppendFailed, type AppendWait, type AppendWaiter, DeferredAppend } from "./Append.ts"
 import { PartitionTransactions } from "./PartitionTransactions.ts"
 import type { Pause } from "./Pause.ts"
 import { WaiterQueue } from "./WaiterQueue.ts"
@@ -275,6 +276,27 @@ export class Partition {
       this.#expectedRetries.recordRejection(batch, start, this.#nowMicros() / 1000)
   }
 
+  get name(): string {
+    return `partition ${this.topic}-${this.partition}`
+  }
+
+  /** Describes what an unfinished append is waiting for. */
+  waitOf({ endOffset, acks }: Append): AppendWait {
+    if (endOffset < 0) return { stage: "mailbox", waitsFor: "the write-ahead log has no space", nodes: [] }
+    const replica = this.#replicaHandle?.replica
+    const isLocal = replica === undefined || acks === 1 || replica.durablePosition.offset < endOffset
+    const nodes = isLocal
+      ? []
+      : replica.isr.filter((node) => (replica.progress(node)?.match?.offset ?? endOffset) < endOffset)
+    if (isLocal)
+      return { stage: "local-disk", waitsFor: `the local disk has not synced offset ${endOffset - 1}`, nodes }
+    return {
+      stage: "replicas",
+      waitsFor: `node ${nodes.join(", ")} has not acknowledged offset ${endOffset - 1}`,
+      nodes
+    }
+  }
+
   /** Runs `change` on the partition's fiber, between appends. */
   control(change: Effect.Effect<void>): void {
     if (this.#closeError === ErrorCode.NONE) this.#offer({ _tag: "Control", run: change })
@@ -462,7 +484,7 @@ export class Partition {
   }
 
   #start(): void {
-    const mailbox = makeMailbox<Append | Control>()
+    const mailbox = makeMailbox<Append | Control>(Number.POSITIVE_INFINITY, afterCallback)
     this.#mailbox = mailbox
     const fiber = supervise(
       {

@@ -6,7 +6,7 @@
  * bounded because its callers stop feeding the state machines while `isWaiting` is true.
  */
 import { Deferred, Effect, Exit, Queue, type Scope } from "effect"
-import { supervise } from "../actor/Supervisor.ts"
+import { supervise, withBackoff } from "../actor/Supervisor.ts"
 import type { Wal } from "../storage/wal/Wal.ts"
 
 /** Writes the remaining part of a write to the WAL. Returns false if there is no space, and is then called again. */
@@ -70,7 +70,7 @@ export class ReplicaWrites {
           name: "replica writes",
           part: "partitions",
           waits: { queue: "a write that did not fit", deferred: "space in the write-ahead log" },
-          restart: "always"
+          restart: withBackoff
         },
         Effect.forever(
           Effect.gen({ self: this }, function* (this: ReplicaWrites) {

@@ -14,7 +14,7 @@ import type { AppendRequest } from "@chronik-effect/core/replication/AppendReque
 import { comparePositions } from "@chronik-effect/core/replication/OffsetAndEpoch.ts"
 import type { Discard, SaveState } from "@chronik-effect/core/replication/Output.ts"
 import { Effect, Queue } from "effect"
-import { supervise } from "../actor/Supervisor.ts"
+import { supervise, withBackoff } from "../actor/Supervisor.ts"
 import { attemptDisk, type Disk } from "../io/Disk.ts"
 import { NodeHealth, type ProblemList } from "../observe/NodeHealth.ts"
 import type { PartitionStore } from "../storage/log/PartitionStore.ts"
@@ -252,6 +252,6 @@ export const makeSavedRecords = Effect.fnUntraced(function* (
   }
   const saved = new SavedRecords(parts, yield* NodeHealth, yield* Queue.unbounded<Save>())
   const waits = { queue: "records to save", time: "the next check of saved records" }
-  yield* supervise({ name: "saved records", part: "partitions", waits, restart: "always" }, saved.run)
+  yield* supervise({ name: "saved records", part: "partitions", waits, restart: withBackoff }, saved.run)
   return saved
 })

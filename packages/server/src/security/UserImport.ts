@@ -6,7 +6,7 @@
 import { PENDING_USERS } from "@chronik-effect/core/security/Credentials.ts"
 import { decodePendingUser } from "@chronik-effect/core/security/PendingUser.ts"
 import { Effect, Queue } from "effect"
-import { supervise } from "../actor/Supervisor.ts"
+import { supervise, withBackoff } from "../actor/Supervisor.ts"
 import { Disk, DiskError, readWhole } from "../io/Disk.ts"
 import { watchFolder } from "../io/FolderWatch.ts"
 import { MetadataStore } from "../metadata/MetadataStore.ts"
@@ -60,7 +60,12 @@ export const importUsers = Effect.fnUntraced(function* (directory: string) {
   )
   yield* importAll
   yield* supervise(
-    { name: "user import", part: "clients", waits: { queue: "a user file in the data directory" }, restart: "always" },
+    {
+      name: "user import",
+      part: "clients",
+      waits: { queue: "a user file in the data directory" },
+      restart: withBackoff
+    },
     Effect.forever(Effect.andThen(Queue.take(changes), importAll))
   )
 })

@@ -1,8 +1,8 @@
 import { Deadlines } from "@chronik-effect/server/actor/Deadlines.ts"
-import { failureCounts } from "@chronik-effect/server/actor/Supervisor.ts"
 import { expect, it } from "@effect/vitest"
 import { Effect, Layer, Logger } from "effect"
 import { TestClock } from "effect/testing"
+import { restartsOf } from "./restarts.ts"
 
 const onDeadlines = <A>(test: (deadlines: Deadlines["Service"], fired: Array<string>) => Effect.Effect<A>) =>
   Effect.flatMap(Deadlines, (deadlines) => test(deadlines, [])).pipe(
@@ -66,7 +66,7 @@ it.effect("accepts a deadline that an expiring one adds", () =>
 it.effect("expires the rest when one of them throws, and is started again", () =>
   onDeadlines((deadlines, fired) =>
     Effect.gen(function* () {
-      const before = failureCounts.get("deadlines") ?? 0
+      const before = yield* restartsOf("deadlines")
       deadlines.add(10, () => {
         throw new Error("planted")
       })
@@ -75,7 +75,7 @@ it.effect("expires the rest when one of them throws, and is started again", () =
       yield* TestClock.adjust("10 millis")
       yield* TestClock.adjust("5 seconds")
       expect(fired).toEqual(["beside it", "after it"])
-      expect((failureCounts.get("deadlines") ?? 0) - before).toBe(1)
+      expect((yield* restartsOf("deadlines")) - before).toBe(1)
     })
   )
 )

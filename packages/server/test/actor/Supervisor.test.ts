@@ -1,7 +1,8 @@
-import { failureCounts, supervise } from "@chronik-effect/server/actor/Supervisor.ts"
+import { atMost, supervise, withBackoff } from "@chronik-effect/server/actor/Supervisor.ts"
 import { expect, it } from "@effect/vitest"
 import { Cause, Effect, Exit, Fiber, Logger, Scope } from "effect"
 import { TestClock } from "effect/testing"
+import { restartsOf } from "./restarts.ts"
 
 const quiet = Effect.provide(Logger.layer([]))
 
@@ -20,7 +21,7 @@ it.effect("restarts a fiber with a growing backoff, and counts restarts", () =>
     const { state, run } = dying(3)
     const deaths: Array<string> = []
     const onDown = (cause: Cause.Cause<unknown>) => void deaths.push((Cause.squash(cause) as Error).message)
-    yield* supervise({ name: "phoenix", restart: "always", onDown }, run)
+    yield* supervise({ name: "phoenix", restart: withBackoff, onDown }, run)
     expect([state.runs, deaths]).toEqual([1, ["death 1"]])
     yield* TestClock.adjust("49 millis")
     expect(state.runs).toBe(1)
@@ -32,14 +33,14 @@ it.effect("restarts a fiber with a growing backoff, and counts restarts", () =>
     expect(state.runs).toBe(3)
     yield* TestClock.adjust("200 millis")
     expect([state.runs, deaths]).toEqual([4, ["death 1", "death 2", "death 3"]])
-    expect(failureCounts.get("phoenix")).toBe(3)
+    expect(yield* restartsOf("phoenix")).toBe(3)
   }).pipe(Effect.scoped, quiet)
 )
 
 it.effect("never pauses longer than a second, and does not give up where it should not", () =>
   Effect.gen(function* () {
     const { state, run } = dying(1_000)
-    yield* supervise({ name: "sisyphus", restart: "always" }, run)
+    yield* supervise({ name: "sisyphus", restart: withBackoff }, run)
     for (let i = 0; i < 100; i++) yield* TestClock.adjust("1 second")
     expect(state.runs).toBeGreaterThanOrEqual(100)
   }).pipe(Effect.scoped, quiet)
@@ -51,7 +52,7 @@ it.effect("gives up after too many defects within a minute", () =>
     const givenUp: Array<string> = []
     const onGiveUp = (cause: Cause.Cause<unknown>) =>
       Effect.sync(() => void givenUp.push((Cause.squash(cause) as Error).message))
-    const fiber = yield* supervise({ name: "icarus", restart: { max: 2 }, onGiveUp }, run)
+    const fiber = yield* supervise({ name: "icarus", restart: atMost(2), onGiveUp }, run)
     for (let i = 0; i < 10; i++) yield* TestClock.adjust("1 second")
     expect([state.runs, givenUp]).toEqual([3, ["death 3"]])
     expect(Exit.isSuccess(yield* Fiber.await(fiber))).toBe(true)
@@ -70,7 +71,7 @@ it.effect("forgets defects that are older than a minute", () =>
       Effect.sync(() => {
         givenUp = true
       })
-    yield* supervise({ name: "old", restart: { max: 2 }, onGiveUp }, rarely)
+    yield* supervise({ name: "old", restart: atMost(2), onGiveUp }, rarely)
     for (let i = 0; i < 600; i++) yield* TestClock.adjust("1 second")
     expect(runs).toBeGreaterThan(8)
     expect(givenUp).toBe(false)
@@ -94,7 +95,7 @@ it.effect("a failure is treated like a defect", () =>
       runs++
       return Effect.fail("no")
     })
-    yield* supervise({ name: "failing", restart: "always" }, failing)
+    yield* supervise({ name: "failing", restart: withBackoff }, failing)
     yield* TestClock.adjust("50 millis")
     expect(runs).toBe(2)
   }).pipe(Effect.scoped, quiet)
@@ -105,7 +106,7 @@ it.effect("a fiber that ends on its own or with its scope is not restarted", () 
     let runs = 0
     let down = 0
     const onDown = () => void down++
-    const options = { name: "ending", restart: "always", onDown } as const
+    const options = { name: "ending", restart: withBackoff, onDown } as const
     const counted = Effect.sync(() => void runs++)
     const scope = yield* Scope.make()
     yield* supervise(options, counted)

@@ -22,9 +22,9 @@ import { Effect, Fiber, Logger, Scheduler, type Scope } from "effect"
 import { TestClock } from "effect/testing"
 import { startCountingCalls } from "../../../../test/support/CallCount.ts"
 import { Deadlines } from "../../src/actor/Deadlines.ts"
-import { failureCounts } from "../../src/actor/Supervisor.ts"
 import { CoordinatorLogUnreadable } from "../../src/coordinator/CoordinatorLog.ts"
 import { CoordinatorShard } from "../../src/coordinator/CoordinatorShard.ts"
+import { restartsOf } from "../actor/restarts.ts"
 import { turns } from "../replication/PartitionHarness.ts"
 import { MemoryLog } from "./MemoryLog.ts"
 
@@ -441,13 +441,13 @@ describe("a coordinator's shard", () => {
       yield* shard.ask(commit(4))
       const parkedIn = yield* shard.ask(join("a"))
       expect((parkedIn as JoinResult).errorCode).toBe(ErrorCode.NONE)
-      const before = failureCounts.get("coordinator memory-0") ?? 0
+      const before = yield* restartsOf("coordinator memory-0")
       log.dies = true
       const inFlight = (yield* shard.ask(commit(5, { groupId: "h" }))) as CommitResult
       expect(inFlight.errorCodes).toEqual([ErrorCode.COORDINATOR_NOT_AVAILABLE])
       expect(log.loads).toBe(1)
       yield* TestClock.adjust(2_000)
-      expect(failureCounts.get("coordinator memory-0")).toBe(before + 1)
+      expect(yield* restartsOf("coordinator memory-0")).toBe(before + 1)
       expect(log.loads).toBe(2)
       expect(yield* offsetOf(shard)).toBe(4)
     })

@@ -1,4 +1,4 @@
-import { supervise } from "@chronik-effect/server/actor/Supervisor.ts"
+import { atMost, supervise, withBackoff } from "@chronik-effect/server/actor/Supervisor.ts"
 import { FiberRegistry, Fibers } from "@chronik-effect/server/observe/Fibers.ts"
 import { expect, it } from "@effect/vitest"
 import { Deferred, Effect, Exit, FiberDiagnostics, Logger, Queue, Scope, Supervisor } from "effect"
@@ -26,7 +26,7 @@ it.effect("shows what each fiber waits for, using the fiber's own description if
         yield* Deferred.await(event)
         yield* Effect.never
       })
-      const options = { name: "reader", part: "post", restart: "always", waits } as const
+      const options = { name: "reader", part: "post", restart: withBackoff, waits } as const
       yield* supervise({ ...options, mailbox: () => Queue.sizeUnsafe(mailbox) }, reader)
       expect(states(fibers)).toEqual([["reader", null, "waiting", "letters"]])
       yield* Queue.offerAll(mailbox, [1, 2, 3])
@@ -40,9 +40,9 @@ it.effect("shows what each fiber waits for, using the fiber's own description if
 it.effect("a fiber that is started by another one has it as its parent, and its part", () =>
   withFibers((fibers) =>
     Effect.gen(function* () {
-      const child = supervise({ name: "child", restart: "always" }, Effect.never)
+      const child = supervise({ name: "child", restart: withBackoff }, Effect.never)
       yield* supervise(
-        { name: "mother", part: "family", restart: "always" },
+        { name: "mother", part: "family", restart: withBackoff },
         Effect.scoped(Effect.andThen(child, Effect.never))
       )
       const seen = fibers.list({ limit: 10 }).fibers.map(({ name, parent, part }) => [name, parent, part])
@@ -58,7 +58,7 @@ it.effect("counts restarts and keeps the last cause, even for a fiber that was g
   withFibers((fibers) =>
     Effect.gen(function* () {
       const dying = Effect.die(new Error("no more ink"))
-      yield* supervise({ name: "writer", part: "desk", restart: { max: 2 } }, dying)
+      yield* supervise({ name: "writer", part: "desk", restart: atMost(2) }, dying)
       expect(states(fibers)).toEqual([["writer", null, "restarting", null]])
       yield* TestClock.adjust("1 second")
       const { fibers: seen, parts } = fibers.list({ limit: 10 })
@@ -76,7 +76,10 @@ it.effect("is bounded: a snapshot has the most relevant fibers and a count of th
       const scope = yield* Scope.make()
       for (let i = 0; i < 50; i++) {
         const mailbox = () => (i === 37 ? 5 : 0)
-        yield* Scope.provide(supervise({ name: `partition t-${i}`, restart: "always", mailbox }, Effect.never), scope)
+        yield* Scope.provide(
+          supervise({ name: `partition t-${i}`, restart: withBackoff, mailbox }, Effect.never),
+          scope
+        )
       }
       const { fibers: seen, leftOut } = fibers.list({ limit: 3 })
       expect([seen.map(({ name }) => name), leftOut]).toEqual([
@@ -95,7 +98,7 @@ it.effect("an application that embeds a node can still observe its fibers", () =
     Effect.gen(function* () {
       const diagnostics = FiberDiagnostics.makeUnsafe()
       yield* Effect.provideService(
-        supervise({ name: "watched", restart: "always" }, Effect.never),
+        supervise({ name: "watched", restart: withBackoff }, Effect.never),
         Supervisor.Supervisor,
         diagnostics
       )

@@ -10,7 +10,7 @@ import { Prng } from "@chronik-effect/core/base/Prng.ts"
 import { Clock, Effect, Layer, type Scope } from "effect"
 import { FetchHttpClient } from "effect/http"
 import { OtlpResource, OtlpSerialization } from "effect/observability"
-import { supervise } from "../../actor/Supervisor.ts"
+import { supervise, withBackoff } from "../../actor/Supervisor.ts"
 import { NodeConfig } from "../../config/NodeConfig.ts"
 import type { OtlpSettings, OtlpTarget } from "../../config/OtlpSettings.ts"
 import { VERSION } from "../../config/Version.ts"
@@ -123,7 +123,7 @@ const layerSignal = <E, R>(
     ? Layer.empty
     : Layer.effectDiscard(
         supervise(
-          { name, part: "admin", restart: "always", waits: { time: "the next export" } },
+          { name, part: "admin", restart: withBackoff, waits: { time: "the next export" } },
           Effect.scoped(run(target))
         )
       ).pipe(

@@ -18,7 +18,7 @@ import { type CleanPlan, planCleaning } from "@chronik-effect/core/log/CleanPlan
 import { isInternalTopic } from "@chronik-effect/core/metadata/Decide.ts"
 import type { Compressor } from "@chronik-effect/core/record/Compression.ts"
 import { Context, Duration, Effect, Layer, Semaphore } from "effect"
-import { supervise } from "../../actor/Supervisor.ts"
+import { supervise, withBackoff } from "../../actor/Supervisor.ts"
 import type { DiskError } from "../../io/Disk.ts"
 import { Flusher } from "../flush/Flusher.ts"
 import { attempt, isShortage } from "../flush/FlusherSync.ts"
@@ -115,7 +115,7 @@ const make = Effect.fnUntraced(function* (options: LogCleanerOptions) {
   }).pipe(rounds.withPermits(1))
 
   yield* supervise(
-    { name: "log cleaner", part: "log", waits: { time: "its next round" }, restart: "always" },
+    { name: "log cleaner", part: "log", waits: { time: "its next round" }, restart: withBackoff },
     Effect.gen(function* () {
       while (true) {
         const { enabled, backoffMs } = options.settings()

@@ -10,7 +10,7 @@
 import { planRetention, type RetentionSegment } from "@chronik-effect/core/log/Retention.ts"
 import type { LogSegment } from "@chronik-effect/core/log/SegmentRolls.ts"
 import { Context, Duration, Effect, Layer } from "effect"
-import { supervise } from "../../actor/Supervisor.ts"
+import { supervise, withBackoff } from "../../actor/Supervisor.ts"
 import type { PartitionStore } from "../log/PartitionStore.ts"
 import { segmentsOf, updateRollsFully } from "../log/PartitionStoreSegments.ts"
 import { PartitionStores } from "../log/PartitionStores.ts"
@@ -46,7 +46,7 @@ const make = Effect.fnUntraced(function* (options: RetentionOptions) {
     return moved
   })
   yield* supervise(
-    { name: "retention", part: "log", waits: { time: "its next round" }, restart: "always" },
+    { name: "retention", part: "log", waits: { time: "its next round" }, restart: withBackoff },
     Effect.gen(function* () {
       while (true) {
         yield* Effect.sleep(Duration.millis(options.checkIntervalMs))

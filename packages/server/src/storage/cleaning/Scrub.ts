@@ -7,7 +7,7 @@
  * file. Records that are only in the WAL are not read.
  */
 import { Context, Duration, Effect, Layer, Queue } from "effect"
-import { supervise } from "../../actor/Supervisor.ts"
+import { supervise, withBackoff } from "../../actor/Supervisor.ts"
 import { attempt } from "../flush/FlusherSync.ts"
 import { gapProblem, sizeOnDisk, sizeProblem } from "../log/FileCheck.ts"
 import type { PartitionStore } from "../log/PartitionStore.ts"
@@ -138,7 +138,7 @@ const make = Effect.fnUntraced(function* (settings: () => ScrubSettings, subscri
       name: "scrub",
       part: "log",
       waits: { queue: "a settings change", time: "its next read" },
-      restart: "always"
+      restart: withBackoff
     },
     Effect.gen(function* () {
       yield* pause(scrubber, FIRST_PASS_MS)

@@ -21,7 +21,7 @@
  */
 
 import { Context, Deferred, Effect, Exit, Layer, Queue } from "effect"
-import { type SupervisedOptions, supervise } from "../../actor/Supervisor.ts"
+import { type SupervisedOptions, supervise, withBackoff } from "../../actor/Supervisor.ts"
 import type { DiskError } from "../../io/Disk.ts"
 import { trimKeptLog } from "../log/DroppedLogs.ts"
 import type { PartitionStore } from "../log/PartitionStore.ts"
@@ -136,7 +136,7 @@ const ERASER_FIBER: SupervisedOptions = {
   name: "eraser",
   part: "log",
   waits: { queue: "deleted records to erase", time: "an hour to pass since the deletion" },
-  restart: "always"
+  restart: withBackoff
 }
 
 const make = Effect.gen(function* () {
@@ -165,7 +165,7 @@ const make = Effect.gen(function* () {
   }
   const retryingRound = retryOnShortage(round, (cause) => freeDiskSpace(parts, cause), wake)
   yield* supervise(
-    { name: "flusher", part: "log", waits: { queue: "a sealed segment" }, restart: "always", onDown: wake },
+    { name: "flusher", part: "log", waits: { queue: "a sealed segment" }, restart: withBackoff, onDown: wake },
     Effect.gen(function* () {
       while (true) {
         yield* isStarted ? policy.awaitWork(Queue.take(wakeUps)) : Queue.take(wakeUps)

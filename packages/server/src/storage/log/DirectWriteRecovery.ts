@@ -8,7 +8,7 @@
  */
 import { endOffset, sizeInBytes, verifyCrc } from "@chronik-effect/core/record/RecordBatch.ts"
 import { Effect, Queue } from "effect"
-import { supervise } from "../../actor/Supervisor.ts"
+import { supervise, withBackoff } from "../../actor/Supervisor.ts"
 import type { DiskFile } from "../../io/Disk.ts"
 import type { PartitionStore } from "./PartitionStore.ts"
 import { batchSizeAt, LOG_SUFFIX, segmentName } from "./SegmentFile.ts"
@@ -43,7 +43,7 @@ export const confirmDirectWrites = Effect.fnUntraced(function* (context: StoreCo
     if (!store.deleted) store.mark(0)
   })
   yield* supervise(
-    { name: "direct write confirmer", part: "log", waits: { queue: "a direct write" }, restart: "always" },
+    { name: "direct write confirmer", part: "log", waits: { queue: "a direct write" }, restart: withBackoff },
     Effect.catchTag(Effect.forever(prove), "WalFailed", () => Effect.void)
   )
 })

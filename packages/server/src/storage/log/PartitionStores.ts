@@ -13,7 +13,7 @@ import { EMPTY_BYTES } from "@chronik-effect/core/base/Bytes.ts"
 import { PRODUCER_BYTES, ProducerBudget } from "@chronik-effect/core/log/ProducerState.ts"
 import type { Decompressor } from "@chronik-effect/core/record/Compression.ts"
 import { Context, Effect, Layer, Queue, Semaphore } from "effect"
-import { type SupervisedOptions, supervise } from "../../actor/Supervisor.ts"
+import { type SupervisedOptions, supervise, withBackoff } from "../../actor/Supervisor.ts"
 import { Disk, DiskError, writeWhole, writeWholeLater } from "../../io/Disk.ts"
 import { Wal, type WalFailed } from "../wal/Wal.ts"
 import {
@@ -146,7 +146,7 @@ const REMOVER_FIBER: SupervisedOptions = {
   name: "file remover",
   part: "log",
   waits: { queue: "files to remove", time: "file.delete.delay.ms" },
-  restart: "always"
+  restart: withBackoff
 }
 
 const make = Effect.fnUntraced(function* (options: PartitionStoresOptions) {

@@ -6,7 +6,7 @@
  */
 import { assertGeometry, type Geometry, segmentBytesOf, WalRecordKind } from "@chronik-effect/core/wal/Block.ts"
 import { Cause, Effect, Layer, Random, type Scope } from "effect"
-import { supervise } from "../../actor/Supervisor.ts"
+import { supervise, withBackoff } from "../../actor/Supervisor.ts"
 import { Disk, DiskError } from "../../io/Disk.ts"
 import { type MeasureSet, Measures } from "../../observe/Measures.ts"
 import { NodeHealth, type ProblemList } from "../../observe/NodeHealth.ts"
@@ -153,7 +153,7 @@ const start = Effect.fnUntraced(function* ({ segments, committer }: Parts, watch
     committer.run
   )
   yield* supervise(
-    { name: "disk watch", part: "log", waits: { time: "disk activity, or its next check" }, restart: "always" },
+    { name: "disk watch", part: "log", waits: { time: "disk activity, or its next check" }, restart: withBackoff },
     watch.run
   )
   yield* Effect.addFinalizer(() =>
