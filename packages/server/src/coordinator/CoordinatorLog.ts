@@ -16,7 +16,7 @@ import {
 import { openRecords, type RecordReader } from "@chronik-effect/core/record/Records.ts"
 import { Cause, Data, Effect } from "effect"
 import { decompress } from "../io/Compression.ts"
-import type { AppendFailed } from "../replication/Append.ts"
+import type { Append, AppendFailed } from "../replication/Append.ts"
 import type { Partition } from "../replication/Partition.ts"
 import { type Read, StorageError } from "../storage/log/PartitionStore.ts"
 
@@ -28,10 +28,14 @@ export class CoordinatorLogUnreadable extends Data.TaggedError("CoordinatorLogUn
 
 export interface CoordinatorLog {
   readonly name: string
+  readonly topic: string
+  readonly partition: number
   /** Returns the maximum batch size that the log accepts. */
   readonly batchBytesMax: () => number
   /** Completes when the batch is committed. The bytes must not change until then. */
   readonly append: (batch: Uint8Array, transactionVersion?: number) => Effect.Effect<unknown, AppendFailed>
+  /** Describes what the append in progress is waiting for. Returns undefined if there is none. */
+  readonly waitsFor: () => string | undefined
   /** Visits every committed record in order. Views of a record are valid only until `visit` returns. */
   readonly replay: (visit: VisitRecord) => Effect.Effect<void, CoordinatorLogUnreadable>
   /** Returns the partition's leader epoch. A later coordinator has a higher one. */
@@ -41,15 +45,31 @@ export interface CoordinatorLog {
 /** A visitor for one record. `origin` is set for transactional records, including markers. */
 export type VisitRecord = (record: RecordReader, origin: BatchOrigin | undefined) => void
 
+/** The allowances for a batch's header, and for one record's length fields and deltas. */
+export const BATCH_OVERHEAD_BYTES = 61
+const RECORD_OVERHEAD_BYTES = 40
+
+/** Returns an upper bound on the size of a record in a batch. */
+export const bytesOf = ({ key, value }: { readonly key: Uint8Array; readonly value: Uint8Array | null }): number =>
+  key.length + (value?.length ?? 0) + RECORD_OVERHEAD_BYTES
+
 const READ_BYTES = 4 * 1024 * 1024
 const DECOMPRESSED_BYTES_MAX = 256 * 1024 * 1024
 
 export const partitionLog = (partition: Partition): CoordinatorLog => {
   const name = `${partition.topic}-${partition.partition}`
+  let pending: Append | undefined
+  const setPending = (append?: Append) => {
+    pending = append
+  }
   return {
     name,
+    topic: partition.topic,
+    partition: partition.partition,
     batchBytesMax: () => partition.settings.maxMessageBytes,
-    append: partition.appendBatch,
+    append: (batch, transactionVersion) =>
+      Effect.ensuring(partition.appendBatch(batch, transactionVersion, setPending), Effect.sync(setPending)),
+    waitsFor: () => pending && `the write to ${name} is not committed: ${partition.waitOf(pending).waitsFor}`,
     leaderEpoch: () => partition.leaderEpoch,
     replay: Effect.fnUntraced(function* (visit) {
       let offset = partition.logStartOffset

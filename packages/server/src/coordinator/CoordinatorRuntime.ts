@@ -21,15 +21,17 @@ import { coordinatorPartition } from "@chronik-effect/core/coordinator/Coordinat
 import type { MetadataDelta } from "@chronik-effect/core/metadata/MetadataDelta.ts"
 import type { TopicImage } from "@chronik-effect/core/metadata/MetadataImage.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
-import { Effect, Result, Scope, Semaphore } from "effect"
+import { Effect, Result, Semaphore } from "effect"
+import { Actor } from "../actor/Actor.ts"
 import { Deadlines } from "../actor/Deadlines.ts"
 import { NodeConfig } from "../config/NodeConfig.ts"
 import { MetadataStore } from "../metadata/MetadataStore.ts"
 import { createTopic } from "../metadata/TopicCreation.ts"
 import type { Partition } from "../replication/Partition.ts"
 import { Partitions } from "../replication/Partitions.ts"
+import type { CoordinatorKind } from "./CoordinatorKind.ts"
 import { partitionLog } from "./CoordinatorLog.ts"
-import { type CoordinatorKind, CoordinatorShard } from "./CoordinatorShard.ts"
+import { CoordinatorShard } from "./CoordinatorShard.ts"
 
 /** How long a coordinator lookup waits for the topic to be created. */
 const TOPIC_CREATION_TIMEOUT_MS = 2_000
@@ -64,18 +66,19 @@ export const makeCoordinatorRuntime = Effect.fnUntraced(function* <Machine, Comm
   const deadlines = yield* Deadlines
   const { nodeId } = yield* NodeConfig
   const clock = yield* Effect.clockWith(Effect.succeed)
-  const scope = yield* Effect.scope
-  const runFork = Effect.runForkWith(yield* Effect.context<never>())
+  const spawn = yield* Actor.spawner
 
   const startedAt = clock.currentTimeMillisUnsafe()
   const startedNanos = clock.monotonicTimeNanosUnsafe()
   const now = () => startedAt + Math.floor(Number(clock.monotonicTimeNanosUnsafe() - startedNanos) / 1e6)
 
-  const hostedShards = new HostedShards(topic, nodeId, metadata, partitions, (partition) => {
-    const shard = new CoordinatorShard(partitionLog(partition), kind, deadlines, now)
-    runFork(Scope.provide(shard.start, scope))
-    return shard
-  })
+  const hostedShards = new HostedShards(
+    topic,
+    nodeId,
+    metadata,
+    partitions,
+    (partition) => new CoordinatorShard(partitionLog(partition), kind, spawn, deadlines, now)
+  )
   hostedShards.startAll()
   const unsubscribe = metadata.subscribe((delta) => hostedShards.applied(delta))
   const unfollow = partitions.onLeadership((partition) => hostedShards.leadershipMoved(partition))

@@ -32,6 +32,7 @@ import {
   summarizeGroups,
   validateOffsetFetch
 } from "@chronik-effect/core/group/GroupViews.ts"
+import { rebalanceWaitedFor, rebalanceWaitsFor } from "@chronik-effect/core/group/GroupWaits.ts"
 import { memberUuid } from "@chronik-effect/core/group/MemberId.ts"
 import { decodeGroupRecord, encodeGroupRecord, originOf } from "@chronik-effect/core/group/RecordCodec.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
@@ -43,11 +44,10 @@ import type { NodeConfig } from "../config/NodeConfig.ts"
 import { liveBrokerViews } from "../metadata/ClusterView.ts"
 import { MetadataStore } from "../metadata/MetadataStore.ts"
 import { type EventLog, Events } from "../observe/EventLog.ts"
-import { Dependency } from "../observe/Recorder.ts"
-import { RequestStages } from "../observe/RequestStages.ts"
 import type { Partitions } from "../replication/Partitions.ts"
+import type { CoordinatorKind } from "./CoordinatorKind.ts"
 import { makeCoordinatorRuntime } from "./CoordinatorRuntime.ts"
-import type { CoordinatorKind, CoordinatorShard } from "./CoordinatorShard.ts"
+import type { CoordinatorShard } from "./CoordinatorShard.ts"
 import { groupEnvironment } from "./GroupEnvironment.ts"
 import { makeRegularExpressions, type RegularExpressions } from "./RegularExpressions.ts"
 
@@ -171,7 +171,9 @@ const groupKind = (
   originOf,
   decode: decodeGroupRecord,
   committed: (record) => logRebalance(events, record),
-  rejection
+  rejection,
+  waitsFor: rebalanceWaitsFor,
+  waitedFor: rebalanceWaitedFor
 })
 
 const make = Effect.gen(function* () {
@@ -215,10 +217,7 @@ const make = Effect.gen(function* () {
       Effect.suspend(() => {
         const shard = runtime.shardOf(command.groupId)
         if (typeof shard === "number") return Effect.succeed(rejection(command, shard))
-        const ask = Effect.flatMap(RequestStages, (stages) => {
-          stages.called(Dependency.coordinator)
-          return Effect.tap(shard.ask(command), () => Effect.sync(() => stages.returned()))
-        })
+        const ask = shard.ask(command)
         return hasRegularExpression(command) ? Effect.andThen(expressions.load, ask) : ask
       }) as Effect.Effect<never>,
     endTransaction: (partition, end) => Effect.suspend(() => endTransaction(runtime.shardAt(partition), end)),

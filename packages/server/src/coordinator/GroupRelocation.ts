@@ -16,12 +16,8 @@ import { BatchBuilder } from "@chronik-effect/core/record/BatchBuilder.ts"
 import { Effect } from "effect"
 import { MetadataStore } from "../metadata/MetadataStore.ts"
 import { Partitions } from "../replication/Partitions.ts"
-import { type CoordinatorLog, partitionLog } from "./CoordinatorLog.ts"
+import { BATCH_OVERHEAD_BYTES, bytesOf, type CoordinatorLog, partitionLog } from "./CoordinatorLog.ts"
 import { OFFSETS_TOPIC } from "./GroupCoordinator.ts"
-
-/** The allowances for one record's length fields and deltas, and for the batch header. */
-const RECORD_OVERHEAD_BYTES = 40
-const BATCH_OVERHEAD_BYTES = 61
 
 type Changes = ReadonlyMap<number, ReadonlyArray<RelocatedRecord>>
 
@@ -64,5 +60,3 @@ const appendAll = Effect.fnUntraced(function* (log: CoordinatorLog, records: Rea
     from = end
   }
 })
-
-const bytesOf = ({ key, value }: RelocatedRecord) => key.length + (value?.length ?? 0) + RECORD_OVERHEAD_BYTES

@@ -32,12 +32,14 @@ import { Deadlines } from "../actor/Deadlines.ts"
 import { supervise, withBackoff } from "../actor/Supervisor.ts"
 import { NodeConfig } from "../config/NodeConfig.ts"
 import { MetadataStore } from "../metadata/MetadataStore.ts"
+import { Dependency } from "../observe/Recorder.ts"
+import { type Holder, RequestStages } from "../observe/RequestStages.ts"
 import type { Partitions } from "../replication/Partitions.ts"
 import type { CoordinatorLog } from "./CoordinatorLog.ts"
 import { type CoordinatorRuntime, makeCoordinatorRuntime } from "./CoordinatorRuntime.ts"
 import { type CoordinatorLocation, locate, periodically } from "./GroupCoordinator.ts"
 import { ProducerIds } from "./ProducerIds.ts"
-import { byTopic, completeTransaction, type EndingParts } from "./TransactionEndings.ts"
+import { byTopic, completeTransaction, type EndingParts, EndingProgress } from "./TransactionEndings.ts"
 import { TransactionMarkers } from "./TransactionMarkers.ts"
 import { TransactionPeers } from "./TransactionPeers.ts"
 
@@ -82,7 +84,21 @@ export class TransactionCoordinator extends Context.Service<
 }
 
 const CATCH_UP_MS = 1_000
-const WAITS = { deferred: "its markers", time: "a retry" }
+
+/** The fiber that writes a transaction's markers. */
+interface Completion extends Holder {
+  readonly done: Deferred.Deferred<void>
+}
+
+const awaitCompletion = (completion: Completion): Effect.Effect<void> =>
+  Effect.flatMap(RequestStages, (stages) => {
+    stages.called(Dependency.coordinator, completion)
+    stages.waitedFor = "the markers of the producer's previous transaction were being written"
+    return Effect.ensuring(
+      Deferred.await(completion.done),
+      Effect.sync(() => stages.returned())
+    )
+  })
 
 type Runtime = CoordinatorRuntime<TransactionMachine, TransactionCommand, TransactionRecord, TransactionResult>
 type Ask = TransactionCoordinator["Service"]["ask"]
@@ -91,14 +107,14 @@ type Ask = TransactionCoordinator["Service"]["ask"]
  * Returns a callback that starts one fiber for each transaction that is committing or aborting. The fiber writes the
  * transaction's markers on the nodes that lead its partitions.
  */
-const makeMarkerWriter = Effect.fnUntraced(function* (ask: Ask, ending: Map<string, Deferred.Deferred<void>>) {
+const makeMarkerWriter = Effect.fnUntraced(function* (ask: Ask, ending: Map<string, Completion>) {
   const metadata = yield* MetadataStore
   const markers = yield* TransactionMarkers
   const peers = yield* TransactionPeers
   const { nodeId } = yield* NodeConfig
   const scope = yield* Effect.scope
   const runFork = Effect.runForkWith(yield* Effect.context<never>())
-  const parts: Omit<EndingParts, "isCurrent"> = {
+  const parts: Omit<EndingParts, "isCurrent" | "progress"> = {
     nodeId,
     image: metadata.image,
     caughtUp: Effect.suspend(() => metadata.shared?.awaitCurrent(CATCH_UP_MS) ?? Effect.succeed(true)),
@@ -113,31 +129,27 @@ const makeMarkerWriter = Effect.fnUntraced(function* (ask: Ask, ending: Map<stri
       const { transactionalId } = taken
       const name = `end of transaction ${transactionalId}`
       const done = Deferred.makeUnsafe<void>()
-      ending.set(transactionalId, done)
+      const progress = new EndingProgress()
+      const waitsFor = () => progress.waitsFor()
+      ending.set(transactionalId, { name, done, waitsFor })
+      const isCurrent = () => ending.get(transactionalId)?.done === done
       const cleanUp = Effect.sync(() => {
-        if (ending.get(transactionalId) === done) ending.delete(transactionalId)
+        if (isCurrent()) ending.delete(transactionalId)
         Deferred.doneUnsafe(done, Effect.void)
       })
       const markersWritten = Effect.onExit(
-        completeTransaction(
-          { ...parts, isCurrent: () => ending.get(transactionalId) === done },
-          taken,
-          log.leaderEpoch()
-        ),
+        completeTransaction({ ...parts, isCurrent, progress }, taken, log.leaderEpoch()),
         // Do not clean up after a defect: the fiber restarts and is still responsible for this transactional id.
         (exit) => (Exit.isSuccess(exit) || Cause.hasInterruptsOnly(exit.cause) ? cleanUp : Effect.void)
       )
       runFork(
-        Scope.provide(
-          supervise({ name, part: "transactions", waits: WAITS, restart: withBackoff }, markersWritten),
-          scope
-        )
+        Scope.provide(supervise({ name, part: "transactions", waitsFor, restart: withBackoff }, markersWritten), scope)
       )
     }
   }
 })
 
-const makeRuntime = Effect.fnUntraced(function* (ask: Ask, ending: Map<string, Deferred.Deferred<void>>) {
+const makeRuntime = Effect.fnUntraced(function* (ask: Ask, ending: Map<string, Completion>) {
   const metadata = yield* MetadataStore
   const deadlines = yield* Deadlines
   const producerIds = yield* ProducerIds
@@ -173,7 +185,7 @@ const make = Effect.gen(function* () {
       const shard = runtime.shardOf(command.transactionalId)
       return typeof shard === "number" ? Effect.succeed(rejectedResult(command, shard)) : shard.ask(command)
     })
-  const endings = new Map<string, Deferred.Deferred<void>>()
+  const endings = new Map<string, Completion>()
   const runtime = yield* makeRuntime(ask, endings)
   const read = <A>(
     transactionalId: string,
@@ -190,8 +202,8 @@ const make = Effect.gen(function* () {
       Effect.map(runtime.ready, (errorCode) => locate(metadata, errorCode, runtime.leaderOf(key), listener)),
     leaderOf: runtime.leaderOf,
     ending: (id) => {
-      const done = endings.get(id)
-      return done === undefined ? undefined : Deferred.await(done)
+      const completion = endings.get(id)
+      return completion && awaitCompletion(completion)
     },
     ask,
     verify: (transactionalId, producer) =>

@@ -15,7 +15,7 @@ import { ErrorCode, errorName } from "@chronik-effect/core/model/ErrorCode.ts"
 import type { MarkersWrittenCommand, TransactionResult } from "@chronik-effect/core/transaction/Commands.ts"
 import { TransactionState } from "@chronik-effect/core/transaction/Transaction.ts"
 import type { Ending } from "@chronik-effect/core/transaction/TransactionMachine.ts"
-import { Duration, Effect } from "effect"
+import { Effect, Schedule } from "effect"
 import type { EndOfTransaction } from "./TransactionMarkers.ts"
 
 export interface TopicPartition {
@@ -40,6 +40,25 @@ export interface EndingParts {
   readonly ask: (command: MarkersWrittenCommand) => Effect.Effect<TransactionResult>
   /** Whether no newer fiber on this node has started writing markers for the same transactional id. */
   readonly isCurrent: () => boolean
+  readonly progress: EndingProgress
+}
+
+/** What the completion of one transaction is waiting for. */
+export class EndingProgress {
+  /** The groups of partitions whose markers are being written or retried. */
+  readonly writing = new Set<Group>()
+  step: "metadata" | "markers" | "record" = "metadata"
+
+  waitsFor(): string {
+    if (this.step === "metadata") return "this node's metadata has not caught up with the controller"
+    if (this.step === "record") return "the transaction's completion is not committed"
+    const [group] = this.writing
+    if (group === undefined) return "the transaction markers are not written"
+    const { topic, partition } = group.partitions[0]!
+    const others = [...this.writing].reduce((sum, { partitions }) => sum + partitions.length, -1)
+    const place = group.leader < 0 ? "has no leader" : `on node ${group.leader} has no transaction marker yet`
+    return `${topic}-${partition} ${place}${others > 0 ? `, and ${others} more markers are missing` : ""}`
+  }
 }
 
 /** Groups partitions by topic. The partitions of each topic must already be adjacent. */
@@ -53,8 +72,19 @@ export const byTopic = (partitions: ReadonlyArray<TopicPartition>) => {
   return topics
 }
 
-const BACKOFF_MS_MIN = 10
-const BACKOFF_MS_MAX = 1_000
+/** Doubles from 10 ms up to one second. */
+const backoff = Schedule.min([Schedule.exponential("10 millis"), Schedule.spaced("1 second")])
+
+/** Repeats `attempt` until it returns true or a newer fiber takes over. */
+const untilDone = <E>(
+  { isCurrent }: EndingParts,
+  attempt: Effect.Effect<boolean, E>,
+  schedule: Schedule.Schedule<unknown> = backoff
+): Effect.Effect<unknown, E> =>
+  Effect.repeat(
+    Effect.suspend(() => (isCurrent() ? attempt : Effect.succeed(true))),
+    { schedule, until: (isDone) => isDone }
+  )
 
 export const completeTransaction = Effect.fnUntraced(function* (
   parts: EndingParts,
@@ -75,20 +105,22 @@ export const completeTransaction = Effect.fnUntraced(function* (
   // have been created through another node.
   const isUnknown = ({ topic, partition }: TopicPartition) =>
     parts.image().topic(topic)?.partitions[partition] === undefined
-  while (parts.isCurrent() && all.some(isUnknown) && !(yield* parts.caughtUp)) {
-    yield* Effect.sleep(Duration.millis(BACKOFF_MS_MIN))
-  }
+  const knowsAll = Effect.suspend(() => (all.some(isUnknown) ? parts.caughtUp : Effect.succeed(true)))
+  parts.progress.step = "metadata"
+  yield* untilDone(parts, knowsAll, Schedule.spaced("10 millis"))
+  parts.progress.step = "markers"
   const isReplaced = yield* Effect.match(writeMarkersTo(parts, all, end), {
     onFailure: () => true,
     onSuccess: () => false
   })
   if (isReplaced)
     return yield* Effect.logInfo(`Transaction ${transactionalId} has a new coordinator, which will complete it.`)
-  for (let backoffMs = BACKOFF_MS_MIN; parts.isCurrent(); backoffMs = Math.min(backoffMs * 2, BACKOFF_MS_MAX)) {
-    const { errorCode } = yield* parts.ask({ _tag: "Marked", transactionalId, producerId, producerEpoch })
-    if (errorCode === ErrorCode.NONE || errorCode === ErrorCode.NOT_COORDINATOR) return
-    yield* Effect.sleep(Duration.millis(backoffMs))
-  }
+  parts.progress.step = "record"
+  const recorded = Effect.map(
+    parts.ask({ _tag: "Marked", transactionalId, producerId, producerEpoch }),
+    ({ errorCode }) => errorCode === ErrorCode.NONE || errorCode === ErrorCode.NOT_COORDINATOR
+  )
+  yield* untilDone(parts, recorded)
 })
 
 /** The failure that means that another node now coordinates the transaction. */
@@ -129,22 +161,28 @@ const writeMarkersTo = (
   parts: EndingParts,
   partitions: ReadonlyArray<TopicPartition>,
   end: EndOfTransaction
-): Effect.Effect<void, Replaced> =>
-  Effect.gen(function* () {
-    let remaining = partitions
-    for (let backoffMs = BACKOFF_MS_MIN; parts.isCurrent(); backoffMs = Math.min(backoffMs * 2, BACKOFF_MS_MAX)) {
-      const groups = groupsOf(parts, remaining)
-      if (groups.length > 1) {
-        const each = (group: Group) => writeMarkersTo(parts, group.partitions, end)
-        return yield* Effect.forEach(groups, each, { concurrency: "unbounded", discard: true })
-      }
-      const [group] = groups
-      if (group === undefined) return
-      remaining = group.leader < 0 ? group.partitions : yield* writeAll(parts, group, end)
-      if (remaining.length === 0) return
-      yield* Effect.sleep(Duration.millis(backoffMs))
+): Effect.Effect<unknown, Replaced> => {
+  const { writing } = parts.progress
+  let remaining = partitions
+  let group: Group | undefined
+  const setGroup = (next?: Group) => {
+    if (group !== undefined) writing.delete(group)
+    if (next !== undefined) writing.add(next)
+    group = next
+  }
+  const attempt = Effect.gen(function* () {
+    const groups = groupsOf(parts, remaining)
+    setGroup(groups.length === 1 ? groups[0] : undefined)
+    if (group === undefined) {
+      const each = (one: Group) => writeMarkersTo(parts, one.partitions, end)
+      yield* Effect.forEach(groups, each, { concurrency: "unbounded", discard: true })
+      return true
     }
+    remaining = group.leader < 0 ? group.partitions : yield* writeAll(parts, group, end)
+    return remaining.length === 0
   })
+  return Effect.ensuring(untilDone(parts, attempt), Effect.sync(setGroup))
+}
 
 /** Writes the markers for one group. Returns the partitions that still need one. */
 const writeAll = Effect.fnUntraced(function* (

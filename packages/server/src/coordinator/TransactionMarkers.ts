@@ -6,7 +6,10 @@ import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import type { TransactionRequest } from "@chronik-effect/core/peer/PeerMessage.ts"
 import { buildMarkerBatch } from "@chronik-effect/core/record/ControlRecord.ts"
 import { Context, Effect, Layer } from "effect"
-import type { AppendFailed } from "../replication/Append.ts"
+import { Dependency } from "../observe/Recorder.ts"
+import { RequestStages } from "../observe/RequestStages.ts"
+import type { Append } from "../replication/Append.ts"
+import type { Partition } from "../replication/Partition.ts"
 import { Partitions } from "../replication/Partitions.ts"
 import { GroupCoordinator, OFFSETS_TOPIC } from "./GroupCoordinator.ts"
 import type { TopicPartition } from "./TransactionEndings.ts"
@@ -37,10 +40,7 @@ export class TransactionMarkers extends Context.Service<
           const partition = partitions.serving(topic, number)
           if (typeof partition === "number") return Effect.succeed(partition)
           const batch = buildMarkerBatch({ ...end, timestamp: clock.currentTimeMillisUnsafe() })
-          return partition.appendBatch(batch, end.transactionVersion).pipe(
-            Effect.as(ErrorCode.NONE as ErrorCode),
-            Effect.catch((error: AppendFailed) => Effect.succeed(error.errorCode))
-          )
+          return appendMarker(partition, batch, end.transactionVersion)
         })
       return TransactionMarkers.of({
         write,
@@ -50,6 +50,18 @@ export class TransactionMarkers extends Context.Service<
     })
   )
 }
+
+const appendMarker = (partition: Partition, batch: Uint8Array, version: number): Effect.Effect<ErrorCode> =>
+  Effect.flatMap(RequestStages, (stages) => {
+    const onAppend = (append: Append) =>
+      stages.called(Dependency.coordinator, { name: partition.name, waitsFor: () => partition.waitOf(append).waitsFor })
+    return partition
+      .appendBatch(batch, version, onAppend)
+      .pipe(
+        Effect.match({ onSuccess: () => ErrorCode.NONE, onFailure: (error) => error.errorCode }),
+        Effect.ensuring(Effect.sync(() => stages.returned()))
+      )
+  })
 
 /**
  * Maps coordinator errors to partition errors. The sender deals only with partitions, so a group coordinator that is

@@ -54,6 +54,8 @@ export interface FiberOptions {
   readonly waits?: WaitDescriptions | undefined
   /** Returns the number of messages in the fiber's mailbox (its input queue). */
   readonly mailbox?: (() => number) | undefined
+  /** Describes what the fiber's unfinished work is waiting for, as a short sentence. Overrides `waits`. */
+  readonly waitsFor?: (() => string | undefined) | undefined
   readonly actor?: ActorStatistics | undefined
 }
 

@@ -257,14 +257,20 @@ export class Partition {
 
   /**
    * Appends a batch that the broker itself built, and completes with its base offset once it is committed. For a
-   * transactional batch or a transaction marker, `transactionVersion` is the transaction's version.
+   * transactional batch or a transaction marker, `transactionVersion` is the transaction's version. `onAppend`
+   * receives the append, for `waitOf`.
    */
-  readonly appendBatch = (batch: Uint8Array, transactionVersion = -1): Effect.Effect<number, AppendFailed> =>
+  readonly appendBatch = (
+    batch: Uint8Array,
+    transactionVersion = -1,
+    onAppend?: (append: Append) => void
+  ): Effect.Effect<number, AppendFailed> =>
     Effect.suspend(() => {
       const waiter = new DeferredAppend()
       const append = new Append(waiter, undefined, batch, 0, batch.length, -1)
       append.coordinatorVersion = transactionVersion
       append.isInternal = true
+      onAppend?.(append)
       this.append(append)
       return waiter.await
     })

@@ -21,6 +21,7 @@ import { describe, expect, it } from "@effect/vitest"
 import { Effect, Fiber, Logger, Scheduler, type Scope } from "effect"
 import { TestClock } from "effect/testing"
 import { startCountingCalls } from "../../../../test/support/CallCount.ts"
+import { Actor } from "../../src/actor/Actor.ts"
 import { Deadlines } from "../../src/actor/Deadlines.ts"
 import { CoordinatorLogUnreadable } from "../../src/coordinator/CoordinatorLog.ts"
 import { CoordinatorShard } from "../../src/coordinator/CoordinatorShard.ts"
@@ -42,9 +43,7 @@ const open = (log: MemoryLog): Effect.Effect<Shard, never, Deadlines | Scope.Sco
   Effect.gen(function* () {
     const clock = yield* Effect.clockWith(Effect.succeed)
     const now = () => Math.floor(Number(clock.monotonicTimeNanosUnsafe()) / 1e6)
-    const shard: Shard = new CoordinatorShard(log, kind, yield* Deadlines, now)
-    yield* shard.start
-    return shard
+    return new CoordinatorShard(log, kind, yield* Actor.spawner, yield* Deadlines, now)
   })
 
 const join = (clientId: string, more: Partial<JoinCommand> = {}): JoinCommand => ({

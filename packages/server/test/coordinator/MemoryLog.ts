@@ -7,6 +7,8 @@ import { AppendFailed } from "../../src/replication/Append.ts"
 
 export class MemoryLog implements CoordinatorLog {
   readonly name = "memory-0"
+  readonly topic = "memory"
+  readonly partition = 0
   readonly batches: Array<Uint8Array> = []
   bytesMax = 1024 * 1024
   rejectWith: ErrorCode = ErrorCode.NONE
@@ -21,6 +23,7 @@ export class MemoryLog implements CoordinatorLog {
 
   batchBytesMax = () => this.bytesMax
   leaderEpoch = () => 0
+  waitsFor = () => (this.gate === undefined ? undefined : "the write is held")
 
   append = (batch: Uint8Array) =>
     Effect.suspend(() => {

@@ -9,7 +9,12 @@ import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import { type Transaction, TransactionState } from "@chronik-effect/core/transaction/Transaction.ts"
 import { Deferred, Effect, Fiber } from "effect"
 import { expect, it } from "vitest"
-import { completeTransaction, type EndingParts, type TopicPartition } from "../../src/coordinator/TransactionEndings.ts"
+import {
+  completeTransaction,
+  type EndingParts,
+  EndingProgress,
+  type TopicPartition
+} from "../../src/coordinator/TransactionEndings.ts"
 
 const HERE = 1
 const OTHER = 2
@@ -55,7 +60,8 @@ const partsOf = (
         { concurrency: "unbounded" }
       ),
     ask: () => Effect.succeed({ errorCode: ErrorCode.NONE, producerId: -1, producerEpoch: -1 }),
-    isCurrent: () => true
+    isCurrent: () => true,
+    progress: new EndingProgress()
   }
   return { marked, parts }
 }

@@ -150,17 +150,17 @@ export const SERVER_MUTATIONS: ReadonlyArray<Mutation> = [
   mutation(
     "a coordinator's failed write counts as written",
     "groups",
-    "coordinator/CoordinatorShard.ts",
-    "if (outcome === ErrorCode.NONE) this.#onCommitted(machine, part)",
-    "if (outcome !== ErrorCode.MESSAGE_TOO_LARGE) this.#onCommitted(machine, part)",
+    "coordinator/DecisionWriter.ts",
+    "if (outcome === ErrorCode.NONE) this.#onCommitted(part)",
+    "if (outcome !== ErrorCode.MESSAGE_TOO_LARGE) this.#onCommitted(part)",
     { scene: "a commit that no other node has is not acknowledged" }
   ),
   mutation(
     "a coordinator serves before it has read its log",
     "groups",
     "coordinator/CoordinatorShard.ts",
-    "        else machine.load(decoded)",
-    "        else if (this.skipped < 0) machine.load(decoded)"
+    "if (decoded !== undefined) machine.load(decoded)",
+    "if (decoded !== undefined && key === null) machine.load(decoded)"
   ),
   mutation(
     "an isolated coordinator returns its stale state",

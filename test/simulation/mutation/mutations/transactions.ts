@@ -74,8 +74,8 @@ export const TRANSACTION_MUTATIONS: ReadonlyArray<Mutation> = [
   mutation(
     "a coordinator that reloads continues its earlier attempts",
     "server/src/coordinator/TransactionCoordinator.ts",
-    "isCurrent: () => ending.get(transactionalId) === done",
-    "isCurrent: () => done !== undefined",
+    "{ ...parts, isCurrent, progress }",
+    "{ ...parts, isCurrent: () => done !== undefined, progress }",
     "a coordinator that reloads ends each transaction once"
   ),
   mutation(

@@ -31,6 +31,16 @@ export type GroupTimerEvent =
 
 export type GroupTimer = DeadlineHandle<GroupTimerEvent>
 
+/** An event that can end the wait of other members. It is kept only to explain that wait in a trace. */
+export type RebalanceEvent =
+  | { readonly _tag: "InitialDelayEnded" }
+  | {
+      readonly _tag: "Joined" | "Assigned" | "Left" | "SessionExpired" | "JoinTimedOut" | "SyncTimedOut"
+      readonly memberId: string
+      /** Undefined for a pending member id. */
+      readonly client: Pick<Member, "clientId" | "clientHost"> | undefined
+    }
+
 export class ClassicGroup {
   readonly type = "classic"
   readonly groupId: string
@@ -54,6 +64,7 @@ export class ClassicGroup {
   writingGeneration = -1
   /** Whether the log has a record for this group. If so, dropping the group requires a tombstone. */
   persisted = false
+  lastEvent: RebalanceEvent | undefined
   joinTimer: GroupTimer | undefined
   syncTimer: GroupTimer | undefined
   /** memberId → session timer, including pending member ids. */
@@ -70,6 +81,13 @@ export class ClassicGroup {
   enter(state: GroupState, now: number): void {
     this.state = state
     this.stateTimestamp = now
+  }
+
+  /** Records what a member or a pending member id did. Must be called before the member is removed. */
+  note(_tag: Exclude<RebalanceEvent["_tag"], "InitialDelayEnded">, memberId: string): void {
+    const member = this.members.get(memberId)
+    const client = member && { clientId: member.clientId, clientHost: member.clientHost }
+    this.lastEvent = { _tag, memberId, client }
   }
 
   isLeader(memberId: string): boolean {
@@ -158,7 +176,10 @@ export class ClassicGroup {
   setJoinTicket(member: Member, ticket: Ticket): Ticket {
     const before = member.joinTicket
     if (before !== NO_TICKET) this.#awaitingJoin--
-    if (ticket !== NO_TICKET) this.#awaitingJoin++
+    if (ticket !== NO_TICKET) {
+      this.#awaitingJoin++
+      this.note("Joined", member.memberId)
+    }
     member.joinTicket = ticket
     return before
   }
@@ -179,6 +200,12 @@ export class ClassicGroup {
 
   allJoined(): boolean {
     return this.pendingJoins.size === 0 && this.#awaitingJoin === this.members.size
+  }
+
+  /** Returns the members and pending member ids that have not joined the current rebalance. */
+  *missingJoins(): Iterable<string> {
+    for (const { memberId, joinTicket } of this.members.values()) if (joinTicket === NO_TICKET) yield memberId
+    yield* this.pendingJoins
   }
 
   /** Returns the longest rebalance timeout of any member. */

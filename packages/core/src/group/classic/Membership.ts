@@ -79,6 +79,7 @@ const leaveOne = (
     // An operator can remove a static member by its instance id alone.
     const current = groupInstanceId === null ? undefined : group.staticMembers.get(groupInstanceId)
     if (current === undefined) return ErrorCode.UNKNOWN_MEMBER_ID
+    group.note("Left", current)
     removeMember(context, builder, group, current)
     return ErrorCode.NONE
   }
@@ -86,6 +87,7 @@ const leaveOne = (
     const error = validateMember(group, memberId, groupInstanceId)
     if (error !== ErrorCode.NONE) return error
   }
+  group.note("Left", memberId)
   removeMember(context, builder, group, memberId)
   return ErrorCode.NONE
 }
@@ -105,6 +107,7 @@ export const sessionExpired = (
   if (member !== undefined && !member.isNew) {
     if (member.joinTicket !== NO_TICKET || member.syncTicket !== NO_TICKET) return
   }
+  group.note("SessionExpired", memberId)
   removeMember(context, builder, group, memberId)
   afterRemoval(context, builder, group, member !== undefined)
 }

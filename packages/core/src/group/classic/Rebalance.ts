@@ -141,6 +141,9 @@ export const joinPhaseExpired = (context: ClassicContext, builder: GroupDecision
   if (group.state !== "PreparingRebalance") return
   const initial = group.initialDelay
   if (initial === undefined || !initial.newMemberAdded || initial.remainingMs === 0) {
+    const [missing] = group.missingJoins()
+    if (initial !== undefined) group.lastEvent = { _tag: "InitialDelayEnded" }
+    else if (missing !== undefined) group.note("JoinTimedOut", missing)
     completeJoinPhase(context, builder, group)
     return
   }
@@ -157,7 +160,10 @@ export const joinPhaseExpired = (context: ClassicContext, builder: GroupDecision
 export const syncPhaseExpired = (context: ClassicContext, builder: GroupDecisionBuilder, group: ClassicGroup): void => {
   group.syncTimer = undefined
   if (group.pendingSyncs.size === 0) return
-  for (const memberId of [...group.pendingSyncs]) removeMember(context, builder, group, memberId)
+  for (const memberId of [...group.pendingSyncs]) {
+    group.note("SyncTimedOut", memberId)
+    removeMember(context, builder, group, memberId)
+  }
   prepareRebalance(context, builder, group)
 }
 

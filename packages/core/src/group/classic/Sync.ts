@@ -51,6 +51,7 @@ export const sync = (
   for (const { memberId, assignment } of command.assignments) {
     if (group.members.has(memberId)) assignments.set(memberId, new Uint8Array(assignment))
   }
+  group.note("Assigned", member.memberId)
   group.writingGeneration = group.generation
   builder.append(groupRecord(group, assignments))
 }
