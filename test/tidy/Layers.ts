@@ -92,6 +92,7 @@ export const PURE_EFFECT_MODULES: ReadonlySet<string> = new Set([
   "Record",
   "Result",
   "Schema",
+  "SchemaAST",
   "SchemaGetter",
   "SchemaTransformation",
   "SortedMap",

@@ -6,8 +6,9 @@
  * deliberately untyped strings: the code that reads a value validates it, so flags, environment variables and files
  * share one set of checks.
  */
+
+import { didYouMean } from "@chronik-effect/core/base/Suggest.ts"
 import { usage } from "../CliFailure.ts"
-import { didYouMean } from "./Suggest.ts"
 
 export interface Flag {
   readonly name: string

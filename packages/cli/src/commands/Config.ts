@@ -1,11 +1,12 @@
 /**
  * `config describe | alter` for topics, brokers and groups of any Kafka-compatible cluster.
  */
+
+import { didYouMean } from "@chronik-effect/core/base/Suggest.ts"
 import * as ConfigAdmin from "@chronik-effect/server/client/kafka/ConfigAdmin.ts"
 import type { KafkaClient } from "@chronik-effect/server/client/kafka/KafkaClient.ts"
 import * as Effect from "effect/Effect"
 import type { Parsed } from "../args/Command.ts"
-import { didYouMean } from "../args/Suggest.ts"
 import { usage } from "../CliFailure.ts"
 import { renderTable } from "../render/table.ts"
 import { isSecret } from "../settings/BrokerSettings.ts"

@@ -2,6 +2,7 @@
  * `group list | describe | reset | delete`, for classic and consumer protocol groups of any Kafka-compatible cluster.
  */
 
+import { didYouMean } from "@chronik-effect/core/base/Suggest.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import * as GroupAdmin from "@chronik-effect/server/client/kafka/GroupAdmin.ts"
 import {
@@ -13,7 +14,6 @@ import {
 import type { KafkaClient } from "@chronik-effect/server/client/kafka/KafkaClient.ts"
 import * as Effect from "effect/Effect"
 import type { Parsed } from "../args/Command.ts"
-import { didYouMean } from "../args/Suggest.ts"
 import { CliFailure, usage } from "../CliFailure.ts"
 import { plural } from "../render/plural.ts"
 import { renderTable } from "../render/table.ts"

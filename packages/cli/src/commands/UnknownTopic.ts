@@ -1,10 +1,11 @@
 /** Explains UNKNOWN_TOPIC_OR_PARTITION when the cause is a topic name that the user gave. */
+
+import { didYouMean } from "@chronik-effect/core/base/Suggest.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import { listTopics } from "@chronik-effect/server/client/kafka/Admin.ts"
 import type { ClientError } from "@chronik-effect/server/client/kafka/ClientError.ts"
 import type { KafkaClient } from "@chronik-effect/server/client/kafka/KafkaClient.ts"
 import * as Effect from "effect/Effect"
-import { didYouMean } from "../args/Suggest.ts"
 import { CliFailure, EXIT_FAILED } from "../CliFailure.ts"
 
 /** Fails with a "Did you mean" message if one of `topics` does not exist, and with the original error otherwise. */

@@ -3,13 +3,14 @@
  *
  * `core/config` defines the names, types and limits. This module adds the error messages.
  */
+
+import { didYouMean } from "@chronik-effect/core/base/Suggest.ts"
 import { BROKER_CONFIGS } from "@chronik-effect/core/config/BrokerConfigDefinitions.ts"
 import { invalidReason } from "@chronik-effect/core/config/ConfigDefinition.ts"
 import { hasPlaceholder } from "@chronik-effect/core/config/ConfigProviders.ts"
 import { definitionOf } from "@chronik-effect/core/config/ListenerConfig.ts"
 import { isAboutSecurity, verdictOf } from "@chronik-effect/core/config/SettingRule.ts"
 import { TOPIC_CONFIGS } from "@chronik-effect/core/config/TopicConfig.ts"
-import { didYouMean } from "../args/Suggest.ts"
 import { usage } from "../CliFailure.ts"
 import { toConfigUnit } from "./Quantity.ts"
 

@@ -1,4 +1,6 @@
 /** Validates the listeners and broker configs that can only be checked together, after all sources have been read. */
+
+import { didYouMean } from "@chronik-effect/core/base/Suggest.ts"
 import { BROKER_CONFIGS } from "@chronik-effect/core/config/BrokerConfigDefinitions.ts"
 import { resolvePlaceholders } from "@chronik-effect/core/config/ConfigProviders.ts"
 import { listenerKey } from "@chronik-effect/core/config/ListenerConfig.ts"
@@ -6,7 +8,6 @@ import { reviewBroker } from "@chronik-effect/server/config/BrokerReview.ts"
 import { listenersOf, usesTls } from "@chronik-effect/server/config/Listeners.ts"
 import type { NodeConfigValues } from "@chronik-effect/server/config/NodeConfig.ts"
 import * as Result from "effect/Result"
-import { didYouMean } from "../args/Suggest.ts"
 import { isSecret } from "./BrokerSettings.ts"
 import type { Resolution } from "./Resolution.ts"
 

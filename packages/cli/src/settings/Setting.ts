@@ -4,6 +4,8 @@
  * A setting parses and validates its own text. Precedence is in `Sources.ts`, and Kafka's broker configs are in
  * `BrokerSettings.ts`.
  */
+
+import { didYouMean } from "@chronik-effect/core/base/Suggest.ts"
 import type {
   Advertised,
   LogFormat,
@@ -18,7 +20,6 @@ import {
   LOG_LEVELS
 } from "@chronik-effect/server/config/NodeDefaults.ts"
 import type { Flag } from "../args/Command.ts"
-import { didYouMean } from "../args/Suggest.ts"
 import { usage } from "../CliFailure.ts"
 import { listenerText, readListeners } from "./ListenerText.ts"
 

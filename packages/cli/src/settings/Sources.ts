@@ -6,10 +6,11 @@
  * `server.properties`, or TOML with the settings by name and a `[broker]` table for Kafka's broker configs. The caller
  * supplies `readFile`, so tests need no file system.
  */
+
+import { didYouMean, nearest } from "@chronik-effect/core/base/Suggest.ts"
 import type { NodeConfigValues } from "@chronik-effect/server/config/NodeConfig.ts"
 import { defaultNodeConfig } from "@chronik-effect/server/config/NodeDefaults.ts"
 import { parse as parseToml, TomlError } from "smol-toml"
-import { didYouMean, nearest } from "../args/Suggest.ts"
 import { usage } from "../CliFailure.ts"
 import { adminOf, avoidListenerPorts } from "./AdminChecks.ts"
 import { applyBrokerSetting, brokerNameOfVariable, isKafkaName, isSecret } from "./BrokerSettings.ts"

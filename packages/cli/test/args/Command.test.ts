@@ -1,6 +1,6 @@
+import { didYouMean, editDistance, nearest } from "@chronik-effect/core/base/Suggest.ts"
 import { describe, expect, it } from "vitest"
 import { type Command, parse } from "../../src/args/Command.ts"
-import { didYouMean, editDistance, nearest } from "../../src/args/Suggest.ts"
 import { CliFailure, EXIT_USAGE } from "../../src/CliFailure.ts"
 import { renderHelp } from "../../src/render/help.ts"
 

@@ -1,69 +1,97 @@
 /** Admin calls for users and ACLs. The enum values match those of `acl list --json`. */
 import { Rpc } from "effect/rpc"
 import * as Schema from "effect/Schema"
-import { AdminError } from "./AdminErrors.ts"
+import { cliNameOf, Operation, ResourceType } from "../security/Acl.ts"
+import { DescribeError, RequestError, ResourceError } from "./AdminErrors.ts"
+import { orRowOf } from "./Inputs.ts"
+import { keysOf, lenientLiterals, openLiterals } from "./Literals.ts"
 
-export const Users = Rpc.make("Users", {
-  success: Schema.Array(Schema.Struct({ user: Schema.String, mechanisms: Schema.Array(Schema.String) })),
-  error: AdminError
+type Dashed<Name extends string> = Name extends `${infer Head}_${infer Rest}` ? `${Head}-${Dashed<Rest>}` : Name
+type AclName<Key extends string> = Lowercase<Dashed<Exclude<Key, "UNKNOWN" | "ANY">>>
+
+/** Returns the names of the codes that an ACL can have. UNKNOWN and ANY occur only in filters. */
+const namesOf = <Key extends string>(codes: Readonly<Record<Key, number>>) =>
+  keysOf(codes)
+    .filter((key) => key !== "UNKNOWN" && key !== "ANY")
+    // `AclName` is the type-level form of `cliNameOf`.
+    .map((key) => cliNameOf(codes, codes[key]) as AclName<Key>)
+
+const OPERATION_NAMES = namesOf(Operation)
+const RESOURCE_TYPE_NAMES = namesOf(ResourceType)
+
+export const User = Schema.Struct({
+  user: Schema.String,
+  mechanisms: Schema.Array(openLiterals(["SCRAM-SHA-256", "SCRAM-SHA-512"]))
 })
 
-/** Creates a user, or changes the password of an existing user. */
+/** Lists SCRAM users and their mechanisms. */
+export const Users = Rpc.make("Users", {
+  success: Schema.Array(User),
+  error: DescribeError
+})
+
+/**
+ * Creates a SCRAM user, or changes the password of an existing user. The request contains the password in plain text,
+ * so use `https://` between hosts.
+ */
 export const SetPassword = Rpc.make("SetPassword", {
   payload: { user: Schema.String, password: Schema.String },
-  error: AdminError
+  error: RequestError
 })
 
-export const DeleteUser = Rpc.make("DeleteUser", { payload: { user: Schema.String }, error: AdminError })
+/** Deletes a SCRAM user. */
+export const DeleteUser = Rpc.make("DeleteUser", {
+  payload: orRowOf(Schema.Struct({ user: Schema.String }), User),
+  error: ResourceError
+})
 
 const action = {
-  /** A principal such as `User:alice`. */
+  /** A principal such as `User:alice`. `User:*` matches all users. */
   principal: Schema.String,
-  operation: Schema.Literals([
-    "all",
-    "read",
-    "write",
-    "create",
-    "delete",
-    "alter",
-    "describe",
-    "cluster-action",
-    "describe-configs",
-    "alter-configs",
-    "idempotent-write",
-    "create-tokens",
-    "describe-tokens",
-    "two-phase-commit"
-  ]),
-  resourceType: Schema.Literals(["topic", "group", "cluster", "transactional-id", "delegation-token", "user"]),
+  operation: Schema.Literals(OPERATION_NAMES),
+  resourceType: Schema.Literals(RESOURCE_TYPE_NAMES),
+  /** The resource name. `*` matches all resources of the type. The cluster's name is `kafka-cluster`. */
   resourceName: Schema.String
 }
-const permission = Schema.Literals(["allow", "deny"])
-const patternType = Schema.Literals(["literal", "prefixed"])
+const PERMISSIONS = ["allow", "deny"] as const
+const PATTERN_TYPES = ["literal", "prefixed"] as const
 
-export const AclView = Schema.Struct({ ...action, permission, patternType, host: Schema.String })
+export const AclView = Schema.Struct({
+  principal: Schema.String,
+  operation: lenientLiterals(OPERATION_NAMES),
+  resourceType: lenientLiterals(RESOURCE_TYPE_NAMES),
+  resourceName: Schema.String,
+  permission: lenientLiterals(PERMISSIONS),
+  patternType: lenientLiterals(PATTERN_TYPES),
+  host: Schema.String
+})
 export type AclView = typeof AclView.Type
 
-/** An ACL in a request. By default it allows the operation, matches the literal name, and applies to every host. */
+/** An ACL in a request. */
 export const AclAsked = Schema.Struct({
   ...action,
-  permission: Schema.optional(permission),
-  patternType: Schema.optional(patternType),
+  /** Default: `allow`. */
+  permission: Schema.optional(Schema.Literals(PERMISSIONS)),
+  /** Default: `literal`. */
+  patternType: Schema.optional(Schema.Literals(PATTERN_TYPES)),
+  /** The client's IP address. Default: `*`, which matches every host. */
   host: Schema.optional(Schema.String)
 })
 export type AclAsked = typeof AclAsked.Type
 
+/** Lists all ACLs, or the ACLs of one principal. */
 export const Acls = Rpc.make("Acls", {
   payload: { principal: Schema.optional(Schema.String) },
   success: Schema.Array(AclView),
-  error: AdminError
+  error: RequestError
 })
 
-export const CreateAcls = Rpc.make("CreateAcls", { payload: { acls: Schema.Array(AclAsked) }, error: AdminError })
+/** Creates ACLs. ACLs that already exist are left unchanged. */
+export const CreateAcls = Rpc.make("CreateAcls", { payload: { acls: Schema.Array(AclAsked) }, error: RequestError })
 
-/** Deletes ACLs by exact match, not by filter. Returns the ones that existed. */
+/** Deletes ACLs, and returns the ones that existed. Each entry must match an ACL exactly; entries are not filters. */
 export const DeleteAcls = Rpc.make("DeleteAcls", {
   payload: { acls: Schema.Array(AclAsked) },
   success: Schema.Array(AclView),
-  error: AdminError
+  error: RequestError
 })

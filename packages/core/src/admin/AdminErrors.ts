@@ -1,20 +1,34 @@
-/**
- * The errors of admin calls. Each message is written for the user.
- */
+/** The errors of admin calls. Each call declares the ones that it can fail with. Messages are written for the user. */
 import * as Schema from "effect/Schema"
+import { ErrorName } from "./KafkaNames.ts"
 
-/** The request is invalid. Retrying does not help. */
-export class InvalidInput extends Schema.TaggedError<InvalidInput>()("InvalidInput", { message: Schema.String }) {}
+const fields = {
+  message: Schema.String,
+  /** Kafka's name for the error, such as `TOPIC_ALREADY_EXISTS`, if the broker returned one. */
+  code: Schema.optionalKey(ErrorName)
+}
 
-/** The named resource does not exist. */
-export class NotFound extends Schema.TaggedError<NotFound>()("NotFound", { message: Schema.String }) {}
+/** The request is invalid, or the cluster's state does not allow it. Retrying does not help. */
+export class InvalidInput extends Schema.TaggedError<InvalidInput>()("InvalidInput", fields) {}
+
+/** The resource that the request names does not exist. */
+export class NotFound extends Schema.TaggedError<NotFound>()("NotFound", fields) {}
 
 /** The node cannot serve the call now: it is starting, stopping, or disconnected from its cluster. */
-export class Unavailable extends Schema.TaggedError<Unavailable>()("Unavailable", { message: Schema.String }) {}
+export class Unavailable extends Schema.TaggedError<Unavailable>()("Unavailable", fields) {}
 
-export const AdminError: Schema.Union<[typeof InvalidInput, typeof NotFound, typeof Unavailable]> = Schema.Union([
-  InvalidInput,
-  NotFound,
-  Unavailable
-])
+/** The node met an error that the call does not foresee. The node's log has the details. */
+export class Defect extends Schema.TaggedError<Defect>()("Defect", fields) {}
+
+/** The errors of a call that asks the cluster and takes no input. */
+export const DescribeError = Schema.Union([Unavailable, Defect])
+
+/** The errors of a call that the cluster can reject, and that needs no resource to exist. */
+export const RequestError = Schema.Union([InvalidInput, Unavailable])
+
+/** The errors of a call on an existing resource, such as a topic or a group. */
+export const ResourceError = Schema.Union([InvalidInput, NotFound, Unavailable])
+
+/** The errors of all calls. */
+export const AdminError = Schema.Union([InvalidInput, NotFound, Unavailable, Defect])
 export type AdminError = typeof AdminError.Type

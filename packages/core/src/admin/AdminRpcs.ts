@@ -4,7 +4,7 @@
  * The port serves the same calls in two ways: over `effect/rpc` (`POST /rpc`, NDJSON), and as plain JSON (`/api/<Tag>`)
  * for curl and web pages. Fields are only ever added, so that older clients can read the responses of newer nodes.
  */
-import { RpcGroup } from "effect/rpc"
+import { type Rpc, RpcGroup } from "effect/rpc"
 import { Acls, CreateAcls, DeleteAcls, DeleteUser, SetPassword, Users } from "./AccessRpcs.ts"
 import {
   AddNode,
@@ -23,7 +23,8 @@ import { DevNodes, DevOrder } from "./DevRpcs.ts"
 import { Events } from "./EventRpcs.ts"
 import { DeleteGroup, Group, Groups, ResetGroup } from "./GroupRpcs.ts"
 import { Fibers, Metrics } from "./NodeRpcs.ts"
-import { DeleteRecords, Produce, Records } from "./RecordRpcs.ts"
+import { Produce } from "./ProduceRpcs.ts"
+import { DeleteRecords, Records } from "./RecordRpcs.ts"
 import { Status } from "./StatusRpcs.ts"
 import { AddPartitions, CreateTopic, DeleteTopic, Topic, Topics } from "./TopicRpcs.ts"
 import { FollowTraces, ReplicaWrites, Traces } from "./TraceRpcs.ts"
@@ -78,3 +79,8 @@ export class AdminRpcs extends AdminViews.add(
   DeleteRecords,
   DevOrder
 ) {}
+
+export type AdminRpc = RpcGroup.Rpcs<typeof AdminRpcs>
+
+/** The input of a call. */
+export type Input<Tag extends AdminRpc["_tag"]> = Rpc.Payload<Rpc.ExtractTag<AdminRpc, Tag>>

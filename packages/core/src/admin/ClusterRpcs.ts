@@ -1,7 +1,10 @@
 /** Admin calls for the whole cluster: its nodes, its problems and the placement of replicas. */
 import { Rpc } from "effect/rpc"
 import * as Schema from "effect/Schema"
-import { AdminError } from "./AdminErrors.ts"
+import { PROBLEM_KINDS } from "../node/Problem.ts"
+import { DescribeError, RequestError, ResourceError } from "./AdminErrors.ts"
+import { orRowOf } from "./Inputs.ts"
+import { openLiterals } from "./Literals.ts"
 
 export const PartitionProblem = Schema.Struct({
   topic: Schema.String,
@@ -15,31 +18,36 @@ export const PartitionProblem = Schema.Struct({
   behind: Schema.optional(Schema.Array(Schema.Int))
 })
 
+export const ClusterNode = Schema.Struct({
+  node: Schema.Int,
+  host: Schema.String,
+  port: Schema.Int,
+  rack: Schema.NullOr(Schema.String),
+  /** Whether the controller receives the node's heartbeats. */
+  alive: Schema.Boolean,
+  /** The number of partitions that the node leads. */
+  leads: Schema.Int,
+  replicas: Schema.Int
+})
+
 export const NodeProblem = Schema.Struct({
   node: Schema.Int,
-  kind: Schema.String,
+  /** `down` and `unreachable` describe a node that returned no report. */
+  kind: openLiterals([...PROBLEM_KINDS, "down", "unreachable"]),
   message: Schema.String,
   topic: Schema.optional(Schema.String),
   partition: Schema.optional(Schema.Int)
 })
 
+/**
+ * Returns the cluster's health: its nodes, controller, problems, unhealthy partitions and reassignments in progress.
+ */
 export const Cluster = Rpc.make("Cluster", {
   success: Schema.Struct({
     clusterId: Schema.String,
     /** The controller's node id, or -1 if there is currently no controller. */
     controller: Schema.Int,
-    nodes: Schema.Array(
-      Schema.Struct({
-        node: Schema.Int,
-        host: Schema.String,
-        port: Schema.Int,
-        rack: Schema.NullOr(Schema.String),
-        /** Whether the controller receives the node's heartbeats. */
-        alive: Schema.Boolean,
-        leads: Schema.Int,
-        replicas: Schema.Int
-      })
-    ),
+    nodes: Schema.Array(ClusterNode),
     topics: Schema.Int,
     partitions: Schema.Int,
     /** Whether `cluster status` reports the cluster as healthy. Older releases omit this field and `problems`. */
@@ -61,66 +69,84 @@ export const Cluster = Rpc.make("Cluster", {
       )
     )
   }),
-  error: AdminError
+  error: DescribeError
 })
 
-const Rejected = Schema.Array(Schema.Struct({ topic: Schema.String, partition: Schema.Int, reason: Schema.String }))
+/** A partition for which a change was rejected. */
+export const Refused = Schema.Struct({ topic: Schema.String, partition: Schema.Int, reason: Schema.String })
 
-/**
- * Reassigns partitions to these replicas; the first is the preferred leader. Returns the rejected partitions, with
- * reasons.
- */
+/** Reassigns partitions of a topic to the given replicas, and returns the partitions that were rejected. */
 export const Reassign = Rpc.make("Reassign", {
   payload: {
     topic: Schema.String,
     /** Default: all partitions. */
     partitions: Schema.optional(Schema.Array(Schema.Int)),
-    /** Null cancels the reassignment in progress. */
+    /** The first replica is the preferred leader. Null cancels the reassignment in progress. */
     replicas: Schema.NullOr(Schema.Array(Schema.Int))
   },
-  success: Rejected,
-  error: AdminError
+  success: Schema.Array(Refused),
+  error: ResourceError
 })
 
 /**
- * Elects the preferred (first) replica of each partition as its leader. Returns the partitions for which that failed.
+ * Elects the preferred (first) replica of each partition as its leader, and returns the partitions for which that
+ * failed.
  */
-export const ElectPreferred = Rpc.make("ElectPreferred", { success: Rejected, error: AdminError })
+export const ElectPreferred = Rpc.make("ElectPreferred", { success: Schema.Array(Refused), error: RequestError })
 
 /** Unregisters a node that will not return. Fails if the node is up or still has replicas. */
-export const ForgetNode = Rpc.make("ForgetNode", { payload: { node: Schema.Int }, error: AdminError })
-
-/** Describes the metadata quorum. `leader` is -1 if there is currently no leader. */
-export const Quorum = Rpc.make("Quorum", {
-  success: Schema.Struct({ leader: Schema.Int, voters: Schema.Array(Schema.Int), observers: Schema.Array(Schema.Int) }),
-  error: AdminError
+export const ForgetNode = Rpc.make("ForgetNode", {
+  payload: orRowOf(Schema.Struct({ node: Schema.Int }), ClusterNode),
+  error: RequestError
 })
 
-/** Adds a node, which joins once it is running. An observer never votes. */
-export const AddNode = Rpc.make("AddNode", {
-  payload: { node: Schema.Int, observer: Schema.optional(Schema.Boolean) },
-  error: AdminError
+/** Describes the metadata quorum: its leader, voters and observers. */
+export const Quorum = Rpc.make("Quorum", {
+  success: Schema.Struct({
+    /** The controller's node id, or -1 if there is currently no controller. */
+    leader: Schema.Int,
+    voters: Schema.Array(Schema.Int),
+    observers: Schema.Array(Schema.Int)
+  }),
+  error: DescribeError
 })
 
 /**
- * Decommissions a node: its replicas move to the other nodes, and then it leaves. Fails if too few nodes would remain,
- * unless `fewerReplicas` is set.
+ * Adds a node to the cluster. The node joins once it is running. With `observer`, it never votes in the metadata
+ * quorum.
  */
-export const RemoveNode = Rpc.make("RemoveNode", {
-  payload: { node: Schema.Int, fewerReplicas: Schema.optional(Schema.Boolean) },
-  error: AdminError
+export const AddNode = Rpc.make("AddNode", {
+  payload: { node: Schema.Int, observer: Schema.optional(Schema.Boolean) },
+  error: RequestError
 })
 
-/** Asks a voter to become the controller. */
-export const TransferLeadership = Rpc.make("TransferLeadership", { payload: { node: Schema.Int }, error: AdminError })
+/**
+ * Starts to decommission a node: its replicas move to the other nodes, and then it leaves the cluster. Fails if too few
+ * nodes would remain for all replicas, unless `fewerReplicas` is set.
+ */
+export const RemoveNode = Rpc.make("RemoveNode", {
+  payload: orRowOf(Schema.Struct({ node: Schema.Int, fewerReplicas: Schema.optional(Schema.Boolean) }), ClusterNode),
+  error: RequestError
+})
 
-const Spreading = Schema.Struct({ moves: Schema.Int, refused: Rejected })
+/** Asks a voter to become the controller. Call `quorum` to see whether the transfer has completed. */
+export const TransferLeadership = Rpc.make("TransferLeadership", {
+  payload: orRowOf(Schema.Struct({ node: Schema.Int }), ClusterNode),
+  error: RequestError
+})
 
-/** Balances the replicas across the nodes. */
-export const SpreadReplicas = Rpc.make("SpreadReplicas", { success: Spreading, error: AdminError })
+export const Spreading = Schema.Struct({
+  /** The number of partitions to be reassigned. Call `cluster` to see which are still in progress. */
+  moves: Schema.Int,
+  refused: Schema.Array(Refused)
+})
 
+/** Starts reassignments that balance the replicas across all nodes that are up. */
+export const SpreadReplicas = Rpc.make("SpreadReplicas", { success: Spreading, error: RequestError })
+
+/** Starts reassignments that change the replication factor of a topic. */
 export const SetReplicationFactor = Rpc.make("SetReplicationFactor", {
   payload: { topic: Schema.String, replicationFactor: Schema.Int },
   success: Spreading,
-  error: AdminError
+  error: ResourceError
 })

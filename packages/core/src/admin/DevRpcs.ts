@@ -1,7 +1,8 @@
 /** Admin calls that list the nodes of `cluster dev` and inject faults into them. */
 import { Rpc } from "effect/rpc"
 import * as Schema from "effect/Schema"
-import { AdminError } from "./AdminErrors.ts"
+import { InvalidInput } from "./AdminErrors.ts"
+import { lenientLiterals } from "./Literals.ts"
 
 /**
  * The actions on a node.
@@ -16,15 +17,17 @@ export type DevAction = (typeof DEV_ACTIONS)[number]
 export const DEV_STATES = ["starting", "ready", "paused", "cut", "stopped"] as const
 export type DevState = (typeof DEV_STATES)[number]
 
-/** Lists the nodes of `cluster dev`. Returns null for any other cluster. */
+/** Lists the nodes of `cluster dev` and their states. Returns null for any other cluster. */
 export const DevNodes = Rpc.make("DevNodes", {
-  success: Schema.NullOr(Schema.Array(Schema.Struct({ node: Schema.Int, state: Schema.Literals(DEV_STATES) }))),
-  error: AdminError
+  success: Schema.NullOr(Schema.Array(Schema.Struct({ node: Schema.Int, state: lenientLiterals(DEV_STATES) })))
 })
 
-/** Applies an action to a node, and returns a message that describes the result. */
+/**
+ * Injects a fault into a node of `cluster dev` or recovers the node, and returns a message that describes the result.
+ * `cut` disconnects the node from the other nodes to simulate a network partition, and `mend` reconnects it.
+ */
 export const DevOrder = Rpc.make("DevOrder", {
   payload: { node: Schema.Int, action: Schema.Literals(DEV_ACTIONS) },
   success: Schema.Struct({ sentence: Schema.String }),
-  error: AdminError
+  error: InvalidInput
 })

@@ -1,7 +1,9 @@
 /** The admin call for cluster events: it streams new events, optionally preceded by recent ones. */
 import { Rpc } from "effect/rpc"
 import * as Schema from "effect/Schema"
-import { AdminError } from "./AdminErrors.ts"
+import { InvalidInput } from "./AdminErrors.ts"
+import { ApiName } from "./KafkaNames.ts"
+import { lenientLiterals, openLiterals } from "./Literals.ts"
 
 /**
  * Each event has one of these kinds. The parentheses list the extra fields of each kind. Newer nodes may send other
@@ -41,8 +43,7 @@ export const ClusterEvent = Schema.Struct({
   atMs: Schema.Number,
   /** The reporting node. */
   node: Schema.Int,
-  /** A value of `EVENT_KINDS`, or a kind added by a newer release. */
-  kind: Schema.String,
+  kind: openLiterals(EVENT_KINDS),
   text: Schema.String,
   topic: Schema.optional(Schema.String),
   partition: Schema.optional(Schema.Int),
@@ -50,20 +51,25 @@ export const ClusterEvent = Schema.Struct({
   /** The node that the event is about. */
   subject: Schema.optional(Schema.Int),
   fiber: Schema.optional(Schema.String),
-  api: Schema.optional(Schema.String),
+  api: Schema.optional(ApiName),
   durationMs: Schema.optional(Schema.Number)
 })
 export type ClusterEvent = typeof ClusterEvent.Type
 
+/**
+ * Streams cluster events, such as leader changes and rebalances. `last` is the number of past events to send first
+ * (default: 0, at most 1,000). If `follow` is false, the stream ends after those.
+ */
 export const Events = Rpc.make("Events", {
   payload: {
-    kinds: Schema.optional(Schema.Array(Schema.String)),
+    /** Default: all kinds. */
+    kinds: Schema.optional(Schema.Array(lenientLiterals(EVENT_KINDS))),
     /** The number of recent events to send first. Default: 0, at most 1,000. */
     last: Schema.optional(Schema.Int),
     /** Whether to keep streaming after the recent events. Default: true. */
     follow: Schema.optional(Schema.Boolean)
   },
   success: ClusterEvent,
-  error: AdminError,
+  error: InvalidInput,
   stream: true
 })

@@ -1,27 +1,46 @@
 /** Admin calls for consumer groups: members, lag and offset resets. */
 import { Rpc } from "effect/rpc"
 import * as Schema from "effect/Schema"
-import { AdminError } from "./AdminErrors.ts"
+import type { GroupState as ClassicGroupState } from "../group/classic/ClassicGroup.ts"
+import type { ConsumerGroupState } from "../group/consumer/ConsumerGroup.ts"
+import { RequestError, ResourceError } from "./AdminErrors.ts"
+import { orRowOf } from "./Inputs.ts"
+import { keysOf, openLiterals } from "./Literals.ts"
+
+/** The group's protocol. `consumer` is the protocol of KIP-848. */
+export const GroupType = openLiterals(["classic", "consumer"])
+
+/** The table's type makes the compiler check it against the states of both protocols. */
+const STATES: Readonly<Record<ClassicGroupState | ConsumerGroupState, true>> = {
+  Empty: true,
+  PreparingRebalance: true,
+  CompletingRebalance: true,
+  Assigning: true,
+  Reconciling: true,
+  Stable: true
+}
+
+export const GroupState = openLiterals(keysOf(STATES))
 
 export const GroupSummary = Schema.Struct({
   group: Schema.String,
-  /** `classic` or `consumer` (KIP-848). */
-  type: Schema.String,
-  state: Schema.String,
+  type: GroupType,
+  state: GroupState,
   /** The total lag across all partitions, in records. Present only if requested. */
   lag: Schema.optional(Schema.Number)
 })
 
+/** Lists consumer groups, sorted by name. With `lag`, each group includes its total lag. */
 export const Groups = Rpc.make("Groups", {
   payload: {
     /** A substring of the name. */
     search: Schema.optional(Schema.String),
-    /** Default: 100. */
+    /** Default: 100. The result's `leftOut` counts the matches beyond the limit. */
     limit: Schema.optional(Schema.Int),
     lag: Schema.optional(Schema.Boolean)
   },
   success: Schema.Struct({ groups: Schema.Array(GroupSummary), leftOut: Schema.Int }),
-  error: AdminError
+  error: RequestError
 })
 
 export const GroupPosition = Schema.Struct({
@@ -35,12 +54,13 @@ export const GroupPosition = Schema.Struct({
   member: Schema.NullOr(Schema.String)
 })
 
+/** Describes a consumer group: its members, and its committed offset and lag in each partition. */
 export const Group = Rpc.make("Group", {
-  payload: { group: Schema.String },
+  payload: orRowOf(Schema.Struct({ group: Schema.String }), GroupSummary),
   success: Schema.Struct({
     group: Schema.String,
-    type: Schema.String,
-    state: Schema.String,
+    type: GroupType,
+    state: GroupState,
     assignor: Schema.String,
     members: Schema.Array(
       Schema.Struct({
@@ -52,7 +72,7 @@ export const Group = Rpc.make("Group", {
     ),
     positions: Schema.Array(GroupPosition)
   }),
-  error: AdminError
+  error: ResourceError
 })
 
 export const ResetTo = Schema.Union([
@@ -64,7 +84,11 @@ export const ResetTo = Schema.Union([
   Schema.Struct({ timeMs: Schema.Number })
 ])
 
-/** Resets a group's committed offsets. The group must have no members. */
+/**
+ * Resets the committed offsets of a consumer group, and returns the old and new offsets. The group must have no
+ * members. `topics` defaults to all partitions with a committed offset. `dryRun` returns the result without changing
+ * anything.
+ */
 export const ResetGroup = Rpc.make("ResetGroup", {
   payload: {
     group: Schema.String,
@@ -84,7 +108,11 @@ export const ResetGroup = Rpc.make("ResetGroup", {
       to: Schema.Number
     })
   ),
-  error: AdminError
+  error: ResourceError
 })
 
-export const DeleteGroup = Rpc.make("DeleteGroup", { payload: { group: Schema.String }, error: AdminError })
+/** Deletes a consumer group and its committed offsets. */
+export const DeleteGroup = Rpc.make("DeleteGroup", {
+  payload: orRowOf(Schema.Struct({ group: Schema.String }), GroupSummary),
+  error: ResourceError
+})

@@ -1,7 +1,8 @@
 /** Admin calls for the internals of one node: its fibers and its metrics. */
 import { Rpc } from "effect/rpc"
 import * as Schema from "effect/Schema"
-import { AdminError } from "./AdminErrors.ts"
+import { InvalidInput } from "./AdminErrors.ts"
+import { lenientLiterals } from "./Literals.ts"
 
 /** The current state of a long-lived fiber. Times are ages in milliseconds. */
 export const FiberView = Schema.Struct({
@@ -36,7 +37,7 @@ export const Fibers = Rpc.make("Fibers", {
     fibers: Schema.Array(FiberView),
     leftOut: Schema.Int
   }),
-  error: AdminError
+  error: InvalidInput
 })
 
 export const MetricSample = Schema.Struct({
@@ -53,12 +54,13 @@ export const MetricSample = Schema.Struct({
 /** One metric of `/metrics`, as data. */
 export const Metric = Schema.Struct({
   name: Schema.String,
-  kind: Schema.Literals(["counter", "gauge", "histogram"]),
+  kind: lenientLiterals(["counter", "gauge", "histogram"]),
   help: Schema.String,
   samples: Schema.Array(MetricSample)
 })
 export type Metric = typeof Metric.Type
 
+/** Returns the node's Prometheus metrics as data. */
 export const Metrics = Rpc.make("Metrics", {
   payload: {
     /** A substring of the name. */
@@ -69,5 +71,5 @@ export const Metrics = Rpc.make("Metrics", {
     atMs: Schema.Number,
     metrics: Schema.Array(Metric)
   }),
-  error: AdminError
+  error: InvalidInput
 })

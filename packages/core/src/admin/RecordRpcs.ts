@@ -1,12 +1,12 @@
-/** Admin calls that read, tail and write records. They are meant for small volumes; use a Kafka client for more. */
+/** Admin calls that read, tail and delete records. They are meant for small volumes; use a Kafka client for more. */
 import { Rpc } from "effect/rpc"
 import * as Schema from "effect/Schema"
-import { AdminError } from "./AdminErrors.ts"
+import { ResourceError } from "./AdminErrors.ts"
 
 export const RecordHeaderView = Schema.Struct({
   name: Schema.String,
   value: Schema.NullOr(Schema.String),
-  /** The value's exact bytes, if they are not valid UTF-8. When you produce, this field overrides `value`. */
+  /** The value's exact bytes, if they are not valid UTF-8. */
   valueBase64: Schema.optional(Schema.String)
 })
 
@@ -22,7 +22,15 @@ export const RecordView = Schema.Struct({
   base64: Schema.optional(Schema.Array(Schema.Literals(["key", "value"]))),
   headers: Schema.Array(RecordHeaderView),
   /** The size of the whole value. `value` may be truncated. */
-  valueBytes: Schema.Int
+  valueBytes: Schema.Int,
+  /** The exact and complete bytes, if the request set `bytes`. In JSON they are base64-encoded. */
+  bytes: Schema.optional(
+    Schema.Struct({
+      key: Schema.NullOr(Schema.Uint8Array),
+      value: Schema.NullOr(Schema.Uint8Array),
+      headers: Schema.Array(Schema.Struct({ name: Schema.String, value: Schema.NullOr(Schema.Uint8Array) }))
+    })
+  )
 })
 export type RecordView = typeof RecordView.Type
 
@@ -37,7 +45,7 @@ export const ReadFrom = Schema.Union([
   Schema.Struct({ timeMs: Schema.Number })
 ])
 
-/** Streams the records of a topic up to its current end or, with `follow`, indefinitely. */
+/** Streams the committed records of a topic up to its current end or, with `follow`, indefinitely. */
 export const Records = Rpc.make("Records", {
   payload: {
     topic: Schema.String,
@@ -45,40 +53,28 @@ export const Records = Rpc.make("Records", {
     partitions: Schema.optional(Schema.Array(Schema.Int)),
     /** Default: `earliest`, or `latest` with `follow`. */
     from: Schema.optional(ReadFrom),
+    /** Whether to wait for new records instead of stopping at the end of the topic. */
     follow: Schema.optional(Schema.Boolean),
     /** A case-insensitive text that the key, the value or a header must contain. */
     search: Schema.optional(Schema.String),
     /** The maximum number of records. */
     limit: Schema.optional(Schema.Int),
     /** The size at which values are truncated. Default: 65,536. */
-    valueBytesMax: Schema.optional(Schema.Int)
+    valueBytesMax: Schema.optional(Schema.Int),
+    /** Whether each record also has its exact bytes, in the field `bytes`. */
+    bytes: Schema.optional(Schema.Boolean)
   },
   success: RecordView,
-  error: AdminError,
+  error: ResourceError,
   stream: true
 })
 
-/** Deletes the records of a partition below `offset` (default: all records). Returns the new log start offset. */
+/**
+ * Deletes the records of a partition below `offset`, and returns the new log start offset. Without `offset`, it deletes
+ * all records.
+ */
 export const DeleteRecords = Rpc.make("DeleteRecords", {
   payload: { topic: Schema.String, partition: Schema.Int, offset: Schema.optional(Schema.Int) },
   success: Schema.Struct({ startOffset: Schema.Number }),
-  error: AdminError
-})
-
-export const RecordToWrite = Schema.Struct({
-  key: Schema.optional(Schema.NullOr(Schema.String)),
-  /** Null is a tombstone, which deletes the key in a compacted topic. */
-  value: Schema.NullOr(Schema.String),
-  /** The fields that are base64-encoded. */
-  base64: Schema.optional(Schema.Array(Schema.Literals(["key", "value"]))),
-  headers: Schema.optional(Schema.Array(RecordHeaderView)),
-  /** Default: chosen by hashing the key, as in Kafka's Java client. */
-  partition: Schema.optional(Schema.Int)
-})
-
-/** Writes records in order. Returns the partition and offset of each record once all are committed. */
-export const Produce = Rpc.make("Produce", {
-  payload: { topic: Schema.String, records: Schema.Array(RecordToWrite) },
-  success: Schema.Array(Schema.Struct({ partition: Schema.Int, offset: Schema.Number })),
-  error: AdminError
+  error: ResourceError
 })

@@ -1,7 +1,7 @@
 /** The admin call that describes a node and lists the nodes of its cluster. */
 import { Rpc } from "effect/rpc"
 import * as Schema from "effect/Schema"
-import { AdminError } from "./AdminErrors.ts"
+import { lenientLiterals } from "./Literals.ts"
 
 export const NodeAddress = Schema.Struct({
   node: Schema.Int,
@@ -21,9 +21,10 @@ export const NodeStatus = Schema.Struct({
   startedAtMs: Schema.Number,
   /** The current time on the node's clock, which also timestamps its traces. */
   nowMs: Schema.Number,
-  durability: Schema.Literals(["durable", "ephemeral", "unsafe-no-fsync"]),
+  durability: lenientLiterals(["durable", "ephemeral", "unsafe-no-fsync"]),
   /** All nodes of the cluster, including this one. */
   nodes: Schema.Array(NodeAddress)
 })
 
-export const Status = Rpc.make("Status", { success: NodeStatus, error: AdminError })
+/** Returns this node's version, id and durability mode, and the addresses of all nodes. */
+export const Status = Rpc.make("Status", { success: NodeStatus })

@@ -1,7 +1,9 @@
 /** Admin calls that list, describe and change topics. */
 import { Rpc } from "effect/rpc"
 import * as Schema from "effect/Schema"
-import { AdminError } from "./AdminErrors.ts"
+import { InvalidInput, RequestError, ResourceError } from "./AdminErrors.ts"
+import { ConfigsAsked } from "./ConfigRpcs.ts"
+import { orRowOf } from "./Inputs.ts"
 
 export const TopicSummary = Schema.Struct({
   topic: Schema.String,
@@ -18,15 +20,16 @@ export const TopicSummary = Schema.Struct({
   bytesHere: Schema.Number
 })
 
+/** Lists topics, sorted by name. */
 export const Topics = Rpc.make("Topics", {
   payload: {
     /** A substring of the name. */
     search: Schema.optional(Schema.String),
-    /** Default: 100. */
+    /** Default: 100. The result's `leftOut` counts the matches beyond the limit. */
     limit: Schema.optional(Schema.Int)
   },
   success: Schema.Struct({ topics: Schema.Array(TopicSummary), leftOut: Schema.Int }),
-  error: AdminError
+  error: InvalidInput
 })
 
 export const TopicPartitionStatus = Schema.Struct({
@@ -42,38 +45,43 @@ export const TopicPartitionStatus = Schema.Struct({
   endOffset: Schema.NullOr(Schema.Number)
 })
 
+/** Describes a topic: the leader, replicas and offsets of each partition, and the configs that are set on it. */
 export const Topic = Rpc.make("Topic", {
-  payload: { topic: Schema.String },
+  payload: orRowOf(Schema.Struct({ topic: Schema.String }), TopicSummary),
   success: Schema.Struct({
     topic: Schema.String,
     id: Schema.String,
     internal: Schema.Boolean,
     partitions: Schema.Array(TopicPartitionStatus),
-    /** The configs that are set on this topic. `Configs` also returns the defaults. */
+    /** The configs that are set on this topic. `configs` also returns the defaults. */
     configs: Schema.Record(Schema.String, Schema.String)
   }),
-  error: AdminError
+  error: ResourceError
 })
 
+/** Creates a topic, and returns its partition count and replication factor. Both default to the broker's configs. */
 export const CreateTopic = Rpc.make("CreateTopic", {
   payload: {
     topic: Schema.String,
-    /** Omitted values use the broker's defaults. */
     partitions: Schema.optional(Schema.Int),
     replicationFactor: Schema.optional(Schema.Int),
-    configs: Schema.optional(Schema.Record(Schema.String, Schema.String))
+    configs: Schema.optional(ConfigsAsked)
   },
   success: Schema.Struct({ partitions: Schema.Int, replicationFactor: Schema.Int }),
-  error: AdminError
+  error: RequestError
 })
 
-export const DeleteTopic = Rpc.make("DeleteTopic", { payload: { topic: Schema.String }, error: AdminError })
+/** Deletes a topic and all of its records. */
+export const DeleteTopic = Rpc.make("DeleteTopic", {
+  payload: orRowOf(Schema.Struct({ topic: Schema.String }), TopicSummary),
+  error: ResourceError
+})
 
+/** Adds partitions to a topic. `partitions` is the new total. */
 export const AddPartitions = Rpc.make("AddPartitions", {
   payload: {
     topic: Schema.String,
-    /** The new total. */
     partitions: Schema.Int
   },
-  error: AdminError
+  error: ResourceError
 })

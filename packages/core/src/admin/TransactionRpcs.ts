@@ -1,40 +1,64 @@
 /** Admin calls for transactions: their state on the coordinators, and hanging transactions in partitions. */
 import { Rpc } from "effect/rpc"
 import * as Schema from "effect/Schema"
-import { AdminError } from "./AdminErrors.ts"
+import { TransactionState } from "../transaction/Transaction.ts"
+import { RequestError, ResourceError } from "./AdminErrors.ts"
+import { orRowOf } from "./Inputs.ts"
+import { keysOf, openLiterals } from "./Literals.ts"
 
-const summary = { transactionalId: Schema.String, state: Schema.String, producerId: Schema.Int }
-/** `offset` is the first offset of the transaction in the partition. */
-const transactionLocation = { topic: Schema.String, partition: Schema.Int, offset: Schema.Int }
-
-export const Transactions = Rpc.make("Transactions", {
-  payload: { search: Schema.optional(Schema.String), limit: Schema.optional(Schema.Int) },
-  success: Schema.Struct({ transactions: Schema.Array(Schema.Struct(summary)), leftOut: Schema.Int }),
-  error: AdminError
+export const TransactionSummary = Schema.Struct({
+  transactionalId: Schema.String,
+  state: openLiterals(keysOf(TransactionState)),
+  producerId: Schema.Int
 })
 
+export const TransactionPlace = Schema.Struct({
+  topic: Schema.String,
+  partition: Schema.Int,
+  /** The first offset of the transaction in the partition. */
+  offset: Schema.Int
+})
+
+export const HangingTransaction = Schema.Struct({ ...TransactionPlace.fields, producerId: Schema.Int })
+
+/** Lists transactions, sorted by transactional id. */
+export const Transactions = Rpc.make("Transactions", {
+  payload: {
+    /** A substring of the transactional id. */
+    search: Schema.optional(Schema.String),
+    /** Default: 100. The result's `leftOut` counts the matches beyond the limit. */
+    limit: Schema.optional(Schema.Int)
+  },
+  success: Schema.Struct({ transactions: Schema.Array(TransactionSummary), leftOut: Schema.Int }),
+  error: RequestError
+})
+
+/** Describes a transaction: its state, producer, timeout and partitions. */
 export const Transaction = Rpc.make("Transaction", {
-  payload: { transactionalId: Schema.String },
+  payload: orRowOf(Schema.Struct({ transactionalId: Schema.String }), TransactionSummary),
   success: Schema.Struct({
-    ...summary,
+    ...TransactionSummary.fields,
     producerEpoch: Schema.Int,
     /** Null if the producer has not started a transaction. */
     startedAtMs: Schema.NullOr(Schema.Int),
     timeoutMs: Schema.Int,
     topics: Schema.Array(Schema.Struct({ topic: Schema.String, partitions: Schema.Array(Schema.Int) }))
   }),
-  error: AdminError
+  error: ResourceError
 })
 
 /**
- * Lists hanging transactions: those that are open in a partition without their coordinator knowing about it, and that
- * have been idle for `olderThanMs` (default: 15 minutes).
+ * Lists hanging transactions. A transaction hangs if it is open in a partition, but the coordinator does not know that.
+ * Only transactions with no write to the partition for `olderThanMs` (default: 15 minutes) are listed.
  */
 export const HangingTransactions = Rpc.make("HangingTransactions", {
   payload: { olderThanMs: Schema.optional(Schema.Int) },
-  success: Schema.Array(Schema.Struct({ ...transactionLocation, producerId: Schema.Int })),
-  error: AdminError
+  success: Schema.Array(HangingTransaction),
+  error: RequestError
 })
 
-/** Aborts a hanging transaction. Fails if the transaction's coordinator will still complete it. */
-export const AbortTransaction = Rpc.make("AbortTransaction", { payload: transactionLocation, error: AdminError })
+/** Aborts a hanging transaction in one partition. Fails if the transaction's coordinator will still complete it. */
+export const AbortTransaction = Rpc.make("AbortTransaction", {
+  payload: orRowOf(TransactionPlace, HangingTransaction),
+  error: ResourceError
+})

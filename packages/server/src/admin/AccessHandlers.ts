@@ -1,6 +1,7 @@
 /** Admin handlers for users and ACLs. */
 import type { AclAsked, AclView } from "@chronik-effect/core/admin/AccessRpcs.ts"
 import { InvalidInput } from "@chronik-effect/core/admin/AdminErrors.ts"
+import type { Input } from "@chronik-effect/core/admin/AdminRpcs.ts"
 import {
   type Acl,
   aclWithNames,
@@ -30,19 +31,21 @@ const viewsOf = (acls: ReadonlyArray<Acl>) => acls.map((acl) => aclWithNames(acl
 
 export const accessHandlers = (kafka: InternalClient) => ({
   Users: () =>
-    Effect.map(kafka(UserAdmin.listUsers), (users) =>
+    Effect.map(kafka.describe(UserAdmin.listUsers), (users) =>
       users.map(({ name, credentials }) => ({ user: name, mechanisms: credentials.map(({ mechanism }) => mechanism) }))
     ),
-  SetPassword: ({ user, password }: { readonly user: string; readonly password: string }) => {
+  SetPassword: ({ user, password }: Input<"SetPassword">) => {
     const message = password === "" ? "The password is empty." : UserAdmin.nameProblem(user)
     if (message !== undefined) return Effect.fail(new InvalidInput({ message }))
-    return kafka((client) => UserAdmin.setPassword(client, user, password, UserAdmin.DEFAULT_ITERATIONS))
+    return kafka.request((client) => UserAdmin.setPassword(client, user, password, UserAdmin.DEFAULT_ITERATIONS))
   },
-  DeleteUser: ({ user }: { readonly user: string }) => kafka((client) => UserAdmin.removeUserByName(client, user)),
-  Acls: ({ principal }: { readonly principal?: string | undefined }) =>
-    kafka((client) => Effect.map(AclAdmin.listAcls(client, { ...EVERY_ACL, principal: principal ?? null }), viewsOf)),
-  CreateAcls: ({ acls }: { readonly acls: ReadonlyArray<AclAsked> }) =>
-    kafka((client) => AclAdmin.createAcls(client, acls.map(aclOf))),
-  DeleteAcls: ({ acls }: { readonly acls: ReadonlyArray<AclAsked> }) =>
-    kafka((client) => Effect.map(AclAdmin.deleteAcls(client, acls.map(aclOf)), viewsOf))
+  DeleteUser: ({ user }: Input<"DeleteUser">) => kafka((client) => UserAdmin.removeUserByName(client, user)),
+  Acls: ({ principal }: Input<"Acls">) =>
+    kafka.request((client) =>
+      Effect.map(AclAdmin.listAcls(client, { ...EVERY_ACL, principal: principal ?? null }), viewsOf)
+    ),
+  CreateAcls: ({ acls }: Input<"CreateAcls">) =>
+    kafka.request((client) => AclAdmin.createAcls(client, acls.map(aclOf))),
+  DeleteAcls: ({ acls }: Input<"DeleteAcls">) =>
+    kafka.request((client) => Effect.map(AclAdmin.deleteAcls(client, acls.map(aclOf)), viewsOf))
 })

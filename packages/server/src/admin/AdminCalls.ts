@@ -8,6 +8,7 @@ import { AdminRpcs } from "@chronik-effect/core/admin/AdminRpcs.ts"
 import { Effect, Option, Queue, type Scope } from "effect"
 import { type RpcMessage, RpcSerialization, RpcServer } from "effect/rpc"
 import { type HandlerServices, handlers } from "./AdminHandlers.ts"
+import { rejectionOf } from "./InvalidCalls.ts"
 
 export interface Caller {
   readonly respond: (message: RpcMessage.FromServerEncoded) => Effect.Effect<void>
@@ -56,7 +57,11 @@ export const makeAdminCalls: Effect.Effect<AdminCalls, never, HandlerServices | 
     submit: (caller, messages) => {
       const id = next++
       callers.set(id, caller)
-      run(Effect.forEach([...messages, { _tag: "Eof" } as const], (message) => receive(id, message), { discard: true }))
+      const handle = (message: RpcMessage.FromClientEncoded) => {
+        const rejection = rejectionOf(message)
+        return rejection === undefined ? receive(id, message) : caller.respond(rejection)
+      }
+      run(Effect.forEach([...messages, { _tag: "Eof" } as const], handle, { discard: true }))
       return {
         disconnect: () => {
           if (callers.delete(id)) Queue.offerUnsafe(disconnects, id)

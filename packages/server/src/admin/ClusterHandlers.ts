@@ -1,4 +1,6 @@
 /** Admin handlers for cluster health and replica placement. */
+
+import type { Input } from "@chronik-effect/core/admin/AdminRpcs.ts"
 import { Effect } from "effect"
 import * as ClusterAdmin from "../client/kafka/ClusterAdmin.ts"
 import { clusterHealth } from "../client/kafka/ClusterHealth.ts"
@@ -9,7 +11,7 @@ const TROUBLE_MAX = 1_000
 
 export const clusterHandlers = (kafka: InternalClient) => ({
   Cluster: () =>
-    Effect.map(kafka(clusterHealth), ({ partitions, trouble, problems, unchecked: _, ...status }) => {
+    Effect.map(kafka.describe(clusterHealth), ({ partitions, trouble, problems, unchecked: _, ...status }) => {
       const worstFirst = trouble.toSorted((a, b) => Number(b.rejectsWrites) - Number(a.rejectsWrites))
       return {
         ...status,
@@ -19,15 +21,7 @@ export const clusterHandlers = (kafka: InternalClient) => ({
         troubleLeftOut: Math.max(0, trouble.length - TROUBLE_MAX)
       }
     }),
-  Reassign: ({
-    topic,
-    partitions,
-    replicas
-  }: {
-    readonly topic: string
-    readonly partitions?: ReadonlyArray<number> | undefined
-    readonly replicas: ReadonlyArray<number> | null
-  }) =>
+  Reassign: ({ topic, partitions, replicas }: Input<"Reassign">) =>
     kafka((client) =>
       Effect.gen(function* () {
         const all = partitions ?? (yield* client.placement(topic, true)).partitions.map((one) => one.partitionIndex)
@@ -36,6 +30,6 @@ export const clusterHandlers = (kafka: InternalClient) => ({
         return yield* ClusterAdmin.reassign(client, topic, all, replicas)
       })
     ),
-  ElectPreferred: () => kafka(ClusterAdmin.electPreferred),
-  ForgetNode: ({ node }: { readonly node: number }) => kafka((client) => ClusterAdmin.unregisterNode(client, node))
+  ElectPreferred: () => kafka.request(ClusterAdmin.electPreferred),
+  ForgetNode: ({ node }: Input<"ForgetNode">) => kafka.request((client) => ClusterAdmin.unregisterNode(client, node))
 })

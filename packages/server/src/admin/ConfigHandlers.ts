@@ -1,9 +1,12 @@
 /** Admin handlers for configs, including the source of each value. */
+
+import type { Input } from "@chronik-effect/core/admin/AdminRpcs.ts"
+import { CONFIG_TYPES, type ConfigsAsked, type ConfigValue } from "@chronik-effect/core/admin/ConfigRpcs.ts"
 import { Effect } from "effect"
 import * as ConfigAdmin from "../client/kafka/ConfigAdmin.ts"
 import type { InternalClient } from "./InternalClient.ts"
 
-type Source = "topic" | "broker" | "all brokers" | "node settings" | "group" | "default"
+type Source = (typeof ConfigValue.Type)["source"]
 
 /** The sources, by Kafka's `ConfigSource` id. */
 const SOURCES: Readonly<Record<number, Source>> = {
@@ -13,7 +16,9 @@ const SOURCES: Readonly<Record<number, Source>> = {
   4: "node settings",
   8: "group"
 }
-const TYPES = ["unknown", "boolean", "string", "int", "short", "long", "double", "list", "class", "password"]
+
+export const textsOf = (configs: typeof ConfigsAsked.Type): ReadonlyArray<readonly [string, string]> =>
+  Object.entries(configs).map(([name, value]) => [name, String(value)])
 
 export const configHandlers = (kafka: InternalClient) => ({
   Configs: (resource: ConfigAdmin.ConfigResource) =>
@@ -24,23 +29,15 @@ export const configHandlers = (kafka: InternalClient) => ({
           name,
           value: isSensitive ? null : value,
           source: SOURCES[configSource] ?? ("default" as const),
-          type: TYPES[configType] ?? "unknown",
+          type: CONFIG_TYPES[configType] ?? "unknown",
           readOnly,
           doc: documentation
         }))
     ),
-  AlterConfigs: ({
-    kind,
-    name,
-    set = {},
-    reset = []
-  }: ConfigAdmin.ConfigResource & {
-    readonly set?: Readonly<Record<string, string>> | undefined
-    readonly reset?: ReadonlyArray<string> | undefined
-  }) =>
+  AlterConfigs: ({ kind, name, set = {}, reset = [] }: Input<"AlterConfigs">) =>
     kafka((client) =>
       ConfigAdmin.alterConfigs(client, { kind, name }, [
-        ...Object.entries(set).map(([key, value]) => ({ _tag: "Set" as const, name: key, value })),
+        ...textsOf(set).map(([key, value]) => ({ _tag: "Set" as const, name: key, value })),
         ...reset.map((key) => ({ _tag: "Unset" as const, name: key }))
       ])
     )

@@ -1,18 +1,14 @@
 /**
  * The admin handler for `Events`. Each reader has a position in the node's event log; nothing is buffered per reader.
  */
+
+import type { Input } from "@chronik-effect/core/admin/AdminRpcs.ts"
 import type { ClusterEvent } from "@chronik-effect/core/admin/EventRpcs.ts"
 import { Effect, Stream } from "effect"
 import { NodeConfig } from "../config/NodeConfig.ts"
 import { monotonicMicros } from "../io/EventLoopTick.ts"
 import { Events, type LoggedEvent } from "../observe/EventLog.ts"
 import { type FollowedLog, followLog } from "./Following.ts"
-
-interface EventsRequest {
-  readonly kinds?: ReadonlyArray<string> | undefined
-  readonly last?: number | undefined
-  readonly follow?: boolean | undefined
-}
 
 export const eventHandlers = Effect.gen(function* () {
   const { nodeId: node } = yield* NodeConfig
@@ -40,7 +36,7 @@ export const eventHandlers = Effect.gen(function* () {
   }
 
   return {
-    Events: ({ kinds, last = 0, follow: shouldFollow = true }: EventsRequest) =>
+    Events: ({ kinds, last = 0, follow: shouldFollow = true }: Input<"Events">) =>
       Stream.suspend(() => {
         const from = log.idOfLast(last)
         const events = shouldFollow ? followLog(followed, from) : Stream.fromArray(log.from(from).events)

@@ -1,5 +1,6 @@
 /** Admin handlers for consumer groups. */
 import { InvalidInput } from "@chronik-effect/core/admin/AdminErrors.ts"
+import type { Input } from "@chronik-effect/core/admin/AdminRpcs.ts"
 import type { ResetTo } from "@chronik-effect/core/admin/GroupRpcs.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import { Effect } from "effect"
@@ -12,15 +13,6 @@ const CONCURRENCY = 4
 /** The offset that Kafka's protocol uses for an unknown offset. */
 const UNKNOWN_OFFSET = -1
 
-interface ResetRequest {
-  readonly group: string
-  readonly to: typeof ResetTo.Type
-  readonly topics?:
-    | ReadonlyArray<{ readonly topic: string; readonly partitions?: ReadonlyArray<number> | undefined }>
-    | undefined
-  readonly dryRun?: boolean | undefined
-}
-
 const targetOf = (to: typeof ResetTo.Type): ResetTarget => {
   if (to === "earliest") return { _tag: "Earliest" }
   if (to === "latest") return { _tag: "Latest" }
@@ -31,18 +23,14 @@ const targetOf = (to: typeof ResetTo.Type): ResetTarget => {
 export const groupHandlers = (kafka: InternalClient) => {
   const lagOfGroup = (group: string) =>
     Effect.map(
-      kafka((client) => groupPositions(client, group)),
+      kafka.request((client) => groupPositions(client, group)),
       ({ positions }) => positions.reduce((sum, position) => sum + (lagOf(position) ?? 0), 0)
     )
 
   return {
-    Groups: (request: {
-      readonly search?: string | undefined
-      readonly limit?: number | undefined
-      readonly lag?: boolean | undefined
-    }) =>
+    Groups: (request: Input<"Groups">) =>
       Effect.gen(function* () {
-        const all = yield* kafka(GroupAdmin.listGroups)
+        const all = yield* kafka.request(GroupAdmin.listGroups)
         const { page, leftOut } = pageOf(all, ({ groupId }) => groupId, request)
         const groups = yield* Effect.forEach(
           page,
@@ -80,7 +68,7 @@ export const groupHandlers = (kafka: InternalClient) => {
           }))
         })
       ),
-    ResetGroup: ({ group, to, topics = [], dryRun = false }: ResetRequest) =>
+    ResetGroup: ({ group, to, topics = [], dryRun = false }: Input<"ResetGroup">) =>
       Effect.gen(function* () {
         const scopes = topics.map(({ topic: name, partitions = [] }) => ({ name, partitions }))
         const plan = yield* kafka((client) => planReset(client, group, scopes, targetOf(to)))
@@ -90,7 +78,7 @@ export const groupHandlers = (kafka: InternalClient) => {
         }
         return plan.map(({ topic, partition, from, offset }) => ({ topic, partition, from: from ?? null, to: offset }))
       }),
-    DeleteGroup: ({ group }: { readonly group: string }) => kafka((client) => GroupAdmin.deleteGroup(client, group))
+    DeleteGroup: ({ group }: Input<"DeleteGroup">) => kafka((client) => GroupAdmin.deleteGroup(client, group))
   }
 }
 

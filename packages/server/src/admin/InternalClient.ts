@@ -3,8 +3,8 @@
  * port never disagrees with Kafka's tools, and a call works on any node.
  */
 
-import { InvalidInput, NotFound, Unavailable } from "@chronik-effect/core/admin/AdminErrors.ts"
-import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
+import { Defect, InvalidInput, NotFound, Unavailable } from "@chronik-effect/core/admin/AdminErrors.ts"
+import { ErrorCode, errorName } from "@chronik-effect/core/model/ErrorCode.ts"
 import { Effect, type Scope } from "effect"
 import type { ClientError } from "../client/kafka/ClientError.ts"
 import { type KafkaClient, makeKafkaClient } from "../client/kafka/KafkaClient.ts"
@@ -27,10 +27,15 @@ const UNKNOWN: ReadonlySet<number> = new Set([
   ErrorCode.RESOURCE_NOT_FOUND
 ])
 
+type Call<A> = (client: KafkaClient) => Effect.Effect<A, ClientError>
+
 export interface InternalClient {
-  <A>(
-    call: (client: KafkaClient) => Effect.Effect<A, ClientError>
-  ): Effect.Effect<A, InvalidInput | NotFound | Unavailable>
+  /** Runs a call on a resource that the request names. */
+  <A>(call: Call<A>): Effect.Effect<A, InvalidInput | NotFound | Unavailable>
+  /** Runs a call that needs no resource to exist. A missing one was deleted during the call, so a retry helps. */
+  readonly request: <A>(call: Call<A>) => Effect.Effect<A, InvalidInput | Unavailable>
+  /** Runs a call without input. The caller cannot be the cause of a rejection, so a rejection is a `Defect`. */
+  readonly describe: <A>(call: Call<A>) => Effect.Effect<A, Unavailable | Defect>
   /**
    * Creates a client with separate connections, for callers that long-poll: a broker handles the requests on a
    * connection in order.
@@ -60,14 +65,25 @@ export const makeInternalClient = Effect.gen(function* () {
       broker.nodeId === nodeId ? { nodeId, host: LOCAL_HOST, port: listener.port } : others.reach(broker)
   }).pipe(Effect.orDie)
   const client = yield* dedicated
-  const own = <A>(call: (client: KafkaClient) => Effect.Effect<A, ClientError>) =>
-    Effect.mapError(call(client), adminErrorOf)
-  return Object.assign(own, { dedicated }) satisfies InternalClient as InternalClient
+  const onResource = <A>(call: Call<A>) => Effect.mapError(call(client), adminErrorOf)
+  const request = <A>(call: Call<A>) =>
+    Effect.mapError(call(client), (error) =>
+      error.retriable || UNKNOWN.has(error.code) ? new Unavailable(fieldsOf(error)) : new InvalidInput(fieldsOf(error))
+    )
+  const describe = <A>(call: Call<A>) =>
+    Effect.catchTag(request(call), "InvalidInput", ({ message }) =>
+      Effect.andThen(Effect.logError(`An admin call failed: ${message}`), Effect.fail(new Defect({ message })))
+    )
+  const internal: InternalClient = Object.assign(onResource, { request, describe, dedicated })
+  return internal
 })
 
-export const adminErrorOf = ({ code, message, retriable }: ClientError): InvalidInput | NotFound | Unavailable => {
-  if (UNKNOWN.has(code)) return new NotFound({ message })
-  return retriable ? new Unavailable({ message }) : new InvalidInput({ message })
+const fieldsOf = ({ code, message }: ClientError) =>
+  code === ErrorCode.NONE ? { message } : { message, code: errorName(code) }
+
+export const adminErrorOf = (error: ClientError): InvalidInput | NotFound | Unavailable => {
+  if (UNKNOWN.has(error.code)) return new NotFound(fieldsOf(error))
+  return error.retriable ? new Unavailable(fieldsOf(error)) : new InvalidInput(fieldsOf(error))
 }
 
 const LIMIT = 100

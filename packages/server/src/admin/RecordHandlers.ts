@@ -1,6 +1,8 @@
 /** Admin handlers that search, tail, write and delete the records of a topic. */
 import { InvalidInput } from "@chronik-effect/core/admin/AdminErrors.ts"
-import type { ReadFrom, RecordToWrite, RecordView } from "@chronik-effect/core/admin/RecordRpcs.ts"
+import type { Input } from "@chronik-effect/core/admin/AdminRpcs.ts"
+import { headersOf, type RecordToWrite } from "@chronik-effect/core/admin/ProduceRpcs.ts"
+import type { ReadFrom, RecordView } from "@chronik-effect/core/admin/RecordRpcs.ts"
 import type { RecordInput } from "@chronik-effect/core/record/BatchBuilder.ts"
 import { partitionOfKey } from "@chronik-effect/core/record/Partitioner.ts"
 import { Clock, Effect, Option, Stream } from "effect"
@@ -13,16 +15,6 @@ import { adminErrorOf, type InternalClient } from "./InternalClient.ts"
 const VALUE_BYTES_MAX = 65_536
 /** The number of partitions whose start offsets are looked up concurrently. */
 const CONCURRENCY = 16
-
-interface RecordsRequest {
-  readonly topic: string
-  readonly partitions?: ReadonlyArray<number> | undefined
-  readonly from?: typeof ReadFrom.Type | undefined
-  readonly follow?: boolean | undefined
-  readonly search?: string | undefined
-  readonly limit?: number | undefined
-  readonly valueBytesMax?: number | undefined
-}
 
 const startOf = (from: typeof ReadFrom.Type): StartAt => {
   if (from === "earliest") return { _tag: "Time", timestampMs: Admin.EARLIEST }
@@ -84,6 +76,12 @@ export const viewOf = (topic: string, record: FoundRecord, valueBytesMax: number
   }
 }
 
+const exactBytesOf = ({ key, value, headers }: FoundRecord): RecordView["bytes"] => ({
+  key,
+  value,
+  headers: headers.map((header) => ({ name: header.key, value: header.value }))
+})
+
 /** Returns whether the record contains `search`, ignoring case. */
 const matchesSearch = (record: FoundRecord, search: string): boolean => {
   const holds = (bytes: Uint8Array | null) => bytes !== null && lenient.decode(bytes).toLowerCase().includes(search)
@@ -97,7 +95,7 @@ const matchesSearch = (record: FoundRecord, search: string): boolean => {
 /** The records found, and the partitions that have more to read. */
 type Page = readonly [ReadonlyArray<FoundRecord>, Option.Option<ReadonlyArray<number>>]
 
-const readTopic = (kafka: InternalClient, request: RecordsRequest) =>
+const readTopic = (kafka: InternalClient, request: Input<"Records">) =>
   Effect.gen(function* () {
     const { topic, follow = false, valueBytesMax = VALUE_BYTES_MAX } = request
     const client = yield* kafka.dedicated
@@ -134,51 +132,45 @@ const readTopic = (kafka: InternalClient, request: RecordsRequest) =>
       })
     )
     const limited = request.limit === undefined ? records : Stream.take(records, Math.max(0, request.limit))
-    return Stream.map(limited, (record) => viewOf(topic, record, valueBytesMax))
+    return Stream.map(limited, (record): RecordView => {
+      const view = viewOf(topic, record, valueBytesMax)
+      return request.bytes === true ? { ...view, bytes: exactBytesOf(record) } : view
+    })
   })
 
-const bytesOf = (text: string | null, base64: boolean): Uint8Array | null =>
-  text === null ? null : base64 ? Buffer.from(text, "base64") : new TextEncoder().encode(text)
+const bytesOf = (data: string | Uint8Array | null, base64: boolean): Uint8Array | null =>
+  typeof data !== "string" ? data : base64 ? Buffer.from(data, "base64") : new TextEncoder().encode(data)
 
-const toWrite = (
-  record: typeof RecordToWrite.Type,
-  timestamp: number
-): RecordInput & { readonly key: Uint8Array | null } => ({
-  timestamp,
+const toWrite = (record: RecordToWrite, nowMs: number): RecordInput & { readonly key: Uint8Array | null } => ({
+  timestamp: record.timestampMs ?? nowMs,
   key: bytesOf(record.key ?? null, record.base64?.includes("key") === true),
   value: bytesOf(record.value, record.base64?.includes("value") === true),
-  headers: (record.headers ?? []).map(({ name, value, valueBase64 }) => ({
+  headers: headersOf(record).map(({ name, value, valueBase64 }) => ({
     key: name,
     value: bytesOf(valueBase64 ?? value, valueBase64 !== undefined)
   }))
 })
 
-const hasInvalidBase64 = (record: typeof RecordToWrite.Type): boolean =>
+const hasInvalidBase64 = (record: RecordToWrite): boolean =>
   [
     ...(record.base64 ?? []).map((name) => record[name]),
-    ...(record.headers ?? []).map(({ valueBase64 }) => valueBase64)
+    ...headersOf(record).map(({ valueBase64 }) => valueBase64)
   ].some((text) => typeof text === "string" && decodeBase64(text) === undefined)
 
 /** The offset that means the high watermark in Kafka's protocol. */
 const ALL = -1
 
-interface DeletionRequest {
-  readonly topic: string
-  readonly partition: number
-  readonly offset?: number | undefined
-}
-
 export const recordHandlers = (kafka: InternalClient) => ({
-  DeleteRecords: ({ topic, partition, offset = ALL }: DeletionRequest) =>
+  DeleteRecords: ({ topic, partition, offset = ALL }: Input<"DeleteRecords">) =>
     Effect.map(
       kafka((client) => Admin.deleteRecords(client, topic, partition, offset)),
       (startOffset) => ({ startOffset })
     ),
-  Records: (request: RecordsRequest) =>
+  Records: (request: Input<"Records">) =>
     Stream.unwrap(readTopic(kafka, request)).pipe(
       Stream.mapError((error) => (error._tag === "ClientError" ? adminErrorOf(error) : error))
     ),
-  Produce: (request: { readonly topic: string; readonly records: ReadonlyArray<typeof RecordToWrite.Type> }) =>
+  Produce: (request: Input<"Produce">) =>
     request.records.some(hasInvalidBase64)
       ? Effect.fail(new InvalidInput({ message: "A record has invalid base64. Nothing was written." }))
       : kafka((client) =>

@@ -3,12 +3,14 @@
  * Kafka protocol.
  */
 import { NotFound } from "@chronik-effect/core/admin/AdminErrors.ts"
+import type { Input } from "@chronik-effect/core/admin/AdminRpcs.ts"
 import type { PartitionImage, TopicImage } from "@chronik-effect/core/metadata/MetadataImage.ts"
 import { Effect } from "effect"
 import * as Admin from "../client/kafka/Admin.ts"
 import type { KafkaClient } from "../client/kafka/KafkaClient.ts"
 import { MetadataStore } from "../metadata/MetadataStore.ts"
 import { Partitions } from "../replication/Partitions.ts"
+import { textsOf } from "./ConfigHandlers.ts"
 import { type InternalClient, pageOf } from "./InternalClient.ts"
 
 const CONCURRENCY = 16
@@ -47,7 +49,7 @@ export const topicHandlers = Effect.fnUntraced(function* (kafka: InternalClient)
     })
 
   return {
-    Topics: (request: { readonly search?: string | undefined; readonly limit?: number | undefined }) =>
+    Topics: (request: Input<"Topics">) =>
       Effect.sync(() => {
         const { page, leftOut } = pageOf(image().topics(), ({ name }) => name, request)
         return { topics: page.map(summaryOf), leftOut }
@@ -62,16 +64,13 @@ export const topicHandlers = Effect.fnUntraced(function* (kafka: InternalClient)
         const { topicId: id, internal, configs } = topic
         return { topic: name, id, internal, partitions: positions, configs: Object.fromEntries(configs) }
       }),
-    CreateTopic: (request: {
-      readonly topic: string
-      readonly partitions?: number | undefined
-      readonly replicationFactor?: number | undefined
-      readonly configs?: Readonly<Record<string, string>> | undefined
-    }) => {
+    CreateTopic: (request: Input<"CreateTopic">) => {
       const { topic: name, configs = {}, ...sizes } = request
-      return kafka((client) => Admin.createTopic(client, { name, ...sizes, configs: new Map(Object.entries(configs)) }))
+      return kafka.request((client) =>
+        Admin.createTopic(client, { name, ...sizes, configs: new Map(textsOf(configs)) })
+      )
     },
-    DeleteTopic: ({ topic }: { readonly topic: string }) => kafka((client) => Admin.deleteTopic(client, topic)),
+    DeleteTopic: ({ topic }: Input<"DeleteTopic">) => kafka((client) => Admin.deleteTopic(client, topic)),
     AddPartitions: ({ topic, partitions: count }: { readonly topic: string; readonly partitions: number }) =>
       kafka((client) => Admin.addPartitions(client, topic, count))
   }

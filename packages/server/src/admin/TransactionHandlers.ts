@@ -1,8 +1,7 @@
 /** Admin handlers that list transactions and abort hanging ones. */
 import { InvalidInput, NotFound } from "@chronik-effect/core/admin/AdminErrors.ts"
-import type { AbortTransaction, Transactions } from "@chronik-effect/core/admin/TransactionRpcs.ts"
+import type { Input } from "@chronik-effect/core/admin/AdminRpcs.ts"
 import { Effect } from "effect"
-import type { Rpc } from "effect/rpc"
 import * as TransactionAdmin from "../client/kafka/TransactionAdmin.ts"
 import { type InternalClient, pageOf } from "./InternalClient.ts"
 
@@ -16,12 +15,12 @@ const summaryOf = ({ transactionalId, transactionState, producerId }: Transactio
 })
 
 export const transactionHandlers = (kafka: InternalClient) => ({
-  Transactions: (request: Rpc.Payload<typeof Transactions>) =>
-    Effect.map(kafka(TransactionAdmin.listTransactions), (all) => {
+  Transactions: (request: Input<"Transactions">) =>
+    Effect.map(kafka.request(TransactionAdmin.listTransactions), (all) => {
       const { page, leftOut } = pageOf(all, (one) => one.transactionalId, request)
       return { transactions: page.map(summaryOf), leftOut }
     }),
-  Transaction: Effect.fnUntraced(function* ({ transactionalId }: { readonly transactionalId: string }) {
+  Transaction: Effect.fnUntraced(function* ({ transactionalId }: Input<"Transaction">) {
     const found = yield* kafka((client) => TransactionAdmin.describeTransaction(client, transactionalId))
     return {
       ...summaryOf(found),
@@ -31,8 +30,8 @@ export const transactionHandlers = (kafka: InternalClient) => ({
       topics: found.topics
     }
   }),
-  HangingTransactions: Effect.fnUntraced(function* ({ olderThanMs }: { readonly olderThanMs?: number | undefined }) {
-    const hanging = yield* kafka((client) => TransactionAdmin.findHanging(client, olderThanMs ?? HANGING_MS))
+  HangingTransactions: Effect.fnUntraced(function* ({ olderThanMs }: Input<"HangingTransactions">) {
+    const hanging = yield* kafka.request((client) => TransactionAdmin.findHanging(client, olderThanMs ?? HANGING_MS))
     return hanging.map(({ topic, partition, producer }) => ({
       topic,
       partition,
@@ -40,7 +39,7 @@ export const transactionHandlers = (kafka: InternalClient) => ({
       producerId: producer.producerId
     }))
   }),
-  AbortTransaction: Effect.fnUntraced(function* ({ topic, partition, offset }: Rpc.Payload<typeof AbortTransaction>) {
+  AbortTransaction: Effect.fnUntraced(function* ({ topic, partition, offset }: Input<"AbortTransaction">) {
     const place = `offset ${offset} of ${topic}-${partition}`
     yield* kafka((client) => client.placement(topic, true))
     const open = yield* kafka((client) => TransactionAdmin.openTransactions(client, topic, partition))

@@ -1,0 +1,82 @@
+/**
+ * The admin call that writes records. It is meant for small volumes; use a Kafka client for more.
+ *
+ * JSON has no bytes, so a client sends a `Uint8Array` as base64 and marks the field. Nodes of every release accept that.
+ */
+import { Rpc } from "effect/rpc"
+import * as Schema from "effect/Schema"
+import * as SchemaGetter from "effect/SchemaGetter"
+import { ResourceError } from "./AdminErrors.ts"
+import { orRowOf } from "./Inputs.ts"
+import { RecordView } from "./RecordRpcs.ts"
+
+const recordWith = <Data extends Schema.Top>(data: Data) =>
+  Schema.Struct({
+    /** Text is written as UTF-8. */
+    key: Schema.optional(Schema.NullOr(data)),
+    /** Null is a tombstone, which deletes the key in a compacted topic. */
+    value: Schema.NullOr(data),
+    /** The fields whose text is base64-encoded bytes. */
+    base64: Schema.optional(Schema.Array(Schema.Literals(["key", "value"]))),
+    /** An object, or a list, in which a name may repeat. */
+    headers: Schema.optional(
+      Schema.Union([
+        Schema.Array(
+          Schema.Struct({
+            name: Schema.String,
+            value: Schema.NullOr(data),
+            /** The value's bytes in base64. This field overrides `value`. */
+            valueBase64: Schema.optional(Schema.String)
+          })
+        ),
+        Schema.Record(Schema.String, Schema.NullOr(data))
+      ])
+    ),
+    /** Default: chosen by hashing the key, as in Kafka's Java client. */
+    partition: Schema.optional(Schema.Int),
+    /** Milliseconds since the Unix epoch. Default: the current time on the node. */
+    timestampMs: Schema.optional(Schema.Int.check(Schema.isGreaterThanOrEqualTo(0)))
+  })
+
+const JsonRecord = recordWith(Schema.String)
+const TypedRecord = recordWith(Schema.Union([Schema.String, Schema.Uint8Array]))
+
+export type RecordToWrite = typeof TypedRecord.Type
+type Header = Extract<RecordToWrite["headers"], ReadonlyArray<unknown>>[number]
+
+/** Returns a record's headers as a list. */
+export const headersOf = ({ headers = [] }: RecordToWrite): ReadonlyArray<Header> =>
+  isList(headers) ? headers : Object.entries(headers).map(([name, value]) => ({ name, value }))
+
+const isList = (headers: RecordToWrite["headers"]): headers is ReadonlyArray<Header> => Array.isArray(headers)
+
+const toBase64 = Schema.encodeSync(Schema.Uint8ArrayFromBase64)
+const isBytes = Schema.is(Schema.Uint8Array)
+const textOf = (data: string | Uint8Array | null): string | null => (isBytes(data) ? toBase64(data) : data)
+
+const toJson = (record: RecordToWrite): typeof JsonRecord.Type => ({
+  ...record,
+  key: textOf(record.key ?? null),
+  value: textOf(record.value),
+  base64: (["key", "value"] as const).filter((name) => isBytes(record[name]) || record.base64?.includes(name)),
+  headers: headersOf(record).map(({ value, ...header }) =>
+    isBytes(value)
+      ? { ...header, value: null, valueBase64: header.valueBase64 ?? toBase64(value) }
+      : { ...header, value }
+  )
+})
+
+/** A record to write. A record that `records` returned is also valid, and keeps its partition and timestamp. */
+export const RecordToWrite = JsonRecord.pipe(
+  Schema.decodeTo(Schema.toType(orRowOf(TypedRecord, RecordView)), {
+    decode: SchemaGetter.transform((record): RecordToWrite => record),
+    encode: SchemaGetter.transform(toJson)
+  })
+)
+
+/** Writes records to a topic, and returns the partition and offset of each record once all are committed. */
+export const Produce = Rpc.make("Produce", {
+  payload: { topic: Schema.String, records: Schema.Array(RecordToWrite) },
+  success: Schema.Array(Schema.Struct({ partition: Schema.Int, offset: Schema.Number })),
+  error: ResourceError
+})
