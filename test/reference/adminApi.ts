@@ -1,83 +1,63 @@
-/** Renders the admin API reference from the client's type declarations and the server's RPC groups. */
-import { AdminRpcs, AdminViews } from "@chronik-effect/core/admin/AdminRpcs.ts"
-import { CALLS } from "../../packages/cli/src/admin/promises.ts"
-import { read } from "../tidy/Documents.ts"
-import { block, code, page, table } from "./markdown.ts"
+/** Renders the admin API reference from the contract in `core/admin`. */
+import { AdminError } from "@chronik-effect/core/admin/AdminErrors.ts"
+import { AdminViews } from "@chronik-effect/core/admin/AdminRpcs.ts"
+import { type Call, calls, comment, docOf, namedTypes } from "../../packages/cli/ContractTypes.ts"
+import { block, code, codes, page, table } from "./markdown.ts"
 
-const DECLARATIONS = "packages/cli/src/admin/AdminApi.ts"
-const COMMENT = String.raw`/\*\*((?:(?!\*/)[\s\S])*)\*/\n`
+/** The errors that come from the connection or the admin port, and not from a call's handler. */
+const PORT_ERRORS = [
+  ["Unreachable", "The client cannot connect to an admin port at the address."],
+  ["Unauthorized", "The admin key is missing or wrong."],
+  ["Forbidden", "The caller is not allowed to use the admin port."],
+  ["Unsupported", "The node is older than the client and does not support the call."]
+] as const
 
-/** Returns a doc comment's text as Markdown, with each paragraph and list item on one line. */
-const commentText = (comment: string): string =>
-  comment
-    .replace(/^ *\* ?/gm, "")
-    .trim()
-    .replace(/(?<!\n)\n(?![\n-]) */g, " ")
+/** Removes what only makes the types longer: modifiers, the `undefined` of optional fields, and most of Kafka's names. */
+const simplified = (type: string): string =>
+  type
+    .replaceAll("readonly ", "")
+    .replace(/ \| undefined| \| Lowercase<[^>]*>/g, "")
+    .replace(/((?:"\w+" \| ){4})(?:"\w+" \| ){30,}"\w+"/g, "$1…")
+    .replaceAll("(string & {})", "string")
 
-/** Returns the doc comment that directly precedes `declaration` in a source file. */
-export function commentOf(path: string, declaration: string): string {
-  const comment = new RegExp(COMMENT + declaration).exec(read(path))?.[1]
-  if (comment === undefined) throw new Error(`${path} has no doc comment before "${declaration}". Add one.`)
-  return commentText(comment)
-}
+const route = ({ rpc: { _tag } }: Call): string =>
+  `${AdminViews.requests.has(_tag) ? "GET or POST" : "POST"} ${code(`/api/${_tag}`)}`
 
-/** Removes the `readonly` modifiers and the `| undefined` of optional fields, which only make the types longer. */
-const simplified = (types: string): string => types.replaceAll("readonly ", "").replace(/\s+\| undefined/g, "")
-
-const tagOf = (name: string): string => name.charAt(0).toUpperCase() + name.slice(1)
-
-function route(name: string): string {
-  if (!AdminRpcs.requests.has(tagOf(name))) throw new Error(`The admin port has no route for the call ${name}.`)
-  return `${AdminViews.requests.has(tagOf(name)) ? "GET or POST" : "POST"} ${code(`/api/${tagOf(name)}`)}`
-}
-
-function calls(source: string): ReadonlyArray<{ readonly name: string; readonly doc: string; readonly type: string }> {
-  const body = /^export interface AdminApi \{\n([\s\S]*?)^\}/m.exec(source)![1]!
-  const members = new RegExp(String.raw`^ {2}${COMMENT} {2}readonly (\w+): ([\s\S]*?)(?=^ {2}/\*\*|(?![\s\S]))`, "gm")
-  const found = Array.from(body.matchAll(members), ([, doc, name, type]) => ({
-    name: name!,
-    doc: commentText(doc!),
-    type: simplified(type!.trim().replace(/^ {2}/gm, ""))
-  }))
-  const missing = Object.keys(CALLS).filter((name) => !found.some((call) => call.name === name))
-  if (missing.length > 0) throw new Error(`Add a doc comment to these calls in ${DECLARATIONS}: ${missing.join(", ")}.`)
-  return found
-}
+const signature = ({ name, input, output, isStream }: Call): string =>
+  `${name}: (${input === undefined ? "" : `request: ${input}`}) => ${isStream ? "AsyncIterable" : "Promise"}<${output}>`
 
 export function adminApiPage(): string {
-  const source = read(DECLARATIONS)
-  const all = calls(source)
-  const types = source.slice(
-    source.indexOf("export "),
-    source.lastIndexOf("/**", source.indexOf("export interface AdminApi"))
-  )
+  const sorted = calls.toSorted((a, b) => (a.name < b.name ? -1 : 1))
+  const types = namedTypes.map(({ name, doc, type }) => `${comment(doc)}type ${name} = ${simplified(type)}`)
   return page(
     "Admin API reference",
     "This page lists the [calls](#calls), [errors](#errors), [event kinds](#event-kinds) and [types](#types) of the admin API. For examples and authentication, see [Admin API](../admin.md).",
     "The signatures describe the client that `connectAdmin()` from `chronik-effect/admin/promises` returns. The Effect client in `chronik-effect/admin` has the same calls.",
     "Over HTTP, send a call's argument as the JSON body of a POST request. Read-only calls also accept GET with query parameters. A call that returns an `AsyncIterable` responds with NDJSON: one item per line, with blank lines as keep-alives.",
+    "A node rejects an argument with an unknown field. A newer node may add fields to a result, and values to a union.",
     "## Calls",
     table(
       ["Call", "HTTP route"],
-      all.map(({ name }) => [`[${name}](#${name.toLowerCase()})`, route(name)])
+      sorted.map((call) => [`[${call.name}](#${call.name.toLowerCase()})`, route(call)])
     ),
-    ...all.flatMap(({ name, doc, type }) => [
-      `### ${name}`,
-      doc,
-      block("ts", `${name}: ${type}`),
-      `HTTP: ${route(name)}`
+    ...sorted.flatMap((call) => [
+      `### ${call.name}`,
+      call.doc,
+      block("ts", simplified(signature(call))),
+      `HTTP: ${route(call)}. [Errors](#errors): ${codes(call.errors) || "none of its own"}.`
     ]),
     "## Errors",
-    'A failed call rejects with an `AdminError`, which has a `_tag` and a `message`. Over HTTP, the response has an error status and the body `{"_tag": ..., "message": ...}`. If a stream fails after it has started, its last line is `{"failed": ...}` with the same two fields.',
-    commentOf(DECLARATIONS, "export type AdminErrorTag"),
+    'A failed call rejects with an `AdminError`, which has a `_tag` and a `message`. If the broker returned a Kafka error, `code` has its name, such as `TOPIC_ALREADY_EXISTS`. Over HTTP, the response has an error status, and a JSON body with these fields. If a stream fails after it has started, its last line is `{"failed": ...}` with the same fields.',
+    "Each call lists its own errors. In addition, any call can fail with `Unavailable`, `Defect` and the last four errors in this table.",
+    table(
+      ["Tag", "Meaning"],
+      [...AdminError.members.map(({ identifier }) => [identifier, docOf(identifier)] as const), ...PORT_ERRORS].map(
+        ([tag, meaning]) => [code(tag), meaning]
+      )
+    ),
     "## Event kinds",
-    commentOf("packages/core/src/admin/EventRpcs.ts", "export const EVENT_KINDS"),
+    docOf("EVENT_KINDS"),
     "## Types",
-    block(
-      "ts",
-      simplified(types)
-        .replace(/^export /gm, "")
-        .trim()
-    )
+    block("ts", types.join("\n\n"))
   )
 }

@@ -3,9 +3,9 @@
  * host, and others have samples, and thus labels, only in a cluster or after a failure. A smoke test compares the result with a scrape.
  */
 import { parseAst } from "rolldown/parseAst"
+import { docBefore } from "../../packages/cli/ContractTypes.ts"
 import { read } from "../tidy/Documents.ts"
 import { listFiles, type Node, walk } from "../tidy/Source.ts"
-import { commentOf } from "./adminApi.ts"
 import { code, codes, page, prose, table } from "./markdown.ts"
 
 export interface DeclaredMetric {
@@ -99,7 +99,12 @@ export const metricsPage = (): string =>
       "busiest ones. To keep counters continuous, it does not replace a selected topic when another becomes busier.",
     "## Problem kinds",
     "The `kind` label of `chronik_node_problems` has these values:",
-    commentOf("packages/core/src/node/Problem.ts", "export const PROBLEM_KINDS")
+    problemKinds()
       .replace(/^[\s\S]*?\n\n/, "")
       .replace(/; has `topic` and `partition`/g, "")
   )
+
+function problemKinds(): string {
+  const source = read("packages/core/src/node/Problem.ts")
+  return docBefore(source, source.indexOf("export const PROBLEM_KINDS"))
+}

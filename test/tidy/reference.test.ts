@@ -3,6 +3,7 @@ import { EVENT_KINDS } from "@chronik-effect/core/admin/EventRpcs.ts"
 import { PROBLEM_KINDS } from "@chronik-effect/core/node/Problem.ts"
 import { apis } from "@chronik-effect/core/protocol/ApiKeys.ts"
 import { expect, it } from "vitest"
+import type { AdminErrorTag } from "../../packages/cli/src/admin/promises.ts"
 import { UNSUPPORTED_APIS } from "../reference/kafkaApis.ts"
 import { REFERENCE_PAGES } from "../reference/pages.ts"
 import { read } from "./Documents.ts"
@@ -34,8 +35,17 @@ it("lists every environment variable that the source reads", () => {
 })
 
 it("lists every admin error tag and event kind", () => {
-  const union = /type AdminErrorTag =([^/]*)/.exec(source)![1]!
-  expectListed("admin-api.md", [...namesIn(union, /"(\w+)"/g), ...EVENT_KINDS])
+  const tags: Readonly<Record<AdminErrorTag, true>> = {
+    InvalidInput: true,
+    NotFound: true,
+    Unavailable: true,
+    Unreachable: true,
+    Unauthorized: true,
+    Forbidden: true,
+    Unsupported: true,
+    Defect: true
+  }
+  expectListed("admin-api.md", [...Object.keys(tags), ...EVENT_KINDS])
 })
 
 it("lists no supported Kafka API as unsupported", () => {

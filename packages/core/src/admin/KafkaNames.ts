@@ -8,7 +8,9 @@ export const ApiName = openLiterals(API_NAMES)
 export type ApiName = typeof ApiName.Type
 
 /** Kafka's name for an API, in a request. The node ignores case. */
-export const ApiNameAsked = lenientLiterals<KnownApiName | Lowercase<KnownApiName>>(API_NAMES)
+export const ApiNameAsked = lenientLiterals<KnownApiName | Lowercase<KnownApiName>>(API_NAMES).annotate({
+  ignoresCase: true
+})
 export type ApiNameAsked = typeof ApiNameAsked.Type
 
 /** Kafka's name for an error code. */

@@ -21,6 +21,7 @@ export const FiberView = Schema.Struct({
   lastFailure: Schema.NullOr(Schema.Struct({ cause: Schema.String, agoMs: Schema.Number }))
 })
 
+/** Lists the node's long-lived fibers and what each is waiting for. */
 export const Fibers = Rpc.make("Fibers", {
   payload: {
     /** A substring of the name. */

@@ -62,6 +62,7 @@ export const Trace = Schema.Struct({
 })
 export type Trace = typeof Trace.Type
 
+/** Returns the traces of recent requests, slowest first by default. */
 export const Traces = Rpc.make("Traces", {
   payload: {
     /** `slowest` (the default) and `failed` cover the last hour. `last` covers the newest 2,048 requests. */
