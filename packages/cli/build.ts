@@ -79,6 +79,9 @@ const builtins: Plugin = {
     const fields = Object.entries(Object.getOwnPropertyDescriptors(createRequire(import.meta.url)(name)))
     const names = fields.filter(([key, field]) => "value" in field && /^[a-zA-Z_]\w*$/.test(key) && key !== "default")
     const exports = names.map(([key]) => `export const ${key} = builtin.${key}`)
+    // Effect's NodeFileSystem calls one function through the getter `promises`.
+    if (name === "node:fs")
+      exports.push("export const promises = { readdir: (...a) => builtin.promises.readdir(...a) }")
     return [`const builtin = process.getBuiltinModule("${name}")`, ...exports, "export default builtin"].join("\n")
   }
 }
@@ -161,7 +164,8 @@ async function bundle(): Promise<ReadonlyArray<OutputChunk>> {
       !LAZY_BUILTINS.has(id) &&
       (id.startsWith("node:") || builtinModules.includes(id) || NATIVE_EXTRAS.includes(id)),
     plugins: [builtins, lazyBuiltins, codecThread, consoleFiles, hoistImports],
-    treeshake: true,
+    // Otherwise an unused layer of platform-node is kept for reading `http.createServer`, and brings in WebSockets.
+    treeshake: { propertyReadSideEffects: false },
     // Do not warn about eval: hdr-histogram-js uses it to load zlib, for encodings that the benchmark does not use.
     checks: { eval: false },
     transform: { inject: TIMERS },

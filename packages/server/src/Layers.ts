@@ -317,10 +317,12 @@ const layerWal = (config: NodeConfigShape, platform: Platform) =>
 
 /** The admin port. Its server is loaded on the first connection. */
 const layerAdminPort = ({ admin }: NodeConfigShape, nodeRef: NodeRef) =>
-  AdminPort.layer(async () => {
-    const { makeAdminServer } = await import("./admin/AdminServer.ts")
-    return makeAdminServer(typeof admin === "object" ? admin : {}, nodeRef)
-  })
+  AdminPort.layer(
+    Effect.flatMap(
+      Effect.promise(() => import("./admin/AdminServer.ts")),
+      ({ makeAdminServer }) => makeAdminServer(typeof admin === "object" ? admin : {}, nodeRef)
+    )
+  )
 
 /** Makes the node's services available to the admin port, from the moment clients are served until the node stops. */
 const layerExposeToAdmin = (nodeRef: NodeRef) =>

@@ -2,116 +2,140 @@
  * The HTTP server of the admin port.
  *
  * ```
- * /health      the process is up            /ready  the node serves clients; 503 otherwise
- * /api/<Call>  one call as plain JSON       /rpc    the same calls over effect/rpc, as NDJSON
- * /api         the list of calls            others  see `Routes.ts`
+ * /health      the process is up            /ready    the node serves clients; 503 otherwise
+ * /api/<Call>  one call as plain JSON       /rpc      the same calls over effect/rpc, as NDJSON
+ * /api         the list of calls            /metrics  the page for Prometheus
+ * /            the web console
  * ```
  * This module is loaded on the first connection. `nodeRef` holds the node's services once the node serves clients.
- * Until then, the server reports only the node's state.
+ * Until then, and at the limit of requests, the server responds only to the two probes.
  */
-import { Cause, Context, Effect, Fiber, type Scope } from "effect"
-import { NodeConfig } from "../config/NodeConfig.ts"
-import type { HttpExchange } from "../io/HttpPort.ts"
-import { NodeHealth } from "../observe/NodeHealth.ts"
+import { Cause, type Context, Effect, Fiber, type Scope } from "effect"
+import * as HttpMiddleware from "effect/http/HttpMiddleware"
+import * as HttpRouter from "effect/http/HttpRouter"
+import { HttpServerRequest } from "effect/http/HttpServerRequest"
+import type { HttpServerResponse } from "effect/http/HttpServerResponse"
+import { type LoadServer, REQUESTS_MAX } from "../io/HttpPort.ts"
+import { RequestsInProgress, serveHttp } from "../io/HttpServer.ts"
 import { type AdminCalls, makeAdminCalls } from "./AdminCalls.ts"
 import type { HandlerServices } from "./AdminHandlers.ts"
-import { type AdminKeys, type Exposure, type Guard, makeGuard } from "./Guard.ts"
+import { type AdminKeys, type Exposure, makeGuard } from "./Guard.ts"
 import { callOverJson, listCalls } from "./JsonCalls.ts"
-import { type Fault, fault, reply, sendError } from "./Responses.ts"
-import { type Route, type RouteServices, routeOf, routePaths } from "./Routes.ts"
+import type { MetricServices } from "./metrics/Metrics.ts"
+import { type Fault, fault, reply, replyWithFault } from "./Responses.ts"
+import { consoleFile, metricsPage, pathOf, readiness } from "./Routes.ts"
 import { callOverRpc } from "./RpcCalls.ts"
 
-export type NodeServices = HandlerServices | RouteServices | Scope.Scope
+export type NodeServices = HandlerServices | MetricServices | Scope.Scope
+
+type Node = Context.Context<NodeServices>
 
 export interface NodeRef {
-  node: Context.Context<NodeServices> | undefined
+  node: Node | undefined
 }
 
-/** The expensive parts of the server. They are created on first use, once per run of the node. */
-interface NodeCalls {
-  readonly node: Context.Context<NodeServices>
-  readonly calls: Promise<AdminCalls>
+type Handler = (
+  request: HttpServerRequest
+) => Effect.Effect<HttpServerResponse, Fault, RequestsInProgress | Scope.Scope>
+
+const STARTING = fault(503, "Unavailable", "The node is starting or stopping. Try again in a moment.")
+const OVERLOADED = fault(
+  503,
+  "Unavailable",
+  `The admin port has reached its limit of ${REQUESTS_MAX} requests and streams in progress. ` +
+    "Close streams that are no longer needed, or try again in a moment."
+)
+const DEFECT = fault(500, "Defect", "Internal error. See the node's log for details.")
+
+/** A path has one spelling, apart from a trailing slash. */
+const ROUTER_CONFIG = {
+  caseSensitive: true,
+  ignoreDuplicateSlashes: false,
+  useSemicolonDelimiter: false,
+  decodeStaticPath: false
 }
 
-const STARTING = "The node is starting or stopping. Try again in a moment."
-
-export const makeAdminServer = (keys: AdminKeys, nodeRef: NodeRef): ((exchange: HttpExchange) => void) => {
-  const guard = makeGuard(keys)
-  let nodeCalls: NodeCalls | undefined
-  const callsOf = (node: Context.Context<NodeServices>): NodeCalls => {
-    if (nodeCalls?.node !== node) nodeCalls = { node, calls: Effect.runPromiseWith(node)(makeAdminCalls) }
-    return nodeCalls
-  }
-  return (exchange) => {
-    const handled = respond(exchange, guard, keys, nodeRef, callsOf).pipe(
-      Effect.catchCause((cause) =>
-        Cause.hasInterruptsOnly(cause)
-          ? Effect.void
-          : Effect.andThen(
-              Effect.logError(`An admin request failed: ${Cause.pretty(cause)}`),
-              Effect.sync(() => sendError(exchange, 500, "Defect", "Internal error. See the node's log for details."))
-            )
+export const makeAdminServer = (keys: AdminKeys, nodeRef: NodeRef): LoadServer =>
+  Effect.gen(function* () {
+    const guarded = makeGuarded(keys)
+    const callsOf = makeCallsOf()
+    const serving = (handle: (request: HttpServerRequest, node: Node) => ReturnType<Handler>): Handler =>
+      Effect.fnUntraced(function* (request) {
+        if (nodeRef.node === undefined) return yield* Effect.fail(STARTING)
+        if ((yield* RequestsInProgress)() > REQUESTS_MAX) return yield* Effect.fail(OVERLOADED)
+        return yield* handle(request, nodeRef.node)
+      })
+    const route = (path: HttpRouter.PathInput, exposure: Exposure, handle: Handler) =>
+      HttpRouter.route("*", path, guarded(exposure, handle))
+    const routes = HttpRouter.addAll([
+      // The probes need no admin key, because process supervisors have none.
+      route("/health", "public", ({ headers }) =>
+        Effect.succeed(reply({ status: "up", proof: keys.generated?.prove(headers) }))
+      ),
+      route("/ready", "public", () => Effect.succeed(readiness(nodeRef.node))),
+      route("/", "public", serving(consoleFile)),
+      route("/console/*", "public", serving(consoleFile)),
+      route(
+        "/metrics",
+        "metrics",
+        serving((_, node) => Effect.provideContext(metricsPage, node))
+      ),
+      route(
+        "/api",
+        "private",
+        serving(() => Effect.succeed(reply(listCalls())))
+      ),
+      route(
+        "/api/*",
+        "private",
+        serving((request, node) =>
+          Effect.flatMap(callsOf(node), (calls) => callOverJson(request, pathOf(request).slice("/api/".length), calls))
+        )
+      ),
+      route(
+        "/rpc",
+        "private",
+        serving((request, node) => Effect.flatMap(callsOf(node), (calls) => callOverRpc(request, calls)))
+      )
+    ])
+    const router = yield* HttpRouter.toHttpEffect(routes)
+    const notFound = HttpServerRequest.use(guarded("private", serving(unknownPath)))
+    // Each route turns its faults into responses, so the only error left is the router's `RouteNotFound`.
+    return yield* serveHttp(
+      router.pipe(
+        Effect.catch(() => notFound),
+        Effect.catchDefect(reportDefect)
       )
     )
-    const fiber = nodeRef.node === undefined ? Effect.runFork(handled) : Effect.runForkWith(nodeRef.node)(handled)
-    exchange.onClosed(() => void Effect.runFork(Fiber.interrupt(fiber)))
+  }).pipe(
+    Effect.provideService(HttpRouter.RouterConfig, ROUTER_CONFIG),
+    // Only admin calls get a span. Probes and scrapes would bury them.
+    Effect.provideService(HttpMiddleware.TracerDisabledWhen, ({ url }) => !/^\/(rpc|api\/)/.test(url))
+  )
+
+/** Returns the middleware that checks access before it runs a handler, and turns faults into responses. */
+const makeGuarded = (keys: AdminKeys) => {
+  const guard = makeGuard(keys)
+  return (exposure: Exposure, handle: Handler) => (request: HttpServerRequest) => {
+    const rejection = guard(request.headers, exposure)
+    if (rejection !== undefined) return Effect.succeed(replyWithFault(rejection))
+    return Effect.catch(handle(request), (failure) => Effect.succeed(replyWithFault(failure)))
   }
 }
 
-/** The paths that need no admin key, because process supervisors have none. */
-const PROBES: ReadonlyArray<string> = ["/health", "/ready"]
-
-const exposureOf = (path: string, route: Route | undefined): Exposure => {
-  if (PROBES.includes(path) || route?.isPublic === true) return "public"
-  return path === "/metrics" ? "metrics" : "private"
+/** The RPC server is expensive, so it is created on first use, in the node's scope, once per run of the node. */
+const makeCallsOf = (): ((node: Node) => Effect.Effect<AdminCalls>) => {
+  let current: { readonly node: Node; readonly calls: Fiber.Fiber<AdminCalls> } | undefined
+  return (node) => {
+    if (current?.node !== node) current = { node, calls: Effect.runForkWith(node)(makeAdminCalls) }
+    return Fiber.join(current.calls)
+  }
 }
 
-const respond = (
-  exchange: HttpExchange,
-  guard: Guard,
-  { generated }: AdminKeys,
-  nodeRef: NodeRef,
-  callsOf: (node: Context.Context<NodeServices>) => NodeCalls
-): Effect.Effect<void> =>
-  Effect.suspend(() => {
-    const { headers } = exchange
-    const path = pathOf(exchange.url)
-    const route = routeOf(path)
-    const rejection = guard(headers, exposureOf(path, route))
-    if (rejection !== undefined) return sendFault(exchange, rejection)
-    const { node } = nodeRef
-    if (path === "/health") return reply(exchange, 200, { status: "up", proof: generated?.prove(headers) })
-    if (path === "/ready") return readiness(exchange, node)
-    if (node === undefined) return sendFault(exchange, fault(503, "Unavailable", STARTING))
-    if (route !== undefined) return Effect.provideContext(route.respond(exchange), node)
-    if (path === "/api") return reply(exchange, 200, listCalls())
-    const call = path.startsWith("/api/") ? path.slice("/api/".length) : undefined
-    if (call === undefined && path !== "/rpc") return sendFault(exchange, fault(404, "NotFound", unknown(path)))
-    return Effect.flatMap(
-      Effect.promise(() => callsOf(node).calls),
-      (calls) => (call === undefined ? callOverRpc(exchange, calls) : callOverJson(exchange, call, calls))
-    )
-  })
-
-/**
- * Responds to a readiness probe. Probes need no key, so the response lists only the kinds of problems, without the
- * messages, which name topics and files.
- */
-const readiness = (exchange: HttpExchange, node: NodeRef["node"]): Effect.Effect<void> => {
-  if (node === undefined) return reply(exchange, 503, { status: "starting" })
-  const { all, isUnavailable } = Context.get(node, NodeHealth)
-  if (all.length === 0) return reply(exchange, 200, { status: "ready" })
-  const found = { node: Context.get(node, NodeConfig).nodeId, problems: [...new Set(all.map(({ kind }) => kind))] }
-  return reply(exchange, isUnavailable ? 503 : 200, { status: isUnavailable ? "unavailable" : "ready", ...found })
+const unknownPath: Handler = (request) => {
+  const known = "/health, /ready, /, /console/, /metrics and /api"
+  return Effect.fail(fault(404, "NotFound", `Unknown path ${pathOf(request)}. The paths are ${known}.`))
 }
 
-/** Returns the path without the query, and without the trailing slash that some clients add. */
-const pathOf = (url: string): string => url.replace(/\?.*$/s, "").replace(/(.)\/$/, "$1")
-
-const sendFault = (exchange: HttpExchange, { status, _tag, message }: Fault): Effect.Effect<void> =>
-  Effect.sync(() => sendError(exchange, status, _tag, message))
-
-const unknown = (path: string): string => {
-  const known = [...PROBES, ...routePaths(), "/api"]
-  return `Unknown path ${path}. The paths are ${known.slice(0, -1).join(", ")} and ${known.at(-1)}.`
-}
+const reportDefect = (defect: unknown): Effect.Effect<HttpServerResponse> =>
+  Effect.as(Effect.logError(`An admin request failed: ${Cause.pretty(Cause.die(defect))}`), replyWithFault(DEFECT))

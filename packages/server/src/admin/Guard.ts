@@ -8,27 +8,21 @@
  * If an admin key is configured, requests must present it. Without a configured key, the command line ensures that the
  * port listens only on loopback, even if the node generates its own keys.
  */
+import type { Headers } from "effect/http/Headers"
 import type { AdminSetting } from "../config/NodeConfig.ts"
 import { keyedHash, nonce, sameHash } from "../io/Secret.ts"
-
-export interface Rejection {
-  readonly status: number
-  readonly _tag: "Forbidden" | "Unauthorized"
-  readonly message: string
-}
-
-type Headers = Readonly<Record<string, string | ReadonlyArray<string> | undefined>>
+import { type Fault, fault } from "./Responses.ts"
 
 /** The loopback host names. */
 const LOOPBACK_HOST = /^(localhost|127(\.\d{1,3}){3}|\[::1\])(:\d+)?$/i
 
-const forbidden = (message: string): Rejection => ({ status: 403, _tag: "Forbidden", message })
+const forbidden = (message: string): Fault => fault(403, "Forbidden", message)
 
 /**
  * Returns the host of an origin. The scheme is ignored, because the page may be served over https by a proxy that
  * terminates TLS.
  */
-const hostOf = (origin: string | ReadonlyArray<string>): string => String(origin).replace(/^https?:\/\//, "")
+const hostOf = (origin: string): string => origin.replace(/^https?:\/\//, "")
 
 /**
  * Returns whether the user is following a link. That is safe for a public page, because the linking site cannot read
@@ -37,7 +31,7 @@ const hostOf = (origin: string | ReadonlyArray<string>): string => String(origin
 const followsLink = (headers: Headers): boolean =>
   headers.origin === undefined && headers["sec-fetch-mode"] === "navigate" && headers["sec-fetch-dest"] === "document"
 
-const rejectCrossOrigin = (headers: Headers, isPublic: boolean): Rejection | undefined => {
+const rejectCrossOrigin = (headers: Headers, isPublic: boolean): Fault | undefined => {
   if (isPublic && followsLink(headers)) return undefined
   const { host, origin } = headers
   const site = headers["sec-fetch-site"]
@@ -53,7 +47,7 @@ const rejectCrossOrigin = (headers: Headers, isPublic: boolean): Rejection | und
  */
 export type Exposure = "public" | "metrics" | "private"
 
-export type Guard = (headers: Headers, exposure: Exposure) => Rejection | undefined
+export type Guard = (headers: Headers, exposure: Exposure) => Fault | undefined
 
 export type AdminKeys = Pick<AdminSetting, "key" | "generated">
 
@@ -63,9 +57,9 @@ export const makeGuard = ({ key, generated }: AdminKeys): Guard => {
   const expected = (key === undefined ? generated?.accepted : [key])?.map(hashOf)
   const where =
     key === undefined ? " The node generated the key: see admin.key in its data directory, or its startup output." : ""
-  const rejectWrongKey = (headers: Headers): Rejection | undefined => {
+  const rejectWrongKey = (headers: Headers): Fault | undefined => {
     if (expected === undefined) return undefined
-    const given = /^Bearer +(\S+) *$/i.exec(String(headers.authorization ?? ""))?.[1]
+    const given = /^Bearer +(\S+) *$/i.exec(headers.authorization ?? "")?.[1]
     const hash = hashOf(new TextEncoder().encode(given))
     if (given !== undefined && expected.some((one) => sameHash(hash, one))) return undefined
     const message =
@@ -73,12 +67,12 @@ export const makeGuard = ({ key, generated }: AdminKeys): Guard => {
         ? "This node requires its admin key. Pass it with --admin-key-file, or in the header Authorization: " +
           `Bearer KEY.${where}`
         : "This is not the admin key of this node."
-    return { status: 401, _tag: "Unauthorized", message }
+    return fault(401, "Unauthorized", message)
   }
   return (headers, exposure) => {
     const page = rejectCrossOrigin(headers, exposure === "public")
     if (page !== undefined) return page
-    if (key === undefined && !LOOPBACK_HOST.test(String(headers.host ?? ""))) {
+    if (key === undefined && !LOOPBACK_HOST.test(headers.host ?? "")) {
       return forbidden(
         `The request's Host header is "${headers.host ?? ""}", but without --admin-key-file the admin port ` +
           "accepts only localhost."

@@ -6,12 +6,18 @@
  * keep-alives.
  */
 import { AdminRpcs } from "@chronik-effect/core/admin/AdminRpcs.ts"
-import { Effect, Result } from "effect"
+import { Cause, Effect, Queue, type Scope, Stream } from "effect"
+import type { HttpServerRequest } from "effect/http/HttpServerRequest"
+import type { HttpServerResponse } from "effect/http/HttpServerResponse"
 import { type RpcMessage, RpcSchema } from "effect/rpc"
-import type { HttpExchange } from "../io/HttpPort.ts"
-import type { AdminCalls } from "./AdminCalls.ts"
+import type { AdminCalls, Caller } from "./AdminCalls.ts"
 import { payloadOf } from "./JsonPayload.ts"
-import { type Fault, fault, json, LINES, reply, sendError } from "./Responses.ts"
+import { type Fault, fault, json, lines, reply } from "./Responses.ts"
+
+/** A stream's headers are sent after this much idle time, so that the client knows that its request was accepted. */
+const SEND_HEADERS_AFTER_MS = 200
+/** An idle stream sends a blank line this often, so that neither the client nor a proxy considers it dead. */
+const HEARTBEAT_MS = 15_000
 
 const STATUS: Readonly<Record<string, number>> = { InvalidInput: 400, NotFound: 404, Unavailable: 503 }
 
@@ -23,53 +29,62 @@ const isStream = (tag: string): boolean => {
 export const listCalls = () =>
   [...AdminRpcs.requests.keys()].sort().map((call) => ({ call, path: `/api/${call}`, stream: isStream(call) }))
 
-export const callOverJson = (exchange: HttpExchange, tag: string, calls: AdminCalls): Effect.Effect<void> =>
-  Effect.gen(function* () {
-    const payload = yield* payloadOf(exchange, tag)
-    if (Result.isFailure(payload)) {
-      return sendError(exchange, payload.failure.status, payload.failure._tag, payload.failure.message)
-    }
-    const outcome = yield* call(exchange, tag, payload.success, calls)
-    if ("status" in outcome) {
-      const { status, _tag, message } = outcome
-      if (!exchange.headersSent()) return sendError(exchange, status, _tag, message)
-      return exchange.end(json({ failed: { _tag, message } }))
-    }
-    if (!isStream(tag)) return yield* reply(exchange, 200, outcome.value ?? null)
-    if (!exchange.headersSent()) exchange.begin(200, LINES)
-    exchange.end()
-  })
-
-const call = (
-  exchange: HttpExchange,
+export const callOverJson = Effect.fnUntraced(function* (
+  request: HttpServerRequest,
   tag: string,
-  payload: unknown,
   calls: AdminCalls
-): Effect.Effect<Fault | { readonly value: unknown }> =>
-  Effect.callback((resume) => {
-    let invalid: Fault | undefined
-    let outcome: Fault | { readonly value: unknown } = { value: undefined }
-    if (isStream(tag)) exchange.keepAlive(200, LINES, "\n")
-    const { disconnect } = calls.submit(
-      {
-        invalid: (message) => {
-          invalid = fault(400, "InvalidInput", message)
-        },
-        respond: (message) => {
-          if (message._tag === "Chunk") {
-            if (!exchange.headersSent()) exchange.begin(200, LINES)
-            return exchange.write(message.values.map(json).join(""))
-          }
-          if (message._tag === "Exit") outcome = invalid ?? outcomeOf(message.exit)
-          else if (message._tag === "Defect") outcome = invalid ?? fault(500, "Defect", String(message.defect))
-          return Effect.void
-        },
-        done: () => resume(Effect.succeed(outcome))
-      },
-      [{ _tag: "Request", id: 0, tag, payload, headers: [] }]
+): Effect.fn.Return<HttpServerResponse, Fault, Scope.Scope> {
+  const payload = yield* Effect.flatMap(payloadOf(request, tag), Effect.fromResult)
+  const results = yield* call(tag, payload, calls)
+  if (!isStream(tag)) {
+    const [value] = yield* Effect.catchIf(Queue.take(results), Cause.isDone, () => Effect.succeed([]))
+    return reply(value ?? null)
+  }
+  // A stream that fails at once gets the status of its error.
+  yield* Queue.peek(results).pipe(
+    Effect.catchIf(Cause.isDone, () => Effect.void),
+    Effect.timeoutOption(SEND_HEADERS_AFTER_MS)
+  )
+  const next = Queue.take(results).pipe(
+    Effect.map((values) => values.map(json).join("")),
+    Effect.timeoutOrElse({ duration: HEARTBEAT_MS, orElse: () => Effect.succeed("\n") })
+  )
+  return lines(
+    Stream.catch(Stream.fromEffectRepeat(next), ({ _tag, message }) =>
+      Stream.succeed(json({ failed: { _tag, message } }))
     )
-    return Effect.sync(disconnect)
-  })
+  )
+})
+
+/**
+ * Starts a call, and returns the chunks of its stream, or one chunk with its result. Closing the scope interrupts the
+ * call.
+ */
+const call = Effect.fnUntraced(function* (tag: string, payload: unknown, calls: AdminCalls) {
+  const results = yield* Effect.acquireRelease(
+    Queue.bounded<ReadonlyArray<unknown>, Fault | Cause.Done>(1),
+    Queue.shutdown
+  )
+  const fail = (failure: Fault) => void Queue.failCauseUnsafe(results, Cause.fail(failure))
+  const caller: Caller = {
+    invalid: (message) => fail(fault(400, "InvalidInput", message)),
+    respond: (message) => {
+      if (message._tag === "Chunk") return Effect.asVoid(Queue.offer(results, message.values))
+      if (message._tag === "Defect") fail(fault(500, "Defect", String(message.defect)))
+      if (message._tag !== "Exit") return Effect.void
+      const outcome = outcomeOf(message.exit)
+      if ("status" in outcome) fail(outcome)
+      else if (!isStream(tag)) Queue.offerUnsafe(results, [outcome.value])
+      return Effect.void
+    },
+    done: () => Queue.endUnsafe(results)
+  }
+  yield* Effect.acquireRelease(
+    Effect.sync(() => calls.submit(caller, [{ _tag: "Request", id: 0, tag, payload, headers: [] }])),
+    ({ disconnect }) => Effect.sync(disconnect)
+  )
+  return results
+})
 
 const outcomeOf = (exit: RpcMessage.ResponseExitEncoded["exit"]): Fault | { readonly value: unknown } => {
   if (exit._tag === "Success") return { value: exit.value }

@@ -6,28 +6,27 @@
  */
 import { AdminRpcs, AdminViews } from "@chronik-effect/core/admin/AdminRpcs.ts"
 import { Effect, Result, Schema, SchemaAST } from "effect"
-import type { HttpExchange } from "../io/HttpPort.ts"
-import { type Fault, fault } from "./Responses.ts"
+import type { HttpServerRequest } from "effect/http/HttpServerRequest"
+import { bodyOf, type Fault, fault } from "./Responses.ts"
 
 /** Returns the payload in the JSON encoding that `effect/rpc` expects. */
-export const payloadOf = (exchange: HttpExchange, tag: string): Effect.Effect<Result.Result<unknown, Fault>> => {
+export const payloadOf = (request: HttpServerRequest, tag: string): Effect.Effect<Result.Result<unknown, Fault>> => {
   const rpc = AdminRpcs.requests.get(tag)
   if (rpc === undefined) {
     return rejected(404, "UnknownCall", `Unknown call "${tag}". GET /api lists all calls.`)
   }
   const schema = rpc.payloadSchema
-  if (exchange.method === "GET") {
-    if (AdminViews.requests.has(tag)) return fromQuery(exchange.url, schema)
+  if (request.method === "GET") {
+    if (AdminViews.requests.has(tag)) return fromQuery(request.url, schema)
     return rejected(405, "InvalidInput", `${tag} is not read-only, so it requires POST.`)
   }
-  if (exchange.method !== "POST") return rejected(405, "InvalidInput", "The method must be GET or POST.")
-  if (!/^application\/json\b/i.test(String(exchange.headers["content-type"] ?? ""))) {
+  if (request.method !== "POST") return rejected(405, "InvalidInput", "The method must be GET or POST.")
+  if (!/^application\/json\b/i.test(String(request.headers["content-type"] ?? ""))) {
     return rejected(415, "InvalidInput", 'The payload must be JSON. Send it with "content-type: application/json".')
   }
-  return Effect.map(Effect.result(exchange.body), (body) =>
-    Result.isFailure(body)
-      ? Result.fail(fault(body.failure.status, "InvalidInput", body.failure.message))
-      : fromBody(body.success, schema)
+  return Effect.map(
+    Effect.result(bodyOf(request)),
+    Result.flatMap((body) => fromBody(body, schema))
   )
 }
 

@@ -1,33 +1,15 @@
-/** Helpers for the plain JSON responses of the admin port. */
-import { Effect } from "effect"
-import type { HttpExchange } from "../io/HttpPort.ts"
+/** The request bodies and the plain JSON responses of the admin port. */
+import { ByteSize, Effect, Stream } from "effect"
+import { MaxBodySize } from "effect/http/HttpIncomingMessage"
+import type { HttpServerRequest } from "effect/http/HttpServerRequest"
+import * as HttpServerResponse from "effect/http/HttpServerResponse"
+
+const BODY_BYTES_MAX = 1024 * 1024
 
 /** `no-store`, because responses describe the current state. `nosniff`, so that no browser renders them as a page. */
-const HEADERS = {
-  "content-type": "application/json; charset=utf-8",
-  "cache-control": "no-store",
-  "x-content-type-options": "nosniff"
-}
+export const HEADERS = { "cache-control": "no-store", "x-content-type-options": "nosniff" }
 
-export const json = (value: unknown): string => `${JSON.stringify(value)}\n`
-
-export const reply = (exchange: HttpExchange, status: number, value: unknown): Effect.Effect<void> =>
-  Effect.sync(() => {
-    exchange.begin(status, HEADERS)
-    exchange.end(json(value))
-  })
-
-/** Sends an error response. If the response has already started, it only ends it. */
-export const sendError = (exchange: HttpExchange, status: number, tag: string, message: string): void => {
-  if (exchange.headersSent()) return exchange.end()
-  exchange.begin(status, status === 401 ? { ...HEADERS, "www-authenticate": "Bearer" } : HEADERS)
-  exchange.end(json({ _tag: tag, message }))
-}
-
-/** The headers of an NDJSON response. */
-export const LINES = { ...HEADERS, "content-type": "application/x-ndjson; charset=utf-8" }
-
-/** An error response, with its HTTP status. */
+/** An error response, with its HTTP status. A handler fails with it. */
 export interface Fault {
   readonly status: number
   readonly _tag: string
@@ -35,3 +17,34 @@ export interface Fault {
 }
 
 export const fault = (status: number, _tag: string, message: string): Fault => ({ status, _tag, message })
+
+export const bodyOf = (request: HttpServerRequest): Effect.Effect<string, Fault> =>
+  request.text.pipe(
+    Effect.provideService(MaxBodySize, ByteSize.bytes(BODY_BYTES_MAX)),
+    Effect.mapError(({ reason, message }) => {
+      if (reason._tag !== "RequestParseError" || reason.reason !== "BodyTooLarge") {
+        return fault(400, "InvalidInput", message)
+      }
+      const bytes = request.headers["content-length"] ?? "too many"
+      return fault(413, "InvalidInput", `The request body has ${bytes} bytes, but the limit is ${BODY_BYTES_MAX}.`)
+    })
+  )
+
+export const json = (value: unknown): string => `${JSON.stringify(value)}\n`
+
+export const reply = (value: unknown, status = 200): HttpServerResponse.HttpServerResponse =>
+  HttpServerResponse.text(json(value), { status, headers: HEADERS, contentType: "application/json; charset=utf-8" })
+
+export const replyWithFault = ({ status, _tag, message }: Fault): HttpServerResponse.HttpServerResponse => {
+  const response = reply({ _tag, message }, status)
+  return status === 401 ? HttpServerResponse.setHeader(response, "www-authenticate", "Bearer") : response
+}
+
+/** An NDJSON response. It begins with an empty write, because Node sends the headers only with the first write. */
+export const lines = (text: Stream.Stream<string | Uint8Array>): HttpServerResponse.HttpServerResponse =>
+  HttpServerResponse.stream(
+    Stream.map(Stream.prepend(text, [""]), (part) => (typeof part === "string" ? encoder.encode(part) : part)),
+    { headers: HEADERS, contentType: "application/x-ndjson; charset=utf-8" }
+  )
+
+const encoder = new TextEncoder()

@@ -1,28 +1,31 @@
-/**
- * The routes of the admin port other than the admin calls: the metrics page and the web console.
- *
- * Routes are available only while the node serves clients. A route imports expensive modules on first use.
- */
-import { Effect } from "effect"
-import type { HttpExchange } from "../io/HttpPort.ts"
+/** The pages of the admin port other than the admin calls: health probes, metrics and the web console. */
+import { Context, Effect } from "effect"
+import type { HttpServerRequest } from "effect/http/HttpServerRequest"
+import * as HttpServerResponse from "effect/http/HttpServerResponse"
+import { NodeConfig } from "../config/NodeConfig.ts"
 import { CONTENT_TYPE } from "../observe/MetricPage.ts"
+import { NodeHealth } from "../observe/NodeHealth.ts"
 import { type MetricServices, metricsText } from "./metrics/Metrics.ts"
-import { sendError } from "./Responses.ts"
+import { type Fault, fault, HEADERS, reply } from "./Responses.ts"
 
-export interface Route {
-  /** Whether the route needs no admin key, because it reveals nothing about this node. */
-  readonly isPublic?: boolean
-  readonly respond: (exchange: HttpExchange) => Effect.Effect<void, never, RouteServices>
+type Response = HttpServerResponse.HttpServerResponse
+
+/**
+ * Responds to a readiness probe. Probes need no key, so the response lists only the kinds of problems, without the
+ * messages, which name topics and files.
+ */
+export const readiness = (node: Context.Context<NodeConfig> | undefined): Response => {
+  if (node === undefined) return reply({ status: "starting" }, 503)
+  const { all, isUnavailable } = Context.get(node, NodeHealth)
+  if (all.length === 0) return reply({ status: "ready" })
+  const found = { node: Context.get(node, NodeConfig).nodeId, problems: [...new Set(all.map(({ kind }) => kind))] }
+  return reply({ status: isUnavailable ? "unavailable" : "ready", ...found }, isUnavailable ? 503 : 200)
 }
 
-/** The node services that the routes require. */
-export type RouteServices = MetricServices
-
-const METRIC_HEADERS = {
-  "content-type": CONTENT_TYPE,
-  "cache-control": "no-store",
-  "x-content-type-options": "nosniff"
-}
+export const metricsPage: Effect.Effect<Response, never, MetricServices> = metricsText.pipe(
+  Effect.map((page) => HttpServerResponse.text(page, { headers: HEADERS, contentType: CONTENT_TYPE })),
+  Effect.withTracerEnabled(false)
+)
 
 /** The console loads nothing from other origins, cannot be framed, and submits no forms. */
 const CONSOLE_HEADERS = {
@@ -41,41 +44,16 @@ const CONSOLE_TYPES: Readonly<Record<string, string>> = {
   "/console/icon.svg": "image/svg+xml"
 }
 
-/** The web console. Its files are the same for every node; all data comes from admin calls. */
-const console: Route = {
-  isPublic: true,
-  respond: (exchange) =>
-    Effect.map(
-      Effect.promise(async () => (await import("./ConsoleFiles.ts")).consoleFiles()),
-      (files) => {
-        const path = exchange.url.replace(/\?.*$/s, "")
-        const type = Object.hasOwn(CONSOLE_TYPES, path) ? CONSOLE_TYPES[path] : undefined
-        if (type === undefined) return sendError(exchange, 404, "NotFound", `The console has no file ${path}.`)
-        exchange.begin(200, { ...CONSOLE_HEADERS, "content-type": `${type}; charset=utf-8` })
-        exchange.end(files[path])
-      }
-    )
-}
+/** Serves a file of the web console. The files are the same for every node; all data comes from admin calls. */
+export const consoleFile = Effect.fnUntraced(function* (request: HttpServerRequest): Effect.fn.Return<Response, Fault> {
+  const path = pathOf(request)
+  if (!Object.hasOwn(CONSOLE_TYPES, path)) {
+    return yield* Effect.fail(fault(404, "NotFound", `The console has no file ${path}.`))
+  }
+  const files = yield* Effect.promise(async () => (await import("./ConsoleFiles.ts")).consoleFiles())
+  const contentType = `${CONSOLE_TYPES[path]}; charset=utf-8`
+  return HttpServerResponse.text(files[path]!, { headers: CONSOLE_HEADERS, contentType })
+})
 
-const metrics: Route = {
-  respond: (exchange) =>
-    Effect.map(metricsText, (page) => {
-      exchange.begin(200, METRIC_HEADERS)
-      exchange.end(page)
-    })
-}
-
-/** The routes by path. A path that ends with `/` also matches everything below it. */
-const ROUTES: Readonly<Record<string, Route>> = {
-  "/": console,
-  "/console/": console,
-  "/metrics": metrics
-}
-
-export const routeOf = (path: string): Route | undefined => {
-  if (Object.hasOwn(ROUTES, path)) return ROUTES[path]
-  const parent = Object.keys(ROUTES).find((route) => route !== "/" && route.endsWith("/") && path.startsWith(route))
-  return parent === undefined ? undefined : ROUTES[parent]
-}
-
-export const routePaths = (): ReadonlyArray<string> => Object.keys(ROUTES)
+/** Returns the path without the query, and without the trailing slash that some clients add. */
+export const pathOf = ({ url }: HttpServerRequest): string => url.replace(/\?.*$/s, "").replace(/(.)\/$/, "$1")

@@ -1,37 +1,34 @@
 /**
  * `POST /rpc`: serves `effect/rpc` messages as NDJSON in both directions, as Effect's RPC HTTP client expects.
  */
-import { Effect } from "effect"
+import { type Cause, Effect, Queue, type Scope, Stream } from "effect"
+import type { HttpServerRequest } from "effect/http/HttpServerRequest"
+import type { HttpServerResponse } from "effect/http/HttpServerResponse"
 import { type RpcMessage, RpcSerialization } from "effect/rpc"
-import type { HttpExchange } from "../io/HttpPort.ts"
-import type { AdminCalls } from "./AdminCalls.ts"
-import { LINES, sendError } from "./Responses.ts"
+import type { AdminCalls, Caller } from "./AdminCalls.ts"
+import { bodyOf, type Fault, fault, lines } from "./Responses.ts"
 
-export const callOverRpc = (exchange: HttpExchange, calls: AdminCalls): Effect.Effect<void> =>
-  Effect.gen(function* () {
-    if (exchange.method !== "POST") return sendError(exchange, 405, "InvalidInput", "The method must be POST.")
-    const body = yield* Effect.result(exchange.body)
-    if (body._tag === "Failure") return sendError(exchange, body.failure.status, "InvalidInput", body.failure.message)
-    const parser = RpcSerialization.ndjson.makeUnsafe()
-    const messages = messagesOf(parser, body.success)
-    if (messages === undefined)
-      return sendError(exchange, 400, "InvalidInput", "The body must contain one JSON message per line.")
-    exchange.begin(200, LINES)
-    yield* Effect.callback<void>((resume) => {
-      const { disconnect } = calls.submit(
-        {
-          respond: (message) => {
-            const line = parser.encode(message)
-            return line === undefined ? Effect.void : exchange.write(line)
-          },
-          done: () => resume(Effect.void)
-        },
-        messages
-      )
-      return Effect.sync(disconnect)
-    })
-    exchange.end()
-  })
+export const callOverRpc = Effect.fnUntraced(function* (
+  request: HttpServerRequest,
+  calls: AdminCalls
+): Effect.fn.Return<HttpServerResponse, Fault, Scope.Scope> {
+  if (request.method !== "POST") return yield* Effect.fail(fault(405, "InvalidInput", "The method must be POST."))
+  const parser = RpcSerialization.ndjson.makeUnsafe()
+  const messages = messagesOf(parser, yield* bodyOf(request))
+  if (messages === undefined) {
+    return yield* Effect.fail(fault(400, "InvalidInput", "The body must contain one JSON message per line."))
+  }
+  const output = yield* Effect.acquireRelease(Queue.bounded<string | Uint8Array, Cause.Done>(1), Queue.shutdown)
+  const caller: Caller = {
+    respond: (message) => Effect.asVoid(Queue.offer(output, parser.encode(message) ?? "")),
+    done: () => Queue.endUnsafe(output)
+  }
+  yield* Effect.acquireRelease(
+    Effect.sync(() => calls.submit(caller, messages)),
+    ({ disconnect }) => Effect.sync(disconnect)
+  )
+  return lines(Stream.fromQueue(output))
+})
 
 const messagesOf = (
   parser: RpcSerialization.Parser,

@@ -8,7 +8,7 @@ import type { EndpointImage } from "@chronik-effect/core/metadata/MetadataImage.
 import { Clock, Context, Effect, Layer, type Scope } from "effect"
 import { type AdminSetting, advertisedAddress, NodeConfig } from "../config/NodeConfig.ts"
 import { routableAddress } from "../io/Host.ts"
-import { type HttpPort, type LoadHandler, listenHttp } from "../io/HttpPort.ts"
+import { type HttpPort, type LoadServer, listenHttp } from "../io/HttpPort.ts"
 import type { ListenError } from "../io/Net.ts"
 import type { CertificateRejected, TlsServer } from "../io/TlsServer.ts"
 import type { AdminAddress } from "../observe/StartReport.ts"
@@ -30,7 +30,7 @@ export class AdminPort extends Context.Service<
     readonly startedAtMs: number
   }
 >()("chronik/AdminPort") {
-  static readonly layer = (load: LoadHandler): Layer.Layer<AdminPort, ListenError | CertificateRejected, NodeConfig> =>
+  static readonly layer = (load: LoadServer): Layer.Layer<AdminPort, ListenError | CertificateRejected, NodeConfig> =>
     Layer.effect(
       AdminPort,
       Effect.gen(function* () {
@@ -60,12 +60,11 @@ export const isLoopback = (host: string): boolean => /^(127(\.\d{1,3}){3}|localh
  */
 const bindPort = Effect.fnUntraced(function* (
   { host, port, exactly }: AdminSetting,
-  load: LoadHandler,
+  load: LoadServer,
   tls: TlsServer | undefined
 ) {
-  const run = Effect.runForkWith(yield* Effect.context<never>())
   const listenOn = (wanted: number): Effect.Effect<AdminAddress & HttpPort, ListenError, Scope.Scope> =>
-    listenHttp({ host, port: wanted, tls }, load, (message) => void run(Effect.logWarning(message)))
+    listenHttp({ host, port: wanted, tls }, load)
   if (exactly) return yield* listenOn(port)
   return yield* Effect.catchIf(
     listenOn(port),
