@@ -6,7 +6,7 @@ import { readdirSync, readFileSync } from "node:fs"
 import { join } from "node:path"
 import { pathToFileURL } from "node:url"
 import { type AdminRpc, AdminRpcs } from "@chronik-effect/core/admin/AdminRpcs.ts"
-import { Option, Predicate, Schema, type SchemaAST } from "effect"
+import { Predicate, Schema, type SchemaAST } from "effect"
 import { RpcSchema } from "effect/rpc"
 import { parseAst } from "rolldown/parseAst"
 
@@ -178,7 +178,7 @@ export interface Call {
 
 export const calls: ReadonlyArray<Call> = Array.from(AdminRpcs.requests.values(), (rpc) => {
   const root = resolve(rpc._tag)!
-  const stream = Option.getOrUndefined(RpcSchema.getStreamSchemas(rpc.successSchema))
+  const stream = RpcSchema.isStreamSchema(rpc.successSchema) ? rpc.successSchema : undefined
   const { ast: input } = rpc.payloadSchema
   return {
     rpc,

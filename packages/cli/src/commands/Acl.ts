@@ -3,7 +3,6 @@
  *
  * Each resource type has its own flag. `orders-*` is a PREFIXED pattern, and `*` is Kafka's wildcard.
  */
-import { superUsersOf } from "@chronik-effect/core/config/BrokerSecurityConfigs.ts"
 import {
   type Acl,
   type AclFilter,
@@ -19,7 +18,7 @@ import {
   ResourceType,
   WILDCARD
 } from "@chronik-effect/core/security/Acl.ts"
-import { Authorizer, type Rule } from "@chronik-effect/core/security/Authorizer.ts"
+import type { Rule } from "@chronik-effect/core/security/Authorizer.ts"
 import { parsePrincipal, principalText, USER } from "@chronik-effect/core/security/Principal.ts"
 import * as AclAdmin from "@chronik-effect/server/client/kafka/AclAdmin.ts"
 import * as Effect from "effect/Effect"
@@ -176,15 +175,9 @@ export async function test(parsed: Parsed): Promise<number> {
   }
   checkSupported([operation], [resource])
   const requester = { principal: read.success, host: parsed.flags.get("host")?.[0] ?? "127.0.0.1" }
-  const { settings, acls } = await withClient(withSaslUserOnly(parsed), (client) =>
-    Effect.all({
-      settings: AclAdmin.authorizerSettings(client),
-      acls: AclAdmin.listAcls(client, { ...EVERY_ACL, resourceType: resource.resourceType })
-    })
+  const rule = await withClient(withSaslUserOnly(parsed), (client) =>
+    AclAdmin.explainAccess(client, requester, operation, resource)
   )
-  const superUsers = new Set(superUsersOf(settings.superUsers))
-  const authorizer = new Authorizer({ superUsers, allowUnlisted: settings.allowUnlisted }, acls)
-  const rule = authorizer.explain(requester, operation, resource.resourceType, resource.resourceName)
   if (isSet(parsed, "json")) {
     print(
       JSON.stringify({

@@ -2,6 +2,8 @@
 import { Rpc } from "effect/rpc"
 import * as Schema from "effect/Schema"
 import { cliNameOf, Operation, ResourceType } from "../security/Acl.ts"
+import type { Rule } from "../security/Authorizer.ts"
+import { SCRAM_ITERATIONS_MAX, SCRAM_ITERATIONS_MIN } from "../security/Credentials.ts"
 import { DescribeError, RequestError, ResourceError } from "./AdminErrors.ts"
 import { orRowOf } from "./Inputs.ts"
 import { keysOf, lenientLiterals, openLiterals } from "./Literals.ts"
@@ -35,7 +37,14 @@ export const Users = Rpc.make("Users", {
  * so use `https://` between hosts.
  */
 export const SetPassword = Rpc.make("SetPassword", {
-  payload: { user: Schema.String, password: Schema.String },
+  payload: {
+    user: Schema.String,
+    password: Schema.String,
+    /** The SCRAM iteration count, from 4,096 to 16,384. Default: 8,192. */
+    iterations: Schema.optional(
+      Schema.Int.check(Schema.isBetween({ minimum: SCRAM_ITERATIONS_MIN, maximum: SCRAM_ITERATIONS_MAX }))
+    )
+  },
   error: RequestError
 })
 
@@ -79,7 +88,7 @@ export const AclAsked = Schema.Struct({
 })
 export type AclAsked = typeof AclAsked.Type
 
-/** Lists all ACLs, or the ACLs of one principal. */
+/** Lists all ACLs, or the ACLs of one principal. All ACL calls require the broker config `authorizer.class.name`. */
 export const Acls = Rpc.make("Acls", {
   payload: { principal: Schema.optional(Schema.String) },
   success: Schema.Array(AclView),
@@ -93,5 +102,22 @@ export const CreateAcls = Rpc.make("CreateAcls", { payload: { acls: Schema.Array
 export const DeleteAcls = Rpc.make("DeleteAcls", {
   payload: { acls: Schema.Array(AclAsked) },
   success: Schema.Array(AclView),
+  error: RequestError
+})
+
+/** Returns whether a principal may perform an operation, and which rule decides it. */
+export const TestAcl = Rpc.make("TestAcl", {
+  payload: {
+    ...action,
+    /** The client's IP address. Default: `127.0.0.1`. */
+    host: Schema.optional(Schema.String)
+  },
+  success: Schema.Struct({
+    allowed: Schema.Boolean,
+    /** `NoneFits`: the resource has ACLs, but none of them applies. `Unlisted`: the resource has no ACLs. */
+    rule: openLiterals<Rule["_tag"]>(["SuperUser", "Acl", "NoneFits", "Unlisted"]),
+    /** The ACL that decides, if the rule is `Acl`. */
+    acl: Schema.optional(AclView)
+  }),
   error: RequestError
 })

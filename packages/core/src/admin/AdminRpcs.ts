@@ -5,30 +5,36 @@
  * for curl and web pages. Fields are only ever added, so that older clients can read the responses of newer nodes.
  */
 import { type Rpc, RpcGroup } from "effect/rpc"
-import { Acls, CreateAcls, DeleteAcls, DeleteUser, SetPassword, Users } from "./AccessRpcs.ts"
+import { Acls, CreateAcls, DeleteAcls, DeleteUser, SetPassword, TestAcl, Users } from "./AccessRpcs.ts"
 import {
   AddNode,
   Cluster,
+  DiskUsage,
   ElectPreferred,
+  Features,
   ForgetNode,
   Quorum,
   Reassign,
   RemoveNode,
+  ResetPartition,
   SetReplicationFactor,
   SpreadReplicas,
-  TransferLeadership
+  TransferLeadership,
+  UpdateFeature
 } from "./ClusterRpcs.ts"
 import { AlterConfigs, Configs } from "./ConfigRpcs.ts"
 import { DevNodes, DevOrder } from "./DevRpcs.ts"
 import { Events } from "./EventRpcs.ts"
-import { DeleteGroup, Group, Groups, ResetGroup } from "./GroupRpcs.ts"
+import { DeleteGroup, DeleteOffsets, Group, Groups, ResetGroup } from "./GroupRpcs.ts"
 import { Fibers, Metrics } from "./NodeRpcs.ts"
 import { Produce } from "./ProduceRpcs.ts"
+import { AlterQuotas, Quotas } from "./QuotaRpcs.ts"
 import { DeleteRecords, Records } from "./RecordRpcs.ts"
 import { Status } from "./StatusRpcs.ts"
+import { CreateDelegationToken, DelegationTokens, ExpireDelegationToken, RenewDelegationToken } from "./TokenRpcs.ts"
 import { AddPartitions, CreateTopic, DeleteTopic, Topic, Topics } from "./TopicRpcs.ts"
 import { FollowTraces, ReplicaWrites, Traces } from "./TraceRpcs.ts"
-import { AbortTransaction, HangingTransactions, Transaction, Transactions } from "./TransactionRpcs.ts"
+import { AbortTransaction, HangingTransactions, Producers, Transaction, Transactions } from "./TransactionRpcs.ts"
 
 /** The read-only calls. These may also be made with GET. */
 export class AdminViews extends RpcGroup.make(
@@ -45,6 +51,12 @@ export class AdminViews extends RpcGroup.make(
   HangingTransactions,
   Users,
   Acls,
+  TestAcl,
+  DelegationTokens,
+  Quotas,
+  DiskUsage,
+  Features,
+  Producers,
   Records,
   Traces,
   FollowTraces,
@@ -75,6 +87,13 @@ export class AdminRpcs extends AdminViews.add(
   DeleteUser,
   CreateAcls,
   DeleteAcls,
+  CreateDelegationToken,
+  RenewDelegationToken,
+  ExpireDelegationToken,
+  AlterQuotas,
+  DeleteOffsets,
+  ResetPartition,
+  UpdateFeature,
   Produce,
   DeleteRecords,
   DevOrder

@@ -150,3 +150,53 @@ export const SetReplicationFactor = Rpc.make("SetReplicationFactor", {
   success: Spreading,
   error: ResourceError
 })
+
+/**
+ * Recreates a partition that has lost all of its replicas, with an empty log. Fails if a replica may still exist. New
+ * records reuse the lost offsets, so reset the offsets of the partition's consumer groups afterward.
+ */
+export const ResetPartition = Rpc.make("ResetPartition", {
+  payload: {
+    topic: Schema.String,
+    partition: Schema.Int,
+    /** Whether to reset the partition. By default, the call only describes what would be lost. */
+    execute: Schema.optional(Schema.Boolean)
+  },
+  success: Schema.Struct({
+    done: Schema.Boolean,
+    /** A description of the data that is lost. */
+    message: Schema.String
+  }),
+  error: ResourceError
+})
+
+/** Describes the data directory of a node: the space on its file system, and the size of each replica. */
+export const DiskUsage = Rpc.make("DiskUsage", {
+  payload: { node: Schema.Int },
+  success: Schema.Struct({
+    directory: Schema.String,
+    /** Both sizes are null for an ephemeral node. */
+    totalBytes: Schema.NullOr(Schema.Number),
+    usableBytes: Schema.NullOr(Schema.Number),
+    replicas: Schema.Array(Schema.Struct({ topic: Schema.String, partition: Schema.Int, bytes: Schema.Number }))
+  }),
+  error: RequestError
+})
+
+/** Lists Kafka's feature flags, such as `group.version`, with their current and supported levels. */
+export const Features = Rpc.make("Features", {
+  success: Schema.Array(
+    Schema.Struct({ feature: Schema.String, level: Schema.Int, minLevel: Schema.Int, maxLevel: Schema.Int })
+  ),
+  error: DescribeError
+})
+
+/** Sets the level of a feature flag for the whole cluster. A lower level than the current one requires `downgrade`. */
+export const UpdateFeature = Rpc.make("UpdateFeature", {
+  payload: {
+    feature: Schema.String,
+    level: Schema.Int.check(Schema.isBetween({ minimum: 0, maximum: 32_767 })),
+    downgrade: Schema.optional(Schema.Boolean)
+  },
+  error: RequestError
+})

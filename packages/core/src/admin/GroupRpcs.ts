@@ -116,3 +116,14 @@ export const DeleteGroup = Rpc.make("DeleteGroup", {
   payload: orRowOf(Schema.Struct({ group: Schema.String }), GroupSummary),
   error: ResourceError
 })
+
+/** Deletes a group's committed offsets for a topic. Fails if a member of the group subscribes to the topic. */
+export const DeleteOffsets = Rpc.make("DeleteOffsets", {
+  payload: {
+    group: Schema.String,
+    topic: Schema.String,
+    /** Default: all partitions. */
+    partitions: Schema.optional(Schema.Array(Schema.Int))
+  },
+  error: ResourceError
+})

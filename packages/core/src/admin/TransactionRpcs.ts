@@ -62,3 +62,20 @@ export const AbortTransaction = Rpc.make("AbortTransaction", {
   payload: orRowOf(TransactionPlace, HangingTransaction),
   error: ResourceError
 })
+
+/** Lists the idempotent and transactional producers that a partition remembers. */
+export const Producers = Rpc.make("Producers", {
+  payload: { topic: Schema.String, partition: Schema.Int },
+  success: Schema.Array(
+    Schema.Struct({
+      producerId: Schema.Int,
+      producerEpoch: Schema.Int,
+      lastSequence: Schema.Int,
+      /** The timestamp of the producer's last record, in milliseconds since the Unix epoch. */
+      lastTimestampMs: Schema.Number,
+      /** The first offset of the producer's open transaction, or null if it has none. */
+      transactionOffset: Schema.NullOr(Schema.Number)
+    })
+  ),
+  error: ResourceError
+})

@@ -10,7 +10,13 @@ import type { SecurityCommand } from "@chronik-effect/core/metadata/Command.ts"
 import type { MetadataImage } from "@chronik-effect/core/metadata/MetadataImage.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import type { DelegationToken } from "@chronik-effect/core/security/Credentials.ts"
-import { anonymous, type Principal, principalText, samePrincipal } from "@chronik-effect/core/security/Principal.ts"
+import {
+  anonymous,
+  NODE,
+  type Principal,
+  principalText,
+  samePrincipal
+} from "@chronik-effect/core/security/Principal.ts"
 import { Effect, HashMap } from "effect"
 import { runtime } from "../io/Runtime.ts"
 import { tokenSecret } from "../io/StoredSecrets.ts"
@@ -34,7 +40,9 @@ export const mayRequestTokens = (principal: Principal): boolean =>
 
 const hasExpired = (token: DelegationToken, nowMs: number): boolean => Math.min(token.maxMs, token.expiresMs) < nowMs
 
-const isRenewer = (token: DelegationToken, who: string): boolean => token.owner === who || token.renewers.includes(who)
+/** A node may renew and expire any token, because it acts for the operator at the admin port. */
+const isRenewer = (token: DelegationToken, who: Principal): boolean =>
+  who.type === NODE || [token.owner, ...token.renewers].includes(principalText(who))
 
 /**
  * Returns the timestamp for an error response. To match Kafka, it is -1 for the errors that a Kafka broker raises, and
@@ -129,7 +137,7 @@ export class DelegationTokens {
     const nowMs = this.#now()
     if (token === undefined) return Effect.succeed(ErrorCode.DELEGATION_TOKEN_NOT_FOUND)
     if (hasExpired(token, nowMs)) return Effect.succeed(ErrorCode.DELEGATION_TOKEN_EXPIRED)
-    if (!isRenewer(token, principalText(who))) return Effect.succeed(ErrorCode.DELEGATION_TOKEN_OWNER_MISMATCH)
+    if (!isRenewer(token, who)) return Effect.succeed(ErrorCode.DELEGATION_TOKEN_OWNER_MISMATCH)
     const longest = this.#broker.integer("delegation.token.expiry.time.ms")
     return this.#setExpiry(token, nowMs + (periodMs > 0 ? Math.min(longest, periodMs) : longest))
   }
@@ -139,7 +147,7 @@ export class DelegationTokens {
     const token = this.#bySecret(secret)
     const nowMs = this.#now()
     if (token === undefined) return Effect.succeed(ErrorCode.DELEGATION_TOKEN_NOT_FOUND)
-    if (!isRenewer(token, principalText(who))) return Effect.succeed(ErrorCode.DELEGATION_TOKEN_OWNER_MISMATCH)
+    if (!isRenewer(token, who)) return Effect.succeed(ErrorCode.DELEGATION_TOKEN_OWNER_MISMATCH)
     if (periodMs < 0) {
       return Effect.map(
         this.#propose({ _tag: "RemoveDelegationTokens", tokenIds: [token.tokenId] }),

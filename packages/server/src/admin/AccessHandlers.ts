@@ -5,14 +5,17 @@ import type { Input } from "@chronik-effect/core/admin/AdminRpcs.ts"
 import {
   type Acl,
   aclWithNames,
+  cliNameOf,
   codeOf,
   EVERY_ACL,
   Operation,
+  operationsOf,
   PatternType,
   Permission,
   ResourceType,
   WILDCARD
 } from "@chronik-effect/core/security/Acl.ts"
+import { type Principal, parsePrincipal } from "@chronik-effect/core/security/Principal.ts"
 import { Effect } from "effect"
 import * as AclAdmin from "../client/kafka/AclAdmin.ts"
 import * as UserAdmin from "../client/kafka/UserAdmin.ts"
@@ -27,17 +30,23 @@ const aclOf = ({ permission = "allow", patternType = "literal", host = WILDCARD,
   permission: codeOf(Permission, permission)!
 })
 
-const viewsOf = (acls: ReadonlyArray<Acl>) => acls.map((acl) => aclWithNames(acl) as AclView)
+/** The cast is safe because the contract derives its names from the same tables as `aclWithNames`. */
+const viewOf = (acl: Acl) => aclWithNames(acl) as AclView
+
+const viewsOf = (acls: ReadonlyArray<Acl>) => acls.map(viewOf)
+
+export const principalOf = (text: string): Effect.Effect<Principal, InvalidInput> =>
+  Effect.mapError(Effect.fromResult(parsePrincipal(text)), (message) => new InvalidInput({ message }))
 
 export const accessHandlers = (kafka: InternalClient) => ({
   Users: () =>
     Effect.map(kafka.describe(UserAdmin.listUsers), (users) =>
       users.map(({ name, credentials }) => ({ user: name, mechanisms: credentials.map(({ mechanism }) => mechanism) }))
     ),
-  SetPassword: ({ user, password }: Input<"SetPassword">) => {
+  SetPassword: ({ user, password, iterations = UserAdmin.DEFAULT_ITERATIONS }: Input<"SetPassword">) => {
     const message = password === "" ? "The password is empty." : UserAdmin.nameProblem(user)
     if (message !== undefined) return Effect.fail(new InvalidInput({ message }))
-    return kafka.request((client) => UserAdmin.setPassword(client, user, password, UserAdmin.DEFAULT_ITERATIONS))
+    return kafka.request((client) => UserAdmin.setPassword(client, user, password, iterations))
   },
   DeleteUser: ({ user }: Input<"DeleteUser">) => kafka((client) => UserAdmin.removeUserByName(client, user)),
   Acls: ({ principal }: Input<"Acls">) =>
@@ -47,5 +56,20 @@ export const accessHandlers = (kafka: InternalClient) => ({
   CreateAcls: ({ acls }: Input<"CreateAcls">) =>
     kafka.request((client) => AclAdmin.createAcls(client, acls.map(aclOf))),
   DeleteAcls: ({ acls }: Input<"DeleteAcls">) =>
-    kafka.request((client) => Effect.map(AclAdmin.deleteAcls(client, acls.map(aclOf)), viewsOf))
+    kafka.request((client) => Effect.map(AclAdmin.deleteAcls(client, acls.map(aclOf)), viewsOf)),
+  TestAcl: Effect.fnUntraced(function* ({ host = "127.0.0.1", resourceName, ...request }: Input<"TestAcl">) {
+    const principal = yield* principalOf(request.principal)
+    const operation = codeOf(Operation, request.operation)!
+    const resourceType = codeOf(ResourceType, request.resourceType)!
+    const supported = operationsOf(resourceType)
+    if (!supported.includes(operation)) {
+      const names = supported.map((one) => cliNameOf(Operation, one)).join(", ")
+      const message = `Cannot test ${request.operation} on a ${request.resourceType}. Its operations are ${names}.`
+      return yield* new InvalidInput({ message })
+    }
+    const rule = yield* kafka.request((client) =>
+      AclAdmin.explainAccess(client, { principal, host }, operation, { resourceType, resourceName })
+    )
+    return { allowed: rule.allowed, rule: rule._tag, ...(rule._tag === "Acl" ? { acl: viewOf(rule.acl) } : {}) }
+  })
 })

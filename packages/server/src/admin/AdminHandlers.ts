@@ -10,8 +10,10 @@ import { groupHandlers } from "./GroupHandlers.ts"
 import { makeInternalClient } from "./InternalClient.ts"
 import { memberHandlers } from "./MemberHandlers.ts"
 import { nodeHandlers } from "./NodeHandlers.ts"
+import { quotaHandlers } from "./QuotaHandlers.ts"
 import { recordHandlers } from "./RecordHandlers.ts"
 import { statusHandlers } from "./StatusHandlers.ts"
+import { tokenHandlers } from "./TokenHandlers.ts"
 import { topicHandlers } from "./TopicHandlers.ts"
 import { transactionHandlers } from "./TransactionHandlers.ts"
 import { traceHandlers } from "./traces/TraceHandlers.ts"
@@ -27,6 +29,8 @@ export const handlers = Effect.gen(function* () {
     ...memberHandlers(kafka),
     ...transactionHandlers(kafka),
     ...accessHandlers(kafka),
+    ...tokenHandlers(kafka),
+    ...quotaHandlers(kafka),
     ...recordHandlers(kafka),
     ...(yield* traceHandlers),
     ...(yield* eventHandlers),

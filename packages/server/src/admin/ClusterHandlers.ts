@@ -1,10 +1,13 @@
-/** Admin handlers for cluster health and replica placement. */
+/** Admin handlers for cluster health, replica placement, disk usage and feature flags. */
 
+import { InvalidInput } from "@chronik-effect/core/admin/AdminErrors.ts"
 import type { Input } from "@chronik-effect/core/admin/AdminRpcs.ts"
 import { Effect } from "effect"
 import * as ClusterAdmin from "../client/kafka/ClusterAdmin.ts"
 import { clusterHealth } from "../client/kafka/ClusterHealth.ts"
-import type { InternalClient } from "./InternalClient.ts"
+import { listFeatures, updateFeature } from "../client/kafka/FeatureAdmin.ts"
+import { resetPartition } from "../client/kafka/ResetAdmin.ts"
+import { type InternalClient, partitionsOf } from "./InternalClient.ts"
 
 /** The maximum number of problems, and of unhealthy partitions, in a response. The admin API documents this limit. */
 const TROUBLE_MAX = 1_000
@@ -31,5 +34,27 @@ export const clusterHandlers = (kafka: InternalClient) => ({
       })
     ),
   ElectPreferred: () => kafka.request(ClusterAdmin.electPreferred),
-  ForgetNode: ({ node }: Input<"ForgetNode">) => kafka.request((client) => ClusterAdmin.unregisterNode(client, node))
+  ForgetNode: ({ node }: Input<"ForgetNode">) => kafka.request((client) => ClusterAdmin.unregisterNode(client, node)),
+  ResetPartition: Effect.fnUntraced(function* ({ topic, partition, execute = false }: Input<"ResetPartition">) {
+    yield* partitionsOf(kafka, topic, [partition])
+    const { accepted, message } = yield* kafka((client) => resetPartition(client, topic, partition, execute))
+    if (accepted) return { done: execute, message }
+    return yield* new InvalidInput({ message: `Cannot reset ${topic}-${partition}. ${message}` })
+  }),
+  DiskUsage: Effect.fnUntraced(function* ({ node }: Input<"DiskUsage">) {
+    const { logDir, totalBytes, usableBytes, topics } = yield* kafka.request((client) =>
+      ClusterAdmin.describeLogDir(client, node)
+    )
+    return {
+      directory: logDir,
+      totalBytes: totalBytes < 0 ? null : totalBytes,
+      usableBytes: usableBytes < 0 ? null : usableBytes,
+      replicas: topics.flatMap(({ name, partitions }) =>
+        partitions.map((one) => ({ topic: name, partition: one.partitionIndex, bytes: one.partitionSize }))
+      )
+    }
+  }),
+  Features: () => kafka.describe(listFeatures),
+  UpdateFeature: ({ feature, level, downgrade = false }: Input<"UpdateFeature">) =>
+    kafka.request((client) => updateFeature(client, feature, level, downgrade))
 })

@@ -6,7 +6,7 @@ import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import { Effect } from "effect"
 import * as GroupAdmin from "../client/kafka/GroupAdmin.ts"
 import { groupPositions, lagOf, planReset, type ResetTarget } from "../client/kafka/GroupPositions.ts"
-import { type InternalClient, pageOf } from "./InternalClient.ts"
+import { type InternalClient, pageOf, partitionsOf } from "./InternalClient.ts"
 
 /** The number of groups whose lag is computed concurrently. Each group requests the end offsets of its partitions. */
 const CONCURRENCY = 4
@@ -78,6 +78,10 @@ export const groupHandlers = (kafka: InternalClient) => {
         }
         return plan.map(({ topic, partition, from, offset }) => ({ topic, partition, from: from ?? null, to: offset }))
       }),
+    DeleteOffsets: ({ group, topic, partitions }: Input<"DeleteOffsets">) =>
+      Effect.flatMap(partitionsOf(kafka, topic, partitions), (all) =>
+        kafka((client) => GroupAdmin.deleteOffsets(client, group, topic, all))
+      ),
     DeleteGroup: ({ group }: Input<"DeleteGroup">) => kafka((client) => GroupAdmin.deleteGroup(client, group))
   }
 }

@@ -7,6 +7,7 @@ import { Defect, InvalidInput, NotFound, Unavailable } from "@chronik-effect/cor
 import { ErrorCode, errorName } from "@chronik-effect/core/model/ErrorCode.ts"
 import { Effect, type Scope } from "effect"
 import type { ClientError } from "../client/kafka/ClientError.ts"
+import type { Connection } from "../client/kafka/Connection.ts"
 import { type KafkaClient, makeKafkaClient } from "../client/kafka/KafkaClient.ts"
 import { NodeConfig } from "../config/NodeConfig.ts"
 import type { Connect } from "../io/NetClient.ts"
@@ -24,6 +25,7 @@ const UNKNOWN: ReadonlySet<number> = new Set([
   ErrorCode.UNKNOWN_TOPIC_ID,
   ErrorCode.GROUP_ID_NOT_FOUND,
   ErrorCode.TRANSACTIONAL_ID_NOT_FOUND,
+  ErrorCode.DELEGATION_TOKEN_NOT_FOUND,
   ErrorCode.RESOURCE_NOT_FOUND
 ])
 
@@ -36,6 +38,8 @@ export interface InternalClient {
   readonly request: <A>(call: Call<A>) => Effect.Effect<A, InvalidInput | Unavailable>
   /** Runs a call without input. The caller cannot be the cause of a rejection, so a rejection is a `Defect`. */
   readonly describe: <A>(call: Call<A>) => Effect.Effect<A, Unavailable | Defect>
+  /** Returns a call that runs on its own connection to this node, without retries. */
+  readonly atThisNode: <A>(call: (connection: Connection) => Effect.Effect<A, ClientError>) => Call<A>
   /**
    * Creates a client with separate connections, for callers that long-poll: a broker handles the requests on a
    * connection in order.
@@ -74,7 +78,9 @@ export const makeInternalClient = Effect.gen(function* () {
     Effect.catchTag(request(call), "InvalidInput", ({ message }) =>
       Effect.andThen(Effect.logError(`An admin call failed: ${message}`), Effect.fail(new Defect({ message })))
     )
-  const internal: InternalClient = Object.assign(onResource, { request, describe, dedicated })
+  const atThisNode: InternalClient["atThisNode"] = (call) => (own) =>
+    Effect.scoped(Effect.flatMap(own.dedicated({ host: LOCAL_HOST, port: listener.port }), call))
+  const internal: InternalClient = Object.assign(onResource, { request, describe, atThisNode, dedicated })
   return internal
 })
 
@@ -85,6 +91,23 @@ export const adminErrorOf = (error: ClientError): InvalidInput | NotFound | Unav
   if (UNKNOWN.has(error.code)) return new NotFound(fieldsOf(error))
   return error.retriable ? new Unavailable(fieldsOf(error)) : new InvalidInput(fieldsOf(error))
 }
+
+/**
+ * Returns the given partitions of a topic, or all of them. Fails at once if one does not exist, whereas a request for it
+ * would be retried until the timeout.
+ */
+export const partitionsOf = Effect.fnUntraced(function* (
+  kafka: InternalClient,
+  topic: string,
+  asked?: ReadonlyArray<number>
+) {
+  const { partitions } = yield* kafka((client) => client.placement(topic, true))
+  const known = partitions.map(({ partitionIndex }) => partitionIndex)
+  const unknown = asked?.find((partition) => !known.includes(partition))
+  if (unknown === undefined) return asked ?? known
+  const message = `Topic "${topic}" has no partition ${unknown}. Its partitions are 0 to ${known.length - 1}.`
+  return yield* new NotFound({ message })
+})
 
 const LIMIT = 100
 

@@ -1,10 +1,12 @@
 /**
  * `/api/<Call>`: serves an admin call as plain JSON, for curl and web pages.
  *
- * The body is the call's result, or NDJSON for a stream. An error is `{ "_tag", "message" }` with a matching HTTP
+ * The body is the call's result, or NDJSON for a stream. An error is `{ "_tag", "message", "code"? }` with a matching HTTP
  * status. A stream that fails after its response has started ends with the line `{ "failed": … }`. Blank lines are
  * keep-alives.
  */
+
+import type { AdminError } from "@chronik-effect/core/admin/AdminErrors.ts"
 import { AdminRpcs } from "@chronik-effect/core/admin/AdminRpcs.ts"
 import { Cause, Effect, Queue, type Scope, Stream } from "effect"
 import type { HttpServerRequest } from "effect/http/HttpServerRequest"
@@ -19,7 +21,12 @@ const SEND_HEADERS_AFTER_MS = 200
 /** An idle stream sends a blank line this often, so that neither the client nor a proxy considers it dead. */
 const HEARTBEAT_MS = 15_000
 
-const STATUS: Readonly<Record<string, number>> = { InvalidInput: 400, NotFound: 404, Unavailable: 503 }
+const STATUS: Readonly<Record<AdminError["_tag"], number>> = {
+  InvalidInput: 400,
+  NotFound: 404,
+  Unavailable: 503,
+  Defect: 500
+}
 
 const isStream = (tag: string): boolean => {
   const rpc = AdminRpcs.requests.get(tag)
@@ -34,7 +41,7 @@ export const callOverJson = Effect.fnUntraced(function* (
   tag: string,
   calls: AdminCalls
 ): Effect.fn.Return<HttpServerResponse, Fault, Scope.Scope> {
-  const payload = yield* Effect.flatMap(payloadOf(request, tag), Effect.fromResult)
+  const payload = yield* payloadOf(request, tag)
   const results = yield* call(tag, payload, calls)
   if (!isStream(tag)) {
     const [value] = yield* Effect.catchIf(Queue.take(results), Cause.isDone, () => Effect.succeed([]))
@@ -50,8 +57,8 @@ export const callOverJson = Effect.fnUntraced(function* (
     Effect.timeoutOrElse({ duration: HEARTBEAT_MS, orElse: () => Effect.succeed("\n") })
   )
   return lines(
-    Stream.catch(Stream.fromEffectRepeat(next), ({ _tag, message }) =>
-      Stream.succeed(json({ failed: { _tag, message } }))
+    Stream.catch(Stream.fromEffectRepeat(next), ({ _tag, message, code }) =>
+      Stream.succeed(json({ failed: { _tag, message, code } }))
     )
   )
 })
@@ -90,9 +97,9 @@ const outcomeOf = (exit: RpcMessage.ResponseExitEncoded["exit"]): Fault | { read
   if (exit._tag === "Success") return { value: exit.value }
   for (const reason of exit.cause) {
     if (reason._tag !== "Fail") continue
-    const error = reason.error as { readonly _tag?: string; readonly message?: string }
-    const tag = error._tag ?? "InvalidInput"
-    return fault(STATUS[tag] ?? 400, tag, error.message ?? tag)
+    // The RPC server has encoded the error with the call's schema.
+    const error = reason.error as typeof AdminError.Encoded
+    return { ...error, status: STATUS[error._tag] }
   }
   return fault(500, "Defect", "The call failed with an internal error. See the node's log for details.")
 }

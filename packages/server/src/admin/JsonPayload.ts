@@ -4,58 +4,62 @@
  *
  * GET is allowed only for read-only calls, because any page can make a browser send a GET with a link or an image.
  */
-import { AdminRpcs, AdminViews } from "@chronik-effect/core/admin/AdminRpcs.ts"
-import { Effect, Result, Schema, SchemaAST } from "effect"
+import { type AdminRpc, AdminRpcs, AdminViews } from "@chronik-effect/core/admin/AdminRpcs.ts"
+import { unknownFieldProblem } from "@chronik-effect/core/admin/Inputs.ts"
+import { Effect, Schema, SchemaAST } from "effect"
 import type { HttpServerRequest } from "effect/http/HttpServerRequest"
 import { bodyOf, type Fault, fault } from "./Responses.ts"
 
 /** Returns the payload in the JSON encoding that `effect/rpc` expects. */
-export const payloadOf = (request: HttpServerRequest, tag: string): Effect.Effect<Result.Result<unknown, Fault>> => {
+export const payloadOf = Effect.fnUntraced(function* (
+  request: HttpServerRequest,
+  tag: string
+): Effect.fn.Return<unknown, Fault> {
   const rpc = AdminRpcs.requests.get(tag)
-  if (rpc === undefined) {
-    return rejected(404, "UnknownCall", `Unknown call "${tag}". GET /api lists all calls.`)
+  if (rpc === undefined) return yield* rejected(404, "UnknownCall", `Unknown call "${tag}". GET /api lists all calls.`)
+  const isGet = request.method === "GET"
+  if (isGet && !AdminViews.requests.has(tag)) {
+    return yield* rejected(405, "InvalidInput", `${tag} is not read-only, so it requires POST.`)
   }
-  const schema = rpc.payloadSchema
-  if (request.method === "GET") {
-    if (AdminViews.requests.has(tag)) return fromQuery(request.url, schema)
-    return rejected(405, "InvalidInput", `${tag} is not read-only, so it requires POST.`)
-  }
-  if (request.method !== "POST") return rejected(405, "InvalidInput", "The method must be GET or POST.")
+  const input = isGet ? queryOf(request.url) : yield* jsonOf(request)
+  const problem = unknownFieldProblem(rpc, input)
+  if (problem !== undefined) return yield* rejected(400, "InvalidInput", problem)
+  if (SchemaAST.isVoid(rpc.payloadSchema.ast)) return null
+  return isGet ? yield* fromQuery(rpc, input) : input
+})
+
+const rejected = (...rejection: Parameters<typeof fault>) => Effect.fail(fault(...rejection))
+
+const jsonOf = Effect.fnUntraced(function* (request: HttpServerRequest): Effect.fn.Return<unknown, Fault> {
+  if (request.method !== "POST") return yield* rejected(405, "InvalidInput", "The method must be GET or POST.")
   if (!/^application\/json\b/i.test(String(request.headers["content-type"] ?? ""))) {
-    return rejected(415, "InvalidInput", 'The payload must be JSON. Send it with "content-type: application/json".')
+    const message = 'The payload must be JSON. Send it with "content-type: application/json".'
+    return yield* rejected(415, "InvalidInput", message)
   }
-  return Effect.map(
-    Effect.result(bodyOf(request)),
-    Result.flatMap((body) => fromBody(body, schema))
-  )
-}
-
-const rejected = (...rejection: Parameters<typeof fault>) => Effect.succeed(Result.fail(fault(...rejection)))
-
-const isNothing = (schema: Schema.Top): boolean => SchemaAST.isVoid(schema.ast)
-
-const fromBody = (body: string, schema: Schema.Top): Result.Result<unknown, Fault> => {
-  if (isNothing(schema)) return Result.succeed(null)
-  if (body.trim() === "") return Result.succeed({})
-  return Result.try({
-    try: () => JSON.parse(body) as unknown,
+  const body = yield* bodyOf(request)
+  if (body.trim() === "") return {}
+  return yield* Effect.try({
+    try: (): unknown => JSON.parse(body),
     catch: (error) =>
       fault(400, "InvalidInput", `The payload is not valid JSON: ${error instanceof Error ? error.message : error}`)
   })
-}
+})
 
 /** Parses a query such as `a=1&b=x`. A repeated name becomes a list. */
-const fromQuery = (url: string, schema: Schema.Top): Effect.Effect<Result.Result<unknown, Fault>> => {
-  if (isNothing(schema)) return Effect.succeed(Result.succeed(null))
-  const query: Record<string, string | Array<string>> = {}
+const queryOf = (url: string): unknown => {
+  const query = new Map<string, string | Array<string>>()
   for (const [name, value] of new URLSearchParams(url.split("?")[1] ?? "")) {
-    const before = Object.hasOwn(query, name) ? query[name] : undefined
-    query[name] = before === undefined ? value : [before, value].flat()
+    const before = query.get(name)
+    query.set(name, before === undefined ? value : [before, value].flat())
   }
-  const codec = schema as Schema.Codec<unknown>
+  return Object.fromEntries(query)
+}
+
+/** Converts the strings of a query to the types of the call's fields. */
+const fromQuery = ({ payloadSchema }: AdminRpc, query: unknown): Effect.Effect<unknown, Fault> => {
+  const codec: Schema.Codec<unknown, unknown> = payloadSchema
   return Schema.decodeUnknownEffect(Schema.toCodecStringTree(codec))(query).pipe(
     Effect.flatMap(Schema.encodeUnknownEffect(Schema.toCodecJson(codec))),
-    Effect.mapError(({ message }) => fault(400, "InvalidInput", message)),
-    Effect.result
+    Effect.mapError(({ message }) => fault(400, "InvalidInput", message))
   )
 }

@@ -14,6 +14,8 @@ export interface Fault {
   readonly status: number
   readonly _tag: string
   readonly message: string
+  /** Kafka's name for the error, if the broker returned one. */
+  readonly code?: string | undefined
 }
 
 export const fault = (status: number, _tag: string, message: string): Fault => ({ status, _tag, message })
@@ -35,8 +37,8 @@ export const json = (value: unknown): string => `${JSON.stringify(value)}\n`
 export const reply = (value: unknown, status = 200): HttpServerResponse.HttpServerResponse =>
   HttpServerResponse.text(json(value), { status, headers: HEADERS, contentType: "application/json; charset=utf-8" })
 
-export const replyWithFault = ({ status, _tag, message }: Fault): HttpServerResponse.HttpServerResponse => {
-  const response = reply({ _tag, message }, status)
+export const replyWithFault = ({ status, _tag, message, code }: Fault): HttpServerResponse.HttpServerResponse => {
+  const response = reply({ _tag, message, code }, status)
   return status === 401 ? HttpServerResponse.setHeader(response, "www-authenticate", "Bearer") : response
 }
 

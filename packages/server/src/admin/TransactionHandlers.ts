@@ -1,9 +1,9 @@
-/** Admin handlers that list transactions and abort hanging ones. */
+/** Admin handlers that list transactions and producers, and abort hanging transactions. */
 import { InvalidInput, NotFound } from "@chronik-effect/core/admin/AdminErrors.ts"
 import type { Input } from "@chronik-effect/core/admin/AdminRpcs.ts"
 import { Effect } from "effect"
 import * as TransactionAdmin from "../client/kafka/TransactionAdmin.ts"
-import { type InternalClient, pageOf } from "./InternalClient.ts"
+import { type InternalClient, pageOf, partitionsOf } from "./InternalClient.ts"
 
 /** The default idle time after which a transaction is checked for hanging. The admin API documents this value. */
 const HANGING_MS = 15 * 60_000
@@ -41,7 +41,7 @@ export const transactionHandlers = (kafka: InternalClient) => ({
   }),
   AbortTransaction: Effect.fnUntraced(function* ({ topic, partition, offset }: Input<"AbortTransaction">) {
     const place = `offset ${offset} of ${topic}-${partition}`
-    yield* kafka((client) => client.placement(topic, true))
+    yield* partitionsOf(kafka, topic, [partition])
     const open = yield* kafka((client) => TransactionAdmin.openTransactions(client, topic, partition))
     const found = open.find(({ producer }) => producer.currentTxnStartOffset === offset)
     if (found === undefined) return yield* new NotFound({ message: `No open transaction starts at ${place}.` })
@@ -54,5 +54,16 @@ export const transactionHandlers = (kafka: InternalClient) => ({
       })
     }
     yield* kafka((client) => TransactionAdmin.abortTransaction(client, found))
+  }),
+  Producers: Effect.fnUntraced(function* ({ topic, partition }: Input<"Producers">) {
+    yield* partitionsOf(kafka, topic, [partition])
+    const producers = yield* kafka((client) => TransactionAdmin.describeProducers(client, topic, partition))
+    return producers.map(({ producerId, producerEpoch, lastSequence, lastTimestamp, currentTxnStartOffset }) => ({
+      producerId,
+      producerEpoch,
+      lastSequence,
+      lastTimestampMs: lastTimestamp,
+      transactionOffset: currentTxnStartOffset < 0 ? null : currentTxnStartOffset
+    }))
   })
 })

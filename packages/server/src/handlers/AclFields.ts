@@ -23,7 +23,9 @@ import { Result } from "effect"
  */
 export const NO_AUTHORIZER = {
   errorCode: ErrorCode.SECURITY_DISABLED,
-  errorMessage: "This broker has no authorizer, so it has no ACLs and all operations are allowed."
+  errorMessage:
+    "This broker has no authorizer, so it has no ACLs and all operations are allowed. To use ACLs, " +
+    "start every node with authorizer.class.name=standard, and list the administrators in super.users."
 }
 
 const UNKNOWN = 0

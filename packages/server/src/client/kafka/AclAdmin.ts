@@ -1,10 +1,19 @@
 /** Client calls that list, create and delete ACLs, on any Kafka-compatible cluster that has an authorizer. */
+
+import { superUsersOf } from "@chronik-effect/core/config/BrokerSecurityConfigs.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import { DescribeAclsApi } from "@chronik-effect/core/protocol/messages/29_DescribeAcls.ts"
 import { CreateAclsApi } from "@chronik-effect/core/protocol/messages/30_CreateAcls.ts"
 import { DeleteAclsApi } from "@chronik-effect/core/protocol/messages/31_DeleteAcls.ts"
 import { DescribeClusterApi } from "@chronik-effect/core/protocol/messages/60_DescribeCluster.ts"
-import type { Acl, AclFilter } from "@chronik-effect/core/security/Acl.ts"
+import {
+  type Acl,
+  type AclFilter,
+  EVERY_ACL,
+  type Operation,
+  type ResourceType
+} from "@chronik-effect/core/security/Acl.ts"
+import { Authorizer, type Requester, type Rule } from "@chronik-effect/core/security/Authorizer.ts"
 import * as Effect from "effect/Effect"
 import { brokerError, type ClientError } from "./ClientError.ts"
 import { describeConfigs } from "./ConfigAdmin.ts"
@@ -85,20 +94,31 @@ export const deleteAcls = (
   )
 
 /** The broker configs that the authorizer uses in addition to the ACLs. */
-export interface AuthorizerSettings {
-  readonly isOn: boolean
+interface AuthorizerSettings {
   readonly superUsers: string
   readonly allowUnlisted: boolean
 }
 
-export const authorizerSettings = (client: KafkaClient): Effect.Effect<AuthorizerSettings, ClientError> =>
+const authorizerSettings = (client: KafkaClient): Effect.Effect<AuthorizerSettings, ClientError> =>
   Effect.gen(function* () {
     const { brokers } = yield* client.atController((connection) => connection.request(DescribeClusterApi, {}))
     const configs = yield* describeConfigs(client, { kind: "broker", name: String(brokers[0]?.brokerId ?? 0) })
     const config = (name: string) => configs.find(({ name: known }) => known === name)?.value ?? ""
     return {
-      isOn: config("authorizer.class.name") !== "",
       superUsers: config("super.users"),
       allowUnlisted: config("allow.everyone.if.no.acl.found").toLowerCase() === "true"
     }
   })
+
+/** Returns the rule that decides an operation, by the cluster's ACLs and authorizer configs. */
+export const explainAccess = Effect.fnUntraced(function* (
+  client: KafkaClient,
+  requester: Requester,
+  operation: Operation,
+  { resourceType, resourceName }: { readonly resourceType: ResourceType; readonly resourceName: string }
+): Effect.fn.Return<Rule, ClientError> {
+  const { superUsers, allowUnlisted } = yield* authorizerSettings(client)
+  const acls = yield* listAcls(client, { ...EVERY_ACL, resourceType })
+  const authorizer = new Authorizer({ superUsers: new Set(superUsersOf(superUsers)), allowUnlisted }, acls)
+  return authorizer.explain(requester, operation, resourceType, resourceName)
+})

@@ -7,6 +7,7 @@
 import { clientAuthOf } from "@chronik-effect/core/config/ListenerConfig.ts"
 import { type PlacedPartition, spread } from "@chronik-effect/core/metadata/Spread.ts"
 import { ErrorCode, errorName } from "@chronik-effect/core/model/ErrorCode.ts"
+import { DescribeLogDirsApi } from "@chronik-effect/core/protocol/messages/35_DescribeLogDirs.ts"
 import { ElectLeadersApi } from "@chronik-effect/core/protocol/messages/43_ElectLeaders.ts"
 import {
   AlterPartitionReassignmentsApi,
@@ -363,3 +364,15 @@ const byTopic = (moves: ReadonlyArray<PlacedPartition>): ReadonlyArray<Requested
   }
   return [...topics].map(([name, partitions]) => ({ name, partitions }))
 }
+
+/** Describes the first log directory of a node. A chronik-effect node has only one. */
+export const describeLogDir = (client: KafkaClient, node: number) =>
+  client.atBroker(node, (connection) =>
+    Effect.gen(function* () {
+      const { errorCode, results } = yield* connection.request(DescribeLogDirsApi, { topics: null })
+      const [directory] = results
+      const code = errorCode || (directory?.errorCode ?? ErrorCode.UNKNOWN_SERVER_ERROR)
+      if (directory !== undefined && code === ErrorCode.NONE) return directory
+      return yield* brokerError(code, `Describing the data directory of node ${node}`)
+    })
+  )

@@ -10,6 +10,7 @@ import { OffsetFetchApi } from "@chronik-effect/core/protocol/messages/09_Offset
 import { DescribeGroupsApi } from "@chronik-effect/core/protocol/messages/15_DescribeGroups.ts"
 import { ListGroupsApi, type ListGroupsResponse } from "@chronik-effect/core/protocol/messages/16_ListGroups.ts"
 import { DeleteGroupsApi } from "@chronik-effect/core/protocol/messages/42_DeleteGroups.ts"
+import { OffsetDeleteApi } from "@chronik-effect/core/protocol/messages/47_OffsetDelete.ts"
 import { ConsumerGroupDescribeApi } from "@chronik-effect/core/protocol/messages/69_ConsumerGroupDescribe.ts"
 import { ProtocolError } from "@chronik-effect/core/protocol/ProtocolError.ts"
 import { ConsumerProtocolAssignment } from "@chronik-effect/core/protocol/records/ConsumerProtocol.ts"
@@ -209,5 +210,27 @@ export const deleteGroup = (client: KafkaClient, groupId: string): Effect.Effect
       const gone = response.results[0]
       const code = gone?.errorCode ?? ErrorCode.UNKNOWN_SERVER_ERROR
       if (code !== ErrorCode.NONE) return yield* rejected(code, groupId, gone?.errorMessage)
+    })
+  )
+
+export const deleteOffsets = (
+  client: KafkaClient,
+  groupId: string,
+  topic: string,
+  partitions: ReadonlyArray<number>
+): Effect.Effect<void, ClientError> =>
+  client.atCoordinator(groupId, (connection) =>
+    Effect.gen(function* () {
+      const topics = [{ name: topic, partitions: partitions.map((partitionIndex) => ({ partitionIndex })) }]
+      const response = yield* connection.request(OffsetDeleteApi, { groupId, topics })
+      if (response.errorCode !== ErrorCode.NONE) return yield* rejected(response.errorCode, groupId, undefined)
+      const failed = response.topics[0]?.partitions.find(({ errorCode }) => errorCode !== ErrorCode.NONE)
+      if (failed === undefined) return
+      const isSubscribed = failed.errorCode === ErrorCode.GROUP_SUBSCRIBED_TO_TOPIC
+      return yield* brokerError(
+        failed.errorCode,
+        `Deleting the offset of group ${groupId} in ${topic}-${failed.partitionIndex}`,
+        isSubscribed ? "stop the consumers that subscribe to the topic first." : undefined
+      )
     })
   )

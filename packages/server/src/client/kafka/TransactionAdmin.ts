@@ -67,30 +67,32 @@ export const describeTransaction = (
     "transaction"
   )
 
+/** Returns the producers that a partition remembers. */
+export const describeProducers = (
+  client: KafkaClient,
+  topic: string,
+  partition: number
+): Effect.Effect<ReadonlyArray<OpenTransaction["producer"]>, ClientError> =>
+  client.atLeader(topic, partition, (connection) =>
+    Effect.gen(function* () {
+      const request = { topics: [{ name: topic, partitionIndexes: [partition] }] }
+      const found = (yield* connection.request(DescribeProducersApi, request)).topics[0]?.partitions[0]
+      const code = found?.errorCode ?? ErrorCode.UNKNOWN_SERVER_ERROR
+      if (found !== undefined && code === ErrorCode.NONE) return found.activeProducers
+      return yield* brokerError(code, `Describing the producers of ${topic}-${partition}`, found?.errorMessage)
+    })
+  )
+
 /** Returns the open transactions of one partition. */
 export const openTransactions = (
   client: KafkaClient,
   topic: string,
   partition: number
 ): Effect.Effect<ReadonlyArray<OpenTransaction>, ClientError> =>
-  client.atLeader(topic, partition, (connection) =>
-    Effect.flatMap(
-      connection.request(DescribeProducersApi, { topics: [{ name: topic, partitionIndexes: [partition] }] }),
-      ({ topics }) => {
-        const found = topics[0]?.partitions[0]
-        const code = found?.errorCode ?? ErrorCode.UNKNOWN_SERVER_ERROR
-        if (found === undefined || code !== ErrorCode.NONE) {
-          return Effect.fail(
-            brokerError(code, `Describing the producers of ${topic}-${partition}`, found?.errorMessage)
-          )
-        }
-        return Effect.succeed(
-          found.activeProducers
-            .filter(({ currentTxnStartOffset }) => currentTxnStartOffset >= 0)
-            .map((producer) => ({ topic, partition, producer }))
-        )
-      }
-    )
+  Effect.map(describeProducers(client, topic, partition), (producers) =>
+    producers
+      .filter(({ currentTxnStartOffset }) => currentTxnStartOffset >= 0)
+      .map((producer) => ({ topic, partition, producer }))
   )
 
 /**

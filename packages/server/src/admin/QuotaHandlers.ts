@@ -1,0 +1,42 @@
+/** Admin handlers for client quotas. */
+import type { Input } from "@chronik-effect/core/admin/AdminRpcs.ts"
+import { keysOf } from "@chronik-effect/core/admin/Literals.ts"
+import type { QuotaEntity } from "@chronik-effect/core/admin/QuotaRpcs.ts"
+import type { QuotaEntityType } from "@chronik-effect/core/metadata/ClientQuotas.ts"
+import { Effect } from "effect"
+import * as QuotaAdmin from "../client/kafka/QuotaAdmin.ts"
+import type { InternalClient } from "./InternalClient.ts"
+
+const ENTITY_TYPES: Readonly<Record<keyof QuotaEntity, QuotaEntityType>> = {
+  user: "user",
+  clientId: "client-id",
+  ip: "ip"
+}
+
+const fieldOf = (entityType: string): string =>
+  keysOf(ENTITY_TYPES).find((field) => ENTITY_TYPES[field] === entityType) ?? entityType
+
+export const quotaHandlers = (kafka: InternalClient) => ({
+  Quotas: () =>
+    Effect.map(kafka.describe(QuotaAdmin.listQuotas), (quotas) =>
+      quotas.map(({ entity, values }) => ({
+        entity: Object.fromEntries(entity.map(({ entityType, entityName }) => [fieldOf(entityType), entityName])),
+        values: Object.fromEntries(values.map(({ key, value }) => [key, value]))
+      }))
+    ),
+  AlterQuotas: ({ entity, set = {}, reset = [] }: Input<"AlterQuotas">) =>
+    kafka.request((client) =>
+      QuotaAdmin.alterQuotas(client, {
+        entity: keysOf(ENTITY_TYPES).flatMap((field) => {
+          const entityName = entity[field]
+          return entityName === undefined ? [] : [{ entityType: ENTITY_TYPES[field], entityName }]
+        }),
+        ops: [
+          ...Object.entries(set).flatMap(([key, value]) =>
+            value === undefined ? [] : [{ key, value, remove: false }]
+          ),
+          ...reset.map((key) => ({ key, value: 0, remove: true }))
+        ]
+      })
+    )
+})

@@ -1,0 +1,42 @@
+/** Client calls that list and change Kafka's feature flags (KIP-584). */
+import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
+import { ApiVersionsApi } from "@chronik-effect/core/protocol/messages/18_ApiVersions.ts"
+import { UpdateFeaturesApi } from "@chronik-effect/core/protocol/messages/57_UpdateFeatures.ts"
+import * as Effect from "effect/Effect"
+import { VERSION } from "../../config/Version.ts"
+import { brokerError, type ClientError } from "./ClientError.ts"
+import type { KafkaClient } from "./KafkaClient.ts"
+
+const UPGRADE = 1
+const SAFE_DOWNGRADE = 2
+
+export const listFeatures = (client: KafkaClient) =>
+  client.atController((connection) =>
+    Effect.gen(function* () {
+      const software = { clientSoftwareName: "chronik-effect", clientSoftwareVersion: VERSION }
+      const { errorCode, supportedFeatures, finalizedFeatures } = yield* connection.request(ApiVersionsApi, software)
+      if (errorCode !== ErrorCode.NONE) return yield* brokerError(errorCode, "Listing features")
+      return supportedFeatures.map(({ name, minVersion, maxVersion }) => ({
+        feature: name,
+        // A feature at level 0 is not listed as finalized.
+        level: finalizedFeatures.find((one) => one.name === name)?.maxVersionLevel ?? 0,
+        minLevel: minVersion,
+        maxLevel: maxVersion
+      }))
+    })
+  )
+
+export const updateFeature = (
+  client: KafkaClient,
+  feature: string,
+  level: number,
+  downgrade: boolean
+): Effect.Effect<void, ClientError> =>
+  client.atController((connection) =>
+    Effect.gen(function* () {
+      const featureUpdates = [{ feature, maxVersionLevel: level, upgradeType: downgrade ? SAFE_DOWNGRADE : UPGRADE }]
+      const request = { featureUpdates, timeoutMs: client.timeoutMs }
+      const { errorCode, errorMessage } = yield* connection.request(UpdateFeaturesApi, request, client.timeoutMs)
+      if (errorCode !== ErrorCode.NONE) return yield* brokerError(errorCode, `Updating ${feature}`, errorMessage)
+    })
+  )
