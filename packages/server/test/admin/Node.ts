@@ -1,5 +1,9 @@
 /** A node in this process with an admin port, and requests to it as curl or a browser would send them. Tests only. */
 import * as http from "node:http"
+import { AdminRpcs } from "@chronik-effect/core/admin/AdminRpcs.ts"
+import { Effect, Layer } from "effect"
+import { FetchHttpClient } from "effect/http"
+import { RpcClient, type RpcClientError, RpcSerialization } from "effect/rpc"
 import { type AdminSetting, defaultNodeConfig, type NodeConfigValues } from "../../src/config/NodeConfig.ts"
 import type { RunningNode } from "../../src/observe/StartReport.ts"
 import { startStandalone } from "../../src/Standalone.ts"
@@ -50,3 +54,14 @@ export const call = (node: RunningNode, tag: string, payload: unknown): Promise<
     headers: { "content-type": "application/json" },
     body: JSON.stringify(payload)
   })
+
+export type AdminRpcClient = RpcClient.FromGroup<typeof AdminRpcs, RpcClientError.RpcClientError>
+
+/** Runs calls with Effect's own RPC client. */
+export const overRpc = <A, E>(node: RunningNode, use: (client: AdminRpcClient) => Effect.Effect<A, E>): Promise<A> => {
+  const { host, port } = node.report.admin!
+  const protocol = RpcClient.layerProtocolHttp({ url: `http://${host}:${port}/rpc` }).pipe(
+    Layer.provide([FetchHttpClient.layer, RpcSerialization.layerNdjson])
+  )
+  return Effect.flatMap(RpcClient.make(AdminRpcs), use).pipe(Effect.scoped, Effect.provide(protocol), Effect.runPromise)
+}

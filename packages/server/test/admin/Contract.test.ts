@@ -1,0 +1,175 @@
+/** The admin contract on a real node: errors, unions, unknown fields and bytes, over plain JSON and over `/rpc`. */
+
+import { AclView } from "@chronik-effect/core/admin/AccessRpcs.ts"
+import type { Events } from "@chronik-effect/core/admin/EventRpcs.ts"
+import { GroupSummary } from "@chronik-effect/core/admin/GroupRpcs.ts"
+import { Produce } from "@chronik-effect/core/admin/ProduceRpcs.ts"
+import { CreateTopic } from "@chronik-effect/core/admin/TopicRpcs.ts"
+import { apis } from "@chronik-effect/core/protocol/ApiKeys.ts"
+import { API_NAMES } from "@chronik-effect/core/protocol/ApiNames.ts"
+import { Effect, Schema, Stream } from "effect"
+import { afterAll, beforeAll, describe, expect, expectTypeOf, it } from "vitest"
+import type { RunningNode } from "../../src/observe/StartReport.ts"
+import { type AdminRpcClient, ANY_PORT, ask, call, overRpc, startNode } from "./Node.ts"
+
+let node: RunningNode
+beforeAll(async () => {
+  node = await startNode({ admin: ANY_PORT })
+})
+afterAll(() => node.close())
+
+const encoded = <S extends Schema.Codec<unknown, unknown>>(schema: S, value: S["Type"]): unknown =>
+  Schema.encodeSync(Schema.toCodecJson(schema))(value)
+
+describe("errors", () => {
+  it("differ from call to call", () => {
+    type TagsOf<Tag extends "Status" | "Cluster" | "CreateTopic" | "DeleteTopic"> = Exclude<
+      Effect.Error<ReturnType<AdminRpcClient[Tag]>>["_tag"],
+      "RpcClientError"
+    >
+    expectTypeOf<TagsOf<"Status">>().toBeNever()
+    expectTypeOf<TagsOf<"Cluster">>().toEqualTypeOf<"Unavailable" | "Defect">()
+    expectTypeOf<TagsOf<"CreateTopic">>().toEqualTypeOf<"InvalidInput" | "Unavailable">()
+    expectTypeOf<TagsOf<"DeleteTopic">>().toEqualTypeOf<"InvalidInput" | "NotFound" | "Unavailable">()
+  })
+
+  it("keep their tag and status, and name Kafka's error", async () => {
+    await call(node, "CreateTopic", { topic: "twice" })
+    const error = { _tag: "InvalidInput", message: expect.stringContaining("twice"), code: "TOPIC_ALREADY_EXISTS" }
+    expect(await call(node, "CreateTopic", { topic: "twice" })).toMatchObject({ status: 400, json: error })
+    expect(await overRpc(node, (admin) => Effect.flip(admin.CreateTopic({ topic: "twice" })))).toMatchObject(error)
+    const missing = await call(node, "Topic", { topic: "nowhere" })
+    expect([missing.status, missing.json]).toEqual([
+      404,
+      { _tag: "NotFound", message: 'Topic "nowhere" does not exist.' }
+    ])
+  })
+
+  it("explain how to enable ACLs and delegation tokens", async () => {
+    expect((await call(node, "Acls", {})).json).toMatchObject({
+      code: "SECURITY_DISABLED",
+      message: expect.stringContaining("authorizer.class.name=standard")
+    })
+    expect((await call(node, "CreateDelegationToken", { owner: "User:alice" })).json).toMatchObject({
+      code: "DELEGATION_TOKEN_AUTH_DISABLED",
+      message: expect.stringContaining("delegation.token.secret.key")
+    })
+  })
+})
+
+describe("unions", () => {
+  it("name every API of the broker", () => {
+    expect(API_NAMES).toEqual(Array.from(apis.values(), ({ name }) => name))
+  })
+
+  it("reject a misspelled input at compile time", () => {
+    type Kinds = NonNullable<(typeof Events.payloadSchema.Type)["kinds"]>
+    expectTypeOf<["rebalanced"]>().toExtend<Kinds>()
+    expectTypeOf<["rebalnced"]>().not.toExtend<Kinds>()
+  })
+
+  it("decode the values and fields of a newer node", () => {
+    const group = { group: "g", type: "share", state: "NotReady" }
+    expect(Schema.decodeUnknownSync(GroupSummary)({ ...group, added: 1 })).toEqual(group)
+    const names = { operation: "new", resourceType: "new", permission: "new", patternType: "new" }
+    const acl = { ...names, principal: "User:a", resourceName: "r", host: "*" }
+    expect(Schema.decodeUnknownSync(AclView)(acl)).toEqual(acl)
+  })
+})
+
+describe("unknown fields", () => {
+  const errorOverRpc = async (tag: string, payload: unknown): Promise<unknown> => {
+    const body = JSON.stringify({ _tag: "Request", id: "1", tag, payload, headers: [] })
+    return JSON.parse((await ask(node, "/rpc", { method: "POST", body })).text).exit.cause[0].error
+  }
+
+  it.each([
+    ["CreateTopic", { topic: "zz", partitons: 3 }, '"partitons". Did you mean "partitions"?'],
+    ["DeleteTopic", { topic: "zz", partitions: 3 }, '"partitions". The known fields are topic.'],
+    ["ResetGroup", { group: "g", to: { ofset: 1 } }, '"to.ofset". Did you mean "offset"?'],
+    [
+      "AlterQuotas",
+      { entity: { user: "a" }, set: { producer_bytes_rate: 1 } },
+      '"set.producer_bytes_rate". Did you mean "producer_byte_rate"?'
+    ],
+    [
+      "Produce",
+      { topic: "zz", records: [{ value: "a" }, { value: "b", headers: [{ name: "h", value: null, vaule: "x" }] }] },
+      '"records[1].headers[0].vaule". Did you mean "value"?'
+    ],
+    ["Records", { topic: "zz", folow: true }, '"folow". Did you mean "follow"?'],
+    ["ElectPreferred", { topic: "zz" }, '"topic". It takes no input.']
+  ])("are rejected in %s", async (tag, payload, text) => {
+    const error = { _tag: "InvalidInput", message: `${tag} has no input field ${text}` }
+    expect(await call(node, tag, payload)).toMatchObject({ status: 400, json: error })
+    expect(await errorOverRpc(tag, payload)).toEqual(error)
+    expect((await call(node, "Topic", { topic: "zz" })).status).toBe(404)
+  })
+
+  it("are rejected in a query", async () => {
+    const message = 'Topics has no input field "limt". Did you mean "limit"?'
+    expect(await ask(node, "/api/Topics?limt=1")).toMatchObject({ status: 400, json: { message } })
+    expect((await ask(node, "/api/Topics?limit=1")).status).toBe(200)
+  })
+
+  it("do not include the fields of a row that another call returned", async () => {
+    await call(node, "CreateTopic", { topic: "listed" })
+    const { topics } = await overRpc(node, (admin) => admin.Topics({ search: "listed" }))
+    expect((await call(node, "DeleteTopic", topics[0])).status).toBe(200)
+  })
+
+  it("get the same error over /rpc as a value of the wrong type", async () => {
+    expect(await errorOverRpc("Topic", { topic: 1 })).toMatchObject({ _tag: "InvalidInput" })
+  })
+})
+
+describe("records and configs", () => {
+  const [key, value, header] = [Uint8Array.of(0xff, 0), Uint8Array.of(0xc3, 0x28, 1), Uint8Array.of(0x80)]
+  const record = { key, value, headers: { binary: header, text: "é" }, timestampMs: 1_700_000_000_123 }
+  const read = (topic: string) => overRpc(node, (admin) => Stream.runCollect(admin.Records({ topic, bytes: true })))
+
+  it("keep their exact bytes and their timestamp, also when they are copied", async () => {
+    for (const topic of ["bytes", "copy"]) await call(node, "CreateTopic", { topic })
+    await overRpc(node, (admin) => admin.Produce({ topic: "bytes", records: [record] }))
+    const headers = [
+      { name: "binary", value: header },
+      { name: "text", value: Uint8Array.of(0xc3, 0xa9) }
+    ]
+    const [found] = await read("bytes")
+    expect(found).toMatchObject({ timestampMs: record.timestampMs, bytes: { key, value, headers } })
+    const line: unknown = JSON.parse((await call(node, "Records", { topic: "bytes" })).text)
+    expect((await call(node, "Produce", { topic: "copy", records: [line] })).status).toBe(200)
+    expect(await read("copy")).toEqual([{ ...found, topic: "copy" }])
+  })
+
+  it("take headers as an object, numbers and booleans in plain JSON", async () => {
+    await call(node, "CreateTopic", { topic: "plain", configs: { "retention.ms": 86_400_000 } })
+    await call(node, "AlterConfigs", { kind: "topic", name: "plain", set: { preallocate: true } })
+    expect((await call(node, "Topic", { topic: "plain" })).json).toMatchObject({
+      configs: { "retention.ms": "86400000", preallocate: "true" }
+    })
+    await call(node, "Produce", { topic: "plain", records: [{ value: "AAAA", headers: { a: "b" } }] })
+    expect(await read("plain")).toMatchObject([{ value: "AAAA", headers: [{ name: "a", value: "b" }] }])
+  })
+
+  it("are sent in the JSON that older nodes accept", () => {
+    expect(encoded(Produce.payloadSchema, { topic: "t", records: [record] })).toMatchObject({
+      records: [
+        {
+          key: "/wA=",
+          value: "wygB",
+          base64: ["key", "value"],
+          headers: [
+            { name: "binary", value: null, valueBase64: "gA==" },
+            { name: "text", value: "é" }
+          ]
+        }
+      ]
+    })
+    const configs = { a: 1, b: false }
+    expect(encoded(CreateTopic.payloadSchema, { topic: "t", configs })).toEqual({
+      topic: "t",
+      configs: { a: "1", b: "false" }
+    })
+  })
+})
