@@ -4,6 +4,8 @@
  * `Raft` and `Control` run over `effect/rpc`. `Replicate` is declared here but uses its own connection with a custom
  * encoding (`ReplicaCodec`), because `effect/rpc` copies the bytes three times in each direction. No call returns a
  * result. Responses are separate messages (`PeerMessage`), so a lost connection has the same effect on all calls.
+ *
+ * A one-way call has no duration and therefore no span of its own. It only carries the span of its sender.
  */
 
 import { Rpc, RpcGroup } from "effect/rpc"
@@ -24,4 +26,4 @@ export class PeerRpcs extends RpcGroup.make(
   Rpc.make("Raft", { payload: { message: RaftMessage } }),
   Rpc.make("Control", { payload: { message: ControlMessageSchema } }),
   Rpc.make("Replicate", { payload: { message: Schema.declare(isReplicaMessage) } })
-) {}
+).annotateRpcs(Rpc.TracingEnabled, "none") {}

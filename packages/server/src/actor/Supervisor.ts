@@ -12,6 +12,7 @@
 import { Cause, Duration, Effect, Exit, type Fiber, type Scope, Supervisor } from "effect"
 import { type EventLog, Events } from "../observe/EventLog.ts"
 import { FiberEntry, type FiberOptions, Fibers } from "../observe/Fibers.ts"
+import { withoutParent } from "../observe/Spans.ts"
 
 /** `name` appears in logs and in fiber listings, for example `partition orders-3`. */
 export interface SupervisedOptions extends FiberOptions {
@@ -53,7 +54,7 @@ export const supervise = <E, R>(
         Effect.sync(() => fibers.ended(entry))
       )
       return Effect.provideService(
-        Effect.forkScoped(watched, { startImmediately: true }),
+        Effect.forkScoped(withoutParent(watched), { startImmediately: true }),
         Supervisor.Supervisor,
         supervisor
       )

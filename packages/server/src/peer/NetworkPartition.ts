@@ -11,12 +11,13 @@ export const layerNetworkPartition = (isPartitioned: () => boolean): Layer.Layer
     Effect.map(Peers, (peers) =>
       Peers.of({
         ...peers,
-        send: (to, lane, message, sent) => (isPartitioned() ? sent?.() : peers.send(to, lane, message, sent)),
+        send: (to, lane, message, sent, parent) =>
+          isPartitioned() ? sent?.() : peers.send(to, lane, message, sent, parent),
         handle: (handler) =>
           peers.handle({
             ...handler,
-            receive: (from, lane, message) => {
-              if (!isPartitioned()) handler.receive(from, lane, message)
+            receive: (from, lane, message, parent) => {
+              if (!isPartitioned()) handler.receive(from, lane, message, parent)
             }
           })
       })

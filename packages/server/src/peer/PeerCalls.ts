@@ -3,14 +3,18 @@
  *
  * A call completes as soon as it is passed to the connection, and any response is a separate call in the other
  * direction. No call waits for a peer, so a broken connection leaves no pending state.
+ *
+ * The envelope is `[tag, payload]`, or `[tag, payload, [traceId, spanId, sampled]]` for a call that is part of a trace.
+ * Older releases ignore the third element.
  */
 
 import type { PeerLanes } from "@chronik-effect/core/peer/PeerMessage.ts"
 import { PeerRpcs } from "@chronik-effect/core/peer/PeerRpcs.ts"
 import { ProtocolError } from "@chronik-effect/core/protocol/ProtocolError.ts"
-import { Effect, Option, Queue, type Scope } from "effect"
+import { Effect, Option, Queue, type Scope, type Tracer } from "effect"
 import { RpcClient, type RpcMessage, RpcSerialization, RpcServer } from "effect/rpc"
 import { Packr } from "msgpackr/pack"
+import { withoutParent, withParent } from "../observe/Spans.ts"
 
 const packr = new Packr({ useRecords: false, encodeUndefinedAsNil: true })
 /**
@@ -20,14 +24,18 @@ const payloadCodec = Effect.map(RpcSerialization.RpcSerialization, ({ codecFor }
   Effect.provide(RpcSerialization.layerSchemaBinary())
 )
 
-type Envelope = readonly [tag: string, payload: Uint8Array]
+type TraceContext = Pick<RpcMessage.RequestEncoded, "traceId" | "spanId" | "sampled">
+type Envelope = readonly [tag: string, payload: Uint8Array, trace: TraceContext | undefined]
+
+const TRACE_ID = /^[0-9a-f]{32}$/
+const SPAN_ID = /^[0-9a-f]{16}$/
 
 /** Sends an encoded call on the connection to one peer. */
 export type Deliver = (bytes: Uint8Array) => void
 
 export interface Calls {
   readonly raft: (message: PeerLanes["raft"]) => void
-  readonly control: (message: PeerLanes["control"]) => void
+  readonly control: (message: PeerLanes["control"], parent?: Tracer.AnySpan) => void
 }
 
 /** Creates the client for calls to one peer. */
@@ -38,7 +46,9 @@ export const makeCalls = (deliver: Deliver): Effect.Effect<Calls, never, Scope.S
       Effect.succeed({
         send: (clientId: number, request: RpcMessage.FromClientEncoded) => {
           if (request._tag !== "Request") return Effect.void
-          deliver(new Uint8Array(packr.pack([request.tag, request.payload])))
+          const { tag, payload, traceId, spanId, sampled } = request
+          const envelope = traceId === undefined ? [tag, payload] : [tag, payload, [traceId, spanId, sampled]]
+          deliver(new Uint8Array(packr.pack(envelope)))
           return respond(clientId, { _tag: "Exit", requestId: request.id, exit: { _tag: "Success", value: undefined } })
         },
         supportsAck: false,
@@ -46,19 +56,17 @@ export const makeCalls = (deliver: Deliver): Effect.Effect<Calls, never, Scope.S
         codecFor
       })
     )
-    const client = yield* RpcClient.make(PeerRpcs, { disableTracing: true }).pipe(
-      Effect.provideService(RpcClient.Protocol, protocol)
-    )
-    const run = Effect.runForkWith(yield* Effect.context<never>())
+    const client = yield* RpcClient.make(PeerRpcs).pipe(Effect.provideService(RpcClient.Protocol, protocol))
+    const run = Effect.runForkWith(yield* withoutParent(Effect.context<never>()))
     return {
       raft: (message) => void run(client.Raft({ message }, { discard: true })),
-      control: (message) => void run(client.Control({ message }, { discard: true }))
+      control: (message, parent) => void run(withParent(parent)(client.Control({ message }, { discard: true })))
     }
   })
 
 export interface Received {
   readonly raft: (from: number, message: PeerLanes["raft"]) => void
-  readonly control: (from: number, message: PeerLanes["control"]) => void
+  readonly control: (from: number, message: PeerLanes["control"], parent: Tracer.AnySpan | undefined) => void
   readonly rejected: (from: number, message: string) => void
 }
 
@@ -83,18 +91,18 @@ export const serveCalls = (
         initialMessage: Effect.succeed(Option.none()),
         supportsAck: false,
         supportsTransferables: false,
-        supportsSpanPropagation: false,
+        supportsSpanPropagation: true,
         supportsNotifications: true,
         codecFor
       })
     })
     const handlers = PeerRpcs.toLayer({
       Raft: ({ message }, { client }) => Effect.sync(() => received.raft(client.id, message)),
-      Control: ({ message }, { client }) => Effect.sync(() => received.control(client.id, message)),
+      Control: ({ message }, { client, remoteParentSpan }) =>
+        Effect.sync(() => received.control(client.id, message, remoteParentSpan)),
       Replicate: () => Effect.die("Replicate must use its own connection")
     })
     yield* RpcServer.make(PeerRpcs, {
-      disableTracing: true,
       disableFatalDefects: true,
       onInvalidRequest: ({ clientId, message }) => Effect.sync(() => received.rejected(clientId, message))
     }).pipe(
@@ -105,8 +113,8 @@ export const serveCalls = (
     const run = Effect.runForkWith(yield* Effect.context<never>())
     let id = 0
     return (from, bytes) => {
-      const [tag, payload] = envelopeOf(bytes)
-      run(take(from, { _tag: "Request", id: id++, tag, payload, headers: [], isNotification: true }))
+      const [tag, payload, trace] = envelopeOf(bytes)
+      run(take(from, { _tag: "Request", id: id++, tag, payload, ...trace, headers: [], isNotification: true }))
     }
   })
 
@@ -120,5 +128,13 @@ const envelopeOf = (bytes: Uint8Array): Envelope => {
   if (!Array.isArray(value) || typeof value[0] !== "string" || !(value[1] instanceof Uint8Array)) {
     throw new ProtocolError("a call between nodes is not a msgpack envelope")
   }
-  return [value[0], value[1]]
+  return [value[0], value[1], traceContextOf(value[2])]
+}
+
+/** Returns undefined for an invalid trace context, because the call is still valid without it. */
+const traceContextOf = (value: unknown): TraceContext | undefined => {
+  if (!Array.isArray(value)) return undefined
+  const [traceId, spanId, sampled]: ReadonlyArray<unknown> = value
+  if (typeof traceId !== "string" || typeof spanId !== "string") return undefined
+  return TRACE_ID.test(traceId) && SPAN_ID.test(spanId) ? { traceId, spanId, sampled: sampled === true } : undefined
 }

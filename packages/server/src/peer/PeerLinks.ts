@@ -6,7 +6,7 @@ import { printable } from "@chronik-effect/core/base/Printable.ts"
 import type { LinkKind } from "@chronik-effect/core/peer/Handshake.ts"
 import type { PeerLane, PeerLanes } from "@chronik-effect/core/peer/PeerMessage.ts"
 import { decodeReplicaMessages } from "@chronik-effect/core/peer/ReplicaCodec.ts"
-import { Context, Duration, Effect, Exit, Layer, Scope } from "effect"
+import { Context, Duration, Effect, Exit, Layer, Scope, type Tracer } from "effect"
 import { supervise } from "../actor/Supervisor.ts"
 import { EventLoopTick, monotonicMicros } from "../io/EventLoopTick.ts"
 import { type ListenError, listen } from "../io/Net.ts"
@@ -88,7 +88,13 @@ class PeerLinks {
     this.#run = run
   }
 
-  send<Lane extends PeerLane>(to: number, lane: Lane, message: PeerLanes[Lane], sent?: () => void): void {
+  send<Lane extends PeerLane>(
+    to: number,
+    lane: Lane,
+    message: PeerLanes[Lane],
+    sent?: () => void,
+    parent?: Tracer.AnySpan
+  ): void {
     const peer = this.outbound.get(to)
     if (peer === undefined) return sent?.()
     if (lane === "replica") {
@@ -97,7 +103,7 @@ class PeerLinks {
     }
     if (peer.calls.open) {
       if (lane === "raft") peer.lanes.raft(message as PeerLanes["raft"])
-      else peer.lanes.control(message as PeerLanes["control"])
+      else peer.lanes.control(message as PeerLanes["control"], parent)
     }
     sent?.()
   }
@@ -297,7 +303,7 @@ const make = (options: PeerLinksOptions) =>
     const listening = yield* listen({ host: options.host, port: options.port })
     const call = yield* serveCalls({
       raft: (from, message) => links.handler.receive(from, "raft", message),
-      control: (from, message) => links.handler.receive(from, "control", message),
+      control: (from, message, parent) => links.handler.receive(from, "control", message, parent),
       rejected: (from, message) => warn(`Cannot decode a call from node ${from}: ${message}`)
     })
     listening.accept((socket) => {
@@ -344,7 +350,7 @@ const make = (options: PeerLinksOptions) =>
   })
 
 const peersOf = (links: PeerLinks, port: number): Peers["Service"] => ({
-  send: (to, lane, message, sent) => links.send(to, lane, message, sent),
+  send: (to, lane, message, sent, parent) => links.send(to, lane, message, sent, parent),
   unsentBytes: (to) => links.outbound.get(to)?.replicas.unsentBytes ?? 0,
   isConnected: (to) => {
     const peer = links.outbound.get(to)

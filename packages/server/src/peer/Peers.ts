@@ -14,7 +14,7 @@
  */
 import type { TunnelKind } from "@chronik-effect/core/peer/Handshake.ts"
 import type { PeerAddress, PeerLane, PeerLanes } from "@chronik-effect/core/peer/PeerMessage.ts"
-import { Context, type Effect } from "effect"
+import { Context, type Effect, type Tracer } from "effect"
 import type { ClientSocket, ClientSocketHandlers, ConnectFailed } from "../io/NetClient.ts"
 
 export type { PeerAddress } from "@chronik-effect/core/peer/PeerMessage.ts"
@@ -72,9 +72,14 @@ export class PeerTunnels extends Context.Service<
 export interface PeerHandler {
   /**
    * Receives a message. The batches of a `replica` message are valid only during this call. Use `ownedAppendRequest` to copy
-   * them.
+   * them. `parent` is the span that the sender passed with a `control` message.
    */
-  readonly receive: <Lane extends PeerLane>(from: number, lane: Lane, message: PeerLanes[Lane]) => void
+  readonly receive: <Lane extends PeerLane>(
+    from: number,
+    lane: Lane,
+    message: PeerLanes[Lane],
+    parent?: Tracer.AnySpan
+  ) => void
   /** Called when both outbound connections to the peer are open, and again after each reconnect. */
   readonly connected: (peer: PeerIdentity) => void
   /** Called with the peer's identity when it opens an inbound connection, before its first message. */
@@ -99,9 +104,15 @@ export class Peers extends Context.Service<
     /**
      * Sends a one-way message without waiting. Messages in the same lane stay in order. The message must not be changed
      * afterward. The bytes of a `replica` batch must stay unchanged until `sent` is called, which happens exactly once,
-     * even if the message is dropped.
+     * even if the message is dropped. The trace context of `parent` travels with a `control` message.
      */
-    readonly send: <Lane extends PeerLane>(to: number, lane: Lane, message: PeerLanes[Lane], sent?: () => void) => void
+    readonly send: <Lane extends PeerLane>(
+      to: number,
+      lane: Lane,
+      message: PeerLanes[Lane],
+      sent?: () => void,
+      parent?: Tracer.AnySpan
+    ) => void
     /**
      * Returns the bytes of `replica` messages that the peer has not read yet. A replicator applies its own limit to
      * this value.
