@@ -14,6 +14,8 @@
 import { jaasText } from "@chronik-effect/core/config/Jaas.ts"
 import { type Durability, defaultNodeConfig, type NodeConfigValues } from "@chronik-effect/server/config/NodeConfig.ts"
 import { startStandalone } from "@chronik-effect/server/Standalone.ts"
+import type { AdminApi } from "./admin/AdminApi.ts"
+import { brokerClient } from "./admin/BrokerClient.ts"
 import { explainStart } from "./commands/Explain.ts"
 import { applyBrokerSetting } from "./settings/BrokerSettings.ts"
 
@@ -22,7 +24,7 @@ export interface BrokerOptions {
   readonly partitions?: number
   /** The port for Kafka clients. Default: 0, which picks a free port. */
   readonly port?: number
-  /** The port for `chronik-effect/admin` on 127.0.0.1; 0 picks a free port. Default: no admin port. */
+  /** The admin port on 127.0.0.1; 0 picks a free port. `adminClient` needs none. Default: no admin port. */
   readonly adminPort?: number
   /** The address to listen on. Default: 127.0.0.1. */
   readonly host?: string
@@ -51,8 +53,10 @@ export interface Broker extends AsyncDisposable {
    * first.
    */
   readonly listeners: ReadonlyArray<{ readonly name: string; readonly bootstrap: string }>
-  /** The address for `chronik-effect/admin`, as `host:port`. Undefined unless `adminPort` is set. */
+  /** The address of the admin port, as `host:port`. Undefined unless `adminPort` is set. */
   readonly admin: string | undefined
+  /** An admin client that can reach only this broker. It needs no admin port, and is loaded on its first call. */
+  readonly adminClient: AdminApi
   /** The startup time in milliseconds, from the call until the broker accepted clients. */
   readonly readyMs: number
   /**
@@ -71,6 +75,7 @@ export async function startBroker(options: BrokerOptions = {}): Promise<Broker> 
     const message = explainStart(error, values)
     throw message === undefined ? error : new Error(message, { cause: error })
   })
+  const link = { name: node.bootstrap, exchange: node.callAdmin }
   let closing = false
   const close = () => {
     closing = true
@@ -85,6 +90,11 @@ export async function startBroker(options: BrokerOptions = {}): Promise<Broker> 
       bootstrap: `${advertised.host.includes(":") ? `[${advertised.host}]` : advertised.host}:${advertised.port}`
     })),
     admin: node.report.admin === undefined ? undefined : `${node.report.admin.host}:${node.report.admin.port}`,
+    adminClient: brokerClient(link, async () => {
+      const { makePromised } = await import("./admin/Promised.ts")
+      const { inProcess } = await import("./admin/InProcess.ts")
+      return makePromised(inProcess(link))
+    }),
     readyMs: node.report.readyMs,
     failed: new Promise((fail) => {
       // Ignore a failure that is reported after `close` was called.

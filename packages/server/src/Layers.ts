@@ -37,7 +37,7 @@ import { MeasureSet, Measures } from "./observe/Measures.ts"
 import { NodeHealth, ProblemList } from "./observe/NodeHealth.ts"
 import { FlightRecorder, Recorder } from "./observe/Recorder.ts"
 import { reportSlowRequests } from "./observe/SlowRequests.ts"
-import type { StartReport } from "./observe/StartReport.ts"
+import type { CallAdmin, StartReport } from "./observe/StartReport.ts"
 import { ClientQuotas } from "./quota/ClientQuotas.ts"
 import * as BatchProposer from "./replication/BatchProposer.ts"
 import type * as Partitions from "./replication/Partitions.ts"
@@ -66,7 +66,7 @@ const MEMORY_DIRECTORY = "/ephemeral"
 /** The result of a completed start. */
 export class Started extends Context.Service<
   Started,
-  { readonly report: (readyMs: number) => StartReport; readonly failure: Effect.Effect<string> }
+  { readonly report: (readyMs: number) => StartReport; readonly failure: Effect.Effect<string>; readonly callAdmin: CallAdmin }
 >()("chronik/Started") {}
 
 /** Wires the layers together: notifies them when the WAL has made data durable and when it seals a segment. */
@@ -90,7 +90,7 @@ const WalNotifications = Layer.effectDiscard(
 const layerMigration = (directory: string) =>
   Layer.effectDiscard(Effect.flatMap(NodeIdentity, (identity) => migrate(directory, identity, DIRECTORY_STEPS)))
 
-const makeStarted = Effect.gen(function* () {
+const makeStarted = Effect.fnUntraced(function* (nodeRef: NodeRef) {
   const config = yield* NodeConfig
   const listener = yield* KafkaListener
   const identity = yield* NodeIdentity
@@ -111,6 +111,7 @@ const makeStarted = Effect.gen(function* () {
   const { advertised } = listeners[0]!
   yield* warnAboutUnsyncedDirectories
   return Started.of({
+    callAdmin: async (request) => (await import("./admin/InProcessCalls.ts")).callInProcess(nodeRef, request),
     failure: Effect.raceFirst(
       Effect.map(proposer.failure, (error) => error.message),
       metadata.failure
@@ -424,7 +425,7 @@ export const layerNode = <OM, EM, RM, EP, RP, OR, ER, RR>(
     Layer.provideMerge(Registration)
   )
   return Layer.merge(layerExposeToAdmin(nodeRef), layerOtlp(config)).pipe(
-    Layer.provideMerge(Layer.effect(Started, makeStarted)),
+    Layer.provideMerge(Layer.effect(Started, makeStarted(nodeRef))),
     Layer.provideMerge(layerListener(config, descriptors).pipe(Layer.provide(layerSaslIfUsed(config)))),
     Layer.provideMerge(Serving),
     Layer.provideMerge(ClientQuotas.layer),

@@ -114,6 +114,7 @@ export const start = async <E>(values: NodeConfigValues, node: Layer.Layer<Start
     port: report.port,
     bootstrap: `${report.advertisedHost}:${report.advertisedPort}`,
     report,
+    callAdmin: started.callAdmin,
     failed: Effect.runPromise(Effect.raceFirst(started.failure, Effect.never)),
     close: () => (closing ??= close(Exit.void))
   }

@@ -6,7 +6,7 @@
  * process there has proved that it knows the key. A key left behind by a killed node is therefore never sent to another
  * process that takes over the port.
  *
- * This module has no imports, because the admin client has no dependencies and also runs outside Node.
+ * This module has no imports, because the admin client also runs outside Node.
  */
 
 /** The header that asks `/health` to include `proof` in its response. */
@@ -63,33 +63,19 @@ const keyIn = (folder: string, address: string, port: string): string | undefine
   }
 }
 
-const proves = async (url: string, key: string, signal: AbortSignal): Promise<boolean> => {
-  const challenge = crypto.randomUUID()
-  try {
-    const headers = { [CHALLENGE_HEADER]: challenge }
-    const response = await fetch(`${url}/health`, { headers, redirect: "error", signal })
-    return ((await response.json()) as { readonly proof?: unknown }).proof === proofOf(key, challenge)
-  } catch {
-    // The caller then sends its request without a key, and that request reports the problem with the address.
-    return false
-  }
-}
-
-/** Returns the key for the node at `url`, and the URL to send it to. */
-export const findLocalKey = async (
-  url: string,
-  signal: AbortSignal
-): Promise<{ readonly url: string; readonly key: string } | undefined> => {
+/**
+ * Returns the keys that may belong to the node at `url`, each with the URL to send it to. Ask for a proof before you
+ * send one.
+ */
+export const localKeys = (url: string): ReadonlyArray<{ readonly url: string; readonly key: string }> => {
   const match = /^(https?):\/\/(?:(localhost)|(127(?:\.\d+){3})|\[(::1)\]):(\d+)$/.exec(url)
-  if (match === null || globalThis.process?.getBuiltinModule === undefined) return undefined
+  if (match === null || globalThis.process?.getBuiltinModule === undefined) return []
   const [, scheme, name, ipv4, ipv6, port = ""] = match
-  for (const address of name === undefined ? [(ipv4 ?? ipv6)!] : ["127.0.0.1", "::1"]) {
+  return (name === undefined ? [(ipv4 ?? ipv6)!] : ["127.0.0.1", "::1"]).flatMap((address) => {
     // Send the key to the exact IP address that proved it knows the key: `localhost` has two addresses, and another
     // process may listen on the second. With TLS, the certificate identifies the node, so the URL is kept.
     const exact = scheme === "https" ? url : `http://${address === "::1" ? "[::1]" : address}:${port}`
-    for (const key of new Set(keyFolders().map((folder) => keyIn(folder, address, port)))) {
-      if (key !== undefined && (await proves(exact, key, signal))) return { url: exact, key }
-    }
-  }
-  return undefined
+    const keys = new Set(keyFolders().flatMap((folder) => keyIn(folder, address, port) ?? []))
+    return [...keys].map((key) => ({ url: exact, key }))
+  })
 }

@@ -1,5 +1,5 @@
 /**
- * `chronik-effect/admin`: the admin API as a service, for programs that use Effect.
+ * `chronik-effect/admin`: the admin API for programs that use Effect.
  *
  * ```ts
  * import { AdminClient } from "chronik-effect/admin"
@@ -9,51 +9,44 @@
  * })
  * program.pipe(Effect.provide(AdminClient.layer()), Effect.runPromise)
  * ```
- * It has the same calls as `chronik-effect/admin/promises`, with Effects instead of promises and Streams instead of
- * async iterables.
+ * `AdminClient` is an `RpcClient` over the group `AdminRpcs`. Both run on the caller's `effect`.
  */
 import * as Context from "effect/Context"
-import * as Effect from "effect/Effect"
+import type * as HttpClient from "effect/http/HttpClient"
 import * as Layer from "effect/Layer"
-import * as Stream from "effect/Stream"
-import type { AdminApi, AdminError } from "./AdminApi.ts"
-import { type AdminOptions, CALLS, connectAdmin } from "./promises.ts"
+import type { AdminApi, AdminOptions } from "./AdminApi.ts"
+import { linkOf } from "./BrokerClient.ts"
+import { type AdminEffects, makeClient } from "./Client.ts"
+import { overHttp } from "./Http.ts"
+import { inProcess } from "./InProcess.ts"
 
+export { Defect, InvalidInput, NotFound, Unavailable } from "@chronik-effect/core/admin/AdminErrors.ts"
+export { AdminRpcs, AdminViews } from "@chronik-effect/core/admin/AdminRpcs.ts"
 export type * from "./AdminApi.ts"
-export type { AdminOptions } from "./promises.ts"
+export type { AdminEffects } from "./Client.ts"
+export { type ErrorOf, Forbidden, Unauthorized, Unreachable, Unsupported } from "./Errors.ts"
+export { AdminError, isAdminError } from "./Guards.ts"
+export { AdminSchemas } from "./Schemas.ts"
 
-/** `AdminApi` with Effects and Streams. */
-export type AdminEffects = {
-  readonly [Name in keyof AdminApi]: AdminApi[Name] extends (...args: infer Args) => Promise<infer Result>
-    ? (...args: Args) => Effect.Effect<Result, AdminError>
-    : AdminApi[Name] extends (...args: infer Args) => AsyncIterable<infer Value>
-      ? (...args: Args) => Stream.Stream<Value, AdminError>
-      : never
-}
-
-const make = (options: AdminOptions): AdminEffects => {
-  // The calls are wrapped by name, so their individual types are erased here. `AdminEffects` declares them again.
-  const api = connectAdmin(options) as unknown as Readonly<Record<string, (payload?: object) => never>>
-  // `promises.ts` throws only `AdminError`.
-  const failed = (error: unknown) => error as AdminError
-  const calls = Object.entries(CALLS).map(([name, isStream]) => [
-    name,
-    (payload?: object) =>
-      isStream
-        ? Stream.suspend(() => Stream.fromAsyncIterable(api[name]!(payload), failed))
-        : Effect.tryPromise({ try: () => api[name]!(payload) as Promise<unknown>, catch: failed })
-  ])
-  return Object.fromEntries(calls) as AdminEffects
+export interface AdminClientOptions extends AdminOptions {
+  /** The client that sends the requests, for example a `NodeHttpClient` with its own CAs. Default: `FetchHttpClient`. */
+  readonly httpClient?: HttpClient.HttpClient | undefined
 }
 
 export interface AdminClient extends AdminEffects {}
 
+const make = (options: AdminClientOptions = {}): AdminClient =>
+  makeClient(overHttp(options, options.httpClient), options.timeoutMs)
+
 export const AdminClient: Context.Service<AdminClient, AdminClient> & {
   /** Provides the client. It connects on the first call and holds no resources that need closing. */
-  readonly layer: (options?: AdminOptions) => Layer.Layer<AdminClient>
+  readonly layer: (options?: AdminClientOptions) => Layer.Layer<AdminClient>
   /** Creates a client without a layer, for programs that connect to several nodes. */
-  readonly make: (options?: AdminOptions) => AdminClient
+  readonly make: (options?: AdminClientOptions) => AdminClient
+  /** Creates a client that can reach only the given broker from `startBroker`. It needs no admin port. */
+  readonly forBroker: (broker: { readonly adminClient: AdminApi }) => AdminClient
 } = Object.assign(Context.Service<AdminClient>("chronik-effect/AdminClient"), {
-  layer: (options: AdminOptions = {}) => Layer.sync(AdminClient, () => make(options)),
-  make: (options: AdminOptions = {}) => make(options)
+  layer: (options?: AdminClientOptions) => Layer.sync(AdminClient, () => make(options)),
+  make,
+  forBroker: (broker: { readonly adminClient: AdminApi }) => makeClient(inProcess(linkOf(broker.adminClient)))
 })

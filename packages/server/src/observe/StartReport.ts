@@ -4,6 +4,7 @@
  * The server creates the report once, after its listener accepts connections, and never changes it.
  * `packages/cli/src/render/banner.ts` renders it for the terminal.
  */
+import type { RpcMessage } from "effect/rpc"
 import type { SecurityProtocol } from "../config/Listeners.ts"
 import type { Durability } from "../config/NodeConfig.ts"
 
@@ -72,6 +73,9 @@ export interface StartReport {
   readonly readyMs: number
 }
 
+/** Makes one admin call without the admin port, and returns its responses. They end early if the node stops. */
+export type CallAdmin = (request: RpcMessage.RequestEncoded) => Promise<AsyncIterable<RpcMessage.FromServerEncoded>>
+
 /** A running node, for callers outside Effect: the command line and tests. */
 export interface RunningNode {
   /** The address that clients connect to. */
@@ -80,6 +84,7 @@ export interface RunningNode {
   /** The bootstrap address for Kafka clients, as `host:port`. */
   readonly bootstrap: string
   readonly report: StartReport
+  readonly callAdmin: CallAdmin
   /**
    * Resolves with the reason if the node cannot continue, for example after a failed fsync. Otherwise it stays pending,
    * even after `close`.

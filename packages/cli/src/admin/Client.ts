@@ -1,0 +1,113 @@
+/**
+ * The admin client: one method per call of `AdminRpcs`, on an `RpcClient`.
+ *
+ * It adds what a plain `RpcClient` lacks: a check of the request that also rejects unknown fields, a timeout, and a
+ * typed error for every way in which a call can fail. Each call builds its own `RpcClient` in its own scope. The client
+ * therefore needs no closing, and a protocol error in one call cannot fail another.
+ */
+import { InvalidInput, Unavailable } from "@chronik-effect/core/admin/AdminErrors.ts"
+import { AdminRpcs } from "@chronik-effect/core/admin/AdminRpcs.ts"
+import { unknownFieldProblem } from "@chronik-effect/core/admin/Inputs.ts"
+import type * as Cause from "effect/Cause"
+import * as Effect from "effect/Effect"
+import type * as Rpc from "effect/rpc/Rpc"
+import * as RpcClient from "effect/rpc/RpcClient"
+import * as RpcSchema from "effect/rpc/RpcSchema"
+import * as Schema from "effect/Schema"
+import * as SchemaAST from "effect/SchemaAST"
+import type * as Scope from "effect/Scope"
+import * as Stream from "effect/Stream"
+import type { AdminApi, AdminError, AdminRequests, AdminResults } from "./AdminApi.ts"
+import { type CommonError, type ErrorOf, errorOf, named } from "./Errors.ts"
+
+/** The node of one call, and the way to reach it. */
+export interface Target {
+  /** How error messages refer to the node. */
+  readonly name: string
+  readonly protocol: Effect.Effect<RpcClient.Protocol["Service"], never, Scope.Scope>
+}
+
+/** Finds the target. It runs for each call, because the default address can change. */
+export type Transport = Effect.Effect<Target, CommonError>
+
+type Returned<Name extends keyof AdminApi> =
+  ReturnType<AdminApi[Name]> extends Promise<unknown>
+    ? Effect.Effect<AdminResults[Name], ErrorOf<Name>>
+    : Stream.Stream<AdminResults[Name], ErrorOf<Name>>
+
+/** The admin calls as Effects and Streams, each with its own errors. */
+export type AdminEffects = {
+  readonly [Name in keyof AdminApi]: Record<never, never> extends AdminRequests[Name]
+    ? (request?: AdminRequests[Name]) => Returned<Name>
+    : (request: AdminRequests[Name]) => Returned<Name>
+}
+
+/** A method without the types of its call. `AdminEffects` declares them. */
+export type Method = (request?: unknown) => Effect.Effect<unknown, AdminError> | Stream.Stream<unknown, AdminError>
+
+const TIMEOUT_MS = 30_000
+
+const RPCS: ReadonlyArray<Rpc.AnyWithProps> = [...AdminRpcs.requests.values()]
+
+const methodName = ({ _tag }: Rpc.AnyWithProps): string => _tag.charAt(0).toLowerCase() + _tag.slice(1)
+
+const isStream = (rpc: Rpc.AnyWithProps): boolean => RpcSchema.isStreamSchema(rpc.successSchema)
+
+/** Whether each call is a stream, by method name. */
+export const STREAMS: Readonly<Record<string, boolean>> = Object.fromEntries(
+  RPCS.map((rpc) => [methodName(rpc), isStream(rpc)])
+)
+
+/** Checks a request. `RpcClient` would throw for an invalid field, and would silently drop an unknown one. */
+const payloadOf = (rpc: Rpc.AnyWithProps, request: unknown = {}): Effect.Effect<unknown, InvalidInput> => {
+  const problem = unknownFieldProblem(rpc, request)
+  if (problem !== undefined) return Effect.fail(new InvalidInput({ message: problem }))
+  if (SchemaAST.isVoid(rpc.payloadSchema.ast)) return Effect.void
+  return Effect.mapError(
+    Schema.decodeUnknownEffect(Schema.toType(rpc.payloadSchema))(request),
+    ({ message }) => new InvalidInput({ message })
+  )
+}
+
+/** Returns the call on a new `RpcClient`. `Call` is the Effect or the Stream that the call's schema declares. */
+const open = <Call>({ protocol }: Target, rpc: Rpc.AnyWithProps, payload: unknown) =>
+  RpcClient.make(AdminRpcs, { flatten: true, spanPrefix: "AdminClient" }).pipe(
+    Effect.provideServiceEffect(RpcClient.Protocol, protocol),
+    // The tag is known only at run time, so the client's signature for each tag is of no use here.
+    Effect.map((client) => (client as (tag: string, payload: unknown) => Call)(rpc._tag, payload))
+  )
+
+const call = Effect.fnUntraced(function* (transport: Transport, rpc: Rpc.AnyWithProps, request: unknown, ms: number) {
+  const payload = yield* payloadOf(rpc, request)
+  const target = yield* transport
+  return yield* Effect.flatten(open<Effect.Effect<unknown, unknown>>(target, rpc, payload)).pipe(
+    Effect.scoped,
+    Effect.catchCause((cause) => Effect.fail(errorOf(cause, target.name, rpc._tag))),
+    Effect.timeoutOrElse({
+      duration: ms,
+      orElse: () => Effect.fail(new Unavailable({ message: `The node at ${target.name} did not respond in time.` }))
+    })
+  )
+}, Effect.mapError(named))
+
+const stream = (transport: Transport, rpc: Rpc.AnyWithProps, request: unknown): Stream.Stream<unknown, AdminError> =>
+  Effect.gen(function* () {
+    const payload = yield* payloadOf(rpc, request)
+    const target = yield* transport
+    return Stream.unwrap(open<Stream.Stream<unknown, unknown>>(target, rpc, payload)).pipe(
+      Stream.catchCause((cause: Cause.Cause<unknown>) => Stream.fail(errorOf(cause, target.name, rpc._tag)))
+    )
+  }).pipe(Stream.unwrap, Stream.mapError(named))
+
+/** Returns the methods by name. */
+export const makeMethods = (transport: Transport, timeoutMs: number = TIMEOUT_MS): Readonly<Record<string, Method>> =>
+  Object.fromEntries(
+    RPCS.map((rpc) => [
+      methodName(rpc),
+      (request?: unknown) => (isStream(rpc) ? stream(transport, rpc, request) : call(transport, rpc, request, timeoutMs))
+    ])
+  )
+
+export const makeClient = (transport: Transport, timeoutMs?: number): AdminEffects =>
+  // Both the methods and their type are derived from the group.
+  makeMethods(transport, timeoutMs) as unknown as AdminEffects

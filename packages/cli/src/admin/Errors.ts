@@ -1,0 +1,93 @@
+/** The errors that any admin call can have, in addition to its own, and how a failed `RpcClient` call maps to them. */
+import { AdminError, Defect, InvalidInput, Unavailable } from "@chronik-effect/core/admin/AdminErrors.ts"
+import type { AdminRpcs } from "@chronik-effect/core/admin/AdminRpcs.ts"
+import * as Cause from "effect/Cause"
+import * as Option from "effect/Option"
+import * as Predicate from "effect/Predicate"
+import type * as Rpc from "effect/rpc/Rpc"
+import type * as RpcGroup from "effect/rpc/RpcGroup"
+import * as Schema from "effect/Schema"
+
+/** The fields of every admin error. */
+const fields = { message: Defect.fields.message, code: Defect.fields.code }
+
+/** The client cannot connect to an admin port at the address, or has lost the connection. */
+export class Unreachable extends Schema.TaggedError<Unreachable>()("Unreachable", fields) {}
+
+/** The admin key is missing or wrong. */
+export class Unauthorized extends Schema.TaggedError<Unauthorized>()("Unauthorized", fields) {}
+
+/** The caller is not allowed to use the admin port. */
+export class Forbidden extends Schema.TaggedError<Forbidden>()("Forbidden", fields) {}
+
+/** The node is older than this client and does not support the call. */
+export class Unsupported extends Schema.TaggedError<Unsupported>()("Unsupported", fields) {}
+
+export const CommonError = Schema.Union([
+  InvalidInput,
+  Unavailable,
+  Unreachable,
+  Unauthorized,
+  Forbidden,
+  Unsupported,
+  Defect
+])
+export type CommonError = typeof CommonError.Type
+
+/** The errors of one method of the client. */
+export type ErrorOf<Name extends string> =
+  | Rpc.ErrorExit<Rpc.ExtractTag<RpcGroup.Rpcs<typeof AdminRpcs>, Capitalize<Name>>>
+  | CommonError
+
+/** Returns whether a value is an instance of one of the error classes. */
+export const isDeclared: (value: unknown) => value is AdminError | CommonError = Schema.is(
+  Schema.Union([AdminError, CommonError])
+)
+
+export const nameOf = (tag: unknown): string => `AdminError(${tag})`
+
+/** Sets the error's `name`, by which the guards recognize an error from another copy of this module. */
+export const named = <E extends Error & { readonly _tag: string }>(error: E): E =>
+  Object.defineProperty(error, "name", { value: nameOf(error._tag), configurable: true, writable: true })
+
+const CAUSES_MAX = 8
+
+/** Returns an error and the errors that it wraps, outermost first. */
+const chainOf = (error: unknown, depth = 0): ReadonlyArray<unknown> => {
+  if (error === undefined || depth === CAUSES_MAX) return []
+  if (!Predicate.hasProperty(error, "message")) return [error]
+  const { reason, cause } = error as { readonly reason?: unknown; readonly cause?: unknown }
+  return [error, ...chainOf(Predicate.isObject(reason) ? reason : cause, depth + 1)]
+}
+
+/** Returns the innermost message, such as "connect ECONNREFUSED", which says the most. */
+const reasonOf = (error: unknown): string => {
+  const messages = chainOf(error).map((one) => (Predicate.hasProperty(one, "message") ? one.message : one))
+  return String(messages.findLast((message) => typeof message === "string" && message !== "") ?? error)
+}
+
+const withCause = <E extends Error>(error: E, cause: unknown): E =>
+  Object.defineProperty(error, "cause", { value: cause, configurable: true, writable: true })
+
+/** Returns the typed error for a call that failed. `node` names the node, and `tag` the call. */
+export const errorOf = (cause: Cause.Cause<unknown>, node: string, tag: string): AdminError | CommonError => {
+  if (Cause.hasInterruptsOnly(cause)) {
+    return new Unavailable({ message: `The node at ${node} canceled the call. It may be stopping.` })
+  }
+  const error = Cause.squash(cause)
+  const declared = chainOf(error).find(isDeclared)
+  if (declared !== undefined) return declared
+  if (Option.isSome(Cause.findErrorOption(cause))) {
+    return withCause(new Unreachable({ message: `Cannot connect to ${node}: ${reasonOf(error)}.` }), error)
+  }
+  // An RPC server reports a request that it cannot decode as a defect that is a string.
+  if (error === `Unknown request tag: ${tag}`) {
+    const message = `The node at ${node} does not support the call ${tag}, because it is older than this client.`
+    return new Unsupported({ message })
+  }
+  if (typeof error === "string") return new InvalidInput({ message: error })
+  const message = Schema.isSchemaError(error)
+    ? `The response of the node at ${node} to ${tag} is not valid: ${error.message}`
+    : `${tag} failed with an internal error on the node at ${node}: ${reasonOf(error)}`
+  return withCause(new Defect({ message }), error)
+}

@@ -1,0 +1,100 @@
+/**
+ * The HTTP transport of the admin clients: finds a node's admin port and key, and sends each call as `POST /rpc`.
+ *
+ * Each call has its own request, so closing the request is how the node learns that the call was interrupted.
+ */
+import { InvalidInput } from "@chronik-effect/core/admin/AdminErrors.ts"
+import * as Effect from "effect/Effect"
+import * as FetchHttpClient from "effect/http/FetchHttpClient"
+import * as HttpClient from "effect/http/HttpClient"
+import * as HttpClientError from "effect/http/HttpClientError"
+import * as HttpClientRequest from "effect/http/HttpClientRequest"
+import type * as HttpClientResponse from "effect/http/HttpClientResponse"
+import * as Option from "effect/Option"
+import * as RpcClient from "effect/rpc/RpcClient"
+import * as RpcSerialization from "effect/rpc/RpcSerialization"
+import * as Schema from "effect/Schema"
+import type { AdminOptions } from "./AdminApi.ts"
+import type { Transport } from "./Client.ts"
+import { CommonError, Unreachable } from "./Errors.ts"
+import { localAdminAddress } from "./LocalCluster.ts"
+import { CHALLENGE_HEADER, localKeys, proofOf } from "./LocalKey.ts"
+
+export const DEFAULT_ADDRESS = "127.0.0.1:9094"
+
+const UNDEFINED_ADDRESS =
+  'The option "address" is undefined. Pass an address, or omit the option to use the default address. For a broker ' +
+  "from startBroker(), use broker.adminClient."
+
+/** Reads an environment variable. An empty variable counts as unset, as does every variable outside Node. */
+const variable = (name: string): string | undefined => globalThis.process?.env[name] || undefined
+
+const keyOf = (options: AdminOptions): string | undefined => options.key ?? variable("CHRONIK_ADMIN_KEY")
+
+/** Fails rather than send a given key to a dev cluster, because that key may belong to another node. */
+const addressOf = Effect.fnUntraced(function* (options: AdminOptions) {
+  if ("address" in options) return options.address ?? (yield* new InvalidInput({ message: UNDEFINED_ADDRESS }))
+  const configured = variable("CHRONIK_ADMIN")
+  if (configured !== undefined) return configured
+  const dev = yield* Effect.promise(() => localAdminAddress(DEFAULT_ADDRESS))
+  if (dev === undefined || keyOf(options) === undefined) return dev ?? DEFAULT_ADDRESS
+  return yield* new InvalidInput({
+    message: `An admin key was given without an address while "cluster dev" is running, so the key was not sent. Give the address of the key's node, or omit the key to use the dev cluster at ${dev}.`
+  })
+})
+
+const isProof = Schema.is(Schema.Struct({ proof: Schema.String }))
+
+/** Returns the generated key of a local node, and the URL to send it to, if the process there proves to know the key. */
+const provenKey = Effect.fnUntraced(function* (http: HttpClient.HttpClient, url: string) {
+  const init = Option.getOrUndefined(yield* Effect.serviceOption(FetchHttpClient.RequestInit))
+  for (const local of localKeys(url)) {
+    const challenge = crypto.randomUUID()
+    const body = yield* http.get(`${local.url}/health`, { headers: { [CHALLENGE_HEADER]: challenge } }).pipe(
+      Effect.flatMap((response) => response.json),
+      // With a redirect, another process could let the real node give the proof.
+      Effect.provideService(FetchHttpClient.RequestInit, { ...init, redirect: "error" }),
+      // The call is then sent without a key, and reports the problem with the address.
+      Effect.orElseSucceed(() => undefined)
+    )
+    if (isProof(body) && body.proof === proofOf(local.key, challenge)) return local
+  }
+  return undefined
+})
+
+/** Reads the error from a response that rejects the request before any call runs, for example without the admin key. */
+const rejectionOf = (url: string, response: HttpClientResponse.HttpClientResponse): Effect.Effect<CommonError> => {
+  const message = `${url} is not an admin port: it returned HTTP status ${response.status} without an admin error.`
+  return response.json.pipe(
+    Effect.flatMap(Schema.decodeUnknownEffect(CommonError)),
+    Effect.orElseSucceed(() => new Unreachable({ message }))
+  )
+}
+
+/** The RPC protocol passes on only HTTP errors, so a rejection travels as the `cause` of one. */
+const failIfRejected = (url: string) => (response: HttpClientResponse.HttpClientResponse) =>
+  response.status === 200
+    ? Effect.succeed(response)
+    : Effect.flatMap(rejectionOf(url, response), (cause) => {
+        const reason = new HttpClientError.StatusCodeError({ request: response.request, response, cause })
+        return Effect.fail(new HttpClientError.HttpClientError({ reason }))
+      })
+
+const fetchClient = Effect.provide(Effect.service(HttpClient.HttpClient), FetchHttpClient.layer)
+
+/** Uses `fetch` by default, which keeps connections alive between calls and needs no closing. */
+export const overHttp = (options: AdminOptions, httpClient?: HttpClient.HttpClient): Transport =>
+  Effect.map(addressOf(options), (address) => {
+    const url = (/^https?:\/\//.test(address) ? address : `http://${address}`).replace(/\/$/, "")
+    const protocol = Effect.gen(function* () {
+      const http = httpClient ?? (yield* fetchClient)
+      const key = keyOf(options)
+      const target = key === undefined ? yield* provenKey(http, url) : { url, key: key.trim() }
+      const client = HttpClient.mapRequest(http, (request) => {
+        const located = HttpClientRequest.setUrl(request, `${target?.url ?? url}/rpc`)
+        return target === undefined ? located : HttpClientRequest.bearerToken(located, target.key)
+      })
+      return yield* RpcClient.makeProtocolHttp(HttpClient.transformResponse(client, Effect.flatMap(failIfRejected(url))))
+    })
+    return { name: url, protocol: Effect.provide(protocol, RpcSerialization.layerNdjson) }
+  })

@@ -1,0 +1,11 @@
+/** The schemas of the admin calls, by call. */
+import { AdminRpcs } from "@chronik-effect/core/admin/AdminRpcs.ts"
+import type * as RpcGroup from "effect/rpc/RpcGroup"
+
+type ByTag = { readonly [Call in RpcGroup.Rpcs<typeof AdminRpcs> as Call["_tag"]]: Call }
+
+/**
+ * Each call of `AdminRpcs` by its tag, with its `payloadSchema`, `successSchema` and `errorSchema`. Unlike
+ * `AdminRpcs.requests`, it keeps the type of each call.
+ */
+export const AdminSchemas = Object.fromEntries(AdminRpcs.requests) as ByTag
