@@ -25,12 +25,14 @@ import { dirname, join, relative } from "node:path"
 import { type OutputChunk, type Plugin, rolldown } from "rolldown"
 import { isolatedDeclaration } from "rolldown/experimental"
 import { buildConsole } from "../console/build.ts"
+import { buildAdmin } from "./buildAdmin.ts"
 
 const ROOT = import.meta.dirname
 const REPOSITORY = join(ROOT, "../..")
 const DIST = join(ROOT, "dist")
 /** Written last, so its presence marks a complete build. */
 const STAMP = join(DIST, "LICENSES.txt")
+const BUILD_SCRIPTS = ["build", "buildAdmin", "ContractTypes"]
 const PACKED_BYTES_MAX = 3_000_000
 /** The Node modules that a broker loads at startup. */
 const STARTUP_BUILTINS = new Set([
@@ -217,8 +219,8 @@ function checkStart(chunks: ReadonlyArray<OutputChunk>): void {
 }
 
 /**
- * Writes the ES module wrapper and the types of `chronik-effect/testing`. The types come from one source file, because
- * they refer to no internal module.
+ * Writes the ES module wrapper and the types of `chronik-effect/testing`. The types may refer only to those of the
+ * promise client.
  */
 async function testingEntry(): Promise<void> {
   writeFileSync(
@@ -227,10 +229,10 @@ async function testingEntry(): Promise<void> {
   )
   // The reference declares AsyncDisposable, which TypeScript does not know by default.
   const types = `/// <reference lib="esnext.disposable" />\n${await declaration("testing")}`
-  if (/^import /m.test(types))
-    throw new Error("testing.d.ts has an import, but its exported types must be self-contained.")
-  writeFileSync(join(DIST, "testing.d.ts"), types)
-  writeFileSync(join(DIST, "testing.d.cts"), types)
+  if (/^import (?!.*"\.\/admin\/AdminApi\.ts")/m.test(types))
+    throw new Error("testing.d.ts imports a module whose types are not published.")
+  writeFileSync(join(DIST, "testing.d.ts"), types.replace("AdminApi.ts", "AdminApi.js"))
+  writeFileSync(join(DIST, "testing.d.cts"), types.replace("AdminApi.ts", "AdminApi.cjs"))
 }
 
 /**
@@ -249,31 +251,6 @@ async function layersEntry(): Promise<void> {
   writeFileSync(join(DIST, "index.d.ts"), (await declaration("index")).replaceAll("./testing.ts", "./testing.js"))
 }
 
-/**
- * Builds the admin client. It is small, has no dependencies, and is separate from the broker, so its users do not load
- * the broker.
- */
-async function adminEntries(): Promise<void> {
-  const folder = join(ROOT, "src/admin")
-  const out = join(DIST, "admin")
-  for (const [name, format, ending] of [
-    ["index", "esm", "js"],
-    ["promises", "esm", "js"],
-    ["promises", "cjs", "cjs"]
-  ] as const) {
-    const external = [/^effect\//, ...(name === "index" ? [/promises\.ts$/] : [])]
-    const build = await rolldown({ input: join(folder, `${name}.ts`), external, logLevel: "warn" })
-    const paths = (id: string) => (id.endsWith("promises.ts") ? "./promises.js" : id)
-    await build.write({ file: join(out, `${name}.${ending}`), format, paths, comments: false })
-    await build.close()
-  }
-  for (const name of ["AdminApi", "index", "promises"]) {
-    const types = await declaration(`admin/${name}`)
-    writeFileSync(join(out, `${name}.d.ts`), types.replaceAll('.ts"', '.js"'))
-    if (name !== "index") writeFileSync(join(out, `${name}.d.cts`), types.replaceAll('.ts"', '.cjs"'))
-  }
-}
-
 async function declaration(name: string): Promise<string> {
   const source = join(ROOT, `src/${name}.ts`)
   const { code, errors } = await isolatedDeclaration(source, readFileSync(source, "utf8"))
@@ -287,9 +264,9 @@ function packageOf(moduleId: string): string | undefined {
   return match?.[1]
 }
 
-function licenses(chunks: ReadonlyArray<OutputChunk>): void {
+function licenses(moduleIds: ReadonlyArray<string>): void {
   const folders = new Set<string>()
-  for (const id of [...chunks.flatMap(({ moduleIds }) => moduleIds), ...consoleModules]) {
+  for (const id of moduleIds) {
     const folder = packageOf(id)
     if (folder !== undefined) folders.add(folder)
   }
@@ -318,7 +295,7 @@ function packedBytes(): number {
 function upToDate(): boolean {
   if (!existsSync(STAMP)) return false
   const builtMs = statSync(STAMP).mtimeMs
-  const sources = ["package.json", "package-lock.json", "packages/cli/build.ts"]
+  const sources = ["package.json", "package-lock.json", ...BUILD_SCRIPTS.map((name) => `packages/cli/${name}.ts`)]
   for (const folder of ["packages/core/src", "packages/server/src", "packages/cli/src", "packages/console"]) {
     const files = readdirSync(join(REPOSITORY, folder), { recursive: true, encoding: "utf8" })
     sources.push(folder, ...files.map((file) => join(folder, file)))
@@ -334,8 +311,8 @@ checkImports(chunks)
 checkStart(chunks)
 await testingEntry()
 await layersEntry()
-await adminEntries()
-licenses(chunks)
+const adminModules = await buildAdmin(join(DIST, "admin"))
+licenses([...chunks.flatMap(({ moduleIds }) => moduleIds), ...consoleModules, ...adminModules])
 for (const chunk of chunks) {
   const path = join(DIST, chunk.fileName)
   console.log(`${(statSync(path).size / 1_000).toFixed(1).padStart(8)} kB  ${relative(dirname(DIST), path)}`)

@@ -1,14 +1,5 @@
-/**
- * The types of the admin clients, derived from `AdminRpcs`.
- *
- * The package publishes this module with every type expanded (`declarations.ts`), so that the promise client compiles
- * without `effect`. Its exports must therefore be types without type parameters.
- */
-import type { AdminRpcs } from "@chronik-effect/core/admin/AdminRpcs.ts"
-import type * as Rpc from "effect/rpc/Rpc"
-import type * as RpcGroup from "effect/rpc/RpcGroup"
-import type * as Stream from "effect/Stream"
-import type { ErrorOf } from "./Errors.ts"
+/** The types of the admin clients, derived from `AdminRpcs`. They must not refer to `effect`; see `Contract.ts`. */
+import type { Calls } from "./Contract.ts"
 
 export interface AdminOptions {
   /**
@@ -26,43 +17,56 @@ export interface AdminOptions {
   readonly timeoutMs?: number | undefined
 }
 
+/** `AbortSignal`, in a form that also compiles without the types of Node or the DOM. */
+type Signal = typeof globalThis extends { readonly AbortSignal: { readonly prototype: infer S } } ? S : never
+
 /** The field that the promise client accepts in every request. */
 export interface Abortable {
   /** Cancels the call. The promise or the loop then throws the signal's reason. */
-  readonly signal?: AbortSignal | undefined
+  readonly signal?: Signal | undefined
 }
-
-type Calls = { readonly [Call in RpcGroup.Rpcs<typeof AdminRpcs> as Uncapitalize<Call["_tag"]>]: Call }
-type NoFields = Record<never, never>
 
 /** The request of each call. */
-export type AdminRequests = {
-  readonly [Name in keyof Calls]: Rpc.Payload<Calls[Name]> extends object ? Rpc.Payload<Calls[Name]> : NoFields
-}
+export type AdminRequests = { readonly [Name in keyof Calls]: Calls[Name]["request"] }
 
 /** The result of each call. For a stream, the type of its items. */
-export type AdminResults = { readonly [Name in keyof Calls]: ItemOf<Rpc.Success<Calls[Name]>> }
-type ItemOf<Success> = [Success] extends [Stream.Stream<infer Item, infer _E, infer _R>] ? Item : Success
+export type AdminResults = { readonly [Name in keyof Calls]: Calls[Name]["result"] }
 
 /** The errors of each call. */
-export type AdminErrors = { readonly [Name in keyof Calls]: ErrorOf<Name> }
+export type AdminErrors = { readonly [Name in keyof Calls]: Calls[Name]["error"] }
 
-/** The error of an admin call. `_tag` says what kind of error it is, and `message` is written for the user. */
 export type AdminError = AdminErrors[keyof Calls]
 export type AdminErrorTag = AdminError["_tag"]
 
-type Returned<Name extends keyof Calls> = [Rpc.Success<Calls[Name]>] extends [Stream.Stream<unknown, unknown, unknown>]
-  ? AsyncIterable<AdminResults[Name]>
-  : Promise<AdminResults[Name]>
+/** A known name, or a value of the type `string`. Only a misspelled literal fails to compile. */
+type Checked<Known, Text> = string extends Text ? Text : Known
+
+/** A request whose API name or event kinds may also come from a `string` variable. */
+type WithText<Request, Text> = {
+  readonly [Field in keyof Request]: Field extends "api"
+    ? Checked<Request[Field], Text> | undefined
+    : Field extends "kinds"
+      ? ReadonlyArray<Checked<Extract<Request[Field], ReadonlyArray<unknown>>[number], Text>> | undefined
+      : Request[Field]
+}
+
+/** The signature of a call's method, with the fields of `Extra` added to its request. */
+export type AdminMethod<Name extends keyof Calls, Extra, Returned> = Name extends "traces" | "followTraces" | "events"
+  ? <const Text extends string = string>(request?: WithText<AdminRequests[Name], Text> & Extra) => Returned
+  : Record<never, never> extends AdminRequests[Name]
+    ? (request?: AdminRequests[Name] & Extra) => Returned
+    : (request: AdminRequests[Name] & Extra) => Returned
 
 /**
  * A client for one node. Promises reject with an `AdminError`. Streams apply backpressure, and close when the caller
  * leaves the loop (`break`).
  */
 export type AdminApi = {
-  readonly [Name in keyof Calls]: NoFields extends AdminRequests[Name]
-    ? (request?: AdminRequests[Name] & Abortable) => Returned<Name>
-    : (request: AdminRequests[Name] & Abortable) => Returned<Name>
+  readonly [Name in keyof Calls]: AdminMethod<
+    Name,
+    Abortable,
+    Calls[Name]["isStream"] extends true ? AsyncIterable<AdminResults[Name]> : Promise<AdminResults[Name]>
+  >
 }
 
 export type Status = AdminResults["status"]
@@ -96,7 +100,7 @@ export type RecordView = AdminResults["records"]
 export type RecordHeader = RecordView["headers"][number]
 export type RecordToWrite = AdminRequests["produce"]["records"][number]
 
-export type TracesAsked = AdminRequests["traces"]
+export type TracesAsked = WithText<AdminRequests["traces"], string>
 export type Trace = AdminResults["traces"][number]
 export type TraceSpan = Trace["spans"][number]
 export type ReplicaWrite = NonNullable<AdminResults["replicaWrites"][number]>

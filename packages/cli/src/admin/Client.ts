@@ -17,7 +17,8 @@ import * as Schema from "effect/Schema"
 import * as SchemaAST from "effect/SchemaAST"
 import type * as Scope from "effect/Scope"
 import * as Stream from "effect/Stream"
-import type { AdminApi, AdminError, AdminRequests, AdminResults } from "./AdminApi.ts"
+import type { AdminError, AdminMethod, AdminResults } from "./AdminApi.ts"
+import type { Calls } from "./Contract.ts"
 import { type CommonError, type ErrorOf, errorOf, named } from "./Errors.ts"
 
 /** The node of one call, and the way to reach it. */
@@ -30,16 +31,15 @@ export interface Target {
 /** Finds the target. It runs for each call, because the default address can change. */
 export type Transport = Effect.Effect<Target, CommonError>
 
-type Returned<Name extends keyof AdminApi> =
-  ReturnType<AdminApi[Name]> extends Promise<unknown>
-    ? Effect.Effect<AdminResults[Name], ErrorOf<Name>>
-    : Stream.Stream<AdminResults[Name], ErrorOf<Name>>
-
 /** The admin calls as Effects and Streams, each with its own errors. */
 export type AdminEffects = {
-  readonly [Name in keyof AdminApi]: Record<never, never> extends AdminRequests[Name]
-    ? (request?: AdminRequests[Name]) => Returned<Name>
-    : (request: AdminRequests[Name]) => Returned<Name>
+  readonly [Name in keyof Calls]: AdminMethod<
+    Name,
+    unknown,
+    Calls[Name]["isStream"] extends true
+      ? Stream.Stream<AdminResults[Name], ErrorOf<Name>>
+      : Effect.Effect<AdminResults[Name], ErrorOf<Name>>
+  >
 }
 
 /** A method without the types of its call. `AdminEffects` declares them. */

@@ -1,11 +1,10 @@
 /** The errors that any admin call can have, in addition to its own, and how a failed `RpcClient` call maps to them. */
 import { AdminError, Defect, InvalidInput, Unavailable } from "@chronik-effect/core/admin/AdminErrors.ts"
-import type { AdminRpcs } from "@chronik-effect/core/admin/AdminRpcs.ts"
+import type { AdminRpc } from "@chronik-effect/core/admin/AdminRpcs.ts"
 import * as Cause from "effect/Cause"
 import * as Option from "effect/Option"
 import * as Predicate from "effect/Predicate"
 import type * as Rpc from "effect/rpc/Rpc"
-import type * as RpcGroup from "effect/rpc/RpcGroup"
 import * as Schema from "effect/Schema"
 
 /** The fields of every admin error. */
@@ -36,7 +35,7 @@ export type CommonError = typeof CommonError.Type
 
 /** The errors of one method of the client. */
 export type ErrorOf<Name extends string> =
-  | Rpc.ErrorExit<Rpc.ExtractTag<RpcGroup.Rpcs<typeof AdminRpcs>, Capitalize<Name>>>
+  | Rpc.ErrorExit<Rpc.ExtractTag<AdminRpc, Capitalize<Name>>>
   | CommonError
 
 /** Returns whether a value is an instance of one of the error classes. */

@@ -1,8 +1,7 @@
 /** The schemas of the admin calls, by call. */
-import { AdminRpcs } from "@chronik-effect/core/admin/AdminRpcs.ts"
-import type * as RpcGroup from "effect/rpc/RpcGroup"
+import { type AdminRpc, AdminRpcs } from "@chronik-effect/core/admin/AdminRpcs.ts"
 
-type ByTag = { readonly [Call in RpcGroup.Rpcs<typeof AdminRpcs> as Call["_tag"]]: Call }
+type ByTag = { readonly [Call in AdminRpc as Call["_tag"]]: Call }
 
 /**
  * Each call of `AdminRpcs` by its tag, with its `payloadSchema`, `successSchema` and `errorSchema`. Unlike

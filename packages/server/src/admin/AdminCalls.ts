@@ -37,13 +37,13 @@ export const makeAdminCalls: Effect.Effect<AdminCalls, never, HandlerServices | 
       initialMessage: Effect.succeed(Option.none()),
       supportsAck: false,
       supportsTransferables: false,
-      supportsSpanPropagation: false,
+      supportsSpanPropagation: true,
       supportsNotifications: true,
       codecFor: RpcSerialization.ndjson.codecFor
     })
   })
   yield* RpcServer.make(AdminRpcs, {
-    disableTracing: true,
+    spanPrefix: "admin",
     disableFatalDefects: true,
     onInvalidRequest: ({ clientId, message }) => Effect.sync(() => callers.get(clientId)?.invalid?.(message))
   }).pipe(

@@ -1,12 +1,15 @@
 /**
  * `POST /rpc`: serves `effect/rpc` messages as NDJSON in both directions, as Effect's RPC HTTP client expects.
  */
-import { type Cause, Effect, Queue, type Scope, Stream } from "effect"
+import { Effect, Queue, type Scope, Stream } from "effect"
 import type { HttpServerRequest } from "effect/http/HttpServerRequest"
 import type { HttpServerResponse } from "effect/http/HttpServerResponse"
 import { type RpcMessage, RpcSerialization } from "effect/rpc"
 import type { AdminCalls, Caller } from "./AdminCalls.ts"
 import { bodyOf, type Fault, fault, lines } from "./Responses.ts"
+
+/** A blank line is sent at this interval, because `fetch` and proxies close a response that stays silent. */
+const KEEP_ALIVE_MS = 15_000
 
 export const callOverRpc = Effect.fnUntraced(function* (
   request: HttpServerRequest,
@@ -18,17 +21,29 @@ export const callOverRpc = Effect.fnUntraced(function* (
   if (messages === undefined) {
     return yield* Effect.fail(fault(400, "InvalidInput", "The body must contain one JSON message per line."))
   }
-  const output = yield* Effect.acquireRelease(Queue.bounded<string | Uint8Array, Cause.Done>(1), Queue.shutdown)
-  const caller: Caller = {
-    respond: (message) => Effect.asVoid(Queue.offer(output, parser.encode(message) ?? "")),
-    done: () => Queue.endUnsafe(output)
-  }
-  yield* Effect.acquireRelease(
-    Effect.sync(() => calls.submit(caller, messages)),
-    ({ disconnect }) => Effect.sync(disconnect)
-  )
-  return lines(Stream.fromQueue(output))
+  const responses = Stream.map(responsesTo(calls, messages), (message) => parser.encode(message) ?? "")
+  const keepAlives = Stream.fromEffectRepeat(Effect.as(Effect.sleep(KEEP_ALIVE_MS), "\n"))
+  return lines(Stream.merge(responses, keepAlives, { haltStrategy: "left" }))
 })
+
+/** Runs the calls while the stream is being read. Closing the stream interrupts them. */
+export const responsesTo = (
+  calls: AdminCalls,
+  messages: ReadonlyArray<RpcMessage.FromClientEncoded>
+): Stream.Stream<RpcMessage.FromServerEncoded> =>
+  Stream.callback(
+    (output) => {
+      const caller: Caller = {
+        respond: (message) => Effect.asVoid(Queue.offer(output, message)),
+        done: () => Queue.endUnsafe(output)
+      }
+      return Effect.acquireRelease(
+        Effect.sync(() => calls.submit(caller, messages)),
+        ({ disconnect }) => Effect.sync(disconnect)
+      )
+    },
+    { bufferSize: 1 }
+  )
 
 const messagesOf = (
   parser: RpcSerialization.Parser,
