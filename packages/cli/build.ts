@@ -25,7 +25,7 @@ import { dirname, join, relative } from "node:path"
 import { type OutputChunk, type Plugin, rolldown } from "rolldown"
 import { isolatedDeclaration } from "rolldown/experimental"
 import { buildConsole } from "../console/build.ts"
-import { buildAdmin } from "./buildAdmin.ts"
+import { buildAdmin, separateClient } from "./buildAdmin.ts"
 
 const ROOT = import.meta.dirname
 const REPOSITORY = join(ROOT, "../..")
@@ -165,7 +165,7 @@ async function bundle(): Promise<ReadonlyArray<OutputChunk>> {
       !STARTUP_BUILTINS.has(id) &&
       !LAZY_BUILTINS.has(id) &&
       (id.startsWith("node:") || builtinModules.includes(id) || NATIVE_EXTRAS.includes(id)),
-    plugins: [builtins, lazyBuiltins, codecThread, consoleFiles, hoistImports],
+    plugins: [builtins, lazyBuiltins, codecThread, consoleFiles, separateClient, hoistImports],
     // Otherwise an unused layer of platform-node is kept for reading `http.createServer`, and brings in WebSockets.
     treeshake: { propertyReadSideEffects: false },
     // Do not warn about eval: hdr-histogram-js uses it to load zlib, for encodings that the benchmark does not use.
@@ -198,7 +198,7 @@ async function bundle(): Promise<ReadonlyArray<OutputChunk>> {
 }
 
 function checkImports(chunks: ReadonlyArray<OutputChunk>): void {
-  const own = new Set(chunks.map((chunk) => chunk.fileName))
+  const own = new Set([...chunks.map((chunk) => chunk.fileName), "../admin/command.cjs"])
   for (const chunk of chunks) {
     for (const name of [...chunk.imports, ...chunk.dynamicImports]) {
       const known =

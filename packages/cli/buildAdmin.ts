@@ -4,6 +4,7 @@
  * ```
  * index.js                   the Effect client and the RPC group; imports the caller's effect
  * promises.js, promises.cjs  the promise client, with its own copy of effect
+ * command.cjs                the client of the command line, with its own copy of effect
  * *.d.ts, core/              the types; those of the promise client import no other package
  * ```
  */
@@ -30,6 +31,21 @@ const realTimers: Plugin = {
       : undefined
 }
 
+/** `NodeHttpClient` imports these modules on demand, for undici and WebSockets. The command line uses neither. */
+const UNUSED_IMPORTS = /^\.\/(Undici|internal\/upgrade)\.js$/
+
+const withoutUnusedImports: Plugin = {
+  name: "without-unused-imports",
+  resolveId: (id) => (UNUSED_IMPORTS.test(id) ? "\0unused" : undefined),
+  load: (id) => (id === "\0unused" ? "export {}" : undefined)
+}
+
+/** Resolves the program's import of its admin client to `command.cjs`. All of its importers are in `dist/chunks`. */
+export const separateClient: Plugin = {
+  name: "separate-client",
+  resolveId: (id) => (id.endsWith("/admin/NodeClient.ts") ? { id: "../admin/command.cjs", external: true } : undefined)
+}
+
 /** Returns the ids of the bundled modules. */
 async function bundle(out: string): Promise<ReadonlyArray<string>> {
   const effects = await rolldown({ input: join(SOURCE, "index.ts"), external: [/^effect(\/|$)/], logLevel: "warn" })
@@ -47,7 +63,17 @@ async function bundle(out: string): Promise<ReadonlyArray<string>> {
   await promises.write({ file: join(out, "promises.js"), format: "esm", minify, comments: false })
   const { output } = await promises.write({ file: join(out, "promises.cjs"), format: "cjs", minify, comments: false })
   await promises.close()
-  return output[0].moduleIds
+  const command = await rolldown({
+    input: join(SOURCE, "NodeClient.ts"),
+    platform: "node",
+    plugins: [withoutUnusedImports],
+    treeshake: { propertyReadSideEffects: false },
+    logLevel: "warn"
+  })
+  const file = join(out, "command.cjs")
+  const written = await command.write({ file, format: "cjs", codeSplitting: false, minify, comments: false })
+  await command.close()
+  return [...output[0].moduleIds, ...written.output[0].moduleIds]
 }
 
 const COMMON_TAGS = CommonError.members.map(({ identifier }) => identifier)

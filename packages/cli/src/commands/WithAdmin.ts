@@ -3,16 +3,9 @@
  */
 
 import { readFileSync } from "node:fs"
-import * as NodeHttpClient from "@effect/platform-node/NodeHttpClient"
-import * as Effect from "effect/Effect"
-import * as Exit from "effect/Exit"
-import type { HttpClient } from "effect/http/HttpClient"
-import * as Scope from "effect/Scope"
-import type { AdminApi, AdminError, AdminOptions } from "../admin/AdminApi.ts"
-import { isAdminError } from "../admin/Guards.ts"
-import { DEFAULT_ADDRESS, overHttp } from "../admin/Http.ts"
+import type { AdminApi, AdminError } from "../admin/AdminApi.ts"
 import { localAdminAddress } from "../admin/LocalCluster.ts"
-import { makePromised } from "../admin/Promised.ts"
+import { DEFAULT_ADDRESS, isAdminError, openClients } from "../admin/NodeClient.ts"
 import type { Parsed } from "../args/Command.ts"
 import { CliFailure, EXIT_FAILED, usage } from "../CliFailure.ts"
 import { toConfigUnit } from "../settings/Quantity.ts"
@@ -40,18 +33,6 @@ const keyOf = (parsed: Parsed): string | undefined => {
   }
 }
 
-/**
- * Returns an HTTP client on `node:http`, which loads faster than `fetch` and takes its own CAs.
- */
-function httpClientOf(caFile: string | undefined): Effect.Effect<HttpClient, never, Scope.Scope> {
-  const ca =
-    caFile === undefined || caFile === "system"
-      ? undefined
-      : [...process.getBuiltinModule("node:tls").getCACertificates("default"), readText(caFile, "CA file")]
-  const agent = NodeHttpClient.makeAgent({ keepAlive: true, ca })
-  return Effect.provideServiceEffect(NodeHttpClient.makeNodeHttp, NodeHttpClient.HttpAgent, agent)
-}
-
 export async function withAdmin(parsed: Parsed, run: (target: AdminTarget) => Promise<void>): Promise<number> {
   const given = textOf(parsed, "admin", "CHRONIK_ADMIN")
   const address = given ?? (await localAdminAddress(DEFAULT_ADDRESS)) ?? DEFAULT_ADDRESS
@@ -59,23 +40,22 @@ export async function withAdmin(parsed: Parsed, run: (target: AdminTarget) => Pr
     throw usage(`--admin must be HOST:PORT, such as 127.0.0.1:9094, but is "${address}".`)
   }
   const key = keyOf(parsed)
-  const scope = Scope.makeUnsafe()
-  const http = Effect.runSync(Scope.provide(httpClientOf(textOf(parsed, "tls-ca", "CHRONIK_TLS_CA")), scope))
-  const connect = (options: AdminOptions) => makePromised(overHttp({ ...options, key }, http))
+  const caFile = textOf(parsed, "tls-ca", "CHRONIK_TLS_CA")
+  const clients = openClients(caFile === undefined || caFile === "system" ? undefined : readText(caFile, "CA file"))
   // If the user chose TLS, use it for the other nodes too, so that the admin key is never sent in clear text.
   const scheme = address.startsWith("https://") ? "https://" : ""
-  const at = (other: string) => connect({ address: other.includes("://") ? other : scheme + other })
+  const at = (other: string) => clients.connect({ address: other.includes("://") ? other : scheme + other, key })
   // Lets `events | head` exit cleanly.
   process.stdout.on("error", () => process.exit(0))
   try {
     // If no address was given, pass none. The client then looks for a running dev cluster (`cluster dev`) itself. It
     // refuses to send the user's admin key to that cluster, because the key may be meant for a different broker.
-    await run({ admin: given === undefined ? connect({}) : at(given), address, at })
+    await run({ admin: given === undefined ? clients.connect({ key }) : at(given), address, at })
     return 0
   } catch (error) {
     throw isAdminError(error) ? new CliFailure(message(error, address), EXIT_FAILED, { cause: error }) : error
   } finally {
-    await Effect.runPromise(Scope.close(scope, Exit.void))
+    await clients.close()
   }
 }
 
