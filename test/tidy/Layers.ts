@@ -34,7 +34,7 @@ export const LAYERS: ReadonlyArray<Place> = [
   ...at(SERVER, 11, "replication", "quota", "access", "security"),
   ...at(SERVER, 12, "cluster", "coordinator"),
   ...at(SERVER, 13, "handlers", "admin"),
-  ...at(SERVER, 14, "Layers.ts", "Standalone.ts", "Cluster.ts"),
+  ...at(SERVER, 14, "Layers.ts", "Telemetry.ts", "Standalone.ts", "Cluster.ts"),
   { path: CLI, layer: 15 }
 ]
 
@@ -59,6 +59,8 @@ export const CLI_MAY_IMPORT: ReadonlyArray<string> = [
   `${SERVER}/io/DirectoryLock.ts`,
   `${SERVER}/io/NetClient.ts`,
   `${SERVER}/io/ScramKeys.ts`,
+  `${SERVER}/observe/MetricPage.ts`,
+  `${SERVER}/observe/Observer.ts`,
   `${SERVER}/observe/StartReport.ts`
 ]
 
@@ -168,6 +170,7 @@ export const SLEEPERS: ReadonlyMap<string, string> = new Map([
   ["packages/server/src/client/kafka/KafkaClient.ts", "the delay between two attempts"],
   ["packages/server/src/client/kafka/Connection.ts", "the response timeout"],
   ["packages/server/src/io/CodecThread.ts", "the timeout of an idle thread"],
+  ["packages/server/src/admin/Observing.ts", "the interval at which an embedding program gets spans and metrics"],
   ["packages/server/src/admin/otlp/Collector.ts", "the delay before a request is retried"],
   ["packages/server/src/admin/otlp/Otlp.ts", "the export interval for metrics and traces"],
   ["packages/server/src/io/HttpPort.ts", "how long a peer may leave a response unread"],

@@ -12,10 +12,17 @@
  * The broker has its own copy of `effect`. Only promises and plain data pass between that copy and the caller's, so
  * their versions may differ. For this reason, this module imports the caller's `effect` as an optional peer dependency,
  * and deliberately exposes none of the broker's internal layers.
+ *
+ * The broker's spans, log lines and metrics go to the `Tracer`, the loggers and the metric registry with which the
+ * layer is built (see `embedding/`).
  */
+import { OBSERVER, type Observer } from "@chronik-effect/server/observe/Observer.ts"
 import * as Context from "effect/Context"
 import * as Effect from "effect/Effect"
 import * as Layer from "effect/Layer"
+import { logLevelOf, makeLog } from "./embedding/Logs.ts"
+import { makeMetricMirror } from "./embedding/Metrics.ts"
+import { makeSpanSink } from "./embedding/Spans.ts"
 import { type BrokerOptions, type Broker as RunningBroker, startBroker } from "./testing.ts"
 
 export type { BrokerOptions } from "./testing.ts"
@@ -26,6 +33,12 @@ export interface Broker {
   readonly port: number
   /** The bootstrap address for Kafka clients, as `host:port`. */
   readonly bootstrap: string
+  /** The name that tells this broker's spans, log lines and metrics from those of other brokers. */
+  readonly name: string
+  /** The address of the admin port, as `host:port`. Undefined unless `adminPort` is set. */
+  readonly admin: string | undefined
+  /** Hands over the spans of recent Produce and Fetch requests and the current metrics, as happens once per second. */
+  readonly flushTelemetry: Effect.Effect<void>
   /** Fails if the broker stops on its own, for example after a failed disk write. Never succeeds. */
   readonly failure: Effect.Effect<never, BrokerFailed>
 }
@@ -44,8 +57,25 @@ export class BrokerFailed extends Error {
   override readonly name = "BrokerFailed"
 }
 
+/** The options of both layers. */
+export interface LayerOptions extends BrokerOptions {
+  /** The broker's name in its spans, log lines and metrics. Default: `broker-1`, `broker-2` and so on. */
+  readonly name?: string
+  /**
+   * The fraction of all requests that gets a span, from 0 to 1, besides the slowest, failed and newest. Default: 0.
+   */
+  readonly traceSample?: number
+  /** Whether to add the broker's metrics to the program's registry. Default: true. */
+  readonly metrics?: boolean
+  /**
+   * The lowest level that the broker logs. If the program has its own logger, the default is the program's minimum
+   * level. Otherwise, the log goes to stderr and the default is "none".
+   */
+  readonly logLevel?: NonNullable<BrokerOptions["logLevel"]>
+}
+
 /** Options for a broker that stores its data on disk. */
-export interface DurableOptions extends BrokerOptions {
+export interface DurableOptions extends LayerOptions {
   readonly dataDir: string
 }
 
@@ -57,11 +87,46 @@ export const layer = (options: DurableOptions): Layer.Layer<Broker, BrokerNotSta
 
 /** Runs an in-memory broker, on a free port unless `port` is set. Its data is discarded when the scope closes. */
 export const layerMemory = (
-  options: Omit<BrokerOptions, "dataDir" | "durability"> = {}
+  options: Omit<LayerOptions, "dataDir" | "durability"> = {}
 ): Layer.Layer<Broker, BrokerNotStarted> => make(options)
 
-const make = (options: BrokerOptions): Layer.Layer<Broker, BrokerNotStarted> =>
-  Layer.effect(Broker, Effect.map(Effect.acquireRelease(start(options), stop), serviceOf))
+const make = (options: LayerOptions): Layer.Layer<Broker, BrokerNotStarted> => Layer.effect(Broker, run(options))
+
+let unnamedBrokers = 0
+
+const run = Effect.fnUntraced(function* (layerOptions: LayerOptions) {
+  const { name = `broker-${++unnamedBrokers}`, traceSample = 0, metrics = true, ...options } = layerOptions
+  if (!(traceSample >= 0 && traceSample <= 1)) {
+    return yield* Effect.fail(new BrokerNotStarted(`traceSample must be a fraction from 0 to 1, not ${traceSample}.`))
+  }
+  const context = yield* Effect.context<never>()
+  let flush = () => Promise.resolve()
+  const observer: Observer = {
+    spans: makeSpanSink(context, name),
+    sample: traceSample,
+    log: makeLog(context, name),
+    metrics: metrics ? makeMetricMirror(context, name) : undefined,
+    attached: (flushNow) => {
+      flush = flushNow
+    }
+  }
+  yield* Effect.addFinalizer(() => Effect.sync(() => observer.metrics?.([])))
+  const logLevel = options.logLevel ?? (observer.log === undefined ? "none" : logLevelOf(context))
+  const observed = { ...options, logLevel, [OBSERVER]: observer }
+  const broker = yield* Effect.acquireRelease(start(observed), stop)
+  return Broker.of({
+    host: broker.host,
+    port: broker.port,
+    bootstrap: broker.bootstrap,
+    name,
+    admin: broker.admin,
+    flushTelemetry: Effect.promise(() => flush()),
+    failure: Effect.flatMap(
+      Effect.promise(() => broker.failed),
+      (reason) => Effect.fail(new BrokerFailed(reason))
+    )
+  })
+})
 
 const start = (options: BrokerOptions): Effect.Effect<RunningBroker, BrokerNotStarted> =>
   Effect.tryPromise({
@@ -70,13 +135,3 @@ const start = (options: BrokerOptions): Effect.Effect<RunningBroker, BrokerNotSt
   })
 
 const stop = (broker: RunningBroker): Effect.Effect<void> => Effect.promise(() => broker.close())
-
-const serviceOf = (broker: RunningBroker): Broker => ({
-  host: broker.host,
-  port: broker.port,
-  bootstrap: broker.bootstrap,
-  failure: Effect.flatMap(
-    Effect.promise(() => broker.failed),
-    (reason) => Effect.fail(new BrokerFailed(reason))
-  )
-})

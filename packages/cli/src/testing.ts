@@ -13,6 +13,7 @@
  */
 import { jaasText } from "@chronik-effect/core/config/Jaas.ts"
 import { type Durability, defaultNodeConfig, type NodeConfigValues } from "@chronik-effect/server/config/NodeConfig.ts"
+import { OBSERVER, type Observer } from "@chronik-effect/server/observe/Observer.ts"
 import { startStandalone } from "@chronik-effect/server/Standalone.ts"
 import { explainStart } from "./commands/Explain.ts"
 import { applyBrokerSetting } from "./settings/BrokerSettings.ts"
@@ -95,7 +96,7 @@ export async function startBroker(options: BrokerOptions = {}): Promise<Broker> 
   }
 }
 
-function valuesOf(options: BrokerOptions): NodeConfigValues {
+function valuesOf(options: BrokerOptions & { readonly [OBSERVER]?: Observer }): NodeConfigValues {
   const broker = new Map<string, string>()
   for (const [name, value] of Object.entries(options.config ?? {})) {
     applyBrokerSetting(name, String(value), "config", broker)
@@ -116,6 +117,7 @@ function valuesOf(options: BrokerOptions): NodeConfigValues {
     admin: options.adminPort === undefined ? undefined : { host: "127.0.0.1", port: options.adminPort, exactly: true },
     durability,
     logLevel: options.logLevel ?? "none",
+    observer: options[OBSERVER],
     broker
   }
 }

@@ -51,6 +51,7 @@ import * as Flusher from "./storage/flush/Flusher.ts"
 import * as PartitionStores from "./storage/log/PartitionStores.ts"
 import { Wal, type WalOptions } from "./storage/wal/Wal.ts"
 import * as WalLayer from "./storage/wal/WalLayer.ts"
+import { layerExporters, layerRequestSpans, layerTracer } from "./Telemetry.ts"
 
 /** How long a shutdown waits for in-flight responses. The whole shutdown should take at most one second. */
 const DRAIN_MS = 300
@@ -337,12 +338,6 @@ const layerExposeToAdmin = (nodeRef: NodeRef) =>
     })
   )
 
-/** The OTLP exporter, loaded only if a collector is configured. */
-const layerOtlp = ({ otlp }: NodeConfigShape) =>
-  otlp === undefined
-    ? Layer.empty
-    : Layer.unwrap(Effect.promise(async () => (await import("./admin/otlp/Otlp.ts")).layerOtlp(otlp)))
-
 /** The layers that differ between a standalone node and a cluster node. */
 export interface NodeParts<OM, EM, RM, EP, RP, OR, ER, RR> {
   readonly Metadata: Layer.Layer<MetadataLog | MetadataStore | OM, EM, RM>
@@ -421,10 +416,11 @@ export const layerNode = <OM, EM, RM, EP, RP, OR, ER, RR>(
     Layer.provideMerge(layerMigration(directory)),
     Layer.provideMerge(Registration)
   )
-  return Layer.merge(layerExposeToAdmin(nodeRef), layerOtlp(config)).pipe(
+  return Layer.merge(layerExposeToAdmin(nodeRef), layerExporters(config)).pipe(
     Layer.provideMerge(Layer.effect(Started, makeStarted)),
     Layer.provideMerge(layerListener(config, descriptors).pipe(Layer.provide(layerSaslIfUsed(config)))),
     Layer.provideMerge(Serving),
+    Layer.provideMerge(layerRequestSpans(config)),
     Layer.provideMerge(ClientQuotas.layer),
     Layer.provideMerge(AccessControl.layer),
     Layer.provideMerge(Replicas),
@@ -433,6 +429,6 @@ export const layerNode = <OM, EM, RM, EP, RP, OR, ER, RR>(
     Layer.provideMerge(layerStoreChanges.pipe(Layer.provideMerge(Metadata))),
     Layer.provideMerge(Storage),
     Layer.provideMerge(Base),
-    Layer.provideMerge(Observability)
+    Layer.provideMerge(Layer.merge(Observability, layerTracer(config)))
   )
 }

@@ -88,7 +88,9 @@ export const layerStandaloneNode = (config: NodeConfigShape, platform?: Platform
 export const layer = (values: Partial<NodeConfigValues>) =>
   Layer.unwrap(Effect.map(NodeConfig, (config) => layerStandaloneNode(config))).pipe(
     Layer.provideMerge(NodeConfig.layer(values)),
-    Layer.provide(layerLogging({ logFormat: values.logFormat ?? "pretty", logLevel: values.logLevel ?? "info" }))
+    Layer.provide(
+      layerLogging({ ...values, logFormat: values.logFormat ?? "pretty", logLevel: values.logLevel ?? "info" })
+    )
   )
 
 /** Starts a node from outside Effect. Rejects with the typed error that failed the start. */

@@ -1,11 +1,17 @@
 /**
  * The format and level of a node's log. Log lines go to stderr, because stdout is reserved for a command's output.
+ * A program that embeds the node can receive the lines instead.
  *
  * The level can change at run time, so each line checks `LogLevels` instead of Effect's fixed minimum level.
  */
+import * as Cause from "effect/Cause"
+import * as Context from "effect/Context"
 import * as Layer from "effect/Layer"
 import * as Logger from "effect/Logger"
 import * as References from "effect/References"
+import * as Tracer from "effect/Tracer"
+import { contextOf } from "../observe/NodeTracer.ts"
+import type { LogLine, Observer } from "../observe/Observer.ts"
 import { LogLevels, make } from "./LogLevels.ts"
 import type { LogFormat, LogLevel } from "./NodeConfig.ts"
 
@@ -20,12 +26,27 @@ const logger = (format: LogFormat): Logger.Logger<unknown, void> => {
   }
 }
 
+const forwardingLogger = (log: (line: LogLine) => void): Logger.Logger<unknown, void> =>
+  Logger.make(({ logLevel, message, cause, fiber }) => {
+    if (logLevel === "All" || logLevel === "None") return
+    const span = Context.getOrUndefined(fiber.context, Tracer.ParentSpan)
+    log({
+      level: logLevel,
+      message: Array.isArray(message) ? message : [message],
+      errors: Cause.prettyErrors(cause),
+      annotations: fiber.getRef(References.CurrentLogAnnotations),
+      span: span?.sampled === true ? contextOf(span) : undefined
+    })
+  })
+
 export const layerLogging = (values: {
   readonly logFormat: LogFormat
   readonly logLevel: LogLevel
+  readonly observer?: Observer | undefined
 }): Layer.Layer<LogLevels> => {
   const levels = make(values.logLevel)
-  const lines = logger(values.logFormat)
+  const forward = values.observer?.log
+  const lines = forward === undefined ? logger(values.logFormat) : forwardingLogger(forward)
   const wanted = Logger.make<unknown, void>((line) => {
     if (levels.writes(line.logLevel)) lines.log(line)
   })

@@ -14,6 +14,7 @@ import * as Effect from "effect/Effect"
 import * as Layer from "effect/Layer"
 import * as Result from "effect/Result"
 import { processEnvironment } from "../io/Environment.ts"
+import type { Observer } from "../observe/Observer.ts"
 import { reviewBroker } from "./BrokerReview.ts"
 import type { Advertised, ListenerSetting } from "./Listeners.ts"
 import { LiveStores } from "./LiveStores.ts"
@@ -127,6 +128,8 @@ interface NodeSettings {
   readonly otlpUrl?: string | undefined
   /** The fraction of all requests that is exported as traces, from 0 (the default) to 1. */
   readonly otlpSample?: number | undefined
+  /** The program that embeds this node and receives its spans, log lines and metrics. */
+  readonly observer?: Observer | undefined
   readonly durability: Durability
   readonly logFormat: LogFormat
   readonly logLevel: LogLevel

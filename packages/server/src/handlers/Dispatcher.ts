@@ -11,6 +11,8 @@
  * A response with a `throttleTimeMs` mutes the connection for that time, whichever quota caused it. While a CPU time
  * quota is set, the client is charged for the synchronous part of each request. Only that part delays other clients,
  * because the part in the fiber merely waits.
+ *
+ * A handler's fiber runs under the request's server span. Produce and Fetch have no live span (see `RequestSpans`).
  */
 import { encodeResponseFrame } from "@chronik-effect/core/protocol/Frame.ts"
 import { codecOf } from "@chronik-effect/core/protocol/Message.ts"
@@ -21,9 +23,12 @@ import { type Request, RequestHandler } from "../network/RequestHandler.ts"
 import { loopWatch } from "../observe/LoopWatch.ts"
 import { type MeasureSet, Measures } from "../observe/Measures.ts"
 import { FlightRecorder, type Recorder } from "../observe/Recorder.ts"
+import { RequestSpans } from "../observe/RequestSpans.ts"
 import { RequestStages, Stages } from "../observe/RequestStages.ts"
+import { makeSpans, noSpans, runInSpan, type Spans } from "../observe/Spans.ts"
 import { ClientQuotas } from "../quota/ClientQuotas.ts"
 import type { AnyHandler, HotHandler, RequestContext } from "./Handler.ts"
+import { requestAttributes } from "./RequestAttributes.ts"
 import { bodyOf } from "./RequestBody.ts"
 import { firstErrorIn } from "./ResponseErrors.ts"
 
@@ -34,13 +39,26 @@ export interface Handlers {
   readonly apiVersions: AnyHandler
 }
 
+interface Services {
+  readonly quotas: ClientQuotas["Service"]
+  readonly measures: MeasureSet
+  readonly recorder: Recorder
+  readonly spans: Spans
+  readonly requestSpans: RequestSpans
+}
+
 export const layer = <E, R>(handlers: Effect.Effect<Handlers, E, R>) => Layer.effect(RequestHandler, make(handlers))
 
 const make = Effect.fnUntraced(function* <E, R>(handlers: Effect.Effect<Handlers, E, R>) {
   const { hot, forked, apiVersions } = yield* handlers
   const quotas = yield* ClientQuotas
-  const measures = yield* Measures
-  const recorder = yield* FlightRecorder
+  const services: Services = {
+    quotas,
+    measures: yield* Measures,
+    recorder: yield* FlightRecorder,
+    spans: yield* makeSpans,
+    requestSpans: yield* RequestSpans
+  }
   const scope = yield* Effect.scope
   const runFork = Effect.runForkWith(yield* Effect.context<never>())
   const run = (effect: Effect.Effect<void>) => void runFork(Scope.provide(Effect.forkScoped(effect), scope))
@@ -59,7 +77,7 @@ const make = Effect.fnUntraced(function* <E, R>(handlers: Effect.Effect<Handlers
     const known = hotHandler ?? handler
     if (known === undefined) return request.close(unsupportedMessage(request, `API key ${apiKey}`))
     if (handler !== undefined && (handler === apiVersions || handler.api.serves(apiVersion))) {
-      return attempt(request, () => run(runHandler(handler, request, quotas, measures, recorder)))
+      return attempt(request, () => run(runHandler(handler, request, services)))
     }
     request.close(
       unsupportedMessage(request, `version ${apiVersion} of ${known.api.name}`) + oldVersionHint(known.api, apiVersion)
@@ -109,13 +127,8 @@ const attempt = (request: Request, work: (request: Request) => void): void => {
   }
 }
 
-const runHandler = (
-  handler: AnyHandler,
-  request: Request,
-  quotas: ClientQuotas["Service"],
-  measures: MeasureSet,
-  recorder: Recorder
-): Effect.Effect<void> => {
+const runHandler = (handler: AnyHandler, request: Request, services: Services): Effect.Effect<void> => {
+  const { quotas, measures, recorder, spans, requestSpans } = services
   const stages = new Stages()
   const begunMicros = monotonicMicros()
   const version = handler.api.serves(request.apiVersion) ? request.apiVersion : 0
@@ -131,7 +144,7 @@ const runHandler = (
   // As in Kafka, the body of an ApiVersions request with an unknown version is ignored.
   const known = handler.api.serves(request.apiVersion)
   const body: unknown = known ? codecOf(handler.api.request, version).decode(bodyOf(request)) : {}
-  const respond = (response: object): void => {
+  const respond = (response: object): Effect.Effect<void> => {
     request.respond(encodeResponseFrame(handler.api, version, request.correlationId, response))
     const errorCode = firstErrorIn(response)
     const now = monotonicMicros()
@@ -139,20 +152,30 @@ const runHandler = (
     measures.rejected(handler.api.key, errorCode)
     measures.responded(handler.api.key, now - request.receivedAtMicros)
     recorder.responded(request, now, errorCode, begunMicros, calledMicros, returnedMicros, dependency, 0, -1, -1, -1)
+    return span?.sampled === true ? requestSpans.complete(span) : Effect.void
   }
-  return handler.handle(body as never, context).pipe(
+  const handled = handler.handle(body as never, context)
+  const span =
+    spans === noSpans
+      ? undefined
+      : spans.start(handler.api.name, {
+          kind: "server",
+          ageMicros: monotonicMicros() - request.receivedAtMicros,
+          attributes: requestAttributes(body, context)
+        })
+  const responded = handled.pipe(
     // Encode before `catchCause`, so that a value that does not fit its field closes the connection instead of silently
     // ending the fiber.
     Effect.map((value) => applyThrottle(value as Throttled, request, quotas)),
-    Effect.map((response) => respond(response)),
-    Effect.provideService(RequestStages, stages),
-    Effect.catchCause((cause) => {
-      request.close(`the ${handler.api.name} handler failed because of a bug in the broker; please report it`)
-      return Cause.hasInterruptsOnly(cause)
-        ? Effect.void
-        : Effect.logError(`The ${handler.api.name} handler failed: ${Cause.pretty(cause)}`)
-    })
+    Effect.flatMap(respond),
+    Effect.provideService(RequestStages, stages)
   )
+  return Effect.catchCause(span === undefined ? responded : runInSpan(responded, span), (cause) => {
+    request.close(`the ${handler.api.name} handler failed because of a bug in the broker; please report it`)
+    return Cause.hasInterruptsOnly(cause)
+      ? Effect.void
+      : Effect.logError(`The ${handler.api.name} handler failed: ${Cause.pretty(cause)}`)
+  })
 }
 
 /**

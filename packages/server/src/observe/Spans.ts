@@ -15,6 +15,8 @@ export interface StartOptions {
   readonly parent?: Tracer.AnySpan | undefined
   readonly kind?: Tracer.SpanKind
   readonly attributes?: Readonly<Record<string, unknown>>
+  /** How long ago the operation started. Default: 0. */
+  readonly ageMicros?: number
 }
 
 export interface Spans {
@@ -33,13 +35,13 @@ export const makeSpans: Effect.Effect<Spans> = Effect.gen(function* () {
   if (tracer === Tracer.nativeTracer || !(yield* References.TracerEnabled)) return noSpans
   const clock = yield* Clock.Clock
   return {
-    start: (name, { parent, kind = "internal", attributes = {} } = {}) => {
+    start: (name, { parent, kind = "internal", attributes = {}, ageMicros = 0 } = {}) => {
       const span = tracer.span({
         name,
         parent: Option.fromUndefinedOr(parent),
         annotations: Context.empty(),
         links: [],
-        startTime: clock.currentTimeNanosUnsafe(),
+        startTime: clock.currentTimeNanosUnsafe() - BigInt(Math.round(ageMicros * 1_000)),
         kind,
         root: parent === undefined,
         sampled: parent?.sampled ?? true
@@ -66,6 +68,12 @@ export const withParent =
   (parent: Tracer.AnySpan | undefined) =>
   <A, E, R>(effect: Effect.Effect<A, E, R>): Effect.Effect<A, E, R> =>
     parent === undefined ? effect : Effect.provideService(effect, Tracer.ParentSpan, parent)
+
+/** Runs an effect under a span that was started earlier, and ends the span with the effect's outcome. */
+export const runInSpan = <A, E, R>(effect: Effect.Effect<A, E, R>, span: Tracer.Span): Effect.Effect<A, E, R> =>
+  Effect.onExit(withParent(span)(effect), (exit) =>
+    span.status._tag === "Ended" ? Effect.void : Effect.map(Clock.currentTimeNanos, (now) => span.end(now, exit))
+  )
 
 const omitSpan = Context.omit(Tracer.ParentSpan, References.CurrentStackFrame)
 

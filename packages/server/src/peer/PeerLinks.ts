@@ -188,7 +188,7 @@ class PeerLinks {
         calls.run
       )
       yield* supervise(
-        { name: `replicator to node ${address.node}`, part: "peers", waits: LINK_WAITS, restart: "always" },
+        { name: `replication connection to node ${address.node}`, part: "peers", waits: LINK_WAITS, restart: "always" },
         replicas.run
       )
     })

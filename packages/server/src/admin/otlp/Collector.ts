@@ -10,13 +10,13 @@ import { Headers, type HttpBody, HttpClient, HttpClientRequest, type HttpClientR
 import type { OtlpTarget } from "../../config/OtlpSettings.ts"
 import { reasonOf } from "../../io/Thrown.ts"
 import { rejectionOf } from "./PartialSuccess.ts"
+import { makeWarner } from "./Warner.ts"
 
 const RETRYABLE: ReadonlySet<number> = new Set([429, 502, 503, 504])
 const ATTEMPTS = 4
 const BACKOFF_MS = 1_000
 const RETRY_AFTER_MS_MAX = 300_000
 const RESPONSE_BYTES_MAX = 64 * 1024
-const WARNING_PERIOD_MS = 60_000
 
 interface Failure {
   readonly reason: string
@@ -29,17 +29,6 @@ export interface Collector {
   readonly send: (body: HttpBody.HttpBody, count: number) => Effect.Effect<boolean>
   /** Counts items that were dropped without a request. */
   readonly drop: (count: number) => void
-}
-
-/** Returns a function that logs at most one warning per minute. */
-export const makeWarner = (): ((message: string) => Effect.Effect<void>) => {
-  let nextMs = Number.NEGATIVE_INFINITY
-  return Effect.fnUntraced(function* (message: string) {
-    const nowMs = yield* Clock.currentTimeMillis
-    if (nowMs < nextMs) return
-    nextMs = nowMs + WARNING_PERIOD_MS
-    yield* Effect.logWarning(message)
-  })
 }
 
 /** Returns the innermost cause, because `fetch failed` alone explains nothing. */

@@ -1,13 +1,10 @@
 /**
  * Exports metrics and traces to an OpenTelemetry collector, with one supervised fiber for each of the two signals.
  *
- * Each export sends all metrics, or the traces of a bounded number of requests: requests that carry a sampled
- * `traceparent`, a random sample, and the slowest, failed and newest requests. There is no queue: a fiber builds its
- * next export when the previous export has been sent or dropped.
+ * An export sends all metrics, or the spans that ended since the last export. A fiber builds its next export when the
+ * previous export has been sent or dropped.
  */
-import type { Trace } from "@chronik-effect/core/admin/TraceRpcs.ts"
-import { Prng } from "@chronik-effect/core/base/Prng.ts"
-import { Clock, Effect, Layer, type Scope } from "effect"
+import { Clock, Effect, Layer } from "effect"
 import { FetchHttpClient } from "effect/http"
 import { OtlpResource, OtlpSerialization } from "effect/observability"
 import { supervise } from "../../actor/Supervisor.ts"
@@ -16,18 +13,14 @@ import type { OtlpSettings, OtlpTarget } from "../../config/OtlpSettings.ts"
 import { VERSION } from "../../config/Version.ts"
 import { MetadataStore } from "../../metadata/MetadataStore.ts"
 import { AdminPort } from "../../network/AdminPort.ts"
-import { FlightRecorder } from "../../observe/Recorder.ts"
-import { Partitions } from "../../replication/Partitions.ts"
+import * as NodeTracer from "../../observe/NodeTracer.ts"
+import { RequestSpans } from "../../observe/RequestSpans.ts"
 import { metricsPage } from "../metrics/Metrics.ts"
-import { traceHandlers, traceMaker } from "../traces/TraceHandlers.ts"
-import { makeCollector, makeWarner } from "./Collector.ts"
+import { makeCollector } from "./Collector.ts"
 import { otlpMetricOf } from "./OtlpMetrics.ts"
-import { nanosOf, otlpSpansOf } from "./OtlpTraces.ts"
-import { sampleOf } from "./Sample.ts"
-import { collectTracedRequests, TRACED_MAX } from "./TracedRequests.ts"
+import { OtlpSpans, QUEUED_MAX, SpanQueue } from "./OtlpTraces.ts"
+import { makeWarner } from "./Warner.ts"
 
-const TRACES_MAX = 50
-const ORDERS = ["slowest", "failed", "last"] as const
 const SPANS_PER_REQUEST = 500
 const SCOPE = { name: "chronik-effect", version: VERSION }
 
@@ -45,52 +38,26 @@ const resourceOf = Effect.fnUntraced(function* (given: OtlpSettings["resource"])
   })
 })
 
-const untilStopped = <A extends { readonly stop: () => void }>(start: () => A): Effect.Effect<A, never, Scope.Scope> =>
-  Effect.acquireRelease(Effect.sync(start), ({ stop }) => Effect.sync(stop))
-
-/** Returns an effect that yields the traces since its last run. */
-const makeTraceSource = Effect.gen(function* () {
-  const { Traces } = yield* traceHandlers
-  const { tracesOf } = yield* traceMaker
-  const recorder = yield* FlightRecorder
-  const partitions = yield* Partitions
-  const { otlpSample = 0 } = yield* NodeConfig
-  let takenUntilMs = yield* Clock.currentTimeMillis
-  const traced = yield* untilStopped(() => collectTracedRequests(recorder, partitions))
-  const sample = yield* untilStopped(() => sampleOf(recorder, otlpSample, new Prng(takenUntilMs)))
-  const warn = makeWarner()
-  return Effect.gen(function* () {
-    const nowMs = yield* Clock.currentTimeMillis
-    const others = new Map<string, Trace>()
-    for (const order of ORDERS) {
-      const traces = yield* Traces({ order, sinceMs: nowMs - takenUntilMs, limit: TRACES_MAX })
-      for (const trace of traces) others.set(trace.id, trace)
-    }
-    takenUntilMs = nowMs
-    for (const trace of yield* tracesOf(sample.drain())) others.set(trace.id, trace)
-    const { found, overflowed } = traced.drain()
-    if (overflowed) {
-      yield* warn(
-        `Records carried more than ${TRACED_MAX} sampled traces between two exports, and the spans of the rest were dropped. Lower the producers' sampling rate or OTEL_BSP_SCHEDULE_DELAY.`
-      )
-    }
-    const followed = (yield* tracesOf(found.map(({ recorded }) => recorded))).map((trace, i): Trace => {
-      const { traceparent, partition } = found[i]!
-      return { ...trace, traceparent, topic: partition.topic, partition: partition.partition }
-    })
-    for (const { id } of followed) others.delete(id)
-    return [...followed, ...others.values()]
-  })
-})
+/** Formats a time as nanoseconds. A number can hold microseconds exactly, but not nanoseconds. */
+const nanosOf = (atMs: number): string => `${Math.round(atMs * 1_000)}000`
 
 const exportTraces = Effect.fnUntraced(function* (target: OtlpTarget, attributes: OtlpSettings["resource"]) {
   const { traces: encode } = yield* OtlpSerialization.OtlpSerialization
   const collector = yield* makeCollector(target, "spans")
   const resource = yield* resourceOf(attributes)
-  const takeTraces = yield* makeTraceSource
+  const requests = yield* RequestSpans
+  const queue = yield* OtlpSpans
+  const warn = makeWarner()
   while (true) {
     yield* Effect.sleep(target.periodMs)
-    const waiting = (yield* takeTraces).flatMap(otlpSpansOf)
+    yield* requests.flush
+    const { spans: waiting, dropped } = queue.drain()
+    if (dropped > 0) {
+      yield* warn(
+        `Dropped ${dropped} spans, because ${QUEUED_MAX} were already waiting for the collector. Check the collector, ` +
+          "or lower OTEL_BSP_SCHEDULE_DELAY."
+      )
+    }
     while (waiting.length > 0) {
       const spans = waiting.splice(0, SPANS_PER_REQUEST)
       const body = encode({ resourceSpans: [{ resource, scopeSpans: [{ scope: SCOPE, spans }] }] })
@@ -124,7 +91,8 @@ const layerSignal = <E, R>(
     : Layer.effectDiscard(
         supervise(
           { name, part: "admin", restart: "always", waits: { time: "the next export" } },
-          Effect.scoped(run(target))
+          // Without this, each export would produce a span for the next export.
+          Effect.withTracerEnabled(run(target), false)
         )
       ).pipe(
         Layer.provide([
@@ -132,6 +100,13 @@ const layerSignal = <E, R>(
           target.protocol === "http/json" ? OtlpSerialization.layerJson : OtlpSerialization.layerProtobuf
         ])
       )
+
+/** A `Tracer` whose spans wait for the exporter of `layerOtlp`. */
+export const layerOtlpTracer = (node: number): Layer.Layer<never> =>
+  Layer.suspend(() => {
+    const queue = new SpanQueue()
+    return Layer.merge(Layer.succeed(OtlpSpans, queue), NodeTracer.layer(queue.sink, node))
+  })
 
 export const layerOtlp = ({ traces, metrics, resource }: OtlpSettings) =>
   Layer.merge(

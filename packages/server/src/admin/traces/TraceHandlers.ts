@@ -49,7 +49,7 @@ const keyOf = (api: string | undefined): Effect.Effect<number | undefined, Inval
   return Effect.fail(new InvalidInput({ message }))
 }
 
-const latencyMicros = (row: Float64Array): number => {
+export const latencyMicros = (row: Float64Array): number => {
   // The long poll of a Fetch does not count, because the client asked for it.
   const waited = row[At.apiKey] === 1 ? row[At.second]! - row[At.first]! : 0
   return Math.max(row[At.responded]!, row[At.sent]!) - row[At.received]! + row[At.stalled]! - waited

@@ -22,6 +22,7 @@ import { supervise } from "../../actor/Supervisor.ts"
 import type { DiskError } from "../../io/Disk.ts"
 import { Flusher } from "../flush/Flusher.ts"
 import { attempt, isShortage } from "../flush/FlusherSync.ts"
+import { withPartitionSpan } from "../log/PartitionSpan.ts"
 import type { PartitionStore } from "../log/PartitionStore.ts"
 import { activeBaseOffset, isOnlyActiveInWal, segmentsOf, updateRollsFully } from "../log/PartitionStoreSegments.ts"
 import { PartitionStores } from "../log/PartitionStores.ts"
@@ -248,7 +249,10 @@ const clean = Effect.fnUntraced(function* (cleaner: Cleaner, { store, plan }: Du
     seed: cleaner.seed++
   }
   const pass = Effect.andThen(finish(store.segments), runCleanPass(parts, store, plan, context.nowMillis()))
-  return yield* pass.pipe(
+  const described = Effect.tap(pass, ({ bytesRead, bytesWritten }) =>
+    Effect.annotateCurrentSpan({ "chronik.bytes_read": bytesRead, "chronik.bytes_written": bytesWritten })
+  )
+  return yield* withPartitionSpan("log compaction", store, described).pipe(
     Effect.map(({ isAborted, isProgress, bytesRead, bytesWritten, filesReplaced }) => {
       stats.bytesRead += bytesRead
       stats.bytesWritten += bytesWritten

@@ -43,8 +43,9 @@ const make = Effect.fnUntraced(function* (options: RetentionOptions) {
       if (applyRetention(store, stores.context.nowMillis())) moved++
       if (++seen % STORES_PER_TICK === 0) yield* Effect.yieldNow
     }
+    yield* Effect.annotateCurrentSpan({ "chronik.partitions": seen, "chronik.partitions_trimmed": moved })
     return moved
-  })
+  }).pipe(Effect.withSpan("log retention"))
   yield* supervise(
     { name: "retention", part: "log", waits: { time: "its next round" }, restart: "always" },
     Effect.gen(function* () {

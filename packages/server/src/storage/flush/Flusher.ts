@@ -24,6 +24,7 @@ import { Context, Deferred, Effect, Exit, Layer, Queue } from "effect"
 import { type SupervisedOptions, supervise } from "../../actor/Supervisor.ts"
 import type { DiskError } from "../../io/Disk.ts"
 import { trimKeptLog } from "../log/DroppedLogs.ts"
+import { withPartitionSpan } from "../log/PartitionSpan.ts"
 import type { PartitionStore } from "../log/PartitionStore.ts"
 import { walBatch } from "../log/PartitionStoreRead.ts"
 import { rollSegment } from "../log/PartitionStoreSegments.ts"
@@ -220,7 +221,9 @@ const flushAll = Effect.fnUntraced(function* (
     yield* flushBacklogs(parts, backlogs)
     const segment = policy.oldestDue(waiters.length > 0)
     if (segment === undefined) break
-    yield* flushSegment(parts, segment)
+    yield* Effect.withSpan(flushSegment(parts, segment), "wal flush", {
+      attributes: { "chronik.wal.segment": segment.sequence }
+    })
     policy.markFlushed(segment.sequence)
   }
   for (const waiter of waiters.splice(0)) Deferred.doneUnsafe(waiter, Exit.void)
@@ -282,6 +285,7 @@ const flushSegment = Effect.fnUntraced(function* (
   const { files, relocated } = planSegmentFlush(parts, segment.sequence)
   parts.bytes = files.reduce((sum, { bytes }) => sum + bytes, 0)
   parts.bytesDone = 0
+  yield* Effect.annotateCurrentSpan({ "chronik.bytes": parts.bytes, "chronik.partitions": files.length })
   wal.reportFlushProgress(0)
   yield* flushPortions(parts, segment.sequence, files)
   const unflushed = files.filter(({ store }) => parts.unflushed.has(store))
@@ -340,7 +344,7 @@ const planSegmentFlush = (parts: Parts, sequence: number): { files: Array<Portio
 
 const flushRequested = (parts: Parts, { store, endOffset, done }: FlushRequest) =>
   parts.unflushed
-    .isolateFailure(store, flushCommitted(parts, store, endOffset))
+    .isolateFailure(store, withPartitionSpan("partition flush", store, flushCommitted(parts, store, endOffset)))
     .pipe(Effect.ensuring(Effect.sync(() => Deferred.doneUnsafe(done, Exit.void))))
 
 const flushBacklogs = Effect.fnUntraced(function* (parts: Parts, backlogs: Set<PartitionStore>) {
@@ -355,7 +359,8 @@ const flushBacklogs = Effect.fnUntraced(function* (parts: Parts, backlogs: Set<P
     const portion = () => (store.version === version ? committedPortion(store, logEndOffset) : undefined)
     // Only log a resource shortage here, so that it cannot keep a due segment from being flushed. It is reported when
     // that flush fails.
-    yield* Effect.catch(parts.unflushed.isolateFailure(store, flushPortion(parts, store, portion)), (error) =>
+    const flush = withPartitionSpan("partition flush", store, flushPortion(parts, store, portion))
+    yield* Effect.catch(parts.unflushed.isolateFailure(store, flush), (error) =>
       error instanceof WalFailed ? Effect.fail(error) : Effect.logDebug(error.message)
     )
   }

@@ -177,7 +177,7 @@ const make = Effect.fnUntraced(function* (options: PartitionStoresOptions) {
       // Skip an entry that is outdated because its log was truncated or replaced meanwhile.
       if (store !== undefined && rewinds.get(store) === store.producers.rewinds) store.checkpointed(entry)
     }
-  })
+  }).pipe(Effect.withSpan("checkpoint"))
   const checkpoint = writeOneCheckpoint.pipe(checkpoints.withPermits(1))
   // Hold the lock while checking, because a checkpoint resets `uncovered.address` before it is on disk.
   const coverBelow = (address: number) =>

@@ -1,0 +1,168 @@
+/**
+ * Turns requests from the flight recorder into spans of the node's `Tracer`, with their true times. A request is a
+ * server span, and its stages are child spans.
+ *
+ * Produce and Fetch have no live span. A flush selects a bounded number of them: requests that carry a sampled
+ * `traceparent`, a random sample, and the slowest, failed and newest requests. Any other request takes part in that
+ * selection only if its live span was not sampled, so no request is exported twice.
+ */
+import type { Trace } from "@chronik-effect/core/admin/TraceRpcs.ts"
+import { Prng } from "@chronik-effect/core/base/Prng.ts"
+import { Clock, Context, Effect, Exit, Layer, Option, type Scope, Semaphore, Tracer } from "effect"
+import { Preselected } from "../../observe/NodeTracer.ts"
+import { FlightRecorder, type Recorded, type Recorder } from "../../observe/Recorder.ts"
+import { RequestSpans } from "../../observe/RequestSpans.ts"
+import { At } from "../../observe/Rows.ts"
+import { ERROR_TYPE } from "../../observe/Spans.ts"
+import { Partitions } from "../../replication/Partitions.ts"
+import { latencyMicros, traceMaker } from "../traces/TraceHandlers.ts"
+import { parseTraceparent } from "../traces/Traceparent.ts"
+import { sampleOf } from "./Sample.ts"
+import { collectTracedRequests, TRACED_MAX } from "./TracedRequests.ts"
+import { makeWarner } from "./Warner.ts"
+
+/** The number of slowest, of failed and of newest requests per flush. */
+const SELECTED_MAX = 50
+const OVERFLOW =
+  `Records carried more than ${TRACED_MAX} sampled traces between two exports, and the spans of the rest were ` +
+  "dropped. Lower the producers' sampling rate or OTEL_BSP_SCHEDULE_DELAY."
+const PRESELECTED = Context.make(Preselected, true)
+
+/** Converts to nanoseconds. A number can hold microseconds since the epoch exactly, but not nanoseconds. */
+const nanosOf = (ms: number): bigint => BigInt(Math.round(ms * 1_000)) * 1_000n
+
+const sequenceOf = ({ row }: Recorded): number => row[At.sequence]!
+
+const startSpan = (
+  tracer: Tracer.Tracer,
+  name: string,
+  kind: Tracer.SpanKind,
+  parent: Tracer.AnySpan | undefined,
+  startTime: bigint
+): Tracer.Span =>
+  tracer.span({
+    name,
+    kind,
+    parent: Option.fromUndefinedOr(parent),
+    root: parent === undefined,
+    startTime,
+    annotations: PRESELECTED,
+    links: [],
+    sampled: true
+  })
+
+const endSpan = (span: Tracer.Span, endTime: bigint, attributes: Readonly<Record<string, unknown>>): void => {
+  for (const [key, value] of Object.entries(attributes)) span.attribute(key, value)
+  span.end(endTime, Exit.void)
+}
+
+/** Adds the stages and the attributes of a trace to its request's span, and ends the span. */
+const completeRequest = (tracer: Tracer.Tracer, request: Tracer.Span, trace: Trace): void => {
+  const { startTime } = request.status
+  for (const { name, node, by, kind, text, fromMs, toMs } of request.sampled ? trace.spans : []) {
+    endSpan(startSpan(tracer, name, "internal", request, startTime + nanosOf(fromMs)), startTime + nanosOf(toMs), {
+      "chronik.node": node,
+      "chronik.by": by,
+      "chronik.kind": kind,
+      "chronik.text": text
+    })
+  }
+  endSpan(request, startTime + nanosOf(trace.durationMs), {
+    "messaging.system": "kafka",
+    "messaging.destination.name": trace.topic,
+    "messaging.destination.partition.id": trace.partition?.toString(),
+    "messaging.client.id": trace.clientId,
+    "chronik.api": trace.api,
+    "chronik.trace": trace.id,
+    "chronik.cause": trace.cause,
+    [ERROR_TYPE]: trace.error
+  })
+}
+
+/** Hands a finished request to the tracer. With a sampled `traceparent`, the request joins the producer's trace. */
+const replayRequest = (tracer: Tracer.Tracer, trace: Trace): void => {
+  const context = parseTraceparent(trace.traceparent ?? "")
+  // The parent span of an unsampled trace is never exported, so the request becomes a trace of its own.
+  const parent = context?.sampled ? Tracer.externalSpan({ ...context, spanId: context.parentSpanId }) : undefined
+  const name = trace.topic === null ? trace.api : `${trace.api} ${trace.topic}`
+  completeRequest(tracer, startSpan(tracer, name, "server", parent, nanosOf(trace.atMs)), trace)
+}
+
+/** Returns the slowest, the failed and the newest of the wanted requests. A request can occur more than once. */
+const notableRequests = (recorder: Recorder, isWanted: (row: Float64Array) => boolean): ReadonlyArray<Recorded> => {
+  // Rank the ring by its raw rows first, because reading a row in full costs much more.
+  const ring: Array<{ readonly sequence: number; readonly micros: number; readonly failed: boolean }> = []
+  recorder.last(recorder.count, (row) => {
+    if (isWanted(row)) {
+      ring.push({ sequence: row[At.sequence]!, micros: latencyMicros(row), failed: row[At.errorCode] !== 0 })
+    }
+    return false
+  })
+  const rankings = [ring, ring.filter(({ failed }) => failed), ring.toSorted((a, b) => b.micros - a.micros)]
+  const chosen = new Set(rankings.flatMap((ranking) => ranking.slice(0, SELECTED_MAX)).map(({ sequence }) => sequence))
+  const candidates = [
+    ...recorder.last(recorder.count, (row) => chosen.has(row[At.sequence]!)),
+    ...[...recorder.kept("slow"), ...recorder.kept("failed")].filter(({ row }) => isWanted(row))
+  ]
+  const newest = [...new Map(candidates.map((one) => [sequenceOf(one), one])).values()].sort(
+    (a, b) => sequenceOf(b) - sequenceOf(a)
+  )
+  return [
+    newest,
+    newest.filter(({ row }) => row[At.errorCode] !== 0),
+    newest.toSorted((a, b) => latencyMicros(b.row) - latencyMicros(a.row))
+  ].flatMap((ranking) => ranking.slice(0, SELECTED_MAX))
+}
+
+const untilStopped = <A extends { readonly stop: () => void }>(start: () => A): Effect.Effect<A, never, Scope.Scope> =>
+  Effect.acquireRelease(Effect.sync(start), ({ stop }) => Effect.sync(stop))
+
+const make = Effect.fnUntraced(function* (share: number) {
+  const tracer = yield* Tracer.Tracer
+  const { tracesOf } = yield* traceMaker
+  const recorder = yield* FlightRecorder
+  const partitions = yield* Partitions
+  const random = new Prng(yield* Clock.currentTimeMillis)
+  const traced = yield* untilStopped(() => collectTracedRequests(recorder, partitions))
+  const sample = yield* untilStopped(() => sampleOf(recorder, share, random))
+  const flushes = yield* Semaphore.make(1)
+  const warn = makeWarner()
+  /** The requests since the last flush that had a sampled live span. The tracer's rate limit bounds their number. */
+  const live = new Set<number>()
+  let flushedCount = recorder.count
+
+  const select = () => {
+    const { found, overflowed } = traced.drain()
+    const joined = new Set(found.map(({ recorded }) => sequenceOf(recorded)))
+    const isWanted = (row: Float64Array) => {
+      const sequence = row[At.sequence]!
+      return sequence >= flushedCount && !live.has(sequence) && !joined.has(sequence)
+    }
+    const sampled = sample.drain().filter(({ row }) => isWanted(row))
+    const selected = recorder.count === flushedCount ? [] : [...sampled, ...notableRequests(recorder, isWanted)]
+    flushedCount = recorder.count
+    live.clear()
+    return { found, overflowed, others: [...new Map(selected.map((one) => [sequenceOf(one), one])).values()] }
+  }
+  const flush = Effect.gen(function* () {
+    const { found, overflowed, others } = select()
+    if (overflowed) yield* warn(OVERFLOW)
+    const traces = yield* tracesOf([...found.map(({ recorded }) => recorded), ...others])
+    traces.forEach((trace, i) => {
+      if (i >= found.length) return replayRequest(tracer, trace)
+      const { traceparent, partition } = found[i]!
+      replayRequest(tracer, { ...trace, traceparent, topic: partition.topic, partition: partition.partition })
+    })
+  })
+  return RequestSpans.of({
+    complete: (span) => {
+      const rows = recorder.last(1)
+      for (const row of rows) live.add(sequenceOf(row))
+      return Effect.map(tracesOf(rows), ([trace]) => trace && completeRequest(tracer, span, trace))
+    },
+    flush: flushes.withPermit(flush)
+  })
+})
+
+/** `share` is the fraction of all requests in the random sample. */
+export const layer = (share: number) => Layer.effect(RequestSpans, make(share))

@@ -1,0 +1,16 @@
+/** Spans for background work on one partition. */
+import { Effect } from "effect"
+import type { PartitionStore } from "./PartitionStore.ts"
+
+export const withPartitionSpan = <A, E>(
+  name: string,
+  { identity }: PartitionStore,
+  effect: Effect.Effect<A, E>
+): Effect.Effect<A, E> =>
+  Effect.withSpan(effect, name, {
+    attributes: {
+      "messaging.destination.name": identity.topic,
+      "messaging.destination.partition.id": String(identity.partition)
+    },
+    captureStackTrace: false
+  })
