@@ -1,6 +1,6 @@
 /** Hands the recorded requests and the metrics to the program that embeds the node. */
 import { Effect, Layer } from "effect"
-import { supervise } from "../actor/Supervisor.ts"
+import { supervise, withBackoff } from "../actor/Supervisor.ts"
 import type { Observer } from "../observe/Observer.ts"
 import { RequestSpans } from "../observe/RequestSpans.ts"
 import { type MetricServices, metricsPage } from "./metrics/Metrics.ts"
@@ -21,7 +21,7 @@ export const layerObserving = ({ metrics, attached }: Observer) =>
       })
       yield* report
       yield* supervise(
-        { name: "telemetry", part: "admin", restart: "always", waits: { time: "the next export" } },
+        { name: "telemetry", part: "admin", restart: withBackoff, waits: { time: "the next export" } },
         Effect.forever(Effect.andThen(Effect.sleep(PERIOD), flush))
       )
       attached(() => (isRunning ? run(flush) : Promise.resolve()))

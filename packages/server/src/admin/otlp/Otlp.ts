@@ -7,7 +7,7 @@
 import { Clock, Effect, Layer } from "effect"
 import { FetchHttpClient } from "effect/http"
 import { OtlpResource, OtlpSerialization } from "effect/observability"
-import { supervise } from "../../actor/Supervisor.ts"
+import { supervise, withBackoff } from "../../actor/Supervisor.ts"
 import { NodeConfig } from "../../config/NodeConfig.ts"
 import type { OtlpSettings, OtlpTarget } from "../../config/OtlpSettings.ts"
 import { VERSION } from "../../config/Version.ts"
@@ -90,7 +90,7 @@ const layerSignal = <E, R>(
     ? Layer.empty
     : Layer.effectDiscard(
         supervise(
-          { name, part: "admin", restart: "always", waits: { time: "the next export" } },
+          { name, part: "admin", restart: withBackoff, waits: { time: "the next export" } },
           // Without this, each export would produce a span for the next export.
           Effect.withTracerEnabled(run(target), false)
         )

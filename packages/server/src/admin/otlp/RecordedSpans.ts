@@ -148,11 +148,10 @@ const make = Effect.fnUntraced(function* (share: number) {
     const { found, overflowed, others } = select()
     if (overflowed) yield* warn(OVERFLOW)
     const traces = yield* tracesOf([...found.map(({ recorded }) => recorded), ...others])
-    traces.forEach((trace, i) => {
-      if (i >= found.length) return replayRequest(tracer, trace)
-      const { traceparent, partition } = found[i]!
-      replayRequest(tracer, { ...trace, traceparent, topic: partition.topic, partition: partition.partition })
-    })
+    for (const [i, { traceparent, partition }] of found.entries()) {
+      replayRequest(tracer, { ...traces[i]!, traceparent, topic: partition.topic, partition: partition.partition })
+    }
+    for (const trace of traces.slice(found.length)) replayRequest(tracer, trace)
   })
   return RequestSpans.of({
     complete: (span) => {
