@@ -20,6 +20,7 @@ import { OBSERVER, type Observer } from "@chronik-effect/server/observe/Observer
 import * as Context from "effect/Context"
 import * as Effect from "effect/Effect"
 import * as Layer from "effect/Layer"
+import type { AdminClient } from "./admin/index.ts"
 import { logLevelOf, makeLog } from "./embedding/Logs.ts"
 import { makeMetricMirror } from "./embedding/Metrics.ts"
 import { makeSpanSink } from "./embedding/Spans.ts"
@@ -37,6 +38,8 @@ export interface Broker {
   readonly name: string
   /** The address of the admin port, as `host:port`. Undefined unless `adminPort` is set. */
   readonly admin: string | undefined
+  /** An admin client that can reach only this broker. It needs no admin port, and is loaded on first use. */
+  readonly adminClient: Effect.Effect<AdminClient>
   /** Hands over the spans of recent Produce and Fetch requests and the current metrics, as happens once per second. */
   readonly flushTelemetry: Effect.Effect<void>
   /** Fails if the broker stops on its own, for example after a failed disk write. Never succeeds. */
@@ -120,6 +123,10 @@ const run = Effect.fnUntraced(function* (layerOptions: LayerOptions) {
     bootstrap: broker.bootstrap,
     name,
     admin: broker.admin,
+    adminClient: Effect.map(
+      Effect.promise(() => import("./admin/index.ts")),
+      ({ AdminClient }) => AdminClient.forBroker(broker)
+    ),
     flushTelemetry: Effect.promise(() => flush()),
     failure: Effect.flatMap(
       Effect.promise(() => broker.failed),

@@ -1,7 +1,8 @@
 /** Admin calls for the internals of one node: its fibers and its metrics. */
 import { Rpc } from "effect/rpc"
 import * as Schema from "effect/Schema"
-import { AdminError } from "./AdminErrors.ts"
+import { InvalidInput } from "./AdminErrors.ts"
+import { lenientLiterals } from "./Literals.ts"
 
 /** The current state of a long-lived fiber. Times are ages in milliseconds. */
 export const FiberView = Schema.Struct({
@@ -20,6 +21,7 @@ export const FiberView = Schema.Struct({
   lastFailure: Schema.NullOr(Schema.Struct({ cause: Schema.String, agoMs: Schema.Number }))
 })
 
+/** Lists the node's long-lived fibers and what each is waiting for. */
 export const Fibers = Rpc.make("Fibers", {
   payload: {
     /** A substring of the name. */
@@ -36,7 +38,7 @@ export const Fibers = Rpc.make("Fibers", {
     fibers: Schema.Array(FiberView),
     leftOut: Schema.Int
   }),
-  error: AdminError
+  error: InvalidInput
 })
 
 export const MetricSample = Schema.Struct({
@@ -53,12 +55,13 @@ export const MetricSample = Schema.Struct({
 /** One metric of `/metrics`, as data. */
 export const Metric = Schema.Struct({
   name: Schema.String,
-  kind: Schema.Literals(["counter", "gauge", "histogram"]),
+  kind: lenientLiterals(["counter", "gauge", "histogram"]),
   help: Schema.String,
   samples: Schema.Array(MetricSample)
 })
 export type Metric = typeof Metric.Type
 
+/** Returns the node's Prometheus metrics as data. */
 export const Metrics = Rpc.make("Metrics", {
   payload: {
     /** A substring of the name. */
@@ -69,5 +72,5 @@ export const Metrics = Rpc.make("Metrics", {
     atMs: Schema.Number,
     metrics: Schema.Array(Metric)
   }),
-  error: AdminError
+  error: InvalidInput
 })

@@ -14,6 +14,8 @@ import { ERROR_TYPE } from "./Spans.ts"
 export const TRACES_PER_SECOND_MAX = 50
 /** The limit for a text attribute, because clients choose some of them. */
 export const ATTRIBUTE_LENGTH_MAX = 512
+/** Attributes of Effect's HTTP spans that are left out, because the query of an admin call holds its input. */
+const WITHHELD: ReadonlySet<string> = new Set(["url.full", "url.query"])
 const NANOS_PER_SECOND = 1_000_000_000n
 
 /** Marks a new trace that was selected after the fact, and is therefore exempt from the rate limit. */
@@ -40,7 +42,7 @@ class SinkSpan extends Tracer.NativeSpan {
   }
 
   override attribute(key: string, value: unknown): void {
-    if (value === undefined || value === null) return
+    if (value === undefined || value === null || WITHHELD.has(key)) return
     const isLong = typeof value === "string" && value.length > ATTRIBUTE_LENGTH_MAX
     // Copy the characters, because a slice would keep the whole string in memory.
     super.attribute(key, isLong ? [...value.slice(0, ATTRIBUTE_LENGTH_MAX)].join("") : value)
