@@ -148,6 +148,8 @@ it.each(["span", "attribute", "end"] as const)("survives a Logger and a Tracer t
     Layer.provide([Layer.succeed(Tracer.Tracer, { span, [method]: fail }), Logger.layer([Logger.make(fail)])])
   )
   await Effect.runPromise(Effect.provide(Effect.all([provokeWarning, produceOne, produceOne]), broker))
-  const reports = warnings.mock.calls.flatMap(([text]) => /program's (\w+) failed.*planted/.exec(String(text))?.[1] ?? [])
+  const reports = warnings.mock.calls.flatMap(
+    ([text]) => /program's (\w+) failed.*planted/.exec(String(text))?.[1] ?? []
+  )
   expect(reports.sort()).toEqual(["Logger", "Tracer"])
 })

@@ -67,7 +67,11 @@ const MEMORY_DIRECTORY = "/ephemeral"
 /** The result of a completed start. */
 export class Started extends Context.Service<
   Started,
-  { readonly report: (readyMs: number) => StartReport; readonly failure: Effect.Effect<string>; readonly callAdmin: CallAdmin }
+  {
+    readonly report: (readyMs: number) => StartReport
+    readonly failure: Effect.Effect<string>
+    readonly callAdmin: CallAdmin
+  }
 >()("chronik/Started") {}
 
 /** Wires the layers together: notifies them when the WAL has made data durable and when it seals a segment. */

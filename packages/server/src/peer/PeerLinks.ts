@@ -188,7 +188,12 @@ class PeerLinks {
         calls.run
       )
       yield* supervise(
-        { name: `replication connection to node ${address.node}`, part: "peers", waits: LINK_WAITS, restart: withBackoff },
+        {
+          name: `replication connection to node ${address.node}`,
+          part: "peers",
+          waits: LINK_WAITS,
+          restart: withBackoff
+        },
         replicas.run
       )
     })

@@ -14,10 +14,10 @@ const Observability = Layer.merge(Layer.succeed(Tracer.Tracer, tracer), Logger.l
 const program = Effect.gen(function* () {
   const broker = yield* Chronik.Broker
   const admin = yield* broker.adminClient
-  yield* admin.createTopic({ name: "orders" })
+  yield* admin.createTopic({ topic: "orders" })
   yield* broker.flushTelemetry
-  const topics = (yield* Metric.snapshot).find(({ id }) => id === "chronik_topics")
-  yield* Effect.log(`Traced CreateTopics: ${spans.has("CreateTopics")}`, topics?.attributes, topics?.state)
+  const partitions = (yield* Metric.snapshot).find(({ id }) => id === "chronik_partitions")
+  yield* Effect.log(`Traced CreateTopics: ${spans.has("CreateTopics")}`, partitions?.state)
 })
 
 const Main = Chronik.layerMemory({ name: "events" }).pipe(Layer.provideMerge(Observability))
