@@ -242,13 +242,13 @@ async function testingEntry(): Promise<void> {
 async function layersEntry(): Promise<void> {
   const build = await rolldown({
     input: join(ROOT, "src/index.ts"),
-    external: [/^effect\//, /testing\.ts$/],
+    external: [/^effect\//, /testing\.ts$/, /admin\/index\.ts$/],
     logLevel: "warn"
   })
-  const paths = (id: string) => (id.endsWith("testing.ts") ? "./testing.js" : id)
+  const paths = (id: string) => id.replace(/^.*\/(testing|admin\/index)\.ts$/, "./$1.js")
   await build.write({ file: join(DIST, "index.js"), format: "esm", paths, comments: false })
   await build.close()
-  writeFileSync(join(DIST, "index.d.ts"), (await declaration("index")).replaceAll("./testing.ts", "./testing.js"))
+  writeFileSync(join(DIST, "index.d.ts"), (await declaration("index")).replaceAll('.ts"', '.js"'))
 }
 
 async function declaration(name: string): Promise<string> {
