@@ -5,14 +5,12 @@
 import { readFileSync } from "node:fs"
 import type { AdminApi, AdminError } from "../admin/AdminApi.ts"
 import { localAdminAddress } from "../admin/LocalCluster.ts"
-import { connectAdmin } from "../admin/promises.ts"
+import { DEFAULT_ADDRESS, isAdminError, openClients } from "../admin/NodeClient.ts"
 import type { Parsed } from "../args/Command.ts"
 import { CliFailure, EXIT_FAILED, usage } from "../CliFailure.ts"
 import { toConfigUnit } from "../settings/Quantity.ts"
 import { readInt } from "../settings/Setting.ts"
 import { readText } from "./ClientAccess.ts"
-
-const DEFAULT_ADDRESS = "127.0.0.1:9094"
 
 export interface AdminTarget {
   readonly admin: AdminApi
@@ -35,21 +33,6 @@ const keyOf = (parsed: Parsed): string | undefined => {
   }
 }
 
-/**
- * Adds a CA file to the process-wide CAs, which `fetch` uses. Throws on Node versions such as 24.4, which lack
- * `setDefaultCACertificates` and can add CAs only through the environment.
- */
-function trust(file: string | undefined): void {
-  if (file === undefined || file === "system") return
-  const { getCACertificates, setDefaultCACertificates } = process.getBuiltinModule("node:tls")
-  if (setDefaultCACertificates === undefined) {
-    throw usage(
-      `Node ${process.version} cannot load CA certificates at run time. Set NODE_EXTRA_CA_CERTS=${file} instead.`
-    )
-  }
-  setDefaultCACertificates([...getCACertificates("default"), readText(file, "CA file")])
-}
-
 export async function withAdmin(parsed: Parsed, run: (target: AdminTarget) => Promise<void>): Promise<number> {
   const given = textOf(parsed, "admin", "CHRONIK_ADMIN")
   const address = given ?? (await localAdminAddress(DEFAULT_ADDRESS)) ?? DEFAULT_ADDRESS
@@ -57,24 +40,24 @@ export async function withAdmin(parsed: Parsed, run: (target: AdminTarget) => Pr
     throw usage(`--admin must be HOST:PORT, such as 127.0.0.1:9094, but is "${address}".`)
   }
   const key = keyOf(parsed)
-  trust(textOf(parsed, "tls-ca", "CHRONIK_TLS_CA"))
+  const caFile = textOf(parsed, "tls-ca", "CHRONIK_TLS_CA")
+  const clients = openClients(caFile === undefined || caFile === "system" ? undefined : readText(caFile, "CA file"))
   // If the user chose TLS, use it for the other nodes too, so that the admin key is never sent in clear text.
   const scheme = address.startsWith("https://") ? "https://" : ""
-  const at = (other: string) => connectAdmin({ address: other.includes("://") ? other : scheme + other, key })
+  const at = (other: string) => clients.connect({ address: other.includes("://") ? other : scheme + other, key })
   // Lets `events | head` exit cleanly.
   process.stdout.on("error", () => process.exit(0))
   try {
     // If no address was given, pass none. The client then looks for a running dev cluster (`cluster dev`) itself. It
     // refuses to send the user's admin key to that cluster, because the key may be meant for a different broker.
-    await run({ admin: given === undefined ? connectAdmin({ key }) : at(given), address, at })
+    await run({ admin: given === undefined ? clients.connect({ key }) : at(given), address, at })
     return 0
   } catch (error) {
     throw isAdminError(error) ? new CliFailure(message(error, address), EXIT_FAILED, { cause: error }) : error
+  } finally {
+    await clients.close()
   }
 }
-
-const isAdminError = (error: unknown): error is AdminError =>
-  error instanceof Error && error.name.startsWith("AdminError")
 
 const message = ({ _tag, message }: AdminError, address: string): string => {
   if (_tag === "Unreachable") {

@@ -13,7 +13,7 @@ import { EMPTY_BYTES } from "@chronik-effect/core/base/Bytes.ts"
 import { PRODUCER_BYTES, ProducerBudget } from "@chronik-effect/core/log/ProducerState.ts"
 import type { Decompressor } from "@chronik-effect/core/record/Compression.ts"
 import { Context, Effect, Layer, Queue, Semaphore } from "effect"
-import { type SupervisedOptions, supervise } from "../../actor/Supervisor.ts"
+import { type SupervisedOptions, supervise, withBackoff } from "../../actor/Supervisor.ts"
 import { Disk, DiskError, writeWhole, writeWholeLater } from "../../io/Disk.ts"
 import { Wal, type WalFailed } from "../wal/Wal.ts"
 import {
@@ -146,7 +146,7 @@ const REMOVER_FIBER: SupervisedOptions = {
   name: "file remover",
   part: "log",
   waits: { queue: "files to remove", time: "file.delete.delay.ms" },
-  restart: "always"
+  restart: withBackoff
 }
 
 const make = Effect.fnUntraced(function* (options: PartitionStoresOptions) {
@@ -177,7 +177,7 @@ const make = Effect.fnUntraced(function* (options: PartitionStoresOptions) {
       // Skip an entry that is outdated because its log was truncated or replaced meanwhile.
       if (store !== undefined && rewinds.get(store) === store.producers.rewinds) store.checkpointed(entry)
     }
-  })
+  }).pipe(Effect.withSpan("checkpoint"))
   const checkpoint = writeOneCheckpoint.pipe(checkpoints.withPermits(1))
   // Hold the lock while checking, because a checkpoint resets `uncovered.address` before it is on disk.
   const coverBelow = (address: number) =>
