@@ -37,7 +37,7 @@ import { MeasureSet, Measures } from "./observe/Measures.ts"
 import { NodeHealth, ProblemList } from "./observe/NodeHealth.ts"
 import { FlightRecorder, Recorder } from "./observe/Recorder.ts"
 import { reportSlowRequests } from "./observe/SlowRequests.ts"
-import type { StartReport } from "./observe/StartReport.ts"
+import type { CallAdmin, StartReport } from "./observe/StartReport.ts"
 import { ClientQuotas } from "./quota/ClientQuotas.ts"
 import * as BatchProposer from "./replication/BatchProposer.ts"
 import type * as Partitions from "./replication/Partitions.ts"
@@ -51,6 +51,7 @@ import * as Flusher from "./storage/flush/Flusher.ts"
 import * as PartitionStores from "./storage/log/PartitionStores.ts"
 import { Wal, type WalOptions } from "./storage/wal/Wal.ts"
 import * as WalLayer from "./storage/wal/WalLayer.ts"
+import { layerExporters, layerRequestSpans, layerTracer } from "./Telemetry.ts"
 
 /** How long a shutdown waits for in-flight responses. The whole shutdown should take at most one second. */
 const DRAIN_MS = 300
@@ -66,7 +67,11 @@ const MEMORY_DIRECTORY = "/ephemeral"
 /** The result of a completed start. */
 export class Started extends Context.Service<
   Started,
-  { readonly report: (readyMs: number) => StartReport; readonly failure: Effect.Effect<string> }
+  {
+    readonly report: (readyMs: number) => StartReport
+    readonly failure: Effect.Effect<string>
+    readonly callAdmin: CallAdmin
+  }
 >()("chronik/Started") {}
 
 /** Wires the layers together: notifies them when the WAL has made data durable and when it seals a segment. */
@@ -90,7 +95,7 @@ const WalNotifications = Layer.effectDiscard(
 const layerMigration = (directory: string) =>
   Layer.effectDiscard(Effect.flatMap(NodeIdentity, (identity) => migrate(directory, identity, DIRECTORY_STEPS)))
 
-const makeStarted = Effect.gen(function* () {
+const makeStarted = Effect.fnUntraced(function* (nodeRef: NodeRef) {
   const config = yield* NodeConfig
   const listener = yield* KafkaListener
   const identity = yield* NodeIdentity
@@ -111,6 +116,7 @@ const makeStarted = Effect.gen(function* () {
   const { advertised } = listeners[0]!
   yield* warnAboutUnsyncedDirectories
   return Started.of({
+    callAdmin: async (request) => (await import("./admin/InProcessCalls.ts")).callInProcess(nodeRef, request),
     failure: Effect.raceFirst(
       Effect.map(proposer.failure, (error) => error.message),
       metadata.failure
@@ -317,10 +323,12 @@ const layerWal = (config: NodeConfigShape, platform: Platform) =>
 
 /** The admin port. Its server is loaded on the first connection. */
 const layerAdminPort = ({ admin }: NodeConfigShape, nodeRef: NodeRef) =>
-  AdminPort.layer(async () => {
-    const { makeAdminServer } = await import("./admin/AdminServer.ts")
-    return makeAdminServer(typeof admin === "object" ? admin : {}, nodeRef)
-  })
+  AdminPort.layer(
+    Effect.flatMap(
+      Effect.promise(() => import("./admin/AdminServer.ts")),
+      ({ makeAdminServer }) => makeAdminServer(typeof admin === "object" ? admin : {}, nodeRef)
+    )
+  )
 
 /** Makes the node's services available to the admin port, from the moment clients are served until the node stops. */
 const layerExposeToAdmin = (nodeRef: NodeRef) =>
@@ -336,12 +344,6 @@ const layerExposeToAdmin = (nodeRef: NodeRef) =>
       )
     })
   )
-
-/** The OTLP exporter, loaded only if a collector is configured. */
-const layerOtlp = ({ otlp }: NodeConfigShape) =>
-  otlp === undefined
-    ? Layer.empty
-    : Layer.unwrap(Effect.promise(async () => (await import("./admin/otlp/Otlp.ts")).layerOtlp(otlp)))
 
 /** The layers that differ between a standalone node and a cluster node. */
 export interface NodeParts<OM, EM, RM, EP, RP, OR, ER, RR> {
@@ -421,10 +423,11 @@ export const layerNode = <OM, EM, RM, EP, RP, OR, ER, RR>(
     Layer.provideMerge(layerMigration(directory)),
     Layer.provideMerge(Registration)
   )
-  return Layer.merge(layerExposeToAdmin(nodeRef), layerOtlp(config)).pipe(
-    Layer.provideMerge(Layer.effect(Started, makeStarted)),
+  return Layer.merge(layerExposeToAdmin(nodeRef), layerExporters(config)).pipe(
+    Layer.provideMerge(Layer.effect(Started, makeStarted(nodeRef))),
     Layer.provideMerge(layerListener(config, descriptors).pipe(Layer.provide(layerSaslIfUsed(config)))),
     Layer.provideMerge(Serving),
+    Layer.provideMerge(layerRequestSpans(config)),
     Layer.provideMerge(ClientQuotas.layer),
     Layer.provideMerge(AccessControl.layer),
     Layer.provideMerge(Replicas),
@@ -433,6 +436,6 @@ export const layerNode = <OM, EM, RM, EP, RP, OR, ER, RR>(
     Layer.provideMerge(layerStoreChanges.pipe(Layer.provideMerge(Metadata))),
     Layer.provideMerge(Storage),
     Layer.provideMerge(Base),
-    Layer.provideMerge(Observability)
+    Layer.provideMerge(Layer.merge(Observability, layerTracer(config)))
   )
 }

@@ -1,37 +1,49 @@
 /**
  * `POST /rpc`: serves `effect/rpc` messages as NDJSON in both directions, as Effect's RPC HTTP client expects.
  */
-import { Effect } from "effect"
+import { Effect, Queue, type Scope, Stream } from "effect"
+import type { HttpServerRequest } from "effect/http/HttpServerRequest"
+import type { HttpServerResponse } from "effect/http/HttpServerResponse"
 import { type RpcMessage, RpcSerialization } from "effect/rpc"
-import type { HttpExchange } from "../io/HttpPort.ts"
-import type { AdminCalls } from "./AdminCalls.ts"
-import { LINES, sendError } from "./Responses.ts"
+import type { AdminCalls, Caller } from "./AdminCalls.ts"
+import { bodyOf, type Fault, fault, lines } from "./Responses.ts"
 
-export const callOverRpc = (exchange: HttpExchange, calls: AdminCalls): Effect.Effect<void> =>
-  Effect.gen(function* () {
-    if (exchange.method !== "POST") return sendError(exchange, 405, "InvalidInput", "The method must be POST.")
-    const body = yield* Effect.result(exchange.body)
-    if (body._tag === "Failure") return sendError(exchange, body.failure.status, "InvalidInput", body.failure.message)
-    const parser = RpcSerialization.ndjson.makeUnsafe()
-    const messages = messagesOf(parser, body.success)
-    if (messages === undefined)
-      return sendError(exchange, 400, "InvalidInput", "The body must contain one JSON message per line.")
-    exchange.begin(200, LINES)
-    yield* Effect.callback<void>((resume) => {
-      const { disconnect } = calls.submit(
-        {
-          respond: (message) => {
-            const line = parser.encode(message)
-            return line === undefined ? Effect.void : exchange.write(line)
-          },
-          done: () => resume(Effect.void)
-        },
-        messages
+/** A blank line is sent at this interval, because `fetch` and proxies close a response that stays silent. */
+const KEEP_ALIVE_MS = 15_000
+
+export const callOverRpc = Effect.fnUntraced(function* (
+  request: HttpServerRequest,
+  calls: AdminCalls
+): Effect.fn.Return<HttpServerResponse, Fault, Scope.Scope> {
+  if (request.method !== "POST") return yield* Effect.fail(fault(405, "InvalidInput", "The method must be POST."))
+  const parser = RpcSerialization.ndjson.makeUnsafe()
+  const messages = messagesOf(parser, yield* bodyOf(request))
+  if (messages === undefined) {
+    return yield* Effect.fail(fault(400, "InvalidInput", "The body must contain one JSON message per line."))
+  }
+  const responses = Stream.map(responsesTo(calls, messages), (message) => parser.encode(message) ?? "")
+  const keepAlives = Stream.fromEffectRepeat(Effect.as(Effect.sleep(KEEP_ALIVE_MS), "\n"))
+  return lines(Stream.merge(responses, keepAlives, { haltStrategy: "left" }))
+})
+
+/** Runs the calls while the stream is being read. Closing the stream interrupts them. */
+export const responsesTo = (
+  calls: AdminCalls,
+  messages: ReadonlyArray<RpcMessage.FromClientEncoded>
+): Stream.Stream<RpcMessage.FromServerEncoded> =>
+  Stream.callback(
+    (output) => {
+      const caller: Caller = {
+        respond: (message) => Effect.asVoid(Queue.offer(output, message)),
+        done: () => Queue.endUnsafe(output)
+      }
+      return Effect.acquireRelease(
+        Effect.sync(() => calls.submit(caller, messages)),
+        ({ disconnect }) => Effect.sync(disconnect)
       )
-      return Effect.sync(disconnect)
-    })
-    exchange.end()
-  })
+    },
+    { bufferSize: 1 }
+  )
 
 const messagesOf = (
   parser: RpcSerialization.Parser,
