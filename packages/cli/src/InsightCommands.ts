@@ -71,13 +71,20 @@ export const insight: ReadonlyArray<Command> = [
   {
     name: "fibers",
     doc: "List a node's fibers (internal tasks) and their states",
-    notes: ["Shows what each fiber is waiting for, how long it has been waiting, and its last failure."],
+    notes: [
+      "Shows the supervision tree, with failed, stuck and busy fibers first.",
+      "An idle fiber has no work. A fiber is stuck if its work has waited for 2 seconds.",
+      "OLDEST is the age of the oldest message in the mailbox. BUSY is the total time spent handling messages."
+    ],
     flags: [
       search("fibers"),
       { name: "limit", value: "N", doc: "Maximum number of fibers to show", fallback: "40" },
       ...ADMIN
     ],
-    examples: [["Show the fibers that replicate to other nodes", "chronik-effect fibers --search replicator"]],
+    examples: [
+      ["Show the partitions of a topic", "chronik-effect fibers --search orders"],
+      ["Show the fibers that replicate to other nodes", "chronik-effect fibers --search replicator"]
+    ],
     run: async (parsed) => (await import("./commands/Inspect.ts")).fibers(parsed)
   },
   {

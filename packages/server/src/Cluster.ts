@@ -33,6 +33,7 @@ import { MetadataStore } from "./metadata/MetadataStore.ts"
 import { KafkaListener } from "./network/KafkaListener.ts"
 import { KafkaPort } from "./network/KafkaPort.ts"
 import { layerPeerSecurity, peersUseTls } from "./network/PeerSecurity.ts"
+import { asIdle } from "./observe/Fibers.ts"
 import type { RunningNode } from "./observe/StartReport.ts"
 import { layerNetworkPartition } from "./peer/NetworkPartition.ts"
 import * as PeerLinks from "./peer/PeerLinks.ts"
@@ -218,8 +219,8 @@ const layerRegistration = (config: NodeConfigShape, lifecycle: Lifecycle) => {
       yield* startFlushing
       yield* trackRebuilds(directory)
       yield* supervise(
-        { name: "membership", waits: { deferred: "rejection by the cluster" }, restart: "never" },
-        Effect.map(ended, (error) => Deferred.doneUnsafe(lifecycle.rejected, Exit.succeed(error.message)))
+        { name: "membership", waits: { deferred: "a membership change" }, restart: "never" },
+        Effect.map(asIdle(ended), (error) => Deferred.doneUnsafe(lifecycle.rejected, Exit.succeed(error.message)))
       )
     })
   ).pipe(

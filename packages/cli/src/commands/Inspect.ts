@@ -1,38 +1,16 @@
 /** The `fibers`, `metrics` and `events` commands. */
-import type { ClusterEvent, FiberView, Metric } from "../admin/AdminApi.ts"
+import type { ClusterEvent, Metric } from "../admin/AdminApi.ts"
 import type { Parsed } from "../args/Command.ts"
-import { renderTable } from "../render/table.ts"
-import { milliseconds } from "../render/waterfall.ts"
+import { renderFibers } from "../render/fibers.ts"
 import { isSet, print } from "./Flags.ts"
 import { countOf, withAdmin } from "./WithAdmin.ts"
-
-const FIBERS = [
-  { title: "FIBER" },
-  { title: "STATE" },
-  { title: "SINCE", align: "right" },
-  { title: "MAILBOX", align: "right" },
-  { title: "RESTARTS", align: "right" }
-] as const
-
-const stateOf = ({ status, waitsFor }: FiberView): string => (waitsFor === null ? status : `waiting for ${waitsFor}`)
 
 export const fibers = (parsed: Parsed): Promise<number> =>
   withAdmin(parsed, async ({ admin }) => {
     const limit = countOf(parsed.flags.get("limit")?.[0], "--limit") ?? 40
     const found = await admin.fibers({ search: parsed.flags.get("search")?.[0], limit })
     if (isSet(parsed, "json")) return print(JSON.stringify(found))
-    const rows = found.fibers.map((fiber) => [
-      fiber.name,
-      stateOf(fiber),
-      milliseconds(fiber.sinceMs),
-      fiber.mailbox === null ? "" : String(fiber.mailbox),
-      String(fiber.restarts)
-    ])
-    print(renderTable(FIBERS, rows))
-    for (const { name, lastFailure } of found.fibers) {
-      if (lastFailure !== null) print(`\n${name} failed ${milliseconds(lastFailure.agoMs)} ago: ${lastFailure.cause}`)
-    }
-    if (found.leftOut > 0) print(`and ${found.leftOut} more; use --search or --limit to see them`)
+    print(renderFibers(found))
   })
 
 const labelled = (labels: Readonly<Record<string, string>>): string => {

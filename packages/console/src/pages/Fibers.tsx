@@ -24,7 +24,9 @@ export function FibersPage() {
       <Bar>
         <Search label="Search fibers" value={search} onValue={setSearch} />
         {value !== undefined && value.leftOut > 0 && (
-          <span class="soft">{count(value.leftOut)} idle fibers are not shown</span>
+          <span class="soft">
+            {count(value.leftOut)} {value.leftOutIdle === value.leftOut ? "idle" : "more"} fibers are not shown
+          </span>
         )}
       </Bar>
       <Problem error={error} />
@@ -80,18 +82,31 @@ function Branch({ fibers }: { readonly fibers: ReadonlyArray<Fiber> }) {
   return draw(null, 0)
 }
 
-const TONES = { running: "good", waiting: "soft", restarting: "warn", "given up": "bad" } as const
+const toneOf = ({ status, activity }: Fiber): string => {
+  if (status === "restarting") return "warn"
+  if (activity === "stuck") return "bad"
+  return activity === "idle" ? "soft" : "good"
+}
 
 function Line({ fiber }: { readonly fiber: Fiber }) {
-  const { name, status, waitsFor, sinceMs, mailbox, restarts, lastFailure } = fiber
+  const { name, status, activity, waitsFor, sinceMs, restarts, lastFailure } = fiber
+  const { mailbox, mailboxCapacity, oldestMessageMs, busyMs } = fiber
   return (
     <div class="fiber">
       <span class="code">{name}</span>
-      <span class={TONES[status]}>
-        {status === "waiting" && waitsFor !== null ? `waiting for ${waitsFor}` : status}
-        <small> {formatDuration(sinceMs)}</small>
+      <span class={toneOf(fiber)}>
+        {status === "restarting" || status === "given up" ? status : activity}
+        {activity !== "idle" && <small> {formatDuration(sinceMs)}</small>}
       </span>
-      {mailbox !== null && mailbox > 0 && <span>{plural(mailbox, "message")}</span>}
+      {activity !== "idle" && waitsFor !== null && <span>waiting: {waitsFor}</span>}
+      {mailbox !== null && mailbox > 0 && (
+        <span>
+          {plural(mailbox, "message")}
+          {typeof mailboxCapacity === "number" && ` of at most ${count(mailboxCapacity)}`}
+          {typeof oldestMessageMs === "number" && `, the oldest for ${formatDuration(oldestMessageMs)}`}
+        </span>
+      )}
+      {typeof busyMs === "number" && busyMs > 0 && <span class="soft">busy for {formatDuration(busyMs)} in total</span>}
       {restarts > 0 && <span class="warn">{plural(restarts, "restart")}</span>}
       {lastFailure !== null && (
         <details>

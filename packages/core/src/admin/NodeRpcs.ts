@@ -2,7 +2,7 @@
 import { Rpc } from "effect/rpc"
 import * as Schema from "effect/Schema"
 import { InvalidInput } from "./AdminErrors.ts"
-import { lenientLiterals } from "./Literals.ts"
+import { lenientLiterals, openLiterals } from "./Literals.ts"
 
 /** The current state of a long-lived fiber. Times are ages in milliseconds. */
 export const FiberView = Schema.Struct({
@@ -12,11 +12,25 @@ export const FiberView = Schema.Struct({
   part: Schema.String,
   /** The fiber that started this one, if that fiber is also long-lived. */
   parent: Schema.NullOr(Schema.String),
-  status: Schema.Literals(["running", "waiting", "restarting", "given up"]),
+  /** The id of that fiber. */
+  parentId: Schema.optional(Schema.NullOr(Schema.Int)),
+  status: lenientLiterals(["running", "waiting", "restarting", "given up"]),
+  /** An idle fiber has no work. A fiber is stuck if its work has waited for 2 seconds, or if it has failed. */
+  activity: Schema.optional(openLiterals(["idle", "busy", "stuck"])),
+  /** What the fiber or its unfinished work is waiting for. Null unless the status is `waiting`. */
   waitsFor: Schema.NullOr(Schema.String),
+  /** How long the fiber has been idle or failed, or how long its oldest unfinished work has waited. */
   sinceMs: Schema.Number,
   /** The number of messages in the fiber's mailbox, or null if it has no mailbox. */
   mailbox: Schema.NullOr(Schema.Int),
+  /** The maximum number of messages in the mailbox. Null unless the fiber is an actor. */
+  mailboxCapacity: Schema.optional(Schema.NullOr(Schema.Int)),
+  /** The age of the oldest message in an actor's mailbox, or null if there is none. */
+  oldestMessageMs: Schema.optional(Schema.NullOr(Schema.Number)),
+  /** The total time that an actor has spent handling messages, including other actors that it called inline. */
+  busyMs: Schema.optional(Schema.NullOr(Schema.Number)),
+  /** The total number of messages that an actor has handled. */
+  handled: Schema.optional(Schema.NullOr(Schema.Int)),
   restarts: Schema.Int,
   lastFailure: Schema.NullOr(Schema.Struct({ cause: Schema.String, agoMs: Schema.Number }))
 })
@@ -34,9 +48,12 @@ export const Fibers = Rpc.make("Fibers", {
     parts: Schema.Array(
       Schema.Struct({ part: Schema.String, fibers: Schema.Int, mailbox: Schema.Int, restarts: Schema.Int })
     ),
-    /** Failed and busy fibers come first. */
+    /** Failed, stuck and busy fibers come first. */
     fibers: Schema.Array(FiberView),
-    leftOut: Schema.Int
+    /** The number of matching fibers beyond the limit. */
+    leftOut: Schema.Int,
+    /** How many of those are idle. */
+    leftOutIdle: Schema.optional(Schema.Int)
   }),
   error: InvalidInput
 })

@@ -68,6 +68,8 @@ export interface Behavior<Message, Signal = never> {
   onGiveUp?(cause: Cause.Cause<unknown>): Effect.Effect<void>
   /** Describes what the actor's unfinished work is waiting for. Returns undefined if it has no unfinished work. */
   waitsFor?(): string | undefined
+  /** Returns how long the oldest unfinished work has waited. Default: the time since the last input. */
+  waitingMicros?(): number | undefined
 }
 
 interface Envelope<Message> {
@@ -133,6 +135,7 @@ export class Actor<Message, Signal = never> implements ActorStatistics {
   #isStopped = false
   #busyMicros = 0
   #handled = 0
+  #lastInputMicros = 0
 
   private constructor(behavior: Behavior<Message, Signal>, parent: Parent) {
     this.behavior = behavior
@@ -155,6 +158,9 @@ export class Actor<Message, Signal = never> implements ActorStatistics {
   get handled(): number {
     return this.#handled
   }
+  get lastInputMicros(): number {
+    return this.#lastInputMicros
+  }
   get isStopped(): boolean {
     return this.#isStopped
   }
@@ -164,6 +170,10 @@ export class Actor<Message, Signal = never> implements ActorStatistics {
 
   waitsFor(): string | undefined {
     return this.behavior.waitsFor?.()
+  }
+
+  waitingMicros(): number | undefined {
+    return this.behavior.waitingMicros?.()
   }
 
   oldestMicros(): number | undefined {
@@ -378,7 +388,8 @@ export class Actor<Message, Signal = never> implements ActorStatistics {
   #endInput(startMicros: number): void {
     this.#deliverSignals()
     this.#isHandling = false
-    this.#busyMicros += monotonicMicros() - startMicros
+    this.#lastInputMicros = monotonicMicros()
+    this.#busyMicros += this.#lastInputMicros - startMicros
   }
 
   /** Applies the first step of the defect policy, and lets the fiber fail. */

@@ -9,6 +9,7 @@
  */
 import { type DeadlineHandle, DeadlineHeap } from "@chronik-effect/core/base/DeadlineHeap.ts"
 import { Context, Effect, Layer, Queue } from "effect"
+import { asIdle } from "../observe/Fibers.ts"
 import { supervise, withBackoff } from "./Supervisor.ts"
 
 export type Deadline = DeadlineHandle<() => void>
@@ -43,7 +44,7 @@ export class Deadlines extends Context.Service<
       })
       yield* supervise(
         { name: "deadlines", waits: { queue: "a new deadline", fibers: "the next deadline" }, restart: withBackoff },
-        run
+        asIdle(run)
       )
 
       return Deadlines.of({

@@ -10,6 +10,7 @@ import { Effect, Queue, Schema } from "effect"
 import { supervise } from "../actor/Supervisor.ts"
 import { attemptDisk, Disk, type DiskError, readWhole, writeWhole } from "../io/Disk.ts"
 import { MetadataStore } from "../metadata/MetadataStore.ts"
+import { asIdle } from "../observe/Fibers.ts"
 import { NodeHealth } from "../observe/NodeHealth.ts"
 import { damagedName, deleteDamaged } from "../storage/directory/DamagedFiles.ts"
 import { NodeIdentity } from "../storage/directory/NodeIdentity.ts"
@@ -60,7 +61,7 @@ export const trackRebuilds = Effect.fnUntraced(function* (directory: string) {
   yield* supervise(
     { name: "rebuild", part: "log", waits: { queue: "a metadata change" }, restart: "never" },
     Effect.andThen(
-      Effect.all(each, { concurrency: "unbounded" }),
+      asIdle(Effect.all(each, { concurrency: "unbounded" })),
       Effect.sync(() => health.clear({ kind: "directory-damaged" }))
     )
   )

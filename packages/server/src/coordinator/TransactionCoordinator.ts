@@ -31,6 +31,7 @@ import { Cause, Context, Deferred, Effect, Exit, Layer, Scope } from "effect"
 import { Deadlines } from "../actor/Deadlines.ts"
 import { supervise, withBackoff } from "../actor/Supervisor.ts"
 import { NodeConfig } from "../config/NodeConfig.ts"
+import { monotonicMicros } from "../io/EventLoopTick.ts"
 import { MetadataStore } from "../metadata/MetadataStore.ts"
 import { Dependency } from "../observe/Recorder.ts"
 import { type Holder, RequestStages } from "../observe/RequestStages.ts"
@@ -131,6 +132,8 @@ const makeMarkerWriter = Effect.fnUntraced(function* (ask: Ask, ending: Map<stri
       const done = Deferred.makeUnsafe<void>()
       const progress = new EndingProgress()
       const waitsFor = () => progress.waitsFor()
+      const startedMicros = monotonicMicros()
+      const waitingMicros = () => monotonicMicros() - startedMicros
       ending.set(transactionalId, { name, done, waitsFor })
       const isCurrent = () => ending.get(transactionalId)?.done === done
       const cleanUp = Effect.sync(() => {
@@ -143,7 +146,10 @@ const makeMarkerWriter = Effect.fnUntraced(function* (ask: Ask, ending: Map<stri
         (exit) => (Exit.isSuccess(exit) || Cause.hasInterruptsOnly(exit.cause) ? cleanUp : Effect.void)
       )
       runFork(
-        Scope.provide(supervise({ name, part: "transactions", waitsFor, restart: withBackoff }, markersWritten), scope)
+        Scope.provide(
+          supervise({ name, part: "transactions", waitsFor, waitingMicros, restart: withBackoff }, markersWritten),
+          scope
+        )
       )
     }
   }

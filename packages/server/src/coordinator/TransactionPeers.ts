@@ -98,7 +98,7 @@ export const layerTransactionPeers: Layer.Layer<never, never, PeerSwitch | Peers
 
 type IncomingRequest = Extract<TransactionMessage, { readonly _tag: "TransactionQuestion" }>
 
-const WAITS = { deferred: "records to be committed", time: "another node" }
+const WAITS = { fibers: "records to be committed" }
 
 /** Creates the handler for requests from other nodes. It starts one supervised fiber per request, up to the limit. */
 const makeRequestHandler = (reply: (node: number, id: number, errorCodes: Codes) => void) =>

@@ -19,6 +19,7 @@ import { type SecurityProtocol, usesSasl } from "../config/Listeners.ts"
 import type { ListenError, NetSocket } from "../io/Net.ts"
 import type { ClientSocket, ClientSocketHandlers } from "../io/NetClient.ts"
 import { openPipe } from "../io/Pipe.ts"
+import { asIdle } from "../observe/Fibers.ts"
 import { FlightRecorder } from "../observe/Recorder.ts"
 import { type Authenticator, CurrentAuthenticator } from "./Authenticator.ts"
 import type { Certificates } from "./Certificates.ts"
@@ -411,7 +412,7 @@ const sweeping = (
     { name: "kafka listener sweep", part: "network", waits: { time: "the next sweep" }, restart: withBackoff },
     Effect.gen(function* () {
       while (true) {
-        yield* Effect.sleep(Duration.millis(periodMs))
+        yield* asIdle(Effect.sleep(Duration.millis(periodMs)))
         connections.sweep()
         warnings.nextPeriod()
       }

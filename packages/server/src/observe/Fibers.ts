@@ -6,15 +6,22 @@
  * itself reports when the fiber blocks and on what. That costs two field writes and one clock read each time the fiber
  * blocks. Names, mailbox depths and wait descriptions are computed on demand.
  *
+ * **Activity.** A fiber is *idle* if it has no work, *busy* if it has some, and *stuck* if that work has waited for
+ * `STUCK_MICROS` or the fiber has failed. An actor, or a fiber with `waitsFor`, says itself whether it has work. Any
+ * other fiber is idle while it waits on a queue or inside `asIdle`.
+ *
  * **Bounds:** one entry per live fiber. The newest `GIVEN_UP_MAX` permanently failed fibers are also kept, so that the
  * cause of an offline partition stays visible. A listing returns at most the requested number of fibers, most urgent
  * first, and counts the rest.
  */
-import { Cause, Context, Deferred, Fiber, Latch, Queue, Semaphore, type Supervisor } from "effect"
+import { Cause, Context, Deferred, Effect, Fiber, Latch, Queue, Semaphore, type Supervisor } from "effect"
 import { monotonicMicros } from "../io/EventLoopTick.ts"
 
 const GIVEN_UP_MAX = 100
 const CAUSE_CHARACTERS_MAX = 2_000
+const STUCK_MICROS = 2_000_000
+/** An idle actor that had an input this recently is listed before other idle fibers. */
+const RECENT_MICROS = 5_000_000
 
 /** What a fiber can wait on, as reported by the runtime. `time` covers timers, the disk and any other callback. */
 export type WaitKind = "queue" | "deferred" | "latch" | "semaphore" | "fibers" | "time"
@@ -42,9 +49,13 @@ export interface ActorStatistics {
   readonly busyMicros: number
   /** Whether the actor has no waiting message and no unfinished work. */
   readonly isIdle: boolean
+  /** When the actor finished its last input, or 0 if it had none. */
+  readonly lastInputMicros: number
   /** Returns when the oldest waiting message was sent. */
   oldestMicros(): number | undefined
   waitsFor(): string | undefined
+  /** Returns how long the oldest unfinished work has waited, if the actor knows. */
+  waitingMicros(): number | undefined
 }
 
 export interface FiberOptions {
@@ -54,24 +65,32 @@ export interface FiberOptions {
   readonly waits?: WaitDescriptions | undefined
   /** Returns the number of messages in the fiber's mailbox (its input queue). */
   readonly mailbox?: (() => number) | undefined
-  /** Describes what the fiber's unfinished work is waiting for, as a short sentence. Overrides `waits`. */
+  /** Describes what the fiber's unfinished work is waiting for, as a short sentence. Undefined means idle. */
   readonly waitsFor?: (() => string | undefined) | undefined
+  /** Returns how long that work has waited. Default: the time since the fiber last ran. */
+  readonly waitingMicros?: (() => number) | undefined
   readonly actor?: ActorStatistics | undefined
 }
 
 export type FiberStatus = "running" | "waiting" | "restarting" | "given up"
+export type FiberActivity = "idle" | "busy" | "stuck"
 
-/** One fiber, as plain data. Times are ages in milliseconds. */
+/** One fiber, as plain data. The admin call `Fibers` documents the fields. */
 export interface FiberView {
   readonly id: number
   readonly name: string
   readonly part: string
-  /** The fiber that started this one, if that fiber is also long-lived. */
   readonly parent: string | null
+  readonly parentId: number | null
   readonly status: FiberStatus
+  readonly activity: FiberActivity
   readonly waitsFor: string | null
   readonly sinceMs: number
   readonly mailbox: number | null
+  readonly mailboxCapacity: number | null
+  readonly oldestMessageMs: number | null
+  readonly busyMs: number | null
+  readonly handled: number | null
   readonly restarts: number
   readonly lastFailure: { readonly cause: string; readonly agoMs: number } | null
 }
@@ -89,6 +108,8 @@ export interface FibersView {
   readonly fibers: ReadonlyArray<FiberView>
   /** The number of matching fibers that are not in `fibers`. */
   readonly leftOut: number
+  /** How many of those are idle. */
+  readonly leftOutIdle: number
 }
 
 const kindOf = (blockedOn: object | undefined): WaitKind => {
@@ -100,12 +121,30 @@ const kindOf = (blockedOn: object | undefined): WaitKind => {
   return Fiber.isFiber(blockedOn) || blockedOn instanceof Set || Array.isArray(blockedOn) ? "fibers" : "time"
 }
 
+const entryOfFiber = new WeakMap<Fiber.Fiber<unknown, unknown>, FiberEntry>()
+
+/** Marks the supervised fiber that runs `wait` as idle for that time. Use it for the pause between rounds of work. */
+export const asIdle = <A, E, R>(wait: Effect.Effect<A, E, R>): Effect.Effect<A, E, R> =>
+  Effect.withFiber((fiber) => {
+    const entry = entryOfFiber.get(fiber)
+    if (entry === undefined) return wait
+    entry.isPausing = true
+    return Effect.onExit(wait, () =>
+      Effect.sync(() => {
+        entry.isPausing = false
+      })
+    )
+  })
+
 export class FiberEntry implements Supervisor.Supervisor {
   readonly id: number
   readonly options: FiberOptions
   readonly part: string
   readonly parent: string | null
+  readonly parentId: number | null
   restarts = 0
+  /** Whether the fiber is inside `asIdle`. Undefined if it never was. */
+  isPausing: boolean | undefined
   #status: FiberStatus = "waiting"
   #fiber: Fiber.Fiber<unknown, unknown> | undefined
   #blockedOn: object | undefined
@@ -117,6 +156,7 @@ export class FiberEntry implements Supervisor.Supervisor {
     this.options = options
     this.part = options.part ?? parent?.part ?? "node"
     this.parent = parent?.options.name ?? null
+    this.parentId = parent?.id ?? null
   }
 
   /**
@@ -126,6 +166,7 @@ export class FiberEntry implements Supervisor.Supervisor {
   onStart(fiber: Fiber.Fiber<unknown, unknown>): void {
     if (this.#fiber !== undefined) return
     this.#fiber = fiber
+    entryOfFiber.set(fiber, this)
     this.#status = "running"
   }
 
@@ -143,7 +184,10 @@ export class FiberEntry implements Supervisor.Supervisor {
     this.#status = "running"
   }
 
-  onEnd(): void {}
+  /** A child that ends is progress for a fiber that waits for its children. */
+  onEnd(fiber: Fiber.Fiber<unknown, unknown>): void {
+    if (fiber !== this.#fiber && this.#status === "waiting") this.#sinceMicros = monotonicMicros()
+  }
 
   /** Records a failure. Unless it is `final`, the fiber will be restarted. */
   failed(cause: Cause.Cause<unknown>, final: boolean): void {
@@ -161,19 +205,56 @@ export class FiberEntry implements Supervisor.Supervisor {
     return this.options.actor?.depth ?? this.options.mailbox?.() ?? 0
   }
 
+  get #isIdle(): boolean {
+    const { actor, waitsFor } = this.options
+    if (actor !== undefined) return actor.isIdle
+    if (waitsFor !== undefined) return waitsFor() === undefined
+    return this.#status === "waiting" && this.mailbox === 0 && (this.isPausing === true || kindOf(this.#blockedOn) === "queue")
+  }
+
+  /** Returns the fiber's activity, and for how long it has been idle, failed, or waiting with its work. */
+  activity(nowMicros: number): { readonly activity: FiberActivity; readonly micros: number } {
+    const { actor, waitingMicros } = this.options
+    const status = this.#status
+    if (status === "restarting" || status === "given up") {
+      return { activity: "stuck", micros: nowMicros - this.#failure!.atMicros }
+    }
+    const quietMicros = status === "running" ? 0 : nowMicros - Math.max(this.#sinceMicros, actor?.lastInputMicros ?? 0)
+    if (this.#isIdle) return { activity: "idle", micros: quietMicros }
+    const workMicros = actor?.waitingMicros() ?? waitingMicros?.() ?? quietMicros
+    const micros = Math.max(workMicros, nowMicros - (actor?.oldestMicros() ?? nowMicros))
+    return { activity: micros >= STUCK_MICROS ? "stuck" : "busy", micros }
+  }
+
+  #waitsFor(): string {
+    const { actor, waitsFor, waits } = this.options
+    const kind = actor?.isIdle === true ? "queue" : kindOf(this.#blockedOn)
+    // The `time` description of a fiber that pauses is for the pause, and not for the I/O of its work.
+    const own = kind === "time" && this.isPausing === false ? undefined : waits?.[kind]
+    return actor?.waitsFor() ?? waitsFor?.() ?? own ?? DEFAULT_DESCRIPTIONS[kind]
+  }
+
   view(nowMicros: number): FiberView {
     const status = this.#status
-    const kind = kindOf(this.#blockedOn)
+    const { actor } = this.options
+    const { activity, micros } = this.activity(nowMicros)
+    const oldestMicros = actor?.oldestMicros()
     const ago = (micros: number) => Math.max(0, Math.round((nowMicros - micros) / 1_000))
     return {
       id: this.id,
       name: this.options.name,
       part: this.part,
       parent: this.parent,
+      parentId: this.parentId,
       status,
-      waitsFor: status === "waiting" ? (this.options.waits?.[kind] ?? DEFAULT_DESCRIPTIONS[kind]) : null,
-      sinceMs: status === "running" ? 0 : ago(this.#sinceMicros),
-      mailbox: this.options.mailbox === undefined ? null : this.mailbox,
+      activity,
+      waitsFor: status === "waiting" ? this.#waitsFor() : null,
+      sinceMs: ago(nowMicros - micros),
+      mailbox: (actor ?? this.options.mailbox) === undefined ? null : this.mailbox,
+      mailboxCapacity: actor !== undefined && Number.isFinite(actor.capacity) ? actor.capacity : null,
+      oldestMessageMs: oldestMicros === undefined ? null : ago(oldestMicros),
+      busyMs: actor === undefined ? null : actor.busyMicros / 1_000,
+      handled: actor?.handled ?? null,
       restarts: this.restarts,
       lastFailure:
         this.#failure === undefined
@@ -186,12 +267,16 @@ export class FiberEntry implements Supervisor.Supervisor {
   }
 }
 
-/** Ranks failed and busy fibers first. Fibers of equal rank are listed in start order. */
-const urgency = (entry: FiberEntry): number => {
+/** Ranks failed, stuck and busy fibers first. */
+const urgency = (entry: FiberEntry, activity: FiberActivity, nowMicros: number): number => {
   if (entry.status === "given up") return 0
   if (entry.status === "restarting") return 1
-  if (entry.mailbox > 0) return 2
-  return entry.restarts > 0 ? 3 : 4
+  if (activity === "stuck") return 2
+  if (entry.mailbox > 0) return 3
+  if (activity === "busy") return 4
+  if (entry.restarts > 0) return 5
+  const lastInputMicros = entry.options.actor?.lastInputMicros ?? 0
+  return lastInputMicros > 0 && nowMicros - lastInputMicros < RECENT_MICROS ? 6 : 7
 }
 
 export class FiberRegistry {
@@ -246,16 +331,32 @@ export class FiberRegistry {
     return [...parts.values()].sort((a, b) => (a.part < b.part ? -1 : 1))
   }
 
-  /** Lists fibers. `search` is a case-insensitive substring of the name. */
+  /**
+   * Lists fibers. `search` is a case-insensitive substring of the name. Among fibers of equal urgency, the components
+   * take turns, so that thousands of partitions do not crowd out the rest.
+   */
   list(options: { readonly limit: number; readonly search?: string | undefined }): FibersView {
     const search = options.search?.toLowerCase() ?? ""
-    const found = [...this.#givenUp, ...this.#live].filter((entry) => entry.options.name.toLowerCase().includes(search))
-    const ordered = found
-      .map((entry) => ({ entry, urgency: urgency(entry) }))
-      .sort((a, b) => a.urgency - b.urgency || a.entry.id - b.entry.id)
     const nowMicros = monotonicMicros()
-    const fibers = ordered.slice(0, options.limit).map(({ entry }) => entry.view(nowMicros))
-    return { parts: this.parts(), fibers, leftOut: found.length - fibers.length }
+    const turns = new Map<string, Array<number>>()
+    const ordered = [...this.#givenUp, ...this.#live]
+      .filter((entry) => entry.options.name.toLowerCase().includes(search))
+      .map((entry) => {
+        const { activity } = entry.activity(nowMicros)
+        const rank = urgency(entry, activity, nowMicros)
+        const taken = turns.get(entry.part) ?? []
+        turns.set(entry.part, taken)
+        taken[rank] = (taken[rank] ?? 0) + 1
+        return { entry, activity, rank, turn: taken[rank] }
+      })
+      .sort((a, b) => a.rank - b.rank || a.turn - b.turn || a.entry.id - b.entry.id)
+    const rest = ordered.slice(options.limit)
+    return {
+      parts: this.parts(),
+      fibers: ordered.slice(0, options.limit).map(({ entry }) => entry.view(nowMicros)),
+      leftOut: rest.length,
+      leftOutIdle: rest.filter(({ activity }) => activity === "idle").length
+    }
   }
 }
 

@@ -9,7 +9,7 @@
 import { printable } from "@chronik-effect/core/base/Printable.ts"
 import { encodeHandshake, type LinkKind } from "@chronik-effect/core/peer/Handshake.ts"
 import { Deferred, Duration, Effect, Exit, Random } from "effect"
-import type { EndOfTickTask, EventLoopTick } from "../io/EventLoopTick.ts"
+import { type EndOfTickTask, type EventLoopTick, monotonicMicros } from "../io/EventLoopTick.ts"
 import { NameCache } from "../io/NameCache.ts"
 import { type ClientSocket, type ClientSocketHandlers, type ConnectFailed, connectSocket } from "../io/NetClient.ts"
 import { type Credentials, HandshakeInitiator, type Step } from "./PeerAuthentication.ts"
@@ -47,6 +47,7 @@ export class PeerLink implements EndOfTickTask {
   readonly #names = new NameCache()
   #socket: ClientSocket | undefined
   #open = false
+  #closedMicros = monotonicMicros()
   #staged: Array<Uint8Array> = []
   #sent: Array<() => void> = []
   #stagedBytes = 0
@@ -137,6 +138,12 @@ export class PeerLink implements EndOfTickTask {
     }
   })
 
+  /** Describes a missing connection for the listing of fibers. */
+  readonly outage = {
+    waitsFor: (): string | undefined => (this.#open ? undefined : `node ${this.#parts.peer.node} is not connected`),
+    waitingMicros: (): number => monotonicMicros() - this.#closedMicros
+  }
+
   /**
    * Signals that the peer is up. A waiting link retries immediately, and a link that is connecting skips its next wait.
    */
@@ -220,6 +227,7 @@ export class PeerLink implements EndOfTickTask {
     this.#open = false
     this.#socket?.close()
     this.#socket = undefined
+    if (wasOpen) this.#closedMicros = monotonicMicros()
     if (wasOpen) this.#parts.broken()
   }
 }

@@ -12,6 +12,7 @@ import { EventLoopTick, monotonicMicros } from "../io/EventLoopTick.ts"
 import { type ListenError, listen } from "../io/Net.ts"
 import { Addresses, type Connect, ConnectFailed } from "../io/NetClient.ts"
 import type { WaitDescriptions } from "../observe/Fibers.ts"
+import { asIdle } from "../observe/Fibers.ts"
 import { InboundPeer } from "./InboundPeer.ts"
 import type { Credentials } from "./PeerAuthentication.ts"
 import { type Calls, makeCalls, serveCalls } from "./PeerCalls.ts"
@@ -184,7 +185,13 @@ class PeerLinks {
       const lanes = yield* makeCalls((bytes) => void calls.send([bytes], undefined))
       this.outbound.set(address.node, { address, scope, identities, calls, replicas, requests, lanes })
       yield* supervise(
-        { name: `calls to node ${address.node}`, part: "peers", waits: LINK_WAITS, restart: withBackoff },
+        {
+          name: `calls to node ${address.node}`,
+          part: "peers",
+          waits: LINK_WAITS,
+          ...calls.outage,
+          restart: withBackoff
+        },
         calls.run
       )
       yield* supervise(
@@ -192,6 +199,7 @@ class PeerLinks {
           name: `replication connection to node ${address.node}`,
           part: "peers",
           waits: LINK_WAITS,
+          ...replicas.outage,
           restart: withBackoff
         },
         replicas.run
@@ -337,7 +345,7 @@ const make = (options: PeerLinksOptions) =>
       { name: "idle peer sweep", part: "peers", waits: { time: "the next sweep" }, restart: withBackoff },
       Effect.forever(
         Effect.andThen(
-          Effect.sleep(Duration.millis(SILENCE_MS)),
+          asIdle(Effect.sleep(Duration.millis(SILENCE_MS))),
           Effect.sync(() => links.sweep())
         )
       )

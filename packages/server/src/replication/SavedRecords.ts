@@ -16,6 +16,7 @@ import type { Discard, SaveState } from "@chronik-effect/core/replication/Output
 import { Effect, Queue } from "effect"
 import { supervise, withBackoff } from "../actor/Supervisor.ts"
 import { attemptDisk, type Disk } from "../io/Disk.ts"
+import { asIdle } from "../observe/Fibers.ts"
 import { NodeHealth, type ProblemList } from "../observe/NodeHealth.ts"
 import type { PartitionStore } from "../storage/log/PartitionStore.ts"
 import type { StoreContext } from "../storage/log/SegmentsContext.ts"
@@ -98,7 +99,7 @@ export class SavedRecords {
       const next = Queue.takeAll(this.#queue)
       const saves = yield* checkMs === undefined
         ? next
-        : Effect.timeoutOrElse(next, { duration: checkMs, orElse: none })
+        : asIdle(Effect.timeoutOrElse(next, { duration: checkMs, orElse: none }))
       yield* Effect.forEach(saves, (save) => this.#save(save), { concurrency: SAVES_AT_ONCE, discard: true })
     })
   )

@@ -13,6 +13,7 @@ import type { OtlpSettings, OtlpTarget } from "../../config/OtlpSettings.ts"
 import { VERSION } from "../../config/Version.ts"
 import { MetadataStore } from "../../metadata/MetadataStore.ts"
 import { AdminPort } from "../../network/AdminPort.ts"
+import { asIdle } from "../../observe/Fibers.ts"
 import * as NodeTracer from "../../observe/NodeTracer.ts"
 import { RequestSpans } from "../../observe/RequestSpans.ts"
 import { metricsPage } from "../metrics/Metrics.ts"
@@ -49,7 +50,7 @@ const exportTraces = Effect.fnUntraced(function* (target: OtlpTarget, attributes
   const queue = yield* OtlpSpans
   const warn = makeWarner()
   while (true) {
-    yield* Effect.sleep(target.periodMs)
+    yield* asIdle(Effect.sleep(target.periodMs))
     yield* requests.flush
     const { spans: waiting, dropped } = queue.drain()
     if (dropped > 0) {
@@ -72,7 +73,7 @@ const exportMetrics = Effect.fnUntraced(function* (target: OtlpTarget, attribute
   const resource = yield* resourceOf(attributes)
   const startTimeUnixNano = nanosOf((yield* AdminPort).startedAtMs)
   while (true) {
-    yield* Effect.sleep(target.periodMs)
+    yield* asIdle(Effect.sleep(target.periodMs))
     const moments = { startTimeUnixNano, timeUnixNano: nanosOf(yield* Clock.currentTimeMillis) }
     const { families } = yield* metricsPage
     const metrics = families.map((family) => otlpMetricOf(family, moments))

@@ -101,6 +101,11 @@ export class Connection {
     this.clock = clock
   }
 
+  /** Whether a request is waiting for its response. */
+  get isWaiting(): boolean {
+    return this.pending[this.head] !== undefined
+  }
+
   get isOpen(): boolean {
     return this.closedBy === undefined
   }
@@ -288,8 +293,16 @@ export const connect = Effect.fnUntraced(function* (
     () => Effect.sync(() => closed("the client closed it"))
   )
   connection.attach(socket)
+  // The node's own client reaches it in process, under a placeholder host in the `.invalid` domain.
+  const broker = options.host.endsWith(".invalid") ? "this node" : connection.address
   yield* supervise(
-    { name: `client connection ${connection.address}`, part: "clients", restart: "never" },
+    {
+      name: `client connection to ${broker}`,
+      part: "clients",
+      waits: { deferred: "a request to send" },
+      waitsFor: () => (connection.isWaiting ? `${broker} has not responded` : undefined),
+      restart: "never"
+    },
     connection.watch
   )
   const giveUp = () => {

@@ -20,6 +20,7 @@ import type { Compressor } from "@chronik-effect/core/record/Compression.ts"
 import { Context, Duration, Effect, Layer, Semaphore } from "effect"
 import { supervise, withBackoff } from "../../actor/Supervisor.ts"
 import type { DiskError } from "../../io/Disk.ts"
+import { asIdle } from "../../observe/Fibers.ts"
 import { Flusher } from "../flush/Flusher.ts"
 import { attempt, isShortage } from "../flush/FlusherSync.ts"
 import { withPartitionSpan } from "../log/PartitionSpan.ts"
@@ -121,7 +122,7 @@ const make = Effect.fnUntraced(function* (options: LogCleanerOptions) {
       while (true) {
         const { enabled, backoffMs } = options.settings()
         const passes = enabled && context.uncleaned.size > 0 ? yield* round : 0
-        if (passes === 0) yield* Effect.sleep(Duration.millis(Math.max(1, backoffMs)))
+        if (passes === 0) yield* asIdle(Effect.sleep(Duration.millis(Math.max(1, backoffMs))))
       }
     })
   )

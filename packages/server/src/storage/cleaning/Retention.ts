@@ -11,6 +11,7 @@ import { planRetention, type RetentionSegment } from "@chronik-effect/core/log/R
 import type { LogSegment } from "@chronik-effect/core/log/SegmentRolls.ts"
 import { Context, Duration, Effect, Layer } from "effect"
 import { supervise, withBackoff } from "../../actor/Supervisor.ts"
+import { asIdle } from "../../observe/Fibers.ts"
 import type { PartitionStore } from "../log/PartitionStore.ts"
 import { segmentsOf, updateRollsFully } from "../log/PartitionStoreSegments.ts"
 import { PartitionStores } from "../log/PartitionStores.ts"
@@ -50,7 +51,7 @@ const make = Effect.fnUntraced(function* (options: RetentionOptions) {
     { name: "retention", part: "log", waits: { time: "its next round" }, restart: withBackoff },
     Effect.gen(function* () {
       while (true) {
-        yield* Effect.sleep(Duration.millis(options.checkIntervalMs))
+        yield* asIdle(Effect.sleep(Duration.millis(options.checkIntervalMs)))
         yield* round
       }
     })

@@ -8,6 +8,7 @@
  */
 import { Context, Duration, Effect, Layer, Queue } from "effect"
 import { supervise, withBackoff } from "../../actor/Supervisor.ts"
+import { asIdle } from "../../observe/Fibers.ts"
 import { attempt } from "../flush/FlusherSync.ts"
 import { gapProblem, sizeOnDisk, sizeProblem } from "../log/FileCheck.ts"
 import type { PartitionStore } from "../log/PartitionStore.ts"
@@ -51,7 +52,7 @@ const pace = Effect.fnUntraced(function* ({ settings, changed, stats }: Scrubber
   stats.bytesRead += bytes
   stats.passBytesDone += bytes
   while (settings().bytesPerSecond === 0) yield* changed
-  yield* Effect.sleep(Duration.millis((Math.max(bytes, READ_BYTES_MIN) / settings().bytesPerSecond) * 1_000))
+  yield* asIdle(Effect.sleep(Duration.millis((Math.max(bytes, READ_BYTES_MIN) / settings().bytesPerSecond) * 1_000)))
 })
 
 /** Returns an error message if the file that holds `offset` is missing or too short. */
@@ -141,10 +142,10 @@ const make = Effect.fnUntraced(function* (settings: () => ScrubSettings, subscri
       restart: withBackoff
     },
     Effect.gen(function* () {
-      yield* pause(scrubber, FIRST_PASS_MS)
+      yield* asIdle(pause(scrubber, FIRST_PASS_MS))
       while (true) {
         yield* pass
-        yield* pause(scrubber, Number.POSITIVE_INFINITY)
+        yield* asIdle(pause(scrubber, Number.POSITIVE_INFINITY))
       }
     })
   )

@@ -12,6 +12,7 @@
 import { OFFSET_RECORD_BYTES, writeOffsetRecord } from "@chronik-effect/core/log/WalRecords.ts"
 import { WalRecordKind } from "@chronik-effect/core/wal/Block.ts"
 import { Effect, Queue } from "effect"
+import { asIdle } from "../../observe/Fibers.ts"
 import type { StoreContext } from "../log/SegmentsContext.ts"
 import type { WalFailed } from "../wal/Wal.ts"
 
@@ -36,7 +37,7 @@ export const eraseDropped = Effect.fnUntraced(function* (
 /** The eraser's fiber. */
 export const eraser = (context: StoreContext, allFlushed: Effect.Effect<void>): Effect.Effect<never, WalFailed> =>
   Effect.forever(
-    Effect.sleep(ERASE_AFTER).pipe(
+    asIdle(Effect.sleep(ERASE_AFTER)).pipe(
       Effect.andThen(Effect.suspend(() => eraseDropped(context, allFlushed))),
       Effect.andThen(Queue.take(context.drops))
     )

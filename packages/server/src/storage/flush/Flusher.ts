@@ -23,6 +23,7 @@
 import { Context, Deferred, Effect, Exit, Layer, Queue } from "effect"
 import { type SupervisedOptions, supervise, withBackoff } from "../../actor/Supervisor.ts"
 import type { DiskError } from "../../io/Disk.ts"
+import { asIdle } from "../../observe/Fibers.ts"
 import { trimKeptLog } from "../log/DroppedLogs.ts"
 import { withPartitionSpan } from "../log/PartitionSpan.ts"
 import type { PartitionStore } from "../log/PartitionStore.ts"
@@ -169,7 +170,7 @@ const make = Effect.gen(function* () {
     { name: "flusher", part: "log", waits: { queue: "a sealed segment" }, restart: withBackoff, onDown: wake },
     Effect.gen(function* () {
       while (true) {
-        yield* isStarted ? policy.awaitWork(Queue.take(wakeUps)) : Queue.take(wakeUps)
+        yield* isStarted ? asIdle(policy.awaitWork(Queue.take(wakeUps))) : Queue.take(wakeUps)
         if (isStarted) yield* retryingRound
       }
     })

@@ -12,6 +12,7 @@
 import { DeadlineHeap } from "@chronik-effect/core/base/DeadlineHeap.ts"
 import { Effect, Queue } from "effect"
 import { type Disk, type DiskError, diskCallback } from "../../io/Disk.ts"
+import { asIdle } from "../../observe/Fibers.ts"
 import type { Wal, WalFailed } from "../wal/Wal.ts"
 import { DELETED_SUFFIX } from "./DirectoryName.ts"
 import type { SegmentFileHandles } from "./SegmentFileHandles.ts"
@@ -102,7 +103,7 @@ export class Removals {
       const woken = Queue.take(this.#wakeUps)
       const next = this.#waiting.nextDeadline()
       if (next === Number.POSITIVE_INFINITY) yield* woken
-      else yield* Effect.raceFirst(Effect.sleep(Math.max(1, Math.ceil(next - now))), woken)
+      else yield* asIdle(Effect.raceFirst(Effect.sleep(Math.max(1, Math.ceil(next - now))), woken))
     }
   })
 

@@ -8,6 +8,7 @@ import { assertGeometry, type Geometry, segmentBytesOf, WalRecordKind } from "@c
 import { Cause, Effect, Layer, Random, type Scope } from "effect"
 import { supervise, withBackoff } from "../../actor/Supervisor.ts"
 import { Disk, DiskError } from "../../io/Disk.ts"
+import { asIdle } from "../../observe/Fibers.ts"
 import { type MeasureSet, Measures } from "../../observe/Measures.ts"
 import { NodeHealth, type ProblemList } from "../../observe/NodeHealth.ts"
 import { CommitRing } from "./CommitRing.ts"
@@ -126,6 +127,12 @@ function assemble(
   return { geometry, log: { ...log, live: [...log.live] }, ring, segments, appender, committer }
 }
 
+/** Reports a fiber as busy while its disk operation is in progress. */
+const diskWait = (part: { readonly waitingMicros: number }, text: string) => ({
+  waitsFor: () => (part.waitingMicros > 0 ? text : undefined),
+  waitingMicros: () => part.waitingMicros
+})
+
 /**
  * Starts the fibers and registers the finalizers. They run in reverse order: sync and write the clean shutdown mark,
  * stop the fibers, close the files.
@@ -139,7 +146,14 @@ const start = Effect.fnUntraced(function* ({ segments, committer }: Parts, watch
   )
   const onDown = (cause: Cause.Cause<unknown>) => committer.fail(reasonOf(cause))
   yield* supervise(
-    { name: "wal segments", part: "log", waits: { time: "a segment to prepare or recycle" }, restart: "never", onDown },
+    {
+      name: "wal segments",
+      part: "log",
+      waits: { time: "a segment to prepare or recycle" },
+      ...diskWait(segments, "the disk has not finished preparing a WAL segment"),
+      restart: "never",
+      onDown
+    },
     segments.maintain
   )
   yield* supervise(
@@ -147,6 +161,7 @@ const start = Effect.fnUntraced(function* ({ segments, committer }: Parts, watch
       name: "wal committer",
       part: "log",
       waits: { time: "a block to write, or a sync to finish" },
+      ...diskWait(committer, "the disk has not finished a WAL write or sync"),
       restart: "never",
       onDown
     },
@@ -154,7 +169,7 @@ const start = Effect.fnUntraced(function* ({ segments, committer }: Parts, watch
   )
   yield* supervise(
     { name: "disk watch", part: "log", waits: { time: "disk activity, or its next check" }, restart: withBackoff },
-    watch.run
+    asIdle(watch.run)
   )
   yield* Effect.addFinalizer(() =>
     committer.awaitDurable.pipe(
