@@ -49,6 +49,8 @@ export const rebalanceWaitedFor = (machine: GroupMachine, command: GroupCommand)
   if (group === undefined || event === undefined) return undefined
   const prefix = `group ${group.groupId} waited for`
   if (event._tag === "InitialDelayEnded") return `${prefix} more members during ${INITIAL_DELAY}`
+  // The leader's own SyncGroup request waited only for the write.
+  if (event._tag === "Assigned" && command._tag === "Sync" && command.memberId === event.memberId) return undefined
   const member = nameOf(event.memberId, event.client)
   if (command._tag === "Sync" && event._tag !== "Assigned") {
     const outcome = event._tag === "Joined" ? "started another rebalance" : OUTCOMES[event._tag]

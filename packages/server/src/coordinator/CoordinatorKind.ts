@@ -9,6 +9,14 @@ export interface EncodedRecord {
   readonly value: Uint8Array | null
 }
 
+/** Observes one loaded state machine. */
+export interface MachineWatcher<Command> {
+  readonly decided: (command: Command) => void
+  readonly roundEnded: () => void
+  /** Called when the shard closes or has a defect. Must not throw. */
+  readonly discarded: (errorCode: ErrorCode) => void
+}
+
 export interface CoordinatorKind<Machine, Command, Record, Response> {
   readonly makeMachine: () => Machine & CoordinatorMachine<Command, Record, Response>
   /** Runs after loading, before the state machine serves requests. */
@@ -24,6 +32,7 @@ export interface CoordinatorKind<Machine, Command, Record, Response> {
   readonly onStateChanged?: (machine: Machine, log: CoordinatorLog) => void
   /** Returns the error response for a command that never reached the state machine. */
   readonly rejection: (command: Command, errorCode: ErrorCode) => Response
+  readonly watch?: (machine: Machine) => MachineWatcher<Command>
   /** Describes why the state machine has not responded to a command yet. Undefined if only a write is missing. */
   readonly waitsFor?: (machine: Machine, command: Command) => string | undefined
   /** Describes what ended that wait. Called when a later command, timeout or commit produces the response. */

@@ -31,7 +31,7 @@ import type { Deadlines } from "../actor/Deadlines.ts"
 import { withBackoff } from "../actor/Supervisor.ts"
 import { RequestStages } from "../observe/RequestStages.ts"
 import { CoordinatorCall } from "./CoordinatorCall.ts"
-import type { CoordinatorKind } from "./CoordinatorKind.ts"
+import type { CoordinatorKind, MachineWatcher } from "./CoordinatorKind.ts"
 import type { CoordinatorLog } from "./CoordinatorLog.ts"
 import { DecisionWriter } from "./DecisionWriter.ts"
 
@@ -73,6 +73,7 @@ export class CoordinatorShard<Machine, Command, Record, Response> {
   readonly #loaded = Latch.makeUnsafe(false)
   /** Holds the state machine. Undefined until it is loaded. */
   #writer: DecisionWriter<Machine, Command, Record, Response> | undefined
+  #watcher: MachineWatcher<Command> | undefined
   /** Why the last attempt to load failed. */
   #loadError: string | undefined
   #closed: ErrorCode = ErrorCode.NONE
@@ -193,6 +194,7 @@ export class CoordinatorShard<Machine, Command, Record, Response> {
       Effect.orDie,
       Effect.flatMap((writer) => {
         this.#writer = writer
+        this.#watcher = this.#kind.watch?.(writer.machine)
         this.#loadError = undefined
         writer.add(NO_TICKET, undefined, writer.machine.loaded(this.#now()))
         this.#loaded.openUnsafe()
@@ -234,6 +236,7 @@ export class CoordinatorShard<Machine, Command, Record, Response> {
     const ticket = this.#nextTicket++
     const decision = machine.decide(ticket, command, this.#round.now)
     this.#decided(ticket, command, decision)
+    this.#watcher?.decided(command)
     if (message._tag === "Tell") return
     this.#asks.set(ticket, message)
     if (!decision.responses.some((response) => response.ticket === ticket)) {
@@ -269,7 +272,9 @@ export class CoordinatorShard<Machine, Command, Record, Response> {
   ): Effect.Effect<void> {
     return Effect.map(writer.persist, () => {
       for (const { call, respond } of reads) if (!call.isDone) respond(writer.machine)
-      if (this.#writer === writer) this.#alarm.set(writer.machine.nextDeadline() ?? Number.POSITIVE_INFINITY)
+      if (this.#writer !== writer) return
+      this.#watcher?.roundEnded()
+      this.#alarm.set(writer.machine.nextDeadline() ?? Number.POSITIVE_INFINITY)
     })
   }
 
@@ -303,6 +308,8 @@ export class CoordinatorShard<Machine, Command, Record, Response> {
     this.#loaded.closeUnsafe()
     this.#writer?.discard()
     this.#writer = undefined
+    this.#watcher?.discarded(errorCode)
+    this.#watcher = undefined
     this.#round = undefined
     this.#asks.clear()
     const calls = [...this.#calls]

@@ -44,11 +44,13 @@ import type { NodeConfig } from "../config/NodeConfig.ts"
 import { liveBrokerViews } from "../metadata/ClusterView.ts"
 import { MetadataStore } from "../metadata/MetadataStore.ts"
 import { type EventLog, Events } from "../observe/EventLog.ts"
+import { makeSpans, type Spans } from "../observe/Spans.ts"
 import type { Partitions } from "../replication/Partitions.ts"
 import type { CoordinatorKind } from "./CoordinatorKind.ts"
 import { makeCoordinatorRuntime } from "./CoordinatorRuntime.ts"
 import type { CoordinatorShard } from "./CoordinatorShard.ts"
 import { groupEnvironment } from "./GroupEnvironment.ts"
+import { watchRebalances } from "./RebalanceSpans.ts"
 import { makeRegularExpressions, type RegularExpressions } from "./RegularExpressions.ts"
 
 type EndOfTransaction = Omit<EndTransactionCommand, "_tag" | "producer"> & ProducerIdentity
@@ -162,7 +164,8 @@ const groupKind = (
   metadata: MetadataStore["Service"],
   expressions: RegularExpressions,
   authorizer: Authorizer | undefined,
-  events: EventLog
+  events: EventLog,
+  spans: Spans
 ): CoordinatorKind<GroupMachine, GroupCommand, GroupRecord, GroupResult> => ({
   makeMachine: () =>
     new GroupMachine(groupConfig(metadata.brokerConfig()), groupEnvironment(metadata, expressions, authorizer)),
@@ -172,6 +175,7 @@ const groupKind = (
   decode: decodeGroupRecord,
   committed: (record) => logRebalance(events, record),
   rejection,
+  watch: (machine) => watchRebalances(spans, machine),
   waitsFor: rebalanceWaitsFor,
   waitedFor: rebalanceWaitedFor
 })
@@ -182,7 +186,7 @@ const make = Effect.gen(function* () {
   const random = yield* Random.Random
   const expressions = makeRegularExpressions()
   const { authorizer } = yield* AccessControl
-  const kind = groupKind(metadata, expressions, authorizer, yield* Events)
+  const kind = groupKind(metadata, expressions, authorizer, yield* Events, yield* makeSpans)
   const runtime = yield* makeCoordinatorRuntime(OFFSETS_TOPIC, kind)
 
   const sendToAllShards = (command: GroupCommand) => {

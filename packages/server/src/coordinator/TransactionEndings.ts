@@ -86,42 +86,48 @@ const untilDone = <E>(
     { schedule, until: (isDone) => isDone }
   )
 
-export const completeTransaction = Effect.fnUntraced(function* (
-  parts: EndingParts,
-  { transactionalId, transaction }: Ending,
-  coordinatorEpoch: number
-) {
-  const { producerId, producerEpoch, state, clientVersion, partitions } = transaction
-  const committed = state === TransactionState.PrepareCommit
-  const end: EndOfTransaction = {
-    producerId,
-    producerEpoch,
-    committed,
-    coordinatorEpoch,
-    transactionVersion: clientVersion
-  }
-  const all = [...partitions].flatMap(([topic, numbers]) => numbers.map((partition) => ({ topic, partition })))
-  // If a partition is unknown, wait for this node's metadata to catch up before treating it as deleted. It may just
-  // have been created through another node.
-  const isUnknown = ({ topic, partition }: TopicPartition) =>
-    parts.image().topic(topic)?.partitions[partition] === undefined
-  const knowsAll = Effect.suspend(() => (all.some(isUnknown) ? parts.caughtUp : Effect.succeed(true)))
-  parts.progress.step = "metadata"
-  yield* untilDone(parts, knowsAll, Schedule.spaced("10 millis"))
-  parts.progress.step = "markers"
-  const isReplaced = yield* Effect.match(writeMarkersTo(parts, all, end), {
-    onFailure: () => true,
-    onSuccess: () => false
-  })
-  if (isReplaced)
-    return yield* Effect.logInfo(`Transaction ${transactionalId} has a new coordinator, which will complete it.`)
-  parts.progress.step = "record"
-  const recorded = Effect.map(
-    parts.ask({ _tag: "Marked", transactionalId, producerId, producerEpoch }),
-    ({ errorCode }) => errorCode === ErrorCode.NONE || errorCode === ErrorCode.NOT_COORDINATOR
-  )
-  yield* untilDone(parts, recorded)
-})
+export const completeTransaction = Effect.fnUntraced(
+  function* (parts: EndingParts, { transactionalId, transaction }: Ending, coordinatorEpoch: number) {
+    const { producerId, producerEpoch, state, clientVersion, partitions } = transaction
+    const committed = state === TransactionState.PrepareCommit
+    const end: EndOfTransaction = {
+      producerId,
+      producerEpoch,
+      committed,
+      coordinatorEpoch,
+      transactionVersion: clientVersion
+    }
+    const all = [...partitions].flatMap(([topic, numbers]) => numbers.map((partition) => ({ topic, partition })))
+    // If a partition is unknown, wait for this node's metadata to catch up before treating it as deleted. It may just
+    // have been created through another node.
+    const isUnknown = ({ topic, partition }: TopicPartition) =>
+      parts.image().topic(topic)?.partitions[partition] === undefined
+    const knowsAll = Effect.suspend(() => (all.some(isUnknown) ? parts.caughtUp : Effect.succeed(true)))
+    parts.progress.step = "metadata"
+    yield* untilDone(parts, knowsAll, Schedule.spaced("10 millis"))
+    parts.progress.step = "markers"
+    const isReplaced = yield* Effect.match(writeMarkersTo(parts, all, end), {
+      onFailure: () => true,
+      onSuccess: () => false
+    })
+    if (isReplaced)
+      return yield* Effect.logInfo(`Transaction ${transactionalId} has a new coordinator, which will complete it.`)
+    parts.progress.step = "record"
+    const recorded = Effect.map(
+      parts.ask({ _tag: "Marked", transactionalId, producerId, producerEpoch }),
+      ({ errorCode }) => errorCode === ErrorCode.NONE || errorCode === ErrorCode.NOT_COORDINATOR
+    )
+    yield* untilDone(parts, recorded)
+  },
+  (effect, _parts, { transactionalId, transaction }) =>
+    Effect.withSpan(effect, "transaction markers", {
+      attributes: {
+        "chronik.transactional_id": transactionalId,
+        "chronik.committed": transaction.state === TransactionState.PrepareCommit
+      },
+      captureStackTrace: false
+    })
+)
 
 /** The failure that means that another node now coordinates the transaction. */
 type Replaced = "replaced"

@@ -11,8 +11,9 @@
  */
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import type { TransactionMessage, TransactionRequest } from "@chronik-effect/core/peer/PeerMessage.ts"
-import { Context, Deferred, Effect, Layer, Scope } from "effect"
+import { Context, Deferred, Effect, Layer, Scope, type Tracer } from "effect"
 import { supervise } from "../actor/Supervisor.ts"
+import { currentParent } from "../observe/Spans.ts"
 import { PeerSwitch } from "../peer/PeerSwitch.ts"
 import { Peers } from "../peer/Peers.ts"
 
@@ -66,20 +67,20 @@ export const layerTransactionPeers: Layer.Layer<never, never, PeerSwitch | Peers
     })
     let handler = (question: TransactionRequest): Effect.Effect<Codes> => STANDALONE.ask(0, question)
 
-    incoming.transactions = (from: number, message: TransactionMessage) => {
-      if (message._tag === "TransactionQuestion") return respond(from, message, handler)
+    incoming.transactions = (from: number, message: TransactionMessage, parent?: Tracer.AnySpan) => {
+      if (message._tag === "TransactionQuestion") return respond(from, message, traced(handler, parent))
       const pending = waiting.get(message.id)
       if (pending !== undefined) Deferred.doneUnsafe(pending, Effect.succeed(message.errorCodes))
     }
 
     const ask = (node: number, question: TransactionRequest): Effect.Effect<Codes> =>
-      Effect.suspend(() => {
+      Effect.flatMap(currentParent, (parent) => {
         const failed = () => unavailableCodes(question)
         if (waiting.size >= OUTGOING_REQUESTS_MAX) return Effect.succeed(failed())
         const id = next++
         const responded = Deferred.makeUnsafe<Codes>()
         waiting.set(id, responded)
-        peers.send(node, "control", { _tag: "TransactionQuestion", id, question })
+        peers.send(node, "control", { _tag: "TransactionQuestion", id, question }, undefined, parent)
         return Deferred.await(responded).pipe(
           Effect.map((codes) => (codes.length === countOf(question) ? codes : failed())),
           Effect.timeoutOrElse({ duration: REQUEST_TIMEOUT_MS, orElse: () => Effect.succeed(failed()) }),
@@ -96,6 +97,20 @@ export const layerTransactionPeers: Layer.Layer<never, never, PeerSwitch | Peers
   })
 )
 
+type Handler = (question: TransactionRequest) => Effect.Effect<Codes>
+
+/** Continues the sender's trace on this node, if the request has one. */
+const traced = (handler: Handler, parent: Tracer.AnySpan | undefined): Handler =>
+  parent === undefined
+    ? handler
+    : (question) =>
+        Effect.withSpan(handler(question), "transaction request", {
+          parent,
+          kind: "server",
+          attributes: { "chronik.command": question._tag },
+          captureStackTrace: false
+        })
+
 type IncomingRequest = Extract<TransactionMessage, { readonly _tag: "TransactionQuestion" }>
 
 const WAITS = { fibers: "records to be committed" }
@@ -107,11 +122,7 @@ const makeRequestHandler = (reply: (node: number, id: number, errorCodes: Codes)
     const runFork = Effect.runForkWith(yield* Effect.context<never>())
     /** The number of requests in progress, by sending node. */
     const inProgress = new Map<number, number>()
-    return (
-      from: number,
-      { id, question }: IncomingRequest,
-      handler: (question: TransactionRequest) => Effect.Effect<Codes>
-    ) => {
+    return (from: number, { id, question }: IncomingRequest, handler: Handler) => {
       const before = inProgress.get(from) ?? 0
       if (before >= INCOMING_REQUESTS_MAX) return reply(from, id, unavailableCodes(question))
       inProgress.set(from, before + 1)

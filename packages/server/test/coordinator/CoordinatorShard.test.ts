@@ -1,113 +1,22 @@
-import { ZERO_UUID } from "@chronik-effect/core/base/Uuid.ts"
 import type {
-  CommitCommand,
   CommitResult,
-  ConsumerHeartbeatCommand,
   GroupCommand,
-  GroupResult,
   HeartbeatResult,
-  JoinCommand,
   JoinResult,
   SyncResult
 } from "@chronik-effect/core/group/Commands.ts"
-import { rejection } from "@chronik-effect/core/group/Commands.ts"
-import { defaultGroupConfig } from "@chronik-effect/core/group/GroupConfig.ts"
-import { GroupMachine } from "@chronik-effect/core/group/GroupMachine.ts"
-import { describeGroup, fetchOffsets } from "@chronik-effect/core/group/GroupViews.ts"
-import { decodeGroupRecord, encodeGroupRecord } from "@chronik-effect/core/group/RecordCodec.ts"
+import { describeGroup } from "@chronik-effect/core/group/GroupViews.ts"
 import { ErrorCode, errorName } from "@chronik-effect/core/model/ErrorCode.ts"
-import { anonymous } from "@chronik-effect/core/security/Principal.ts"
 import { describe, expect, it } from "@effect/vitest"
-import { Effect, Fiber, Logger, Scheduler, type Scope } from "effect"
+import { Effect, Fiber, Logger, Scheduler } from "effect"
 import { TestClock } from "effect/testing"
 import { startCountingCalls } from "../../../../test/support/CallCount.ts"
-import { Actor } from "../../src/actor/Actor.ts"
 import { Deadlines } from "../../src/actor/Deadlines.ts"
 import { CoordinatorLogUnreadable } from "../../src/coordinator/CoordinatorLog.ts"
-import { CoordinatorShard } from "../../src/coordinator/CoordinatorShard.ts"
 import { restartsOf } from "../actor/restarts.ts"
 import { turns } from "../replication/PartitionHarness.ts"
 import { MemoryLog } from "./MemoryLog.ts"
-
-const config = { ...defaultGroupConfig, initialRebalanceDelayMs: 0 }
-const kind = {
-  makeMachine: () => new GroupMachine(config),
-  prepare: () => Effect.void,
-  encode: encodeGroupRecord,
-  decode: decodeGroupRecord,
-  rejection
-}
-type Shard = CoordinatorShard<GroupMachine, GroupCommand, Parameters<typeof encodeGroupRecord>[0], GroupResult>
-
-const open = (log: MemoryLog): Effect.Effect<Shard, never, Deadlines | Scope.Scope> =>
-  Effect.gen(function* () {
-    const clock = yield* Effect.clockWith(Effect.succeed)
-    const now = () => Math.floor(Number(clock.monotonicTimeNanosUnsafe()) / 1e6)
-    return new CoordinatorShard(log, kind, yield* Actor.spawner, yield* Deadlines, now)
-  })
-
-const join = (clientId: string, more: Partial<JoinCommand> = {}): JoinCommand => ({
-  _tag: "Join",
-  groupId: "g",
-  memberId: "",
-  groupInstanceId: null,
-  clientId,
-  clientHost: "/127.0.0.1",
-  sessionTimeoutMs: 10_000,
-  rebalanceTimeoutMs: 60_000,
-  protocolType: "consumer",
-  protocols: [{ name: "range", metadata: new Uint8Array([1]) }],
-  requireKnownMemberId: false,
-  supportsSkippingAssignment: true,
-  uuid: "1",
-  kafkaUuid: "uuid1",
-  ...more
-})
-
-const commit = (offset: number, more: Partial<CommitCommand> = {}): CommitCommand => ({
-  _tag: "Commit",
-  groupId: "g",
-  generationId: -1,
-  memberId: "",
-  groupInstanceId: null,
-  retentionTimeMs: -1,
-  offsets: [{ topic: "t", topicId: ZERO_UUID, partition: 0, offset, leaderEpoch: 0, metadata: "" }],
-  ...more
-})
-
-const member = { groupId: "g", generationId: 1, memberId: "a-1", groupInstanceId: null }
-const sync = { _tag: "Sync", ...member, protocolType: null, protocolName: null, assignments: [] } as const
-const heartbeat = { _tag: "Heartbeat", ...member } as const
-
-const consumerBeat = (groupId: string): ConsumerHeartbeatCommand => ({
-  _tag: "ConsumerHeartbeat",
-  groupId,
-  memberId: "a",
-  memberEpoch: 0,
-  instanceId: null,
-  rackId: null,
-  rebalanceTimeoutMs: 60_000,
-  subscribedTopicNames: ["t"],
-  subscribedTopicRegex: null,
-  serverAssignor: null,
-  topicPartitions: [],
-  asker: { principal: anonymous, host: "127.0.0.1" },
-  clientId: "a",
-  clientHost: "/127.0.0.1",
-  requireMemberId: true,
-  uuid: "1"
-})
-
-const offsetOf = (shard: Shard, groupId = "g") =>
-  shard.read(
-    (machine) =>
-      fetchOffsets(machine, groupId, [{ name: "t", topicId: ZERO_UUID, partitionIndexes: [0] }], false)[0]!
-        .partitions[0]!.committedOffset,
-    (errorCode) => -1000 - errorCode
-  )
-
-const virtual = (name: string, test: () => Effect.Effect<void, never, Deadlines | Scope.Scope>) =>
-  it.effect(name, () => Effect.provide(Effect.scoped(test()), Deadlines.layer))
+import { commit, consumerBeat, heartbeat, join, offsetOf, open, sync, virtual } from "./ShardHarness.ts"
 
 describe("a coordinator's shard", () => {
   virtual("responds when the records are committed, not before", () =>

@@ -15,6 +15,7 @@ import {
   EndingProgress,
   type TopicPartition
 } from "../../src/coordinator/TransactionEndings.ts"
+import { turns } from "../replication/PartitionHarness.ts"
 
 const HERE = 1
 const OTHER = 2
@@ -84,6 +85,8 @@ it("partitions get their markers while one on this node waits for its other repl
       const brought = yield* Effect.forkChild(completeTransaction(parts, taken, 3))
       yield* Deferred.await(others)
       expect(fiberIsDone(brought)).toBe(false)
+      yield* turns(5)
+      expect(parts.progress.waitsFor()).toBe("pair-0 on node 1 has no transaction marker yet")
       Deferred.doneUnsafe(back, Effect.void)
       yield* Fiber.join(brought)
       expect(marked.toSorted()).toEqual(["orders-0", "orders-1", "pair-0"])

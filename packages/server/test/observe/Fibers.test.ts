@@ -1,5 +1,7 @@
+import { Actor, type Behavior } from "@chronik-effect/server/actor/Actor.ts"
 import { atMost, supervise, withBackoff } from "@chronik-effect/server/actor/Supervisor.ts"
-import { FiberRegistry, Fibers } from "@chronik-effect/server/observe/Fibers.ts"
+import { monotonicMicros } from "@chronik-effect/server/io/EventLoopTick.ts"
+import { asIdle, FiberRegistry, Fibers } from "@chronik-effect/server/observe/Fibers.ts"
 import { expect, it } from "@effect/vitest"
 import { Deferred, Effect, Exit, FiberDiagnostics, Logger, Queue, Scope, Supervisor } from "effect"
 import { TestClock } from "effect/testing"
@@ -89,6 +91,59 @@ it.effect("is bounded: a snapshot has the most relevant fibers and a count of th
       expect(fibers.list({ limit: 100, search: "T-4" }).fibers).toHaveLength(11)
       yield* Scope.close(scope, Exit.void)
       expect([fibers.size, fibers.list({ limit: 10 }).fibers]).toEqual([0, []])
+    })
+  )
+)
+
+it.effect("a fiber is idle on a queue or in a pause, busy in any other wait, and stuck if that wait lasts", () =>
+  withFibers((fibers) =>
+    Effect.gen(function* () {
+      const options = { restart: withBackoff, waits: { time: "its next round" } }
+      yield* supervise({ ...options, name: "reader" }, Queue.take(yield* Queue.unbounded<number>()))
+      yield* supervise({ ...options, name: "cleaner" }, Effect.andThen(asIdle(Effect.sleep(10)), Effect.never))
+      const after = (seconds: number) =>
+        [...fibers.entries].map((entry) => entry.view(monotonicMicros() + seconds * 1e6).activity)
+      expect(after(60)).toEqual(["idle", "idle"])
+      yield* TestClock.adjust(10)
+      expect(after(-60)).toEqual(["idle", "busy"])
+      expect(after(60)).toEqual(["idle", "stuck"])
+      expect(states(fibers)[0]).toEqual(["cleaner", null, "waiting", "a timer or I/O"])
+    })
+  )
+)
+
+it.effect("among 10,000 actors, the stuck and busy ones come first, and other components keep a place", () =>
+  withFibers((fibers) =>
+    Effect.gen(function* () {
+      const spawn = yield* Actor.spawner
+      const partition = (number: number): Behavior<string> => ({
+        ...{ name: `partition orders-${number}`, part: "partitions", capacity: 8, wake: "inline", restart: "never" },
+        receive: (message) => (message === "postponed" ? Effect.never : undefined),
+        reject: () => {},
+        onDefect: () => {},
+        waitsFor: () => (number === 9_000 ? "node 3 has not acknowledged offset 41" : undefined),
+        waitingMicros: () => (number === 9_000 ? 5e6 : undefined)
+      })
+      const actors = Array.from({ length: 10_000 }, (_, number) => spawn(partition(number)))
+      yield* supervise({ name: "flusher", part: "log", restart: withBackoff }, asIdle(Effect.never))
+      for (const message of ["handled", "postponed", "behind"]) actors[7_000]!.tell(message)
+      expect(fibers.list({ limit: 4 })).toMatchObject({
+        fibers: [
+          { activity: "stuck", sinceMs: 5_000, waitsFor: "node 3 has not acknowledged offset 41" },
+          {
+            name: "partition orders-7000",
+            mailbox: 2,
+            mailboxCapacity: 8,
+            oldestMessageMs: expect.any(Number),
+            handled: 1
+          },
+          { name: "partition orders-0", activity: "idle", mailbox: 0, oldestMessageMs: null, busyMs: 0 },
+          { name: "flusher", activity: "idle", mailboxCapacity: null }
+        ],
+        leftOut: 9_997,
+        leftOutIdle: 9_997
+      })
+      expect(fibers.list({ limit: 1, search: "orders" })).toMatchObject({ leftOut: 9_999, leftOutIdle: 9_998 })
     })
   )
 )

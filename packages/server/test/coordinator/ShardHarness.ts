@@ -1,0 +1,112 @@
+/** A coordinator shard on an in-memory log and a test clock, and commands to send to it. */
+import { ZERO_UUID } from "@chronik-effect/core/base/Uuid.ts"
+import type {
+  CommitCommand,
+  ConsumerHeartbeatCommand,
+  GroupCommand,
+  GroupResult,
+  JoinCommand
+} from "@chronik-effect/core/group/Commands.ts"
+import { rejection } from "@chronik-effect/core/group/Commands.ts"
+import { defaultGroupConfig } from "@chronik-effect/core/group/GroupConfig.ts"
+import { GroupMachine } from "@chronik-effect/core/group/GroupMachine.ts"
+import type { GroupRecord } from "@chronik-effect/core/group/GroupRecord.ts"
+import { fetchOffsets } from "@chronik-effect/core/group/GroupViews.ts"
+import { rebalanceWaitedFor, rebalanceWaitsFor } from "@chronik-effect/core/group/GroupWaits.ts"
+import { decodeGroupRecord, encodeGroupRecord } from "@chronik-effect/core/group/RecordCodec.ts"
+import { anonymous } from "@chronik-effect/core/security/Principal.ts"
+import { it } from "@effect/vitest"
+import { Effect, type Scope } from "effect"
+import { Actor } from "../../src/actor/Actor.ts"
+import { Deadlines } from "../../src/actor/Deadlines.ts"
+
+import type { CoordinatorKind } from "../../src/coordinator/CoordinatorKind.ts"
+import { CoordinatorShard } from "../../src/coordinator/CoordinatorShard.ts"
+import type { MemoryLog } from "./MemoryLog.ts"
+
+const config = { ...defaultGroupConfig, initialRebalanceDelayMs: 0 }
+export const groupKind: CoordinatorKind<GroupMachine, GroupCommand, GroupRecord, GroupResult> = {
+  makeMachine: () => new GroupMachine(config),
+  prepare: () => Effect.void,
+  encode: encodeGroupRecord,
+  decode: decodeGroupRecord,
+  rejection,
+  waitsFor: rebalanceWaitsFor,
+  waitedFor: rebalanceWaitedFor
+}
+export type Shard = CoordinatorShard<GroupMachine, GroupCommand, GroupRecord, GroupResult>
+
+export const openShard = <M, C, R, A>(
+  log: MemoryLog,
+  kind: CoordinatorKind<M, C, R, A>
+): Effect.Effect<CoordinatorShard<M, C, R, A>, never, Deadlines | Scope.Scope> =>
+  Effect.gen(function* () {
+    const clock = yield* Effect.clockWith(Effect.succeed)
+    const now = () => Math.floor(Number(clock.monotonicTimeNanosUnsafe()) / 1e6)
+    return new CoordinatorShard(log, kind, yield* Actor.spawner, yield* Deadlines, now)
+  })
+
+export const open = (log: MemoryLog): Effect.Effect<Shard, never, Deadlines | Scope.Scope> => openShard(log, groupKind)
+
+export const join = (clientId: string, more: Partial<JoinCommand> = {}): JoinCommand => ({
+  _tag: "Join",
+  groupId: "g",
+  memberId: "",
+  groupInstanceId: null,
+  clientId,
+  clientHost: "/127.0.0.1",
+  sessionTimeoutMs: 10_000,
+  rebalanceTimeoutMs: 60_000,
+  protocolType: "consumer",
+  protocols: [{ name: "range", metadata: new Uint8Array([1]) }],
+  requireKnownMemberId: false,
+  supportsSkippingAssignment: true,
+  uuid: "1",
+  kafkaUuid: "uuid1",
+  ...more
+})
+
+export const commit = (offset: number, more: Partial<CommitCommand> = {}): CommitCommand => ({
+  _tag: "Commit",
+  groupId: "g",
+  generationId: -1,
+  memberId: "",
+  groupInstanceId: null,
+  retentionTimeMs: -1,
+  offsets: [{ topic: "t", topicId: ZERO_UUID, partition: 0, offset, leaderEpoch: 0, metadata: "" }],
+  ...more
+})
+
+export const member = { groupId: "g", generationId: 1, memberId: "a-1", groupInstanceId: null }
+export const sync = { _tag: "Sync", ...member, protocolType: null, protocolName: null, assignments: [] } as const
+export const heartbeat = { _tag: "Heartbeat", ...member } as const
+
+export const consumerBeat = (groupId: string): ConsumerHeartbeatCommand => ({
+  _tag: "ConsumerHeartbeat",
+  groupId,
+  memberId: "a",
+  memberEpoch: 0,
+  instanceId: null,
+  rackId: null,
+  rebalanceTimeoutMs: 60_000,
+  subscribedTopicNames: ["t"],
+  subscribedTopicRegex: null,
+  serverAssignor: null,
+  topicPartitions: [],
+  asker: { principal: anonymous, host: "127.0.0.1" },
+  clientId: "a",
+  clientHost: "/127.0.0.1",
+  requireMemberId: true,
+  uuid: "1"
+})
+
+export const offsetOf = (shard: Shard, groupId = "g") =>
+  shard.read(
+    (machine) =>
+      fetchOffsets(machine, groupId, [{ name: "t", topicId: ZERO_UUID, partitionIndexes: [0] }], false)[0]!
+        .partitions[0]!.committedOffset,
+    (errorCode) => -1000 - errorCode
+  )
+
+export const virtual = (name: string, test: () => Effect.Effect<void, never, Deadlines | Scope.Scope>) =>
+  it.effect(name, () => Effect.provide(Effect.scoped(test()), Deadlines.layer))
