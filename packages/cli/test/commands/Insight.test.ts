@@ -49,9 +49,7 @@ it("top, fibers, metrics and events print a node's state", async () => {
   const { stdout: load } = await commandLine("top", "-n", "1", "--interval", "10ms", "--json", ...at)
   expect(JSON.parse(load)).toMatchObject({ partitionsLed: 1, offline: 0 })
   expect((await commandLine("top", "-n", "1", "--interval", "10ms", ...at)).stdout).toContain("event loop delay p99")
-  expect((await commandLine("fibers", "--search", "batch", ...at)).stdout).toMatch(
-    /batch proposer +waiting for a group commit/
-  )
+  expect((await commandLine("fibers", "--search", "batch", ...at)).stdout).toMatch(/batch proposer +idle/)
   expect((await commandLine("metrics", "--search", "chronik_fibers", ...at)).stdout).toContain("chronik_fibers{part=")
   expect((await commandLine("events", "--no-follow", ...at)).stdout).toMatch(/node-started +Node 1/)
 })
