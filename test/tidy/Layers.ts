@@ -153,7 +153,6 @@ export const SLEEPERS: ReadonlyMap<string, string> = new Map([
     "packages/server/src/coordinator/TransactionVerification.ts",
     "the delay before a request to a remote coordinator is retried"
   ],
-  ["packages/server/src/coordinator/TransactionEndings.ts", "the delay before a partition without a leader is retried"],
   ["packages/server/src/cluster/DamagedStart.ts", "the delay before the request to the cluster is retried"],
   ["packages/server/src/network/KafkaListener.ts", "the interval of the idle sweep"],
   ["packages/server/src/storage/cleaning/LogCleaner.ts", "the delay between rounds, and its I/O throttle"],
@@ -165,7 +164,6 @@ export const SLEEPERS: ReadonlyMap<string, string> = new Map([
   ["packages/server/src/storage/wal/DiskWatch.ts", "the check interval while the disk is busy or unhealthy"],
   ["packages/server/src/replication/PartitionReplica.ts", "the delay before a failed read is retried"],
   ["packages/server/src/replication/ReplicaWrites.ts", "the delay before a full disk is retried"],
-  ["packages/server/src/coordinator/CoordinatorShard.ts", "the delay before an unreadable log is loaded again"],
   ["packages/server/src/peer/PeerLink.ts", "the reconnect backoff and the ping interval"],
   ["packages/server/src/peer/PeerLinks.ts", "the interval for closing unresponsive connections"],
   ["packages/server/src/client/kafka/KafkaClient.ts", "the delay between two attempts"],
