@@ -5,7 +5,7 @@
  * This module is loaded only if peers are configured. A standalone node needs none of it.
  */
 import { sharedAddresses } from "@chronik-effect/core/metadata/SharedAddresses.ts"
-import { isMember, maySend } from "@chronik-effect/core/node/Membership.ts"
+import { isMember } from "@chronik-effect/core/node/Membership.ts"
 import { campaignsFirst } from "@chronik-effect/core/raft/Bootstrap.ts"
 import { Deferred, Effect, Exit, Layer, Scope } from "effect"
 import { checkStoredAcls } from "./access/OpenPeerPort.ts"
@@ -36,7 +36,7 @@ import { layerPeerSecurity, peersUseTls } from "./network/PeerSecurity.ts"
 import type { RunningNode } from "./observe/StartReport.ts"
 import { layerNetworkPartition } from "./peer/NetworkPartition.ts"
 import * as PeerLinks from "./peer/PeerLinks.ts"
-import { PeerSwitch } from "./peer/PeerSwitch.ts"
+import { type PeerEvents, PeerSwitch } from "./peer/PeerSwitch.ts"
 import { Peers, PeerTunnels } from "./peer/Peers.ts"
 import { BatchProposer } from "./replication/BatchProposer.ts"
 import * as Partitions from "./replication/Partitions.ts"
@@ -101,20 +101,28 @@ const layerMetadata = (config: NodeConfigShape, peers: ReadonlyArray<PeerSetting
       const { log } = shared
       const isStale = makeStaleIncarnationCheck(log, image)
       const history = yield* LostHistory
-      incoming.raft = (message) => {
-        const sender = incoming.senders.get(message.from.node)
-        if (sender === undefined || !isStale(sender)) history.step(message)
-      }
-      incoming.accepts = (from, message) => maySend({ image, configuration: log.configuration }, from, message)
-      incoming.forwards = shared.receive
-      for (const preVote of incoming.earlyPreVotes.values()) log.step(preVote)
-      incoming.earlyPreVotes.clear()
       const links = yield* Peers
-      incoming.identified = () => {
-        if (log.leader() === undefined && campaignsFirst(log.configuration(), config.nodeId, links.isConnected))
-          log.campaign()
+      const raft = {
+        tell: (message: PeerEvents["raft"]) => {
+          // Check the sender now, because another process may have connected by the time that Raft reads the message.
+          const sender = incoming.senders.get(message.from.node)
+          if (sender === undefined || !isStale(sender)) log.step(message, history)
+        }
       }
-      incoming.identified()
+      const campaignIfFirst = () => {
+        if (campaignsFirst(log.configuration(), config.nodeId, links.isConnected)) log.campaign()
+      }
+      incoming.restrictTo({ image, configuration: log.configuration })
+      yield* incoming.subscribe("forward", shared.mailbox)
+      yield* incoming.subscribe("raft", raft)
+      yield* incoming.subscribe("connected", { tell: campaignIfFirst })
+      yield* incoming.subscribe("disconnected", {
+        tell: ({ node }) => {
+          if (!links.isConnected(node)) log.disconnected(node)
+        }
+      })
+      for (const preVote of incoming.takeEarlyPreVotes()) raft.tell(preVote)
+      campaignIfFirst()
     })
   )
   return Listening.pipe(
@@ -132,7 +140,10 @@ const Replicas = Layer.unwrap(Effect.map(ClusterHost, Partitions.layerReplicated
     Effect.gen(function* () {
       const incoming = yield* PeerSwitch
       const { replication } = yield* Effect.provide(Partitions.Partitions, context)
-      if (replication !== undefined) incoming.replicas = (message) => replication.receive(message)
+      if (replication === undefined) return
+      yield* incoming.subscribe("replica", { tell: (message) => replication.receive(message) })
+      yield* incoming.subscribe("connected", { tell: () => replication.wake() })
+      yield* incoming.subscribe("disconnected", { tell: ({ node }) => replication.disconnected(node) })
     })
   )
 )
@@ -199,7 +210,8 @@ const layerRegistration = (config: NodeConfigShape, lifecycle: Lifecycle) => {
       const ended = Effect.raceAllFirst([
         Effect.andThen(node.refused, rejected),
         Effect.andThen(node.removed, removed),
-        history.forked
+        history.forked,
+        node.failure
       ])
       // A disk failure at this point fails the start. Otherwise the node would wait forever to register.
       const startError = yield* Effect.raceAllFirst([

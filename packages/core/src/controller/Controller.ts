@@ -38,7 +38,7 @@ import type { ReplicaId } from "../replication/AppendRequest.ts"
 import { ControllerContext } from "./ControllerContext.ts"
 import type { ControllerOptions } from "./ControllerOptions.ts"
 import { Decommission } from "./Decommission.ts"
-import { Elections } from "./Elections.ts"
+import { type Election, Elections } from "./Elections.ts"
 import { reviewInSync } from "./InSync.ts"
 import { LeaderBalancer } from "./LeaderBalancer.ts"
 import { Liveness } from "./Liveness.ts"
@@ -114,6 +114,11 @@ export class Controller {
   /** Returns whether the leader of the partition's current epoch has reported that it accepts requests (rule 24). */
   serves(topicId: string, partition: number): boolean {
     return this.#work.partitions.get(topicId, partition)?.serves === true
+  }
+
+  /** Returns the partition's open election, if it has one. */
+  electionOf(topicId: string, partition: number): Readonly<Election> | undefined {
+    return this.#work.partitions.get(topicId, partition)?.election
   }
 
   // --- lifecycle

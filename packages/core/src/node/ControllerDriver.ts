@@ -166,6 +166,17 @@ export class ControllerDriver {
     return broker?.incarnation === incarnation && broker.directoryId === directoryId
   }
 
+  /** Whether the replicas' latest work may have given `pump` something to do. */
+  get hasReplicaWork(): boolean {
+    const hasReports = this.#isAccepted && this.#ports.replicas.hasUrgentReports
+    return hasReports || this.#responses.size > 0 || this.#topics.isWaiting
+  }
+
+  /** See `TopicWatch.oldest`. */
+  get awaitedTopic(): ReturnType<TopicWatch["oldest"]> {
+    return this.#topics.oldest()
+  }
+
   /** Activates the controller once the first entry of the term, and so every earlier entry, is applied. */
   termOpened(image: MetadataImage): void {
     this.#host.cover("controller activated")

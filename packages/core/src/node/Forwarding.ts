@@ -11,21 +11,26 @@
 import type { Command } from "../metadata/Command.ts"
 import type { CommandResult } from "../metadata/MetadataImage.ts"
 import { ErrorCode } from "../model/ErrorCode.ts"
-import type { ForwardMessage } from "../peer/PeerMessage.ts"
+import type { ControlMessage, ForwardMessage } from "../peer/PeerMessage.ts"
 import type { Member } from "../raft/Entry.ts"
 import type { NodeHost } from "./NodeHost.ts"
 
 /** Receives the result of a write. `endOffset` is the offset after the entry that applied it. */
 export type WriteCallback = (errorCode: ErrorCode, result: CommandResult | null, endOffset: number) => void
 
-export interface ForwardingPorts {
+/** A host that can send a write's trace context along with the write. This module only passes the context on. */
+export interface ForwardingHost<Trace> extends NodeHost {
+  readonly send: (to: number, message: ControlMessage, trace?: Trace) => void
+}
+
+export interface ForwardingPorts<Trace = never> {
   readonly leads: () => boolean
   readonly leader: () => Member | undefined
   /**
    * Writes on this node, which must be the leader. Fails with NOT_CONTROLLER if the command is not in the log and never
-   * will be.
+   * will be. `from` is the node that has forwarded the write, if any.
    */
-  readonly writeHere: (command: Command, ended: WriteCallback) => void
+  readonly writeHere: (command: Command, ended: WriteCallback, trace: Trace | undefined, from?: number) => void
   /** Calls `wake` once everything below `endOffset` is applied here. */
   readonly whenApplied: (endOffset: number, wake: () => void) => void
 }
@@ -40,11 +45,12 @@ export interface ForwardingOptions {
   readonly writesMax: number
 }
 
-interface Write {
+interface Write<Trace> {
   readonly id: number
   readonly command: Command
   readonly expiresMs: number
   readonly respond: WriteCallback
+  readonly trace: Trace | undefined
   /** The node that the write was last sent to, or undefined while it waits to be sent. */
   sentTo: Member | undefined
   retryMs: number
@@ -52,14 +58,14 @@ interface Write {
   applied: boolean
 }
 
-export class Forwarding {
-  readonly #host: NodeHost
-  readonly #ports: ForwardingPorts
+export class Forwarding<Trace = never> {
+  readonly #host: ForwardingHost<Trace>
+  readonly #ports: ForwardingPorts<Trace>
   readonly #options: ForwardingOptions
-  readonly #writes = new Map<number, Write>()
+  readonly #writes = new Map<number, Write<Trace>>()
   #next: number
 
-  constructor(host: NodeHost, options: ForwardingOptions, ports: ForwardingPorts) {
+  constructor(host: ForwardingHost<Trace>, options: ForwardingOptions, ports: ForwardingPorts<Trace>) {
     this.#host = host
     this.#options = options
     this.#ports = ports
@@ -71,17 +77,22 @@ export class Forwarding {
     return this.#writes.size
   }
 
-  write(command: Command, expiresMs: number, respond: WriteCallback): void {
+  /** Whether the oldest write in flight only waits for this node's image to catch up. */
+  get isCatchingUp(): boolean {
+    return this.#writes.values().next().value?.applied === true
+  }
+
+  write(command: Command, expiresMs: number, respond: WriteCallback, trace?: Trace): void {
     if (this.#writes.size >= this.#options.writesMax) return respond(ErrorCode.THROTTLING_QUOTA_EXCEEDED, null, -1)
     const id = this.#next++
     const commandId = command.commandId ?? `${this.#host.node}.${this.#host.incarnation}.${id}`
     const state = { sentTo: undefined, retryMs: Number.POSITIVE_INFINITY, applied: false }
-    const write: Write = { id, command: { ...command, commandId }, expiresMs, respond, ...state }
+    const write: Write<Trace> = { id, command: { ...command, commandId }, expiresMs, respond, trace, ...state }
     this.#writes.set(id, write)
     this.#send(write)
   }
 
-  #send(write: Write): void {
+  #send(write: Write<Trace>): void {
     const { retryMs, responseMs } = this.#options
     const leader = this.#ports.leader()
     write.sentTo = leader
@@ -89,20 +100,20 @@ export class Forwarding {
     if (this.#ports.leads()) {
       // No retry timer is needed for a write to this node's own log, because its outcome is always reported.
       write.retryMs = Number.POSITIVE_INFINITY
-      this.#ports.writeHere(write.command, (...outcome) => this.#onResult(write.id, ...outcome))
+      this.#ports.writeHere(write.command, (...outcome) => this.#onResult(write.id, ...outcome), write.trace)
     } else if (leader !== undefined) {
       this.#host.cover("write forwarded")
-      this.#host.send(leader.node, { _tag: "ForwardWrite", id: write.id, command: write.command })
+      this.#host.send(leader.node, { _tag: "ForwardWrite", id: write.id, command: write.command }, write.trace)
     }
   }
 
-  receive(from: number, message: ForwardMessage): void {
+  receive(from: number, message: ForwardMessage, trace?: Trace): void {
     if (message._tag === "ForwardAnswer") {
       return this.#onResult(message.id, message.errorCode, message.result, message.endOffset)
     }
     const respond: WriteCallback = (errorCode, result, endOffset) =>
       this.#host.send(from, { _tag: "ForwardAnswer", id: message.id, errorCode, result, endOffset })
-    if (this.#ports.leads()) this.#ports.writeHere(message.command, respond)
+    if (this.#ports.leads()) this.#ports.writeHere(message.command, respond, trace, from)
     else respond(ErrorCode.NOT_CONTROLLER, null, -1)
   }
 
@@ -125,7 +136,7 @@ export class Forwarding {
     this.#ports.whenApplied(endOffset, () => this.#complete(write, errorCode, result, endOffset))
   }
 
-  #complete(write: Write, errorCode: ErrorCode, result: CommandResult | null, endOffset: number): void {
+  #complete(write: Write<Trace>, errorCode: ErrorCode, result: CommandResult | null, endOffset: number): void {
     if (this.#writes.delete(write.id)) write.respond(errorCode, result, endOffset)
   }
 
@@ -137,6 +148,11 @@ export class Forwarding {
       const isLocal = write.retryMs === Number.POSITIVE_INFINITY
       if (!isLocal && !write.applied && write.sentTo?.node !== leader.node) this.#send(write)
     }
+  }
+
+  /** Completes all writes in flight with an error. They may still be applied. */
+  failAll(errorCode: ErrorCode): void {
+    for (const write of [...this.#writes.values()]) this.#complete(write, errorCode, null, -1)
   }
 
   tick(): void {

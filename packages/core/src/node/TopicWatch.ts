@@ -76,6 +76,22 @@ export class TopicWatch {
     this.#check(awaited)
   }
 
+  /** Whether a caller on this node or another node is waiting for a topic. */
+  get isWaiting(): boolean {
+    return this.#awaited.size + this.#pending.length > 0
+  }
+
+  /** Returns the topic that has been awaited longest, and its leaders that are not known to be serving yet. */
+  oldest(): { readonly topic: string; readonly nodes: ReadonlyArray<number> } | undefined {
+    const awaited = this.#awaited.values().next().value
+    const topic = awaited && this.#ports.image().topicById(awaited.topicId)
+    if (awaited === undefined || topic === undefined) return undefined
+    const isLate = (node: number, epoch: number) =>
+      node === this.#host.node ? awaited.waitsForLocalReplica : awaited.serving.get(node) !== epoch
+    const late = [...leadersOf(topic)].filter(([node, epoch]) => isLate(node, epoch))
+    return { topic: topic.name, nodes: late.map(([node]) => node) }
+  }
+
   #check(awaited: AwaitedTopic): void {
     const { id, topicId, asked, serving } = awaited
     const image = this.#ports.image()

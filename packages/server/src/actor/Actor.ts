@@ -70,6 +70,11 @@ export interface Behavior<Message, Signal = never> {
   waitsFor?(): string | undefined
 }
 
+/** The sending side of a mailbox. An `Actor` is a recipient of its messages. */
+export interface Recipient<Message> {
+  readonly tell: (message: Message) => void
+}
+
 interface Envelope<Message> {
   readonly message: Message
   readonly sentMicros: number

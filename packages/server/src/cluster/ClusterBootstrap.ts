@@ -153,15 +153,13 @@ const holdsMetadata = Effect.map(Wal, (wal) => {
 const failIfClusterExists = Effect.fnUntraced(function* (node: number) {
   const peers = yield* PeerSwitch
   const clusterFound = yield* Deferred.make<never, ExistingClusterFound>()
-  const check = (): void => {
-    const member = [...peers.senders.values()].find(({ holdsMetadata: holds }) => holds)
-    if (member !== undefined)
-      Deferred.doneUnsafe(clusterFound, Exit.fail(new ExistingClusterFound({ node, by: member.node })))
+  const check = ({ node: by, holdsMetadata: holds }: PeerIdentity): void => {
+    if (holds) Deferred.doneUnsafe(clusterFound, Exit.fail(new ExistingClusterFound({ node, by })))
   }
-  peers.introduced = check
-  check()
+  yield* peers.subscribe("introduced", { tell: ({ peer }) => check(peer) })
+  for (const peer of peers.senders.values()) check(peer)
   yield* Effect.timeoutOption(Deferred.await(clusterFound), LISTEN_MS)
-})
+}, Effect.scoped)
 
 /**
  * Queries the peers until this node can create or join a cluster. Creating a cluster needs a response from every voter,
@@ -175,7 +173,7 @@ const findOrCreateCluster = Effect.fnUntraced(function* (
   const peers = yield* PeerSwitch
   const links = yield* Peers
   const greetings = yield* Queue.sliding<void>(1)
-  peers.identified = () => void Queue.offerUnsafe(greetings, undefined)
+  yield* peers.subscribe("connected", { tell: () => void Queue.offerUnsafe(greetings, undefined) })
   let logged = ""
   while (true) {
     const identities = [...peers.identities.values()]
@@ -203,7 +201,7 @@ const findOrCreateCluster = Effect.fnUntraced(function* (
     if (message !== logged) yield* Effect.logInfo(message)
     logged = message
   }
-})
+}, Effect.scoped)
 
 /**
  * Whether the peer has an empty data directory too, but a different voter list. The two nodes would then create

@@ -1,18 +1,15 @@
 /** The environment of this node's state machines: its identity, its clock and a way to send messages to other nodes. */
-import type { NodeHost } from "@chronik-effect/core/node/NodeHost.ts"
 import { Context, Effect, Layer } from "effect"
 import { Alarm } from "../actor/Alarm.ts"
 import { Deadlines } from "../actor/Deadlines.ts"
 import { afterCallback, monotonicMicros } from "../io/EventLoopTick.ts"
+import type { StoreHost } from "../metadata/SharedStore.ts"
 import { PeerSwitch } from "../peer/PeerSwitch.ts"
 import { Peers } from "../peer/Peers.ts"
 import { NodeIdentity } from "../storage/directory/NodeIdentity.ts"
 import { SelfIdentity } from "./ClusterBootstrap.ts"
 
-export class ClusterHost extends Context.Service<
-  ClusterHost,
-  NodeHost & { readonly alarm: (ring: () => void) => Alarm }
->()("chronik/ClusterHost") {
+export class ClusterHost extends Context.Service<ClusterHost, StoreHost>()("chronik/ClusterHost") {
   static readonly layer: Layer.Layer<ClusterHost, never, NodeIdentity | SelfIdentity | Deadlines | Peers | PeerSwitch> =
     Layer.effect(
       ClusterHost,
@@ -28,10 +25,10 @@ export class ClusterHost extends Context.Service<
           directoryId,
           incarnation,
           nowMs,
-          send: (to, message) => {
+          send: (to, message, parent) => {
             // A message to this node bypasses the network, but is never delivered inside the callback that sent it.
-            if (to === node) afterCallback(() => incoming.control(node, message))
-            else peers.send(to, "control", message)
+            if (to === node) afterCallback(() => incoming.control(node, message, parent))
+            else peers.send(to, "control", message, undefined, parent)
           },
           cover: () => {},
           alarm: (ring) => new Alarm(deadlines, nowMs, ring)

@@ -20,10 +20,8 @@ export class HistoryForked extends Data.TaggedError("HistoryForked")<{ readonly 
 export class LostHistory extends Context.Service<
   LostHistory,
   {
-    /**
-     * Passes a peer's message to the metadata log, unless the message contradicts what this node knows to be committed.
-     */
-    readonly step: (message: Message) => void
+    /** Whether a peer's message agrees with what this node knows to be committed. The Raft actor calls this. */
+    readonly admits: (message: Message) => boolean
     /**
      * Signals that the partition logs have been loaded. Until then, messages that would replace entries are dropped.
      */
@@ -41,15 +39,11 @@ export class LostHistory extends Context.Service<
   )
 }
 
-const ROLLED_BACK =
-  "This node's metadata log lacks entries that it had acknowledged: its data directory was restored from a snapshot, or its disk lost synced writes. The node copies the entries again, and until then votes as if it had them."
-
 const make = Effect.fnUntraced(function* () {
   const { shared, image } = yield* MetadataStore
   const { dataDir, durability } = yield* NodeConfig
   if (shared === undefined) return yield* Effect.die("a cluster node must have a shared metadata log")
   const { log } = shared
-  const runFork = Effect.runForkWith(yield* Effect.context<never>())
   const forked = Deferred.makeUnsafe<HistoryForked>()
   // Use the partition logs as evidence only if writes are synced. Without fsync, any subset of the last writes may
   // survive a power failure, so a partition log proves nothing about the metadata log.
@@ -57,14 +51,11 @@ const make = Effect.fnUntraced(function* () {
   let epochOf: ((logId: number) => number) | undefined = logsAreEvidence ? undefined : () => -1
   const history = new KnownHistory({ ...log, image, latestEpoch: () => epochOf })
   return LostHistory.of({
-    step: (message) => {
-      if (Deferred.isDoneUnsafe(forked)) return
+    admits: (message) => {
+      if (Deferred.isDoneUnsafe(forked)) return false
       const verdict = history.check(message)
       if (verdict === "forked") Deferred.doneUnsafe(forked, Exit.succeed(new HistoryForked({ directory: dataDir })))
-      if (verdict !== "consistent") return
-      const knew = log.hasForgotten()
-      log.step(message)
-      if (!knew && log.hasForgotten()) runFork(Effect.logWarning(ROLLED_BACK))
+      return verdict === "consistent"
     },
     logsRead: (latestEpoch) => {
       if (logsAreEvidence) epochOf = latestEpoch

@@ -1,5 +1,5 @@
 /**
- * Manages the membership of the metadata log, and peer discovery. This module does the I/O for
+ * Manages the membership of the metadata log, and peer discovery. This part of the controller actor does the I/O for
  * `core/node/PeerDiscovery` and `core/node/VoterPlan`.
  *
  * Every node keeps connections to all nodes in the metadata. While a node has no metadata or no leader, it announces
@@ -24,6 +24,9 @@ export interface Participants {
   readonly discovery: PeerDiscovery
   /** Completes when the controller reports that this node was removed. */
   readonly removed: Effect.Effect<void>
+  /** Returns the next change of the log's membership or leader, if one is due. */
+  readonly tick: () => QuorumRequest | undefined
+  readonly nextDeadline: () => number
 }
 
 /** The interval between membership checks. */
@@ -68,24 +71,23 @@ export const makeParticipants = Effect.fnUntraced(function* (shared: SharedStore
     return [{ node: host.node, directoryId: host.directoryId }, ...others.sort((a, b) => endOf(b) - endOf(a))]
   }
   let mayTransferMs = 0
-  const alarm = host.alarm(() => {
+  let dueMs = host.nowMs()
+  const tick = (): QuorumRequest | undefined => {
+    if (host.nowMs() < dueMs) return undefined
+    dueMs = host.nowMs() + CHECK_MS
     discovery.tick()
-    if (log.leadsAndCommittedBelow(metadata.image().offset)) {
-      const wishOf = (node: number) => desiredRole(metadata.image(), node, discovery.isConfigured(node))
-      let change = nextVoterChange(log.configuration(), present(), wishOf)
-      // Limit how often a leadership transfer is tried. The log accepts no entries during a transfer, so a transfer
-      // that keeps failing would block all other changes.
-      const isTransfer = change?._tag === "TransferLeadership"
-      if (isTransfer && host.nowMs() >= mayTransferMs) mayTransferMs = host.nowMs() + TRANSFER_MS
-      else if (isTransfer) change = undefined
-      // The log rejects the change while another change is in progress or a learner is lagging. The next check retries.
-      if (change !== undefined) changeLog(shared, change, () => {})
-    }
-    alarm.set(host.nowMs() + CHECK_MS)
-  })
-  alarm.set(host.nowMs())
-  yield* Effect.addFinalizer(() => Effect.sync(() => alarm.stop()))
-  return { discovery, removed: Deferred.await(removed) } satisfies Participants
+    if (!log.leadsAndCommittedBelow(metadata.image().offset)) return undefined
+    const wishOf = (node: number) => desiredRole(metadata.image(), node, discovery.isConfigured(node))
+    // The log rejects the change while another change is in progress or a learner is lagging. The next check retries.
+    const change = nextVoterChange(log.configuration(), present(), wishOf)
+    if (change?._tag !== "TransferLeadership") return change
+    // Limit how often a leadership transfer is tried. The log accepts no entries during a transfer, so a transfer that
+    // keeps failing would block all other changes.
+    if (host.nowMs() < mayTransferMs) return undefined
+    mayTransferMs = host.nowMs() + TRANSFER_MS
+    return change
+  }
+  return { discovery, removed: Deferred.await(removed), tick, nextDeadline: () => dueMs } satisfies Participants
 })
 
 const notMemberMessage = (node: number): string =>
@@ -94,18 +96,18 @@ const notMemberMessage = (node: number): string =>
 const joinRequestMessage = (node: number): string =>
   `Node ${node} wants to join this cluster. To add it, run "chronik-effect cluster add-node ${node}".`
 
-export const changeLog = (
-  shared: SharedStore,
-  request: QuorumRequest,
-  respond: (errorCode: ErrorCode) => void
-): void => {
-  if (request._tag === "TransferLeadership") {
-    const started = shared.log.transferLeadership(request.member) === "started"
-    return respond(started ? ErrorCode.NONE : ErrorCode.INVALID_REQUEST)
+/** Changes the log's membership or leader, and returns the error code for an admin request. */
+export const changeLog = (shared: SharedStore, { _tag, member }: QuorumRequest): Effect.Effect<ErrorCode> => {
+  if (_tag === "TransferLeadership") {
+    return Effect.map(shared.log.transferLeadership(member), (outcome) =>
+      outcome === "started" ? ErrorCode.NONE : ErrorCode.INVALID_REQUEST
+    )
   }
-  const outcome = shared.changeMembership({ _tag: request._tag, member: request.member }, (committed) =>
-    respond(committed ? ErrorCode.NONE : ErrorCode.REQUEST_TIMED_OUT)
-  )
-  if (outcome === "proposed") return
-  respond(outcome === "not-leader" ? ErrorCode.NOT_CONTROLLER : ErrorCode.INVALID_REQUEST)
+  return Effect.match(shared.changeMembership({ _tag, member }), {
+    onSuccess: () => ErrorCode.NONE,
+    onFailure: ({ reason }) => {
+      if (reason === "not-leader") return ErrorCode.NOT_CONTROLLER
+      return reason === "busy" ? ErrorCode.INVALID_REQUEST : ErrorCode.REQUEST_TIMED_OUT
+    }
+  })
 }

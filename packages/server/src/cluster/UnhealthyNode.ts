@@ -1,15 +1,14 @@
 /**
- * Reacts when this node's disk is full or stalled: notifies the controller, and transfers leadership of the metadata
- * log to a healthy voter.
+ * Transfers leadership of the metadata log to a healthy voter while this node's disk is full or stalled. This is a part
+ * of the controller actor.
  */
 import { majorityOf } from "@chronik-effect/core/metadata/Replicas.ts"
 import { type DiskProblem, isUnhealthy } from "@chronik-effect/core/metadata/UnhealthyNodes.ts"
-import { WRITE_PROBLEMS } from "@chronik-effect/core/node/Problem.ts"
+import type { Member } from "@chronik-effect/core/raft/Entry.ts"
 import { Effect } from "effect"
 import { MetadataLog } from "../metadata/MetadataLog.ts"
 import { MetadataStore } from "../metadata/MetadataStore.ts"
 import type { SharedLog } from "../metadata/SharedLog.ts"
-import { NodeHealth } from "../observe/NodeHealth.ts"
 import { Peers } from "../peer/Peers.ts"
 import { Wal } from "../storage/wal/Wal.ts"
 import { ClusterHost } from "./ClusterHost.ts"
@@ -18,10 +17,15 @@ const CHECK_MS = 200
 /** The log accepts no entries during a transfer, so a failed transfer is not retried immediately. */
 const RETRY_MS = 1_500
 
-export const watchLocalDisk = Effect.fnUntraced(function* (
-  log: SharedLog,
-  onChange: (problem: DiskProblem | undefined) => void
-) {
+export interface UnhealthyNode {
+  /** Returns the disk's current problem, and schedules a check. Call it when the problem may have changed. */
+  readonly changed: () => DiskProblem | undefined
+  /** Returns the voter that should take over the log now, if any. */
+  readonly tick: () => Member | undefined
+  readonly nextDeadline: () => number
+}
+
+export const makeUnhealthyNode = Effect.fnUntraced(function* (log: SharedLog) {
   const host = yield* ClusterHost
   const wal = yield* Wal
   const peers = yield* Peers
@@ -33,8 +37,9 @@ export const watchLocalDisk = Effect.fnUntraced(function* (
    */
   let earlierEnd = Number.POSITIVE_INFINITY
   let attempts = 0
+  let dueMs = Number.POSITIVE_INFINITY
 
-  const transfer = (): boolean => {
+  const successor = (): Member | undefined => {
     const { configuration, endOffsetOf } = quorum()
     // Ignore the health in the metadata if this node's disk is stalled. A stalled leader applies no entries, so its
     // metadata would not show that another node has recovered.
@@ -49,26 +54,23 @@ export const watchLocalDisk = Effect.fnUntraced(function* (
     earlierEnd = endOffsetOf(host) ?? 0
     // Keep the leadership unless a majority is healthy. Otherwise no successor would do better, and there might be no
     // successor at all.
-    if (healthy.length < majorityOf(configuration.voters.length)) return false
-    return log.transferLeadership(healthy[attempts++ % healthy.length]!) === "started"
+    if (healthy.length < majorityOf(configuration.voters.length)) return undefined
+    return healthy[attempts++ % healthy.length]
   }
-  const alarm = host.alarm(() => {
-    if (wal.problem() === undefined) return
-    alarm.set(host.nowMs() + (log.leads() && transfer() ? RETRY_MS : CHECK_MS))
-  })
-  const follow = (): void => {
-    onChange(wal.problem())
-    earlierEnd = Number.POSITIVE_INFINITY
-    alarm.set(host.nowMs())
-  }
-  const unsubscribe = (yield* NodeHealth).listen(({ kind }) => {
-    if (WRITE_PROBLEMS.includes(kind)) follow()
-  })
-  if (wal.problem() !== undefined) follow()
-  yield* Effect.addFinalizer(() =>
-    Effect.sync(() => {
-      unsubscribe()
-      alarm.stop()
-    })
-  )
+  return {
+    changed: () => {
+      earlierEnd = Number.POSITIVE_INFINITY
+      dueMs = host.nowMs()
+      return wal.problem()
+    },
+    tick: () => {
+      if (host.nowMs() < dueMs) return undefined
+      dueMs = Number.POSITIVE_INFINITY
+      if (wal.problem() === undefined) return undefined
+      const next = log.leads() ? successor() : undefined
+      dueMs = host.nowMs() + (next === undefined ? CHECK_MS : RETRY_MS)
+      return next
+    },
+    nextDeadline: () => dueMs
+  } satisfies UnhealthyNode
 })

@@ -66,11 +66,13 @@ export const layerTransactionPeers: Layer.Layer<never, never, PeerSwitch | Peers
     })
     let handler = (question: TransactionRequest): Effect.Effect<Codes> => STANDALONE.ask(0, question)
 
-    incoming.transactions = (from: number, message: TransactionMessage) => {
-      if (message._tag === "TransactionQuestion") return respond(from, message, handler)
-      const pending = waiting.get(message.id)
-      if (pending !== undefined) Deferred.doneUnsafe(pending, Effect.succeed(message.errorCodes))
-    }
+    yield* incoming.subscribe("transaction", {
+      tell: ({ from, message }) => {
+        if (message._tag === "TransactionQuestion") return respond(from, message, handler)
+        const pending = waiting.get(message.id)
+        if (pending !== undefined) Deferred.doneUnsafe(pending, Effect.succeed(message.errorCodes))
+      }
+    })
 
     const ask = (node: number, question: TransactionRequest): Effect.Effect<Codes> =>
       Effect.suspend(() => {

@@ -1,101 +1,74 @@
 /**
- * Routes the output of the metadata log's Raft state machine: committed entries to the applier (the code that applies
- * them to the metadata), messages to the peers, and snapshots from the leader to the fiber that saves them.
+ * Passes the output of the metadata log to the applier (the code that applies entries to the metadata).
  *
  * The outlet buffers the entries that are committed before an applier is attached, and keeps the newest snapshot for
- * peers that need it. It has no fiber of its own.
+ * peers that need it. The Raft actor owns it.
  */
 import { assert } from "@chronik-effect/core/base/Assert.ts"
-import type { Member, Snapshot } from "@chronik-effect/core/raft/Entry.ts"
-import type { Message } from "@chronik-effect/core/raft/Message.ts"
-import type { Raft } from "@chronik-effect/core/raft/Raft.ts"
-import type { RaftOptions } from "@chronik-effect/core/raft/RaftOptions.ts"
+import type { Snapshot } from "@chronik-effect/core/raft/Entry.ts"
+import type { ChangeOutcome } from "@chronik-effect/core/raft/Raft.ts"
 import type { ProposalOutcome, ReadOutcome } from "@chronik-effect/core/raft/Ready.ts"
-import { Deferred, Effect, Exit, Queue } from "effect"
-import type { Alarm } from "../actor/Alarm.ts"
-import { afterNextPoll } from "../io/EventLoopTick.ts"
-import type { WalFailed } from "../storage/wal/Wal.ts"
-import type { CommittedEntry, ShellPorts } from "./RaftShell.ts"
-import type * as SnapshotFile from "./SnapshotFile.ts"
+import { Deferred, Effect } from "effect"
+import type { Recipient } from "../actor/Actor.ts"
+import { WalFailed } from "../storage/wal/Wal.ts"
+import type { CommittedEntry } from "./RaftShell.ts"
+import type { StoredSnapshot } from "./SnapshotFile.ts"
 
 /** The newest snapshot and the committed entries after it. */
 export interface RecoveredEntries {
-  readonly snapshot: SnapshotFile.StoredSnapshot | undefined
+  readonly snapshot: StoredSnapshot | undefined
   readonly entries: ReadonlyArray<CommittedEntry>
 }
 
-/** The applier of the log. Its callbacks are called synchronously and in order. */
-export interface LogSink {
-  readonly committed: (entries: ReadonlyArray<CommittedEntry>) => void
-  /** Called when nothing more will be committed. */
-  readonly failed: (reason: string) => void
-  /** Called with a snapshot from the leader, which replaces all state that was applied before. */
-  readonly restored?: (snapshot: Snapshot) => void
-  /** Reports this node's proposals that will not be delivered through `committed`. */
-  readonly fates?: (fates: ReadonlyArray<ProposalOutcome>) => void
-  readonly reads?: (reads: ReadonlyArray<ReadOutcome>) => void
-  /** Called when the log gets a new leader or loses its leader. */
-  readonly leaderChanged?: () => void
-}
+export type RejectionReason = Exclude<ChangeOutcome, "proposed" | "transferring">
 
-/** The log's connection to its other members. */
-export interface LogNetwork {
-  readonly send: (message: Message) => void
-  readonly options?: Partial<RaftOptions>
-}
+/** What the log tells its applier, in order. */
+export type LogOutput =
+  | { readonly _tag: "Committed"; readonly entries: ReadonlyArray<CommittedEntry> }
+  /** A snapshot from the leader, which replaces all state that was applied before. */
+  | { readonly _tag: "Restored"; readonly snapshot: Snapshot }
+  /** A proposal is not in the log, and never will be. */
+  | { readonly _tag: "Rejected"; readonly ticket: number; readonly reason: RejectionReason }
+  /** A proposal with `acks: "leader"` is durable on this node, but not committed yet. */
+  | { readonly _tag: "Persisted"; readonly ticket: number }
+  /** This node's proposals that were in the log, but will not be delivered as committed. */
+  | { readonly _tag: "Lost"; readonly fates: ReadonlyArray<ProposalOutcome> }
+  | { readonly _tag: "ReadsConfirmed"; readonly reads: ReadonlyArray<ReadOutcome> }
+  /** The log has a new leader, or has lost its leader. */
+  | { readonly _tag: "LeaderChanged" }
+  /** Nothing more will be committed. */
+  | { readonly _tag: "Failed"; readonly reason: string }
 
-/** A snapshot from the leader that is waiting to be saved. */
-export interface Save {
-  readonly snapshot: Snapshot
-  readonly saved: () => void
-}
+/** The applier of the log. */
+export type LogSink = Recipient<LogOutput>
 
-export const storedOf = ({ index, ...rest }: Snapshot): SnapshotFile.StoredSnapshot => ({
-  ...rest,
-  endOffset: index + 1
-})
+export const storedOf = ({ index, ...rest }: Snapshot): StoredSnapshot => ({ ...rest, endOffset: index + 1 })
 
-interface OutletPeers {
-  readonly network: LogNetwork
-  readonly saves: Queue.Enqueue<Save>
-  /** Logs an error. */
-  readonly report: (message: string) => void
-}
-
-const mebibytes = (bytes: number): string => `${Math.ceil(bytes / 1024 ** 2)} MiB`
-
-/** Receives the state machine's output and wakes the callers that wait for it. */
-export class Outlet implements ShellPorts {
-  readonly #stalls: Queue.Enqueue<void>
-  /** The contents of the log when it was opened, which are buffered here until an applier is attached. */
-  #recovered: { snapshot: SnapshotFile.StoredSnapshot | undefined; entries: Array<CommittedEntry> } | undefined
-  #sink: LogSink | undefined
-  #failure: WalFailed | undefined
-  #rejected = false
-  #capacity: Deferred.Deferred<void, WalFailed> | undefined
-  readonly #peers: OutletPeers | undefined
-  #raft: Raft | undefined
-  #alarm: Alarm | undefined
-  #leader: Member | undefined
-  /**
-   * The last term in which an oversized snapshot was reported. The leader keeps offering the snapshot, so the error is
-   * logged only once per term.
-   */
-  #reportedInTerm = 0
-  /** The newest snapshot. It is kept only if there are peers that may request it. */
-  #snapshot: SnapshotFile.StoredSnapshot | undefined
+export class Outlet implements LogSink {
   snapshotOffset = 0
-  /** Completes when the next snapshot is stored. */
+  /** The contents of the log when it was opened, which are buffered here until an applier is attached. */
+  #recovered: { snapshot: StoredSnapshot | undefined; entries: Array<CommittedEntry> } | undefined
+  #sink: LogSink | undefined
+  #failure: string | undefined
+  readonly #hasPeers: boolean
+  /** The newest snapshot. It is kept only if there are peers that may request it. */
+  #snapshot: StoredSnapshot | undefined
+  /** Completes when the next snapshot is stored, or the log fails. */
   #snapshotStored = Deferred.makeUnsafe<void>()
 
-  constructor(
-    stalls: Queue.Enqueue<void>,
-    snapshot: SnapshotFile.StoredSnapshot | undefined,
-    peers?: OutletPeers | undefined
-  ) {
-    this.#stalls = stalls
-    this.#peers = peers
+  constructor(snapshot: StoredSnapshot | undefined, hasPeers: boolean) {
+    this.#hasPeers = hasPeers
     this.#recovered = { snapshot, entries: [] }
+    if (snapshot !== undefined) this.keep(snapshot)
+  }
+
+  get isAttached(): boolean {
+    return this.#sink !== undefined
+  }
+
+  /** The error for callers that still need the log after it has stopped. */
+  get failure(): WalFailed {
+    return new WalFailed({ reason: this.#failure ?? "the metadata log has stopped" })
   }
 
   takeRecovered(): RecoveredEntries {
@@ -108,125 +81,45 @@ export class Outlet implements ShellPorts {
   attach(sink: LogSink): void {
     assert(this.#sink === undefined, "the metadata log must have only one applier")
     this.#sink = sink
+    if (this.#failure !== undefined) sink.tell({ _tag: "Failed", reason: this.#failure })
   }
 
-  committed(entries: ReadonlyArray<CommittedEntry>): void {
-    if (this.#sink !== undefined) return this.#sink.committed(entries)
+  tell(output: LogOutput): void {
+    if (this.#sink !== undefined) return this.#sink.tell(output)
+    if (output._tag !== "Committed" && output._tag !== "Restored") return
     assert(this.#recovered !== undefined, "the metadata log must have an applier before its first proposal")
-    for (const entry of entries) this.#recovered.entries.push(entry)
+    if (output._tag === "Restored") this.#recovered = { snapshot: storedOf(output.snapshot), entries: [] }
+    else for (const entry of output.entries) this.#recovered.entries.push(entry)
   }
 
-  attachMachine(raft: Raft, alarm: Alarm): void {
-    this.#raft = raft
-    this.#alarm = alarm
+  /** Reports that nothing more will be committed. Only the first reason counts. */
+  fail(reason: string): void {
+    if (this.#failure !== undefined) return
+    this.#failure = reason
+    this.tell({ _tag: "Failed", reason })
+    Deferred.doneUnsafe(this.#snapshotStored, Effect.void)
   }
 
-  keep(snapshot: SnapshotFile.StoredSnapshot): void {
+  keep(snapshot: StoredSnapshot): void {
     this.snapshotOffset = snapshot.endOffset
-    if (this.#peers !== undefined) this.#snapshot = snapshot
+    if (this.#hasPeers) this.#snapshot = snapshot
     const kept = this.#snapshotStored
     this.#snapshotStored = Deferred.makeUnsafe<void>()
-    Deferred.doneUnsafe(kept, Exit.void)
+    Deferred.doneUnsafe(kept, Effect.void)
   }
 
   /** Completes when a durable snapshot covers everything below `endOffset`. */
-  awaitSnapshot(endOffset: number): Effect.Effect<void> {
-    return Effect.suspend(() =>
-      endOffset <= this.snapshotOffset
-        ? Effect.void
-        : Effect.andThen(Deferred.await(this.#snapshotStored), this.awaitSnapshot(endOffset))
-    )
+  awaitSnapshot(endOffset: number): Effect.Effect<void, WalFailed> {
+    return Effect.suspend(() => {
+      if (endOffset <= this.snapshotOffset) return Effect.void
+      if (this.#failure !== undefined) return Effect.fail(this.failure)
+      return Effect.andThen(Deferred.await(this.#snapshotStored), this.awaitSnapshot(endOffset))
+    })
   }
 
-  readSnapshot(index: number, at: number, maxBytes: number): Uint8Array | undefined {
+  /** Reads a part of the newest snapshot, as Raft's `SnapshotSource`. */
+  read(index: number, at: number, maxBytes: number): Uint8Array | undefined {
     if (this.#snapshot?.endOffset !== index + 1) return undefined
     return this.#snapshot.payload.subarray(at, at + maxBytes)
   }
-
-  send(messages: ReadonlyArray<Message>): void {
-    const { network } = this.#peers ?? noPeer()
-    for (const message of messages) network.send(message)
-  }
-
-  restored(snapshot: Snapshot): void {
-    if (this.#sink !== undefined) return this.#sink.restored?.(snapshot)
-    assert(this.#recovered !== undefined, "the metadata log must have an applier before its first proposal")
-    this.#recovered = { snapshot: storedOf(snapshot), entries: [] }
-  }
-
-  save(snapshot: Snapshot, saved: () => void): void {
-    const { saves } = this.#peers ?? noPeer()
-    Queue.offerUnsafe(saves, { snapshot, saved })
-  }
-
-  fates(fates: ReadonlyArray<ProposalOutcome>): void {
-    assert(this.#peers !== undefined, "a sole voter must never lose a proposal while it runs")
-    this.#sink?.fates?.(fates)
-  }
-
-  reads(reads: ReadonlyArray<ReadOutcome>): void {
-    this.#sink?.reads?.(reads)
-  }
-
-  pause(resume: () => void): boolean {
-    if (this.#sink === undefined) return false
-    afterNextPoll(resume)
-    return true
-  }
-
-  idle(nextDeadlineMs: number): void {
-    this.#alarm?.set(nextDeadlineMs)
-    if (this.#raft !== undefined) this.#reportRejection(this.#raft)
-    const leader = this.#raft?.leader
-    if (leader === this.#leader) return
-    this.#leader = leader
-    this.#sink?.leaderChanged?.()
-  }
-
-  #reportRejection({ rejectedSnapshot, term, leader }: Raft): void {
-    if (rejectedSnapshot === undefined || leader === undefined || term === this.#reportedInTerm) return
-    this.#reportedInTerm = term
-    this.#peers?.report(
-      `This node cannot follow the metadata log: it needs the snapshot of node ${leader.node}, which is ` +
-        `${mebibytes(rejectedSnapshot.bytes)}, but the limit is ${mebibytes(rejectedSnapshot.bytesMax)}. Delete ` +
-        "unneeded topics, ACLs or configs. The node resumes automatically once a snapshot is small enough."
-    )
-  }
-
-  stalled(): void {
-    Queue.offerUnsafe(this.#stalls, undefined)
-  }
-
-  broken(reason: string): void {
-    this.#sink?.failed(`the metadata log is broken: ${reason}`)
-  }
-
-  failed(error: WalFailed): void {
-    this.#failure = error
-    if (this.#capacity !== undefined) Deferred.doneUnsafe(this.#capacity, Exit.fail(error))
-    this.#sink?.failed(error.message)
-  }
-
-  reject(): "no-room" {
-    this.#rejected = true
-    return "no-room"
-  }
-
-  progressed(): void {
-    const space = this.#capacity
-    this.#rejected = false
-    this.#capacity = undefined
-    if (space !== undefined) Deferred.doneUnsafe(space, Exit.void)
-  }
-
-  readonly space: Effect.Effect<void, WalFailed> = Effect.suspend(() => {
-    if (this.#failure !== undefined) return Effect.fail(this.#failure)
-    if (!this.#rejected) return Effect.void
-    this.#capacity ??= Deferred.makeUnsafe<void, WalFailed>()
-    return Deferred.await(this.#capacity)
-  })
-}
-
-export function noPeer(): never {
-  assert(false, "a sole voter has no peers")
 }

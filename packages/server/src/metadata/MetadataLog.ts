@@ -1,5 +1,6 @@
 /**
- * The replicated metadata log: `core/raft` on top of the node's WAL, either as a sole voter or with peers.
+ * The replicated metadata log: `core/raft` on top of the node's WAL, either as a sole voter or with peers. This service
+ * sends its inputs to the Raft actor (`RaftNode`), and reads that actor's state.
  *
  * A proposal becomes a WAL record with log id 0. Once the record is durable, the Raft state machine can commit it.
  * Committed entries go, in order, to the applier (the `LogSink` that applies them to the metadata). Entries that a
@@ -17,32 +18,18 @@
  * that is not the leader rejects them, and `core/node/Forwarding` sends them to the leader.
  */
 import { assert } from "@chronik-effect/core/base/Assert.ts"
-import { Prng } from "@chronik-effect/core/base/Prng.ts"
+import type { MetadataAcks } from "@chronik-effect/core/metadata/Acknowledgement.ts"
 import { type Configuration, type Member, sameMember } from "@chronik-effect/core/raft/Entry.ts"
-import { Raft } from "@chronik-effect/core/raft/Raft.ts"
+import type { Raft } from "@chronik-effect/core/raft/Raft.ts"
 import { defaultRaftOptions } from "@chronik-effect/core/raft/RaftOptions.ts"
-import { Cause, Context, Effect, Layer, Queue, Random, Schedule } from "effect"
-import { Alarm } from "../actor/Alarm.ts"
+import { Context, Effect, Layer } from "effect"
 import { Deadlines } from "../actor/Deadlines.ts"
-import { type SupervisedOptions, supervise } from "../actor/Supervisor.ts"
 import { Disk, type DiskError } from "../io/Disk.ts"
-import { monotonicMicros } from "../io/EventLoopTick.ts"
-import { reasonOf } from "../io/Thrown.ts"
-import { isShortage } from "../storage/flush/FlusherSync.ts"
 import { Wal, type WalFailed } from "../storage/wal/Wal.ts"
-import { Abstention } from "./Abstention.ts"
-import {
-  type LogNetwork,
-  type LogSink,
-  noPeer,
-  Outlet,
-  type RecoveredEntries,
-  type Save,
-  storedOf
-} from "./LogOutlet.ts"
-import { ENTRY_HEADER_BYTES } from "./RaftRecords.ts"
+import type { LogSink, RecoveredEntries } from "./LogOutlet.ts"
+import { type LogNetwork, makeRaftNode, type RaftNode } from "./RaftNode.ts"
 import { MetadataUnreadable, recoverLog } from "./RaftRecovery.ts"
-import { RaftShell } from "./RaftShell.ts"
+import type { KeptVote } from "./RaftShell.ts"
 import { type QuorumState, quorumOf, type SharedLog, sharedOf } from "./SharedLog.ts"
 import * as SnapshotFile from "./SnapshotFile.ts"
 
@@ -71,16 +58,18 @@ export class MetadataLog extends Context.Service<
     readonly attach: (sink: LogSink) => void
     /**
      * Appends an entry. `ticket` is a number that the caller chooses to recognize its proposal. The applier receives
-     * the entry with that ticket once the entry is committed, and proposals commit in order. After `no-room`, wait for
-     * `capacity` and retry. Only a shared log returns `not-leader`.
+     * the entry with that ticket once the entry is committed, or the reason why it will not be. Proposals commit in
+     * order, and wait while the WAL is full.
      */
-    readonly propose: (payload: Uint8Array, ticket: number) => "proposed" | "no-room" | "too-large" | "not-leader"
+    readonly propose: (payload: Uint8Array, ticket: number, acks: MetadataAcks) => void
+    /** Drops a proposal if it is still waiting for space. */
+    readonly withdraw: (ticket: number) => void
+    /** Describes what the log's unfinished work is waiting for. */
+    readonly waitsFor: () => string | undefined
     /** Undefined on a standalone node. */
     readonly shared?: SharedLog | undefined
     /** Returns this node's view of the log's leader and members. */
     readonly quorum: () => QuorumState
-    /** Completes when a rejected proposal should be retried. The retry may be rejected again. */
-    readonly capacity: Effect.Effect<void, WalFailed>
     /** Called by the WAL when more of the metadata log is durable. Register this service for `METADATA_LOG_ID`. */
     readonly durable: () => void
     /** Called by the WAL when it fails. */
@@ -92,7 +81,7 @@ export class MetadataLog extends Context.Service<
      */
     readonly sealed: (sequence: number) => void
     /** Durably saves a snapshot of everything below `endOffset`. */
-    readonly saveSnapshot: (endOffset: number, payload: Uint8Array) => Effect.Effect<void, DiskError>
+    readonly saveSnapshot: (endOffset: number, payload: Uint8Array) => Effect.Effect<void, DiskError | WalFailed>
     /** Returns the end offset of the newest saved snapshot, or 0 if there is none. */
     readonly snapshotOffset: () => number
     /** Returns the size of the entries that no snapshot covers. */
@@ -132,27 +121,15 @@ export class MetadataLog extends Context.Service<
     Layer.effect(MetadataLog, makeShared(options))
 }
 
-const LOG_FIBER: SupervisedOptions = {
-  name: "metadata log",
-  part: "metadata",
-  waits: { queue: "work", deferred: "space in the WAL" },
-  restart: "never"
-}
-
 const makeSingle = Effect.fnUntraced(function* (directory: string, self: Member) {
   const wal = yield* Wal
   const files = SnapshotFile.make(yield* Disk, directory)
   const log = yield* recoverLog(wal, files, { bootstrap: { voters: [self], learners: [] }, isAlone: true })
-  const seed = yield* Random.nextIntBetween(0, 2 ** 32 - 1)
-  const raft = new Raft(defaultRaftOptions(self), log.recovered, { read: noPeer }, new Prng(seed), nowMillis())
-  yield* requireSoleMember(raft, self)
-  const stalls = yield* Queue.sliding<void>(1)
-  const outlet = new Outlet(stalls, log.snapshot)
-  const shell = new RaftShell(raft, wal, log, outlet, nowMillis)
-  yield* electSoleVoter(shell, wal)
-  assert(shell.raft.nextDeadline() === Number.POSITIVE_INFINITY, "a sole voter that leads must have no deadline")
-  yield* supervise(LOG_FIBER, resumeStalledWrites(shell, wal, stalls))
-  return serviceOf(shell, outlet, wal, files, log.snapshot)
+  const node = yield* makeRaftNode({ log, files, options: defaultRaftOptions(self) })
+  yield* requireSoleMember(node.shell.raft, self)
+  yield* node.electSoleVoter()
+  assert(node.shell.raft.nextDeadline() === Number.POSITIVE_INFINITY, "a sole voter that leads must have no deadline")
+  return start(node, wal, files)
 })
 
 const makeShared = Effect.fnUntraced(function* (options: {
@@ -168,112 +145,52 @@ const makeShared = Effect.fnUntraced(function* (options: {
   const { voters } = bootstrap
   const isAlone = voters.length === 1 && sameMember(voters[0]!, self)
   const log = yield* recoverLog(wal, files, { bootstrap, isAlone: false })
-  const seed = yield* Random.nextIntBetween(0, 2 ** 32 - 1)
-  const stalls = yield* Queue.sliding<void>(1)
-  const saves = yield* Queue.unbounded<Save>()
-  const runFork = Effect.runForkWith(yield* Effect.context<never>())
-  const report = (message: string) => void runFork(Effect.logError(message))
-  const abstention = new Abstention(wal.problem, nowMillis)
-  const send: LogNetwork["send"] = (message) => {
-    if (abstention.maySend(message)) network.send(message)
-  }
-  const outlet = new Outlet(stalls, log.snapshot, { network: { send }, saves, report })
-  const source = { read: (index: number, at: number, maxBytes: number) => outlet.readSnapshot(index, at, maxBytes) }
   const raftOptions = { ...defaultRaftOptions(self), ...TIMEOUTS, ...network.options }
-  const raft = new Raft(raftOptions, log.recovered, source, new Prng(seed), nowMillis())
-  const shell = new RaftShell(raft, wal, log, outlet, nowMillis)
-  const alarm = new Alarm(deadlines, nowMillis, () => shell.tick())
-  outlet.attachMachine(raft, alarm)
-  yield* Effect.addFinalizer(() => Effect.sync(() => alarm.stop()))
-  const others = raft.configuration.voters.some((voter) => !sameMember(voter, self))
-  if (isAlone && !others) yield* electSoleVoter(shell, wal)
-  else shell.start()
-  yield* supervise(LOG_FIBER, resumeStalledWrites(shell, wal, stalls))
-  const shared = sharedOf(shell, log.recovered.entries, abstention, nowMillis)
-  const service = serviceOf(shell, outlet, wal, files, log.snapshot, shared)
-  yield* supervise(
-    {
-      name: "leader snapshot writer",
-      part: "metadata",
-      waits: { queue: "a snapshot from the leader" },
-      restart: "never",
-      onDown: (cause) => outlet.broken(reasonOf(Cause.squash(cause)))
-    },
-    Effect.forever(
-      Effect.flatMap(Queue.take(saves), ({ snapshot, saved }) =>
-        Effect.tap(retryWhileDiskFull(files.save(storedOf(snapshot))), () =>
-          Effect.sync(() => {
-            outlet.keep(storedOf(snapshot))
-            saved()
-          })
-        )
-      )
-    )
-  )
-  return service
+  const node = yield* makeRaftNode({ log, files, options: raftOptions, peers: { network, deadlines } })
+  const others = node.shell.raft.configuration.voters.some((voter) => !sameMember(voter, self))
+  if (isAlone && !others) yield* node.electSoleVoter()
+  return start(node, wal, files, sharedOf(node, log.recovered.entries))
 })
 
-/** Retries the save while the disk is full, as the log does for entries. */
-const retryWhileDiskFull = (save: Effect.Effect<void, DiskError>): Effect.Effect<void, DiskError> =>
-  Effect.catchIf(save, isShortage, (error) =>
-    Effect.andThen(
-      Effect.logWarning(
-        `This node cannot follow the metadata log until it can save the leader's snapshot. ${error.message}`
-      ),
-      Effect.retry(save, { while: isShortage, schedule: Schedule.spaced("1 second") })
-    )
-  )
-
-const serviceOf = (
-  shell: RaftShell,
-  outlet: Outlet,
+/** Starts the actor, and returns its service. */
+const start = (
+  node: RaftNode,
   wal: Wal["Service"],
   files: SnapshotFile.SnapshotFiles,
-  recovered: SnapshotFile.StoredSnapshot | undefined,
   shared?: SharedLog
 ): MetadataLog["Service"] => {
+  const { actor, shell, outlet } = node
   const { addresses } = shell
-  if (recovered !== undefined) outlet.keep(recovered)
+  actor.tell({ _tag: "Tick" })
+  actor.flush()
   return MetadataLog.of({
     shared,
     quorum: () => quorumOf(shell),
     takeRecovered: () => outlet.takeRecovered(),
     attach: (to) => outlet.attach(to),
-    propose: (payload, ticket) => {
-      if (ENTRY_HEADER_BYTES + payload.length > wal.recordBytesMax) return "too-large"
-      const outcome = shell.propose(payload, ticket)
-      if (outcome === "not-leader" || outcome === "transferring") {
-        assert(shared !== undefined, "a sole voter must stay the leader while it runs")
-        return "not-leader"
-      }
-      return outcome === "busy" ? outlet.reject() : outcome
-    },
-    capacity: outlet.space,
+    propose: (payload, ticket, acks) => actor.tell({ _tag: "Propose", payload, ticket, acks }),
+    withdraw: (ticket) => actor.tell({ _tag: "Withdraw", ticket }),
+    waitsFor: () => node.waitsFor(),
     durable: () => {
-      shell.durable()
-      outlet.progressed()
+      actor.tell({ _tag: "Durable" })
+      // Commit now, so that the responses leave together with the others of this group commit.
+      actor.flush()
     },
-    failed: (error) => {
-      shell.end()
-      outlet.failed(error)
-    },
-    sealed: (sequence) => {
-      shell.keepVote((sequence + 1) * wal.segmentBytes)
-    },
+    failed: (error) => actor.signal({ _tag: "Failed", error }),
+    sealed: (sequence) => actor.signal({ _tag: "Sealed", address: (sequence + 1) * wal.segmentBytes }),
     saveSnapshot: (endOffset, payload) =>
       Effect.suspend(() => {
         // A newer snapshot from the leader can overtake this snapshot at any time. The state machine has the leader's
         // snapshot before that snapshot is on disk.
-        const isOvertaken = () => endOffset <= shell.raft.firstIndex
+        const isOvertaken = endOffset <= shell.raft.firstIndex
         // Save this snapshot even if it is overtaken. Saving the leader's snapshot first needs WAL space for its term,
         // and only saving this snapshot can free that space.
-        const header = isOvertaken() ? shell.lastDeliveredHeaderAt(endOffset - 1) : shell.headerAt(endOffset - 1)
+        const header = isOvertaken ? shell.lastDeliveredHeaderAt(endOffset - 1) : shell.headerAt(endOffset - 1)
         if (header === undefined || endOffset <= outlet.snapshotOffset) return outlet.awaitSnapshot(endOffset)
         const snapshot = { endOffset, ...header, payload }
-        return Effect.map(files.save(snapshot), () => {
-          if (endOffset <= outlet.snapshotOffset) return
-          outlet.keep(snapshot)
-          if (!isOvertaken()) shell.snapshotSaved(endOffset - 1, payload.length)
+        return Effect.andThen(files.save(snapshot), () => {
+          actor.tell({ _tag: "SnapshotSaved", snapshot })
+          return outlet.awaitSnapshot(endOffset)
         })
       }),
     snapshotOffset: () => outlet.snapshotOffset,
@@ -282,11 +199,9 @@ const serviceOf = (
       const last = addresses.lastBelow(address)
       return last === undefined ? outlet.snapshotOffset : last + 1
     },
-    keepVote: (address) => keepVote(shell, wal, address)
+    keepVote: (address) => keepVote(node, wal, address)
   })
 }
-
-const nowMillis = (): number => monotonicMicros() / 1000
 
 /**
  * Fails unless this node is the log's only member. The node cannot lead alone if there are other members, and cannot
@@ -309,36 +224,11 @@ const requireSoleMember = (raft: Raft, self: Member): Effect.Effect<void, Metada
   )
 }
 
-/** Elects a sole voter, and waits for the two writes that this needs: the vote, then the first entry of the term. */
-const electSoleVoter = Effect.fnUntraced(function* (shell: RaftShell, wal: Wal["Service"]) {
-  shell.campaign()
-  while (!shell.isReady) {
-    assert(shell.pendingWrites > 0, "a sole voter must wait only for its own writes")
-    yield* shell.isStalled ? wal.awaitSpace : wal.awaitDurable
-    shell.resume()
-    shell.durable()
-  }
+const keepVote = Effect.fnUntraced(function* ({ actor, shell }: RaftNode, wal: Wal["Service"], address: number) {
+  const request = actor.ask<KeptVote, WalFailed>((reply) => ({ _tag: "KeepVote", address, reply }))
+  let kept = yield* request
+  while (kept === "no-room") kept = yield* Effect.andThen(wal.awaitSpace, request)
+  // Wait for any write in progress, because it may replace the entries below the address. If those entries were
+  // dropped before the write is durable, a restart would find neither version.
+  if (kept === "written" || shell.pendingWrites > 0) yield* wal.awaitDurable
 })
-
-/**
- * Resumes blocked writes when the WAL has space. Callers whose proposals were rejected are woken once those writes are
- * durable. The loop ends silently if the WAL fails, because the WAL itself reports that through `failed`.
- */
-const resumeStalledWrites = (shell: RaftShell, wal: Wal["Service"], stalls: Queue.Dequeue<void>): Effect.Effect<void> =>
-  Effect.forever(
-    Effect.gen(function* () {
-      yield* Queue.take(stalls)
-      yield* wal.awaitSpace
-      shell.resume()
-    })
-  ).pipe(Effect.catchTag("WalFailed", () => Effect.void))
-
-const keepVote = (shell: RaftShell, wal: Wal["Service"], address: number): Effect.Effect<void, WalFailed> =>
-  Effect.suspend(() => {
-    const kept = shell.keepVote(address)
-    // Wait for any write in progress, because it may replace the entries below the address. If those entries were
-    // dropped before the write is durable, a restart would find neither version.
-    if (kept === "durable" && shell.pendingWrites === 0) return Effect.void
-    if (kept !== "no-room") return wal.awaitDurable
-    return Effect.andThen(wal.awaitSpace, keepVote(shell, wal, address))
-  })

@@ -3,20 +3,24 @@
  * entries in progress, and the waiters. A waiter is a caller's registration for the result of its proposal, identified
  * by a ticket number.
  *
- * All methods are synchronous. A fiber in `MetadataStore` owns the instance, and no other module changes it.
+ * All methods are synchronous. The store's actor (`StoreActor`) owns the instance.
  */
 import { assert } from "@chronik-effect/core/base/Assert.ts"
 import type { BrokerConfig } from "@chronik-effect/core/config/BrokerConfig.ts"
 import type { MetadataAcks } from "@chronik-effect/core/metadata/Acknowledgement.ts"
-import { decodeCommand } from "@chronik-effect/core/metadata/CommandCodec.ts"
+import type { Command } from "@chronik-effect/core/metadata/Command.ts"
+import { decodeCommand, encodeCommand } from "@chronik-effect/core/metadata/CommandCodec.ts"
 import { deltaBetween } from "@chronik-effect/core/metadata/ImageDifference.ts"
 import { EMPTY_DELTA, type MetadataDelta } from "@chronik-effect/core/metadata/MetadataDelta.ts"
 import type { CommandResult, MetadataImage } from "@chronik-effect/core/metadata/MetadataImage.ts"
 import { replay } from "@chronik-effect/core/metadata/Replay.ts"
 import { decodeSnapshot } from "@chronik-effect/core/metadata/Snapshot.ts"
 import type { Snapshot } from "@chronik-effect/core/raft/Entry.ts"
+import type { MembershipChange } from "@chronik-effect/core/raft/Raft.ts"
 import type { ProposalOutcome } from "@chronik-effect/core/raft/Ready.ts"
-import { Data, Deferred, Effect, Exit } from "effect"
+import { Data, Deferred, Effect, Result, type Tracer } from "effect"
+import type { Spans, StartOptions } from "../observe/Spans.ts"
+import type { RejectionReason } from "./LogOutlet.ts"
 import type { MetadataLog } from "./MetadataLog.ts"
 import type { CommittedEntry } from "./RaftShell.ts"
 
@@ -38,22 +42,24 @@ export type MetadataListener = (delta: MetadataDelta, image: MetadataImage, whol
 export const PROPOSE_TIMEOUT_MS = 2_000
 
 const WAITERS_MAX = 16_384
-export interface Waiter {
+
+export type Outcome = Result.Result<CommandResult, MetadataError>
+
+/**
+ * Receives the outcome of a proposal, once. `endOffset` is the index of the applied entry plus one. It is 0 for a
+ * response before the commit, and -1 for an error.
+ */
+export type OnOutcome = (outcome: Outcome, endOffset: number) => void
+
+interface Waiter {
   readonly ticket: number
   readonly payload: Uint8Array
-  readonly acks: MetadataAcks
-  /**
-   * Completes the waiter, once. `endOffset` is the index of the applied entry plus one. It is 0 for a response before
-   * the commit, and -1 for an error.
-   */
-  readonly end: (exit: Exit.Exit<CommandResult, MetadataError>, endOffset: number) => void
+  readonly span: Tracer.Span | undefined
+  readonly end: OnOutcome
 }
 
-export type Event =
-  | { readonly _tag: "Propose"; readonly waiter: Waiter }
-  | { readonly _tag: "Committed"; readonly entries: ReadonlyArray<CommittedEntry> }
-  | { readonly _tag: "Restored"; readonly snapshot: Snapshot }
-  | { readonly _tag: "Room" }
+/** Where the span of a proposal belongs. */
+export type Origin = Pick<StartOptions, "parent" | "kind">
 
 export const timedOut = (timeoutMs: number): MetadataError =>
   new MetadataError({
@@ -63,85 +69,91 @@ export const timedOut = (timeoutMs: number): MetadataError =>
       "before you retry."
   })
 
-/** The state that the store's fiber owns. Other fibers read only the image. */
+/** The state that the store's actor owns. Other fibers read the image, and register as listeners or for an offset. */
 export class State {
   image: MetadataImage
   readonly #config: BrokerConfig
+  readonly #log: MetadataLog["Service"]
+  readonly #spans: Spans
   #effective: { readonly from: MetadataImage["brokerConfigs"]; readonly config: BrokerConfig } | undefined
   #listeners: ReadonlyArray<MetadataListener> = []
   #nextTicket = 0
   readonly #waiters = new Map<number, Waiter>()
-  /** Proposals that are registered but not yet in the log. */
-  #unproposed: Array<Waiter> = []
   /** Entries that are committed but not yet applied, oldest first. */
-  #unapplied: Array<CommittedEntry | Snapshot> = []
+  readonly #unapplied: Array<CommittedEntry | Snapshot> = []
   #offsetWaiters: Array<{ readonly endOffset: number; readonly wake: () => void }> = []
-  /** Called after each batch of entries is applied and its waiters are woken. */
-  applied: (() => void) | undefined
-  #awaitsCapacity = false
   #stopped: string | undefined
 
-  constructor(image: MetadataImage, config: BrokerConfig) {
+  constructor(image: MetadataImage, config: BrokerConfig, log: MetadataLog["Service"], spans: Spans) {
     this.image = image
     this.#config = config
+    this.#log = log
+    this.#spans = spans
   }
 
   get pending(): number {
-    return this.#waiters.size + this.#unproposed.length + this.#unapplied.length + this.#offsetWaiters.length
+    return this.#waiters.size + this.#unapplied.length + this.#offsetWaiters.length
   }
 
-  rejection(): MetadataError | undefined {
-    if (this.#stopped !== undefined) return stoppedError(this.#stopped)
-    if (this.#waiters.size < WAITERS_MAX) return undefined
-    return new MetadataError({
-      reason: "busy",
-      message: `More than ${WAITERS_MAX} metadata changes are waiting to be committed. Try again later.`
-    })
+  /** The number of this node's proposals that the log has not committed yet. */
+  get proposals(): number {
+    return this.#waiters.size
   }
 
-  register(payload: Uint8Array, end: Waiter["end"], acks: MetadataAcks = "quorum"): Waiter {
-    const waiter = { ticket: this.#nextTicket++, payload, acks, end }
+  /** The number of entries that are committed but not applied yet. */
+  get unapplied(): number {
+    return this.#unapplied.length
+  }
+
+  /** The error for all proposals, once the store has stopped. */
+  get stopped(): MetadataError | undefined {
+    return this.#stopped === undefined ? undefined : stoppedError(this.#stopped)
+  }
+
+  /** Appends a command to this node's log. Returns the proposal's ticket, unless it was rejected immediately. */
+  propose(command: Command, acks: MetadataAcks, origin: Origin, end: OnOutcome): number | undefined {
+    const waiter = this.#register(command._tag, encodeCommand(command), origin, end)
+    if (waiter !== undefined) this.#log.propose(waiter.payload, waiter.ticket, acks)
+    return waiter?.ticket
+  }
+
+  changeMembership(change: MembershipChange, end: OnOutcome): void {
+    const { shared } = this.#log
+    assert(shared !== undefined, "only a shared log can change its membership")
+    const waiter = this.#register(change._tag, new Uint8Array(0), {}, end)
+    if (waiter !== undefined) shared.changeMembership(waiter.ticket, change)
+  }
+
+  #register(name: string, payload: Uint8Array, origin: Origin, end: OnOutcome): Waiter | undefined {
+    const rejected = this.stopped ?? (this.#waiters.size < WAITERS_MAX ? undefined : busy())
+    if (rejected !== undefined) return void end(Result.fail(rejected), -1)
+    const span = this.#spans.start("metadata commit", { ...origin, attributes: { "chronik.command": name } })
+    const waiter = { ticket: this.#nextTicket++, payload, span, end }
     this.#waiters.set(waiter.ticket, waiter)
     return waiter
   }
 
-  unregister(waiter: Waiter): void {
-    this.#waiters.delete(waiter.ticket)
+  /** Ends a proposal without waiting for its outcome. The command may be in the log already. */
+  abandon(ticket: number, error: MetadataError): void {
+    if (!this.#waiters.has(ticket)) return
+    this.#log.withdraw(ticket)
+    this.#fail(ticket, error)
   }
 
-  enqueue(event: Event): void {
-    if (event._tag === "Propose") this.#unproposed.push(event.waiter)
-    else if (event._tag === "Committed") this.#unapplied.push(...event.entries)
-    else if (event._tag === "Restored") this.#unapplied.push(event.snapshot)
-    else this.#awaitsCapacity = false
+  abandonAll(error: MetadataError): void {
+    for (const ticket of [...this.#waiters.keys()]) this.abandon(ticket, error)
   }
 
-  /**
-   * Appends the pending proposals to the log. Returns true if the log is full and the caller must start waiting for
-   * space.
-   */
-  proposeWaiting(log: MetadataLog["Service"]): boolean {
-    let done = 0
-    let wait = false
-    const rejected: Array<readonly [Waiter, MetadataError]> = []
-    for (const waiter of this.#unproposed) {
-      // Skip a proposal whose caller has given up. It was never in the log, so it can be dropped.
-      if (this.#waiters.has(waiter.ticket)) {
-        const outcome = log.propose(waiter.payload, waiter.ticket)
-        if (outcome === "no-room") {
-          wait = !this.#awaitsCapacity
-          this.#awaitsCapacity = true
-          break
-        }
-        if (outcome === "too-large") rejected.push([waiter, tooLarge(waiter)])
-        else if (outcome === "not-leader") rejected.push([waiter, notLeader()])
-        else if (waiter.acks === "leader") log.shared?.respondEarly(() => this.#respondEarly(waiter))
-      }
-      done++
-    }
-    this.#unproposed.splice(0, done)
-    for (const [waiter, error] of rejected) this.#end(waiter, Exit.fail(error), -1)
-    return wait
+  /** Keeps committed entries or a snapshot from the leader until `applyCommitted` has applied them. */
+  keep(committed: ReadonlyArray<CommittedEntry | Snapshot>): void {
+    for (const one of committed) this.#unapplied.push(one)
+  }
+
+  /** Fails a proposal that the log did not accept. */
+  rejected(ticket: number, reason: RejectionReason): void {
+    const waiter = this.#waiters.get(ticket)
+    if (waiter === undefined) return
+    this.#fail(ticket, reason === "too-large" ? tooLarge(waiter) : reason === "not-leader" ? notLeader() : busy())
   }
 
   /**
@@ -149,10 +161,11 @@ export class State {
    * needs to be undone if the entry is lost. If the command is rejected there, the response waits for the commit,
    * because earlier entries may still change the result.
    */
-  #respondEarly(waiter: Waiter): void {
-    if (!this.#waiters.has(waiter.ticket)) return
+  respondEarly(ticket: number): void {
+    const waiter = this.#waiters.get(ticket)
+    if (waiter === undefined) return
     const { result } = replay(this.image, decodeCommand(waiter.payload), this.image.offset)
-    if (result._tag === "Applied") this.#end(waiter, Exit.succeed(result), 0)
+    if (result._tag === "Applied") this.#end(waiter, Result.succeed(result), 0)
   }
 
   /**
@@ -208,21 +221,24 @@ export class State {
     const due = this.#offsetWaiters.filter((waiter) => waiter.endOffset <= offset)
     if (due.length > 0) this.#offsetWaiters = this.#offsetWaiters.filter((waiter) => waiter.endOffset > offset)
     for (const waiter of due) waiter.wake()
-    for (const [waiter, result, endOffset] of woken) this.#end(waiter, Exit.succeed(result), endOffset)
-    if (this.applied !== undefined) this.applied()
+    for (const [waiter, result, endOffset] of woken) this.#end(waiter, Result.succeed(result), endOffset)
   }
 
-  #end(waiter: Waiter, exit: Exit.Exit<CommandResult, MetadataError>, endOffset: number): void {
-    this.#waiters.delete(waiter.ticket)
-    waiter.end(exit, endOffset)
+  #end(waiter: Waiter, outcome: Outcome, endOffset: number): void {
+    if (!this.#waiters.delete(waiter.ticket)) return
+    if (endOffset > 0) waiter.span?.attribute("chronik.offset", endOffset - 1)
+    this.#spans.end(waiter.span, Result.isFailure(outcome) ? outcome.failure.reason : undefined)
+    waiter.end(outcome, endOffset)
+  }
+
+  #fail(ticket: number, error: MetadataError): void {
+    const waiter = this.#waiters.get(ticket)
+    if (waiter !== undefined) this.#end(waiter, Result.fail(error), -1)
   }
 
   /** Fails the proposals that were lost, or whose outcome this node cannot know. */
   failLostProposals(fates: ReadonlyArray<ProposalOutcome>): void {
-    for (const { ticket, fate } of fates) {
-      const waiter = this.#waiters.get(ticket)
-      if (waiter !== undefined) this.#end(waiter, Exit.fail(fate === "Lost" ? notLeader() : timedOut(0)), -1)
-    }
+    for (const { ticket, fate } of fates) this.#fail(ticket, fate === "Lost" ? notLeader() : outcomeUnknown())
   }
 
   /** Calls `wake` when every entry below `endOffset` is applied. */
@@ -234,7 +250,7 @@ export class State {
   awaitOffset(endOffset: number): Effect.Effect<void> {
     if (this.image.offset >= endOffset) return Effect.void
     const applied = Deferred.makeUnsafe<void>()
-    const waiter = { endOffset, wake: () => void Deferred.doneUnsafe(applied, Exit.void) }
+    const waiter = { endOffset, wake: () => void Deferred.doneUnsafe(applied, Effect.void) }
     this.#offsetWaiters.push(waiter)
     return Effect.onInterrupt(Deferred.await(applied), () =>
       Effect.sync(() => {
@@ -262,8 +278,7 @@ export class State {
   stop(reason: string): void {
     if (this.#stopped !== undefined) return
     this.#stopped = reason
-    for (const waiter of [...this.#waiters.values()]) this.#end(waiter, Exit.fail(stoppedError(reason)), -1)
-    this.#unproposed = []
+    this.abandonAll(stoppedError(reason))
   }
 }
 
@@ -280,7 +295,16 @@ export const applyEntry = (
 export const describe = (error: unknown): string =>
   error instanceof Error ? (error.stack ?? error.message) : String(error)
 
-const stoppedError = (reason: string): MetadataError =>
+export const busy = (): MetadataError =>
+  new MetadataError({ reason: "busy", message: "Too many metadata changes are waiting. Try again later." })
+
+export const outcomeUnknown = (): MetadataError =>
+  new MetadataError({
+    reason: "timeout",
+    message: "This node has lost track of the metadata change. It may still be committed, so check before you retry."
+  })
+
+export const stoppedError = (reason: string): MetadataError =>
   new MetadataError({ reason: "stopped", message: `The metadata log no longer accepts changes: ${reason}.` })
 
 const notLeader = (): MetadataError =>

@@ -2,32 +2,32 @@
  * The metadata store: holds the node's current metadata image (its view of the cluster metadata) and proposes changes
  * to it.
  *
- * One supervised fiber owns the image. It takes proposals and committed entries from its mailbox (a queue), appends the
- * proposals to the log, and applies the entries in log order. For each entry it updates the image, calls the listeners,
- * and then wakes the caller that proposed the entry. That caller registered as a waiter before its command was
- * proposed. Proposals do not wait for each other: all proposals in the mailbox share one commit.
+ * An actor (`StoreActor`) owns the image. It passes proposals to the log, and applies the committed entries in log
+ * order. For each entry it updates the image, calls the listeners, and then wakes the caller that proposed the entry.
+ * Proposals do not wait for each other: all proposals from one callback share one commit.
  *
  * **With peers,** a proposal goes to the leader of the log (`core/node/Forwarding`) and completes when this node has
  * applied it. A snapshot from the leader replaces the image, and listeners receive the difference with `whole` set.
  *
  * A caller that stops waiting leaves no state behind, but its command may still be applied later. The image is an
- * immutable value, so reading it does not involve the fiber. Requests are validated before they are proposed
+ * immutable value, so reading it does not involve the actor. Requests are validated before they are proposed
  * (`core/metadata/Decide`).
  */
 import { assert } from "@chronik-effect/core/base/Assert.ts"
 import type { BrokerConfig } from "@chronik-effect/core/config/BrokerConfig.ts"
 import type { Command } from "@chronik-effect/core/metadata/Command.ts"
-import { encodeCommand } from "@chronik-effect/core/metadata/CommandCodec.ts"
 import { type CommandResult, emptyImage, type MetadataImage } from "@chronik-effect/core/metadata/MetadataImage.ts"
 import { decodeSnapshot, encodeSnapshot } from "@chronik-effect/core/metadata/Snapshot.ts"
-import { Cause, Context, Deferred, Effect, Exit, Layer, Queue, Semaphore } from "effect"
-import { atMost, supervise, withBackoff } from "../actor/Supervisor.ts"
+import { Context, Deferred, Effect, Layer, Queue, Semaphore } from "effect"
+import { Actor } from "../actor/Actor.ts"
+import { supervise, withBackoff } from "../actor/Supervisor.ts"
 import { NodeConfig } from "../config/NodeConfig.ts"
 import type { DiskError } from "../io/Disk.ts"
 import { monotonicMicros } from "../io/EventLoopTick.ts"
 import { type MeasureSet, Measures } from "../observe/Measures.ts"
 import { Dependency } from "../observe/Recorder.ts"
-import { RequestStages } from "../observe/RequestStages.ts"
+import { type Holder, RequestStages } from "../observe/RequestStages.ts"
+import { makeSpans } from "../observe/Spans.ts"
 import type { WalFailed } from "../storage/wal/Wal.ts"
 import { type ListenerAddress, staticBrokerConfig } from "./BrokerSettings.ts"
 import { Creations } from "./Creations.ts"
@@ -35,20 +35,16 @@ import { MetadataLog } from "./MetadataLog.ts"
 import {
   applyEntry,
   describe,
-  type Event,
   type MetadataError,
   type MetadataListener,
   PROPOSE_TIMEOUT_MS,
-  State,
-  timedOut
+  State
 } from "./MetadataState.ts"
-import { makeShared, type SharedStore, type StoreHost } from "./SharedStore.ts"
+import { MetadataUnreadable } from "./RaftRecovery.ts"
+import { type SharedStore, type StoreHost, sharedStoreOf } from "./SharedStore.ts"
+import { StoreActor } from "./StoreActor.ts"
 
 export { MetadataError, type MetadataListener, PROPOSE_TIMEOUT_MS } from "./MetadataState.ts"
-
-import { MetadataUnreadable } from "./RaftRecovery.ts"
-
-const DEFECTS_PER_MINUTE_MAX = 3
 
 export interface MetadataStoreOptions {
   /** The cluster id from `node.json`. A snapshot of another cluster is rejected. */
@@ -108,57 +104,27 @@ export class MetadataStore extends Context.Service<
 const make = Effect.fnUntraced(function* ({ clusterId, listeners, host }: MetadataStoreOptions) {
   const log = yield* MetadataLog
   const config = staticBrokerConfig(yield* NodeConfig, listeners)
-  const state = new State(yield* recoveredImage(log, clusterId), config)
   const measures = yield* Measures
-  const mailbox = yield* Queue.unbounded<Event>()
   const snapshotDue = yield* Queue.sliding<void>(1)
-  const failure = Deferred.makeUnsafe<string>()
-
-  const stop = (reason: string) => {
-    state.stop(reason)
-    Deferred.doneUnsafe(failure, Exit.succeed(reason))
-  }
-  log.attach({
-    committed: (entries) => {
-      Queue.offerUnsafe(mailbox, { _tag: "Committed", entries })
-      // Wake the fiber now. Waiting for the next event-loop tick would only add latency between the fsync and the
-      // response.
-      Queue.flushUnsafe(mailbox)
-    },
-    failed: stop,
-    restored: (snapshot) => {
-      Queue.offerUnsafe(mailbox, { _tag: "Restored", snapshot })
-      Queue.flushUnsafe(mailbox)
-    },
-    fates: (fates) => state.failLostProposals(fates),
-    reads: (reads) => shared?.reads(reads),
-    leaderChanged: () => shared?.leaderChanged()
-  })
-  const shared =
-    host === undefined || log.shared === undefined ? undefined : makeShared(host, log.shared, state, mailbox)
-  if (shared !== undefined) yield* Effect.addFinalizer(() => Effect.sync(() => shared.stop()))
+  const spans = yield* makeSpans
+  const spawn = yield* Actor.spawner
+  const state = new State(yield* recoveredImage(log, clusterId), config, log, spans)
+  const store = new StoreActor({ state, log, host, snapshotDue, spawn })
   // A shutdown fails the waiting proposals, but does not complete `failure`.
-  yield* Effect.addFinalizer(() => Effect.sync(() => state.stop("the node is stopping")))
-  yield* supervise(
-    {
-      name: "metadata store",
-      part: "metadata",
-      waits: { queue: "proposals and committed entries" },
-      mailbox: () => Queue.sizeUnsafe(mailbox),
-      restart: atMost(DEFECTS_PER_MINUTE_MAX),
-      onGiveUp: (cause) => Effect.sync(() => stop(`applying the metadata log failed: ${Cause.pretty(cause)}`))
-    },
-    run(state, log, mailbox, snapshotDue)
-  )
-
+  yield* Effect.addFinalizer(() => Effect.sync(() => store.stop("the node is stopping")))
+  const shared = host === undefined || log.shared === undefined ? undefined : sharedStoreOf(store, log.shared, host)
   const snapshot = yield* makeSnapshots(state, log, snapshotDue)
   const creations = new Creations()
   return MetadataStore.of({
     propose: (command, timeoutMs = PROPOSE_TIMEOUT_MS) =>
-      timed(
-        measures,
-        shared === undefined ? propose(state, mailbox, command, timeoutMs) : shared.propose(command, timeoutMs)
-      ).pipe(creations.count(command)),
+      timed(measures, store.holder, (shared ?? store).propose(command, timeoutMs)).pipe(
+        creations.count(command),
+        Effect.withSpan(
+          "metadata propose",
+          { attributes: { "chronik.command": command._tag } },
+          { captureStackTrace: false }
+        )
+      ),
     partitionsInFlight: () => creations.partitions,
     shared,
     image: () => state.image,
@@ -170,7 +136,7 @@ const make = Effect.fnUntraced(function* ({ clusterId, listeners, host }: Metada
         Effect.flatMap(snapshot),
         Effect.andThen(log.keepVote(segment.endAddress))
       ),
-    failure: Deferred.await(failure),
+    failure: Deferred.await(store.failure),
     pending: () => state.pending
   })
 })
@@ -218,58 +184,15 @@ const makeSnapshots = Effect.fnUntraced(function* (
   return snapshot
 })
 
-const timed = <A, E>(measures: MeasureSet, proposal: Effect.Effect<A, E>): Effect.Effect<A, E> =>
+const timed = <A, E>(measures: MeasureSet, holder: Holder, proposal: Effect.Effect<A, E>): Effect.Effect<A, E> =>
   Effect.flatMap(RequestStages, (stages) => {
     const started = monotonicMicros()
-    stages.called(Dependency.metadata)
-    return Effect.tap(proposal, () =>
-      Effect.sync(() => {
-        measures.proposals.record(monotonicMicros() - started)
-        stages.returned()
-      })
+    stages.called(Dependency.metadata, holder)
+    return proposal.pipe(
+      Effect.tap(() => Effect.sync(() => measures.proposals.record(monotonicMicros() - started))),
+      Effect.ensuring(Effect.sync(() => stages.returned()))
     )
   })
-
-const propose = (
-  state: State,
-  mailbox: Queue.Queue<Event>,
-  command: Command,
-  timeoutMs: number
-): Effect.Effect<CommandResult, MetadataError> =>
-  Effect.suspend(() => {
-    const rejected = state.rejection()
-    if (rejected !== undefined) return Effect.fail(rejected)
-    const response = Deferred.makeUnsafe<CommandResult, MetadataError>()
-    // Register before proposing, because the entry may be applied before this fiber runs again.
-    const waiter = state.register(encodeCommand(command), (exit) => Deferred.doneUnsafe(response, exit))
-    Queue.offerUnsafe(mailbox, { _tag: "Propose", waiter })
-    return Deferred.await(response).pipe(
-      Effect.timeoutOrElse({ duration: timeoutMs, orElse: () => Effect.fail(timedOut(timeoutMs)) }),
-      Effect.ensuring(Effect.sync(() => state.unregister(waiter)))
-    )
-  })
-
-/**
- * The fiber that owns the image. Everything that it takes from the mailbox is kept in `state`, so a restart continues
- * where the last run failed.
- */
-const run = Effect.fnUntraced(function* (
-  state: State,
-  log: MetadataLog["Service"],
-  mailbox: Queue.Queue<Event>,
-  snapshotDue: Queue.Queue<void>
-) {
-  const snapshotBytes = state.brokerConfig().integer("metadata.log.max.record.bytes.between.snapshots")
-  while (true) {
-    for (const problem of state.applyCommitted()) yield* Effect.logError(problem)
-    if (state.proposeWaiting(log)) {
-      yield* Effect.forkChild(Effect.andThen(log.capacity, Queue.offer(mailbox, { _tag: "Room" })))
-    }
-    if (log.bytesSinceSnapshot() > snapshotBytes || log.shared?.snapshotWanted())
-      Queue.offerUnsafe(snapshotDue, undefined)
-    for (const event of yield* Queue.takeAll(mailbox)) state.enqueue(event)
-  }
-})
 
 /**
  * Rebuilds the image from the contents of the log when it was opened. Listeners are not called, because this image is

@@ -1,18 +1,12 @@
 /**
- * Drives the Raft state machine (`core/raft`) and does its I/O on the WAL. This class, called the shell, is the only
- * owner of the state machine and of its WAL writes.
- *
- * Every input (a proposal, a durability notification, free space) runs the same loop until the state machine has no
- * more output: write its records to the WAL, send its messages, and pass committed entries to the applier (the code
- * that applies them to the metadata). Everything is synchronous, so neither the state machine nor the caller ever
- * waits. A reentrant call, such as a proposal from the applier, adds its input and leaves the rest to the running loop.
+ * Does the I/O of the Raft state machine (`core/raft`) on the WAL. The Raft actor (`RaftNode`) owns this class, called
+ * the shell. The actor gives the state machine its inputs and then calls `ready`, which writes the resulting records to
+ * the WAL, sends the messages, and passes committed entries to the applier (the code that applies them to the
+ * metadata).
  *
  * **Order:** records enter the WAL in the order of the state machine's writes, and `advance` is called for a write only
  * when its last record is durable. If the WAL is full, the write is queued along with all later writes. Proposals are
  * rejected meanwhile, so the queue holds only that write and the writes that the state machine generates itself.
- *
- * **Failure:** after the WAL fails, nothing advances. A broken invariant in the state machine has the same effect: the
- * shell accepts no more input and notifies the applier.
  *
  * **Votes** (rule 31): `keepVote` appends a copy of the last Vote record to the WAL. It is called when a segment is
  * sealed, while the next segment still has space. Its result says whether a segment may be recycled.
@@ -64,24 +58,25 @@ export interface ShellPorts {
   readonly committed: (entries: ReadonlyArray<CommittedEntry>) => void
   /** Replaces the applied state with a snapshot from the leader, which covers the log up to its index. */
   readonly restored: (snapshot: Snapshot) => void
-  /** Saves a snapshot from the leader, and calls `saved` when it is durable. */
-  readonly save: (snapshot: Snapshot, saved: () => void) => void
+  /** Starts saving a snapshot from the leader. Call `leaderSnapshotSaved` when it is durable. */
+  readonly save: (snapshot: Snapshot) => void
   /** Sends the messages to the peers immediately, in order. */
   readonly send: (messages: ReadonlyArray<Message>) => void
   readonly fates: (fates: ReadonlyArray<ProposalOutcome>) => void
   readonly reads: (reads: ReadonlyArray<ReadOutcome>) => void
-  /** Called when the WAL has no space for a record. Call `resume` when it has space again. */
+  /** Reports a proposal of `respondEarly` that is durable on this node but not committed yet. */
+  readonly persisted: (ticket: number) => void
+  /** Called when the WAL has no space for a record. Call `ready` when it has space again. */
   readonly stalled: () => void
-  /** Called when the state machine has broken an invariant. Nothing more is committed. */
-  readonly broken: (reason: string) => void
   /**
-   * Pauses the applying of entries, and calls `resume` after other work has run. Returns false if there is no other
-   * work yet, in which case the shell continues immediately.
+   * Asks for a pause in applying entries. Call `resumeApplying` after other work has run. Returns false if there is no
+   * other work yet, in which case the shell continues immediately.
    */
-  readonly pause: (resume: () => void) => boolean
-  /** Called when the state machine is idle, with the time at which `tick` must be called. */
-  readonly idle: (nextDeadlineMs: number) => void
+  readonly pause: () => boolean
 }
+
+/** See `RaftShell.keepVote`. */
+export type KeptVote = "durable" | "written" | "no-room"
 
 /** A write whose records are in the WAL but not yet known to be durable. */
 interface Written {
@@ -118,7 +113,7 @@ export class RaftShell {
   #voteWritten = false
   readonly #written: Array<Written> = []
   /** The proposals that may be acknowledged before they are committed, in order. */
-  readonly #early: Array<{ readonly index: number; readonly term: number; readonly respond: () => void }> = []
+  readonly #early: Array<{ readonly index: number; readonly term: number; readonly ticket: number }> = []
   /** The last hard state in the WAL, and its address. The address is -1 if there is none. */
   #hardState: HardState
   #voteAddress: number
@@ -138,8 +133,6 @@ export class RaftShell {
    */
   #appliedMs = 0
   #applies = true
-  #running = false
-  #ended = false
 
   /** `now` returns monotonic time in milliseconds. */
   constructor(raft: Raft, wal: ShellWal, log: RecoveredLog, ports: ShellPorts, now: () => number) {
@@ -159,6 +152,11 @@ export class RaftShell {
     return this.#unwritten.length > 0
   }
 
+  /** Whether a snapshot from the leader is being saved. Later writes wait for it. */
+  get isSavingSnapshot(): boolean {
+    return this.#snapshotSaved === false
+  }
+
   /** The number of writes that are not durable yet, whether they are queued or already in the WAL. */
   get pendingWrites(): number {
     return this.#unwritten.length + this.#written.length
@@ -172,55 +170,16 @@ export class RaftShell {
     return this.raft.leaderReady && this.raft.appliedIndex === this.raft.commitIndex
   }
 
-  /** Starts the shell and delivers the recovered state. */
-  start(): void {
-    this.#run()
-  }
-
-  /** Processes a message from a peer. */
-  step(message: Message): void {
-    this.#input(() => this.raft.step(this.#now(), message))
-  }
-
-  /** Call this when the state machine's `nextDeadline` has passed. */
-  tick(): void {
-    this.#input(() => this.raft.tick(this.#now()))
-  }
-
-  /** Runs any other input on the state machine and returns its result. */
-  runInput<A>(input: (raft: Raft, nowMs: number) => A): A | undefined {
-    let response: A | undefined
-    this.#input(() => {
-      response = input(this.raft, this.#now())
-    })
-    return response
-  }
-
-  #input(input: () => void): void {
-    if (this.#ended) return
-    this.#runOrStop(input)
-    this.#run()
-  }
-
-  /** Starts an election now. A sole voter wins without sending any message. */
-  campaign(): void {
-    this.raft.campaign(this.#now())
-    this.#run()
-  }
-
   propose(payload: Uint8Array, ticket: number): ReturnType<Raft["propose"]> {
-    if (this.#ended || this.isStalled) return "busy"
-    const outcome = this.raft.propose(this.#now(), ticket, payload)
-    if (outcome === "proposed") this.#run()
-    return outcome
+    return this.isStalled ? "busy" : this.raft.propose(this.#now(), ticket, payload)
   }
 
   /**
-   * Calls `respond` when the entry that was just proposed is durable on this node, unless it is committed by then or
-   * this node has lost its leadership.
+   * Reports the entry that was just proposed when it is durable on this node, unless it is committed by then or this
+   * node has lost its leadership.
    */
-  respondEarly(respond: () => void): void {
-    this.#early.push({ index: this.raft.lastIndex, term: this.raft.term, respond })
+  respondEarly(ticket: number): void {
+    this.#early.push({ index: this.raft.lastIndex, term: this.raft.term, ticket })
   }
 
   #respondDurable(): void {
@@ -231,32 +190,25 @@ export class RaftShell {
       this.#early.shift()
       if (!isOpen) continue
       raft.announced(next.index)
-      next.respond()
+      this.#ports.persisted(next.ticket)
     }
   }
 
   /** Called when more of the WAL is durable. */
   durable(): void {
-    if (this.#ended) return
     const durableAddress = this.#wal.durableAddress()
     let count = 0
     while (count < this.#written.length && this.#written[count]!.endAddress <= durableAddress) count++
     if (count === 0) return
     const { sequence } = this.#written[count - 1]!
     this.#written.splice(0, count)
-    this.#runOrStop(() => this.raft.advance(sequence))
-    this.#run()
-    this.#respondDurable()
+    this.raft.advance(sequence)
   }
 
-  /** Retries the queued writes, because the WAL may have space again. */
-  resume(): void {
-    if (this.isStalled) this.#run()
-  }
-
-  /** Stops the shell after the WAL has failed. Pending writes will never become durable, so nothing advances. */
-  end(): void {
-    this.#ended = true
+  /** Reports that the snapshot that was passed to `save` is durable. */
+  leaderSnapshotSaved(): void {
+    this.#snapshotSaved = true
+    this.addresses.truncate(0)
   }
 
   /** Returns the header for a snapshot up to `index`, which must have been applied. */
@@ -280,9 +232,7 @@ export class RaftShell {
   snapshotSaved(index: number, totalBytes: number): void {
     const { term, configuration } = this.headerAt(index)
     this.addresses.dropThrough(index)
-    if (this.#ended) return
-    this.#runOrStop(() => this.raft.snapshotSaved({ index, term, configuration, totalBytes }))
-    this.#run()
+    this.raft.snapshotSaved({ index, term, configuration, totalBytes })
   }
 
   /**
@@ -290,48 +240,32 @@ export class RaftShell {
    * `durable` if the vote no longer depends on anything below the address, `written` if that will be true after the
    * next WAL sync, or `no-room` if the caller must retry.
    */
-  keepVote(address: number): "durable" | "written" | "no-room" {
+  keepVote(address: number): KeptVote {
     const none = this.#voteAddress < 0
     if (none || (this.#voteAddress >= address && this.#voteAddress < this.#wal.durableAddress())) return "durable"
     if (this.#voteAddress >= address) return "written"
     return this.#putVote(this.#hardState, 0) < 0 ? "no-room" : "written"
   }
 
-  readonly #resumeApplying = (): void => {
+  /** Ends the pause that the shell asked for. */
+  resumeApplying(): void {
     this.#appliedMs = 0
     this.#applies = true
-    this.#run()
   }
 
-  #run(): void {
-    if (this.#running || this.#ended) return
-    this.#running = true
-    this.#runOrStop(() => {
+  /** Retries the queued writes, and carries out all output of the state machine. */
+  ready(): void {
+    this.#write()
+    for (let ready = this.raft.ready(this.#applies); ready !== undefined; ready = this.raft.ready(this.#applies)) {
+      const { write, messages, apply, fates, reads } = ready
+      if (write !== undefined) this.#unwritten.push(write)
       this.#write()
-      for (let ready = this.raft.ready(this.#applies); ready !== undefined; ready = this.raft.ready(this.#applies)) {
-        const { write, messages, apply, fates, reads } = ready
-        if (write !== undefined) this.#unwritten.push(write)
-        this.#write()
-        if (messages.length > 0) this.#ports.send(messages)
-        if (apply.length > 0) this.#applySlice(apply)
-        if (fates.length > 0) this.#ports.fates(fates)
-        if (reads.length > 0) this.#ports.reads(reads)
-      }
-    })
-    this.#running = false
-    this.#ports.idle(this.raft.nextDeadline())
-  }
-
-  /** Runs `body`, and stops the shell if it throws. After a defect, the state machine's output cannot be trusted. */
-  #runOrStop(body: () => void): void {
-    try {
-      body()
-    } catch (defect) {
-      this.#ended = true
-      this.#running = false
-      this.#ports.broken(defect instanceof Error ? (defect.stack ?? defect.message) : String(defect))
-      throw defect
+      if (messages.length > 0) this.#ports.send(messages)
+      if (apply.length > 0) this.#applySlice(apply)
+      if (fates.length > 0) this.#ports.fates(fates)
+      if (reads.length > 0) this.#ports.reads(reads)
     }
+    this.#respondDurable()
   }
 
   /** Writes the queued writes to the WAL, in order, until the WAL is full. */
@@ -366,12 +300,8 @@ export class RaftShell {
     }
     if (this.#written.length > 0) return false
     this.#snapshotSaved = false
-    this.#ports.save(snapshot, () => {
-      this.#snapshotSaved = true
-      this.addresses.truncate(0)
-      this.resume()
-    })
-    return this.#snapshotSaved
+    this.#ports.save(snapshot)
+    return false
   }
 
   /**
@@ -436,7 +366,7 @@ export class RaftShell {
     const sinceMs = this.#now()
     this.#apply(apply)
     this.#appliedMs += this.#now() - sinceMs
-    if (this.#appliedMs > SLICE_MS && this.#ports.pause(this.#resumeApplying)) this.#applies = false
+    if (this.#appliedMs > SLICE_MS && this.#ports.pause()) this.#applies = false
   }
 
   #apply(apply: ReadonlyArray<Apply>): void {

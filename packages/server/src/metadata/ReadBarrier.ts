@@ -4,18 +4,17 @@
  *
  * All callers in the same callback share one request to the leader of the log. A request that was already sent cannot
  * serve a later caller. If the leader changes, the request is lost and is sent again as soon as the new leader is
- * known.
+ * known. The metadata store's actor owns the barrier.
  */
 import type { ReadOutcome } from "@chronik-effect/core/raft/Ready.ts"
-import type { Alarm } from "../actor/Alarm.ts"
-import { afterCallback } from "../io/EventLoopTick.ts"
 
 /** The delay before a rejected request is retried. A leader change triggers the retry earlier. */
 const RETRY_MS = 25
 
 export interface BarrierPorts {
   readonly nowMs: () => number
-  readonly alarm: (ring: () => void) => Alarm
+  /** Asks the owner to call `sendRequest` when the current callback has returned. */
+  readonly sendSoon: () => void
   /** Sends a ReadIndex request, identified by `ticket`. Its outcome always arrives through `receive`. */
   readonly readIndex: (ticket: number) => void
   readonly whenApplied: (endOffset: number, wake: () => void) => void
@@ -28,27 +27,30 @@ interface Reader {
 
 export class ReadBarrier {
   readonly #ports: BarrierPorts
-  readonly #expiry: Alarm
-  readonly #retry: Alarm
   readonly #waiting = new Set<Reader>()
   /** The waiting readers that no request in flight covers. */
   readonly #unsent = new Set<Reader>()
   readonly #requests = new Map<number, ReadonlyArray<Reader>>()
   #nextTicket = 0
+  #expiryMs = Number.POSITIVE_INFINITY
+  #retryMs = Number.POSITIVE_INFINITY
 
   constructor(ports: BarrierPorts) {
     this.#ports = ports
-    this.#expiry = ports.alarm(() => this.#expire())
-    this.#retry = ports.alarm(this.#sendRequest)
+  }
+
+  /** The number of waiting callers. */
+  get pending(): number {
+    return this.#waiting.size
   }
 
   /** Calls `done` once. Its argument is false if the commit index could not be confirmed in time. */
-  wait(timeoutMs: number, done: Reader["done"]): void {
-    const reader = { expiresMs: this.#ports.nowMs() + timeoutMs, done }
+  wait(expiresMs: number, done: Reader["done"]): void {
+    const reader = { expiresMs, done }
     this.#waiting.add(reader)
     this.#unsent.add(reader)
-    this.#expiry.set(reader.expiresMs)
-    if (this.#unsent.size === 1) afterCallback(this.#sendRequest)
+    this.#expiryMs = Math.min(this.#expiryMs, expiresMs)
+    if (this.#unsent.size === 1) this.#ports.sendSoon()
   }
 
   receive(outcomes: ReadonlyArray<ReadOutcome>): void {
@@ -57,7 +59,7 @@ export class ReadBarrier {
       this.#requests.delete(ticket)
       if (index === null) {
         for (const reader of readers) if (this.#waiting.has(reader)) this.#unsent.add(reader)
-        this.#retry.set(this.#ports.nowMs() + RETRY_MS)
+        this.#retryMs = Math.min(this.#retryMs, this.#ports.nowMs() + RETRY_MS)
       } else {
         this.#ports.whenApplied(index + 1, () => {
           for (const reader of readers) this.#end(reader, true)
@@ -67,15 +69,17 @@ export class ReadBarrier {
   }
 
   leaderChanged(): void {
-    if (this.#unsent.size > 0) afterCallback(this.#sendRequest)
+    if (this.#unsent.size > 0) this.#ports.sendSoon()
   }
 
-  stop(): void {
-    this.#expiry.stop()
-    this.#retry.stop()
+  /** Fails all waiting callers. */
+  failAll(): void {
+    this.#requests.clear()
+    for (const reader of [...this.#waiting]) this.#end(reader, false)
   }
 
-  readonly #sendRequest = (): void => {
+  sendRequest(): void {
+    this.#retryMs = Number.POSITIVE_INFINITY
     if (this.#unsent.size === 0) return
     const ticket = this.#nextTicket++
     this.#requests.set(ticket, [...this.#unsent])
@@ -83,12 +87,18 @@ export class ReadBarrier {
     this.#ports.readIndex(ticket)
   }
 
-  #expire(): void {
+  tick(): void {
     const nowMs = this.#ports.nowMs()
+    this.#expiryMs = Number.POSITIVE_INFINITY
     for (const reader of [...this.#waiting]) {
       if (reader.expiresMs <= nowMs) this.#end(reader, false)
-      else this.#expiry.set(reader.expiresMs)
+      else this.#expiryMs = Math.min(this.#expiryMs, reader.expiresMs)
     }
+    if (this.#retryMs <= nowMs) this.sendRequest()
+  }
+
+  nextDeadline(): number {
+    return Math.min(this.#expiryMs, this.#retryMs)
   }
 
   #end(reader: Reader, isCurrent: boolean): void {

@@ -1,11 +1,12 @@
 /**
- * The interface of a metadata log with several members: its leader, its membership, and the operations on its Raft
- * state machine.
+ * The interface of a metadata log with several members: its leader, its membership, and its additional
+ * inputs. Queries read the Raft actor's state, and everything else is a message to that actor.
  */
 import { type Configuration, type Entry, EntryKind, type Member, sameMember } from "@chronik-effect/core/raft/Entry.ts"
 import type { Message } from "@chronik-effect/core/raft/Message.ts"
-import type { MembershipChange, Raft } from "@chronik-effect/core/raft/Raft.ts"
-import type { Abstention } from "./Abstention.ts"
+import type { MembershipChange, TransferOutcome } from "@chronik-effect/core/raft/Raft.ts"
+import type { Effect } from "effect"
+import type { MessageCheck, RaftNode } from "./RaftNode.ts"
 import type { RaftShell } from "./RaftShell.ts"
 
 /** This node's view of the quorum. Offsets are exclusive end offsets. */
@@ -35,16 +36,15 @@ export interface SharedLog {
   readonly configuration: () => Configuration
   /** Whether this node leads and everything that earlier leaders committed is below `endOffset`. */
   readonly leadsAndCommittedBelow: (endOffset: number) => boolean
-  readonly step: (message: Message) => void
-  /** Starts an election now. Voters that are in contact with a leader reject it. */
+  /** Delivers a peer's message, unless `check` rejects it when its turn comes. */
+  readonly step: (message: Message, check?: MessageCheck) => void
+  /** Starts an election, unless a leader is known. Voters that are in contact with a leader reject it. */
   readonly campaign: () => void
-  /** Starts a ReadIndex request, identified by `ticket`. The outcome arrives through `LogSink.reads`. */
+  /** Starts a ReadIndex request, identified by `ticket`. The applier receives the outcome. */
   readonly readIndex: (ticket: number) => void
-  readonly leaseHolds: () => boolean
-  /** Implements `metadata.acks=leader` for the entry that was just proposed. See `RaftShell.respondEarly`. */
-  readonly respondEarly: (respond: () => void) => void
-  readonly changeMembership: (ticket: number, change: MembershipChange) => ReturnType<Raft["changeMembership"]>
-  readonly transferLeadership: (to: Member) => ReturnType<Raft["transferLeadership"]>
+  /** Proposes a membership change. The applier receives the outcome, as for any other proposal. */
+  readonly changeMembership: (ticket: number, change: MembershipChange) => void
+  readonly transferLeadership: (to: Member) => Effect.Effect<TransferOutcome>
   /**
    * Returns the commands that were in the log when it was opened, committed or not. Only the first call returns them.
    */
@@ -52,17 +52,11 @@ export interface SharedLog {
   /** See `Raft`. */
   readonly entryAt: (index: number) => Entry | undefined
   readonly contradictedAt: (message: Message) => number | undefined
-  readonly hasForgotten: () => boolean
   /** Whether a member is waiting for a snapshot that is newer than the latest saved snapshot. */
   readonly snapshotWanted: () => boolean
 }
 
-export const sharedOf = (
-  shell: RaftShell,
-  recovered: ReadonlyArray<Entry>,
-  abstention: Abstention,
-  nowMillis: () => number
-): SharedLog => {
+export const sharedOf = ({ actor, shell }: RaftNode, recovered: ReadonlyArray<Entry>): SharedLog => {
   const { raft } = shell
   let found = recovered
   return {
@@ -71,20 +65,14 @@ export const sharedOf = (
     term: () => raft.term,
     confirmedMs: () => raft.confirmedAtMs,
     unresponsiveLeader: () => raft.lostLeader,
-    disconnected: (node) => void shell.runInput((machine, nowMs) => machine.disconnected(nowMs, node)),
+    disconnected: (node) => actor.tell({ _tag: "Disconnected", node }),
     configuration: () => raft.configuration,
     leadsAndCommittedBelow: (endOffset) => raft.leaderReady && raft.commitIndex < endOffset,
-    step: (message) => {
-      if (abstention.mayReceive(message)) shell.step(message)
-    },
-    campaign: () => void shell.runInput((machine, nowMs) => machine.campaign(nowMs)),
-    readIndex: (ticket) => void shell.runInput((machine, nowMs) => machine.readIndex(nowMs, ticket)),
-    respondEarly: (respond) => shell.respondEarly(respond),
-    leaseHolds: () => raft.leaseHolds(nowMillis()),
-    changeMembership: (ticket, change) =>
-      shell.runInput((machine, nowMs) => machine.changeMembership(nowMs, ticket, change)) ?? "not-leader",
-    transferLeadership: (to) =>
-      shell.runInput((machine, nowMs) => machine.transferLeadership(nowMs, to)) ?? "not-leader",
+    step: (message, check) => actor.tell({ _tag: "Step", message, check }),
+    campaign: () => actor.tell({ _tag: "Campaign" }),
+    readIndex: (ticket) => actor.tell({ _tag: "ReadIndex", ticket }),
+    changeMembership: (ticket, change) => actor.tell({ _tag: "ChangeMembership", ticket, change }),
+    transferLeadership: (to) => actor.ask((reply) => ({ _tag: "TransferLeadership", to, reply })),
     takeRecoveredCommands: () => {
       const commands = found.filter(({ kind }) => kind === EntryKind.Command).map(({ payload }) => payload)
       found = []
@@ -92,7 +80,6 @@ export const sharedOf = (
     },
     entryAt: (index) => raft.entryAt(index),
     contradictedAt: (message) => raft.contradictedAt(message),
-    hasForgotten: () => raft.forgotten !== undefined,
     snapshotWanted: () => raft.snapshotWanted
   }
 }

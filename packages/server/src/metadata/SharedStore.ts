@@ -2,55 +2,70 @@
  * The cluster side of the metadata store. It forwards writes to the leader of the log, and gets the commit index from
  * the leader for reads that must see every committed change.
  *
- * This module does the I/O for `core/node/Forwarding`. It owns no part of the metadata image (this node's view of the
- * cluster metadata).
+ * `SharedStore` sends messages to the store's actor. `Forwarder` is the part of that actor that handles them, and does
+ * the I/O for `core/node/Forwarding`. Neither owns any part of the metadata image (this node's view of the cluster
+ * metadata).
  */
 
 import { assert } from "@chronik-effect/core/base/Assert.ts"
 import { acksOf, type MetadataAcks } from "@chronik-effect/core/metadata/Acknowledgement.ts"
 import { checkAdmission } from "@chronik-effect/core/metadata/Admission.ts"
 import type { Command } from "@chronik-effect/core/metadata/Command.ts"
-import { encodeCommand } from "@chronik-effect/core/metadata/CommandCodec.ts"
 import { firstIdOf } from "@chronik-effect/core/metadata/Incarnation.ts"
 import type { CommandResult } from "@chronik-effect/core/metadata/MetadataImage.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
-import { Forwarding, type WriteCallback } from "@chronik-effect/core/node/Forwarding.ts"
-import type { NodeHost } from "@chronik-effect/core/node/NodeHost.ts"
-import type { ForwardMessage } from "@chronik-effect/core/peer/PeerMessage.ts"
-import type { ChangeOutcome, MembershipChange } from "@chronik-effect/core/raft/Raft.ts"
-import type { ReadOutcome } from "@chronik-effect/core/raft/Ready.ts"
-import { Effect, Exit, Queue } from "effect"
+import { Forwarding, type ForwardingHost, type WriteCallback } from "@chronik-effect/core/node/Forwarding.ts"
+import type { MembershipChange } from "@chronik-effect/core/raft/Raft.ts"
+import { Deferred, Effect, Result, type Scope, type Tracer } from "effect"
+import type { Recipient } from "../actor/Actor.ts"
 import type { Alarm } from "../actor/Alarm.ts"
+import { afterCallback } from "../io/EventLoopTick.ts"
+import { currentParent } from "../observe/Spans.ts"
+import type { PeerEvents } from "../peer/PeerSwitch.ts"
 import type { SharedLog } from "./MetadataLog.ts"
-import { type Event, MetadataError, type State, timedOut, type Waiter } from "./MetadataState.ts"
+import { busy, MetadataError, type Origin, outcomeUnknown, type State, timedOut } from "./MetadataState.ts"
 import { ReadBarrier } from "./ReadBarrier.ts"
+import type { LeaderChanged, StoreActor, StoreMessage } from "./StoreActor.ts"
 
 /** This node's identity, clock and messaging, with a way to create alarms. */
-export interface StoreHost extends NodeHost {
+export interface StoreHost extends ForwardingHost<Tracer.AnySpan> {
   readonly alarm: (ring: () => void) => Alarm
 }
 
 export interface SharedStore {
   readonly log: SharedLog
-  readonly receive: (from: number, message: ForwardMessage) => void
+  /** The recipient of forwarded writes and their responses. */
+  readonly mailbox: Recipient<PeerEvents["forward"]>
   /** Proposes a command directly on this node, which must lead the log. The controller uses this. */
-  readonly proposeHere: (command: Command, ended: WriteCallback) => void
+  readonly proposeHere: (command: Command) => Effect.Effect<CommandResult, MetadataError>
   readonly propose: (command: Command, timeoutMs: number) => Effect.Effect<CommandResult, MetadataError>
-  /** Like `propose`, but with a callback instead of a fiber. */
-  readonly write: (command: Command, timeoutMs: number, respond: WriteCallback) => void
-  /** Proposes a change of the log's membership. `ended` is called only if the outcome is `proposed`. */
-  readonly changeMembership: (change: MembershipChange, ended: (committed: boolean) => void) => ChangeOutcome
+  /** Changes the log's membership. Fails with `busy` if the change is not possible now. */
+  readonly changeMembership: (change: MembershipChange) => Effect.Effect<CommandResult, MetadataError>
   /**
    * Waits until the image includes everything that was committed before the call (ReadIndex). Returns false if that
    * could not be confirmed in time. Concurrent callers share one request.
    */
   readonly awaitCurrent: (timeoutMs: number) => Effect.Effect<boolean>
-  /** Sets the single listener that is called when the log's leader changes or entries are applied. */
-  readonly onChange: (listener: () => void) => void
-  readonly reads: (reads: ReadonlyArray<ReadOutcome>) => void
-  readonly leaderChanged: () => void
-  readonly stop: () => void
+  /** Tells the recipient whenever the log's leader may have changed, until the scope closes. */
+  readonly watchLeader: (recipient: Recipient<LeaderChanged>) => Effect.Effect<void, never, Scope.Scope>
 }
+
+export const sharedStoreOf = ({ actor, leaderWatchers }: StoreActor, log: SharedLog, host: StoreHost): SharedStore => ({
+  log,
+  mailbox: actor,
+  proposeHere: (command) => actor.ask((reply) => ({ _tag: "Propose", command, parent: undefined, reply })),
+  propose: (command, timeoutMs) =>
+    Effect.flatMap(currentParent, (parent) =>
+      actor.ask((reply) => ({ _tag: "Write", command, timeoutMs, expiresMs: host.nowMs() + timeoutMs, parent, reply }))
+    ),
+  changeMembership: (change) => actor.ask((reply) => ({ _tag: "ChangeMembership", change, reply })),
+  awaitCurrent: (timeoutMs) => actor.ask((reply) => ({ _tag: "Read", expiresMs: host.nowMs() + timeoutMs, reply })),
+  watchLeader: (recipient) =>
+    Effect.suspend(() => {
+      leaderWatchers.add(recipient)
+      return Effect.addFinalizer(() => Effect.sync(() => leaderWatchers.delete(recipient)))
+    })
+})
 
 const RETRY_MS = 25
 const RESPONSE_MS = 400
@@ -72,112 +87,125 @@ const codeOf = (error: MetadataError): ErrorCode => {
 
 const failureOf = (errorCode: ErrorCode, timeoutMs: number): MetadataError => {
   if (errorCode === ErrorCode.REQUEST_TIMED_OUT) return timedOut(timeoutMs)
+  if (errorCode === ErrorCode.UNKNOWN_SERVER_ERROR) return outcomeUnknown()
   if (errorCode === ErrorCode.POLICY_VIOLATION) {
     return new MetadataError({
       reason: "too-large",
       message: "The change is too large for one metadata log entry. Split it."
     })
   }
-  return new MetadataError({ reason: "busy", message: "Too many metadata changes are waiting. Try again later." })
+  return busy()
 }
 
-/** Returns a function that proposes on this node and reports the result through a callback. */
-const proposerOf =
-  (state: State, mailbox: Queue.Enqueue<Event>, policy: MetadataAcks): SharedStore["proposeHere"] =>
-  (command, ended) => {
-    const rejected = state.rejection()
-    if (rejected !== undefined) return ended(codeOf(rejected), null, -1)
-    const end: Waiter["end"] = (exit, endOffset) => {
-      if (Exit.isSuccess(exit)) return ended(ErrorCode.NONE, exit.value, endOffset)
-      const error = exit.cause.reasons.find((reason) => reason._tag === "Fail")
-      ended(error === undefined ? ErrorCode.REQUEST_TIMED_OUT : codeOf(error.error), null, -1)
-    }
-    const waiter = state.register(encodeCommand(command), end, acksOf(command, policy))
-    Queue.offerUnsafe(mailbox, { _tag: "Propose", waiter })
+type ClusterMessage = Extract<
+  StoreMessage,
+  { readonly _tag: "Write" | "Forward" | "Read" | "SendReads" | "ReadsConfirmed" | "LeaderChanged" | "Tick" }
+>
+
+export class Forwarder {
+  readonly #log: SharedLog
+  readonly #state: State
+  readonly #policy: MetadataAcks
+  readonly #alarm: Alarm
+  readonly #forwarding: Forwarding<Tracer.AnySpan>
+  readonly #barrier: ReadBarrier
+
+  constructor(host: StoreHost, log: SharedLog, state: State, actor: Recipient<StoreMessage>) {
+    this.#log = log
+    this.#state = state
+    this.#policy = state.brokerConfig().text("metadata.acks") === "leader" ? "leader" : "quorum"
+    this.#alarm = host.alarm(() => actor.tell({ _tag: "Tick" }))
+    const whenApplied = (endOffset: number, wake: () => void) => state.whenReached(endOffset, wake)
+    this.#forwarding = new Forwarding(
+      host,
+      { firstId: firstIdOf(host.incarnation), retryMs: RETRY_MS, responseMs: RESPONSE_MS, writesMax: WRITES_MAX },
+      {
+        leads: log.leads,
+        leader: log.leader,
+        writeHere: (command, ended, parent, from) =>
+          this.#writeHere(command, ended, { parent, kind: from === undefined ? "internal" : "server" }),
+        whenApplied
+      }
+    )
+    const sendSoon = () => afterCallback(() => actor.tell({ _tag: "SendReads" }))
+    this.#barrier = new ReadBarrier({ nowMs: host.nowMs, sendSoon, readIndex: log.readIndex, whenApplied })
   }
 
-/**
- * Wraps `propose` in the admission check, which can reject a command before it enters the log. A rejection carries this
- * node's image offset, so that the caller can catch up to that offset before it validates its request again.
- */
-const withAdmissionCheck =
-  (state: State, log: SharedLog, propose: SharedStore["proposeHere"]): SharedStore["proposeHere"] =>
-  (command, ended) => {
-    const { image } = state
+  receive(message: ClusterMessage): void {
+    const { stopped } = this.#state
+    switch (message._tag) {
+      case "Write": {
+        const { command, expiresMs, timeoutMs, parent, reply } = message
+        if (stopped !== undefined) return void Deferred.doneUnsafe(reply, Effect.fail(stopped))
+        const respond: WriteCallback = (errorCode, result) => {
+          if (errorCode !== ErrorCode.NONE)
+            return Deferred.doneUnsafe(reply, Effect.fail(this.#state.stopped ?? failureOf(errorCode, timeoutMs)))
+          assert(result !== null, "an applied command must have a result")
+          return Deferred.doneUnsafe(reply, Effect.succeed(result))
+        }
+        return this.#forwarding.write(command, expiresMs, respond, parent)
+      }
+      case "Forward":
+        return this.#forwarding.receive(message.from, message.message, message.parent)
+      case "Read": {
+        const respond = (isCurrent: boolean) => void Deferred.doneUnsafe(message.reply, Effect.succeed(isCurrent))
+        return stopped === undefined ? this.#barrier.wait(message.expiresMs, respond) : respond(false)
+      }
+      case "SendReads":
+        return this.#barrier.sendRequest()
+      case "ReadsConfirmed":
+        return this.#barrier.receive(message.reads)
+      case "LeaderChanged":
+        this.#barrier.leaderChanged()
+        return this.#forwarding.leaderChanged()
+      case "Tick":
+        this.#barrier.tick()
+        return this.#forwarding.tick()
+    }
+  }
+
+  /**
+   * Proposes a command on this node, unless the admission check rejects it. A rejection carries this node's image
+   * offset, so that the caller can catch up to that offset before it validates its request again.
+   */
+  #writeHere(command: Command, ended: WriteCallback, origin: Origin): void {
+    const { image } = this.#state
     const rejection = checkAdmission(image, command)
-    if (rejection === undefined) return propose(command, ended)
+    if (rejection === undefined) {
+      this.#state.propose(command, acksOf(command, this.#policy), origin, (outcome, endOffset) =>
+        Result.isSuccess(outcome)
+          ? ended(ErrorCode.NONE, outcome.success, endOffset)
+          : ended(codeOf(outcome.failure), null, -1)
+      )
+      return
+    }
     // Reject the command only if this leader has applied everything from earlier terms. A new leader may not know about
     // an existing node yet.
-    if (log.leadsAndCommittedBelow(image.offset)) ended(ErrorCode.NONE, rejection, image.offset)
+    if (this.#log.leadsAndCommittedBelow(image.offset)) ended(ErrorCode.NONE, rejection, image.offset)
     else ended(ErrorCode.NOT_CONTROLLER, null, -1)
   }
 
-export const makeShared = (
-  host: StoreHost,
-  log: SharedLog,
-  state: State,
-  mailbox: Queue.Enqueue<Event>
-): SharedStore => {
-  const policy = state.brokerConfig().text("metadata.acks") === "leader" ? "leader" : "quorum"
-  const alarm = host.alarm(() => {
-    forwarding.tick()
-    alarm.set(forwarding.nextDeadline())
-  })
-  const whenApplied = (endOffset: number, wake: () => void) => state.whenReached(endOffset, wake)
-  const forwarding = new Forwarding(
-    host,
-    { firstId: firstIdOf(host.incarnation), retryMs: RETRY_MS, responseMs: RESPONSE_MS, writesMax: WRITES_MAX },
-    {
-      leads: log.leads,
-      leader: log.leader,
-      writeHere: withAdmissionCheck(state, log, proposerOf(state, mailbox, policy)),
-      whenApplied
-    }
-  )
-  const write = (command: Command, timeoutMs: number, respond: WriteCallback): void => {
-    forwarding.write(command, host.nowMs() + timeoutMs, respond)
-    alarm.set(forwarding.nextDeadline())
+  /** Sets the alarm for the next retry or timeout. Call it after each round. */
+  setAlarm(): void {
+    if (this.#state.stopped !== undefined) return
+    this.#alarm.set(Math.min(this.#forwarding.nextDeadline(), this.#barrier.nextDeadline()))
   }
-  const barrier = new ReadBarrier({ nowMs: host.nowMs, alarm: host.alarm, readIndex: log.readIndex, whenApplied })
-  let changed = (): void => {}
-  state.applied = () => changed()
-  return {
-    log,
-    receive: (from, message) => {
-      forwarding.receive(from, message)
-      alarm.set(forwarding.nextDeadline())
-    },
-    proposeHere: proposerOf(state, mailbox, "quorum"),
-    write,
-    propose: (command, timeoutMs) =>
-      Effect.callback((resume) =>
-        write(command, timeoutMs, (errorCode, result) => {
-          if (errorCode !== ErrorCode.NONE) return resume(Effect.fail(failureOf(errorCode, timeoutMs)))
-          assert(result !== null, "an applied command must have a result")
-          resume(Effect.succeed(result))
-        })
-      ),
-    changeMembership: (change, ended) => {
-      const waiter = state.register(new Uint8Array(0), (exit) => ended(Exit.isSuccess(exit)))
-      const outcome = log.changeMembership(waiter.ticket, change)
-      if (outcome !== "proposed") state.unregister(waiter)
-      return outcome
-    },
-    awaitCurrent: (timeoutMs) =>
-      Effect.callback((resume) => barrier.wait(timeoutMs, (isCurrent) => resume(Effect.succeed(isCurrent)))),
-    onChange: (listener) => {
-      changed = listener
-    },
-    reads: (outcomes) => barrier.receive(outcomes),
-    leaderChanged: () => {
-      barrier.leaderChanged()
-      forwarding.leaderChanged()
-      alarm.set(forwarding.nextDeadline())
-      changed()
-    },
-    stop: () => {
-      alarm.stop()
-      barrier.stop()
-    }
+
+  /** Fails all writes and reads in progress. */
+  failAll(): void {
+    this.#alarm.stop()
+    this.#forwarding.failAll(ErrorCode.UNKNOWN_SERVER_ERROR)
+    this.#barrier.failAll()
+  }
+
+  waitsFor(): string | undefined {
+    const hasWrites = this.#forwarding.pending > 0
+    if (!hasWrites && this.#barrier.pending === 0) return undefined
+    const leader = this.#log.leader()?.node
+    if (leader === undefined) return "the metadata log has no leader"
+    if (!hasWrites) return `node ${leader} has not confirmed that this node's metadata is current`
+    return this.#forwarding.isCatchingUp
+      ? `this node has not received metadata offset ${this.#state.image.offset} from node ${leader}`
+      : `node ${leader}, the controller, has not responded to a metadata change`
   }
 }

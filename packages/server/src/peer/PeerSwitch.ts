@@ -1,9 +1,10 @@
 /**
- * Routes messages from peers to the components of the node. Each component sets its callback when it starts. Until then
- * its messages are dropped, as on a broken connection, and their senders retry.
+ * Routes each event of the peer connections, as a message, to the actors that have subscribed to its topic. Without a
+ * subscriber, a peer's message is dropped as on a broken connection, and its sender retries.
  *
  * `PeerSwitch` also records the peers' identities. A new node needs them to find out whether a cluster exists.
  */
+import { type MembershipView, maySend } from "@chronik-effect/core/node/Membership.ts"
 import type {
   ControllerMessage,
   ForwardMessage,
@@ -11,99 +12,153 @@ import type {
   PeerLanes,
   TransactionMessage
 } from "@chronik-effect/core/peer/PeerMessage.ts"
-import { Context, Effect, Layer } from "effect"
-import { type PeerHandler, type PeerIdentity, Peers } from "./Peers.ts"
+import { Context, Effect, Layer, type Scope, type Tracer } from "effect"
+import type { Recipient } from "../actor/Actor.ts"
+import { type PeerIdentity, Peers } from "./Peers.ts"
 
-const noop = (): void => {}
+/** A message of the control lane. `parent` is the span that the sender passed along. */
+interface Received<Tag, Message> {
+  readonly _tag: Tag
+  readonly from: number
+  readonly message: Message
+  readonly parent: Tracer.AnySpan | undefined
+}
+
+/** The events of each topic. */
+export interface PeerEvents {
+  readonly raft: PeerLanes["raft"]
+  /** The batches of these messages are valid only during `tell`. All other events own their bytes. */
+  readonly replica: PeerLanes["replica"]
+  readonly forward: Received<"Forward", ForwardMessage>
+  readonly controller: Received<"Control", ControllerMessage>
+  readonly transaction: Received<"Transaction", TransactionMessage>
+  /** This node has connected to a peer, which is now in `identities`. */
+  readonly connected: { readonly _tag: "Connected"; readonly node: number }
+  /** A peer has connected to this node, and is now in `senders`. */
+  readonly introduced: { readonly _tag: "Introduced"; readonly peer: PeerIdentity }
+  readonly disconnected: { readonly _tag: "Disconnected"; readonly node: number }
+  readonly exited: { readonly _tag: "Exited"; readonly node: number }
+}
+
+type Topic = keyof PeerEvents
 
 export class PeerSwitch extends Context.Service<
   PeerSwitch,
   {
-    raft: (message: PeerLanes["raft"]) => void
-    replicas: (message: PeerLanes["replica"]) => void
-    forwards: (from: number, message: ForwardMessage) => void
-    controls: (from: number, message: ControllerMessage) => void
-    transactions: (from: number, message: TransactionMessage) => void
-    /** Whether to accept a control message (any message except Raft and replication) from this peer. */
-    accepts: (from: number, message: PeerLanes["control"]) => boolean
-    connected: () => void
-    disconnected: (peer: number) => void
-    exited: (peer: number) => void
-    /** Called when a peer's identity is added to `identities`. */
-    identified: () => void
-    /** Called when a peer has connected to this node and was added to `senders`. */
-    introduced: () => void
+    /** Sends the events of a topic to the recipient, until the scope closes. */
+    readonly subscribe: <T extends Topic>(
+      topic: T,
+      recipient: Recipient<PeerEvents[T]>
+    ) => Effect.Effect<void, never, Scope.Scope>
+    /** From now on, drops the control messages that only a member of the cluster may send, if the sender is none. */
+    readonly restrictTo: (members: MembershipView) => void
     /**
-     * The pre-vote requests that arrived before Raft started, by node. If they were dropped, a new cluster would have
-     * to wait for the senders to retry.
+     * Returns the latest pre-vote request of each node that arrived before Raft subscribed. If they were dropped, a new
+     * cluster would have to wait for the senders to retry.
      */
-    readonly earlyPreVotes: Map<number, PeerLanes["raft"]>
+    readonly takeEarlyPreVotes: () => ReadonlyArray<PeerLanes["raft"]>
     /** Each peer's identity from the latest outbound connection, by node. */
     readonly identities: ReadonlyMap<number, PeerIdentity>
     /** Each peer's identity from the latest inbound connection, by node. */
     readonly senders: ReadonlyMap<number, PeerIdentity>
     /** Routes a control message. A node's messages to itself also use this. */
-    readonly control: (from: number, message: PeerLanes["control"]) => void
+    readonly control: (from: number, message: PeerLanes["control"], parent?: Tracer.AnySpan) => void
   }
 >()("chronik/PeerSwitch") {
   static readonly layer: Layer.Layer<PeerSwitch, never, Peers> = Layer.effect(
     PeerSwitch,
-    Effect.map(Peers, (peers) => {
-      const identities = new Map<number, PeerIdentity>()
-      const senders = new Map<number, PeerIdentity>()
-      const earlyPreVotes = new Map<number, PeerLanes["raft"]>()
-      const parts: PeerSwitch["Service"] = {
-        raft: (message) => {
-          if (message._tag === "PreVote") earlyPreVotes.set(message.from.node, message)
-        },
-        earlyPreVotes,
-        replicas: noop,
-        forwards: noop,
-        controls: noop,
-        transactions: noop,
-        accepts: () => true,
-        connected: noop,
-        disconnected: noop,
-        exited: noop,
-        identified: noop,
-        introduced: noop,
-        identities,
-        senders,
-        control: (from, message) => {
-          switch (message._tag) {
-            case "ForwardWrite":
-            case "ForwardAnswer":
-              return parts.forwards(from, message)
-            case "TransactionQuestion":
-            case "TransactionCodes":
-              return parts.transactions(from, message)
-            default:
-              return parts.controls(from, message)
-          }
-        }
-      }
-      const handler: PeerHandler = {
-        receive: <Lane extends PeerLane>(from: number, lane: Lane, message: PeerLanes[Lane]) => {
-          if (lane === "raft") parts.raft(message as PeerLanes["raft"])
-          else if (lane === "replica") parts.replicas(message as PeerLanes["replica"])
-          else if (parts.accepts(from, message as PeerLanes["control"]))
-            parts.control(from, message as PeerLanes["control"])
-        },
-        connected: (peer) => {
-          identities.set(peer.node, peer)
-          parts.identified()
-          parts.connected()
-        },
-        introduced: (peer) => {
-          senders.set(peer.node, peer)
-          parts.introduced()
-        },
-        disconnected: (peer) => parts.disconnected(peer),
-        exited: (peer) => parts.exited(peer),
-        drained: noop
-      }
-      peers.handle(handler)
-      return parts
-    })
+    Effect.map(Peers, (peers) => make(peers))
   )
+}
+
+class Subscriptions {
+  readonly #recipients: { [T in Topic]: ReadonlyArray<Recipient<PeerEvents[T]>> } = {
+    raft: [],
+    replica: [],
+    forward: [],
+    controller: [],
+    transaction: [],
+    connected: [],
+    introduced: [],
+    disconnected: [],
+    exited: []
+  }
+
+  readonly subscribe: PeerSwitch["Service"]["subscribe"] = (topic, recipient) =>
+    Effect.suspend(() => {
+      this.#set(topic, [...this.of(topic), recipient])
+      const others = () => this.of(topic).filter((other) => other !== recipient)
+      return Effect.addFinalizer(() => Effect.sync(() => this.#set(topic, others())))
+    })
+
+  of<T extends Topic>(topic: T): ReadonlyArray<Recipient<PeerEvents[T]>> {
+    return this.#recipients[topic]
+  }
+
+  #set<T extends Topic>(topic: T, recipients: ReadonlyArray<Recipient<PeerEvents[T]>>): void {
+    const ofTopic: { [K in T]: ReadonlyArray<Recipient<PeerEvents[K]>> } = this.#recipients
+    ofTopic[topic] = recipients
+  }
+
+  publish<T extends Topic>(topic: T, event: PeerEvents[T]): void {
+    for (const recipient of this.of(topic)) recipient.tell(event)
+  }
+}
+
+const make = (peers: Peers["Service"]): PeerSwitch["Service"] => {
+  const topics = new Subscriptions()
+  const identities = new Map<number, PeerIdentity>()
+  const senders = new Map<number, PeerIdentity>()
+  const earlyPreVotes = new Map<number, PeerLanes["raft"]>()
+  let members: MembershipView | undefined
+  const control: PeerSwitch["Service"]["control"] = (from, message, parent) => {
+    switch (message._tag) {
+      case "ForwardWrite":
+      case "ForwardAnswer":
+        return topics.publish("forward", { _tag: "Forward", from, message, parent })
+      case "TransactionQuestion":
+      case "TransactionCodes":
+        return topics.publish("transaction", { _tag: "Transaction", from, message, parent })
+      default:
+        return topics.publish("controller", { _tag: "Control", from, message, parent })
+    }
+  }
+  const lanes: { [Lane in PeerLane]: (from: number, message: PeerLanes[Lane], parent?: Tracer.AnySpan) => void } = {
+    replica: (_, message) => topics.publish("replica", message),
+    raft: (_, message) => {
+      if (topics.of("raft").length > 0) topics.publish("raft", message)
+      else if (message._tag === "PreVote") earlyPreVotes.set(message.from.node, message)
+    },
+    control: (from, message, parent) => {
+      if (members === undefined || maySend(members, from, message)) control(from, message, parent)
+    }
+  }
+  peers.handle({
+    receive: (from, lane, message, parent) => lanes[lane](from, message, parent),
+    connected: (peer) => {
+      identities.set(peer.node, peer)
+      topics.publish("connected", { _tag: "Connected", node: peer.node })
+    },
+    introduced: (peer) => {
+      senders.set(peer.node, peer)
+      topics.publish("introduced", { _tag: "Introduced", peer })
+    },
+    disconnected: (node) => topics.publish("disconnected", { _tag: "Disconnected", node }),
+    exited: (node) => topics.publish("exited", { _tag: "Exited", node }),
+    drained: () => {}
+  })
+  return PeerSwitch.of({
+    subscribe: topics.subscribe,
+    restrictTo: (view) => {
+      members = view
+    },
+    takeEarlyPreVotes: () => {
+      const preVotes = [...earlyPreVotes.values()]
+      earlyPreVotes.clear()
+      return preVotes
+    },
+    identities,
+    senders,
+    control
+  })
 }

@@ -37,6 +37,13 @@ export interface ReplicationHost extends NodeHost {
   readonly alarm: (onAlarm: () => void) => Alarm
 }
 
+export interface ControllerLink {
+  readonly reportsChanged: () => void
+  readonly isIsolated: () => boolean
+  readonly mayBeDeposed: () => boolean
+  readonly awaitLeaders: (topicId: string) => Effect.Effect<void>
+}
+
 export interface ReplicationParts {
   readonly host: ReplicationHost
   readonly peers: Peers["Service"]
@@ -95,6 +102,13 @@ export class Replication implements EndOfTickTask {
       const isKept = this.hostedReplicas.get(request.topicId, request.partition)?.replica.isEarly(request) === true
       this.#deliver(isKept ? ownedAppendRequest(request) : request)
     }
+  }
+
+  connectController(link: ControllerLink): void {
+    this.onIdle = link.reportsChanged
+    this.isIsolated = link.isIsolated
+    this.mayBeDeposed = link.mayBeDeposed
+    this.awaitLeaders = link.awaitLeaders
   }
 
   receive(message: ReplicaMessage<Uint8Array>): void {

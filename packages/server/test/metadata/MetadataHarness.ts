@@ -10,7 +10,7 @@ import { METADATA_LOG_ID } from "@chronik-effect/server/metadata/RaftRecords.ts"
 import type { CommittedEntry } from "@chronik-effect/server/metadata/RaftShell.ts"
 import { Wal, WalEvents, type WalOptions } from "@chronik-effect/server/storage/wal/Wal.ts"
 import * as WalLayer from "@chronik-effect/server/storage/wal/WalLayer.ts"
-import { Context, Deferred, Effect, Exit, Layer, Scope } from "effect"
+import { Context, Effect, Exit, Layer, Scope } from "effect"
 
 export const CLUSTER = "test-cluster"
 export const SELF: Member = { node: 1, directoryId: "directory-1" }
@@ -90,7 +90,8 @@ export class ManualLog {
   readonly proposed: Array<CommittedEntry> = []
   #sink: LogSink | undefined
   #committed = 0
-  #space = Deferred.makeUnsafe<void>()
+  /** The proposals that wait for space, by ticket. */
+  readonly #waiting = new Map<number, Uint8Array>()
   readonly service: MetadataLog["Service"]
 
   constructor() {
@@ -100,15 +101,14 @@ export class ManualLog {
         this.#sink = sink
       },
       propose: (payload, ticket) => {
-        if (payload.length > 1_000_000) return "too-large"
-        if (!this.hasSpace) return "no-room"
-        this.proposed.push({ index: this.proposed.length, payload, ticket })
-        if (this.auto) queueMicrotask(() => this.commit())
-        return "proposed"
+        if (payload.length > 1_000_000) return this.#sink?.tell({ _tag: "Rejected", ticket, reason: "too-large" })
+        this.#waiting.set(ticket, payload)
+        if (this.hasSpace) this.makeSpace()
       },
-      capacity: Effect.suspend(() => Deferred.await(this.#space)),
+      withdraw: (ticket) => void this.#waiting.delete(ticket),
+      waitsFor: () => undefined,
       durable: () => {},
-      failed: (error) => this.#sink?.failed(error.message),
+      failed: (error) => this.#sink?.tell({ _tag: "Failed", reason: error.message }),
       sealed: () => {},
       quorum: () => ({
         leader: PARTICIPANT,
@@ -128,7 +128,7 @@ export class ManualLog {
   commit(): void {
     const entries = this.proposed.slice(this.#committed)
     this.#committed = this.proposed.length
-    if (entries.length > 0) this.#sink?.committed(entries)
+    if (entries.length > 0) this.#sink?.tell({ _tag: "Committed", entries })
   }
 
   /** Commits a command that this node did not propose. */
@@ -136,13 +136,14 @@ export class ManualLog {
     const entry = { index: this.proposed.length, payload, ticket: undefined }
     this.proposed.push(entry)
     this.#committed = this.proposed.length
-    this.#sink?.committed([entry])
+    this.#sink?.tell({ _tag: "Committed", entries: [entry] })
   }
 
   makeSpace(): void {
     this.hasSpace = true
-    Deferred.doneUnsafe(this.#space, Exit.void)
-    this.#space = Deferred.makeUnsafe()
+    for (const [ticket, payload] of this.#waiting) this.proposed.push({ index: this.proposed.length, payload, ticket })
+    this.#waiting.clear()
+    if (this.auto) queueMicrotask(() => this.commit())
   }
 }
 

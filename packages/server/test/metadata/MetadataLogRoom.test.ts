@@ -1,4 +1,3 @@
-import { encodeCommand } from "@chronik-effect/core/metadata/CommandCodec.ts"
 import { WalRecordKind } from "@chronik-effect/core/wal/Block.ts"
 import * as DiskMemory from "@chronik-effect/server/io/DiskMemory.ts"
 import { WalFailed } from "@chronik-effect/server/storage/wal/Wal.ts"
@@ -74,23 +73,39 @@ describe("a WAL without space", () => {
   )
 })
 
-describe("a rejected writer", () => {
-  it.live("is woken once earlier writes are durable, and notified if the log fails", () =>
+describe("a proposal that waits for space", () => {
+  const startFull = Effect.gen(function* () {
+    const node = yield* startNode(smallDisk(), { wal: { segmentsMax: 3 } })
+    yield* fillLog(node)
+    const propose = (n: number) =>
+      Effect.forkChild(node.store.propose(creation(`t${n}`, n), 60_000), { startImmediately: true })
+    const first = yield* propose(1)
+    yield* Effect.repeat(Effect.yieldNow, { while: () => node.log.waitsFor() === undefined })
+    expect(node.log.waitsFor()).toBe("the WAL has no space for the metadata log")
+    return { node, first, propose }
+  })
+
+  it.live("is dropped if its caller gives up", () =>
     Effect.gen(function* () {
-      const node = yield* startNode(smallDisk(), { wal: { segmentsMax: 3 } })
-      yield* node.log.capacity
-      yield* fillLog(node)
-      const propose = (n: number) => node.log.propose(encodeCommand(creation(`t${n}`, n)), 1_000 + n)
-      expect(["proposed", "no-room"]).toEqual([propose(1), propose(2)])
-      const woken = yield* Effect.forkChild(node.log.capacity, { startImmediately: true })
-      expect(woken.pollUnsafe()).toBe(undefined)
+      const { node, propose } = yield* startFull
+      const givesUp = yield* propose(2)
+      const stays = yield* propose(3)
+      yield* Fiber.interrupt(givesUp)
       yield* recycle(node)
-      yield* Fiber.join(woken)
-      expect(node.store.image().topicCount).toBe(1)
-      expect(propose(2)).toBe("proposed")
+      yield* Fiber.join(stays)
+      expect([...node.store.image().topics()].map(({ name }) => name).sort()).toEqual(["t1", "t3"])
+      yield* node.close
+    })
+  )
+
+  it.live("fails if the log fails", () =>
+    Effect.gen(function* () {
+      const { node, first, propose } = yield* startFull
+      const second = yield* propose(2)
       node.log.failed(new WalFailed({ reason: "EIO" }))
-      expect(propose(3)).toBe("no-room")
-      expect(yield* Effect.flip(node.log.capacity)).toMatchObject({ _tag: "WalFailed" })
+      for (const one of [first, second])
+        expect(yield* Effect.flip(Fiber.join(one))).toMatchObject({ reason: "stopped" })
+      expect(yield* Effect.flip(node.log.keepVote(0))).toMatchObject({ _tag: "WalFailed" })
       yield* node.close
     })
   )

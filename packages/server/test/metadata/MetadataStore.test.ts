@@ -66,6 +66,39 @@ describe("proposals over the WAL", () => {
     })
   )
 
+  it.live("that a listener or a woken caller makes are applied after the entry that caused them", () =>
+    Effect.gen(function* () {
+      const node = yield* startNode(DiskMemory.make())
+      const seen: Array<string> = []
+      node.store.subscribe(({ topicsCreated }) => {
+        const name = topicsCreated[0]?.name
+        if (name === "a") Effect.runFork(node.store.propose(creation("b", 2)))
+        // A reentrant notification must not deliver entries inside this call.
+        node.log.durable()
+        seen.push(`${name}`)
+      })
+      yield* node.store.propose(creation("a", 1))
+      yield* node.store.propose(creation("c", 3))
+      expect(seen).toEqual(["a", "b", "c"])
+      yield* node.close
+    })
+  )
+
+  it.live("that are not durable when the log fails are never applied", () =>
+    Effect.gen(function* () {
+      const node = yield* startNode(DiskMemory.make())
+      const waiting = yield* Effect.forkChild(node.store.propose(creation("t", 1)), { startImmediately: true })
+      node.log.durable()
+      expect(node.log.waitsFor()).toBe("node 1 has not synced metadata offset 2")
+      node.log.failed(new WalFailed({ reason: "EIO" }))
+      yield* node.wal.awaitDurable
+      node.log.durable()
+      expect(yield* Effect.flip(Fiber.join(waiting))).toMatchObject({ reason: "stopped" })
+      expect([node.log.quorum().committedOffset, node.store.image().topicCount]).toEqual([2, 0])
+      yield* node.close
+    })
+  )
+
   it.live("that are waiting when the node stops are notified, and a stop is not a failure", () =>
     Effect.gen(function* () {
       const node = yield* startNode(DiskMemory.make())

@@ -1,5 +1,6 @@
 import { Prng } from "@chronik-effect/core/base/Prng.ts"
 import { type Configuration, EntryKind } from "@chronik-effect/core/raft/Entry.ts"
+import type { Message } from "@chronik-effect/core/raft/Message.ts"
 import { Raft } from "@chronik-effect/core/raft/Raft.ts"
 import { defaultRaftOptions } from "@chronik-effect/core/raft/RaftOptions.ts"
 import { WalRecordKind } from "@chronik-effect/core/wal/Block.ts"
@@ -66,8 +67,29 @@ class ManualWal {
   }
 }
 
+/** A shell that carries out its output after each input, like an actor whose rounds have one message. */
+class EagerShell extends RaftShell {
+  campaign(): void {
+    this.raft.campaign(0)
+    this.ready()
+  }
+  step(message: Message): void {
+    this.raft.step(0, message)
+    this.ready()
+  }
+  override propose(payload: Uint8Array, ticket: number): ReturnType<RaftShell["propose"]> {
+    const outcome = super.propose(payload, ticket)
+    if (outcome === "proposed") this.ready()
+    return outcome
+  }
+  override durable(): void {
+    super.durable()
+    this.ready()
+  }
+}
+
 interface Shell {
-  readonly shell: RaftShell
+  readonly shell: EagerShell
   readonly wal: ManualWal
   readonly raft: Raft
   /** The applier's input, one list per call. */
@@ -104,16 +126,16 @@ const makeShell = (onCommitted: OnCommitted = () => {}): Shell => {
     fates: (fates) => void told.push(`${fates.length} fates`),
     reads: (reads) => void told.push(`${reads.length} reads`),
     restored: ({ index }) => void told.push(`restored ${index}`),
-    save: ({ index }, saved) => {
-      told.push(`saves ${index}`)
-      saved()
-    },
-    idle: () => {},
-    pause: (goOn) => time.paused.push(goOn) > 0,
-    stalled: () => void told.push("stalled"),
-    broken: (reason) => void told.push(`broken: ${reason.split("\n")[0]}`)
+    save: ({ index }) => void told.push(`saves ${index}`),
+    persisted: (ticket) => void told.push(`persisted ${ticket}`),
+    pause: () =>
+      time.paused.push(() => {
+        shell.resumeApplying()
+        shell.ready()
+      }) > 0,
+    stalled: () => void told.push("stalled")
   }
-  const shell = new RaftShell(raft, wal, { ...nothing, addresses: new EntryAddresses() }, ports, () => time.nowMs)
+  const shell = new EagerShell(raft, wal, { ...nothing, addresses: new EntryAddresses() }, ports, () => time.nowMs)
   return { shell, wal, raft, handed, told, time }
 }
 
@@ -156,7 +178,7 @@ describe("a start", () => {
     shell.durable()
     expect([told, shell.isStalled, shell.pendingWrites]).toEqual([["stalled"], true, 1])
     wal.space = 1
-    shell.resume()
+    shell.ready()
     expect([wal.found, shell.isStalled]).toEqual([["vote 1", "noop 1@1"], false])
     expect(shell.isReady).toBe(false)
   })
@@ -188,7 +210,7 @@ describe("a proposal", () => {
     shell.durable()
     expect(handed.slice(1)).toEqual([["2 ticket 10"]])
     // Another input in the same event-loop tick does not start a slice.
-    shell.tick()
+    shell.ready()
     expect([handed.length, time.paused.length]).toEqual([2, 1])
     time.paused.pop()!()
     expect(handed.slice(2)).toEqual([["3 ticket 11"]])
@@ -201,47 +223,14 @@ describe("a proposal", () => {
     expect(shell.propose(payload(2), 2)).toBe("proposed")
     expect(shell.propose(payload(3), 3)).toBe("busy")
     expect(told).toEqual(["stalled"])
-    shell.resume()
+    shell.ready()
     expect(told).toEqual(["stalled", "stalled"])
     wal.space = 5
-    shell.resume()
+    shell.ready()
     expect(shell.propose(payload(4), 4)).toBe("proposed")
     wal.sync()
     shell.durable()
     expect(handed.slice(1)).toEqual([["2 ticket 1", "3 ticket 2", "4 ticket 4"]])
-  })
-
-  it("made by the applier while it applies is written by the running loop", () => {
-    let again = 0
-    const { shell, wal, handed } = makeLeader((entries) => {
-      if (entries[0]!.payload !== undefined && again++ === 0) {
-        expect(shell.propose(payload(9), 9)).toBe("proposed")
-      }
-    })
-    shell.propose(payload(1), 1)
-    wal.sync()
-    shell.durable()
-    expect(wal.found.at(-1)).toBe("command 3@1")
-    wal.sync()
-    shell.durable()
-    expect(handed.slice(1)).toEqual([["2 ticket 1"], ["3 ticket 9"]])
-  })
-
-  it("is not delivered inside the call that delivers others", () => {
-    let depth = 0
-    const { shell, wal, handed } = makeLeader((entries) => {
-      expect(depth++).toBe(0)
-      if (entries[0]!.index === 2) {
-        wal.sync()
-        shell.durable()
-      }
-      depth--
-    })
-    shell.propose(payload(1), 1)
-    shell.propose(payload(2), 2)
-    wal.sync(3)
-    shell.durable()
-    expect(handed.slice(1)).toEqual([["2 ticket 1"], ["3 ticket 2"]])
   })
 
   it("leaves no payload behind once it is applied", () => {
@@ -253,34 +242,6 @@ describe("a proposal", () => {
     expect(raft.memory.cacheBytes).toBe(0)
     expect(raft.memory.pendingProposals).toBe(0)
     expect(shell.pendingWrites).toBe(0)
-  })
-})
-
-describe("the end", () => {
-  it("of the WAL: pending entries are never committed", () => {
-    const { shell, wal, raft, handed } = makeLeader()
-    shell.propose(payload(1), 1)
-    shell.end()
-    wal.sync()
-    shell.durable()
-    expect(handed).toHaveLength(1)
-    expect(raft.commitIndex).toBe(1)
-    expect(shell.propose(payload(2), 2)).toBe("busy")
-    expect(wal.found.at(-1)).toBe("command 2@1")
-  })
-
-  it("by a defect in the loop: it is reported, and nothing more is committed", () => {
-    const { shell, wal, handed, told } = makeLeader((entries) => {
-      if (entries[0]!.index === 2) throw new Error("planted")
-    })
-    shell.propose(payload(1), 1)
-    shell.propose(payload(2), 2)
-    wal.sync(3)
-    expect(() => shell.durable()).toThrow("planted")
-    expect(told).toEqual(["broken: Error: planted"])
-    wal.sync()
-    shell.durable()
-    expect(handed).toHaveLength(2)
   })
 })
 
@@ -364,6 +325,8 @@ describe("a leader's snapshot", () => {
     wal.sync()
     shell.durable()
     expect([told[0], raft.persistedIndex]).toEqual(["saves 7", 0])
+    shell.leaderSnapshotSaved()
+    shell.ready()
     wal.sync()
     shell.durable()
     expect([raft.persistedIndex, shell.pendingWrites]).toEqual([7, 0])
@@ -375,7 +338,7 @@ describe("a leader's snapshot", () => {
     shell.step(chunk)
     expect(new Set(told)).toEqual(new Set(["stalled"]))
     wal.space = 2
-    shell.resume()
+    shell.ready()
     wal.sync()
     shell.durable()
     expect(told).toContain("saves 7")

@@ -41,8 +41,8 @@ export const DISK_MUTATIONS: ReadonlyArray<Mutation> = [
   mutation(
     "an unhealthy node keeps leading the metadata log",
     "server/src/cluster/UnhealthyNode.ts",
-    "log.leads() && transfer()",
-    "false",
+    "log.leads() ? successor() : undefined",
+    "undefined",
     FULL
   ),
   mutation(

@@ -246,7 +246,7 @@ export const SERVER_MUTATIONS: ReadonlyArray<Mutation> = [
     "a stop does not wait for the leadership transfer",
     "stop",
     "cluster/BrokerLifecycle.ts",
-    "return Deferred.await(lifecycle.mayStop)",
+    "return Deferred.await(controller.mayStop)",
     "return Effect.void",
     { scene: "a stopping node transfers leadership first" }
   ),
@@ -261,8 +261,8 @@ export const SERVER_MUTATIONS: ReadonlyArray<Mutation> = [
     "a change is acknowledged early before it is on any disk",
     "metadata log",
     "metadata/RaftShell.ts",
-    "this.#early.push({ index: this.raft.lastIndex, term: this.raft.term, respond })",
-    "respond()",
+    "this.#early.push({ index: this.raft.lastIndex, term: this.raft.term, ticket })",
+    "this.#ports.persisted(ticket)",
     { scene: "metadata.acks=leader waits for the controller's disk only" }
   ),
   mutation(

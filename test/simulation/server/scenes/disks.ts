@@ -3,18 +3,20 @@
  */
 import { ConfigOp, ConfigResource } from "@chronik-effect/core/metadata/Command.ts"
 import { diskProblemOf, isUnhealthy } from "@chronik-effect/core/metadata/UnhealthyNodes.ts"
+import type { ControllerMessage } from "@chronik-effect/core/peer/PeerMessage.ts"
 import { MetadataApi } from "@chronik-effect/core/protocol/messages/03_Metadata.ts"
 import { createTopic, deleteRecords, deleteTopic } from "@chronik-effect/server/client/kafka/Admin.ts"
 import { readPartition } from "@chronik-effect/server/client/kafka/Fetch.ts"
 import { makeKafkaClient } from "@chronik-effect/server/client/kafka/KafkaClient.ts"
 import { makeProducer } from "@chronik-effect/server/client/kafka/Produce.ts"
+import type { ControllerInput } from "@chronik-effect/server/cluster/Controller.ts"
 import { MetadataLog } from "@chronik-effect/server/metadata/MetadataLog.ts"
 import { MetadataStore } from "@chronik-effect/server/metadata/MetadataStore.ts"
 import { NodeHealth } from "@chronik-effect/server/observe/NodeHealth.ts"
-import { PeerSwitch } from "@chronik-effect/server/peer/PeerSwitch.ts"
 import { Wal } from "@chronik-effect/server/storage/wal/Wal.ts"
 import { Context, Effect } from "effect"
 import { diskProblemAt } from "../HealthyMajority.ts"
+import { actorOf } from "../NodeActors.ts"
 import { whyNotConverged } from "../ServerConvergence.ts"
 import type { ServerNode } from "../ServerNode.ts"
 import { imageAt } from "../ServerWiping.ts"
@@ -132,16 +134,26 @@ const givesWay = (how: "full" | "stalled") => (scene: Scene) => {
 const resigns = (scene: Scene): void => {
   const sick = scene.othersThan(scene.controller)[0]!
   const { node } = begun(scene, sick)
-  const incoming = switchOf(node)
-  const { controls } = incoming
-  incoming.controls = (from, message) => (message._tag === "Promise" ? undefined : controls(from, message))
+  rewriteControls(node, (_, message) => (message._tag === "Promise" ? undefined : message))
   becomeSick(scene, node, "stalled")
   scene.leaderOf("t", 0, sick)
   scene.until("it resigns", () => !scene.partition(sick, "t")!.leads, RESUME_MS)
   scene.must("it keeps what only it has", scene.partition(sick, "alone")!.leads)
 }
 
-const switchOf = ({ services }: ServerNode) => Context.getUnsafe(services!, PeerSwitch)
+/** Replaces the messages that the node's controller actor receives from other nodes. Undefined drops a message. */
+const rewriteControls = (
+  node: ServerNode,
+  rewrite: (from: number, message: ControllerMessage) => ControllerMessage | undefined
+): void => {
+  const { behavior } = actorOf<ControllerInput>(node, "controller")
+  const receive = behavior.receive.bind(behavior)
+  behavior.receive = (input, nowMicros) => {
+    if (input._tag !== "Control") return receive(input, nowMicros)
+    const message = rewrite(input.from, input.message)
+    return message && receive({ ...input, message }, nowMicros)
+  }
+}
 
 const doesNotCampaign = (scene: Scene): void => {
   const old = scene.cluster.node(scene.controller)
@@ -223,16 +235,14 @@ const configure = (scene: Scene, node: ServerNode, value: string): void => {
  */
 const downgradeController = (scene: Scene): void => {
   for (const node of scene.cluster.nodes) {
-    const incoming = switchOf(node)
-    const { controls } = incoming
-    incoming.controls = (from, message) => {
-      if (message._tag === "HeartbeatAnswer") return controls(from, { ...message, knowsDisks: false })
-      if (message._tag !== "Heartbeat") return controls(from, message)
+    rewriteControls(node, (from, message) => {
+      if (message._tag === "HeartbeatAnswer") return { ...message, knowsDisks: false }
+      if (message._tag !== "Heartbeat") return message
       const { disk: _, ...heartbeat } = message.heartbeat
       // That release neither writes nor removes a note, so the heartbeat must agree with the note that exists.
       const disk = diskProblemOf(imageAt(node)!.brokers.get(from))
-      controls(from, { ...message, heartbeat: disk === undefined ? heartbeat : { ...heartbeat, disk } })
-    }
+      return { ...message, heartbeat: disk === undefined ? heartbeat : { ...heartbeat, disk } }
+    })
   }
 }
 
