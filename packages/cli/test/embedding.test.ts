@@ -119,7 +119,10 @@ it("keeps the logs and the metrics of two brokers apart, and removes the metrics
     ['chronik_in_records_total{broker="idle"} 0']
   ])
   expect(logs.filter(({ text }) => text.includes("API key 999"))).toMatchObject([{ level: "Warn", broker: "busy" }])
-  expect(logs.filter(({ level }) => level === "Debug")).toEqual([])
+  expect(logs.filter(({ level }) => level !== "Warn")).toMatchObject([
+    { level: "Info", broker: "idle", text: expect.stringContaining("accepts clients") },
+    { level: "Info", broker: "busy", text: expect.stringContaining("accepts clients") }
+  ])
 })
 
 it("obeys logLevel and metrics, and rejects a traceSample that is not a fraction", async () => {

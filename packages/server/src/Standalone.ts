@@ -110,11 +110,16 @@ export const start = async <E>(values: NodeConfigValues, node: Layer.Layer<Start
   }
   const started = Context.get(built.value, Started)
   const report = started.report(monotonicMicros() / 1000 - startedAt)
+  const bootstrap = `${report.advertisedHost}:${report.advertisedPort}`
+  // The command line prints a banner instead.
+  if (values.observer?.log !== undefined) {
+    Effect.runSync(Effect.provide(Effect.logInfo(`The broker accepts clients at ${bootstrap}.`), logging))
+  }
   let closing: Promise<void> | undefined
   return {
     host: report.host,
     port: report.port,
-    bootstrap: `${report.advertisedHost}:${report.advertisedPort}`,
+    bootstrap,
     report,
     callAdmin: started.callAdmin,
     failed: Effect.runPromise(Effect.raceFirst(started.failure, Effect.never)),
