@@ -26,7 +26,7 @@ import { Fibers, Metrics } from "./NodeRpcs.ts"
 import { DeleteRecords, Produce, Records } from "./RecordRpcs.ts"
 import { Status } from "./StatusRpcs.ts"
 import { AddPartitions, CreateTopic, DeleteTopic, Topic, Topics } from "./TopicRpcs.ts"
-import { FollowTraces, ReplicaWrites, Traces } from "./TraceRpcs.ts"
+import { FollowTraces, InFlight, ReplicaWrites, Traces } from "./TraceRpcs.ts"
 import { AbortTransaction, HangingTransactions, Transaction, Transactions } from "./TransactionRpcs.ts"
 
 /** The read-only calls. These may also be made with GET. */
@@ -47,6 +47,7 @@ export class AdminViews extends RpcGroup.make(
   Records,
   Traces,
   FollowTraces,
+  InFlight,
   ReplicaWrites,
   Events,
   Fibers,

@@ -2,7 +2,7 @@
  * Admin calls for request traces, which break a request's latency down by stage, fiber and node.
  *
  * A node builds traces on demand from its flight recorder. It has traces of the requests that it served, and fetches
- * the followers' spans from those nodes.
+ * the followers' spans from those nodes. A trace never changes once it has been read.
  */
 import { Rpc } from "effect/rpc"
 import * as Schema from "effect/Schema"
@@ -19,10 +19,7 @@ export const TraceSpan = Schema.Struct({
   node: Schema.Int,
   /** The component that did the work: a fiber, a disk, another node or the client. */
   by: Schema.String,
-  /**
-   * The start of the span, in milliseconds since the node read the request. A negative value means that the span began
-   * before the node read the request. During that time, the request may have been waiting in the socket buffer.
-   */
+  /** The start of the span, in milliseconds since the trace's `atMs`. Every span ends within `durationMs`. */
   fromMs: Schema.Number,
   toMs: Schema.Number,
   /**
@@ -39,10 +36,18 @@ export const Trace = Schema.Struct({
   node: Schema.Int,
   /** Kafka's name for the API, such as `Produce`, `Fetch` or `JoinGroup`. */
   api: Schema.String,
-  /** The arrival time of the request on the node's clock, in milliseconds since the Unix epoch. */
+  /**
+   * The arrival time of the request on the node's clock, in milliseconds since the Unix epoch. If the event loop was
+   * stalled before the node read the request, this is the start of the stall.
+   */
   atMs: Schema.Number,
-  /** The time from arrival until the response was ready or, for a slow reader, until the client had read it. */
+  /**
+   * The time from arrival until the response was ready. If the client then reads slowly or is throttled, the request
+   * gets a second trace, which lasts until the end of that wait.
+   */
   durationMs: Schema.Number,
+  /** `durationMs` without the long poll of a fetch. The order `slowest` uses it. Older nodes omit it. */
+  latencyMs: Schema.optional(Schema.Number),
   /** Kafka's name for the error code, or null if the request succeeded. */
   error: Schema.NullOr(Schema.String),
   clientId: Schema.NullOr(Schema.String),
@@ -90,6 +95,67 @@ export const FollowTraces = Rpc.make("FollowTraces", {
   success: Trace,
   error: AdminError,
   stream: true
+})
+
+export const InFlightRequest = Schema.Struct({
+  node: Schema.Int,
+  /** Kafka's name for the API, such as `Produce`, `Fetch` or `JoinGroup`. */
+  api: Schema.String,
+  clientId: Schema.NullOr(Schema.String),
+  correlationId: Schema.Int,
+  /** The topic that the request waits for, if any. If there are several, the first one. */
+  topic: Schema.NullOr(Schema.String),
+  partition: Schema.NullOr(Schema.Int),
+  /** The time since the node read the request. */
+  ageMs: Schema.Number,
+  /** The current stage, such as `sync`, `replicate`, `coordinate`, `throttle` or `send`. */
+  stage: Schema.String,
+  /** The actor or connection that holds the request, such as `partition orders-0`. */
+  heldBy: Schema.String,
+  /** What the holder waits for, such as "node 3 has not acknowledged offset 41". */
+  waitsFor: Schema.String,
+  /** The other nodes that the holder waits for. The result's `nodes` has their state. */
+  nodes: Schema.Array(Schema.Int),
+  /** Whether the client asked for this wait, as in a long poll. */
+  intended: Schema.Boolean
+})
+export type InFlightRequest = typeof InFlightRequest.Type
+
+export const InFlightNode = Schema.Struct({
+  node: Schema.Int,
+  /**
+   * `silent`: no response within the timeout. `unreachable`: the connection failed. `unsupported`: the node closed the
+   * connection without a response, as older releases do.
+   */
+  state: Schema.Literals(["responding", "silent", "unreachable", "unsupported"]),
+  /** How long the node's oldest running fsync has taken so far, or null if the node did not respond. */
+  fsyncMs: Schema.NullOr(Schema.Number),
+  /** A sentence that describes a missing response or a slow fsync, or null if there is neither. */
+  problem: Schema.NullOr(Schema.String)
+})
+export type InFlightNode = typeof InFlightNode.Type
+
+/** Lists the requests that are waiting right now, and what each one waits for. */
+export const InFlight = Rpc.make("InFlight", {
+  payload: {
+    api: Schema.optional(Schema.String),
+    topic: Schema.optional(Schema.String),
+    /** Default: 20, at most 1,000. */
+    limit: Schema.optional(Schema.Int),
+    /** Whether to include the requests of all other nodes. */
+    everywhere: Schema.optional(Schema.Boolean),
+    /** How long another node has to respond, in milliseconds. Default: 1,000, at most 20,000. */
+    timeoutMs: Schema.optional(Schema.Number)
+  },
+  success: Schema.Struct({
+    /** Oldest first. Intended waits come after all other requests. */
+    requests: Schema.Array(InFlightRequest),
+    /** The number of matching requests beyond the limit. */
+    omitted: Schema.Int,
+    /** This node, the nodes that its requests wait for and, with `everywhere`, all other nodes. */
+    nodes: Schema.Array(InFlightNode)
+  }),
+  error: AdminError
 })
 
 /**

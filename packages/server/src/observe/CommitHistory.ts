@@ -25,9 +25,9 @@ export class CommitHistory {
 
   /**
    * Returns the group commit that contained `address`; the result is valid until the next call. Returns undefined if it
-   * is still in flight or no longer retained.
+   * is still in flight.
    */
-  of(address: number): { readonly writtenMicros: number; readonly durableMicros: number } | undefined {
+  of(address: number): { readonly writtenMicros: number; readonly durableMicros: number } | "overwritten" | undefined {
     const { rows, count, oldest } = this.#ring
     const endAt = (number: number) => rows[(number % CAPACITY) * COLUMNS]!
     let [low, high] = [oldest, count]
@@ -36,9 +36,10 @@ export class CommitHistory {
       if (endAt(middle) <= address) low = middle + 1
       else high = middle
     }
+    if (low === count) return undefined
     // Once older commits have been overwritten, the oldest retained commit is not a safe match, because its start
     // address is unknown.
-    if (low === count || (low === oldest && oldest > 0)) return undefined
+    if (low === oldest && oldest > 0) return "overwritten"
     const at = (low % CAPACITY) * COLUMNS
     this.#found.writtenMicros = rows[at + 1]!
     this.#found.durableMicros = rows[at + 2]!

@@ -12,12 +12,12 @@
 import { monotonicMicros } from "../io/EventLoopTick.ts"
 import { after, afterReading, type CollectionKind, watchCollections } from "../io/ProcessProbes.ts"
 import { durations, type Histogram } from "./Histogram.ts"
-import { PAUSE_MICROS_MIN, PauseRing } from "./Pauses.ts"
+import { PAUSE_MICROS_MIN, type Pause, PauseRing, type PauseSource } from "./Pauses.ts"
 
 const PERIOD_MS = 5
 const QUIET_TICKS_MAX = 200
 
-export class LoopWatch {
+export class LoopWatch implements PauseSource {
   readonly pauses = new PauseRing()
   /** The timer's delays, in microseconds. */
   readonly delays = durations()
@@ -53,6 +53,17 @@ export class LoopWatch {
     if (!this.#running) return 0
     if (nowMicros - this.#dueMicros >= PAUSE_MICROS_MIN) return nowMicros - this.#dueMicros
     return this.#stalledSince === undefined ? 0 : nowMicros - this.#stalledSince
+  }
+
+  /** Returns the pauses that overlap the interval, including a stall that the timer has not measured yet. */
+  between(fromMicros: number, toMicros: number): ReadonlyArray<Pause> {
+    const ended = this.pauses.between(fromMicros, toMicros)
+    if (!this.#running || toMicros - this.#dueMicros < PAUSE_MICROS_MIN) return ended
+    return [...ended, { kind: "event-loop", fromMicros: this.#dueMicros, toMicros }]
+  }
+
+  covers(fromMicros: number): boolean {
+    return this.pauses.covers(fromMicros)
   }
 
   get isRunning(): boolean {

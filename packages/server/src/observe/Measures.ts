@@ -12,7 +12,6 @@
 import { Context } from "effect"
 import { durations, Histogram } from "./Histogram.ts"
 import { loopWatch } from "./LoopWatch.ts"
-import { Pauses } from "./Pauses.ts"
 
 /** API keys are small numbers. Larger keys are counted in the last slot. */
 const API_KEYS = 128
@@ -22,8 +21,6 @@ export const STALL_MICROS = 250_000
 export class MeasureSet {
   /** Whether to record. Only benchmarks turn it off, to measure the overhead. */
   enabled = true
-  /** The stalls that may have affected the node's requests, for traces. */
-  readonly pauses = new Pauses(loopWatch.pauses)
   /** The time from writing a block until it is durable. */
   readonly walSync = durations()
   readonly walBytes = new Histogram(9, 24)
@@ -62,7 +59,6 @@ export class MeasureSet {
     this.walBytes.record(bytes)
     this.walRecords.record(frames)
     if (syncMicros > STALL_MICROS) this.walStalls++
-    this.pauses.disk(writtenMicros, durableMicros)
     loopWatch.touch()
   }
 

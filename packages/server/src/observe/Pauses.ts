@@ -16,30 +16,48 @@ export interface Pause {
 /** Shorter pauses are not recorded, because they are too short to explain a slow request. */
 export const PAUSE_MICROS_MIN = 5_000
 const CAPACITY = 1_024
+const COLUMNS = 4
 const KINDS: ReadonlyArray<PauseKind> = ["event-loop", "garbage-collection", "disk"]
 
-export class PauseRing {
-  readonly #rows = new Float64Array(CAPACITY * 3)
+export interface PauseSource {
+  /** Returns the pauses that overlap the interval, without clipping them. */
+  between(fromMicros: number, toMicros: number): ReadonlyArray<Pause>
+  /** Whether all pauses since that time are still retained. */
+  covers(fromMicros: number): boolean
+}
+
+export class PauseRing implements PauseSource {
+  /** Each row has the kind, the start, the end, and the latest end of this and all earlier pauses. */
+  readonly #rows = new Float64Array(CAPACITY * COLUMNS)
   #count = 0
+  #latestMicros = 0
+  #overwrittenUntilMicros = 0
 
   add(kind: PauseKind, fromMicros: number, toMicros: number): void {
     if (toMicros - fromMicros < PAUSE_MICROS_MIN) return
-    const at = (this.#count++ % CAPACITY) * 3
+    const at = (this.#count++ % CAPACITY) * COLUMNS
+    this.#overwrittenUntilMicros = this.#rows[at + 3]!
+    this.#latestMicros = Math.max(this.#latestMicros, toMicros)
     this.#rows[at] = KINDS.indexOf(kind)
     this.#rows[at + 1] = fromMicros
     this.#rows[at + 2] = toMicros
+    this.#rows[at + 3] = this.#latestMicros
   }
 
-  /** Returns the pauses that overlap the interval, without clipping them. */
   between(fromMicros: number, toMicros: number): ReadonlyArray<Pause> {
     const rows = this.#rows
     const found: Array<Pause> = []
-    for (let i = Math.max(0, this.#count - CAPACITY); i < this.#count; i++) {
-      const at = (i % CAPACITY) * 3
+    for (let i = this.#count - 1; i >= Math.max(0, this.#count - CAPACITY); i--) {
+      const at = (i % CAPACITY) * COLUMNS
+      if (rows[at + 3]! <= fromMicros) break
       if (rows[at + 1]! >= toMicros || rows[at + 2]! <= fromMicros) continue
       found.push({ kind: KINDS[rows[at]!]!, fromMicros: rows[at + 1]!, toMicros: rows[at + 2]! })
     }
-    return found
+    return found.reverse()
+  }
+
+  covers(fromMicros: number): boolean {
+    return this.#overwrittenUntilMicros <= fromMicros
   }
 }
 
@@ -50,11 +68,11 @@ export class PauseRing {
 const SLACK_MICROS = 2_000
 
 /** The stalls that may have affected a node's requests. */
-export class Pauses {
+export class Pauses implements PauseSource {
   readonly #disk = new PauseRing()
-  readonly #process: PauseRing
+  readonly #process: PauseSource
 
-  constructor(process: PauseRing) {
+  constructor(process: PauseSource) {
     this.#process = process
   }
 
@@ -66,6 +84,10 @@ export class Pauses {
   between(fromMicros: number, toMicros: number): ReadonlyArray<Pause> {
     const disk = this.#disk.between(fromMicros, toMicros).flatMap((pause) => this.#withoutLoopStall(pause))
     return [...this.#process.between(fromMicros, toMicros), ...disk].sort((a, b) => a.fromMicros - b.fromMicros)
+  }
+
+  covers(fromMicros: number): boolean {
+    return this.#disk.covers(fromMicros) && this.#process.covers(fromMicros)
   }
 
   /**

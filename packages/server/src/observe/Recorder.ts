@@ -11,22 +11,25 @@
  * One ring buffer holds the newest requests, and another holds this node's writes as a follower. In addition, the
  * slowest and the failed requests of each API and minute are kept for an hour (`Hour`). Callers pass timestamps that
  * they already have. Data that requests share (the WAL block, the acknowledgments of other nodes) is recorded once, and
- * is joined with a row when the row is read or kept.
+ * is joined with a row when the row is first read or kept. The result is a `Recorded`, which never changes: every later
+ * read returns the same object.
  *
  * `admin/` builds traces and their texts from these rows on demand.
  */
 import { Context } from "effect"
 import { monotonicMicros } from "../io/EventLoopTick.ts"
+import { type Acknowledged, Acknowledgments } from "./Acknowledgments.ts"
 import { CommitHistory } from "./CommitHistory.ts"
-import { At, COLUMNS, Hour, type Kept, minuteEndOf, Ring } from "./Rows.ts"
+import { loopWatch } from "./LoopWatch.ts"
+import { PAUSE_MICROS_MIN, type Pause, type PauseSource, Pauses } from "./Pauses.ts"
+import { At, COLUMNS, endOf, Hour, latencyMicros, minuteEndOf, Ring, startOf } from "./Rows.ts"
+import type { Handling, PastWait, Wait } from "./Waits.ts"
 
 const REQUESTS = 2_048
 const REPLICATED = 4_096
-const ACKNOWLEDGED = 4_096
-const ACK_COLUMNS = 4
 /** API keys are small numbers. */
 const KEY_MASK = 127
-/** The number of recent requests that `unreadResponse` searches. */
+/** The number of recent requests that `newestOf` searches. */
 const SEARCH_BACK_MAX = 1_024
 
 export interface RecordedRequest {
@@ -38,22 +41,24 @@ export interface RecordedRequest {
   readonly end: number
   readonly receivedAtMicros: number
   readonly stalledMicros: number
+  readonly handling?: Pick<Handling, "pastWaits"> | undefined
 }
 
-export interface Acknowledged {
-  readonly node: number
-  readonly atMicros: number
-}
-
-interface Extra {
-  readonly clientId: string | null
-  /** The followers that had acknowledged the write when the response was sent. */
-  readonly acknowledged: ReadonlyArray<Acknowledged>
-}
-
-/** A row as readers see it, with the columns of `At`. */
-export interface Recorded extends Extra {
+/** A copy of a row, with the columns of `At`. */
+export interface Timed {
   readonly row: Float64Array
+  /** The pauses that were known when the copy was made. Read them with `Recorder.pausesOf`. */
+  readonly pauses: ReadonlyArray<Pause>
+}
+
+/** A request as readers see it. */
+export interface Recorded extends Timed {
+  readonly clientId: string | null
+  /** The followers that had acknowledged the write when the response was ready, earliest first. */
+  readonly acknowledged: ReadonlyArray<Acknowledged>
+  /** Whether the times of the write's group commit had been overwritten before the row was first read. */
+  readonly isCommitLost: boolean
+  readonly waits: ReadonlyArray<PastWait>
 }
 
 /**
@@ -76,21 +81,30 @@ export type Dependency = (typeof Dependency)[keyof typeof Dependency]
 export class Recorder {
   /** Whether to record. Only benchmarks turn it off, to measure the overhead. */
   enabled = true
-  readonly commits = new CommitHistory()
+  readonly #commits = new CommitHistory()
+  readonly #pauses: Pauses
+  readonly #acknowledgments = new Acknowledgments()
   readonly #requests = new Ring(REQUESTS)
   readonly #clients: Array<string | null> = new Array(REQUESTS).fill(null)
-  readonly #hours: Array<Hour<Extra> | undefined> = new Array(KEY_MASK + 1).fill(undefined)
+  readonly #waits: Array<ReadonlyArray<PastWait> | undefined> = new Array(REQUESTS).fill(undefined)
+  /** The rows that have been read. An entry is outdated if its sequence number differs from its row's. */
+  readonly #recorded: Array<Recorded | undefined> = new Array(REQUESTS).fill(undefined)
+  readonly #hours: Array<Hour<Recorded> | undefined> = new Array(KEY_MASK + 1).fill(undefined)
   /** Per API, the latency that a request must exceed to be among the slowest of this minute. */
   readonly #slowThresholds = new Float64Array(KEY_MASK + 1).fill(-1)
   #minuteEnd = 0
   readonly #replicated = new Ring(REPLICATED)
-  readonly #replicatedHour = new Hour<Extra>()
+  readonly #replicatedHour = new Hour((sequence) => this.#readReplicated(sequence))
   #durableReplicated = 0
-  readonly #acknowledged = new Ring(ACKNOWLEDGED, ACK_COLUMNS)
   #listeners: ReadonlyArray<(produced?: Produced) => void> = []
   /** Called for each request that took longer than `slowMicros`. */
   onSlow: ((recorded: Recorded, micros: number) => void) | undefined
   slowMicros = Number.POSITIVE_INFINITY
+
+  /** `process` has the stalls of the event loop and the garbage collections. */
+  constructor(process: PauseSource = loopWatch) {
+    this.#pauses = new Pauses(process)
+  }
 
   /** The number of requests since the start. */
   get count(): number {
@@ -144,62 +158,56 @@ export class Recorder {
     rows[at + 16] = stalledMicros
     // Write the client id only if it has changed, which is rare. That avoids the garbage collector's write barrier.
     if (this.#clients[place] !== clientId) this.#clients[place] = clientId
+    const waits = request.handling?.pastWaits
+    if (this.#waits[place] !== waits) this.#waits[place] = waits
     const micros = respondedMicros - receivedAtMicros + stalledMicros - waitedMicros
     if (errorCode !== 0 || respondedMicros >= this.#minuteEnd || micros > this.#slowThresholds[apiKey & KEY_MASK]!) {
-      this.#offer(at, apiKey & KEY_MASK, micros, respondedMicros)
+      this.#offer(sequence, apiKey & KEY_MASK, micros, errorCode !== 0, respondedMicros)
+      if (micros > this.slowMicros) this.onSlow?.(this.#read(sequence), micros)
     }
     if (this.#listeners.length > 0) for (const listener of this.#listeners) listener(produced)
   }
 
-  #offer(at: number, key: number, micros: number, nowMicros: number): void {
+  #offer(sequence: number, key: number, micros: number, failed: boolean, nowMicros: number): void {
     if (nowMicros >= this.#minuteEnd) {
       this.#minuteEnd = minuteEndOf(nowMicros)
       this.#slowThresholds.fill(-1)
     }
-    this.#keptAt = at
-    const hour = this.#hours[key] ?? new Hour<Extra>()
+    const hour = this.#hours[key] ?? new Hour(this.#read)
     this.#hours[key] = hour
-    hour.offer(micros, this.#requests.rows[at + At.errorCode] !== 0, nowMicros, this.#keep)
+    hour.offer(sequence, micros, failed, nowMicros)
     this.#slowThresholds[key] = Math.min(hour.slowThreshold, this.slowMicros)
-    if (micros > this.slowMicros) this.onSlow?.(this.#read(this.#requests.rows, at), micros)
   }
 
-  #keptAt = 0
-  /**
-   * Copies the row at `#keptAt` into a slot that is kept for an hour. It is one shared function, because a closure per
-   * row would allocate.
-   */
-  readonly #keep = (kept: Kept<Extra>): void => {
-    const { row, clientId, acknowledged } = this.#read(this.#requests.rows, this.#keptAt)
-    kept.row.set(row)
-    kept.extra = { clientId, acknowledged }
-  }
-
-  /**
-   * Returns the newest request of a connection whose client is not reading its responses. Pass the result to `responseRead`
-   * later.
-   */
-  unreadResponse(connection: number): Recorded | undefined {
+  /** Returns the newest request of a connection. If a wait follows its response, pass it to `released` afterward. */
+  newestOf(connection: number): Recorded | undefined {
     const { rows, count } = this.#requests
     for (let i = count - 1; i >= Math.max(0, count - SEARCH_BACK_MAX); i--) {
       const at = (i % REQUESTS) * COLUMNS
-      if (rows[at + At.connection] === connection) return this.#read(rows, at)
+      if (rows[at + At.connection] === connection && rows[at + At.released] === 0) return this.#read(i)
     }
     return undefined
   }
 
-  /** Records that the client has read the response or has disconnected. */
-  responseRead(unreadResponse: Recorded, nowMicros: number): void {
-    const { row, clientId, acknowledged } = unreadResponse
-    row[At.sent] = nowMicros
-    const sequence = row[At.sequence]!
-    if (sequence >= this.#requests.oldest) {
-      this.#requests.rows[(sequence % REQUESTS) * COLUMNS + At.sent] = nowMicros
+  /**
+   * Records the end of a wait that followed a response. The request's first row may have been read already and must not
+   * change, so the request gets a second row that includes the wait. A very short wait is not recorded.
+   */
+  released(request: Recorded, wait: Wait, fromMicros: number, nowMicros: number): void {
+    if (!this.enabled || nowMicros - fromMicros < PAUSE_MICROS_MIN) return
+    const sequence = this.#requests.count++
+    const row = request.row.slice()
+    row[At.sequence] = sequence
+    row[At.released] = nowMicros
+    this.#requests.rows.set(row, (sequence % REQUESTS) * COLUMNS)
+    this.#recorded[sequence % REQUESTS] = {
+      ...request,
+      row,
+      pauses: this.#pauses.between(startOf(row), nowMicros),
+      waits: [...request.waits, { ...wait, fromMicros, toMicros: nowMicros }]
     }
-    this.#hours[row[At.apiKey]! & KEY_MASK]?.offer(nowMicros - row[At.responded]!, false, nowMicros, (kept) => {
-      kept.row.set(row)
-      kept.extra = { clientId, acknowledged }
-    })
+    this.#offer(sequence, row[At.apiKey]! & KEY_MASK, latencyMicros(row), false, nowMicros)
+    for (const listener of this.#listeners) listener()
   }
 
   /** Records that a leader's batch is in this follower's log, but not yet on disk. */
@@ -212,74 +220,75 @@ export class Recorder {
     rows[at + At.sequence] = sequence
     rows[at + At.bytes] = bytes
     rows[at + At.received] = nowMicros
+    rows[at + At.responded] = 0
     rows[at + At.logId] = logId
     rows[at + At.endOffset] = endOffset
     rows[at + At.address] = address
+    // Watch the event loop during the write. Otherwise a stall of an idle follower would be blamed on its disk.
+    loopWatch.touch()
   }
 
   /** Records that a WAL block is durable, and with it everything below `endAddress`. */
   committed(endAddress: number, writtenMicros: number, durableMicros: number): void {
     if (!this.enabled) return
-    this.commits.committed(endAddress, writtenMicros, durableMicros)
+    this.#commits.committed(endAddress, writtenMicros, durableMicros)
+    this.#pauses.disk(writtenMicros, durableMicros)
     const { rows, count, oldest } = this.#replicated
     let next = Math.max(this.#durableReplicated, oldest)
     for (; next < count; next++) {
       const at = (next % REPLICATED) * COLUMNS
       if (rows[at + At.address]! >= endAddress) break
       rows[at + At.second] = writtenMicros
-      rows[at + At.third] = durableMicros
-      this.#keptAt = at
-      this.#replicatedHour.offer(durableMicros - rows[at + At.received]!, false, durableMicros, this.#keepReplicated)
+      rows[at + At.responded] = durableMicros
+      this.#replicatedHour.offer(next, durableMicros - rows[at + At.received]!, false, durableMicros)
     }
     this.#durableReplicated = next
   }
 
-  readonly #keepReplicated = (kept: Kept<Extra>): void => {
-    kept.row.set(this.#replicated.rows.subarray(this.#keptAt, this.#keptAt + COLUMNS))
-  }
-
-  /** Records that a follower has acknowledged a partition's log up to `endOffset`. */
-  acknowledged(logId: number, node: number, endOffset: number, nowMicros: number): void {
-    if (!this.enabled) return
-    const { rows } = this.#acknowledged
-    const at = (this.#acknowledged.count++ % ACKNOWLEDGED) * ACK_COLUMNS
-    rows[at] = logId
-    rows[at + 1] = node
-    rows[at + 2] = endOffset
-    rows[at + 3] = nowMicros
+  /** Records that a follower has acknowledged a partition's log up to `endOffset`, after `previousOffset` or -1. */
+  acknowledged(logId: number, node: number, endOffset: number, nowMicros: number, previousOffset: number): void {
+    if (this.enabled) this.#acknowledgments.add(logId, node, previousOffset, endOffset, nowMicros)
   }
 
   // --- Reading
 
-  /** Returns a copy of a row, joined with its group commit and its acknowledgments. */
-  #read(rows: Float64Array, at: number): Recorded {
-    const row = rows.slice(at, at + COLUMNS)
-    const address = row[At.address]!
-    const commit = address < 0 ? undefined : this.commits.of(address)
+  /** Returns a request of the ring. The first call joins its row with the data that requests share. */
+  readonly #read = (sequence: number): Recorded => {
+    const place = sequence % REQUESTS
+    const known = this.#recorded[place]
+    if (known?.row[At.sequence] === sequence) return known
+    const row = this.#requests.rows.slice(place * COLUMNS, (place + 1) * COLUMNS)
+    const isWrite = row[At.address]! >= 0
+    const commit = isWrite ? this.#commits.of(row[At.address]!) : undefined
     // Use the group commit only if it completed before the response. A later commit was not part of the request.
-    if (commit !== undefined && commit.durableMicros <= row[At.responded]!) {
+    if (typeof commit === "object" && commit.durableMicros <= endOf(row)) {
       row[At.second] = commit.writtenMicros
       row[At.third] = commit.durableMicros
     }
-    const sequence = row[At.sequence]!
-    return {
+    const recorded: Recorded = {
       row,
-      clientId: this.#clients[sequence % REQUESTS] ?? null,
-      acknowledged: address < 0 ? [] : this.#acknowledgedOf(row)
+      pauses: this.#pauses.between(startOf(row), endOf(row)),
+      clientId: this.#clients[place] ?? null,
+      acknowledged: isWrite ? this.#acknowledgments.of(row[At.logId]!, row[At.endOffset]!, row[At.first]!, endOf(row)) : [],
+      isCommitLost: commit === "overwritten",
+      waits: this.#waits[place] ?? []
     }
+    this.#recorded[place] = recorded
+    return recorded
   }
 
-  /** Returns each node's first acknowledgment that covers the row's write. */
-  #acknowledgedOf(row: Float64Array): ReadonlyArray<Acknowledged> {
-    const { rows, count, oldest } = this.#acknowledged
-    const first = new Map<number, number>()
-    for (let i = count - 1; i >= oldest; i--) {
-      const at = (i % ACKNOWLEDGED) * ACK_COLUMNS
-      const atMicros = rows[at + 3]!
-      if (atMicros < row[At.first]!) break
-      if (rows[at] === row[At.logId] && rows[at + 2]! >= row[At.endOffset]!) first.set(rows[at + 1]!, atMicros)
-    }
-    return [...first].map(([node, atMicros]) => ({ node, atMicros }))
+  #readReplicated(sequence: number): Timed {
+    const at = (sequence % REPLICATED) * COLUMNS
+    const row = this.#replicated.rows.slice(at, at + COLUMNS)
+    return { row, pauses: this.#pauses.between(startOf(row), endOf(row)) }
+  }
+
+  /**
+   * Returns the pauses that overlapped a row. Node reports a garbage collection only after it has ended, so the current
+   * list is preferred to the row's copy until pauses from that time are overwritten.
+   */
+  pausesOf({ row, pauses }: Timed): ReadonlyArray<Pause> {
+    return this.#pauses.covers(startOf(row)) ? this.#pauses.between(startOf(row), endOf(row)) : pauses
   }
 
   /**
@@ -291,7 +300,7 @@ export class Recorder {
     const out: Array<Recorded> = []
     for (let i = count - 1; i >= Math.max(oldest, count - n); i--) {
       const at = (i % REQUESTS) * COLUMNS
-      if (isWanted(rows.subarray(at, at + COLUMNS))) out.push(this.#read(rows, at))
+      if (isWanted(rows.subarray(at, at + COLUMNS))) out.push(this.#read(i))
     }
     return out
   }
@@ -299,27 +308,23 @@ export class Recorder {
   /** Returns the requests kept from the last hour, unordered. Without `apiKey`, it covers all APIs. */
   kept(which: "slow" | "failed", apiKey?: number, now = monotonicMicros()): ReadonlyArray<Recorded> {
     const hours = apiKey === undefined ? this.#hours : [this.#hours[apiKey & KEY_MASK]]
-    return hours.flatMap((hour) =>
-      (hour?.kept(which, now) ?? []).map(({ row, extra }) => ({
-        row,
-        clientId: extra?.clientId ?? null,
-        acknowledged: extra?.acknowledged ?? []
-      }))
-    )
+    return hours.flatMap((hour) => hour?.kept(which, now) ?? [])
   }
 
-  /** Returns the row of the follower write that brought a log up to `endOffset`, if it is still retained. */
-  replicatedRow(logId: number, endOffset: number): Float64Array | undefined {
-    const { rows, count, oldest } = this.#replicated
-    let found: Float64Array | undefined
-    for (let i = count - 1; i >= oldest; i--) {
-      const at = (i % REPLICATED) * COLUMNS
-      if (rows[at + At.logId] !== logId) continue
-      if (rows[at + At.endOffset]! < endOffset) return found
-      found = rows.slice(at, at + COLUMNS)
+  /**
+   * Returns this follower's write of the batch that ends at `endOffset`, if it is durable and still retained. The
+   * column `second` has the time when it was written, and `responded` when it was durable.
+   */
+  replicatedWrite(logId: number, endOffset: number, now = monotonicMicros()): Timed | undefined {
+    const isIt = (rows: Float64Array, at: number) => rows[at + At.logId] === logId && rows[at + At.endOffset] === endOffset
+    const kept = this.#replicatedHour.kept("slow", now).filter(({ row }) => isIt(row, 0))
+    const { rows, oldest } = this.#replicated
+    const found = new Map(kept.map((write) => [write.row[At.sequence]!, write]))
+    for (let i = oldest; i < this.#durableReplicated; i++) {
+      if (isIt(rows, (i % REPLICATED) * COLUMNS) && !found.has(i)) found.set(i, this.#readReplicated(i))
     }
-    const kept = this.#replicatedHour.kept("slow", monotonicMicros())
-    return found ?? kept.find(({ row }) => row[At.logId] === logId && row[At.endOffset] === endOffset)?.row
+    // After a truncation, several writes can end at the same offset, and it is unknown which one the leader means.
+    return found.size === 1 ? [...found.values()][0] : undefined
   }
 
   /** Calls the listener on each request, until the returned function is called. */

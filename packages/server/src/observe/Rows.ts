@@ -2,9 +2,8 @@
  * The flight recorder's storage: rows of numbers in preallocated ring buffers, and the few rows that are kept for an
  * hour.
  *
- * Writing a row allocates nothing. The slowest rows and the first failed rows of each minute are also copied to that
- * minute's slots. For most rows, that check costs one comparison. A minute's memory is allocated with its first row,
- * and reused an hour later.
+ * Writing a row allocates nothing. The slowest rows and the first failed rows of each minute are also kept in that
+ * minute's slots. For most rows, that check costs one comparison. A minute's slots are reused an hour later.
  */
 
 /** The columns of a row. Times are from `monotonicMicros`, or 0 if the stage did not occur. */
@@ -21,8 +20,8 @@ export const At = {
   third: 8,
   fourth: 9,
   responded: 10,
-  /** When the client finished reading the response. Set only if the client did not read the response at once. */
-  sent: 11,
+  /** The end of a wait that followed the response: the client was throttled, or did not read the response at once. */
+  released: 11,
   errorCode: 12,
   /** The partition's log id in the WAL, or -1. */
   logId: 13,
@@ -34,6 +33,17 @@ export const At = {
 } as const
 
 export const COLUMNS = 17
+
+/** Returns the earliest time at which the request may have arrived. */
+export const startOf = (row: Float64Array): number => row[At.received]! - row[At.stalled]!
+
+export const endOf = (row: Float64Array): number => Math.max(row[At.responded]!, row[At.released]!)
+
+const FETCH_KEY = 1
+
+/** Returns the duration of a request without the long poll of a fetch, which the client asked for. */
+export const latencyMicros = (row: Float64Array): number =>
+  endOf(row) - startOf(row) - (row[At.apiKey] === FETCH_KEY ? row[At.second]! - row[At.first]! : 0)
 
 /** The number of slow rows, and of failed rows, that are kept per minute. */
 const KEPT_MAX = 8
@@ -58,73 +68,50 @@ export class Ring {
   }
 }
 
-/**
- * A row that is kept for an hour. `extra` is a copy of related data, which the ring buffers will have overwritten by
- * the time the row is read.
- */
-export interface Kept<Extra> {
-  readonly row: Float64Array
-  extra: Extra | undefined
-}
-
-class Minute<Extra> {
-  number = -1
-  readonly slow: Array<Kept<Extra>> = []
-  readonly failed: Array<Kept<Extra>> = []
-  slowCount = 0
-  failedCount = 0
+class Minute<A> {
+  readonly number: number
+  readonly slow: Array<A> = []
+  readonly failed: Array<A> = []
   readonly #micros = new Float64Array(KEPT_MAX)
   #fastest = 0
 
-  begin(number: number): void {
+  constructor(number: number) {
     this.number = number
-    this.slowCount = 0
-    this.failedCount = 0
   }
 
   /** The latency that a row must exceed to be kept. */
   get slowThreshold(): number {
-    return this.slowCount < KEPT_MAX ? -1 : this.#micros[this.#fastest]!
+    return this.slow.length < KEPT_MAX ? -1 : this.#micros[this.#fastest]!
   }
 
-  /** Returns the slot for a row that took `micros`, or undefined if all slots hold slower rows. */
-  place(micros: number): Kept<Extra> | undefined {
-    let place = this.#fastest
-    if (this.slowCount < KEPT_MAX) place = this.slowCount++
-    else if (micros <= this.#micros[place]!) return undefined
+  /** Keeps a row that took `micros`. If all slots are taken, it replaces the fastest row. */
+  keepSlow(micros: number, row: A): void {
+    const place = this.slow.length < KEPT_MAX ? this.slow.length : this.#fastest
+    this.slow[place] = row
     this.#micros[place] = micros
     let fastest = 0
-    for (let i = 1; i < this.slowCount; i++) if (this.#micros[i]! < this.#micros[fastest]!) fastest = i
+    for (let i = 1; i < this.slow.length; i++) if (this.#micros[i]! < this.#micros[fastest]!) fastest = i
     this.#fastest = fastest
-    return keptAt(this.slow, place)
   }
-
-  failedSlot(): Kept<Extra> | undefined {
-    return this.failedCount === KEPT_MAX ? undefined : keptAt(this.failed, this.failedCount++)
-  }
-}
-
-const keptAt = <Extra>(kept: Array<Kept<Extra>>, place: number): Kept<Extra> => {
-  kept[place] ??= { row: new Float64Array(COLUMNS), extra: undefined }
-  return kept[place]
 }
 
 /** The slowest and the failed rows of each minute of the last hour. */
-export class Hour<Extra> {
-  readonly #minutes: Array<Minute<Extra> | undefined> = []
-  #current: Minute<Extra> | undefined
+export class Hour<A> {
+  readonly #minutes: Array<Minute<A> | undefined> = []
+  readonly #read: (sequence: number) => A
+  #current: Minute<A> | undefined
   #until = 0
 
-  /**
-   * Offers a row to be kept. `micros` is its latency without intentional waits. `keep` fills the slot that the row
-   * gets.
-   */
-  offer(micros: number, failed: boolean, nowMicros: number, keep: (kept: Kept<Extra>) => void): void {
+  /** `read` returns the lasting form of a row. It is called only for rows that are kept. */
+  constructor(read: (sequence: number) => A) {
+    this.#read = read
+  }
+
+  /** Offers a row to be kept. `micros` is its latency without intentional waits. */
+  offer(sequence: number, micros: number, failed: boolean, nowMicros: number): void {
     const minute = this.#current !== undefined && nowMicros < this.#until ? this.#current : this.#next(nowMicros)
-    const slow = minute.place(micros)
-    if (slow !== undefined) keep(slow)
-    const place = failed ? minute.failedSlot() : undefined
-    if (place !== undefined) keep(place)
+    if (micros > minute.slowThreshold) minute.keepSlow(micros, this.#read(sequence))
+    if (failed && minute.failed.length < KEPT_MAX) minute.failed.push(this.#read(sequence))
   }
 
   /** The latency that a row must exceed to be kept as slow in the current minute. */
@@ -132,21 +119,16 @@ export class Hour<Extra> {
     return this.#current?.slowThreshold ?? -1
   }
 
-  #next(nowMicros: number): Minute<Extra> {
-    const number = Math.floor(nowMicros / MINUTE_MICROS)
-    this.#minutes[number % MINUTES] ??= new Minute()
-    const minute = this.#minutes[number % MINUTES]!
-    if (minute.number !== number) minute.begin(number)
+  #next(nowMicros: number): Minute<A> {
+    const minute = new Minute<A>(Math.floor(nowMicros / MINUTE_MICROS))
+    this.#minutes[minute.number % MINUTES] = minute
     this.#current = minute
     this.#until = minuteEndOf(nowMicros)
     return minute
   }
 
-  kept(which: "slow" | "failed", nowMicros: number): ReadonlyArray<Kept<Extra>> {
+  kept(which: "slow" | "failed", nowMicros: number): ReadonlyArray<A> {
     const oldest = Math.floor(nowMicros / MINUTE_MICROS) - MINUTES
-    return this.#minutes.flatMap((minute) => {
-      if (minute === undefined || minute.number <= oldest) return []
-      return which === "slow" ? minute.slow.slice(0, minute.slowCount) : minute.failed.slice(0, minute.failedCount)
-    })
+    return this.#minutes.flatMap((minute) => (minute === undefined || minute.number <= oldest ? [] : minute[which]))
   }
 }

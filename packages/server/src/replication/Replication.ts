@@ -115,7 +115,8 @@ export class Replication implements EndOfTickTask {
   #recordAcknowledgement({ topicId, partition, from, verified }: Acknowledgement): void {
     const hosted = this.hostedReplicas.get(topicId, partition)
     if (hosted === undefined) return
-    this.#recorder.acknowledged(hosted.shell.partition.logId, from.node, verified.offset, monotonicMicros())
+    const previous = hosted.replica.progress(from.node)?.match?.offset ?? -1
+    this.#recorder.acknowledged(hosted.shell.partition.logId, from.node, verified.offset, monotonicMicros(), previous)
   }
 
   /**
