@@ -6,7 +6,9 @@
  */
 import { Rpc } from "effect/rpc"
 import * as Schema from "effect/Schema"
-import { AdminError } from "./AdminErrors.ts"
+import { InvalidInput, NotFound } from "./AdminErrors.ts"
+import { ApiName, ApiNameAsked, ErrorName } from "./KafkaNames.ts"
+import { lenientLiterals, openLiterals } from "./Literals.ts"
 
 export const TraceSpan = Schema.Struct({
   /**
@@ -26,7 +28,7 @@ export const TraceSpan = Schema.Struct({
    * `stage`: one of the request's consecutive stages. `replica`: concurrent work on another node. `pause`: a stall that
    * overlapped the request.
    */
-  kind: Schema.Literals(["stage", "replica", "pause"])
+  kind: lenientLiterals(["stage", "replica", "pause"])
 })
 export type TraceSpan = typeof TraceSpan.Type
 
@@ -35,7 +37,7 @@ export const Trace = Schema.Struct({
   id: Schema.String,
   node: Schema.Int,
   /** Kafka's name for the API, such as `Produce`, `Fetch` or `JoinGroup`. */
-  api: Schema.String,
+  api: ApiName,
   /**
    * The arrival time of the request on the node's clock, in milliseconds since the Unix epoch. If the event loop was
    * stalled before the node read the request, this is the start of the stall.
@@ -49,7 +51,7 @@ export const Trace = Schema.Struct({
   /** `durationMs` without the long poll of a fetch. The order `slowest` uses it. Older nodes omit it. */
   latencyMs: Schema.optional(Schema.Number),
   /** Kafka's name for the error code, or null if the request succeeded. */
-  error: Schema.NullOr(Schema.String),
+  error: Schema.NullOr(ErrorName),
   clientId: Schema.NullOr(Schema.String),
   correlationId: Schema.Int,
   /** The request's topic, if any. If there are several, the last one. */
@@ -67,11 +69,12 @@ export const Trace = Schema.Struct({
 })
 export type Trace = typeof Trace.Type
 
+/** Returns the traces of recent requests, slowest first by default. */
 export const Traces = Rpc.make("Traces", {
   payload: {
     /** `slowest` (the default) and `failed` cover the last hour. `last` covers the newest 2,048 requests. */
     order: Schema.optional(Schema.Literals(["slowest", "last", "failed"])),
-    api: Schema.optional(Schema.String),
+    api: Schema.optional(ApiNameAsked),
     topic: Schema.optional(Schema.String),
     /** The maximum age of a request, in milliseconds. */
     sinceMs: Schema.optional(Schema.Number),
@@ -81,26 +84,26 @@ export const Traces = Rpc.make("Traces", {
     everywhere: Schema.optional(Schema.Boolean)
   },
   success: Schema.Array(Trace),
-  error: AdminError
+  error: InvalidInput
 })
 
 /** Streams a trace of each request as it completes. A reader that falls behind skips to the newest requests. */
 export const FollowTraces = Rpc.make("FollowTraces", {
   payload: {
-    api: Schema.optional(Schema.String),
+    api: Schema.optional(ApiNameAsked),
     topic: Schema.optional(Schema.String),
     /** The minimum duration of a request. */
     slowerThanMs: Schema.optional(Schema.Number)
   },
   success: Trace,
-  error: AdminError,
+  error: InvalidInput,
   stream: true
 })
 
 export const InFlightRequest = Schema.Struct({
   node: Schema.Int,
   /** Kafka's name for the API, such as `Produce`, `Fetch` or `JoinGroup`. */
-  api: Schema.String,
+  api: ApiName,
   clientId: Schema.NullOr(Schema.String),
   correlationId: Schema.Int,
   /** The topic that the request waits for, if any. If there are several, the first one. */
@@ -127,7 +130,7 @@ export const InFlightNode = Schema.Struct({
    * `silent`: no response within the timeout. `unreachable`: the connection failed. `unsupported`: the node closed the
    * connection without a response, as older releases do.
    */
-  state: Schema.Literals(["responding", "silent", "unreachable", "unsupported"]),
+  state: openLiterals(["responding", "silent", "unreachable", "unsupported"]),
   /** How long the node's oldest running fsync has taken so far, or null if the node did not respond. */
   fsyncMs: Schema.NullOr(Schema.Number),
   /** A sentence that describes a missing response or a slow fsync, or null if there is neither. */
@@ -138,7 +141,7 @@ export type InFlightNode = typeof InFlightNode.Type
 /** Lists the requests that are waiting right now, and what each one waits for. */
 export const InFlight = Rpc.make("InFlight", {
   payload: {
-    api: Schema.optional(Schema.String),
+    api: Schema.optional(ApiNameAsked),
     topic: Schema.optional(Schema.String),
     /** Default: 20, at most 1,000. */
     limit: Schema.optional(Schema.Int),
@@ -155,7 +158,7 @@ export const InFlight = Rpc.make("InFlight", {
     /** This node, the nodes that its requests wait for and, with `everywhere`, all other nodes. */
     nodes: Schema.Array(InFlightNode)
   }),
-  error: AdminError
+  error: InvalidInput
 })
 
 /**
@@ -166,8 +169,13 @@ export const ReplicaWrites = Rpc.make("ReplicaWrites", {
   payload: {
     /** The id of the node that the caller means to ask. It is sent because an address may lead to a different node. */
     node: Schema.Int,
-    /** Each write is identified by the partition's log id (`stream`) and the offset after its last record. */
-    writes: Schema.Array(Schema.Struct({ stream: Schema.Int, endOffset: Schema.Number }))
+    /**
+     * Each write is identified by the partition's log id (`stream`) and the offset after its last record. `ageMs` is the
+     * time since its acknowledgment; it excludes later writes of the same offsets.
+     */
+    writes: Schema.Array(
+      Schema.Struct({ stream: Schema.Int, endOffset: Schema.Number, ageMs: Schema.optional(Schema.Number) })
+    )
   },
   success: Schema.Array(
     Schema.NullOr(
@@ -180,5 +188,5 @@ export const ReplicaWrites = Rpc.make("ReplicaWrites", {
       })
     )
   ),
-  error: AdminError
+  error: Schema.Union([InvalidInput, NotFound])
 })

@@ -1,15 +1,73 @@
-/**
- * The latency by which requests are ranked. It counts only involuntary waiting, not the time that a fetch asked the
- * broker to wait for new records.
- */
-interface Timed {
-  readonly durationMs: number
-  readonly spans: ReadonlyArray<{ readonly name: string; readonly fromMs: number; readonly toMs: number }>
+/** Times and summaries of traces that the server, the command line and the console must compute alike. */
+interface Span {
+  readonly name: string
+  readonly fromMs: number
+  readonly toMs: number
 }
 
-/** Returns the latency of a request, including time in the socket buffer and excluding the long poll of a fetch. */
-export const latencyMs = ({ durationMs, spans }: Timed): number => {
-  const waitedMs = spans.reduce((sum, { name, fromMs, toMs }) => (name === "wait" ? sum + toMs - fromMs : sum), 0)
-  const unreadMs = spans.reduce((sum, { name, fromMs }) => (name === "unread" ? sum - fromMs : sum), 0)
-  return durationMs + unreadMs - waitedMs
+interface Timed {
+  readonly durationMs: number
+  readonly latencyMs?: number | undefined
+  readonly spans: ReadonlyArray<Span>
+}
+
+/** Returns the time that a fetch asked the broker to wait for new records. */
+export const longPollMs = ({ spans }: Timed): number =>
+  spans.reduce((sum, { name, fromMs, toMs }) => (name === "wait" ? sum + toMs - fromMs : sum), 0)
+
+/** Returns the time in the socket buffer that an older node reports before 0 and leaves out of the duration. */
+const unreadMs = ({ spans }: Timed): number => -(spans.find(({ name }) => name === "unread")?.fromMs ?? 0)
+
+/** Returns the latency by which requests are ranked: the duration without the long poll of a fetch. */
+export const latencyMs = (trace: Timed): number =>
+  trace.latencyMs ?? trace.durationMs + unreadMs(trace) - longPollMs(trace)
+
+/** Cuts spans to a request's duration, and drops the spans that lie outside it. */
+export const clipped = <S extends Span>(spans: ReadonlyArray<S>, durationMs: number): ReadonlyArray<S> =>
+  spans
+    .map((span) => ({ ...span, fromMs: Math.max(0, span.fromMs), toMs: Math.min(durationMs, span.toMs) }))
+    .filter(({ fromMs, toMs }) => fromMs < toMs)
+
+/** Converts a trace of an older node, whose spans may lie outside the request. Other traces are returned unchanged. */
+export const normalized = <T extends Timed & { readonly atMs: number }>(trace: T): T => {
+  if (trace.latencyMs !== undefined) return trace
+  const shiftMs = unreadMs(trace)
+  const durationMs = trace.durationMs + shiftMs
+  const shifted = trace.spans.map((span) => ({ ...span, fromMs: span.fromMs + shiftMs, toMs: span.toMs + shiftMs }))
+  const spans = clipped(shifted, durationMs)
+  return { ...trace, atMs: trace.atMs - shiftMs, durationMs, latencyMs: latencyMs(trace), spans }
+}
+
+interface Caused extends Timed {
+  readonly node: number
+  readonly api: string
+  readonly atMs: number
+  readonly cause: string
+  readonly error: string | null
+}
+
+const labelOf = ({ cause }: Caused): string => cause.replace(/: (up to )?[\d.]+ ms.*$/, "").replace(/offset \d+/, "")
+
+const isSameWait = (a: Caused, b: Caused): boolean =>
+  a.node === b.node &&
+  a.api === b.api &&
+  a.error === b.error &&
+  a.atMs < b.atMs + b.durationMs &&
+  b.atMs < a.atMs + a.durationMs &&
+  labelOf(a) === labelOf(b)
+
+/**
+ * Keeps the first of the traces that had the same cause at the same time, and counts the others. One stall then cannot
+ * fill a list of the slowest requests.
+ */
+export const foldSameWaits = <T extends Caused>(
+  traces: ReadonlyArray<T>
+): ReadonlyArray<{ readonly trace: T; readonly others: number }> => {
+  const groups: Array<{ readonly trace: T; others: number }> = []
+  for (const trace of traces) {
+    const group = groups.find((known) => isSameWait(known.trace, trace))
+    if (group === undefined) groups.push({ trace, others: 0 })
+    else group.others++
+  }
+  return groups
 }

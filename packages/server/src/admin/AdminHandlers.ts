@@ -14,6 +14,7 @@ import { recordHandlers } from "./RecordHandlers.ts"
 import { statusHandlers } from "./StatusHandlers.ts"
 import { topicHandlers } from "./TopicHandlers.ts"
 import { transactionHandlers } from "./TransactionHandlers.ts"
+import { inFlightHandlers } from "./traces/InFlight.ts"
 import { traceHandlers } from "./traces/TraceHandlers.ts"
 
 export const handlers = Effect.gen(function* () {
@@ -29,6 +30,7 @@ export const handlers = Effect.gen(function* () {
     ...accessHandlers(kafka),
     ...recordHandlers(kafka),
     ...(yield* traceHandlers),
+    InFlight: (yield* inFlightHandlers).InFlight,
     ...(yield* eventHandlers),
     ...(yield* nodeHandlers),
     ...(yield* devHandlers)

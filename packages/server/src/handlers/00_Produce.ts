@@ -40,6 +40,7 @@ import { MetadataStore } from "../metadata/MetadataStore.ts"
 import type { Request } from "../network/RequestHandler.ts"
 import { type MeasureSet, Measures } from "../observe/Measures.ts"
 import { FlightRecorder, type Recorder } from "../observe/Recorder.ts"
+import { METADATA_CATCH_UP } from "../observe/Waits.ts"
 import { ClientQuotas } from "../quota/ClientQuotas.ts"
 import { Append, type AppendWaiter } from "../replication/Append.ts"
 import { BatchProposer } from "../replication/BatchProposer.ts"
@@ -58,6 +59,7 @@ import {
   TICK_DECOMPRESSED_BYTES_MAX
 } from "./IncomingBatch.ts"
 import { type CatchUp, isUnknownTopic, makeCatchUp } from "./MetadataCatchUp.ts"
+import { ProduceWaits, VALIDATION, VERIFICATION } from "./ProduceWaits.ts"
 import { bodyOf } from "./RequestBody.ts"
 
 type TopicResponse = Partially<ProduceResponse["responses"][number]>
@@ -90,6 +92,8 @@ const LEADERS_FROM = 10
 
 /** The `baseOffset` of a partition response whose append is still in progress. */
 const PENDING = -2
+
+const isPending = (append: Append): boolean => (append.tag as PartitionResponse).baseOffset === PENDING
 
 /** Creates a partition response with all fields set, so that all responses share one hidden class. */
 const pendingResponse = (index: number): PartitionResponse => ({
@@ -155,6 +159,9 @@ class PendingProduce implements AppendWaiter, DecompressionBudget {
   #throttleMs = 0
   /** The append that completed last. */
   #last: Append | undefined
+  /** The append that the trace follows: the last one to complete or fail, or the one that timed out. */
+  #traced: Append | undefined
+  readonly #waits = new ProduceWaits(isPending)
   /**
    * The check that returns the error for a topic that the client may not write. Undefined if the client may write all
    * topics.
@@ -164,6 +171,7 @@ class PendingProduce implements AppendWaiter, DecompressionBudget {
   constructor(services: Services, request: Request, body: ProduceRequest) {
     this.#services = services
     this.#request = request
+    request.handling = this.#waits
     this.#acks = body.acks
     this.#transactionalId = body.transactionalId
     this.#timeoutMs = Math.max(0, body.timeoutMs)
@@ -177,7 +185,9 @@ class PendingProduce implements AppendWaiter, DecompressionBudget {
     const { catchUp } = this.#services
     if (catchUp === undefined || !this.#hasUnknownPartition(body)) return this.start(body)
     this.#request.retain()
+    this.#waits.suspended(METADATA_CATCH_UP)
     catchUp(() => {
+      this.#waits.resumed()
       this.start(body)
       this.#request.release()
     })
@@ -238,10 +248,12 @@ class PendingProduce implements AppendWaiter, DecompressionBudget {
     }
     if (producer === undefined || toVerify.length === 0) return
     this.#suspend()
+    this.#waits.suspended(VERIFICATION)
     const { apiVersion } = this.#request
     const { verification, runFork } = this.#services
     const options = { joins: apiVersion >= IMPLICIT_ADD_FROM, knowsAbortable: apiVersion >= ABORTABLE_FROM }
     const verify = Effect.map(verification.ask(transactionalId, producer, toVerify, options), (verified) => {
+      this.#waits.resumed()
       this.#verified = new Map(toVerify.map((partition, i) => [partition, verified[i]!]))
       this.#resume()
     })
@@ -272,6 +284,7 @@ class PendingProduce implements AppendWaiter, DecompressionBudget {
 
   appended(append: Append, errorCode: ErrorCode): void {
     const response = append.tag as PartitionResponse
+    this.#traced = append
     if (errorCode === ErrorCode.NONE) {
       response.baseOffset = append.baseOffset
       if (append.storedTime >= 0) response.logAppendTimeMs = append.storedTime
@@ -314,6 +327,7 @@ class PendingProduce implements AppendWaiter, DecompressionBudget {
     const accepted = acceptBatch(records, partition.settings, apiVersion, this.#nowMillis, this.#transactionalId, this)
     if (!(accepted instanceof Uint8Array) && "kind" in accepted) {
       this.#suspend()
+      this.#waits.suspended(VALIDATION)
       return codecThread.submit(accepted, (result) => this.#validatedOffThread(partition, response, accepted, result))
     }
     this.#validated(partition, response, accepted)
@@ -334,6 +348,7 @@ class PendingProduce implements AppendWaiter, DecompressionBudget {
     job: AcceptJob,
     result: CodecResult | CodecThreadFailed
   ): void {
+    this.#waits.resumed()
     this.#nowMillis = this.#services.nowMillis()
     this.#validated(partition, response, finishOffThread(job, result, partition.settings, this.#nowMillis, this))
     this.#resume()
@@ -378,6 +393,7 @@ class PendingProduce implements AppendWaiter, DecompressionBudget {
     this.#request.retain()
     const append = new Append(this, response, batch, 0, batch.length, this.#acks)
     if (verified !== undefined) append.verification = verified.verification
+    this.#waits.submitted(partition, append)
     partition.append(append)
   }
 
@@ -430,6 +446,7 @@ class PendingProduce implements AppendWaiter, DecompressionBudget {
   }
 
   #timedOut(): void {
+    this.#traced = this.#waits.timedOut()
     for (const { partitionResponses } of this.#topics) {
       for (const response of partitionResponses) {
         if (response.baseOffset === PENDING) this.#reject(response, ErrorCode.REQUEST_TIMED_OUT)
@@ -479,10 +496,11 @@ class PendingProduce implements AppendWaiter, DecompressionBudget {
       })
     )
     const { writtenMicros, durableMicros } = proposer.times
-    // Use the commit time that the proposer recorded only on a standalone node. In a cluster, an append is committed by
-    // the followers' acknowledgments, not by the local write.
-    const isStandalone = this.#services.partitions.replication === undefined && proposer.times.committedMicros > 0
-    const committedMicros = isStandalone ? proposer.times.committedMicros : monotonicMicros()
+    // Use the commit time that the proposer recorded only if that commit completed the request. In a cluster, an append
+    // is committed by the followers' acknowledgments, not by the local write.
+    const isCommit = this.#failed === ErrorCode.NONE && this.#last !== undefined && this.#last.address >= 0
+    const isStandalone = this.#services.partitions.replication === undefined
+    const committedMicros = isStandalone && isCommit ? proposer.times.committedMicros : monotonicMicros()
     this.#record(committedMicros)
     const appendedMicros = this.#last === undefined ? 0 : this.#last.appendedMicros
     measures.produced(request.receivedAtMicros, appendedMicros, writtenMicros, durableMicros, committedMicros)
@@ -490,7 +508,8 @@ class PendingProduce implements AppendWaiter, DecompressionBudget {
 
   #record(doneMicros: number): void {
     const { recorder, measures } = this.#services
-    const last = this.#last
+    const last = this.#traced
+    if (last !== undefined && last.queuedMicros !== 0) this.#waits.dequeued(last, doneMicros)
     // Pass only the WAL address. The flight recorder looks up the WAL block later, when the trace is requested.
     recorder.responded(
       this.#request,
@@ -499,9 +518,9 @@ class PendingProduce implements AppendWaiter, DecompressionBudget {
       last === undefined ? 0 : last.appendedMicros,
       0,
       0,
-      last === undefined || this.#acks === 0 ? 0 : doneMicros,
+      last === undefined || last.endOffset < 0 || this.#acks === 0 ? 0 : doneMicros,
       0,
-      last === undefined ? -1 : last.logId,
+      this.#waits.logIdOf(last),
       last === undefined ? -1 : last.endOffset,
       last === undefined ? -1 : last.address,
       this.#topics

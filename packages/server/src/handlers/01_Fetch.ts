@@ -38,6 +38,7 @@ import { MetadataStore } from "../metadata/MetadataStore.ts"
 import type { Connection, Request } from "../network/RequestHandler.ts"
 import { type MeasureSet, Measures } from "../observe/Measures.ts"
 import { FlightRecorder, type Recorder } from "../observe/Recorder.ts"
+import { type Handling, METADATA_CATCH_UP, type PartitionName, type PastWait, type Wait } from "../observe/Waits.ts"
 import { ClientQuotas } from "../quota/ClientQuotas.ts"
 import type { Partition } from "../replication/Partition.ts"
 import { Partitions } from "../replication/Partitions.ts"
@@ -92,7 +93,12 @@ interface Services {
 const rejectionsOf = ({ access }: Services, { connection }: Request, isReplica: boolean) =>
   access === undefined ? undefined : () => readAccessCheck(access, connection, isReplica)
 
-class PendingFetch implements EndOfTickTask {
+const LONG_POLL: Wait = { stage: "wait", by: "delayed fetches", text: "the client asked to wait for new records" }
+const COLD_READ: Wait = { stage: "read", by: "log", text: "the records are being read from disk" }
+const BUDGET: Wait = { stage: "look", by: "response budget", text: "other fetch responses are being sent first" }
+
+class PendingFetch implements EndOfTickTask, Handling {
+  pastWaits: ReadonlyArray<PastWait> | undefined = undefined
   readonly #services: Services
   readonly #request: Request
   readonly #context: FetchContext
@@ -105,12 +111,14 @@ class PendingFetch implements EndOfTickTask {
   /** When the delayed fetch stopped waiting. */
   #foundMicros = 0
   #responded = false
+  #isCatchingUp = false
 
   constructor(services: Services, request: Request, body: FetchRequest, context: FetchContext) {
     let maxBytes = Math.min(body.maxBytes, services.responseBytesMax)
     if (services.quotas.active.fetch) maxBytes = Math.min(maxBytes, services.quotas.fetchBytesMax(request))
     this.#services = services
     this.#request = request
+    request.handling = this
     this.#context = context
     this.#minBytes = Math.min(body.minBytes, maxBytes)
     this.#readOptions = {
@@ -122,6 +130,22 @@ class PendingFetch implements EndOfTickTask {
       maxBytes,
       accessCheck: rejectionsOf(services, request, Math.max(body.replicaId, body.replicaState.replicaId) >= 0)
     }
+  }
+
+  get isLongPoll(): boolean {
+    return this.#deadline !== undefined
+  }
+
+  awaitedPartition(): PartitionName | undefined {
+    const [target] = this.#context.targets
+    if (target === undefined) return undefined
+    const topic = this.#readOptions.byId ? this.#services.image().topicById(target.topicId)?.name : target.topic
+    return topic === undefined ? undefined : { topic, partition: target.partition }
+  }
+
+  currentWait(): Wait {
+    if (this.#isCatchingUp) return METADATA_CATCH_UP
+    return this.isLongPoll ? LONG_POLL : this.#responded ? COLD_READ : BUDGET
   }
 
   start(maxWaitMs: number): void {
@@ -159,7 +183,12 @@ class PendingFetch implements EndOfTickTask {
     if (catchUp === undefined || !reads.some(({ errorCode }) => isUnknownTopic(errorCode)))
       return this.#respondOrDelay(reads, maxWaitMs)
     releaseReads(reads)
-    catchUp(() => this.#withinBudget(() => this.#respondOrDelay(this.#read(), maxWaitMs)))
+    this.#isCatchingUp = true
+    catchUp(() => {
+      this.#isCatchingUp = false
+      this.pastWaits = [{ ...METADATA_CATCH_UP, toMicros: monotonicMicros() }]
+      this.#withinBudget(() => this.#respondOrDelay(this.#read(), maxWaitMs))
+    })
   }
 
   /** Responds with the data that was found, or delays the fetch. */
@@ -290,12 +319,16 @@ class PendingFetch implements EndOfTickTask {
     )
   }
 
-  #measure(bytes: number, errorCode: ErrorCode, partition: Partition | undefined): void {
-    const { measures, recorder } = this.#services
-    const now = monotonicMicros()
+  #record(now: number, errorCode: ErrorCode, partition: Partition | undefined): void {
     const [delayed, found] = [this.#delayedMicros, this.#foundMicros]
-    const stream = partition === undefined ? -1 : partition.logId
-    recorder.responded(this.#request, now, errorCode, delayed, found, 0, 0, found - delayed, stream, -1, -1)
+    const logId = partition === undefined ? -1 : partition.logId
+    this.#services.recorder.responded(this.#request, now, errorCode, delayed, found, 0, 0, found - delayed, logId, -1, -1)
+  }
+
+  #measure(bytes: number, errorCode: ErrorCode, partition: Partition | undefined): void {
+    const { measures } = this.#services
+    const now = monotonicMicros()
+    this.#record(now, errorCode, partition)
     measures.responded(FetchApi.key, now - this.#request.receivedAtMicros)
     measures.rejected(FetchApi.key, errorCode)
     measures.fetched(bytes, this.#delayedMicros === 0 ? 0 : now - this.#delayedMicros)
@@ -307,6 +340,7 @@ class PendingFetch implements EndOfTickTask {
     const { sessionId, incremental } = this.#context
     this.#responded = true
     this.#services.sessions.drop(this.#context)
+    this.#record(monotonicMicros(), ErrorCode.NONE, undefined)
     const response = { sessionId: incremental ? sessionId : 0, throttleTimeMs: pauseMs, responses: [] }
     this.#request.respond(encodeResponseFrame(FetchApi, apiVersion, correlationId, response))
   }

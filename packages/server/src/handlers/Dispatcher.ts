@@ -117,6 +117,7 @@ const runHandler = (
   recorder: Recorder
 ): Effect.Effect<void> => {
   const stages = new Stages()
+  request.handling = stages
   const begunMicros = monotonicMicros()
   const version = handler.api.serves(request.apiVersion) ? request.apiVersion : 0
   const context: RequestContext = {
@@ -167,6 +168,6 @@ const applyThrottle = (value: Throttled, request: Request, quotas: ClientQuotas[
   const own = value.throttleTimeMs ?? 0
   const pauseMs = quotas.active.time ? Math.max(own, quotas.timeThrottleMs(request)) : own
   if (pauseMs === 0) return value
-  quotas.mute(request.connection, pauseMs)
+  quotas.mute(request.connection, pauseMs, pauseMs === own ? "controller_mutation_rate" : "request_percentage")
   return value.throttleTimeMs === undefined ? value : { ...value, throttleTimeMs: pauseMs }
 }

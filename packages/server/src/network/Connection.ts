@@ -10,17 +10,17 @@
  */
 import { assert } from "@chronik-effect/core/base/Assert.ts"
 import { anonymous, type Principal } from "@chronik-effect/core/security/Principal.ts"
-import { type EndOfTickTask, monotonicMicros } from "../io/EventLoopTick.ts"
+import type { EndOfTickTask } from "../io/EventLoopTick.ts"
 import type { FeedEvents, NetSocket, SocketEvents } from "../io/Net.ts"
 import type { Lease, Slab } from "../io/Slabs.ts"
-import type { Recorded } from "../observe/Recorder.ts"
 import type { AuthenticatingConnection } from "./Authenticator.ts"
 import { IncomingRequest, type RequestOwner, RequestState } from "./IncomingRequest.ts"
 import { type FrameOwner, Input } from "./Input.ts"
 import { Output, releaseAll } from "./Output.ts"
-import { type Connection as HandlerConnection, REFERENCED_BYTES_MIN, type Request } from "./RequestHandler.ts"
+import { type Connection as HandlerConnection, REFERENCED_BYTES_MIN, type Request, type Throttle } from "./RequestHandler.ts"
 import { RequestHeader } from "./RequestHeader.ts"
 import type { Traffic } from "./Traffic.ts"
+import { pendingRequest, ResponseWait, throttleTexts, unreadTexts, type WaitingRequest } from "./WaitingRequests.ts"
 
 const NO_LEASES: ReadonlyArray<Lease> = []
 
@@ -72,8 +72,10 @@ export class Connection implements RequestOwner, SocketEvents, FrameOwner, EndOf
   private isFlushScheduled = false
   private active = true
   private idleSweeps = 0
-  /** The flight recorder's entry for the request whose response the client is not reading. */
-  private unreadResponse: Recorded | undefined = undefined
+  /** Set while the client is not reading its responses. */
+  private unread: ResponseWait | undefined = undefined
+  /** Set while a quota mutes the connection. */
+  private throttled: ResponseWait | undefined = undefined
 
   constructor(id: number, socket: NetSocket, listener: string, traffic: Traffic, handler: ConnectionHandler) {
     this.id = id
@@ -196,9 +198,10 @@ export class Connection implements RequestOwner, SocketEvents, FrameOwner, EndOf
     if (!this.isOpen) return
     try {
       this.output.flush()
+      this.throttled?.attribute()
       if (this.output.isStuck && !this.traffic.stuck.has(this)) {
         this.traffic.stuck.add(this)
-        this.unreadResponse = this.traffic.recorder.unreadResponse(this.id)
+        this.startUnread()
         this.traffic.shedStuck()
       }
       if (!this.isOpen) return
@@ -209,11 +212,25 @@ export class Connection implements RequestOwner, SocketEvents, FrameOwner, EndOf
     }
   }
 
+  private startUnread(): void {
+    const texts = unreadTexts(() => this.output.bytes)
+    this.unread = new ResponseWait(this, this.traffic.recorder, texts)
+    this.unread.attribute()
+  }
+
   /** Records that the client has read its pending responses or has disconnected. */
   private responseRead(): void {
-    if (this.unreadResponse === undefined) return
-    this.traffic.recorder.responseRead(this.unreadResponse, monotonicMicros())
-    this.unreadResponse = undefined
+    this.unread?.end()
+    this.unread = undefined
+  }
+
+  /** Lists the requests that are waiting on this connection. */
+  *waiting(): Iterable<WaitingRequest> {
+    yield* this.unread?.waiting() ?? []
+    yield* this.throttled?.waiting() ?? []
+    for (let request = this.first; request !== undefined; request = request.next) {
+      yield pendingRequest(request, this.first!)
+    }
   }
 
   private readonly drained = (): void => {
@@ -297,8 +314,9 @@ export class Connection implements RequestOwner, SocketEvents, FrameOwner, EndOf
     this.scheduleFlush()
   }
 
-  readonly mute = (): void => {
+  readonly mute = (throttle?: Throttle): void => {
     if (!this.isOpen || this.finished) return
+    if (throttle !== undefined) this.throttled ??= new ResponseWait(this, this.traffic.recorder, throttleTexts(throttle))
     this.muted = true
     this.pauseReading()
     this.traffic.releasePrivilege(this)
@@ -307,7 +325,13 @@ export class Connection implements RequestOwner, SocketEvents, FrameOwner, EndOf
   readonly unmute = (): void => {
     if (!this.muted) return
     this.muted = false
+    this.endThrottle()
     this.scheduleFlush()
+  }
+
+  private endThrottle(): void {
+    this.throttled?.end()
+    this.throttled = undefined
   }
 
   /** Called when the TLS handshake has failed. */
@@ -330,6 +354,7 @@ export class Connection implements RequestOwner, SocketEvents, FrameOwner, EndOf
     if (!this.isOpen) return
     this.isOpen = false
     this.responseRead()
+    this.endThrottle()
     if (reason !== null) this.log("closed", reason)
     this.socket.destroy()
     this.traffic.forget(this)

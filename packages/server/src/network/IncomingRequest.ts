@@ -9,6 +9,7 @@
  */
 import { assert } from "@chronik-effect/core/base/Assert.ts"
 import type { Lease, Slab } from "../io/Slabs.ts"
+import type { Handling } from "../observe/Waits.ts"
 import type { Connection, Request } from "./RequestHandler.ts"
 import type { RequestHeader } from "./RequestHeader.ts"
 
@@ -40,6 +41,7 @@ export class IncomingRequest implements Request {
   readonly end: number
   readonly receivedAtMicros: number
   stalledMicros = 0
+  handling: Handling | undefined = undefined
   private readonly slab: Slab
   private retained = 0
   /** The next request on the same connection. Set only until this request's response is sent. */

@@ -27,6 +27,7 @@ import { ConnectionRate, type ConnectionRates, NO_RATES, type Timers } from "./C
 import { KafkaPort, type KafkaPortOptions } from "./KafkaPort.ts"
 import { RequestHandler } from "./RequestHandler.ts"
 import { Traffic, type TrafficLimits, type TrafficStats } from "./Traffic.ts"
+import type { WaitingRequest } from "./WaitingRequests.ts"
 
 export interface ConnectionLimits {
   /** `max.connections`. */
@@ -98,6 +99,8 @@ export class KafkaListener extends Context.Service<
      * first listener.
      */
     readonly connectInProcess: (principal: Principal, handlers: ClientSocketHandlers) => ClientSocket
+    /** Lists the requests that are waiting on any connection. */
+    readonly waiting: () => ReadonlyArray<WaitingRequest>
     /** Live counters, read by metrics. */
     readonly stats: TrafficStats
     /** Returns the bytes of receive memory in use, which is 0 when no request is in flight. */
@@ -158,6 +161,7 @@ const make = Effect.fnUntraced(function* (given: KafkaListenerOptions) {
     port: port.port,
     connectInProcess: (principal, handlers) =>
       openPipe(handlers, (socket) => connections.add(socket, { name: port.listeners[0]!.name, principal })),
+    waiting: () => [...connections.all].flatMap((connection) => [...connection.waiting()]),
     stats: traffic.stats,
     receivedBytesInUse: () => traffic.slabs.bytesInUse,
     hasReferences: () => traffic.slabs.hasReferences,

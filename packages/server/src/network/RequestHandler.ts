@@ -14,8 +14,16 @@
 import type { Principal } from "@chronik-effect/core/security/Principal.ts"
 import { Context } from "effect"
 import type { Lease } from "../io/Slabs.ts"
+import type { Handling } from "../observe/Waits.ts"
 
 export type { Lease } from "../io/Slabs.ts"
+
+/** Why a connection is muted, and until when. Both fields change if a longer pause replaces this one. */
+export interface Throttle {
+  /** The name of the exceeded quota, such as `producer_byte_rate`. */
+  readonly quota: string
+  readonly untilMicros: number
+}
 
 /** A client's TCP connection, as handlers see it. */
 export interface Connection {
@@ -40,7 +48,7 @@ export interface Connection {
    * Stops handling new requests until `unmute`. Requests in progress complete as usual. Repeated calls have no further
    * effect.
    */
-  readonly mute: () => void
+  readonly mute: (throttle?: Throttle) => void
   readonly unmute: () => void
   /**
    * Like `mute`, for a request that must take effect before later requests are handled. `unhold` ends the hold. Only one
@@ -74,6 +82,8 @@ export interface Request {
   readonly receivedAtMicros: number
   /** How long the event loop was stalled before the read. The request may have waited that long in the socket. */
   stalledMicros: number
+  /** Set by the handler, so that the request can be described while it waits. */
+  handling?: Handling | undefined
   /** Keeps the frame's bytes valid after `handle` returns. Each call needs a matching `release`. */
   retain(): void
   release(): void

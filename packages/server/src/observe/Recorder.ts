@@ -312,19 +312,18 @@ export class Recorder {
   }
 
   /**
-   * Returns this follower's write of the batch that ends at `endOffset`, if it is durable and still retained. The
-   * column `second` has the time when it was written, and `responded` when it was durable.
+   * Returns this follower's last write of the batch that ends at `endOffset`, if it was durable by `byMicros` and is
+   * still retained. The column `second` has the time when it was written, and `responded` when it was durable.
    */
-  replicatedWrite(logId: number, endOffset: number, now = monotonicMicros()): Timed | undefined {
-    const isIt = (rows: Float64Array, at: number) => rows[at + At.logId] === logId && rows[at + At.endOffset] === endOffset
-    const kept = this.#replicatedHour.kept("slow", now).filter(({ row }) => isIt(row, 0))
+  replicatedWrite(logId: number, endOffset: number, byMicros: number): Timed | undefined {
+    const isIt = (rows: Float64Array, at: number) =>
+      rows[at + At.logId] === logId && rows[at + At.endOffset] === endOffset && rows[at + At.responded]! <= byMicros
+    const kept = this.#replicatedHour.kept("slow", byMicros).findLast(({ row }) => isIt(row, 0))
     const { rows, oldest } = this.#replicated
-    const found = new Map(kept.map((write) => [write.row[At.sequence]!, write]))
-    for (let i = oldest; i < this.#durableReplicated; i++) {
-      if (isIt(rows, (i % REPLICATED) * COLUMNS) && !found.has(i)) found.set(i, this.#readReplicated(i))
+    for (let i = this.#durableReplicated - 1; i >= oldest; i--) {
+      if (isIt(rows, (i % REPLICATED) * COLUMNS)) return kept?.row[At.sequence] === i ? kept : this.#readReplicated(i)
     }
-    // After a truncation, several writes can end at the same offset, and it is unknown which one the leader means.
-    return found.size === 1 ? [...found.values()][0] : undefined
+    return kept
   }
 
   /** Calls the listener on each request, until the returned function is called. */

@@ -5,6 +5,7 @@
 import { Context } from "effect"
 import { monotonicMicros } from "../io/EventLoopTick.ts"
 import { Dependency } from "./Recorder.ts"
+import { type Handling, IN_HANDLER, type PastWait, type Wait } from "./Waits.ts"
 
 /** The actor that a request is waiting in. */
 export interface Holder {
@@ -13,7 +14,18 @@ export interface Holder {
   waitsFor(): string | undefined
 }
 
-export class Stages {
+/** The stage in which a request waits for the component that it called. */
+export const DEPENDENCY_WAITS: Readonly<Record<number, Wait>> = {
+  [Dependency.metadata]: { stage: "commit", by: "metadata log", text: "Metadata commit" },
+  [Dependency.coordinator]: {
+    stage: "coordinate",
+    by: "group coordinator",
+    text: "Waiting for group members or a coordinator write"
+  }
+}
+
+export class Stages implements Handling {
+  readonly isLongPoll = false
   calledMicros = 0
   returnedMicros = 0
   dependency: Dependency = Dependency.none
@@ -33,6 +45,23 @@ export class Stages {
   returned(): void {
     this.holder = undefined
     this.returnedMicros = monotonicMicros()
+  }
+
+  get pastWaits(): ReadonlyArray<PastWait> | undefined {
+    const wait = DEPENDENCY_WAITS[this.dependency]
+    if (wait === undefined || this.waitedFor === undefined) return undefined
+    return [{ ...wait, text: `Waiting: ${this.waitedFor}`, toMicros: this.returnedMicros }]
+  }
+
+  awaitedPartition(): undefined {
+    return undefined
+  }
+
+  currentWait(): Wait {
+    const { holder } = this
+    const wait = DEPENDENCY_WAITS[this.dependency]
+    if (wait === undefined || (holder === undefined && this.returnedMicros !== 0)) return IN_HANDLER
+    return { stage: wait.stage, by: holder?.name ?? wait.by, text: holder?.waitsFor() ?? wait.text }
   }
 }
 

@@ -35,8 +35,10 @@ export interface Handling {
   currentWait(): Wait
 }
 
+export const IN_HANDLER: Wait = { stage: "answer", by: "handler", text: "the handler has not finished" }
+
 export const METADATA_CATCH_UP: Wait = {
   stage: "catch-up",
   by: "metadata store",
-  text: "Waiting for current metadata from the controller, because a topic is unknown"
+  text: "Waiting for current metadata, because a topic is unknown"
 }

@@ -87,8 +87,8 @@ export class ClientQuotas extends Context.Service<
     readonly mutations: (client: QuotaIdentity, strict: boolean) => MutationQuota
     /** Whether a new connection is within its address's quota. If not, `close` is called after the throttle time. */
     readonly admit: (remoteAddress: string, close: () => void) => boolean
-    /** Stops reading from the connection for `pauseMs`. */
-    readonly mute: (connection: Connection, pauseMs: number) => void
+    /** Stops reading from the connection for `pauseMs`, because the client has exceeded `quota`. */
+    readonly mute: (connection: Connection, pauseMs: number, quota: QuotaKey) => void
     readonly forget: (connection: Connection) => void
     /** Returns the number of muted connections. */
     readonly muted: () => number
@@ -141,7 +141,7 @@ class Quotas {
     const meter = this.produce.of(request.connection.principal.name, request.clientId ?? "")
     if (meter === undefined) return 0
     meter.bucket.take(bytes, this.#nowMs())
-    return this.#muteFor(request, this.#pause(meter))
+    return this.#muteFor(request, this.#pause(meter), "producer_byte_rate")
   }
 
   readonly fetchBytesMax: ClientQuotas["Service"]["fetchBytesMax"] = (request) =>
@@ -151,7 +151,7 @@ class Quotas {
 
   readonly fetchThrottleMs: ClientQuotas["Service"]["fetchThrottleMs"] = (request) => {
     const meter = this.fetch.of(request.connection.principal.name, request.clientId ?? "")
-    return meter === undefined ? 0 : this.#muteFor(request, this.#pause(meter))
+    return meter === undefined ? 0 : this.#muteFor(request, this.#pause(meter), "consumer_byte_rate")
   }
 
   readonly fetched: ClientQuotas["Service"]["fetched"] = (request, bytes) => {
@@ -162,12 +162,12 @@ class Quotas {
     // Allow a response that is larger than the burst size. Otherwise the client could never fetch its first batch.
     if (pauseMs === 0 || bytes > meter.burst) return 0
     meter.bucket.take(-bytes, this.#nowMs())
-    return this.#muteFor(request, pauseMs)
+    return this.#muteFor(request, pauseMs, "consumer_byte_rate")
   }
 
   readonly processed: ClientQuotas["Service"]["processed"] = (request, micros) => {
     this.time.of(request.connection.principal.name, request.clientId ?? "")?.bucket.take(micros, this.#nowMs())
-    this.#muteFor(request, this.timeThrottleMs(request))
+    this.#muteFor(request, this.timeThrottleMs(request), "request_percentage")
   }
 
   /**
@@ -199,8 +199,8 @@ class Quotas {
     return Math.min(PAUSE_MS_MAX, bucket.throttleMs(this.#nowMs()))
   }
 
-  #muteFor(request: QuotaRequest, pauseMs: number): number {
-    this.muted.mute(request.connection, pauseMs)
+  #muteFor(request: QuotaRequest, pauseMs: number, quota: QuotaKey): number {
+    this.muted.mute(request.connection, pauseMs, quota)
     return pauseMs
   }
 }

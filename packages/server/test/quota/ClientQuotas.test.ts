@@ -139,7 +139,7 @@ describe("ClientQuotas", () => {
         expect(quotas.produced(client, 500)).toBe(1000)
         expect(quotas.produced(other, 1e9)).toBe(0)
         expect([client.isMuted, other.isMuted, quotas.muted()]).toEqual([true, false, 1])
-        quotas.mute(client, 200)
+        quotas.mute(client, 200, "request_percentage")
         yield* TestClock.adjust(999)
         expect(client.isMuted).toBe(true)
         yield* TestClock.adjust(1)

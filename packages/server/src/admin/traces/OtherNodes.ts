@@ -1,52 +1,80 @@
 /**
- * Requests the other nodes' parts of a trace over the peer port. No admin key is involved.
+ * Requests the other nodes' traces and requests in flight over the peer port. No admin key is involved.
  *
- * A node is skipped if it is disconnected, is slow, or runs a release without tunnels (byte streams over the peer
- * connection). The trace is then incomplete rather than late.
+ * Every call has a timeout, so a result is incomplete rather than late.
  */
-import type { Trace } from "@chronik-effect/core/admin/TraceRpcs.ts"
-import { Deferred, Effect, Option } from "effect"
+import type { Input } from "@chronik-effect/core/admin/AdminRpcs.ts"
+import type { InFlightNode, InFlightRequest, Trace } from "@chronik-effect/core/admin/TraceRpcs.ts"
+import { Data, Deferred, Effect, Option } from "effect"
 import { PeerTunnels } from "../../peer/Peers.ts"
 import type { ReplicaPart } from "./TraceBuilder.ts"
-import type { TracesRequest, WritesRequest } from "./TraceHandlers.ts"
-
-/** The timeout. It allows for the other node to load its handlers on the first request. */
-const TIMEOUT_MS = 2_000
 
 export type TraceCall =
-  | { readonly _tag: "Traces"; readonly payload: TracesRequest }
-  | { readonly _tag: "ReplicaWrites"; readonly payload: WritesRequest }
+  | { readonly _tag: "Traces"; readonly payload: Input<"Traces"> }
+  | { readonly _tag: "ReplicaWrites"; readonly payload: Input<"ReplicaWrites"> }
+  | { readonly _tag: "OwnInFlight"; readonly payload: Input<"InFlight"> }
+
+/** One node's requests in flight. */
+export interface OwnInFlight {
+  readonly requests: ReadonlyArray<InFlightRequest>
+  readonly omitted: number
+  readonly fsyncMs: number
+}
 
 interface Responses {
   readonly Traces: ReadonlyArray<Trace>
   readonly ReplicaWrites: ReadonlyArray<Omit<ReplicaPart, "node"> | null>
+  readonly OwnInFlight: OwnInFlight
 }
 
-/** Calls another node. Returns undefined if the node did not respond, for any reason. */
+export class NoResponse extends Data.TaggedError("NoResponse")<{
+  readonly state: InFlightNode["state"]
+  readonly message: string
+}> {}
+
 export type CallNode = <Call extends TraceCall>(
   node: number,
-  call: Call
-) => Effect.Effect<Responses[Call["_tag"]] | undefined>
+  call: Call,
+  timeoutMs: number
+) => Effect.Effect<Responses[Call["_tag"]], NoResponse>
+
+const silent = (node: number, detail: string): NoResponse =>
+  new NoResponse({
+    state: "silent",
+    message: `Node ${node} did not respond ${detail}. Its process is stopped, its event loop is blocked, or the network drops its packets.`
+  })
+
+const unreachable = (node: number, reason: string): NoResponse =>
+  new NoResponse({ state: "unreachable", message: `Node ${node} is unreachable. ${reason}.` })
+
+const unsupported = (node: number): NoResponse =>
+  new NoResponse({
+    state: "unsupported",
+    message: `Node ${node} closed the connection without a response. It may run an older release.`
+  })
 
 export const makeCallNode: Effect.Effect<CallNode> = Effect.map(Effect.serviceOption(PeerTunnels), (tunnels) => {
-  if (Option.isNone(tunnels)) return () => Effect.undefined
+  if (Option.isNone(tunnels)) return (node) => Effect.fail(unreachable(node, "This node has no peers"))
   const exchange = Effect.fnUntraced(function* (node: number, call: TraceCall) {
-    const response = Deferred.makeUnsafe<Uint8Array, string>()
-    const opened = tunnels.value.open(node, "traces", {
-      data: (bytes) => Deferred.doneUnsafe(response, Effect.succeed(bytes)),
-      closed: (reason) => Deferred.doneUnsafe(response, Effect.fail(reason))
-    })
-    const socket = yield* Effect.acquireRelease(opened, ({ close }) => Effect.sync(close))
+    const response = Deferred.makeUnsafe<Uint8Array, NoResponse>()
+    const opened = tunnels.value
+      .open(node, "traces", {
+        data: (bytes) => Deferred.doneUnsafe(response, Effect.succeed(bytes)),
+        closed: () => Deferred.doneUnsafe(response, Effect.fail(unsupported(node)))
+      })
+      .pipe(
+        Effect.mapError(({ code, message }) =>
+          code === "timeout" ? silent(node, "to a new connection") : unreachable(node, message.replace(/\.$/, ""))
+        )
+      )
+    // The acquisition is interruptible, so that the timeout also ends a handshake with a frozen node.
+    const socket = yield* Effect.acquireRelease(opened, ({ close }) => Effect.sync(close), { interruptible: true })
     socket.write([new TextEncoder().encode(JSON.stringify(call))])
     return JSON.parse(new TextDecoder().decode(yield* Deferred.await(response)))
   }, Effect.scoped)
-  return (node, call) =>
-    exchange(node, call).pipe(
-      // `Traces` gets twice the timeout, because the other node calls its own followers and may wait for one that is
-      // down.
-      Effect.timeout(call._tag === "Traces" ? 2 * TIMEOUT_MS : TIMEOUT_MS),
-      Effect.catchCause((cause) =>
-        Effect.as(Effect.logDebug(`Node ${node} did not send its part of a trace`, cause), undefined)
-      )
-    )
+  return (node, call, timeoutMs) =>
+    Effect.timeoutOrElse(exchange(node, call), {
+      duration: timeoutMs,
+      orElse: () => Effect.fail(silent(node, `within ${timeoutMs} ms`))
+    })
 })

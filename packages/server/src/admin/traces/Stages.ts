@@ -1,130 +1,110 @@
 /**
  * Derives the consecutive stages of a request, each with the component that did the work. The input is the request's
- * row of timestamps in the flight recorder (`observe/Recorder`).
+ * row of timestamps in the flight recorder (`observe/Recorder`), and the unusual waits that its handler named.
  */
 import type { TraceSpan } from "@chronik-effect/core/admin/TraceRpcs.ts"
 import { ProduceApi } from "@chronik-effect/core/protocol/messages/00_Produce.ts"
 import { FetchApi } from "@chronik-effect/core/protocol/messages/01_Fetch.ts"
 import { CreateTopicsApi } from "@chronik-effect/core/protocol/messages/19_CreateTopics.ts"
 import { CreatePartitionsApi } from "@chronik-effect/core/protocol/messages/37_CreatePartitions.ts"
-import { Dependency } from "../../observe/Recorder.ts"
-import { At } from "../../observe/Rows.ts"
+import type { Recorded } from "../../observe/Recorder.ts"
+import { DEPENDENCY_WAITS } from "../../observe/RequestStages.ts"
+import { At, endOf, startOf } from "../../observe/Rows.ts"
+import type { Wait } from "../../observe/Waits.ts"
 
-export interface Stage {
-  readonly name: string
-  readonly by: string
-  /** A short label for the stage, such as "Waiting for fsync". */
-  readonly text: string
-  readonly untilMicros: number
+interface Stage extends Wait {
+  /** 0 if the stage did not occur. */
+  readonly toMicros: number
 }
 
-const produceStages = (row: Float64Array, partition: string, replicated: boolean): ReadonlyArray<Stage> => [
-  {
-    name: "append",
-    by: partition,
-    text: "Validation and append",
-    untilMicros: row[At.first]!
-  },
-  {
-    name: "write",
-    by: "write-ahead log",
-    text: "WAL queue",
-    untilMicros: row[At.second]!
-  },
-  { name: "sync", by: "disk", text: "Waiting for fsync", untilMicros: row[At.third]! },
-  replicated
-    ? {
-        name: "replicate",
-        by: "replicas",
-        text: "Waiting for replicas",
-        untilMicros: row[At.fourth]!
-      }
-    : { name: "commit", by: "batch proposer", text: "Commit", untilMicros: row[At.fourth]! }
-]
+const stage = (name: string, by: string, text: string, toMicros: number | undefined): Stage => ({
+  stage: name,
+  by,
+  text,
+  toMicros: toMicros ?? 0
+})
 
-const fetchStages = (row: Float64Array, partition: string): ReadonlyArray<Stage> => [
-  { name: "look", by: partition, text: "Record lookup", untilMicros: row[At.first]! },
-  {
-    name: "wait",
-    by: partition,
-    text: "Long poll for new records",
-    untilMicros: row[At.second]!
-  },
-  { name: "read", by: "log", text: "Log read", untilMicros: row[At.responded]! }
-]
-
-const DEPENDENCY_STAGES: Readonly<Record<number, Omit<Stage, "untilMicros">>> = {
-  [Dependency.metadata]: {
-    name: "commit",
-    by: "metadata log",
-    text: "Metadata commit"
-  },
-  [Dependency.coordinator]: {
-    name: "coordinate",
-    by: "group coordinator",
-    text: "Waiting for group members or a coordinator write"
+const produceStages = ({ row, isCommitLost }: Recorded, partition: string, replicated: boolean): ReadonlyArray<Stage> => {
+  const append = stage("append", partition, "Validation and append", row[At.first])
+  if (isCommitLost) {
+    return [append, stage("unexplained", "disk or replicas", "Unexplained wait for the commit", row[At.fourth])]
   }
-}
-
-const handlerStages = (row: Float64Array): ReadonlyArray<Stage> => {
-  const dependency = DEPENDENCY_STAGES[row[At.fourth]!]
   return [
-    { name: "begin", by: "connection", text: "Request queue", untilMicros: row[At.first]! },
-    ...(dependency === undefined
-      ? []
-      : [
-          { name: "decide", by: "handler", text: "Request handling", untilMicros: row[At.second]! },
-          { ...dependency, untilMicros: row[At.third]! }
-        ])
+    append,
+    stage("write", "write-ahead log", "WAL queue", row[At.second]),
+    stage("sync", "disk", "Waiting for fsync", row[At.third]),
+    replicated
+      ? stage("replicate", "replicas", "Waiting for replicas", row[At.fourth])
+      : stage("commit", "batch proposer", "Commit", row[At.fourth])
   ]
 }
 
-/** Returns the stage in which new partitions start, between applying the metadata change and responding. */
-const startupStages = (row: Float64Array): ReadonlyArray<Stage> => {
+const fetchStages = (row: Float64Array, partition: string): ReadonlyArray<Stage> => [
+  stage("look", partition, "Record lookup", row[At.first]),
+  stage("wait", partition, "Long poll for new records", row[At.second]),
+  stage("read", "log", "Log read", row[At.responded])
+]
+
+const handlerStages = (row: Float64Array): ReadonlyArray<Stage> => {
+  const begin = stage("begin", "connection", "Request queue", row[At.first])
+  const dependency = DEPENDENCY_WAITS[row[At.fourth]!]
+  if (dependency === undefined) return [begin]
   const key = row[At.apiKey]!
-  if ((key !== CreateTopicsApi.key && key !== CreatePartitionsApi.key) || row[At.third] === 0) return []
-  const text = "Partition startup"
-  return [{ name: "start", by: "leaders", text, untilMicros: row[At.responded]! }]
+  const startsPartitions = key === CreateTopicsApi.key || key === CreatePartitionsApi.key
+  return [
+    begin,
+    stage("decide", "handler", "Request handling", row[At.second]),
+    // A call that failed has no return time.
+    { ...dependency, toMicros: row[At.third] || row[At.responded]! },
+    ...(startsPartitions ? [stage("start", "leaders", "Partition startup", row[At.responded])] : [])
+  ]
 }
 
-/**
- * Returns the stages of a request, ending with the wait for the client to read the response. Stages that did not occur
- * produce no span.
- */
-export const stagesOf = (
-  row: Float64Array,
-  partition: string,
-  client: string,
-  replicated: boolean
-): ReadonlyArray<Stage> => {
+const ordinaryStages = (recorded: Recorded, partition: string, replicated: boolean): ReadonlyArray<Stage> => {
+  const { row } = recorded
   const key = row[At.apiKey]!
   const own =
     key === ProduceApi.key
-      ? produceStages(row, partition, replicated)
+      ? produceStages(recorded, partition, replicated)
       : key === FetchApi.key
         ? fetchStages(row, partition)
         : handlerStages(row)
   return [
+    stage("unread", "event loop", "Socket queue (upper bound)", row[At.received]),
     ...own,
-    ...startupStages(row),
-    { name: "answer", by: "handler", text: "Response encoding", untilMicros: row[At.responded]! },
-    { name: "send", by: client, text: "Waiting for the client to read the response", untilMicros: row[At.sent]! }
+    stage("answer", "handler", "Request handling and response encoding", row[At.responded]),
+    stage("unexplained", "connection", "Unexplained wait after the response", row[At.released])
   ]
 }
 
-/** Converts stages to consecutive spans. A stage that took no time gets no span. */
+/** Returns spans that cover the request from start to end, without gaps. A stage that took no time gets no span. */
 export const stageSpans = (
-  stages: ReadonlyArray<Stage>,
-  receivedMicros: number,
+  recorded: Recorded,
+  partition: string,
+  replicated: boolean,
   node: number
 ): ReadonlyArray<TraceSpan> => {
+  const { row } = recorded
+  const [start, end] = [startOf(row), endOf(row)]
+  const stages = ordinaryStages(recorded, partition, replicated)
+  const previousEnd = (micros: number) =>
+    Math.max(row[At.received]!, ...stages.map(({ toMicros }) => toMicros).filter((to) => to < micros))
+  const waits = recorded.waits.map((wait) => {
+    const toMicros = Math.min(wait.toMicros, wait.fromMicros === undefined ? row[At.responded]! : end)
+    return { ...wait, fromMicros: wait.fromMicros ?? previousEnd(toMicros), toMicros }
+  })
+  const cuts = [...stages, ...waits].map(({ toMicros }) => toMicros).concat(waits.map(({ fromMicros }) => fromMicros))
   const spans: Array<TraceSpan> = []
-  let from = receivedMicros
-  for (const { name, by, text, untilMicros } of stages) {
-    if (untilMicros <= from) continue
-    const fromMs = (from - receivedMicros) / 1_000
-    spans.push({ name, by, text, node, kind: "stage", fromMs, toMs: (untilMicros - receivedMicros) / 1_000 })
-    from = untilMicros
+  let [from, last]: [number, Stage | undefined] = [start, undefined]
+  for (const to of cuts.sort((a, b) => a - b)) {
+    if (to <= from || to > end) continue
+    const current =
+      waits.find((wait) => wait.fromMicros <= from && to <= wait.toMicros) ?? stages.find((one) => to <= one.toMicros)!
+    const fromMs = current === last ? spans.pop()!.fromMs : (from - start) / 1_000
+    const { stage: name, by, text } = current
+    spans.push({ name, by, text, node, kind: "stage", fromMs, toMs: (to - start) / 1_000 })
+    from = to
+    last = current
   }
   return spans
 }

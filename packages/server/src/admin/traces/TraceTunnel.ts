@@ -5,21 +5,20 @@
 import { Effect } from "effect"
 import type { ClientSocket, ClientSocketHandlers } from "../../io/NetClient.ts"
 import type { TraceCall } from "./OtherNodes.ts"
-import type { traceHandlers } from "./TraceHandlers.ts"
+import type { tunnelHandler } from "./TraceHandlers.ts"
 
 export const serveTraces = Effect.gen(function* () {
-  const run = Effect.runForkWith(yield* Effect.context<Effect.Services<typeof traceHandlers>>())
+  const run = Effect.runForkWith(yield* Effect.context<Effect.Services<typeof tunnelHandler>>())
   const load = yield* Effect.cached(
     Effect.flatMap(
       Effect.promise(() => import("./TraceHandlers.ts")),
-      (loaded) => loaded.traceHandlers
+      (loaded) => loaded.tunnelHandler
     )
   )
   const respond = Effect.fnUntraced(function* (request: Uint8Array) {
-    const { Traces, ReplicaWrites } = yield* load
+    const handle = yield* load
     const call = JSON.parse(new TextDecoder().decode(request)) as TraceCall
-    const response = call._tag === "Traces" ? yield* Traces(call.payload) : yield* ReplicaWrites(call.payload)
-    return new TextEncoder().encode(JSON.stringify(response))
+    return new TextEncoder().encode(JSON.stringify(yield* handle(call)))
   })
   return ({ data, closed }: ClientSocketHandlers): ClientSocket => ({
     write: ([request]) =>

@@ -1,0 +1,104 @@
+/**
+ * Turns recorded requests into traces, with the timings that the followers report.
+ *
+ * A request's trace is built once and then kept for as long as the flight recorder keeps the request. It therefore
+ * stays the same when a follower restarts, a topic is deleted or a ring buffer is overwritten.
+ */
+import type { Input } from "@chronik-effect/core/admin/AdminRpcs.ts"
+import type { Trace } from "@chronik-effect/core/admin/TraceRpcs.ts"
+import { Clock, Effect } from "effect"
+import { NodeConfig } from "../../config/NodeConfig.ts"
+import { monotonicMicros } from "../../io/EventLoopTick.ts"
+import { MetadataStore } from "../../metadata/MetadataStore.ts"
+import { FlightRecorder, type Recorded, type Recorder } from "../../observe/Recorder.ts"
+import { At } from "../../observe/Rows.ts"
+import { Partitions } from "../../replication/Partitions.ts"
+import { type CallNode, makeCallNode } from "./OtherNodes.ts"
+import { type ReplicaPart, type TraceSources, traceOf } from "./TraceBuilder.ts"
+
+/** The timeout. It allows for the other node to load its handlers on the first request. */
+export const FOLLOWER_TIMEOUT_MS = 2_000
+/** The largest relative difference between the speeds of two nodes' clocks. */
+const DRIFT_MAX = 0.001
+
+export interface Sources extends TraceSources {
+  readonly callNode: CallNode
+}
+
+type Write = Input<"ReplicaWrites">["writes"][number]
+
+/** The admin port, the peer port and the exporter each have their own maker, and must return the same traces. */
+const built = new WeakMap<Recorded, Trace>()
+
+/** Returns this node's timing of a write that it replicated as a follower. */
+export const replicaWrite = (recorder: Recorder, { stream, endOffset, ageMs = 0 }: Write) => {
+  const write = recorder.replicatedWrite(stream, endOffset, monotonicMicros() - ageMs * (1 - DRIFT_MAX) * 1_000)
+  if (write === undefined) return null
+  const ms = (micros: number) => (micros - write.row[At.received]!) / 1_000
+  return {
+    writtenMs: ms(write.row[At.second]!),
+    durableMs: ms(write.row[At.responded]!),
+    pauses: recorder
+      .pausesOf(write)
+      .map(({ kind, fromMicros, toMicros }) => ({ name: kind, fromMs: ms(fromMicros), toMs: ms(toMicros) }))
+  }
+}
+
+/** Fetches the timings of the followers that acknowledged these requests, with one call per node. */
+const partsOf = Effect.fnUntraced(function* (requests: ReadonlyArray<Recorded>, callNode: CallNode) {
+  const now = monotonicMicros()
+  const wanted = requests.flatMap((request) =>
+    request.acknowledged.map(({ node, atMicros }) => ({
+      request,
+      node,
+      write: { stream: request.row[At.logId]!, endOffset: request.row[At.endOffset]!, ageMs: (now - atMicros) / 1_000 }
+    }))
+  )
+  const parts = new Map(requests.map((request): [Recorded, Array<ReplicaPart>] => [request, []]))
+  yield* Effect.forEach(
+    Map.groupBy(wanted, ({ node }) => node),
+    ([node, asked]) =>
+      callNode(node, { _tag: "ReplicaWrites", payload: { node, writes: asked.map(({ write }) => write) } }, FOLLOWER_TIMEOUT_MS).pipe(
+        Effect.map((response) =>
+          asked.forEach(({ request }, i) => {
+            if (response[i] != null) parts.get(request)!.push({ node, ...response[i] })
+          })
+        ),
+        Effect.catchTag("NoResponse", (error) => Effect.logDebug("A trace lacks the timings of a follower", error))
+      ),
+    { concurrency: "unbounded", discard: true }
+  )
+  return parts
+})
+
+export const tracesFrom = Effect.fnUntraced(function* (
+  sources: Sources,
+  requests: ReadonlyArray<Recorded>
+): Effect.fn.Return<ReadonlyArray<Trace>> {
+  const parts = yield* partsOf(
+    requests.filter((request) => !built.has(request)),
+    sources.callNode
+  )
+  return requests.map((request) => {
+    // Another call may have built the trace while this one waited for the followers.
+    const trace = built.get(request) ?? traceOf(request, parts.get(request) ?? [], sources)
+    built.set(request, trace)
+    return trace
+  })
+})
+
+export const traceMaker = Effect.gen(function* () {
+  const { nodeId: node } = yield* NodeConfig
+  const { image } = yield* MetadataStore
+  const partitions = yield* Partitions
+  const clock = yield* Clock.Clock
+  const sources: Sources = {
+    node,
+    recorder: yield* FlightRecorder,
+    partitionOf: (logId) => [...partitions.all()].find((partition) => partition.logId === logId),
+    isReplicated: ({ topicId, partition }) => (image().topicById(topicId)?.partitions[partition]?.replicas.length ?? 0) > 1,
+    nowMs: () => clock.currentTimeMillisUnsafe(),
+    callNode: yield* makeCallNode
+  }
+  return { sources, tracesOf: (requests: ReadonlyArray<Recorded>) => tracesFrom(sources, requests) }
+})
