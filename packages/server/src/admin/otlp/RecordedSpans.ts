@@ -12,10 +12,10 @@ import { Clock, Context, Effect, Exit, Layer, Option, type Scope, Semaphore, Tra
 import { Preselected } from "../../observe/NodeTracer.ts"
 import { FlightRecorder, type Recorded, type Recorder } from "../../observe/Recorder.ts"
 import { RequestSpans } from "../../observe/RequestSpans.ts"
-import { At } from "../../observe/Rows.ts"
+import { At, latencyMicros, startOf } from "../../observe/Rows.ts"
 import { ERROR_TYPE } from "../../observe/Spans.ts"
 import { Partitions } from "../../replication/Partitions.ts"
-import { latencyMicros, traceMaker } from "../traces/TraceHandlers.ts"
+import { traceMaker } from "../traces/TraceMaker.ts"
 import { parseTraceparent } from "../traces/Traceparent.ts"
 import { sampleOf } from "./Sample.ts"
 import { collectTracedRequests, TRACED_MAX } from "./TracedRequests.ts"
@@ -88,6 +88,19 @@ const replayRequest = (tracer: Tracer.Tracer, trace: Trace): void => {
   completeRequest(tracer, startSpan(tracer, name, "server", parent, nanosOf(trace.atMs)), trace)
 }
 
+/**
+ * Hands over the wait that followed a response, for a throttled client or a slow reader. The recorder has a second row
+ * for such a request. Only the wait is new in that row, so the rest is left out.
+ */
+const replayWait = (tracer: Tracer.Tracer, trace: Trace, { row }: Recorded): void => {
+  const skippedMs = (row[At.responded]! - startOf(row)) / 1_000
+  const spans = trace.spans
+    .filter(({ toMs }) => toMs > skippedMs)
+    .map((span) => ({ ...span, fromMs: Math.max(0, span.fromMs - skippedMs), toMs: span.toMs - skippedMs }))
+  const wait = startSpan(tracer, "wait after response", "internal", undefined, nanosOf(trace.atMs + skippedMs))
+  completeRequest(tracer, wait, { ...trace, durationMs: trace.durationMs - skippedMs, error: null, spans })
+}
+
 /** Returns the slowest, the failed and the newest of the wanted requests. A request can occur more than once. */
 const notableRequests = (recorder: Recorder, isWanted: (row: Float64Array) => boolean): ReadonlyArray<Recorded> => {
   // Rank the ring by its raw rows first, because reading a row in full costs much more.
@@ -151,7 +164,11 @@ const make = Effect.fnUntraced(function* (share: number) {
     for (const [i, { traceparent, partition }] of found.entries()) {
       replayRequest(tracer, { ...traces[i]!, traceparent, topic: partition.topic, partition: partition.partition })
     }
-    for (const trace of traces.slice(found.length)) replayRequest(tracer, trace)
+    for (const [i, recorded] of others.entries()) {
+      const trace = traces[found.length + i]!
+      if (recorded.row[At.released] === 0) replayRequest(tracer, trace)
+      else replayWait(tracer, trace, recorded)
+    }
   })
   return RequestSpans.of({
     complete: (span) => {

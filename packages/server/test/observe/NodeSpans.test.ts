@@ -1,0 +1,70 @@
+/** The spans of a running node: its background work, and requests that only the flight recorder sees. */
+import { Effect, Layer } from "effect"
+import { expect, it, onTestFinished } from "vitest"
+import { Peer } from "../../../../test/badinput/Peer.ts"
+import { batchOf, createTopic, fetchOne, produce } from "../../../../test/badinput/Requests.ts"
+import { AlterClientQuotasApi } from "../../../core/src/protocol/messages/49_AlterClientQuotas.ts"
+import { layerLogging } from "../../src/config/Logging.ts"
+import { defaultNodeConfig, NodeConfig, type NodeConfigValues } from "../../src/config/NodeConfig.ts"
+import { platformOf } from "../../src/Layers.ts"
+import { layerStandaloneNode, start } from "../../src/Standalone.ts"
+import { SpanLog } from "./SpanLog.ts"
+
+/** Starts a node whose WAL segments hold 256 KiB. */
+const startNode = async (broker: Record<string, string> = {}) => {
+  const log = new SpanLog()
+  const values: NodeConfigValues = {
+    ...defaultNodeConfig,
+    kafkaPort: 0,
+    durability: "ephemeral",
+    logLevel: "none",
+    observer: log.observer,
+    broker: new Map(Object.entries(broker))
+  }
+  const wal = { geometry: { chunkBytes: 64 * 1024, segmentChunks: 4 } }
+  const layer = Effect.map(NodeConfig, (config) => layerStandaloneNode(config, { ...platformOf(config), wal }))
+  const node = await start(values, Layer.provide(Layer.unwrap(layer), [NodeConfig.layer(values), layerLogging(values)]))
+  const peer = await Peer.connect(node.port)
+  onTestFinished(() => {
+    peer.end()
+    return node.close()
+  })
+  return { log, peer, port: node.port }
+}
+
+it("has spans for flushes, checkpoints, compaction and retention, outside the trace of any request", async () => {
+  const { log, peer } = await startNode({ "log.cleaner.backoff.ms": "20", "log.retention.check.interval.ms": "20" })
+  const topic = await createTopic(peer, "prices", { "cleanup.policy": "compact", "segment.bytes": "1048576" })
+  for (let i = 0; i < 80; i++) await produce(peer, topic, batchOf(["x".repeat(30_000)]))
+  const WORK = ["wal flush", "checkpoint", "log compaction", "log retention"]
+  await expect.poll(() => WORK.filter((name) => log.named(name).length === 0)).toEqual([])
+  const [compaction] = log.named("log compaction")
+  expect(compaction!.attributes.get("messaging.destination.name")).toBe("prices")
+  expect(compaction!.attributes.get("chronik.bytes_read")).toBeGreaterThan(0)
+  const requests = new Set(log.spans.filter(({ kind }) => kind === "server").map(({ traceId }) => traceId))
+  expect(WORK.flatMap((name) => log.named(name)).filter(({ traceId }) => requests.has(traceId))).toEqual([])
+})
+
+it("exports a request that began before the previous export", async () => {
+  const { log, peer, port } = await startNode()
+  const [quiet, other] = [await createTopic(peer, "quiet"), await createTopic(peer, "other")]
+  const consumer = await Peer.connect(port)
+  const fetched = fetchOne(consumer, quiet, { maxWaitMs: 100_000, minBytes: 1 })
+  await produce(peer, other, batchOf(["x"]))
+  await expect.poll(() => log.named("Produce other")).toHaveLength(1)
+  await produce(peer, quiet, batchOf(["x"]))
+  await fetched
+  consumer.end()
+  await expect.poll(() => log.spans.filter(({ name }) => name.startsWith("Fetch"))).toHaveLength(1)
+})
+
+it("exports a throttled request once, and its throttle time as a separate span", async () => {
+  const { log, peer } = await startNode()
+  const topic = await createTopic(peer, "orders")
+  const ops = [{ key: "producer_byte_rate", value: 2_500, remove: false }]
+  await peer.call(AlterClientQuotasApi, 1, { entries: [{ entity: [{ entityType: "user", entityName: null }], ops }] })
+  await produce(peer, topic, batchOf(["x".repeat(28_000)]))
+  await expect.poll(() => log.named("wait after response")).toHaveLength(1)
+  expect(log.named("Produce orders")).toHaveLength(1)
+  expect(log.named("wait after response")[0]!.attributes.get("chronik.cause")).toContain("producer_byte_rate")
+})
