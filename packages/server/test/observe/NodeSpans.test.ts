@@ -21,7 +21,7 @@ const startNode = async (broker: Record<string, string> = {}) => {
     observer: log.observer,
     broker: new Map(Object.entries(broker))
   }
-  const wal = { geometry: { chunkBytes: 64 * 1024, segmentChunks: 4 } }
+  const wal = { chunkBytes: 64 * 1024, segmentChunks: 4, blockBytesMax: 64 * 1024, pendingBytesMax: 128 * 1024 }
   const layer = Effect.map(NodeConfig, (config) => layerStandaloneNode(config, { ...platformOf(config), wal }))
   const node = await start(values, Layer.provide(Layer.unwrap(layer), [NodeConfig.layer(values), layerLogging(values)]))
   const peer = await Peer.connect(node.port)
