@@ -32,6 +32,7 @@ import {
   summarizeGroups,
   validateOffsetFetch
 } from "@chronik-effect/core/group/GroupViews.ts"
+import { rebalanceWaitedFor, rebalanceWaitsFor } from "@chronik-effect/core/group/GroupWaits.ts"
 import { memberUuid } from "@chronik-effect/core/group/MemberId.ts"
 import { decodeGroupRecord, encodeGroupRecord, originOf } from "@chronik-effect/core/group/RecordCodec.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
@@ -43,12 +44,13 @@ import type { NodeConfig } from "../config/NodeConfig.ts"
 import { liveBrokerViews } from "../metadata/ClusterView.ts"
 import { MetadataStore } from "../metadata/MetadataStore.ts"
 import { type EventLog, Events } from "../observe/EventLog.ts"
-import { Dependency } from "../observe/Recorder.ts"
-import { RequestStages } from "../observe/RequestStages.ts"
+import { makeSpans, type Spans } from "../observe/Spans.ts"
 import type { Partitions } from "../replication/Partitions.ts"
+import type { CoordinatorKind } from "./CoordinatorKind.ts"
 import { makeCoordinatorRuntime } from "./CoordinatorRuntime.ts"
-import type { CoordinatorKind, CoordinatorShard } from "./CoordinatorShard.ts"
+import type { CoordinatorShard } from "./CoordinatorShard.ts"
 import { groupEnvironment } from "./GroupEnvironment.ts"
+import { watchRebalances } from "./RebalanceSpans.ts"
 import { makeRegularExpressions, type RegularExpressions } from "./RegularExpressions.ts"
 
 type EndOfTransaction = Omit<EndTransactionCommand, "_tag" | "producer"> & ProducerIdentity
@@ -162,7 +164,8 @@ const groupKind = (
   metadata: MetadataStore["Service"],
   expressions: RegularExpressions,
   authorizer: Authorizer | undefined,
-  events: EventLog
+  events: EventLog,
+  spans: Spans
 ): CoordinatorKind<GroupMachine, GroupCommand, GroupRecord, GroupResult> => ({
   makeMachine: () =>
     new GroupMachine(groupConfig(metadata.brokerConfig()), groupEnvironment(metadata, expressions, authorizer)),
@@ -171,7 +174,10 @@ const groupKind = (
   originOf,
   decode: decodeGroupRecord,
   committed: (record) => logRebalance(events, record),
-  rejection
+  rejection,
+  watch: (machine) => watchRebalances(spans, machine),
+  waitsFor: rebalanceWaitsFor,
+  waitedFor: rebalanceWaitedFor
 })
 
 const make = Effect.gen(function* () {
@@ -180,7 +186,7 @@ const make = Effect.gen(function* () {
   const random = yield* Random.Random
   const expressions = makeRegularExpressions()
   const { authorizer } = yield* AccessControl
-  const kind = groupKind(metadata, expressions, authorizer, yield* Events)
+  const kind = groupKind(metadata, expressions, authorizer, yield* Events, yield* makeSpans)
   const runtime = yield* makeCoordinatorRuntime(OFFSETS_TOPIC, kind)
 
   const sendToAllShards = (command: GroupCommand) => {
@@ -215,10 +221,7 @@ const make = Effect.gen(function* () {
       Effect.suspend(() => {
         const shard = runtime.shardOf(command.groupId)
         if (typeof shard === "number") return Effect.succeed(rejection(command, shard))
-        const ask = Effect.flatMap(RequestStages, (stages) => {
-          stages.called(Dependency.coordinator)
-          return Effect.tap(shard.ask(command), () => Effect.sync(() => stages.returned()))
-        })
+        const ask = shard.ask(command)
         return hasRegularExpression(command) ? Effect.andThen(expressions.load, ask) : ask
       }) as Effect.Effect<never>,
     endTransaction: (partition, end) => Effect.suspend(() => endTransaction(runtime.shardAt(partition), end)),
