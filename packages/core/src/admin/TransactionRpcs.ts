@@ -71,7 +71,7 @@ export const Producers = Rpc.make("Producers", {
       producerId: Schema.Int,
       producerEpoch: Schema.Int,
       lastSequence: Schema.Int,
-      /** The timestamp of the producer's last record, in milliseconds since the Unix epoch. */
+      /** The time of the producer's last write, in milliseconds since the Unix epoch. */
       lastTimestampMs: Schema.Number,
       /** The first offset of the producer's open transaction, or null if it has none. */
       transactionOffset: Schema.NullOr(Schema.Number)

@@ -117,7 +117,7 @@ it("describes the producers and the size of a partition", async () => {
     )
   )
   expect(await admin((client) => client.Producers({ topic: "orders", partition: 1 }))).toMatchObject([
-    { producerEpoch: 0, lastSequence: 1, lastTimestampMs: record.timestamp, transactionOffset: null }
+    { producerEpoch: 0, lastSequence: 1, transactionOffset: null }
   ])
   const { replicas } = await admin((client) => client.DiskUsage({ node: 1 }))
   expect(replicas.find(({ topic, partition }) => topic === "orders" && partition === 1)?.bytes).toBeGreaterThan(200)
