@@ -58,19 +58,18 @@ const findUnknown = (ast: SchemaAST.AST, value: unknown, path: string): UnknownF
   return firstOf(given, (name) => {
     const field = struct?.propertySignatures.find((one) => one.name === name)
     if (field !== undefined) return findUnknown(field.type, value[name], `${path}${name}.`)
-    if (struct !== undefined && isRow(struct, given)) return undefined
+    if (struct !== undefined && rowFieldsOf(struct, given).includes(name)) return undefined
     return { path, name, known: struct === undefined ? structs.flatMap(namesOf) : namesOf(struct) }
   })
 }
 
-/** Returns whether the fields include all required fields of the row that `orRowOf` has allowed. */
-const isRow = (struct: SchemaAST.Objects, given: ReadonlyArray<string>): boolean => {
+/** Returns the fields of the row that `orRowOf` has allowed, or none if `given` is not such a row. */
+const rowFieldsOf = (struct: SchemaAST.Objects, given: ReadonlyArray<string>): ReadonlyArray<string> => {
   // Only `orRowOf` sets this annotation.
   const row = struct.annotations?.[ROW] as SchemaAST.AST | undefined
-  return (
-    row?._tag === "Objects" &&
-    row.propertySignatures.every(({ name, type }) => type.context?.isOptional === true || given.includes(String(name)))
-  )
+  if (row?._tag !== "Objects") return []
+  const required = row.propertySignatures.filter(({ type }) => type.context?.isOptional !== true)
+  return required.every(({ name }) => given.includes(String(name))) ? namesOf(row) : []
 }
 
 const firstOf = <A, B>(items: Iterable<A>, find: (item: A) => B | undefined): B | undefined => {

@@ -19,6 +19,7 @@ export const DelegationToken = Schema.Struct({
 })
 export type DelegationToken = typeof DelegationToken.Type
 
+const ListedOrCreated = Schema.Struct({ ...DelegationToken.fields, hmac: Schema.optional(Schema.String) })
 const Period = Schema.Int.check(Schema.isGreaterThan(0))
 const Expiry = Schema.Struct({ expiresAtMs: Schema.Number })
 
@@ -61,7 +62,7 @@ export const RenewDelegationToken = Rpc.make("RenewDelegationToken", {
       /** The time from now until the token expires. Default and maximum: the broker's `delegation.token.expiry.time.ms`. */
       periodMs: Schema.optional(Period)
     }),
-    DelegationToken
+    ListedOrCreated
   ),
   success: Expiry,
   error: ResourceError
@@ -75,7 +76,7 @@ export const ExpireDelegationToken = Rpc.make("ExpireDelegationToken", {
       /** The time from now until the token expires. Default: the token is removed at once. */
       periodMs: Schema.optional(Period)
     }),
-    DelegationToken
+    ListedOrCreated
   ),
   success: Expiry,
   error: ResourceError

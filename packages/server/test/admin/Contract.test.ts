@@ -115,6 +115,7 @@ describe("unknown fields", () => {
   it("do not include the fields of a row that another call returned", async () => {
     await call(node, "CreateTopic", { topic: "listed" })
     const { topics } = await overRpc(node, (admin) => admin.Topics({ search: "listed" }))
+    expect((await call(node, "DeleteTopic", { ...topics[0], dryRun: true })).status).toBe(400)
     expect((await call(node, "DeleteTopic", topics[0])).status).toBe(200)
   })
 
