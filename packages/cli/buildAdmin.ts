@@ -129,7 +129,9 @@ function copyTypes(from: string, to: string, entry: string, format: "js" | "cjs"
         return quoted
       }
       const path = specifier.slice(0, -".ts".length)
-      const target = path.startsWith(".") ? posix.join(posix.dirname(module), path) : path.replace("@chronik-effect/", "")
+      const target = path.startsWith(".")
+        ? posix.join(posix.dirname(module), path)
+        : path.replace("@chronik-effect/", "")
       modules.add(target)
       return `"./${posix.relative(posix.dirname(module), target)}.${format}"`
     })

@@ -6,6 +6,7 @@ import { BROKER_CONFIGS } from "@chronik-effect/core/config/BrokerConfigDefiniti
 import { TOPIC_CONFIGS } from "@chronik-effect/core/config/TopicConfig.ts"
 import { PeerRpcs } from "@chronik-effect/core/peer/PeerRpcs.ts"
 import type { Schema, SchemaAST } from "effect"
+import { CALLS } from "../../packages/cli/src/admin/promises.ts"
 import type { Command } from "../../packages/cli/src/args/Command.ts"
 import { ROOT } from "../../packages/cli/src/Commands.ts"
 import { listFiles } from "./Source.ts"
@@ -54,6 +55,19 @@ function moduleNames(module: string): Group {
   return [`module ${module}`, [...exported, ...matches(interfaces, /^(?: +readonly | {2})(\w+)\??[:(<]/gm)]]
 }
 
+/** Returns the names of an admin module: its own, those that it exports again, and those derived from the RPC group. */
+function adminModuleNames(module: string): Group {
+  const [group, own] = moduleNames(module)
+  const text = read(`packages/cli/src/${module}.ts`)
+  const listed = matches(text, /^export (?:type )?\{([^}]*)\}/gm).flatMap((names) => matches(names, /(\w+)/g))
+  const types = text.includes('export type * from "./AdminApi.ts"') ? moduleNames("admin/AdminApi")[1] : []
+  const fields = rpcNames("", AdminRpcs).flatMap(([, names]) => names)
+  return [
+    group,
+    [...own, ...listed, ...types, ...(module === "admin/AdminApi" ? [...Object.keys(CALLS), ...fields] : [])]
+  ]
+}
+
 /** Returns the names by group, sorted and separated by spaces. */
 export function publicNames(): Record<string, string> {
   const source = listFiles("packages/server/src", "packages/cli/src").map(read).join("\n")
@@ -61,7 +75,8 @@ export function publicNames(): Record<string, string> {
     ...commandNames(ROOT, "command"),
     ...rpcNames("admin call", AdminRpcs),
     ...rpcNames("peer call", PeerRpcs),
-    ...["index", "testing", "admin/index", "admin/promises", "admin/AdminApi"].map(moduleNames),
+    ...["index", "testing"].map(moduleNames),
+    ...["admin/index", "admin/promises", "admin/AdminApi"].map(adminModuleNames),
     ["metrics", matches(source, /"((?:chronik|process)_[a-z_]+)"/g)],
     ["variables", matches(source, /[".]((?:CHRONIK|OTEL)_[A-Z_]*[A-Z])\b/g)],
     ["broker configs", [...BROKER_CONFIGS.keys()]],

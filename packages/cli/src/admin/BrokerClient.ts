@@ -13,7 +13,8 @@ const LINK = Symbol.for("chronik-effect/admin/Link")
 export const linkOf = (client: AdminApi): Link => Reflect.get(client, LINK)
 
 /** Promises, serializers and test frameworks probe an object for these members. */
-const isProbe = (name: string): boolean => name in Object.prototype || /^(then|toJSON|asymmetricMatch|[^a-z].*)$/.test(name)
+const isProbe = (name: string): boolean =>
+  name in Object.prototype || /^(then|toJSON|asymmetricMatch|[^a-z].*)$/.test(name)
 
 type Methods = Readonly<Record<string, ((...args: ReadonlyArray<unknown>) => unknown) | undefined>>
 
@@ -26,7 +27,10 @@ export const brokerClient = (link: Link, load: () => Promise<AdminApi>): AdminAp
     if (method === undefined) throw new TypeError(`The admin client has no method "${name}".`)
     return method(...args)
   }
-  const method = (name: string) => (...args: ReadonlyArray<unknown>) => alsoIterable(invoke(name, args))
+  const method =
+    (name: string) =>
+    (...args: ReadonlyArray<unknown>) =>
+      alsoIterable(invoke(name, args))
   const get = (_: object, name: string | symbol): unknown => {
     if (name === LINK) return link
     return typeof name === "string" && !isProbe(name) ? method(name) : Reflect.get({}, name)

@@ -104,7 +104,8 @@ export const makeMethods = (transport: Transport, timeoutMs: number = TIMEOUT_MS
   Object.fromEntries(
     RPCS.map((rpc) => [
       methodName(rpc),
-      (request?: unknown) => (isStream(rpc) ? stream(transport, rpc, request) : call(transport, rpc, request, timeoutMs))
+      (request?: unknown) =>
+        isStream(rpc) ? stream(transport, rpc, request) : call(transport, rpc, request, timeoutMs)
     ])
   )
 

@@ -94,7 +94,9 @@ export const overHttp = (options: AdminOptions, httpClient?: HttpClient.HttpClie
         const located = HttpClientRequest.setUrl(request, `${target?.url ?? url}/rpc`)
         return target === undefined ? located : HttpClientRequest.bearerToken(located, target.key)
       })
-      return yield* RpcClient.makeProtocolHttp(HttpClient.transformResponse(client, Effect.flatMap(failIfRejected(url))))
+      return yield* RpcClient.makeProtocolHttp(
+        HttpClient.transformResponse(client, Effect.flatMap(failIfRejected(url)))
+      )
     })
     return { name: url, protocol: Effect.provide(protocol, RpcSerialization.layerNdjson) }
   })

@@ -29,7 +29,11 @@ export const inProcess = ({ name, exchange }: Link): Transport => {
     write: (response: RpcMessage.FromServerEncoded) => Effect.Effect<void>
   ) {
     const responses = yield* Effect.promise(() => exchange(request))
-    const last = yield* Stream.fromAsyncIterable(responses, identity).pipe(Stream.orDie, Stream.tap(write), Stream.runLast)
+    const last = yield* Stream.fromAsyncIterable(responses, identity).pipe(
+      Stream.orDie,
+      Stream.tap(write),
+      Stream.runLast
+    )
     if (Option.exists(last, ({ _tag }) => _tag !== "Chunk")) return
     const cause = new Unreachable({ message: `The broker at ${name} has stopped.` })
     return yield* new RpcClientError({ reason: new RpcClientDefect({ message: cause.message, cause }) })

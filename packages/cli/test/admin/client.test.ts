@@ -1,13 +1,14 @@
 /** The clients of the admin port, against real nodes in this process. */
-import * as http from "node:http"
-import type { AddressInfo } from "node:net"
-import { Effect, Stream } from "effect"
+import { Effect, Layer, Schema, Stream } from "effect"
+import { FetchHttpClient, HttpClient } from "effect/http"
+import { RpcClient, RpcSerialization } from "effect/rpc"
 import { Kafka, logLevel } from "kafkajs"
-import { afterAll, beforeAll, describe, expect, it, onTestFinished } from "vitest"
+import { afterAll, beforeAll, describe, expect, expectTypeOf, it } from "vitest"
 import type { AdminApi } from "../../src/admin/AdminApi.ts"
-import { AdminClient } from "../../src/admin/index.ts"
-import { connectAdmin } from "../../src/admin/promises.ts"
+import { AdminClient, AdminRpcs, AdminSchemas, NotFound } from "../../src/admin/index.ts"
+import { AdminError, CALLS, connectAdmin, isAdminError } from "../../src/admin/promises.ts"
 import { type Broker, startBroker } from "../../src/testing.ts"
+import { serve, serveExit } from "./Servers.ts"
 
 let broker: Broker
 let admin: AdminApi
@@ -16,6 +17,8 @@ beforeAll(async () => {
   admin = connectAdmin({ address: broker.admin })
 })
 afterAll(() => broker.close())
+
+const hangingUp = async () => connectAdmin({ address: await serve((request) => request.socket.destroy()) })
 
 describe("with promises", () => {
   it("creates a topic, produces, consumes and disconnects", async () => {
@@ -60,26 +63,18 @@ describe("with promises", () => {
     expect(response.headers.get("content-type")).toMatch(/^application\/x-ndjson/)
     expect(
       await admin
-        .events({ kinds: ["no-such-kind"], last: 10, follow: false })
+        .events({ kinds: ["node-removed"], last: 10, follow: false })
         [Symbol.asyncIterator]()
         .next()
     ).toEqual({ done: true })
-  })
-
-  it("skips the line null, with which older nodes end a stream without items", async () => {
-    const old = http.createServer((_, response) => response.end("null\n"))
-    onTestFinished(() => void old.close())
-    await new Promise<void>((listening) => old.listen(0, "127.0.0.1", listening))
-    const client = connectAdmin({ address: `127.0.0.1:${(old.address() as AddressInfo).port}` })
-    expect(await client.events({ follow: false })[Symbol.asyncIterator]().next()).toEqual({ done: true })
   })
 
   it.each([
     ["NotFound", () => admin.topic({ topic: "nobody" })],
     ["NotFound", () => admin.records({ topic: "nobody" })[Symbol.asyncIterator]().next()],
     ["InvalidInput", () => admin.createTopic({ topic: "a b" })],
-    ["Unreachable", () => connectAdmin({ address: "127.0.0.1:1" }).status()],
-    ["Unreachable", () => connectAdmin({ address: "127.0.0.1:1" }).events()[Symbol.asyncIterator]().next()]
+    ["Unreachable", async () => (await hangingUp()).status()],
+    ["Unreachable", async () => (await hangingUp()).events()[Symbol.asyncIterator]().next()]
   ])("reports %s with a message (%#)", async (tag, ask) => {
     const error = await ask().then(
       () => undefined,
@@ -88,18 +83,106 @@ describe("with promises", () => {
     expect(error).toMatchObject({ _tag: tag, message: expect.stringMatching(/\.$|UNKNOWN|INVALID/) })
   })
 
-  it("reports a call that an older node lacks, and a port that is not an admin port", async () => {
-    const responses = ['{"_tag":"UnknownCall","message":"There is no call."}', "<html>"]
-    const old = http.createServer((_, response) => response.writeHead(404).end(responses.shift()))
-    await new Promise<void>((listening) => old.listen(0, "127.0.0.1", listening))
-    const client = connectAdmin({ address: `127.0.0.1:${(old.address() as AddressInfo).port}` })
-    await expect(client.fibers()).rejects.toMatchObject({ _tag: "Unsupported" })
-    await expect(client.fibers()).rejects.toMatchObject({
-      _tag: "Unreachable",
-      message: expect.stringContaining("is not an admin port")
-    })
-    old.close()
+  it("has a method for every call of the group", () => {
+    expect(Object.keys(admin).map((name) => name.toLowerCase())).toEqual(
+      [...AdminRpcs.requests.keys()].map((tag) => tag.toLowerCase())
+    )
+    expect(CALLS).toMatchObject({ topics: false, records: true })
   })
+
+  it("accepts an API name or an event kind from a string, but no misspelled literal", async () => {
+    const text: string = "node-removed"
+    expect(
+      await admin
+        .events({ kinds: [text], follow: false })
+        [Symbol.asyncIterator]()
+        .next()
+    ).toMatchObject({ done: true })
+    // @ts-expect-error: the kind is misspelled
+    admin.events({ kinds: ["node-remove"] })
+  })
+})
+
+describe("errors", () => {
+  const caught = (call: Promise<unknown>) => call.catch((error: unknown) => error)
+  const died = (defect: unknown) => ({ _tag: "Failure", cause: [{ _tag: "Die", defect }] })
+
+  it("are recognized by the guards, and have Kafka's error code", async () => {
+    await admin.createTopic({ topic: "twice" })
+    const error = await caught(admin.createTopic({ topic: "twice" }))
+    expect(error).toBeInstanceOf(Error)
+    expect(error instanceof AdminError && error.name).toBe("AdminError(InvalidInput)")
+    expect(isAdminError(error, "InvalidInput") && error.code).toBe("TOPIC_ALREADY_EXISTS")
+    expect(isAdminError(error, "NotFound")).toBe(false)
+    for (const other of [new Error("x"), { _tag: "NotFound" }, undefined]) expect(isAdminError(other)).toBe(false)
+  })
+
+  it.each([
+    ["createTopic", { topic: "typo", partitons: 3 }, '"partitons"'],
+    ["produce", { topic: "typo", records: [{ value: "a", kye: "b" }] }, '"records[0].kye"'],
+    ["status", { verbose: true }, '"verbose"'],
+    ["createTopic", { topic: "typo", partitions: "3" }, "partitions"],
+    ["createTopic", undefined, "topic"]
+  ] as const)("%s rejects the request %j without sending it", async (name, request, field) => {
+    const address = await serve((_, response) => response.writeHead(500).end())
+    const rejected = { _tag: "InvalidInput", message: expect.stringContaining(field) }
+    // `never` stands for a caller without types.
+    await expect(connectAdmin({ address })[name](request as never)).rejects.toMatchObject(rejected)
+    const effect: Effect.Effect<unknown, unknown> = AdminClient.make({ address })[name](request as never)
+    expect(await Effect.runPromise(Effect.flip(effect))).toMatchObject(rejected)
+  })
+
+  it.each([
+    ["Unsupported", died("Unknown request tag: Fibers"), "older than this client"],
+    ["Defect", died({ name: "Error", message: "broken" }), "broken"],
+    ["Defect", { _tag: "Success", value: 7 }, "is not valid"],
+    ["Unavailable", { _tag: "Failure", cause: [{ _tag: "Interrupt", fiberId: 1 }] }, "canceled the call"]
+  ])("reports %s for the exit %j", async (_tag, exit, text) => {
+    const error = await caught(connectAdmin({ address: await serveExit(exit) }).fibers())
+    expect(error).toMatchObject({ _tag, message: expect.stringContaining(text) })
+  })
+
+  it.each([
+    [401, '{"_tag":"Unauthorized","message":"No key."}', "Unauthorized", "No key."],
+    [404, "<html>", "Unreachable", "is not an admin port"],
+    [200, "<html>\n", "Unreachable", "Cannot connect"]
+  ])("reports HTTP status %d with the body %j as %s", async (status, body, _tag, text) => {
+    const address = await serve((_, response) => response.writeHead(status).end(body))
+    const error = await caught(connectAdmin({ address }).fibers())
+    expect(error).toMatchObject({ _tag, message: expect.stringContaining(text) })
+  })
+
+  it("differ by call in the Effect client", () => {
+    expectTypeOf<NotFound>().toExtend<Effect.Error<ReturnType<AdminClient["topic"]>>>()
+    expectTypeOf<NotFound>().not.toExtend<Effect.Error<ReturnType<AdminClient["status"]>>>()
+    expect(Schema.is(AdminSchemas.Topic.errorSchema)(new NotFound({ message: "" }))).toBe(true)
+  })
+})
+
+it("serves a plain RpcClient over the exported group", async () => {
+  const program = Effect.gen(function* () {
+    const client = yield* RpcClient.make(AdminRpcs)
+    yield* client.CreateTopic({ topic: "plain" })
+    yield* client.Produce({ topic: "plain", records: [{ value: "a" }] })
+    const [record] = yield* Stream.runCollect(client.Records({ topic: "plain" }))
+    return [record?.value, yield* Effect.flip(client.Topic({ topic: "nobody" }))]
+  })
+  const protocol = RpcClient.layerProtocolHttp({ url: `http://${broker.admin}/rpc` }).pipe(
+    Layer.provide([FetchHttpClient.layer, RpcSerialization.layerNdjson])
+  )
+  const [value, error] = await Effect.runPromise(program.pipe(Effect.scoped, Effect.provide(protocol)))
+  expect(value).toBe("a")
+  expect(error instanceof NotFound && isAdminError(error, "NotFound")).toBe(true)
+})
+
+it("sends its requests with the given HttpClient", async () => {
+  const urls: Array<string> = []
+  const program = HttpClient.HttpClient.use((http) => {
+    const httpClient = HttpClient.tap(http, ({ request }) => Effect.sync(() => urls.push(request.url)))
+    return AdminClient.make({ address: broker.admin, httpClient }).status()
+  })
+  await Effect.runPromise(Effect.provide(program, FetchHttpClient.layer))
+  expect(urls).toEqual([`http://${broker.admin}/rpc`])
 })
 
 it("is a service with a layer and typed errors", async () => {

@@ -8,7 +8,10 @@ const printed: Array<unknown> = []
 const { log } = console
 for (const area of [
   "topics",
+  "errors",
+  "cancel",
   "records",
+  "bytes",
   "groups",
   "cluster",
   "transactions",
@@ -16,7 +19,8 @@ for (const area of [
   "traces",
   "events",
   "node",
-  "effects"
+  "effects",
+  "rpc"
 ]) {
   const before = printed.length
   console.log = (...words: ReadonlyArray<unknown>) => void printed.push(words.join(" "))

@@ -1,0 +1,69 @@
+/** A test's admin client reaches only the test's broker. */
+import { format } from "node:util"
+import { Effect } from "effect"
+import { expect, it, onTestFinished, vi } from "vitest"
+import { AdminClient } from "../../src/admin/index.ts"
+import { type AdminApi, connectAdmin } from "../../src/admin/promises.ts"
+import { startBroker } from "../../src/testing.ts"
+
+const topicsOf = async (admin: AdminApi) =>
+  (await admin.topics()).topics.filter(({ internal }) => !internal).map(({ topic }) => topic)
+
+/** Starts a broker that stands in for the developer's own, which clients without an address would reach. */
+async function defaultBroker() {
+  const broker = await startBroker({ adminPort: 0 })
+  vi.stubEnv("CHRONIK_ADMIN", broker.admin)
+  onTestFinished(() => vi.unstubAllEnvs() && broker.close())
+  return broker
+}
+
+it("works without an admin port, also if clients must authenticate", async () => {
+  const other = await defaultBroker()
+  await using broker = await startBroker({ users: { alice: "secret" } })
+  const { adminClient } = broker
+  expect(broker.admin).toBeUndefined()
+  await adminClient.createTopic({ topic: "orders" })
+  await adminClient.produce({ topic: "orders", records: [{ value: "a" }] })
+  const values: Array<string | null> = []
+  for await (const { value } of adminClient.records({ topic: "orders" })) values.push(value)
+  expect(values).toEqual(["a"])
+  await expect(adminClient.topic({ topic: "nobody" })).rejects.toMatchObject({ _tag: "NotFound" })
+  expect((await Effect.runPromise(AdminClient.forBroker(broker).topic({ topic: "orders" }))).topic).toBe("orders")
+  expect(await topicsOf(other.adminClient)).toEqual([])
+})
+
+it("fails once its broker has stopped, even if another broker has taken over the ports", async () => {
+  const broker = await startBroker({ adminPort: 0 })
+  await broker.adminClient.createTopic({ topic: "orders" })
+  await broker.adminClient.produce({ topic: "orders", records: [{ value: "a" }] })
+  const records = broker.adminClient
+    .records({ topic: "orders", from: "earliest", follow: true })
+    [Symbol.asyncIterator]()
+  await records.next()
+  const waiting = records.next().catch((error: unknown) => error)
+  await broker.close()
+  expect(await waiting).toMatchObject({ _tag: "Unreachable" })
+  await using _ = await startBroker({ port: broker.port, adminPort: Number(broker.admin!.split(":")[1]) })
+  await expect(broker.adminClient.status()).rejects.toMatchObject({
+    _tag: "Unreachable",
+    message: `The broker at ${broker.bootstrap} has stopped.`
+  })
+})
+
+it("can be awaited, printed and serialized like any object", async () => {
+  await using broker = await startBroker()
+  expect(await Promise.resolve(broker.adminClient)).toBe(broker.adminClient)
+  expect(JSON.parse(JSON.stringify(broker))).toMatchObject({ adminClient: {} })
+  expect(format(broker)).toContain("adminClient")
+})
+
+it("an undefined address does not select the default address", async () => {
+  const other = await defaultBroker()
+  await using broker = await startBroker()
+  await expect(connectAdmin({ address: broker.admin }).createTopic({ topic: "orders" })).rejects.toMatchObject({
+    _tag: "InvalidInput",
+    message: expect.stringContaining("broker.adminClient")
+  })
+  expect(await topicsOf(other.adminClient)).toEqual([])
+  expect((await connectAdmin().status()).nodes[0]!.kafka).toBe(other.bootstrap)
+})
