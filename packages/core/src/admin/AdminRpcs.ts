@@ -33,7 +33,7 @@ import { DeleteRecords, Records } from "./RecordRpcs.ts"
 import { Status } from "./StatusRpcs.ts"
 import { CreateDelegationToken, DelegationTokens, ExpireDelegationToken, RenewDelegationToken } from "./TokenRpcs.ts"
 import { AddPartitions, CreateTopic, DeleteTopic, Topic, Topics } from "./TopicRpcs.ts"
-import { FollowTraces, ReplicaWrites, Traces } from "./TraceRpcs.ts"
+import { FollowTraces, InFlight, ReplicaWrites, Traces } from "./TraceRpcs.ts"
 import { AbortTransaction, HangingTransactions, Producers, Transaction, Transactions } from "./TransactionRpcs.ts"
 
 /** The read-only calls. These may also be made with GET. */
@@ -60,6 +60,7 @@ export class AdminViews extends RpcGroup.make(
   Records,
   Traces,
   FollowTraces,
+  InFlight,
   ReplicaWrites,
   Events,
   Fibers,

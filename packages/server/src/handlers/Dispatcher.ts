@@ -130,6 +130,7 @@ const attempt = (request: Request, work: (request: Request) => void): void => {
 const runHandler = (handler: AnyHandler, request: Request, services: Services): Effect.Effect<void> => {
   const { quotas, measures, recorder, spans, requestSpans } = services
   const stages = new Stages()
+  request.handling = stages
   const begunMicros = monotonicMicros()
   const version = handler.api.serves(request.apiVersion) ? request.apiVersion : 0
   const context: RequestContext = {
@@ -160,7 +161,7 @@ const runHandler = (handler: AnyHandler, request: Request, services: Services): 
       ? undefined
       : spans.start(handler.api.name, {
           kind: "server",
-          ageMicros: monotonicMicros() - request.receivedAtMicros,
+          ageMicros: monotonicMicros() - request.receivedAtMicros + request.stalledMicros,
           attributes: requestAttributes(body, context)
         })
   const responded = handled.pipe(
@@ -190,6 +191,6 @@ const applyThrottle = (value: Throttled, request: Request, quotas: ClientQuotas[
   const own = value.throttleTimeMs ?? 0
   const pauseMs = quotas.active.time ? Math.max(own, quotas.timeThrottleMs(request)) : own
   if (pauseMs === 0) return value
-  quotas.mute(request.connection, pauseMs)
+  quotas.mute(request.connection, pauseMs, pauseMs === own ? "controller_mutation_rate" : "request_percentage")
   return value.throttleTimeMs === undefined ? value : { ...value, throttleTimeMs: pauseMs }
 }
