@@ -16,6 +16,7 @@ import { statusHandlers } from "./StatusHandlers.ts"
 import { tokenHandlers } from "./TokenHandlers.ts"
 import { topicHandlers } from "./TopicHandlers.ts"
 import { transactionHandlers } from "./TransactionHandlers.ts"
+import { inFlightHandlers } from "./traces/InFlight.ts"
 import { traceHandlers } from "./traces/TraceHandlers.ts"
 
 export const handlers = Effect.gen(function* () {
@@ -33,6 +34,7 @@ export const handlers = Effect.gen(function* () {
     ...quotaHandlers(kafka),
     ...recordHandlers(kafka),
     ...(yield* traceHandlers),
+    InFlight: (yield* inFlightHandlers).InFlight,
     ...(yield* eventHandlers),
     ...(yield* nodeHandlers),
     ...(yield* devHandlers)
