@@ -34,7 +34,7 @@ const recordWith = <Data extends Schema.Top>(data: Data) =>
     ),
     /** Default: chosen by hashing the key, as in Kafka's Java client. */
     partition: Schema.optional(Schema.Int),
-    /** Milliseconds since the Unix epoch. Default: the current time on the node. */
+    /** Milliseconds since the Unix epoch. Default: the current time on the node. Older releases ignore this field. */
     timestampMs: Schema.optional(Schema.Int.check(Schema.isGreaterThanOrEqualTo(0)))
   })
 

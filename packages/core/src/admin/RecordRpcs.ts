@@ -61,7 +61,7 @@ export const Records = Rpc.make("Records", {
     limit: Schema.optional(Schema.Int),
     /** The size at which values are truncated. Default: 65,536. */
     valueBytesMax: Schema.optional(Schema.Int),
-    /** Whether each record also has its exact bytes, in the field `bytes`. */
+    /** Whether each record also has its exact bytes, in the field `bytes`. Older releases ignore this field. */
     bytes: Schema.optional(Schema.Boolean)
   },
   success: RecordView,
