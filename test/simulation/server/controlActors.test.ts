@@ -41,7 +41,7 @@ const SNAPSHOT = { endOffset: 1, term: 1, configuration: { voters: [], learners:
 
 const inCluster = (play: (scene: Scene) => void, tracer?: Tracer.Tracer) => (): void =>
   ServerCluster.simulated(() => {
-    const scene = new Scene(3)
+    const scene = new Scene(3, undefined, ["fsyncJitterMs=0.1"])
     const { network } = scene.cluster
     const run = network.run.bind(network)
     if (tracer !== undefined) network.run = (process, effect) => run(process, Effect.withTracer(effect, tracer))
@@ -256,7 +256,7 @@ it(
     const holderOf = (node: ServerNode, call: Effect.Effect<unknown, unknown>) => {
       const stages = new Stages()
       startOn(scene, node, Effect.provideService(call, RequestStages, stages))
-      scene.pass(50)
+      scene.pass(10)
       return node.process!.call(() => `${stages.holder?.name}: ${stages.holder?.waitsFor()}`)
     }
     scene.pass(500)
