@@ -276,6 +276,17 @@ it(
     expect(holderOf(follower, lifecycleOf(follower).request(ELECT))).toBe(
       `controller: node ${leader.node}, the controller, has not responded to an admin request`
     )
+    // Each actor has had other inputs since its wait began.
+    scene.pass(150)
+    for (const [node, name] of [
+      [leader, "raft"],
+      [follower, "metadata store"],
+      [follower, "controller"]
+    ] as const)
+      expect(
+        node.process!.call(() => actorOf(node, name).waitingMicros()),
+        name
+      ).toBeGreaterThan(150_000)
   })
 )
 

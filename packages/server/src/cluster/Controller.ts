@@ -32,7 +32,7 @@ import type { AdminRequest, ControlMessage } from "@chronik-effect/core/peer/Pee
 import { Cause, Data, Deferred, Effect } from "effect"
 import type { Actor, Behavior, Rejection, Spawn } from "../actor/Actor.ts"
 import type { Alarm } from "../actor/Alarm.ts"
-import { afterNextPoll } from "../io/EventLoopTick.ts"
+import { afterNextPoll, monotonicMicros } from "../io/EventLoopTick.ts"
 import type { MetadataError, MetadataStore } from "../metadata/MetadataStore.ts"
 import { nodesHave } from "../metadata/RaftReport.ts"
 import type { SharedStore } from "../metadata/SharedStore.ts"
@@ -138,8 +138,10 @@ export class Controller implements Behavior<ControllerInput, ControllerInput | A
   readonly #alarm: Alarm
   readonly #elections: PartitionElections
   readonly #sessionMs: number
-  /** The requests that the driver has accepted and not responded to. */
-  readonly #accepted = new Set<Extract<ControllerInput, { readonly _tag: "Request" | "AwaitLeaders" }>>()
+  /** The requests that the driver has accepted and not responded to, with their arrival times. */
+  readonly #accepted = new Map<Extract<ControllerInput, { readonly _tag: "Request" | "AwaitLeaders" }>, number>()
+  /** Since when this node has been waiting for the controller to confirm it, or to let it stop. */
+  #unconfirmedSinceMicros: number | undefined
   /** The number of inputs since the last round. Each may cause one slice of the driver's work. */
   #inputs = 0
   #isRoundRequested = false
@@ -266,13 +268,13 @@ export class Controller implements Behavior<ControllerInput, ControllerInput | A
         driver.wantsToStop = true
         return driver.tick()
       case "Request":
-        this.#accepted.add(input)
+        this.#accepted.set(input, monotonicMicros())
         return driver.submit(input.request, (errorCode) => {
           this.#accepted.delete(input)
           Deferred.doneUnsafe(input.reply, Effect.succeed(errorCode))
         })
       case "AwaitLeaders":
-        this.#accepted.add(input)
+        this.#accepted.set(input, monotonicMicros())
         return driver.awaitServing(input.topicId, SERVING_MS, () => {
           this.#accepted.delete(input)
           Deferred.doneUnsafe(input.reply, Effect.void)
@@ -329,6 +331,8 @@ export class Controller implements Behavior<ControllerInput, ControllerInput | A
     this.#alarm.set(Math.min(driver.nextDeadline(), participants.nextDeadline(), disk.nextDeadline()))
     replication.onControllerContact()
     this.#reportContact()
+    if (driver.lostController || this.#isLeaving) this.#unconfirmedSinceMicros ??= monotonicMicros()
+    else this.#unconfirmedSinceMicros = undefined
     if (driver.registered) Deferred.doneUnsafe(this.registered, Effect.void)
     if (driver.mayStop) Deferred.doneUnsafe(this.mayStop, Effect.void)
     if (driver.refused) Deferred.doneUnsafe(this.refused, Effect.void)
@@ -393,9 +397,19 @@ export class Controller implements Behavior<ControllerInput, ControllerInput | A
   stop(): void {
     this.#alarm.stop()
     this.#elections.endAll("stopped")
-    for (const input of this.#accepted) this.reject(input, "stopped")
+    for (const input of this.#accepted.keys()) this.reject(input, "stopped")
     this.#accepted.clear()
     Deferred.doneUnsafe(this.mayStop, Effect.void)
+  }
+
+  get #isLeaving(): boolean {
+    return this.driver.wantsToStop && !this.driver.mayStop
+  }
+
+  waitingMicros(): number | undefined {
+    const sinceMicros =
+      this.#elections.oldestMicros ?? this.#accepted.values().next().value ?? this.#unconfirmedSinceMicros
+    return sinceMicros === undefined ? undefined : monotonicMicros() - sinceMicros
   }
 
   waitsFor(): string | undefined {
@@ -405,7 +419,7 @@ export class Controller implements Behavior<ControllerInput, ControllerInput | A
     if (election !== undefined) return election
     const awaited = driver.awaitedTopic
     if (awaited !== undefined) return `${nodesHave(awaited.nodes)} not started to serve topic ${awaited.topic}`
-    const isLeaving = driver.wantsToStop && !driver.mayStop
+    const isLeaving = this.#isLeaving
     if (this.#accepted.size === 0 && !isLeaving && !driver.lostController) return undefined
     const leader = this.#parts.shared.log.leader()?.node
     if (leader === undefined) return "the cluster has no controller"

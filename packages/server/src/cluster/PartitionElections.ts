@@ -6,6 +6,7 @@ import type { Controller, PromiseRequest } from "@chronik-effect/core/controller
 import type { MetadataDelta } from "@chronik-effect/core/metadata/MetadataDelta.ts"
 import type { MetadataImage } from "@chronik-effect/core/metadata/MetadataImage.ts"
 import type { Tracer } from "effect"
+import { monotonicMicros } from "../io/EventLoopTick.ts"
 import { nodesHave } from "../metadata/RaftReport.ts"
 import type { Spans } from "../observe/Spans.ts"
 
@@ -15,6 +16,7 @@ interface OpenElection {
   readonly partition: number
   /** The first epoch that the replicas were asked to promise. */
   readonly epoch: number
+  readonly sinceMicros: number
   readonly span: Tracer.Span | undefined
 }
 
@@ -37,7 +39,7 @@ export class PartitionElections {
       const span = this.#spans.start("partition election")
       span?.attribute("messaging.destination.name", topic)
       span?.attribute("messaging.destination.partition.id", String(partition))
-      this.#open.set(key, { topicId, topic, partition, epoch, span })
+      this.#open.set(key, { topicId, topic, partition, epoch, sinceMicros: monotonicMicros(), span })
     }
   }
 
@@ -67,6 +69,11 @@ export class PartitionElections {
   #end({ topicId, partition, span }: OpenElection, errorType: string | undefined): void {
     this.#open.delete(keyOf(topicId, partition))
     this.#spans.end(span, errorType)
+  }
+
+  /** When the oldest election began. */
+  get oldestMicros(): number | undefined {
+    return this.#open.values().next().value?.sinceMicros
   }
 
   /** Describes what the oldest election is waiting for. */

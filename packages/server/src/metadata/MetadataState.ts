@@ -19,6 +19,7 @@ import type { Snapshot } from "@chronik-effect/core/raft/Entry.ts"
 import type { MembershipChange } from "@chronik-effect/core/raft/Raft.ts"
 import type { ProposalOutcome } from "@chronik-effect/core/raft/Ready.ts"
 import { Data, Deferred, Effect, Result, type Tracer } from "effect"
+import { monotonicMicros } from "../io/EventLoopTick.ts"
 import type { Spans, StartOptions } from "../observe/Spans.ts"
 import type { RejectionReason } from "./LogOutlet.ts"
 import type { MetadataLog } from "./MetadataLog.ts"
@@ -55,6 +56,7 @@ interface Waiter {
   readonly ticket: number
   readonly payload: Uint8Array
   readonly span: Tracer.Span | undefined
+  readonly sinceMicros: number
   readonly end: OnOutcome
 }
 
@@ -100,6 +102,11 @@ export class State {
     return this.#waiters.size
   }
 
+  /** When the oldest of those proposals was made. */
+  get oldestMicros(): number | undefined {
+    return this.#waiters.values().next().value?.sinceMicros
+  }
+
   /** The number of entries that are committed but not applied yet. */
   get unapplied(): number {
     return this.#unapplied.length
@@ -128,7 +135,7 @@ export class State {
     const rejected = this.stopped ?? (this.#waiters.size < WAITERS_MAX ? undefined : busy())
     if (rejected !== undefined) return void end(Result.fail(rejected), -1)
     const span = this.#spans.start("metadata commit", { ...origin, attributes: { "chronik.command": name } })
-    const waiter = { ticket: this.#nextTicket++, payload, span, end }
+    const waiter = { ticket: this.#nextTicket++, payload, span, sinceMicros: monotonicMicros(), end }
     this.#waiters.set(waiter.ticket, waiter)
     return waiter
   }

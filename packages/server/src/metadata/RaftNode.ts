@@ -137,6 +137,8 @@ export class RaftNode implements Behavior<RaftMessage, RaftMessage | RaftSignal>
   #effects: Array<Effect.Effect<unknown>> = []
   #awaitsSpace = false
   #leader: Member | undefined
+  /** What the log waited for after the last round, and since when. */
+  #wait: { readonly text: string | undefined; readonly sinceMicros: number } = { text: undefined, sinceMicros: 0 }
 
   constructor({ log, files, options, peers }: RaftNodeOptions, { wal, random, spans, spawn }: Services) {
     this.#wal = wal
@@ -258,6 +260,8 @@ export class RaftNode implements Behavior<RaftMessage, RaftMessage | RaftSignal>
 
   afterRound(): Effect.Effect<unknown> | undefined {
     this.#ready()
+    const text = this.waitsFor()
+    if (text !== this.#wait.text) this.#wait = { text, sinceMicros: monotonicMicros() }
     if (this.#effects.length === 0) return undefined
     const effects = this.#effects
     this.#effects = []
@@ -354,6 +358,10 @@ export class RaftNode implements Behavior<RaftMessage, RaftMessage | RaftSignal>
 
   waitsFor(): string | undefined {
     return this.actor.isStopped ? undefined : describeWait(this.shell)
+  }
+
+  waitingMicros(): number | undefined {
+    return this.#wait.text === undefined ? undefined : monotonicMicros() - this.#wait.sinceMicros
   }
 }
 

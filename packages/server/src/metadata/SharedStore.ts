@@ -19,7 +19,7 @@ import type { MembershipChange } from "@chronik-effect/core/raft/Raft.ts"
 import { Deferred, Effect, Result, type Scope, type Tracer } from "effect"
 import type { Recipient } from "../actor/Actor.ts"
 import type { Alarm } from "../actor/Alarm.ts"
-import { afterCallback } from "../io/EventLoopTick.ts"
+import { afterCallback, monotonicMicros } from "../io/EventLoopTick.ts"
 import { currentParent } from "../observe/Spans.ts"
 import type { PeerEvents } from "../peer/PeerSwitch.ts"
 import type { SharedLog } from "./MetadataLog.ts"
@@ -109,6 +109,8 @@ export class Forwarder {
   readonly #alarm: Alarm
   readonly #forwarding: Forwarding<Tracer.AnySpan>
   readonly #barrier: ReadBarrier
+  /** When each write and read in progress arrived, oldest first. */
+  readonly #arrivals = new Map<ClusterMessage, number>()
 
   constructor(host: StoreHost, log: SharedLog, state: State, actor: Recipient<StoreMessage>) {
     this.#log = log
@@ -137,7 +139,9 @@ export class Forwarder {
       case "Write": {
         const { command, expiresMs, timeoutMs, parent, reply } = message
         if (stopped !== undefined) return void Deferred.doneUnsafe(reply, Effect.fail(stopped))
+        this.#arrivals.set(message, monotonicMicros())
         const respond: WriteCallback = (errorCode, result) => {
+          this.#arrivals.delete(message)
           if (errorCode !== ErrorCode.NONE)
             return Deferred.doneUnsafe(reply, Effect.fail(this.#state.stopped ?? failureOf(errorCode, timeoutMs)))
           assert(result !== null, "an applied command must have a result")
@@ -148,7 +152,11 @@ export class Forwarder {
       case "Forward":
         return this.#forwarding.receive(message.from, message.message, message.parent)
       case "Read": {
-        const respond = (isCurrent: boolean) => void Deferred.doneUnsafe(message.reply, Effect.succeed(isCurrent))
+        this.#arrivals.set(message, monotonicMicros())
+        const respond = (isCurrent: boolean): void => {
+          this.#arrivals.delete(message)
+          Deferred.doneUnsafe(message.reply, Effect.succeed(isCurrent))
+        }
         return stopped === undefined ? this.#barrier.wait(message.expiresMs, respond) : respond(false)
       }
       case "SendReads":
@@ -196,6 +204,12 @@ export class Forwarder {
     this.#alarm.stop()
     this.#forwarding.failAll(ErrorCode.UNKNOWN_SERVER_ERROR)
     this.#barrier.failAll()
+    this.#arrivals.clear()
+  }
+
+  /** When the oldest write or read in progress arrived. */
+  get oldestMicros(): number | undefined {
+    return this.#arrivals.values().next().value
   }
 
   waitsFor(): string | undefined {

@@ -20,6 +20,7 @@ import type { MembershipChange } from "@chronik-effect/core/raft/Raft.ts"
 import { Cause, Deferred, Effect, Queue, type Tracer } from "effect"
 import type { Actor, Behavior, Recipient, Rejection, Spawn } from "../actor/Actor.ts"
 import { atMost } from "../actor/Supervisor.ts"
+import { monotonicMicros } from "../io/EventLoopTick.ts"
 import type { Holder } from "../observe/RequestStages.ts"
 import { currentParent } from "../observe/Spans.ts"
 import type { PeerEvents } from "../peer/PeerSwitch.ts"
@@ -238,5 +239,10 @@ export class StoreActor implements Behavior<StoreMessage, StoreMessage> {
     const { state, log } = this.#parts
     if (state.unapplied > 0) return `metadata offset ${state.image.offset} is committed but not applied`
     return state.proposals > 0 ? log.waitsFor() : this.#forwarder?.waitsFor()
+  }
+
+  waitingMicros(): number | undefined {
+    const sinceMicros = this.#parts.state.oldestMicros ?? this.#forwarder?.oldestMicros
+    return sinceMicros === undefined ? undefined : monotonicMicros() - sinceMicros
   }
 }
