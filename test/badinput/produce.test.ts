@@ -390,7 +390,7 @@ describe("min.insync.replicas", () => {
   test("if not met, acks=all is rejected before anything is stored, and other acks values are accepted", async () => {
     const topic = await freshTopic({ "min.insync.replicas": "2" })
     // Simulates a lagging replica, because a single node has no followers.
-    broker.partitions.find(topic.name, 0)!.replicas = 2
+    broker.partitions.find(topic.name, 0)!.actor.signal({ _tag: "Configure", config: { replicas: 2 } })
     const response = await produce(peer, topic, batchOf(["a"]))
     expect(response).toMatchObject({ errorCode: ErrorCode.NOT_ENOUGH_REPLICAS, baseOffset: -1, logStartOffset: 0 })
     expect(await latestOffset(peer, topic)).toBe(0)

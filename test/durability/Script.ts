@@ -112,7 +112,7 @@ const moveStart = (life: ScriptRun) =>
   Effect.gen(function* () {
     const partition = hosted(life)
     const log = life.promises.log(partition.topic, partition.topicId, partition.partition)
-    partition.startAt(life.random.between(partition.logStartOffset, partition.highWatermark))
+    partition.store.owner!.startAt(life.random.between(partition.logStartOffset, partition.highWatermark))
     log.start = partition.logStartOffset
     if (!life.random.chance(0.5)) return
     yield* life.stack.wal.awaitDurable

@@ -40,6 +40,7 @@ import { PeerSwitch } from "./peer/PeerSwitch.ts"
 import { Peers, PeerTunnels } from "./peer/Peers.ts"
 import { BatchProposer } from "./replication/BatchProposer.ts"
 import * as Partitions from "./replication/Partitions.ts"
+import * as ReplicatedPartitions from "./replication/ReplicatedPartitions.ts"
 import { start } from "./Standalone.ts"
 import { nodePrincipal } from "./security/NodeLogin.ts"
 import { PartitionStores } from "./storage/log/PartitionStores.ts"
@@ -127,7 +128,7 @@ const layerMetadata = (config: NodeConfigShape, peers: ReadonlyArray<PeerSetting
 }
 
 /** The partitions with their replica state machines, which receive messages from the replicas on other nodes. */
-const Replicas = Layer.unwrap(Effect.map(ClusterHost, Partitions.layerReplicated)).pipe(
+const Replicas = Layer.unwrap(Effect.map(ClusterHost, ReplicatedPartitions.layer)).pipe(
   Layer.tap((context) =>
     Effect.gen(function* () {
       const incoming = yield* PeerSwitch

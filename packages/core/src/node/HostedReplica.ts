@@ -2,10 +2,31 @@
 import type { DeadlineHandle } from "../base/DeadlineHeap.ts"
 import type { PartitionReport } from "../controller/Messages.ts"
 import type { PartitionImage } from "../metadata/MetadataImage.ts"
-import type { AppendRequest, Batch } from "../replication/AppendRequest.ts"
-import type { Discard, ReplicaWrite, SaveState } from "../replication/Output.ts"
+import type { AppendRequest, Batch, ReplicaMessage } from "../replication/AppendRequest.ts"
+import type { Assignment } from "../replication/Assignment.ts"
+import type { OffsetAndEpoch } from "../replication/OffsetAndEpoch.ts"
+import type { Discard, ReplicaEvent, ReplicaWrite, SaveState } from "../replication/Output.ts"
 import type { Replica, SendPlan } from "../replication/Replica.ts"
 import type { ReplicaFailure } from "./ReplicaFailure.ts"
+
+export type PromiseReply = (
+  response:
+    | { readonly _tag: "Position"; readonly position: OffsetAndEpoch }
+    | { readonly _tag: "Refused"; readonly promised: number }
+) => void
+
+/** Everything that `HostedReplicas` asks of one replica. */
+export type ReplicaInput<D> =
+  | ReplicaMessage<D>
+  | { readonly _tag: "Assign"; readonly assignment: Assignment }
+  | { readonly _tag: "Promise"; readonly epoch: number; readonly reply: PromiseReply }
+  | { readonly _tag: "Transfer"; readonly target: number }
+  | { readonly _tag: "Disconnected" | "Recovered"; readonly node: number }
+  /** Send whatever the follower may get now. */
+  | { readonly _tag: "Send"; readonly node: number; readonly nowMs: number }
+  | { readonly _tag: "Tick"; readonly nowMs: number }
+  /** Handle an event that the state machine emitted in `epoch`. */
+  | { readonly _tag: "Event"; readonly event: ReplicaEvent; readonly epoch: number }
 
 /** The batches read from the log for an append request. */
 export interface LogRead<D> {
@@ -20,6 +41,11 @@ export interface LogRead<D> {
  * in which events occur, and must not call back into the state machine.
  */
 export interface ReplicaShell<D> {
+  /**
+   * Passes an input to the replica's owner, which calls `HostedReplicas.step` with it and handles any exception. Without
+   * an owner, `step` is called directly.
+   */
+  readonly deliver?: (input: ReplicaInput<D>) => void
   /**
    * Appends a write to the write-ahead log and applies it to the partition's log. The shell calls
    * `HostedReplicas.durable` once this write and all earlier writes are durable.
@@ -54,11 +80,8 @@ export interface ReplicaShell<D> {
   readonly confirmed: (epoch: number, configVersion: number) => void
   /** Reports that a leadership transfer was aborted, so the leader accepts appends again. */
   readonly transferAborted?: () => void
-  /**
-   * Reports that the replica has failed. `defect` is the exception that its code threw, if any. The handler may call
-   * `HostedReplicas.fail`. If there is no handler, the exception propagates to the caller of `HostedReplicas`.
-   */
-  readonly failed?: (failure: ReplicaFailure, defect?: unknown) => void
+  /** Reports that the replica has failed. The handler may call `HostedReplicas.fail`. */
+  readonly failed?: (failure: ReplicaFailure) => void
   /** Reports that the node no longer hosts this replica as of metadata offset `at`. Its log is never read again. */
   readonly dropped: (at: number) => void
 }

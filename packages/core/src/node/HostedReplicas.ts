@@ -13,7 +13,8 @@
  * happens if a snapshot skipped the node's removal, and the log may then have missed tombstones that other replicas
  * have compacted away.
  *
- * **An exception from a state machine or its shell fails only that replica** (`fail`), whichever input caused it.
+ * **Every input of a replica goes through its shell** (`ReplicaShell.deliver`) and comes back to `step`. In the server,
+ * that runs it inside the partition's actor, so an exception fails only that replica.
  *
  * **Usage** Pass in the inputs in order (`applied`, `receive`, `durable`, …), then call `pump`, which handles the state
  * machines' events and sends a bounded amount of data. Set one timer for `nextDeadline` that calls `tick` and `pump`.
@@ -31,25 +32,12 @@ import type { Discard, Outbox, ReplicaEvent, ReplicaWrite, SaveState } from "../
 import { Replica } from "../replication/Replica.ts"
 import { assignmentOf, hasSameAssignment, unavailableNodes } from "./Assignments.ts"
 import { EarlyAppends } from "./EarlyAppends.ts"
-import { HostedReplica, type ReplicaShell } from "./HostedReplica.ts"
-import { InflightWindow } from "./InflightWindow.ts"
+import { HostedReplica, type PromiseReply, type ReplicaInput, type ReplicaShell } from "./HostedReplica.ts"
 import type { NodeHost } from "./NodeHost.ts"
-import {
-  failureFromDefect,
-  hasQuorumWithout,
-  isWorse,
-  lostRecordsFailure,
-  mustStop,
-  type ReplicaFailure
-} from "./ReplicaFailure.ts"
+import { hasQuorumWithout, isWorse, lostRecordsFailure, mustStop, type ReplicaFailure } from "./ReplicaFailure.ts"
+import { ReplicaSender } from "./ReplicaSender.ts"
 import { ReplicaTimers } from "./ReplicaTimers.ts"
 import { hasReports, isUrgent, ReportQueue, reportsOf } from "./Reports.ts"
-
-export type PromiseReply = (
-  response:
-    | { readonly _tag: "Position"; readonly position: OffsetAndEpoch }
-    | { readonly _tag: "Refused"; readonly promised: number }
-) => void
 
 export interface HostedReplicasPorts<D, S extends ReplicaShell<D>> {
   /**
@@ -82,15 +70,11 @@ export interface HostedReplicasPorts<D, S extends ReplicaShell<D>> {
    * changes.
    */
   readonly reaches?: (peer: number) => boolean
+  /** Asks the peer's replicator to call `sendTo`. Without a replicator, `sendTo` is called directly. */
+  readonly replicate?: (peer: number) => void
   /** Returns the effective `min.insync.replicas` of the topic. */
   readonly minInSync: (topic: TopicImage) => number
 }
-
-/**
- * The maximum number of empty append requests (probes) per peer in one `pump`. The limit spreads the work when a node
- * fails or recovers, and every leader probes it.
- */
-export const PROBES_MAX = 256
 
 export const partitionKey = (topicId: string, partition: number): string => `${topicId}/${partition}`
 
@@ -120,15 +104,14 @@ export class HostedReplicas<D, S extends ReplicaShell<D>> implements Outbox<D> {
    */
   readonly #dropped = new Map<string, number>()
   #events: Array<readonly [Replica<D>, ReplicaEvent, epoch: number]> = []
-  readonly #sendable = new Map<number, Set<HostedReplica<D, S>>>()
+  readonly #sender: ReplicaSender<D, S>
+  /** Whether `sendTo` has run since `#sendAll` began. */
+  #hasSent = false
   /**
    * Peers with no traffic in either direction since `disconnected` was called. Further calls for them are ignored,
    * because each of a peer's connections reports its own close.
    */
   readonly #disconnected = new Set<number>()
-  /** The number of probes sent to each peer in the last `pump`. */
-  readonly #probes = new Map<number, number>()
-  readonly #inflight = new InflightWindow<HostedReplica<D, S>>(({ replica }, peer, end) => replica.isAwaited(peer, end))
   readonly #promises = new Map<string, Array<{ readonly epoch: number; readonly reply: PromiseReply }>>()
   readonly #early: EarlyAppends<D>
   readonly #timers: ReplicaTimers<D, S>
@@ -145,7 +128,8 @@ export class HostedReplicas<D, S extends ReplicaShell<D>> implements Outbox<D> {
     this.#ports = ports
     this.#image = image
     this.fenced = unavailableNodes(image)
-    this.#timers = new ReplicaTimers(options, (hosted, defect) => this.#onDefect(hosted, defect))
+    this.#timers = new ReplicaTimers(options)
+    this.#sender = new ReplicaSender(ports.reaches ?? (() => true))
     this.#early = new EarlyAppends(options.metadataWaitMs)
   }
 
@@ -265,7 +249,7 @@ export class HostedReplicas<D, S extends ReplicaShell<D>> implements Outbox<D> {
     this.#remove(hosted)
     this.#reportQueue.forget(hosted)
     this.touched(hosted)
-    for (const peers of this.#sendable.values()) peers.delete(hosted)
+    this.#sender.remove(hosted)
     this.#promised.set(key, hosted.replica.promised)
     this.#dropped.set(key, hosted.replica.nextSequence - 1)
     this.#since.set(key, at)
@@ -280,7 +264,7 @@ export class HostedReplicas<D, S extends ReplicaShell<D>> implements Outbox<D> {
     const minInSync = this.#ports.minInSync(topic)
     if (hosted.failure !== undefined) this.#applyFailure(hosted, partition)
     const assignment = assignmentOf(this.#image, partition, this.#host, minInSync)
-    this.#runGuarded(hosted, () => hosted.replica.assign(this.#host.nowMs(), assignment))
+    this.#deliver(hosted, { _tag: "Assign", assignment })
   }
 
   // --- failures
@@ -313,22 +297,6 @@ export class HostedReplicas<D, S extends ReplicaShell<D>> implements Outbox<D> {
     hosted.replica.setStopped(mustStop(hosted.failure, partition))
     this.#healthChanged = true
     this.#reportQueue.urgent(hosted)
-  }
-
-  /** Runs an input against the replica, and fails the replica if it throws. */
-  #runGuarded(hosted: HostedReplica<D, S>, input: () => void): void {
-    this.touched(hosted)
-    try {
-      input()
-    } catch (defect) {
-      this.#onDefect(hosted, defect)
-    }
-  }
-
-  #onDefect(hosted: HostedReplica<D, S>, defect: unknown): void {
-    if (hosted.shell.failed === undefined) throw defect
-    hosted.shell.failed(failureFromDefect(defect), defect)
-    this.fail(hosted, failureFromDefect(defect))
   }
 
   /**
@@ -365,13 +333,13 @@ export class HostedReplicas<D, S extends ReplicaShell<D>> implements Outbox<D> {
   pump(): boolean {
     let didWork = this.#events.length > 0 || this.#healthChanged
     this.#healthChanged = false
-    if (this.#probes.size > 0) this.#probes.clear()
+    this.#sender.beginRound()
     this.handleEvents()
     while (this.#sendAll()) {
       didWork = true
       this.handleEvents()
     }
-    this.#inflight.endRequests(this.#host.nowMs())
+    this.#sender.endRound(this.#host.nowMs())
     return didWork
   }
 
@@ -386,11 +354,9 @@ export class HostedReplicas<D, S extends ReplicaShell<D>> implements Outbox<D> {
       for (const [replica, event, epoch] of events) {
         const hosted = this.#byReplica.get(replica)
         if (hosted === undefined) continue
-        try {
-          this.#handle(hosted, event, epoch)
-        } catch (defect) {
-          this.#onDefect(hosted, defect)
-        }
+        // This event is frequent and changes nothing in the replica.
+        if (event._tag === "Sendable") this.sendable(hosted, event.peer)
+        else this.#deliver(hosted, { _tag: "Event", event, epoch })
       }
     }
   }
@@ -440,70 +406,82 @@ export class HostedReplicas<D, S extends ReplicaShell<D>> implements Outbox<D> {
         // them, and it counts toward no quorum.
         if (hosted.partitionImage?.adding.includes(this.#self.node) !== false) return
         return this.fail(hosted, lostRecordsFailure(event.acknowledged.offset))
-      case "Sendable":
-        return this.sendable(hosted, event.peer)
     }
   }
 
   /** Marks the replica as having data for `peer`, to be sent by the next `pump`. */
   sendable(hosted: HostedReplica<D, S>, peer: number): void {
-    const replicas = this.#sendable.get(peer)
-    if (replicas === undefined) this.#sendable.set(peer, new Set([hosted]))
-    else replicas.add(hosted)
+    this.#sender.add(hosted, peer)
   }
 
-  /** Sends pending data peer by peer, so that all appends for one peer travel together. */
   #sendAll(): boolean {
-    let didWork = false
-    for (const [peer, replicas] of this.#sendable) {
-      if (this.#ports.reaches?.(peer) === false) continue
-      const nowMs = this.#host.nowMs()
-      if (this.#hasReachedProbeLimit(peer) || !this.#inflight.maySend(nowMs, peer)) continue
-      this.#sendable.delete(peer)
-      this.#disconnected.delete(peer)
-      didWork = true
-      for (const hosted of replicas) {
-        if (this.#hasReachedProbeLimit(peer)) this.sendable(hosted, peer)
-        else this.#runGuarded(hosted, () => this.#sendTo(nowMs, hosted, peer))
-      }
+    this.#hasSent = false
+    for (const peer of this.#sender.peers) {
+      if (!this.#sender.maySend(this.#host.nowMs(), peer)) continue
+      if (this.#ports.replicate === undefined) this.sendTo(peer)
+      else this.#ports.replicate(peer)
     }
-    return didWork
+    return this.#hasSent
   }
 
-  #hasReachedProbeLimit(peer: number): boolean {
-    return (this.#probes.get(peer) ?? 0) >= PROBES_MAX
+  /** Sends the pending data of all replicas to one peer. */
+  sendTo(node: number): void {
+    const input = { _tag: "Send", node, nowMs: this.#host.nowMs() } as const
+    this.#hasSent = true
+    this.#disconnected.delete(node)
+    this.#sender.drain(node, (hosted) => this.#deliver(hosted, input))
   }
 
-  #sendTo(nowMs: number, hosted: HostedReplica<D, S>, peer: number): void {
-    const { replica, shell } = hosted
-    for (;;) {
-      const plan = replica.planSend(nowMs, peer, shell.tailOffset())
-      if (plan === undefined) return
-      const read = shell.read(plan)
-      if (read === undefined) return
-      const end = read.batches.at(-1)?.endOffset ?? plan.from
-      const startState = plan.atStart ? shell.startState() : undefined
-      const frame = replica.confirmSend(nowMs, plan, end, read.bytes, read.batches, startState)
-      if (frame === undefined) return read.release?.()
-      if (read.batches.length > 0) this.#inflight.sent(peer, hosted, frame.end)
-      else this.#probes.set(peer, (this.#probes.get(peer) ?? 0) + 1)
-      this.send(replica, frame, read.release)
-    }
+  readonly #sendRequest = (request: AppendRequest<D>, sent: (() => void) | undefined): void => {
+    this.#host.cover("replica Frame")
+    this.#ports.send(request, sent)
   }
 
   // --- inputs
 
+  #deliver(hosted: HostedReplica<D, S>, input: ReplicaInput<D>): void {
+    if (hosted.shell.deliver === undefined) this.step(hosted, input)
+    else hosted.shell.deliver(input)
+  }
+
+  /** Runs an input that was delivered to the replica's shell. */
+  step(hosted: HostedReplica<D, S>, input: ReplicaInput<D>): void {
+    const { replica } = hosted
+    if (input._tag === "Event") return this.#handle(hosted, input.event, input.epoch)
+    this.touched(hosted)
+    switch (input._tag) {
+      case "Send":
+        return this.#sender.readFor(input.nowMs, hosted, input.node, this.#sendRequest)
+      case "Tick":
+        return replica.tick(input.nowMs)
+      case "Assign":
+        return replica.assign(this.#host.nowMs(), input.assignment)
+      case "Promise":
+        return this.#promise(hosted, input.epoch, input.reply)
+      case "Transfer":
+        return replica.transfer(this.#host.nowMs(), input.target)
+      case "Disconnected":
+        return replica.disconnected(this.#host.nowMs(), input.node)
+      case "Recovered":
+        return replica.onNodeRecovered(this.#host.nowMs(), input.node)
+      default:
+        return replica.receive(this.#host.nowMs(), input)
+    }
+  }
+
   receive(message: ReplicaMessage<D>): void {
     this.#disconnected.delete(message.from.node)
     const hosted = this.get(message.topicId, message.partition)
-    if (hosted !== undefined) return this.#runGuarded(hosted, () => hosted.replica.receive(this.#host.nowMs(), message))
+    if (hosted !== undefined) return this.#deliver(hosted, message)
     this.#host.cover("message for a replica that is not here")
     this.#early.keep(this.#host.nowMs(), partitionKey(message.topicId, message.partition), message)
   }
 
-  /** Reports that the replica's writes up to `sequence` are durable. Ignored if the replica has been dropped. */
+  /** Lets a shell report that its writes up to `sequence` are durable. Ignored if the replica has been dropped. */
   durable(hosted: HostedReplica<D, S>, sequence: number): void {
-    if (!hosted.dropped) this.#runGuarded(hosted, () => hosted.replica.durable(this.#host.nowMs(), sequence))
+    if (hosted.dropped) return
+    this.touched(hosted)
+    hosted.replica.durable(this.#host.nowMs(), sequence)
   }
 
   /**
@@ -513,7 +491,7 @@ export class HostedReplicas<D, S extends ReplicaShell<D>> implements Outbox<D> {
   promise(topicId: string, partition: number, epoch: number, reply: PromiseReply): boolean {
     const hosted = this.get(topicId, partition)
     if (hosted === undefined || hosted.replica.stopped) return false
-    this.#runGuarded(hosted, () => this.#promise(hosted, epoch, reply))
+    this.#deliver(hosted, { _tag: "Promise", epoch, reply })
     return true
   }
 
@@ -544,17 +522,18 @@ export class HostedReplicas<D, S extends ReplicaShell<D>> implements Outbox<D> {
   transfer(topicId: string, partition: number, epoch: number, target: number): void {
     const hosted = this.get(topicId, partition)
     if (hosted?.replica.epoch !== epoch) return
-    this.#runGuarded(hosted, () => hosted.replica.transfer(this.#host.nowMs(), target))
+    this.#deliver(hosted, { _tag: "Transfer", target })
   }
 
   /** Handles a broken connection. Messages to the node may have been lost, so every leader probes it again. */
   disconnected(node: number): void {
     if (this.#disconnected.has(node)) return
     this.#disconnected.add(node)
-    const nowMs = this.#host.nowMs()
-    for (const hosted of this.hosted.values()) {
-      if (hosted.replica.role === "leader") this.#runGuarded(hosted, () => hosted.replica.disconnected(nowMs, node))
-    }
+    this.#deliverToLeaders({ _tag: "Disconnected", node })
+  }
+
+  #deliverToLeaders(input: ReplicaInput<D>): void {
+    for (const hosted of this.hosted.values()) if (hosted.replica.role === "leader") this.#deliver(hosted, input)
   }
 
   // --- time and reports
@@ -567,7 +546,8 @@ export class HostedReplicas<D, S extends ReplicaShell<D>> implements Outbox<D> {
   }
 
   tick(): void {
-    this.#timers.tick(this.#host.nowMs())
+    const input = { _tag: "Tick", nowMs: this.#host.nowMs() } as const
+    this.#timers.tick(input.nowMs, (hosted) => this.#deliver(hosted, input))
   }
 
   /**
@@ -575,16 +555,9 @@ export class HostedReplicas<D, S extends ReplicaShell<D>> implements Outbox<D> {
    * share one wakeup.
    */
   nextDeadline(grainMs = 0): number {
-    let deadline = this.#timers.next(this.#host.nowMs())
-    if (grainMs > 0) deadline = Math.ceil(deadline / grainMs) * grainMs
-    for (const peer of this.#sendable.keys()) {
-      if (this.#ports.reaches?.(peer) === false) continue
-      deadline = Math.min(
-        deadline,
-        this.#hasReachedProbeLimit(peer) ? this.#host.nowMs() : this.#inflight.unblocksAtMs(peer)
-      )
-    }
-    return deadline
+    const nowMs = this.#host.nowMs()
+    const deadline = this.#timers.next(nowMs)
+    return Math.min(grainMs > 0 ? Math.ceil(deadline / grainMs) * grainMs : deadline, this.#sender.nextDeadline(nowMs))
   }
 
   /** Returns whether this node accepts requests as the partition's leader. */
@@ -613,7 +586,7 @@ export class HostedReplicas<D, S extends ReplicaShell<D>> implements Outbox<D> {
     const returned = [...image.brokers.values()].filter((one) => !one.fenced && one !== before.get(one.nodeId))
     for (const { nodeId } of returned) {
       this.disconnected(nodeId)
-      for (const { replica } of this.hosted.values()) replica.onNodeRecovered(this.#host.nowMs(), nodeId)
+      this.#deliverToLeaders({ _tag: "Recovered", node: nodeId })
     }
     if (returned.length > 0) this.#reportRecovered(image)
   }

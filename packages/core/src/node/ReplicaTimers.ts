@@ -17,10 +17,7 @@ export class ReplicaTimers<D, S extends ReplicaShell<D>> {
   /** The replicas that have had an input since their deadline was last checked. */
   readonly #touched: Array<HostedReplica<D, S>> = []
 
-  readonly #onDefect: (hosted: HostedReplica<D, S>, defect: unknown) => void
-
-  constructor(options: ReplicaOptions, onDefect: (hosted: HostedReplica<D, S>, defect: unknown) => void) {
-    this.#onDefect = onDefect
+  constructor(options: ReplicaOptions) {
     const { lagTimeMaxMs, metadataWaitMs, transferMs, retryMs, highWatermarkDelayMs } = options
     this.#soonestMs = Math.min(lagTimeMaxMs, metadataWaitMs, transferMs, retryMs, highWatermarkDelayMs)
   }
@@ -31,16 +28,12 @@ export class ReplicaTimers<D, S extends ReplicaShell<D>> {
     this.#touched.push(hosted)
   }
 
-  tick(nowMs: number): void {
+  /** Calls `onDue` for each replica whose deadline has passed. */
+  tick(nowMs: number, onDue: (hosted: HostedReplica<D, S>) => void): void {
     this.#updateDeadlines(nowMs)
     for (let due = this.#deadlines.popExpired(nowMs); due !== undefined; due = this.#deadlines.popExpired(nowMs)) {
       due.deadline = undefined
-      try {
-        due.replica.tick(nowMs)
-      } catch (defect) {
-        this.#onDefect(due, defect)
-      }
-      this.touched(due)
+      onDue(due)
     }
   }
 

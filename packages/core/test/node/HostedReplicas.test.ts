@@ -3,7 +3,8 @@ import type { Command } from "../../src/metadata/Command.ts"
 import { emptyImage } from "../../src/metadata/MetadataImage.ts"
 import { replay } from "../../src/metadata/Replay.ts"
 import type { ReplicaShell } from "../../src/node/HostedReplica.ts"
-import { HostedReplicas, PROBES_MAX } from "../../src/node/HostedReplicas.ts"
+import { HostedReplicas } from "../../src/node/HostedReplicas.ts"
+import { PROBES_MAX } from "../../src/node/ReplicaSender.ts"
 import { defaultReplicaOptions } from "../../src/replication/Assignment.ts"
 
 const PARTITIONS = 2 * PROBES_MAX + 10

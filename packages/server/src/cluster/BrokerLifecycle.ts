@@ -309,14 +309,16 @@ class Lifecycle {
       driver.onImageAdvanced(metadata.image())
       drive()
     })
-    replication.onIdle = drive
-    replication.isIsolated = () => driver.lostController
-    replication.mayBeDeposed = () => driver.doubtsLeadership
-    replication.awaitLeaders = (topicId) =>
-      Effect.callback((resume) => {
-        driver.awaitServing(topicId, SERVING_MS, () => resume(Effect.void))
-        drive()
-      })
+    replication.connectController({
+      reportsChanged: drive,
+      isIsolated: () => driver.lostController,
+      mayBeDeposed: () => driver.doubtsLeadership,
+      awaitLeaders: (topicId) =>
+        Effect.callback((resume) => {
+          driver.awaitServing(topicId, SERVING_MS, () => resume(Effect.void))
+          drive()
+        })
+    })
     incoming.controls = (from, message) => {
       driver.receive(from, message)
       drive()

@@ -100,9 +100,6 @@ const deleteFrom = (
       duration: timeoutMs > 0 ? timeoutMs : PROPOSE_TIMEOUT_MS,
       orElse: () => Effect.succeed(rejected(requested, ErrorCode.REQUEST_TIMED_OUT))
     }),
-    Effect.catchTags({
-      AppendFailed: ({ errorCode }) => Effect.succeed(rejected(requested, errorCode)),
-      WalFailed: () => Effect.succeed(rejected(requested, ErrorCode.KAFKA_STORAGE_ERROR))
-    })
+    Effect.catchTag("AppendFailed", ({ errorCode }) => Effect.succeed(rejected(requested, errorCode)))
   )
 }

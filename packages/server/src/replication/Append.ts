@@ -4,7 +4,7 @@
  * An `Append` is one record batch for one partition. Its waiter is the object that receives the outcome, such as a
  * produce request. The partition keeps the append in a queue, ordered by end offset, until that offset is durable
  * (acks=1) or committed (acks=all). The partition then calls `waiter.appended` exactly once, with success or an error
- * code. Every append ends with that call, regardless of its acks.
+ * code. An append with acks=0 gets that call only if it fails or is a duplicate.
  *
  * **Bytes** The batch is in memory that the waiter owns (a socket's receive memory or a coordinator's buffer). The
  * partition copies the batch once, into the commit ring (the in-memory buffer of the newest WAL records), and then
@@ -15,8 +15,7 @@ import { Data, Deferred, type Effect, Exit } from "effect"
 import type { Verification } from "./PartitionTransactions.ts"
 
 /**
- * Receives the outcome of an append. Called on the partition's or the batch proposer's fiber, so it must not throw or
- * block.
+ * Receives the outcome of an append. Called by the partition's actor, so it must not throw or block.
  */
 export interface AppendWaiter {
   /** Called when the batch has been copied into the commit ring or rejected, so its memory is no longer needed. */
@@ -34,6 +33,12 @@ export interface AppendWaiter {
  */
 export type QueueReason = "wal-space" | "leadership-transfer" | "no-controller"
 
+export const QUEUE_REASONS: Record<QueueReason, string> = {
+  "wal-space": "the write-ahead log has no space",
+  "leadership-transfer": "the partition's leadership is being transferred",
+  "no-controller": "this node cannot reach the controller"
+}
+
 /** What an unfinished append is waiting for. */
 export interface AppendWait {
   readonly stage: "mailbox" | "local-disk" | "replicas"
@@ -42,6 +47,12 @@ export interface AppendWait {
   /** The followers that have not acknowledged the append. */
   readonly nodes: ReadonlyArray<number>
 }
+
+export const waitForLocalDisk = ({ endOffset }: Append): AppendWait => ({
+  stage: "local-disk",
+  waitsFor: `the local disk has not synced offset ${endOffset - 1}`,
+  nodes: []
+})
 
 export class Append {
   readonly _tag = "Append"
@@ -77,6 +88,8 @@ export class Append {
   logId = 0
   /** The batch's address in the write-ahead log, or -1 if it was not written there (a duplicate, for example). */
   address = -1
+  #isReleased = false
+  #isCompleted = false
 
   constructor(waiter: AppendWaiter, tag: unknown, bytes: Uint8Array, start: number, end: number, acks: number) {
     this.waiter = waiter
@@ -85,6 +98,21 @@ export class Append {
     this.start = start
     this.end = end
     this.acks = acks
+  }
+
+  /** Tells the waiter that the batch's memory is no longer needed. Later calls do nothing. */
+  release(): void {
+    if (this.#isReleased) return
+    this.#isReleased = true
+    this.waiter.copied(this)
+  }
+
+  /** Gives the waiter its result. Later calls do nothing, because a defect may reject an append that is waiting. */
+  complete(errorCode: ErrorCode): void {
+    if (this.#isCompleted) return
+    this.#isCompleted = true
+    this.release()
+    this.waiter.appended(this, errorCode)
   }
 }
 

@@ -30,10 +30,16 @@ export class AppendQueue {
   readonly #wal: Wal["Service"]
   readonly #writes: ReplicaWrites
   readonly #stalls: Queue.Queue<void>
-  /** Receives each request when it may proceed. */
-  accept: (request: PeerAppend) => void = () => {}
+  readonly #accept: (request: PeerAppend) => void
 
-  constructor(wal: Wal["Service"], writes: ReplicaWrites, stalls: Queue.Queue<void>) {
+  /** `accept` receives each request when it may proceed. */
+  constructor(
+    wal: Wal["Service"],
+    writes: ReplicaWrites,
+    stalls: Queue.Queue<void>,
+    accept: (request: PeerAppend) => void
+  ) {
+    this.#accept = accept
     this.#wal = wal
     this.#writes = writes
     this.#stalls = stalls
@@ -45,10 +51,10 @@ export class AppendQueue {
 
   receive(request: PeerAppend): void {
     if (this.#isDropped(request)) return
-    if (this.#queued.size === 0 && this.#mayProceed(request)) return this.accept(request)
+    if (this.#queued.size === 0 && this.#mayProceed(request)) return this.#accept(request)
     const key = keyOf(request)
     const queuedBefore = this.#queued.get(key)
-    if (queuedBefore === undefined && this.#mayProceed(request)) return this.accept(request)
+    if (queuedBefore === undefined && this.#mayProceed(request)) return this.#accept(request)
     const bytes = bytesOf(request)
     if (this.#queuedBytes + bytes > QUEUED_BYTES_MAX) return
     this.#queuedBytes += bytes
@@ -77,7 +83,7 @@ export class AppendQueue {
         const request = requests.shift()!
         if (requests.length === 0) this.#queued.delete(key)
         this.#queuedBytes -= bytesOf(request)
-        if (!isDropped) this.accept(request)
+        if (!isDropped) this.#accept(request)
         progressed = true
       }
     }

@@ -1,19 +1,23 @@
 /**
- * The batch proposer is the fiber that reports WAL progress to everything on the node that waits for it.
+ * The batch proposer is the actor that turns acknowledgements into commits. It takes this node's own fsyncs and the
+ * responses of the followers, and passes each to the affected partitions. They advance their high watermarks, complete
+ * their pending appends in offset order, and wake waiting readers.
  *
- * After each group commit, the WAL committer sends one notification (a proposal) for everything that became durable.
- * This fiber then tells each affected log how far it is durable. With a single replica, the local fsync is the quorum,
- * so each log advances its high watermark, completes its pending appends in offset order, and wakes waiting readers.
- * There is one wake-up per group commit, however many producers and partitions it covers.
+ * On a standalone node, the local fsync is the quorum, and each group commit wakes the fiber at once. In a cluster, the
+ * fiber wakes once per event-loop tick, and ends each round by waking the replicators. Either way, the number of
+ * wake-ups does not depend on the number of producers and partitions.
  *
  * The batch proposer also implements the `WalEvents` interface, so the WAL does not depend on higher layers. If the WAL
  * fails, each log's owner is notified once and `failure` completes. The node then stops; nothing is retried.
+ *
+ * **A defect** has the same effect as a failed WAL, because a lost notification would leave appends waiting forever.
  */
-import { Context, Deferred, Effect, Exit, Layer, Queue } from "effect"
-import { type SupervisedOptions, supervise, withBackoff } from "../actor/Supervisor.ts"
+import type { AppendRequest, ReplicaMessage } from "@chronik-effect/core/replication/AppendRequest.ts"
+import { Cause, Context, Deferred, Effect, Exit, Layer } from "effect"
+import { Actor, type Behavior, type Rejection } from "../actor/Actor.ts"
 import { monotonicMicros } from "../io/EventLoopTick.ts"
 import { FlightRecorder } from "../observe/Recorder.ts"
-import { type BatchNotification, WalEvents, type WalFailed } from "../storage/wal/Wal.ts"
+import { type BatchNotification, WalEvents, WalFailed } from "../storage/wal/Wal.ts"
 
 /** The owner of a log in the WAL: a partition, or the metadata log (log id 0). */
 export interface LogOwner {
@@ -22,6 +26,35 @@ export interface LogOwner {
   /** Called when the WAL has failed. Nothing more will become durable. */
   readonly failed: (error: WalFailed) => void
 }
+
+/** The inputs that only a cluster node has. They keep their order, so no response overtakes a disconnect. */
+export type QuorumMessage =
+  | Exclude<ReplicaMessage<Uint8Array>, AppendRequest<Uint8Array>>
+  | { readonly _tag: "Disconnected"; readonly peer: number }
+  /** A deadline of a replica has passed. */
+  | { readonly _tag: "Tick" }
+  /** A replica has output to process, for example after an append. */
+  | { readonly _tag: "Wake" }
+
+/** The replicas of a cluster node. */
+export interface Quorum {
+  /** Gets every message of a round. The batch proposer itself passes `Synced` to the owners. */
+  receive(message: ProposerMessage): void
+  /** Processes the replicas' outputs: commits what has a quorum, and sends what the followers lack. */
+  afterRound(): void
+}
+
+/** One group commit: how far it made each log durable. */
+export interface Synced {
+  readonly _tag: "Synced"
+  /** The owners at the time of the commit. A log id may have a new owner by the time the message is handled. */
+  readonly owners: ReadonlyArray<LogOwner>
+  readonly endOffsets: ReadonlyArray<number>
+  readonly writtenMicros: number
+  readonly durableMicros: number
+}
+
+export type ProposerMessage = Synced | QuorumMessage
 
 /** The times at which the current group commit passed each stage. Read by code that records stage latencies. */
 export interface PassTimes {
@@ -42,6 +75,8 @@ export class BatchProposer extends Context.Service<
   {
     readonly register: (logId: number, owner: LogOwner) => void
     readonly unregister: (logId: number) => void
+    /** Registers the replicas of a cluster node. Returns the function that sends their messages to the mailbox. */
+    readonly join: (quorum: Quorum) => (message: QuorumMessage) => void
     /** Registers a listener that is called when the WAL has sealed a segment. */
     readonly onSealed: (listener: (sequence: number) => void) => void
     readonly times: Readonly<PassTimes>
@@ -51,132 +86,117 @@ export class BatchProposer extends Context.Service<
   }
 >()("chronik/BatchProposer") {}
 
-/**
- * A notification in the mailbox. Its arrays belong to the committer, which reuses them after `committed` returns. The
- * fiber usually processes the notification within that call; if it has not, the arrays are copied.
- */
-class Proposal {
-  logIds: ArrayLike<number>
-  endOffsets: ArrayLike<number>
-  readonly count: number
-  readonly writtenMicros: number
-  readonly durableMicros: number
-  isProcessed = false
+/** A mailbox that is half full is emptied at once, without waiting for the end of the tick. */
+const MAILBOX_CAPACITY = 8_192
 
-  constructor(notification: BatchNotification) {
-    this.logIds = notification.logIds
-    this.endOffsets = notification.endOffsets
-    this.count = notification.count
-    this.writtenMicros = notification.writtenAtMicros
-    this.durableMicros = notification.durableAtMicros
+class Proposer implements Behavior<ProposerMessage> {
+  readonly name = "batch proposer"
+  readonly part = "partitions"
+  readonly capacity = MAILBOX_CAPACITY
+  readonly wake = "afterPoll"
+  readonly restart = "never"
+  readonly owners = new Map<number, LogOwner>()
+  readonly times: PassTimes = { writtenMicros: 0, durableMicros: 0, committedMicros: 0 }
+  readonly failure = Deferred.makeUnsafe<WalFailed>()
+  quorum: Quorum | undefined
+  readonly #logDefect: (defect: unknown) => void
+
+  constructor(logDefect: (defect: unknown) => void) {
+    this.#logDefect = logDefect
   }
 
-  copyIfUnprocessed(): void {
-    if (this.isProcessed) return
-    this.logIds = Array.prototype.slice.call(this.logIds, 0, this.count)
-    this.endOffsets = Array.prototype.slice.call(this.endOffsets, 0, this.count)
+  receive(message: ProposerMessage): undefined {
+    this.quorum?.receive(message)
+    if (message._tag !== "Synced") return
+    const { owners, endOffsets } = message
+    this.times.writtenMicros = message.writtenMicros
+    this.times.durableMicros = message.durableMicros
+    this.times.committedMicros = monotonicMicros()
+    for (let i = 0; i < owners.length; i++) owners[i]!.durable(endOffsets[i]!)
+  }
+
+  afterRound(): undefined {
+    this.quorum?.afterRound()
+  }
+
+  reject(_: ProposerMessage, reason: Rejection): void {
+    if (reason === "full") this.fail(new WalFailed({ reason: "the mailbox of the batch proposer has overflowed" }))
+  }
+
+  onDefect(cause: Cause.Cause<unknown>): void {
+    this.fail(new WalFailed({ reason: `an internal error occurred in the batch proposer: ${Cause.squash(cause)}` }))
+  }
+
+  fail(error: WalFailed): void {
+    // Complete this first, so that the node stops however the owners react.
+    if (!Deferred.doneUnsafe(this.failure, Exit.succeed(error))) return
+    for (const owner of this.owners.values()) {
+      try {
+        owner.failed(error)
+      } catch (defect) {
+        this.#logDefect(defect)
+      }
+    }
   }
 }
 
-/**
- * Notifies one owner and returns its defect, if any. A defect in one owner must not keep the others from being
- * notified.
- */
-const notifyDurable = (owner: LogOwner, endOffset: number): unknown => {
-  try {
-    owner.durable(endOffset)
-    return undefined
-  } catch (defect) {
-    return defect
+/** Copies a notification, whose arrays the committer reuses. Of a log's consecutive records, only the last counts. */
+const syncedOf = (notification: BatchNotification, byLogId: ReadonlyMap<number, LogOwner>): Synced => {
+  const owners: Array<LogOwner> = []
+  const endOffsets: Array<number> = []
+  for (let i = 0; i < notification.count; i++) {
+    const endOffset = notification.endOffsets[i]!
+    // Relocated batches (old batches copied to the end of the WAL) and control records have no offset to report.
+    const owner = endOffset > 0 ? byLogId.get(notification.logIds[i]!) : undefined
+    if (owner === undefined) continue
+    if (owners.at(-1) !== owner || endOffset < endOffsets.at(-1)!) owners.push(owner)
+    endOffsets[owners.length - 1] = endOffset
   }
-}
-
-/** Like `notifyDurable`, but reports the failure of the WAL. */
-const notifyFailed = (owner: LogOwner, error: WalFailed): unknown => {
-  try {
-    owner.failed(error)
-    return undefined
-  } catch (defect) {
-    return defect
-  }
-}
-
-const PROPOSER_FIBER: SupervisedOptions = {
-  name: "batch proposer",
-  part: "partitions",
-  waits: { queue: "a group commit" },
-  restart: withBackoff
+  const { writtenAtMicros: writtenMicros, durableAtMicros: durableMicros } = notification
+  return { _tag: "Synced", owners, endOffsets, writtenMicros, durableMicros }
 }
 
 const make = Effect.gen(function* () {
   const runFork = Effect.runForkWith(yield* Effect.context<never>())
   const recorder = yield* FlightRecorder
-  const owners = new Map<number, LogOwner>()
   const sealedListeners: Array<(sequence: number) => void> = []
-  const mailbox = yield* Queue.unbounded<Proposal>()
-  const failure = Deferred.makeUnsafe<WalFailed>()
-  const times: PassTimes = { writtenMicros: 0, durableMicros: 0, committedMicros: 0 }
   const stats: ProposerStats = { proposals: 0, frames: 0 }
-
-  const propose = (proposal: Proposal): ReadonlyArray<unknown> => {
-    const defects: Array<unknown> = []
-    proposal.isProcessed = true
-    times.writtenMicros = proposal.writtenMicros
-    times.durableMicros = proposal.durableMicros
-    times.committedMicros = monotonicMicros()
-    stats.proposals++
-    stats.frames += proposal.count
-    for (let i = 0; i < proposal.count; i++) {
-      const endOffset = proposal.endOffsets[i]!
-      // Relocated batches (old batches copied to the end of the WAL) and control records have no offset to report.
-      const owner = endOffset > 0 ? owners.get(proposal.logIds[i]!) : undefined
-      const defect = owner === undefined ? undefined : notifyDurable(owner, endOffset)
-      if (defect !== undefined) defects.push(defect)
-    }
-    return defects
+  const proposer = new Proposer((defect) => runFork(Effect.logError("Cannot notify a log of a WAL failure", defect)))
+  const actor = yield* Actor.make<ProposerMessage>(proposer)
+  const tell = (message: ProposerMessage): void => {
+    actor.tell(message)
+    if (proposer.quorum === undefined || actor.depth >= MAILBOX_CAPACITY / 2) actor.flush()
   }
 
-  yield* supervise(
-    { ...PROPOSER_FIBER, mailbox: () => Queue.sizeUnsafe(mailbox) },
-    Effect.gen(function* () {
-      while (true) {
-        for (const proposal of yield* Queue.takeAll(mailbox)) {
-          for (const defect of propose(proposal)) yield* Effect.logError("A commit could not be completed", defect)
-        }
-      }
-    })
-  )
-
   const events = WalEvents.of({
-    committed: (notification: BatchNotification) => {
-      const proposal = new Proposal(notification)
+    committed: (notification) => {
       recorder.committed(notification.endAddress, notification.writtenAtMicros, notification.durableAtMicros)
-      Queue.offerUnsafe(mailbox, proposal)
-      // Wake the fiber now instead of on the next tick. Waiting between the fsync and the response gains nothing.
-      Queue.flushUnsafe(mailbox)
-      proposal.copyIfUnprocessed()
+      stats.proposals++
+      stats.frames += notification.count
+      tell(syncedOf(notification, proposer.owners))
     },
     failed: (error) => {
-      // Complete this first, so that the node stops however the owners react.
-      Deferred.doneUnsafe(failure, Exit.succeed(error))
-      for (const owner of owners.values()) {
-        const defect = notifyFailed(owner, error)
-        if (defect !== undefined) runFork(Effect.logError("Cannot notify a log of a WAL failure", defect))
-      }
+      // Report the group commits that did succeed first.
+      actor.flush()
+      proposer.fail(error)
     },
     sealed: (sequence) => {
       for (const listener of sealedListeners) listener(sequence)
     }
   })
-  const proposer = BatchProposer.of({
-    register: (logId, owner) => void owners.set(logId, owner),
-    unregister: (logId) => void owners.delete(logId),
+  const service = BatchProposer.of({
+    register: (logId, owner) => void proposer.owners.set(logId, owner),
+    unregister: (logId) => void proposer.owners.delete(logId),
+    join: (quorum) => {
+      proposer.quorum = quorum
+      return tell
+    },
     onSealed: (listener) => void sealedListeners.push(listener),
-    times,
+    times: proposer.times,
     stats,
-    failure: Deferred.await(failure)
+    failure: Deferred.await(proposer.failure)
   })
-  return Context.make(BatchProposer, proposer).pipe(Context.add(WalEvents, events))
+  return Context.make(BatchProposer, service).pipe(Context.add(WalEvents, events))
 })
 
 export const layer: Layer.Layer<BatchProposer | WalEvents> = Layer.effectContext(make)

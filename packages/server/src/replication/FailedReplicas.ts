@@ -11,7 +11,6 @@ import type { ProblemList } from "../observe/NodeHealth.ts"
 import { deleteKeptLog, salvageKeptLog } from "../storage/log/DroppedLogs.ts"
 import type { StoreContext } from "../storage/log/SegmentsContext.ts"
 import type { Partition } from "./Partition.ts"
-import type { Replication } from "./Replication.ts"
 
 interface PartitionRef {
   readonly topic: string
@@ -70,7 +69,7 @@ export class FailedReplicas {
   }
 
   /** Called when the failure state of the partition's store has changed. */
-  onFailureChanged(partition: Partition, replication: Replication | undefined): void {
+  onFailureChanged(partition: Partition): void {
     const { failure } = partition.store
     if (failure === undefined) this.#forget(partition)
     else {
@@ -78,11 +77,6 @@ export class FailedReplicas {
       const message = `${failure.reason} ${describeNextStep(failure, partition.replicas)}`
       if (!this.#context.isStarting) this.#health.report({ ...keyOf(partition), message })
     }
-    const hosted = replication?.hostedReplicas.get(partition.topicId, partition.partition)
-    if (replication === undefined || hosted?.shell.partition !== partition) return
-    if (failure === undefined) replication.hostedReplicas.repaired(hosted)
-    else replication.hostedReplicas.fail(hosted, failure)
-    replication.wake()
   }
 
   block(logId: number, partitionRef: PartitionRef, { message: cause }: DiskError): void {

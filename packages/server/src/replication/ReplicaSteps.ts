@@ -19,13 +19,13 @@ export const makeReplicaSteps = Effect.gen(function* () {
     applied: ({ name }: TopicImage, offset: number) =>
       debug(() => `Applied the creation of topic ${name} at metadata offset ${offset}.`),
     created: ({ topic, partition }: Partition) => debug(() => `Created the replica of ${topic}-${partition}.`),
-    leadership: ({ topic, partition, isEpochCommitted, leaderEpoch, takeoverMicros }: Partition) =>
-      debug(() =>
-        isEpochCommitted
-          ? `This node leads ${topic}-${partition} in epoch ${leaderEpoch}, ` +
-            `${(takeoverMicros / 1_000).toFixed(1)} ms after it was elected.`
-          : `This node no longer leads ${topic}-${partition}.`
-      )
+    tookOver: ({ topic, partition, leaderEpoch }: Partition, takeoverMicros: number) =>
+      debug(
+        () =>
+          `This node leads ${topic}-${partition} in epoch ${leaderEpoch}, ` +
+          `${(takeoverMicros / 1_000).toFixed(1)} ms after it was elected.`
+      ),
+    deposed: ({ topic, partition }: Partition) => debug(() => `This node no longer leads ${topic}-${partition}.`)
   }
 })
 

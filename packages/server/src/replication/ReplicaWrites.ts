@@ -23,10 +23,11 @@ export class ReplicaWrites {
   readonly #stalls: Queue.Queue<void>
   readonly #wal: Wal["Service"]
   #written: Deferred.Deferred<void> | undefined
-  /** Called when queued writes have reached the WAL. */
-  onSpace: () => void = () => {}
+  readonly #onSpace: () => void
 
-  constructor(wal: Wal["Service"], stalls: Queue.Queue<void>) {
+  /** `onSpace` is called when queued writes have reached the WAL. */
+  constructor(wal: Wal["Service"], stalls: Queue.Queue<void>, onSpace: () => void) {
+    this.#onSpace = onSpace
     this.#wal = wal
     this.#stalls = stalls
   }
@@ -55,7 +56,7 @@ export class ReplicaWrites {
     } finally {
       this.#waiting.splice(0, done)
     }
-    if (done > 0) this.onSpace()
+    if (done > 0) this.#onSpace()
     const written = this.#written
     if (written === undefined || (this.isWaiting && this.#wal.problem() === undefined)) return
     this.#written = undefined

@@ -1,14 +1,14 @@
 /**
- * Runs this node's replicas in a cluster: drives `core/node/HostedReplicas` with real logs, sockets and time.
+ * Runs this node's replicas in a cluster: connects `core/node/HostedReplicas` to the actors, the sockets and time.
  *
- * Inputs (metadata, messages, durable writes, appends) go into the state machines as they arrive. Their outputs are
- * processed once, at the end of the event-loop tick, so the append requests of all partitions for one peer are sent
- * together, as are the responses to one leader.
+ * A leader's append request goes to its partition as it arrives, because its bytes are only borrowed. A follower's
+ * response goes to the batch proposer. The state machines' outputs are processed at the end of the batch proposer's
+ * round, and each peer's `Replicator` then sends the append requests of all partitions together.
  *
  * Memory per peer is bounded: if a peer stops reading, `CatchUpThrottle` stops reading the logs for it. Incoming append
  * requests that cannot be accepted yet wait in `AppendQueue`.
  */
-
+import type { MetadataDelta } from "@chronik-effect/core/metadata/MetadataDelta.ts"
 import type { MetadataImage } from "@chronik-effect/core/metadata/MetadataImage.ts"
 import { appendProblem } from "@chronik-effect/core/node/AppendCheck.ts"
 import { HostedReplicas, type HostedReplicasPorts } from "@chronik-effect/core/node/HostedReplicas.ts"
@@ -17,15 +17,17 @@ import { ownedAppendRequest } from "@chronik-effect/core/peer/ReplicaCodec.ts"
 import type { Acknowledgement, AppendRequest, ReplicaMessage } from "@chronik-effect/core/replication/AppendRequest.ts"
 import type { ReplicaOptions } from "@chronik-effect/core/replication/Assignment.ts"
 import { Effect } from "effect"
+import type { Actor, Spawn } from "../actor/Actor.ts"
 import type { Alarm } from "../actor/Alarm.ts"
-import { type EndOfTickTask, EventLoopTick, monotonicMicros } from "../io/EventLoopTick.ts"
+import { monotonicMicros } from "../io/EventLoopTick.ts"
 import type { Recorder } from "../observe/Recorder.ts"
 import type { Peers } from "../peer/Peers.ts"
 import type { AppendQueue } from "./AppendQueue.ts"
+import type { BatchProposer, ProposerMessage, QuorumMessage } from "./BatchProposer.ts"
 import type { CatchUpThrottle } from "./CatchUpThrottle.ts"
 import type { PartitionReplica } from "./PartitionReplica.ts"
 import { type Pause, wakeAll } from "./Pause.ts"
-import type { ReplicaWrites } from "./ReplicaWrites.ts"
+import { Replicator, type ReplicatorMessage } from "./Replicator.ts"
 
 /**
  * Updates from many partitions within this interval share one message and one timer. An example is a new high watermark
@@ -37,85 +39,189 @@ export interface ReplicationHost extends NodeHost {
   readonly alarm: (onAlarm: () => void) => Alarm
 }
 
+/** The replicas' view of the controller actor. */
+export interface ControllerLink {
+  /** Tells the controller that the replicas' reports may have changed. */
+  readonly reportsChanged: () => void
+  /**
+   * Whether the controller has been unreachable for a session timeout. The node then accepts no records, regardless of
+   * its state machines (rule 25).
+   */
+  readonly isIsolated: () => boolean
+  /** Whether other nodes may already lead this node's partitions, although it is not considered isolated yet. */
+  readonly mayBeDeposed: () => boolean
+  /** Completes when all partitions of the topic are served by their leaders, on any node (rule 24). */
+  readonly awaitLeaders: (topicId: string) => Effect.Effect<void>
+}
+
+/** The controller actor starts after the replicas, and before any client is served. */
+const NOT_STARTED: ControllerLink = {
+  reportsChanged: () => {},
+  isIsolated: () => false,
+  mayBeDeposed: () => false,
+  awaitLeaders: () => Effect.void
+}
+
 export interface ReplicationParts {
   readonly host: ReplicationHost
-  readonly peers: Peers["Service"]
-  readonly writes: ReplicaWrites
+  readonly peers: Pick<Peers["Service"], "send" | "isConnected">
+  readonly proposer: BatchProposer["Service"]
+  readonly spawn: Spawn
   readonly frames: AppendQueue
   readonly history: CatchUpThrottle
   readonly options: ReplicaOptions
   readonly image: MetadataImage
   readonly report: (message: string) => void
   readonly recorder: Recorder
-  readonly ports: Omit<HostedReplicasPorts<Uint8Array, PartitionReplica>, "send">
+  readonly ports: Omit<HostedReplicasPorts<Uint8Array, PartitionReplica>, "send" | "reaches" | "replicate">
 }
 
-export class Replication implements EndOfTickTask {
+const WAKE = { _tag: "Wake" } as const
+const SEND = { _tag: "Send" } as const
+
+export class Replication {
   readonly hostedReplicas: HostedReplicas<Uint8Array, PartitionReplica>
-  readonly #appendQueue: AppendQueue
-  readonly #catchUpThrottle: CatchUpThrottle
-  readonly #alarm: Alarm
-  readonly #tick = new EventLoopTick()
-  readonly #report: (message: string) => void
-  readonly #recorder: Recorder
-  /** The peers that have sent damaged records since they connected. Each is reported once. */
-  readonly #peersWithDamage = new Set<number>()
-  #scheduled = false
-  /** Called after the state machines have finished processing new input, when their reports may have changed. */
-  onIdle: () => void = () => {}
-  /** Completes when all partitions of the topic are served by their leaders, on any node (rule 24). */
-  awaitLeaders: (topicId: string) => Effect.Effect<void> = () => Effect.void
   /** The pauses of partitions whose appends are waiting until this node may accept them. */
   readonly pauses = new Set<Pause>()
-  /**
-   * Whether the controller has been unreachable for a session timeout. The node then accepts no records, regardless of
-   * its state machines (rule 25).
-   */
-  isIsolated: () => boolean = () => false
-  /** Whether other nodes may already lead this node's partitions, although it is not considered isolated yet. */
-  mayBeDeposed: () => boolean = () => false
+  readonly #parts: ReplicationParts
+  readonly #alarm: Alarm
+  readonly #tellProposer: (message: QuorumMessage) => void
+  readonly #replicators = new Map<number, { readonly state: Replicator; readonly actor: Actor<ReplicatorMessage> }>()
+  /** The peers that have sent damaged records since they connected. Each is reported once. */
+  readonly #peersWithDamage = new Set<number>()
+  #controller = NOT_STARTED
+  /** Whether the batch proposer is going to process the state machines' outputs. */
+  #isRoundDue = false
 
-  constructor({ host, peers, writes, frames, history, options, image, report, recorder, ports }: ReplicationParts) {
-    this.#report = report
-    this.#recorder = recorder
-    this.#appendQueue = frames
-    this.#catchUpThrottle = history
-    // Send the output of one event-loop tick together.
-    this.#tick.polling = true
-    const send = (message: ReplicaMessage<Uint8Array>, sent: (() => void) | undefined) =>
-      peers.send(message.to.node, "replica", message, sent)
-    this.hostedReplicas = new HostedReplicas(host, options, { ...ports, send }, image)
-    this.#alarm = host.alarm(() => {
-      this.hostedReplicas.tick()
-      this.wake()
-    })
-    writes.onSpace = () => this.wake()
-    frames.accept = (request) => {
-      if (!this.#isValid(request)) return
-      const isKept = this.hostedReplicas.get(request.topicId, request.partition)?.replica.isEarly(request) === true
-      this.#deliver(isKept ? ownedAppendRequest(request) : request)
+  constructor(parts: ReplicationParts) {
+    const { host, peers, proposer } = parts
+    this.#parts = parts
+    const ports: HostedReplicasPorts<Uint8Array, PartitionReplica> = {
+      ...parts.ports,
+      send: (message, sent) => peers.send(message.to.node, "replica", message, sent),
+      reaches: (peer) => peers.isConnected(peer) && this.#replicatorOf(peer).state.isUp,
+      replicate: (peer) => this.#replicatorOf(peer).actor.tell(SEND)
     }
+    this.hostedReplicas = new HostedReplicas(host, parts.options, ports, parts.image)
+    this.#tellProposer = proposer.join({
+      receive: (message) => this.#onProposerMessage(message),
+      afterRound: () => this.#afterRound()
+    })
+    this.#alarm = host.alarm(() => this.#tell({ _tag: "Tick" }))
   }
+
+  get controller(): ControllerLink {
+    return this.#controller
+  }
+
+  connectController(controller: ControllerLink): void {
+    this.#controller = controller
+  }
+
+  // --- inputs
 
   receive(message: ReplicaMessage<Uint8Array>): void {
-    if (message._tag === "Frame") this.#appendQueue.receive(message)
-    else this.#deliver(message)
+    if (message._tag === "Frame") this.#parts.frames.receive(message)
+    else this.#tell(message)
   }
 
-  #deliver(message: ReplicaMessage<Uint8Array>): void {
-    if (message._tag === "Acknowledgement") this.#recordAcknowledgement(message)
-    this.hostedReplicas.receive(message)
+  /** Passes a leader's request to its partition. `AppendQueue` calls this when the request may proceed. */
+  accept(request: AppendRequest<Uint8Array>): void {
+    if (!this.#isValid(request)) return
+    const isKept = this.hostedReplicas.get(request.topicId, request.partition)?.replica.isEarly(request) === true
+    this.hostedReplicas.receive(isKept ? ownedAppendRequest(request) : request)
     this.wake()
   }
 
-  /**
-   * Stores an acknowledgement's time in the flight recorder. This must happen before the state machine gets the
-   * acknowledgement, because the state machine may respond to a client immediately.
-   */
+  disconnected(peer: number): void {
+    this.#peersWithDamage.delete(peer)
+    this.#tell({ _tag: "Disconnected", peer })
+  }
+
+  /** Applies a metadata change. Without `delta`, the whole image is new. */
+  applied(image: MetadataImage, delta: MetadataDelta | undefined): void {
+    const { hostedReplicas } = this
+    // Deliver the events that occurred under the previous metadata image before switching to the new one.
+    hostedReplicas.handleEvents()
+    if (delta === undefined) hostedReplicas.restored(image)
+    else hostedReplicas.applied(image, delta)
+    hostedReplicas.handleEvents()
+    if (delta?.brokersChanged !== false) this.#updateReplicators(image)
+    this.wake()
+  }
+
+  /** Lets the batch proposer process the state machines' outputs in this tick. Call it after giving them input. */
+  wake(): void {
+    if (!this.#isRoundDue) this.#tell(WAKE)
+  }
+
+  /** Called on contact with the controller. Resumes the appends that were waiting for it. */
+  onControllerContact(): void {
+    if (this.pauses.size === 0 || this.#controller.isIsolated()) return
+    wakeAll(this.pauses)
+  }
+
+  stop(): void {
+    this.#alarm.stop()
+  }
+
+  // --- on the batch proposer's fiber
+
+  #tell(message: QuorumMessage): void {
+    this.#isRoundDue = true
+    this.#tellProposer(message)
+  }
+
+  #onProposerMessage(message: ProposerMessage): void {
+    this.#isRoundDue = true
+    switch (message._tag) {
+      case "Synced":
+      case "Wake":
+        return
+      case "Tick":
+        return this.hostedReplicas.tick()
+      case "Disconnected":
+        return this.#replicators.get(message.peer)?.actor.tell(message)
+      default:
+        if (message._tag === "Acknowledgement") this.#recordAcknowledgement(message)
+        return this.hostedReplicas.receive(message)
+    }
+  }
+
+  #afterRound(): void {
+    this.#isRoundDue = false
+    this.#parts.history.wakeWaiting()
+    if (this.hostedReplicas.pump()) this.#controller.reportsChanged()
+    this.#alarm.set(this.hostedReplicas.nextDeadline(COALESCE_MS))
+  }
+
+  // --- replicators
+
+  #replicatorOf(peer: number): { readonly state: Replicator; readonly actor: Actor<ReplicatorMessage> } {
+    let replicator = this.#replicators.get(peer)
+    if (replicator === undefined) {
+      const state = new Replicator(peer, this.hostedReplicas, () => this.wake())
+      replicator = { state, actor: this.#parts.spawn<ReplicatorMessage>(state) }
+      this.#replicators.set(peer, replicator)
+    }
+    return replicator
+  }
+
+  /** Keeps one replicator per registered peer. */
+  #updateReplicators({ brokers }: MetadataImage): void {
+    for (const [peer, { actor }] of this.#replicators) {
+      if (brokers.has(peer)) continue
+      actor.stop()
+      this.#replicators.delete(peer)
+    }
+    for (const peer of brokers.keys()) if (peer !== this.#parts.host.node) this.#replicatorOf(peer)
+  }
+
+  /** Stores an acknowledgement in the flight recorder, before the state machine can respond to a client. */
   #recordAcknowledgement({ topicId, partition, from, verified }: Acknowledgement): void {
     const hosted = this.hostedReplicas.get(topicId, partition)
     if (hosted === undefined) return
-    this.#recorder.acknowledged(hosted.shell.partition.logId, from.node, verified.offset, monotonicMicros())
+    this.#parts.recorder.acknowledged(hosted.shell.partition.logId, from.node, verified.offset, monotonicMicros())
   }
 
   /**
@@ -128,53 +234,11 @@ export class Replication implements EndOfTickTask {
     if (problem === undefined) return true
     if (!this.#peersWithDamage.has(node)) {
       this.#peersWithDamage.add(node)
-      this.#report(
+      this.#parts.report(
         `Rejected damaged records from node ${node} for partition ${request.partition} of topic ` +
           `${request.topicId}: ${problem}. Check that node's memory and disk, and the network between the nodes.`
       )
     }
     return false
-  }
-
-  disconnected(peer: number): void {
-    this.#peersWithDamage.delete(peer)
-    this.hostedReplicas.disconnected(peer)
-    this.wake()
-  }
-
-  /** Called when a read for the peer can be retried, because the data that it had to wait for is available. */
-  readable(shell: PartitionReplica, peer: number): void {
-    const hosted = this.hostedReplicas.get(shell.partition.topicId, shell.partition.partition)
-    if (hosted?.shell === shell) this.hostedReplicas.sendable(hosted, peer)
-    this.wake()
-  }
-
-  /** Returns the bytes sent to the peer for this replica that are not yet acknowledged. */
-  unconfirmedBytes({ partition: { topicId, partition } }: PartitionReplica, peer: number): number {
-    return this.hostedReplicas.get(topicId, partition)?.replica.progress(peer)?.inflightBytes ?? 0
-  }
-
-  /** Schedules the state machines' outputs to be processed at the end of the tick. Call it after giving them input. */
-  wake(): void {
-    if (this.#scheduled) return
-    this.#scheduled = true
-    this.#tick.add(this)
-  }
-
-  onTickEnd(): void {
-    this.#scheduled = false
-    this.#catchUpThrottle.wakeWaiting()
-    if (this.hostedReplicas.pump()) this.onIdle()
-    this.#alarm.set(this.hostedReplicas.nextDeadline(COALESCE_MS))
-  }
-
-  /** Called on contact with the controller. Resumes the appends that were waiting for it. */
-  onControllerContact(): void {
-    if (this.pauses.size === 0 || this.isIsolated()) return
-    wakeAll(this.pauses)
-  }
-
-  stop(): void {
-    this.#alarm.stop()
   }
 }

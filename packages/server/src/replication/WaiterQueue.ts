@@ -19,6 +19,10 @@ export class WaiterQueue {
     return this.#size
   }
 
+  get first(): Append | undefined {
+    return this.#ring[this.#head]
+  }
+
   push(append: Append): void {
     if (this.#size === this.#ring.length) this.#grow()
     this.#ring[(this.#head + this.#size) & (this.#ring.length - 1)] = append
@@ -31,7 +35,7 @@ export class WaiterQueue {
       const first = this.#ring[this.#head]!
       if (first.endOffset > offset) return
       this.#shift()
-      first.waiter.appended(first, errorCode)
+      first.complete(errorCode)
     }
   }
 
@@ -42,7 +46,7 @@ export class WaiterQueue {
     for (let left = this.#size; left > 0 && this.#size > 0; left--) {
       const first = this.#ring[this.#head]!
       this.#shift()
-      first.waiter.appended(first, errorCode)
+      first.complete(errorCode)
     }
   }
 

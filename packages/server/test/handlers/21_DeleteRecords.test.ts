@@ -3,7 +3,6 @@ import { make } from "@chronik-effect/server/handlers/21_DeleteRecords.ts"
 import { AppendFailed } from "@chronik-effect/server/replication/Append.ts"
 import type { Partition } from "@chronik-effect/server/replication/Partition.ts"
 import { Partitions } from "@chronik-effect/server/replication/Partitions.ts"
-import { WalFailed } from "@chronik-effect/server/storage/wal/Wal.ts"
 import { describe, expect, it } from "@effect/vitest"
 import { Effect, Fiber, Layer } from "effect"
 import { TestClock } from "effect/testing"
@@ -51,11 +50,5 @@ describe("DeleteRecords", () => {
     }).pipe(
       Effect.provide(layerOf(() => Effect.fail(new AppendFailed({ errorCode: ErrorCode.NOT_LEADER_OR_FOLLOWER }))))
     )
-  )
-
-  it.effect("returns KAFKA_STORAGE_ERROR when the write-ahead log has failed", () =>
-    Effect.gen(function* () {
-      expect(yield* cut(1_000)).toEqual([3, -1, ErrorCode.KAFKA_STORAGE_ERROR])
-    }).pipe(Effect.provide(layerOf(() => Effect.fail(new WalFailed({ reason: "EIO" })))))
   )
 })

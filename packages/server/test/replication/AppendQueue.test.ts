@@ -38,6 +38,7 @@ const withQueue = (
     readonly queue: AppendQueue
     readonly log: { pressed: boolean; waiting: boolean }
     readonly taken: Array<string>
+    readonly seen: ReadonlyArray<number>
     readonly progress: () => Promise<void>
   }) => Promise<void>
 ) =>
@@ -57,12 +58,16 @@ const withQueue = (
           }
         }
         const stalls = yield* Queue.unbounded<void>()
-        const queue = new AppendQueue(wal as unknown as Wal["Service"], writes as ReplicaWrites, stalls)
         const taken: Array<string> = []
-        queue.accept = ({ partition, previous }) => void taken.push(`${partition}:${previous.offset}`)
+        const seen: Array<number> = []
+        const queue = new AppendQueue(wal as unknown as Wal["Service"], writes as ReplicaWrites, stalls, (request) => {
+          taken.push(`${request.partition}:${request.previous.offset}`)
+          if (request.batches[0]?.data.length === 1) seen.push(...request.batches[0].data)
+        })
         yield* queue.run
         yield* Effect.promise(() =>
           test({
+            seen,
             queue,
             log,
             taken,
@@ -98,9 +103,7 @@ describe("append requests that cannot be processed yet", () => {
     }))
 
   it("keep their bytes when the connection's memory is used again", () =>
-    withQueue(async ({ queue, log, progress }) => {
-      const seen: Array<number> = []
-      queue.accept = ({ batches }) => void seen.push(...batches[0]!.data)
+    withQueue(async ({ queue, log, progress, seen }) => {
       log.waiting = true
       const memory = new Uint8Array(1)
       for (const i of [1, 2]) queue.receive(frameOf(0, i, true, memory.fill(i)))

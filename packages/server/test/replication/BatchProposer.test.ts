@@ -76,7 +76,7 @@ describe("BatchProposer", () => {
       })
     ))
 
-  it("informs the others when an owner throws, and continues", () =>
+  it("treats a defect as a failed log, so that nothing waits for the lost notification", () =>
     run(
       Effect.gen(function* () {
         const { proposer, events } = yield* services
@@ -91,9 +91,30 @@ describe("BatchProposer", () => {
         proposer.register(3, noting("c", told))
         events.committed(notification([1, 2, 3], [1, 1, 1]))
         events.committed(notification([3, 2, 1], [2, 2, 2]))
-        yield* until("all notifications", () => told.length === 4)
-        expect(told).toEqual(["a 1", "c 1", "c 2", "a 2"])
-        expect(proposer.stats).toEqual({ proposals: 2, frames: 6 })
+        expect((yield* proposer.failure).reason).toBe(
+          "an internal error occurred in the batch proposer: Error: planted"
+        )
+        expect(told).toEqual(["a 1", "a failed", "c failed"])
+      })
+    ))
+
+  it("handles the fsyncs and the followers' responses of one tick in one round, in order", () =>
+    run(
+      Effect.gen(function* () {
+        const { proposer, events } = yield* services
+        const told: Array<string> = []
+        proposer.register(1, noting("a", told))
+        const tell = proposer.join({ receive: ({ _tag }) => told.push(_tag), afterRound: () => told.push("|") })
+        tell({ _tag: "Disconnected", peer: 2 })
+        events.committed(notification([1, 1], [1, 2]))
+        tell({ _tag: "Wake" })
+        expect(told).toEqual([])
+        yield* until("the round", () => told.length > 0)
+        expect(told).toEqual(["Disconnected", "Synced", "a 2", "Wake", "|"])
+        // A flood starts a round early instead of overflowing the mailbox.
+        for (let i = 0; i < 20_000; i++) tell({ _tag: "Tick" })
+        yield* until("all ticks", () => told.filter((tag) => tag === "Tick").length === 20_000)
+        expect(told).not.toContain("a failed")
       })
     ))
 

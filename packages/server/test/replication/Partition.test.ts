@@ -1,11 +1,21 @@
 import type { TopicSettings } from "@chronik-effect/core/config/TopicSettings.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import { ByteWait } from "@chronik-effect/core/purgatory/ByteWait.ts"
+import { Actor } from "@chronik-effect/server/actor/Actor.ts"
 import * as DiskMemory from "@chronik-effect/server/io/DiskMemory.ts"
+import { FiberRegistry, Fibers } from "@chronik-effect/server/observe/Fibers.ts"
 import { Append } from "@chronik-effect/server/replication/Append.ts"
-import { Partition } from "@chronik-effect/server/replication/Partition.ts"
-import { Deferred, Effect, Exit, type Fiber } from "effect"
-import { describe, expect, it } from "vitest"
+import type { ReplicaSignal } from "@chronik-effect/server/replication/CommitPath.ts"
+import { LocalCommit } from "@chronik-effect/server/replication/LocalCommit.ts"
+import {
+  MAILBOX_CAPACITY,
+  Partition,
+  type PartitionMessage,
+  type PartitionSignal
+} from "@chronik-effect/server/replication/Partition.ts"
+import { PartitionState } from "@chronik-effect/server/replication/PartitionState.ts"
+import { Deferred, Effect, Exit, Fiber } from "effect"
+import { describe, expect, it, vi } from "vitest"
 import { append, makeBatch, openStream, SETTINGS, start as startStorage } from "../storage/log/PartitionStoreWorld.ts"
 import { DiskFaulty } from "../support/DiskFaulty.ts"
 import { batchOf, Responses, readOffsets, run, startNode, turns, until } from "./PartitionHarness.ts"
@@ -98,12 +108,11 @@ describe("Partition", () => {
         yield* world.flusher.flushNow(store)
         expect(store.read(0, 1, 1, true).cold).toBeDefined()
         const settings: TopicSettings = { ...SETTINGS, timestampType: "LogAppendTime" }
-        const clocks = { nowMicros: () => 0, nowMillis: () => 1_000 }
-        const replicas = { leaderEpoch: 0, replicas: 1, inSyncReplicas: 1, internal: false }
-        const partition = new Partition(
-          { ...store.identity, ...replicas, ...clocks, store, settings, wal: world.wal },
-          (start) => void Effect.runFork(Effect.scoped(start))
-        )
+        const config = { leaderEpoch: 0, replicas: 1, inSyncReplicas: 1, settings }
+        const state = new PartitionState(store, config, world.wal, () => 1_000)
+        const spawn = yield* Actor.spawner
+        const commit = new LocalCommit(state)
+        const partition = new Partition({ internal: false, state, commit, spawn, fork: Effect.runFork })
         const responded = yield* Deferred.make<readonly [Append, ErrorCode]>()
         const waiter = {
           copied: () => {},
@@ -194,39 +203,95 @@ describe("Partition", () => {
       })
     ))
 
-  it("ends its fiber when it is closed", () =>
+  it("has a fiber from its first append until it is closed", () =>
     run(
       Effect.gen(function* () {
         const node = yield* startNode(new DiskFaulty(1))
         const partition = node.partition(1)
-        const ran = Deferred.makeUnsafe<Fiber.Fiber<unknown, unknown>>()
-        partition.control(
-          Effect.withFiber((fiber) => Effect.sync(() => void Deferred.doneUnsafe(ran, Exit.succeed(fiber))))
-        )
-        const fiber = yield* Deferred.await(ran)
-        yield* turns(5)
+        const listed = Effect.map(Fibers, (fibers) => fibers.list({ limit: 9, search: "partition t-1" }).fibers)
+        const responses = new Responses()
+        expect(partition.actor.isIdle).toBe(true)
+        responses.send(partition, "a", batchOf(1))
+        expect(partition.actor.waitsFor()).toBe("the local disk has not synced offset 0")
+        yield* until("the response", () => responses.told.length === 1)
+        expect([partition.actor.isIdle, (yield* listed).length]).toEqual([true, 1])
         partition.close(UNKNOWN_TOPIC_OR_PARTITION)
-        yield* until("the end of the fiber", () => fiber.pollUnsafe() !== undefined)
+        expect(yield* listed).toEqual([])
+      }).pipe(Effect.provideService(Fibers, new FiberRegistry()))
+    ))
+
+  it("rejects appends beyond its mailbox's capacity with a retriable error, and accepts the others in order", () =>
+    run(
+      Effect.gen(function* () {
+        const disk = new DiskFaulty(1)
+        const node = yield* startNode(disk, { pendingBytesMax: 16 * 1024 })
+        const partition = node.partition(1)
+        yield* turns(20)
+        disk.manualSyncs = true
+        const responses = new Responses()
+        const batch = batchOf(1, 1_000)
+        while (partition.actor.depth < MAILBOX_CAPACITY) responses.send(partition, "fits", batch)
+        responses.send(partition, "extra", batch)
+        expect(responses.told).toEqual([`extra: error ${ErrorCode.REQUEST_TIMED_OUT}`])
+        expect(partition.actor.waitsFor()).toBe("the write-ahead log has no space")
+        disk.manualSyncs = false
+        while (disk.pendingSyncs.length > 0) disk.finishSync()
+        yield* until("some responses", () => responses.told.length > 100)
+        expect(responses.told.slice(1, 100)).toEqual(Array.from({ length: 99 }, (_, i) => `fits: at ${i}`))
+        partition.close(UNKNOWN_TOPIC_OR_PARTITION)
       })
     ))
 
-  it("completes what a dying fiber owed, goes offline at the first defect, and leaves the others alone", () =>
+  it("fails DeleteRecords with KAFKA_STORAGE_ERROR if its fsync fails", () =>
     run(
       Effect.gen(function* () {
-        const node = yield* startNode(new DiskFaulty(1))
-        const [sick, healthy] = [node.partition(4), node.partition(5)]
-        const responses = new Responses()
-        sick.control(Effect.andThen(Effect.yieldNow, Effect.die(new Error("planted"))))
-        responses.send(sick, "behind", batchOf(1))
-        yield* until("the answer", () => responses.told.length === 1)
-        expect(sick.store.failure).toEqual({ kind: "broken", reason: "An internal error occurred: Error: planted." })
-        responses.send(sick, "after", batchOf(1))
-        responses.send(healthy, "healthy", batchOf(1))
-        yield* until("all answers", () => responses.told.length === 3)
-        const rejected = ["behind", "after"].map((name) => `${name}: error ${KAFKA_STORAGE_ERROR}`)
-        expect(responses.told).toEqual([...rejected, "healthy: at 0"])
+        const disk = new DiskFaulty(1)
+        const partition = (yield* startNode(disk)).partition(1)
+        yield* partition.appendBatch(batchOf(3))
+        disk.manualSyncs = true
+        const deleting = yield* Effect.forkChild(Effect.flip(partition.deleteRecords(2)))
+        yield* until("a sync in progress", () => disk.pendingSyncs.length > 0)
+        disk.finishSync(0, "EIO")
+        expect((yield* Fiber.join(deleting)).errorCode).toBe(KAFKA_STORAGE_ERROR)
+        disk.manualSyncs = false
       })
     ))
+
+  type Input = Exclude<PartitionMessage | PartitionSignal, ReplicaSignal>["_tag"]
+  const inputs: Record<Input, (partition: Partition) => Effect.Effect<unknown, unknown> | void> = {
+    Append: (partition) => partition.appendBatch(batchOf(1)),
+    DeleteRecords: (partition) => partition.deleteRecords(0),
+    Synced: ({ actor }) => actor.signal({ _tag: "Synced", sequence: 1 }),
+    Configure: ({ actor }) => actor.signal({ _tag: "Configure", config: {} }),
+    Retain: ({ actor }) => actor.signal({ _tag: "Retain", offset: 0 }),
+    ExpireProducers: ({ actor }) => actor.signal({ _tag: "ExpireProducers", nowMillis: 0 }),
+    BatchRejected: (partition) => partition.noteRejected(batchOf(1))
+  }
+  it.each(Object.entries(inputs))(
+    "a defect in %s fails its waiters, takes it offline, and spares the others",
+    (_, send) =>
+      run(
+        Effect.gen(function* () {
+          const node = yield* startNode(new DiskFaulty(1))
+          const [sick, healthy] = [node.partition(4), node.partition(5)]
+          const responses = new Responses()
+          responses.send(sick, "before", batchOf(1))
+          const planted = () => {
+            throw new Error("planted")
+          }
+          vi.spyOn(sick.actor.behavior, "receive").mockImplementation(planted)
+          vi.spyOn(sick.actor.behavior, "onSignal").mockImplementation(planted)
+          const reply = send(sick)
+          if (reply) expect(yield* Effect.flip(reply)).toMatchObject({ errorCode: ErrorCode.UNKNOWN_SERVER_ERROR })
+          expect(sick.store.failure).toEqual({ kind: "broken", reason: "An internal error occurred: Error: planted." })
+          responses.send(sick, "after", batchOf(1))
+          responses.send(healthy, "healthy", batchOf(1))
+          yield* until("all responses", () => responses.told.length === 3)
+          const rejected = ["before", "after"].map((name) => `${name}: error ${KAFKA_STORAGE_ERROR}`)
+          expect(responses.told).toEqual([...rejected, "healthy: at 0"])
+        })
+      )
+  )
 
   it("wakes parked readers when the high watermark or the log start moves", () =>
     run(
@@ -240,13 +305,13 @@ describe("Partition", () => {
         const responses = new Responses()
         responses.send(partition, "a", batchOf(3))
         yield* until("the answer", () => responses.told.length === 1)
-        partition.startAt(2)
+        partition.actor.signal({ _tag: "Retain", offset: 2 })
         expect(seen).toEqual([
           [0, 3],
           [2, 3]
         ])
         wait.cancel()
-        partition.startAt(3)
+        partition.actor.signal({ _tag: "Retain", offset: 3 })
         expect(seen).toHaveLength(2)
       })
     ))

@@ -3,17 +3,21 @@
 import type { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import { buildBatch } from "@chronik-effect/core/record/BatchBuilder.ts"
 import * as RecordBatch from "@chronik-effect/core/record/RecordBatch.ts"
+import { Actor } from "@chronik-effect/server/actor/Actor.ts"
 import { decompress } from "@chronik-effect/server/io/Compression.ts"
 import { Disk } from "@chronik-effect/server/io/Disk.ts"
 import { Append } from "@chronik-effect/server/replication/Append.ts"
 import * as BatchProposerModule from "@chronik-effect/server/replication/BatchProposer.ts"
 import { BatchProposer } from "@chronik-effect/server/replication/BatchProposer.ts"
+import type { CommitPath } from "@chronik-effect/server/replication/CommitPath.ts"
+import { LocalCommit } from "@chronik-effect/server/replication/LocalCommit.ts"
 import { Partition } from "@chronik-effect/server/replication/Partition.ts"
+import { PartitionState } from "@chronik-effect/server/replication/PartitionState.ts"
 import * as PartitionStoresModule from "@chronik-effect/server/storage/log/PartitionStores.ts"
 import { PartitionStores } from "@chronik-effect/server/storage/log/PartitionStores.ts"
 import { Wal, type WalOptions } from "@chronik-effect/server/storage/wal/Wal.ts"
 import * as WalLayer from "@chronik-effect/server/storage/wal/WalLayer.ts"
-import { Context, Effect, Layer, Logger, Scope } from "effect"
+import { Context, Effect, Layer, Logger, type Scope } from "effect"
 import { SETTINGS } from "../storage/log/PartitionStoreWorld.ts"
 import type { DiskFaulty } from "../support/DiskFaulty.ts"
 
@@ -22,6 +26,9 @@ export interface Node {
   readonly proposer: BatchProposer["Service"]
   /** Call once per log id. */
   readonly partition: (stream: number, leaderEpoch?: number) => Partition
+  /** The two halves of `partition`, for a test that supplies its own commit path. */
+  readonly state: (logId: number) => PartitionState
+  readonly add: (state: PartitionState, commit?: CommitPath) => Partition
 }
 
 export const startNode = (
@@ -29,7 +36,6 @@ export const startNode = (
   options: Partial<WalOptions> = {}
 ): Effect.Effect<Node, unknown, Scope.Scope> =>
   Effect.gen(function* () {
-    const scope = yield* Effect.scope
     const layers = PartitionStoresModule.layer({ dataDir: "/data", decompress }).pipe(
       Layer.provideMerge(
         WalLayer.layer({
@@ -48,38 +54,27 @@ export const startNode = (
     const wal = Context.get(built, Wal)
     const proposer = Context.get(built, BatchProposer)
     const stores = Context.get(built, PartitionStores)
-    const runFork = Effect.runForkWith(yield* Effect.context<never>())
-    return {
-      wal,
-      proposer,
-      partition: (logId, leaderEpoch = 0) => {
-        const identity = {
-          topic: "t",
-          topicId: `topic${logId}`.padEnd(22, "A"),
-          partition: logId,
-          logId,
-          settings: () => SETTINGS
-        }
-        const parts = {
-          ...identity,
-          leaderEpoch,
-          replicas: 1,
-          inSyncReplicas: 1,
-          internal: false,
-          store: stores.open(identity),
-          settings: SETTINGS,
-          wal,
-          nowMicros: () => disk.operations,
-          nowMillis: () => 1_000
-        }
-        const partition = new Partition(parts, (start) => void runFork(Scope.provide(start, scope)))
-        proposer.register(logId, {
-          durable: (endOffset) => partition.durable(endOffset),
-          failed: () => partition.close(56)
-        })
-        return partition
-      }
+    const spawn = yield* Actor.spawner
+    const fork = Effect.runForkWith(yield* Effect.context<never>())
+    const state = (logId: number, leaderEpoch = 0) => {
+      const topicId = `topic${logId}`.padEnd(22, "A")
+      const store = stores.open({ topic: "t", topicId, partition: logId, logId, settings: () => SETTINGS })
+      return new PartitionState(
+        store,
+        { leaderEpoch, replicas: 1, inSyncReplicas: 1, settings: SETTINGS },
+        wal,
+        () => 1_000
+      )
     }
+    const add = (state: PartitionState, commit: CommitPath = new LocalCommit(state)) => {
+      const partition = new Partition({ internal: false, state, commit, spawn, fork })
+      proposer.register(partition.logId, {
+        durable: (sequence) => partition.actor.signal({ _tag: "Synced", sequence }),
+        failed: () => partition.close(56)
+      })
+      return partition
+    }
+    return { wal, proposer, state, add, partition: (logId, leaderEpoch) => add(state(logId, leaderEpoch)) }
   })
 
 /** Runs a test in its own scope, with logging disabled. */

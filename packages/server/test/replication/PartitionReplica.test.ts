@@ -2,15 +2,18 @@ import { ProducerState } from "@chronik-effect/core/log/ProducerState.ts"
 import { setBaseOffset, setPartitionLeaderEpoch } from "@chronik-effect/core/record/RecordBatch.ts"
 import type { Batch } from "@chronik-effect/core/replication/AppendRequest.ts"
 import type { ReplicaWrite } from "@chronik-effect/core/replication/Output.ts"
+import { Actor } from "@chronik-effect/server/actor/Actor.ts"
 import { Recorder } from "@chronik-effect/server/observe/Recorder.ts"
 import { CatchUpThrottle } from "@chronik-effect/server/replication/CatchUpThrottle.ts"
-import type { Partition } from "@chronik-effect/server/replication/Partition.ts"
-import { PartitionReplica, recoveredReplica } from "@chronik-effect/server/replication/PartitionReplica.ts"
+import { Partition } from "@chronik-effect/server/replication/Partition.ts"
+import { PartitionReplica, type ReplicaParts } from "@chronik-effect/server/replication/PartitionReplica.ts"
+import { PartitionState } from "@chronik-effect/server/replication/PartitionState.ts"
+import { recoveredReplica } from "@chronik-effect/server/replication/ReplicaWriter.ts"
 import { ReplicaWrites } from "@chronik-effect/server/replication/ReplicaWrites.ts"
 import { Effect, Logger, Queue } from "effect"
 import { TestClock } from "effect/testing"
 import { describe, expect, it } from "vitest"
-import { makeBatch, openStream, start, type World } from "../storage/log/PartitionStoreWorld.ts"
+import { makeBatch, openStream, SETTINGS, start, type World } from "../storage/log/PartitionStoreWorld.ts"
 import { DiskFaulty } from "../support/DiskFaulty.ts"
 import { turns, until } from "./PartitionHarness.ts"
 
@@ -32,15 +35,31 @@ const replicaOn = (world: World, readable: () => void = () => {}) =>
   Effect.gen(function* () {
     const context = yield* Effect.context<never>()
     const store = openStream(world, 1)
-    const writes = new ReplicaWrites(world.wal, yield* Queue.unbounded<void>())
+    const nothing = (): void => {}
+    const writes = new ReplicaWrites(world.wal, yield* Queue.unbounded<void>(), nothing)
     yield* writes.run
-    const nobody = (): void => {}
-    const history = new CatchUpThrottle()
-    const runFork = (effect: Effect.Effect<void>) => void Effect.runForkWith(context)(effect)
-    const told = { runFork, readable, unconfirmedBytes: () => 0, drop: nobody }
-    const parts = { wal: world.wal, writes, history, recorder: new Recorder(), nowMillis: () => 0, ...told }
-    const partition = { store, wakeReaders: nobody, leftEpoch: nobody, highWatermark: 0 }
-    const replica = new PartitionReplica(partition as unknown as Partition, parts)
+    const parts: ReplicaParts = {
+      node: { pauses: new Set() } as ReplicaParts["node"],
+      nowMs: () => 0,
+      pauseMsMax: 0,
+      writes,
+      history: new CatchUpThrottle(),
+      recorder: new Recorder(),
+      fork: Effect.runForkWith(context),
+      tookOver: nothing,
+      deposed: nothing,
+      drop: nothing
+    }
+    const config = { leaderEpoch: 0, replicas: 1, inSyncReplicas: 1, settings: SETTINGS }
+    const state = new PartitionState(store, config, world.wal, () => 0)
+    const spawn = yield* Actor.spawner
+    const replica = new PartitionReplica(
+      state,
+      parts,
+      (commit) => new Partition({ internal: false, state, commit, spawn, fork: parts.fork })
+    )
+    // These two would ask the state machine, whose part the test plays.
+    Object.assign(replica, { readable, unconfirmedBytes: () => 0 })
     let sequence = 0
     const write = (one: ReplicaWrite<Uint8Array>) => replica.write(++sequence, one)
     return { store, replica, write, writes }

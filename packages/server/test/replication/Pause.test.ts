@@ -1,12 +1,18 @@
+import type { Command } from "@chronik-effect/core/metadata/Command.ts"
+import { emptyImage } from "@chronik-effect/core/metadata/MetadataImage.ts"
+import { replay } from "@chronik-effect/core/metadata/Replay.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
-import type { Assignment } from "@chronik-effect/core/replication/Assignment.ts"
-import { defaultReplicaOptions } from "@chronik-effect/core/replication/Assignment.ts"
-import { Replica } from "@chronik-effect/core/replication/Replica.ts"
-import type { Partition } from "@chronik-effect/server/replication/Partition.ts"
-import { Pause, wakeAll } from "@chronik-effect/server/replication/Pause.ts"
+import { HostedReplicas } from "@chronik-effect/core/node/HostedReplicas.ts"
+import { type Assignment, defaultReplicaOptions } from "@chronik-effect/core/replication/Assignment.ts"
+import { afterCallback } from "@chronik-effect/server/io/EventLoopTick.ts"
+import { Recorder } from "@chronik-effect/server/observe/Recorder.ts"
+import { CatchUpThrottle } from "@chronik-effect/server/replication/CatchUpThrottle.ts"
+import { PartitionReplica, type ReplicaParts } from "@chronik-effect/server/replication/PartitionReplica.ts"
+import { type Pause, wakeAll } from "@chronik-effect/server/replication/Pause.ts"
+import { recoveredReplica } from "@chronik-effect/server/replication/ReplicaWriter.ts"
 import { ReplicaWrites } from "@chronik-effect/server/replication/ReplicaWrites.ts"
 import { Effect, Queue } from "effect"
-import { describe, expect, it } from "vitest"
+import { describe, expect, it, vi } from "vitest"
 import { DiskFaulty } from "../support/DiskFaulty.ts"
 import { batchOf, Responses, run, startNode, turns, until } from "./PartitionHarness.ts"
 
@@ -23,71 +29,87 @@ class Waiting extends Set<Pause> {
   }
 }
 
+const TOPIC_ID = "t".repeat(22)
+const nothing = (): void => {}
+
+const COMMANDS: ReadonlyArray<Command> = [
+  { _tag: "RegisterNode", nodeId: 1, incarnation: 1, directoryId: "here", endpoints: [], rack: null },
+  {
+    _tag: "CreateTopic",
+    name: "t",
+    topicId: TOPIC_ID,
+    internal: false,
+    partitions: [{ replicas: [1], isr: [1], leader: 1 }],
+    configs: []
+  }
+]
+const IMAGE = COMMANDS.reduce((before, command) => replay(before, command, before.offset + 1).image, emptyImage("c"))
+
+const assignment: Assignment = {
+  epoch: 0,
+  configVersion: 0,
+  leader: SELF,
+  unclean: false,
+  counted: [SELF],
+  learners: [],
+  minInSync: 1,
+  mayLead: true
+}
+
 /** A leader that is the whole quorum. The test controls its contact with the controller. */
 const lead = (waitMsMax: number) =>
   Effect.gen(function* () {
     const node = yield* startNode(new DiskFaulty(1))
-    const partition: Partition = node.partition(1)
-    const world = {
-      cutOff: false,
-      doubted: false,
-      isGivenUp: false,
-      waiting: new Waiting(),
-      responses: new Responses(),
-      partition
-    }
-    const writes = new ReplicaWrites(node.wal, yield* Queue.unbounded<void>())
-    const asked = { hasQueuedWrites: 0 }
-    const replica: Replica<Uint8Array> = new Replica(
-      SELF,
-      partition.topicId,
-      1,
-      {
-        markers: [{ epoch: 0, offset: 0, unclean: false }],
-        logStartOffset: 0,
-        logEndOffset: 0,
-        highWatermark: 0,
-        promised: 0
-      },
+    const world = { cutOff: false, doubted: false, waiting: new Waiting(), responses: new Responses() }
+    const writes = new ReplicaWrites(node.wal, yield* Queue.unbounded<void>(), nothing)
+    const state = node.state(1)
+    const hostedReplicas: HostedReplicas<Uint8Array, PartitionReplica> = new HostedReplicas(
+      { ...SELF, incarnation: 1, nowMs: () => 0, send: nothing, cover: nothing },
       { ...defaultReplicaOptions, transferMs: 20 },
       {
-        write: () => {},
-        send: () => {},
-        event: (_, event) => {
-          if (event._tag === "HighWatermark") partition.committed(event.offset)
-          else if (event._tag === "LeftEpoch") partition.leftEpoch()
-          else if (event._tag === "HandOver") world.isGivenUp = !event.ready
-        }
-      }
-    )
-    const assignment: Assignment = {
-      epoch: 0,
-      configVersion: 0,
-      leader: SELF,
-      unclean: false,
-      counted: [SELF],
-      learners: [],
-      minInSync: 1,
-      mayLead: true
-    }
-    replica.assign(0, assignment)
-    const nowMs = () => performance.now()
-    partition.attachReplica({
-      replica,
-      nowMs,
-      hasQueuedWrites: () => {
-        asked.hasQueuedWrites++
-        return writes.isWaiting
+        open: () => ({ shell, recovered: recoveredReplica(state.store) }),
+        opened: (hosted) => shell.attach(hosted),
+        since: () => 0,
+        created: nothing,
+        dropped: nothing,
+        send: (_, sent) => sent?.(),
+        minInSync: () => 1
       },
-      written: writes.written,
+      IMAGE
+    )
+    const controller = {
+      reportsChanged: nothing,
       isIsolated: () => world.cutOff,
       mayBeDeposed: () => world.doubted,
-      pause: new Pause(waitMsMax, nowMs, world.waiting),
-      appended: () => {}
-    })
-    node.proposer.register(1, { durable: (sequence) => replica.durable(0, sequence), failed: () => {} })
+      awaitLeaders: () => Effect.void
+    }
+    const parts: ReplicaParts = {
+      node: {
+        hostedReplicas,
+        controller,
+        pauses: world.waiting,
+        wake: () => afterCallback(() => hostedReplicas.pump())
+      },
+      nowMs: () => performance.now(),
+      pauseMsMax: waitMsMax,
+      writes,
+      history: new CatchUpThrottle(),
+      recorder: new Recorder(),
+      fork: Effect.runFork,
+      tookOver: nothing,
+      deposed: nothing,
+      drop: nothing
+    }
+    const shell = new PartitionReplica(state, parts, (commit) => node.add(state, commit))
+    const { partition } = shell
+    const deliver: PartitionReplica["deliver"] = (input) => {
+      shell.deliver(input)
+      hostedReplicas.pump()
+    }
+    hostedReplicas.restored(IMAGE)
+    hostedReplicas.pump()
     const send = (sender: string) => world.responses.send(partition, sender, batchOf(1))
-    return { ...world, world, writes, asked, replica, assignment, send }
+    return { ...world, world, partition, writes, shell, deliver, send }
   })
 
 const LONG_MS = 600_000
@@ -95,13 +117,14 @@ const LONG_MS = 600_000
 it("a leader's appends wait for older writes without requesting them repeatedly", () =>
   run(
     Effect.gen(function* () {
-      const { writes, asked, responses, send } = yield* lead(LONG_MS)
+      const { writes, shell, responses, send } = yield* lead(LONG_MS)
+      const admit = vi.spyOn(shell, "admit")
       let hasSpace = false
       writes.put(() => hasSpace)
       send("a")
       yield* turns(50)
       expect(responses.told).toEqual([])
-      expect(asked.hasQueuedWrites).toBeLessThan(5)
+      expect(admit.mock.calls.length).toBeLessThan(5)
       hasSpace = true
       yield* writes.run
       yield* until("it is answered", () => responses.told.length === 1)
@@ -174,12 +197,12 @@ describe("a leader that temporarily cannot accept records", () => {
   it("rejects them as soon as another node leads", () =>
     run(
       Effect.gen(function* () {
-        const { world, responses, send, replica, assignment } = yield* lead(LONG_MS)
+        const { world, responses, send, deliver } = yield* lead(LONG_MS)
         world.cutOff = true
         send("a")
         send("b")
         yield* until("an append waits", () => world.waiting.size === 1)
-        replica.assign(1, { ...assignment, epoch: 1, leader: OTHER, counted: [SELF, OTHER] })
+        deliver({ _tag: "Assign", assignment: { ...assignment, epoch: 1, leader: OTHER, counted: [SELF, OTHER] } })
         yield* until("all are answered", () => responses.told.length === 2)
         expect(responses.told).toEqual(["a: error 6", "b: error 6"])
       })
@@ -203,9 +226,9 @@ describe("a leader that temporarily cannot accept records", () => {
   it("holds them during a leadership transfer, and accepts them if it is abandoned", () =>
     run(
       Effect.gen(function* () {
-        const { world, responses, partition, send, replica, assignment } = yield* lead(LONG_MS)
-        replica.assign(1, { ...assignment, configVersion: 1, counted: [SELF, OTHER] })
-        replica.transfer(1, 2)
+        const { world, responses, partition, send, deliver } = yield* lead(LONG_MS)
+        deliver({ _tag: "Assign", assignment: { ...assignment, configVersion: 1, counted: [SELF, OTHER] } })
+        deliver({ _tag: "Transfer", target: 2 })
         send("a")
         yield* until("somebody waits", () => world.waiting.size === 1)
         expect(responses.told).toEqual([])
@@ -216,10 +239,9 @@ describe("a leader that temporarily cannot accept records", () => {
         expect(world.waiting.begun).toBe(before + 1)
         expect(world.waiting.size).toBe(1)
         // The other partition gets no response.
-        replica.tick(100)
-        expect(world.isGivenUp).toBe(true)
-        partition.resumeAppends()
-        yield* until("it is in the log", () => replica.logEndOffset === 1)
+        expect(partition.actor.waitsFor()).toBe("the partition's leadership is being transferred")
+        deliver({ _tag: "Tick", nowMs: 100 })
+        yield* until("it is in the log", () => partition.logEndOffset === 1)
         expect(responses.told).toEqual([])
       })
     ))

@@ -16,9 +16,9 @@ it("a write that would fit waits behind the one that does not", () =>
             problem: () => undefined,
             demandSpace: () => {}
           } as unknown as Wal["Service"],
-          yield* Queue.unbounded<void>()
+          yield* Queue.unbounded<void>(),
+          () => Deferred.doneUnsafe(rested, Effect.void)
         )
-        writes.onSpace = () => Deferred.doneUnsafe(rested, Effect.void)
         yield* writes.run
         const written: Array<string> = []
         let free = 1

@@ -66,7 +66,8 @@ const hasLimits = (store: PartitionStore): boolean => {
 export const applyRetention = (store: PartitionStore, nowMillis: number): boolean => {
   if (store.deleted) return false
   store.noteLogStart()
-  store.producers.expire(nowMillis)
+  if (store.owner?.expireProducers === undefined) store.producers.expire(nowMillis)
+  else store.owner.expireProducers(nowMillis)
   if (!hasLimits(store)) return false
   const settings = store.identity.settings()
   const endOffset = Math.min(store.owner?.highWatermark() ?? store.logEndOffset, store.logEndOffset)

@@ -73,6 +73,8 @@ export interface StoreOwner {
   readonly heldByAll?: () => number
   /** Advances the log start offset that clients see, and calls `PartitionStore.startAt`. */
   readonly startAt: (offset: number) => void
+  /** Forgets the producers that have been inactive for too long. */
+  readonly expireProducers?: (nowMillis: number) => void
   /**
    * Called if the files cannot be written and the WAL can hold no more for this partition. The partition stays offline
    * until the next startup.

@@ -1,0 +1,83 @@
+/**
+ * The state of one partition on this node: its log, its watermarks, and the requests that wait on it. Only the
+ * partition's actor changes it. Other code reads it through `Partition`.
+ */
+import type { TopicSettings } from "@chronik-effect/core/config/TopicSettings.ts"
+import { ExpectedRetries } from "@chronik-effect/core/log/ExpectedRetries.ts"
+import type { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
+import { NO_PRODUCER_ID, producerId } from "@chronik-effect/core/record/RecordBatch.ts"
+import { Watermarks } from "@chronik-effect/core/replication/Watermarks.ts"
+import { monotonicMicros } from "../io/EventLoopTick.ts"
+import type { PartitionStore } from "../storage/log/PartitionStore.ts"
+import type { Wal } from "../storage/wal/Wal.ts"
+import { PartitionTransactions } from "./PartitionTransactions.ts"
+import { WaiterQueue } from "./WaiterQueue.ts"
+import type { WaitingReaders } from "./WaitingReaders.ts"
+
+/** What the metadata says about a partition. */
+export interface PartitionConfig {
+  readonly leaderEpoch: number
+  /** The number of full replicas, in sync or not, excluding replicas that are being added. */
+  readonly replicas: number
+  readonly inSyncReplicas: number
+  readonly settings: TopicSettings
+}
+
+export class PartitionState {
+  readonly store: PartitionStore
+  readonly wal: Wal["Service"]
+  /** Returns the wall-clock time in milliseconds, for producer state. */
+  readonly nowMillis: () => number
+  readonly transactions: PartitionTransactions
+  readonly expectedRetries = new ExpectedRetries()
+  /** The appends that wait for the high watermark. */
+  readonly waiters = new WaiterQueue()
+  /** The acks=1 appends of a replicated partition, which wait only for this node's disk. */
+  readonly localWaiters = new WaiterQueue()
+  config: PartitionConfig
+  /** In a cluster, the replica state machine's watermarks replace the initial ones. */
+  watermarks: Watermarks
+  readers: WaitingReaders | undefined
+  /** Totals since the process started, for metrics. */
+  appendedBytes = 0
+  appendedRecords = 0
+
+  constructor(store: PartitionStore, config: PartitionConfig, wal: Wal["Service"], nowMillis: () => number) {
+    this.store = store
+    this.config = config
+    this.wal = wal
+    this.nowMillis = nowMillis
+    // Start with the whole log committed: recovery has verified every batch on this node's disk.
+    this.watermarks = new Watermarks(store.logStartOffset, store.logEndOffset, store.logEndOffset)
+    this.transactions = new PartitionTransactions(store.producers)
+    this.updateLastStableOffset()
+  }
+
+  updateLastStableOffset(): void {
+    this.transactions.updateLastStableOffset(this.watermarks)
+  }
+
+  /** Completes the appends below the new high watermark with `errorCode`, and wakes the readers that now have enough. */
+  committed(offset: number, errorCode: ErrorCode): void {
+    this.updateLastStableOffset()
+    this.waiters.completeBelow(offset, errorCode)
+    this.readers?.moved(offset, this.watermarks.lastStableOffset, this.store.index)
+  }
+
+  /** Wakes all readers after a change other than new records. */
+  wakeReaders(): void {
+    this.readers?.wakeAll()
+  }
+
+  failWaiters(errorCode: ErrorCode): void {
+    this.waiters.failAll(errorCode)
+    this.localWaiters.failAll(errorCode)
+  }
+
+  /** Records that a producer's batch was temporarily rejected, so that the batches sent after it cannot overtake it. */
+  noteRejected(batch: Uint8Array, start: number): void {
+    const id = producerId(batch, start)
+    if (id !== NO_PRODUCER_ID && this.store.producers.epochOf(id) < 0)
+      this.expectedRetries.recordRejection(batch, start, monotonicMicros() / 1000)
+  }
+}

@@ -1,0 +1,289 @@
+/**
+ * Applies the writes of a replica state machine. Each write becomes WAL records and a change to the `PartitionStore` in
+ * a single step. A write that finds no space in the WAL waits in `ReplicaWrites`, and returns to the partition's actor
+ * as a signal.
+ */
+import { unreachable } from "@chronik-effect/core/base/Assert.ts"
+import { fillerBatch } from "@chronik-effect/core/log/CleanBatch.ts"
+import { ownedBatches } from "@chronik-effect/core/peer/ReplicaCodec.ts"
+import { NO_PRODUCER_ID, partitionLeaderEpoch, producerId } from "@chronik-effect/core/record/RecordBatch.ts"
+import type { Batch } from "@chronik-effect/core/replication/AppendRequest.ts"
+import type { RecoveredReplica } from "@chronik-effect/core/replication/Assignment.ts"
+import type { OffsetAndEpoch } from "@chronik-effect/core/replication/OffsetAndEpoch.ts"
+import type { ReplicaWrite } from "@chronik-effect/core/replication/Output.ts"
+import { DiskError } from "../io/Disk.ts"
+import { monotonicMicros } from "../io/EventLoopTick.ts"
+import type { Recorder } from "../observe/Recorder.ts"
+import type { PartitionStore } from "../storage/log/PartitionStore.ts"
+import { saveLeaderProducers } from "../storage/log/PartitionStoreSnapshots.ts"
+import type { PartitionState } from "./PartitionState.ts"
+import type { Attempt, ReplicaWrites } from "./ReplicaWrites.ts"
+
+export interface WriterParts {
+  readonly writes: ReplicaWrites
+  readonly recorder: Recorder
+}
+
+export interface QueuedWrite {
+  readonly _tag: "Write"
+  readonly attempt: Attempt
+  isDone: boolean
+}
+
+/** The minimum interval between high watermark records while a replica is missing. */
+const HIGH_WATERMARK_WRITE_INTERVAL_MS = 100
+
+export class ReplicaWriter {
+  readonly #state: PartitionState
+  readonly #store: PartitionStore
+  readonly #parts: WriterParts
+  readonly #retry: (queued: QueuedWrite) => void
+  #isBroken = false
+  #persistedMicros = Number.NEGATIVE_INFINITY
+
+  /** `retry` passes a queued write to the partition's actor, which calls `run`. */
+  constructor(state: PartitionState, parts: WriterParts, retry: (queued: QueuedWrite) => void) {
+    this.#state = state
+    this.#store = state.store
+    this.#parts = parts
+    this.#retry = retry
+  }
+
+  write(sequence: number, write: ReplicaWrite<Uint8Array>): void {
+    const { writes } = this.#parts
+    if (write._tag !== "Batches" && write._tag !== "Bulk") return this.#enqueue(sequence, write)
+    const { batches } = write
+    let appended = 0
+    if (write._tag === "Batches" && !writes.isWaiting && !this.#isBroken) {
+      appended = this.#appendNext(write, sequence)
+      if (appended > 0 && batches[appended - 1]!.endOffset === write.endOffset) return
+    }
+    // The remaining batches may have to wait, and their bytes are only borrowed, so copy them.
+    this.#enqueue(sequence, { ...write, batches: ownedBatches(batches.slice(appended)) })
+  }
+
+  /**
+   * Queues a write. If the replica is removed while the write waits, the write is dropped: after a checkpoint, recovery
+   * would attribute it to the replica's next log. The exception is a promise (the stored vow to reject older leader
+   * epochs), which is always written.
+   */
+  #enqueue(sequence: number, write: ReplicaWrite<Uint8Array>): void {
+    const store = this.#store
+    const queued: QueuedWrite = { _tag: "Write", attempt: this.#attempt(sequence, write), isDone: false }
+    let isRetry = false
+    this.#parts.writes.put(() => {
+      if (queued.isDone) return true
+      if (store.deleted || this.#isBroken) return write._tag !== "Promise" || store.notePromise(write.epoch)
+      if (isRetry) this.#retry(queued)
+      else this.run(queued)
+      return queued.isDone || this.#isBroken
+    })
+    isRetry = true
+  }
+
+  /** Makes one attempt at a queued write. Only the partition's actor calls it. */
+  run(queued: QueuedWrite): void {
+    if (!queued.isDone && !this.#isBroken) queued.isDone = queued.attempt()
+  }
+
+  /** Drops all waiting and later writes, because they must not reach the log without a write that has failed. */
+  stop(): void {
+    this.#isBroken = true
+  }
+
+  /**
+   * The fast path for nearly every write: appends batches as long as they start at the log end and the WAL has space.
+   * Returns the number appended.
+   */
+  #appendNext(
+    { batches, endOffset }: Extract<ReplicaWrite<Uint8Array>, { _tag: "Batches" }>,
+    sequence: number
+  ): number {
+    let appended = 0
+    for (const batch of batches) {
+      if (batch.baseOffset !== this.#store.logEndOffset) break
+      if (!this.#appendOne(batch, batch.endOffset === endOffset ? sequence : 0)) break
+      appended++
+    }
+    return appended
+  }
+
+  /** Returns a retryable attempt for the write. A retry does not repeat the steps that have already been written. */
+  #attempt(sequence: number, write: ReplicaWrite<Uint8Array>): Attempt {
+    const store = this.#store
+    switch (write._tag) {
+      case "Promise":
+        return () => store.notePromise(write.epoch) && store.mark(sequence)
+      case "Marker":
+        return () => store.beginEpoch(write.marker.epoch, write.marker.unclean) && store.mark(sequence)
+      case "HighWatermark":
+        return () => store.noteHighWatermark(write.offset) && store.mark(sequence)
+      case "LogStart":
+        return () => this.#startAt(write.offset) && store.mark(sequence)
+      case "Truncate":
+        return () => this.#truncate(write.to) && store.mark(sequence)
+      case "Reset":
+        return () => this.#reset(write.to, write.unclean, write.state) && store.mark(sequence)
+      case "Batches":
+        return this.#append(write.batches, write.endOffset, sequence)
+      case "Bulk": {
+        const epochs = [...write.markers]
+        const appends = write.batches.map((batch) => this.#append([batch], batch.endOffset, 0))
+        return () => {
+          while (appends.length > 0 || epochs.length > 0) {
+            const next = write.batches[write.batches.length - appends.length]
+            const startsEpoch = epochs[0] !== undefined && (next === undefined || epochs[0].offset <= next.baseOffset)
+            if (!(startsEpoch ? store.beginEpoch(epochs[0]!.epoch, epochs[0]!.unclean) : appends[0]!())) return false
+            if (startsEpoch) epochs.shift()
+            else appends.shift()
+          }
+          return store.mark(sequence)
+        }
+      }
+      default:
+        return unreachable(write)
+    }
+  }
+
+  /**
+   * Returns an attempt to append the batches. Offsets that no batch covers were compacted away. Storage does not allow
+   * gaps, so empty batches (fillers) cover those offsets.
+   */
+  #append(batches: ReadonlyArray<Batch<Uint8Array>>, endOffset: number, sequence: number): Attempt {
+    let dense: ReadonlyArray<Batch<Uint8Array>> | undefined
+    let next = 0
+    return () => {
+      // Compute this now and not when the state machine emitted the write, because earlier writes may have been waiting
+      // for space.
+      dense ??= withoutGaps(this.#store, batches, endOffset)
+      for (; next < dense.length; next++) {
+        if (!this.#appendOne(dense[next]!, next === dense.length - 1 ? sequence : 0)) return false
+      }
+      return dense.length > 0 || sequence === 0 || this.#store.mark(sequence)
+    }
+  }
+
+  /**
+   * Truncates the log. A truncation point inside a compacted range removes the whole filler batch that covers the
+   * range, so a new filler is appended up to that point.
+   */
+  #truncate({ epoch, offset }: OffsetAndEpoch): boolean {
+    const store = this.#store
+    if (!store.truncateTo(offset, epoch)) return false
+    return store.logEndOffset >= offset || this.#appendOne(filler(store.logEndOffset, offset, epoch), 0)
+  }
+
+  /** Appends a batch exactly as it is in the leader's log. Its bytes already contain the offsets and the epoch. */
+  #appendOne({ baseOffset, endOffset, data }: Batch<Uint8Array>, writeSequence: number): boolean {
+    const { recorder } = this.#parts
+    const address = this.#store.append(data, 0, data.length, baseOffset, partitionLeaderEpoch(data, 0), writeSequence)
+    if (address < 0) return false
+    recorder.replicated(this.#store.logId, endOffset, data.length, address, monotonicMicros())
+    if (producerId(data, 0) !== NO_PRODUCER_ID) {
+      this.#store.producers.appended(data, 0, baseOffset, this.#state.nowMillis())
+      this.#state.updateLastStableOffset()
+    }
+    return true
+  }
+
+  #startAt(offset: number): boolean {
+    this.#store.startAt(offset)
+    this.#state.wakeReaders()
+    return this.#store.noteLogStart()
+  }
+
+  /** Drops the whole log and restarts it at `to`. */
+  #reset(to: OffsetAndEpoch, unclean: boolean, state: Uint8Array | undefined): boolean {
+    const store = this.#store
+    if (!store.truncateTo(store.logStartOffset)) return false
+    store.startAt(to.offset)
+    if (!store.noteLogStart() || !store.beginEpoch(to.epoch, unclean)) return false
+    if (state !== undefined) {
+      store.producers.decode(state)
+      this.#saveProducers()
+    }
+    return true
+  }
+
+  /**
+   * Saves the producer state after a reset. If the disk is full, the reset continues anyway, because the reset may be
+   * what frees space. The unsaved state is lost only if the node crashes before the next flush.
+   */
+  #saveProducers(): void {
+    try {
+      saveLeaderProducers(this.#store)
+    } catch (error) {
+      if (!(error instanceof DiskError)) throw error
+      const { topic, partition } = this.#store.identity
+      this.#store.context.report(
+        `Cannot save the producer state of ${topic}-${partition}. ${error.message} If the node crashes before ` +
+          `disk space is available again, retries of records below offset ${this.#store.logStartOffset} may be ` +
+          "stored twice."
+      )
+    }
+  }
+
+  /**
+   * Writes the high watermark to the WAL, so that this node can detect lost records after a restart. Records committed
+   * by a bare majority are lost if a member of that majority is restored from a snapshot, and only this WAL record can
+   * prove the loss.
+   */
+  persistHighWatermark(): void {
+    const nowMicros = monotonicMicros()
+    const { highWatermark } = this.#state.watermarks
+    const isStored = !this.#parts.writes.isWaiting && !this.#store.deleted && highWatermark <= this.#store.logEndOffset
+    if (
+      !isStored ||
+      highWatermark <= this.#store.notedHighWatermark ||
+      nowMicros - this.#persistedMicros < HIGH_WATERMARK_WRITE_INTERVAL_MS * 1_000
+    )
+      return
+    if (this.#store.noteHighWatermark(highWatermark)) this.#persistedMicros = nowMicros
+  }
+}
+
+const filler = (baseOffset: number, endOffset: number, epoch: number): Batch<Uint8Array> => ({
+  epoch,
+  baseOffset,
+  endOffset,
+  data: fillerBatch(baseOffset, endOffset, epoch)
+})
+
+const withoutGaps = (
+  { logEndOffset, epochs }: PartitionStore,
+  batches: ReadonlyArray<Batch<Uint8Array>>,
+  endOffset: number
+): ReadonlyArray<Batch<Uint8Array>> => {
+  const epoch = Math.max(0, epochs.latestEpoch)
+  const dense: Array<Batch<Uint8Array>> = []
+  let next = logEndOffset
+  for (const batch of batches) {
+    if (batch.baseOffset > next) dense.push(filler(next, batch.baseOffset, epoch))
+    dense.push(batch)
+    next = batch.endOffset
+  }
+  if (endOffset > next) dense.push(filler(next, endOffset, epoch))
+  return dense
+}
+
+/** Returns a replica's state as recovered from its store. All of it is durable. */
+export const recoveredReplica = (store: PartitionStore): RecoveredReplica => {
+  const { logStartOffset, logEndOffset, epochs } = store
+  const pairs = epochs.toPairs()
+  const markers: Array<{ readonly epoch: number; readonly offset: number; readonly unclean: boolean }> = []
+  for (let i = 0; i + 1 < pairs.length; i += 2) {
+    const epoch = pairs[i]! < 0 ? ~pairs[i]! : pairs[i]!
+    markers.push({ epoch, offset: pairs[i + 1]!, unclean: pairs[i]! < 0 })
+  }
+  const first = markers[0]
+  // Every log starts in epoch 0, even if nothing was written in that epoch.
+  if (first === undefined) markers.push({ epoch: 0, offset: logStartOffset, unclean: false })
+  else if (logStartOffset === 0 && first.epoch > 0) markers.unshift({ epoch: 0, offset: 0, unclean: false })
+  return {
+    markers,
+    logStartOffset,
+    logEndOffset,
+    highWatermark: Math.max(logStartOffset, Math.min(store.notedHighWatermark, logEndOffset)),
+    promised: Math.max(store.promised, markers.at(-1)!.epoch)
+  }
+}

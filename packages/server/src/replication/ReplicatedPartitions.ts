@@ -1,0 +1,156 @@
+/**
+ * The `Partitions` layer for a node in a cluster. `core/node/HostedReplicas` decides which partitions of a topic are on
+ * this node, and their replica state machines decide which partitions this node leads.
+ */
+import { reassignmentBytesPerSecond } from "@chronik-effect/core/config/ReassignmentThrottle.ts"
+import { topicSettings } from "@chronik-effect/core/config/TopicSettings.ts"
+import { intakeShare } from "@chronik-effect/core/metadata/IntakeShare.ts"
+import type { PartitionImage, TopicImage } from "@chronik-effect/core/metadata/MetadataImage.ts"
+import { defaultReplicaOptions } from "@chronik-effect/core/replication/Assignment.ts"
+import { Effect, Layer, Queue } from "effect"
+import { DiskError } from "../io/Disk.ts"
+import { MetadataStore } from "../metadata/MetadataStore.ts"
+import { FlightRecorder } from "../observe/Recorder.ts"
+import { Peers } from "../peer/Peers.ts"
+import { AppendQueue } from "./AppendQueue.ts"
+import { CatchUpThrottle } from "./CatchUpThrottle.ts"
+import type { FollowerReads } from "./FollowerReads.ts"
+import type { Partition } from "./Partition.ts"
+import { PartitionRegistry } from "./PartitionRegistry.ts"
+import { PartitionReplica, type ReplicaParts } from "./PartitionReplica.ts"
+import type { PartitionState } from "./PartitionState.ts"
+import { type PartitionServices, Partitions, serviceOf } from "./Partitions.ts"
+import { ReassignmentThrottle } from "./ReassignmentThrottle.ts"
+import { Replication, type ReplicationHost, type ReplicationParts } from "./Replication.ts"
+import { recoveredReplica } from "./ReplicaWriter.ts"
+import { ReplicaWrites } from "./ReplicaWrites.ts"
+import { makeSavedRecords } from "./SavedRecords.ts"
+
+const makeThrottle = Effect.fnUntraced(function* ({ nowMs, alarm }: ReplicationHost) {
+  const metadata = yield* MetadataStore
+  const throttle = new ReassignmentThrottle<FollowerReads>({
+    nowMs,
+    alarm,
+    bytesPerSecond: () => reassignmentBytesPerSecond(metadata.brokerConfig()),
+    bytesPerSecondTo: (peer) => intakeShare(metadata.image(), peer),
+    isLearner: (reads, peer) => reads.isLearner(peer)
+  })
+  yield* Effect.addFinalizer(() => Effect.sync(() => throttle.stop()))
+  return throttle
+})
+
+/**
+ * Opens a replica's log. If an earlier replica's directory cannot be moved aside, it returns undefined instead of
+ * throwing, so that other partitions are not affected.
+ */
+const tryOpenLog = (
+  registry: PartitionRegistry,
+  topic: TopicImage,
+  image: PartitionImage
+): PartitionState | undefined => {
+  const { failures } = registry.parts
+  try {
+    const state = registry.openLog(topic, image)
+    failures.unblock(image.logId)
+    return state
+  } catch (error) {
+    if (!(error instanceof DiskError)) throw error
+    failures.block(image.logId, { topic: topic.name, topicId: topic.topicId, partition: image.partition }, error)
+    return undefined
+  }
+}
+
+/** Lets `HostedReplicas` open logs. `parts` is a function, because the replicas' parts refer to `HostedReplicas`. */
+const portsOf = (registry: PartitionRegistry, parts: () => ReplicaParts): ReplicationParts["ports"] => ({
+  open: (topic, image) => {
+    const state = tryOpenLog(registry, topic, image)
+    if (state === undefined) return undefined
+    const shell = new PartitionReplica(state, parts(), (commit) => registry.add(topic, state, commit))
+    return { shell, recovered: recoveredReplica(state.store) }
+  },
+  opened: (hosted) => {
+    const { partition } = hosted.shell
+    hosted.shell.attach(hosted)
+    if (partition.store.failure !== undefined) registry.failureChanged(partition)
+  },
+  since: (_, { logId }) => registry.parts.stores.hostedAt(logId),
+  // This is the log's first WAL record. It supersedes anything left by an earlier replica of the partition on this node.
+  created: ({ shell }, at) => parts().writes.put(() => shell.partition.store.noteHosted(at)),
+  dropped: () => {},
+  minInSync: (topic) => topicSettings(topic, registry.parts.metadata.brokerConfig()).minInsyncReplicas
+})
+
+/** What the registry does when a replica gains or loses its leadership, or leaves this node. */
+const eventsOf = (
+  registry: PartitionRegistry,
+  writes: ReplicaWrites
+): Pick<ReplicaParts, "tookOver" | "deposed" | "drop"> => {
+  const { measures, steps, stores } = registry.parts
+  const announce = (partition: Partition): void => {
+    for (const listener of registry.leadershipListeners) listener(partition)
+  }
+  return {
+    tookOver: (partition, takeoverMicros) => {
+      measures.takeovers.record(takeoverMicros)
+      steps.tookOver(partition, takeoverMicros)
+      announce(partition)
+    },
+    deposed: (partition) => {
+      steps.deposed(partition)
+      announce(partition)
+    },
+    drop: (partition, at) => {
+      if (registry.remove(partition)) return
+      stores.drop(partition.store, at)
+      writes.put(() => stores.noteDropped(partition.logId, at))
+    }
+  }
+}
+
+const make = Effect.fnUntraced(function* (host: ReplicationHost) {
+  const registry = yield* PartitionRegistry.make
+  const { wal, proposer, metadata, stores, spawn, fork } = registry.parts
+  const broker = metadata.brokerConfig()
+  const recorder = yield* FlightRecorder
+  const history = new CatchUpThrottle()
+  const writes = new ReplicaWrites(wal, yield* Queue.unbounded<void>(), () => replication.wake())
+  const frames = new AppendQueue(wal, writes, yield* Queue.unbounded<void>(), (request) => replication.accept(request))
+  const replication: Replication = new Replication({
+    host,
+    peers: yield* Peers,
+    proposer,
+    spawn,
+    frames,
+    history,
+    options: { ...defaultReplicaOptions, lagTimeMaxMs: broker.integer("replica.lag.time.max.ms") },
+    image: metadata.image(),
+    recorder,
+    report: (message) => fork(Effect.logError(message)),
+    ports: portsOf(registry, () => parts)
+  })
+  const parts: ReplicaParts = {
+    node: replication,
+    nowMs: host.nowMs,
+    // Hold appends for at most a session timeout, which is how long the cluster takes to detect a failed node and elect
+    // another leader.
+    pauseMsMax: broker.integer("broker.session.timeout.ms"),
+    writes,
+    recorder,
+    fork,
+    history,
+    saved: yield* makeSavedRecords(stores.context, writes, frames),
+    throttle: yield* makeThrottle(host),
+    ...eventsOf(registry, writes)
+  }
+  yield* writes.run
+  yield* frames.run
+  yield* Effect.addFinalizer(() => Effect.sync(() => replication.stop()))
+  yield* registry.follow(
+    (image) => replication.hostedReplicas.restored(image),
+    (delta, image, isFullImage) => replication.applied(image, isFullImage ? undefined : delta)
+  )
+  return serviceOf(registry, replication)
+})
+
+export const layer = (host: ReplicationHost): Layer.Layer<Partitions, never, PartitionServices | Peers> =>
+  Layer.effect(Partitions, make(host))

@@ -1,0 +1,71 @@
+/**
+ * A replicator is the actor that sends this node's records to one peer. In each round it collects what every partition
+ * has for that peer, so the append requests share one socket write. The peer's responses go to the batch proposer.
+ *
+ * **After a defect**, the replicator restarts with backoff and continues as after a broken connection: every leader
+ * probes the peer again. Until then the peer gets nothing, and partitions commit with their other replicas.
+ */
+import type { HostedReplicas } from "@chronik-effect/core/node/HostedReplicas.ts"
+import { Effect } from "effect"
+import type { Behavior } from "../actor/Actor.ts"
+import { withBackoff } from "../actor/Supervisor.ts"
+import type { PartitionReplica } from "./PartitionReplica.ts"
+
+export type ReplicatorMessage =
+  /** Flow control allows another request, and some partition has data for the peer. */
+  | { readonly _tag: "Send" }
+  /** The connection broke, so earlier requests may have been lost. */
+  | { readonly _tag: "Disconnected" }
+
+export class Replicator implements Behavior<ReplicatorMessage> {
+  readonly name: string
+  readonly part = "peers"
+  /** Messages are handled as they are sent, and none are sent during a restart. */
+  readonly capacity = 16
+  readonly wake = "now"
+  readonly restart = withBackoff
+  /** False from a defect until the restart. */
+  isUp = true
+  readonly #peer: number
+  readonly #replicas: HostedReplicas<Uint8Array, PartitionReplica>
+  readonly #wakeProposer: () => void
+
+  constructor(peer: number, replicas: HostedReplicas<Uint8Array, PartitionReplica>, wakeProposer: () => void) {
+    this.name = `replicator to node ${peer}`
+    this.#peer = peer
+    this.#replicas = replicas
+    this.#wakeProposer = wakeProposer
+  }
+
+  readonly start = Effect.sync(() => {
+    if (this.isUp) return
+    this.isUp = true
+    this.#replicas.disconnected(this.#peer)
+    this.#wakeProposer()
+  })
+
+  receive(message: ReplicatorMessage): undefined {
+    if (message._tag === "Send") this.#replicas.sendTo(this.#peer)
+    else this.#replicas.disconnected(this.#peer)
+  }
+
+  /** No sender waits. Unsent data stays marked, and the restart makes up for a lost `Disconnected`. */
+  reject(): void {}
+
+  onDefect(): void {
+    this.isUp = false
+  }
+
+  waitsFor(): string | undefined {
+    let first: string | undefined
+    let others = 0
+    for (const { replica, shell, partitionImage } of this.#replicas.hosted.values()) {
+      if (replica.role !== "leader" || partitionImage?.replicas.includes(this.#peer) !== true) continue
+      const { topic, partition, logEndOffset } = shell.partition
+      if (Math.max(0, shell.matchOffsetOf(this.#peer)) >= logEndOffset) continue
+      if (first !== undefined) others++
+      first ??= `node ${this.#peer} has not acknowledged offset ${logEndOffset - 1} of ${topic}-${partition}`
+    }
+    return others === 0 ? first : `${first}, and is behind in ${others} more partition${others === 1 ? "" : "s"}`
+  }
+}
