@@ -203,7 +203,7 @@ it(
       const { replication } = Context.get(node.services!, Partitions)
       const { request, leave } = lifecycleOf(node)
       whileWaiting(scene, node, [request(ELECT), leave(LONG_MS)], () => plant(node, controller, input))
-      expect([controller.isStopped, replication!.isIsolated()]).toEqual([true, true])
+      expect([controller.isStopped, replication!.controller.isIsolated()]).toEqual([true, true])
       expectExit(scene, node, "The controller has failed")
     }
   })

@@ -26,7 +26,7 @@ import {
   type DriverPorts,
   type ProposalCallback
 } from "@chronik-effect/core/node/ControllerDriver.ts"
-import type { PromiseReply } from "@chronik-effect/core/node/HostedReplicas.ts"
+import type { PromiseReply } from "@chronik-effect/core/node/HostedReplica.ts"
 import type { Problem } from "@chronik-effect/core/node/Problem.ts"
 import type { AdminRequest, ControlMessage } from "@chronik-effect/core/peer/PeerMessage.ts"
 import { Cause, Data, Deferred, Effect } from "effect"
