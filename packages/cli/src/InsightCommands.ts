@@ -37,22 +37,35 @@ const search = (what: string): Flag => ({
 export const insight: ReadonlyArray<Command> = [
   {
     name: "trace",
-    doc: "Show where requests spent their time, by stage and node",
-    arguments: [{ name: "count", doc: "Number of requests to show (default: 10, or 1 with --last)", optional: true }],
+    doc: "Show where requests spent their time, or what they are waiting for right now",
+    arguments: [
+      {
+        name: "count",
+        doc: "Number of requests to show (default: 10, 1 with --last, 20 with --in-flight)",
+        optional: true
+      }
+    ],
     flags: [
       { name: "slowest", doc: "Show the slowest requests of the last hour (the default)" },
       { name: "last", doc: "Show the most recent requests" },
       { name: "failed", doc: "Show requests that returned an error" },
       { name: "follow", alias: "f", doc: "Show each request as it completes" },
+      { name: "in-flight", doc: "Show the requests that are waiting right now, and what each waits for" },
       { name: "api", value: "NAME", doc: "Show only this Kafka API, such as Produce, Fetch or JoinGroup" },
       { name: "topic", value: "TOPIC", doc: "Show only requests for this topic" },
       { name: "since", value: "DURATION", doc: "Show only requests newer than this, such as 30s, 5m or 1h" },
       { name: "slower-than", value: "DURATION", doc: "With --follow, show only requests that took at least this long" },
+      {
+        name: "timeout",
+        value: "DURATION",
+        doc: "With --in-flight, how long another node has to respond (default: 1s)"
+      },
       { name: "one-node", doc: "Query only the node at --admin, not the whole cluster" },
       ...ADMIN
     ],
     examples: [
       ["Show the most recent produce request", "chronik-effect trace --last --api Produce"],
+      ["Find out what a hanging request is waiting for", "chronik-effect trace --in-flight"],
       ["Watch for requests that take 100 ms or longer", "chronik-effect trace --follow --slower-than 100ms"]
     ],
     run: async (parsed) => (await import("./commands/Trace.ts")).trace(parsed)

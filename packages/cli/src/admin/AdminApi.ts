@@ -51,7 +51,11 @@ type WithText<Request, Text> = {
 }
 
 /** The signature of a call's method, with the fields of `Extra` added to its request. */
-export type AdminMethod<Name extends keyof Calls, Extra, Returned> = Name extends "traces" | "followTraces" | "events"
+export type AdminMethod<Name extends keyof Calls, Extra, Returned> = Name extends
+  | "traces"
+  | "followTraces"
+  | "inFlight"
+  | "events"
   ? <const Text extends string = string>(request?: WithText<AdminRequests[Name], Text> & Extra) => Returned
   : Record<never, never> extends AdminRequests[Name]
     ? (request?: AdminRequests[Name] & Extra) => Returned
@@ -103,6 +107,8 @@ export type RecordToWrite = AdminRequests["produce"]["records"][number]
 export type TracesAsked = WithText<AdminRequests["traces"], string>
 export type Trace = AdminResults["traces"][number]
 export type TraceSpan = Trace["spans"][number]
+export type InFlight = AdminResults["inFlight"]
+export type InFlightRequest = InFlight["requests"][number]
 export type ReplicaWrite = NonNullable<AdminResults["replicaWrites"][number]>
 export type ClusterEvent = AdminResults["events"]
 export type Fibers = AdminResults["fibers"]

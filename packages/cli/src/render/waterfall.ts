@@ -1,6 +1,8 @@
 /** Renders a trace for the terminal: one line per stage, with a bar that shows its position in time. */
+import { latencyMs, longPollMs } from "@chronik-effect/core/admin/TraceTime.ts"
 import type { Trace, TraceSpan } from "../admin/AdminApi.ts"
 import type { Paint } from "./paint.ts"
+import { plural } from "./plural.ts"
 
 const BAR = 36
 const WIDTH_BY = 24
@@ -10,15 +12,18 @@ export const milliseconds = (ms: number): string =>
 
 const clock = (ms: number): string => new Date(ms).toISOString().slice(11, 23)
 
-/**
- * Returns the span's bar, `BAR` characters wide. At least one character is filled, so that short stages are visible.
- */
-const barOf = ({ fromMs, toMs, kind }: TraceSpan, startMs: number, wholeMs: number): string => {
-  const place = (ms: number) => Math.round(((ms - startMs) / wholeMs) * BAR)
-  const from = Math.min(BAR - 1, Math.max(0, place(fromMs)))
-  const to = Math.min(BAR, Math.max(from + 1, place(toMs)))
-  const sign = { stage: "█", replica: "▓", pause: "░" }[kind]
-  return " ".repeat(from) + sign.repeat(to - from) + " ".repeat(BAR - to)
+const size = (bytes: number): string =>
+  bytes < 1_000 ? `${bytes} B` : bytes < 1e6 ? `${(bytes / 1e3).toFixed(1)} kB` : `${(bytes / 1e6).toFixed(1)} MB`
+
+/** Returns a row's bar, `BAR` characters wide. Each span fills at least one character, so that it is visible. */
+const barOf = (row: ReadonlyArray<TraceSpan>, wholeMs: number): string => {
+  const place = (ms: number) => Math.round((ms / wholeMs) * BAR)
+  const bar: Array<string> = new Array(BAR).fill(" ")
+  for (const { fromMs, toMs, kind } of row) {
+    const from = Math.min(BAR - 1, place(fromMs))
+    bar.fill({ stage: "█", replica: "▓", pause: "░" }[kind], from, Math.max(from + 1, place(toMs)))
+  }
+  return bar.join("")
 }
 
 const nameOf = (span: TraceSpan, node: number): string => {
@@ -26,27 +31,40 @@ const nameOf = (span: TraceSpan, node: number): string => {
   return `  ${span.kind === "pause" ? "! " : ""}${span.name}${span.node === node ? "" : ` @${span.node}`}`
 }
 
-export function renderTrace(trace: Trace, paint: Paint): string {
-  const { spans, node } = trace
-  const startMs = Math.min(0, ...spans.map(({ fromMs }) => fromMs))
-  const endMs = Math.max(trace.durationMs, ...spans.filter(({ kind }) => kind === "stage").map(({ toMs }) => toMs))
-  const wholeMs = Math.max(0.001, endMs - startMs)
-  // A stall can begin long before the request arrives. It widens the chart, but does not count as the request's time.
-  const requestMs = endMs - Math.min(0, ...spans.filter(({ kind }) => kind === "stage").map(({ fromMs }) => fromMs))
+/** Starts with the latency by which requests are ranked, so that a list of the slowest requests reads as sorted. */
+const headingOf = (trace: Trace, paint: Paint): string => {
   const place = trace.topic === null ? "" : ` ${trace.topic}-${trace.partition}`
+  const polled = longPollMs(trace) === 0 ? "" : ` plus a long poll of ${milliseconds(longPollMs(trace))}`
   const offset = trace.endOffset === null ? "" : ` up to offset ${trace.endOffset - 1}`
+  return [
+    paint("bold", `${trace.api}${place}  ${milliseconds(latencyMs(trace))}`) + polled + offset,
+    size(trace.requestBytes),
+    clock(trace.atMs),
+    `node ${trace.node}`,
+    `client ${trace.clientId ?? "(unnamed)"}`
+  ].join("  ")
+}
+
+/** Renders a `normalized` trace. `others` is the number of further requests with the same cause at the same time. */
+export function renderTrace(trace: Trace, paint: Paint, others = 0): string {
+  const { spans, node } = trace
   const width = Math.max(12, ...spans.map((span) => nameOf(span, node).length))
-  const lines = spans.map((span) => {
-    const length = milliseconds(span.toMs - span.fromMs).padStart(9)
-    const by = span.by.length > WIDTH_BY ? `${span.by.slice(0, WIDTH_BY - 1)}…` : span.by.padEnd(WIDTH_BY)
-    const line = `  ${nameOf(span, node).padEnd(width)}  ${by}  ${length}  |${barOf(span, startMs, wholeMs)}|`
+  // Repeated stalls of one kind share a row.
+  const rows = Map.groupBy(spans, (span) => (span.kind === "pause" ? nameOf(span, node) : span))
+  const lines = [...rows.values()].map((row) => {
+    const span = row[0]!
+    const length = milliseconds(row.reduce((sum, { fromMs, toMs }) => sum + toMs - fromMs, 0)).padStart(9)
+    const who = row.length === 1 ? span.by : `${span.by}, ${row.length} times`
+    const by = who.length > WIDTH_BY ? `${who.slice(0, WIDTH_BY - 1)}…` : who.padEnd(WIDTH_BY)
+    const line = `  ${nameOf(span, node).padEnd(width)}  ${by}  ${length}  |${barOf(row, trace.durationMs)}|`
     return span.kind === "pause" ? paint("yellow", line) : span.kind === "replica" ? paint("dim", line) : line
   })
   return [
-    `${paint("bold", `${trace.api}${place}  ${milliseconds(requestMs)}`)}${offset}  ${clock(trace.atMs)}  node ${node}  client ${trace.clientId ?? "(unnamed)"}`,
+    headingOf(trace, paint),
     ...(trace.error === null ? [] : [`  ${paint("red", trace.error)}`]),
     `  ${trace.cause}`,
     ...lines,
-    ...(trace.traceparent === null ? [] : [`  traceparent ${trace.traceparent}`])
+    ...(trace.traceparent === null ? [] : [`  traceparent ${trace.traceparent}`]),
+    ...(others === 0 ? [] : [`  and ${plural(others, `more ${trace.api} request`)} with this cause at the same time`])
   ].join("\n")
 }

@@ -1,33 +1,71 @@
+import { foldSameWaits, normalized } from "@chronik-effect/core/admin/TraceTime.ts"
 import { expect, it } from "vitest"
-import type { Trace } from "../../src/admin/AdminApi.ts"
+import type { Trace, TraceSpan } from "../../src/admin/AdminApi.ts"
 import { plain } from "../../src/render/paint.ts"
 import { renderTrace } from "../../src/render/waterfall.ts"
 
-const heading = (kind: "stage" | "pause") => {
-  const trace: Trace = {
-    id: "1",
-    node: 1,
-    api: "Produce",
-    atMs: 0,
-    durationMs: 20,
-    error: null,
-    clientId: null,
-    correlationId: 0,
-    topic: null,
-    partition: null,
-    endOffset: null,
-    requestBytes: 0,
-    traceparent: null,
-    cause: "",
-    spans: [
-      { kind, name: "earlier", text: "", by: "", node: 1, fromMs: -50, toMs: 0 },
-      { kind: "stage", name: "sync", text: "", by: "disk", node: 1, fromMs: 0, toMs: 20 }
-    ]
-  }
-  return renderTrace(trace, plain).split("\n")[0]
-}
+const span = (kind: TraceSpan["kind"], name: string, fromMs: number, toMs: number): TraceSpan => ({
+  kind,
+  name,
+  text: "",
+  by: "process",
+  node: 1,
+  fromMs,
+  toMs
+})
+
+/** Returns a trace of 20 ms in the format of an older node, which has no `latencyMs`. */
+const traceWith = (spans: ReadonlyArray<TraceSpan>, more: Partial<Trace> = {}): Trace => ({
+  id: "1",
+  node: 1,
+  api: "Produce",
+  atMs: 0,
+  durationMs: 20,
+  error: null,
+  clientId: null,
+  correlationId: 0,
+  topic: null,
+  partition: null,
+  endOffset: null,
+  requestBytes: 15_000_000,
+  traceparent: null,
+  cause: "",
+  spans,
+  ...more
+})
+
+const SYNC = span("stage", "sync", 0, 20)
+const linesOf = (trace: Trace) => renderTrace(normalized(trace), plain).split("\n")
 
 it("counts time in the socket buffer as latency, but not a stall that began before the request", () => {
-  expect(heading("stage")).toMatch(/^Produce {2}70(\.0)? ms/)
-  expect(heading("pause")).toMatch(/^Produce {2}20(\.0)? ms/)
+  expect(linesOf(traceWith([span("stage", "unread", -50, 0), SYNC]))[0]).toMatch(/^Produce {2}70.0 ms {2}15.0 MB/)
+  expect(linesOf(traceWith([span("pause", "event-loop", -50, 0), SYNC]))[0]).toMatch(/^Produce {2}20.0 ms/)
+})
+
+it("cuts the spans of an older node to the request", () => {
+  const { spans } = normalized(traceWith([SYNC, span("replica", "replicate", 1, 574_701)]))
+  expect(spans.map(({ toMs }) => toMs)).toEqual([20, 20])
+})
+
+it("heads a fetch with the latency by which it is ranked", () => {
+  const fetch = traceWith([span("stage", "wait", 0, 18), span("stage", "read", 18, 20)], { api: "Fetch" })
+  expect(linesOf(fetch)[0]).toMatch(/^Fetch {2}2.00 ms plus a long poll of 18.0 ms/)
+})
+
+it("shows repeated stalls in one row", () => {
+  const stalls = [0, 7, 14].map((fromMs) => span("pause", "event-loop", fromMs, fromMs + 5))
+  expect(linesOf(traceWith([SYNC, ...stalls])).filter((line) => line.includes("!"))).toEqual([
+    expect.stringMatching(/3 times +15.0 ms {2}\|░+ +░+ +░+ +\|/)
+  ])
+})
+
+it("folds the requests that had the same cause at the same time", () => {
+  const at = (atMs: number, cause: string) => traceWith([], { atMs, cause })
+  const traces = [
+    at(0, "Waiting for node 3: 19.0 ms"),
+    at(5, "Waiting for node 3: 14.0 ms"),
+    at(5, "Waiting for node 2: 14.0 ms"),
+    at(50, "Waiting for node 3: 12.0 ms")
+  ]
+  expect(foldSameWaits(traces).map(({ others }) => others)).toEqual([1, 0, 0])
 })

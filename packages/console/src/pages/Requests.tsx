@@ -1,21 +1,25 @@
-/** The requests page: traces of the slowest, failed or most recent requests, as waterfalls. */
+/** The requests page: the requests in flight, and the traces of finished requests as waterfalls. */
+import { foldSameWaits, latencyMs, longPollMs } from "@chronik-effect/core/admin/TraceTime.ts"
 import { useState } from "preact/hooks"
+import type { Payload } from "../api/Calls.ts"
 import { useCall, useStream } from "../api/Hooks.ts"
 import { bytes, formatDuration, formatTime } from "../Format.ts"
 import { Bar, Choice } from "../parts/Fields.tsx"
+import { InFlight } from "../parts/InFlight.tsx"
 import { Empty, Problem, Waiting } from "../parts/Notes.tsx"
-import { lengthOfTrace, Strip, type Trace, Waterfall } from "../parts/Waterfall.tsx"
+import { Strip, type Trace, Waterfall } from "../parts/Waterfall.tsx"
 
 const POLL_MS = 5_000
 const SHOWN = 50
 
-type Order = "slowest" | "failed" | "last" | "live"
+type Order = "slowest" | "failed" | "last" | "live" | "in-flight"
 
 const ORDERS = [
   ["slowest", "Slowest in the last hour"],
   ["failed", "Failed in the last hour"],
   ["last", "Most recent"],
-  ["live", "Live"]
+  ["live", "Live"],
+  ["in-flight", "In flight"]
 ] as const
 
 const APIS = [
@@ -28,12 +32,12 @@ const APIS = [
   "SyncGroup",
   "OffsetCommit",
   "ConsumerGroupHeartbeat"
-]
+] as const
 const API_CHOICES = APIS.map((api) => [api, api === "" ? "All requests" : api] as const)
 
 export function RequestsPage() {
   const [order, setOrder] = useState<Order>("slowest")
-  const [api, setApi] = useState("")
+  const [api, setApi] = useState<(typeof APIS)[number]>("")
   const only = api === "" ? {} : { api }
   return (
     <>
@@ -45,25 +49,27 @@ export function RequestsPage() {
         <Choice label="Show" value={order} options={ORDERS} onValue={setOrder} />
         <Choice label="API" value={api} options={API_CHOICES} onValue={setApi} />
       </Bar>
-      {order === "live" ? <Live only={only} /> : <PolledTraces order={order} only={only} />}
+      {order === "live" ? (
+        <Live only={only} />
+      ) : order === "in-flight" ? (
+        <InFlight only={only} />
+      ) : (
+        <PolledTraces order={order} only={only} />
+      )}
     </>
   )
 }
 
 interface Only {
-  readonly only: { readonly api?: string }
+  readonly only: Pick<Payload<"Traces">, "api">
 }
 
-function PolledTraces({ order, only }: Only & { readonly order: Exclude<Order, "live"> }) {
+function PolledTraces({ order, only }: Only & { readonly order: Exclude<Order, "live" | "in-flight"> }) {
   const { value, error } = useCall("Traces", { order, ...only, limit: SHOWN }, POLL_MS)
   return (
     <>
       <Problem error={error} />
-      {value === undefined ? (
-        error === undefined && <Waiting />
-      ) : (
-        <Traces traces={value} isFailed={order === "failed"} />
-      )}
+      {value === undefined ? error === undefined && <Waiting /> : <Traces traces={value} order={order} />}
     </>
   )
 }
@@ -73,26 +79,28 @@ function Live({ only }: Only) {
   return (
     <>
       <Problem error={error} />
-      <Traces traces={items} isFailed={false} />
+      <Traces traces={items} order="live" />
     </>
   )
 }
 
-function Traces({ traces, isFailed }: { readonly traces: ReadonlyArray<Trace>; readonly isFailed: boolean }) {
+function Traces({ traces, order }: { readonly traces: ReadonlyArray<Trace>; readonly order: Order }) {
   // The expanded trace stays visible while the list around it changes.
   const [open, setOpen] = useState<Trace | undefined>(undefined)
-  if (traces.length === 0) return <Empty>{isFailed ? "No failed requests." : "No requests yet."}</Empty>
-  const whole = Math.max(...traces.map(lengthOfTrace))
-  const shown = open === undefined || traces.some(({ id }) => id === open.id) ? traces : [open, ...traces]
+  if (traces.length === 0) return <Empty>{order === "failed" ? "No failed requests." : "No requests yet."}</Empty>
+  const whole = Math.max(...traces.map(({ durationMs }) => durationMs))
+  const rows = order === "slowest" ? foldSameWaits(traces) : traces.map((trace) => ({ trace, others: 0 }))
+  const isListed = open === undefined || rows.some(({ trace }) => trace.id === open.id)
+  const shown = isListed ? rows : [{ trace: open, others: 0 }, ...rows]
   return (
     <ol class="traces">
-      {shown.map((trace) => {
+      {shown.map(({ trace, others }) => {
         const isOpen = trace.id === open?.id
         return (
           <li key={trace.id} class={isOpen ? "open" : ""}>
             <button type="button" data-row aria-expanded={isOpen} onClick={() => setOpen(isOpen ? undefined : trace)}>
-              <span class="took">{formatDuration(trace.durationMs)}</span>
-              <span class="api">{trace.api}</span>
+              <span class="took">{formatDuration(latencyMs(trace))}</span>
+              <span class="api">{others === 0 ? trace.api : `${trace.api} ×${others + 1}`}</span>
               <Strip trace={trace} whole={whole} />
               <span class={trace.error === null ? "cause" : "cause bad"}>{trace.error ?? trace.cause}</span>
             </button>
@@ -112,6 +120,7 @@ function TraceDetails({ trace }: { readonly trace: Trace }) {
     where,
     trace.clientId === null ? undefined : `client ${trace.clientId}`,
     bytes(trace.requestBytes),
+    longPollMs(trace) === 0 ? undefined : `plus a long poll of ${formatDuration(longPollMs(trace))}`,
     trace.traceparent === null ? undefined : `trace ${trace.traceparent.split("-")[1]}`
   ]
   return (

@@ -322,7 +322,19 @@ class PendingFetch implements EndOfTickTask, Handling {
   #record(now: number, errorCode: ErrorCode, partition: Partition | undefined): void {
     const [delayed, found] = [this.#delayedMicros, this.#foundMicros]
     const logId = partition === undefined ? -1 : partition.logId
-    this.#services.recorder.responded(this.#request, now, errorCode, delayed, found, 0, 0, found - delayed, logId, -1, -1)
+    this.#services.recorder.responded(
+      this.#request,
+      now,
+      errorCode,
+      delayed,
+      found,
+      0,
+      0,
+      found - delayed,
+      logId,
+      -1,
+      -1
+    )
   }
 
   #measure(bytes: number, errorCode: ErrorCode, partition: Partition | undefined): void {

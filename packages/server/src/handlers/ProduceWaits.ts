@@ -79,7 +79,8 @@ export class ProduceWaits implements Handling {
     if (pending === undefined) return undefined
     const wait = waitOf(pending.partition, pending.append)
     // The wait in the mailbox is added when the request ends.
-    if (wait.stage !== "mailbox") this.#add({ ...wait, text: `Timed out: ${wait.text}`, toMicros: Number.POSITIVE_INFINITY })
+    if (wait.stage !== "mailbox")
+      this.#add({ ...wait, text: `Timed out: ${wait.text}`, toMicros: Number.POSITIVE_INFINITY })
     return pending.append
   }
 

@@ -17,7 +17,12 @@ import type { AuthenticatingConnection } from "./Authenticator.ts"
 import { IncomingRequest, type RequestOwner, RequestState } from "./IncomingRequest.ts"
 import { type FrameOwner, Input } from "./Input.ts"
 import { Output, releaseAll } from "./Output.ts"
-import { type Connection as HandlerConnection, REFERENCED_BYTES_MIN, type Request, type Throttle } from "./RequestHandler.ts"
+import {
+  type Connection as HandlerConnection,
+  REFERENCED_BYTES_MIN,
+  type Request,
+  type Throttle
+} from "./RequestHandler.ts"
 import { RequestHeader } from "./RequestHeader.ts"
 import type { Traffic } from "./Traffic.ts"
 import { pendingRequest, ResponseWait, throttleTexts, unreadTexts, type WaitingRequest } from "./WaitingRequests.ts"
@@ -316,7 +321,8 @@ export class Connection implements RequestOwner, SocketEvents, FrameOwner, EndOf
 
   readonly mute = (throttle?: Throttle): void => {
     if (!this.isOpen || this.finished) return
-    if (throttle !== undefined) this.throttled ??= new ResponseWait(this, this.traffic.recorder, throttleTexts(throttle))
+    if (throttle !== undefined)
+      this.throttled ??= new ResponseWait(this, this.traffic.recorder, throttleTexts(throttle))
     this.muted = true
     this.pauseReading()
     this.traffic.releasePrivilege(this)

@@ -269,7 +269,9 @@ export class Recorder {
       row,
       pauses: this.#pauses.between(startOf(row), endOf(row)),
       clientId: this.#clients[place] ?? null,
-      acknowledged: isWrite ? this.#acknowledgments.of(row[At.logId]!, row[At.endOffset]!, row[At.first]!, endOf(row)) : [],
+      acknowledged: isWrite
+        ? this.#acknowledgments.of(row[At.logId]!, row[At.endOffset]!, row[At.first]!, endOf(row))
+        : [],
       isCommitLost: commit === "overwritten",
       waits: this.#waits[place] ?? []
     }

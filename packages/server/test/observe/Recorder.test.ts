@@ -80,11 +80,11 @@ describe("the flight recorder", () => {
     const appended = now - 900
     recorder.committed(1_000, now - 950, now - 920)
     recorder.committed(2_000, now - 800, now - 600)
-    recorder.acknowledged(7, 2, 41, now - 550)
-    recorder.acknowledged(7, 2, 42, now - 500)
-    recorder.acknowledged(8, 3, 99, now - 400)
-    recorder.acknowledged(7, 3, 50, now - 100)
-    recorder.acknowledged(7, 2, 60, now - 50)
+    recorder.acknowledged(7, 2, 41, now - 550, 40)
+    recorder.acknowledged(7, 2, 42, now - 500, 41)
+    recorder.acknowledged(8, 3, 99, now - 400, 0)
+    recorder.acknowledged(7, 3, 50, now - 100, -1)
+    recorder.acknowledged(7, 2, 60, now - 50, 42)
     record(recorder, { id: 1, micros: 1_000, appended, address: 1_000, endOffset: 42 })
     const [found] = recorder.last(1)
     expect([found!.row[At.second], found!.row[At.third]]).toEqual([now - 800, now - 600])
@@ -95,19 +95,22 @@ describe("the flight recorder", () => {
     // A retained trace keeps it too, long after the ring buffers are overwritten.
     for (let i = 0; i < 20_000; i++) {
       recorder.committed(3_000 + i, now, now)
-      recorder.acknowledged(9, 2, i, now)
+      recorder.acknowledged(9, 2, i, now, i - 1)
     }
     expect(recorder.kept("slow", undefined, now)[0]).toEqual(found)
   })
 
-  it("records how long a client left its response unread", () => {
+  it("adds a second row for a wait that follows the response, and leaves the first unchanged", () => {
     const recorder = new Recorder()
     record(recorder, { id: 1, micros: 10 })
-    const untaken = recorder.unreadResponse(3)!
-    expect(recorder.unreadResponse(4)).toBeUndefined()
-    recorder.responseRead(untaken, now + 700)
-    expect(recorder.last(1)[0]!.row[At.sent]).toBe(now + 700)
-    expect(recorder.kept("slow", undefined, now).some(({ row }) => row[At.sent] === now + 700)).toBe(true)
+    const first = recorder.newestOf(3)!
+    expect(recorder.newestOf(4)).toBeUndefined()
+    const wait = { stage: "send", by: "client", text: "" }
+    recorder.released(first, wait, now, now + 700)
+    expect(recorder.count).toBe(1)
+    recorder.released(first, wait, now, now + 7_000)
+    expect(recorder.last(2).map(({ row }) => row[At.released])).toEqual([now + 7_000, 0])
+    expect(recorder.kept("slow", undefined, now).some(({ row }) => row[At.released] === now + 7_000)).toBe(true)
   })
 
   it("remembers what it wrote as a follower once that is durable", () => {
@@ -115,10 +118,11 @@ describe("the flight recorder", () => {
     recorder.replicated(7, 10, 512, 100, now)
     recorder.replicated(7, 20, 512, 600, now + 10)
     recorder.committed(600, now + 20, now + 30)
-    expect(recorder.replicatedRow(7, 10)![At.third]).toBe(now + 30)
-    expect(recorder.replicatedRow(7, 20)![At.third]).toBe(0)
-    expect(recorder.replicatedRow(7, 21)).toBeUndefined()
-    expect(recorder.replicatedRow(8, 1)).toBeUndefined()
+    expect(recorder.replicatedWrite(7, 10, now + 30)!.row[At.responded]).toBe(now + 30)
+    expect(recorder.replicatedWrite(7, 10, now + 29)).toBeUndefined()
+    expect(recorder.replicatedWrite(7, 9, now + 30)).toBeUndefined()
+    expect(recorder.replicatedWrite(7, 20, now + 30)).toBeUndefined()
+    expect(recorder.replicatedWrite(8, 10, now + 30)).toBeUndefined()
   })
 
   it("writes nothing when it is off", () => {

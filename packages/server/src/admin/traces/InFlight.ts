@@ -54,7 +54,9 @@ const makeOwnInFlight = Effect.gen(function* () {
     }
     const matching = listener
       .waiting()
-      .filter((one) => (key === undefined || one.apiKey === key) && (topic === undefined || partitionOf(one)?.topic === topic))
+      .filter(
+        (one) => (key === undefined || one.apiKey === key) && (topic === undefined || partitionOf(one)?.topic === topic)
+      )
       .sort((a, b) => Number(a.isLongPoll) - Number(b.isLongPoll) || a.receivedAtMicros - b.receivedAtMicros)
     const requests = matching.slice(0, limit).map((request): InFlightRequest => {
       const { stage, by, text, nodes = [] } = request.wait()
@@ -92,7 +94,10 @@ export const inFlightHandlers = Effect.gen(function* () {
   const ask = (node: number, payload: Input<"InFlight">, timeoutMs: number) =>
     Effect.match(callNode(node, { _tag: "OwnInFlight", payload }, timeoutMs), {
       onSuccess: (found) => ({ found, status: responding(node, found) }),
-      onFailure: ({ state, message }) => ({ found: undefined, status: { node, state, fsyncMs: null, problem: message } })
+      onFailure: ({ state, message }) => ({
+        found: undefined,
+        status: { node, state, fsyncMs: null, problem: message }
+      })
     })
 
   const InFlight = Effect.fnUntraced(function* ({
@@ -105,9 +110,13 @@ export const inFlightHandlers = Effect.gen(function* () {
     // Fenced nodes are asked too, because a node that is frozen for long is fenced.
     const others = new Set(everywhere ? image().brokers.keys() : own.requests.flatMap(({ nodes }) => nodes))
     others.delete(self)
-    const responses = yield* Effect.forEach(others, (node) => ask(node, everywhere ? filter : { limit: 0 }, timeoutMs), {
-      concurrency: "unbounded"
-    })
+    const responses = yield* Effect.forEach(
+      others,
+      (node) => ask(node, everywhere ? filter : { limit: 0 }, timeoutMs),
+      {
+        concurrency: "unbounded"
+      }
+    )
     const parts = everywhere ? [own, ...responses.flatMap(({ found }) => found ?? [])] : [own]
     const requests = parts
       .flatMap((part) => part.requests)

@@ -24,7 +24,11 @@ const stage = (name: string, by: string, text: string, toMicros: number | undefi
   toMicros: toMicros ?? 0
 })
 
-const produceStages = ({ row, isCommitLost }: Recorded, partition: string, replicated: boolean): ReadonlyArray<Stage> => {
+const produceStages = (
+  { row, isCommitLost }: Recorded,
+  partition: string,
+  replicated: boolean
+): ReadonlyArray<Stage> => {
   const append = stage("append", partition, "Validation and append", row[At.first])
   if (isCommitLost) {
     return [append, stage("unexplained", "disk or replicas", "Unexplained wait for the commit", row[At.fourth])]

@@ -58,7 +58,11 @@ const partsOf = Effect.fnUntraced(function* (requests: ReadonlyArray<Recorded>, 
   yield* Effect.forEach(
     Map.groupBy(wanted, ({ node }) => node),
     ([node, asked]) =>
-      callNode(node, { _tag: "ReplicaWrites", payload: { node, writes: asked.map(({ write }) => write) } }, FOLLOWER_TIMEOUT_MS).pipe(
+      callNode(
+        node,
+        { _tag: "ReplicaWrites", payload: { node, writes: asked.map(({ write }) => write) } },
+        FOLLOWER_TIMEOUT_MS
+      ).pipe(
         Effect.map((response) =>
           asked.forEach(({ request }, i) => {
             if (response[i] != null) parts.get(request)!.push({ node, ...response[i] })
@@ -96,7 +100,8 @@ export const traceMaker = Effect.gen(function* () {
     node,
     recorder: yield* FlightRecorder,
     partitionOf: (logId) => [...partitions.all()].find((partition) => partition.logId === logId),
-    isReplicated: ({ topicId, partition }) => (image().topicById(topicId)?.partitions[partition]?.replicas.length ?? 0) > 1,
+    isReplicated: ({ topicId, partition }) =>
+      (image().topicById(topicId)?.partitions[partition]?.replicas.length ?? 0) > 1,
     nowMs: () => clock.currentTimeMillisUnsafe(),
     callNode: yield* makeCallNode
   }

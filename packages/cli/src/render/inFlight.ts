@@ -1,0 +1,34 @@
+/** Renders the requests in flight for the terminal: one line per request, and then the nodes that have a problem. */
+import type { InFlight, InFlightRequest } from "../admin/AdminApi.ts"
+import type { Paint } from "./paint.ts"
+import { plural } from "./plural.ts"
+import { type Column, renderTable } from "./table.ts"
+import { milliseconds } from "./waterfall.ts"
+
+const COLUMNS: ReadonlyArray<Column> = [
+  { title: "AGE", align: "right" },
+  ...["NODE", "REQUEST", "CLIENT", "STAGE", "HELD BY", "WAITS FOR"].map((title) => ({ title }))
+]
+
+const rowOf = (request: InFlightRequest): ReadonlyArray<string> => [
+  milliseconds(request.ageMs),
+  String(request.node),
+  request.topic === null ? request.api : `${request.api} ${request.topic}-${request.partition}`,
+  request.clientId ?? "(unnamed)",
+  request.intended ? `${request.stage} (intended)` : request.stage,
+  request.heldBy,
+  request.waitsFor
+]
+
+export function renderInFlight({ requests, omitted, nodes }: InFlight, paint: Paint): string {
+  const problems = nodes.flatMap(({ problem }) => (problem === null ? [] : [paint("yellow", problem)]))
+  const isPartial = nodes.some(({ state }) => state !== "responding")
+  const none = isPartial ? "No requests are waiting on the nodes that responded." : "No requests are waiting."
+  return [
+    ...(requests.length > 0 ? [renderTable(COLUMNS, requests.map(rowOf))] : omitted === 0 ? [none] : []),
+    ...(omitted === 0
+      ? []
+      : [`and ${plural(omitted, "more request")}; pass a larger count, --api or --topic to see them`]),
+    ...(problems.length === 0 ? [] : ["", ...problems])
+  ].join("\n")
+}
