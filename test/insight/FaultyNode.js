@@ -2,8 +2,7 @@
  * The command line with injectable disk and event loop faults. A test writes the fault to `fault.json` in the data
  * directory and sends SIGUSR2. The file is deleted once the fault is in effect.
  *
- * - `{ "syncMs": 300 }`: each fdatasync takes that much longer.
- * - `{ "blockMs": 400 }`: the event loop stalls once, for that long.
+ * - `{ "loop": "blocked" }`: the event loop is blocked until the file `unblock` appears in the data directory.
  * - `{ "disk": "stalled" }`: no fdatasync returns until the next fault file.
  * - `{ "disk": "full" }`: no file can grow until the next fault file.
  */
@@ -13,14 +12,14 @@ import { join } from "node:path"
 
 const directory = process.argv[process.argv.indexOf("--data-dir") + 1]
 const order = join(directory, "fault.json")
-let syncMs = 0
+const unblock = join(directory, "unblock")
 let disk = "healthy"
 const stalled = []
 
 const { fdatasync, statfsSync, write, writeSync } = fs
 fs.fdatasync = (descriptor, done) => {
   if (disk === "stalled") stalled.push(() => fdatasync(descriptor, done))
-  else fdatasync(descriptor, syncMs === 0 ? done : (error) => setTimeout(done, syncMs, error))
+  else fdatasync(descriptor, done)
 }
 
 /** Only the broker's storage uses positional writes. */
@@ -37,12 +36,13 @@ syncBuiltinESMExports()
 
 process.on("SIGUSR2", () => {
   const fault = JSON.parse(fs.readFileSync(order, "utf8"))
-  syncMs = fault.syncMs ?? 0
   disk = fault.disk ?? "healthy"
   if (disk !== "stalled") for (const sync of stalled.splice(0)) sync()
   fs.rmSync(order)
-  const until = performance.now() + (fault.blockMs ?? 0)
-  while (performance.now() < until);
+  if (fault.loop !== "blocked") return
+  const never = new Int32Array(new SharedArrayBuffer(4))
+  while (!fs.existsSync(unblock)) Atomics.wait(never, 0, 0, 5)
+  fs.rmSync(unblock)
 })
 
 await import("../../packages/cli/bin/chronik-effect.js")

@@ -1,42 +1,51 @@
 /**
- * The trace of a slow request names the cause. The tests use real processes, and deliberately stall a disk, an event
- * loop and a client.
+ * Eight causes of latency on real processes. `trace --in-flight` names each one while it lasts, and `trace` names it
+ * afterward. Each fault is held until the list of requests in flight shows it, and is then released.
  */
-import { existsSync, writeFileSync } from "node:fs"
-import { connect, type Socket } from "node:net"
-import { join } from "node:path"
-import { setImmediate as nextRound } from "node:timers/promises"
-import { encodeRequestFrame } from "@chronik-effect/core/protocol/Frame.ts"
+import { FindCoordinatorApi } from "@chronik-effect/core/protocol/messages/10_FindCoordinator.ts"
 import { FetchApi } from "@chronik-effect/core/protocol/messages/01_Fetch.ts"
-import { afterAll, beforeAll, expect, it } from "vitest"
-import type { AdminApi, Trace } from "../../packages/cli/src/admin/AdminApi.ts"
+import { afterAll, afterEach, beforeAll, expect, it, vi } from "vitest"
+import type { AdminApi, InFlight, InFlightRequest, Trace } from "../../packages/cli/src/admin/AdminApi.ts"
 import { connectAdmin } from "../../packages/cli/src/admin/promises.ts"
+import { commandLine } from "../../packages/cli/test/commands/CommandLine.ts"
+import { GroupClient } from "../badinput/GroupClient.ts"
 import { Peer } from "../badinput/Peer.ts"
 import * as Requests from "../badinput/Requests.ts"
 import { untilHealthy } from "../durability/cluster/Cluster.ts"
+import { blockLoop, FAULTY_NODE, setDisk } from "../durability/cluster/DiskFaults.ts"
 import { Nodes } from "../durability/cluster/Nodes.ts"
-import type { BrokerProcess } from "../support/BrokerProcess.ts"
+import { IN_TIME } from "../support/Time.ts"
 
-const ENTRY = join(import.meta.dirname, "FaultyNode.js")
 const PATIENCE_MS = 180_000
-const TOPIC = "orders"
-const FAULTS_MS = [300, 600, 1_200, 2_400, 4_800] as const
+/** How long a fault is held. The host has its own stalls, and a trace rightly names the longest, so retries hold longer. */
+const HOLDS_MS = [400, 1_600, 6_400] as const
+/** No fault may cause a failover. */
+const SETTINGS = [
+  "broker.session.timeout.ms=60000",
+  "disk.stall.timeout.ms=60000",
+  "auto.leader.rebalance.enable=false",
+  "group.initial.rebalance.delay.ms=0",
+  "quota.window.num=2",
+  "offsets.topic.num.partitions=1"
+]
 
 let nodes: Nodes
-let admins: ReadonlyArray<AdminApi>
-/** The zero-based index of the leader. */
+/** With min.insync.replicas=3, every slow replica delays a write to this topic. */
+let orders: Requests.Topic
+/** Node ids. */
 let leader: number
-let topicId: string
+let follower: number
+let clients = 0
+const opened: Array<Peer> = []
 
-const adminOf = ({ output }: BrokerProcess): AdminApi => {
-  const address = /admin\s+\D*(127\.0\.0\.1:\d+)/.exec(output)?.[1]
-  if (address === undefined) throw new Error(`no admin port in: ${output}`)
-  return connectAdmin({ address })
-}
+const processOf = (node: number) => nodes.processes[node - 1]!
+const addressOf = (node: number): string => /admin\s+\D*(127\.0\.0\.1:\d+)/.exec(processOf(node).output)![1]!
+const adminOf = (node: number): AdminApi => connectAdmin({ address: addressOf(node) })
 
 /** Starts the nodes. It retries if another connection takes a free port before a node binds it. */
 const startNodes = async (): Promise<Nodes> => {
-  const made = await Nodes.make({ links: false, args: ["--admin-port", "0"], entry: ENTRY })
+  const args = ["--admin-port", "0", ...SETTINGS.flatMap((setting) => ["--set", setting])]
+  const made = await Nodes.make({ links: false, args, entry: FAULTY_NODE })
   try {
     await made.start()
     return made
@@ -47,150 +56,295 @@ const startNodes = async (): Promise<Nodes> => {
   }
 }
 
+const createTopic = async (topic: string, replicas: number) => {
+  const configs = { "min.insync.replicas": String(replicas) }
+  await adminOf(1).createTopic({ topic, partitions: 1, replicationFactor: replicas, configs })
+  await untilHealthy(nodes.bootstrap, PATIENCE_MS)
+  const { id, partitions } = await adminOf(1).topic({ topic })
+  return { name: topic, topicId: id, leader: partitions[0]!.leader }
+}
+
 beforeAll(async () => {
   nodes = await startNodes()
   await untilHealthy(nodes.bootstrap, PATIENCE_MS)
-  admins = nodes.processes.map(adminOf)
-  // With min.insync.replicas=3, every slow replica delays the request.
-  const configs = { "min.insync.replicas": "3", "max.message.bytes": "4000000" }
-  await admins[0]!.createTopic({ topic: TOPIC, partitions: 1, replicationFactor: 3, configs })
-  await untilHealthy(nodes.bootstrap, PATIENCE_MS)
-  const topic = await admins[0]!.topic({ topic: TOPIC })
-  topicId = topic.id
+  const created = await createTopic("orders", 3)
+  orders = created
+  leader = created.leader
+  follower = (leader % 3) + 1
 }, PATIENCE_MS)
+afterEach(() => {
+  for (const peer of opened.splice(0)) peer[Symbol.dispose]()
+})
 afterAll(() => nodes.dispose())
 
-/** Finds the current leader, which may have changed on a busy host. */
-const findLeader = async (): Promise<void> => {
-  await untilHealthy(nodes.bootstrap, PATIENCE_MS)
-  leader = (await admins[0]!.topic({ topic: TOPIC })).partitions[0]!.leader - 1
-  await produce("warm")
+/** Connects with a client id of its own, which identifies the connection's requests. */
+const connect = async (node: number): Promise<Peer> => {
+  const peer = await Peer.connect(processOf(node).port)
+  peer.clientId = `client-${++clients}`
+  opened.push(peer)
+  return peer
 }
 
-const produce = (value: string) => admins[(leader + 1) % 3]!.produce({ topic: TOPIC, records: [{ value }] })
+const produce = (peer: Peer, bytes = 10, topic = orders, timeoutMs = PATIENCE_MS) =>
+  Requests.produce(peer, topic, Requests.batchOf(["x".repeat(bytes)]), { timeoutMs })
 
-const injectFault = async (
-  node: number,
-  fault: { readonly syncMs?: number; readonly blockMs?: number }
-): Promise<void> => {
-  const { dataDir, pid } = nodes.processes[node]!
-  const file = join(dataDir, "fault.json")
-  writeFileSync(file, JSON.stringify(fault))
-  process.kill(pid, "SIGUSR2")
-  while (existsSync(file)) await nextRound()
+const trace = async (node: number, ...flags: ReadonlyArray<string>): Promise<string> => {
+  const { code, stdout, stderr } = await commandLine("trace", ...flags, "--admin", addressOf(node))
+  expect(code, stderr).toBe(0)
+  return stdout
 }
 
-/** Returns the slowest request since `startedMs`. Earlier requests may have been delayed by a busy host. */
-const slowest = async (api: string, startedMs: number): Promise<Trace | undefined> =>
-  (await admins[leader]!.traces({ api, limit: 200 })).find(({ atMs }) => atMs >= startedMs)
+const inFlight = async (node: number): Promise<InFlight> =>
+  JSON.parse(await trace(node, "--in-flight", "1000", "--json", "--timeout", "500ms"))
 
-/**
- * Injects a fault until a trace names it as the cause. The host has its own stalls, and a trace rightly names the
- * longest, so the fault is lengthened on each attempt.
- */
+/** Waits until `trace --in-flight` has shown the client's request for `holdMs`, with these fields and node states. */
+const untilListed = (
+  via: number,
+  { clientId }: Peer,
+  holdMs: number,
+  expected: Partial<Record<keyof InFlightRequest, unknown>>,
+  states: ReadonlyArray<object> = []
+): Promise<InFlight> =>
+  vi.waitFor(async () => {
+    const found = await inFlight(via)
+    const request = found.requests.find((one) => one.clientId === clientId)
+    expect(request).toMatchObject({ intended: false, ...expected })
+    expect(request!.ageMs).toBeGreaterThan(holdMs)
+    expect(found.nodes).toEqual(expect.arrayContaining(states.map((state) => expect.objectContaining(state))))
+    return found
+  }, IN_TIME)
+
+/** Returns the slowest trace of a client's requests, as `trace` prints it for the whole cluster. */
+const slowestOf = async ({ clientId }: Peer, api: string): Promise<Trace | undefined> =>
+  (await trace(follower, "--slowest", "600", "--api", api, "--json"))
+    .split("\n")
+    .flatMap((line): Array<Trace> => (line === "" ? [] : [JSON.parse(line)]))
+    .find((one) => one.clientId === clientId)
+
+/** Runs a scenario, which returns its client, until the slowest trace of that client names the cause. */
 const traceWithCause = async (
-  cause: () => RegExp,
-  fault: (ms: number) => Promise<Trace | undefined>
+  api: string,
+  cause: RegExp,
+  scenario: (holdMs: number) => Promise<Peer>
 ): Promise<Trace> => {
-  let trace: Trace | undefined
-  for (const ms of FAULTS_MS) {
-    await findLeader()
-    trace = await fault(ms)
-    if (trace !== undefined && cause().test(trace.cause)) return trace
+  let found: Trace | undefined
+  for (const holdMs of HOLDS_MS) {
+    found = await slowestOf(await scenario(holdMs), api)
+    if (found === undefined || !cause.test(found.cause)) continue
+    const { durationMs, spans } = found
+    expect(spans.filter(({ fromMs, toMs }) => fromMs < 0 || toMs > durationMs)).toEqual([])
+    return found
   }
-  return expect.fail(`no ${cause()} in ${JSON.stringify(trace, null, 1)}`)
+  return expect.fail(`no ${cause} in ${JSON.stringify(found, null, 1)}`)
+}
+
+/** Runs `during` while a node's fsyncs do not return. */
+const withStalledDisk = async <A>(node: number, during: () => Promise<A>): Promise<A> => {
+  await setDisk(processOf(node), "stalled")
+  return during().finally(() => setDisk(processOf(node), "healthy"))
+}
+
+const withPaused = async <A>(node: number, during: () => Promise<A>): Promise<A> => {
+  nodes.pause(node - 1)
+  return during().finally(() => nodes.resume(node - 1))
+}
+
+const awaitingFollower = () => ({
+  api: "Produce",
+  node: leader,
+  topic: "orders",
+  stage: "replicate",
+  heldBy: "partition orders-0",
+  waitsFor: expect.stringMatching(new RegExp(`^node ${follower} has not acknowledged offset \\d+`)),
+  nodes: [follower]
+})
+
+const slowDisk = (node: number) => ({ node, state: "responding", problem: expect.stringContaining("disk is slow") })
+
+it("names a paused follower, and lists a long poll after the request that waits for it", async () => {
+  const poller = await connect(leader)
+  const idle = Requests.fetchRequest([orders], { maxWaitMs: PATIENCE_MS, minBytes: 1 << 23 })
+  poller.sendRequest(FetchApi, 13, idle)
+  await untilListed(leader, poller, 0, { api: "Fetch", topic: "orders", stage: "wait", intended: true })
+  const found = await traceWithCause("Produce", new RegExp(`^Waiting for node ${follower}, mostly`), async (holdMs) => {
+    const peer = await connect(leader)
+    await produce(peer)
+    const [produced] = await withPaused(follower, async () => {
+      const pending = produce(peer)
+      const { requests } = await untilListed(leader, peer, holdMs, awaitingFollower(), [
+        { node: follower, state: "silent" }
+      ])
+      expect(requests.map(({ clientId }) => clientId)).toEqual([peer.clientId, poller.clientId])
+      expect(await trace(leader, "--in-flight", "1", "--one-node", "--timeout", "1ms")).toMatch(
+        new RegExp(`Produce orders-0 .* replicate .*\nand 1 more request.*\n\nNode ${follower} did not respond`)
+      )
+      return [pending]
+    })
+    await produced
+    return peer
+  })
+  const drawn = found.spans.filter(({ node }) => node === follower)
+  expect(drawn).toMatchObject([{ name: "replicate", toMs: expect.toSatisfy((ms) => ms > HOLDS_MS[0]) }])
+})
+
+it("names the paused follower in the trace of a request that timed out", async () => {
+  const cause = new RegExp(`^Timed out: node ${follower} has not acknowledged offset`)
+  const found = await traceWithCause("Produce", cause, async (holdMs) => {
+    const peer = await connect(leader)
+    await withPaused(follower, () => produce(peer, 10, orders, holdMs))
+    return peer
+  })
+  expect(found).toMatchObject({ error: "REQUEST_TIMED_OUT", topic: "orders" })
+})
+
+/** Produces a record while a disk is stalled. */
+const produceWithStalledDisk = async (node: number, holdMs: number, expected: object): Promise<Peer> => {
+  const peer = await connect(leader)
+  await produce(peer)
+  const [produced] = await withStalledDisk(node, async () => {
+    const pending = produce(peer)
+    await untilListed(follower, peer, holdMs, expected, [slowDisk(node)])
+    return [pending]
+  })
+  await produced
+  return peer
 }
 
 it("names a follower's slow disk", async () => {
-  const follower = () => (leader + 1) % 3
-  const trace = await traceWithCause(
-    () => new RegExp(`Waiting for fsync on node ${follower() + 1}:`),
-    async (syncMs) => {
-      await injectFault(follower(), { syncMs })
-      const started = Date.now()
-      await produce("slow disk")
-      await injectFault(follower(), {})
-      return slowest("Produce", started)
-    }
-  )
-  expect(trace.durationMs).toBeGreaterThan(FAULTS_MS[0])
-  const fromElsewhere = await admins[follower()]!.traces({ api: "Produce", limit: 200, everywhere: true })
-  expect(fromElsewhere.find(({ id }) => id === trace.id)).toMatchObject({ cause: trace.cause })
-  expect(new Set(trace.spans.filter(({ kind }) => kind === "replica").map(({ node }) => node)).size).toBe(2)
+  const cause = new RegExp(`^(Waiting for fsync on node ${follower}|WAL queue on node ${follower}, behind a slow fsync):`)
+  const found = await traceWithCause("Produce", cause, (ms) => produceWithStalledDisk(follower, ms, awaitingFollower()))
+  const fromElsewhere = await adminOf(follower).traces({ api: "Produce", limit: 200, everywhere: true })
+  expect(fromElsewhere.find(({ id }) => id === found.id)).toEqual(found)
+  expect(new Set(found.spans.filter(({ kind }) => kind === "replica").map(({ node }) => node)).size).toBe(2)
 })
 
-it("names a stall of the leader's event loop", async () => {
-  await traceWithCause(
-    () => new RegExp(`Event loop stall on node ${leader + 1}:`),
-    async (blockMs) => {
-      // Use an established connection: a client that had to send another request first would send its records after the
-      // stall.
-      using peer = await Peer.connect(nodes.processes[leader]!.port)
-      const send = (value: string) => Requests.produce(peer, { name: TOPIC, topicId }, Requests.batchOf([value]))
-      await send("connected")
-      const started = Date.now()
-      // The node confirms the fault and then stalls, so this request arrives while the node is not reading.
-      await injectFault(leader, { blockMs })
-      await send("stalled")
-      return slowest("Produce", started)
-    }
+it("names the leader's slow disk", async () => {
+  const expected = { stage: "sync", heldBy: "partition orders-0", waitsFor: expect.stringContaining("local disk") }
+  await traceWithCause("Produce", /^(Waiting for fsync|WAL queue, behind a slow fsync):/, (holdMs) =>
+    produceWithStalledDisk(leader, holdMs, expected)
   )
+})
+
+it("names a blocked event loop", async () => {
+  await traceWithCause("Produce", new RegExp(`^Event loop stall on node ${leader}:`), async (holdMs) => {
+    const peer = await connect(leader)
+    await produce(peer)
+    const unblock = await blockLoop(processOf(leader))
+    const produced = produce(peer)
+    try {
+      expect(await trace(follower, "--in-flight", "--timeout", `${holdMs}ms`)).toMatch(
+        new RegExp(`Node ${leader} did not respond .*its event loop is blocked`)
+      )
+      expect(await commandLine("trace", "--in-flight", "--timeout", "1ms", "--admin", addressOf(leader))).toMatchObject({
+        code: 1,
+        stderr: expect.stringMatching(/did not respond .*its event loop is blocked/)
+      })
+    } finally {
+      unblock()
+    }
+    await produced
+    return peer
+  })
+})
+
+it("names a partition's mailbox in which appends pile up", async () => {
+  const ballast = await createTopic("ballast", 1)
+  await traceWithCause("Produce", /^Partition mailbox, while the write-ahead log had no space:/, async (holdMs) => {
+    const [filler, peer] = [await connect(ballast.leader), await connect(ballast.leader)]
+    const produced: Array<Promise<unknown>> = []
+    await withStalledDisk(ballast.leader, async () => {
+      await vi.waitFor(async () => {
+        for (let i = 0; i < 40; i++) produced.push(produce(filler, 200_000, ballast))
+        await filler.flushed()
+        expect((await inFlight(ballast.leader)).requests.map(({ stage }) => stage)).toContain("mailbox")
+      }, IN_TIME)
+      produced.push(produce(peer, 10, ballast))
+      const waitsFor = expect.stringContaining("write-ahead log")
+      await untilListed(follower, peer, holdMs, { stage: "mailbox", heldBy: "partition ballast-0", waitsFor })
+    })
+    await Promise.all(produced)
+    return peer
+  })
+})
+
+it("names a quota", async () => {
+  await traceWithCause("Produce", /^Throttled by the producer_byte_rate quota:/, async (holdMs) => {
+    const peer = await connect(leader)
+    await adminOf(leader).alterQuotas({ entity: { clientId: peer.clientId }, set: { producer_byte_rate: 1_000 } })
+    const waitsFor = expect.stringContaining("exceeded its producer_byte_rate quota")
+    const listed = expect.objectContaining({ clientId: peer.clientId, api: "Produce", stage: "throttle", waitsFor })
+    // Only time ends a throttle. If it ends before it was listed, the next request starts another.
+    await vi.waitFor(async () => {
+      await produce(peer, 1_000 + 2 * holdMs)
+      expect((await inFlight(follower)).requests).toContainEqual(listed)
+    }, IN_TIME)
+    // The node reads this request when the throttle has ended.
+    await produce(peer)
+    return peer
+  })
 })
 
 it("names a client that does not read its response", async () => {
-  const value = "x".repeat(700_000)
-  for (let i = 0; i < 12; i++) await produce(value)
-  const isStuck = async () =>
-    (await admins[leader]!.metrics({ search: "chronik_unsent_bytes" })).metrics[0]!.samples[0]!.value > 1_000_000
-  const trace = await traceWithCause(
-    () => /Waiting for the client to read the response/,
-    async (unreadMs) => {
-      const started = Date.now()
-      const socket = connect(nodes.processes[leader]!.port, "127.0.0.1")
-      socket.pause()
-      for (const part of fetchAll()) socket.write(part)
-      // A short response is an error from a node that is no longer the leader.
-      while (!(await isStuck())) if (isShort(socket)) return void socket.destroy()
-      const until = performance.now() + unreadMs
-      while (performance.now() < until) await produce("others go on")
-      await drained(socket, isStuck)
-      return slowest("Fetch", started)
-    }
-  )
-  expect(trace.clientId).toBe("sleepy")
+  const writer = await connect(leader)
+  for (let i = 0; i < 12; i++) await produce(writer, 700_000)
+  await traceWithCause("Fetch", /^Waiting for the client to read the response:/, async (holdMs) => {
+    const peer = await connect(leader)
+    peer.stopReading()
+    const fetched = Requests.fetchOne(peer, orders)
+    const waitsFor = expect.stringContaining("the client is not reading")
+    await untilListed(follower, peer, holdMs, { api: "Fetch", topic: "orders", stage: "send", waitsFor })
+    const before = await slowestOf(peer, "Fetch")
+    peer.resumeReading()
+    await fetched
+    expect(await adminOf(leader).traces({ api: "Fetch", order: "last", limit: 200 })).toContainEqual(before)
+    return peer
+  })
 })
 
-it("reports events for a failed leader and its successor", async () => {
-  await findLeader()
-  const [other] = admins.filter((_, node) => node !== leader)
+it("names the member that a group waits for", async () => {
+  const finder = await connect(leader)
+  const coordinator = await vi.waitFor(async () => {
+    const { errorCode, nodeId } = await finder.call(FindCoordinatorApi, 3, { key: "any", keyType: 0 })
+    expect(errorCode).toBe(0)
+    return nodeId
+  }, IN_TIME)
+  let laggard = ""
+  const found = await traceWithCause("JoinGroup", /^Group billing-\d+ waited for member/, async (holdMs) => {
+    const group = `billing-${holdMs}`
+    const [first, second] = [new GroupClient(await connect(coordinator), group), new GroupClient(await connect(coordinator), group)]
+    await vi.waitFor(async () => expect((await first.join()).errorCode).toBe(0), IN_TIME)
+    await first.sync()
+    laggard = first.memberId
+    const joined = second.join()
+    await untilListed(follower, second.peer, holdMs, {
+      api: "JoinGroup",
+      stage: "coordinate",
+      heldBy: "coordinator __consumer_offsets-0",
+      waitsFor: expect.stringContaining(`waiting for member ${laggard}`)
+    })
+    await Promise.all([first.join(), joined])
+    return second.peer
+  })
+  expect(found.cause).toContain(laggard)
+})
+
+it("keeps its traces when a follower dies, and reports events for a failed leader and its successor", async () => {
+  const slowest = () => adminOf(leader).traces({ api: "Produce", topic: "orders", limit: 200 })
+  const before = await slowest()
+  await processOf(follower).end()
+  expect(await slowest()).toEqual(before)
+  expect((await inFlight(leader)).nodes).toContainEqual(expect.objectContaining({ node: follower, state: "unreachable" }))
+  await processOf(follower).start()
+  await untilHealthy(nodes.bootstrap, PATIENCE_MS)
+  expect(await slowest()).toEqual(before)
+
   const fromMs = Date.now()
-  await nodes.processes[leader]!.end()
+  await processOf(leader).end()
   const kinds = new Set<string>()
   // The events may have occurred before the stream starts.
-  for await (const event of other!.events({ kinds: ["node-lost", "leader-changed"], last: 100 })) {
+  for await (const event of adminOf((follower % 3) + 1).events({ kinds: ["node-lost", "leader-changed"], last: 100 })) {
     if (event.atMs < fromMs) continue
-    if (event.kind === "node-lost" ? event.subject === leader + 1 : event.topic === TOPIC) kinds.add(event.kind)
+    if (event.kind === "node-lost" ? event.subject === leader : event.topic === "orders") kinds.add(event.kind)
     if (kinds.size === 2) break
   }
 })
-
-const fetchAll = () =>
-  encodeRequestFrame(FetchApi, 13, 1, "sleepy", {
-    maxWaitMs: 0,
-    minBytes: 1,
-    maxBytes: 16_000_000,
-    topics: [{ topicId, partitions: [{ partition: 0, fetchOffset: 0, partitionMaxBytes: 16_000_000 }] }]
-  })
-
-const isShort = (socket: Socket): boolean => {
-  const length: Buffer | null = socket.read(4)
-  if (length === null) return false
-  socket.unshift(length)
-  return length.readInt32BE() < 1_000_000
-}
-
-const drained = async (socket: Socket, isStuck: () => Promise<boolean>): Promise<void> => {
-  socket.resume()
-  while (await isStuck());
-  socket.destroy()
-}

@@ -29,11 +29,20 @@ const until = async (what: string, holds: () => boolean): Promise<void> => {
   }
 }
 
-export const setDisk = async (node: BrokerProcess, disk: "full" | "stalled" | "healthy"): Promise<void> => {
+const inject = async (node: BrokerProcess, fault: Readonly<Record<string, string>>): Promise<void> => {
   const order = join(node.dataDir, "fault.json")
-  writeFileSync(order, JSON.stringify({ disk }))
+  writeFileSync(order, JSON.stringify(fault))
   process.kill(node.pid, "SIGUSR2")
-  await until(`making the disk ${disk}`, () => !existsSync(order))
+  await until(`injecting ${JSON.stringify(fault)}`, () => !existsSync(order))
+}
+
+export const setDisk = (node: BrokerProcess, disk: "full" | "stalled" | "healthy"): Promise<void> =>
+  inject(node, { disk })
+
+/** Blocks the node's event loop until the returned function is called. */
+export const blockLoop = async (node: BrokerProcess): Promise<() => void> => {
+  await inject(node, { loop: "blocked" })
+  return () => writeFileSync(join(node.dataDir, "unblock"), "")
 }
 
 const logged = (node: BrokerProcess, kind: string): Promise<void> => {

@@ -40,6 +40,7 @@ import { MetadataStore } from "../metadata/MetadataStore.ts"
 import type { Request } from "../network/RequestHandler.ts"
 import { type MeasureSet, Measures } from "../observe/Measures.ts"
 import { FlightRecorder, type Recorder } from "../observe/Recorder.ts"
+import { RequestStages, Stages } from "../observe/RequestStages.ts"
 import { METADATA_CATCH_UP } from "../observe/Waits.ts"
 import { ClientQuotas } from "../quota/ClientQuotas.ts"
 import { Append, type AppendWaiter } from "../replication/Append.ts"
@@ -248,7 +249,8 @@ class PendingProduce implements AppendWaiter, DecompressionBudget {
     }
     if (producer === undefined || toVerify.length === 0) return
     this.#suspend()
-    this.#waits.suspended(VERIFICATION)
+    const stages = new Stages()
+    this.#waits.suspended(VERIFICATION, stages)
     const { apiVersion } = this.#request
     const { verification, runFork } = this.#services
     const options = { joins: apiVersion >= IMPLICIT_ADD_FROM, knowsAbortable: apiVersion >= ABORTABLE_FROM }
@@ -258,7 +260,7 @@ class PendingProduce implements AppendWaiter, DecompressionBudget {
       this.#resume()
     })
     // Yield first, so that all batches of the request are queued before the result arrives.
-    runFork(Effect.andThen(Effect.yieldNow, verify))
+    runFork(Effect.andThen(Effect.yieldNow, Effect.provideService(verify, RequestStages, stages)))
   }
 
   /** Rejects every batch of the request, as Kafka does. An authorization error takes precedence. */

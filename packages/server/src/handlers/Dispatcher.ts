@@ -161,7 +161,7 @@ const runHandler = (handler: AnyHandler, request: Request, services: Services): 
       ? undefined
       : spans.start(handler.api.name, {
           kind: "server",
-          ageMicros: monotonicMicros() - request.receivedAtMicros,
+          ageMicros: monotonicMicros() - request.receivedAtMicros + request.stalledMicros,
           attributes: requestAttributes(body, context)
         })
   const responded = handled.pipe(

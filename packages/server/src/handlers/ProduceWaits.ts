@@ -3,6 +3,7 @@
  * registers its appends here. Texts are built on demand, or after an unusual wait.
  */
 import { monotonicMicros } from "../io/EventLoopTick.ts"
+import type { Stages } from "../observe/RequestStages.ts"
 import { type Handling, IN_HANDLER, type PastWait, type Wait } from "../observe/Waits.ts"
 import type { Append, AppendWait, QueueReason } from "../replication/Append.ts"
 import type { Partition } from "../replication/Partition.ts"
@@ -53,6 +54,7 @@ export class ProduceWaits implements Handling {
   #submitted: Submitted | undefined = undefined
   /** The wait that delays the request's batches before they reach their partitions. */
   #suspension: (Wait & { readonly fromMicros: number }) | undefined = undefined
+  #stages: Stages | undefined = undefined
 
   constructor(isPending: (append: Append) => boolean) {
     this.#isPending = isPending
@@ -62,7 +64,9 @@ export class ProduceWaits implements Handling {
     this.#submitted = { partition, append, next: this.#submitted }
   }
 
-  suspended(wait: Wait): void {
+  /** `stages` is set if the wait is a call to a coordinator, which can then say what it waits for. */
+  suspended(wait: Wait, stages?: Stages): void {
+    this.#stages = stages
     this.#suspension = { ...wait, fromMicros: monotonicMicros() }
   }
 
@@ -71,6 +75,7 @@ export class ProduceWaits implements Handling {
       this.#add({ ...this.#suspension, toMicros: monotonicMicros() })
     }
     this.#suspension = undefined
+    this.#stages = undefined
   }
 
   /** Records what the request is still waiting for at its timeout. Returns the append that it waits for. */
@@ -111,6 +116,7 @@ export class ProduceWaits implements Handling {
   }
 
   currentWait(): Wait {
+    if (this.#stages?.holder !== undefined) return { ...this.#stages.currentWait(), stage: VERIFICATION.stage }
     const pending = this.#oldest(this.#isPending)
     return this.#suspension ?? (pending === undefined ? IN_HANDLER : waitOf(pending.partition, pending.append))
   }

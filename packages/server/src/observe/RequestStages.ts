@@ -17,11 +17,7 @@ export interface Holder {
 /** The stage in which a request waits for the component that it called. */
 export const DEPENDENCY_WAITS: Readonly<Record<number, Wait>> = {
   [Dependency.metadata]: { stage: "commit", by: "metadata log", text: "Metadata commit" },
-  [Dependency.coordinator]: {
-    stage: "coordinate",
-    by: "group coordinator",
-    text: "Waiting for group members or a coordinator write"
-  }
+  [Dependency.coordinator]: { stage: "coordinate", by: "coordinator", text: "Waiting for the coordinator and its log" }
 }
 
 export class Stages implements Handling {
@@ -33,10 +29,12 @@ export class Stages implements Handling {
   holder: Holder | undefined
   /** What the request waited for, if the actor knows when it responds. The finished trace shows it. */
   waitedFor: string | undefined
+  #lastHolder: Holder | undefined
 
   /** Records the start of a call. A request is timed from its first call to its last response. */
   called(of: Dependency, holder?: Holder): void {
     this.holder = holder
+    this.#lastHolder = holder
     if (this.calledMicros !== 0) return
     this.calledMicros = monotonicMicros()
     this.dependency = of
@@ -49,8 +47,9 @@ export class Stages implements Handling {
 
   get pastWaits(): ReadonlyArray<PastWait> | undefined {
     const wait = DEPENDENCY_WAITS[this.dependency]
-    if (wait === undefined || this.waitedFor === undefined) return undefined
-    return [{ ...wait, text: `Waiting: ${this.waitedFor}`, toMicros: this.returnedMicros }]
+    if (wait === undefined) return undefined
+    const text = this.waitedFor?.replace(/^./, (first) => first.toUpperCase()) ?? wait.text
+    return [{ stage: wait.stage, by: this.#lastHolder?.name ?? wait.by, text, toMicros: this.returnedMicros }]
   }
 
   awaitedPartition(): undefined {
