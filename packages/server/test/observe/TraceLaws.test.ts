@@ -280,3 +280,10 @@ it("marks the time as unexplained if the request's timings were overwritten befo
   expect(newest!.row[At.endOffset]).toBe(9)
   expect(world.tracesOf([newest!])[0]!.spans.map(({ name }) => name)).toEqual(["append", "unexplained"])
 })
+
+it("does not use the timing of a write that a restarted follower has repeated", () => {
+  const world = new World()
+  world.produce(writeWith({ ...QUICK, before: 8_000 }))
+  world.restart(3)
+  expect(world.read("slowest")).toMatchObject([{ cause: "Waiting for node 3: 10.2 ms" }])
+})
