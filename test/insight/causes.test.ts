@@ -19,6 +19,8 @@ import { IN_TIME } from "../support/Time.ts"
 const PATIENCE_MS = 180_000
 /** How long a fault is held. The host has its own stalls, and a trace rightly names the longest, so retries hold longer. */
 const HOLDS_MS = [400, 1_600, 6_400] as const
+/** The other nodes close their connections to a node that is frozen for long. */
+const FROZEN = "(did not respond .*its event loop is blocked|is unreachable.*frozen)"
 /** No fault may cause a failover. */
 const SETTINGS = [
   "broker.session.timeout.ms=60000",
@@ -172,11 +174,11 @@ it("names a paused follower, and lists a long poll after the request that waits 
     const [produced] = await withPaused(follower, async () => {
       const pending = produce(peer)
       const { requests } = await untilListed(leader, peer, holdMs, awaitingFollower(), [
-        { node: follower, state: "silent" }
+        { node: follower, state: expect.stringMatching(/silent|unreachable/) }
       ])
       expect(requests.map(({ clientId }) => clientId)).toEqual([peer.clientId, poller.clientId])
       expect(await trace(leader, "--in-flight", "1", "--one-node", "--timeout", "1ms")).toMatch(
-        new RegExp(`Produce orders-0 .* replicate .*\nand 1 more request.*\n\nNode ${follower} did not respond`)
+        new RegExp(`Produce orders-0 .* replicate .*\nand 1 more request.*\n\nNode ${follower} ${FROZEN}`)
       )
       return [pending]
     })
@@ -233,7 +235,7 @@ it("names a blocked event loop", async () => {
     const produced = produce(peer)
     try {
       expect(await trace(follower, "--in-flight", "--timeout", `${holdMs}ms`)).toMatch(
-        new RegExp(`Node ${leader} did not respond .*its event loop is blocked`)
+        new RegExp(`Node ${leader} ${FROZEN}`)
       )
       expect(await commandLine("trace", "--in-flight", "--timeout", "1ms", "--admin", addressOf(leader))).toMatchObject({
         code: 1,

@@ -127,8 +127,8 @@ export type InFlightRequest = typeof InFlightRequest.Type
 export const InFlightNode = Schema.Struct({
   node: Schema.Int,
   /**
-   * `silent`: no response within the timeout. `unreachable`: the connection failed. `unsupported`: the node closed the
-   * connection without a response, as older releases do.
+   * `silent`: no response within the timeout. `unreachable`: the connection failed. `unsupported`: the node rejected
+   * the call, as older releases do.
    */
   state: openLiterals(["responding", "silent", "unreachable", "unsupported"]),
   /** How long the node's oldest running fsync has taken so far, or null if the node did not respond. */

@@ -45,17 +45,21 @@ const silent = (node: number, detail: string): NoResponse =>
   })
 
 const unreachable = (node: number, reason: string): NoResponse =>
-  new NoResponse({ state: "unreachable", message: `Node ${node} is unreachable. ${reason}.` })
+  new NoResponse({
+    state: "unreachable",
+    message: `Node ${node} is unreachable: it is down, is cut off, or has been frozen for several seconds. ${reason}.`
+  })
 
 const unsupported = (node: number): NoResponse =>
   new NoResponse({
     state: "unsupported",
-    message: `Node ${node} closed the connection without a response. It may run an older release.`
+    message: `Node ${node} rejected the call. It probably runs an older release.`
   })
 
 export const makeCallNode: Effect.Effect<CallNode> = Effect.map(Effect.serviceOption(PeerTunnels), (tunnels) => {
   if (Option.isNone(tunnels)) return (node) => Effect.fail(unreachable(node, "This node has no peers"))
   const exchange = Effect.fnUntraced(function* (node: number, call: TraceCall) {
+    if (tunnels.value.isUnsupportedBy(node)) return yield* unsupported(node)
     const response = Deferred.makeUnsafe<Uint8Array, NoResponse>()
     const opened = tunnels.value
       .open(node, "traces", {
