@@ -71,6 +71,8 @@ describe.skipIf(!hasBrowser)("the console", { timeout: 120_000 }, () => {
     // Each stage has its own bar.
     await trace.locator(".waterfall .stage").nth(2).waitFor()
     expect(await trace.locator(".whole").innerText()).toContain("orders-")
+    await page.getByLabel("Show").selectOption("in-flight")
+    await page.getByText("No requests are waiting.").waitFor()
 
     await consume(node, "billing", "orders", 1)
     await page.keyboard.press("3")

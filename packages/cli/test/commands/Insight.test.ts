@@ -1,4 +1,8 @@
 /** The commands that inspect a node, run as a user types them. */
+import { ZERO_UUID } from "@chronik-effect/core/base/Uuid.ts"
+import { FetchApi } from "@chronik-effect/core/protocol/messages/01_Fetch.ts"
+import { Peer } from "../../../../test/badinput/Peer.ts"
+import { batchOf, fetchRequest, produce } from "../../../../test/badinput/Requests.ts"
 import { afterAll, beforeAll, describe, expect, it } from "vitest"
 import { connectAdmin } from "../../src/admin/promises.ts"
 import { type Broker, startBroker } from "../../src/testing.ts"
@@ -29,7 +33,29 @@ describe("trace", () => {
     expect(traces[0].durationMs).toBeGreaterThan(0)
   })
 
+  it("shows a rejected produce request with its own duration, and not that of the last commit", async () => {
+    using peer = await Peer.connect(broker.port)
+    await produce(peer, { name: "missing", topicId: ZERO_UUID }, batchOf(["x"]))
+    const { stdout } = await commandLine("trace", "--failed", "1", "--api", "Produce", "--json", ...at)
+    expect(JSON.parse(stdout)).toMatchObject({ durationMs: expect.toSatisfy((ms) => ms > 0) })
+  })
+
+  it("lists the requests in flight, with a response that waits behind a long poll first", async () => {
+    expect((await commandLine("trace", "--in-flight", ...at)).stdout).toBe("No requests are waiting.\n")
+    using peer = await Peer.connect(broker.port)
+    const topic = { name: "orders", topicId: ZERO_UUID }
+    peer.sendRequest(FetchApi, 12, fetchRequest([topic], { maxWaitMs: 600_000, minBytes: 1 << 20 }))
+    peer.sendRequest(FetchApi, 12, fetchRequest([topic]))
+    await expect
+      .poll(async () => (await commandLine("trace", "--in-flight", "--topic", "orders", ...at)).stdout)
+      .toMatch(/Fetch orders-0 .* order .*correlation id 1\n.*Fetch orders-0 .* wait \(intended\) .*\n$/)
+  })
+
   it.each([
+    [["--in-flight", "--last"], 2, "Use only one of"],
+    [["--in-flight", "--since", "1m"], 2, "--since cannot be used with --in-flight"],
+    [["--in-flight", "5000"], 1, "between 0 and 1000"],
+    [["--timeout", "1s"], 2, "--timeout cannot be used without --in-flight"],
     [["--api", "Teleport"], 1, 'Unknown API "Teleport"'],
     [["--last", "--slowest"], 2, "Use only one of"],
     [["--since", "soon"], 2, "--since"],
