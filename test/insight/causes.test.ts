@@ -2,8 +2,9 @@
  * Eight causes of latency on real processes. `trace --in-flight` names each one while it lasts, and `trace` names it
  * afterward. Each fault is held until the list of requests in flight shows it, and is then released.
  */
-import { FindCoordinatorApi } from "@chronik-effect/core/protocol/messages/10_FindCoordinator.ts"
+
 import { FetchApi } from "@chronik-effect/core/protocol/messages/01_Fetch.ts"
+import { FindCoordinatorApi } from "@chronik-effect/core/protocol/messages/10_FindCoordinator.ts"
 import { afterAll, afterEach, beforeAll, expect, it, vi } from "vitest"
 import type { AdminApi, InFlight, InFlightRequest, Trace } from "../../packages/cli/src/admin/AdminApi.ts"
 import { connectAdmin } from "../../packages/cli/src/admin/promises.ts"
@@ -21,6 +22,8 @@ const PATIENCE_MS = 180_000
 const HOLDS_MS = [400, 1_600, 6_400] as const
 /** The other nodes close their connections to a node that is frozen for long. */
 const FROZEN = "(did not respond .*its event loop is blocked|is unreachable.*frozen)"
+/** Together they exceed the 32 MiB that may wait for an fsync. */
+const BALLAST_BATCHES = 180
 /** No fault may cause a failover. */
 const SETTINGS = [
   "broker.session.timeout.ms=60000",
@@ -59,7 +62,7 @@ const startNodes = async (): Promise<Nodes> => {
 }
 
 const createTopic = async (topic: string, replicas: number) => {
-  const configs = { "min.insync.replicas": String(replicas) }
+  const configs = { "min.insync.replicas": String(replicas), "max.message.bytes": "13000000" }
   await adminOf(1).createTopic({ topic, partitions: 1, replicationFactor: replicas, configs })
   await untilHealthy(nodes.bootstrap, PATIENCE_MS)
   const { id, partitions } = await adminOf(1).topic({ topic })
@@ -213,7 +216,9 @@ const produceWithStalledDisk = async (node: number, holdMs: number, expected: ob
 }
 
 it("names a follower's slow disk", async () => {
-  const cause = new RegExp(`^(Waiting for fsync on node ${follower}|WAL queue on node ${follower}, behind a slow fsync):`)
+  const cause = new RegExp(
+    `^(Waiting for fsync on node ${follower}|WAL queue on node ${follower}, behind a slow fsync):`
+  )
   const found = await traceWithCause("Produce", cause, (ms) => produceWithStalledDisk(follower, ms, awaitingFollower()))
   const fromElsewhere = await adminOf(follower).traces({ api: "Produce", limit: 200, everywhere: true })
   expect(fromElsewhere.find(({ id }) => id === found.id)).toEqual(found)
@@ -237,10 +242,12 @@ it("names a blocked event loop", async () => {
       expect(await trace(follower, "--in-flight", "--timeout", `${holdMs}ms`)).toMatch(
         new RegExp(`Node ${leader} ${FROZEN}`)
       )
-      expect(await commandLine("trace", "--in-flight", "--timeout", "1ms", "--admin", addressOf(leader))).toMatchObject({
-        code: 1,
-        stderr: expect.stringMatching(/did not respond .*its event loop is blocked/)
-      })
+      expect(await commandLine("trace", "--in-flight", "--timeout", "1ms", "--admin", addressOf(leader))).toMatchObject(
+        {
+          code: 1,
+          stderr: expect.stringMatching(/did not respond .*its event loop is blocked/)
+        }
+      )
     } finally {
       unblock()
     }
@@ -255,10 +262,10 @@ it("names a partition's mailbox in which appends pile up", async () => {
     const [filler, peer] = [await connect(ballast.leader), await connect(ballast.leader)]
     const produced: Array<Promise<unknown>> = []
     await withStalledDisk(ballast.leader, async () => {
+      for (let i = 0; i < BALLAST_BATCHES; i++) produced.push(produce(filler, 200_000, ballast))
       await vi.waitFor(async () => {
-        for (let i = 0; i < 40; i++) produced.push(produce(filler, 200_000, ballast))
-        await filler.flushed()
-        expect((await inFlight(ballast.leader)).requests.map(({ stage }) => stage)).toContain("mailbox")
+        const { requests } = await adminOf(ballast.leader).inFlight({ topic: "ballast", limit: BALLAST_BATCHES })
+        expect(requests.length).toBe(BALLAST_BATCHES)
       }, IN_TIME)
       produced.push(produce(peer, 10, ballast))
       const waitsFor = expect.stringContaining("write-ahead log")
@@ -287,12 +294,12 @@ it("names a quota", async () => {
 })
 
 it("names a client that does not read its response", async () => {
-  const writer = await connect(leader)
-  for (let i = 0; i < 12; i++) await produce(writer, 700_000)
+  // A response has at least one whole batch, and this one exceeds the kernel's buffers.
+  const { baseOffset } = await produce(await connect(leader), 12_000_000)
   await traceWithCause("Fetch", /^Waiting for the client to read the response:/, async (holdMs) => {
     const peer = await connect(leader)
     peer.stopReading()
-    const fetched = Requests.fetchOne(peer, orders)
+    const fetched = Requests.fetchOne(peer, orders, { offset: baseOffset })
     const waitsFor = expect.stringContaining("the client is not reading")
     await untilListed(follower, peer, holdMs, { api: "Fetch", topic: "orders", stage: "send", waitsFor })
     const before = await slowestOf(peer, "Fetch")
@@ -313,7 +320,10 @@ it("names the member that a group waits for", async () => {
   let laggard = ""
   const found = await traceWithCause("JoinGroup", /^Group billing-\d+ waited for member/, async (holdMs) => {
     const group = `billing-${holdMs}`
-    const [first, second] = [new GroupClient(await connect(coordinator), group), new GroupClient(await connect(coordinator), group)]
+    const [first, second] = [
+      new GroupClient(await connect(coordinator), group),
+      new GroupClient(await connect(coordinator), group)
+    ]
     await vi.waitFor(async () => expect((await first.join()).errorCode).toBe(0), IN_TIME)
     await first.sync()
     laggard = first.memberId
@@ -335,7 +345,9 @@ it("keeps its traces when a follower dies, and reports events for a failed leade
   const before = await slowest()
   await processOf(follower).end()
   expect(await slowest()).toEqual(before)
-  expect((await inFlight(leader)).nodes).toContainEqual(expect.objectContaining({ node: follower, state: "unreachable" }))
+  expect((await inFlight(leader)).nodes).toContainEqual(
+    expect.objectContaining({ node: follower, state: "unreachable" })
+  )
   await processOf(follower).start()
   await untilHealthy(nodes.bootstrap, PATIENCE_MS)
   expect(await slowest()).toEqual(before)

@@ -1,9 +1,9 @@
 /** The commands that inspect a node, run as a user types them. */
 import { ZERO_UUID } from "@chronik-effect/core/base/Uuid.ts"
 import { FetchApi } from "@chronik-effect/core/protocol/messages/01_Fetch.ts"
+import { afterAll, beforeAll, describe, expect, it } from "vitest"
 import { Peer } from "../../../../test/badinput/Peer.ts"
 import { batchOf, fetchRequest, produce } from "../../../../test/badinput/Requests.ts"
-import { afterAll, beforeAll, describe, expect, it } from "vitest"
 import { connectAdmin } from "../../src/admin/promises.ts"
 import { type Broker, startBroker } from "../../src/testing.ts"
 import { commandLine } from "./CommandLine.ts"

@@ -511,7 +511,7 @@ class PendingProduce implements AppendWaiter, DecompressionBudget {
   #record(doneMicros: number): void {
     const { recorder, measures } = this.#services
     const last = this.#traced
-    if (last !== undefined && last.queuedMicros !== 0) this.#waits.dequeued(last, doneMicros)
+    if (last !== undefined && last.queuedMicros !== 0) this.#waits.dequeued(last)
     // Pass only the WAL address. The flight recorder looks up the WAL block later, when the trace is requested.
     recorder.responded(
       this.#request,

@@ -83,21 +83,20 @@ export class ProduceWaits implements Handling {
     const pending = this.#oldest(this.#isPending)
     if (pending === undefined) return undefined
     const wait = waitOf(pending.partition, pending.append)
-    // The wait in the mailbox is added when the request ends.
-    if (wait.stage !== "mailbox")
-      this.#add({ ...wait, text: `Timed out: ${wait.text}`, toMicros: Number.POSITIVE_INFINITY })
+    const fromMicros = wait.stage === STAGES.mailbox ? pending.append.queuedMicros : undefined
+    this.#add({ ...wait, text: `Timed out: ${wait.text}`, fromMicros })
     return pending.append
   }
 
   /** Records the time that an append spent in its partition's mailbox. */
-  dequeued(append: Append, endMicros: number): void {
+  dequeued(append: Append): void {
     const { queuedMicros, queuedFor, appendedMicros } = append
     this.#add({
       stage: "mailbox",
       by: this.#partitionOf(append)?.name ?? "partition",
       text: queuedFor === undefined ? "Partition mailbox" : QUEUE_REASONS[queuedFor],
       fromMicros: queuedMicros,
-      toMicros: appendedMicros === 0 ? endMicros : appendedMicros
+      ...(appendedMicros === 0 ? {} : { toMicros: appendedMicros })
     })
   }
 

@@ -16,8 +16,9 @@ export interface Wait {
 /** A finished wait. In the request's trace, it replaces the ordinary stages for its duration. */
 export interface PastWait extends Wait {
   /** If absent, the wait started when the previous stage ended. */
-  readonly fromMicros?: number
-  readonly toMicros: number
+  readonly fromMicros?: number | undefined
+  /** If absent, the wait lasted until the response was ready. */
+  readonly toMicros?: number
 }
 
 export interface PartitionName {

@@ -205,7 +205,10 @@ const expectWithinRequest = ({ spans, durationMs, cause, latencyMs }: Trace): vo
 
 /** A follower is left out or drawn for exactly as long as it took. Its fsync is either absent or true. */
 const expectTrueFollowers = ({ spans, endOffset }: Trace, truths: World["truths"]): void => {
-  for (const [node, drawn] of Map.groupBy(spans.filter(({ kind }) => kind === "replica"), ({ node }) => node)) {
+  for (const [node, drawn] of Map.groupBy(
+    spans.filter(({ kind }) => kind === "replica"),
+    ({ node }) => node
+  )) {
     const { waitedMs, syncMs } = truths.get(`${endOffset} ${node}`)!
     expect(drawn.reduce((sum, span) => sum + lengthOf(span), 0)).toBeCloseTo(waitedMs, 5)
     const work = drawn.filter(({ name }) => name === "write" || name === "sync")

@@ -94,7 +94,7 @@ export const stageSpans = (
   const previousEnd = (micros: number) =>
     Math.max(row[At.received]!, ...stages.map(({ toMicros }) => toMicros).filter((to) => to < micros))
   const waits = recorded.waits.map((wait) => {
-    const toMicros = Math.min(wait.toMicros, wait.fromMicros === undefined ? row[At.responded]! : end)
+    const toMicros = Math.min(end, wait.toMicros ?? row[At.responded]!)
     return { ...wait, fromMicros: wait.fromMicros ?? previousEnd(toMicros), toMicros }
   })
   const cuts = [...stages, ...waits].map(({ toMicros }) => toMicros).concat(waits.map(({ fromMicros }) => fromMicros))
