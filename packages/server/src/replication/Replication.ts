@@ -221,7 +221,14 @@ export class Replication {
   #recordAcknowledgement({ topicId, partition, from, verified }: Acknowledgement): void {
     const hosted = this.hostedReplicas.get(topicId, partition)
     if (hosted === undefined) return
-    this.#parts.recorder.acknowledged(hosted.shell.partition.logId, from.node, verified.offset, monotonicMicros())
+    const { partition: led } = hosted.shell
+    this.#parts.recorder.acknowledged(
+      led.logId,
+      from.node,
+      verified.offset,
+      monotonicMicros(),
+      led.matchOffsetOf(from.node)
+    )
   }
 
   /**
