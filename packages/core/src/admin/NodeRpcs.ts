@@ -19,7 +19,10 @@ export const FiberView = Schema.Struct({
   activity: Schema.optional(openLiterals(["idle", "busy", "stuck"])),
   /** What the fiber or its unfinished work is waiting for. Null unless the status is `waiting`. */
   waitsFor: Schema.NullOr(Schema.String),
-  /** How long the fiber has been idle or failed, or how long its oldest unfinished work has waited. */
+  /**
+   * How long the fiber has been idle or failed, or how long its oldest unfinished work has waited. If a busy fiber does
+   * not track that, the time since it last ran.
+   */
   sinceMs: Schema.Number,
   /** The number of messages in the fiber's mailbox, or null if it has no mailbox. */
   mailbox: Schema.NullOr(Schema.Int),

@@ -113,6 +113,15 @@ describe("the node's internals", () => {
     await producer.disconnect()
   })
 
+  it("lists every fiber of a node at rest as idle, and none under a placeholder address", async () => {
+    await done("Groups", {})
+    await vi.waitFor(async () => {
+      const listed = JSON.stringify(await done("Fibers", {}))
+      expect(listed).toContain('"name":"client connection to this node"')
+      expect(listed).not.toMatch(/"activity":"(busy|stuck)"|\.invalid/)
+    }, IN_TIME)
+  })
+
   it("reports fibers and metrics", async () => {
     expect(await done("Fibers", { search: "batch proposer" })).toMatchObject({
       fibers: [{ name: "batch proposer", status: "waiting", waitsFor: "a group commit" }]

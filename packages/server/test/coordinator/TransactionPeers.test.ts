@@ -4,7 +4,7 @@
  */
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import type { TransactionRequest } from "@chronik-effect/core/peer/PeerMessage.ts"
-import { Context, Deferred, Effect, Exit, Fiber, Layer, Scope } from "effect"
+import { Context, Deferred, Effect, Exit, Fiber, Layer, Scope, type Tracer } from "effect"
 import { TestClock } from "effect/testing"
 import { expect, it } from "vitest"
 import {
@@ -34,7 +34,7 @@ const loop = Layer.effect(
   Effect.sync(() => {
     let handler: PeerHandler | undefined
     return Peers.of({
-      send: (to, lane, message) => handler?.receive(to, lane, message),
+      send: (to, lane, message, _written, parent) => handler?.receive(to, lane, message, parent),
       unsentBytes: () => 0,
       isConnected: () => true,
       hasExited: () => false,
@@ -113,3 +113,19 @@ it("a node that stops leaves no response pending", async () => {
   expect(responds()).toBe(0)
   await Effect.runPromise(Fiber.interrupt(asked))
 })
+
+it("a request continues its sender's trace on the other node", () =>
+  withPeers((peers) =>
+    Effect.gen(function* () {
+      const served: Array<Tracer.Span> = []
+      yield* peers.serve(() =>
+        Effect.map(Effect.orDie(Effect.currentSpan), (span) => {
+          served.push(span)
+          return NONE
+        })
+      )
+      const sender = yield* Effect.makeSpanScoped("transaction markers")
+      yield* Effect.withParentSpan(peers.ask(OTHER, about("t")), sender)
+      expect(served).toMatchObject([{ name: "transaction request", kind: "server", traceId: sender.traceId }])
+    })
+  ))
