@@ -209,7 +209,11 @@ export class FiberEntry implements Supervisor.Supervisor {
     const { actor, waitsFor } = this.options
     if (actor !== undefined) return actor.isIdle
     if (waitsFor !== undefined) return waitsFor() === undefined
-    return this.#status === "waiting" && this.mailbox === 0 && (this.isPausing === true || kindOf(this.#blockedOn) === "queue")
+    return (
+      this.#status === "waiting" &&
+      this.mailbox === 0 &&
+      (this.isPausing === true || kindOf(this.#blockedOn) === "queue")
+    )
   }
 
   /** Returns the fiber's activity, and for how long it has been idle, failed, or waiting with its work. */
