@@ -27,7 +27,7 @@ import { ErrorCode } from "../model/ErrorCode.ts"
 import type { AdminRequest, ControllerMessage } from "../peer/PeerMessage.ts"
 import { type AdminCallback, type AdminRequestPorts, AdminRequests } from "./AdminRequests.ts"
 import { ControllerContact } from "./ControllerContact.ts"
-import type { PromiseReply } from "./HostedReplicas.ts"
+import type { PromiseReply } from "./HostedReplica.ts"
 import type { NodeHost } from "./NodeHost.ts"
 import { OwnDisk } from "./OwnDisk.ts"
 import type { DiscoveryMessage } from "./PeerDiscovery.ts"
@@ -164,6 +164,17 @@ export class ControllerDriver {
     const { node, incarnation, directoryId } = this.#host
     const broker = this.#ports.image().brokers.get(node)
     return broker?.incarnation === incarnation && broker.directoryId === directoryId
+  }
+
+  /** Whether the replicas' latest work may have given `pump` something to do. */
+  get hasReplicaWork(): boolean {
+    const hasReports = this.#isAccepted && this.#ports.replicas.hasUrgentReports
+    return hasReports || this.#responses.size > 0 || this.#topics.isWaiting
+  }
+
+  /** See `TopicWatch.oldest`. */
+  get awaitedTopic(): ReturnType<TopicWatch["oldest"]> {
+    return this.#topics.oldest()
   }
 
   /** Activates the controller once the first entry of the term, and so every earlier entry, is applied. */
