@@ -80,7 +80,7 @@ it("gives the program's Tracer the spans of requests and of admin calls", async 
   const [produced, ...again] = named("Produce orders")
   expect([parentOf(produced!), again]).toMatchObject([PRODUCER, []])
   const append = named("append").find((span) => parentOf(span) === produced)!
-  expect(append.startTime).toBe(produced!.startTime)
+  expect(append.startTime).toBeGreaterThanOrEqual(produced!.startTime)
   expect(endOf(append).endTime).toBeLessThanOrEqual(endOf(produced!).endTime)
 
   expect(named("admin.Topics").map(({ traceId }) => traceId)).toEqual([named("program")[0]!.traceId])

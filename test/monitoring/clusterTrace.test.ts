@@ -1,0 +1,44 @@
+/** A trace continues from the node that receives a request to the controller. */
+import { expect, it, onTestFinished } from "vitest"
+import { startCluster } from "../../packages/server/src/Cluster.ts"
+import { defaultNodeConfig } from "../../packages/server/src/config/NodeConfig.ts"
+import { type LoggedSpan, SpanLog } from "../../packages/server/test/observe/SpanLog.ts"
+import { Peer } from "../badinput/Peer.ts"
+import { createTopic } from "../badinput/Requests.ts"
+import { freePort } from "../support/Ports.ts"
+
+const nodeOf = ({ attributes }: LoggedSpan) => attributes.get("chronik.node")
+
+it("a CreateTopics request and its commit on the controller are one trace", async () => {
+  const log = new SpanLog()
+  const ports = [await freePort(), await freePort(), await freePort()]
+  const peers = ports.map((port, i) => ({ node: i + 1, host: "127.0.0.1", port }))
+  const values = { ...defaultNodeConfig, peers, kafkaPort: 0, observer: log.observer }
+  const nodes = await Promise.all(
+    peers.map(({ node }) => startCluster({ ...values, nodeId: node, durability: "ephemeral", logLevel: "none" }))
+  )
+  onTestFinished(async () => void (await Promise.all(nodes.map((node) => node.close()))))
+  for (const [i, { port }] of nodes.entries()) {
+    const peer = await Peer.connect(port)
+    await createTopic(peer, `orders-${i}`)
+    peer.end()
+  }
+
+  /** The names and nodes of a span's ancestors and of the span itself. */
+  const pathTo = (span: LoggedSpan): ReadonlyArray<readonly [string, unknown]> => {
+    const parent = log.spans.find(({ spanId, traceId }) => spanId === span.parent?.spanId && traceId === span.traceId)
+    return [...(parent === undefined ? [] : pathTo(parent)), [span.name, nodeOf(span)]]
+  }
+  const paths = () =>
+    log
+      .named("metadata commit")
+      .map(pathTo)
+      .filter(([root]) => root![0] === "CreateTopics")
+  await expect.poll(() => new Set(paths().map(([root]) => root![1])).size).toBe(3)
+  const forwarded = paths().filter((path) => path[0]![1] !== path.at(-1)![1])
+  expect(forwarded.length).toBeGreaterThan(0)
+  for (const path of forwarded) {
+    expect(path.map(([name]) => name)).toEqual(["CreateTopics", "metadata propose", "metadata commit"])
+  }
+  expect(log.named("raft election").length).toBeGreaterThan(0)
+})
