@@ -65,6 +65,15 @@ const TIMERS: Record<string, [string, string]> = Object.fromEntries(
     [`globalThis.${name}`, ["node:timers", name]]
   ])
 )
+const MICROTASKS = "\0microtasks"
+
+/** Replaces `queueMicrotask`, which Jest's fake timers also stop. Node has no module that exports the real one. */
+const realMicrotasks: Plugin = {
+  name: "real-microtasks",
+  resolveId: (id) => (id === MICROTASKS ? id : undefined),
+  load: (id) => (id === MICROTASKS ? "export const enqueue = (task) => void Promise.resolve().then(task)" : undefined)
+}
+
 /** Optional native addons, loaded if they are installed. */
 const NATIVE_EXTRAS = ["msgpackr-extract"]
 
@@ -165,12 +174,12 @@ async function bundle(): Promise<ReadonlyArray<OutputChunk>> {
       !STARTUP_BUILTINS.has(id) &&
       !LAZY_BUILTINS.has(id) &&
       (id.startsWith("node:") || builtinModules.includes(id) || NATIVE_EXTRAS.includes(id)),
-    plugins: [builtins, lazyBuiltins, codecThread, consoleFiles, separateClient, hoistImports],
+    plugins: [builtins, lazyBuiltins, realMicrotasks, codecThread, consoleFiles, separateClient, hoistImports],
     // Otherwise an unused layer of platform-node is kept for reading `http.createServer`, and brings in WebSockets.
     treeshake: { propertyReadSideEffects: false },
     // Do not warn about eval: hdr-histogram-js uses it to load zlib, for encodings that the benchmark does not use.
     checks: { eval: false },
-    transform: { inject: TIMERS },
+    transform: { inject: { ...TIMERS, queueMicrotask: [MICROTASKS, "enqueue"] } },
     logLevel: "warn"
   })
   const { output } = await build.write({

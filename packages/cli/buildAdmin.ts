@@ -114,7 +114,7 @@ function emitTypes(folder: string): void {
   execFileSync(process.execPath, [tsc, "-p", project], { stdio: "inherit" })
 }
 
-const SPECIFIER = /(?<=from |import\()"([^"]+)"/g
+const SPECIFIER = /(?<=^(?:import|export) .* from |import\()"([^"]+)"/gm
 
 /** Copies the declarations of a module and of all that it imports. Returns the other packages that they import. */
 function copyTypes(from: string, to: string, entry: string, format: "js" | "cjs"): ReadonlySet<string> {
@@ -124,11 +124,11 @@ function copyTypes(from: string, to: string, entry: string, format: "js" | "cjs"
     const emitted = module.startsWith("core/") ? module.replace("core/", "core/src/") : `cli/src/admin/${module}`
     const types = module === "Contract" ? contractTypes() : readFileSync(join(from, `${emitted}.d.ts`), "utf8")
     const relocated = types.replace(SPECIFIER, (quoted, specifier: string) => {
-      if (!specifier.endsWith(".ts")) {
-        if (/^(effect|@)/.test(specifier)) packages.add(specifier)
+      if (!/^(\.|@chronik-effect\/)/.test(specifier)) {
+        packages.add(specifier)
         return quoted
       }
-      const path = specifier.slice(0, -".ts".length)
+      const path = specifier.replace(/\.[jt]s$/, "")
       const target = path.startsWith(".")
         ? posix.join(posix.dirname(module), path)
         : path.replace("@chronik-effect/", "")
