@@ -9,7 +9,13 @@ import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import { type Transaction, TransactionState } from "@chronik-effect/core/transaction/Transaction.ts"
 import { Deferred, Effect, Fiber } from "effect"
 import { expect, it } from "vitest"
-import { completeTransaction, type EndingParts, type TopicPartition } from "../../src/coordinator/TransactionEndings.ts"
+import {
+  completeTransaction,
+  type EndingParts,
+  EndingProgress,
+  type TopicPartition
+} from "../../src/coordinator/TransactionEndings.ts"
+import { turns } from "../replication/PartitionHarness.ts"
 
 const HERE = 1
 const OTHER = 2
@@ -55,7 +61,8 @@ const partsOf = (
         { concurrency: "unbounded" }
       ),
     ask: () => Effect.succeed({ errorCode: ErrorCode.NONE, producerId: -1, producerEpoch: -1 }),
-    isCurrent: () => true
+    isCurrent: () => true,
+    progress: new EndingProgress()
   }
   return { marked, parts }
 }
@@ -78,6 +85,8 @@ it("partitions get their markers while one on this node waits for its other repl
       const brought = yield* Effect.forkChild(completeTransaction(parts, taken, 3))
       yield* Deferred.await(others)
       expect(fiberIsDone(brought)).toBe(false)
+      yield* turns(5)
+      expect(parts.progress.waitsFor()).toBe("pair-0 on node 1 has no transaction marker yet")
       Deferred.doneUnsafe(back, Effect.void)
       yield* Fiber.join(brought)
       expect(marked.toSorted()).toEqual(["orders-0", "orders-1", "pair-0"])
