@@ -27,7 +27,7 @@ export type HttpApp = Effect.Effect<
 >
 
 /** How long a client may leave a response unread. */
-const UNREAD_MS_MAX = 10_000
+export const UNREAD_MS_MAX = 10_000
 
 const LIMITS = {
   maxHeaderSize: 16 * 1024,
@@ -56,7 +56,7 @@ class Response extends ServerResponse {
 export const serveHttp = Effect.fnUntraced(function* (app: HttpApp): Effect.fn.Return<ServeHttp, never, Scope.Scope> {
   const open = new Set<Response>()
   const inProgress = () => [...open].filter(({ writableEnded }) => !writableEnded)
-  const handle = yield* NodeHttpServer.makeHandler(app, { scope: yield* Effect.scope }).pipe(
+  const handle = yield* NodeHttpServer.makeHandler(Effect.interruptible(app), { scope: yield* Effect.scope }).pipe(
     Effect.provideService(RequestsInProgress, () => inProgress().length)
   )
   const connections = new WeakMap<Socket, HttpConnection>()

@@ -50,6 +50,9 @@ describe("the admin port", () => {
 
   it.each([
     ["/nothing", {}, 404, "Unknown path /nothing."],
+    ["/HEALTH", {}, 404, "Unknown path /HEALTH."],
+    ["/%zz", {}, 404, "Unknown path /%zz."],
+    [`/api/${"x".repeat(200)}`, {}, 404, "Unknown call"],
     ["/api/Nothing", {}, 404, 'Unknown call "Nothing"'],
     ["/api/Status", { method: "DELETE" }, 405, "GET or POST"],
     ["/api/Status", { method: "POST", body: "{}" }, 415, "content-type"],
@@ -110,7 +113,7 @@ describe("an admin port with a key", () => {
 
   it.each([undefined, "Bearer wrong", `Basic ${KEY}`, "Bearer ", `Bearer ${KEY}x`])("rejects %j", async (given) => {
     const headers = given === undefined ? {} : { authorization: given }
-    for (const path of ["/api/Status", "/rpc", "/api", "/metrics", "/nothing"]) {
+    for (const path of ["/api/Status", "/rpc", "/api", "/metrics", "/nothing", "/%61pi/Status", "/health/../api"]) {
       const response = await ask(node, path, { headers })
       expect(response).toMatchObject({ status: 401, json: { message: expect.stringContaining("admin key") } })
     }

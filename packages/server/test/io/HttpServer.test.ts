@@ -1,0 +1,52 @@
+import { once } from "node:events"
+import { connect } from "node:net"
+import { Deferred, Effect, type Scope, Stream } from "effect"
+import * as HttpServerResponse from "effect/http/HttpServerResponse"
+import { expect, it, onTestFinished, vi } from "vitest"
+import { listenHttp } from "../../src/io/HttpPort.ts"
+import { type HttpApp, serveHttp, UNREAD_MS_MAX } from "../../src/io/HttpServer.ts"
+
+/** Serves `app`, and sends it one request. */
+const request = Effect.fnUntraced(function* (app: HttpApp) {
+  const { host, port } = yield* listenHttp({ host: "127.0.0.1", port: 0 }, serveHttp(app))
+  const socket = connect(port, host)
+  onTestFinished(() => void socket.destroy())
+  socket.write("GET / HTTP/1.1\r\nHost: localhost\r\n\r\n")
+  return socket
+})
+
+const run = (test: Effect.Effect<void, unknown, Scope.Scope>) => Effect.runPromise(Effect.scoped(test))
+
+it("interrupts the handler of a client that disconnects", () =>
+  run(
+    Effect.gen(function* () {
+      const [started, interrupted] = [yield* Deferred.make<void>(), yield* Deferred.make<boolean>()]
+      const socket = yield* request(
+        Deferred.succeed(started, undefined).pipe(
+          Effect.andThen(Effect.never),
+          Effect.onInterrupt(() => Deferred.succeed(interrupted, true))
+        )
+      )
+      yield* Deferred.await(started)
+      socket.destroy()
+      expect(yield* Deferred.await(interrupted)).toBe(true)
+    })
+  ))
+
+it("disconnects a client that stops reading, and ends its stream", () =>
+  run(
+    Effect.gen(function* () {
+      vi.useFakeTimers({ toFake: ["setTimeout", "clearTimeout"] })
+      onTestFinished(() => void vi.useRealTimers())
+      const ended = yield* Deferred.make<boolean>()
+      // The kernel cannot buffer this much, so the first write never completes.
+      const body = Stream.concat(Stream.succeed(new Uint8Array(64 * 1024 * 1024)), Stream.never)
+      const response = HttpServerResponse.stream(Stream.ensuring(body, Deferred.succeed(ended, true)))
+      const socket = yield* request(Effect.succeed(response))
+      yield* Effect.promise(() => once(socket, "readable"))
+      vi.advanceTimersByTime(UNREAD_MS_MAX - 1)
+      expect(vi.getTimerCount()).toBe(1)
+      vi.advanceTimersByTime(1)
+      expect(yield* Deferred.await(ended)).toBe(true)
+    })
+  ))
