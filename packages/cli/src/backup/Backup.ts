@@ -4,7 +4,6 @@
  * The manifest fixes the offset ranges before any record is copied. The files are the only record of progress: a resumed backup keeps
  * the valid batches of each file and fetches from the end of the last one.
  */
-import { mkdirSync, readdirSync, rmSync } from "node:fs"
 import { dirname, join } from "node:path"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import * as RecordBatch from "@chronik-effect/core/record/RecordBatch.ts"
@@ -14,11 +13,15 @@ import type { KafkaClient } from "@chronik-effect/server/client/kafka/KafkaClien
 import type { ProduceTarget } from "@chronik-effect/server/client/kafka/Produce.ts"
 import { lockDirectory } from "@chronik-effect/server/io/DirectoryLock.ts"
 import * as Effect from "effect/Effect"
+import * as Exit from "effect/Exit"
+import { FileSystem } from "effect/FileSystem"
+import * as Scope from "effect/Scope"
 import { CliFailure } from "../CliFailure.ts"
+import { orFileFailure } from "../FileAccess.ts"
 import { planBackup } from "./BackupPlan.ts"
 import { type BatchFile, openBatchFile } from "./BatchFile.ts"
 import { CONCURRENCY, fetchBatches } from "./FetchBatches.ts"
-import { attempt, DIRECTORY_MODE, syncDirectory } from "./Files.ts"
+import { DIRECTORY_MODE, syncDirectory } from "./Files.ts"
 import {
   fileOf,
   hasPolicy,
@@ -46,63 +49,64 @@ export interface BackupOptions {
   readonly withGroups: boolean
 }
 
-export function backUp(
+export const backUp = Effect.fnUntraced(function* (
   client: KafkaClient,
   options: BackupOptions,
   progress: Progress
-): Effect.Effect<Manifest, ClientError | CliFailure> {
+): Effect.fn.Return<Manifest, ClientError | CliFailure, FileSystem | Scope.Scope> {
   const { directory } = options
-  const locked = Effect.gen(function* () {
-    attempt("write", directory, () => mkdirSync(directory, { recursive: true, mode: DIRECTORY_MODE }))
-    readUnfinishedManifest(directory)
-    yield* Effect.mapError(
-      lockDirectory(directory),
-      (error) =>
-        new CliFailure(
-          error._tag === "DirectoryLocked"
-            ? `Another process is writing to ${directory}. Wait for it, or choose another directory.`
-            : error.message
-        )
-    )
-    const plan = yield* planOrResume(client, options, progress)
-    progress.isResumable = true
-    const manifest = yield* copyTopics(client, directory, plan, progress)
-    syncDirectory(directory)
-    writeManifest(directory, manifest)
-    syncDirectory(dirname(directory))
-    return manifest
-  })
-  const removeLock = () => rmSync(join(directory, LOCK_FOLDER), { recursive: true, force: true })
-  return Effect.tap(Effect.scoped(locked), () => Effect.sync(() => attempt("write", directory, removeLock)))
-}
-
-/** Returns the manifest of an interrupted backup, or undefined for an empty directory. Throws for any other directory. */
-function readUnfinishedManifest(directory: string): Manifest | undefined {
-  const manifest = readManifest(directory)
-  if (manifest?.complete === true) {
-    throw new CliFailure(
-      `${directory} already holds a complete backup from ${manifest.startedAt}. Choose a new directory.`
-    )
-  }
-  if (
-    manifest === undefined &&
-    attempt("read", directory, () => readdirSync(directory)).some((name) => !LEFTOVERS.includes(name))
-  ) {
-    throw new CliFailure(`${directory} is not empty and contains no backup. Choose a new directory.`)
-  }
+  const fs = yield* FileSystem
+  const orCannotWrite = orFileFailure("write", directory)
+  yield* orCannotWrite(fs.makeDirectory(directory, { recursive: true, mode: DIRECTORY_MODE }))
+  yield* readUnfinishedManifest(directory)
+  const lock = yield* Scope.fork(yield* Effect.scope)
+  yield* Effect.mapError(
+    Scope.provide(lockDirectory(directory), lock),
+    (error) =>
+      new CliFailure(
+        error._tag === "DirectoryLocked"
+          ? `Another process is writing to ${directory}. Wait for it, or choose another directory.`
+          : error.message
+      )
+  )
+  const plan = yield* planOrResume(client, options, progress)
+  progress.isResumable = true
+  const manifest = yield* copyTopics(client, directory, plan, progress)
+  yield* syncDirectory(directory)
+  // A complete backup cannot be resumed, so a signal must not skip any of these steps.
+  yield* Effect.uninterruptible(
+    Effect.all([
+      writeManifest(directory, manifest),
+      syncDirectory(dirname(directory)),
+      Scope.close(lock, Exit.void),
+      orCannotWrite(fs.remove(join(directory, LOCK_FOLDER), { recursive: true, force: true }))
+    ])
+  )
   return manifest
-}
+}, Effect.scoped)
+
+/** Returns the manifest of an interrupted backup, or undefined for an empty directory. Fails for any other directory. */
+const readUnfinishedManifest = Effect.fnUntraced(function* (
+  directory: string
+): Effect.fn.Return<Manifest | undefined, CliFailure, FileSystem> {
+  const reject = (reason: string) => Effect.fail(new CliFailure(`${directory} ${reason}. Choose a new directory.`))
+  const manifest = yield* readManifest(directory)
+  if (manifest?.complete === true) return yield* reject(`already holds a complete backup from ${manifest.startedAt}`)
+  if (manifest !== undefined) return manifest
+  const names = yield* FileSystem.use((fs) => fs.readDirectory(directory)).pipe(orFileFailure("read", directory))
+  if (names.some((name) => !LEFTOVERS.includes(name))) return yield* reject("is not empty and contains no backup")
+})
 
 const planOrResume = Effect.fnUntraced(function* (
   client: KafkaClient,
   { directory, topics, withGroups }: BackupOptions,
   progress: Progress
-): Effect.fn.Return<Manifest, ClientError | CliFailure> {
+): Effect.fn.Return<Manifest, ClientError | CliFailure, FileSystem> {
   const selection = [...new Set(topics)].sort()
-  const unfinished = readUnfinishedManifest(directory)
+  const unfinished = yield* readUnfinishedManifest(directory)
   if (unfinished === undefined) {
     const plan = yield* planBackup(client, selection, withGroups, progress)
-    writeManifest(directory, plan)
+    yield* writeManifest(directory, plan)
     return plan
   }
   const cannotResume = (reason: string) =>

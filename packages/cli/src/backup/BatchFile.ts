@@ -4,6 +4,8 @@
  * **Format** Each batch (Kafka's format v2) is preceded by a uint32 CRC-32C of its 61-byte header. The batch's own CRC
  * covers its records, but not its offset and length.
  * **Memory** One batch. A batch that was read is valid until the next one is read.
+ * **Gotchas** All calls are synchronous, so an interruption never overlaps a write, and reading a record needs no
+ * Effect. They throw `CliFailure`, which ends the command.
  */
 import { createHash, type Hash } from "node:crypto"
 import * as fs from "node:fs"
@@ -14,12 +16,21 @@ import type { RecordReader } from "@chronik-effect/core/record/Records.ts"
 import { recordsOf } from "@chronik-effect/server/client/kafka/Fetch.ts"
 import * as Effect from "effect/Effect"
 import type * as Scope from "effect/Scope"
-import { attempt, damaged, FILE_MODE } from "./Files.ts"
+import { type FileAction, fileFailure } from "../FileAccess.ts"
+import { damaged, FILE_MODE } from "./Files.ts"
 
 const CRC_BYTES = 4
 const PREFIX_BYTES = CRC_BYTES + RecordBatch.HEADER_BYTES
 /** The number of records per event-loop tick. Signals and responses are handled between ticks. */
 export const RECORDS_PER_TICK = 256
+
+function attempt<A>(action: FileAction, path: string, call: () => A): A {
+  try {
+    return call()
+  } catch (error) {
+    throw fileFailure(action, path, error)
+  }
+}
 
 /** Reads a file from its start, and appends after the last valid batch. */
 export class BatchFile {
@@ -92,7 +103,7 @@ export class BatchFile {
 }
 
 /** Opens the file until the scope closes. `write` creates it if it does not exist. */
-export const openBatchFile = (path: string, action: "read" | "write"): Effect.Effect<BatchFile, never, Scope.Scope> =>
+export const openBatchFile = (path: string, action: FileAction): Effect.Effect<BatchFile, never, Scope.Scope> =>
   Effect.acquireRelease(
     Effect.sync(() => attempt(action, path, () => fs.openSync(path, action === "read" ? "r" : "a+", FILE_MODE))),
     (fd) => Effect.sync(() => attempt(action, path, () => fs.closeSync(fd)))

@@ -6,11 +6,13 @@
  * the fields.
  */
 import { createHash } from "node:crypto"
-import { existsSync, readFileSync } from "node:fs"
 import { join } from "node:path"
+import * as Effect from "effect/Effect"
+import { FileSystem } from "effect/FileSystem"
 import * as Schema from "effect/Schema"
 import { CliFailure } from "../CliFailure.ts"
-import { attempt, damaged, replaceFile } from "./Files.ts"
+import { orFileFailure } from "../FileAccess.ts"
+import { damaged, replaceFile } from "./Files.ts"
 
 export const FORMAT = 1
 export const MANIFEST = "manifest.json"
@@ -72,30 +74,33 @@ export const fileOf = (directory: string, topicIndex: number, partition: number)
 export const hasPolicy = (configs: SavedTopic["configs"], policy: "compact" | "delete"): boolean =>
   configs["cleanup.policy"]?.includes(policy) === true
 
-export const writeManifest = (directory: string, backup: Manifest): void =>
+export const writeManifest = (directory: string, backup: Manifest): Effect.Effect<void, CliFailure, FileSystem> =>
   replaceFile(
     join(directory, MANIFEST),
     `${JSON.stringify({ format: FORMAT, sha256: sha256Of(backup), backup }, null, 2)}\n`
   )
 
 /** Returns undefined if the directory has no manifest. */
-export function readManifest(directory: string): Manifest | undefined {
+export const readManifest = Effect.fnUntraced(function* (
+  directory: string
+): Effect.fn.Return<Manifest | undefined, CliFailure, FileSystem> {
+  const fs = yield* FileSystem
   const path = join(directory, MANIFEST)
-  if (!existsSync(path)) return undefined
-  const text = attempt("read", path, () => readFileSync(path, "utf8"))
-  let parsed: { readonly format?: unknown; readonly sha256?: unknown; readonly backup?: unknown } | null
-  try {
-    parsed = JSON.parse(text)
-  } catch {
-    throw damaged(path, "is not valid JSON")
-  }
+  const text = yield* fs.readFileString(path).pipe(
+    Effect.catchReason("PlatformError", "NotFound", () => Effect.undefined),
+    orFileFailure("read", path)
+  )
+  if (text === undefined) return undefined
+  const parsed: { readonly format?: unknown; readonly sha256?: unknown; readonly backup?: unknown } | null =
+    yield* Effect.try({ try: () => JSON.parse(text), catch: () => damaged(path, "is not valid JSON") })
   const { format, sha256, backup } = parsed ?? {}
   if (typeof format === "number" && format > FORMAT) {
-    throw new CliFailure(
-      `${path} has format ${format}, and this version reads format ${FORMAT}. Upgrade chronik-effect.`
+    return yield* Effect.fail(
+      new CliFailure(`${path} has format ${format}, and this version reads format ${FORMAT}. Upgrade chronik-effect.`)
     )
   }
-  if (format !== FORMAT || !Schema.is(Manifest)(backup)) throw damaged(path, "is not a valid manifest")
-  if (sha256 !== sha256Of(backup)) throw damaged(path, "does not match its checksum")
+  if (format !== FORMAT || !Schema.is(Manifest)(backup))
+    return yield* Effect.fail(damaged(path, "is not a valid manifest"))
+  if (sha256 !== sha256Of(backup)) return yield* Effect.fail(damaged(path, "does not match its checksum"))
   return backup
-}
+})

@@ -3,6 +3,7 @@
  * offsets into the offsets that the records will have after the restore.
  */
 import * as Effect from "effect/Effect"
+import type { FileSystem } from "effect/FileSystem"
 import type * as Scope from "effect/Scope"
 import { CliFailure } from "../CliFailure.ts"
 import { openBatchFile, RECORDS_PER_TICK, RecordCursor } from "./BatchFile.ts"
@@ -31,12 +32,15 @@ export interface VerifiedTopic extends SavedTopic {
   readonly partitions: ReadonlyArray<VerifiedPartition>
 }
 
-export function completeManifest(directory: string): Manifest {
-  const manifest = readManifest(directory)
-  if (manifest === undefined) throw new CliFailure(`${directory} contains no backup: it has no ${MANIFEST}.`)
-  if (manifest.complete) return manifest
-  throw new CliFailure(`The backup in ${directory} is incomplete. Run the same backup command again to finish it.`)
-}
+export const completeManifest = (directory: string): Effect.Effect<Manifest, CliFailure, FileSystem> =>
+  Effect.flatMap(readManifest(directory), (manifest) => {
+    if (manifest?.complete === true) return Effect.succeed(manifest)
+    const message =
+      manifest === undefined
+        ? `${directory} contains no backup: it has no ${MANIFEST}.`
+        : `The backup in ${directory} is incomplete. Run the same backup command again to finish it.`
+    return Effect.fail(new CliFailure(message))
+  })
 
 /** Verifies the named topics, or all topics if `names` is empty. */
 export const verifyTopics = Effect.fnUntraced(function* (

@@ -1,6 +1,5 @@
 /** `backup` and `restore`: flags, the summary, and advice after a failure. The implementation is in `../backup`. */
 
-import * as Effect from "effect/Effect"
 import type { Parsed } from "../args/Command.ts"
 import { backUp } from "../backup/Backup.ts"
 import { Progress } from "../backup/Progress.ts"
@@ -8,6 +7,7 @@ import { countRecords, restoreTopics } from "../backup/Restore.ts"
 import type { RestoreOptions } from "../backup/RestorePlan.ts"
 import { completeManifest, verifyTopics } from "../backup/Verify.ts"
 import { CliFailure, usage } from "../CliFailure.ts"
+import { runWithFiles, withFiles } from "../FileAccess.ts"
 import { plural } from "../render/plural.ts"
 import { isSet, print } from "./Flags.ts"
 import { optionalInt, pairs } from "./Topic.ts"
@@ -37,7 +37,7 @@ export function backup(parsed: Parsed): Promise<number> {
   const directory = parsed.arguments[0]!
   const options = { directory, topics: parsed.flags.get("topic") ?? [], withGroups: !isSet(parsed, "skip-groups") }
   return runWithProgress(parsed, async (progress) => {
-    const manifest = await withClient(parsed, (client) => backUp(client, options, progress))
+    const manifest = await withClient(parsed, (client) => withFiles(backUp(client, options, progress)))
     const topics = manifest.topics.map(({ name }) => name)
     const bytes = manifest.topics.flatMap(({ partitions }) => partitions).reduce((sum, { bytes = 0 }) => sum + bytes, 0)
     const groups = new Set(manifest.offsets.map(({ group }) => group)).size
@@ -73,8 +73,8 @@ export function restore(parsed: Parsed): Promise<number> {
   const directory = parsed.arguments[0]!
   const options = restoreOptionsOf(parsed)
   return runWithProgress(parsed, async (progress) => {
-    const manifest = completeManifest(directory)
-    const verified = await Effect.runPromise(verifyTopics(directory, manifest, [...options.topics.keys()], progress))
+    const manifest = await runWithFiles(completeManifest(directory))
+    const verified = await runWithFiles(verifyTopics(directory, manifest, [...options.topics.keys()], progress))
     const topics = verified.map(({ name }) => options.topics.get(name) ?? name)
     const records = countRecords(verified)
     const content = `${plural(records, "record")} in ${plural(topics.length, "topic")}`

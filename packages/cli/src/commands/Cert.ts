@@ -3,11 +3,13 @@
  * key is discarded immediately, so no further certificates can be signed.
  */
 
-import { existsSync, mkdirSync, writeFileSync } from "node:fs"
 import { isIP } from "node:net"
 import { join } from "node:path"
+import * as Effect from "effect/Effect"
+import { FileSystem } from "effect/FileSystem"
 import type { Parsed } from "../args/Command.ts"
 import { CliFailure, usage } from "../CliFailure.ts"
+import { orFileFailure, runWithFiles } from "../FileAccess.ts"
 import { plural } from "../render/plural.ts"
 import { readInt } from "../settings/Setting.ts"
 import { print } from "./Flags.ts"
@@ -31,19 +33,11 @@ export async function dev(parsed: Parsed): Promise<number> {
   const invalidName = clients.find((client) => !/^[\w.@-]+$/.test(client))
   if (invalidName !== undefined)
     throw usage(`--client may contain only letters, digits and ._@-, but is "${invalidName}".`)
-  if (existsSync(join(directory, "ca.pem"))) {
-    throw new CliFailure(
-      `${directory} already contains certificates. Remove it, or choose another directory with --dir.`
-    )
-  }
   const wanted: ReadonlyArray<CertificateRequest> = [
     { file: "broker.pem", subject: `CN=${names.at(-1)}`, names },
     ...clients.map((client) => ({ file: `${client}.pem`, subject: `CN=${client}`, names: [] }))
   ]
-  const certificates = await signedCertificates(wanted, days)
-  mkdirSync(directory, { recursive: true })
-  for (const [file, text] of certificates)
-    writeFileSync(join(directory, file), text, { mode: file === "ca.pem" ? 0o644 : 0o600 })
+  await runWithFiles(writeCertificates(directory, wanted, days).pipe(orFileFailure("write", directory)))
   print(
     [
       `Created a CA certificate (ca.pem) and these certificates with private keys in ${directory}: ` +
@@ -56,6 +50,24 @@ export async function dev(parsed: Parsed): Promise<number> {
   )
   return 0
 }
+
+const writeCertificates = Effect.fnUntraced(function* (
+  directory: string,
+  wanted: ReadonlyArray<CertificateRequest>,
+  days: number
+) {
+  const fs = yield* FileSystem
+  if (yield* fs.exists(join(directory, "ca.pem"))) {
+    return yield* Effect.fail(
+      new CliFailure(`${directory} already contains certificates. Remove it, or choose another directory with --dir.`)
+    )
+  }
+  const certificates = yield* Effect.promise(() => signedCertificates(wanted, days))
+  yield* fs.makeDirectory(directory, { recursive: true })
+  for (const [file, text] of certificates) {
+    yield* fs.writeFileString(join(directory, file), text, { mode: file === "ca.pem" ? 0o644 : 0o600 })
+  }
+})
 
 /** Returns the PEM text by file name: `ca.pem`, and each requested certificate with its key. */
 export async function signedCertificates(

@@ -3,14 +3,17 @@
  * (`server/replication/SavedFiles`). The output has the JSON lines that `produce --json` reads.
  */
 
-import { type FileHandle, open } from "node:fs/promises"
 import { basename, dirname, resolve } from "node:path"
 import { HEADER_BYTES, isTransactional, sizeInBytes } from "@chronik-effect/core/record/RecordBatch.ts"
 import type { ReadRecord } from "@chronik-effect/core/record/Records.ts"
 import { clientError } from "@chronik-effect/server/client/kafka/ClientError.ts"
 import { recordsOf, visitBatches } from "@chronik-effect/server/client/kafka/Fetch.ts"
+import * as Effect from "effect/Effect"
+import { FileSystem } from "effect/FileSystem"
+import * as Option from "effect/Option"
 import type { Parsed } from "../args/Command.ts"
 import { CliFailure, usage } from "../CliFailure.ts"
+import { orFileFailure, runWithFiles } from "../FileAccess.ts"
 import { plural } from "../render/plural.ts"
 import { writeRecords } from "./RecordOutput.ts"
 
@@ -26,19 +29,13 @@ export async function conflict(parsed: Parsed): Promise<number> {
     throw usage(`${path} is not named like a file of saved records: TOPIC/PARTITION.FIRST-LAST.TIME.log.`)
   }
   const topic = basename(dirname(resolve(path)))
-  const file = await open(path).catch((error: Error) => {
-    throw new CliFailure(`Cannot read ${path}: ${error.message}`)
-  })
   let transactional = 0
-  try {
-    for await (const batch of batchesOf(file, path)) {
-      const records = recordsIn(batch, Number(firstOffset), path)
-      if (isTransactional(batch, 0)) transactional += records.length
-      await writeRecords(topic, Number(partition), records, JSON_LINES)
-    }
-  } finally {
-    await file.close()
+  const print = (batch: Uint8Array) => {
+    const records = recordsIn(batch, Number(firstOffset), path)
+    if (isTransactional(batch, 0)) transactional += records.length
+    return writeRecords(topic, Number(partition), records, JSON_LINES)
   }
+  await runWithFiles(forEachBatch(path, print).pipe(orFileFailure("read", path)))
   if (transactional > 0) {
     process.stderr.write(
       `The output includes ${plural(transactional, "transactional record")}, which may have been aborted.\n`
@@ -47,20 +44,23 @@ export async function conflict(parsed: Parsed): Promise<number> {
   return 0
 }
 
-async function* batchesOf(file: FileHandle, path: string): AsyncGenerator<Uint8Array> {
-  const { size } = await file.stat()
-  const read = async (position: number, length: number) => {
-    if (length < HEADER_BYTES || length > Math.min(size - position, BATCH_BYTES_MAX)) {
-      throw new CliFailure(`${path} is damaged: there is no complete record batch at byte ${position}.`)
-    }
-    return (await file.read(new Uint8Array(length), 0, length, position)).buffer
-  }
+const forEachBatch = Effect.fnUntraced(function* (path: string, visit: (batch: Uint8Array) => Promise<void>) {
+  const file = yield* FileSystem.use((fs) => fs.open(path))
+  const size = Number((yield* file.stat).size)
+  const read = Effect.fnUntraced(function* (position: number, length: number) {
+    yield* file.seek(BigInt(position), "start")
+    const bytes = length >= HEADER_BYTES && length <= BATCH_BYTES_MAX ? yield* file.readAlloc(length) : Option.none()
+    if (Option.isSome(bytes) && bytes.value.length === length) return bytes.value
+    return yield* Effect.fail(
+      new CliFailure(`${path} is damaged: there is no complete record batch at byte ${position}.`)
+    )
+  })
   for (let position = 0; position < size; ) {
-    const batch = await read(position, sizeInBytes(await read(position, HEADER_BYTES), 0))
-    yield batch
+    const batch = yield* read(position, sizeInBytes(yield* read(position, HEADER_BYTES), 0))
+    yield* Effect.promise(() => visit(batch))
     position += batch.length
   }
-}
+})
 
 function recordsIn(batch: Uint8Array, firstOffset: number, path: string): ReadonlyArray<ReadRecord> {
   const records: Array<ReadRecord> = []

@@ -11,9 +11,12 @@ import type { RecordHeader } from "@chronik-effect/core/record/Records.ts"
 import { brokerError, type ClientError } from "@chronik-effect/server/client/kafka/ClientError.ts"
 import type { KafkaClient } from "@chronik-effect/server/client/kafka/KafkaClient.ts"
 import { type Acks, makeProducer, type Producer } from "@chronik-effect/server/client/kafka/Produce.ts"
+import * as NodeStream from "@effect/platform-node/NodeStream"
 import * as Effect from "effect/Effect"
+import * as Stream from "effect/Stream"
 import type { Parsed } from "../args/Command.ts"
 import { CliFailure, usage } from "../CliFailure.ts"
+import { fileFailure } from "../FileAccess.ts"
 import { plural } from "../render/plural.ts"
 import { readChoice, readInt } from "../settings/Setting.ts"
 import { isSet } from "./Flags.ts"
@@ -55,29 +58,36 @@ interface Chunk {
   readonly end: string
 }
 
-/** Yields the records of one source in chunks, so that input of any length needs little memory. */
-async function* chunksOf(path: string, whole: boolean, form: InputFormat): AsyncGenerator<Chunk> {
-  const stream: AsyncIterable<Uint8Array> = path === STDIN ? process.stdin : createReadStream(path)
+/**
+ * Reads the records of one source in chunks, so that input of any length needs little memory. It uses Node's streams,
+ * because `FileSystem` cannot read standard input.
+ */
+function chunksOf(path: string, whole: boolean, form: InputFormat): Stream.Stream<Chunk, CliFailure> {
   const name = path === STDIN ? "standard input" : path
+  const bytes = NodeStream.fromReadable({
+    evaluate: () => (path === STDIN ? process.stdin : createReadStream(path)),
+    onError: (error) => fileFailure("read", name, error)
+  })
+  if (whole) {
+    const chunkOf = (pieces: Array<Uint8Array>) => ({
+      records: [recordOf(form.key, Buffer.concat(pieces), form)],
+      end: name
+    })
+    return Stream.fromEffect(Effect.map(Stream.runCollect(bytes), chunkOf))
+  }
   const lines = new Lines(LINE_BYTES_MAX)
-  const pieces: Array<Uint8Array> = []
-  const read = (found: Iterable<Uint8Array>): Chunk => {
+  const parse = (found: Iterable<Uint8Array>): Chunk => {
     const records: Array<PartitionedRecord> = []
     for (const line of found) {
       if (!isSkipped(line, form)) records.push(recordOfLine(line, form, `Line ${lines.count} of ${name}`))
     }
     return { records, end: `line ${lines.count} of ${name}` }
   }
-  try {
-    for await (const chunk of stream) {
-      if (whole) pieces.push(chunk)
-      else yield read(lines.push(chunk))
-    }
-  } catch (error) {
-    if (error instanceof CliFailure) throw error
-    throw new CliFailure(`Cannot read ${name}: ${error instanceof Error ? error.message : error}.`)
-  }
-  yield whole ? { records: [recordOf(form.key, Buffer.concat(pieces), form)], end: name } : read(lines.end())
+  const read = (found: Iterable<Uint8Array>) => Effect.try({ try: () => parse(found), catch: asFailure })
+  return Stream.concat(
+    Stream.mapEffect(bytes, (piece) => read(lines.push(piece))),
+    Stream.fromEffect(read(lines.end()))
+  )
 }
 
 const highestPartition = (records: ReadonlyArray<PartitionedRecord>): number =>
@@ -87,14 +97,14 @@ const highestPartition = (records: ReadonlyArray<PartitionedRecord>): number =>
  * Parses JSON files before anything is written, and returns the highest partition that they name. Pipes are skipped,
  * because they cannot be read twice.
  */
-async function checkFiles(paths: ReadonlyArray<string>, form: InputFormat): Promise<number> {
-  let highest = 0
-  for (const path of paths) {
-    if (path === STDIN || path.startsWith("/dev/") || !isFile(path)) continue
-    for await (const { records } of chunksOf(path, false, form)) highest = Math.max(highest, highestPartition(records))
-  }
-  return highest
-}
+const checkFiles = (paths: ReadonlyArray<string>, form: InputFormat): Effect.Effect<number, CliFailure> =>
+  Stream.fromIterable(paths.filter((path) => path !== STDIN && !path.startsWith("/dev/") && isFile(path))).pipe(
+    Stream.flatMap((path) => chunksOf(path, false, form)),
+    Stream.runFold(
+      () => 0,
+      (highest, { records }) => Math.max(highest, highestPartition(records))
+    )
+  )
 
 const isFile = (path: string): boolean => existsSync(path) && statSync(path).isFile()
 
@@ -193,7 +203,7 @@ export async function produce(parsed: Parsed): Promise<number> {
     partitionText === undefined ? undefined : readInt(partitionText, "--partition", 0, 2 ** 31 - 1, "a partition")
   const sources = parsed.flags.get("file") ?? [STDIN]
   const whole = isSet(parsed, "whole")
-  const highest = form.json && !whole ? await checkFiles(sources, form) : 0
+  const highest = form.json && !whole ? await Effect.runPromise(checkFiles(sources, form)) : 0
   const progress: Progress = { written: 0, upTo: "", inFlight: 0 }
   await withClient(
     parsed,
@@ -210,19 +220,14 @@ export async function produce(parsed: Parsed): Promise<number> {
         if (highest >= partitions) yield* requirePartition(client, topic, highest)
         const producer = yield* makeProducer(client, { acks, codec, idempotent: acks === -1 })
         const target: SendTarget = { producer, topic, partitions, partition }
-        for (const source of sources) {
-          const chunks = chunksOf(source, whole, form)
-          while (true) {
-            const next = yield* Effect.tryPromise({ try: () => chunks.next(), catch: asFailure })
-            if (next.done === true) break
-            const { records, end } = next.value
-            const needed = highestPartition(records)
-            if (needed >= partitions) yield* requirePartition(client, topic, needed)
-            progress.inFlight = records.length
-            yield* send(target, records)
-            Object.assign(progress, { written: progress.written + records.length, upTo: end, inFlight: 0 })
-          }
-        }
+        const sendChunk = Effect.fnUntraced(function* ({ records, end }: Chunk) {
+          const needed = highestPartition(records)
+          if (needed >= partitions) yield* requirePartition(client, topic, needed)
+          progress.inFlight = records.length
+          yield* send(target, records)
+          Object.assign(progress, { written: progress.written + records.length, upTo: end, inFlight: 0 })
+        })
+        for (const source of sources) yield* Stream.runForEach(chunksOf(source, whole, form), sendChunk)
       }),
     [topic]
   ).catch((error: unknown) => {

@@ -25,6 +25,7 @@ import { Progress } from "../../src/backup/Progress.ts"
 import { writePartition } from "../../src/backup/RestoreRecords.ts"
 import { completeManifest, verifyTopics } from "../../src/backup/Verify.ts"
 import { CliFailure } from "../../src/CliFailure.ts"
+import { runWithFiles } from "../../src/FileAccess.ts"
 import { type Broker, startBroker } from "../../src/testing.ts"
 import { commandLine } from "../commands/CommandLine.ts"
 
@@ -323,7 +324,9 @@ describe("restore", () => {
   it("stores the request of a killed run only once, and notices another producer", async () => {
     const progress = new Progress({ write: () => undefined }, true)
     const directory = join(folder, "intact")
-    const [saved] = await Effect.runPromise(verifyTopics(directory, completeManifest(directory), [], progress))
+    const [saved] = await Effect.runPromise(
+      verifyTopics(directory, await runWithFiles(completeManifest(directory)), [], progress)
+    )
     const writeFromStart = (topic: string) =>
       on(target, (client) =>
         Effect.flatMap(client.placement(topic), ({ topicId }) =>

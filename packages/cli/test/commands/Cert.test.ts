@@ -28,3 +28,11 @@ it("cert dev creates a CA and signed certificates, and does not overwrite them",
   expect(statSync(join(dir, "broker.pem")).mode & 0o777).toBe(0o600)
   expect(await ask()).toMatchObject({ code: 1, stderr: expect.stringContaining("already contains certificates") })
 })
+
+it("cert dev explains why it cannot write to a directory", async () => {
+  const dir = join(import.meta.filename, "certificates")
+  expect(await commandLine("cert", "dev", "--dir", dir)).toMatchObject({
+    code: 1,
+    stderr: expect.stringContaining(`error: Cannot write ${dir}: ENOTDIR`)
+  })
+})

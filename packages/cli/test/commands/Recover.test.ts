@@ -57,4 +57,7 @@ it("cluster conflict prints the saved records, and rejects a truncated file", as
     code: 1,
     stderr: expect.stringContaining("is damaged")
   })
+  const folder = join(root, "orders", "3.7-8.2000.log")
+  mkdirSync(folder)
+  expect((await commandLine("cluster", "conflict", folder)).stderr).toContain(`error: Cannot read ${folder}: EISDIR`)
 })

@@ -109,8 +109,8 @@ export const makeAdminServer = (keys: AdminKeys, nodeRef: NodeRef): LoadServer =
     )
   }).pipe(
     Effect.provideService(HttpRouter.RouterConfig, ROUTER_CONFIG),
-    // Only admin calls get a span. Probes and scrapes would bury them.
-    Effect.provideService(HttpMiddleware.TracerDisabledWhen, ({ url }) => !/^\/(rpc|api\/)/.test(url))
+    // An admin call gets its span from the RPC server. Spans for probes and scrapes would bury those.
+    Effect.provideService(HttpMiddleware.TracerDisabledWhen, () => true)
   )
 
 /** Returns the middleware that checks access before it runs a handler, and turns faults into responses. */
