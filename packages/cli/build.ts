@@ -54,6 +54,12 @@ const CLI_MODULES =
  */
 const NODE_MODULES = /\/server\/src\/Standalone\.ts|\/cli\/src\/commands\/Serve\.ts/
 /**
+ * Effect's streams and file system. Startup does not use them, but effect's `Logger` imports them, which would put them
+ * into the `node` chunk.
+ */
+const STREAM_MODULES =
+  /\/effect\/dist\/(Stream|Channel|Sink|FileSystem|PlatformError|ByteSize|PathFilter|internal\/(glob|pathFilter|stream))\.js/
+/**
  * Node's own timers, captured when the package is loaded. A broker inside a test must not stall when the test installs
  * fake timers, and some test environments have no `setImmediate` at all.
  */
@@ -164,6 +170,8 @@ async function bundle(): Promise<ReadonlyArray<OutputChunk>> {
       !LAZY_BUILTINS.has(id) &&
       (id.startsWith("node:") || builtinModules.includes(id) || NATIVE_EXTRAS.includes(id)),
     plugins: [builtins, lazyBuiltins, codecThread, consoleFiles, hoistImports],
+    // The `streams` group requires this.
+    preserveEntrySignatures: "allow-extension",
     // Otherwise an unused layer of platform-node is kept for reading `http.createServer`, and brings in WebSockets.
     treeshake: { propertyReadSideEffects: false },
     // Do not warn about eval: hdr-histogram-js uses it to load zlib, for encodings that the benchmark does not use.
@@ -185,7 +193,8 @@ async function bundle(): Promise<ReadonlyArray<OutputChunk>> {
     // Each file adds half a millisecond to startup, so a broker loads only two chunks: the command line and the node.
     codeSplitting: {
       groups: [
-        { name: "line", test: CLI_MODULES, priority: 2 },
+        { name: "line", test: CLI_MODULES, priority: 3 },
+        { name: "streams", test: STREAM_MODULES, priority: 2, includeDependenciesRecursively: false },
         { name: "node", test: NODE_MODULES, priority: 1 }
       ]
     },
@@ -206,8 +215,12 @@ function checkImports(chunks: ReadonlyArray<OutputChunk>): void {
   }
 }
 
-/** Checks that startup does not load effect/Schema. A single static import would be enough to load it. */
+/** Checks that startup loads neither effect/Schema nor streams. A single static import would be enough. */
 function checkStart(chunks: ReadonlyArray<OutputChunk>): void {
+  const imported = chunks.filter(({ name }) => name === "line" || name === "node").flatMap(({ imports }) => imports)
+  if (imported.some((file) => file.startsWith("chunks/streams-"))) {
+    throw new Error("A standalone node would load effect's streams at startup. Import their user dynamically.")
+  }
   const loaded = chunks.filter(({ name }) => name === "line" || name === "node").flatMap(({ moduleIds }) => moduleIds)
   if (loaded.some((id) => id.endsWith("/effect/dist/Schema.js"))) {
     throw new Error(
