@@ -34,7 +34,9 @@ export const CommonError = Schema.Union([
 export type CommonError = typeof CommonError.Type
 
 /** The errors of one method of the client. */
-export type ErrorOf<Name extends string> = Rpc.ErrorExit<Extract<AdminRpc, { readonly _tag: Capitalize<Name> }>> | CommonError
+export type ErrorOf<Name extends string> =
+  | Rpc.ErrorExit<Extract<AdminRpc, { readonly _tag: Capitalize<Name> }>>
+  | CommonError
 
 /** Returns whether a value is an instance of one of the error classes. */
 export const isDeclared: (value: unknown) => value is AdminError | CommonError = Schema.is(
@@ -63,8 +65,11 @@ const reasonOf = (error: unknown): string => {
   return String(messages.findLast((message) => typeof message === "string" && message !== "") ?? error)
 }
 
-const withCause = <E extends Error>(error: E, cause: unknown): E =>
-  Object.defineProperty(error, "cause", { value: cause, configurable: true, writable: true })
+/** Keeps only a system error as the cause. The tagged errors around it hold the request, with the key and any password. */
+const withCause = <E extends Error>(error: E, failure: unknown): E => {
+  const value = chainOf(failure).findLast((one) => Predicate.hasProperty(one, "stack") && !("_tag" in one))
+  return Object.defineProperty(error, "cause", { value, configurable: true, writable: true })
+}
 
 /** Returns the typed error for a call that failed. `node` names the node, and `tag` the call. */
 export const errorOf = (cause: Cause.Cause<unknown>, node: string, tag: string): AdminError | CommonError => {

@@ -1,4 +1,6 @@
 /** The clients of the admin port, against real nodes in this process. */
+import type { RequestListener } from "node:http"
+import { inspect } from "node:util"
 import { Effect, Layer, Schema, Stream } from "effect"
 import { FetchHttpClient, HttpClient } from "effect/http"
 import { RpcClient, RpcSerialization } from "effect/rpc"
@@ -151,6 +153,18 @@ describe("errors", () => {
     const error = await caught(connectAdmin({ address }).fibers())
     expect(error).toMatchObject({ _tag, message: expect.stringContaining(text) })
   })
+
+  it.each<RequestListener>([(request) => request.socket.destroy(), (_, response) => response.end()])(
+    "contain neither the admin key nor a password (%#)",
+    async (listener) => {
+      const client = connectAdmin({ address: await serve(listener), key: "secret-key" })
+      const printed = inspect(await caught(client.setPassword({ user: "alice", password: "secret-password" })), {
+        depth: 20
+      })
+      expect(printed).toContain("Cannot connect")
+      expect(printed).not.toContain("secret-")
+    }
+  )
 
   it("differ by call in the Effect client", () => {
     expectTypeOf<NotFound>().toExtend<Effect.Error<ReturnType<AdminClient["topic"]>>>()
