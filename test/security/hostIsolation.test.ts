@@ -121,7 +121,7 @@ it("sends no token to another process that has taken over the port of a killed n
     other.close().closeAllConnections()
   })
   keys.onBound("127.0.0.1", port)
-  await connectAdmin({ address: `127.0.0.1:${port}` }).status()
+  await expect(connectAdmin({ address: `127.0.0.1:${port}` }).status()).rejects.toMatchObject({ _tag: "Unreachable" })
   expect(seen).toEqual([undefined, undefined])
 })
 
