@@ -159,7 +159,8 @@ describe("errors", () => {
     async (listener) => {
       const client = connectAdmin({ address: await serve(listener), key: "secret-key" })
       const printed = inspect(await caught(client.setPassword({ user: "alice", password: "secret-password" })), {
-        depth: 20
+        depth: 20,
+        customInspect: false
       })
       expect(printed).toContain("Cannot connect")
       expect(printed).not.toContain("secret-")
