@@ -5,7 +5,7 @@
 
 import { FetchApi } from "@chronik-effect/core/protocol/messages/01_Fetch.ts"
 import { FindCoordinatorApi } from "@chronik-effect/core/protocol/messages/10_FindCoordinator.ts"
-import { afterAll, afterEach, beforeAll, expect, it, vi } from "vitest"
+import { afterAll, afterEach, beforeAll, beforeEach, expect, it, vi } from "vitest"
 import type { AdminApi, InFlight, InFlightRequest, Trace } from "../../packages/cli/src/admin/AdminApi.ts"
 import { connectAdmin } from "../../packages/cli/src/admin/promises.ts"
 import { commandLine } from "../../packages/cli/test/commands/CommandLine.ts"
@@ -72,10 +72,20 @@ const createTopic = async (topic: string, replicas: number) => {
 beforeAll(async () => {
   nodes = await startNodes()
   await untilHealthy(nodes.bootstrap, PATIENCE_MS)
-  const created = await createTopic("orders", 3)
-  orders = created
-  leader = created.leader
+  orders = await createTopic("orders", 3)
+}, PATIENCE_MS)
+// The roles may change on a busy host. The third node must be the controller, because a frozen controller is fenced
+// as soon as its successor is elected.
+beforeEach(async () => {
+  await untilHealthy(nodes.bootstrap, PATIENCE_MS)
+  leader = (await adminOf(1).topic({ topic: "orders" })).partitions[0]!.leader
   follower = (leader % 3) + 1
+  const third = (follower % 3) + 1
+  await vi.waitFor(async () => {
+    const { controller } = await adminOf(third).cluster()
+    if (controller !== third) await adminOf(third).transferLeadership({ node: third })
+    expect(controller).toBe(third)
+  }, IN_TIME)
 }, PATIENCE_MS)
 afterEach(() => {
   for (const peer of opened.splice(0)) peer[Symbol.dispose]()
@@ -90,8 +100,11 @@ const connect = async (node: number): Promise<Peer> => {
   return peer
 }
 
-const produce = (peer: Peer, bytes = 10, topic = orders, timeoutMs = PATIENCE_MS) =>
-  Requests.produce(peer, topic, Requests.batchOf(["x".repeat(bytes)]), { timeoutMs })
+const produce = async (peer: Peer, bytes = 10, topic = orders): Promise<Requests.ProduceReply> => {
+  const reply = await Requests.produce(peer, topic, Requests.batchOf(["x".repeat(bytes)]), { timeoutMs: PATIENCE_MS })
+  expect(reply.errorCode).toBe(0)
+  return reply
+}
 
 const trace = async (node: number, ...flags: ReadonlyArray<string>): Promise<string> => {
   const { code, stdout, stderr } = await commandLine("trace", ...flags, "--admin", addressOf(node))
@@ -196,7 +209,7 @@ it("names the paused follower in the trace of a request that timed out", async (
   const cause = new RegExp(`^Timed out: node ${follower} has not acknowledged offset`)
   const found = await traceWithCause("Produce", cause, async (holdMs) => {
     const peer = await connect(leader)
-    await withPaused(follower, () => produce(peer, 10, orders, holdMs))
+    await withPaused(follower, () => Requests.produce(peer, orders, Requests.batchOf(["x"]), { timeoutMs: holdMs }))
     return peer
   })
   expect(found).toMatchObject({ error: "REQUEST_TIMED_OUT", topic: "orders" })
