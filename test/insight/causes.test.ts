@@ -19,7 +19,7 @@ import { IN_TIME } from "../support/Time.ts"
 
 const PATIENCE_MS = 180_000
 /** How long a fault is held. The host has its own stalls, and a trace rightly names the longest, so retries hold longer. */
-const HOLDS_MS = [400, 1_600, 6_400] as const
+const HOLDS_MS = [400, 1_200, 2_400] as const
 /** The other nodes close their connections to a node that is frozen for long. */
 const FROZEN = "(did not respond .*its event loop is blocked|is unreachable.*frozen)"
 /** Together they exceed the 32 MiB that may wait for an fsync. */
@@ -134,7 +134,7 @@ const untilListed = (
 
 /** Returns the slowest trace of a client's requests, as `trace` prints it for the whole cluster. */
 const slowestOf = async ({ clientId }: Peer, api: string): Promise<Trace | undefined> =>
-  (await trace(follower, "--slowest", "600", "--api", api, "--json"))
+  (await trace(leader, "--slowest", "600", "--api", api, "--json"))
     .split("\n")
     .flatMap((line): Array<Trace> => (line === "" ? [] : [JSON.parse(line)]))
     .find((one) => one.clientId === clientId)
@@ -248,22 +248,13 @@ it("names the leader's slow disk", async () => {
 it("names a blocked event loop", async () => {
   await traceWithCause("Produce", new RegExp(`^Event loop stall on node ${leader}:`), async (holdMs) => {
     const peer = await connect(leader)
-    await produce(peer)
+    // These may fail: a node that is blocked for seconds loses its leadership, and its trace still names the stall.
+    const send = () => Requests.produce(peer, orders, Requests.batchOf(["x"]))
+    await send()
     const unblock = await blockLoop(processOf(leader))
-    const produced = produce(peer)
-    try {
-      expect(await trace(follower, "--in-flight", "--timeout", `${holdMs}ms`)).toMatch(
-        new RegExp(`Node ${leader} ${FROZEN}`)
-      )
-      expect(await commandLine("trace", "--in-flight", "--timeout", "1ms", "--admin", addressOf(leader))).toMatchObject(
-        {
-          code: 1,
-          stderr: expect.stringMatching(/did not respond .*its event loop is blocked/)
-        }
-      )
-    } finally {
-      unblock()
-    }
+    const produced = send()
+    const listed = await trace(follower, "--in-flight", "--timeout", `${holdMs}ms`).finally(unblock)
+    expect(listed).toMatch(new RegExp(`Node ${leader} ${FROZEN}`))
     await produced
     return peer
   })
@@ -351,6 +342,14 @@ it("names the member that a group waits for", async () => {
     return second.peer
   })
   expect(found.cause).toContain(laggard)
+})
+
+it("does not hang if the node that it asks is frozen", async () => {
+  const ask = () => commandLine("trace", "--in-flight", "--timeout", "1ms", "--admin", addressOf(follower))
+  expect(await withPaused(follower, ask)).toMatchObject({
+    code: 1,
+    stderr: expect.stringMatching(/did not respond .*its event loop is blocked/)
+  })
 })
 
 it("keeps its traces when a follower dies, and reports events for a failed leader and its successor", async () => {
