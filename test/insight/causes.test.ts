@@ -5,7 +5,7 @@
 
 import { FetchApi } from "@chronik-effect/core/protocol/messages/01_Fetch.ts"
 import { FindCoordinatorApi } from "@chronik-effect/core/protocol/messages/10_FindCoordinator.ts"
-import { afterAll, afterEach, beforeAll, expect, it, vi } from "vitest"
+import { afterAll, afterEach, beforeAll, beforeEach, expect, it, vi } from "vitest"
 import type { AdminApi, InFlight, InFlightRequest, Trace } from "../../packages/cli/src/admin/AdminApi.ts"
 import { connectAdmin } from "../../packages/cli/src/admin/promises.ts"
 import { commandLine } from "../../packages/cli/test/commands/CommandLine.ts"
@@ -19,7 +19,7 @@ import { IN_TIME } from "../support/Time.ts"
 
 const PATIENCE_MS = 180_000
 /** How long a fault is held. The host has its own stalls, and a trace rightly names the longest, so retries hold longer. */
-const HOLDS_MS = [400, 1_600, 6_400] as const
+const HOLDS_MS = [400, 1_200, 2_400] as const
 /** The other nodes close their connections to a node that is frozen for long. */
 const FROZEN = "(did not respond .*its event loop is blocked|is unreachable.*frozen)"
 /** Together they exceed the 32 MiB that may wait for an fsync. */
@@ -72,10 +72,20 @@ const createTopic = async (topic: string, replicas: number) => {
 beforeAll(async () => {
   nodes = await startNodes()
   await untilHealthy(nodes.bootstrap, PATIENCE_MS)
-  const created = await createTopic("orders", 3)
-  orders = created
-  leader = created.leader
+  orders = await createTopic("orders", 3)
+}, PATIENCE_MS)
+// The roles may change on a busy host. The third node must be the controller, because a frozen controller is fenced
+// as soon as its successor is elected.
+beforeEach(async () => {
+  await untilHealthy(nodes.bootstrap, PATIENCE_MS)
+  leader = (await adminOf(1).topic({ topic: "orders" })).partitions[0]!.leader
   follower = (leader % 3) + 1
+  const third = (follower % 3) + 1
+  await vi.waitFor(async () => {
+    const { controller } = await adminOf(third).cluster()
+    if (controller !== third) await adminOf(third).transferLeadership({ node: third })
+    expect(controller).toBe(third)
+  }, IN_TIME)
 }, PATIENCE_MS)
 afterEach(() => {
   for (const peer of opened.splice(0)) peer[Symbol.dispose]()
@@ -90,8 +100,11 @@ const connect = async (node: number): Promise<Peer> => {
   return peer
 }
 
-const produce = (peer: Peer, bytes = 10, topic = orders, timeoutMs = PATIENCE_MS) =>
-  Requests.produce(peer, topic, Requests.batchOf(["x".repeat(bytes)]), { timeoutMs })
+const produce = async (peer: Peer, bytes = 10, topic = orders): Promise<Requests.ProduceReply> => {
+  const reply = await Requests.produce(peer, topic, Requests.batchOf(["x".repeat(bytes)]), { timeoutMs: PATIENCE_MS })
+  expect(reply.errorCode).toBe(0)
+  return reply
+}
 
 const trace = async (node: number, ...flags: ReadonlyArray<string>): Promise<string> => {
   const { code, stdout, stderr } = await commandLine("trace", ...flags, "--admin", addressOf(node))
@@ -121,7 +134,7 @@ const untilListed = (
 
 /** Returns the slowest trace of a client's requests, as `trace` prints it for the whole cluster. */
 const slowestOf = async ({ clientId }: Peer, api: string): Promise<Trace | undefined> =>
-  (await trace(follower, "--slowest", "600", "--api", api, "--json"))
+  (await trace(leader, "--slowest", "600", "--api", api, "--json"))
     .split("\n")
     .flatMap((line): Array<Trace> => (line === "" ? [] : [JSON.parse(line)]))
     .find((one) => one.clientId === clientId)
@@ -196,7 +209,7 @@ it("names the paused follower in the trace of a request that timed out", async (
   const cause = new RegExp(`^Timed out: node ${follower} has not acknowledged offset`)
   const found = await traceWithCause("Produce", cause, async (holdMs) => {
     const peer = await connect(leader)
-    await withPaused(follower, () => produce(peer, 10, orders, holdMs))
+    await withPaused(follower, () => Requests.produce(peer, orders, Requests.batchOf(["x"]), { timeoutMs: holdMs }))
     return peer
   })
   expect(found).toMatchObject({ error: "REQUEST_TIMED_OUT", topic: "orders" })
@@ -235,22 +248,13 @@ it("names the leader's slow disk", async () => {
 it("names a blocked event loop", async () => {
   await traceWithCause("Produce", new RegExp(`^Event loop stall on node ${leader}:`), async (holdMs) => {
     const peer = await connect(leader)
-    await produce(peer)
+    // These may fail: a node that is blocked for seconds loses its leadership, and its trace still names the stall.
+    const send = () => Requests.produce(peer, orders, Requests.batchOf(["x"]))
+    await send()
     const unblock = await blockLoop(processOf(leader))
-    const produced = produce(peer)
-    try {
-      expect(await trace(follower, "--in-flight", "--timeout", `${holdMs}ms`)).toMatch(
-        new RegExp(`Node ${leader} ${FROZEN}`)
-      )
-      expect(await commandLine("trace", "--in-flight", "--timeout", "1ms", "--admin", addressOf(leader))).toMatchObject(
-        {
-          code: 1,
-          stderr: expect.stringMatching(/did not respond .*its event loop is blocked/)
-        }
-      )
-    } finally {
-      unblock()
-    }
+    const produced = send()
+    const listed = await trace(follower, "--in-flight", "--timeout", `${holdMs}ms`).finally(unblock)
+    expect(listed).toMatch(new RegExp(`Node ${leader} ${FROZEN}`))
     await produced
     return peer
   })
@@ -338,6 +342,14 @@ it("names the member that a group waits for", async () => {
     return second.peer
   })
   expect(found.cause).toContain(laggard)
+})
+
+it("does not hang if the node that it asks is frozen", async () => {
+  const ask = () => commandLine("trace", "--in-flight", "--timeout", "1ms", "--admin", addressOf(follower))
+  expect(await withPaused(follower, ask)).toMatchObject({
+    code: 1,
+    stderr: expect.stringMatching(/did not respond .*its event loop is blocked/)
+  })
 })
 
 it("keeps its traces when a follower dies, and reports events for a failed leader and its successor", async () => {
