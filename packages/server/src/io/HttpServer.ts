@@ -75,7 +75,7 @@ export const serveHttp = Effect.fnUntraced(function* (app: HttpApp): Effect.fn.R
   return (socket, connection) => {
     connections.set(socket, connection)
     connection.isBusy = () => inProgress().some(({ req }) => req.socket === socket)
-    // Node does not close the responses to pipelined requests that still wait for their turn on the socket.
+    // Older versions of Node do not close the responses to pipelined requests that still wait for the socket.
     socket.on("close", () => {
       for (const response of open)
         if (response.req.socket === socket && response.socket === null) response.emit("close")
