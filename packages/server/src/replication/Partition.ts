@@ -147,8 +147,17 @@ class PartitionBehavior implements Behavior<PartitionMessage, PartitionSignal> {
 
   waitsFor(): string | undefined {
     if (this.postponedFor !== undefined) return QUEUE_REASONS[this.postponedFor]
-    const oldest = this.#state.waiters.first ?? this.#state.localWaiters.first
+    const oldest = this.#oldestAppend
     return oldest && this.#commit.waitOf(oldest).waitsFor
+  }
+
+  waitingMicros(): number | undefined {
+    const appendedMicros = this.#oldestAppend?.appendedMicros
+    return appendedMicros ? monotonicMicros() - appendedMicros : undefined
+  }
+
+  get #oldestAppend(): Append | undefined {
+    return this.#state.waiters.first ?? this.#state.localWaiters.first
   }
 }
 

@@ -9,6 +9,7 @@ import type { HostedReplicas } from "@chronik-effect/core/node/HostedReplicas.ts
 import { Effect } from "effect"
 import type { Behavior } from "../actor/Actor.ts"
 import { withBackoff } from "../actor/Supervisor.ts"
+import type { Partition } from "./Partition.ts"
 import type { PartitionReplica } from "./PartitionReplica.ts"
 
 export type ReplicatorMessage =
@@ -57,15 +58,26 @@ export class Replicator implements Behavior<ReplicatorMessage> {
   }
 
   waitsFor(): string | undefined {
-    let first: string | undefined
-    let others = 0
+    const [first, ...rest] = this.#behind()
+    if (first === undefined) return undefined
+    const { topic, partition, logEndOffset } = first
+    const text = `node ${this.#peer} has not acknowledged offset ${logEndOffset - 1} of ${topic}-${partition}`
+    const others = rest.length
+    return others === 0 ? text : `${text}, and is behind in ${others} more partition${others === 1 ? "" : "s"}`
+  }
+
+  /** Returns the longest wait of an append in the partitions where the peer is behind. */
+  waitingMicros(): number | undefined {
+    return this.#behind().reduce((most, { actor }) => Math.max(most, actor.waitingMicros() ?? 0), 0) || undefined
+  }
+
+  /** Returns the partitions that this node leads and that have records which the peer has not acknowledged. */
+  #behind(): ReadonlyArray<Partition> {
+    const behind: Array<Partition> = []
     for (const { replica, shell, partitionImage } of this.#replicas.hosted.values()) {
       if (replica.role !== "leader" || partitionImage?.replicas.includes(this.#peer) !== true) continue
-      const { topic, partition, logEndOffset } = shell.partition
-      if (Math.max(0, shell.matchOffsetOf(this.#peer)) >= logEndOffset) continue
-      if (first !== undefined) others++
-      first ??= `node ${this.#peer} has not acknowledged offset ${logEndOffset - 1} of ${topic}-${partition}`
+      if (Math.max(0, shell.matchOffsetOf(this.#peer)) < shell.partition.logEndOffset) behind.push(shell.partition)
     }
-    return others === 0 ? first : `${first}, and is behind in ${others} more partition${others === 1 ? "" : "s"}`
+    return behind
   }
 }
