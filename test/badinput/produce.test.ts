@@ -6,7 +6,8 @@ import { DeleteRecordsApi } from "@chronik-effect/core/protocol/messages/21_Dele
 import { buildBatch } from "@chronik-effect/core/record/BatchBuilder.ts"
 import * as RecordBatch from "@chronik-effect/core/record/RecordBatch.ts"
 import { compress } from "@chronik-effect/server/io/Compression.ts"
-import { afterAll, beforeAll, describe, expect, test } from "vitest"
+import { Deferred, Exit } from "effect"
+import { afterAll, beforeAll, describe, expect, test, vi } from "vitest"
 import { type OpenNode, openNode } from "./OpenNode.ts"
 import { Peer } from "./Peer.ts"
 import {
@@ -362,6 +363,21 @@ describe("acks=0", () => {
     const topic = await freshTopic()
     peer.sendRequest(ProduceApi, 9, produceRequest(topic, batchOf(["a"]), { acks: 0 }))
     expect((await produce(peer, topic, batchOf(["b"]))).baseOffset).toBe(1)
+  })
+
+  test("a client that outruns the disk is paused before it can fill the partition's mailbox", async () => {
+    const topic = await freshTopic()
+    const { actor } = broker.partitions.find(topic.name, 0)!
+    const space = Deferred.makeUnsafe<void>()
+    vi.spyOn(actor.behavior, "receive")
+      .mockReturnValueOnce(Deferred.await(space))
+      .mockReturnValueOnce(Deferred.await(space))
+    using other = await Peer.connect(broker.port)
+    for (let i = 0; i < 3_000; i++) other.sendRequest(ProduceApi, 9, produceRequest(topic, batchOf(["a"]), { acks: 0 }))
+    while (actor.depth < 1_024) await latestOffset(peer, topic)
+    expect([await latestOffset(peer, topic), actor.depth]).toEqual([0, 1_024])
+    Deferred.doneUnsafe(space, Exit.void)
+    expect((await produce(other, topic, batchOf(["b"]))).baseOffset).toBe(3_000)
   })
 
   const idempotent = { producerId: 90, producerEpoch: 0 }

@@ -162,7 +162,7 @@ export const SLEEPERS: ReadonlyMap<string, string> = new Map([
   ["packages/server/src/storage/flush/Eraser.ts", "how long deleted data may remain in the WAL"],
   ["packages/server/src/storage/flush/Flusher.ts", "the delay before a full disk is retried"],
   ["packages/server/src/storage/wal/DiskWatch.ts", "the check interval while the disk is busy or unhealthy"],
-  ["packages/server/src/replication/PartitionReplica.ts", "the delay before a failed read is retried"],
+  ["packages/server/src/replication/FollowerReads.ts", "the delay before a failed read is retried"],
   ["packages/server/src/replication/ReplicaWrites.ts", "the delay before a full disk is retried"],
   ["packages/server/src/peer/PeerLink.ts", "the reconnect backoff and the ping interval"],
   ["packages/server/src/peer/PeerLinks.ts", "the interval for closing unresponsive connections"],

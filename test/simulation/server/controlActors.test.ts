@@ -15,23 +15,12 @@ import type { RaftMessage, RaftSignal } from "@chronik-effect/server/metadata/Ra
 import type { Reply, StoreMessage } from "@chronik-effect/server/metadata/StoreActor.ts"
 import { RequestStages, Stages } from "@chronik-effect/server/observe/RequestStages.ts"
 import { Partitions } from "@chronik-effect/server/replication/Partitions.ts"
-import { Context, Deferred, Effect, Exit, type Fiber, Option, Tracer } from "effect"
+import { Context, Deferred, Effect, Exit, Option, Tracer } from "effect"
 import { expect, it, vi } from "vitest"
 import { actorOf } from "./NodeActors.ts"
-import { ServerCluster } from "./ServerCluster.ts"
+import { expectExit, inCluster, inputsOf, plant, startOn } from "./PlantedDefects.ts"
 import type { ServerNode } from "./ServerNode.ts"
-import { Scene } from "./scenes/Scene.ts"
-
-interface Tagged {
-  readonly _tag: string
-}
-
-/** One input for each tag of a union, so that a new tag fails the type check until it is tested. */
-type EachOf<Input extends Tagged> = { readonly [Tag in Input["_tag"]]: Omit<Extract<Input, { _tag: Tag }>, "_tag"> }
-
-const inputsOf = <Input extends Tagged>(table: EachOf<Input>): ReadonlyArray<Input> =>
-  // `Object.entries` loses the link between a tag and its fields, which `EachOf` has checked.
-  Object.entries<object>(table).map(([_tag, fields]) => ({ _tag, ...fields }) as Input)
+import type { Scene } from "./scenes/Scene.ts"
 
 const LONG_MS = 60_000
 const COMMAND: Command = { _tag: "AllocateProducerIds", nodeId: 1, count: 1 }
@@ -39,44 +28,14 @@ const MEMBER = { node: 9, directoryId: "unknown" }
 const ELECT = { _tag: "ElectPreferred", topicId: "unknown", partition: 0 } as const
 const SNAPSHOT = { endOffset: 1, term: 1, configuration: { voters: [], learners: [] }, payload: new Uint8Array() }
 
-const inCluster = (play: (scene: Scene) => void, tracer?: Tracer.Tracer) => (): void =>
-  ServerCluster.simulated(() => {
-    const scene = new Scene(3, undefined, ["fsyncJitterMs=0.1"])
-    const { network } = scene.cluster
-    const run = network.run.bind(network)
-    if (tracer !== undefined) network.run = (process, effect) => run(process, Effect.withTracer(effect, tracer))
-    scene.begin()
-    play(scene)
-  })
-
 const storeOf = ({ services }: ServerNode) => Context.get(services!, MetadataStore)
 const lifecycleOf = ({ services }: ServerNode) => Context.getUnsafe(services!, BrokerLifecycle)
 const followerOf = (scene: Scene): ServerNode => scene.cluster.node(scene.othersThan(scene.controller)[0]!)
-
-const startOn = <A, E>(scene: Scene, { process }: ServerNode, effect: Effect.Effect<A, E>): Fiber.Fiber<A, E> =>
-  process!.call(() => scene.cluster.network.run(process!, effect))
 
 const finishOn = <A, E>(scene: Scene, node: ServerNode, effect: Effect.Effect<A, E>): Exit.Exit<A, E> => {
   const fiber = startOn(scene, node, effect)
   scene.until("the call ends", () => fiber.pollUnsafe() !== undefined)
   return fiber.pollUnsafe()!
-}
-
-/** Sends an input that makes the actor throw, and checks that the input's own sender is not left waiting. */
-const plant = <M extends Tagged, S extends Tagged>(
-  node: ServerNode,
-  actor: Actor<M, S>,
-  input: { readonly message: M } | { readonly signal: S }
-): void => {
-  const sent = "message" in input ? input.message : input.signal
-  const spy = vi.spyOn(actor.behavior, "message" in input ? "receive" : "onSignal").mockImplementationOnce(() => {
-    throw new Error(`planted at ${sent._tag}`)
-  })
-  node.process!.call(() => ("message" in input ? actor.tell(input.message) : actor.signal(input.signal)))
-  expect(spy.mock.calls[0]?.[0]).toBe(sent)
-  spy.mockRestore()
-  if ("reply" in sent && Deferred.isDeferred(sent.reply))
-    expect(Deferred.isDoneUnsafe(sent.reply), sent._tag).toBe(true)
 }
 
 /** Runs `body` while the node is cut off, with calls that cannot complete. Checks that `body` ends those calls. */
@@ -99,12 +58,6 @@ const whileWaiting = (
 const storeCallsOf = (node: ServerNode) => {
   const store = storeOf(node)
   return [store.propose(COMMAND, LONG_MS), store.shared!.awaitCurrent(LONG_MS)]
-}
-
-const expectExit = (scene: Scene, node: ServerNode, reason: string): void => {
-  scene.until("the node exits", () => !node.up)
-  expect(scene.cluster.unexplained.splice(0)).toEqual([expect.stringContaining(reason)])
-  scene.until("the node is back", () => scene.cluster.serves)
 }
 
 it(

@@ -11,6 +11,7 @@ import type { ProducerIdentity } from "@chronik-effect/core/transaction/Transact
 import { Context, Effect, Layer } from "effect"
 import { NodeConfig } from "../config/NodeConfig.ts"
 import { MetadataStore } from "../metadata/MetadataStore.ts"
+import type { Partition } from "../replication/Partition.ts"
 import { Partitions } from "../replication/Partitions.ts"
 import type { Verification } from "../replication/PartitionTransactions.ts"
 import { TransactionCoordinator } from "./TransactionCoordinator.ts"
@@ -82,21 +83,19 @@ export class TransactionVerification extends Context.Service<
         requested: ReadonlyArray<TopicPartition>,
         knowsAbortable: boolean
       ): Effect.Effect<ReadonlyArray<VerificationResult>> =>
-        Effect.suspend(() => {
+        Effect.gen(function* () {
           // Create the verification tokens before sending the request, so that a transaction marker that arrives in the
           // meantime invalidates them.
-          const pending = requested.map(({ topic, partition: number }) => {
-            const partition = partitions.find(topic, number)
-            return { partition, verification: partition?.transactions.startVerification(request) }
+          const found = requested.map(({ topic, partition }) => partitions.find(topic, partition))
+          const tokens = yield* Effect.forEach(found, (partition) => startVerification(partition, request))
+          const codes = yield* send(request, requested.length)
+          return tokens.map((token, i): VerificationResult => {
+            const errorCode = token === "busy" ? ErrorCode.COORDINATOR_NOT_AVAILABLE : codes[i]!
+            const verification = token === "busy" ? undefined : token
+            if (errorCode === ErrorCode.NONE) return { errorCode, verification }
+            if (verification !== undefined) found[i]!.actor.signal({ _tag: "AbandonVerification", verification })
+            return { errorCode: producerError(errorCode, knowsAbortable), verification: undefined }
           })
-          return Effect.map(send(request, requested.length), (codes) =>
-            pending.map(({ partition, verification }, i): VerificationResult => {
-              const errorCode = codes[i]!
-              if (errorCode === ErrorCode.NONE) return { errorCode, verification }
-              if (verification !== undefined) partition!.transactions.abandonVerification(verification)
-              return { errorCode: producerError(errorCode, knowsAbortable), verification: undefined }
-            })
-          )
         })
 
       /** Waits for the producer's previous transaction to end. If its coordinator is remote, pauses briefly instead. */
@@ -137,3 +136,17 @@ const producerError = (errorCode: ErrorCode, knowsAbortable: boolean): ErrorCode
   if (errorCode === ErrorCode.PRODUCER_FENCED) return ErrorCode.INVALID_PRODUCER_EPOCH
   return errorCode === ErrorCode.TRANSACTION_ABORTABLE && !knowsAbortable ? ErrorCode.INVALID_TXN_STATE : errorCode
 }
+
+/**
+ * Gets a partition's verification token. A partition that is missing or closed needs none, because it will reject the
+ * batch with its own error.
+ */
+const startVerification = (
+  partition: Partition | undefined,
+  request: CoordinatorRequest
+): Effect.Effect<Verification | "busy" | undefined> =>
+  partition === undefined
+    ? Effect.undefined
+    : Effect.catchTag(partition.startVerification(request), "AppendFailed", () =>
+        Effect.succeed(partition.closedWith === ErrorCode.NONE ? ("busy" as const) : undefined)
+      )

@@ -154,6 +154,8 @@ class PendingProduce implements AppendWaiter, DecompressionBudget {
   #topics: ReadonlyArray<TopicResponse & { readonly partitionResponses: ReadonlyArray<PartitionResponse> }> = []
   #outstanding = 1
   #responded = false
+  /** Whether a request with acks=0 has left its connection's queue. */
+  #isEnded = false
   #deadline: Deadline | undefined
   #failed: ErrorCode = ErrorCode.NONE
   #needsLeaderHints = false
@@ -297,7 +299,7 @@ class PendingProduce implements AppendWaiter, DecompressionBudget {
       if (errorCode === ErrorCode.UNKNOWN_PRODUCER_ID) response.errorMessage = SEQUENCE_OF_ENDED_TRANSACTION
     }
     this.#outstanding--
-    if (this.#acks === 0) return this.#recordWithoutResponse()
+    if (this.#acks === 0) return this.#endWithoutResponse()
     if (this.#outstanding === 0) this.#respond()
   }
 
@@ -463,16 +465,18 @@ class PendingProduce implements AppendWaiter, DecompressionBudget {
   #finishWithoutResponse(): void {
     this.#responded = true
     if (this.#failed !== ErrorCode.NONE) return this.#closeOnError()
-    this.#request.respondNothing()
-    this.#recordWithoutResponse()
+    this.#endWithoutResponse()
   }
 
   /**
-   * Records a request with acks=0 once all of its batches are in the log's memory, which may be in a later event-loop
-   * tick.
+   * Ends a request with acks=0 once all of its batches are in the log's memory. Until then it counts as in flight, so a
+   * client that outruns the disk is slowed down before it can fill a partition's mailbox.
    */
-  #recordWithoutResponse(): void {
-    if (this.#responded && this.#outstanding === 1) this.#record(monotonicMicros())
+  #endWithoutResponse(): void {
+    if (!this.#responded || this.#outstanding !== 1) return
+    if (!this.#isEnded) this.#request.respondNothing()
+    this.#isEnded = true
+    this.#record(monotonicMicros())
   }
 
   #closeOnError(): void {

@@ -2,7 +2,7 @@
  * One partition on this node. It is an actor: every change of its state is a message or a signal, and the getters only
  * read.
  *
- * Appends and DeleteRecords are messages. They wait in the mailbox while the WAL has no space or the partition's
+ * Requests from clients, such as appends, are messages. They wait in the mailbox while the WAL has no space or the partition's
  * leadership is in doubt. Everything that may end such a wait is a signal: commits, retention, metadata changes, and in
  * a cluster all inputs of the replica state machine.
  *
@@ -28,7 +28,7 @@ import { Append, AppendFailed, type AppendWait, DeferredAppend, QUEUE_REASONS, t
 import { Appender, type Fork } from "./Appender.ts"
 import type { CommitPath, DeletionReply, ReplicaSignal } from "./CommitPath.ts"
 import type { PartitionConfig, PartitionState } from "./PartitionState.ts"
-import type { PartitionTransactions } from "./PartitionTransactions.ts"
+import type { PartitionTransactions, Verification, VerificationRequest } from "./PartitionTransactions.ts"
 import { WaitingReaders } from "./WaitingReaders.ts"
 
 /** A connection has at most 1,024 requests in flight, so only more than 64 connections can fill a mailbox. */
@@ -37,6 +37,11 @@ export const MAILBOX_CAPACITY = 65_536
 export type PartitionMessage =
   | Append
   | { readonly _tag: "DeleteRecords"; readonly offset: number; readonly reply: DeletionReply }
+  | {
+      readonly _tag: "StartVerification"
+      readonly request: VerificationRequest
+      readonly reply: Deferred.Deferred<Verification, AppendFailed>
+    }
 
 export type PartitionSignal =
   /** This node's disk has everything up to the write sequence number. */
@@ -47,6 +52,8 @@ export type PartitionSignal =
   | { readonly _tag: "ExpireProducers"; readonly nowMillis: number }
   /** A handler has temporarily rejected the batch with this header. */
   | { readonly _tag: "BatchRejected"; readonly header: Uint8Array }
+  /** No append will use this verification. */
+  | { readonly _tag: "AbandonVerification"; readonly verification: Verification }
   | ReplicaSignal
 
 export interface PartitionParts {
@@ -85,12 +92,25 @@ class PartitionBehavior implements Behavior<PartitionMessage, PartitionSignal> {
   }
 
   receive(message: PartitionMessage, nowMicros: number): Effect.Effect<void> | undefined {
-    const reason = message._tag === "Append" ? this.#append(message, nowMicros) : this.#deleteRecords(message)
+    const reason = this.#handle(message, nowMicros)
     this.postponedFor = reason
     if (reason === undefined) return undefined
     this.#lastPostponedFor = reason
     if (message._tag === "Append") message.queuedMicros ||= nowMicros
     return this.#commit.awaitRetry(reason)
+  }
+
+  #handle(message: PartitionMessage, nowMicros: number): QueueReason | undefined {
+    switch (message._tag) {
+      case "Append":
+        return this.#append(message, nowMicros)
+      case "DeleteRecords":
+        return this.#deleteRecords(message.offset, message.reply)
+      case "StartVerification": {
+        const verification = this.#state.transactions.startVerification(message.request)
+        return void Deferred.doneUnsafe(message.reply, Exit.succeed(verification))
+      }
+    }
   }
 
   #append(append: Append, nowMicros: number): QueueReason | undefined {
@@ -100,9 +120,9 @@ class PartitionBehavior implements Behavior<PartitionMessage, PartitionSignal> {
     return this.#appender.append(append, monotonicMicros())
   }
 
-  #deleteRecords({ offset, reply }: Exclude<PartitionMessage, Append>): QueueReason | undefined {
-    if (!this.#commit.isLeader) return void failDeletion(reply, ErrorCode.NOT_LEADER_OR_FOLLOWER)
-    if (offset > this.#state.watermarks.highWatermark) return void failDeletion(reply, ErrorCode.OFFSET_OUT_OF_RANGE)
+  #deleteRecords(offset: number, reply: DeletionReply): QueueReason | undefined {
+    if (!this.#commit.isLeader) return void fail(reply, ErrorCode.NOT_LEADER_OR_FOLLOWER)
+    if (offset > this.#state.watermarks.highWatermark) return void fail(reply, ErrorCode.OFFSET_OUT_OF_RANGE)
     return this.#commit.deleteRecords(offset, reply) ? undefined : "wal-space"
   }
 
@@ -121,6 +141,8 @@ class PartitionBehavior implements Behavior<PartitionMessage, PartitionSignal> {
         return void state.store.producers.expire(signal.nowMillis)
       case "BatchRejected":
         return state.noteRejected(signal.header, 0)
+      case "AbandonVerification":
+        return state.transactions.abandonVerification(signal.verification)
       default:
         return this.#commit.onSignal?.(signal)
     }
@@ -129,7 +151,8 @@ class PartitionBehavior implements Behavior<PartitionMessage, PartitionSignal> {
   /** Only the message that caused a defect gets a non-retriable error. */
   reject(message: PartitionMessage, reason: Rejection): void {
     const errorCode = reason === "defect" ? ErrorCode.UNKNOWN_SERVER_ERROR : this.#retriableError(reason)
-    if (message._tag === "DeleteRecords") return failDeletion(message.reply, errorCode)
+    if (message._tag === "DeleteRecords") return fail(message.reply, errorCode)
+    if (message._tag === "StartVerification") return fail(message.reply, errorCode)
     if (reason === "full") this.#state.noteRejected(message.bytes, message.start)
     message.complete(errorCode)
   }
@@ -161,7 +184,7 @@ class PartitionBehavior implements Behavior<PartitionMessage, PartitionSignal> {
   }
 }
 
-const failDeletion = (reply: DeletionReply, errorCode: ErrorCode): void =>
+const fail = <A>(reply: Deferred.Deferred<A, AppendFailed>, errorCode: ErrorCode): void =>
   void Deferred.doneUnsafe(reply, Exit.fail(new AppendFailed({ errorCode })))
 
 export class Partition {
@@ -171,7 +194,7 @@ export class Partition {
   readonly logId: number
   readonly store: PartitionStore
   readonly internal: boolean
-  readonly transactions: PartitionTransactions
+  readonly transactions: Pick<PartitionTransactions, "isOpen" | "hasStarted">
   readonly actor: Actor<PartitionMessage, PartitionSignal>
   /** The bytes that fetches have read since the process started, for metrics. */
   readBytes = 0
@@ -319,6 +342,11 @@ export class Partition {
   /** Stops serving the records below `offset`. See `DeletionReply`. */
   deleteRecords(offset: number): Effect.Effect<number, AppendFailed> {
     return this.actor.ask((reply) => ({ _tag: "DeleteRecords", offset, reply }))
+  }
+
+  /** Returns the token that a transaction's first batch needs. Call it before contacting the coordinator. */
+  startVerification(request: VerificationRequest): Effect.Effect<Verification, AppendFailed> {
+    return this.actor.ask((reply) => ({ _tag: "StartVerification", request, reply }))
   }
 
   /** Reports that a producer's batch was temporarily rejected, so that the batches sent after it cannot overtake it. */

@@ -35,6 +35,8 @@ export interface Verification {
   readonly joins: boolean
 }
 
+export type VerificationRequest = Pick<TransactionRequest, "producerId" | "_tag">
+
 export class PartitionTransactions {
   readonly #producers: ProducerState
   /** The verifications in progress, by producer id. */
@@ -57,7 +59,7 @@ export class PartitionTransactions {
   }
 
   /** Starts a verification. Call it before contacting the coordinator. Concurrent callers share one token. */
-  startVerification({ producerId, _tag }: Pick<TransactionRequest, "producerId" | "_tag">): Verification {
+  startVerification({ producerId, _tag }: VerificationRequest): Verification {
     let verification = this.#verifications.get(producerId)
     if (verification === undefined) {
       verification = { producerId, joins: _tag === "Join" }

@@ -261,6 +261,9 @@ describe("Partition", () => {
   const inputs: Record<Input, (partition: Partition) => Effect.Effect<unknown, unknown> | void> = {
     Append: (partition) => partition.appendBatch(batchOf(1)),
     DeleteRecords: (partition) => partition.deleteRecords(0),
+    StartVerification: (partition) => partition.startVerification({ _tag: "Verify", producerId: 1 }),
+    AbandonVerification: ({ actor }) =>
+      actor.signal({ _tag: "AbandonVerification", verification: { producerId: 1, joins: false } }),
     Synced: ({ actor }) => actor.signal({ _tag: "Synced", sequence: 1 }),
     Configure: ({ actor }) => actor.signal({ _tag: "Configure", config: {} }),
     Retain: ({ actor }) => actor.signal({ _tag: "Retain", offset: 0 }),

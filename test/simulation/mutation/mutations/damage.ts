@@ -51,7 +51,7 @@ export const DAMAGE_MUTATIONS: ReadonlyArray<Mutation> = [
   ),
   seenBy("damage is not sent to a follower")(
     "a leader sends old records unverified",
-    "server/src/replication/PartitionReplica.ts",
+    "server/src/replication/FollowerReads.ts",
     "isCatchUp || isRepeated",
     "false"
   ),

@@ -24,7 +24,7 @@ export const RESTORE_MUTATIONS: ReadonlyArray<Mutation> = [
   ),
   mutation(
     "a restart forgets what a bare majority committed",
-    "server/src/replication/Partitions.ts",
+    "server/src/replication/PartitionReplica.ts",
     "inSyncReplicas < replicas",
     "false",
     CONFLICT

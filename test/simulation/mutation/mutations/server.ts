@@ -97,28 +97,28 @@ export const SERVER_MUTATIONS: ReadonlyArray<Mutation> = [
   mutation(
     "a promise is forgotten by a restart",
     "restart",
-    "replication/PartitionReplica.ts",
+    "replication/ReplicaWriter.ts",
     "promised: Math.max(store.promised, markers.at(-1)!.epoch)",
     "promised: markers.at(-1)!.epoch"
   ),
   mutation(
     "a restarted replica considers its whole log committed",
     "restart",
-    "replication/PartitionReplica.ts",
+    "replication/ReplicaWriter.ts",
     "highWatermark: Math.max(logStartOffset, Math.min(store.notedHighWatermark, logEndOffset))",
     "highWatermark: logEndOffset"
   ),
   mutation(
     "a follower learns nothing of producers",
     "idempotence",
-    "replication/PartitionReplica.ts",
+    "replication/ReplicaWriter.ts",
     "if (producerId(data, 0) !== NO_PRODUCER_ID) {",
     "if (producerId(data, 0) < NO_PRODUCER_ID) {"
   ),
   mutation(
     "a reset log forgets its producers",
     "idempotence",
-    "replication/PartitionReplica.ts",
+    "replication/ReplicaWriter.ts",
     "if (state !== undefined) {",
     "if (state?.length === 0) {",
     LATECOMERS
@@ -134,17 +134,17 @@ export const SERVER_MUTATIONS: ReadonlyArray<Mutation> = [
   mutation(
     "requests keep waiting after their epoch ends",
     "failover",
-    "replication/Partition.ts",
-    "    this.#waiters.failAll(ErrorCode.NOT_LEADER_OR_FOLLOWER)\n",
+    "replication/PartitionReplica.ts",
+    "    state.failWaiters(ErrorCode.NOT_LEADER_OR_FOLLOWER)\n",
     "",
     { scene: "a produce request waiting at a deposed leader is rejected" }
   ),
   mutation(
     "a deletion is acknowledged when only the leader has applied it",
     "deletion",
-    "replication/Partition.ts",
-    "if (replica.heldStartOffset >= offset) return",
-    "if (replica.heldStartOffset >= -1) return",
+    "replication/PartitionReplica.ts",
+    "if (replica.heldStartOffset >= offset)",
+    "if (replica.heldStartOffset >= -1)",
     { sets: ["deleteRecordsEveryMs=150", "reassignEveryMs=0"] }
   ),
   mutation(
@@ -205,7 +205,7 @@ export const SERVER_MUTATIONS: ReadonlyArray<Mutation> = [
   mutation(
     "an append request's buffer is released before it is sent",
     "memory",
-    "replication/PartitionReplica.ts",
+    "replication/FollowerReads.ts",
     "  return { batches, bytes, release: read.leases.length === 0 ? undefined : () => release(read) }",
     "  release(read)\n  return { batches, bytes }",
     { scene: "a follower that lacks more than fits into its WAL receives everything in order" }
@@ -221,23 +221,23 @@ export const SERVER_MUTATIONS: ReadonlyArray<Mutation> = [
   mutation(
     "no listener is notified when a leader's epoch is committed",
     "failover",
-    "replication/Partition.ts",
-    "    this.wakeReaders()\n    this.onLeadership()\n",
-    "    this.wakeReaders()\n",
+    "replication/PartitionReplica.ts",
+    "    this.#parts.tookOver(this.partition, monotonicMicros() - this.#electedMicros)\n",
+    "",
     { scene: "the next coordinator completes a committed transaction" }
   ),
   mutation(
     "delayed fetches are not woken by a commit",
     "readers",
-    "replication/Partition.ts",
-    "    this.#readers?.moved(offset, this.watermarks.lastStableOffset, this.store.index)\n",
+    "replication/PartitionState.ts",
+    "    this.readers?.moved(offset, this.watermarks.lastStableOffset, this.store.index)\n",
     "",
     { scene: "a delayed fetch completes as soon as records are committed" }
   ),
   mutation(
     "the first batch after a truncation is not written",
     "write order",
-    "replication/PartitionReplica.ts",
+    "replication/ReplicaWriter.ts",
     "return () => this.#truncate(write.to) && store.mark(sequence)",
     "return () => store.mark(sequence)",
     { scene: "records that only a deposed leader has are replaced by the next leader's" }
