@@ -108,8 +108,15 @@ const read = (life: ScriptRun) =>
       throw new Violation(`${log.name} was read back differently`)
   })
 
+/**
+ * An acknowledgement resumes the script inside the partition's actor, where a signal would take effect only after the
+ * script has read the log start.
+ */
+const leaveActor = Effect.yieldNow
+
 const moveStart = (life: ScriptRun) =>
   Effect.gen(function* () {
+    yield* leaveActor
     const partition = hosted(life)
     const log = life.promises.log(partition.topic, partition.topicId, partition.partition)
     partition.store.owner!.startAt(life.random.between(partition.logStartOffset, partition.highWatermark))
@@ -120,7 +127,7 @@ const moveStart = (life: ScriptRun) =>
   })
 
 const retain = (life: ScriptRun) =>
-  Effect.map(life.stack.retention.round, () => {
+  Effect.map(Effect.andThen(leaveActor, life.stack.retention.round), () => {
     for (const partition of life.stack.partitions.all()) {
       life.promises.log(partition.topic, partition.topicId, partition.partition).start = partition.logStartOffset
     }

@@ -4,9 +4,12 @@
  */
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import { FindCoordinatorApi } from "@chronik-effect/core/protocol/messages/10_FindCoordinator.ts"
+import { DescribeGroupsApi } from "@chronik-effect/core/protocol/messages/15_DescribeGroups.ts"
+import { DescribeTransactionsApi } from "@chronik-effect/core/protocol/messages/65_DescribeTransactions.ts"
 import { buildBatch } from "@chronik-effect/core/record/BatchBuilder.ts"
 import { Actor } from "@chronik-effect/server/actor/Actor.ts"
 import { createTopic } from "@chronik-effect/server/client/kafka/Admin.ts"
+import type { Connection } from "@chronik-effect/server/client/kafka/Connection.ts"
 import { makeProducer } from "@chronik-effect/server/client/kafka/Produce.ts"
 import { Fibers } from "@chronik-effect/server/observe/Fibers.ts"
 import { Append } from "@chronik-effect/server/replication/Append.ts"
@@ -63,14 +66,16 @@ it(
       create(scene, `led-by-${node}`, [node, ...scene.othersThan(node)])
       scene.finish("a write", produce(scene, `led-by-${node}`))
     }
-    for (const keyType of [0, 1]) {
-      const find = { keyType, coordinatorKeys: ["k"] }
-      scene.finish(
-        "the coordinator topic",
-        Effect.flatMap(scene.connection(1), (connection) => connection.request(FindCoordinatorApi, find))
-      )
+    const onEachNode = (call: (connection: Connection) => Effect.Effect<unknown, unknown>) => {
+      for (const node of [1, 2, 3]) scene.finish("a request", Effect.flatMap(scene.connection(node), call))
+      scene.pass(1_000)
     }
-    scene.pass(1_000)
+    // The first requests create the coordinator topics, and the others start the coordinators of one key.
+    for (const keyType of [0, 1])
+      onEachNode((node) => node.request(FindCoordinatorApi, { keyType, coordinatorKeys: ["k"] }))
+    onEachNode((node) => node.request(DescribeGroupsApi, { groups: ["k"] }))
+    onEachNode((node) => node.request(DescribeTransactionsApi, { transactionalIds: ["k"] }))
+    const coordinators: Array<string> = []
     for (const node of scene.cluster.nodes) {
       const working = entriesOf(node)
         .filter(({ options: { actor }, status }) => actor instanceof Actor && actor.handled > 0 && status === "waiting")
@@ -82,13 +87,16 @@ it(
           "metadata store",
           "controller",
           "batch proposer",
-          ...scene.othersThan(node.node).map((peer) => `replicator to node ${peer}`),
-          expect.stringMatching(/^coordinator __consumer_offsets-\d+$/),
-          expect.stringMatching(/^coordinator __transaction_state-\d+$/)
+          ...scene.othersThan(node.node).map((peer) => `replicator to node ${peer}`)
         ])
       )
       expect(working).not.toContain(`replicator to node ${node.node}`)
+      coordinators.push(...working.filter((name) => name.startsWith("coordinator ")))
     }
+    expect(coordinators.sort()).toEqual([
+      expect.stringMatching(/^coordinator __consumer_offsets-\d$/),
+      expect.stringMatching(/^coordinator __transaction_state-\d$/)
+    ])
   })
 )
 
