@@ -62,7 +62,7 @@ export interface Behavior<Message, Signal = never> {
   afterRound?(): Effect.Effect<unknown> | undefined
   /** Tells the sender that its message will not be handled. Must not throw. */
   reject(message: Message, reason: Rejection): void
-  /** Makes the state safe after a defect, and fails the requests that the actor has accepted. Must not throw. */
+  /** Makes the state safe after a defect, and fails the requests that the actor has accepted. */
   onDefect(cause: Cause.Cause<unknown>): void
   /** Runs once, after a defect that is not followed by a restart. */
   onGiveUp?(cause: Cause.Cause<unknown>): Effect.Effect<void>
@@ -97,6 +97,8 @@ const currentParent: Effect.Effect<Parent, never, Scope.Scope> = Effect.gen(func
   const scope = yield* Effect.scope
   return { fibers: yield* Fibers, entry: yield* currentEntry, run: (effect) => runFork(Scope.provide(effect, scope)) }
 })
+
+const callbackEnd: Effect.Effect<void> = Effect.callback((resume) => afterCallback(() => resume(Effect.void)))
 
 export class Actor<Message, Signal = never> implements ActorStatistics {
   /** Returns a function that creates actors in the current scope. An actor without messages costs no fiber. */
@@ -273,6 +275,11 @@ export class Actor<Message, Signal = never> implements ActorStatistics {
       if (start !== undefined && this.#isHealthy) yield* this.#guarded(start)
       while (this.#defect === undefined) {
         if (this.#isStopped) return
+        // A signal that ends the fiber's wait resumes the fiber at once, in the middle of that signal.
+        if (this.#isHandling) {
+          yield* callbackEnd
+          continue
+        }
         const wait = this.#roundEffect === undefined ? this.#runRound() : undefined
         const roundEffect = this.#roundEffect
         this.#roundEffect = undefined
@@ -400,7 +407,12 @@ export class Actor<Message, Signal = never> implements ActorStatistics {
   /** Applies the first step of the defect policy, and lets the fiber fail. */
   #fail(cause: Cause.Cause<unknown>): void {
     this.#defect ??= cause
-    this.behavior.onDefect(cause)
+    try {
+      this.behavior.onDefect(cause)
+    } catch (defect) {
+      // `onDefect` works on broken state, and calls the waiters, one of which may have caused the first defect.
+      this.#defect = Cause.combine(this.#defect, Cause.die(defect))
+    }
     if (this.behavior.restart === "never") this.#close()
     // The fiber must not run in the middle of an input.
     afterCallback(() => {

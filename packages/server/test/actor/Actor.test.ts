@@ -103,6 +103,23 @@ describe("delivery", () => {
       expect(log).toEqual(["outer", "signal", "message", "later"])
     }))
 
+  test("retries a postponed message after the signal that ends its wait, and not in the middle of it", () =>
+    Effect.gen(function* () {
+      const { log, gate, behavior } = recording({
+        onSignal: (signal) => {
+          Deferred.doneUnsafe(gate, Exit.void)
+          log.push(signal)
+        }
+      })
+      const actor = yield* Actor.make(behavior)
+      actor.tell("wait")
+      yield* nextTick
+      actor.signal("open")
+      actor.tell("later")
+      yield* nextTick
+      expect(log).toEqual(["open", "wait", "later"])
+    }))
+
   test("the effect of a round delays the next round, also after an inline message", () =>
     Effect.gen(function* () {
       const { log, gate, behavior } = recording({ afterRound: () => Deferred.await(gate) })
@@ -180,6 +197,23 @@ describe("defects", () => {
       actor.tell("b")
       yield* nextTick
       expect(log).toEqual(["onDefect", "throw rejected: defect", "b rejected: stopped", "onGiveUp"])
+    }))
+
+  test("an exception in onDefect does not reach the sender, and does not block the actor", () =>
+    Effect.gen(function* () {
+      const { log, behavior } = recording({
+        onDefect: () => {
+          throw new Error("second defect")
+        }
+      })
+      const actor = yield* Actor.make(behavior)
+      actor.tell("throw")
+      actor.signal("signal")
+      expect(log).toEqual(["throw rejected: defect", "signal"])
+      yield* nextTick
+      expect(yield* listed).toMatchObject([
+        { status: "restarting", lastFailure: { cause: expect.stringMatching(/planted.*second defect/s) } }
+      ])
     }))
 
   test("a defect in a signal ends the wait of a postponed message", () =>
