@@ -137,6 +137,8 @@ export class RaftNode implements Behavior<RaftMessage, RaftMessage | RaftSignal>
   #effects: Array<Effect.Effect<unknown>> = []
   #awaitsSpace = false
   #leader: Member | undefined
+  /** Why the last check of a message failed. The peer repeats its message, so the same reason is logged only once. */
+  #checkError: string | undefined
   /** What the log waited for after the last round, and since when. */
   #wait: { readonly text: string | undefined; readonly sinceMicros: number } = { text: undefined, sinceMicros: 0 }
 
@@ -207,7 +209,7 @@ export class RaftNode implements Behavior<RaftMessage, RaftMessage | RaftSignal>
     const { raft } = shell
     switch (input._tag) {
       case "Step":
-        if (input.check?.admits(input.message) === false || !this.#abstention.mayReceive(input.message)) return
+        if (!this.#admits(input.message, input.check) || !this.#abstention.mayReceive(input.message)) return
         raft.step(nowMillis(), input.message)
         return this.#report.update()
       case "Tick":
@@ -255,6 +257,24 @@ export class RaftNode implements Behavior<RaftMessage, RaftMessage | RaftSignal>
         return void Deferred.doneUnsafe(input.reply, Effect.succeed(shell.keepVote(input.address)))
       default:
         input satisfies never
+    }
+  }
+
+  /** A check decodes the peer's bytes. If it throws, the state machine is unchanged, so only the message is dropped. */
+  #admits(message: Message, check: MessageCheck | undefined): boolean {
+    try {
+      return check?.admits(message) ?? true
+    } catch (error) {
+      const reason = reasonOf(error)
+      if (reason === this.#checkError) return false
+      this.#checkError = reason
+      this.#effects.push(
+        Effect.logError(
+          `Dropped a metadata log message from node ${message.from.node}, because this node cannot check it against ` +
+            `its own history. Check that node's version and disk. The cause: ${reason}`
+        )
+      )
+      return false
     }
   }
 

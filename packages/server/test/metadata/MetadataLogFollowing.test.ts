@@ -1,8 +1,9 @@
 import { encodeCommand } from "@chronik-effect/core/metadata/CommandCodec.ts"
 import { emptyImage } from "@chronik-effect/core/metadata/MetadataImage.ts"
 import { encodeSnapshot } from "@chronik-effect/core/metadata/Snapshot.ts"
+import { KnownHistory } from "@chronik-effect/core/node/KnownHistory.ts"
 import { EntryKind, type Member } from "@chronik-effect/core/raft/Entry.ts"
-import type { SnapshotChunk } from "@chronik-effect/core/raft/Message.ts"
+import type { Message, SnapshotChunk } from "@chronik-effect/core/raft/Message.ts"
 import * as DiskMemory from "@chronik-effect/server/io/DiskMemory.ts"
 import { describe, expect, it } from "@effect/vitest"
 import { Effect, Logger } from "effect"
@@ -37,6 +38,23 @@ describe("a leader's snapshot", () => {
       node.log.shared!.step(whole(1))
       yield* node.store.awaitOffset(INDEX + 1)
       expect(lines).toEqual([expect.stringMatching(/^Error: .* node 2, .* 1536 MiB.* 1024 MiB\. Delete /)])
+      yield* node.close
+    }).pipe(Effect.provide(Logger.layer([logger])))
+  })
+
+  it.live("that the history check cannot read is dropped and logged once, and the node continues", () => {
+    const lines: Array<string> = []
+    const logger = Logger.make(({ logLevel, message }) => void lines.push(`${logLevel}: ${message}`))
+    return Effect.gen(function* () {
+      const node = yield* startNode(DiskMemory.make(), { others: [LEADER] })
+      const log = node.log.shared!
+      const history = new KnownHistory({ ...log, image: node.store.image, latestEpoch: () => () => -1 })
+      const check = { admits: (message: Message) => history.check(message) === "consistent" }
+      for (let i = 0; i < 3; i++) log.step({ ...whole(1), bytes: new Uint8Array(PAYLOAD.length) }, check)
+      log.step(whole(1), check)
+      const applied = Effect.as(node.store.awaitOffset(INDEX + 1), "applied")
+      expect(yield* Effect.raceFirst(applied, node.store.failure)).toBe("applied")
+      expect(lines).toEqual([expect.stringMatching(/^Error: Dropped a metadata log message from node 2, /)])
       yield* node.close
     }).pipe(Effect.provide(Logger.layer([logger])))
   })
