@@ -188,10 +188,9 @@ class HostedShards<Machine, Command, Record, Response> {
       this.#needsReload.add(number)
       return ErrorCode.NOT_COORDINATOR
     }
-    // Do not start a new shard until the whole log is committed. The previous shard's writes may still be replicating,
-    // and a shard that loaded now would miss them.
-    const isFullyCommitted = partition === undefined || partition.highWatermark >= partition.logEndOffset
-    if (!isFullyCommitted && (!this.#shards.has(number) || this.#needsReload.has(number)))
+    // Do not start a new shard until the whole log is committed. The previous shard's writes may still be queued or
+    // replicating, and a shard that loaded now would miss them.
+    if (partition?.isFullyCommitted === false && (!this.#shards.has(number) || this.#needsReload.has(number)))
       return ErrorCode.COORDINATOR_LOAD_IN_PROGRESS
     // Close the old shard only now, when the new one can start at once. Without a shard, sessions and transactions
     // would not time out, and there may be no further request to start one.

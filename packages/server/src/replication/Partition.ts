@@ -273,6 +273,10 @@ export class Partition {
   get heldByAll(): number {
     return this.#commit.heldByAll
   }
+  /** Whether every append so far is committed or rejected, so that a reader who starts now misses none of them. */
+  get isFullyCommitted(): boolean {
+    return this.actor.depth === 0 && this.highWatermark >= this.logEndOffset
+  }
   /** NONE while the partition is serving; otherwise the error code that every append gets. */
   get closedWith(): ErrorCode {
     return this.#behavior.closeError

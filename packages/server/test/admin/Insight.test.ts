@@ -124,7 +124,7 @@ describe("the node's internals", () => {
 
   it("reports fibers and metrics", async () => {
     expect(await done("Fibers", { search: "batch proposer" })).toMatchObject({
-      fibers: [{ name: "batch proposer", status: "waiting", waitsFor: "a group commit" }]
+      fibers: [{ name: "batch proposer", status: "waiting", activity: "idle" }]
     })
     expect(await done("Metrics", { search: "request_duration" })).toMatchObject({
       metrics: [

@@ -64,6 +64,10 @@ export class MemoryPartition {
     return this.quorum === undefined ? this.logEndOffset : this.#committed
   }
 
+  get isFullyCommitted(): boolean {
+    return this.highWatermark >= this.logEndOffset
+  }
+
   #committed = 0
 
   /** Makes appends require another replica, until this is called again. */

@@ -242,6 +242,20 @@ describe("Partition", () => {
       })
     ))
 
+  it("is not fully committed while an append that followed a commit is still in its mailbox", () =>
+    run(
+      Effect.gen(function* () {
+        const partition = (yield* startNode(new DiskFaulty(1))).partition(1)
+        yield* partition.appendBatch(batchOf(1))
+        // The commit has resumed this fiber inside the actor, so the next append is queued.
+        const responses = new Responses()
+        responses.send(partition, "next", batchOf(1))
+        expect([partition.highWatermark, partition.logEndOffset, partition.isFullyCommitted]).toEqual([1, 1, false])
+        yield* until("the response", () => responses.told.length === 1)
+        expect(partition.isFullyCommitted).toBe(true)
+      })
+    ))
+
   it("fails DeleteRecords with KAFKA_STORAGE_ERROR if its fsync fails", () =>
     run(
       Effect.gen(function* () {
