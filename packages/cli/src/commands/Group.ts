@@ -2,6 +2,7 @@
  * `group list | describe | reset | delete`, for classic and consumer protocol groups of any Kafka-compatible cluster.
  */
 
+import { printable } from "@chronik-effect/core/base/Printable.ts"
 import { didYouMean } from "@chronik-effect/core/base/Suggest.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import * as GroupAdmin from "@chronik-effect/server/client/kafka/GroupAdmin.ts"
@@ -57,7 +58,7 @@ export async function describe(parsed: Parsed): Promise<number> {
     return 0
   }
   const { type, state, assignor, members } = group
-  const by = assignor === "" ? "" : `  assignor ${assignor}`
+  const by = assignor === "" ? "" : `  assignor ${printable(assignor)}`
   print(`Group ${groupId}  ${type}  ${state}  ${plural(members.length, "member")}${by}`)
   if (positions.length === 0) {
     print("The group has no committed offsets and no assigned partitions.")

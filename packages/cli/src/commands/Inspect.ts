@@ -1,4 +1,5 @@
 /** The `fibers`, `metrics` and `events` commands. */
+import { printable } from "@chronik-effect/core/base/Printable.ts"
 import type { ClusterEvent, Metric } from "../admin/AdminApi.ts"
 import type { Parsed } from "../args/Command.ts"
 import { renderFibers } from "../render/fibers.ts"
@@ -14,7 +15,7 @@ export const fibers = (parsed: Parsed): Promise<number> =>
   })
 
 const labelled = (labels: Readonly<Record<string, string>>): string => {
-  const pairs = Object.entries(labels).map(([name, value]) => `${name}=${value}`)
+  const pairs = Object.entries(labels).map(([name, value]) => `${name}=${printable(value)}`)
   return pairs.length === 0 ? "" : `{${pairs.join(",")}}`
 }
 
@@ -32,7 +33,7 @@ export const metrics = (parsed: Parsed): Promise<number> =>
   })
 
 const eventLine = ({ atMs, node, kind, text }: ClusterEvent): string =>
-  `${new Date(atMs).toISOString().slice(11, 23)}  node ${node}  ${kind.padEnd(15)}  ${text}`
+  `${new Date(atMs).toISOString().slice(11, 23)}  node ${node}  ${kind.padEnd(15)}  ${printable(text)}`
 
 export const events = (parsed: Parsed): Promise<number> =>
   withAdmin(parsed, async ({ admin }) => {

@@ -1,10 +1,12 @@
 /** Renders the requests in flight for the terminal: one line per request, and then the nodes that have a problem. */
+import { shortened } from "@chronik-effect/core/base/Printable.ts"
 import type { InFlight, InFlightRequest } from "../admin/AdminApi.ts"
 import type { Paint } from "./paint.ts"
 import { plural } from "./plural.ts"
 import { type Column, renderTable } from "./table.ts"
 import { milliseconds } from "./waterfall.ts"
 
+const CLIENT_WIDTH_MAX = 64
 const COLUMNS: ReadonlyArray<Column> = [
   { title: "AGE", align: "right" },
   ...["NODE", "REQUEST", "CLIENT", "STAGE", "HELD BY", "WAITS FOR"].map((title) => ({ title }))
@@ -14,7 +16,7 @@ const rowOf = (request: InFlightRequest): ReadonlyArray<string> => [
   milliseconds(request.ageMs),
   String(request.node),
   request.topic === null ? request.api : `${request.api} ${request.topic}-${request.partition}`,
-  request.clientId ?? "(unnamed)",
+  shortened(request.clientId ?? "(unnamed)", CLIENT_WIDTH_MAX),
   request.intended ? `${request.stage} (intended)` : request.stage,
   request.heldBy,
   request.waitsFor

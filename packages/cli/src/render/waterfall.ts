@@ -1,5 +1,7 @@
 /** Renders a trace for the terminal: one line per stage, with a bar that shows its position in time. */
+
 import { latencyMs, longPollMs } from "@chronik-effect/core/admin/TraceTime.ts"
+import { printable } from "@chronik-effect/core/base/Printable.ts"
 import type { Trace, TraceSpan } from "../admin/AdminApi.ts"
 import type { Paint } from "./paint.ts"
 import { plural } from "./plural.ts"
@@ -41,7 +43,7 @@ const headingOf = (trace: Trace, paint: Paint): string => {
     size(trace.requestBytes),
     clock(trace.atMs),
     `node ${trace.node}`,
-    `client ${trace.clientId ?? "(unnamed)"}`
+    `client ${printable(trace.clientId ?? "(unnamed)")}`
   ].join("  ")
 }
 
@@ -54,7 +56,7 @@ export function renderTrace(trace: Trace, paint: Paint, others = 0): string {
   const lines = [...rows.values()].map((row) => {
     const span = row[0]!
     const length = milliseconds(row.reduce((sum, { fromMs, toMs }) => sum + toMs - fromMs, 0)).padStart(9)
-    const who = row.length === 1 ? span.by : `${span.by}, ${row.length} times`
+    const who = printable(row.length === 1 ? span.by : `${span.by}, ${row.length} times`)
     const by = who.length > WIDTH_BY ? `${who.slice(0, WIDTH_BY - 1)}…` : who.padEnd(WIDTH_BY)
     const line = `  ${nameOf(span, node).padEnd(width)}  ${by}  ${length}  |${barOf(row, trace.durationMs)}|`
     return span.kind === "pause" ? paint("yellow", line) : span.kind === "replica" ? paint("dim", line) : line
@@ -62,7 +64,7 @@ export function renderTrace(trace: Trace, paint: Paint, others = 0): string {
   return [
     headingOf(trace, paint),
     ...(trace.error === null ? [] : [`  ${paint("red", trace.error)}`]),
-    `  ${trace.cause}`,
+    `  ${printable(trace.cause)}`,
     ...lines,
     ...(trace.traceparent === null ? [] : [`  traceparent ${trace.traceparent}`]),
     ...(others === 0 ? [] : [`  and ${plural(others, `more ${trace.api} request`)} with this cause at the same time`])
