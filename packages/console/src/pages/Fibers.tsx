@@ -2,6 +2,7 @@
 import { useState } from "preact/hooks"
 import type { Success } from "../api/Calls.ts"
 import { useCall } from "../api/Hooks.ts"
+import { compareFibers, partsToShow } from "../FiberOrder.ts"
 import { count, formatDuration, plural } from "../Format.ts"
 import { Bar, Search } from "../parts/Fields.tsx"
 import { Empty, Problem, Waiting } from "../parts/Notes.tsx"
@@ -37,7 +38,7 @@ export function FibersPage() {
 
 function Parts({ view: { parts, fibers } }: { readonly view: View }) {
   if (fibers.length === 0) return <Empty>No fiber matches the search.</Empty>
-  const shown = parts.filter(({ part }) => fibers.some((fiber) => fiber.part === part))
+  const shown = partsToShow(parts, fibers)
   return (
     <div class="fibers">
       {shown.map(({ part, fibers: all, mailbox, restarts }) => (
@@ -57,7 +58,7 @@ function Parts({ view: { parts, fibers } }: { readonly view: View }) {
   )
 }
 
-/** Renders fibers in id order, so that rows do not jump. A fiber is nested under its parent if the parent is shown. */
+/** Renders fibers. A fiber is nested under its parent if the parent is shown. */
 function Branch({ fibers }: { readonly fibers: ReadonlyArray<Fiber> }) {
   const names = new Set(fibers.map(({ name }) => name))
   const under = (parent: string | null) =>
@@ -65,7 +66,7 @@ function Branch({ fibers }: { readonly fibers: ReadonlyArray<Fiber> }) {
       .filter((fiber) =>
         parent === null ? fiber.parent === null || !names.has(fiber.parent) : fiber.parent === parent
       )
-      .sort((a, b) => a.id - b.id)
+      .sort(compareFibers)
   const draw = (parent: string | null, depth: number) => (
     <ul>
       {under(parent).map((fiber) => (
