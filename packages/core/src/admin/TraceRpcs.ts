@@ -33,7 +33,7 @@ export const TraceSpan = Schema.Struct({
 export type TraceSpan = typeof TraceSpan.Type
 
 export const Trace = Schema.Struct({
-  /** Identifies the request on this node for as long as it is recorded. */
+  /** Identifies the trace. A node does not reuse an id, even after a restart. */
   id: Schema.String,
   node: Schema.Int,
   /** Kafka's name for the API, such as `Produce`, `Fetch` or `JoinGroup`. */

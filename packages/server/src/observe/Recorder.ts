@@ -16,6 +16,7 @@
  *
  * `admin/` builds traces and their texts from these rows on demand.
  */
+import { shortened } from "@chronik-effect/core/base/Printable.ts"
 import { Context } from "effect"
 import { monotonicMicros } from "../io/EventLoopTick.ts"
 import { type Acknowledged, Acknowledgments } from "./Acknowledgments.ts"
@@ -265,15 +266,16 @@ export class Recorder {
       row[At.second] = commit.writtenMicros
       row[At.third] = commit.durableMicros
     }
+    const clientId = this.#clients[place] ?? null
     const recorded: Recorded = {
       row,
       pauses: this.#pauses.between(startOf(row), endOf(row)),
-      clientId: this.#clients[place] ?? null,
+      clientId: clientId && shortened(clientId),
       acknowledged: isWrite
         ? this.#acknowledgments.of(row[At.logId]!, row[At.endOffset]!, row[At.first]!, endOf(row))
         : [],
       isCommitLost: commit === "overwritten",
-      waits: this.#waits[place] ?? []
+      waits: this.#waits[place]?.map((wait) => ({ ...wait, text: shortened(wait.text) })) ?? []
     }
     this.#recorded[place] = recorded
     return recorded

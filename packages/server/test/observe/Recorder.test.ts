@@ -58,6 +58,17 @@ describe("the flight recorder", () => {
     expect(ids(recorder.kept("failed", undefined, now))).toEqual([100, 150, 200, 250, 300, 350, 400, 450])
   })
 
+  it("keeps only the start of a long client id and of a wait that names a long group", () => {
+    const recorder = new Recorder()
+    const long = "x".repeat(30_000)
+    const request = { connection: { id: 3 }, apiKey: 11, correlationId: 0, clientId: long, start: 0, end: 9 }
+    const handling = { pastWaits: [{ stage: "coordinate", by: "coordinator", text: `Group ${long}` }] }
+    const times = { receivedAtMicros: now - 10, stalledMicros: 0 }
+    recorder.responded({ ...request, ...times, handling }, now, 0, 0, 0, 0, 0, 0, -1, -1, -1)
+    const [{ clientId, waits }] = recorder.kept("slow", 11, now) as [Recorded]
+    expect([clientId?.length, waits[0]?.text.length]).toEqual([512, 512])
+  })
+
   it("does not count a wait that the client requested as slow", () => {
     const recorder = new Recorder()
     record(recorder, { id: 0, micros: 500_000, waited: 499_990, apiKey: 1 })

@@ -257,6 +257,16 @@ const writeWith = (third: Produce["followers"][1], more: Partial<Produce> = {}):
   ...more
 })
 
+it("does not reuse the id of a trace after the node restarts", () => {
+  const firstIdAfter = (startMicros: number) => {
+    const world = new World()
+    now += startMicros
+    world.produce(writeWith(QUICK))
+    return world.read("last")[0]!.id
+  }
+  expect(firstIdAfter(1_000_000)).not.toBe(firstIdAfter(0))
+})
+
 it.each([
   ["Waiting for node 3, mostly for its process or the network: 1189.0 ms", { ...QUICK, before: 1_186_800 }],
   ["Waiting for fsync on node 3: 1189.0 ms", { ...QUICK, sync: 1_189_000.01 }]

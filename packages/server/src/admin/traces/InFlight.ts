@@ -2,9 +2,11 @@
  * Admin handlers for the requests in flight. They walk the connections' pending requests on demand, and then ask the
  * nodes that those requests wait for whether they respond and how long their fsync is taking.
  */
+
 import { InvalidInput } from "@chronik-effect/core/admin/AdminErrors.ts"
 import type { Input } from "@chronik-effect/core/admin/AdminRpcs.ts"
 import type { InFlightNode, InFlightRequest } from "@chronik-effect/core/admin/TraceRpcs.ts"
+import { shortened } from "@chronik-effect/core/base/Printable.ts"
 import { apiName } from "@chronik-effect/core/protocol/ApiKeys.ts"
 import { Effect } from "effect"
 import { NodeConfig } from "../../config/NodeConfig.ts"
@@ -17,6 +19,7 @@ import { Partitions } from "../../replication/Partitions.ts"
 import { Wal } from "../../storage/wal/Wal.ts"
 import { keyOf } from "./ApiFilter.ts"
 import { makeCallNode, type OwnInFlight } from "./OtherNodes.ts"
+import { indexByLogId } from "./PartitionIndex.ts"
 
 const LIMIT = 20
 const LIMIT_MAX = 1_000
@@ -41,16 +44,15 @@ const responding = (node: number, { fsyncMs }: OwnInFlight): InFlightNode => ({
 const makeOwnInFlight = Effect.gen(function* () {
   const { nodeId: node } = yield* NodeConfig
   const listener = yield* KafkaListener
-  const partitions = yield* Partitions
+  const byLogId = indexByLogId(yield* Partitions)
   const wal = yield* Wal
   return Effect.fnUntraced(function* ({ api, topic, limit = LIMIT }: Input<"InFlight">) {
     const key = yield* keyOf(api)
     yield* checkRange("limit", limit, 0, LIMIT_MAX)
     const now = monotonicMicros()
-    const byLogId = new Map([...partitions.all()].map((partition) => [partition.logId, partition]))
     const partitionOf = (request: WaitingRequest) => {
       const found = request.partition()
-      return typeof found === "number" ? byLogId.get(found) : found
+      return typeof found === "number" ? byLogId(found) : found
     }
     const matching = listener
       .waiting()
@@ -64,14 +66,14 @@ const makeOwnInFlight = Effect.gen(function* () {
       return {
         node,
         api: apiName(request.apiKey),
-        clientId: request.clientId,
+        clientId: request.clientId && shortened(request.clientId),
         correlationId: request.correlationId,
-        topic: partition?.topic ?? null,
+        topic: partition === undefined ? null : shortened(partition.topic),
         partition: partition?.partition ?? null,
         ageMs: (now - request.receivedAtMicros) / 1_000,
         stage,
         heldBy: by,
-        waitsFor: text,
+        waitsFor: shortened(text),
         nodes,
         intended: request.isLongPoll
       }

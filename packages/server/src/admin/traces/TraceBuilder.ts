@@ -111,11 +111,13 @@ export const traceOf = (recorded: Recorded, parts: ReadonlyArray<ReplicaPart>, s
   ).toSorted((a, b) => a.fromMs - b.fromMs)
   const errorCode = row[At.errorCode]!
   const endOffset = row[At.endOffset]! < 0 ? null : row[At.endOffset]!
+  const atMs = nowMs() - (monotonicMicros() - startOf(row)) / 1_000
   return {
-    id: `${node}-${row[At.sequence]}`,
+    // The sequence number starts again when the node restarts.
+    id: `${node}-${row[At.sequence]}-${Math.floor(atMs).toString(36)}`,
     node,
     api: apiName(row[At.apiKey]!),
-    atMs: nowMs() - (monotonicMicros() - startOf(row)) / 1_000,
+    atMs,
     durationMs,
     latencyMs: latencyMicros(row) / 1_000,
     error: errorCode === 0 ? null : errorName(errorCode),

@@ -14,6 +14,7 @@ import { FlightRecorder, type Recorded, type Recorder } from "../../observe/Reco
 import { At } from "../../observe/Rows.ts"
 import { Partitions } from "../../replication/Partitions.ts"
 import { type CallNode, makeCallNode } from "./OtherNodes.ts"
+import { indexByLogId } from "./PartitionIndex.ts"
 import { type ReplicaPart, type TraceSources, traceOf } from "./TraceBuilder.ts"
 
 /** The timeout. It allows for the other node to load its handlers on the first request. */
@@ -99,7 +100,7 @@ export const traceMaker = Effect.gen(function* () {
   const sources: Sources = {
     node,
     recorder: yield* FlightRecorder,
-    partitionOf: (logId) => [...partitions.all()].find((partition) => partition.logId === logId),
+    partitionOf: indexByLogId(partitions),
     isReplicated: ({ topicId, partition }) =>
       (image().topicById(topicId)?.partitions[partition]?.replicas.length ?? 0) > 1,
     nowMs: () => clock.currentTimeMillisUnsafe(),
