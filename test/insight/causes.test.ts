@@ -113,7 +113,7 @@ const trace = async (node: number, ...flags: ReadonlyArray<string>): Promise<str
 }
 
 const inFlight = async (node: number): Promise<InFlight> =>
-  JSON.parse(await trace(node, "--in-flight", "1000", "--json", "--timeout", "500ms"))
+  JSON.parse(await trace(node, "--in-flight", "1000", "--json", "--node-timeout", "500ms"))
 
 /** Waits until `trace --in-flight` has shown the client's request for `holdMs`, with these fields and node states. */
 const untilListed = (
@@ -193,7 +193,7 @@ it("names a paused follower, and lists a long poll after the request that waits 
         { node: follower, state: expect.stringMatching(/silent|unreachable/) }
       ])
       expect(requests.map(({ clientId }) => clientId)).toEqual([peer.clientId, poller.clientId])
-      expect(await trace(leader, "--in-flight", "1", "--one-node", "--timeout", "1ms")).toMatch(
+      expect(await trace(leader, "--in-flight", "1", "--one-node", "--node-timeout", "1ms")).toMatch(
         new RegExp(`Produce orders-0 .* replicate .*\nand 1 more request.*\n\nNode ${follower} ${FROZEN}`)
       )
       return [pending]
@@ -253,7 +253,7 @@ it("names a blocked event loop", async () => {
     await send()
     const unblock = await blockLoop(processOf(leader))
     const produced = send()
-    const listed = await trace(follower, "--in-flight", "--timeout", `${holdMs}ms`).finally(unblock)
+    const listed = await trace(follower, "--in-flight", "--node-timeout", `${holdMs}ms`).finally(unblock)
     expect(listed).toMatch(new RegExp(`Node ${leader} ${FROZEN}`))
     await produced
     return peer
@@ -345,7 +345,7 @@ it("names the member that a group waits for", async () => {
 })
 
 it("does not hang if the node that it asks is frozen", async () => {
-  const ask = () => commandLine("trace", "--in-flight", "--timeout", "1ms", "--admin", addressOf(follower))
+  const ask = () => commandLine("trace", "--in-flight", "--node-timeout", "1ms", "--admin", addressOf(follower))
   expect(await withPaused(follower, ask)).toMatchObject({
     code: 1,
     stderr: expect.stringMatching(/did not respond .*its event loop is blocked/)

@@ -56,7 +56,7 @@ export const insight: ReadonlyArray<Command> = [
       { name: "since", value: "DURATION", doc: "Show only requests newer than this, such as 30s, 5m or 1h" },
       { name: "slower-than", value: "DURATION", doc: "With --follow, show only requests that took at least this long" },
       {
-        name: "timeout",
+        name: "node-timeout",
         value: "DURATION",
         doc: "With --in-flight, how long another node has to respond (default: 1s)"
       },

@@ -42,7 +42,7 @@ type Filter = Pick<TracesAsked, "api" | "topic">
 
 /** Asks one node, which asks the others over the peer port. A frozen node can therefore be named by any other node. */
 const inFlight = (parsed: Parsed, filter: Filter, limit: number | undefined): Promise<number> => {
-  const timeoutMs = timeOf(parsed, "timeout") ?? NODE_TIMEOUT_MS
+  const timeoutMs = timeOf(parsed, "node-timeout") ?? NODE_TIMEOUT_MS
   return withAdmin(parsed, async ({ admin, address }) => {
     const signal = AbortSignal.timeout(timeoutMs + OWN_TIMEOUT_MS)
     const request = { ...filter, limit, timeoutMs, everywhere: !isSet(parsed, "one-node"), signal }
@@ -63,7 +63,7 @@ const checkFlags = (parsed: Parsed): void => {
     throw usage("Use only one of --slowest, --last, --failed, --follow and --in-flight.")
   }
   const isInFlight = isSet(parsed, "in-flight")
-  const misplaced = (isInFlight ? ["since", "slower-than"] : ["timeout"]).find((flag) => parsed.flags.has(flag))
+  const misplaced = (isInFlight ? ["since", "slower-than"] : ["node-timeout"]).find((flag) => parsed.flags.has(flag))
   if (misplaced !== undefined)
     throw usage(`--${misplaced} cannot be used ${isInFlight ? "with" : "without"} --in-flight.`)
 }
