@@ -1,7 +1,6 @@
 /** Collects the names that users' programs and other nodes depend on. `released.json` holds the result for the last release. */
 import { readFileSync } from "node:fs"
 import { resolve } from "node:path"
-import { AdminError } from "@chronik-effect/core/admin/AdminErrors.ts"
 import { AdminRpcs } from "@chronik-effect/core/admin/AdminRpcs.ts"
 import { BROKER_CONFIGS } from "@chronik-effect/core/config/BrokerConfigDefinitions.ts"
 import { TOPIC_CONFIGS } from "@chronik-effect/core/config/TopicConfig.ts"
@@ -44,9 +43,7 @@ function schemaNames(ast: SchemaAST.AST): ReadonlyArray<string> {
 const rpcNames = (kind: string, rpcs: typeof AdminRpcs | typeof PeerRpcs): ReadonlyArray<Group> =>
   [...rpcs.requests.values()].map((rpc) => {
     const { success } = rpc.successSchema as { readonly success?: Schema.Top }
-    // An admin call may drop an error that it never fails with, but the error itself must remain.
-    const errors = rpcs === AdminRpcs ? AdminError : rpc.errorSchema
-    const schemas = [rpc.payloadSchema, success ?? rpc.successSchema, errors]
+    const schemas = [rpc.payloadSchema, success ?? rpc.successSchema, rpc.errorSchema]
     return [`${kind} ${rpc._tag}`, schemas.flatMap(({ ast }) => schemaNames(ast))]
   })
 

@@ -17,6 +17,7 @@ import { OBSERVER, type Observer } from "@chronik-effect/server/observe/Observer
 import { startStandalone } from "@chronik-effect/server/Standalone.ts"
 import type { AdminApi } from "./admin/AdminApi.ts"
 import { brokerClient } from "./admin/BrokerClient.ts"
+import { noteBrokerWithoutPort } from "./admin/BrokerWithoutPort.ts"
 import { explainStart } from "./commands/Explain.ts"
 import { applyBrokerSetting } from "./settings/BrokerSettings.ts"
 
@@ -76,6 +77,7 @@ export async function startBroker(options: BrokerOptions = {}): Promise<Broker> 
     const message = explainStart(error, values)
     throw message === undefined ? error : new Error(message, { cause: error })
   })
+  if (node.report.admin === undefined) noteBrokerWithoutPort()
   const link = { name: node.bootstrap, exchange: node.callAdmin }
   let closing = false
   const close = () => {

@@ -3,9 +3,9 @@ import type { Calls } from "./Contract.ts"
 
 export interface AdminOptions {
   /**
-   * The admin port as `host:port`, or a URL if it is behind a proxy. If the option is omitted, the client uses the
-   * environment variable CHRONIK_ADMIN, a running `cluster dev`, or `127.0.0.1:9094`. If it is present but undefined,
-   * calls fail with `InvalidInput`, so that a missing value never selects another broker.
+   * The admin port as `host:port`, or a URL if it is behind a proxy. Default: the environment variable CHRONIK_ADMIN, a
+   * running `cluster dev`, or `127.0.0.1:9094`. Once the process has started a broker without an admin port, an explicit
+   * `undefined` is rejected, because it may be that broker's `admin`.
    */
   readonly address?: string | undefined
   /**
@@ -102,7 +102,15 @@ export type RecordsAsked = AdminRequests["records"]
 export type ReadFrom = NonNullable<RecordsAsked["from"]>
 export type RecordView = AdminResults["records"]
 export type RecordHeader = RecordView["headers"][number]
-export type RecordToWrite = AdminRequests["produce"]["records"][number]
+/** A record that `produce` accepts. */
+export type RecordToProduce = AdminRequests["produce"]["records"][number]
+
+/** A `RecordToProduce` that has only text, and its headers as a list. */
+export interface RecordToWrite extends RecordToProduce {
+  readonly key?: string | null | undefined
+  readonly value: string | null
+  readonly headers?: ReadonlyArray<RecordHeader> | undefined
+}
 
 export type TracesAsked = WithText<AdminRequests["traces"], string>
 export type Trace = AdminResults["traces"][number]

@@ -10,6 +10,7 @@ import { AdminRpcs } from "@chronik-effect/core/admin/AdminRpcs.ts"
 import { unknownFieldProblem } from "@chronik-effect/core/admin/Inputs.ts"
 import type * as Cause from "effect/Cause"
 import * as Effect from "effect/Effect"
+import * as Predicate from "effect/Predicate"
 import type * as Rpc from "effect/rpc/Rpc"
 import * as RpcClient from "effect/rpc/RpcClient"
 import * as RpcSchema from "effect/rpc/RpcSchema"
@@ -58,13 +59,19 @@ export const STREAMS: Readonly<Record<string, boolean>> = Object.fromEntries(
   RPCS.map((rpc) => [methodName(rpc), isStream(rpc)])
 )
 
+/** Replaces `limit: Infinity`, which JSON cannot express. */
+const withFiniteLimit = (request: unknown): unknown =>
+  Predicate.hasProperty(request, "limit") && request.limit === Number.POSITIVE_INFINITY
+    ? { ...request, limit: Number.MAX_SAFE_INTEGER }
+    : request
+
 /** Checks a request. `RpcClient` would throw for an invalid field, and would silently drop an unknown one. */
 const payloadOf = (rpc: Rpc.AnyWithProps, request: unknown = {}): Effect.Effect<unknown, InvalidInput> => {
   const problem = unknownFieldProblem(rpc, request)
   if (problem !== undefined) return Effect.fail(new InvalidInput({ message: problem }))
   if (SchemaAST.isVoid(rpc.payloadSchema.ast)) return Effect.void
   return Effect.mapError(
-    Schema.decodeUnknownEffect(Schema.toType(rpc.payloadSchema))(request),
+    Schema.decodeUnknownEffect(Schema.toType(rpc.payloadSchema))(withFiniteLimit(request)),
     ({ message }) => new InvalidInput({ message })
   )
 }

@@ -15,6 +15,7 @@ import * as RpcClient from "effect/rpc/RpcClient"
 import * as RpcSerialization from "effect/rpc/RpcSerialization"
 import * as Schema from "effect/Schema"
 import type { AdminOptions } from "./AdminApi.ts"
+import { hasStartedBrokerWithoutPort } from "./BrokerWithoutPort.ts"
 import type { Transport } from "./Client.ts"
 import { CommonError, Unreachable } from "./Errors.ts"
 import { localAdminAddress } from "./LocalCluster.ts"
@@ -23,8 +24,10 @@ import { CHALLENGE_HEADER, localKeys, proofOf } from "./LocalKey.ts"
 export const DEFAULT_ADDRESS = "127.0.0.1:9094"
 
 const UNDEFINED_ADDRESS =
-  'The option "address" is undefined. Pass an address, or omit the option to use the default address. For a broker ' +
-  "from startBroker(), use broker.adminClient."
+  'The option "address" is undefined, and this process has started a broker without an admin port. To reach that ' +
+  "broker, use broker.adminClient. To use the default address, omit the option."
+const ADDRESS_WITH_USER = 'The address contains a user name or a password. Remove it, and use the option "key".'
+const INVALID_KEY = "The admin key contains a line break or another invalid character. It must be one line of text."
 
 /** Reads an environment variable. An empty variable counts as unset, as does every variable outside Node. */
 const variable = (name: string): string | undefined => globalThis.process?.env[name] || undefined
@@ -33,14 +36,25 @@ const keyOf = (options: AdminOptions): string | undefined => options.key ?? vari
 
 /** Fails rather than send a given key to a dev cluster, because that key may belong to another node. */
 const addressOf = Effect.fnUntraced(function* (options: AdminOptions) {
-  if ("address" in options) return options.address ?? (yield* new InvalidInput({ message: UNDEFINED_ADDRESS }))
-  const configured = variable("CHRONIK_ADMIN")
+  if ("address" in options && options.address === undefined && hasStartedBrokerWithoutPort()) {
+    return yield* new InvalidInput({ message: UNDEFINED_ADDRESS })
+  }
+  const configured = options.address ?? variable("CHRONIK_ADMIN")
   if (configured !== undefined) return configured
   const dev = yield* Effect.promise(() => localAdminAddress(DEFAULT_ADDRESS))
   if (dev === undefined || keyOf(options) === undefined) return dev ?? DEFAULT_ADDRESS
   return yield* new InvalidInput({
     message: `An admin key was given without an address while "cluster dev" is running, so the key was not sent. Give the address of the key's node, or omit the key to use the dev cluster at ${dev}.`
   })
+})
+
+/** Returns the node's URL. Rejects an address or a key that `fetch` would reject with an error that quotes the secret. */
+const urlOf = Effect.fnUntraced(function* (options: AdminOptions) {
+  const address = yield* addressOf(options)
+  const url = (/^https?:\/\//.test(address) ? address : `http://${address}`).replace(/\/$/, "")
+  if (/^https?:\/\/[^/]*@/.test(url)) return yield* new InvalidInput({ message: ADDRESS_WITH_USER })
+  if (/[^\t -\xff]/.test(keyOf(options)?.trim() ?? "")) return yield* new InvalidInput({ message: INVALID_KEY })
+  return url
 })
 
 const isProof = Schema.is(Schema.Struct({ proof: Schema.String }))
@@ -80,12 +94,14 @@ const failIfRejected = (url: string) => (response: HttpClientResponse.HttpClient
         return Effect.fail(new HttpClientError.HttpClientError({ reason }))
       })
 
+/** One line holds a whole result, or the decompressed records of a fetch, so the default of 16 MiB is too low. */
+const ndjson = RpcSerialization.makeNdjson({ maxBufferSize: 500_000_000 })
+
 const fetchClient = Effect.provide(Effect.service(HttpClient.HttpClient), FetchHttpClient.layer)
 
 /** Uses `fetch` by default, which keeps connections alive between calls and needs no closing. */
 export const overHttp = (options: AdminOptions, httpClient?: HttpClient.HttpClient): Transport =>
-  Effect.map(addressOf(options), (address) => {
-    const url = (/^https?:\/\//.test(address) ? address : `http://${address}`).replace(/\/$/, "")
+  Effect.map(urlOf(options), (url) => {
     const protocol = Effect.gen(function* () {
       const http = httpClient ?? (yield* fetchClient)
       const key = keyOf(options)
@@ -98,5 +114,5 @@ export const overHttp = (options: AdminOptions, httpClient?: HttpClient.HttpClie
         HttpClient.transformResponse(client, Effect.flatMap(failIfRejected(url)))
       )
     })
-    return { name: url, protocol: Effect.provide(protocol, RpcSerialization.layerNdjson) }
+    return { name: url, protocol: Effect.provideService(protocol, RpcSerialization.RpcSerialization, ndjson) }
   })

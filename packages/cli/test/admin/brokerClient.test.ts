@@ -57,8 +57,11 @@ it("can be awaited, printed and serialized like any object", async () => {
   expect(format(broker)).toContain("adminClient")
 })
 
-it("an undefined address does not select the default address", async () => {
+it("an undefined address selects the default address, unless it may be that of a test's broker", async () => {
+  // Forget the brokers of earlier tests.
+  Reflect.deleteProperty(globalThis, Symbol.for("chronik-effect/admin/BrokerWithoutPort"))
   const other = await defaultBroker()
+  expect((await connectAdmin({ address: undefined }).status()).nodes[0]!.kafka).toBe(other.bootstrap)
   await using broker = await startBroker()
   await expect(connectAdmin({ address: broker.admin }).createTopic({ topic: "orders" })).rejects.toMatchObject({
     _tag: "InvalidInput",

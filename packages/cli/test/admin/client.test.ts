@@ -4,9 +4,9 @@ import { inspect } from "node:util"
 import { Effect, Layer, Schema, Stream } from "effect"
 import { FetchHttpClient, HttpClient } from "effect/http"
 import { RpcClient, RpcSerialization } from "effect/rpc"
-import { Kafka, logLevel } from "kafkajs"
+import { CompressionTypes, Kafka, logLevel } from "kafkajs"
 import { afterAll, beforeAll, describe, expect, expectTypeOf, it } from "vitest"
-import type { AdminApi } from "../../src/admin/AdminApi.ts"
+import type { AdminApi, RecordToWrite } from "../../src/admin/AdminApi.ts"
 import { AdminClient, AdminRpcs, AdminSchemas, NotFound } from "../../src/admin/index.ts"
 import { AdminError, CALLS, connectAdmin, isAdminError } from "../../src/admin/promises.ts"
 import { type Broker, startBroker } from "../../src/testing.ts"
@@ -105,6 +105,63 @@ describe("with promises", () => {
   })
 })
 
+describe("a program that was written for the last release", () => {
+  const recordsOf = (topic: string, limit?: number) =>
+    Effect.runPromise(Stream.runCollect(Stream.fromAsyncIterable(admin.records({ topic, limit }), (error) => error)))
+
+  it("copies a record with the current time, and with or without its partition", async () => {
+    await admin.createTopic({ topic: "copies" })
+    await admin.produce({ topic: "copies", records: [{ value: "a" }] })
+    const record = { ...(await recordsOf("copies"))[0]!, timestampMs: 1 }
+    await admin.produce({ topic: "copies", records: [record] })
+    expect((await recordsOf("copies"))[1]!.timestampMs).not.toBe(1)
+    const { partition: _, ...anywhere } = record
+    await admin.produce({ topic: "copies", records: [anywhere, { ...record, partition: undefined }] })
+    expect(await recordsOf("copies")).toHaveLength(4)
+  })
+
+  it("passes the result of one call to another", async () => {
+    await admin.createTopic({ topic: "rows" })
+    await admin.produce({ topic: "rows", records: [{ value: "a" }, { value: "b" }] })
+    await admin.resetGroup({ group: "rows", to: "earliest", topics: [{ topic: "rows" }] })
+    expect(await admin.deleteRecords((await recordsOf("rows"))[1]!)).toEqual({ startOffset: 1 })
+    await admin.deleteGroup(await admin.group(await admin.group({ group: "rows" })))
+    await admin.deleteTopic(await admin.topic(await admin.topic({ topic: "rows" })))
+    expect((await admin.topics({ search: "rows" })).topics).toEqual([])
+  })
+
+  it("passes Infinity as a limit", async () => {
+    await admin.createTopic({ topic: "unlimited" })
+    await admin.produce({ topic: "unlimited", records: [{ value: "a" }] })
+    expect(await recordsOf("unlimited", Number.POSITIVE_INFINITY)).toHaveLength(1)
+    expect(await admin.topics({ limit: Number.POSITIVE_INFINITY })).toMatchObject({ leftOut: 0 })
+    expect(await admin.traces({ limit: Number.POSITIVE_INFINITY })).not.toEqual([])
+  })
+
+  it("reads a batch that is larger than the 16 MiB that effect/rpc accepts by default", async () => {
+    await admin.createTopic({ topic: "large" })
+    const producer = new Kafka({ brokers: [broker.bootstrap], logLevel: logLevel.NOTHING }).producer()
+    await producer.connect()
+    // JSON needs six characters for each of these bytes.
+    const messages = Array.from({ length: 50 }, () => ({ value: "\0".repeat(60_000) }))
+    await producer.send({ topic: "large", compression: CompressionTypes.GZIP, messages })
+    await producer.disconnect()
+    expect((await recordsOf("large")).length).toBe(50)
+  })
+
+  it("reads the fields of a RecordToWrite as text", () => {
+    expectTypeOf<RecordToWrite["value"]>().toEqualTypeOf<string | null>()
+    expectTypeOf<NonNullable<RecordToWrite["headers"]>>().toExtend<ReadonlyArray<{ readonly name: string }>>()
+  })
+})
+
+it("does not take an undefined user for the default user of a quota", async () => {
+  // `never` stands for a program without `exactOptionalPropertyTypes`.
+  const request = { entity: { user: undefined as never }, set: { producer_byte_rate: 1 } }
+  await expect(admin.alterQuotas(request)).rejects.toMatchObject({ _tag: "InvalidInput" })
+  expect(await admin.quotas()).toEqual([])
+})
+
 describe("errors", () => {
   const caught = (call: Promise<unknown>) => call.catch((error: unknown) => error)
   const died = (defect: unknown) => ({ _tag: "Failure", cause: [{ _tag: "Die", defect }] })
@@ -166,6 +223,15 @@ describe("errors", () => {
       expect(printed).not.toContain("secret-")
     }
   )
+
+  it.each([
+    ["key", () => ({ address: broker.admin, key: "secret-key\nsecond line" })],
+    ["address", () => ({ address: `http://alice:secret-password@${broker.admin}` })]
+  ])("do not repeat an invalid %s", async (name, options) => {
+    const error = await caught(connectAdmin(options()).status())
+    expect(inspect(error, { depth: 20, customInspect: false })).not.toContain("secret-")
+    expect(error).toMatchObject({ _tag: "InvalidInput", message: expect.stringContaining(name) })
+  })
 
   it("differ by call in the Effect client", () => {
     expectTypeOf<NotFound>().toExtend<Effect.Error<ReturnType<AdminClient["topic"]>>>()

@@ -54,24 +54,28 @@ export const GroupPosition = Schema.Struct({
   member: Schema.NullOr(Schema.String)
 })
 
+const GroupDetails = Schema.Struct({
+  group: Schema.String,
+  type: GroupType,
+  state: GroupState,
+  assignor: Schema.String,
+  members: Schema.Array(
+    Schema.Struct({
+      member: Schema.String,
+      clientId: Schema.String,
+      host: Schema.String,
+      partitions: Schema.Int
+    })
+  ),
+  positions: Schema.Array(GroupPosition)
+})
+
+const GroupName = orRowOf(Schema.Struct({ group: Schema.String }), GroupSummary, GroupDetails)
+
 /** Describes a consumer group: its members, and its committed offset and lag in each partition. */
 export const Group = Rpc.make("Group", {
-  payload: orRowOf(Schema.Struct({ group: Schema.String }), GroupSummary),
-  success: Schema.Struct({
-    group: Schema.String,
-    type: GroupType,
-    state: GroupState,
-    assignor: Schema.String,
-    members: Schema.Array(
-      Schema.Struct({
-        member: Schema.String,
-        clientId: Schema.String,
-        host: Schema.String,
-        partitions: Schema.Int
-      })
-    ),
-    positions: Schema.Array(GroupPosition)
-  }),
+  payload: GroupName,
+  success: GroupDetails,
   error: ResourceError
 })
 
@@ -113,7 +117,7 @@ export const ResetGroup = Rpc.make("ResetGroup", {
 
 /** Deletes a consumer group and its committed offsets. */
 export const DeleteGroup = Rpc.make("DeleteGroup", {
-  payload: orRowOf(Schema.Struct({ group: Schema.String }), GroupSummary),
+  payload: GroupName,
   error: ResourceError
 })
 

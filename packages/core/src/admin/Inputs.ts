@@ -9,14 +9,14 @@ import type * as Schema from "effect/Schema"
 import type * as SchemaAST from "effect/SchemaAST"
 import { didYouMean } from "../base/Suggest.ts"
 
-const ROW = "chronik/row"
+const ROWS = "chronik/rows"
 
 /**
  * Lets an input be a whole row of another call's result, as in `deleteTopic(summary)`. The row's other fields are then
  * not unknown fields.
  */
-export const orRowOf = <S extends Schema.Top>(input: S, row: Schema.Top): S["Rebuild"] =>
-  input.annotate({ [ROW]: row.ast })
+export const orRowOf = <S extends Schema.Top>(input: S, ...rows: ReadonlyArray<Schema.Top>): S["Rebuild"] =>
+  input.annotate({ [ROWS]: rows.map(({ ast }) => ast) })
 
 /** Returns an error message if `input` has a field that the call does not know, at any depth. */
 export const unknownFieldProblem = (
@@ -63,13 +63,17 @@ const findUnknown = (ast: SchemaAST.AST, value: unknown, path: string): UnknownF
   })
 }
 
-/** Returns the fields of the row that `orRowOf` has allowed, or none if `given` is not such a row. */
+/**
+ * Returns the fields of the row that `orRowOf` has allowed, or none if `given` is not such a row. A row may omit the
+ * fields of the input itself, such as the partition of a record to write.
+ */
 const rowFieldsOf = (struct: SchemaAST.Objects, given: ReadonlyArray<string>): ReadonlyArray<string> => {
   // Only `orRowOf` sets this annotation.
-  const row = struct.annotations?.[ROW] as SchemaAST.AST | undefined
-  if (row?._tag !== "Objects") return []
-  const required = row.propertySignatures.filter(({ type }) => type.context?.isOptional !== true)
-  return required.every(({ name }) => given.includes(String(name))) ? namesOf(row) : []
+  const rows = (struct.annotations?.[ROWS] ?? []) as ReadonlyArray<SchemaAST.AST>
+  const present = [...given, ...namesOf(struct)]
+  const isWhole = ({ propertySignatures }: SchemaAST.Objects) =>
+    propertySignatures.every(({ name, type }) => type.context?.isOptional === true || present.includes(String(name)))
+  return rows.flatMap((row) => (row._tag === "Objects" && isWhole(row) ? namesOf(row) : []))
 }
 
 const firstOf = <A, B>(items: Iterable<A>, find: (item: A) => B | undefined): B | undefined => {

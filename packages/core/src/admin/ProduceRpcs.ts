@@ -34,27 +34,30 @@ const recordWith = <Data extends Schema.Top>(data: Data) =>
     ),
     /** Default: chosen by hashing the key, as in Kafka's Java client. */
     partition: Schema.optional(Schema.Int),
-    /** Milliseconds since the Unix epoch. Default: the current time on the node. Older releases ignore this field. */
-    timestampMs: Schema.optional(Schema.Int.check(Schema.isGreaterThanOrEqualTo(0)))
+    /**
+     * The record's timestamp, in milliseconds since the Unix epoch. Default: the current time on the node. Older releases
+     * ignore this field.
+     */
+    createTimeMs: Schema.optional(Schema.Int.check(Schema.isGreaterThanOrEqualTo(0)))
   })
 
 const JsonRecord = recordWith(Schema.String)
 const TypedRecord = recordWith(Schema.Union([Schema.String, Schema.Uint8Array]))
 
-export type RecordToWrite = typeof TypedRecord.Type
-type Header = Extract<RecordToWrite["headers"], ReadonlyArray<unknown>>[number]
+export type RecordToProduce = typeof TypedRecord.Type
+type Header = Extract<RecordToProduce["headers"], ReadonlyArray<unknown>>[number]
 
 /** Returns a record's headers as a list. */
-export const headersOf = ({ headers = [] }: RecordToWrite): ReadonlyArray<Header> =>
+export const headersOf = ({ headers = [] }: RecordToProduce): ReadonlyArray<Header> =>
   isList(headers) ? headers : Object.entries(headers).map(([name, value]) => ({ name, value }))
 
-const isList = (headers: RecordToWrite["headers"]): headers is ReadonlyArray<Header> => Array.isArray(headers)
+const isList = (headers: RecordToProduce["headers"]): headers is ReadonlyArray<Header> => Array.isArray(headers)
 
 const toBase64 = Schema.encodeSync(Schema.Uint8ArrayFromBase64)
 const isBytes = Schema.is(Schema.Uint8Array)
 const textOf = (data: string | Uint8Array | null): string | null => (isBytes(data) ? toBase64(data) : data)
 
-const toJson = (record: RecordToWrite): typeof JsonRecord.Type => ({
+const toJson = (record: RecordToProduce): typeof JsonRecord.Type => ({
   ...record,
   key: textOf(record.key ?? null),
   value: textOf(record.value),
@@ -66,17 +69,20 @@ const toJson = (record: RecordToWrite): typeof JsonRecord.Type => ({
   )
 })
 
-/** A record to write. A record that `records` returned is also valid, and keeps its partition and timestamp. */
-export const RecordToWrite = JsonRecord.pipe(
+/**
+ * A record to write. A record that `records` returned is also valid. It keeps its partition, and gets a new timestamp
+ * unless you set `createTimeMs`.
+ */
+export const RecordToProduce = JsonRecord.pipe(
   Schema.decodeTo(Schema.toType(orRowOf(TypedRecord, RecordView)), {
-    decode: SchemaGetter.transform((record): RecordToWrite => record),
+    decode: SchemaGetter.transform((record): RecordToProduce => record),
     encode: SchemaGetter.transform(toJson)
   })
 )
 
 /** Writes records to a topic, and returns the partition and offset of each record once all are committed. */
 export const Produce = Rpc.make("Produce", {
-  payload: { topic: Schema.String, records: Schema.Array(RecordToWrite) },
+  payload: { topic: Schema.String, records: Schema.Array(RecordToProduce) },
   success: Schema.Array(Schema.Struct({ partition: Schema.Int, offset: Schema.Number })),
   error: ResourceError
 })

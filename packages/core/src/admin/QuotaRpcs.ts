@@ -9,12 +9,13 @@ import { keysOf } from "./Literals.ts"
 
 /**
  * The clients that a quota applies to: a `user`, a `clientId`, both, or an `ip` alone. Null is the default, which applies
- * to each user, client id or address that has no quota of its own.
+ * to each user, client id or address that has no quota of its own. Undefined is rejected, so that a missing value
+ * never selects the default.
  */
 export const QuotaEntity = Schema.Struct({
-  user: Schema.optional(Schema.NullOr(Schema.String)),
-  clientId: Schema.optional(Schema.NullOr(Schema.String)),
-  ip: Schema.optional(Schema.NullOr(Schema.String))
+  user: Schema.optionalKey(Schema.NullOr(Schema.String)),
+  clientId: Schema.optionalKey(Schema.NullOr(Schema.String)),
+  ip: Schema.optionalKey(Schema.NullOr(Schema.String))
 })
 export type QuotaEntity = typeof QuotaEntity.Type
 

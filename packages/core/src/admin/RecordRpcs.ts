@@ -2,6 +2,7 @@
 import { Rpc } from "effect/rpc"
 import * as Schema from "effect/Schema"
 import { ResourceError } from "./AdminErrors.ts"
+import { orRowOf } from "./Inputs.ts"
 
 export const RecordHeaderView = Schema.Struct({
   name: Schema.String,
@@ -74,7 +75,10 @@ export const Records = Rpc.make("Records", {
  * all records.
  */
 export const DeleteRecords = Rpc.make("DeleteRecords", {
-  payload: { topic: Schema.String, partition: Schema.Int, offset: Schema.optional(Schema.Int) },
+  payload: orRowOf(
+    Schema.Struct({ topic: Schema.String, partition: Schema.Int, offset: Schema.optional(Schema.Int) }),
+    RecordView
+  ),
   success: Schema.Struct({ startOffset: Schema.Number }),
   error: ResourceError
 })

@@ -45,17 +45,21 @@ export const TopicPartitionStatus = Schema.Struct({
   endOffset: Schema.NullOr(Schema.Number)
 })
 
+const TopicDetails = Schema.Struct({
+  topic: Schema.String,
+  id: Schema.String,
+  internal: Schema.Boolean,
+  partitions: Schema.Array(TopicPartitionStatus),
+  /** The configs that are set on this topic. `configs` also returns the defaults. */
+  configs: Schema.Record(Schema.String, Schema.String)
+})
+
+const TopicName = orRowOf(Schema.Struct({ topic: Schema.String }), TopicSummary, TopicDetails)
+
 /** Describes a topic: the leader, replicas and offsets of each partition, and the configs that are set on it. */
 export const Topic = Rpc.make("Topic", {
-  payload: orRowOf(Schema.Struct({ topic: Schema.String }), TopicSummary),
-  success: Schema.Struct({
-    topic: Schema.String,
-    id: Schema.String,
-    internal: Schema.Boolean,
-    partitions: Schema.Array(TopicPartitionStatus),
-    /** The configs that are set on this topic. `configs` also returns the defaults. */
-    configs: Schema.Record(Schema.String, Schema.String)
-  }),
+  payload: TopicName,
+  success: TopicDetails,
   error: ResourceError
 })
 
@@ -73,7 +77,7 @@ export const CreateTopic = Rpc.make("CreateTopic", {
 
 /** Deletes a topic and all of its records. */
 export const DeleteTopic = Rpc.make("DeleteTopic", {
-  payload: orRowOf(Schema.Struct({ topic: Schema.String }), TopicSummary),
+  payload: TopicName,
   error: ResourceError
 })
 

@@ -1,7 +1,7 @@
 /** Admin handlers that search, tail, write and delete the records of a topic. */
 import { InvalidInput } from "@chronik-effect/core/admin/AdminErrors.ts"
 import type { Input } from "@chronik-effect/core/admin/AdminRpcs.ts"
-import { headersOf, type RecordToWrite } from "@chronik-effect/core/admin/ProduceRpcs.ts"
+import { headersOf, type RecordToProduce } from "@chronik-effect/core/admin/ProduceRpcs.ts"
 import type { ReadFrom, RecordView } from "@chronik-effect/core/admin/RecordRpcs.ts"
 import type { RecordInput } from "@chronik-effect/core/record/BatchBuilder.ts"
 import { partitionOfKey } from "@chronik-effect/core/record/Partitioner.ts"
@@ -141,8 +141,8 @@ const readTopic = (kafka: InternalClient, request: Input<"Records">) =>
 const bytesOf = (data: string | Uint8Array | null, base64: boolean): Uint8Array | null =>
   typeof data !== "string" ? data : base64 ? Buffer.from(data, "base64") : new TextEncoder().encode(data)
 
-const toWrite = (record: RecordToWrite, nowMs: number): RecordInput & { readonly key: Uint8Array | null } => ({
-  timestamp: record.timestampMs ?? nowMs,
+const toWrite = (record: RecordToProduce, nowMs: number): RecordInput & { readonly key: Uint8Array | null } => ({
+  timestamp: record.createTimeMs ?? nowMs,
   key: bytesOf(record.key ?? null, record.base64?.includes("key") === true),
   value: bytesOf(record.value, record.base64?.includes("value") === true),
   headers: headersOf(record).map(({ name, value, valueBase64 }) => ({
@@ -151,7 +151,7 @@ const toWrite = (record: RecordToWrite, nowMs: number): RecordInput & { readonly
   }))
 })
 
-const hasInvalidBase64 = (record: RecordToWrite): boolean =>
+const hasInvalidBase64 = (record: RecordToProduce): boolean =>
   [
     ...(record.base64 ?? []).map((name) => record[name]),
     ...headersOf(record).map(({ valueBase64 }) => valueBase64)

@@ -126,7 +126,7 @@ describe("unknown fields", () => {
 
 describe("records and configs", () => {
   const [key, value, header] = [Uint8Array.of(0xff, 0), Uint8Array.of(0xc3, 0x28, 1), Uint8Array.of(0x80)]
-  const record = { key, value, headers: { binary: header, text: "é" }, timestampMs: 1_700_000_000_123 }
+  const record = { key, value, headers: { binary: header, text: "é" }, createTimeMs: 1_700_000_000_123 }
   const read = (topic: string) => overRpc(node, (admin) => Stream.runCollect(admin.Records({ topic, bytes: true })))
 
   it("keep their exact bytes and their timestamp, also when they are copied", async () => {
@@ -137,9 +137,10 @@ describe("records and configs", () => {
       { name: "text", value: Uint8Array.of(0xc3, 0xa9) }
     ]
     const [found] = await read("bytes")
-    expect(found).toMatchObject({ timestampMs: record.timestampMs, bytes: { key, value, headers } })
-    const line: unknown = JSON.parse((await call(node, "Records", { topic: "bytes" })).text)
-    expect((await call(node, "Produce", { topic: "copy", records: [line] })).status).toBe(200)
+    expect(found).toMatchObject({ timestampMs: record.createTimeMs, bytes: { key, value, headers } })
+    const line: object = JSON.parse((await call(node, "Records", { topic: "bytes" })).text)
+    const copy = { ...line, createTimeMs: record.createTimeMs }
+    expect((await call(node, "Produce", { topic: "copy", records: [copy] })).status).toBe(200)
     expect(await read("copy")).toEqual([{ ...found, topic: "copy" }])
   })
 
