@@ -23,8 +23,10 @@ export const UNKNOWN_EPOCH: EpochEnd = { leaderEpoch: -1, endOffset: -1 }
 const NONE: ReadonlyArray<number> = []
 
 export class LeaderEpochs {
-  #epochs: Array<number> = []
-  #starts: Array<number> = []
+  readonly #epochs: Array<number> = []
+  readonly #starts: Array<number> = []
+  /** A copy of the last element of `#epochs`. Every append reads it, and the array would cost two cache misses. */
+  #latestEpoch = -1
   /**
    * The epochs that started with an unclean election, in ascending order. If an evicted epoch was unclean, the oldest
    * known epoch counts as unclean.
@@ -36,7 +38,7 @@ export class LeaderEpochs {
   }
   /** The latest epoch, or -1 if there is none. */
   get latestEpoch(): number {
-    return this.#epochs.length === 0 ? -1 : this.#epochs[this.#epochs.length - 1]!
+    return this.#latestEpoch
   }
   /** The latest epoch that started with an unclean election, or -1 if there is none. */
   get uncleanEpoch(): number {
@@ -64,6 +66,7 @@ export class LeaderEpochs {
     const latest = this.latestEpoch
     if (epoch <= latest) return false
     assert(startOffset >= this.latestStart, "a leader epoch must not start before the previous epoch")
+    this.#latestEpoch = epoch
     this.#epochs.push(epoch)
     this.#starts.push(startOffset)
     if (unclean) this.#unclean = [...this.#unclean, epoch]
@@ -134,8 +137,7 @@ export class LeaderEpochs {
     const kept = this.#countTo(epoch)
     assert(kept > 0 && this.#epochs[kept - 1] === epoch, "a log must be truncated at a position that it contains")
     assert(this.#starts[kept - 1]! <= offset, "a log must not be truncated before the start of the given epoch")
-    this.#epochs.length = kept
-    this.#starts.length = kept
+    this.#keep(kept)
   }
 
   /**
@@ -150,9 +152,14 @@ export class LeaderEpochs {
   /** Removes all epochs after `epoch`, which itself need not be known. */
   keepTo(epoch: number): void {
     const kept = this.#countTo(epoch)
-    this.#epochs.length = kept
-    this.#starts.length = kept
+    this.#keep(kept)
     this.#forgetUncleanAfter(epoch)
+  }
+
+  #keep(count: number): void {
+    this.#epochs.length = count
+    this.#starts.length = count
+    this.#latestEpoch = this.#epochs.at(-1) ?? -1
   }
 
   #forgetUncleanAfter(epoch: number): void {
@@ -161,10 +168,7 @@ export class LeaderEpochs {
 
   /** Truncates to `endOffset`, removing any epoch that starts at or after it. */
   truncateTo(endOffset: number): void {
-    while (this.#starts.length > 0 && this.#starts.at(-1)! >= endOffset) {
-      this.#starts.pop()
-      this.#epochs.pop()
-    }
+    this.#keep(this.#starts.findLastIndex((start) => start < endOffset) + 1)
     this.#forgetUncleanAfter(this.latestEpoch)
   }
 
@@ -183,8 +187,7 @@ export class LeaderEpochs {
   }
 
   clear(): void {
-    this.#epochs = []
-    this.#starts = []
+    this.#keep(0)
     this.#unclean = NONE
   }
 

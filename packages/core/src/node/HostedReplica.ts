@@ -23,8 +23,8 @@ export type ReplicaInput<D> =
   | { readonly _tag: "Transfer"; readonly target: number }
   | { readonly _tag: "Disconnected" | "Recovered"; readonly node: number }
   /** Send whatever the follower may get now. */
-  | { readonly _tag: "Send"; readonly node: number; readonly nowMs: number }
-  | { readonly _tag: "Tick"; readonly nowMs: number }
+  | { readonly _tag: "Send"; readonly node: number }
+  | { readonly _tag: "Tick" }
   /** Handle an event that the state machine emitted in `epoch`. */
   | { readonly _tag: "Event"; readonly event: ReplicaEvent; readonly epoch: number }
 

@@ -426,7 +426,7 @@ export class HostedReplicas<D, S extends ReplicaShell<D>> implements Outbox<D> {
 
   /** Sends the pending data of all replicas to one peer. */
   sendTo(node: number): void {
-    const input = { _tag: "Send", node, nowMs: this.#host.nowMs() } as const
+    const input = { _tag: "Send", node } as const
     this.#hasSent = true
     this.#disconnected.delete(node)
     this.#sender.drain(node, (hosted) => this.#deliver(hosted, input))
@@ -440,32 +440,32 @@ export class HostedReplicas<D, S extends ReplicaShell<D>> implements Outbox<D> {
   // --- inputs
 
   #deliver(hosted: HostedReplica<D, S>, input: ReplicaInput<D>): void {
-    if (hosted.shell.deliver === undefined) this.step(hosted, input)
+    if (hosted.shell.deliver === undefined) this.step(hosted, input, this.#host.nowMs())
     else hosted.shell.deliver(input)
   }
 
   /** Runs an input that was delivered to the replica's shell. */
-  step(hosted: HostedReplica<D, S>, input: ReplicaInput<D>): void {
+  step(hosted: HostedReplica<D, S>, input: ReplicaInput<D>, nowMs: number): void {
     const { replica } = hosted
     if (input._tag === "Event") return this.#handle(hosted, input.event, input.epoch)
     this.touched(hosted)
     switch (input._tag) {
       case "Send":
-        return this.#sender.readFor(input.nowMs, hosted, input.node, this.#sendRequest)
+        return this.#sender.readFor(nowMs, hosted, input.node, this.#sendRequest)
       case "Tick":
-        return replica.tick(input.nowMs)
+        return replica.tick(nowMs)
       case "Assign":
-        return replica.assign(this.#host.nowMs(), input.assignment)
+        return replica.assign(nowMs, input.assignment)
       case "Promise":
         return this.#promise(hosted, input.epoch, input.reply)
       case "Transfer":
-        return replica.transfer(this.#host.nowMs(), input.target)
+        return replica.transfer(nowMs, input.target)
       case "Disconnected":
-        return replica.disconnected(this.#host.nowMs(), input.node)
+        return replica.disconnected(nowMs, input.node)
       case "Recovered":
-        return replica.onNodeRecovered(this.#host.nowMs(), input.node)
+        return replica.onNodeRecovered(nowMs, input.node)
       default:
-        return replica.receive(this.#host.nowMs(), input)
+        return replica.receive(nowMs, input)
     }
   }
 
@@ -478,10 +478,10 @@ export class HostedReplicas<D, S extends ReplicaShell<D>> implements Outbox<D> {
   }
 
   /** Lets a shell report that its writes up to `sequence` are durable. Ignored if the replica has been dropped. */
-  durable(hosted: HostedReplica<D, S>, sequence: number): void {
+  durable(hosted: HostedReplica<D, S>, sequence: number, nowMs = this.#host.nowMs()): void {
     if (hosted.dropped) return
     this.touched(hosted)
-    hosted.replica.durable(this.#host.nowMs(), sequence)
+    hosted.replica.durable(nowMs, sequence)
   }
 
   /**
@@ -546,8 +546,7 @@ export class HostedReplicas<D, S extends ReplicaShell<D>> implements Outbox<D> {
   }
 
   tick(): void {
-    const input = { _tag: "Tick", nowMs: this.#host.nowMs() } as const
-    this.#timers.tick(input.nowMs, (hosted) => this.#deliver(hosted, input))
+    this.#timers.tick(this.#host.nowMs(), (hosted) => this.#deliver(hosted, { _tag: "Tick" }))
   }
 
   /**

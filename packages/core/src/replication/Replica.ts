@@ -245,6 +245,10 @@ export class Replica<D> {
     const { mode, match, next, inflightBytes, lastCaughtUpMs } = follower
     return { mode, match, next, inflightBytes, lastCaughtUpMs }
   }
+  /** On the leader, returns the offset up to which the follower's durable log matches, or -1 if that is unknown. */
+  matchOffsetOf(node: number): number {
+    return this.#leader?.progress(node)?.match?.offset ?? -1
+  }
   /**
    * Returns whether this leader has a request in flight to `node`, which has not yet acknowledged the log up to `end`.
    */

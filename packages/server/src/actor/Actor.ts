@@ -57,7 +57,7 @@ export interface Behavior<Message, Signal = never> {
    */
   receive(message: Message, nowMicros: number): Effect.Effect<unknown> | undefined
   /** Handles a signal. Signals also arrive during `start` and while the actor waits for its restart. */
-  onSignal?(signal: Signal): void
+  onSignal?(signal: Signal, nowMicros: number): void
   /** Runs after each round of messages. If it returns an effect, the next round starts when the effect completes. */
   afterRound?(): Effect.Effect<unknown> | undefined
   /** Tells the sender that its message will not be handled. Must not throw. */
@@ -220,7 +220,7 @@ export class Actor<Message, Signal = never> implements ActorStatistics {
     }
     const startMicros = monotonicMicros()
     this.#isHandling = true
-    this.#onSignal(signal)
+    this.#onSignal(signal, startMicros)
     this.#endInput(startMicros)
   }
 
@@ -381,9 +381,9 @@ export class Actor<Message, Signal = never> implements ActorStatistics {
     }
   }
 
-  #onSignal(signal: Signal): void {
+  #onSignal(signal: Signal, nowMicros: number): void {
     try {
-      this.behavior.onSignal?.(signal)
+      this.behavior.onSignal?.(signal, nowMicros)
       this.#handled++
     } catch (defect) {
       this.#fail(Cause.die(defect))
@@ -393,7 +393,7 @@ export class Actor<Message, Signal = never> implements ActorStatistics {
   #deliverSignals(): void {
     for (let signals = this.#signals; signals !== undefined; signals = this.#signals) {
       this.#signals = undefined
-      for (const signal of signals) if (!this.#isStopped) this.#onSignal(signal)
+      for (const signal of signals) if (!this.#isStopped) this.#onSignal(signal, monotonicMicros())
     }
   }
 

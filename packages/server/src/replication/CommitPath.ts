@@ -61,12 +61,12 @@ export interface CommitPath {
   /** Advances the log end over a batch that was just written, and registers its waiter. */
   appended(append: Append): void
   /** Called when this node's disk has everything up to the write sequence number. */
-  durable(sequence: number): void
+  durable(sequence: number, nowMicros: number): void
   /** Advances the log start offset. */
   startAt(offset: number): void
   /** Advances the log start offset for DeleteRecords. Returns false if that has to wait for space in the WAL. */
   deleteRecords(offset: number, reply: DeletionReply): boolean
-  onSignal?(signal: ReplicaSignal): void
+  onSignal?(signal: ReplicaSignal, nowMicros: number): void
   /** Called when `PartitionStore.failure` has changed. Returns whether the partition must go offline. */
   failureChanged(): boolean
   /** Called after a defect has marked the replica as broken. Returns whether the partition must go offline. */

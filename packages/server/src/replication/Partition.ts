@@ -126,11 +126,11 @@ class PartitionBehavior implements Behavior<PartitionMessage, PartitionSignal> {
     return this.#commit.deleteRecords(offset, reply) ? undefined : "wal-space"
   }
 
-  onSignal(signal: PartitionSignal): void {
+  onSignal(signal: PartitionSignal, nowMicros: number): void {
     const state = this.#state
     switch (signal._tag) {
       case "Synced":
-        return this.#commit.durable(signal.sequence)
+        return this.#commit.durable(signal.sequence, nowMicros)
       case "Configure":
         state.config = { ...state.config, ...signal.config }
         // A new leader epoch may end a fetch. New settings do not.
@@ -144,7 +144,7 @@ class PartitionBehavior implements Behavior<PartitionMessage, PartitionSignal> {
       case "AbandonVerification":
         return state.transactions.abandonVerification(signal.verification)
       default:
-        return this.#commit.onSignal?.(signal)
+        return this.#commit.onSignal?.(signal, nowMicros)
     }
   }
 

@@ -30,8 +30,6 @@ export type Hosted = HostedReplica<Uint8Array, PartitionReplica>
 /** What all replicas of a node share. */
 export interface ReplicaParts extends WriterParts, ReadParts {
   readonly node: Pick<Replication, "hostedReplicas" | "controller" | "pauses" | "wake">
-  /** Returns the state machines' monotonic time in milliseconds. */
-  readonly nowMs: () => number
   readonly pauseMsMax: number
   readonly saved?: SavedRecords
   /** Called when this node has committed its epoch as the leader, with the duration of the takeover. */
@@ -39,6 +37,8 @@ export interface ReplicaParts extends WriterParts, ReadParts {
   readonly deposed: (partition: Partition) => void
   readonly drop: (partition: Partition, at: number) => void
 }
+
+const nowMs = (): number => monotonicMicros() / 1000
 
 const REJECTIONS = {
   // The append has waited too long for a leadership transfer, so the client should look for the new leader.
@@ -51,6 +51,7 @@ export class PartitionReplica implements CommitPath, ReplicaShell<Uint8Array>, R
   readonly restart = withBackoff
   readonly partition: Partition
   isEpochCommitted = false
+  readonly #actor: Partition["actor"]
   readonly #state: PartitionState
   readonly #parts: ReplicaParts
   readonly #writer: ReplicaWriter
@@ -65,10 +66,11 @@ export class PartitionReplica implements CommitPath, ReplicaShell<Uint8Array>, R
   constructor(state: PartitionState, parts: ReplicaParts, makePartition: (commit: CommitPath) => Partition) {
     this.#state = state
     this.#parts = parts
-    this.#writer = new ReplicaWriter(state, parts, (queued) => this.partition.actor.signal(queued))
+    this.#writer = new ReplicaWriter(state, parts, (queued) => this.#actor.signal(queued))
     this.#reads = new FollowerReads(state, parts, this)
-    this.#pause = new Pause(parts.pauseMsMax, parts.nowMs, parts.node.pauses)
+    this.#pause = new Pause(parts.pauseMsMax, nowMs, parts.node.pauses)
     this.partition = makePartition(this)
+    this.#actor = this.partition.actor
   }
 
   attach(hosted: Hosted): void {
@@ -104,7 +106,7 @@ export class PartitionReplica implements CommitPath, ReplicaShell<Uint8Array>, R
   }
 
   matchOffsetOf(node: number): number {
-    return this.#hosted.replica.progress(node)?.match?.offset ?? -1
+    return this.#hosted.replica.matchOffsetOf(node)
   }
 
   waitOf(append: Append): AppendWait {
@@ -155,7 +157,12 @@ export class PartitionReplica implements CommitPath, ReplicaShell<Uint8Array>, R
     const { replica } = this.#hosted
     const { baseOffset, endOffset, acks } = append
     const sequence = replica.nextSequence
-    const result = replica.append(this.#parts.nowMs(), endOffset - baseOffset, append.end - append.start, acks === -1)
+    const result = replica.append(
+      append.appendedMicros / 1000,
+      endOffset - baseOffset,
+      append.end - append.start,
+      acks === -1
+    )
     assert(
       result._tag === "Appended" && result.baseOffset === baseOffset && result.sequence === sequence,
       "the state machine must accept the batch that was written to the log"
@@ -164,10 +171,10 @@ export class PartitionReplica implements CommitPath, ReplicaShell<Uint8Array>, R
     this.#stepped()
   }
 
-  durable(sequence: number): void {
+  durable(sequence: number, nowMicros: number): void {
     const { replica } = this.#hosted
     const { localWaiters } = this.#state
-    this.#parts.node.hostedReplicas.durable(this.#hosted, sequence)
+    this.#parts.node.hostedReplicas.durable(this.#hosted, sequence, nowMicros / 1000)
     if (localWaiters.size > 0) localWaiters.completeBelow(replica.durablePosition.offset)
     this.#parts.node.wake()
   }
@@ -178,7 +185,7 @@ export class PartitionReplica implements CommitPath, ReplicaShell<Uint8Array>, R
    */
   startAt(offset: number): void {
     const { replica } = this.#hosted
-    if (this.isLeader && offset > replica.watermarks.logStartOffset) replica.startAt(this.#parts.nowMs(), offset)
+    if (this.isLeader && offset > replica.watermarks.logStartOffset) replica.startAt(nowMs(), offset)
     this.#stepped()
   }
 
@@ -190,9 +197,9 @@ export class PartitionReplica implements CommitPath, ReplicaShell<Uint8Array>, R
     return true
   }
 
-  onSignal(signal: ReplicaSignal): void {
+  onSignal(signal: ReplicaSignal, nowMicros: number): void {
     if (signal._tag === "Write") this.#writer.run(signal)
-    else this.#parts.node.hostedReplicas.step(this.#hosted, signal)
+    else this.#parts.node.hostedReplicas.step(this.#hosted, signal, nowMicros / 1000)
   }
 
   /** Schedules the processing of the state machine's outputs and of its next deadline. */
@@ -234,7 +241,7 @@ export class PartitionReplica implements CommitPath, ReplicaShell<Uint8Array>, R
   // --- ReplicaShell: the log
 
   deliver(input: ReplicaInput<Uint8Array>): void {
-    this.partition.actor.signal(input)
+    this.#actor.signal(input)
   }
 
   write(sequence: number, write: ReplicaWrite<Uint8Array>): void {

@@ -130,7 +130,6 @@ const make = Effect.fnUntraced(function* (host: ReplicationHost) {
   })
   const parts: ReplicaParts = {
     node: replication,
-    nowMs: host.nowMs,
     // Hold appends for at most a session timeout, which is how long the cluster takes to detect a failed node and elect
     // another leader.
     pauseMsMax: broker.integer("broker.session.timeout.ms"),

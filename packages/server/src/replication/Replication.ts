@@ -221,14 +221,9 @@ export class Replication {
   #recordAcknowledgement({ topicId, partition, from, verified }: Acknowledgement): void {
     const hosted = this.hostedReplicas.get(topicId, partition)
     if (hosted === undefined) return
-    const { partition: led } = hosted.shell
-    this.#parts.recorder.acknowledged(
-      led.logId,
-      from.node,
-      verified.offset,
-      monotonicMicros(),
-      led.matchOffsetOf(from.node)
-    )
+    const { logId } = hosted.shell.partition
+    const previous = hosted.replica.matchOffsetOf(from.node)
+    this.#parts.recorder.acknowledged(logId, from.node, verified.offset, monotonicMicros(), previous)
   }
 
   /**

@@ -40,7 +40,6 @@ const replicaOn = (world: World, readable: () => void = () => {}) =>
     yield* writes.run
     const parts: ReplicaParts = {
       node: { pauses: new Set() } as ReplicaParts["node"],
-      nowMs: () => 0,
       pauseMsMax: 0,
       writes,
       history: new CatchUpThrottle(),

@@ -4,7 +4,7 @@ import { replay } from "@chronik-effect/core/metadata/Replay.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import { HostedReplicas } from "@chronik-effect/core/node/HostedReplicas.ts"
 import { type Assignment, defaultReplicaOptions } from "@chronik-effect/core/replication/Assignment.ts"
-import { afterCallback } from "@chronik-effect/server/io/EventLoopTick.ts"
+import { afterCallback, monotonicMicros } from "@chronik-effect/server/io/EventLoopTick.ts"
 import { Recorder } from "@chronik-effect/server/observe/Recorder.ts"
 import { CatchUpThrottle } from "@chronik-effect/server/replication/CatchUpThrottle.ts"
 import { PartitionReplica, type ReplicaParts } from "@chronik-effect/server/replication/PartitionReplica.ts"
@@ -65,7 +65,7 @@ const lead = (waitMsMax: number) =>
     const state = node.state(1)
     const hostedReplicas: HostedReplicas<Uint8Array, PartitionReplica> = new HostedReplicas(
       { ...SELF, incarnation: 1, nowMs: () => 0, send: nothing, cover: nothing },
-      { ...defaultReplicaOptions, transferMs: 20 },
+      { ...defaultReplicaOptions, transferMs: LONG_MS },
       {
         open: () => ({ shell, recovered: recoveredReplica(state.store) }),
         opened: (hosted) => shell.attach(hosted),
@@ -90,7 +90,6 @@ const lead = (waitMsMax: number) =>
         pauses: world.waiting,
         wake: () => afterCallback(() => hostedReplicas.pump())
       },
-      nowMs: () => performance.now(),
       pauseMsMax: waitMsMax,
       writes,
       history: new CatchUpThrottle(),
@@ -240,7 +239,8 @@ describe("a leader that temporarily cannot accept records", () => {
         expect(world.waiting.size).toBe(1)
         // The other partition gets no response.
         expect(partition.actor.waitsFor()).toBe("the partition's leadership is being transferred")
-        deliver({ _tag: "Tick", nowMs: 100 })
+        shell.onSignal({ _tag: "Tick" }, monotonicMicros() + LONG_MS * 1_000)
+        deliver({ _tag: "Tick" })
         yield* until("it is in the log", () => partition.logEndOffset === 1)
         expect(responses.told).toEqual([])
       })
