@@ -225,7 +225,7 @@ describe("a leader that temporarily cannot accept records", () => {
   it("holds them during a leadership transfer, and accepts them if it is abandoned", () =>
     run(
       Effect.gen(function* () {
-        const { world, responses, partition, send, deliver } = yield* lead(LONG_MS)
+        const { world, responses, partition, send, shell, deliver } = yield* lead(LONG_MS)
         deliver({ _tag: "Assign", assignment: { ...assignment, configVersion: 1, counted: [SELF, OTHER] } })
         deliver({ _tag: "Transfer", target: 2 })
         send("a")
