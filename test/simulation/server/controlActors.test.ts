@@ -271,6 +271,14 @@ it(
     ])
     expect(Option.isSome(commit.parent)).toBe(true)
 
+    finishOn(scene, follower, Effect.withSpan(lifecycleOf(follower).request(ELECT), "caller"))
+    const ofCaller = spans.filter(({ traceId }) => traceId === named("caller")[0]!.traceId)
+    expect(ofCaller.map(({ name, status, attributes }) => [name, status._tag, attributes.get("error.type")])).toEqual([
+      ["caller", "Ended", undefined],
+      ["controller request", "Ended", "UNKNOWN_TOPIC_OR_PARTITION"],
+      ["controller execute", "Ended", "UNKNOWN_TOPIC_OR_PARTITION"]
+    ])
+
     const partition = [0, 1, 2].find((one) => scene.leaderOf("t", one) === leader.node)!
     leader.crash("killed")
     const successor = scene.leaderOf("t", partition, leader.node)

@@ -23,7 +23,7 @@ import { KafkaPort } from "../network/KafkaPort.ts"
 import { NodeHealth } from "../observe/NodeHealth.ts"
 import { Dependency } from "../observe/Recorder.ts"
 import { RequestStages } from "../observe/RequestStages.ts"
-import { makeSpans, withoutParent } from "../observe/Spans.ts"
+import { currentParent, makeSpans, withoutParent } from "../observe/Spans.ts"
 import { PeerSwitch } from "../peer/PeerSwitch.ts"
 import { Peers } from "../peer/Peers.ts"
 import { Partitions } from "../replication/Partitions.ts"
@@ -183,7 +183,9 @@ const make = Effect.fnUntraced(function* () {
     request: (request) =>
       heldBy(
         actor,
-        actor.ask<ErrorCode>((reply) => ({ _tag: "Request", request, reply }))
+        Effect.flatMap(currentParent, (parent) =>
+          actor.ask<ErrorCode>((reply) => ({ _tag: "Request", request, reply, parent }))
+        )
       )
   })
 })

@@ -29,7 +29,7 @@ import {
 import type { PromiseReply } from "@chronik-effect/core/node/HostedReplica.ts"
 import type { Problem } from "@chronik-effect/core/node/Problem.ts"
 import type { AdminRequest, ControlMessage } from "@chronik-effect/core/peer/PeerMessage.ts"
-import { Cause, Data, Deferred, Effect } from "effect"
+import { Cause, Data, Deferred, Effect, type Tracer } from "effect"
 import type { Actor, Behavior, Rejection, Spawn } from "../actor/Actor.ts"
 import type { Alarm } from "../actor/Alarm.ts"
 import { afterNextPoll, monotonicMicros } from "../io/EventLoopTick.ts"
@@ -42,6 +42,7 @@ import type { Spans } from "../observe/Spans.ts"
 import type { PeerEvents } from "../peer/PeerSwitch.ts"
 import type { Peers } from "../peer/Peers.ts"
 import type { Replication } from "../replication/Replication.ts"
+import { AdminRequestSpans } from "./AdminRequestSpans.ts"
 import type { ClusterHost } from "./ClusterHost.ts"
 import { controllerSettingsOf } from "./ControllerSettings.ts"
 import { changeLog, type Participants } from "./Participants.ts"
@@ -58,7 +59,12 @@ export type ControllerInput =
   | { readonly _tag: "NextIteration" }
   | { readonly _tag: "DiskChanged" }
   | { readonly _tag: "Leave" }
-  | { readonly _tag: "Request"; readonly request: AdminRequest; readonly reply: Deferred.Deferred<ErrorCode> }
+  | {
+      readonly _tag: "Request"
+      readonly request: AdminRequest
+      readonly reply: Deferred.Deferred<ErrorCode>
+      readonly parent?: Tracer.AnySpan | undefined
+    }
   | { readonly _tag: "AwaitLeaders"; readonly topicId: string; readonly reply: Deferred.Deferred<void> }
   // The results of the driver's own calls. Each carries the driver's continuation, which must run in this actor.
   | { readonly _tag: "CommandEnded"; readonly result: CommandResult | null; readonly ended: ProposalCallback }
@@ -137,6 +143,7 @@ export class Controller implements Behavior<ControllerInput, ControllerInput | A
   readonly #parts: ControllerParts
   readonly #alarm: Alarm
   readonly #elections: PartitionElections
+  readonly #requestSpans: AdminRequestSpans
   readonly #sessionMs: number
   /** The requests that the driver has accepted and not responded to, with their arrival times. */
   readonly #accepted = new Map<Extract<ControllerInput, { readonly _tag: "Request" | "AwaitLeaders" }>, number>()
@@ -162,9 +169,10 @@ export class Controller implements Behavior<ControllerInput, ControllerInput | A
     this.#parts = parts
     this.#sessionMs = settings.driver.sessionMs
     this.#elections = new PartitionElections(parts.spans)
+    this.#requestSpans = new AdminRequestSpans(parts.spans)
     const send = (to: number, message: ControlMessage): void => {
       if (message._tag === "Promise") this.#elections.requested(message.request, metadata.image())
-      host.send(to, message)
+      host.send(to, message, this.#requestSpans.sending(to, message))
     }
     const ports = this.#driverPorts()
     this.driver = new ControllerDriver({ ...host, send }, settings.driver, settings.controller, parts.random, ports)
@@ -247,6 +255,7 @@ export class Controller implements Behavior<ControllerInput, ControllerInput | A
     this.#followLeadership()
     switch (input._tag) {
       case "Control":
+        this.#requestSpans.received(input.from, input.message, input.parent)
         return driver.receive(input.from, input.message)
       case "Disconnected":
         return driver.disconnected(input.node)
@@ -269,7 +278,9 @@ export class Controller implements Behavior<ControllerInput, ControllerInput | A
         return driver.tick()
       case "Request":
         this.#accepted.set(input, monotonicMicros())
+        this.#requestSpans.submitted(input.request, input.parent)
         return driver.submit(input.request, (errorCode) => {
+          this.#requestSpans.responded(input.request, errorCode)
           this.#accepted.delete(input)
           Deferred.doneUnsafe(input.reply, Effect.succeed(errorCode))
         })
@@ -397,6 +408,7 @@ export class Controller implements Behavior<ControllerInput, ControllerInput | A
   stop(): void {
     this.#alarm.stop()
     this.#elections.endAll("stopped")
+    this.#requestSpans.stop()
     for (const input of this.#accepted.keys()) this.reject(input, "stopped")
     this.#accepted.clear()
     Deferred.doneUnsafe(this.mayStop, Effect.void)
