@@ -5,9 +5,10 @@
  * or peer) is therefore started here: a failure is logged with its cause, counted, and handled by the restart policy.
  * `observe/Fibers` shows what each fiber is waiting for, and why it failed.
  */
-import { Cause, Context, Effect, Exit, type Fiber, Pull, Schedule, type Scope, Supervisor, Tracer } from "effect"
+import { Cause, Effect, Exit, type Fiber, Pull, Schedule, type Scope, Supervisor } from "effect"
 import { type EventLog, Events } from "../observe/EventLog.ts"
 import { FiberEntry, type FiberOptions, Fibers } from "../observe/Fibers.ts"
+import { withoutParent } from "../observe/Spans.ts"
 
 /**
  * The delays before the restarts of a failed fiber. When the schedule ends, the failure is final. The schedule starts
@@ -69,12 +70,8 @@ export const superviseEntry = <E, R>(
       Effect.sync(() => fibers.ended(entry))
     )
     // A long-lived fiber does not belong to the trace of the request that happened to start it.
-    const context = Context.add(Context.omit(Tracer.ParentSpan)(starter.context), Supervisor.Supervisor, supervisor)
-    return Effect.updateContext(
-      Effect.forkScoped(watched, { startImmediately: true }),
-      // The new context has every service of the old one except the parent span, which no effect here requires.
-      (_: Context.Context<R | Scope.Scope>) => context as Context.Context<R | Scope.Scope>
-    )
+    const forked = withoutParent(Effect.forkScoped(watched, { startImmediately: true }))
+    return Effect.provideService(forked, Supervisor.Supervisor, supervisor)
   })
 
 const reportFailure = (events: EventLog, name: string, cause: Cause.Cause<unknown>, final: boolean) => {

@@ -60,15 +60,19 @@ import {
   TICK_DECOMPRESSED_BYTES_MAX
 } from "./IncomingBatch.ts"
 import { type CatchUp, isUnknownTopic, makeCatchUp } from "./MetadataCatchUp.ts"
+import {
+  isPending,
+  type PartitionResponse,
+  PENDING,
+  pendingResponse,
+  respondInvalidAcks,
+  type TopicResponse,
+  toProduceError,
+  VERIFICATION_MESSAGES,
+  WITHOUT_LOG_START
+} from "./ProduceResponses.ts"
 import { ProduceWaits, VALIDATION, VERIFICATION } from "./ProduceWaits.ts"
 import { bodyOf } from "./RequestBody.ts"
-
-type TopicResponse = Partially<ProduceResponse["responses"][number]>
-type PartitionResponse = {
-  -readonly [K in keyof NonNullable<TopicResponse["partitionResponses"]>[number]]: NonNullable<
-    TopicResponse["partitionResponses"]
-  >[number][K]
-}
 
 interface Services {
   readonly partitions: Partitions["Service"]
@@ -90,44 +94,6 @@ const ABORTABLE_FROM = 11
 const IMPLICIT_ADD_FROM = 12
 /** The first version whose errors include the current leader (KIP-951). */
 const LEADERS_FROM = 10
-
-/** The `baseOffset` of a partition response whose append is still in progress. */
-const PENDING = -2
-
-const isPending = (append: Append): boolean => (append.tag as PartitionResponse).baseOffset === PENDING
-
-/** Creates a partition response with all fields set, so that all responses share one hidden class. */
-const pendingResponse = (index: number): PartitionResponse => ({
-  index,
-  errorCode: ErrorCode.NONE,
-  baseOffset: PENDING,
-  logAppendTimeMs: -1,
-  logStartOffset: -1,
-  recordErrors: [],
-  errorMessage: null
-})
-
-/** Kafka returns the log start offset with every error except these. */
-const WITHOUT_LOG_START: ReadonlySet<ErrorCode> = new Set([
-  ErrorCode.CORRUPT_MESSAGE,
-  ErrorCode.UNKNOWN_TOPIC_OR_PARTITION,
-  ErrorCode.NOT_LEADER_OR_FOLLOWER,
-  ErrorCode.MESSAGE_TOO_LARGE,
-  ErrorCode.RECORD_LIST_TOO_LARGE,
-  ErrorCode.KAFKA_STORAGE_ERROR,
-  ErrorCode.UNKNOWN_TOPIC_ID,
-  ErrorCode.REQUEST_TIMED_OUT
-])
-
-/** The messages for failed transaction verifications. */
-const VERIFICATION_MESSAGES: ReadonlyMap<ErrorCode, string> = new Map([
-  [ErrorCode.INVALID_TXN_STATE, "The partition was not added to the producer's transaction."],
-  [
-    ErrorCode.NOT_ENOUGH_REPLICAS,
-    "The transaction coordinator cannot currently verify that the partition was added to the transaction. Send " +
-      "the records again."
-  ]
-])
 
 /** A batch that waits for an earlier batch to be processed. */
 interface QueuedBatch {
@@ -564,30 +530,3 @@ export const make = Effect.gen(function* () {
   }
   return handler
 })
-
-/** Maps coordinator errors to errors that make a producer retry without looking for another leader. */
-const toProduceError = (errorCode: ErrorCode, joins: boolean): ErrorCode => {
-  switch (errorCode) {
-    case ErrorCode.CONCURRENT_TRANSACTIONS:
-      return joins ? errorCode : ErrorCode.NOT_ENOUGH_REPLICAS
-    case ErrorCode.COORDINATOR_LOAD_IN_PROGRESS:
-    case ErrorCode.COORDINATOR_NOT_AVAILABLE:
-    case ErrorCode.NOT_COORDINATOR:
-      return ErrorCode.NOT_ENOUGH_REPLICAS
-    default:
-      return errorCode
-  }
-}
-
-const respondInvalidAcks = (request: Request, body: ProduceRequest): void => {
-  const responses = body.topicData.map((topic) => ({
-    name: topic.name,
-    topicId: topic.topicId,
-    partitionResponses: topic.partitionData.map((data) => ({
-      ...pendingResponse(data.index),
-      baseOffset: -1,
-      errorCode: ErrorCode.INVALID_REQUIRED_ACKS
-    }))
-  }))
-  request.respond(encodeResponseFrame(ProduceApi, request.apiVersion, request.correlationId, { responses }))
-}
