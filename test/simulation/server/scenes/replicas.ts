@@ -57,6 +57,9 @@ const deposed = (scene: Scene): void => {
   scene.part(old, others, false)
   const ends = () => new Set(scene.cluster.nodes.map(({ node }) => scene.partition(node, TOPIC)?.highWatermark))
   scene.until("all have the same end", () => ends().size === 1)
+  // A replica that fails is rebuilt, and would then have the right log too.
+  const { errors } = scene.cluster.node(old)
+  scene.must(`the old leader truncates its log without an error: ${errors[0]}`, errors.length === 0)
   const logs = scene.cluster.nodes.map(({ node }) => {
     const partition = scene.partition(node, TOPIC)!
     return [node, scene.finish(`the log of node ${node}`, logOf(partition, partition.highWatermark))] as const
