@@ -118,6 +118,7 @@ export class HostedReplicas<D, S extends ReplicaShell<D>> implements Outbox<D> {
   readonly #reportQueue = new ReportQueue<HostedReplica<D, S>>(() => this.hosted.values())
   /** Whether a replica has failed or been repaired since the last `pump`. */
   #healthChanged = false
+  #reportsChanged = false
   #image: MetadataImage
   fenced: ReadonlySet<number>
 
@@ -332,6 +333,7 @@ export class HostedReplicas<D, S extends ReplicaShell<D>> implements Outbox<D> {
   /** Handles pending events and sends whatever may be sent now. Returns whether there was any work. */
   pump(): boolean {
     let didWork = this.#events.length > 0 || this.#healthChanged
+    this.#reportsChanged ||= this.#healthChanged
     this.#healthChanged = false
     this.#sender.beginRound()
     this.handleEvents()
@@ -363,6 +365,7 @@ export class HostedReplicas<D, S extends ReplicaShell<D>> implements Outbox<D> {
 
   #handle(hosted: HostedReplica<D, S>, event: ReplicaEvent, epoch: number): void {
     const { shell } = hosted
+    if (event._tag !== "HighWatermark") this.#reportsChanged = true
     switch (event._tag) {
       case "HighWatermark":
         return shell.committed(event.offset, hosted.leads ?? epoch, hosted.leads !== undefined)
@@ -565,6 +568,13 @@ export class HostedReplicas<D, S extends ReplicaShell<D>> implements Outbox<D> {
   /** Whether there are reports that should reach the controller before the next scheduled heartbeat. */
   get hasUrgentReports(): boolean {
     return this.#reportQueue.isUrgent
+  }
+
+  /** Returns whether a report or a leadership may have changed since the last call. Ordinary traffic changes neither. */
+  takeReportsChanged(): boolean {
+    const changed = this.#reportsChanged || this.hasUrgentReports
+    this.#reportsChanged = false
+    return changed
   }
 
   /** Returns the reports for the next heartbeat. */

@@ -49,6 +49,11 @@ export interface Behavior<Message, Signal = never> {
   readonly restart: Restart
   /** The maximum number of messages in one round. Default: all that were waiting when the round began. */
   readonly roundMax?: number
+  /**
+   * Whether a round does little else than send signals. The end of one signal then counts as the start of the next,
+   * which halves their clock reads.
+   */
+  readonly relaysSignals?: boolean
   /** Runs on the fiber before the first message, and again after each restart. */
   readonly start?: Effect.Effect<unknown>
   /**
@@ -99,6 +104,9 @@ const currentParent: Effect.Effect<Parent, never, Scope.Scope> = Effect.gen(func
 })
 
 const callbackEnd: Effect.Effect<void> = Effect.callback((resume) => afterCallback(() => resume(Effect.void)))
+
+/** During a round that relays signals, the time at which the last input ended. Otherwise undefined. */
+const relay: { micros: number | undefined } = { micros: undefined }
 
 export class Actor<Message, Signal = never> implements ActorStatistics {
   /** Returns a function that creates actors in the current scope. An actor without messages costs no fiber. */
@@ -218,10 +226,14 @@ export class Actor<Message, Signal = never> implements ActorStatistics {
       this.#signals.push(signal)
       return
     }
-    const startMicros = monotonicMicros()
+    const relayed = relay.micros
+    const startMicros = relayed ?? monotonicMicros()
+    // Whatever this signal calls may take long, and must read the clock itself.
+    relay.micros = undefined
     this.#isHandling = true
     this.#onSignal(signal, startMicros)
     this.#endInput(startMicros)
+    if (relayed !== undefined) relay.micros = this.#lastInputMicros
   }
 
   /** Wakes the fiber now, instead of at the time that `wake` names. */
@@ -325,7 +337,9 @@ export class Actor<Message, Signal = never> implements ActorStatistics {
     if (waiting === 0) return undefined
     const nowMicros = monotonicMicros()
     const handledBefore = this.#handled
+    const isNested = relay.micros !== undefined
     let wait: Effect.Effect<unknown> | undefined
+    relay.micros = this.behavior.relaysSignals === true ? nowMicros : undefined
     this.#isHandling = true
     for (let left = Math.min(waiting, this.behavior.roundMax ?? waiting); left > 0 && this.#isHealthy; left--) {
       const envelope = this.#take()
@@ -338,6 +352,7 @@ export class Actor<Message, Signal = never> implements ActorStatistics {
     }
     if (this.#handled > handledBefore) this.#afterRound()
     this.#endInput(nowMicros)
+    relay.micros = isNested ? this.#lastInputMicros : undefined
     return wait
   }
 

@@ -39,7 +39,7 @@ export type QuorumMessage =
 /** The replicas of a cluster node. */
 export interface Quorum {
   /** Gets every message of a round. The batch proposer itself passes `Synced` to the owners. */
-  receive(message: ProposerMessage): void
+  receive(message: ProposerMessage, nowMicros: number): void
   /** Processes the replicas' outputs: commits what has a quorum, and sends what the followers lack. */
   afterRound(): void
 }
@@ -94,6 +94,7 @@ class Proposer implements Behavior<ProposerMessage> {
   readonly part = "partitions"
   readonly capacity = MAILBOX_CAPACITY
   readonly wake = "afterPoll"
+  readonly relaysSignals = true
   readonly restart = "never"
   readonly owners = new Map<number, LogOwner>()
   readonly times: PassTimes = { writtenMicros: 0, durableMicros: 0, committedMicros: 0 }
@@ -105,8 +106,8 @@ class Proposer implements Behavior<ProposerMessage> {
     this.#logDefect = logDefect
   }
 
-  receive(message: ProposerMessage): undefined {
-    this.quorum?.receive(message)
+  receive(message: ProposerMessage, nowMicros: number): undefined {
+    this.quorum?.receive(message, nowMicros)
     if (message._tag !== "Synced") return
     const { owners, endOffsets } = message
     this.times.writtenMicros = message.writtenMicros

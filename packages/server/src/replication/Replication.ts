@@ -19,7 +19,6 @@ import type { ReplicaOptions } from "@chronik-effect/core/replication/Assignment
 import { Effect } from "effect"
 import type { Actor, Spawn } from "../actor/Actor.ts"
 import type { Alarm } from "../actor/Alarm.ts"
-import { monotonicMicros } from "../io/EventLoopTick.ts"
 import type { Recorder } from "../observe/Recorder.ts"
 import type { Peers } from "../peer/Peers.ts"
 import type { AppendQueue } from "./AppendQueue.ts"
@@ -104,7 +103,7 @@ export class Replication {
     }
     this.hostedReplicas = new HostedReplicas(host, parts.options, ports, parts.image)
     this.#tellProposer = proposer.join({
-      receive: (message) => this.#onProposerMessage(message),
+      receive: (message, nowMicros) => this.#onProposerMessage(message, nowMicros),
       afterRound: () => this.#afterRound()
     })
     this.#alarm = host.alarm(() => this.#tell({ _tag: "Tick" }))
@@ -172,7 +171,7 @@ export class Replication {
     this.#tellProposer(message)
   }
 
-  #onProposerMessage(message: ProposerMessage): void {
+  #onProposerMessage(message: ProposerMessage, nowMicros: number): void {
     this.#isRoundDue = true
     switch (message._tag) {
       case "Synced":
@@ -183,7 +182,7 @@ export class Replication {
       case "Disconnected":
         return this.#replicators.get(message.peer)?.actor.tell(message)
       default:
-        if (message._tag === "Acknowledgement") this.#recordAcknowledgement(message)
+        if (message._tag === "Acknowledgement") this.#recordAcknowledgement(message, nowMicros)
         return this.hostedReplicas.receive(message)
     }
   }
@@ -191,7 +190,8 @@ export class Replication {
   #afterRound(): void {
     this.#isRoundDue = false
     this.#parts.history.wakeWaiting()
-    if (this.hostedReplicas.pump()) this.#controller.reportsChanged()
+    this.hostedReplicas.pump()
+    if (this.hostedReplicas.takeReportsChanged()) this.#controller.reportsChanged()
     this.#alarm.set(this.hostedReplicas.nextDeadline(COALESCE_MS))
   }
 
@@ -218,12 +218,12 @@ export class Replication {
   }
 
   /** Stores an acknowledgement in the flight recorder, before the state machine can respond to a client. */
-  #recordAcknowledgement({ topicId, partition, from, verified }: Acknowledgement): void {
+  #recordAcknowledgement({ topicId, partition, from, verified }: Acknowledgement, nowMicros: number): void {
     const hosted = this.hostedReplicas.get(topicId, partition)
     if (hosted === undefined) return
     const { logId } = hosted.shell.partition
     const previous = hosted.replica.matchOffsetOf(from.node)
-    this.#parts.recorder.acknowledged(logId, from.node, verified.offset, monotonicMicros(), previous)
+    this.#parts.recorder.acknowledged(logId, from.node, verified.offset, nowMicros, previous)
   }
 
   /**

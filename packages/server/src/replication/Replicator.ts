@@ -24,6 +24,7 @@ export class Replicator implements Behavior<ReplicatorMessage> {
   /** Messages are handled as they are sent, and none are sent during a restart. */
   readonly capacity = 16
   readonly wake = "now"
+  readonly relaysSignals = true
   readonly restart = withBackoff
   /** False from a defect until the restart. */
   isUp = true

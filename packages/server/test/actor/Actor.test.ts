@@ -1,6 +1,6 @@
 import { Actor, type Behavior } from "@chronik-effect/server/actor/Actor.ts"
 import { atMost, withBackoff } from "@chronik-effect/server/actor/Supervisor.ts"
-import { afterNextPoll } from "@chronik-effect/server/io/EventLoopTick.ts"
+import { afterNextPoll, monotonicMicros } from "@chronik-effect/server/io/EventLoopTick.ts"
 import { FiberRegistry, Fibers } from "@chronik-effect/server/observe/Fibers.ts"
 import { describe, expect, it } from "@effect/vitest"
 import { Deferred, Effect, Exit, Fiber, Logger, Scope } from "effect"
@@ -130,6 +130,29 @@ describe("delivery", () => {
       expect(log).toEqual(["a"])
       yield* Deferred.succeed(gate, undefined)
       expect(log).toEqual(["a", "b"])
+    }))
+
+  test("a relayed signal starts when the previous one ended, and any other signal reads the clock", () =>
+    Effect.gen(function* () {
+      const starts: Array<number> = []
+      const ends: Array<number> = []
+      const onSignal = (_: string, nowMicros: number) => void starts.push(nowMicros)
+      const target = yield* Actor.make(recording({ onSignal }).behavior)
+      const signalLater = () => {
+        while (monotonicMicros() <= target.lastInputMicros);
+        target.signal("signal")
+        ends.push(target.lastInputMicros)
+      }
+      const receive = () => {
+        signalLater()
+        signalLater()
+        return undefined
+      }
+      const relay = yield* Actor.make(recording({ wake: "now", relaysSignals: true, receive }).behavior)
+      relay.tell("a")
+      signalLater()
+      expect(starts[1]).toBe(ends[0])
+      expect(starts[2]).toBeGreaterThan(ends[1]!)
     }))
 
   test("ask returns the reply", () =>
