@@ -4,6 +4,7 @@
  */
 import type { TopicSettings } from "@chronik-effect/core/config/TopicSettings.ts"
 import { ExpectedRetries } from "@chronik-effect/core/log/ExpectedRetries.ts"
+import type { TransactionTable } from "@chronik-effect/core/log/TransactionTable.ts"
 import type { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import { NO_PRODUCER_ID, producerId } from "@chronik-effect/core/record/RecordBatch.ts"
 import { Watermarks } from "@chronik-effect/core/replication/Watermarks.ts"
@@ -41,6 +42,8 @@ export class PartitionState {
   /** Totals since the process started, for metrics. */
   appendedBytes = 0
   appendedRecords = 0
+  /** A shortcut to `store.producers.transactions`. Each commit checks it, and the long way costs two cache misses. */
+  readonly #transactionTable: TransactionTable
 
   constructor(store: PartitionStore, config: PartitionConfig, wal: Wal["Service"], nowMillis: () => number) {
     this.store = store
@@ -50,11 +53,12 @@ export class PartitionState {
     // Start with the whole log committed: recovery has verified every batch on this node's disk.
     this.watermarks = new Watermarks(store.logStartOffset, store.logEndOffset, store.logEndOffset)
     this.transactions = new PartitionTransactions(store.producers)
+    this.#transactionTable = store.producers.transactions
     this.updateLastStableOffset()
   }
 
   updateLastStableOffset(): void {
-    this.transactions.updateLastStableOffset(this.watermarks)
+    if (!this.#transactionTable.isEmpty) this.transactions.updateLastStableOffset(this.watermarks)
   }
 
   /** Completes the appends below the new high watermark with `errorCode`, and wakes the readers that now have enough. */

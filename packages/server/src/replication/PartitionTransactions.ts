@@ -134,7 +134,6 @@ export class PartitionTransactions {
    */
   updateLastStableOffset(watermarks: Watermarks): void {
     const { transactions } = this.#producers
-    if (transactions.isEmpty) return
     const first = transactions.firstUnstable(watermarks.highWatermark)
     // Ignore a transaction that starts beyond the log end: the store may still contain records that the state machine
     // has already truncated.
