@@ -186,7 +186,7 @@ it(
     const onSignal = vi.spyOn(raft.behavior, "onSignal")
     const { durable } = Context.get(leader.services!, MetadataLog)
     finishOn(scene, leader, whenFull("raft", Effect.sync(durable)))
-    expect(onSignal).toHaveBeenCalledWith({ _tag: "Durable" })
+    expect(onSignal).toHaveBeenCalledWith({ _tag: "Durable" }, expect.any(Number))
 
     // The store reads no messages while it waits for its restart.
     const follower = followerOf(scene)
