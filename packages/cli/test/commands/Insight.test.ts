@@ -55,7 +55,7 @@ describe("trace", () => {
     [["--in-flight", "--last"], 2, "Use only one of"],
     [["--in-flight", "--since", "1m"], 2, "--since cannot be used with --in-flight"],
     [["--in-flight", "5000"], 1, "between 0 and 1000"],
-    [["--timeout", "1s"], 2, "--timeout cannot be used without --in-flight"],
+    [["--node-timeout", "1s"], 2, "--node-timeout cannot be used without --in-flight"],
     [["--api", "Teleport"], 1, 'Unknown API "Teleport"'],
     [["--last", "--slowest"], 2, "Use only one of"],
     [["--since", "soon"], 2, "--since"],
