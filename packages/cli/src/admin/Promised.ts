@@ -15,7 +15,7 @@ const aborted = (signal: AbortSignal): Effect.Effect<never, unknown> =>
     return Effect.sync(() => signal.removeEventListener("abort", fail))
   })
 
-/** Unlike an async generator, the iterator closes at once, even while `next` is waiting or nobody is reading. */
+/** Unlike an async generator, the iterator closes at once, even while `next` is waiting or no caller is reading. */
 const iterate = (stream: Stream.Stream<unknown, unknown>, signal: AbortSignal | undefined): AsyncIterable<unknown> => {
   const items = Stream.toAsyncIterable(stream)[Symbol.asyncIterator]()
   const close = (): Promise<IteratorResult<unknown>> => {

@@ -82,7 +82,7 @@ describe("a stream of the promise client", () => {
   it.each(["latest", "earliest"] as const)("closes on abort, and throws the reason (from %s)", async (from) => {
     const controller = new AbortController()
     const records = admin.records({ ...QUIET, from, signal: controller.signal })[Symbol.asyncIterator]()
-    // With a record to return, the first `next` completes, and nobody is reading when the signal aborts.
+    // With a record to return, the first `next` completes, and no read is pending when the signal aborts.
     const first = records.next().catch((reason: unknown) => reason)
     if (from === "earliest") await first
     await handlerIs("Started")

@@ -28,8 +28,8 @@ export interface AppendWaiter {
 }
 
 /**
- * Why a partition cannot accept appends for now: the write-ahead log has no space, its leadership is being transferred,
- * or the node has lost contact with the controller.
+ * Why a partition temporarily cannot accept appends: the write-ahead log has no space, its leadership is being
+ * transferred, or the node has lost contact with the controller.
  */
 export type QueueReason = "wal-space" | "leadership-transfer" | "no-controller"
 

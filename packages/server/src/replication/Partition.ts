@@ -1,6 +1,7 @@
 /**
- * One partition on this node. It is an actor: every change of its state is a message or a signal, and the getters only
- * read.
+ * One partition on this node. It is an actor: its log and its waiters change through messages and signals, and the
+ * getters only read. Closing or failing the partition takes effect at once. The flusher and the cleaner work on the
+ * segment files directly.
  *
  * Requests from clients, such as appends, are messages. They wait in the mailbox while the WAL has no space or the partition's
  * leadership is in doubt. Everything that may end such a wait is a signal: commits, retention, metadata changes, and in

@@ -1,6 +1,6 @@
 /**
- * The state of one partition on this node: its log, its watermarks, and the requests that wait on it. Only the
- * partition's actor changes it. Other code reads it through `Partition`.
+ * The state of one partition on this node: its log, its watermarks, and the requests that wait on it. It belongs
+ * to the partition's actor. Other code reads it through `Partition`.
  */
 import type { TopicSettings } from "@chronik-effect/core/config/TopicSettings.ts"
 import { ExpectedRetries } from "@chronik-effect/core/log/ExpectedRetries.ts"
