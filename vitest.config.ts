@@ -21,6 +21,8 @@ const UNIT_ISOLATED = [
 ]
 /** A real broker and a real client. */
 const SMOKE = ["test/smoke/**/*.test.ts"]
+/** The test kit, from source. Its brokers run inside the test process. */
+const TEST_KIT = ["test/testkit/**/*.test.ts"]
 /** The simulators and the crash-at-every-write tests: virtual time, simulated disks and fixed seeds. */
 const SIMULATION = ["test/simulation/**/*.test.ts", "test/durability/*Everywhere.test.ts"]
 /** All other tests. They use real sockets, disks and processes, and some need programs such as kcat or Chromium. */
@@ -47,6 +49,7 @@ export default defineConfig({
       { test: { ...native, name: "unit", include: UNIT, exclude: UNIT_ISOLATED, isolate: false } },
       { test: { ...shared, name: "unit-isolated", include: UNIT_ISOLATED } },
       { test: { ...native, name: "smoke", include: SMOKE } },
+      { test: { ...native, name: "testkit", include: TEST_KIT } },
       // The longest of these tests computes for about a minute.
       { test: { ...native, name: "simulation", include: SIMULATION, testTimeout: 600_000 } },
       {
@@ -55,7 +58,7 @@ export default defineConfig({
           name: "process",
           include: PROCESS,
           testTimeout: 240_000,
-          exclude: [...UNIT, ...UNIT_ISOLATED, ...SMOKE, ...SIMULATION, ...NO_TESTS],
+          exclude: [...UNIT, ...UNIT_ISOLATED, ...SMOKE, ...TEST_KIT, ...SIMULATION, ...NO_TESTS],
           globalSetup: "test/support/bundleSetup.ts"
         }
       }

@@ -7,7 +7,7 @@ import { DescribeConfigsApi } from "@chronik-effect/core/protocol/messages/32_De
 import { IncrementalAlterConfigsApi } from "@chronik-effect/core/protocol/messages/44_IncrementalAlterConfigs.ts"
 import { buildBatch } from "@chronik-effect/core/record/BatchBuilder.ts"
 import { expect, it } from "vitest"
-import { startBroker } from "../../packages/cli/src/testing.ts"
+import { startEmbedded } from "../../packages/cli/src/embedded.ts"
 import { type OpenNode, openNode } from "../badinput/OpenNode.ts"
 import { Peer } from "../badinput/Peer.ts"
 import { batchOf, createTopic, NOW, produce, type Topic } from "../badinput/Requests.ts"
@@ -101,7 +101,7 @@ it("configs of topics, brokers, groups and client metrics still apply after a re
   }
   let before: Awaited<ReturnType<typeof described>>
   {
-    await using broker = await startBroker({ dataDir })
+    await using broker = await startEmbedded({ dataDir })
     using peer = await Peer.connect(broker.port)
     await createTopic(peer, "t", { "retention.ms": "5000" })
     await alter(peer, "", { "message.max.bytes": "70000" })
@@ -122,7 +122,7 @@ it("configs of topics, brokers, groups and client metrics still apply after a re
       ["1000"]
     ])
   }
-  await using again = await startBroker({ dataDir })
+  await using again = await startEmbedded({ dataDir })
   expect(await described(again.port)).toEqual(before)
   using peer = await Peer.connect(again.port)
   const { errorCode } = await produce(peer, { name: "t", topicId: "" }, batchOf(["x".repeat(80_000)]), { version: 9 })

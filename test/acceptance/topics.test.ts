@@ -6,13 +6,13 @@ import { makeKafkaClient } from "@chronik-effect/server/client/kafka/KafkaClient
 import { produceLane } from "@chronik-effect/server/client/kafka/Produce.ts"
 import { Effect } from "effect"
 import { afterAll, beforeAll, describe, expect, it } from "vitest"
-import { startBroker } from "../../packages/cli/src/testing.ts"
+import { startEmbedded } from "../../packages/cli/src/embedded.ts"
 import { temporaryDirectory } from "../support/BrokerProcess.ts"
 
-let broker: Awaited<ReturnType<typeof startBroker>>
+let broker: Awaited<ReturnType<typeof startEmbedded>>
 
 beforeAll(async () => {
-  broker = await startBroker({ dataDir: temporaryDirectory(), partitions: 6 })
+  broker = await startEmbedded({ dataDir: temporaryDirectory(), partitions: 6 })
 })
 afterAll(() => broker.close())
 

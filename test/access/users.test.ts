@@ -4,11 +4,11 @@
  */
 import kafkajs, { type AclOperationTypes as Operation, type AclResourceTypes as Resource } from "kafkajs"
 import { afterAll, beforeAll, expect, it } from "vitest"
-import { type Broker, startBroker } from "../../packages/cli/src/testing.ts"
+import { type EmbeddedBroker, startEmbedded } from "../../packages/cli/src/embedded.ts"
 
 const { AclOperationTypes, AclPermissionTypes, AclResourceTypes, Kafka, logLevel, ResourcePatternTypes } = kafkajs
 
-let broker: Broker
+let broker: EmbeddedBroker
 
 const as = (username: string) =>
   new Kafka({
@@ -31,7 +31,7 @@ const allow = (user: string, resourceType: Resource, resourceName: string, opera
 
 beforeAll(async () => {
   const users = ["root", "alice", "bob"].map((name) => [name, `${name}-secret`])
-  broker = await startBroker({
+  broker = await startEmbedded({
     users: Object.fromEntries(users),
     config: { "authorizer.class.name": "standard", "super.users": "User:root" }
   })

@@ -7,12 +7,12 @@ import { DescribeAclsApi } from "@chronik-effect/core/protocol/messages/29_Descr
 import { CreateAclsApi } from "@chronik-effect/core/protocol/messages/30_CreateAcls.ts"
 import { DeleteAclsApi } from "@chronik-effect/core/protocol/messages/31_DeleteAcls.ts"
 import { afterAll, beforeAll, describe, expect, test } from "vitest"
-import { type Broker, startBroker } from "../../packages/cli/src/testing.ts"
+import { type EmbeddedBroker, startEmbedded } from "../../packages/cli/src/embedded.ts"
 import { ConnectionClosed, Peer } from "./Peer.ts"
 
-let broker: Broker
+let broker: EmbeddedBroker
 beforeAll(async () => {
-  broker = await startBroker()
+  broker = await startEmbedded()
 })
 afterAll(() => broker.close())
 

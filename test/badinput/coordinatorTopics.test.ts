@@ -6,7 +6,7 @@ import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import { MetadataApi } from "@chronik-effect/core/protocol/messages/03_Metadata.ts"
 import { DescribeConfigsApi } from "@chronik-effect/core/protocol/messages/32_DescribeConfigs.ts"
 import { expect, test } from "vitest"
-import { startBroker } from "../../packages/cli/src/testing.ts"
+import { startEmbedded } from "../../packages/cli/src/embedded.ts"
 import { Peer } from "./Peer.ts"
 import { createTopic } from "./Requests.ts"
 
@@ -22,7 +22,7 @@ const described = async (peer: Peer, name: string) => {
 }
 
 test("a Metadata request creates the internal topics with their own settings", async () => {
-  await using broker = await startBroker()
+  await using broker = await startEmbedded()
   using peer = await Peer.connect(broker.port)
   expect(await Promise.all(TOPICS.map((name) => described(peer, name)))).toEqual([
     { partitions: 50, "cleanup.policy": "compact", "compression.type": "producer" },
@@ -31,7 +31,7 @@ test("a Metadata request creates the internal topics with their own settings", a
 })
 
 test("an operator's settings take precedence, and the internal defaults fill in the rest", async () => {
-  await using broker = await startBroker()
+  await using broker = await startEmbedded()
   using peer = await Peer.connect(broker.port)
   await createTopic(peer, TOPICS[0]!, { "compression.type": "gzip" }, 7)
   expect(await described(peer, TOPICS[0]!)).toEqual({

@@ -9,7 +9,7 @@ import { OffsetForLeaderEpochApi } from "@chronik-effect/core/protocol/messages/
 import { CreatePartitionsApi } from "@chronik-effect/core/protocol/messages/37_CreatePartitions.ts"
 import * as RecordBatch from "@chronik-effect/core/record/RecordBatch.ts"
 import { afterAll, beforeAll, describe, expect, test } from "vitest"
-import { type Broker, startBroker } from "../../packages/cli/src/testing.ts"
+import { type EmbeddedBroker, startEmbedded } from "../../packages/cli/src/embedded.ts"
 import { BrokerProcess, freePort, temporaryDirectory } from "../support/BrokerProcess.ts"
 import { Peer } from "./Peer.ts"
 import {
@@ -26,14 +26,14 @@ import {
   type Topic
 } from "./Requests.ts"
 
-let broker: Broker
+let broker: EmbeddedBroker
 let peer: Peer
 let names = 0
 /** Longer than the test timeout, so a fetch that returns was woken. */
 const NO_WAIT_LIMIT_MS = 600_000
 
 beforeAll(async () => {
-  broker = await startBroker()
+  broker = await startEmbedded()
   peer = await Peer.connect(broker.port)
 })
 
@@ -444,7 +444,7 @@ describe("incremental sessions", () => {
   })
 
   test("with more sessions than slots, the extra fetches run without a session", async () => {
-    await using small = await startBroker({ config: { "max.incremental.fetch.session.cache.slots": 3 } })
+    await using small = await startEmbedded({ config: { "max.incremental.fetch.session.cache.slots": 3 } })
     using client = await Peer.connect(small.port)
     const topic = await createTopic(client, "slots")
     const ids: Array<number> = []

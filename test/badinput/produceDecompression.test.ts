@@ -6,7 +6,7 @@ import { buildBatch } from "@chronik-effect/core/record/BatchBuilder.ts"
 import * as RecordBatch from "@chronik-effect/core/record/RecordBatch.ts"
 import { compress } from "@chronik-effect/server/io/Compression.ts"
 import { afterAll, beforeAll, describe, expect, test } from "vitest"
-import { type Broker, startBroker } from "../../packages/cli/src/testing.ts"
+import { type EmbeddedBroker, startEmbedded } from "../../packages/cli/src/embedded.ts"
 import { Peer } from "./Peer.ts"
 import {
   batchesIn,
@@ -23,11 +23,11 @@ import {
 const { Codec } = RecordBatch
 const MIB = 1024 * 1024
 
-let broker: Broker
+let broker: EmbeddedBroker
 let peer: Peer
 
 beforeAll(async () => {
-  broker = await startBroker()
+  broker = await startEmbedded()
   peer = await Peer.connect(broker.port)
 })
 

@@ -7,17 +7,17 @@ import { ProduceApi } from "@chronik-effect/core/protocol/messages/00_Produce.ts
 import { InitProducerIdApi } from "@chronik-effect/core/protocol/messages/22_InitProducerId.ts"
 import { buildBatch } from "@chronik-effect/core/record/BatchBuilder.ts"
 import { afterAll, beforeAll, describe, expect, test } from "vitest"
-import { type Broker, startBroker } from "../../packages/cli/src/testing.ts"
+import { type EmbeddedBroker, startEmbedded } from "../../packages/cli/src/embedded.ts"
 import { BrokerProcess, freePort, temporaryDirectory } from "../support/BrokerProcess.ts"
 import { Peer } from "./Peer.ts"
 import { batchOf, createTopic, latestOffset, produce, produceRequest, sequenced, type Topic, utf8 } from "./Requests.ts"
 
-let broker: Broker
+let broker: EmbeddedBroker
 let peer: Peer
 let names = 0
 
 beforeAll(async () => {
-  broker = await startBroker()
+  broker = await startEmbedded()
   peer = await Peer.connect(broker.port)
 })
 
@@ -45,7 +45,7 @@ describe("idempotent producers", () => {
 
   test("a duplicate of a batch that is not yet durable", async () => {
     const dataDir = temporaryDirectory()
-    await using durable = await startBroker({ dataDir })
+    await using durable = await startEmbedded({ dataDir })
     using retrier = await Peer.connect(durable.port)
     const topic = await createTopic(retrier, "in-flight")
     // Sent in one TCP segment, so all requests are in the mailbox before the first is durable.
@@ -66,7 +66,7 @@ describe("idempotent producers", () => {
   })
 
   test("a producer of an earlier broker at the same address is not mistaken for a producer of this broker", async () => {
-    await using earlier = await startBroker()
+    await using earlier = await startEmbedded()
     using before = await Peer.connect(earlier.port)
     const fresh = { transactionalId: null, transactionTimeoutMs: 60_000 }
     const old = (await before.call(InitProducerIdApi, 4, fresh)).producerId

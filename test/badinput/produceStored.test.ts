@@ -5,7 +5,7 @@ import * as RecordBatch from "@chronik-effect/core/record/RecordBatch.ts"
 import { readAllRecords } from "@chronik-effect/core/record/Records.ts"
 import { compress, decompress } from "@chronik-effect/server/io/Compression.ts"
 import { afterAll, beforeAll, describe, expect, test } from "vitest"
-import { type Broker, startBroker } from "../../packages/cli/src/testing.ts"
+import { type EmbeddedBroker, startEmbedded } from "../../packages/cli/src/embedded.ts"
 import { Peer } from "./Peer.ts"
 import {
   batchesIn,
@@ -23,12 +23,12 @@ import {
 const { Codec } = RecordBatch
 const HOUR_MS = 3_600_000
 
-let broker: Broker
+let broker: EmbeddedBroker
 let peer: Peer
 let names = 0
 
 beforeAll(async () => {
-  broker = await startBroker()
+  broker = await startEmbedded()
   peer = await Peer.connect(broker.port)
 })
 

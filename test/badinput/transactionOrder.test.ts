@@ -5,16 +5,16 @@
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import { ProduceApi } from "@chronik-effect/core/protocol/messages/00_Produce.ts"
 import { afterAll, beforeAll, expect, test } from "vitest"
-import { type Broker, startBroker } from "../../packages/cli/src/testing.ts"
+import { type EmbeddedBroker, startEmbedded } from "../../packages/cli/src/embedded.ts"
 import { Peer } from "./Peer.ts"
 import { batchOf, createTopic, produce, produceRequest, sequenced, type Topic } from "./Requests.ts"
 import { committedValues, TransactionClient } from "./TransactionClient.ts"
 
-let broker: Broker
+let broker: EmbeddedBroker
 let peer: Peer
 
 beforeAll(async () => {
-  broker = await startBroker()
+  broker = await startEmbedded()
   peer = await Peer.connect(broker.port)
 })
 

@@ -9,9 +9,9 @@ import { runTimeProblem, verdictOf } from "@chronik-effect/core/config/SettingRu
 import { makeNodeConfig } from "@chronik-effect/server/config/NodeConfig.ts"
 import { Result } from "effect"
 import { describe, expect, it } from "vitest"
+import { startEmbedded } from "../../packages/cli/src/embedded.ts"
 import { restrictsClients } from "../../packages/cli/src/settings/Protection.ts"
 import { resolveSettings } from "../../packages/cli/src/settings/Sources.ts"
-import { startBroker } from "../../packages/cli/src/testing.ts"
 
 const KEYS = readFileSync(new URL("kafkaBrokerKeys.txt", import.meta.url), "utf8")
   .trim()
@@ -67,7 +67,7 @@ describe("every Kafka broker config", () => {
       // A server.properties file may form a cluster with these.
       (name) => !name.startsWith("controller.quorum.")
     )
-    const fromLibrary = await startBroker({ config: Object.fromEntries(names.map((name) => [name, "x"])) }).catch(
+    const fromLibrary = await startEmbedded({ config: Object.fromEntries(names.map((name) => [name, "x"])) }).catch(
       String
     )
     const open = names.filter((name) => !name.includes("secret"))

@@ -10,7 +10,7 @@ import { connect } from "@chronik-effect/server/client/kafka/Connection.ts"
 import { Effect } from "effect"
 import { Kafka, logLevel } from "kafkajs"
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from "vitest"
-import { startBroker } from "../../packages/cli/src/testing.ts"
+import { startEmbedded } from "../../packages/cli/src/embedded.ts"
 import { commandLine } from "../../packages/cli/test/commands/CommandLine.ts"
 import { startCluster } from "../../packages/server/src/Cluster.ts"
 import { defaultNodeConfig } from "../../packages/server/src/config/NodeConfig.ts"
@@ -18,9 +18,9 @@ import { BrokerProcess, freePort, temporaryDirectory } from "../support/BrokerPr
 
 const kcatIsMissing = spawnSync("kcat", ["-V"]).error !== undefined
 
-let broker: Awaited<ReturnType<typeof startBroker>>
+let broker: Awaited<ReturnType<typeof startEmbedded>>
 beforeAll(async () => {
-  broker = await startBroker({
+  broker = await startEmbedded({
     config: {
       listeners: "INSIDE://127.0.0.1:0,OUTSIDE://127.0.0.2:0",
       "listener.security.protocol.map": "INSIDE:PLAINTEXT,OUTSIDE:PLAINTEXT"

@@ -21,10 +21,10 @@ import { Effect, Exit, Result, type Scope } from "effect"
 import { exportJWK, generateKeyPair, SignJWT } from "jose"
 import { afterAll, beforeAll, describe, expect, it } from "vitest"
 import { signedCertificates } from "../../packages/cli/src/commands/Cert.ts"
-import { startBroker } from "../../packages/cli/src/testing.ts"
+import { startEmbedded } from "../../packages/cli/src/embedded.ts"
 import { commandLine } from "../../packages/cli/test/commands/CommandLine.ts"
 
-type Broker = Awaited<ReturnType<typeof startBroker>>
+type Broker = Awaited<ReturnType<typeof startEmbedded>>
 
 const isMissing = (program: string) => spawnSync("which", [program]).status !== 0
 const directory = mkdtempSync(join(tmpdir(), "chronik-listeners-"))
@@ -39,7 +39,7 @@ const run = (line: string) =>
   execFileSync(line.split(" ")[0]!, line.split(" ").slice(1), { cwd: directory, stdio: "pipe" })
 
 const startWith = (protocols: Record<string, string>, config: Record<string, string | number>, more: object = {}) =>
-  startBroker({
+  startEmbedded({
     ...more,
     config: {
       listeners: Object.keys(protocols)

@@ -4,14 +4,14 @@ import { promisify } from "node:util"
 import { Admin } from "@platformatic/kafka"
 import { Kafka, logLevel, type SASLOptions } from "kafkajs"
 import { afterAll, beforeAll, describe, expect, it } from "vitest"
-import { startBroker } from "../../packages/cli/src/testing.ts"
+import { startEmbedded } from "../../packages/cli/src/embedded.ts"
 
 const PASSWORD = 'a "secret" \\ word'
 const kcatIsMissing = spawnSync("kcat", ["-V"]).error !== undefined
 
-let broker: Awaited<ReturnType<typeof startBroker>>
+let broker: Awaited<ReturnType<typeof startEmbedded>>
 beforeAll(async () => {
-  broker = await startBroker({ logLevel: "warn", users: { alice: PASSWORD } })
+  broker = await startEmbedded({ logLevel: "warn", users: { alice: PASSWORD } })
 })
 afterAll(() => broker.close())
 

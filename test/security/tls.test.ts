@@ -11,10 +11,10 @@ import { Admin } from "@platformatic/kafka"
 import { Kafka, logLevel, type SASLOptions } from "kafkajs"
 import { afterAll, beforeAll, describe, expect, it, vi } from "vitest"
 import { signedCertificates } from "../../packages/cli/src/commands/Cert.ts"
-import { startBroker } from "../../packages/cli/src/testing.ts"
+import { startEmbedded } from "../../packages/cli/src/embedded.ts"
 import { commandLine } from "../../packages/cli/test/commands/CommandLine.ts"
 
-type Broker = Awaited<ReturnType<typeof startBroker>>
+type Broker = Awaited<ReturnType<typeof startEmbedded>>
 
 const kcatIsMissing = spawnSync("kcat", ["-V"]).error !== undefined
 const opensslIsMissing = spawnSync("openssl", ["version"]).error !== undefined
@@ -44,7 +44,7 @@ let broker: Broker
 beforeAll(async () => {
   directory = mkdtempSync(join(tmpdir(), "chronik-tls-"))
   await Promise.all([sign(30, ""), sign(30, "other-"), sign(-1, "old-")])
-  broker = await startBroker({
+  broker = await startEmbedded({
     users: { bob: "secret" },
     config: {
       listeners: LISTENERS,
@@ -127,7 +127,7 @@ describe("the broker's certificate", () => {
   })
 
   it("is rejected by the client if it has expired", async () => {
-    await using old = await startBroker({
+    await using old = await startEmbedded({
       config: { listeners: "SSL://127.0.0.1:0", "ssl.keystore.location": path("old-broker") }
     })
     await expect(kafkajs(old.bootstrap, { ca: pem["old-ca"]! })).rejects.toThrow(/expired/)
@@ -184,7 +184,7 @@ describe("a renewed certificate", () => {
 
   it("is presented to new clients and does not affect existing connections", async () => {
     writeFileSync(path("renewed"), pem.broker!)
-    await using renewing = await startBroker({
+    await using renewing = await startEmbedded({
       config: { listeners: "SSL://127.0.0.1:0", "ssl.keystore.location": path("renewed") }
     })
     const quiet = { logLevel: logLevel.NOTHING, retry: { retries: 0 } }
@@ -202,7 +202,7 @@ describe("a renewed certificate", () => {
 })
 
 it("the admin port serves TLS as well as plain HTTP", async () => {
-  await using node = await startBroker({ adminPort: 0, config: { "ssl.keystore.location": path("broker") } })
+  await using node = await startEmbedded({ adminPort: 0, config: { "ssl.keystore.location": path("broker") } })
   const ask = (get: typeof httpGet, url: string) =>
     new Promise<string>((resolve, reject) => {
       get(`${url}://${node.admin}/health`, { ca: pem.ca } as object, (response) => {
@@ -221,7 +221,7 @@ describe("a key in another format", () => {
     expect(status, stderr).toBe(0)
   }
   const start = (config: Record<string, string>) =>
-    startBroker({ config: { listeners: "SSL://127.0.0.1:0", ...config } })
+    startEmbedded({ config: { listeners: "SSL://127.0.0.1:0", ...config } })
   const WRONG = "the password is missing or wrong. Set ssl.key.password for a PEM key"
 
   it.skipIf(opensslIsMissing)("is accepted with its password: an encrypted PEM key, and PKCS12", async () => {
@@ -270,7 +270,7 @@ describe("a key in another format", () => {
 
 it("explains a missing or unusable certificate", async () => {
   const start = (config: Record<string, string>) =>
-    startBroker({ config: { listeners: "SSL://127.0.0.1:0", ...config } })
+    startEmbedded({ config: { listeners: "SSL://127.0.0.1:0", ...config } })
   await expect(start({})).rejects.toThrow("Set its file with --tls-cert")
   await expect(start({ "ssl.keystore.location": path("ca") })).rejects.toThrow("cannot be used")
   await expect(start({ "ssl.keystore.location": path("nowhere") })).rejects.toThrow("no such file")

@@ -9,7 +9,7 @@ import { exportJWK, generateKeyPair, SignJWT } from "jose"
 import { Kafka, logLevel } from "kafkajs"
 import { expect, it, vi } from "vitest"
 import { signedCertificates } from "../../packages/cli/src/commands/Cert.ts"
-import { startBroker } from "../../packages/cli/src/testing.ts"
+import { startEmbedded } from "../../packages/cli/src/embedded.ts"
 
 it("accepts tokens signed with keys from an HTTPS URL once its CA is trusted", async () => {
   const wanted = [{ file: "keys.pem", subject: "CN=127.0.0.1", names: ["127.0.0.1"] }]
@@ -22,7 +22,7 @@ it("accepts tokens signed with keys from an HTTPS URL once its CA is trusted", a
   await once(server.listen(0, "127.0.0.1"), "listening")
   const url = `https://127.0.0.1:${(server.address() as AddressInfo).port}/keys`
   const log = vi.spyOn(console, "error").mockImplementation(() => {})
-  await using broker = await startBroker({
+  await using broker = await startEmbedded({
     config: { listeners: "SASL_PLAINTEXT://127.0.0.1:0", "sasl.oauthbearer.jwks.endpoint.url": url },
     logLevel: "warn"
   })

@@ -3,13 +3,13 @@ import { apis } from "@chronik-effect/core/protocol/ApiKeys.ts"
 import { ApiVersionsApi } from "@chronik-effect/core/protocol/messages/18_ApiVersions.ts"
 import { afterAll, beforeAll, expect, it } from "vitest"
 import { connectAdmin } from "../../packages/cli/src/admin/promises.ts"
-import { type Broker, startBroker } from "../../packages/cli/src/testing.ts"
+import { type EmbeddedBroker, startEmbedded } from "../../packages/cli/src/embedded.ts"
 import { Peer } from "../badinput/Peer.ts"
 import { declaredMetrics } from "../reference/metrics.ts"
 
-let broker: Broker
+let broker: EmbeddedBroker
 beforeAll(async () => {
-  broker = await startBroker({ adminPort: 0 })
+  broker = await startEmbedded({ adminPort: 0 })
 })
 afterAll(() => broker.close())
 

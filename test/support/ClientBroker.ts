@@ -2,7 +2,7 @@
  * The broker for the client tests. It runs in the test's process, unless CHRONIK_TEST_BOOTSTRAP names running brokers, which is how
  * `npm run conformance` supplies a cluster.
  */
-import { type BrokerOptions, startBroker } from "../../packages/cli/src/testing.ts"
+import { type EmbeddedOptions, startEmbedded } from "../../packages/cli/src/embedded.ts"
 
 export interface ClientBroker {
   /** One `host:port` per node. */
@@ -12,9 +12,9 @@ export interface ClientBroker {
   readonly close: () => Promise<void>
 }
 
-export const clientBroker = async (options: BrokerOptions): Promise<ClientBroker> => {
+export const clientBroker = async (options: EmbeddedOptions): Promise<ClientBroker> => {
   const given = process.env.CHRONIK_TEST_BOOTSTRAP
   if (given !== undefined) return { brokers: given.split(","), bootstrap: given, close: async () => {} }
-  const broker = await startBroker(options)
+  const broker = await startEmbedded(options)
   return { brokers: [broker.bootstrap], bootstrap: broker.bootstrap, close: () => broker.close() }
 }

@@ -35,7 +35,8 @@ export const LAYERS: ReadonlyArray<Place> = [
   ...at(SERVER, 12, "cluster", "coordinator"),
   ...at(SERVER, 13, "handlers", "admin"),
   ...at(SERVER, 14, "Layers.ts", "Telemetry.ts", "Standalone.ts", "Cluster.ts"),
-  { path: CLI, layer: 15 }
+  ...at(SERVER, 15, "testing"),
+  { path: CLI, layer: 16 }
 ]
 
 /** Individual imports that may break the layering, as `from → to`, each with its reason. */
@@ -64,11 +65,13 @@ export const CLI_MAY_IMPORT: ReadonlyArray<string> = [
   `${SERVER}/observe/StartReport.ts`
 ]
 
-/** The files that may import the whole server, and how. */
+/** The files and folders that may import the whole server, and how. */
 export const CLI_SERVER_ENTRY: ReadonlyMap<string, "dynamic" | "static"> = new Map([
   [`${CLI}/commands/ClusterRecover.ts`, "dynamic"],
   [`${CLI}/commands/Serve.ts`, "dynamic"],
-  [`${CLI}/testing.ts`, "static"]
+  [`${CLI}/embedded.ts`, "static"],
+  [`${CLI}/testing.ts`, "static"],
+  [`${CLI}/testing`, "static"]
 ])
 
 /** The `effect` modules that hold only data. `packages/core` may use no others. */

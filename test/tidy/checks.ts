@@ -172,7 +172,7 @@ export function cliProblems(sources: ReadonlyArray<Source>): Problems {
       const target = resolve(source.path, found.specifier)
       if (target === undefined || !within(target, SERVER_ROOT)) continue
       if (CLI_MAY_IMPORT.some((allowed) => within(target, allowed))) continue
-      const entry = CLI_SERVER_ENTRY.get(source.path)
+      const entry = [...CLI_SERVER_ENTRY].find(([path]) => within(source.path, path))?.[1]
       if (entry !== undefined && (entry === found.kind || found.kind === "type")) continue
       problems.push(`${where(source, found.line)} imports ${target}: only serve and testing may load the broker.`)
     }

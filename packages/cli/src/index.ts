@@ -21,12 +21,12 @@ import * as Context from "effect/Context"
 import * as Effect from "effect/Effect"
 import * as Layer from "effect/Layer"
 import type { AdminClient } from "./admin/index.ts"
+import { type EmbeddedOptions as BrokerOptions, type EmbeddedBroker, startEmbedded } from "./embedded.ts"
 import { logLevelOf, makeLog } from "./embedding/Logs.ts"
 import { makeMetricMirror } from "./embedding/Metrics.ts"
 import { makeSpanSink } from "./embedding/Spans.ts"
-import { type BrokerOptions, type Broker as RunningBroker, startBroker } from "./testing.ts"
 
-export type { BrokerOptions } from "./testing.ts"
+export type { BrokerOptions }
 
 /** A running broker. */
 export interface Broker {
@@ -135,10 +135,10 @@ const run = Effect.fnUntraced(function* (layerOptions: LayerOptions) {
   })
 })
 
-const start = (options: BrokerOptions): Effect.Effect<RunningBroker, BrokerNotStarted> =>
+const start = (options: BrokerOptions): Effect.Effect<EmbeddedBroker, BrokerNotStarted> =>
   Effect.tryPromise({
-    try: () => startBroker(options),
+    try: () => startEmbedded(options),
     catch: (cause) => new BrokerNotStarted(cause instanceof Error ? cause.message : String(cause), { cause })
   })
 
-const stop = (broker: RunningBroker): Effect.Effect<void> => Effect.promise(() => broker.close())
+const stop = (broker: EmbeddedBroker): Effect.Effect<void> => Effect.promise(() => broker.close())

@@ -31,6 +31,7 @@ import { makeListenerCertificates } from "./network/Certificates.ts"
 import { connectionLimitsOf, connectionRatesOf, inFlightBytesMaxOf } from "./network/ConnectionLimits.ts"
 import { KafkaListener } from "./network/KafkaListener.ts"
 import { KafkaPort } from "./network/KafkaPort.ts"
+import type { RequestHandler } from "./network/RequestHandler.ts"
 import { EventLog, Events } from "./observe/EventLog.ts"
 import { FiberRegistry, Fibers } from "./observe/Fibers.ts"
 import { MeasureSet, Measures } from "./observe/Measures.ts"
@@ -71,6 +72,7 @@ export class Started extends Context.Service<
     readonly report: (readyMs: number) => StartReport
     readonly failure: Effect.Effect<string>
     readonly callAdmin: CallAdmin
+    readonly nodeRef: NodeRef
   }
 >()("chronik/Started") {}
 
@@ -116,6 +118,7 @@ const makeStarted = Effect.fnUntraced(function* (nodeRef: NodeRef) {
   const { advertised } = listeners[0]!
   yield* warnAboutUnsyncedDirectories
   return Started.of({
+    nodeRef,
     callAdmin: async (request) => (await import("./admin/InProcessCalls.ts")).callInProcess(nodeRef, request),
     failure: Effect.raceFirst(
       Effect.map(proposer.failure, (error) => error.message),
@@ -274,6 +277,8 @@ export interface Platform {
   readonly wal?: Partial<Omit<WalOptions, "directory" | "durability" | "startBlocks" | "lockLost">>
   /** Overrides the batch size at which batches are written directly to segment files. */
   readonly directBytesMin?: number
+  /** Stands between the listener and the request handlers. The test kit logs requests and injects faults there. */
+  readonly interceptor?: Layer.Layer<RequestHandler, never, RequestHandler | MetadataStore>
 }
 
 export const platformOf = (config: NodeConfigShape): Platform => {
@@ -423,9 +428,12 @@ export const layerNode = <OM, EM, RM, EP, RP, OR, ER, RR>(
     Layer.provideMerge(layerMigration(directory)),
     Layer.provideMerge(Registration)
   )
+  const Listener = layerListener(config, descriptors).pipe(
+    Layer.provide([layerSaslIfUsed(config), platform.interceptor ?? Layer.empty])
+  )
   return Layer.merge(layerExposeToAdmin(nodeRef), layerExporters(config)).pipe(
     Layer.provideMerge(Layer.effect(Started, makeStarted(nodeRef))),
-    Layer.provideMerge(layerListener(config, descriptors).pipe(Layer.provide(layerSaslIfUsed(config)))),
+    Layer.provideMerge(Listener),
     Layer.provideMerge(Serving),
     Layer.provideMerge(layerRequestSpans(config)),
     Layer.provideMerge(ClientQuotas.layer),

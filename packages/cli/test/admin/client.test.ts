@@ -9,13 +9,13 @@ import { afterAll, beforeAll, describe, expect, expectTypeOf, it } from "vitest"
 import type { AdminApi, RecordToWrite } from "../../src/admin/AdminApi.ts"
 import { AdminClient, AdminRpcs, AdminSchemas, NotFound } from "../../src/admin/index.ts"
 import { AdminError, CALLS, connectAdmin, isAdminError } from "../../src/admin/promises.ts"
-import { type Broker, startBroker } from "../../src/testing.ts"
+import { type EmbeddedBroker, startEmbedded } from "../../src/embedded.ts"
 import { serve, serveExit } from "./Servers.ts"
 
-let broker: Broker
+let broker: EmbeddedBroker
 let admin: AdminApi
 beforeAll(async () => {
-  broker = await startBroker({ adminPort: 0 })
+  broker = await startEmbedded({ adminPort: 0 })
   admin = connectAdmin({ address: broker.admin })
 })
 afterAll(() => broker.close())

@@ -6,14 +6,14 @@ import { createTopic, fetchOne } from "../../../../test/badinput/Requests.ts"
 import { TransactionClient } from "../../../../test/badinput/TransactionClient.ts"
 import { DevCluster } from "../../../../test/support/DevCluster.ts"
 import { type AclAsked, type AdminErrorTag, connectAdmin } from "../../src/admin/promises.ts"
-import { startBroker } from "../../src/testing.ts"
+import { startEmbedded } from "../../src/embedded.ts"
 
 const rejected = (call: Promise<unknown>, _tag: AdminErrorTag, words: string) =>
   expect(call).rejects.toMatchObject({ _tag, message: expect.stringContaining(words) })
 
 it("grants and revokes a user's password and permissions", async () => {
   const config = { "authorizer.class.name": "standard" }
-  await using broker = await startBroker({ adminPort: 0, users: { root: "secret" }, config })
+  await using broker = await startEmbedded({ adminPort: 0, users: { root: "secret" }, config })
   const admin = connectAdmin({ address: broker.admin })
   const seen = async () => {
     const sasl = { mechanism: "scram-sha-512", username: "alice", password: "hers" } as const
@@ -41,7 +41,7 @@ it("grants and revokes a user's password and permissions", async () => {
 })
 
 it("shows transactions, and aborts only one that hangs", async () => {
-  await using broker = await startBroker({
+  await using broker = await startEmbedded({
     adminPort: 0,
     config: { "transaction.partition.verification.enable": false }
   })

@@ -25,20 +25,20 @@ import { Progress } from "../../src/backup/Progress.ts"
 import { writePartition } from "../../src/backup/RestoreRecords.ts"
 import { completeManifest, verifyTopics } from "../../src/backup/Verify.ts"
 import { CliFailure } from "../../src/CliFailure.ts"
+import { type EmbeddedBroker, startEmbedded } from "../../src/embedded.ts"
 import { runWithFiles } from "../../src/FileAccess.ts"
-import { type Broker, startBroker } from "../../src/testing.ts"
 import { commandLine } from "../commands/CommandLine.ts"
 
 vi.setConfig({ testTimeout: 60_000, hookTimeout: 60_000 })
 
 const folder = mkdtempSync(join(tmpdir(), "chronik-backup-"))
-let source: Broker
-let target: Broker
+let source: EmbeddedBroker
+let target: EmbeddedBroker
 
 beforeAll(async () => {
   const config = { "offsets.topic.num.partitions": 1, "transaction.state.log.num.partitions": 1 }
-  source = await startBroker({ config })
-  target = await startBroker({ config: { ...config, "log.retention.bytes": 123_456_789 } })
+  source = await startEmbedded({ config })
+  target = await startEmbedded({ config: { ...config, "log.retention.bytes": 123_456_789 } })
 })
 afterEach(() => void vi.restoreAllMocks())
 afterAll(async () => {
@@ -46,14 +46,16 @@ afterAll(async () => {
   rmSync(folder, { recursive: true, force: true })
 })
 
-const on = <A, E>({ bootstrap }: Broker, call: (client: KafkaClient) => Effect.Effect<A, E, Scope.Scope>): Promise<A> =>
-  Effect.runPromise(Effect.scoped(Effect.flatMap(makeKafkaClient({ bootstrap }), call)))
+const on = <A, E>(
+  { bootstrap }: EmbeddedBroker,
+  call: (client: KafkaClient) => Effect.Effect<A, E, Scope.Scope>
+): Promise<A> => Effect.runPromise(Effect.scoped(Effect.flatMap(makeKafkaClient({ bootstrap }), call)))
 
-const create = (broker: Broker, name: string, configs: Record<string, string> = {}, partitions = 1) =>
+const create = (broker: EmbeddedBroker, name: string, configs: Record<string, string> = {}, partitions = 1) =>
   on(broker, (client) => Admin.createTopic(client, { name, partitions, configs: new Map(Object.entries(configs)) }))
 
 const write = (
-  broker: Broker,
+  broker: EmbeddedBroker,
   topic: string,
   records: ReadonlyArray<RecordInput>,
   partition = 0,
@@ -70,7 +72,7 @@ const record = (value: string | Uint8Array, timestamp = Date.now()) => ({
 })
 
 /** The committed records of a partition without their offsets, in a form that is quick to compare. */
-const contentOf = (broker: Broker, topic: string, partition = 0) =>
+const contentOf = (broker: EmbeddedBroker, topic: string, partition = 0) =>
   on(broker, (client) =>
     Effect.gen(function* () {
       const start = yield* Admin.listOffset(client, topic, partition, Admin.EARLIEST)
@@ -91,12 +93,12 @@ const contentOf = (broker: Broker, topic: string, partition = 0) =>
     })
   )
 
-const configsOf = async (broker: Broker, topic: string) => {
+const configsOf = async (broker: EmbeddedBroker, topic: string) => {
   const configs = await on(broker, (client) => Admin.topicConfigs(client, topic))
   return Object.fromEntries(configs.filter(({ source }) => source === 1).map(({ name, value }) => [name, value]))
 }
 
-const topicsOf = async (broker: Broker) => (await on(broker, Admin.listTopics)).map(({ name }) => name)
+const topicsOf = async (broker: EmbeddedBroker) => (await on(broker, Admin.listTopics)).map(({ name }) => name)
 
 /** Each topic is backed up into a directory of its name. */
 const backup = (topic: string) => commandLine("backup", join(folder, topic), "--topic", topic, "-b", source.bootstrap)

@@ -2,15 +2,15 @@ import { mkdtempSync, rmSync, writeFileSync } from "node:fs"
 import { tmpdir } from "node:os"
 import { join } from "node:path"
 import { afterAll, beforeAll, expect, onTestFinished, test } from "vitest"
-import { type Broker, startBroker } from "../../src/testing.ts"
+import { type EmbeddedBroker, startEmbedded } from "../../src/embedded.ts"
 import { commandLine, rowsOf } from "./CommandLine.ts"
 
-let broker: Broker
+let broker: EmbeddedBroker
 const acl = async (...words: ReadonlyArray<string>) =>
   commandLine("acl", ...words, "--bootstrap-server", broker.bootstrap)
 
 beforeAll(async () => {
-  broker = await startBroker({
+  broker = await startEmbedded({
     config: { "authorizer.class.name": "standard", "super.users": "User:ANONYMOUS;User:root" }
   })
 })
@@ -71,7 +71,7 @@ test("invalid input is rejected with a message", async () => {
 })
 
 test("a broker without an authorizer says that it has none", async () => {
-  await using open = await startBroker()
+  await using open = await startEmbedded()
   const printed = await commandLine("acl", "list", "--bootstrap-server", open.bootstrap)
   expect([printed.code, printed.stderr]).toEqual([1, expect.stringContaining("all operations are allowed")])
 })
@@ -80,7 +80,7 @@ test("--user names the SASL user; --user-principal, or --user with a principal, 
   const directory = mkdtempSync(join(tmpdir(), "chronik-acl-"))
   onTestFinished(() => rmSync(directory, { recursive: true }))
   writeFileSync(join(directory, "password"), "secret")
-  await using secured = await startBroker({
+  await using secured = await startEmbedded({
     users: { root: "secret" },
     config: { "authorizer.class.name": "standard", "super.users": "User:root" }
   })

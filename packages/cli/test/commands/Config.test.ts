@@ -1,12 +1,12 @@
 import { afterAll, beforeAll, describe, expect, it } from "vitest"
-import { type Broker, startBroker } from "../../src/testing.ts"
+import { type EmbeddedBroker, startEmbedded } from "../../src/embedded.ts"
 import { commandLine, rowsOf } from "./CommandLine.ts"
 
-let broker: Broker
+let broker: EmbeddedBroker
 let at: ReadonlyArray<string>
 
 beforeAll(async () => {
-  broker = await startBroker()
+  broker = await startEmbedded()
   at = ["--bootstrap-server", broker.bootstrap]
   await commandLine("topic", "create", "t", ...at)
 })

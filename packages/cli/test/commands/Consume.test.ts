@@ -1,19 +1,19 @@
 import { Kafka, logLevel } from "kafkajs"
 import { afterAll, beforeAll, describe, expect, it } from "vitest"
 import { resolveEpochMs, startOf } from "../../src/commands/ConsumeStart.ts"
-import { type Broker, startBroker } from "../../src/testing.ts"
+import { type EmbeddedBroker, startEmbedded } from "../../src/embedded.ts"
 import { commandLine, type Printed } from "./CommandLine.ts"
 
 const HOUR_MS = 3_600_000
 const NOW_MS = Date.now()
 
-let broker: Broker
+let broker: EmbeddedBroker
 let kafka: Kafka
 const consume = (...args: ReadonlyArray<string>): Promise<Printed> =>
   commandLine("consume", ...args, "-b", broker.bootstrap)
 
 beforeAll(async () => {
-  broker = await startBroker()
+  broker = await startEmbedded()
   kafka = new Kafka({ brokers: [broker.bootstrap], logLevel: logLevel.NOTHING })
   await commandLine("topic", "create", "times", "payments", "-b", broker.bootstrap)
   const producer = kafka.producer()

@@ -1,10 +1,10 @@
 import { afterAll, beforeAll, describe, expect, it } from "vitest"
-import { type Broker, startBroker } from "../../src/testing.ts"
+import { type EmbeddedBroker, startEmbedded } from "../../src/embedded.ts"
 import { commandLine } from "./CommandLine.ts"
 
-let broker: Broker
+let broker: EmbeddedBroker
 beforeAll(async () => {
-  broker = await startBroker({ partitions: 2 })
+  broker = await startEmbedded({ partitions: 2 })
 })
 afterAll(() => broker.close())
 

@@ -5,10 +5,10 @@ import { makeProducer } from "@chronik-effect/server/client/kafka/Produce.ts"
 import * as Effect from "effect/Effect"
 import { Kafka, logLevel } from "kafkajs"
 import { afterAll, beforeAll, describe, expect, it } from "vitest"
-import { type Broker, startBroker } from "../../src/testing.ts"
+import { type EmbeddedBroker, startEmbedded } from "../../src/embedded.ts"
 import { commandLine, rowsOf } from "./CommandLine.ts"
 
-let broker: Broker
+let broker: EmbeddedBroker
 let at: ReadonlyArray<string>
 
 const using = <A>(use: (client: KafkaClient) => Effect.Effect<A, unknown>): Promise<A> =>
@@ -33,14 +33,14 @@ const committed = (groupId: string) =>
   )
 
 beforeAll(async () => {
-  broker = await startBroker()
+  broker = await startEmbedded()
   at = ["--bootstrap-server", broker.bootstrap]
 })
 afterAll(() => broker.close())
 
 describe("group list and describe", () => {
   it("report that there is no group", async () => {
-    await using empty = await startBroker()
+    await using empty = await startEmbedded()
     const listed = await commandLine("group", "list", "--bootstrap-server", empty.bootstrap)
     expect(listed).toEqual({ code: 0, stdout: "There are no groups.\n", stderr: "" })
     const unknown = await commandLine("group", "describe", "nobody", "--bootstrap-server", empty.bootstrap)

@@ -5,13 +5,13 @@ import { afterAll, beforeAll, describe, expect, it } from "vitest"
 import { Peer } from "../../../../test/badinput/Peer.ts"
 import { batchOf, fetchRequest, produce } from "../../../../test/badinput/Requests.ts"
 import { connectAdmin } from "../../src/admin/promises.ts"
-import { type Broker, startBroker } from "../../src/testing.ts"
+import { type EmbeddedBroker, startEmbedded } from "../../src/embedded.ts"
 import { commandLine } from "./CommandLine.ts"
 
-let broker: Broker
+let broker: EmbeddedBroker
 let at: ReadonlyArray<string>
 beforeAll(async () => {
-  broker = await startBroker({ adminPort: 0 })
+  broker = await startEmbedded({ adminPort: 0 })
   at = ["--admin", broker.admin!]
   await commandLine("topic", "create", "orders", "-b", broker.bootstrap)
 })

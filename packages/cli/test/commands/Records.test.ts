@@ -7,17 +7,17 @@ import { LAUNCHER } from "../../../../test/support/Launcher.ts"
 import { CliFailure } from "../../src/CliFailure.ts"
 import { startOf } from "../../src/commands/ConsumeStart.ts"
 import { type InputFormat, Lines, recordOfLine } from "../../src/commands/RecordInput.ts"
-import { type Broker, startBroker } from "../../src/testing.ts"
+import { type EmbeddedBroker, startEmbedded } from "../../src/embedded.ts"
 import { commandLine } from "./CommandLine.ts"
 
 // Each test starts several processes, which share the host with other tests.
 vi.setConfig({ testTimeout: 120_000 })
 
 const folder = mkdtempSync(join(tmpdir(), "chronik-records-"))
-let broker: Broker
+let broker: EmbeddedBroker
 
 beforeAll(async () => {
-  broker = await startBroker()
+  broker = await startEmbedded()
 })
 afterAll(async () => {
   await broker.close()

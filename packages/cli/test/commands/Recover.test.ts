@@ -6,7 +6,7 @@ import { buildBatch } from "@chronik-effect/core/record/BatchBuilder.ts"
 import { setBaseOffset } from "@chronik-effect/core/record/RecordBatch.ts"
 import { afterAll, expect, it } from "vitest"
 import { recoveryText } from "../../src/commands/ClusterRecover.ts"
-import { startBroker } from "../../src/testing.ts"
+import { startEmbedded } from "../../src/embedded.ts"
 import { commandLine, rowsOf } from "./CommandLine.ts"
 
 const root = mkdtempSync(join(tmpdir(), "recover-"))
@@ -15,7 +15,7 @@ afterAll(() => rmSync(root, { recursive: true }))
 it("cluster recover rejects a directory that is in use or is not a data directory, and leaves a standalone node unchanged", async () => {
   const dataDir = join(root, "data")
   const recover = (directory: string) => commandLine("cluster", "recover", "--data-dir", directory, "--execute")
-  const broker = await startBroker({ dataDir })
+  const broker = await startEmbedded({ dataDir })
   const inUse = await recover(dataDir).finally(() => broker.close())
   expect(inUse).toMatchObject({ code: 1, stderr: expect.stringContaining("is in use") })
   expect(await recover(root)).toMatchObject({ code: 1, stderr: expect.stringContaining("is not a data directory") })

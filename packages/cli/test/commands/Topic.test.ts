@@ -1,12 +1,12 @@
 import { afterAll, beforeAll, describe, expect, it } from "vitest"
-import { type Broker, startBroker } from "../../src/testing.ts"
+import { type EmbeddedBroker, startEmbedded } from "../../src/embedded.ts"
 import { commandLine, type Printed, rowsOf } from "./CommandLine.ts"
 
-let broker: Broker
+let broker: EmbeddedBroker
 const run = (line: string): Promise<Printed> => commandLine(...line.split(" "), "-b", broker.bootstrap)
 
 beforeAll(async () => {
-  broker = await startBroker()
+  broker = await startEmbedded()
   await run("topic create orders")
 })
 afterAll(() => broker.close())

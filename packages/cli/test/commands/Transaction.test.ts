@@ -3,10 +3,10 @@ import { afterAll, beforeAll, expect, test } from "vitest"
 import { Peer } from "../../../../test/badinput/Peer.ts"
 import { createTopic, fetchOne, type Topic } from "../../../../test/badinput/Requests.ts"
 import { TransactionClient } from "../../../../test/badinput/TransactionClient.ts"
-import { type Broker, startBroker } from "../../src/testing.ts"
+import { type EmbeddedBroker, startEmbedded } from "../../src/embedded.ts"
 import { commandLine, rowsOf } from "./CommandLine.ts"
 
-let broker: Broker
+let broker: EmbeddedBroker
 let peer: Peer
 let topic: Topic
 let at: ReadonlyArray<string>
@@ -14,7 +14,7 @@ let at: ReadonlyArray<string>
 beforeAll(async () => {
   // Without verification, a transactional batch is accepted without its coordinator knowing, so the transaction can
   // hang.
-  broker = await startBroker({ config: { "transaction.partition.verification.enable": "false" } })
+  broker = await startEmbedded({ config: { "transaction.partition.verification.enable": "false" } })
   at = ["--bootstrap-server", broker.bootstrap]
   peer = await Peer.connect(Number(broker.bootstrap.split(":")[1]))
   topic = await createTopic(peer, "booked")

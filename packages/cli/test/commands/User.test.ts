@@ -3,12 +3,12 @@ import { tmpdir } from "node:os"
 import { join } from "node:path"
 import { Kafka, logLevel } from "kafkajs"
 import { afterAll, beforeAll, describe, expect, it } from "vitest"
-import { type Broker, startBroker } from "../../src/testing.ts"
+import { type EmbeddedBroker, startEmbedded } from "../../src/embedded.ts"
 import { commandLine, rowsOf } from "./CommandLine.ts"
 
 let directory: string
 let dataDir: string
-let broker: Broker
+let broker: EmbeddedBroker
 let at: ReadonlyArray<string>
 
 const passwordFile = (name: string, password: string): string => {
@@ -26,7 +26,7 @@ beforeAll(async () => {
   expect(left).toMatchObject({ code: 0, stdout: expect.stringContaining("User admin can authenticate once") })
   expect(statSync(join(dataDir, "new-users", "admin.json")).mode & 0o777).toBe(0o600)
   const config = { listeners: "CLIENTS://127.0.0.1:0", "listener.security.protocol.map": "CLIENTS:SASL_PLAINTEXT" }
-  broker = await startBroker({ dataDir, durability: "unsafe-no-fsync", config })
+  broker = await startEmbedded({ dataDir, durability: "unsafe-no-fsync", config })
   at = ["--bootstrap-server", broker.bootstrap, "--timeout", "5"]
 })
 afterAll(async () => {

@@ -12,7 +12,7 @@ import { CreateDelegationTokenApi } from "@chronik-effect/core/protocol/messages
 import { Effect, Exit, type Scope } from "effect"
 import { exportJWK, generateKeyPair, SignJWT } from "jose"
 import { expect, it } from "vitest"
-import { startBroker } from "../../../cli/src/testing.ts"
+import { startEmbedded } from "../../../cli/src/embedded.ts"
 import { authenticate } from "../../src/client/kafka/ClientLogin.ts"
 import { type Connection, connect } from "../../src/client/kafka/Connection.ts"
 import { KafkaListener } from "../../src/network/KafkaListener.ts"
@@ -38,7 +38,7 @@ const connected = async <A, E>(
 const metadata = (connection: Connection) => connection.request(MetadataApi, { topics: [] })
 
 it("re-authenticates on the same connection, as the same user only", async () => {
-  await using broker = await startBroker({ users: USERS, config: { "connections.max.reauth.ms": 60_000 } })
+  await using broker = await startEmbedded({ users: USERS, config: { "connections.max.reauth.ms": 60_000 } })
   const again = await connected(broker.port, (connection) =>
     Effect.gen(function* () {
       yield* authenticate(connection, ALICE)
@@ -56,7 +56,7 @@ it("re-authenticates on the same connection, as the same user only", async () =>
 })
 
 it("reports the session lifetime, and closes the connection after it", async () => {
-  await using broker = await startBroker({ users: USERS, config: { "connections.max.reauth.ms": 1_000 } })
+  await using broker = await startEmbedded({ users: USERS, config: { "connections.max.reauth.ms": 1_000 } })
   const lifetimes = await connected(broker.port, (connection) =>
     Effect.gen(function* () {
       yield* connection.requestIn(SaslHandshakeApi, 1, { mechanism: "PLAIN" })
@@ -72,7 +72,7 @@ it("reports the session lifetime, and closes the connection after it", async () 
 })
 
 it("supports the oldest handshake, after which tokens come without a header", async () => {
-  await using broker = await startBroker({ users: USERS })
+  await using broker = await startEmbedded({ users: USERS })
   const socket = connectSocket(broker.port, "127.0.0.1")
   const frame = (body: Buffer) => {
     const size = Buffer.alloc(4)
@@ -96,7 +96,7 @@ it("accepts tokens signed with known keys, for as long as they are valid", async
   const [known, stranger] = [await generateKeyPair("RS256"), await generateKeyPair("RS256")]
   const file = join(tmpdir(), `chronik-keys-${process.pid}.json`)
   writeFileSync(file, JSON.stringify({ keys: [{ ...(await exportJWK(known.publicKey)), kid: "a", alg: "RS256" }] }))
-  await using broker = await startBroker({
+  await using broker = await startEmbedded({
     config: {
       listeners: "SASL_PLAINTEXT://127.0.0.1:0",
       "sasl.oauthbearer.jwks.endpoint.url": `file:${file}`,
@@ -125,7 +125,7 @@ it("accepts tokens signed with known keys, for as long as they are valid", async
 })
 
 it("authenticates a delegation token as its owner, but not for token requests", async () => {
-  await using broker = await startBroker({ users: USERS, config: { "delegation.token.secret.key": "key" } })
+  await using broker = await startEmbedded({ users: USERS, config: { "delegation.token.secret.key": "key" } })
   const made = await connected(broker.port, (connection) =>
     Effect.andThen(authenticate(connection, ALICE), connection.request(CreateDelegationTokenApi, { renewers: [] }))
   )
@@ -146,7 +146,7 @@ it("authenticates a delegation token as its owner, but not for token requests", 
 })
 
 it("authenticates clients while a thousand other connections are idle or send partial requests", async () => {
-  await using broker = await startBroker({ users: USERS })
+  await using broker = await startEmbedded({ users: USERS })
   const silent = Array.from({ length: 1_000 }, (_, i) => {
     const socket = connectSocket(broker.port, "127.0.0.1", () => i % 2 === 0 || socket.write(Buffer.from([0, 0, 1])))
     return socket.on("error", () => {})
@@ -185,7 +185,7 @@ it("closes unauthenticated connections: the oldest if there are too many, and ea
 })
 
 it("accepts no large frame from an unauthenticated client", async () => {
-  await using broker = await startBroker({ users: USERS })
+  await using broker = await startEmbedded({ users: USERS })
   const socket = connectSocket(broker.port, "127.0.0.1")
   socket.write(Buffer.from([0, 8, 0, 1, 0, 18]))
   await once(socket, "close")

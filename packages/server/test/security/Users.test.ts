@@ -11,7 +11,7 @@ import { ScramMechanism } from "@chronik-effect/core/security/Credentials.ts"
 import { Deferred, Effect } from "effect"
 import { expect, it, onTestFinished, vi } from "vitest"
 import { connectAdmin } from "../../../cli/src/admin/promises.ts"
-import { startBroker } from "../../../cli/src/testing.ts"
+import { startEmbedded } from "../../../cli/src/embedded.ts"
 import { authenticate } from "../../src/client/kafka/ClientLogin.ts"
 import { connect } from "../../src/client/kafka/Connection.ts"
 import * as ScramKeys from "../../src/io/ScramKeys.ts"
@@ -37,7 +37,7 @@ it("challenges an unknown user like a known one, also after a restart", async ()
   const dataDir = mkdtempSync(join(tmpdir(), "chronik-users-"))
   onTestFinished(() => rmSync(dataDir, { recursive: true, force: true }))
   const challenges = async () => {
-    await using broker = await startBroker({ dataDir, users: { root: "secret" }, adminPort: 0 })
+    await using broker = await startEmbedded({ dataDir, users: { root: "secret" }, adminPort: 0 })
     await connectAdmin({ address: broker.admin }).setPassword({ user: "alice", password: "secret" })
     const known = await challengeOf(broker.port, "alice", "SCRAM-SHA-256")
     const unknown = [
@@ -52,7 +52,7 @@ it("challenges an unknown user like a known one, also after a restart", async ()
 })
 
 it("rejects a SCRAM authentication whose user is removed between the challenge and the proof", async () => {
-  await using broker = await startBroker({ users: { root: "secret" }, adminPort: 0 })
+  await using broker = await startEmbedded({ users: { root: "secret" }, adminPort: 0 })
   const admin = connectAdmin({ address: broker.admin })
   await admin.setPassword({ user: "alice", password: "secret" })
   const { clientProof } = await vi.importActual<typeof ScramKeys>("../../src/io/ScramKeys.ts")
@@ -67,7 +67,7 @@ it("rejects a SCRAM authentication whose user is removed between the challenge a
 })
 
 it("issues no delegation token for a node", async () => {
-  await using broker = await startBroker({
+  await using broker = await startEmbedded({
     users: { alice: "secret" },
     config: { "delegation.token.secret.key": "key" }
   })
@@ -103,7 +103,7 @@ it("accepts no stored delegation token of a node", async () => {
 })
 
 it("derives no key for a PLAIN authentication whose connection the broker closed while it waited", async () => {
-  await using broker = await startBroker({ users: { alice: "secret" } })
+  await using broker = await startEmbedded({ users: { alice: "secret" } })
   const [derived, release] = [[] as Array<string>, Deferred.makeUnsafe<void>()]
   const credential = await Effect.runPromise(ScramKeys.scramCredential(1, "x", ScramKeys.newSalt(), 4096))
   vi.mocked(ScramKeys.scramCredential).mockImplementation((_, password) =>

@@ -1,0 +1,17 @@
+/**
+ * A broker in the caller's process that behaves exactly like `serve`. The Effect layers build on it. It loads nothing of
+ * the test kit.
+ */
+import { startStandalone } from "@chronik-effect/server/Standalone.ts"
+import type { EmbeddedBroker } from "./embedding/EmbeddedBroker.ts"
+import { valuesOf } from "./embedding/NodeValues.ts"
+import type { EmbeddedOptions } from "./embedding/Options.ts"
+import { embeddedBrokerOf, explained } from "./embedding/Started.ts"
+
+export type { EmbeddedBroker, EmbeddedOptions }
+
+/** Starts a broker. Rejects with an `Error` whose message says what is wrong and what to do. */
+export async function startEmbedded(options: EmbeddedOptions = {}): Promise<EmbeddedBroker> {
+  const values = valuesOf(options)
+  return embeddedBrokerOf(await explained(startStandalone(values), values))
+}

@@ -1,0 +1,32 @@
+/** Translates the options of a broker in the caller's process into a node's settings. */
+import { jaasText } from "@chronik-effect/core/config/Jaas.ts"
+import { type Durability, defaultNodeConfig, type NodeConfigValues } from "@chronik-effect/server/config/NodeConfig.ts"
+import { OBSERVER, type Observer } from "@chronik-effect/server/observe/Observer.ts"
+import { applyBrokerSetting } from "../settings/BrokerSettings.ts"
+import type { EmbeddedOptions } from "./Options.ts"
+
+export function valuesOf(options: EmbeddedOptions & { readonly [OBSERVER]?: Observer }): NodeConfigValues {
+  const broker = new Map<string, string>()
+  for (const [name, value] of Object.entries(options.config ?? {})) {
+    applyBrokerSetting(name, String(value), "config", broker)
+  }
+  const users = Object.entries(options.users ?? {})
+  if (users.length > 0)
+    broker.set("sasl.jaas.config", jaasText(users.map(([name, password]) => [`user_${name}`, password])))
+  const host = options.host ?? defaultNodeConfig.host
+  const listener = { name: "CLIENTS", host, port: options.port ?? 0, protocol: "SASL_PLAINTEXT" } as const
+  const durability: Durability = options.dataDir === undefined ? "ephemeral" : (options.durability ?? "durable")
+  return {
+    ...defaultNodeConfig,
+    host,
+    kafkaPort: options.port ?? 0,
+    listeners: users.length > 0 && !broker.has("listeners") ? [listener] : undefined,
+    dataDir: options.dataDir ?? defaultNodeConfig.dataDir,
+    defaultPartitions: options.partitions,
+    admin: options.adminPort === undefined ? undefined : { host: "127.0.0.1", port: options.adminPort, exactly: true },
+    durability,
+    logLevel: options.logLevel ?? "none",
+    observer: options[OBSERVER],
+    broker
+  }
+}

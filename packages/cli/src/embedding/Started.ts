@@ -1,0 +1,46 @@
+/** Turns the start of a node into what a caller in the same process sees. */
+import type { NodeConfigValues } from "@chronik-effect/server/config/NodeConfig.ts"
+import type { RunningNode } from "@chronik-effect/server/observe/StartReport.ts"
+import { brokerClient } from "../admin/BrokerClient.ts"
+import { noteBrokerWithoutPort } from "../admin/BrokerWithoutPort.ts"
+import { explainStart } from "../commands/Explain.ts"
+import type { EmbeddedBroker } from "./EmbeddedBroker.ts"
+
+/** Replaces the error of a failed start with one that says what is wrong and what to do. */
+export const explained = <A>(start: Promise<A>, values: NodeConfigValues): Promise<A> =>
+  start.catch((error: unknown) => {
+    const message = explainStart(error, values)
+    throw message === undefined ? error : new Error(message, { cause: error })
+  })
+
+export function embeddedBrokerOf(node: RunningNode): EmbeddedBroker {
+  if (node.report.admin === undefined) noteBrokerWithoutPort()
+  const link = { name: node.bootstrap, exchange: node.callAdmin }
+  let closing = false
+  const close = () => {
+    closing = true
+    return node.close()
+  }
+  return {
+    host: node.host,
+    port: node.port,
+    bootstrap: node.bootstrap,
+    listeners: node.report.listeners.map(({ name, advertised }) => ({
+      name,
+      bootstrap: `${advertised.host.includes(":") ? `[${advertised.host}]` : advertised.host}:${advertised.port}`
+    })),
+    admin: node.report.admin === undefined ? undefined : `${node.report.admin.host}:${node.report.admin.port}`,
+    adminClient: brokerClient(link, async () => {
+      const { makePromised } = await import("../admin/Promised.ts")
+      const { inProcess } = await import("../admin/InProcess.ts")
+      return makePromised(inProcess(link))
+    }),
+    readyMs: node.report.readyMs,
+    failed: new Promise((fail) => {
+      // Ignore a failure that is reported after `close` was called.
+      void node.failed.then((reason) => closing || fail(reason))
+    }),
+    close,
+    [Symbol.asyncDispose]: close
+  }
+}

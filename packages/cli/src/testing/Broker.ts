@@ -1,0 +1,20 @@
+/** A single test broker. */
+import { Harness } from "@chronik-effect/server/testing/Harness.ts"
+import { TestNode } from "@chronik-effect/server/testing/TestNode.ts"
+import type { EmbeddedBroker } from "../embedding/EmbeddedBroker.ts"
+import { valuesOf } from "../embedding/NodeValues.ts"
+import { embeddedBrokerOf, explained } from "../embedding/Started.ts"
+import type { Kit } from "./Kit.ts"
+import { makeKit } from "./KitParts.ts"
+import type { BrokerOptions } from "./Options.ts"
+
+export interface Broker extends EmbeddedBroker, Kit {}
+
+/** Starts a broker. Rejects with an `Error` whose message says what is wrong and what to do. */
+export async function startBroker(options: BrokerOptions = {}): Promise<Broker> {
+  const values = valuesOf(options)
+  const harness = new Harness()
+  const node = new TestNode(harness, values)
+  const running = await explained(node.start(), values)
+  return { ...embeddedBrokerOf({ ...running, close: () => node.stop() }), ...makeKit(harness) }
+}

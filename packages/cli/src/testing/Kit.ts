@@ -1,0 +1,6 @@
+/** What a test broker and a test cluster have in common. Every member also works when it is destructured. */
+
+export interface Kit {
+  /** The bootstrap addresses as a list, which is the form that most JavaScript clients take. */
+  readonly brokers: Array<string>
+}

@@ -1,0 +1,7 @@
+/** Puts the parts of the kit together. */
+import type { Harness } from "@chronik-effect/server/testing/Harness.ts"
+import type { Kit } from "./Kit.ts"
+
+export const makeKit = (harness: Harness): Kit => ({
+  brokers: harness.nodes.flatMap(({ running }) => running?.bootstrap ?? [])
+})

@@ -1,0 +1,39 @@
+/**
+ * The state of one test broker or test cluster: its nodes, and everything that outlives their restarts.
+ *
+ * A node that runs without a harness loads nothing from this folder.
+ */
+import { Deferred, type Effect, Exit } from "effect"
+import type { NodeServices } from "../admin/AdminServer.ts"
+import type { TestNode } from "./TestNode.ts"
+
+export class Harness {
+  /** All nodes, including those that are down. */
+  readonly nodes: Array<TestNode> = []
+  #nextChange: Deferred.Deferred<void> | undefined = undefined
+
+  /** Reports an event that a test may be waiting for, such as a response to a client or the start of a node. */
+  changed(): void {
+    const waiting = this.#nextChange
+    this.#nextChange = undefined
+    if (waiting !== undefined) Deferred.doneUnsafe(waiting, Exit.void)
+  }
+
+  /** Returns an effect that completes at the first change from now on. Call this before checking a condition. */
+  nextChange(): Effect.Effect<void> {
+    this.#nextChange ??= Deferred.makeUnsafe()
+    return Deferred.await(this.#nextChange)
+  }
+
+  /** Returns a node that can serve the kit's own calls. */
+  servingNode(): TestNode {
+    const node = this.nodes.find(({ isServing }) => isServing)
+    if (node === undefined) throw new Error("No node is running. Restart one, or start a new broker.")
+    return node
+  }
+
+  /** Runs an effect with the services of a serving node. */
+  async run<A, E>(effect: Effect.Effect<A, E, NodeServices>): Promise<A> {
+    return this.servingNode().run(effect)
+  }
+}
