@@ -2,6 +2,7 @@
  * Prints the admin contract (`core/admin`) as TypeScript types that need no other package, for the published
  * declarations and the reference page. The types come from the schemas, and the descriptions from their doc comments.
  */
+
 import { readdirSync, readFileSync } from "node:fs"
 import { join } from "node:path"
 import { pathToFileURL } from "node:url"
@@ -9,6 +10,7 @@ import { type AdminRpc, AdminRpcs } from "@chronik-effect/core/admin/AdminRpcs.t
 import { Predicate, Schema, type SchemaAST } from "effect"
 import { RpcSchema } from "effect/rpc"
 import { parseAst } from "rolldown/parseAst"
+import { CommonError } from "./src/admin/Errors.ts"
 
 const FOLDER = join(import.meta.dirname, "../core/src/admin")
 const WIDTH = 100
@@ -194,3 +196,25 @@ export const calls: ReadonlyArray<Call> = Array.from(AdminRpcs.requests.values()
 /** The schemas that the contract exports, which the types of the calls refer to by name. */
 export const namedTypes: ReadonlyArray<{ readonly name: string; readonly doc: string; readonly type: string }> =
   Array.from(exportedSchemas, ([ast, root]) => ({ name: root.name, doc: root.doc, type: printDefinition(ast, root) }))
+
+const COMMON_TAGS = CommonError.members.map(({ identifier }) => identifier)
+
+const callType = ({ name, doc, input, output, errors, isStream }: Call): string =>
+  `${comment(doc)}readonly ${name}: {
+  readonly request: ${input ?? "Record<never, never>"}
+  readonly result: ${output}
+  readonly error: Failure<${[...new Set([...errors, ...COMMON_TAGS])].map((tag) => `"${tag}"`).join(" | ")}>
+  readonly isStream: ${isStream}
+}`
+
+/** Returns the declarations of `src/admin/Contract.ts`, expanded so that they need no other package. */
+export const contractTypes = (): string =>
+  [
+    ...namedTypes.map(({ name, doc, type }) => `${comment(doc)}export type ${name} = ${type}`),
+    `export type Failure<Tag> = Tag extends string ? Error & {
+  readonly _tag: Tag
+  /** Kafka's name for the error, such as \`TOPIC_ALREADY_EXISTS\`, if the broker returned one. */
+  readonly code?: ErrorName
+} : never`,
+    `export interface Calls {\n${calls.map(callType).join("\n")}\n}\n`
+  ].join("\n")

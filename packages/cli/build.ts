@@ -8,8 +8,9 @@
  *
  * ```
  * dist/main.cjs     the program; small, loads each command's chunk on demand
- * dist/testing.cjs  startBroker for `require`; dist/testing.js wraps it for `import`, so both share one copy
- * dist/index.js     the layers for Effect programs; imports the caller's effect and testing.js
+ * dist/testing.cjs  the test kit for `require`; dist/testing.js wraps it for `import`, so both share one copy
+ * dist/embedded.cjs a broker without the test kit; dist/embedded.js wraps it
+ * dist/index.js     the layers for Effect programs; imports the caller's effect and embedded.js
  * dist/admin/       the standalone admin client, in an Effect version and a promise version
  * dist/chunks/      shared code and the commands
  * dist/LICENSES.txt the license notices of the bundled packages
@@ -20,30 +21,30 @@
  */
 import { execFileSync } from "node:child_process"
 import { existsSync, mkdirSync, readdirSync, readFileSync, rmSync, statSync, writeFileSync } from "node:fs"
-import { builtinModules, createRequire } from "node:module"
+import { builtinModules } from "node:module"
 import { dirname, join, relative } from "node:path"
 import { type OutputChunk, type Plugin, rolldown } from "rolldown"
-import { isolatedDeclaration } from "rolldown/experimental"
-import { buildConsole } from "../console/build.ts"
 import { buildAdmin, separateClient } from "./buildAdmin.ts"
+import { checkImports, checkStart, NATIVE_EXTRAS } from "./buildChecks.ts"
+import { buildEntries, TYPED_ENTRIES } from "./buildEntries.ts"
+import {
+  builtins,
+  codecThread,
+  consoleFiles,
+  consoleModules,
+  hoistImports,
+  LAZY_BUILTINS,
+  lazyBuiltins,
+  STARTUP_BUILTINS
+} from "./buildPlugins.ts"
+import { buildTypes } from "./buildTypes.ts"
 
 const ROOT = import.meta.dirname
 const REPOSITORY = join(ROOT, "../..")
 const DIST = join(ROOT, "dist")
 /** Written last, so its presence marks a complete build. */
 const STAMP = join(DIST, "LICENSES.txt")
-const BUILD_SCRIPTS = ["build", "buildAdmin", "ContractTypes"]
 const PACKED_BYTES_MAX = 3_000_000
-/** The Node modules that a broker loads at startup. */
-const STARTUP_BUILTINS = new Set([
-  "node:fs",
-  "node:net",
-  "node:os",
-  "node:path",
-  "node:zlib",
-  "node:module",
-  "node:timers"
-])
 /**
  * The modules of the `line` chunk: the command line and the few effect modules that it needs. A help page or `cluster
  * dev` loads nothing else.
@@ -80,101 +81,13 @@ const realMicrotasks: Plugin = {
   load: (id) => (id === MICROTASKS ? "export const enqueue = (task) => void Promise.resolve().then(task)" : undefined)
 }
 
-/** Optional native addons, loaded if they are installed. */
-const NATIVE_EXTRAS = ["msgpackr-extract"]
-
-/**
- * Loads Node modules as plain objects. An `import` reads every export, which triggers Node's lazy getters: the streams
- * of `fs` alone add 3 ms to startup. Getters are therefore left out.
- */
-const builtins: Plugin = {
-  name: "builtins",
-  resolveId: (id) => (STARTUP_BUILTINS.has(id) ? `\0${id}` : undefined),
-  load: (id) => {
-    const name = id.slice(1)
-    if (!id.startsWith("\0") || !STARTUP_BUILTINS.has(name)) return undefined
-    const fields = Object.entries(Object.getOwnPropertyDescriptors(createRequire(import.meta.url)(name)))
-    const names = fields.filter(([key, field]) => "value" in field && /^[a-zA-Z_]\w*$/.test(key) && key !== "default")
-    const exports = names.map(([key]) => `export const ${key} = builtin.${key}`)
-    // Effect's NodeFileSystem calls one function through the getter `promises`.
-    if (name === "node:fs")
-      exports.push("export const promises = { readdir: (...a) => builtin.promises.readdir(...a) }")
-    return [`const builtin = process.getBuiltinModule("${name}")`, ...exports, "export default builtin"].join("\n")
-  }
-}
-
-/** Modules that are slow to load and rarely needed at startup. They are loaded on the first call. */
-const LAZY_BUILTINS = new Set(["node:crypto", "node:worker_threads"])
-
-const lazyBuiltins: Plugin = {
-  name: "late-builtins",
-  resolveId: (id) => (LAZY_BUILTINS.has(id) ? `\0${id}` : undefined),
-  load: (id) => {
-    const name = id.slice(1)
-    if (!id.startsWith("\0") || !LAZY_BUILTINS.has(name)) return undefined
-    const functions = Object.entries(createRequire(import.meta.url)(name)).filter(
-      ([, value]) => typeof value === "function"
-    )
-    const exports = functions.map(
-      ([key]) =>
-        `export function ${key}(...given) { const all = builtin(); return new.target ? new all.${key}(...given) : all.${key}(...given) }`
-    )
-    return [`const builtin = () => process.getBuiltinModule("${name}")`, ...exports].join("\n")
-  }
-}
-
-/**
- * Inlines the codec thread's program as a string: a separate file would be lost if a user bundles `testing.js` again.
- */
-const codecThread: Plugin = {
-  name: "codec-thread",
-  load: async (id) => {
-    if (!id.endsWith("/server/src/io/CodecThreadSource.ts")) return undefined
-    const input = join(dirname(id), "CodecThreadMain.ts")
-    const build = await rolldown({ input, platform: "node", treeshake: true, logLevel: "warn" })
-    const { output } = await build.generate({ format: "esm", minify: true, comments: false })
-    await build.close()
-    if (output.length !== 1) throw new Error("The codec thread's program must be one chunk.")
-    const url = `data:text/javascript,${encodeURIComponent(output[0].code)}`
-    return `export const codecThreadSource = new URL(${JSON.stringify(url)})`
-  }
-}
-
-/**
- * Copies each name that is imported from the two large chunks (`line` and `node`) into a constant at load time.
- * Otherwise each use is a lookup among a thousand exports and a getter call, which V8 cannot inline. Copying is safe,
- * because both chunks are fully initialized by then, and only simulations ever reassign an export (`io/Runtime`).
- */
-const hoistImports: Plugin = {
-  name: "taken-once",
-  renderChunk: (whole) =>
-    ["require_line", "require_node"].reduce((code, chunk) => {
-      const uses = new RegExp(`\\b${chunk}\\.([\\w$]+)`, "g")
-      const names = new Set(Array.from(code.matchAll(uses), ([, name]) => name))
-      const taken = [...names].map((name) => `const ${chunk}_${name} = ${chunk}.${name};`).join("")
-      const loaded = new RegExp(`^const ${chunk} = require\\(.*$`, "m")
-      if (names.size > 0 && !loaded.test(code))
-        throw new Error(`A chunk uses ${chunk}, but the line that requires it was not found.`)
-      return code.replace(uses, `${chunk}_$1`).replace(loaded, (line) => line + taken)
-    }, whole)
-}
-
-const consoleModules: Array<string> = []
-
-/** Puts the web console's files into a chunk that is loaded when the console is first opened. */
-const consoleFiles: Plugin = {
-  name: "console-files",
-  load: async (id) => {
-    if (!id.endsWith("/server/src/admin/ConsoleFiles.ts")) return undefined
-    const { files, moduleIds } = await buildConsole()
-    consoleModules.push(...moduleIds)
-    return `const files = ${JSON.stringify(files)}\nexport const consoleFiles = () => Promise.resolve(files)`
-  }
-}
-
 async function bundle(): Promise<ReadonlyArray<OutputChunk>> {
   const build = await rolldown({
-    input: { main: join(ROOT, "src/Bundled.ts"), testing: join(ROOT, "src/testing.ts") },
+    input: {
+      main: join(ROOT, "src/Bundled.ts"),
+      embedded: join(ROOT, "src/embedded.ts"),
+      testing: join(ROOT, "src/testing.ts")
+    },
     platform: "node",
     external: (id) =>
       !STARTUP_BUILTINS.has(id) &&
@@ -215,71 +128,6 @@ async function bundle(): Promise<ReadonlyArray<OutputChunk>> {
   return output.filter((file) => file.type === "chunk")
 }
 
-function checkImports(chunks: ReadonlyArray<OutputChunk>): void {
-  const own = new Set([...chunks.map((chunk) => chunk.fileName), "../admin/command.cjs"])
-  for (const chunk of chunks) {
-    for (const name of [...chunk.imports, ...chunk.dynamicImports]) {
-      const known =
-        own.has(name) || name.startsWith("node:") || builtinModules.includes(name) || NATIVE_EXTRAS.includes(name)
-      if (!known) throw new Error(`${chunk.fileName} still imports "${name}": the package would need a dependency.`)
-    }
-  }
-}
-
-/** Checks that startup loads neither effect/Schema nor streams. A single static import would be enough. */
-function checkStart(chunks: ReadonlyArray<OutputChunk>): void {
-  const imported = chunks.filter(({ name }) => name === "line" || name === "node").flatMap(({ imports }) => imports)
-  if (imported.some((file) => file.startsWith("chunks/streams-"))) {
-    throw new Error("A standalone node would load effect's streams at startup. Import their user dynamically.")
-  }
-  const loaded = chunks.filter(({ name }) => name === "line" || name === "node").flatMap(({ moduleIds }) => moduleIds)
-  if (loaded.some((id) => id.endsWith("/effect/dist/Schema.js"))) {
-    throw new Error(
-      "A standalone node would load effect/Schema at startup. Import the module that uses it dynamically."
-    )
-  }
-}
-
-/**
- * Writes the ES module wrapper and the types of `chronik-effect/testing`. The types may refer only to those of the
- * promise client.
- */
-async function testingEntry(): Promise<void> {
-  writeFileSync(
-    join(DIST, "testing.js"),
-    'import testing from "./testing.cjs"\nexport const { startBroker } = testing\n'
-  )
-  // The reference declares AsyncDisposable, which TypeScript does not know by default.
-  const types = `/// <reference lib="esnext.disposable" />\n${await declaration("testing")}`
-  if (/^import (?!.*"\.\/admin\/AdminApi\.ts")/m.test(types))
-    throw new Error("testing.d.ts imports a module whose types are not published.")
-  writeFileSync(join(DIST, "testing.d.ts"), types.replace("AdminApi.ts", "AdminApi.js"))
-  writeFileSync(join(DIST, "testing.d.cts"), types.replace("AdminApi.ts", "AdminApi.cjs"))
-}
-
-/**
- * Builds the Effect layers that the package exports. They are not bundled with effect, because they must use the
- * importing program's copy.
- */
-async function layersEntry(): Promise<void> {
-  const build = await rolldown({
-    input: join(ROOT, "src/index.ts"),
-    external: [/^effect\//, /testing\.ts$/, /admin\/index\.ts$/],
-    logLevel: "warn"
-  })
-  const paths = (id: string) => id.replace(/^.*\/(testing|admin\/index)\.ts$/, "./$1.js")
-  await build.write({ file: join(DIST, "index.js"), format: "esm", paths, comments: false })
-  await build.close()
-  writeFileSync(join(DIST, "index.d.ts"), (await declaration("index")).replaceAll('.ts"', '.js"'))
-}
-
-async function declaration(name: string): Promise<string> {
-  const source = join(ROOT, `src/${name}.ts`)
-  const { code, errors } = await isolatedDeclaration(source, readFileSync(source, "utf8"))
-  if (errors.length > 0) throw new Error(`${name}.d.ts: ${errors.map((error) => error.message).join("; ")}`)
-  return code
-}
-
 /** Returns the folder of the npm package that contains a module. */
 function packageOf(moduleId: string): string | undefined {
   const match = /^(.*\/node_modules\/(?:@[^/]+\/)?[^/]+)\//.exec(moduleId)
@@ -317,7 +165,8 @@ function packedBytes(): number {
 function upToDate(): boolean {
   if (!existsSync(STAMP)) return false
   const builtMs = statSync(STAMP).mtimeMs
-  const sources = ["package.json", "package-lock.json", ...BUILD_SCRIPTS.map((name) => `packages/cli/${name}.ts`)]
+  const scripts = readdirSync(ROOT).filter((name) => name.endsWith(".ts"))
+  const sources = ["package.json", "package-lock.json", ...scripts.map((name) => `packages/cli/${name}`)]
   for (const folder of ["packages/core/src", "packages/server/src", "packages/cli/src", "packages/console"]) {
     const files = readdirSync(join(REPOSITORY, folder), { recursive: true, encoding: "utf8" })
     sources.push(folder, ...files.map((file) => join(folder, file)))
@@ -331,8 +180,8 @@ mkdirSync(DIST, { recursive: true })
 const chunks = await bundle()
 checkImports(chunks)
 checkStart(chunks)
-await testingEntry()
-await layersEntry()
+await buildEntries(DIST, chunks)
+buildTypes(DIST, TYPED_ENTRIES)
 const adminModules = await buildAdmin(join(DIST, "admin"))
 licenses([...chunks.flatMap(({ moduleIds }) => moduleIds), ...consoleModules, ...adminModules])
 for (const chunk of chunks) {

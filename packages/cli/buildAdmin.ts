@@ -5,17 +5,10 @@
  * index.js                   the Effect client and the RPC group; imports the caller's effect
  * promises.js, promises.cjs  the promise client, with its own copy of effect
  * command.cjs                the client of the command line, with its own copy of effect
- * *.d.ts, core/              the types; those of the promise client import no other package
  * ```
  */
-import { execFileSync } from "node:child_process"
-import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs"
-import { createRequire } from "node:module"
-import { tmpdir } from "node:os"
-import { dirname, join, posix } from "node:path"
+import { join } from "node:path"
 import { type Plugin, rolldown } from "rolldown"
-import { type Call, calls, comment, namedTypes } from "./ContractTypes.ts"
-import { CommonError } from "./src/admin/Errors.ts"
 
 const SOURCE = join(import.meta.dirname, "src/admin")
 const TIMER_NAMES = ["setTimeout", "clearTimeout", "setImmediate", "clearImmediate"]
@@ -46,8 +39,8 @@ export const separateClient: Plugin = {
   resolveId: (id) => (id.endsWith("/admin/NodeClient.ts") ? { id: "../admin/command.cjs", external: true } : undefined)
 }
 
-/** Returns the ids of the bundled modules. */
-async function bundle(out: string): Promise<ReadonlyArray<string>> {
+/** Returns the ids of the bundled modules, for the license notices. */
+export async function buildAdmin(out: string): Promise<ReadonlyArray<string>> {
   const effects = await rolldown({ input: join(SOURCE, "index.ts"), external: [/^effect(\/|$)/], logLevel: "warn" })
   await effects.write({ file: join(out, "index.js"), format: "esm", comments: false })
   await effects.close()
@@ -74,87 +67,4 @@ async function bundle(out: string): Promise<ReadonlyArray<string>> {
   const written = await command.write({ file, format: "cjs", codeSplitting: false, minify, comments: false })
   await command.close()
   return [...output[0].moduleIds, ...written.output[0].moduleIds]
-}
-
-const COMMON_TAGS = CommonError.members.map(({ identifier }) => identifier)
-
-const callType = ({ name, doc, input, output, errors, isStream }: Call): string =>
-  `${comment(doc)}readonly ${name}: {
-  readonly request: ${input ?? "Record<never, never>"}
-  readonly result: ${output}
-  readonly error: Failure<${[...new Set([...errors, ...COMMON_TAGS])].map((tag) => `"${tag}"`).join(" | ")}>
-  readonly isStream: ${isStream}
-}`
-
-/** Returns the declarations of `src/admin/Contract.ts`, expanded so that they need no other package. */
-const contractTypes = (): string =>
-  [
-    '/// <reference lib="es2018.asynciterable" />',
-    ...namedTypes.map(({ name, doc, type }) => `${comment(doc)}export type ${name} = ${type}`),
-    `export type Failure<Tag> = Tag extends string ? Error & {
-  readonly _tag: Tag
-  /** Kafka's name for the error, such as \`TOPIC_ALREADY_EXISTS\`, if the broker returned one. */
-  readonly code?: ErrorName
-} : never`,
-    `export interface Calls {\n${calls.map(callType).join("\n")}\n}\n`
-  ].join("\n")
-
-/** Runs `tsc`, which infers the types of the schemas. It writes one folder per package into `folder`. */
-function emitTypes(folder: string): void {
-  const tsc = join(dirname(createRequire(import.meta.url).resolve("typescript/package.json")), "bin/tsc")
-  const packages = dirname(import.meta.dirname)
-  const compilerOptions = {
-    ...{ noEmit: false, incremental: false, tsBuildInfoFile: null, noCheck: true },
-    ...{ declaration: true, emitDeclarationOnly: true, rootDir: packages, outDir: folder },
-    typeRoots: [join(packages, "../node_modules/@types")]
-  }
-  const include = [SOURCE, join(packages, "core/src/admin")]
-  const project = join(folder, "tsconfig.json")
-  writeFileSync(project, JSON.stringify({ extends: join(packages, "../tsconfig.json"), compilerOptions, include }))
-  execFileSync(process.execPath, [tsc, "-p", project], { stdio: "inherit" })
-}
-
-const SPECIFIER = /(?<=^(?:import|export) .* from |import\()"([^"]+)"/gm
-
-/** Copies the declarations of a module and of all that it imports. Returns the other packages that they import. */
-function copyTypes(from: string, to: string, entry: string, format: "js" | "cjs"): ReadonlySet<string> {
-  const modules = new Set([entry])
-  const packages = new Set<string>()
-  for (const module of modules) {
-    const emitted = module.startsWith("core/") ? module.replace("core/", "core/src/") : `cli/src/admin/${module}`
-    const types = module === "Contract" ? contractTypes() : readFileSync(join(from, `${emitted}.d.ts`), "utf8")
-    const relocated = types.replace(SPECIFIER, (quoted, specifier: string) => {
-      if (!/^(\.|@chronik-effect\/)/.test(specifier)) {
-        packages.add(specifier)
-        return quoted
-      }
-      const path = specifier.replace(/\.[jt]s$/, "")
-      const target = path.startsWith(".")
-        ? posix.join(posix.dirname(module), path)
-        : path.replace("@chronik-effect/", "")
-      modules.add(target)
-      return `"./${posix.relative(posix.dirname(module), target)}.${format}"`
-    })
-    const file = join(to, `${module}.d.${format === "js" ? "ts" : "cts"}`)
-    mkdirSync(dirname(file), { recursive: true })
-    writeFileSync(file, relocated)
-  }
-  return packages
-}
-
-/** Returns the ids of the bundled modules, for the license notices. */
-export async function buildAdmin(out: string): Promise<ReadonlyArray<string>> {
-  const moduleIds = await bundle(out)
-  const folder = mkdtempSync(join(tmpdir(), "chronik-types-"))
-  try {
-    emitTypes(folder)
-    copyTypes(folder, out, "index", "js")
-    for (const format of ["js", "cjs"] as const) {
-      const [imported] = copyTypes(folder, out, "promises", format)
-      if (imported !== undefined) throw new Error(`The types of the promise client import "${imported}".`)
-    }
-  } finally {
-    rmSync(folder, { recursive: true, force: true })
-  }
-  return moduleIds
 }

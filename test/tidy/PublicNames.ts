@@ -1,6 +1,6 @@
 /** Collects the names that users' programs and other nodes depend on. `released.json` holds the result for the last release. */
 import { readFileSync } from "node:fs"
-import { resolve } from "node:path"
+import { dirname, join, resolve } from "node:path"
 import { AdminRpcs } from "@chronik-effect/core/admin/AdminRpcs.ts"
 import { BROKER_CONFIGS } from "@chronik-effect/core/config/BrokerConfigDefinitions.ts"
 import { TOPIC_CONFIGS } from "@chronik-effect/core/config/TopicConfig.ts"
@@ -47,25 +47,41 @@ const rpcNames = (kind: string, rpcs: typeof AdminRpcs | typeof PeerRpcs): Reado
     return [`${kind} ${rpc._tag}`, schemas.flatMap(({ ast }) => schemaNames(ast))]
   })
 
-/** Returns the exports of a module, and the members of its exported interfaces. */
-function moduleNames(module: string): Group {
-  const text = read(`packages/cli/src/${module}.ts`)
-  const interfaces = matches(text, /^export interface [^\n]*\{\n([\s\S]*?)^\}/gm).join("")
-  const exported = matches(text, /^export (?:async )?(?:class|const|function|interface|type) (\w+)/gm)
-  return [`module ${module}`, [...exported, ...matches(interfaces, /^(?: +readonly | {2})(\w+)\??[:(<]/gm)]]
+const MEMBER = /^(?: +readonly | {2})(\w+)\??[:(<]/gm
+
+/** Returns the members of an interface that a file declares, imports or exports again, with those that it inherits. */
+function membersOf(path: string, name: string): ReadonlyArray<string> {
+  const text = read(path)
+  const declared = new RegExp(`^(?:export )?interface ${name}\\b([^{]*)\\{(?:\\}|(\\n[\\s\\S]*?)^\\})`, "m").exec(text)
+  if (declared !== null) {
+    const inherited = matches(declared[1]!, /(?:extends|,)\s+(?:Omit<)?(\w+)/g).flatMap((base) => membersOf(path, base))
+    return [...matches(declared[2] ?? "", MEMBER), ...inherited]
+  }
+  const listed = new RegExp(
+    `^(?:import|export) [^"]*?(?:(\\w+) as )?\\b${name}\\b(?! as)[^"=]*\\} from "(\\.[^"]+)"`,
+    "m"
+  ).exec(text)
+  return listed === null ? [] : membersOf(join(dirname(path), listed[2]!), listed[1] ?? name)
 }
 
-/** Returns the names of an admin module: its own, those that it exports again, and those derived from the RPC group. */
-function adminModuleNames(module: string): Group {
-  const [group, own] = moduleNames(module)
-  const text = read(`packages/cli/src/${module}.ts`)
-  const listed = matches(text, /^export (?:type )?\{([^}]*)\}/gm).flatMap((names) => matches(names, /(\w+)/g))
-  const types = text.includes('export type * from "./AdminApi.ts"') ? moduleNames("admin/AdminApi")[1] : []
-  const fields = rpcNames("", AdminRpcs).flatMap(([, names]) => names)
+/** Returns the exports of a file, also those that it exports again, and the members of the interfaces among them. */
+function exportedNames(path: string): ReadonlyArray<string> {
+  const text = read(path)
+  const declared = matches(text, /^export (?:async )?(?:class|const|function|interface|type) (\w+)/gm)
+  const listed = matches(text, /^export (?:type )?\{([^}]*)\}/gm).flatMap((list) => matches(list, /(\w+)\s*(?:,|$)/g))
+  const files = matches(text, /^export (?:type )?\* from "(\.[^"]+)"/gm)
   return [
-    group,
-    [...own, ...listed, ...types, ...(module === "admin/AdminApi" ? [...Object.keys(CALLS), ...fields] : [])]
+    ...[...declared, ...listed].flatMap((name) => [name, ...membersOf(path, name)]),
+    ...files.flatMap((file) => exportedNames(join(dirname(path), file)))
   ]
+}
+
+const moduleNames = (module: string): Group => [`module ${module}`, exportedNames(`packages/cli/src/${module}.ts`)]
+
+/** Returns the names of the admin API: its own, and those derived from the RPC group. */
+function adminApiNames(): Group {
+  const [group, own] = moduleNames("admin/AdminApi")
+  return [group, [...own, ...Object.keys(CALLS), ...rpcNames("", AdminRpcs).flatMap(([, names]) => names)]]
 }
 
 /** Returns the names by group, sorted and separated by spaces. */
@@ -75,8 +91,8 @@ export function publicNames(): Record<string, string> {
     ...commandNames(ROOT, "command"),
     ...rpcNames("admin call", AdminRpcs),
     ...rpcNames("peer call", PeerRpcs),
-    ...["index", "testing"].map(moduleNames),
-    ...["admin/index", "admin/promises", "admin/AdminApi"].map(adminModuleNames),
+    ...["index", "testing", "admin/index", "admin/promises"].map(moduleNames),
+    adminApiNames(),
     ["metrics", matches(source, /"((?:chronik|process)_[a-z_]+)"/g)],
     ["variables", matches(source, /[".]((?:CHRONIK|OTEL)_[A-Z_]*[A-Z])\b/g)],
     ["broker configs", [...BROKER_CONFIGS.keys()]],

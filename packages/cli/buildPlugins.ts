@@ -1,0 +1,106 @@
+/** The bundler plugins that make the program start faster, or inline its other parts. */
+import { createRequire } from "node:module"
+import { dirname, join } from "node:path"
+import { type Plugin, rolldown } from "rolldown"
+import { buildConsole } from "../console/build.ts"
+
+/** The Node modules that a broker loads at startup. */
+export const STARTUP_BUILTINS = new Set([
+  "node:fs",
+  "node:net",
+  "node:os",
+  "node:path",
+  "node:zlib",
+  "node:module",
+  "node:timers"
+])
+
+/**
+ * Loads Node modules as plain objects. An `import` reads every export, which triggers Node's lazy getters: the streams
+ * of `fs` alone add 3 ms to startup. Getters are therefore left out.
+ */
+export const builtins: Plugin = {
+  name: "builtins",
+  resolveId: (id) => (STARTUP_BUILTINS.has(id) ? `\0${id}` : undefined),
+  load: (id) => {
+    const name = id.slice(1)
+    if (!id.startsWith("\0") || !STARTUP_BUILTINS.has(name)) return undefined
+    const fields = Object.entries(Object.getOwnPropertyDescriptors(createRequire(import.meta.url)(name)))
+    const names = fields.filter(([key, field]) => "value" in field && /^[a-zA-Z_]\w*$/.test(key) && key !== "default")
+    const exports = names.map(([key]) => `export const ${key} = builtin.${key}`)
+    // Effect's NodeFileSystem calls one function through the getter `promises`.
+    if (name === "node:fs")
+      exports.push("export const promises = { readdir: (...a) => builtin.promises.readdir(...a) }")
+    return [`const builtin = process.getBuiltinModule("${name}")`, ...exports, "export default builtin"].join("\n")
+  }
+}
+
+/** Modules that are slow to load and rarely needed at startup. They are loaded on the first call. */
+export const LAZY_BUILTINS = new Set(["node:crypto", "node:worker_threads"])
+
+export const lazyBuiltins: Plugin = {
+  name: "late-builtins",
+  resolveId: (id) => (LAZY_BUILTINS.has(id) ? `\0${id}` : undefined),
+  load: (id) => {
+    const name = id.slice(1)
+    if (!id.startsWith("\0") || !LAZY_BUILTINS.has(name)) return undefined
+    const functions = Object.entries(createRequire(import.meta.url)(name)).filter(
+      ([, value]) => typeof value === "function"
+    )
+    const exports = functions.map(
+      ([key]) =>
+        `export function ${key}(...given) { const all = builtin(); return new.target ? new all.${key}(...given) : all.${key}(...given) }`
+    )
+    return [`const builtin = () => process.getBuiltinModule("${name}")`, ...exports].join("\n")
+  }
+}
+
+/**
+ * Inlines the codec thread's program as a string: a separate file would be lost if a user bundles `testing.js` again.
+ */
+export const codecThread: Plugin = {
+  name: "codec-thread",
+  load: async (id) => {
+    if (!id.endsWith("/server/src/io/CodecThreadSource.ts")) return undefined
+    const input = join(dirname(id), "CodecThreadMain.ts")
+    const build = await rolldown({ input, platform: "node", treeshake: true, logLevel: "warn" })
+    const { output } = await build.generate({ format: "esm", minify: true, comments: false })
+    await build.close()
+    if (output.length !== 1) throw new Error("The codec thread's program must be one chunk.")
+    const url = `data:text/javascript,${encodeURIComponent(output[0].code)}`
+    return `export const codecThreadSource = new URL(${JSON.stringify(url)})`
+  }
+}
+
+/**
+ * Copies each name that is imported from the two large chunks (`line` and `node`) into a constant at load time.
+ * Otherwise each use is a lookup among a thousand exports and a getter call, which V8 cannot inline. Copying is safe,
+ * because both chunks are fully initialized by then, and only simulations ever reassign an export (`io/Runtime`).
+ */
+export const hoistImports: Plugin = {
+  name: "taken-once",
+  renderChunk: (whole) =>
+    ["require_line", "require_node"].reduce((code, chunk) => {
+      const uses = new RegExp(`\\b${chunk}\\.([\\w$]+)`, "g")
+      const names = new Set(Array.from(code.matchAll(uses), ([, name]) => name))
+      const taken = [...names].map((name) => `const ${chunk}_${name} = ${chunk}.${name};`).join("")
+      const loaded = new RegExp(`^const ${chunk} = require\\(.*$`, "m")
+      if (names.size > 0 && !loaded.test(code))
+        throw new Error(`A chunk uses ${chunk}, but the line that requires it was not found.`)
+      return code.replace(uses, `${chunk}_$1`).replace(loaded, (line) => line + taken)
+    }, whole)
+}
+
+/** The modules of the web console, for the license notices. `consoleFiles` fills the list. */
+export const consoleModules: Array<string> = []
+
+/** Puts the web console's files into a chunk that is loaded when the console is first opened. */
+export const consoleFiles: Plugin = {
+  name: "console-files",
+  load: async (id) => {
+    if (!id.endsWith("/server/src/admin/ConsoleFiles.ts")) return undefined
+    const { files, moduleIds } = await buildConsole()
+    consoleModules.push(...moduleIds)
+    return `const files = ${JSON.stringify(files)}\nexport const consoleFiles = () => Promise.resolve(files)`
+  }
+}

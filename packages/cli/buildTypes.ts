@@ -1,0 +1,98 @@
+/**
+ * Publishes the types of the package's entries. `tsc` emits the declarations of the source once, and only those that an
+ * entry reaches are copied. `src/x.ts` becomes `dist/x.d.ts`, and a module of core goes to `dist/core`.
+ */
+import { execFileSync } from "node:child_process"
+import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs"
+import { createRequire } from "node:module"
+import { tmpdir } from "node:os"
+import { dirname, join, posix } from "node:path"
+import { contractTypes } from "./ContractTypes.ts"
+import { Declarations } from "./Declarations.ts"
+
+export interface TypedEntry {
+  /** The path below `src`, without the extension. */
+  readonly module: string
+  /** Whether `require` can load the entry too. */
+  readonly isDual?: boolean
+  /** The only package that the types may import. Without one, they must also compile without the types of Node. */
+  readonly peer?: string
+}
+
+const PACKAGES = dirname(import.meta.dirname)
+const TSC = join(dirname(createRequire(import.meta.url).resolve("typescript/package.json")), "bin/tsc")
+const SPECIFIER = /(?<=^(?:import|export) .* from |import\()"([^"]+)"/gm
+
+function tsc(folder: string, project: object): void {
+  writeFileSync(join(folder, "tsconfig.json"), JSON.stringify(project))
+  execFileSync(process.execPath, [TSC, "-p", folder], { stdio: "inherit" })
+}
+
+/** Writes one folder per package into `folder`. Unlike a bundler, `tsc` can infer the types of schemas. */
+function emit(folder: string, entries: ReadonlyArray<TypedEntry>): void {
+  const compilerOptions = {
+    ...{ noEmit: false, incremental: false, tsBuildInfoFile: null, noCheck: true },
+    ...{ declaration: true, emitDeclarationOnly: true, rootDir: PACKAGES, outDir: folder },
+    typeRoots: [join(PACKAGES, "../node_modules/@types")]
+  }
+  const include = [join(PACKAGES, "core/src"), ...entries.map(({ module }) => join(PACKAGES, `cli/src/${module}.ts`))]
+  tsc(folder, { extends: join(PACKAGES, "../tsconfig.json"), compilerOptions, include })
+}
+
+/** Returns the module that a specifier names, or undefined for another package or the server. */
+function resolve(importer: string, specifier: string): string | undefined {
+  const path = specifier.replace(/\.[jt]s$/, "")
+  if (path.startsWith("./") || path.startsWith("../")) return posix.join(posix.dirname(importer), path)
+  return /^@chronik-effect\/(core\/.*)/.exec(path)?.[1]
+}
+
+function read(folder: string, module: string): string {
+  if (module === "admin/Contract") return contractTypes()
+  const emitted = module.startsWith("core/") ? module.replace("core/", "core/src/") : `cli/src/${module}`
+  return readFileSync(join(folder, `${emitted}.d.ts`), "utf8")
+}
+
+function checkImports(declarations: Declarations, { module, peer }: TypedEntry): void {
+  for (const [specifier, path] of declarations.reach([module]).packages) {
+    if (specifier === peer || specifier.startsWith(`${peer}/`)) continue
+    throw new Error(
+      `The public types of ${module} import "${specifier}", through ${path.join(" → ")}. Declare a plain type instead.`
+    )
+  }
+}
+
+function write(out: string, texts: ReadonlyMap<string, string>, format: "js" | "cjs"): void {
+  for (const [module, text] of texts) {
+    const relocated = text.replace(SPECIFIER, (quoted, specifier: string) => {
+      const target = resolve(module, specifier)
+      if (target === undefined) return quoted
+      return `"${posix.relative(posix.dirname(module), target).replace(/^(?!\.)/, "./")}.${format}"`
+    })
+    // TypeScript does not know these types by default.
+    const references = [
+      ...(/Disposable\b/.test(text) ? ['/// <reference lib="esnext.disposable" />\n'] : []),
+      ...(/\bAsyncIterable\b/.test(text) ? ['/// <reference lib="es2018.asynciterable" />\n'] : [])
+    ]
+    const file = join(out, `${module}.d.${format === "js" ? "ts" : "cts"}`)
+    mkdirSync(dirname(file), { recursive: true })
+    writeFileSync(file, references.join("") + relocated)
+  }
+}
+
+export function buildTypes(out: string, entries: ReadonlyArray<TypedEntry>): void {
+  const folder = mkdtempSync(join(tmpdir(), "chronik-types-"))
+  try {
+    emit(folder, entries)
+    const declarations = new Declarations((module) => read(folder, module), resolve)
+    for (const entry of entries) checkImports(declarations, entry)
+    const textsOf = (some: ReadonlyArray<TypedEntry>) => declarations.reach(some.map(({ module }) => module)).texts
+    write(out, textsOf(entries), "js")
+    write(out, textsOf(entries.filter(({ isDual }) => isDual)), "cjs")
+    // Only a compiler finds the use of a global such as `Buffer`.
+    const files = entries.flatMap(({ module, peer }) => (peer === undefined ? join(out, `${module}.d.ts`) : []))
+    const compilerOptions = { strict: true, noEmit: true, module: "nodenext", lib: ["es2020"], types: [] }
+    tsc(folder, { compilerOptions, files })
+  } finally {
+    rmSync(folder, { recursive: true, force: true })
+  }
+}
