@@ -16,5 +16,9 @@ export async function startBroker(options: BrokerOptions = {}): Promise<Broker> 
   const harness = new Harness()
   const node = new TestNode(harness, values)
   const running = await explained(node.start(), values)
-  return { ...embeddedBrokerOf({ ...running, close: () => node.stop() }), ...makeKit(harness) }
+  const close = () => {
+    harness.close()
+    return node.stop()
+  }
+  return { ...embeddedBrokerOf({ ...running, close }), ...makeKit(harness) }
 }

@@ -8,17 +8,11 @@ import { ErrorCode, errorName } from "@chronik-effect/core/model/ErrorCode.ts"
 import { Effect, type Scope } from "effect"
 import type { ClientError } from "../client/kafka/ClientError.ts"
 import type { Connection } from "../client/kafka/Connection.ts"
-import { type KafkaClient, makeKafkaClient } from "../client/kafka/KafkaClient.ts"
-import { NodeConfig } from "../config/NodeConfig.ts"
-import type { Connect } from "../io/NetClient.ts"
-import { KafkaListener } from "../network/KafkaListener.ts"
-import { makeNodeAccess } from "../security/NodeClient.ts"
-import { nodePrincipal } from "../security/NodeLogin.ts"
+import type { KafkaClient } from "../client/kafka/KafkaClient.ts"
+import { inProcessClients } from "../security/InProcessClient.ts"
 
 const TIMEOUT_MS = 15_000
 const SKIP_BROKER_AFTER_MS = 2_000
-/** A placeholder host for this node. The `.invalid` domain never resolves. */
-const LOCAL_HOST = "this-node.invalid"
 
 const UNKNOWN: ReadonlySet<number> = new Set([
   ErrorCode.UNKNOWN_TOPIC_OR_PARTITION,
@@ -49,25 +43,8 @@ export interface InternalClient {
 
 /** Creates the client. It connects on the first call, and its connections close with the scope. */
 export const makeInternalClient = Effect.gen(function* () {
-  const { nodeId } = yield* NodeConfig
-  const listener = yield* KafkaListener
-  const principal = nodePrincipal(nodeId)
-  const others = yield* makeNodeAccess
-  const connect: Connect = (options, handlers) =>
-    options.host === LOCAL_HOST
-      ? Effect.sync(() => listener.connectInProcess(principal, handlers))
-      : others.connect(options, handlers)
-  const dedicated = makeKafkaClient({
-    bootstrap: `${LOCAL_HOST}:${listener.port}`,
-    clientId: "chronik-effect-admin",
-    timeoutMs: TIMEOUT_MS,
-    passOverMs: SKIP_BROKER_AFTER_MS,
-    ...others,
-    connect,
-    // This node is reached in process, because its listeners may require authentication.
-    reach: (broker) =>
-      broker.nodeId === nodeId ? { nodeId, host: LOCAL_HOST, port: listener.port } : others.reach(broker)
-  }).pipe(Effect.orDie)
+  const options = { clientId: "chronik-effect-admin", timeoutMs: TIMEOUT_MS, passOverMs: SKIP_BROKER_AFTER_MS }
+  const { thisNode, make: dedicated } = yield* inProcessClients(options)
   const client = yield* dedicated
   const onResource = <A>(call: Call<A>) => Effect.mapError(call(client), adminErrorOf)
   const request = <A>(call: Call<A>) =>
@@ -79,7 +56,7 @@ export const makeInternalClient = Effect.gen(function* () {
       Effect.andThen(Effect.logError(`An admin call failed: ${message}`), Effect.fail(new Defect({ message })))
     )
   const atThisNode: InternalClient["atThisNode"] = (call) => (own) =>
-    Effect.scoped(Effect.flatMap(own.dedicated({ host: LOCAL_HOST, port: listener.port }), call))
+    Effect.scoped(Effect.flatMap(own.dedicated(thisNode), call))
   const internal: InternalClient = Object.assign(onResource, { request, describe, atThisNode, dedicated })
   return internal
 })

@@ -10,7 +10,21 @@ import type { TestNode } from "./TestNode.ts"
 export class Harness {
   /** All nodes, including those that are down. */
   readonly nodes: Array<TestNode> = []
+  /** The default timeout of a wait. It leaves time for the report within a test runner's limit of 5 s. */
+  waitTimeoutMs = 4_000
   #nextChange: Deferred.Deferred<void> | undefined = undefined
+  readonly #closed = Deferred.makeUnsafe<void>()
+  /** Completes when `close` is called. */
+  readonly closed: Effect.Effect<void> = Deferred.await(this.#closed)
+
+  /** Rejects all pending waits and later calls. Call this before stopping the nodes for good. */
+  close(): void {
+    Deferred.doneUnsafe(this.#closed, Exit.void)
+  }
+
+  checkOpen(): void {
+    if (Deferred.isDoneUnsafe(this.#closed)) throw new Error("The broker is closed. Start a new one.")
+  }
 
   /** Reports an event that a test may be waiting for, such as a response to a client or the start of a node. */
   changed(): void {

@@ -1,0 +1,12 @@
+/** Lengths of time in the kit's calls. */
+
+type LongUnit = "millisecond" | "second" | "minute" | "hour" | "day" | "week"
+type Unit = "ms" | "s" | "m" | "h" | "d" | "w" | LongUnit | `${LongUnit}s`
+
+/** A number of milliseconds, or text such as `"7 days"`, `"1.5 seconds"` or `"500ms"`. */
+export type Duration = number | `${number} ${Unit}` | `${number}${Unit}`
+
+export interface WaitOptions {
+  /** How long to wait before rejecting with a report. Default: the `waitTimeout` option, or 4 seconds. */
+  readonly timeout?: Duration
+}

@@ -1,0 +1,37 @@
+/**
+ * A Kafka client with this node's own principal. It reaches this node in process, because the listeners may require
+ * authentication, and the other nodes through their peer ports.
+ */
+import { Effect } from "effect"
+import { type KafkaClientOptions, makeKafkaClient } from "../client/kafka/KafkaClient.ts"
+import { NodeConfig } from "../config/NodeConfig.ts"
+import type { Connect } from "../io/NetClient.ts"
+import { KafkaListener } from "../network/KafkaListener.ts"
+import { makeNodeAccess } from "./NodeClient.ts"
+import { nodePrincipal } from "./NodeLogin.ts"
+
+/** A placeholder host for this node. The `.invalid` domain never resolves. */
+const LOCAL_HOST = "this-node.invalid"
+
+/** Returns this node's address, and an effect that creates a client whose connections close with the scope. */
+export const inProcessClients = Effect.fnUntraced(function* (
+  options: Pick<KafkaClientOptions, "clientId" | "timeoutMs" | "passOverMs">
+) {
+  const { nodeId } = yield* NodeConfig
+  const listener = yield* KafkaListener
+  const principal = nodePrincipal(nodeId)
+  const others = yield* makeNodeAccess
+  const thisNode = { nodeId, host: LOCAL_HOST, port: listener.port }
+  const connect: Connect = (address, handlers) =>
+    address.host === LOCAL_HOST
+      ? Effect.sync(() => listener.connectInProcess(principal, handlers))
+      : others.connect(address, handlers)
+  const make = makeKafkaClient({
+    ...options,
+    ...others,
+    bootstrap: `${LOCAL_HOST}:${listener.port}`,
+    connect,
+    reach: (broker) => (broker.nodeId === nodeId ? thisNode : others.reach(broker))
+  }).pipe(Effect.orDie)
+  return { thisNode, make }
+})

@@ -1,0 +1,63 @@
+/**
+ * The test kit's own Kafka client: one per running node, created on first use. Its requests have the node's principal,
+ * so they need no credentials, and are never logged or faulted.
+ */
+import { Deferred, Effect } from "effect"
+import { type ClientError, clientError } from "../client/kafka/ClientError.ts"
+import type { KafkaClient } from "../client/kafka/KafkaClient.ts"
+import { inProcessClients } from "../security/InProcessClient.ts"
+import type { Harness } from "./Harness.ts"
+import type { TestNode } from "./TestNode.ts"
+
+/** Long enough for a failover on a busy host. */
+const TIMEOUT_MS = 15_000
+const SKIP_NODE_AFTER_MS = 500
+
+export type ClientCall<A, E> = (client: KafkaClient) => Effect.Effect<A, E>
+type Caller = <A, E>(call: ClientCall<A, E>) => Effect.Effect<A, E | ClientError>
+
+/** By incarnation, so that a restarted node gets a new client. */
+const callers = new WeakMap<object, Promise<Caller>>()
+
+const makeCaller = Effect.fnUntraced(function* (nodeId: number) {
+  const options = { clientId: "chronik-effect-testing", timeoutMs: TIMEOUT_MS, passOverMs: SKIP_NODE_AFTER_MS }
+  const client = yield* (yield* inProcessClients(options)).make
+  const services = yield* Effect.context<never>()
+  // Without this, a call would keep retrying, and keep the process alive, after its node has stopped.
+  const stopped = Deferred.makeUnsafe<never, ClientError>()
+  yield* Effect.addFinalizer(() => Deferred.fail(stopped, clientError("closed", `Node ${nodeId} has stopped.`)))
+  const caller: Caller = (call) =>
+    Effect.raceFirst(
+      Deferred.await(stopped),
+      Effect.provideContext(
+        Effect.suspend(() => call(client)),
+        services
+      )
+    )
+  return caller
+})
+
+/** Runs a call with the client of one node. The call fails if the node is down, or stops in the meantime. */
+export const withClientOf = <A, E>(node: TestNode, call: ClientCall<A, E>): Effect.Effect<A, E | ClientError> =>
+  Effect.suspend(() => {
+    const { running, values } = node
+    if (running === undefined) return Effect.fail(clientError("closed", `Node ${values.nodeId} is not running.`))
+    const caller = callers.get(running) ?? node.run(makeCaller(values.nodeId))
+    callers.set(running, caller)
+    return Effect.flatMap(
+      Effect.promise(() => caller),
+      (run) => run(call)
+    )
+  })
+
+/** Runs a call with the client of a serving node. That client reaches the whole cluster. */
+export const withClient = <A, E>(harness: Harness, call: ClientCall<A, E>): Effect.Effect<A, E | ClientError> =>
+  Effect.suspend(() =>
+    harness.nodes.some(({ isServing }) => isServing)
+      ? withClientOf(harness.servingNode(), call)
+      : Effect.fail(clientError("closed", "No node is running. Restart one, or start a new broker."))
+  )
+
+/** Like `withClient`, as a promise. */
+export const callClient = <A, E>(harness: Harness, call: ClientCall<A, E>): Promise<A> =>
+  Effect.runPromise(withClient(harness, call))
