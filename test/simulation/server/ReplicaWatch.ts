@@ -25,6 +25,8 @@ interface Committed {
   offset: number
   /** An unclean election may have lost a part of it. */
   unclean: boolean
+  /** The highest offset up to which any replica has compacted. A replica that crashes may forget its own. */
+  cleanedOffset: number
 }
 
 /** The tracked state of one replica in one process. */
@@ -60,11 +62,17 @@ export class ReplicaWatch {
       const watched = this.#watched.get(partition) ?? this.#begin(node, partition)
       this.#promises(watched.held, node, partition, replica)
       this.#commits(watched, node, partition)
+      watched.committed.cleanedOffset = Math.max(watched.committed.cleanedOffset, partition.store.cleanedOffset)
       // Damage has destroyed the end of this log. Like a lost disk, it still counts as holding the records.
       const hasLostEnd = partition.store.failure?.kind === "incomplete"
       watched.held.end = hasLostEnd ? Number.POSITIVE_INFINITY : replica.logEndOffset
       if (partitionImage !== undefined) this.#majority(watched, partition, partitionImage)
     }
+  }
+
+  /** Returns the offset below which the replicas of a partition may differ because of compaction. */
+  cleanedOffsetOf({ topicId, partition, store }: Partition): number {
+    return Math.max(store.cleanedOffset, this.#committed.get(`${topicId}/${partition}`)?.cleanedOffset ?? 0)
   }
 
   /** A node that is starting already replicates, but its replicas cannot be seen yet: their logs may end anywhere. */
@@ -83,7 +91,7 @@ export class ReplicaWatch {
     if (held.logId !== logId) Object.assign(held, { logId, promised: -1 })
     const watched = {
       held,
-      committed: entryOf(this.#committed, key, { offset: 0, unclean: false }),
+      committed: entryOf(this.#committed, key, { offset: 0, unclean: false, cleanedOffset: 0 }),
       leads: false,
       configVersion: 0
     }

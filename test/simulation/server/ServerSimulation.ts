@@ -180,7 +180,7 @@ class Run {
         // A late reassignment may remove a replica while the logs are being read.
         if (!partition.store.deleted) logs.set(node, log)
       }
-      compareLogs(place, logs, Math.max(...replicas.map(({ partition }) => partition.store.cleanedOffset)))
+      compareLogs(place, logs, Math.max(...replicas.map(({ partition }) => this.#roles.cleanedOffsetOf(partition))))
       const held = replicas.filter(({ partition }) => !partition.store.deleted)
       const isUnsaved = this.#cluster.unsavedProducers.has(`${place.topic}-${place.partition}`)
       const only = isUnsaved ? producersIn([...logs.values()][0]!) : undefined
