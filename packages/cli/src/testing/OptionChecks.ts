@@ -1,0 +1,8 @@
+/** One check for each option in `Options.ts`. */
+import type { Checks } from "@chronik-effect/core/base/Arguments.ts"
+import { EMBEDDED_CHECKS } from "../embedding/OptionChecks.ts"
+import type { BrokerOptions } from "./Options.ts"
+
+export const BROKER_CHECKS: Checks<BrokerOptions> = {
+  ...EMBEDDED_CHECKS
+}
