@@ -23,7 +23,7 @@ import { execFileSync } from "node:child_process"
 import { existsSync, mkdirSync, readdirSync, readFileSync, rmSync, statSync, writeFileSync } from "node:fs"
 import { builtinModules } from "node:module"
 import { dirname, join, relative } from "node:path"
-import { type OutputChunk, type Plugin, rolldown } from "rolldown"
+import { type OutputChunk, rolldown } from "rolldown"
 import { buildAdmin, separateClient } from "./buildAdmin.ts"
 import { checkImports, checkStart, NATIVE_EXTRAS } from "./buildChecks.ts"
 import { buildEntries, TYPED_ENTRIES } from "./buildEntries.ts"
@@ -37,6 +37,7 @@ import {
   lazyBuiltins,
   STARTUP_BUILTINS
 } from "./buildPlugins.ts"
+import { realTime } from "./buildTimers.ts"
 import { buildTypes } from "./buildTypes.ts"
 
 const ROOT = import.meta.dirname
@@ -62,24 +63,6 @@ const NODE_MODULES = /\/server\/src\/Standalone\.ts|\/cli\/src\/commands\/Serve\
  */
 const STREAM_MODULES =
   /\/effect\/dist\/(Stream|Channel|Sink|FileSystem|PlatformError|ByteSize|PathFilter|internal\/(glob|pathFilter|stream))\.js/
-/**
- * Node's own timers, captured when the package is loaded. A broker inside a test must not stall when the test installs
- * fake timers, and some test environments have no `setImmediate` at all.
- */
-const TIMERS: Record<string, [string, string]> = Object.fromEntries(
-  ["setTimeout", "clearTimeout", "setInterval", "clearInterval", "setImmediate", "clearImmediate"].flatMap((name) => [
-    [name, ["node:timers", name]],
-    [`globalThis.${name}`, ["node:timers", name]]
-  ])
-)
-const MICROTASKS = "\0microtasks"
-
-/** Replaces `queueMicrotask`, which Jest's fake timers also stop. Node has no module that exports the real one. */
-const realMicrotasks: Plugin = {
-  name: "real-microtasks",
-  resolveId: (id) => (id === MICROTASKS ? id : undefined),
-  load: (id) => (id === MICROTASKS ? "export const enqueue = (task) => void Promise.resolve().then(task)" : undefined)
-}
 
 async function bundle(): Promise<ReadonlyArray<OutputChunk>> {
   const build = await rolldown({
@@ -93,14 +76,13 @@ async function bundle(): Promise<ReadonlyArray<OutputChunk>> {
       !STARTUP_BUILTINS.has(id) &&
       !LAZY_BUILTINS.has(id) &&
       (id.startsWith("node:") || builtinModules.includes(id) || NATIVE_EXTRAS.includes(id)),
-    plugins: [builtins, lazyBuiltins, realMicrotasks, codecThread, consoleFiles, separateClient, hoistImports],
+    plugins: [builtins, lazyBuiltins, realTime, codecThread, consoleFiles, separateClient, hoistImports],
     // The `streams` group requires this.
     preserveEntrySignatures: "allow-extension",
     // Otherwise an unused layer of platform-node is kept for reading `http.createServer`, and brings in WebSockets.
     treeshake: { propertyReadSideEffects: false },
     // Do not warn about eval: hdr-histogram-js uses it to load zlib, for encodings that the benchmark does not use.
     checks: { eval: false },
-    transform: { inject: { ...TIMERS, queueMicrotask: [MICROTASKS, "enqueue"] } },
     logLevel: "warn"
   })
   const { output } = await build.write({

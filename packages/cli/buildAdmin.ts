@@ -9,20 +9,9 @@
  */
 import { join } from "node:path"
 import { type Plugin, rolldown } from "rolldown"
+import { realTime } from "./buildTimers.ts"
 
 const SOURCE = join(import.meta.dirname, "src/admin")
-const TIMER_NAMES = ["setTimeout", "clearTimeout", "setImmediate", "clearImmediate"]
-const TIMERS = "\0timers"
-
-/** Gives the bundled effect Node's own timers where they exist, so that a test's fake timers do not stall a call. */
-const realTimers: Plugin = {
-  name: "real-timers",
-  resolveId: (id) => (id === TIMERS ? id : undefined),
-  load: (id) =>
-    id === TIMERS
-      ? `export const { ${TIMER_NAMES} } = globalThis.process?.getBuiltinModule?.("node:timers") ?? globalThis`
-      : undefined
-}
 
 /** `NodeHttpClient` imports these modules on demand, for undici and WebSockets. The command line uses neither. */
 const UNUSED_IMPORTS = /^\.\/(Undici|internal\/upgrade)\.js$/
@@ -44,11 +33,9 @@ export async function buildAdmin(out: string): Promise<ReadonlyArray<string>> {
   const effects = await rolldown({ input: join(SOURCE, "index.ts"), external: [/^effect(\/|$)/], logLevel: "warn" })
   await effects.write({ file: join(out, "index.js"), format: "esm", comments: false })
   await effects.close()
-  const inject = TIMER_NAMES.flatMap((name) => [name, `globalThis.${name}`].map((use) => [use, [TIMERS, name]]))
   const promises = await rolldown({
     input: join(SOURCE, "promises.ts"),
-    plugins: [realTimers],
-    transform: { inject: Object.fromEntries(inject) },
+    plugins: [realTime],
     treeshake: { propertyReadSideEffects: false },
     logLevel: "warn"
   })

@@ -5,15 +5,7 @@ import { type Plugin, rolldown } from "rolldown"
 import { buildConsole } from "../console/build.ts"
 
 /** The Node modules that a broker loads at startup. */
-export const STARTUP_BUILTINS = new Set([
-  "node:fs",
-  "node:net",
-  "node:os",
-  "node:path",
-  "node:zlib",
-  "node:module",
-  "node:timers"
-])
+export const STARTUP_BUILTINS = new Set(["node:fs", "node:net", "node:os", "node:path", "node:zlib", "node:module"])
 
 /**
  * Loads Node modules as plain objects. An `import` reads every export, which triggers Node's lazy getters: the streams

@@ -29,7 +29,7 @@ import { layerStoreChanges } from "./metadata/StoreChanges.ts"
 import { AdminPort } from "./network/AdminPort.ts"
 import { makeListenerCertificates } from "./network/Certificates.ts"
 import { connectionLimitsOf, connectionRatesOf, inFlightBytesMaxOf } from "./network/ConnectionLimits.ts"
-import { KafkaListener } from "./network/KafkaListener.ts"
+import { KafkaListener, type KafkaListenerOptions } from "./network/KafkaListener.ts"
 import { KafkaPort } from "./network/KafkaPort.ts"
 import type { RequestHandler } from "./network/RequestHandler.ts"
 import { EventLog, Events } from "./observe/EventLog.ts"
@@ -203,11 +203,12 @@ const Scrubbing = Layer.unwrap(
 )
 
 /** The Kafka listener, with the current broker configs. It is opened last. */
-const layerListener = ({ broker, listeners }: NodeConfigShape, descriptors: DescriptorShares | undefined) =>
+const layerListener = ({ broker, listeners }: NodeConfigShape, { descriptors, shutdown }: Platform) =>
   Layer.unwrap(
     Effect.map(MetadataStore, (metadata) =>
       KafkaListener.layerOnPort({
         drainMs: DRAIN_MS,
+        ...shutdown,
         requestBytesMax: broker.integer("socket.request.max.bytes"),
         connectionLimits: () => ({ ...connectionLimitsOf(metadata.brokerConfig()), descriptors }),
         connectionRates: () => connectionRatesOf(metadata.brokerConfig(), listeners),
@@ -275,6 +276,8 @@ export interface Platform {
   readonly descriptors: DescriptorShares | undefined
   /** Overrides of the WAL's sizes, for small logs. */
   readonly wal?: Partial<Omit<WalOptions, "directory" | "durability" | "startBlocks" | "lockLost">>
+  /** Overrides how long a shutdown waits for clients. */
+  readonly shutdown?: Pick<KafkaListenerOptions, "drainMs" | "lingerMs">
   /** Overrides the batch size at which batches are written directly to segment files. */
   readonly directBytesMin?: number
   /** Stands between the listener and the request handlers. The test kit logs requests and injects faults there. */
@@ -428,7 +431,7 @@ export const layerNode = <OM, EM, RM, EP, RP, OR, ER, RR>(
     Layer.provideMerge(layerMigration(directory)),
     Layer.provideMerge(Registration)
   )
-  const Listener = layerListener(config, descriptors).pipe(
+  const Listener = layerListener(config, platform).pipe(
     Layer.provide([layerSaslIfUsed(config), platform.interceptor ?? Layer.empty])
   )
   return Layer.merge(layerExposeToAdmin(nodeRef), layerExporters(config)).pipe(

@@ -30,7 +30,7 @@ import { encodeResponseFrame } from "@chronik-effect/core/protocol/Frame.ts"
 import { codecOf } from "@chronik-effect/core/protocol/Message.ts"
 import { FetchApi, FetchRequest } from "@chronik-effect/core/protocol/messages/01_Fetch.ts"
 import { ByteWait } from "@chronik-effect/core/purgatory/ByteWait.ts"
-import { Cause, Effect, type Scope, Semaphore } from "effect"
+import { Cause, Context, Effect, type Scope, Semaphore } from "effect"
 import { type Deadline, Deadlines } from "../actor/Deadlines.ts"
 import { NodeConfig } from "../config/NodeConfig.ts"
 import { type EndOfTickTask, EventLoopTick, monotonicMicros } from "../io/EventLoopTick.ts"
@@ -435,6 +435,12 @@ const invalidIsolationResponse = (body: FetchRequest) => ({
   }))
 })
 
+/** Returns how long a fetch may be delayed: as long as its client asked, unless the test kit shortens the wait. */
+export const FetchWaitMs: Context.Reference<(request: Request, body: FetchRequest) => number> = Context.Reference(
+  "chronik/FetchWaitMs",
+  { defaultValue: () => (_request, body) => body.maxWaitMs }
+)
+
 const SESSION_SLOTS = "max.incremental.fetch.session.cache.slots"
 
 export const make = Effect.gen(function* () {
@@ -445,6 +451,7 @@ export const make = Effect.gen(function* () {
   const sessions = new FetchSessions(broker.integer(SESSION_SLOTS), SESSION_EVICTION_MS, () => random.uint32() >>> 1)
   const turn = new EventLoopTick()
   const { image } = yield* MetadataStore
+  const waitMs = yield* FetchWaitMs
   const services: Services = {
     partitions: yield* Partitions,
     deadlines: yield* Deadlines,
@@ -485,7 +492,7 @@ export const make = Effect.gen(function* () {
       if (typeof opened === "number") {
         return request.respond(encodeResponseFrame(FetchApi, version, request.correlationId, { errorCode: opened }))
       }
-      new PendingFetch(services, request, body, opened).start(body.maxWaitMs)
+      new PendingFetch(services, request, body, opened).start(waitMs(request, body))
     }
   }
   return handler

@@ -60,6 +60,8 @@ export interface KafkaListenerOptions extends Partial<Omit<TrafficLimits, "idleS
   readonly unauthenticatedMax?: number
   /** How long shutdown waits for pending responses. */
   readonly drainMs?: number
+  /** How long shutdown waits, after the last response, for clients to close their half of the connection. */
+  readonly lingerMs?: number
 }
 
 export const listenerDefaults: Required<KafkaListenerOptions> = {
@@ -70,6 +72,7 @@ export const listenerDefaults: Required<KafkaListenerOptions> = {
   authenticationTimeoutMs: 10_000,
   unauthenticatedMax: 2_500,
   drainMs: 5_000,
+  lingerMs: 250,
   requestBytesMax: 104_857_600,
   unauthenticatedBytesMax: 524_288,
   requestsInFlightMax: 1024,
@@ -85,8 +88,6 @@ const WARNINGS_PER_SWEEP_MAX = 5
  * A descriptor shortage is logged again only after the connection count has dropped below this fraction of the limit.
  */
 const LOG_AGAIN_BELOW = 0.9
-/** How long a shutdown waits, after the last response, for clients to close their half of the connection. */
-const LINGER_MS = 250
 
 export class KafkaListener extends Context.Service<
   KafkaListener,
@@ -146,7 +147,7 @@ const make = Effect.fnUntraced(function* (given: KafkaListenerOptions) {
     most: options.unauthenticatedMax,
     sweeps: Math.ceil(options.authenticationTimeoutMs / sweepMs)
   })
-  const shutdown = yield* Effect.cached(shutDown(port, connections, options.drainMs))
+  const shutdown = yield* Effect.cached(shutDown(port, connections, options))
   yield* Effect.addFinalizer(() =>
     Effect.andThen(
       shutdown,
@@ -392,7 +393,11 @@ class Connections implements ConnectionHandler {
   }
 }
 
-const shutDown = Effect.fnUntraced(function* (port: KafkaPort["Service"], connections: Connections, drainMs: number) {
+const shutDown = Effect.fnUntraced(function* (
+  port: KafkaPort["Service"],
+  connections: Connections,
+  { drainMs, lingerMs }: Required<KafkaListenerOptions>
+) {
   for (const { socket } of port.listeners) socket.stopAccepting()
   const drained = Deferred.makeUnsafe<void>()
   const empty = Deferred.makeUnsafe<void>()
@@ -402,7 +407,7 @@ const shutDown = Effect.fnUntraced(function* (port: KafkaPort["Service"], connec
   )
   // Finalizers are uninterruptible, so the waits must be made interruptible for the timeouts to work.
   yield* Effect.timeoutOption(Effect.interruptible(Deferred.await(drained)), Duration.millis(drainMs))
-  yield* Effect.timeoutOption(Effect.interruptible(Deferred.await(empty)), Duration.millis(LINGER_MS))
+  yield* Effect.timeoutOption(Effect.interruptible(Deferred.await(empty)), Duration.millis(lingerMs))
   for (const connection of connections.all) connection.close(null)
   yield* Deferred.await(empty)
 })

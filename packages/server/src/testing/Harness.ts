@@ -12,6 +12,8 @@ export class Harness {
   readonly nodes: Array<TestNode> = []
   /** The default timeout of a wait. It leaves time for the report within a test runner's limit of 5 s. */
   waitTimeoutMs = 4_000
+  /** The longest wait of a Fetch. Undefined leaves the wait to the client. */
+  fetchWaitMsMax: number | undefined = 100
   #nextChange: Deferred.Deferred<void> | undefined = undefined
   readonly #closed = Deferred.makeUnsafe<void>()
   /** Completes when `close` is called. */

@@ -4,11 +4,13 @@ import type { NodeServices } from "../admin/AdminServer.ts"
 import { layerLogging } from "../config/Logging.ts"
 import type { LogLevels } from "../config/LogLevels.ts"
 import { NodeConfig, type NodeConfigShape, type NodeConfigValues } from "../config/NodeConfig.ts"
-import { type Platform, platformOf, Started } from "../Layers.ts"
+import { type Platform, Started } from "../Layers.ts"
 import type { RunningNode } from "../observe/StartReport.ts"
 import { layerStandaloneNode, start } from "../Standalone.ts"
+import { layerFetchWait } from "./FetchWait.ts"
 import type { Harness } from "./Harness.ts"
 import { layerInterceptor } from "./Interceptor.ts"
+import { testPlatformOf, withTestConfigs } from "./TestDefaults.ts"
 
 /** Returns the layers of a standalone node or of a cluster node. */
 export type NodeLayer = (
@@ -25,7 +27,7 @@ export class TestNode {
 
   constructor(harness: Harness, values: NodeConfigValues, layer: NodeLayer = layerStandaloneNode) {
     this.harness = harness
-    this.values = values
+    this.values = withTestConfigs(values)
     this.#layer = layer
     harness.nodes.push(this)
   }
@@ -42,11 +44,12 @@ export class TestNode {
   async start(): Promise<RunningNode> {
     const { values } = this
     const node = Effect.map(NodeConfig, (config) =>
-      this.#layer(config, { ...platformOf(config), interceptor: layerInterceptor(this) })
+      this.#layer(config, { ...testPlatformOf(config), interceptor: layerInterceptor(this) })
     )
     const layer = Layer.unwrap(node).pipe(
       Layer.provideMerge(NodeConfig.layer(values)),
       Layer.provide(layerLogging(values)),
+      Layer.provide(layerFetchWait(this.harness)),
       Layer.tap((started) =>
         Effect.sync(() => {
           this.#services = Context.get(started, Started).nodeRef.node
