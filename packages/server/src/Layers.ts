@@ -279,6 +279,8 @@ export interface Platform {
   readonly directBytesMin?: number
   /** Stands between the listener and the request handlers. The test kit logs requests and injects faults there. */
   readonly interceptor?: Layer.Layer<RequestHandler, never, RequestHandler | MetadataStore>
+  /** Replaces the node's own admin port. The test kit's port stays bound while the node restarts. */
+  readonly adminPort?: (nodeRef: NodeRef) => ReturnType<typeof AdminPort.layer>
 }
 
 export const platformOf = (config: NodeConfigShape): Platform => {
@@ -398,7 +400,7 @@ export const layerNode = <OM, EM, RM, EP, RP, OR, ER, RR>(
   const { broker } = config
   const nodeRef: NodeRef = { node: undefined }
   const Base = Layer.mergeAll(
-    layerAdminPort(config, nodeRef),
+    platform.adminPort?.(nodeRef) ?? layerAdminPort(config, nodeRef),
     platform.disk,
     Deadlines.layer,
     BatchProposer.layer,
