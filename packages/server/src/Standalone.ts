@@ -96,14 +96,20 @@ export const layer = (values: Partial<NodeConfigValues>) =>
 /** Starts a node from outside Effect. Rejects with the typed error that failed the start. */
 export const startStandalone = (values: NodeConfigValues): Promise<RunningNode> => start(values, layer(values))
 
-/** Builds a node's layer in its own scope. */
-export const start = async <E>(values: NodeConfigValues, node: Layer.Layer<Started, E>): Promise<RunningNode> => {
+/** Builds a node's layer in its own scope. `signal` interrupts the start. */
+export const start = async <E>(
+  values: NodeConfigValues,
+  node: Layer.Layer<Started, E>,
+  signal?: AbortSignal
+): Promise<RunningNode> => {
   const startedAt = values.durability === "ephemeral" ? monotonicMicros() / 1000 : 0
   const scope = Scope.makeUnsafe()
   const logging = layerLogging(values)
   const close = (exit: Exit.Exit<unknown, unknown>) =>
     Effect.runPromise(Scope.close(scope, exit).pipe(Effect.provide(logging)))
-  const built = await Effect.runPromiseExit(Layer.build(node).pipe(Scope.provide(scope), Effect.provide(logging)))
+  const built = await Effect.runPromiseExit(Layer.build(node).pipe(Scope.provide(scope), Effect.provide(logging)), {
+    signal
+  })
   if (Exit.isFailure(built)) {
     await close(built)
     throw Cause.squash(built.cause)

@@ -175,7 +175,7 @@ const truncateInSteps = (at: string, bytes: number, then: () => void): void => {
   fs.truncate(at, left, (cause) => (cause === null ? truncateInSteps(at, left, then) : then()))
 }
 
-const disk = Disk.of({
+export const disk: Disk["Service"] = Disk.of({
   open: (at, mode) => attempt("open", at, () => new NodeDiskFile(at, fs.openSync(at, FLAGS[mode]))),
   exists: (at) => fs.existsSync(at),
   list: (at) => {

@@ -58,6 +58,7 @@ export interface NetSocket {
    * possible now.
    */
   readonly descriptor?: number
+  readonly isDestroyed?: boolean
   /** Starts reading. Call it once. */
   readonly start: (events: FeedEvents) => void
   readonly write: (bytes: Uint8Array) => void
@@ -226,6 +227,10 @@ class AcceptedSocket implements NetSocket {
 
   get descriptor(): number {
     return idleDescriptor(this.socket)
+  }
+
+  get isDestroyed(): boolean {
+    return this.socket.destroyed
   }
 
   start(events: SocketEvents): void {

@@ -3,9 +3,12 @@
  *
  * A node that runs without a harness loads nothing from this folder.
  */
-import { Deferred, type Effect, Exit } from "effect"
+import { Deferred, Effect, Exit } from "effect"
 import type { NodeServices } from "../admin/AdminServer.ts"
 import type { TestNode } from "./TestNode.ts"
+import { Turns } from "./Turns.ts"
+
+type Hook = () => void | Promise<void>
 
 export class Harness {
   /** All nodes, including those that are down. */
@@ -13,14 +16,14 @@ export class Harness {
   /** The default timeout of a wait. It leaves time for the report within a test runner's limit of 5 s. */
   waitTimeoutMs = 4_000
   #nextChange: Deferred.Deferred<void> | undefined = undefined
+  readonly #turns = new Turns()
+  readonly #resetHooks: Array<Hook> = []
+  readonly #seedHooks: Array<Hook> = []
+  readonly #closeHooks: Array<Hook> = []
+  #closing: Promise<void> | undefined = undefined
   readonly #closed = Deferred.makeUnsafe<void>()
   /** Completes when `close` is called. */
   readonly closed: Effect.Effect<void> = Deferred.await(this.#closed)
-
-  /** Rejects all pending waits and later calls. Call this before stopping the nodes for good. */
-  close(): void {
-    Deferred.doneUnsafe(this.#closed, Exit.void)
-  }
 
   checkOpen(): void {
     if (Deferred.isDoneUnsafe(this.#closed)) throw new Error("The broker is closed. Start a new one.")
@@ -41,13 +44,97 @@ export class Harness {
 
   /** Returns a node that can serve the kit's own calls. */
   servingNode(): TestNode {
+    this.checkOpen()
     const node = this.nodes.find(({ isServing }) => isServing)
     if (node === undefined) throw new Error("No node is running. Restart one, or start a new broker.")
     return node
   }
 
-  /** Runs an effect with the services of a serving node. */
+  /** Runs an effect with the services of a serving node. If the only node is restarting, it waits for that. */
   async run<A, E>(effect: Effect.Effect<A, E, NodeServices>): Promise<A> {
+    while (!this.nodes.some(({ isServing }) => isServing) && this.nodes.some(({ isStarting }) => isStarting)) {
+      await Effect.runPromise(this.nextChange())
+    }
     return this.servingNode().run(effect)
+  }
+
+  /** Registers what a part forgets at a reset. The hook runs while all nodes are down. */
+  onReset(hook: Hook): void {
+    this.#resetHooks.push(hook)
+  }
+
+  /** Registers what a part creates after `start` and after each reset. The nodes are running, and clients still wait. */
+  onSeed(hook: Hook): void {
+    this.#seedHooks.push(hook)
+  }
+
+  /** Registers what a part releases at `close`. The hook runs before the nodes stop. */
+  onClose(hook: Hook): void {
+    this.#closeHooks.push(hook)
+  }
+
+  /** Runs a step after the starts, resets and other steps that were called before it. Fails after `close`. */
+  async inTurn<A>(step: () => Promise<A>): Promise<A> {
+    this.checkOpen()
+    return this.#turns.take(step)
+  }
+
+  /** Starts all nodes for the first time, and runs the `onSeed` hooks. Closes the harness if that fails. */
+  async start(): Promise<void> {
+    try {
+      await this.inTurn(() => this.#seeded(() => Promise.all(this.nodes.map((node) => node.start()))))
+    } catch (error) {
+      await this.close()
+      throw error
+    }
+  }
+
+  /** Returns all nodes to their state after `start`, on the same ports. Nodes that are down start again. */
+  reset(): Promise<void> {
+    return this.inTurn(async () => {
+      const stored = this.nodes.find(({ isInMemory }) => !isInMemory)
+      if (stored !== undefined) {
+        throw new Error(
+          `reset() would delete the data in ${stored.values.dataDir}, so it works only without dataDir. To begin ` +
+            "each test with that data, use startBroker({ from: directory })."
+        )
+      }
+      await this.#seeded(async () => {
+        await Promise.all(this.nodes.map((node) => node.erase()))
+        for (const hook of this.#resetHooks) await hook()
+        await Promise.all(this.nodes.map((node) => node.start()))
+      })
+    })
+  }
+
+  /**
+   * Rejects all pending waits and later calls. After the steps in progress, it stops all nodes and frees their ports.
+   * Repeated calls return the same promise.
+   */
+  close(options: { readonly crash?: boolean } = {}): Promise<void> {
+    Deferred.doneUnsafe(this.#closed, Exit.void)
+    this.#closing ??= this.#turns.take(async () => {
+      try {
+        for (const hook of this.#closeHooks) await hook()
+      } finally {
+        await Promise.all(this.nodes.map((node) => node.close(options)))
+      }
+    })
+    return this.#closing
+  }
+
+  /** Clients wait until the hooks have run. Otherwise a client could auto-create a topic before a hook creates it. */
+  async #seeded(start: () => Promise<unknown>): Promise<void> {
+    for (const { sockets } of this.nodes) sockets.holdClients(true)
+    try {
+      await start()
+      // The hooks make calls that fail once `close` has been called.
+      for (const hook of this.#seedHooks) {
+        if (Deferred.isDoneUnsafe(this.#closed)) return
+        await hook()
+      }
+    } finally {
+      for (const { sockets } of this.nodes) sockets.holdClients(false)
+    }
   }
 }

@@ -1,75 +1,211 @@
-/** One node under a harness. It can be stopped and started again. */
-import { Context, Effect, Layer } from "effect"
+/**
+ * One node under a harness. Its disk, its ports and its admin server outlive a *run*, which lasts from a start until a
+ * stop or a crash.
+ *
+ * Calls that overlap take effect in order, except that a crash or `close` interrupts a start, because a cluster node
+ * without a quorum would never finish starting.
+ */
+import { Effect, Layer } from "effect"
 import type { NodeServices } from "../admin/AdminServer.ts"
 import { layerLogging } from "../config/Logging.ts"
 import type { LogLevels } from "../config/LogLevels.ts"
 import { NodeConfig, type NodeConfigShape, type NodeConfigValues } from "../config/NodeConfig.ts"
-import { type Platform, platformOf, Started } from "../Layers.ts"
-import type { RunningNode } from "../observe/StartReport.ts"
+import { Disk } from "../io/Disk.ts"
+import * as DiskMemory from "../io/DiskMemory.ts"
+import * as DiskNode from "../io/DiskNode.ts"
+import { type Platform, platformOf, type Started } from "../Layers.ts"
+import type { CallAdmin, RunningNode } from "../observe/StartReport.ts"
 import { layerStandaloneNode, start } from "../Standalone.ts"
+import { guardDisk } from "./GuardedDisk.ts"
 import type { Harness } from "./Harness.ts"
 import { layerInterceptor } from "./Interceptor.ts"
+import { LastingAdminPort } from "./LastingAdminPort.ts"
+import { NodeSockets } from "./NodeSockets.ts"
+import { Turns } from "./Turns.ts"
 
-/** Returns the layers of a standalone node or of a cluster node. */
+/** Returns the layers of a standalone node or of a cluster node. It is called for each run. */
 export type NodeLayer = (
   config: NodeConfigShape,
   platform: Platform
 ) => Layer.Layer<Started, unknown, NodeConfig | LogLevels>
 
+async function* noResponses(): AsyncIterable<never> {}
+
 export class TestNode {
   readonly harness: Harness
-  readonly values: NodeConfigValues
+  /** The settings of the next run. */
+  values: NodeConfigValues
+  readonly sockets: NodeSockets
+  readonly adminPort: LastingAdminPort = new LastingAdminPort()
+  /** The disk of the next run. */
+  disk: Disk["Service"]
+  /** Resolves with the reason when a run fails for the first time. A stop or a crash is not a failure. */
+  readonly failed: Promise<string>
+  readonly #fail: (reason: string) => void
   readonly #layer: NodeLayer
+  readonly #turns = new Turns()
   #running: RunningNode | undefined = undefined
-  #services: Context.Context<NodeServices> | undefined = undefined
+  /** Aborted when the current run crashes. */
+  #power = new AbortController()
+  #isClosed = false
+  #starts = 0
 
-  constructor(harness: Harness, values: NodeConfigValues, layer: NodeLayer = layerStandaloneNode) {
+  constructor(
+    harness: Harness,
+    values: NodeConfigValues,
+    layer: NodeLayer = layerStandaloneNode,
+    sockets: NodeSockets = new NodeSockets()
+  ) {
     this.harness = harness
     this.values = values
+    this.sockets = sockets
+    this.disk = this.isInMemory ? DiskMemory.make() : DiskNode.disk
     this.#layer = layer
+    const { promise, resolve } = Promise.withResolvers<string>()
+    this.failed = promise
+    this.#fail = resolve
     harness.nodes.push(this)
+  }
+
+  get isInMemory(): boolean {
+    return this.values.durability === "ephemeral"
   }
 
   get isServing(): boolean {
     return this.#running !== undefined
   }
 
-  /** The current incarnation. Undefined while the node is down. */
+  /** Whether a start or a restart is in progress. */
+  get isStarting(): boolean {
+    return this.#starts > 0
+  }
+
+  /** The current run. Undefined while the node is down. */
   get running(): RunningNode | undefined {
     return this.#running
   }
 
-  async start(): Promise<RunningNode> {
-    const { values } = this
-    const node = Effect.map(NodeConfig, (config) =>
-      this.#layer(config, { ...platformOf(config), interceptor: layerInterceptor(this) })
-    )
-    const layer = Layer.unwrap(node).pipe(
-      Layer.provideMerge(NodeConfig.layer(values)),
-      Layer.provide(layerLogging(values)),
-      Layer.tap((started) =>
-        Effect.sync(() => {
-          this.#services = Context.get(started, Started).nodeRef.node
-        })
-      )
-    )
-    this.#running = await start(values, layer)
-    this.harness.changed()
-    return this.#running
+  /** Starts the node, unless it is running. */
+  start(): Promise<RunningNode> {
+    return this.#starting(() => this.#start())
   }
 
-  /** Stops the node gracefully. */
-  async stop(): Promise<void> {
-    const running = this.#running
-    this.#running = undefined
-    this.#services = undefined
-    await running?.close()
-    this.harness.changed()
+  /** Stops the node gracefully, unless it is down. Its ports stay bound, and close every new connection. */
+  stop(): Promise<void> {
+    return this.#turns.take(() => this.#goDown(false))
+  }
+
+  /** Like `stop`, but as after `kill -9`: the connections are destroyed, and the node writes nothing more. */
+  crash(): Promise<void> {
+    this.#cutPower()
+    return this.#turns.take(() => this.#goDown(true))
+  }
+
+  /** Stops the node if it is running, and starts it. New connections wait meanwhile. */
+  restart({ crash = false }: { crash?: boolean } = {}): Promise<RunningNode> {
+    return this.#starting(async () => {
+      await this.#end(crash)
+      return this.#start()
+    })
+  }
+
+  /** Crashes the node and gives it an empty disk. New connections wait for the next start. */
+  erase(): Promise<void> {
+    this.#cutPower()
+    return this.#turns.take(async () => {
+      await this.#end(true)
+      this.sockets.setDown(false)
+      this.disk = DiskMemory.make()
+    })
+  }
+
+  /** Stops the node for good, and frees its ports and its memory. */
+  close({ crash = false }: { crash?: boolean } = {}): Promise<void> {
+    this.#isClosed = true
+    if (crash || !this.isServing) this.#cutPower()
+    return this.#turns.take(async () => {
+      try {
+        await this.#goDown(crash)
+      } finally {
+        this.disk = DiskMemory.make()
+        await Promise.all([this.sockets.close(), this.adminPort.close()])
+      }
+    })
   }
 
   /** Runs an effect with this node's services. Resources that the effect acquires live until the node stops. */
   async run<A, E>(effect: Effect.Effect<A, E, NodeServices>): Promise<A> {
-    if (this.#services === undefined) throw new Error(`Node ${this.values.nodeId} is not running.`)
-    return Effect.runPromiseWith(this.#services)(effect)
+    const services = this.isServing ? this.adminPort.node : undefined
+    if (services === undefined) throw new Error(`Node ${this.values.nodeId} is not running.`)
+    return Effect.runPromiseWith(services)(effect)
+  }
+
+  /** Makes an admin call to the current run. It waits for a start that is in progress. */
+  readonly callAdmin: CallAdmin = async (request) => {
+    while (!this.isServing && this.isStarting) await Effect.runPromise(this.harness.nextChange())
+    return this.#running?.callAdmin(request) ?? noResponses()
+  }
+
+  #starting(step: () => Promise<RunningNode>): Promise<RunningNode> {
+    this.#starts++
+    return this.#turns.take(step).finally(() => {
+      this.#starts--
+      this.harness.changed()
+    })
+  }
+
+  async #start(): Promise<RunningNode> {
+    if (this.#isClosed) throw new Error(`Node ${this.values.nodeId} cannot start, because it has been closed.`)
+    if (this.#running !== undefined) return this.#running
+    this.#power = new AbortController()
+    const { signal } = this.#power
+    this.sockets.setDown(false)
+    try {
+      const running = await start(this.values, this.#layerOfRun(signal), signal)
+      this.#running = running
+      void running.failed.then((reason) => this.#running === running && !signal.aborted && this.#fail(reason))
+      return running
+    } catch (cause) {
+      this.sockets.setDown(true)
+      throw signal.aborted ? new Error(`Node ${this.values.nodeId} was stopped while it was starting.`) : cause
+    }
+  }
+
+  #layerOfRun(power: AbortSignal): Layer.Layer<Started, unknown> {
+    const { values } = this
+    const node = Effect.map(NodeConfig, (config) => {
+      const disk = guardDisk(this.disk, () => (power.aborted ? "EIO" : undefined))
+      return this.#layer(config, {
+        ...platformOf(config),
+        disk: Layer.succeed(Disk, disk),
+        adminPort: this.adminPort.layerFor,
+        interceptor: layerInterceptor(this)
+      })
+    })
+    return Layer.unwrap(node).pipe(
+      Layer.provideMerge(NodeConfig.layer(values)),
+      Layer.provide([layerLogging(values), Layer.succeedContext(this.sockets.contextOfRun())])
+    )
+  }
+
+  #cutPower(): void {
+    this.#power.abort()
+    this.sockets.cut()
+  }
+
+  #goDown(crash: boolean): Promise<void> {
+    this.sockets.setDown(true)
+    return this.#end(crash)
+  }
+
+  async #end(crash: boolean): Promise<void> {
+    const running = this.#running
+    this.#running = undefined
+    if (crash) this.#cutPower()
+    try {
+      await running?.close()
+    } finally {
+      this.harness.changed()
+    }
   }
 }

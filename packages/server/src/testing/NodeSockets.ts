@@ -1,0 +1,156 @@
+/**
+ * The sockets of a test node.
+ *
+ * A port stays bound from its first use until the node is closed, so no other process can take it during a restart.
+ * While the node is starting, new connections wait unread. While it is down, they are closed at once.
+ */
+import { Context, Effect, Exit, Scope } from "effect"
+import { type Listen, type ListenError, type Listening, type ListenOptions, type NetSocket, Ports } from "../io/Net.ts"
+import { Addresses, type ClientSocket, type Connect, ConnectFailed } from "../io/NetClient.ts"
+
+/** The number of connections that may wait at one port. */
+const WAITING_MAX = 1024
+
+interface Acceptor {
+  readonly onSocket: (socket: NetSocket) => void
+  readonly onFailure: (message: string) => void
+}
+
+interface HeldPort {
+  /** The port that the node asks for, which may be 0. */
+  readonly wanted: number
+  readonly listening: Listening
+  readonly waiting: Array<NetSocket>
+  /** Whether the port was bound with `reserve`. `holdClients` does not apply to it. */
+  readonly isReserved: boolean
+  /** Whether the current run of the node listens on the port. */
+  isInUse: boolean
+  acceptor: Acceptor | undefined
+}
+
+export class NodeSockets {
+  readonly #scope = Scope.makeUnsafe()
+  readonly #ports: Array<HeldPort> = []
+  readonly #accepted = new Set<NetSocket>()
+  readonly #opened = new Set<ClientSocket>()
+  #isDown = false
+  #holdsClients = false
+  #cuts = 0
+
+  /** Binds a free port before the node starts, and returns its number. A cluster needs that for its peer addresses. */
+  async reserve(host: string): Promise<number> {
+    return (await Effect.runPromise(this.#bind({ host, port: 0 }, true))).listening.port
+  }
+
+  /** Returns the network for one run of the node. */
+  contextOfRun(): Context.Context<never> {
+    return Context.make(Ports, this.#listen).pipe(Context.add(Addresses, this.#connectUntilCut(this.#cuts)))
+  }
+
+  /** Sets whether new connections are closed, instead of waiting for the node. */
+  setDown(isDown: boolean): void {
+    this.#isDown = isDown
+    for (const port of this.#ports) this.#dispatch(port)
+  }
+
+  /** Sets whether new clients wait although the node is running, for example until its topics exist. */
+  holdClients(holds: boolean): void {
+    this.#holdsClients = holds
+    for (const port of this.#ports) this.#dispatch(port)
+  }
+
+  /** Destroys all connections of the current run, which can then neither accept nor open another one. */
+  cut(): void {
+    this.#cuts++
+    for (const port of this.#ports) port.acceptor = undefined
+    for (const socket of this.#accepted) socket.destroy()
+    for (const socket of this.#opened) socket.close()
+    this.#accepted.clear()
+  }
+
+  /** Frees the ports. */
+  close(): Promise<void> {
+    this.setDown(true)
+    return Effect.runPromise(Scope.close(this.#scope, Exit.void))
+  }
+
+  readonly #listen: Listen = (options) =>
+    Effect.suspend(() => {
+      const held = this.#ports.find(
+        ({ wanted, listening, isInUse }) => !isInUse && wanted === options.port && listening.host === options.host
+      )
+      return Effect.acquireRelease(
+        Effect.map(held === undefined ? this.#bind(options, false) : Effect.succeed(held), (port) => {
+          port.isInUse = true
+          return port
+        }),
+        (port) =>
+          Effect.sync(() => {
+            port.isInUse = false
+            port.acceptor = undefined
+          })
+      )
+    }).pipe(Effect.map((port) => this.#lend(port)))
+
+  #lend(port: HeldPort): Listening {
+    const cuts = this.#cuts
+    return {
+      host: port.listening.host,
+      port: port.listening.port,
+      accept: (onSocket, onFailure) => {
+        if (cuts === this.#cuts) port.acceptor = { onSocket, onFailure }
+        this.#dispatch(port)
+      },
+      stopAccepting: () => {
+        port.acceptor = undefined
+      }
+    }
+  }
+
+  #bind(options: ListenOptions, isReserved: boolean): Effect.Effect<HeldPort, ListenError> {
+    return Effect.map(Scope.provide(Ports.defaultValue()(options), this.#scope), (listening) => {
+      const wanted = isReserved ? listening.port : options.port
+      const port: HeldPort = { wanted, listening, waiting: [], isReserved, isInUse: false, acceptor: undefined }
+      this.#ports.push(port)
+      listening.accept(
+        (socket) => {
+          if (port.waiting.length === WAITING_MAX) return socket.destroy()
+          port.waiting.push(socket)
+          this.#dispatch(port)
+        },
+        (message) => port.acceptor?.onFailure(message)
+      )
+      return port
+    })
+  }
+
+  #dispatch({ acceptor, waiting, isReserved }: HeldPort): void {
+    if (acceptor !== undefined && (isReserved || !this.#holdsClients)) {
+      for (const socket of this.#accepted) if (socket.isDestroyed === true) this.#accepted.delete(socket)
+      for (const socket of waiting.splice(0)) {
+        this.#accepted.add(socket)
+        acceptor.onSocket(socket)
+      }
+    } else if (this.#isDown) for (const socket of waiting.splice(0)) socket.destroy()
+  }
+
+  #connectUntilCut(cuts: number): Connect {
+    return (options, { data, closed }) => {
+      let opened: ClientSocket | undefined
+      const forget = (reason: string): void => {
+        if (opened === undefined) return
+        this.#opened.delete(opened)
+        closed(reason)
+      }
+      return Effect.flatMap(Addresses.defaultValue()(options, { data, closed: forget }), (socket) => {
+        if (cuts !== this.#cuts) {
+          socket.close()
+          return Effect.fail(new ConnectFailed({ host: options.host, port: options.port, code: "ENETDOWN" }))
+        }
+        opened = socket
+        this.#opened.add(socket)
+        return Effect.succeed(socket)
+      })
+    }
+  }
+}
