@@ -16,6 +16,7 @@
  * The broker's spans, log lines and metrics go to the `Tracer`, the loggers and the metric registry with which the
  * layer is built (see `embedding/`).
  */
+import { boolean, type Check, type Checks, required, satisfying, text } from "@chronik-effect/core/base/Arguments.ts"
 import { OBSERVER, type Observer } from "@chronik-effect/server/observe/Observer.ts"
 import * as Context from "effect/Context"
 import * as Effect from "effect/Effect"
@@ -24,6 +25,7 @@ import type { AdminClient } from "./admin/index.ts"
 import { type EmbeddedOptions as BrokerOptions, type EmbeddedBroker, startEmbedded } from "./embedded.ts"
 import { logLevelOf, makeLog } from "./embedding/Logs.ts"
 import { makeMetricMirror } from "./embedding/Metrics.ts"
+import { checkBrokerOptions, EMBEDDED_CHECKS } from "./embedding/OptionChecks.ts"
 import { makeSpanSink } from "./embedding/Spans.ts"
 
 export type { BrokerOptions }
@@ -86,22 +88,43 @@ export interface DurableOptions extends LayerOptions {
  * Runs a broker that stores its data in `dataDir`. The broker accepts clients once the layer is built, and stops
  * gracefully when the scope closes.
  */
-export const layer = (options: DurableOptions): Layer.Layer<Broker, BrokerNotStarted> => make(options)
+export const layer = (options: DurableOptions): Layer.Layer<Broker, BrokerNotStarted> =>
+  make("layer()", options, DURABLE_CHECKS)
 
 /** Runs an in-memory broker, on a free port unless `port` is set. Its data is discarded when the scope closes. */
 export const layerMemory = (
   options: Omit<LayerOptions, "dataDir" | "durability"> = {}
-): Layer.Layer<Broker, BrokerNotStarted> => make(options)
+): Layer.Layer<Broker, BrokerNotStarted> => make("layerMemory()", options, MEMORY_CHECKS)
 
-const make = (options: LayerOptions): Layer.Layer<Broker, BrokerNotStarted> => Layer.effect(Broker, run(options))
+const LAYER_CHECKS: Checks<LayerOptions> = {
+  ...EMBEDDED_CHECKS,
+  name: text,
+  traceSample: satisfying("a fraction from 0 to 1", (value) => typeof value === "number" && value >= 0 && value <= 1),
+  metrics: boolean
+}
+const DURABLE_CHECKS = { ...LAYER_CHECKS, dataDir: required(text) }
+const onlyOnDisk: Check = (_value, name) => `${name} does not apply to a broker in memory. Use layer() instead.`
+const MEMORY_CHECKS = { ...LAYER_CHECKS, dataDir: onlyOnDisk, durability: onlyOnDisk }
+
+const make = (
+  caller: string,
+  options: LayerOptions,
+  checks: Checks<LayerOptions>
+): Layer.Layer<Broker, BrokerNotStarted> => {
+  const check = Effect.try({ try: () => checkBrokerOptions(caller, options, checks), catch: notStarted })
+  return Layer.effect(
+    Broker,
+    Effect.flatMap(check, () => run(options))
+  )
+}
+
+const notStarted = (cause: unknown): BrokerNotStarted =>
+  new BrokerNotStarted(cause instanceof Error ? cause.message : String(cause), { cause })
 
 let unnamedBrokers = 0
 
 const run = Effect.fnUntraced(function* (layerOptions: LayerOptions) {
   const { name = `broker-${++unnamedBrokers}`, traceSample = 0, metrics = true, ...options } = layerOptions
-  if (!(traceSample >= 0 && traceSample <= 1)) {
-    return yield* Effect.fail(new BrokerNotStarted(`traceSample must be a fraction from 0 to 1, not ${traceSample}.`))
-  }
   const context = yield* Effect.context<never>()
   let flush = () => Promise.resolve()
   const observer: Observer = {
@@ -136,9 +159,6 @@ const run = Effect.fnUntraced(function* (layerOptions: LayerOptions) {
 })
 
 const start = (options: BrokerOptions): Effect.Effect<EmbeddedBroker, BrokerNotStarted> =>
-  Effect.tryPromise({
-    try: () => startEmbedded(options),
-    catch: (cause) => new BrokerNotStarted(cause instanceof Error ? cause.message : String(cause), { cause })
-  })
+  Effect.tryPromise({ try: () => startEmbedded(options), catch: notStarted })
 
 const stop = (broker: EmbeddedBroker): Effect.Effect<void> => Effect.promise(() => broker.close())

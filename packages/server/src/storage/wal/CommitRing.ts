@@ -11,7 +11,9 @@
  * `DETACHED_CHUNKS_MAX` chunks are detached, leases are denied and readers must copy.
  */
 import { assert } from "@chronik-effect/core/base/Assert.ts"
+import { alignUp } from "@chronik-effect/core/wal/Block.ts"
 import type { Lease } from "../../io/Slabs.ts"
+import { type ChunkMemory, freshChunks } from "./SpareChunks.ts"
 
 export const RING_CHUNKS = 4
 export const DETACHED_CHUNKS_MAX = 4
@@ -29,9 +31,11 @@ export class CommitRing {
   readonly chunkBytes: number
   readonly #mask: number
   readonly #chunks: Array<Chunk | undefined> = new Array(RING_CHUNKS).fill(undefined)
+  readonly #memory: ChunkMemory
   #detached = 0
 
-  constructor(chunkBytes: number) {
+  constructor(chunkBytes: number, memory: ChunkMemory = freshChunks) {
+    this.#memory = memory
     this.chunkBytes = chunkBytes
     this.#mask = chunkBytes - 1
   }
@@ -70,7 +74,7 @@ export class CommitRing {
       this.#detached++
       chunk = undefined
     }
-    if (chunk === undefined) chunk = this.#chunks[slot] = makeChunk(this.chunkBytes)
+    if (chunk === undefined) chunk = this.#chunks[slot] = makeChunk(this.#memory.take(this.chunkBytes))
     chunk.base = base
   }
 
@@ -86,6 +90,14 @@ export class CommitRing {
     chunk.leases--
     assert(chunk.leases >= 0, "a chunk's lease cannot end twice")
     if (chunk.leases === 0 && chunk.detached) this.#detached--
+  }
+
+  /** Gives the memory back if the log, which ends at `end`, has used only one chunk. The ring then holds nothing. */
+  close(end: number): void {
+    const [chunk, ...others] = this.#chunks.filter((one) => one !== undefined)
+    if (chunk === undefined || others.length > 0 || chunk.leases > 0 || this.#memory === freshChunks) return
+    this.#chunks.fill(undefined)
+    this.#memory.giveBack(chunk.bytes, alignUp(end) - chunk.base)
   }
 
   #chunkOf(address: number): Chunk {
@@ -111,7 +123,6 @@ class ChunkLease implements Lease {
   }
 }
 
-function makeChunk(chunkBytes: number): Chunk {
-  const bytes = new Uint8Array(chunkBytes)
+function makeChunk(bytes: Uint8Array): Chunk {
   return { bytes, view: new DataView(bytes.buffer), base: -1, leases: 0, detached: false }
 }

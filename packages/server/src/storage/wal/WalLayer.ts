@@ -13,6 +13,7 @@ import { type MeasureSet, Measures } from "../../observe/Measures.ts"
 import { NodeHealth, type ProblemList } from "../../observe/NodeHealth.ts"
 import { CommitRing } from "./CommitRing.ts"
 import { DiskWatch } from "./DiskWatch.ts"
+import { freshChunks, spareChunks } from "./SpareChunks.ts"
 import { Wal, WalCorrupt, WalEvents, type WalOptions } from "./Wal.ts"
 import { WalAppender } from "./WalAppender.ts"
 import { WalCommitter } from "./WalCommitter.ts"
@@ -97,8 +98,9 @@ function assemble(
   assertGeometry(geometry)
   const segmentBytes = segmentBytesOf(geometry)
   const syncs = options.durability === "durable"
-  const log = openLog(disk, options.directory, geometry, disk.crc32, salt, syncs, options.expectedEnd)
-  const ring = new CommitRing(chunkBytes)
+  const memory = options.durability === "ephemeral" ? spareChunks : freshChunks
+  const log = openLog(disk, options.directory, geometry, memory, salt, syncs, options.expectedEnd)
+  const ring = new CommitRing(chunkBytes, memory)
   const segmentsMax = Math.max(options.segmentsMax ?? 16, log.live.length + 1)
   const segments = new WalSegments(
     disk,
@@ -137,11 +139,14 @@ const diskWait = (part: { readonly waitingMicros: number }, text: string) => ({
  * Starts the fibers and registers the finalizers. They run in reverse order: sync and write the clean shutdown mark,
  * stop the fibers, close the files.
  */
-const start = Effect.fnUntraced(function* ({ segments, committer }: Parts, watch: DiskWatch) {
+const start = Effect.fnUntraced(function* ({ ring, segments, appender, committer }: Parts, watch: DiskWatch) {
   yield* Effect.addFinalizer(() =>
     Effect.andThen(
       committer.syncsFinished,
-      Effect.sync(() => segments.closeAll())
+      Effect.sync(() => {
+        segments.closeAll()
+        ring.close(appender.end)
+      })
     )
   )
   const onDown = (cause: Cause.Cause<unknown>) => committer.fail(reasonOf(cause))

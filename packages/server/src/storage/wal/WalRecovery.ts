@@ -21,10 +21,12 @@ import {
   type LogSource,
   type Run,
   type Salt,
+  type ScannedLog,
   scanLog,
   visitRecords
 } from "@chronik-effect/core/wal/Scanner.ts"
 import { type Disk, type DiskFile, readWhole, writeWhole } from "../../io/Disk.ts"
+import { type ChunkMemory, freshChunks } from "./SpareChunks.ts"
 import { WalCorrupt, type WalRecordVisitor } from "./Wal.ts"
 import { asSegment, createSegment, freeName, liveName, type WalSegmentFile } from "./WalFile.ts"
 import { SLICE_BYTES } from "./WalSegments.ts"
@@ -62,7 +64,7 @@ export function openLog(
   disk: Disk["Service"],
   directory: string,
   geometry: Geometry,
-  crc32: Crc32,
+  memory: ChunkMemory,
   salt: Salt,
   syncs: boolean,
   expectedEnd?: number
@@ -73,7 +75,7 @@ export function openLog(
   const names = disk.list(directory)
   const files = findAll(disk, directory, names, LIVE)
   const freeFiles = findAll(disk, directory, names, FREE)
-  const scan = scanLog(sourceOf(files, geometry, readSalt(disk, directory, crc32)), geometry, crc32)
+  const scan = scanFiles(disk, directory, files, geometry, memory)
   const reject = (error: WalCorrupt): WalCorrupt => {
     for (const { file } of [...files, ...freeFiles]) file.close()
     return error
@@ -103,7 +105,7 @@ export function openLog(
   }
   live.push(makeHead(disk, directory, next, free, segmentBytes))
   // This also syncs the directory, so the new file names are durable before any block is written to those files.
-  writeSalt(disk, directory, salt, crc32)
+  writeSalt(disk, directory, salt, disk.crc32)
   const { runs, unprovenOfAll, metadataBlocks, lastSequence, lastCrc, cleanStop, tornBytes } = scan
   return { live, free, runs, unprovenOfAll, metadataBlocks, lastSequence, lastCrc, cleanStop, tornBytes }
 }
@@ -119,7 +121,7 @@ export function visitMetadata(
 ): void {
   const files = findAll(disk, directory, disk.list(directory), LIVE, "read")
   try {
-    const scan = scanLog(sourceOf(files, geometry, readSalt(disk, directory, disk.crc32)), geometry, disk.crc32)
+    const scan = scanFiles(disk, directory, files, geometry, freshChunks)
     if (scan._tag === "Damaged") throw corruptAt(disk, directory, scan)
     visitLog({ live: liveOf(files, scan.runs, segmentBytesOf(geometry)), runs: scan.metadataBlocks }, geometry, visit)
   } finally {
@@ -152,22 +154,31 @@ function findAll(
   return found.sort((a, b) => a.sequence - b.sequence)
 }
 
-function sourceOf(files: ReadonlyArray<FoundFile>, geometry: Geometry, salt: Salt | undefined): LogSource {
+function scanFiles(
+  disk: Disk["Service"],
+  directory: string,
+  files: ReadonlyArray<FoundFile>,
+  geometry: Geometry,
+  memory: ChunkMemory
+): ScannedLog | DamagedLog {
   const bySequence = new Map(files.map((found) => [found.sequence, found.file]))
   const peeked = new Uint8Array(PEEK_BYTES)
   let image: ChunkImage | undefined
-  return {
+  const source: LogSource = {
     segments: files.map((found) => found.sequence),
     peek: (segment, chunk) => {
       const length = bySequence.get(segment)!.read(peeked, 0, PEEK_BYTES, chunk * geometry.chunkBytes)
       return peeked.subarray(0, length)
     },
     chunk: (segment, chunk) => {
-      image ??= new ChunkImage(geometry.chunkBytes)
+      image ??= new ChunkImage(memory.take(geometry.chunkBytes))
       return image.read(bySequence.get(segment)!, chunk * geometry.chunkBytes)
     },
-    salt
+    salt: readSalt(disk, directory, disk.crc32)
   }
+  const scan = scanLog(source, geometry, disk.crc32)
+  image?.giveBack(memory)
+  return scan
 }
 
 /**
@@ -180,9 +191,14 @@ class ChunkImage {
   /** The position below which the buffer holds data from an earlier read. */
   #written = 0
 
-  constructor(chunkBytes: number) {
-    this.#bytes = new Uint8Array(chunkBytes)
-    this.#window = new Uint8Array(Math.min(WINDOW_BYTES, chunkBytes))
+  /** `zeros` has the size of a chunk. */
+  constructor(zeros: Uint8Array) {
+    this.#bytes = zeros
+    this.#window = new Uint8Array(Math.min(WINDOW_BYTES, zeros.length))
+  }
+
+  giveBack(memory: ChunkMemory): void {
+    memory.giveBack(this.#bytes, this.#written)
   }
 
   read(file: DiskFile, position: number): Uint8Array {
