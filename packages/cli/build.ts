@@ -9,6 +9,7 @@
  * ```
  * dist/main.cjs     the program; small, loads each command's chunk on demand
  * dist/testing.cjs  the test kit for `require`; dist/testing.js wraps it for `import`, so both share one copy
+ * dist/testing/     the kit for Vitest, Jest and Effect; each imports the caller's copy of that package
  * dist/embedded.cjs a broker without the test kit; dist/embedded.js wraps it
  * dist/index.js     the layers for Effect programs; imports the caller's effect and embedded.js
  * dist/admin/       the standalone admin client, in an Effect version and a promise version

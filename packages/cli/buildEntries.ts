@@ -1,6 +1,6 @@
 /** Builds the small entries around the bundle. */
 import { writeFileSync } from "node:fs"
-import { join, posix, relative } from "node:path"
+import { join, posix } from "node:path"
 import { type OutputChunk, rolldown } from "rolldown"
 import type { TypedEntry } from "./buildTypes.ts"
 
@@ -10,30 +10,42 @@ const SOURCE = join(import.meta.dirname, "src")
 export const TYPED_ENTRIES: ReadonlyArray<TypedEntry> = [
   { module: "index", peer: "effect" },
   { module: "testing", isDual: true },
+  { module: "testing/effect", peer: "effect" },
+  { module: "testing/jest", isDual: true },
+  { module: "testing/vitest", peer: "vitest" },
   { module: "admin/index", peer: "effect" },
   { module: "admin/promises", isDual: true }
 ]
 
 /** Lets `import` load a CommonJS entry, so that both module systems share one copy of it. */
-function wrap(out: string, { fileName, exports }: OutputChunk): void {
-  const text = `import entry from "./${posix.basename(fileName)}"\nexport const { ${exports.join(", ")} } = entry\n`
-  writeFileSync(join(out, fileName.replace(/\.cjs$/, ".js")), text)
+function wrap(out: string, module: string, { exports }: OutputChunk): void {
+  const text = `import entry from "./${posix.basename(module)}.cjs"\nexport const { ${exports.join(", ")} } = entry\n`
+  writeFileSync(join(out, `${module}.js`), text)
 }
 
 /** Builds an entry that uses the caller's copy of a package, and the other entries. It bundles neither. */
-async function adapter(out: string, module: string): Promise<void> {
+async function adapter(out: string, module: string, extension: "js" | "cjs"): Promise<OutputChunk> {
   const build = await rolldown({
     input: join(SOURCE, `${module}.ts`),
-    external: [/^effect\//, /\/(embedded|admin\/index)\.ts$/],
+    external: [/^(effect\/|node:|vitest$|@jest\/globals$)/, /\/(embedded|testing|admin\/index)\.ts$/],
+    makeAbsoluteExternalsRelative: false,
     logLevel: "warn"
   })
-  const paths = (id: string) =>
-    id.endsWith(".ts") ? `./${relative(join(SOURCE, module, ".."), id).replace(/\.ts$/, ".js")}` : id
-  await build.write({ file: join(out, `${module}.js`), format: "esm", paths, comments: false })
+  const paths = (id: string): string => {
+    const entry = /(embedded|testing|admin\/index)\.ts$/.exec(id)?.[1]
+    if (entry === undefined) return id
+    return posix.relative(posix.dirname(module), `${entry}.${extension}`).replace(/^(?!\.)/, "./")
+  }
+  const format = extension === "js" ? "esm" : "cjs"
+  const { output } = await build.write({ file: join(out, `${module}.${extension}`), format, paths, comments: false })
   await build.close()
+  const kit = output[0].moduleIds.concat(output[0].imports).find((id) => /\/src\/testing\/|^\.\/testing\.js$/.test(id))
+  if (module === "index" && kit !== undefined) throw new Error(`The Effect layers would load the test kit (${kit}).`)
+  return output[0]
 }
 
 export async function buildEntries(out: string, chunks: ReadonlyArray<OutputChunk>): Promise<void> {
-  for (const chunk of chunks) if (chunk.isEntry && chunk.name !== "main") wrap(out, chunk)
-  await adapter(out, "index")
+  for (const chunk of chunks) if (chunk.isEntry && chunk.name !== "main") wrap(out, chunk.name, chunk)
+  for (const module of ["index", "testing/effect", "testing/vitest"]) await adapter(out, module, "js")
+  wrap(out, "testing/jest", await adapter(out, "testing/jest", "cjs"))
 }

@@ -15,6 +15,7 @@ import { block, code, codes, message, page, prose, table } from "./markdown.ts"
 const OTHER_VARIABLES: ReadonlyArray<readonly [names: string, description: string]> = [
   ["CHRONIK_BROKER_*", "A [broker config](#broker-configs), in upper case and with underscores instead of dots."],
   ["CHRONIK_ADMIN_KEY", "The admin key itself, for the admin client and for commands that connect to the admin port."],
+  ["CHRONIK_SAVE_ON_FAILURE", "A directory in which the test kit's fixtures save the broker of each failed test."],
   [
     "KAFKA_* KAFKA_CFG_*",
     "Broker configs in the form that Kafka's container images use. Applied only with `--kafka-env`."

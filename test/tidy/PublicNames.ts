@@ -91,7 +91,9 @@ export function publicNames(): Record<string, string> {
     ...commandNames(ROOT, "command"),
     ...rpcNames("admin call", AdminRpcs),
     ...rpcNames("peer call", PeerRpcs),
-    ...["index", "testing", "admin/index", "admin/promises"].map(moduleNames),
+    ...["index", "testing", "testing/effect", "testing/jest", "testing/vitest", "admin/index", "admin/promises"].map(
+      moduleNames
+    ),
     adminApiNames(),
     ["metrics", matches(source, /"((?:chronik|process)_[a-z_]+)"/g)],
     ["variables", matches(source, /[".]((?:CHRONIK|OTEL)_[A-Z_]*[A-Z])\b/g)],

@@ -41,7 +41,13 @@ const BROKER_TABLE = "broker"
 const VARIABLE_PREFIX = "CHRONIK_"
 const BROKER_VARIABLE_PREFIX = "CHRONIK_BROKER_"
 /** Variables that are not in `SETTINGS`. */
-const OTHER_VARIABLES = ["CHRONIK_CONFIG", "CHRONIK_KAFKA_ENV", "CHRONIK_BOOTSTRAP_SERVER", "CHRONIK_ADMIN"]
+const OTHER_VARIABLES = [
+  "CHRONIK_CONFIG",
+  "CHRONIK_KAFKA_ENV",
+  "CHRONIK_BOOTSTRAP_SERVER",
+  "CHRONIK_ADMIN",
+  "CHRONIK_SAVE_ON_FAILURE"
+]
 
 /** Combines all sources. Throws a `CliFailure` that lists all rejected broker configs. */
 export function resolveSettings(input: SourceInput): ResolvedSettings {

@@ -1,24 +1,25 @@
-import { startBroker } from "chronik-effect/testing"
+import { expect, test } from "chronik-effect/testing/vitest"
 import { Kafka, logLevel } from "kafkajs"
-import { expect, onTestFinished, test } from "vitest"
 
-test("consumes the record that it produced", { timeout: 30_000 }, async () => {
-  const broker = await startBroker()
-  onTestFinished(() => broker.close())
-  const kafka = new Kafka({ brokers: [broker.bootstrap], logLevel: logLevel.ERROR })
+test.override({ brokerOptions: { topics: ["orders", "invoices"] } })
 
+test("bills an order", async ({ broker, onTestFinished }) => {
+  const kafka = new Kafka({ brokers: broker.brokers, logLevel: logLevel.NOTHING })
   const producer = kafka.producer()
+  const consumer = kafka.consumer({ groupId: "billing" })
+  onTestFinished(() => producer.disconnect())
+  onTestFinished(() => consumer.disconnect())
   await producer.connect()
-  await producer.send({ topic: "orders", messages: [{ key: "alice", value: "book" }] })
-  await producer.disconnect()
-
-  const consumer = kafka.consumer({ groupId: "billing", maxWaitTimeInMs: 100 })
-  await consumer.connect()
-  await consumer.subscribe({ topic: "orders", fromBeginning: true })
-  const value = await new Promise((resolve, reject) => {
-    consumer.run({ eachMessage: async ({ message }) => resolve(String(message.value)) }).catch(reject)
+  await consumer.subscribe({ topic: "orders" })
+  await consumer.run({
+    eachMessage: async ({ message: { key, value } }) => {
+      await producer.send({ topic: "invoices", messages: [{ key, value }] })
+    }
   })
-  await consumer.disconnect()
+  await broker.group("billing").waitUntilReady()
 
-  expect(value).toBe("book")
+  await broker.produce("orders", { key: "alice", value: { item: "book" } })
+
+  await expect(broker.topic("invoices")).toHaveRecords([{ key: "alice", value: { item: "book" } }])
+  await expect(broker.group("billing")).toBeCaughtUp()
 })

@@ -1,0 +1,122 @@
+/**
+ * `chronik-effect/testing/jest`: a broker for each test, and matchers. Importing this module adds them to `expect`.
+ *
+ * ```ts
+ * import { withBroker } from "chronik-effect/testing/jest"
+ * test("stores an order", withBroker(async (broker) => {
+ *   await placeOrder(broker.brokers)
+ *   await expect(broker.topic("orders")).toHaveRecords([{ key: "alice" }])
+ * }))
+ * ```
+ */
+import { checkArgument, satisfying } from "@chronik-effect/core/base/Arguments.ts"
+import type { Broker, Cluster, ClusterOptions } from "../testing.ts"
+import {
+  type BrokerFixtureOptions,
+  brokerFixture,
+  clusterFixture,
+  explainFailure,
+  type Fixture
+} from "./runners/Fixture.ts"
+import { type KitMatchers, matchers } from "./runners/Matchers.ts"
+
+export type { ExpectedRecord } from "./runners/ExpectedRecords.ts"
+export type { BrokerFixtureOptions, KitMatchers }
+
+declare global {
+  namespace jest {
+    interface Matchers<R> extends KitMatchers {}
+  }
+}
+
+// @ts-expect-error These are the types behind `@jest/globals`. Only the user's project has them.
+declare module "expect" {
+  interface Matchers<R extends void | Promise<void>> extends KitMatchers {}
+}
+
+interface JestGlobals {
+  readonly beforeEach: (hook: () => Promise<void>) => void
+  readonly afterAll: (hook: () => Promise<void>) => void
+  readonly expect: {
+    readonly extend: (added: typeof matchers) => void
+    readonly getState: () => { currentTestName?: string; currentConcurrentTestName?: () => string | undefined }
+  }
+}
+
+// Jest provides this module itself, even if it is not installed or `injectGlobals` is off.
+const { afterAll, beforeEach, expect }: JestGlobals = require("@jest/globals")
+
+/** Wraps a test function. The rows of `test.each` follow the first argument. */
+export interface WithFixture<A, Options> {
+  <Args extends Array<unknown> = []>(run: (kit: A, ...args: Args) => unknown): (...args: Args) => Promise<void>
+  <Args extends Array<unknown> = []>(
+    /** A function is called for each test, so it can return a snapshot that `beforeAll` made. */
+    options: Options | (() => Options | Promise<Options>),
+    run: (kit: A, ...args: Args) => unknown
+  ): (...args: Args) => Promise<void>
+}
+
+/** The fixtures of tests that have not returned, with the tests' names. */
+const running = new Map<Fixture<Broker | Cluster>, string>()
+/** These stay open until the next test, so that `afterEach` can disconnect clients. */
+const finished: Array<Broker | Cluster> = []
+
+async function closeFinished(): Promise<void> {
+  await Promise.all(finished.splice(0).map((kit) => kit.close()))
+}
+
+async function runWith<A extends Broker | Cluster>(
+  fixture: Fixture<A>,
+  name: string,
+  run: () => unknown
+): Promise<void> {
+  running.set(fixture, name)
+  try {
+    await run()
+    fixture.kit.faults.verify()
+  } catch (error) {
+    // After `afterAll`, Jest has reported the test and allows no more output.
+    if (running.has(fixture)) await explainFailure(fixture, name, error)
+    throw error
+  } finally {
+    if (running.delete(fixture)) finished.push(fixture.kit)
+  }
+}
+
+const aFunction = satisfying("a function", (value) => typeof value === "function")
+
+function wrapper<A extends Broker | Cluster, Options>(
+  caller: string,
+  start: (options: Options) => Promise<Fixture<A>>
+): WithFixture<A, Options> {
+  return (...given: ReadonlyArray<unknown>) => {
+    checkArgument(caller, "the last argument", given.at(-1), aFunction)
+    // The overloads of `WithFixture` give these types, and `start` checks the options.
+    const run = given.at(-1) as (kit: A, ...args: ReadonlyArray<unknown>) => unknown
+    const options = given.length > 1 ? given[0] : {}
+    return async (...args: ReadonlyArray<unknown>) => {
+      const { currentConcurrentTestName, currentTestName = "test" } = expect.getState()
+      const name = currentConcurrentTestName?.() ?? currentTestName
+      const fixture = await start(typeof options === "function" ? await options() : options)
+      await runWith(fixture, name, () => run(fixture.kit, ...args))
+    }
+  }
+}
+
+/** Gives a test a new broker, and closes it afterwards. */
+export const withBroker: WithFixture<Broker, BrokerFixtureOptions> = wrapper("withBroker()", brokerFixture)
+
+/** Gives a test a new cluster, and closes it afterwards. */
+export const withCluster: WithFixture<Cluster, ClusterOptions> = wrapper("withCluster()", clusterFixture)
+
+expect.extend(matchers)
+beforeEach(closeFinished)
+afterAll(async () => {
+  // Jest does not tell a test function that it has timed out.
+  for (const [fixture, name] of running) {
+    running.delete(fixture)
+    finished.push(fixture.kit)
+    console.error(`"${name}" did not finish.${await fixture.explain(name, "")}`)
+  }
+  await closeFinished()
+})

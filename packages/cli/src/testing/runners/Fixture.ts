@@ -1,0 +1,95 @@
+/** The life of a broker or cluster that belongs to one test. All runners share it. */
+import { mkdirSync, mkdtempSync } from "node:fs"
+import { join, resolve } from "node:path"
+import { checkArgument, recordOf, text } from "@chronik-effect/core/base/Arguments.ts"
+import {
+  type Broker,
+  type BrokerOptions,
+  type Cluster,
+  type ClusterOptions,
+  startBroker,
+  startCluster
+} from "../../testing.ts"
+
+export interface BrokerFixtureOptions extends BrokerOptions {
+  /**
+   * If the test fails, save the broker's data in a new folder inside this directory, and print the command that opens
+   * it. Default: the environment variable CHRONIK_SAVE_ON_FAILURE, or no saving.
+   */
+  readonly saveOnFailure?: string
+}
+
+export interface Fixture<A extends Broker | Cluster> {
+  readonly kit: A
+  /** Returns the text to show below the error of a failed test. Never rejects, which would hide that error. */
+  readonly explain: (testName: string, message: string) => Promise<string>
+}
+
+const FOLDER_NAME_LENGTH_MAX = 60
+
+const messageOf = (error: unknown): string => String(Object(error).message ?? error)
+
+async function report(kit: Broker | Cluster, message: string): Promise<string> {
+  const text = await kit.report().catch((error: unknown) => `There is no report: ${messageOf(error)}`)
+  // The error of a wait that timed out has a report of its own.
+  return /^Timed out after /m.test(message) ? "" : `\n\n${text}`
+}
+
+async function save(broker: Broker, directory: string, testName: string): Promise<string> {
+  try {
+    mkdirSync(directory, { recursive: true })
+    const name = testName
+      .replace(/[^\p{L}\p{N}]+/gu, "-")
+      .replace(/^-|-$/g, "")
+      .slice(0, FOLDER_NAME_LENGTH_MAX)
+    const folder = mkdtempSync(join(resolve(directory), `${name}-`))
+    await broker.save(folder)
+    return `\n\nThe broker's data is saved. To open it, run:\n  npx chronik-effect serve --data-dir "${folder}"`
+  } catch (error) {
+    return `\n\nCannot save the broker's data in ${directory}: ${messageOf(error)}`
+  }
+}
+
+export async function brokerFixture(options: BrokerFixtureOptions): Promise<Fixture<Broker>> {
+  checkArgument(
+    "broker fixture",
+    "options",
+    options,
+    recordOf(() => undefined)
+  )
+  const { saveOnFailure = process.env.CHRONIK_SAVE_ON_FAILURE || undefined, ...brokerOptions } = options
+  if (saveOnFailure !== undefined) checkArgument("broker fixture", "saveOnFailure", saveOnFailure, text)
+  const kit = await startBroker(brokerOptions)
+  return {
+    kit,
+    explain: async (testName, message) =>
+      (await report(kit, message)) + (saveOnFailure === undefined ? "" : await save(kit, saveOnFailure, testName))
+  }
+}
+
+export async function clusterFixture(options: ClusterOptions): Promise<Fixture<Cluster>> {
+  const kit = await startCluster(options)
+  return { kit, explain: (_, message) => report(kit, message) }
+}
+
+/** Appends the fixture's explanation to the error of a failed test, where every reporter shows it. */
+export async function explainFailure(
+  fixture: Fixture<Broker | Cluster>,
+  testName: string,
+  error: unknown
+): Promise<void> {
+  const message = messageOf(error)
+  const explanation = await fixture.explain(testName, message)
+  // Errors of other realms are not instances of this realm's `Error`.
+  const { stack } = Object(error)
+  const isAppended =
+    typeof stack === "string" &&
+    stack.includes(message) &&
+    Reflect.set(Object(error), "message", message + explanation) &&
+    Reflect.set(
+      Object(error),
+      "stack",
+      stack.replace(message, () => message + explanation)
+    )
+  if (!isAppended && explanation !== "") console.error(`"${testName}" failed.${explanation}`)
+}
