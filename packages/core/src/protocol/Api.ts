@@ -39,13 +39,13 @@ export interface ApiOptions {
 
 const flexibleFrom = (range: VersionRange): number | undefined => (range.last === OPEN ? range.first : undefined)
 
-export const makeApi = <Req, Res>(
+export const makeApi = <Req, Res, Name extends string>(
   key: number,
-  name: string,
+  name: Name,
   request: Message<Req>,
   response: Message<Res>,
   options: ApiOptions = {}
-): Api<Req, Res> => {
+): Api<Req, Res> & { readonly name: Name } => {
   const maxVersion = options.maxVersion ?? request.versions.last
   return {
     key,

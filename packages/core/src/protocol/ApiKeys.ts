@@ -67,7 +67,7 @@ import { DescribeTopicPartitionsApi } from "./messages/75_DescribeTopicPartition
 import { AddRaftVoterApi } from "./messages/80_AddRaftVoter.ts"
 import { RemoveRaftVoterApi } from "./messages/81_RemoveRaftVoter.ts"
 
-const all: ReadonlyArray<Api> = [
+const all = [
   ProduceApi,
   FetchApi,
   ListOffsetsApi,
@@ -129,7 +129,10 @@ const all: ReadonlyArray<Api> = [
   DescribeTopicPartitionsApi,
   AddRaftVoterApi,
   RemoveRaftVoterApi
-]
+] as const
+
+/** The union of all APIs, each with its name and message types. */
+export type KnownApi = (typeof all)[number]
 
 export const apis: ReadonlyMap<number, Api> = new Map(all.map((api) => [api.key, api]))
 

@@ -1,28 +1,143 @@
-/** Stands between a test node's listener and its request handlers. */
-
+/**
+ * Stands between a test node's listener and its request handlers. It logs each client request, and lets the harness's
+ * faults strike it (see `Exchange.ts`).
+ *
+ * A request that cannot be decoded is neither logged nor altered: the dispatcher deals with it as on any broker.
+ */
+import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
+import { apis } from "@chronik-effect/core/protocol/ApiKeys.ts"
+import type { ApiName } from "@chronik-effect/core/protocol/ApiNames.ts"
+import { codecOf } from "@chronik-effect/core/protocol/Message.ts"
+import type { FetchRequest } from "@chronik-effect/core/protocol/messages/01_Fetch.ts"
+import { ProtocolError } from "@chronik-effect/core/protocol/ProtocolError.ts"
+import { Reader } from "@chronik-effect/core/protocol/Reader.ts"
+import type { MetadataImage } from "@chronik-effect/core/metadata/MetadataImage.ts"
 import { NODE } from "@chronik-effect/core/security/Principal.ts"
-import { Effect, Layer } from "effect"
+import { ZERO_UUID } from "@chronik-effect/core/base/Uuid.ts"
+import { partsOf, type Struct } from "@chronik-effect/core/testing/Parts.ts"
+import { SessionMirror } from "@chronik-effect/core/testing/SessionMirror.ts"
+import { Effect, Exit, Layer, Scope } from "effect"
+import { Deadlines } from "../actor/Deadlines.ts"
+import { NodeConfig } from "../config/NodeConfig.ts"
+import { GroupCoordinator } from "../coordinator/GroupCoordinator.ts"
+import { REQUEST_ELEMENTS_MAX } from "../handlers/RequestBody.ts"
 import type { Platform } from "../Layers.ts"
-import { type Request, RequestHandler } from "../network/RequestHandler.ts"
+import { MetadataStore } from "../metadata/MetadataStore.ts"
+import { type Connection, type Request, RequestHandler } from "../network/RequestHandler.ts"
+import { ClientConnection, type QueuedRequest } from "./ClientConnection.ts"
+import { type Decoded, Exchange, type NodeAccess } from "./Exchange.ts"
 import type { TestNode } from "./TestNode.ts"
 
 /** Returns whether a request comes from the kit, the admin API or another node. Those are never logged or altered. */
 const isInternal = ({ connection }: Request): boolean => connection.principal.type === NODE
 
-export const layerInterceptor = ({ harness }: TestNode): NonNullable<Platform["interceptor"]> =>
-  Layer.effect(
-    RequestHandler,
-    Effect.map(RequestHandler, (handler) => ({
-      ...handler,
-      handle: (request) => {
-        if (!isInternal(request)) {
-          const respond = request.respond.bind(request)
-          request.respond = (parts, leases) => {
-            respond(parts, leases)
-            harness.changed()
-          }
-        }
-        handler.handle(request)
-      }
-    }))
-  )
+/** Decodes a copy of the body, because the log outlives the receive buffer. */
+const decode = (request: Request, image: MetadataImage, sessions: SessionMirror): Decoded | undefined => {
+  const { apiKey, apiVersion, bytes, start, end } = request
+  const api = apis.get(apiKey)
+  if (api?.serves(apiVersion) !== true) return undefined
+  const reader = new Reader(new Uint8Array(bytes.subarray(start, end)), 0, end - start, REQUEST_ELEMENTS_MAX)
+  let body: Struct
+  try {
+    body = codecOf(api.request, apiVersion).decode(reader) as Struct
+  } catch (cause) {
+    if (cause instanceof ProtocolError) return undefined
+    throw cause
+  }
+  const name = api.name as ApiName
+  const wantsAllTopics = name === "Metadata" && body.topics === null
+  const named = wantsAllTopics ? { topics: image.topicNames().map((name) => ({ name, topicId: ZERO_UUID })) } : body
+  const parts = partsOf(name, named, (topicId) => image.topicById(topicId)?.name)
+  return { api, body, parts: name === "Fetch" ? sessions.resolve(body as FetchRequest, parts) : parts }
+}
+
+/** Returns a request that only waits for its turn. */
+const unaltered = (node: NodeAccess, connection: ClientConnection, request: Request): QueuedRequest => {
+  request.retain()
+  const abandon = (): void => {
+    if (connection.requests.delete(queued)) request.release()
+  }
+  const queued: QueuedRequest = {
+    isWaiting: false,
+    abandon,
+    start: () => {
+      node.handle(request)
+      abandon()
+      connection.passed()
+    }
+  }
+  return queued
+}
+
+const makeEvict = Effect.gen(function* () {
+  const groups = yield* GroupCoordinator
+  const scope = yield* Effect.scope
+  const runFork = Effect.runForkWith(yield* Effect.context<never>())
+  const evict: NodeAccess["evict"] = (groupId, memberId, done) => {
+    const leave = Effect.onExit(
+      groups.ask({ _tag: "Leave", groupId, members: [{ memberId, groupInstanceId: null }] }),
+      (exit) => Effect.sync(() => done(Exit.isSuccess(exit) && exit.value.members[0]?.errorCode === ErrorCode.NONE))
+    )
+    runFork(Scope.provide(Effect.forkScoped(leave), scope))
+  }
+  return evict
+})
+
+const make = Effect.fnUntraced(function* ({ harness }: TestNode) {
+  const handler = yield* RequestHandler
+  const { image } = yield* MetadataStore
+  const { nodeId } = yield* NodeConfig
+  const clock = yield* Effect.clockWith(Effect.succeed)
+  const sessions = new SessionMirror()
+  const node: NodeAccess = {
+    harness,
+    handle: handler.handle,
+    deadlines: yield* Deadlines,
+    sessions,
+    evict: yield* makeEvict
+  }
+  const connections = new Map<Connection, ClientConnection>()
+  const connectionOf = ({ connection }: Request): ClientConnection => {
+    const known = connections.get(connection) ?? new ClientConnection(harness.nextConnectionId++, nodeId, connection)
+    connections.set(connection, known)
+    harness.connections.add(known)
+    return known
+  }
+  const forget = (connection: Connection): void => {
+    const known = connections.get(connection)
+    if (known === undefined) return
+    connections.delete(connection)
+    harness.connections.delete(known)
+    known.disconnect()
+  }
+  yield* Effect.addFinalizer(() => Effect.sync(() => [...connections.keys()].forEach(forget)))
+  return RequestHandler.of({
+    ...handler,
+    handle: (request) => {
+      if (isInternal(request)) return handler.handle(request)
+      const connection = connectionOf(request)
+      const decoded = decode(request, image(), sessions)
+      if (decoded === undefined) return connection.enqueue(unaltered(node, connection, request))
+      const entry = harness.requests.arrived({
+        api: decoded.api.name as ApiName,
+        version: request.apiVersion,
+        clientId: request.clientId,
+        node: nodeId,
+        connection: connection.id,
+        time: clock.currentTimeMillisUnsafe(),
+        request: decoded.body,
+        parts: decoded.parts,
+        bytes: request.end - request.start
+      })
+      connection.enqueue(new Exchange(node, connection, request, decoded, entry))
+      harness.changed()
+    },
+    closed: (connection) => {
+      forget(connection)
+      handler.closed(connection)
+    }
+  })
+})
+
+export const layerInterceptor = (node: TestNode): NonNullable<Platform["interceptor"]> =>
+  Layer.effect(RequestHandler, make(node))
