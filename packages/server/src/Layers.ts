@@ -63,7 +63,7 @@ const PRODUCERS_SHARE = 1 / 8
 /** The WAL blocks needed at startup: those of the metadata log, plus one for the registration. */
 const WAL_START_BLOCKS = START_BLOCKS + 1
 /** The data directory of an ephemeral node on its in-memory disk. */
-const MEMORY_DIRECTORY = "/ephemeral"
+export const MEMORY_DIRECTORY = "/ephemeral"
 
 /** The result of a completed start. */
 export class Started extends Context.Service<

@@ -67,6 +67,10 @@ export const lockDirectory: (
   return "heldBy" in claim ? yield* new DirectoryLocked({ directory, pid: claim.heldBy, elsewhere: true }) : claim
 })
 
+/** Returns whether a process in this network namespace holds the lock. It changes nothing in the directory. */
+export const isDirectoryLocked = (directory: string): Effect.Effect<boolean, LockImpossible> =>
+  Effect.flatMap(addressOf(directory), ({ name }) => Effect.map(probe(name), ({ alive }) => alive))
+
 /** Acquires the socket lock at the given address. */
 export const lockAt = (
   directory: string,

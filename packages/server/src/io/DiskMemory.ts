@@ -9,12 +9,19 @@ import { crc32 } from "node:zlib"
 import { Layer } from "effect"
 import { Disk, DiskError, type DiskFile, type DiskOperation } from "./Disk.ts"
 
-const PAGE_BYTES = 64 * 1024
+export const PAGE_BYTES = 64 * 1024
 
 /** The content of one file, shared by all of its open handles. */
 export class MemoryPages {
   size = 0
   #pages: Array<Uint8Array | undefined> = []
+  /** The pages that a copy also uses. They are copied before a change. */
+  #shared: ReadonlyArray<Uint8Array | undefined> = []
+
+  /** The size without the zeros at the end that were only allocated, rounded up to a page. */
+  get writtenSize(): number {
+    return Math.min(this.size, (this.#pages.findLastIndex((page) => page !== undefined) + 1) * PAGE_BYTES)
+  }
 
   write(bytes: Uint8Array, start: number, length: number, position: number): void {
     let done = 0
@@ -22,9 +29,7 @@ export class MemoryPages {
       const index = Math.floor((position + done) / PAGE_BYTES)
       const place = (position + done) % PAGE_BYTES
       const n = Math.min(PAGE_BYTES - place, length - done)
-      const page = this.#pages[index] ?? new Uint8Array(PAGE_BYTES)
-      this.#pages[index] = page
-      page.set(bytes.subarray(start + done, start + done + n), place)
+      this.#ownPage(index).set(bytes.subarray(start + done, start + done + n), place)
       done += n
     }
     this.size = Math.max(this.size, position + length)
@@ -52,7 +57,7 @@ export class MemoryPages {
       const n = Math.min(PAGE_BYTES - place, position + length - from)
       const index = Math.floor(from / PAGE_BYTES)
       if (n === PAGE_BYTES) this.#pages[index] = undefined
-      else this.#pages[index]?.fill(0, place, place + n)
+      else if (this.#pages[index] !== undefined) this.#ownPage(index).fill(0, place, place + n)
       from += n
     }
     this.size = Math.max(this.size, position + length)
@@ -63,11 +68,20 @@ export class MemoryPages {
     this.size = length
   }
 
+  /** Returns a copy that shares each page until one side changes it. */
   copy(): MemoryPages {
     const copy = new MemoryPages()
     copy.size = this.size
-    copy.#pages = this.#pages.map((page) => page?.slice())
+    copy.#pages = this.#pages.slice()
+    copy.#shared = this.#shared = this.#pages.slice()
     return copy
+  }
+
+  #ownPage(index: number): Uint8Array {
+    const found = this.#pages[index]
+    const page = found === undefined ? new Uint8Array(PAGE_BYTES) : found === this.#shared[index] ? found.slice() : found
+    this.#pages[index] = page
+    return page
   }
 }
 
@@ -127,10 +141,22 @@ class MemoryFile implements DiskFile {
 
 const diskError = (operation: DiskOperation, path: string, code: string) => new DiskError({ operation, path, code })
 
-/** Creates an independent disk. Two layers share files only if they share this value. */
-export const make = (): Disk["Service"] => {
-  const files = new Map<string, MemoryPages>()
-  const directories = new Set<string>()
+/** The content of a disk, by path. */
+export interface MemoryImage {
+  readonly files: Map<string, MemoryPages>
+  readonly directories: Set<string>
+}
+
+export const emptyImage = (): MemoryImage => ({ files: new Map(), directories: new Set() })
+
+/** Returns an independent copy. It copies no data, only page tables. */
+export const copyImage = ({ files, directories }: MemoryImage): MemoryImage => ({
+  files: new Map(Array.from(files, ([path, pages]) => [path, pages.copy()])),
+  directories: new Set(directories)
+})
+
+/** Creates a disk that reads and changes the given image. */
+export const make = ({ files, directories }: MemoryImage = emptyImage()): Disk["Service"] => {
   const under = (path: string) => (name: string) => name.startsWith(`${path}/`)
   const remove = (path: string): void => {
     files.delete(path)
@@ -190,4 +216,4 @@ export const make = (): Disk["Service"] => {
   })
 }
 
-export const layer: Layer.Layer<Disk> = Layer.sync(Disk, make)
+export const layer: Layer.Layer<Disk> = Layer.sync(Disk, () => make())

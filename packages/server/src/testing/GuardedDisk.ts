@@ -64,6 +64,10 @@ export const guardDisk = (disk: Disk["Service"], guard: DiskGuard): Disk["Servic
   const { now, later } = checks
   return {
     ...disk,
+    space: (path) => {
+      const space = disk.space(path)
+      return guard(true) === "ENOSPC" ? { totalBytes: space?.totalBytes ?? 0, usableBytes: 0 } : space
+    },
     open: (path, mode) => {
       if (mode === "create") now("open", path, false)
       return guardFile(disk.open(path, mode), checks)

@@ -5,6 +5,7 @@
  */
 import { Deferred, Effect, Exit } from "effect"
 import type { NodeServices } from "../admin/AdminServer.ts"
+import { skipProducerIds } from "./IssuedIds.ts"
 import type { TestNode } from "./TestNode.ts"
 import { Turns } from "./Turns.ts"
 
@@ -94,7 +95,7 @@ export class Harness {
   /** Returns all nodes to their state after `start`, on the same ports. Nodes that are down start again. */
   reset(): Promise<void> {
     return this.inTurn(async () => {
-      const stored = this.nodes.find(({ isInMemory }) => !isInMemory)
+      const stored = this.nodes.find(({ memory }) => memory === undefined)
       if (stored !== undefined) {
         throw new Error(
           `reset() would delete the data in ${stored.values.dataDir}, so it works only without dataDir. To begin ` +
@@ -103,8 +104,11 @@ export class Harness {
       }
       await this.#seeded(async () => {
         await Promise.all(this.nodes.map((node) => node.erase()))
+        const issued = this.nodes.flatMap((node) => node.issued ?? [])
+        for (const node of this.nodes) node.values = { ...node.values, clusterId: issued[0]?.clusterId }
         for (const hook of this.#resetHooks) await hook()
         await Promise.all(this.nodes.map((node) => node.start()))
+        await this.nodes[0]?.run(skipProducerIds(Math.max(...issued.map(({ nextProducerId }) => nextProducerId))))
       })
     })
   }

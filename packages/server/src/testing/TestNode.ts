@@ -5,7 +5,12 @@
  * Calls that overlap take effect in order, except that a crash or `close` interrupts a start, because a cluster node
  * without a quorum would never finish starting.
  */
-import { Effect, Layer } from "effect"
+import { assert } from "@chronik-effect/core/base/Assert.ts"
+import { Context, Effect, Layer } from "effect"
+import { MetadataStore } from "../metadata/MetadataStore.ts"
+import { Wal } from "../storage/wal/Wal.ts"
+import { FullDisk } from "./FullDisk.ts"
+import type { IssuedIds } from "./IssuedIds.ts"
 import type { NodeServices } from "../admin/AdminServer.ts"
 import { layerLogging } from "../config/Logging.ts"
 import type { LogLevels } from "../config/LogLevels.ts"
@@ -39,8 +44,11 @@ export class TestNode {
   values: NodeConfigValues
   readonly sockets: NodeSockets
   readonly adminPort: LastingAdminPort = new LastingAdminPort()
-  /** The disk of the next run. */
-  disk: Disk["Service"]
+  /** The disk's content, unless the node has a data directory. It can be replaced while the node is down. */
+  memory: DiskMemory.MemoryImage | undefined
+  /** The ids that the node knew of when its last run ended. */
+  issued: IssuedIds | undefined = undefined
+  readonly fullDisk: FullDisk = new FullDisk()
   /** Resolves with the reason when a run fails for the first time. A stop or a crash is not a failure. */
   readonly failed: Promise<string>
   readonly #fail: (reason: string) => void
@@ -61,16 +69,12 @@ export class TestNode {
     this.harness = harness
     this.values = values
     this.sockets = sockets
-    this.disk = this.isInMemory ? DiskMemory.make() : DiskNode.disk
+    this.memory = values.durability === "ephemeral" ? DiskMemory.emptyImage() : undefined
     this.#layer = layer
     const { promise, resolve } = Promise.withResolvers<string>()
     this.failed = promise
     this.#fail = resolve
     harness.nodes.push(this)
-  }
-
-  get isInMemory(): boolean {
-    return this.values.durability === "ephemeral"
   }
 
   get isServing(): boolean {
@@ -117,7 +121,7 @@ export class TestNode {
     return this.#turns.take(async () => {
       await this.#end(true)
       this.sockets.setDown(false)
-      this.disk = DiskMemory.make()
+      this.memory &&= DiskMemory.emptyImage()
     })
   }
 
@@ -129,7 +133,7 @@ export class TestNode {
       try {
         await this.#goDown(crash)
       } finally {
-        this.disk = DiskMemory.make()
+        this.memory &&= DiskMemory.emptyImage()
         await Promise.all([this.sockets.close(), this.adminPort.close()])
       }
     })
@@ -165,6 +169,7 @@ export class TestNode {
     try {
       const running = await start(this.values, this.#layerOfRun(signal), signal)
       this.#running = running
+      this.fullDisk.attach(this.#service(Wal))
       void running.failed.then((reason) => this.#running === running && !signal.aborted && this.#fail(reason))
       return running
     } catch (cause) {
@@ -176,7 +181,8 @@ export class TestNode {
   #layerOfRun(power: AbortSignal): Layer.Layer<Started, unknown> {
     const { values } = this
     const node = Effect.map(NodeConfig, (config) => {
-      const disk = guardDisk(this.disk, () => (power.aborted ? "EIO" : undefined))
+      const plain = this.memory === undefined ? DiskNode.disk : DiskMemory.make(this.memory)
+      const disk = guardDisk(plain, (grows) => (power.aborted ? "EIO" : this.fullDisk.errorOf(grows)))
       return this.#layer(config, {
         ...testPlatformOf(config),
         disk: Layer.succeed(Disk, disk),
@@ -189,6 +195,12 @@ export class TestNode {
       Layer.provide(layerFetchWait(this.harness)),
       Layer.provide([layerLogging(values), Layer.succeedContext(this.sockets.contextOfRun())])
     )
+  }
+
+  #service<I extends NodeServices, S>(key: Context.Key<I, S>): S {
+    const services = this.adminPort.node
+    assert(services !== undefined, "a node that has started has services")
+    return Context.get(services, key)
   }
 
   #cutPower(): void {
@@ -205,9 +217,13 @@ export class TestNode {
     const running = this.#running
     this.#running = undefined
     if (crash) this.#cutPower()
+    if (running === undefined) return
+    const { image } = this.#service(MetadataStore)
     try {
-      await running?.close()
+      await running.close()
     } finally {
+      this.issued = { clusterId: image().clusterId, nextProducerId: image().nextProducerId }
+      this.fullDisk.attach(undefined)
       this.harness.changed()
     }
   }

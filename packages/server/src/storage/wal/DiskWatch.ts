@@ -63,6 +63,12 @@ export class DiskWatch {
     })
   )
 
+  /** Ends the problem now. The next one does not count as a relapse. */
+  clear(): void {
+    this.#setProblem(undefined)
+    this.#recoveredAtMs = Number.NEGATIVE_INFINITY
+  }
+
   #check(): void {
     const { stallMs, waitingMs, isOutOfSpace } = this.#log
     // Require two overdue checks in a row, because after a process pause, timers fire before completed operations are

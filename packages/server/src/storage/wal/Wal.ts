@@ -226,6 +226,12 @@ export class Wal extends Context.Service<
      */
     readonly demandSpace: () => void
     /**
+     * For tests that fill the disk: treats the preallocated space as used up, so that the next batch already finds the
+     * WAL full. `onRejected` is called for each producer's batch that is rejected. Undefined gives the space back, and
+     * ends the disk problem without the usual delay.
+     */
+    readonly withholdSpace: (onRejected: (() => void) | undefined) => void
+    /**
      * Completes when a failed `reserve` is worth retrying, which may be immediately. It does not guarantee that there
      * is space.
      */

@@ -89,6 +89,8 @@ export class WalAppender {
   #stopped = false
   /** Whether the next block goes into the next segment, regardless of the space left in this one. */
   #isEnding = false
+  /** Set while space is withheld. */
+  #onWithheld: (() => void) | undefined = undefined
 
   constructor(ring: CommitRing, segments: WalSegments, limits: AppenderLimits, lastSequence: number) {
     assert(limits.pendingBytesMax <= 2 * ring.chunkBytes, "pending bytes must leave half of the ring to readers")
@@ -197,6 +199,10 @@ export class WalAppender {
     const pending = this.#end > this.durableAddress
     if (pending && start + size - this.durableAddress > this.#limits.pendingBytesMax) return this.#reject()
     const isFromProducer = kind === WalRecordKind.Batch && !isRelocated
+    if (this.#onWithheld !== undefined && isBatchKind(kind)) {
+      if (isFromProducer) this.#onWithheld()
+      return this.#rejectForSegment(kind)
+    }
     if (isFromProducer && start + size + STOP_MARK_BYTES > this.#segments.producerEnd) return this.#reject()
     const { head, spare } = this.#segments
     // If the head segment cannot grow on a full disk, move on to a complete spare. Recycled segments may occupy exactly
@@ -229,6 +235,14 @@ export class WalAppender {
    */
   endSegment(): void {
     this.#isEnding = this.#end > this.#segments.head.startAddress
+  }
+
+  /** See `Wal.withholdSpace`. */
+  withholdSpace(onRejected: (() => void) | undefined): void {
+    this.#onWithheld = onRejected
+    this.#batchLimit = NO_BLOCK
+    this.#producerLimit = NO_BLOCK
+    this.#segments.withhold(onRejected !== undefined)
   }
 
   /** Returns the bytes at the end of a segment that a record of this kind must not use. */
@@ -294,6 +308,7 @@ export class WalAppender {
     )
     const segmentEnd = head.startAddress + this.#limits.segmentBytes
     this.#limit = Math.min(base, segmentEnd - this.#reservedTailBytes(WalRecordKind.Metadata))
+    if (this.#onWithheld !== undefined) return
     const filledEnd = head.startAddress + head.filled - this.#reservedAllocatedBytes(WalRecordKind.Batch)
     this.#batchLimit = Math.min(base, filledEnd, segmentEnd - this.#reservedTailBytes(WalRecordKind.Batch))
     this.#producerLimit = Math.min(this.#batchLimit, Math.max(start + size, this.#segments.producerEnd))

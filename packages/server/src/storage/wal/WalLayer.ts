@@ -206,6 +206,10 @@ function serviceOf({ geometry, log, ring, segments, appender, committer }: Parts
     demandSpace: () => {
       if (segments.isOutOfSpace) segments.demand(true)
     },
+    withholdSpace: (onRejected) => {
+      appender.withholdSpace(onRejected)
+      if (onRejected === undefined) watch.clear()
+    },
     awaitSpace: committer.awaitSpace,
     isUnderPressure: () => appender.isUnderPressure,
     progress: committer.progress,

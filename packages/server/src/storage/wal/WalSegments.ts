@@ -108,6 +108,7 @@ export class WalSegments {
   #written = 0
   /** Whether the last attempt to create or fill a file hit a full disk. */
   noSpace = false
+  #isWithheld = false
   /** The error that last kept a file from being created or filled, or a segment from being flushed. */
   shortage = ""
   /** The WAL's end address when a record was rejected for lack of space. Undefined once there is ample space again. */
@@ -160,7 +161,7 @@ export class WalSegments {
   /** Whether the disk has no space for another file, or the WAL is at its segment limit and the flusher is stuck. */
   get cannotGrow(): boolean {
     const isStuck = this.#flushedPart === Number.POSITIVE_INFINITY && this.live.length >= this.#limits.segmentsMax
-    return this.noSpace || isStuck
+    return this.noSpace || isStuck || this.#isWithheld
   }
 
   get isOutOfSpace(): boolean {
@@ -170,6 +171,16 @@ export class WalSegments {
   ranOutAt(endAddress: number): void {
     this.#ranOutAt = endAddress
     this.onBusy()
+  }
+
+  /** See `Wal.withholdSpace`. */
+  withhold(isWithheld: boolean): void {
+    this.#isWithheld = isWithheld
+    if (isWithheld) return
+    this.noSpace = false
+    this.#ranOutAt = undefined
+    this.demand(false)
+    this.onProgress()
   }
 
   /** How long the maintainer's current step has been running. */
@@ -363,7 +374,7 @@ export class WalSegments {
    */
   get #hasRecovered(): boolean {
     const { segmentBytes, segmentsMax } = this.#limits
-    if (this.#ranOutAt === undefined || this.live.length >= segmentsMax) return false
+    if (this.#ranOutAt === undefined || this.#isWithheld || this.live.length >= segmentsMax) return false
     const ahead = this.head.startAddress + this.head.filled - Math.max(this.#written, this.#ranOutAt)
     return (!this.#isEssential && ahead >= segmentBytes * RECOVERED_SHARE) || this.spare?.filled === segmentBytes
   }

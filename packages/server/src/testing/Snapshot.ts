@@ -1,0 +1,108 @@
+/**
+ * A snapshot is a copy of a node's disk at one instant. A node that starts from it recovers as after `kill -9`, so it
+ * has everything that was acknowledged, and the original node does not have to pause or flush.
+ */
+import { Effect } from "effect"
+import { defaultNodeConfig } from "../config/NodeConfig.ts"
+import { readImage, writeImage } from "../io/DirectoryImage.ts"
+import { isDirectoryLocked } from "../io/DirectoryLock.ts"
+import { copyImage, type MemoryImage } from "../io/DiskMemory.ts"
+import { disk } from "../io/DiskNode.ts"
+import { reasonOf } from "../io/Thrown.ts"
+import { MEMORY_DIRECTORY } from "../Layers.ts"
+import { NODE_FILE, readNodeFile } from "../storage/directory/NodeFile.ts"
+import type { Harness } from "./Harness.ts"
+import { endLeftovers } from "./Leftovers.ts"
+import type { TestNode } from "./TestNode.ts"
+
+export interface SnapshotData {
+  readonly nodeId: number
+  /** It is never changed. Each node that starts from it gets a copy. */
+  readonly image: MemoryImage
+}
+
+/** The most data that is read from a directory into memory. */
+const DIRECTORY_BYTES_MAX = 1 << 30
+
+/** What belongs to a process, and space that is only set aside. */
+const SKIPPED = /^(lock|lost\+found|[^/]*\.key|wal\/reserve|wal\/\d+\.free)$/
+
+/** Takes a snapshot of a single broker, which may be running, stopped or failed. */
+export const takeSnapshot = (harness: Harness): Promise<SnapshotData> =>
+  harness.inTurn(async () => {
+    const [node, ...others] = harness.nodes
+    if (node === undefined || others.length > 0) throw new Error("Only a single broker has snapshots, not a cluster.")
+    const { nodeId, dataDir } = node.values
+    const image = node.memory === undefined ? imageOf(dataDir) : copyImage(node.memory)
+    // Recovery would have to scan the preallocated part of the write-ahead log, which is most of a small one.
+    for (const [name, pages] of image.files) if (name.endsWith(".wal")) pages.truncate(pages.writtenSize)
+    return { nodeId, image }
+  })
+
+/** Makes a snapshot the state of a node's first start, and of each reset. Call it before the harness starts. */
+export function startFrom(node: TestNode, { nodeId, image }: SnapshotData): void {
+  if (node.memory === undefined) {
+    throw new Error(
+      "A broker that starts from a snapshot keeps its data in memory, so it cannot have a dataDir. To get the " +
+        "snapshot into a directory, save it there, and then start the broker with only dataDir."
+    )
+  }
+  const restore = (): void => {
+    node.memory = copyImage(image)
+  }
+  node.values = { ...node.values, nodeId }
+  restore()
+  node.harness.onReset(restore)
+  node.harness.onSeed(() => node.run(endLeftovers))
+}
+
+/** Reads the data directory of a stopped standalone broker, without changing it. */
+export async function readSnapshot(directory: string): Promise<SnapshotData> {
+  const reject = (reason: string) => new Error(`Cannot start from ${disk.absolute(directory)}: ${reason}`)
+  const nodeFile = disk.join(directory, NODE_FILE)
+  if (!disk.exists(nodeFile)) {
+    const problem = disk.exists(directory) ? `it has no ${NODE_FILE}` : "it does not exist"
+    throw reject(`${problem}. Use a directory that save() has written, or the data directory of a stopped broker.`)
+  }
+  if (disk.exists(disk.join(directory, "cluster.json"))) {
+    throw reject("it belongs to a cluster node. Use the data directory of a standalone broker.")
+  }
+  if (await Effect.runPromise(isDirectoryLocked(directory))) {
+    throw reject("a broker is running on it. Stop that broker, or use its snapshot().")
+  }
+  const { nodeId } = await Effect.runPromise(Effect.mapError(readNodeFile(disk, nodeFile), (e) => new Error(e.message)))
+  return { nodeId, image: imageOf(directory) }
+}
+
+export interface SavedSnapshot {
+  /** The absolute path. */
+  readonly directory: string
+  /** The shell command that starts a broker on the directory. */
+  readonly command: string
+}
+
+/** Writes an ordinary data directory. `target` must be empty or must not exist. */
+export function saveSnapshot({ nodeId, image }: SnapshotData, target: string): SavedSnapshot {
+  const directory = disk.absolute(target)
+  if (disk.list(directory).length > 0) {
+    throw new Error(`Cannot save to ${directory}, because it is not empty. Choose a new directory, or empty this one.`)
+  }
+  try {
+    writeImage(image, MEMORY_DIRECTORY, directory)
+  } catch (cause) {
+    throw new Error(`Cannot save to ${directory}: ${reasonOf(cause)}`, { cause })
+  }
+  const quoted = /^[\w@%+=:,./\\-]+$/.test(directory) ? directory : `'${directory.replaceAll("'", "'\\''")}'`
+  const id = nodeId === defaultNodeConfig.nodeId ? "" : ` --node-id ${nodeId}`
+  return { directory, command: `npx chronik-effect serve --data-dir ${quoted}${id}` }
+}
+
+function imageOf(directory: string): MemoryImage {
+  const skips = (name: string): boolean => SKIPPED.test(name)
+  const image = readImage(directory, { root: MEMORY_DIRECTORY, skips, bytesMax: DIRECTORY_BYTES_MAX })
+  if (image !== undefined) return image
+  throw new Error(
+    `${disk.absolute(directory)} holds more than 1 GiB, which is the limit for a snapshot in memory. Copy the ` +
+      "directory, and start a broker on the copy with the dataDir option."
+  )
+}
