@@ -11,8 +11,20 @@
  *
  * The API uses plain promises and no Effect types, so callers need not know Effect.
  */
+
+export type {
+  ApiName,
+  ErrorName,
+  LoggedRequest,
+  RequestOf,
+  ResponseOf,
+  SentBatch,
+  SentRecord
+} from "@chronik-effect/core/testing/LoggedRequest.ts"
 export { type Broker, startBroker } from "./testing/Broker.ts"
 export { type ClientSettings, clientSettings } from "./testing/ClientSettings.ts"
 export type { Duration, WaitOptions } from "./testing/Duration.ts"
+export type { Fault, FaultBuilder, Faults, Gate } from "./testing/Faults.ts"
 export type { Kit } from "./testing/Kit.ts"
 export type { BrokerOptions } from "./testing/Options.ts"
+export type { RequestFilter, RequestQuery, Requests } from "./testing/Requests.ts"

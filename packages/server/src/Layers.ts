@@ -281,7 +281,11 @@ export interface Platform {
   /** Overrides the batch size at which batches are written directly to segment files. */
   readonly directBytesMin?: number
   /** Stands between the listener and the request handlers. The test kit logs requests and injects faults there. */
-  readonly interceptor?: Layer.Layer<RequestHandler, never, RequestHandler | MetadataStore>
+  readonly interceptor?: Layer.Layer<
+    RequestHandler,
+    never,
+    RequestHandler | MetadataStore | NodeConfig | Deadlines | GroupCoordinator
+  >
   /** Replaces the node's own admin port. The test kit's port stays bound while the node restarts. */
   readonly adminPort?: (nodeRef: NodeRef) => ReturnType<typeof AdminPort.layer>
 }

@@ -53,6 +53,10 @@ export class ClientConnection {
     } satisfies Partial<Connection>)
   }
 
+  get isOpen(): boolean {
+    return this.#connection.isOpen
+  }
+
   enqueue(request: QueuedRequest): void {
     this.requests.add(request)
     this.#queue.push(request)

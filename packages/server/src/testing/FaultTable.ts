@@ -83,7 +83,7 @@ export class FaultTable {
   /** Adds a fault that strikes requests. Throws an error that explains what is wrong with an invalid rule. */
   add(rule: FaultRule, where?: FaultDefinition["where"]): InstalledFault {
     const problem = ruleProblem(rule)
-    if (problem !== undefined) throw new Error(problem)
+    if (problem !== undefined) throw new TypeError(`Cannot add the fault: ${problem}`)
     return this.install({ description: describeRule(rule), rule, where, optional: rule.optional })
   }
 

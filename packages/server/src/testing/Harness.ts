@@ -5,7 +5,10 @@
  */
 import { Deferred, Effect, Exit } from "effect"
 import type { NodeServices } from "../admin/AdminServer.ts"
+import type { ClientConnection } from "./ClientConnection.ts"
+import { FaultTable } from "./FaultTable.ts"
 import { skipProducerIds } from "./IssuedIds.ts"
+import { RequestLog } from "./RequestLog.ts"
 import type { TestNode } from "./TestNode.ts"
 import { Turns } from "./Turns.ts"
 
@@ -18,9 +21,14 @@ export class Harness {
   waitTimeoutMs = 4_000
   /** The longest wait of a Fetch. Undefined leaves the wait to the client. */
   fetchWaitMsMax: number | undefined = 100
+  readonly requests: RequestLog = new RequestLog()
+  readonly faults: FaultTable = new FaultTable(() => this.changed())
+  /** The clients' open connections that have sent a request. */
+  readonly connections: Set<ClientConnection> = new Set()
+  nextConnectionId = 1
   #nextChange: Deferred.Deferred<void> | undefined = undefined
   readonly #turns = new Turns()
-  readonly #resetHooks: Array<Hook> = []
+  readonly #resetHooks: Array<Hook> = [() => this.faults.clear(), () => this.requests.clear()]
   readonly #seedHooks: Array<Hook> = []
   readonly #closeHooks: Array<Hook> = []
   #closing: Promise<void> | undefined = undefined

@@ -4,6 +4,9 @@
  *
  * A request that cannot be decoded is neither logged nor altered: the dispatcher deals with it as on any broker.
  */
+
+import { ZERO_UUID } from "@chronik-effect/core/base/Uuid.ts"
+import type { MetadataImage } from "@chronik-effect/core/metadata/MetadataImage.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import { apis } from "@chronik-effect/core/protocol/ApiKeys.ts"
 import type { ApiName } from "@chronik-effect/core/protocol/ApiNames.ts"
@@ -11,9 +14,7 @@ import { codecOf } from "@chronik-effect/core/protocol/Message.ts"
 import type { FetchRequest } from "@chronik-effect/core/protocol/messages/01_Fetch.ts"
 import { ProtocolError } from "@chronik-effect/core/protocol/ProtocolError.ts"
 import { Reader } from "@chronik-effect/core/protocol/Reader.ts"
-import type { MetadataImage } from "@chronik-effect/core/metadata/MetadataImage.ts"
 import { NODE } from "@chronik-effect/core/security/Principal.ts"
-import { ZERO_UUID } from "@chronik-effect/core/base/Uuid.ts"
 import { partsOf, type Struct } from "@chronik-effect/core/testing/Parts.ts"
 import { SessionMirror } from "@chronik-effect/core/testing/SessionMirror.ts"
 import { Effect, Exit, Layer, Scope } from "effect"
@@ -46,7 +47,9 @@ const decode = (request: Request, image: MetadataImage, sessions: SessionMirror)
   }
   const name = api.name as ApiName
   const wantsAllTopics = name === "Metadata" && body.topics === null
-  const named = wantsAllTopics ? { topics: image.topicNames().map((name) => ({ name, topicId: ZERO_UUID })) } : body
+  const named = wantsAllTopics
+    ? { topics: Array.from(image.topics(), ({ name }) => ({ name, topicId: ZERO_UUID })) }
+    : body
   const parts = partsOf(name, named, (topicId) => image.topicById(topicId)?.name)
   return { api, body, parts: name === "Fetch" ? sessions.resolve(body as FetchRequest, parts) : parts }
 }

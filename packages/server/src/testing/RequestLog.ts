@@ -113,7 +113,9 @@ export class LogEntry implements Summary {
       ...{ id, api, version, clientId, node, connection, time },
       topics: [...new Set(parts.flatMap(({ topic }) => topic ?? []))],
       partitions: parts.flatMap(({ topic, partition, offset }) =>
-        topic === undefined || partition === undefined ? [] : { topic, partition, ...(offset === undefined ? {} : { offset }) }
+        topic === undefined || partition === undefined
+          ? []
+          : { topic, partition, ...(offset === undefined ? {} : { offset }) }
       ),
       group: parts[0]?.group,
       transactionalId: parts[0]?.transactionalId,
@@ -123,7 +125,7 @@ export class LogEntry implements Summary {
     }
     if (api === "Produce") Object.defineProperty(view, "batches", { enumerable: true, get: () => this.#sentBatches() })
     // The messages were decoded with the codecs of `api`.
-    return view as LoggedRequest
+    return view as unknown as LoggedRequest
   }
 
   /** The decoded records are held weakly, because they do not count toward the log's limit. */
