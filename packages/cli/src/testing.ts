@@ -15,4 +15,16 @@ export { type Broker, startBroker } from "./testing/Broker.ts"
 export { type ClientSettings, clientSettings } from "./testing/ClientSettings.ts"
 export type { Duration, WaitOptions } from "./testing/Duration.ts"
 export type { Kit } from "./testing/Kit.ts"
-export type { BrokerOptions } from "./testing/Options.ts"
+export type { BrokerOptions, KitOptions, TopicOptions } from "./testing/Options.ts"
+export type {
+  HeaderValue,
+  PartitionOffsets,
+  Produce,
+  ProducedRecord,
+  RecordData,
+  RecordsOptions,
+  RecordToProduce,
+  Topic,
+  TopicRecord,
+  WaitForRecordsOptions
+} from "./testing/Records.ts"

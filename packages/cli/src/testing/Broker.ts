@@ -6,6 +6,7 @@ import { valuesOf } from "../embedding/NodeValues.ts"
 import { checkBrokerOptions } from "../embedding/OptionChecks.ts"
 import { embeddedBrokerOf, explained } from "../embedding/Started.ts"
 import type { Kit } from "./Kit.ts"
+import { applyKitOptions } from "./KitOptions.ts"
 import { makeKit } from "./KitParts.ts"
 import { BROKER_CHECKS } from "./OptionChecks.ts"
 import type { BrokerOptions } from "./Options.ts"
@@ -22,6 +23,7 @@ export async function startBroker(options: BrokerOptions = {}): Promise<Broker> 
   checkBrokerOptions("startBroker()", options, BROKER_CHECKS)
   const values = valuesOf(options)
   const harness = new Harness()
+  applyKitOptions(harness, options)
   const node = new TestNode(harness, values)
   await explained(harness.start(), values)
   const { failed, callAdmin } = node

@@ -1,6 +1,11 @@
 /** What a test broker and a test cluster have in common. Every member also works when it is destructured. */
+import type { Produce, Topic } from "./Records.ts"
 
 export interface Kit {
   /** The bootstrap addresses as a list, which is the form that most JavaScript clients take. */
   readonly brokers: Array<string>
+  /** Writes one record or many, and returns the partition and offset of each. */
+  readonly produce: Produce
+  /** Returns a view of a topic's records and offsets. */
+  readonly topic: (name: string) => Topic
 }

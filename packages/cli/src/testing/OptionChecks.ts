@@ -1,8 +1,10 @@
 /** One check for each option in `Options.ts`. */
 import type { Checks } from "@chronik-effect/core/base/Arguments.ts"
 import { EMBEDDED_CHECKS } from "../embedding/OptionChecks.ts"
+import { KIT_CHECKS } from "./KitOptions.ts"
 import type { BrokerOptions } from "./Options.ts"
 
 export const BROKER_CHECKS: Checks<BrokerOptions> = {
-  ...EMBEDDED_CHECKS
+  ...EMBEDDED_CHECKS,
+  ...KIT_CHECKS
 }

@@ -1,4 +1,23 @@
 /** The options of a test broker. */
 import type { EmbeddedOptions } from "../embedding/Options.ts"
+import type { Duration } from "./Duration.ts"
 
-export interface BrokerOptions extends EmbeddedOptions {}
+export interface TopicOptions {
+  readonly name: string
+  /** Default: the broker's `partitions` option. */
+  readonly partitions?: number
+  /** Default: the broker's `default.replication.factor`. */
+  readonly replicationFactor?: number
+  /** Topic configs with Kafka's names, such as `{ "cleanup.policy": "compact" }`. */
+  readonly config?: Readonly<Record<string, string | number | boolean>>
+}
+
+/** The options that a test broker and a test cluster share. */
+export interface KitOptions {
+  /** Topics that are ready for clients when the start resolves. A topic that already exists must match. */
+  readonly topics?: ReadonlyArray<string | TopicOptions>
+  /** The default timeout of every wait. Keep it below the test runner's timeout. Default: 4 seconds. */
+  readonly waitTimeout?: Duration
+}
+
+export interface BrokerOptions extends EmbeddedOptions, KitOptions {}

@@ -1,6 +1,6 @@
 /** Parses the test kit's durations: a number of milliseconds, or text such as "7 days" or "500ms". */
+import { type Check, mismatch } from "../base/Arguments.ts"
 import { didYouMean } from "../base/Suggest.ts"
-import { wrongArgument } from "./Arguments.ts"
 
 const UNITS_MS: ReadonlyMap<string, number> = new Map(
   (
@@ -15,11 +15,22 @@ const UNITS_MS: ReadonlyMap<string, number> = new Map(
   ).flatMap(([ms, short, long]) => [short, long, `${long}s`].map((unit) => [unit, ms] as const))
 )
 
-/** Returns a duration in whole milliseconds. `name` is the argument's name, for the error. */
-export function durationMs(name: string, duration: unknown): number {
-  const [, digits, unit = ""] = (typeof duration === "string" && /^(\d*\.?\d+) ?([a-zA-Z]+)$/.exec(duration)) || []
-  const ms = typeof duration === "number" ? duration : Number(digits) * (UNITS_MS.get(unit) ?? Number.NaN)
-  if (ms >= 0 && Number.isSafeInteger(Math.round(ms))) return Math.round(ms)
+const parse = (value: unknown): { readonly ms: number; readonly digits?: string; readonly unit?: string } => {
+  if (typeof value === "number") return { ms: value }
+  const [, digits = "", unit = ""] = (typeof value === "string" && /^(\d*\.?\d+) ?([a-zA-Z]+)$/.exec(value)) || []
+  return { ms: Number(digits) * (UNITS_MS.get(unit) ?? Number.NaN), digits, unit }
+}
+
+export const duration: Check = (value, name) => {
+  const { ms, digits, unit = "" } = parse(value)
+  if (ms >= 0 && Number.isSafeInteger(Math.round(ms))) return undefined
   const hint = unit === "" || UNITS_MS.has(unit) ? "" : didYouMean(unit, UNITS_MS.keys(), `${digits} `)
-  throw wrongArgument(name, 'a number of milliseconds (0 or more) or text such as "5 seconds"', duration, hint)
+  return mismatch(name, 'a number of milliseconds or text such as "5 seconds"', value) + hint
+}
+
+/** Returns a duration in whole milliseconds. `name` is the argument's name, for the error. */
+export function durationMs(name: string, value: unknown): number {
+  const problem = duration(value, name)
+  if (problem !== undefined) throw new TypeError(problem)
+  return Math.round(parse(value).ms)
 }

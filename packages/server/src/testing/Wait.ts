@@ -1,5 +1,7 @@
 /** The loop behind every wait of the test kit. It checks a condition after each change, and never on a timer. */
-import { Effect } from "effect"
+import { Deferred, Effect } from "effect"
+import { ClientError } from "../client/kafka/ClientError.ts"
+import { watchLogs } from "./Changes.ts"
 import type { Harness } from "./Harness.ts"
 
 /** The result of a wait, or a sentence that says what the check saw instead. */
@@ -10,30 +12,50 @@ export interface Wait<A> {
   readonly what: string
   /** Default: `harness.waitTimeoutMs`. */
   readonly timeoutMs?: number | undefined
-  /** If the check throws or fails, the wait rejects with that error. */
+  /** If the check throws or fails, the wait rejects with that error, unless it is a retriable `ClientError`. */
   readonly check: () => Outcome<A> | Effect.Effect<Outcome<A>, Error>
 }
+
+export class WaitTimeoutError extends Error {
+  override get name(): string {
+    return "WaitTimeoutError"
+  }
+}
+
+/** The first check may take this long even if the timeout is shorter, so that a timeout of 0 checks once. */
+const FIRST_CHECK_MS = 2_000
+
+/** A wait outlasts a restart or a failover. */
+const isTemporary = (error: Error): boolean => error instanceof ClientError && error.retriable
+const asOutcome = ({ message }: Error): Effect.Effect<{ readonly saw: string }> => Effect.succeed({ saw: message })
 
 /** Resolves once the check has a value. Rejects with a report at the timeout, and at once if the harness is closed. */
 export async function waitFor<A>(harness: Harness, wait: Wait<A>): Promise<A> {
   harness.checkOpen()
   const { what, timeoutMs = harness.waitTimeoutMs } = wait
+  const checkedOnce = Deferred.makeUnsafe<void>()
   let saw = "The broker did not respond."
-  const checking = Effect.gen(function* () {
-    while (true) {
-      const changed = harness.nextChange()
-      const checked = wait.check()
-      const outcome = Effect.isEffect(checked) ? yield* checked : checked
-      if ("value" in outcome) return outcome
-      saw = outcome.saw
-      yield* changed
-    }
-  })
+  const round = Effect.gen(function* () {
+    const changed = harness.nextChange()
+    yield* watchLogs(harness)
+    const checked = wait.check()
+    const outcome = Effect.isEffect(checked) ? yield* Effect.catchIf(checked, isTemporary, asOutcome) : checked
+    if ("value" in outcome) return outcome
+    saw = outcome.saw
+    yield* Deferred.succeed(checkedOnce, undefined)
+    yield* changed
+    // A change is reported from inside the broker. Let the broker finish, and check once for a burst of changes.
+    return yield* Effect.as(Effect.yieldNow, undefined)
+  }).pipe(Effect.scoped)
+  const checking = Effect.repeat(round, { until: (found) => found !== undefined })
   const closed = Effect.andThen(harness.closed, () =>
     Effect.fail(new Error(`The broker was closed while waiting for ${what}. Is an "await" missing?`))
   )
-  const timeout = Effect.as(Effect.sleep(timeoutMs), undefined)
+  const timeout = Effect.sleep(timeoutMs).pipe(
+    Effect.andThen(Effect.timeoutOption(Deferred.await(checkedOnce), Math.max(0, FIRST_CHECK_MS - timeoutMs))),
+    Effect.as(undefined)
+  )
   const found = await Effect.runPromise(Effect.raceAllFirst([closed, checking, timeout]))
   if (found !== undefined) return found.value
-  throw new Error(`Timed out after ${timeoutMs} ms waiting for ${what}. ${saw}`)
+  throw new WaitTimeoutError(`Timed out after ${timeoutMs} ms waiting for ${what}. ${saw}`)
 }

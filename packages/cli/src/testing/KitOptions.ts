@@ -1,0 +1,38 @@
+/** The options that a test broker and a test cluster share: `topics` and `waitTimeout`. */
+import {
+  type Check,
+  type Checks,
+  fields,
+  integer,
+  listOf,
+  required,
+  text
+} from "@chronik-effect/core/base/Arguments.ts"
+import { duration, durationMs } from "@chronik-effect/core/testing/Duration.ts"
+import type { Harness } from "@chronik-effect/server/testing/Harness.ts"
+import { createTopics } from "@chronik-effect/server/testing/Topics.ts"
+import { EMBEDDED_CHECKS } from "../embedding/OptionChecks.ts"
+import { toConfigUnit } from "../settings/Quantity.ts"
+import type { KitOptions, TopicOptions } from "./Options.ts"
+
+const TOPIC: Checks<TopicOptions> = {
+  name: required(text),
+  partitions: integer(1, 2 ** 31 - 1),
+  replicationFactor: integer(1, 2 ** 15 - 1),
+  config: EMBEDDED_CHECKS.config
+}
+
+const topic: Check = (value, name) => (typeof value === "string" ? text : fields(TOPIC))(value, name)
+
+export const KIT_CHECKS: Checks<KitOptions> = { topics: listOf(topic), waitTimeout: duration }
+
+/** Applies checked options to a harness that has not started yet. */
+export function applyKitOptions(harness: Harness, { topics = [], waitTimeout }: KitOptions): void {
+  if (waitTimeout !== undefined) harness.waitTimeoutMs = durationMs("waitTimeout", waitTimeout)
+  const described = topics.map((one) => {
+    const { config = {}, ...rest }: TopicOptions = typeof one === "string" ? { name: one } : one
+    const configs = Object.entries(config).map(([name, value]) => [name, toConfigUnit(name, String(value))] as const)
+    return { ...rest, configs: new Map(configs) }
+  })
+  harness.onSeed(() => createTopics(harness, described))
+}

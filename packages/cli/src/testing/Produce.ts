@@ -1,0 +1,83 @@
+/** `produce()`: turns a test's values into records. */
+import {
+  type Check,
+  type Checks,
+  checkArgument,
+  fields,
+  integer,
+  listOf,
+  recordOf,
+  required,
+  satisfying,
+  text
+} from "@chronik-effect/core/base/Arguments.ts"
+import { utf8Bytes } from "@chronik-effect/core/base/Bytes.ts"
+import type { Harness } from "@chronik-effect/server/testing/Harness.ts"
+import { type OutgoingRecord, produce } from "@chronik-effect/server/testing/Producing.ts"
+import { kitCall } from "./Calls.ts"
+import type { Produce, RecordData, RecordToProduce } from "./Records.ts"
+
+/** Works across realms, unlike `instanceof`. Jest runs tests in a realm of their own. */
+const classOf = (value: unknown): string => Object.prototype.toString.call(value).slice(8, -1)
+
+/** The classes that `JSON.stringify` does not turn into `{}` or drop. */
+const JSON_CLASSES: ReadonlySet<string> = new Set(["Object", "Array", "String", "Boolean", "Null", "Date"])
+
+const data = satisfying(
+  "text, a Uint8Array, null or a JSON value",
+  (value) => ArrayBuffer.isView(value) || Number.isFinite(value) || JSON_CLASSES.has(classOf(value))
+)
+
+const headerValue = satisfying(
+  "text, a Uint8Array or null",
+  (value) => typeof value === "string" || value === null || ArrayBuffer.isView(value)
+)
+
+const oneOrList =
+  (check: Check): Check =>
+  (value, name) =>
+    (Array.isArray(value) ? listOf(check) : check)(value, name)
+
+const RECORD: Checks<RecordToProduce> = {
+  key: data,
+  value: required(data),
+  headers: recordOf(oneOrList(headerValue)),
+  partition: integer(0),
+  timestamp: (value, name) => integer(0)(classOf(value) === "Date" ? Number(value) : value, name)
+}
+
+function bytesOf(value: RecordData): Uint8Array | null {
+  if (value === null) return null
+  if (typeof value === "string") return utf8Bytes(value)
+  // Copy, because the caller may reuse its buffer before the record is written.
+  if (ArrayBuffer.isView(value)) return new Uint8Array(value.buffer, value.byteOffset, value.byteLength).slice()
+  try {
+    return utf8Bytes(JSON.stringify(value))
+  } catch (cause) {
+    throw new TypeError(`produce(): a key or value cannot be written as JSON. ${cause}`, { cause })
+  }
+}
+
+const encoded = ({ key = null, value, headers = {}, partition, timestamp }: RecordToProduce): OutgoingRecord => ({
+  key: bytesOf(key),
+  value: bytesOf(value),
+  headers: Object.entries(headers).flatMap(([name, values]) =>
+    [values].flat().map((one) => ({ key: name, value: bytesOf(one) }))
+  ),
+  partition,
+  ...(timestamp === undefined ? {} : { timestamp: Number(timestamp) })
+})
+
+export function makeProduce(harness: Harness): Produce {
+  let previous: Promise<unknown> = Promise.resolve()
+  return kitCall(harness, (topic, records) => {
+    checkArgument("produce()", "topic", topic, text)
+    checkArgument("produce()", Array.isArray(records) ? "records" : "record", records, oneOrList(fields(RECORD)))
+    const outgoing = [records].flat().map(encoded)
+    // Calls run in the order in which they were made, even if the caller does not await each one.
+    const run = () => produce(harness, topic, outgoing)
+    const result = previous.then(run, run)
+    previous = result
+    return result
+  })
+}

@@ -1,0 +1,88 @@
+/** `topic()`: the records and offsets of one topic. */
+import {
+  type Checks,
+  checkArgument,
+  fields,
+  integer,
+  oneOf,
+  satisfying,
+  text
+} from "@chronik-effect/core/base/Arguments.ts"
+import { utf8Text } from "@chronik-effect/core/base/Bytes.ts"
+import type { ReadRecord } from "@chronik-effect/core/record/Records.ts"
+import { duration } from "@chronik-effect/core/testing/Duration.ts"
+import type { Harness } from "@chronik-effect/server/testing/Harness.ts"
+import * as Reading from "@chronik-effect/server/testing/Reading.ts"
+import { kitCall, timeoutMsOf } from "./Calls.ts"
+import type { RecordsOptions, Topic, TopicRecord, WaitForRecordsOptions } from "./Records.ts"
+
+const RECORDS: Checks<RecordsOptions> = {
+  partition: integer(0),
+  isolation: oneOf(["read_committed", "read_uncommitted"]),
+  where: satisfying("a function", (value) => typeof value === "function")
+}
+const WAIT: Checks<WaitForRecordsOptions> = { ...RECORDS, timeout: duration }
+
+const textOf = (bytes: Uint8Array | null): string | null => (bytes === null ? null : utf8Text(bytes))
+const copyOf = (bytes: Uint8Array | null): Uint8Array | null => (bytes === null ? null : new Uint8Array(bytes))
+
+function recordOf(topic: string, partition: number, stored: ReadRecord): TopicRecord {
+  const { offset, timestamp } = stored
+  const value = textOf(stored.value)
+  const headers = [...Map.groupBy(stored.headers, ({ key }) => key)].map(([key, all]) => {
+    const values = all.map((header) => textOf(header.value))
+    return [key, values.length === 1 ? values[0]! : values] as const
+  })
+  const json = () => {
+    try {
+      return JSON.parse(value ?? "null")
+    } catch (cause) {
+      throw new SyntaxError(`The value at offset ${offset} of ${topic}-${partition} is not JSON. ${cause}`, { cause })
+    }
+  }
+  const shown = {
+    topic,
+    partition,
+    offset,
+    timestamp,
+    key: textOf(stored.key),
+    value,
+    headers: Object.fromEntries(headers)
+  }
+  // The type of `defineProperties` does not include the new properties.
+  return Object.defineProperties(shown, {
+    keyBytes: { value: copyOf(stored.key) },
+    valueBytes: { value: copyOf(stored.value) },
+    headerBytes: { value: stored.headers.map((header) => ({ key: header.key, value: copyOf(header.value) })) },
+    json: { value: json }
+  }) as TopicRecord
+}
+
+const selectionOf = (topic: string, options: RecordsOptions): Reading.Selection<TopicRecord> => ({
+  topic,
+  partition: options.partition,
+  committedOnly: options.isolation !== "read_uncommitted",
+  select: (partition, stored) => {
+    const record = recordOf(topic, partition, stored)
+    const matches: unknown = options.where === undefined || options.where(record)
+    if (matches instanceof Promise) throw new TypeError("where must return true or false, not a promise.")
+    return matches ? record : undefined
+  }
+})
+
+export function topicOf(harness: Harness, name: string): Topic {
+  checkArgument("topic()", "name", name, text)
+  return {
+    name,
+    records: kitCall(harness, (options = {}) => {
+      checkArgument("records()", "options", options, fields(RECORDS))
+      return Reading.records(harness, selectionOf(name, options))
+    }),
+    waitForRecords: kitCall(harness, (count = 1, options = {}) => {
+      checkArgument("waitForRecords()", "count", count, integer(0))
+      checkArgument("waitForRecords()", "options", options, fields(WAIT))
+      return Reading.waitForRecords(harness, selectionOf(name, options), count, timeoutMsOf(options))
+    }),
+    offsets: kitCall(harness, () => Reading.offsets(harness, name))
+  }
+}
