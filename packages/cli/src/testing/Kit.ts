@@ -1,4 +1,5 @@
 /** What a test broker and a test cluster have in common. Every member also works when it is destructured. */
+import type { Produce, Topic } from "./Records.ts"
 
 import type { Faults } from "./Faults.ts"
 import type { Requests } from "./Requests.ts"
@@ -7,4 +8,8 @@ export interface Kit extends Requests {
   readonly faults: Faults
   /** The bootstrap addresses as a list, which is the form that most JavaScript clients take. */
   readonly brokers: Array<string>
+  /** Writes one record or many, and returns the partition and offset of each. */
+  readonly produce: Produce
+  /** Returns a view of a topic's records and offsets. */
+  readonly topic: (name: string) => Topic
 }
