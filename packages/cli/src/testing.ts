@@ -12,6 +12,7 @@
  * The API uses plain promises and no Effect types, so callers need not know Effect.
  */
 export { type Broker, startBroker } from "./testing/Broker.ts"
+export type { AdvanceOptions, Clock } from "./testing/Clock.ts"
 export type { Duration, WaitOptions } from "./testing/Duration.ts"
 export type { Kit } from "./testing/Kit.ts"
 export type { BrokerOptions } from "./testing/Options.ts"

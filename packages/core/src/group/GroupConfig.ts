@@ -12,6 +12,8 @@ export interface GroupConfig {
   readonly offsetMetadataBytesMax: number
   /** `offsets.retention.minutes`, in milliseconds. */
   readonly offsetsRetentionMs: number
+  /** Returns how much time a test has skipped since a timestamp. It counts only toward the age of offsets. */
+  readonly skippedSinceMs?: (timestamp: number) => number
 }
 
 export const defaultGroupConfig: GroupConfig = {

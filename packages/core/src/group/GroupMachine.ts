@@ -327,13 +327,14 @@ export class GroupMachine implements CoordinatorMachine<GroupCommand, GroupRecor
   }
 
   #expireOffsets(builder: GroupDecisionBuilder): void {
+    const { offsetsRetentionMs, skippedSinceMs } = this.#config
     builder.divisible = true
     for (const { group, offsets } of [...this.#groups.values()]) {
       if (group.type === "consumer") {
-        this.#consumers.expire(builder, group, offsets, this.#config.offsetsRetentionMs)
+        this.#consumers.expire(builder, group, offsets, this.#config)
         continue
       }
-      const plan = planExpiry(group, offsets, subscribedTopics(group), builder.now, this.#config.offsetsRetentionMs)
+      const plan = planExpiry(group, offsets, subscribedTopics(group), builder.now, offsetsRetentionMs, skippedSinceMs)
       for (const record of plan.records) builder.append(record)
     }
   }

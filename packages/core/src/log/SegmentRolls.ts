@@ -60,17 +60,22 @@ export const rollJitterMs = (seed: number, baseOffset: number, limits: RollLimit
  * Returns the effective `segment.ms`. `max.compaction.lag.ms` caps it, because a record can be compacted only after its
  * segment has rolled.
  */
-const segmentMsMax = ({ compacts, maxCompactionLagMs, segmentMs }: RollLimits): number =>
+export const segmentMsMax = ({ compacts, maxCompactionLagMs, segmentMs }: RollLimits): number =>
   compacts && maxCompactionLagMs > 0 ? Math.min(maxCompactionLagMs, segmentMs) : segmentMs
 
 export class SegmentRolls {
   /** The segments in offset order. The last one is Kafka's active segment. */
   readonly segments: Array<LogSegment> = []
   readonly #seed: number
+  readonly #skippedBeforeMs: (offset: number) => number
 
-  /** `seed` gives each partition a different jitter. */
-  constructor(seed: number) {
+  /**
+   * `seed` gives each partition a different jitter. `skippedBeforeMs` returns how much time a test had skipped when an
+   * offset arrived.
+   */
+  constructor(seed: number, skippedBeforeMs: (offset: number) => number = () => 0) {
     this.#seed = seed
+    this.#skippedBeforeMs = skippedBeforeMs
   }
 
   /** The end offset of the last batch added, or -1 if there is none. */
@@ -151,6 +156,7 @@ export class SegmentRolls {
     if (endOffset - 1 - active.baseOffset > RELATIVE_OFFSET_MAX) return true
     if ((active.indexEntries + 1) * INDEX_ENTRY_BYTES > limits.segmentIndexBytes) return true
     const ageMs = firstTimestamp >= 0 ? maxTimestamp - firstTimestamp : nowMillis - createdMillis
-    return ageMs > segmentMsMax(limits) - rollJitterMs(this.#seed, active.baseOffset, limits)
+    const skippedMs = this.#skippedBeforeMs(baseOffset) - this.#skippedBeforeMs(active.baseOffset)
+    return ageMs + skippedMs > segmentMsMax(limits) - rollJitterMs(this.#seed, active.baseOffset, limits)
   }
 }

@@ -39,12 +39,18 @@ export interface ExpireIdsCommand {
   readonly _tag: "Forget"
 }
 
+/** Aborts the transactions that have timed out, without waiting for the cleanup interval. */
+export interface CheckTimeoutsCommand {
+  readonly _tag: "CheckTimeouts"
+}
+
 export type TransactionCommand =
   | InitializeCommand
   | AddPartitionsCommand
   | EndCommand
   | MarkersWrittenCommand
   | ExpireIdsCommand
+  | CheckTimeoutsCommand
 
 /** The result of a command. `producerId` and `producerEpoch` are -1 if they do not apply. */
 export interface TransactionResult extends ProducerIdentity {

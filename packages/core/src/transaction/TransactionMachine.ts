@@ -63,6 +63,8 @@ export interface TransactionConfig {
    * Timed-out transactions are aborted at multiples of this interval. Until then they can still commit, as in Kafka.
    */
   readonly cleanupIntervalMs: () => number
+  /** Returns how much time a test has skipped since a timestamp, for open transactions or for unused ids. */
+  readonly skippedSinceMs?: (timestamp: number, kind: "transactions" | "producers") => number
 }
 
 type TransactionDecisionBuilder = DecisionBuilder<TransactionRecord, TransactionResult>
@@ -151,6 +153,11 @@ export class TransactionMachine
         this.#expireIds(builder)
         builder.respond(ticket, transactionResult(ErrorCode.NONE))
         return builder
+      case "CheckTimeouts":
+        for (const entry of this.#entries.values()) this.#arm(entry, now, 0, true)
+        this.#abortTimedOut(builder)
+        builder.respond(ticket, transactionResult(ErrorCode.NONE))
+        return builder
     }
   }
 
@@ -189,6 +196,12 @@ export class TransactionMachine
   /** Aborts transactions that have timed out. */
   tick(now: number): TransactionDecision {
     const builder: TransactionDecisionBuilder = new DecisionBuilder(now)
+    this.#abortTimedOut(builder)
+    return builder
+  }
+
+  #abortTimedOut(builder: TransactionDecisionBuilder): void {
+    const { now } = builder
     builder.divisible = true
     for (let entry = this.#timers.popExpired(now); entry !== undefined; entry = this.#timers.popExpired(now)) {
       entry.timer = undefined
@@ -199,7 +212,6 @@ export class TransactionMachine
       if (typeof aborted === "number") this.#arm(entry, now, now + ABORT_RETRY_MS)
       else this.#plan(builder, entry, aborted)
     }
-    return builder
   }
 
   #initialize(builder: TransactionDecisionBuilder, ticket: Ticket, command: InitializeCommand): void {
@@ -265,7 +277,8 @@ export class TransactionMachine
     const before = builder.now - this.#config.expirationMs()
     for (const entry of this.#entries.values()) {
       const { planned, committed } = entry
-      if (planned === undefined || planned !== committed || !isIdle(planned) || planned.updatedAt > before) continue
+      if (planned === undefined || planned !== committed || !isIdle(planned)) continue
+      if (planned.updatedAt - (this.#config.skippedSinceMs?.(planned.updatedAt, "producers") ?? 0) > before) continue
       this.#plan(builder, entry, undefined)
     }
   }
@@ -311,16 +324,17 @@ export class TransactionMachine
     this.#arm(entry, now, 0)
   }
 
-  /** Sets the timeout of an open transaction, to fire no sooner than `earliest`. */
-  #arm(entry: Entry, now: number, earliest: number): void {
+  /** Sets the timeout of an open transaction, to fire no sooner than `earliest`. `isExact` ignores the cleanup interval. */
+  #arm(entry: Entry, now: number, earliest: number, isExact = false): void {
     if (entry.timer !== undefined) this.#timers.remove(entry.timer)
     entry.timer = undefined
     const { committed } = entry
     if (committed?.state !== TransactionState.Ongoing || committed.timeoutMs === NO_TIMEOUT) return
     // Cap the start time at the current time, because it may come from another node whose clock is ahead.
     const startedAt = Math.min(committed.startedAt, now)
-    const intervalMs = this.#config.cleanupIntervalMs()
-    const cleanupAt = Math.ceil((startedAt + committed.timeoutMs) / intervalMs) * intervalMs
+    const timeoutAt = startedAt + committed.timeoutMs - (this.#config.skippedSinceMs?.(startedAt, "transactions") ?? 0)
+    const intervalMs = isExact ? 1 : this.#config.cleanupIntervalMs()
+    const cleanupAt = Math.ceil(timeoutAt / intervalMs) * intervalMs
     entry.timer = this.#timers.add(Math.max(earliest, cleanupAt), entry)
   }
 

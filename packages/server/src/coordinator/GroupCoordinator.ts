@@ -40,6 +40,7 @@ import type { Authorizer } from "@chronik-effect/core/security/Authorizer.ts"
 import { Context, Effect, Layer, Random } from "effect"
 import { AccessControl } from "../access/AccessControl.ts"
 import { Deadlines } from "../actor/Deadlines.ts"
+import { type Skipped, SkippedTime } from "../actor/SkippedTime.ts"
 import type { NodeConfig } from "../config/NodeConfig.ts"
 import { liveBrokerViews } from "../metadata/ClusterView.ts"
 import { MetadataStore } from "../metadata/MetadataStore.ts"
@@ -124,6 +125,8 @@ export class GroupCoordinator extends Context.Service<
     readonly kafkaUuid: () => string
     /** Returns the number of requests waiting for a response, which is zero when idle. */
     readonly waiting: () => number
+    /** Returns this node's shards, for work that concerns all groups. */
+    readonly shards: () => ReadonlyArray<Shard>
   }
 >()("chronik/GroupCoordinator") {
   static readonly layer: Layer.Layer<GroupCoordinator, never, MetadataStore | Partitions | Deadlines | NodeConfig> =
@@ -165,10 +168,14 @@ const groupKind = (
   expressions: RegularExpressions,
   authorizer: Authorizer | undefined,
   events: EventLog,
-  spans: Spans
+  spans: Spans,
+  skipped: Skipped
 ): CoordinatorKind<GroupMachine, GroupCommand, GroupRecord, GroupResult> => ({
   makeMachine: () =>
-    new GroupMachine(groupConfig(metadata.brokerConfig()), groupEnvironment(metadata, expressions, authorizer)),
+    new GroupMachine(
+      { ...groupConfig(metadata.brokerConfig()), skippedSinceMs: (at) => skipped.sinceMs(at, "offsets") },
+      groupEnvironment(metadata, expressions, authorizer)
+    ),
   prepare: (machine) => (usesRegularExpressions(machine) ? expressions.load : Effect.void),
   encode: encodeGroupRecord,
   originOf,
@@ -186,7 +193,7 @@ const make = Effect.gen(function* () {
   const random = yield* Random.Random
   const expressions = makeRegularExpressions()
   const { authorizer } = yield* AccessControl
-  const kind = groupKind(metadata, expressions, authorizer, yield* Events, yield* makeSpans)
+  const kind = groupKind(metadata, expressions, authorizer, yield* Events, yield* makeSpans, yield* SkippedTime)
   const runtime = yield* makeCoordinatorRuntime(OFFSETS_TOPIC, kind)
 
   const sendToAllShards = (command: GroupCommand) => {
@@ -243,7 +250,8 @@ const make = Effect.gen(function* () {
       ),
     uuid: () => memberUuid(bytes()),
     kafkaUuid: () => uuidFromBytes(bytes(), 0),
-    waiting: () => runtime.shards().reduce((sum, shard) => sum + shard.waiting, 0)
+    waiting: () => runtime.shards().reduce((sum, shard) => sum + shard.waiting, 0),
+    shards: runtime.shards
   })
 })
 

@@ -29,6 +29,7 @@ import {
 } from "@chronik-effect/core/transaction/TransactionViews.ts"
 import { Cause, Context, Deferred, Effect, Exit, Layer, Scope } from "effect"
 import { Deadlines } from "../actor/Deadlines.ts"
+import { SkippedTime } from "../actor/SkippedTime.ts"
 import { supervise, withBackoff } from "../actor/Supervisor.ts"
 import { NodeConfig } from "../config/NodeConfig.ts"
 import { monotonicMicros } from "../io/EventLoopTick.ts"
@@ -72,6 +73,8 @@ export class TransactionCoordinator extends Context.Service<
     /** Describes a transaction. NONE without a value means that the id does not exist. */
     readonly describe: (transactionalId: string) => Effect.Effect<ReadResult<TransactionDescription>>
     readonly list: (filter: TransactionFilter) => Effect.Effect<ReadResult<ReadonlyArray<TransactionDescription>>>
+    /** Returns this node's shards, for work that concerns all transactional ids. */
+    readonly shards: Runtime["shards"]
   }
 >()("chronik/TransactionCoordinator") {
   static readonly layer: Layer.Layer<
@@ -163,7 +166,8 @@ const makeRuntime = Effect.fnUntraced(function* (ask: Ask, ending: Map<string, C
     timeoutMsMax: () => metadata.brokerConfig().integer("transaction.max.timeout.ms"),
     expirationMs: () => metadata.brokerConfig().integer("transactional.id.expiration.ms"),
     cleanupIntervalMs: () =>
-      metadata.brokerConfig().integer("transaction.abort.timed.out.transaction.cleanup.interval.ms")
+      metadata.brokerConfig().integer("transaction.abort.timed.out.transaction.cleanup.interval.ms"),
+    skippedSinceMs: (yield* SkippedTime).sinceMs
   }
   const runtime: Runtime = yield* makeCoordinatorRuntime(TRANSACTIONS_TOPIC, {
     makeMachine: () => new TransactionMachine(config, producerIds.takeNow),
@@ -225,7 +229,8 @@ const make = Effect.gen(function* () {
         const value = describeTransaction(machine, transactionalId)
         return value === undefined ? { errorCode: ErrorCode.NONE } : { errorCode: ErrorCode.NONE, value }
       }),
-    list: (filter) => listAll(runtime, filter, () => clock.currentTimeMillisUnsafe())
+    list: (filter) => listAll(runtime, filter, () => clock.currentTimeMillisUnsafe()),
+    shards: runtime.shards
   })
 })
 

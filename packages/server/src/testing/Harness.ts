@@ -5,9 +5,11 @@
  */
 import { Deferred, type Effect, Exit } from "effect"
 import type { NodeServices } from "../admin/AdminServer.ts"
+import { Clock } from "./Clock.ts"
 import type { TestNode } from "./TestNode.ts"
 
 export class Harness {
+  readonly clock = new Clock()
   /** All nodes, including those that are down. */
   readonly nodes: Array<TestNode> = []
   /** The default timeout of a wait. It leaves time for the report within a test runner's limit of 5 s. */

@@ -16,6 +16,7 @@ export const layerInterceptor = ({ harness }: TestNode): NonNullable<Platform["i
       ...handler,
       handle: (request) => {
         if (!isInternal(request)) {
+          harness.clock.received(request)
           const respond = request.respond.bind(request)
           request.respond = (parts, leases) => {
             respond(parts, leases)

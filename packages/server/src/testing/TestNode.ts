@@ -1,5 +1,6 @@
 /** One node under a harness. It can be stopped and started again. */
 import { Context, Effect, Layer } from "effect"
+import { SkippedTime } from "../actor/SkippedTime.ts"
 import type { NodeServices } from "../admin/AdminServer.ts"
 import { layerLogging } from "../config/Logging.ts"
 import type { LogLevels } from "../config/LogLevels.ts"
@@ -46,6 +47,7 @@ export class TestNode {
     )
     const layer = Layer.unwrap(node).pipe(
       Layer.provideMerge(NodeConfig.layer(values)),
+      Layer.provide(Layer.succeed(SkippedTime, this.harness.clock.skippedFor(values.nodeId))),
       Layer.provide(layerLogging(values)),
       Layer.tap((started) =>
         Effect.sync(() => {

@@ -29,6 +29,7 @@ import {
   prepareRebalance,
   renewSession as renewClassicSession
 } from "../classic/Rebalance.ts"
+import type { GroupConfig } from "../GroupConfig.ts"
 import type { GroupRecord } from "../GroupRecord.ts"
 import { GroupTable } from "../GroupTable.ts"
 import type { OffsetTable } from "../offsets/OffsetTable.ts"
@@ -104,8 +105,14 @@ export class ConsumerGroups {
     deleteGroupRecords(this.context, builder, group)
   }
 
-  expire(builder: GroupDecisionBuilder, group: ConsumerGroup, offsets: OffsetTable, retentionMs: number): void {
-    const { records, isLeft } = planConsumerExpiry(group, offsets, builder.now, retentionMs)
+  expire(builder: GroupDecisionBuilder, group: ConsumerGroup, offsets: OffsetTable, config: GroupConfig): void {
+    const { records, isLeft } = planConsumerExpiry(
+      group,
+      offsets,
+      builder.now,
+      config.offsetsRetentionMs,
+      config.skippedSinceMs
+    )
     for (const record of records) builder.append(record)
     if (!isLeft && group.isPersisted) this.delete(builder, group)
   }

@@ -8,6 +8,7 @@
 import { ErrorCode } from "../../model/ErrorCode.ts"
 import type { CommitCommand, OffsetToCommit } from "../Commands.ts"
 import type { GroupRecord } from "../GroupRecord.ts"
+import { isExpired } from "../offsets/Expiry.ts"
 import type { OffsetTable } from "../offsets/OffsetTable.ts"
 import { currentAssignmentOf } from "./ConsumerContext.ts"
 import type { TopicsView } from "./ConsumerEnvironment.ts"
@@ -63,15 +64,15 @@ export const planConsumerExpiry = (
   group: ConsumerGroup,
   offsets: OffsetTable,
   now: number,
-  retentionMs: number
+  retentionMs: number,
+  skippedSinceMs?: (timestamp: number) => number
 ): { readonly records: ReadonlyArray<GroupRecord>; readonly isLeft: boolean } => {
   const { groupId } = group
   const subscribed = group.subscribedTopics()
   const records: Array<GroupRecord> = []
   let kept = 0
   for (const [topic, partition, value] of offsets.entries()) {
-    const expired =
-      value.expireTimestamp >= 0 ? now >= value.expireTimestamp : now - value.commitTimestamp >= retentionMs
+    const expired = isExpired(value, value.commitTimestamp, now, retentionMs, skippedSinceMs)
     if (subscribed.has(topic) || offsets.isUnstable(topic, partition) || !expired) kept++
     else records.push({ _tag: "Offset", groupId, topic, partition, value: null })
   }

@@ -19,7 +19,8 @@ export const planExpiry = (
   offsets: OffsetTable,
   subscribed: ReadonlySet<string> | undefined,
   now: number,
-  retentionMs: number
+  retentionMs: number,
+  skippedSinceMs?: (timestamp: number) => number
 ): ExpiryPlan => {
   const records: Array<GroupRecord> = []
   const { groupId } = group
@@ -27,7 +28,12 @@ export const planExpiry = (
   let kept = 0
   for (const [topic, partition, value] of offsets.entries()) {
     const from = agesFrom(topic, value)
-    if (from === undefined || offsets.isUnstable(topic, partition) || !isExpired(value, from, now, retentionMs)) kept++
+    if (
+      from === undefined ||
+      offsets.isUnstable(topic, partition) ||
+      !isExpired(value, from, now, retentionMs, skippedSinceMs)
+    )
+      kept++
     else records.push({ _tag: "Offset", groupId, topic, partition, value: null })
   }
   const deletesGroup = kept === 0 && !offsets.hasUnstable && group.state === "Empty" && group.pendingJoins.size === 0
@@ -50,5 +56,13 @@ const retentionStartOf = (
   return (topic, value) => (subscribed.has(topic) ? undefined : value.commitTimestamp)
 }
 
-const isExpired = (value: CommittedOffset, agesFrom: number, now: number, retentionMs: number): boolean =>
-  value.expireTimestamp >= 0 ? now >= value.expireTimestamp : now - agesFrom >= retentionMs
+export const isExpired = (
+  value: CommittedOffset,
+  agesFrom: number,
+  now: number,
+  retentionMs: number,
+  skippedSinceMs: (timestamp: number) => number = () => 0
+): boolean =>
+  value.expireTimestamp >= 0
+    ? now + skippedSinceMs(value.commitTimestamp) >= value.expireTimestamp
+    : now + skippedSinceMs(agesFrom) - agesFrom >= retentionMs

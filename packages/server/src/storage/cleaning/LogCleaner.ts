@@ -31,6 +31,7 @@ import { storageError } from "../log/SegmentFile.ts"
 import { finish } from "../log/SegmentSwap.ts"
 import { StorageError, type StoreContext } from "../log/SegmentsContext.ts"
 import type { WalFailed } from "../wal/Wal.ts"
+import { ageClockMillis, segmentOnAgeClock } from "./Ages.ts"
 import { closeFiles, heldByAll, runCleanPass } from "./CleanPass.ts"
 import type { Throttle } from "./CleanReader.ts"
 
@@ -158,7 +159,8 @@ const offsetToFlush = Effect.fnUntraced(function* (cleaner: Cleaner, store: Part
         const endOffset = activeBaseOffset(store)
         if (endOffset <= Math.max(segments.endOffset, store.logStartOffset)) return undefined
         const state = { ...stateOf(store), endOffset: Math.min(endOffset, committedEnd(store)) }
-        const plan = planCleaning(segmentsOf(store), state, settings, cleaner.context.nowMillis())
+        const all = segmentsOf(store).map((segment) => segmentOnAgeClock(store, segment))
+        const plan = planCleaning(all, state, settings, ageClockMillis(cleaner.context))
         return plan !== undefined && plan.filesEndOffset > segments.endOffset ? plan.filesEndOffset : undefined
       })
     ),
@@ -187,7 +189,7 @@ const duePassOf = (cleaner: Cleaner, store: PartitionStore): ReadonlyArray<DuePa
     if (store.index.size === 0) context.uncleaned.delete(store)
     return []
   }
-  const nowMillis = context.nowMillis()
+  const nowMillis = ageClockMillis(context)
   if (isClean && nowMillis < tombstonesDueMillis(store)) return []
   try {
     const plan = planCleaning(cleanableFiles(store), stateOf(store), settings, nowMillis)
@@ -206,13 +208,15 @@ const cleanableFiles = (store: PartitionStore) => {
   const { files } = store.segments
   // Leave out the last file if the flusher is appending to it.
   const usable = files.at(-1)?.isBeingWritten && !files.at(-1)?.closed ? files.slice(0, -1) : files
-  return usable.map((file) => ({
-    baseOffset: file.baseOffset,
-    endOffset: file.endOffset,
-    bytes: file.size,
-    maxTimestamp: file.largestTimestamp().timestamp,
-    firstTimestamp: file.firstBatchTimestamp()
-  }))
+  return usable.map((file) =>
+    segmentOnAgeClock(store, {
+      baseOffset: file.baseOffset,
+      endOffset: file.endOffset,
+      bytes: file.size,
+      maxTimestamp: file.largestTimestamp().timestamp,
+      firstTimestamp: file.firstBatchTimestamp()
+    })
+  )
 }
 
 const stateOf = (store: PartitionStore) => ({
@@ -249,7 +253,7 @@ const clean = Effect.fnUntraced(function* (cleaner: Cleaner, { store, plan }: Du
     throttle: cleaner.throttle,
     seed: cleaner.seed++
   }
-  const pass = Effect.andThen(finish(store.segments), runCleanPass(parts, store, plan, context.nowMillis()))
+  const pass = Effect.andThen(finish(store.segments), runCleanPass(parts, store, plan, ageClockMillis(context)))
   const described = Effect.tap(pass, ({ bytesRead, bytesWritten }) =>
     Effect.annotateCurrentSpan({ "chronik.bytes_read": bytesRead, "chronik.bytes_written": bytesWritten })
   )

@@ -16,6 +16,7 @@ import type { PartitionStore } from "../log/PartitionStore.ts"
 import { segmentsOf, updateRollsFully } from "../log/PartitionStoreSegments.ts"
 import { PartitionStores } from "../log/PartitionStores.ts"
 import { StorageError } from "../log/SegmentsContext.ts"
+import { onAgeClock } from "./Ages.ts"
 
 export interface RetentionOptions {
   /** `log.retention.check.interval.ms`. */
@@ -75,11 +76,11 @@ export const applyRetention = (store: PartitionStore, nowMillis: number): boolea
   const endOffset = Math.min(store.owner?.highWatermark() ?? store.logEndOffset, store.logEndOffset)
   try {
     const start = planRetention(
-      segmentsOf(store).map(toRetentionSegment),
+      segmentsOf(store).map((segment) => toRetentionSegment(store, segment)),
       store.logStartOffset,
       endOffset,
       settings,
-      nowMillis
+      nowMillis + store.context.skipped.totalMs()
     )
     if (start <= store.logStartOffset) return false
     if (store.owner === undefined) store.startAt(start)
@@ -98,17 +99,14 @@ export const applyRetention = (store: PartitionStore, nowMillis: number): boolea
  * Returns a segment's input for retention planning. Records without timestamps count as being as old as the last
  * observed change to their segment.
  */
-const toRetentionSegment = ({
+const toRetentionSegment = (
+  store: PartitionStore,
+  { baseOffset, endOffset, bytes, maxTimestamp, changedMillis }: LogSegment
+): RetentionSegment => ({
   baseOffset,
   endOffset,
   bytes,
-  maxTimestamp,
-  changedMillis
-}: LogSegment): RetentionSegment => ({
-  baseOffset,
-  endOffset,
-  bytes,
-  maxTimestamp: maxTimestamp < 0 ? changedMillis : maxTimestamp
+  maxTimestamp: onAgeClock(store, endOffset - 1, maxTimestamp < 0 ? changedMillis : maxTimestamp)
 })
 
 export const layer = (options: RetentionOptions): Layer.Layer<Retention, never, PartitionStores> =>

@@ -78,7 +78,7 @@ const isCurrent = ({ rolls, index, segments }: PartitionStore): boolean => {
 }
 
 const beginRolls = (store: PartitionStore): SegmentRolls => {
-  const rolls = new SegmentRolls(store.logId)
+  const rolls = new SegmentRolls(store.logId, (offset) => store.context.skipped.beforeMs(store.identity, offset))
   const last = store.segments.files.at(-1)
   // Continue the last file only if it is open and not compacted. A compacted file was already a complete segment.
   if (last === undefined || last.closed || last.endOffset <= store.cleanedOffset) return rolls

@@ -9,10 +9,12 @@
  * When the scope closes, after all appenders have stopped, the layer writes the checkpoint that makes the next startup
  * fast.
  */
+
 import { EMPTY_BYTES } from "@chronik-effect/core/base/Bytes.ts"
 import { PRODUCER_BYTES, ProducerBudget } from "@chronik-effect/core/log/ProducerState.ts"
 import type { Decompressor } from "@chronik-effect/core/record/Compression.ts"
 import { Context, Effect, Layer, Queue, Semaphore } from "effect"
+import { SkippedTime } from "../../actor/SkippedTime.ts"
 import { type SupervisedOptions, supervise, withBackoff } from "../../actor/Supervisor.ts"
 import { Disk, DiskError, writeWhole, writeWholeLater } from "../../io/Disk.ts"
 import { Wal, type WalFailed } from "../wal/Wal.ts"
@@ -299,6 +301,7 @@ const makeContext = Effect.fnUntraced(function* (
     buffers: new SegmentFileBuffers(),
     indexes: new SegmentFileIndexes(),
     nowMillis: () => clock.currentTimeMillisUnsafe(),
+    skipped: yield* SkippedTime,
     decompress: options.decompress,
     flushedBytes: 0,
     warmBytes: options.warmBytes ?? WARM_BYTES,

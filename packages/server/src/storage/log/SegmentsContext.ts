@@ -8,6 +8,7 @@ import { DROPPED_RECORD_BYTES, writeDroppedRecord } from "@chronik-effect/core/l
 import type { Decompressor } from "@chronik-effect/core/record/Compression.ts"
 import { WalRecordKind } from "@chronik-effect/core/wal/Block.ts"
 import { Data, type Queue } from "effect"
+import type { Skipped } from "../../actor/SkippedTime.ts"
 import type { Disk } from "../../io/Disk.ts"
 import type { Wal } from "../wal/Wal.ts"
 import type { PartitionStore } from "./PartitionStore.ts"
@@ -66,6 +67,7 @@ export interface StoreContext {
   readonly handles: SegmentFileHandles
   readonly buffers: SegmentFileBuffers
   readonly nowMillis: () => number
+  readonly skipped: Skipped
   readonly decompress: Decompressor
   readonly indexes: SegmentFileIndexes
   /**
