@@ -13,6 +13,7 @@
  */
 export { type Broker, startBroker } from "./testing/Broker.ts"
 export type { AdvanceOptions, Clock } from "./testing/Clock.ts"
+export { type ClientSettings, clientSettings } from "./testing/ClientSettings.ts"
 export type { Duration, WaitOptions } from "./testing/Duration.ts"
 export type { Kit } from "./testing/Kit.ts"
 export type { BrokerOptions } from "./testing/Options.ts"

@@ -3,10 +3,13 @@
  *
  * An advance is one leap, or one per transaction timeout on the way, because an abort writes markers, which then age.
  */
+import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import { ByteWait } from "@chronik-effect/core/purgatory/ByteWait.ts"
 import { checkLeap, logKey, nextStepMs, withEnds, withLeap } from "@chronik-effect/core/testing/Leaps.ts"
 import { Effect, Exit, Fiber } from "effect"
 import type { NodeServices } from "../admin/AdminServer.ts"
+import type { GroupCoordinator } from "../coordinator/GroupCoordinator.ts"
+import type { TransactionCoordinator } from "../coordinator/TransactionCoordinator.ts"
 import { afterNextPoll } from "../io/EventLoopTick.ts"
 import { MetadataStore } from "../metadata/MetadataStore.ts"
 import type { Partition } from "../replication/Partition.ts"
@@ -66,7 +69,7 @@ export async function catchUpWithClock(harness: Harness): Promise<void> {
 const run = (harness: Harness, what: string, work: Effect.Effect<void>, timeoutMs?: number): Promise<void> =>
   waitFor(harness, { what, timeoutMs, check: () => Effect.as(work, { value: undefined }) })
 
-type Services = NodeServices | Retention | LogCleaner | Flusher
+type Services = NodeServices | Retention | LogCleaner | Flusher | GroupCoordinator | TransactionCoordinator
 
 /** Runs an effect on every serving node. A node that stops meanwhile interrupts it, and has no result. */
 const onNodes = <A, E>(harness: Harness, effect: Effect.Effect<A, E, Services>): Effect.Effect<ReadonlyArray<A>> =>
@@ -115,7 +118,7 @@ const awaitCommitted = Effect.fnUntraced(function* (
   offset: number,
   isPossible: () => boolean
 ) {
-  while (replica.highWatermark < offset && replica.closedWith === 0 && isPossible()) {
+  while (replica.highWatermark < offset && replica.closedWith === ErrorCode.NONE && isPossible()) {
     const seen = replica.highWatermark
     const moved = Effect.callback<void>((resume) => {
       if (replica.highWatermark !== seen) return resume(Effect.void)
