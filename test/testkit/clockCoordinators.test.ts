@@ -81,9 +81,10 @@ describe("transactions", () => {
   const committed = async ({ topic }: Started) =>
     (await topic("orders").records({ isolation: "read_committed" })).map(({ value }) => value)
   const ids = async ({ adminClient }: Started) => {
-    const { transactions } = await adminClient.listTransactions({})
+    const { transactions } = await adminClient.transactions({})
     return transactions.map(({ transactionalId }) => transactionalId)
   }
+  const producersOf = ({ adminClient }: Started) => adminClient.producers({ topic: "orders", partition: 0 })
 
   test("by default, time counts neither for an open transaction nor for a connected producer's ids", async () => {
     const broker = await start()
