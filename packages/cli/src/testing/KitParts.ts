@@ -2,8 +2,12 @@
 import type { Harness } from "@chronik-effect/server/testing/Harness.ts"
 import { makeClock } from "./ClockCalls.ts"
 import type { Kit } from "./Kit.ts"
+import { makeProduce } from "./Produce.ts"
+import { topicOf } from "./Topic.ts"
 
 export const makeKit = (harness: Harness): Kit => ({
   clock: makeClock(harness),
-  brokers: harness.nodes.flatMap(({ running }) => running?.bootstrap ?? [])
+  brokers: harness.nodes.flatMap(({ running }) => running?.bootstrap ?? []),
+  produce: makeProduce(harness),
+  topic: (name) => topicOf(harness, name)
 })
