@@ -11,8 +11,9 @@
  *
  * The API uses plain promises and no Effect types, so callers need not know Effect.
  */
-export { type Broker, startBroker } from "./testing/Broker.ts"
+export { type Broker, type ForkOptions, type StopOptions, startBroker } from "./testing/Broker.ts"
 export { type ClientSettings, clientSettings } from "./testing/ClientSettings.ts"
 export type { Duration, WaitOptions } from "./testing/Duration.ts"
 export type { Kit } from "./testing/Kit.ts"
 export type { BrokerOptions } from "./testing/Options.ts"
+export type { SavedState, Snapshot } from "./testing/Snapshot.ts"

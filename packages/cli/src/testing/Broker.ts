@@ -1,37 +1,102 @@
 /** A single test broker. */
+import { boolean, checkArgument, fields, text } from "@chronik-effect/core/base/Arguments.ts"
+import type { NodeConfigValues } from "@chronik-effect/server/config/NodeConfig.ts"
 import { Harness } from "@chronik-effect/server/testing/Harness.ts"
+import { saveSnapshot, startFrom, takeSnapshot } from "@chronik-effect/server/testing/Snapshot.ts"
 import { TestNode } from "@chronik-effect/server/testing/TestNode.ts"
 import type { EmbeddedBroker } from "../embedding/EmbeddedBroker.ts"
 import { valuesOf } from "../embedding/NodeValues.ts"
 import { checkBrokerOptions } from "../embedding/OptionChecks.ts"
 import { embeddedBrokerOf, explained } from "../embedding/Started.ts"
+import { kitCall, withCallerStack } from "./Calls.ts"
 import type { Kit } from "./Kit.ts"
 import { makeKit } from "./KitParts.ts"
 import { BROKER_CHECKS } from "./OptionChecks.ts"
 import type { BrokerOptions } from "./Options.ts"
+import { dataOf, type SavedState, type Snapshot, snapshotOf } from "./Snapshot.ts"
+
+export interface StopOptions {
+  /** Stops as `kill -9` does: requests in progress get no response, and nothing more is written. Default: false. */
+  readonly crash?: boolean
+}
+
+/** The options in which a fork differs from its broker. */
+export type ForkOptions = Omit<BrokerOptions, "from" | "dataDir" | "durability">
 
 export interface Broker extends EmbeddedBroker, Kit {
-  readonly restart: (options?: { readonly crash?: boolean }) => Promise<void>
-  readonly stop: (options?: { readonly crash?: boolean }) => Promise<void>
+  /** Stops the broker and starts it again, with the same ports and data. Clients that connect meanwhile wait. */
+  readonly restart: (options?: StopOptions) => Promise<void>
+  /** Stops the broker until `start`. It keeps its ports and data, and closes every new connection. */
+  readonly stop: (options?: StopOptions) => Promise<void>
+  /** Starts a stopped broker again. Does nothing if the broker is running. */
   readonly start: () => Promise<void>
-  readonly reset: () => Promise<void>
+  /** Copies everything that the broker has acknowledged so far. The broker and its clients keep running. */
+  readonly snapshot: () => Promise<Snapshot>
+  /**
+   * Starts an independent broker from a snapshot of this one, in memory and on its own port. It has the same records and
+   * committed offsets, but no group members and no open transactions. Close it like any other broker.
+   */
+  readonly fork: (options?: ForkOptions) => Promise<Broker>
+  /** Takes a snapshot and saves it as a data directory. This also works after the broker has stopped or failed. */
+  readonly save: (directory: string) => Promise<SavedState>
 }
 
 /** Starts a broker. Rejects with an `Error` whose message says what is wrong and what to do. */
-export async function startBroker(options: BrokerOptions = {}): Promise<Broker> {
+export const startBroker: (options?: BrokerOptions) => Promise<Broker> = withCallerStack(async (options = {}) => {
   checkBrokerOptions("startBroker()", options, BROKER_CHECKS)
-  const values = valuesOf(options)
+  const node = await startNode(valuesOf(options), options)
+  const { harness, failed, callAdmin } = node
+  return {
+    ...embeddedBrokerOf({ ...(await node.start()), failed, callAdmin, close: () => harness.close() }),
+    ...makeKit(harness),
+    ...lifecycleOf(node),
+    ...copiesOf(harness, options)
+  }
+})
+
+/** Starts the only node of a new harness. Of `options`, it uses only those that are not among a node's settings. */
+export async function startNode(values: NodeConfigValues, options: BrokerOptions): Promise<TestNode> {
   const harness = new Harness()
   const node = new TestNode(harness, values)
+  if (options.from !== undefined) startFrom(node, await dataOf(options.from))
   await explained(harness.start(), values)
-  const { failed, callAdmin } = node
-  const embedded = embeddedBrokerOf({ ...(await node.start()), failed, callAdmin, close: () => harness.close() })
+  return node
+}
+
+const STOP_OPTIONS = fields({ crash: boolean })
+
+function lifecycleOf(node: TestNode): Pick<Broker, "restart" | "stop" | "start"> {
+  const { harness } = node
+  const inTurn = async (step: () => Promise<unknown>): Promise<void> => {
+    await explained(harness.inTurn(step), node.values)
+  }
   return {
-    ...embedded,
-    ...makeKit(harness),
-    restart: (how) => harness.inTurn(async () => void (await explained(node.restart(how), values))),
-    stop: (how) => harness.inTurn(() => (how?.crash === true ? node.crash() : node.stop())),
-    start: () => harness.inTurn(async () => void (await explained(node.start(), values))),
-    reset: () => harness.reset()
+    restart: kitCall(harness, (options: StopOptions = {}) => {
+      checkArgument("restart()", "options", options, STOP_OPTIONS)
+      return inTurn(() => node.restart(options))
+    }),
+    stop: kitCall(harness, (options: StopOptions = {}) => {
+      checkArgument("stop()", "options", options, STOP_OPTIONS)
+      return inTurn(() => (options.crash === true ? node.crash() : node.stop()))
+    }),
+    start: kitCall(harness, () => inTurn(() => node.start()))
+  }
+}
+
+const { from: _from, dataDir: _dataDir, durability: _durability, ...FORK_CHECKS } = BROKER_CHECKS
+
+function copiesOf(harness: Harness, options: BrokerOptions): Pick<Broker, "snapshot" | "fork" | "save"> {
+  const { dataDir: _, durability: __, ...inherited } = options
+  const own = { port: 0, ...(options.adminPort === undefined ? {} : { adminPort: 0 }) }
+  return {
+    snapshot: kitCall(harness, async () => snapshotOf(await takeSnapshot(harness))),
+    fork: kitCall(harness, async (changes: ForkOptions = {}) => {
+      checkArgument("fork()", "options", changes, fields(FORK_CHECKS))
+      return startBroker({ ...inherited, ...own, ...changes, from: snapshotOf(await takeSnapshot(harness)) })
+    }),
+    save: kitCall(harness, async (directory: string) => {
+      checkArgument("save()", "directory", directory, text)
+      return saveSnapshot(await takeSnapshot(harness), directory)
+    })
   }
 }

@@ -11,11 +11,20 @@ export function kitCall<Args extends ReadonlyArray<unknown>, A>(
   harness: Harness,
   run: (...args: Args) => A | Promise<A>
 ): (...args: Args) => Promise<A> {
+  return withCallerStack((...args: Args) => {
+    harness.checkOpen()
+    return run(...args)
+  })
+}
+
+/** Like `kitCall`, for a call that needs no open broker. */
+export function withCallerStack<Args extends ReadonlyArray<unknown>, A>(
+  run: (...args: Args) => A | Promise<A>
+): (...args: Args) => Promise<A> {
   const call = async (...args: Args): Promise<A> => {
     const caller: { stack?: string } = {}
     Error.captureStackTrace(caller, call)
     try {
-      harness.checkOpen()
       return await run(...args)
     } catch (error) {
       if (error instanceof Error)

@@ -3,4 +3,9 @@
 export interface Kit {
   /** The bootstrap addresses as a list, which is the form that most JavaScript clients take. */
   readonly brokers: Array<string>
+  /**
+   * Returns to the state after the start, on the same ports: it closes all connections, and clears the data, the faults,
+   * the request log and the clock. Rejects if there is a `dataDir`.
+   */
+  readonly reset: () => Promise<void>
 }

@@ -2,7 +2,9 @@
 import type { Checks } from "@chronik-effect/core/base/Arguments.ts"
 import { EMBEDDED_CHECKS } from "../embedding/OptionChecks.ts"
 import type { BrokerOptions } from "./Options.ts"
+import { snapshotOrDirectory } from "./Snapshot.ts"
 
 export const BROKER_CHECKS: Checks<BrokerOptions> = {
-  ...EMBEDDED_CHECKS
+  ...EMBEDDED_CHECKS,
+  from: snapshotOrDirectory
 }
