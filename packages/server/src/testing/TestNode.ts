@@ -59,6 +59,7 @@ export class TestNode {
   #power = new AbortController()
   #isClosed = false
   #starts = 0
+  #crashes = 0
 
   constructor(
     harness: Harness,
@@ -93,7 +94,7 @@ export class TestNode {
 
   /** Starts the node, unless it is running. */
   start(): Promise<RunningNode> {
-    return this.#starting(() => this.#start())
+    return this.#starting(async () => {})
   }
 
   /** Stops the node gracefully, unless it is down. Its ports stay bound, and close every new connection. */
@@ -103,20 +104,19 @@ export class TestNode {
 
   /** Like `stop`, but as after `kill -9`: the connections are destroyed, and the node writes nothing more. */
   crash(): Promise<void> {
+    this.#crashes++
     this.#cutPower()
     return this.#turns.take(() => this.#goDown(true))
   }
 
   /** Stops the node if it is running, and starts it. New connections wait meanwhile. */
   restart({ crash = false }: { crash?: boolean } = {}): Promise<RunningNode> {
-    return this.#starting(async () => {
-      await this.#end(crash)
-      return this.#start()
-    })
+    return this.#starting(() => this.#end(crash))
   }
 
   /** Crashes the node and gives it an empty disk. New connections wait for the next start. */
   erase(): Promise<void> {
+    this.#crashes++
     this.#cutPower()
     return this.#turns.take(async () => {
       await this.#end(true)
@@ -152,7 +152,13 @@ export class TestNode {
     return this.#running?.callAdmin(request) ?? noResponses()
   }
 
-  #starting(step: () => Promise<RunningNode>): Promise<RunningNode> {
+  #starting(before: () => Promise<void>): Promise<RunningNode> {
+    const crashes = this.#crashes
+    const step = async (): Promise<RunningNode> => {
+      await before()
+      if (crashes !== this.#crashes) throw this.#interrupted()
+      return this.#start()
+    }
     this.#starts++
     return this.#turns.take(step).finally(() => {
       this.#starts--
@@ -174,8 +180,12 @@ export class TestNode {
       return running
     } catch (cause) {
       this.sockets.setDown(true)
-      throw signal.aborted ? new Error(`Node ${this.values.nodeId} was stopped while it was starting.`) : cause
+      throw signal.aborted ? this.#interrupted() : cause
     }
+  }
+
+  #interrupted(): Error {
+    return new Error(`Node ${this.values.nodeId} was stopped while it was starting.`)
   }
 
   #layerOfRun(power: AbortSignal): Layer.Layer<Started, unknown> {
