@@ -11,7 +11,6 @@
  *
  * The API uses plain promises and no Effect types, so callers need not know Effect.
  */
-export { type Broker, startBroker } from "./testing/Broker.ts"
 export type { AdvanceOptions, Clock } from "./testing/Clock.ts"
 export { type ClientSettings, clientSettings } from "./testing/ClientSettings.ts"
 export type { Duration, WaitOptions } from "./testing/Duration.ts"
@@ -29,3 +28,5 @@ export type {
   TopicRecord,
   WaitForRecordsOptions
 } from "./testing/Records.ts"
+export { type Broker, type ForkOptions, type StopOptions, startBroker } from "./testing/Broker.ts"
+export type { SavedState, Snapshot } from "./testing/Snapshot.ts"

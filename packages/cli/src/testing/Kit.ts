@@ -11,4 +11,9 @@ export interface Kit {
   readonly produce: Produce
   /** Returns a view of a topic's records and offsets. */
   readonly topic: (name: string) => Topic
+  /**
+   * Returns to the state after the start, on the same ports: it closes all connections, and clears the data, the faults,
+   * the request log and the clock. Rejects if there is a `dataDir`.
+   */
+  readonly reset: () => Promise<void>
 }

@@ -1,6 +1,7 @@
 /** Puts the parts of the kit together. */
 import type { Harness } from "@chronik-effect/server/testing/Harness.ts"
 import { makeClock } from "./ClockCalls.ts"
+import { kitCall } from "./Calls.ts"
 import type { Kit } from "./Kit.ts"
 import { makeProduce } from "./Produce.ts"
 import { topicOf } from "./Topic.ts"
@@ -9,5 +10,6 @@ export const makeKit = (harness: Harness): Kit => ({
   clock: makeClock(harness),
   brokers: harness.nodes.flatMap(({ running }) => running?.bootstrap ?? []),
   produce: makeProduce(harness),
-  topic: (name) => topicOf(harness, name)
+  topic: (name) => topicOf(harness, name),
+  reset: kitCall(harness, () => harness.reset())
 })

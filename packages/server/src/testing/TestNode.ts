@@ -7,6 +7,12 @@
  */
 import { Effect, Layer } from "effect"
 import { SkippedTime } from "../actor/SkippedTime.ts"
+import { assert } from "@chronik-effect/core/base/Assert.ts"
+import { Context, Effect, Layer } from "effect"
+import { MetadataStore } from "../metadata/MetadataStore.ts"
+import { Wal } from "../storage/wal/Wal.ts"
+import { FullDisk } from "./FullDisk.ts"
+import type { IssuedIds } from "./IssuedIds.ts"
 import type { NodeServices } from "../admin/AdminServer.ts"
 import { layerLogging } from "../config/Logging.ts"
 import type { LogLevels } from "../config/LogLevels.ts"
@@ -40,8 +46,11 @@ export class TestNode {
   values: NodeConfigValues
   readonly sockets: NodeSockets
   readonly adminPort: LastingAdminPort = new LastingAdminPort()
-  /** The disk of the next run. */
-  disk: Disk["Service"]
+  /** The disk's content, unless the node has a data directory. It can be replaced while the node is down. */
+  memory: DiskMemory.MemoryImage | undefined
+  /** The ids that the node knew of when its last run ended. */
+  issued: IssuedIds | undefined = undefined
+  readonly fullDisk: FullDisk = new FullDisk()
   /** Resolves with the reason when a run fails for the first time. A stop or a crash is not a failure. */
   readonly failed: Promise<string>
   readonly #fail: (reason: string) => void
@@ -52,6 +61,7 @@ export class TestNode {
   #power = new AbortController()
   #isClosed = false
   #starts = 0
+  #crashes = 0
 
   constructor(
     harness: Harness,
@@ -62,16 +72,12 @@ export class TestNode {
     this.harness = harness
     this.values = values
     this.sockets = sockets
-    this.disk = this.isInMemory ? DiskMemory.make() : DiskNode.disk
+    this.memory = values.durability === "ephemeral" ? DiskMemory.emptyImage() : undefined
     this.#layer = layer
     const { promise, resolve } = Promise.withResolvers<string>()
     this.failed = promise
     this.#fail = resolve
     harness.nodes.push(this)
-  }
-
-  get isInMemory(): boolean {
-    return this.values.durability === "ephemeral"
   }
 
   get isServing(): boolean {
@@ -90,7 +96,7 @@ export class TestNode {
 
   /** Starts the node, unless it is running. */
   start(): Promise<RunningNode> {
-    return this.#starting(() => this.#start())
+    return this.#starting(async () => {})
   }
 
   /** Stops the node gracefully, unless it is down. Its ports stay bound, and close every new connection. */
@@ -100,25 +106,24 @@ export class TestNode {
 
   /** Like `stop`, but as after `kill -9`: the connections are destroyed, and the node writes nothing more. */
   crash(): Promise<void> {
+    this.#crashes++
     this.#cutPower()
     return this.#turns.take(() => this.#goDown(true))
   }
 
   /** Stops the node if it is running, and starts it. New connections wait meanwhile. */
   restart({ crash = false }: { crash?: boolean } = {}): Promise<RunningNode> {
-    return this.#starting(async () => {
-      await this.#end(crash)
-      return this.#start()
-    })
+    return this.#starting(() => this.#end(crash))
   }
 
   /** Crashes the node and gives it an empty disk. New connections wait for the next start. */
   erase(): Promise<void> {
+    this.#crashes++
     this.#cutPower()
     return this.#turns.take(async () => {
       await this.#end(true)
       this.sockets.setDown(false)
-      this.disk = DiskMemory.make()
+      this.memory &&= DiskMemory.emptyImage()
     })
   }
 
@@ -130,7 +135,7 @@ export class TestNode {
       try {
         await this.#goDown(crash)
       } finally {
-        this.disk = DiskMemory.make()
+        this.memory &&= DiskMemory.emptyImage()
         await Promise.all([this.sockets.close(), this.adminPort.close()])
       }
     })
@@ -149,7 +154,13 @@ export class TestNode {
     return this.#running?.callAdmin(request) ?? noResponses()
   }
 
-  #starting(step: () => Promise<RunningNode>): Promise<RunningNode> {
+  #starting(before: () => Promise<void>): Promise<RunningNode> {
+    const crashes = this.#crashes
+    const step = async (): Promise<RunningNode> => {
+      await before()
+      if (crashes !== this.#crashes) throw this.#interrupted()
+      return this.#start()
+    }
     this.#starts++
     return this.#turns.take(step).finally(() => {
       this.#starts--
@@ -166,18 +177,24 @@ export class TestNode {
     try {
       const running = await start(this.values, this.#layerOfRun(signal), signal)
       this.#running = running
+      this.fullDisk.attach(this.#service(Wal))
       void running.failed.then((reason) => this.#running === running && !signal.aborted && this.#fail(reason))
       return running
     } catch (cause) {
       this.sockets.setDown(true)
-      throw signal.aborted ? new Error(`Node ${this.values.nodeId} was stopped while it was starting.`) : cause
+      throw signal.aborted ? this.#interrupted() : cause
     }
+  }
+
+  #interrupted(): Error {
+    return new Error(`Node ${this.values.nodeId} was stopped while it was starting.`)
   }
 
   #layerOfRun(power: AbortSignal): Layer.Layer<Started, unknown> {
     const { values } = this
     const node = Effect.map(NodeConfig, (config) => {
-      const disk = guardDisk(this.disk, () => (power.aborted ? "EIO" : undefined))
+      const plain = this.memory === undefined ? DiskNode.disk : DiskMemory.make(this.memory)
+      const disk = guardDisk(plain, (grows) => (power.aborted ? "EIO" : this.fullDisk.errorOf(grows)))
       return this.#layer(config, {
         ...testPlatformOf(config),
         disk: Layer.succeed(Disk, disk),
@@ -191,6 +208,12 @@ export class TestNode {
       Layer.provide(layerFetchWait(this.harness)),
       Layer.provide([layerLogging(values), Layer.succeedContext(this.sockets.contextOfRun())])
     )
+  }
+
+  #service<I extends NodeServices, S>(key: Context.Key<I, S>): S {
+    const services = this.adminPort.node
+    assert(services !== undefined, "a node that has started has services")
+    return Context.get(services, key)
   }
 
   #cutPower(): void {
@@ -207,9 +230,13 @@ export class TestNode {
     const running = this.#running
     this.#running = undefined
     if (crash) this.#cutPower()
+    if (running === undefined) return
+    const { image } = this.#service(MetadataStore)
     try {
-      await running?.close()
+      await running.close()
     } finally {
+      this.issued = { clusterId: image().clusterId, nextProducerId: image().nextProducerId }
+      this.fullDisk.attach(undefined)
       this.harness.changed()
     }
   }
