@@ -1,19 +1,19 @@
 /** Builds the `clock` of the kit. */
-import { checkFields, wrongArgument } from "@chronik-effect/core/testing/Arguments.ts"
-import { durationMs } from "@chronik-effect/core/testing/Duration.ts"
+import { boolean, checkArgument, fields } from "@chronik-effect/core/base/Arguments.ts"
+import { duration, durationMs } from "@chronik-effect/core/testing/Duration.ts"
 import { advanceClock } from "@chronik-effect/server/testing/ClockAdvance.ts"
 import type { Harness } from "@chronik-effect/server/testing/Harness.ts"
 import { kitCall, timeoutMsOf } from "./Calls.ts"
 import type { AdvanceOptions, Clock } from "./Clock.ts"
 import type { Duration } from "./Duration.ts"
 
+const OPTIONS = fields({ transactions: boolean, timeout: duration })
+
 export const makeClock = (harness: Harness): Clock => ({
-  advance: kitCall(harness, (duration: Duration, options: AdvanceOptions = {}) => {
-    const ms = durationMs("duration", duration)
-    checkFields("the options of advance()", options, ["transactions", "timeout"])
-    const { transactions = false } = options
-    if (typeof transactions !== "boolean") throw wrongArgument("transactions", "true or false", transactions)
-    return advanceClock(harness, { ms, transactions, timeoutMs: timeoutMsOf(options) })
+  advance: kitCall(harness, (time: Duration, options: AdvanceOptions = {}) => {
+    checkArgument("advance()", "duration", time, duration)
+    checkArgument("advance()", "options", options, OPTIONS)
+    return advanceClock(harness, { ms: durationMs("duration", time), transactions: options.transactions, timeoutMs: timeoutMsOf(options) })
   }),
   get elapsed() {
     return harness.clock.elapsedMs

@@ -10,15 +10,15 @@ export interface ClockState {
   readonly reachedMs: ReadonlyMap<number, number>
 }
 
-export const NEW_CLOCK: ClockState = { leaps: NO_LEAPS, reachedMs: new Map() }
+const NEW_CLOCK: ClockState = { leaps: NO_LEAPS, reachedMs: new Map() }
 
 /** Produce, InitProducerId, AddPartitionsToTxn, AddOffsetsToTxn and EndTxn. */
 const PRODUCER_APIS: ReadonlySet<number> = new Set([0, 22, 24, 25, 26])
 
 export class Clock {
   state: ClockState = NEW_CLOCK
+  #initial: ClockState = NEW_CLOCK
   readonly #producers = new Set<Connection>()
-  #queue: Promise<unknown> = Promise.resolve()
 
   get elapsedMs(): number {
     return this.state.leaps.totalMs
@@ -28,6 +28,16 @@ export class Clock {
   get hasProducers(): boolean {
     this.#forgetClosed()
     return this.#producers.size > 0
+  }
+
+  /** Sets the state for the first start and for each reset. */
+  startFrom(state: ClockState = NEW_CLOCK): void {
+    this.#initial = state
+    this.reset()
+  }
+
+  reset(): void {
+    this.state = this.#initial
   }
 
   received({ apiKey, connection }: Request): void {
@@ -55,12 +65,5 @@ export class Clock {
       beforeMs: (log, offset) => (this.elapsedMs === 0 ? 0 : skippedBeforeMs(this.state.leaps, logKey(log), offset)),
       sinceMs: (timestamp, kind) => skippedSinceMs(this.state.leaps, timestamp, kind)
     }
-  }
-
-  /** Runs a task after all earlier ones have ended. */
-  inTurn<A>(task: () => Promise<A>): Promise<A> {
-    const result = this.#queue.then(task)
-    this.#queue = Promise.allSettled([result])
-    return result
   }
 }

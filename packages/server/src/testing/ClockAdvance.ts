@@ -42,15 +42,14 @@ export function advanceClock(harness: Harness, { ms, transactions = false, timeo
       remainingMs -= stepMs
     } while (remainingMs > 0)
   })
-  return harness.clock.inTurn(() => {
-    harness.checkOpen()
+  return harness.inTurn(() => {
     harness.servingNode()
     checkLeap(harness.clock.state.leaps, ms)
     return run(harness, "the effects of the skipped time to be committed", advance, timeoutMs)
   })
 }
 
-/** Applies the skipped time to nodes that have missed it, and to new leaders. Call this after the cluster has changed. */
+/** Applies the skipped time to nodes that have missed it, and to new leaders. Call it in the turn that changed them. */
 export async function catchUpWithClock(harness: Harness): Promise<void> {
   const { clock } = harness
   if (clock.elapsedMs === 0) return
@@ -63,7 +62,7 @@ export async function catchUpWithClock(harness: Harness): Promise<void> {
       clock.state.leaps.all.some(({ transactions }) => transactions)
     )
   })
-  await clock.inTurn(() => run(harness, "the nodes to catch up with the clock", catchUp))
+  await run(harness, "the nodes to catch up with the clock", catchUp)
 }
 
 const run = (harness: Harness, what: string, work: Effect.Effect<void>, timeoutMs?: number): Promise<void> =>

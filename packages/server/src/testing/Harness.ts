@@ -108,6 +108,7 @@ export class Harness {
         await Promise.all(this.nodes.map((node) => node.erase()))
         const issued = this.nodes.flatMap((node) => node.issued ?? [])
         for (const node of this.nodes) node.values = { ...node.values, clusterId: issued[0]?.clusterId }
+        this.clock.reset()
         for (const hook of this.#resetHooks) await hook()
         await Promise.all(this.nodes.map((node) => node.start()))
         await this.nodes[0]?.run(skipProducerIds(Math.max(...issued.map(({ nextProducerId }) => nextProducerId))))

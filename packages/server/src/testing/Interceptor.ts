@@ -115,6 +115,7 @@ const make = Effect.fnUntraced(function* ({ harness }: TestNode) {
     ...handler,
     handle: (request) => {
       if (isInternal(request)) return handler.handle(request)
+      harness.clock.received(request)
       const connection = connectionOf(request)
       const decoded = decode(request, image(), sessions)
       if (decoded === undefined) return connection.enqueue(unaltered(node, connection, request))

@@ -11,6 +11,7 @@ import { disk } from "../io/DiskNode.ts"
 import { reasonOf } from "../io/Thrown.ts"
 import { MEMORY_DIRECTORY } from "../Layers.ts"
 import { NODE_FILE, readNodeFile } from "../storage/directory/NodeFile.ts"
+import type { ClockState } from "./Clock.ts"
 import type { Harness } from "./Harness.ts"
 import { endLeftovers } from "./Leftovers.ts"
 import type { TestNode } from "./TestNode.ts"
@@ -19,6 +20,8 @@ export interface SnapshotData {
   readonly nodeId: number
   /** It is never changed. Each node that starts from it gets a copy. */
   readonly image: MemoryImage
+  /** Absent if the data comes from a directory. */
+  readonly clock?: ClockState
 }
 
 /** The most data that is read from a directory into memory. */
@@ -36,11 +39,11 @@ export const takeSnapshot = (harness: Harness): Promise<SnapshotData> =>
     const image = node.memory === undefined ? imageOf(dataDir) : copyImage(node.memory)
     // Recovery would have to scan the preallocated part of the write-ahead log, which is most of a small one.
     for (const [name, pages] of image.files) if (name.endsWith(".wal")) pages.truncate(pages.writtenSize)
-    return { nodeId, image }
+    return { nodeId, image, clock: harness.clock.state }
   })
 
 /** Makes a snapshot the state of a node's first start, and of each reset. Call it before the harness starts. */
-export function startFrom(node: TestNode, { nodeId, image }: SnapshotData): void {
+export function startFrom(node: TestNode, { nodeId, image, clock }: SnapshotData): void {
   if (node.memory === undefined) {
     throw new Error(
       "A broker that starts from a snapshot keeps its data in memory, so it cannot have a dataDir. To get the " +
@@ -52,6 +55,7 @@ export function startFrom(node: TestNode, { nodeId, image }: SnapshotData): void
   }
   node.values = { ...node.values, nodeId }
   restore()
+  node.harness.clock.startFrom(clock)
   node.harness.onReset(restore)
   node.harness.onSeed(() => node.run(endLeftovers))
 }

@@ -5,7 +5,6 @@
  * Calls that overlap take effect in order, except that a crash or `close` interrupts a start, because a cluster node
  * without a quorum would never finish starting.
  */
-import { Effect, Layer } from "effect"
 import { SkippedTime } from "../actor/SkippedTime.ts"
 import { assert } from "@chronik-effect/core/base/Assert.ts"
 import { Context, Effect, Layer } from "effect"
