@@ -21,8 +21,9 @@ export type {
   SentBatch,
   SentRecord
 } from "@chronik-effect/core/testing/LoggedRequest.ts"
-export { type Broker, startBroker } from "./testing/Broker.ts"
+export { type Broker, type ForkOptions, type StopOptions, startBroker } from "./testing/Broker.ts"
 export { type ClientSettings, clientSettings } from "./testing/ClientSettings.ts"
+export type { AdvanceOptions, Clock } from "./testing/Clock.ts"
 export type { Duration, WaitOptions } from "./testing/Duration.ts"
 export type { Fault, FaultBuilder, Faults, Gate } from "./testing/Faults.ts"
 export type { Kit } from "./testing/Kit.ts"
@@ -40,3 +41,4 @@ export type {
   WaitForRecordsOptions
 } from "./testing/Records.ts"
 export type { RequestFilter, RequestQuery, Requests } from "./testing/Requests.ts"
+export type { SavedState, Snapshot } from "./testing/Snapshot.ts"

@@ -6,6 +6,7 @@
 import { Deferred, Effect, Exit } from "effect"
 import type { NodeServices } from "../admin/AdminServer.ts"
 import type { ClientConnection } from "./ClientConnection.ts"
+import { Clock } from "./Clock.ts"
 import { FaultTable } from "./FaultTable.ts"
 import { skipProducerIds } from "./IssuedIds.ts"
 import { RequestLog } from "./RequestLog.ts"
@@ -15,6 +16,7 @@ import { Turns } from "./Turns.ts"
 type Hook = () => void | Promise<void>
 
 export class Harness {
+  readonly clock = new Clock()
   /** All nodes, including those that are down. */
   readonly nodes: Array<TestNode> = []
   /** The default timeout of a wait. It leaves time for the report within a test runner's limit of 5 s. */
@@ -114,6 +116,7 @@ export class Harness {
         await Promise.all(this.nodes.map((node) => node.erase()))
         const issued = this.nodes.flatMap((node) => node.issued ?? [])
         for (const node of this.nodes) node.values = { ...node.values, clusterId: issued[0]?.clusterId }
+        this.clock.reset()
         for (const hook of this.#resetHooks) await hook()
         await Promise.all(this.nodes.map((node) => node.start()))
         await this.nodes[0]?.run(skipProducerIds(Math.max(...issued.map(({ nextProducerId }) => nextProducerId))))
