@@ -56,7 +56,8 @@ const TRANSACTION_COMMANDS: ByTag<TransactionCommand> = {
   Enrol: { _tag: "Enrol", ...ofProducer, partitions: new Map([["t", [0]]]), clientVersion: 0 },
   End: { _tag: "End", ...ofProducer, committed: true, clientVersion: 0 },
   Marked: { _tag: "Marked", ...ofProducer },
-  Forget: { _tag: "Forget" }
+  Forget: { _tag: "Forget" },
+  CheckTimeouts: { _tag: "CheckTimeouts" }
 }
 
 const transactionKind = {
