@@ -114,12 +114,16 @@ async function projects(setup: Platform, packed: string): Promise<void> {
   const node = setup.nodes.get(OLDEST)
   cpSync(PROJECTS, cwd, { recursive: true })
   await npmInstall(cwd, node, packed)
-  for (const entry of readdirSync(PROJECTS, { withFileTypes: true })) {
-    if (!entry.isDirectory()) continue
-    const beganMs = performance.now()
-    await run("npm", ["test", "--silent"], { cwd: join(cwd, entry.name), node })
-    pass(`project ${entry.name}`, beganMs)
+  const waiting = readdirSync(PROJECTS, { withFileTypes: true }).filter((entry) => entry.isDirectory())
+  const work = async (): Promise<void> => {
+    for (let entry = waiting.shift(); entry !== undefined; entry = waiting.shift()) {
+      const beganMs = performance.now()
+      await run("npm", ["test", "--silent"], { cwd: join(cwd, entry.name), node })
+      pass(`project ${entry.name}`, beganMs)
+    }
   }
+  // Both workers must have ended before the folder is removed.
+  for (const result of await Promise.allSettled([work(), work()])) if (result.status === "rejected") throw result.reason
 }
 
 const setup = await makeInstallEnvironment()

@@ -1,8 +1,7 @@
 /** What a test broker and a test cluster have in common. Every member also works when it is destructured. */
 import type { Clock } from "./Clock.ts"
-import type { Produce, Topic } from "./Records.ts"
-
 import type { Faults } from "./Faults.ts"
+import type { Produce, Topic } from "./Records.ts"
 import type { Requests } from "./Requests.ts"
 
 export interface Kit extends Requests {

@@ -19,7 +19,18 @@ import * as Exit from "effect/Exit"
 import * as Layer from "effect/Layer"
 import type * as Scope from "effect/Scope"
 import type { AdminClient } from "../admin/index.ts"
-import type { Broker, Cluster, ClusterOptions } from "../testing.ts"
+import type {
+  ApiName,
+  Broker,
+  Cluster,
+  ClusterOptions,
+  FaultBuilder,
+  Faults,
+  LoggedRequest,
+  RequestFilter,
+  RequestQuery,
+  WaitOptions
+} from "../testing.ts"
 import { attempt, type Effectful, effectful, type KitError, originalOf } from "./runners/Effectful.ts"
 import { type BrokerFixtureOptions, brokerFixture, clusterFixture, type Fixture } from "./runners/Fixture.ts"
 
@@ -28,7 +39,21 @@ export { type Effectful, KitCallFailed, type KitError, WaitTimedOut } from "./ru
 /** A scope closes the broker, so these members are left out. */
 type Lifetime = "close" | "failed" | typeof Symbol.asyncDispose
 
+/** The members whose types cannot be derived, mostly because a mapped type loses their type parameter. */
 interface Shared {
+  readonly requests: <A extends ApiName = ApiName>(
+    filter?: RequestQuery<A>
+  ) => Effect.Effect<Array<LoggedRequest<A>>, KitError>
+  readonly waitForRequest: <A extends ApiName = ApiName>(
+    filter: RequestQuery<A>,
+    options?: WaitOptions
+  ) => Effect.Effect<LoggedRequest<A>, KitError>
+  readonly faults: Effectful<Omit<Faults, "on">> & {
+    readonly on: <A extends ApiName = ApiName>(
+      api: A | ReadonlyArray<A> | "*",
+      filter?: RequestFilter<NoInfer<A>>
+    ) => Effectful<FaultBuilder<A>>
+  }
   /** An admin client that can reach only this broker or cluster. It is loaded on first use. */
   readonly adminClient: Effect.Effect<AdminClient>
 }
@@ -47,7 +72,7 @@ export interface TestBrokerOptions extends Omit<BrokerFixtureOptions, "from"> {
   readonly from?: BrokerFixtureOptions["from"] | Effect.Success<ReturnType<TestBroker["snapshot"]>>
 }
 
-const sharedOf = (kit: Broker | Cluster): Shared => ({
+const sharedOf = (kit: Broker | Cluster): Pick<Shared, "adminClient"> => ({
   adminClient: Effect.map(
     Effect.promise(() => import("../admin/index.ts")),
     ({ AdminClient }) => AdminClient.forBroker(kit)
@@ -57,7 +82,7 @@ const sharedOf = (kit: Broker | Cluster): Shared => ({
 const close = (kit: Broker | Cluster): Effect.Effect<void> => Effect.promise(() => kit.close())
 
 const testBrokerOf = (broker: Broker): TestBroker =>
-  effectful(broker, {
+  effectful<TestBroker>(broker, {
     ...sharedOf(broker),
     fork: (...options: Parameters<Broker["fork"]>) =>
       Effect.map(
@@ -106,7 +131,7 @@ export const TestBroker: Context.Service<TestBroker, TestBroker> & {
     )
 })
 
-const testClusterOf = (cluster: Cluster): TestCluster => effectful(cluster, sharedOf(cluster))
+const testClusterOf = (cluster: Cluster): TestCluster => effectful<TestCluster>(cluster, sharedOf(cluster))
 
 export const TestCluster: Context.Service<TestCluster, TestCluster> & {
   /** Runs a cluster until the layer's scope closes. */

@@ -4,6 +4,7 @@ import { startApp } from "./app.js"
 
 const test = base.extend<object, { broker: Broker }>({
   broker: [
+    // biome-ignore lint/correctness/noEmptyPattern: Playwright requires a pattern here
     async ({}, use) => {
       const broker = await startBroker({ topics: ["orders"] })
       await use(broker)

@@ -15,8 +15,10 @@ export class KitCallFailed extends Error {
 
 export type KitError = WaitTimedOut | KitCallFailed
 
-/** These methods only select something, so they return their result directly. */
-const SELECTORS = ["topic", "group", "on", "times", "before", "after"] as const
+/** These methods return a view, and not an effect. */
+const VIEWS = ["topic", "group"] as const
+/** These methods describe a fault. Only the action at the end of their chain returns an effect. */
+const STEPS = ["on", "times", "before", "after", "optional"] as const
 
 type Method = (...args: never) => unknown
 
@@ -33,7 +35,7 @@ type EffectfulValue<A> =
 /** `A` with methods that return effects. */
 export type Effectful<A> = {
   readonly [Name in keyof A]: A[Name] extends (...args: infer Args) => infer Result
-    ? Name extends (typeof SELECTORS)[number]
+    ? Name extends (typeof VIEWS | typeof STEPS)[number]
       ? (...args: Args) => EffectfulValue<Result>
       : (...args: Args) => Effect.Effect<EffectfulValue<Awaited<Result>>, KitError>
     : EffectfulValue<A[Name]>
@@ -54,45 +56,37 @@ function failureOf(cause: unknown): Effect.Effect<never, KitError> {
 export const attempt = <A>(call: () => A | Promise<A>): Effect.Effect<A, KitError> =>
   Effect.catch(Effect.tryPromise({ try: async () => call(), catch: (cause) => cause }), failureOf)
 
-function isHandle(value: unknown): value is object {
-  if (typeof value !== "object" || value === null || Array.isArray(value) || ArrayBuffer.isView(value)) return false
-  const inherited =
-    Object.getPrototypeOf(value) === Object.prototype
-      ? []
-      : Object.getOwnPropertyNames(Object.getPrototypeOf(value) ?? {})
-  return [...Object.keys(value), ...inherited].some(
-    (name) => name !== "constructor" && typeof Reflect.get(value, name) === "function"
-  )
-}
+const isHandle = (value: unknown): value is object =>
+  Object.prototype.toString.call(value) === "[object Object]" &&
+  Object.values(Object(value)).some((member) => typeof member === "function")
 
 const effectfulValue = (value: unknown): unknown => (isHandle(value) ? effectful(value) : value)
 
+/** Returns the effectful form of a method. `receiver` is evaluated anew each time an effect runs. */
+const methodOf =
+  (receiver: () => object, name: string) =>
+  (...args: ReadonlyArray<unknown>): unknown => {
+    const call = () => Object(receiver())[name](...args)
+    if (VIEWS.some((view) => view === name)) return effectfulValue(call())
+    if (!STEPS.some((step) => step === name)) return Effect.map(attempt(call), effectfulValue)
+    // The kit rejects a chain that is not completed at once, so no step may run before the effect does.
+    return new Proxy(
+      {},
+      { get: (_, next) => (typeof next === "string" && next !== "then" ? methodOf(call, next) : undefined) }
+    )
+  }
+
 /** Wraps a handle. `replaced` has the members that cannot be derived. Properties such as `hits` stay current. */
-export function effectful<A extends object, B extends object = object>(
-  handle: A,
-  replaced?: B
-): Omit<Effectful<A>, keyof B> & B {
+export function effectful<B extends object>(handle: object, replaced: Partial<B> = {}): B {
   const memberOf = (name: string): unknown => {
     const member: unknown = Reflect.get(handle, name)
-    if (typeof member !== "function") return effectfulValue(member)
-    const call = (args: ReadonlyArray<unknown>): unknown => member.apply(handle, args.map(originalOf))
-    return SELECTORS.some((selector) => selector === name)
-      ? (...args: ReadonlyArray<unknown>) => effectfulValue(call(args))
-      : (...args: ReadonlyArray<unknown>) =>
-          Effect.map(
-            attempt(() => call(args)),
-            effectfulValue
-          )
+    return typeof member === "function" ? methodOf(() => handle, name) : effectfulValue(member)
   }
-  const wrapper = {}
-  for (const name of Object.keys(handle)) {
-    Object.defineProperty(wrapper, name, { enumerable: true, configurable: true, get: () => memberOf(name) })
+  const wrapper = { ...replaced }
+  for (const name of Object.keys(handle).filter((key) => !(key in replaced))) {
+    Object.defineProperty(wrapper, name, { enumerable: true, get: () => memberOf(name) })
   }
   originals.set(wrapper, handle)
   // The members are known only at run time.
-  return Object.defineProperties(wrapper, Object.getOwnPropertyDescriptors(replaced ?? {})) as Omit<
-    Effectful<A>,
-    keyof B
-  > &
-    B
+  return wrapper as B
 }

@@ -1,6 +1,6 @@
 /** The life of a broker or cluster that belongs to one test. All runners share it. */
 import { mkdirSync, mkdtempSync } from "node:fs"
-import { join, resolve } from "node:path"
+import { join } from "node:path"
 import { checkArgument, recordOf, text } from "@chronik-effect/core/base/Arguments.ts"
 import {
   type Broker,
@@ -30,9 +30,9 @@ const FOLDER_NAME_LENGTH_MAX = 60
 const messageOf = (error: unknown): string => String(Object(error).message ?? error)
 
 async function report(kit: Broker | Cluster, message: string): Promise<string> {
-  const text = await kit.report().catch((error: unknown) => `There is no report: ${messageOf(error)}`)
   // The error of a wait that timed out has a report of its own.
-  return /^Timed out after /m.test(message) ? "" : `\n\n${text}`
+  if (/Timed out after \S+ ms waiting for /.test(message)) return ""
+  return `\n\n${await kit.report().catch((error: unknown) => `There is no report: ${messageOf(error)}`)}`
 }
 
 async function save(broker: Broker, directory: string, testName: string): Promise<string> {
@@ -42,9 +42,8 @@ async function save(broker: Broker, directory: string, testName: string): Promis
       .replace(/[^\p{L}\p{N}]+/gu, "-")
       .replace(/^-|-$/g, "")
       .slice(0, FOLDER_NAME_LENGTH_MAX)
-    const folder = mkdtempSync(join(resolve(directory), `${name}-`))
-    await broker.save(folder)
-    return `\n\nThe broker's data is saved. To open it, run:\n  npx chronik-effect serve --data-dir "${folder}"`
+    const { command } = await broker.save(mkdtempSync(join(directory, `${name}-`)))
+    return `\n\nThe broker's data is saved. To open it, run:\n  ${command}`
   } catch (error) {
     return `\n\nCannot save the broker's data in ${directory}: ${messageOf(error)}`
   }

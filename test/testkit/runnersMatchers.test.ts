@@ -1,0 +1,146 @@
+/** The matchers, under Vitest. `test/install/projects` runs them under Jest. */
+import { stripVTControlCharacters } from "node:util"
+import { Kafka, logLevel } from "kafkajs"
+import { describe } from "vitest"
+import { alignRecords } from "../../packages/cli/src/testing/runners/ExpectedRecords.ts"
+import { expect, test } from "../../packages/cli/src/testing/vitest.ts"
+
+test.override({ brokerOptions: { topics: [{ name: "orders", partitions: 2 }], waitTimeout: "1 minute" } })
+
+const SHORT = { timeout: 30 }
+const failureOf = (assertion: Promise<void>): Promise<string> =>
+  assertion.then(
+    () => "passed",
+    // The diff has colors in a terminal.
+    (error: Error) => stripVTControlCharacters(error.message)
+  )
+
+describe("toHaveRecords", () => {
+  test("waits for the records, and compares text, JSON, bytes, null and some headers", async ({ broker }) => {
+    const assertion = expect(broker.topic("orders")).toHaveRecords([
+      { key: "a", value: '{"n":1}', headers: { trace: "7" } },
+      { key: 5, value: { n: 2 }, offset: 1 },
+      { key: null, value: Buffer.from([0xff]) },
+      { key: expect.stringContaining("d"), value: expect.objectContaining({ n: 4 }) },
+      { value: null }
+    ])
+    const records = [
+      { key: "a", value: { n: 1 }, headers: { trace: "7", other: "8" } },
+      { key: 5, value: { n: 2 } },
+      { value: new Uint8Array([0xff]) },
+      { key: "cd", value: { n: 4, m: 5 } },
+      { key: "e", value: null }
+    ]
+    await broker.produce(
+      "orders",
+      records.map((record) => ({ ...record, partition: 0 }))
+    )
+    await assertion
+  })
+
+  test.for([
+    ["another value", "1", [{ value: 2 }]],
+    ["a part of the JSON", { a: 1, b: 2 }, [{ value: { a: 1 } }]],
+    ["other bytes", new Uint8Array([0xff]), [{ value: new Uint8Array([0xfe]) }]],
+    ["the text null for a tombstone", "null", [{ value: null }]],
+    ["an undefined value", "1", [{ value: undefined }]],
+    ["a missing header", "1", [{ headers: { trace: "7" } }]],
+    ["one record too many", "1", []]
+  ] as const)("rejects %s", async ([, value, expected], { broker }) => {
+    await broker.produce("orders", { value })
+    expect(await failureOf(expect(broker.topic("orders")).toHaveRecords(expected))).toContain(
+      "does not have the expected"
+    )
+    await expect(broker.topic("orders")).not.toHaveRecords(expected)
+  })
+
+  test("shows a diff and the report if a record does not come", async ({ broker }) => {
+    await broker.produce("orders", { value: "book" })
+    const message = await failureOf(
+      expect(broker.topic("orders")).toHaveRecords([{ value: "book" }, { value: "pen" }], SHORT)
+    )
+    expect(message).toMatch(/- +"value": "pen"[\s\S]*Timed out after 30 ms/)
+  })
+
+  test("accepts another order only on request", async ({ broker }) => {
+    await broker.produce("orders", [
+      { value: "book", partition: 1 },
+      { value: "pen", partition: 0 }
+    ])
+    const expected = [{ value: "book" }, { value: "pen" }]
+    expect(await failureOf(expect(broker.topic("orders")).toHaveRecords(expected))).toContain("Only the order differs")
+    await expect(broker.topic("orders")).toHaveRecords(expected, { anyOrder: true })
+    await expect(broker.topic("orders")).toHaveRecords([{ value: "book" }], { partition: 1 })
+  })
+
+  test("in any order, a loose expectation leaves a record to a strict one, but none is used twice", () => {
+    const align = (expected: ReadonlyArray<RegExp>) =>
+      alignRecords(["ab", "ac", "x"], expected, (text, one) => one.test(text))
+    expect(align([/a/, /ab/])).toEqual(["ac", "ab", "x"])
+    expect(align([/x/, /x/])).toEqual(["x", "ab", "ac"])
+  })
+})
+
+test("toContainRecord waits for one record among others", async ({ broker }) => {
+  const orders = broker.topic("orders")
+  await broker.produce("orders", { value: "book" })
+  await expect(orders).not.toContainRecord({ value: "pen" })
+  expect(await failureOf(expect(orders).toContainRecord({ value: "pen" }, SHORT))).toMatch(
+    /- +"value": "pen",\n\+ +"value": "book"/
+  )
+  await Promise.all([expect(orders).toContainRecord({ value: "pen" }), broker.produce("orders", { value: "pen" })])
+  expect(await failureOf(expect(orders).not.toContainRecord({ value: "pen" }))).toContain('"value":"pen"')
+})
+
+test("toHaveRecordCount rejects too few and too many", async ({ broker }) => {
+  const orders = broker.topic("orders")
+  await Promise.all([
+    expect(orders).toHaveRecordCount(2),
+    broker.produce("orders", [
+      { value: "a", partition: 0 },
+      { value: "b", partition: 0 }
+    ])
+  ])
+  expect(await failureOf(expect(orders).toHaveRecordCount(1))).toContain("to have 1 record, but it has 2.")
+  expect(await failureOf(expect(orders).toHaveRecordCount(3, SHORT))).toContain("to have 3 records, but it has 2.")
+  await expect(orders).not.toHaveRecordCount(3)
+})
+
+test("a misspelled topic fails, also with .not", async ({ broker }) => {
+  expect(await failureOf(expect(broker.topic("order")).not.toContainRecord({ value: "a" }))).toContain("does not exist")
+  expect(await failureOf(expect(broker.topic("order")).toHaveRecords([], SHORT))).toContain("does not exist")
+})
+
+test("toBeCaughtUp waits for the commit, and toHaveStruck counts", async ({ broker, onTestFinished }) => {
+  const billing = broker.group("billing")
+  const gate = broker.faults.on("OffsetCommit").hold()
+  expect(gate).not.toHaveStruck()
+  const consumer = new Kafka({ brokers: broker.brokers, logLevel: logLevel.NOTHING }).consumer({ groupId: "billing" })
+  onTestFinished(() => consumer.disconnect())
+  await broker.produce("orders", { value: "book" })
+  await consumer.subscribe({ topic: "orders", fromBeginning: true })
+  await consumer.run({ eachMessage: async () => {} })
+  await gate.waitUntilHeld()
+
+  expect(gate).toHaveStruck()
+  expect(gate).toHaveStruck(1)
+  expect(() => expect(gate).toHaveStruck(2)).toThrow("to have struck 2 times, but it struck 1 time.")
+  await expect(billing).not.toBeCaughtUp()
+  expect(await failureOf(expect(billing).toBeCaughtUp(SHORT))).toContain("Timed out after 30 ms")
+  gate.open()
+  await expect(billing).toBeCaughtUp()
+  expect(await failureOf(expect(billing).not.toBeCaughtUp())).toContain("its lag is 0")
+})
+
+test("wrong arguments are errors, also with .not", async ({ broker }) => {
+  const orders = broker.topic("orders")
+  expect(await failureOf(expect("orders").not.toHaveRecordCount(1))).toContain(
+    'must be a topic, such as broker.topic("orders")'
+  )
+  expect(await failureOf(expect(orders).not.toBeCaughtUp())).toContain("must be a group")
+  expect(() => expect(orders).not.toHaveStruck()).toThrow("must be a fault")
+  // @ts-expect-error The field is misspelled.
+  expect(await failureOf(expect(orders).not.toContainRecord({ vaule: "a" }))).toContain('Did you mean "value"?')
+  // @ts-expect-error The option is misspelled.
+  expect(await failureOf(expect(orders).toHaveRecords([], { anyorder: true }))).toContain('Did you mean "anyOrder"?')
+})
