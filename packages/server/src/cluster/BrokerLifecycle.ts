@@ -56,6 +56,8 @@ export class BrokerLifecycle extends Context.Service<
     readonly removed: Effect.Effect<void>
     /** Completes when a defect has stopped the controller actor. The node must then exit. */
     readonly failure: Effect.Effect<ControllerFailed>
+    /** Sets the listener that is called whenever the metadata or the contact with the controller may have changed. */
+    readonly watch: (listener: () => void) => void
   }
 >()("chronik/BrokerLifecycle") {
   static readonly layer: Layer.Layer<
@@ -171,6 +173,9 @@ const make = Effect.fnUntraced(function* () {
     refused: Deferred.await(controller.refused),
     removed: participants.removed,
     failure: Deferred.await(controller.failure),
+    watch: (listener) => {
+      controller.onRound = listener
+    },
     leave: (timeoutMs) =>
       Effect.suspend(() => {
         actor.tell({ _tag: "Leave" })

@@ -1,6 +1,7 @@
 /** The environment of this node's state machines: its identity, its clock and a way to send messages to other nodes. */
 import { Context, Effect, Layer } from "effect"
 import { Alarm } from "../actor/Alarm.ts"
+import { ClusterTiming } from "../actor/ClusterTiming.ts"
 import { Deadlines } from "../actor/Deadlines.ts"
 import { afterCallback, monotonicMicros } from "../io/EventLoopTick.ts"
 import type { StoreHost } from "../metadata/SharedStore.ts"
@@ -19,7 +20,8 @@ export class ClusterHost extends Context.Service<ClusterHost, StoreHost>()("chro
         const deadlines = yield* Deadlines
         const peers = yield* Peers
         const incoming = yield* PeerSwitch
-        const nowMs = () => monotonicMicros() / 1000
+        const { msAt } = yield* ClusterTiming
+        const nowMs = () => msAt(monotonicMicros())
         return ClusterHost.of({
           node,
           directoryId,

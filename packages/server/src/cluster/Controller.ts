@@ -140,6 +140,8 @@ export class Controller implements Behavior<ControllerInput, ControllerInput | A
   readonly refused = Deferred.makeUnsafe<void>()
   readonly mayStop = Deferred.makeUnsafe<void>()
   readonly failure = Deferred.makeUnsafe<ControllerFailed>()
+  /** Called after each round. */
+  onRound: (() => void) | undefined
   readonly #parts: ControllerParts
   readonly #alarm: Alarm
   readonly #elections: PartitionElections
@@ -347,6 +349,7 @@ export class Controller implements Behavior<ControllerInput, ControllerInput | A
     if (driver.registered) Deferred.doneUnsafe(this.registered, Effect.void)
     if (driver.mayStop) Deferred.doneUnsafe(this.mayStop, Effect.void)
     if (driver.refused) Deferred.doneUnsafe(this.refused, Effect.void)
+    this.onRound?.()
   }
 
   /**

@@ -5,6 +5,7 @@ import { type HealthItem, type PartitionHealth, partitionHealth } from "@chronik
 import type { Problem } from "@chronik-effect/core/node/Problem.ts"
 import { desiredRole, nextVoterChange } from "@chronik-effect/core/node/VoterPlan.ts"
 import { Effect } from "effect"
+import { ClusterTiming } from "../actor/ClusterTiming.ts"
 import { NodeConfig } from "../config/NodeConfig.ts"
 import { monotonicMicros } from "../io/EventLoopTick.ts"
 import type { SharedLog } from "../metadata/MetadataLog.ts"
@@ -27,14 +28,14 @@ const areVotersChanging = (log: SharedLog, image: MetadataImage, nodeId: number)
   return nextVoterChange(log.configuration(), present, (node) => desiredRole(image, node, false)) !== undefined
 }
 
-const healthOf = (partitions: Partitions["Service"], topic: string, number: number): PartitionHealth => {
+const healthOf = (partitions: Partitions["Service"], topic: string, number: number, nowMs: number): PartitionHealth => {
   const partition = partitions.find(topic, number)
   if (partition?.closedWith !== ErrorCode.NONE) return { rejectsWrites: true, behind: [] }
   const hostedReplicas = partitions.replication?.hostedReplicas
   const hosted = hostedReplicas?.get(partition.topicId, number)
   if (hostedReplicas === undefined || hosted === undefined)
     return { rejectsWrites: partition.lacksReplicas, behind: [] }
-  return partitionHealth(hosted, hostedReplicas.fenced, monotonicMicros() / 1000)
+  return partitionHealth(hosted, hostedReplicas.fenced, nowMs)
 }
 
 export const makeHealthReport: Effect.Effect<
@@ -46,7 +47,9 @@ export const makeHealthReport: Effect.Effect<
   const metadata = yield* MetadataStore
   const partitions = yield* Partitions
   const health = yield* NodeHealth
+  const { msAt } = yield* ClusterTiming
   return () => {
+    const nowMs = msAt(monotonicMicros())
     const image = metadata.image()
     const isChanging = metadata.shared !== undefined && areVotersChanging(metadata.shared.log, image, nodeId)
     const problems = isChanging ? [...health.all, VOTERS_CHANGING] : health.all
@@ -55,7 +58,7 @@ export const makeHealthReport: Effect.Effect<
     for (const { name: topic, partitions: all } of image.topics()) {
       for (const { partition, leader } of all) {
         if (leader !== nodeId) continue
-        const found = healthOf(partitions, topic, partition)
+        const found = healthOf(partitions, topic, partition, nowMs)
         const rejectsWrites = isUnavailable || found.rejectsWrites
         const { behind } = found
         if (rejectsWrites || behind.length > 0)

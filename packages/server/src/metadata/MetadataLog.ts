@@ -23,6 +23,7 @@ import { type Configuration, type Member, sameMember } from "@chronik-effect/cor
 import type { Raft } from "@chronik-effect/core/raft/Raft.ts"
 import { defaultRaftOptions } from "@chronik-effect/core/raft/RaftOptions.ts"
 import { Context, Effect, Layer } from "effect"
+import { ClusterTiming } from "../actor/ClusterTiming.ts"
 import { Deadlines } from "../actor/Deadlines.ts"
 import { Disk, type DiskError } from "../io/Disk.ts"
 import { Wal, type WalFailed } from "../storage/wal/Wal.ts"
@@ -40,12 +41,6 @@ export type { LogNetwork, LogSink, QuorumState, RecoveredEntries, SharedLog }
  * term.
  */
 export const START_BLOCKS = 2
-
-/**
- * The election timeout is long enough for a briefly busy leader to keep its role. A crashed leader is detected much
- * earlier, because its connections close.
- */
-const TIMEOUTS = { electionTimeoutMs: 500, heartbeatMs: 100 }
 
 export class MetadataLog extends Context.Service<
   MetadataLog,
@@ -145,7 +140,7 @@ const makeShared = Effect.fnUntraced(function* (options: {
   const { voters } = bootstrap
   const isAlone = voters.length === 1 && sameMember(voters[0]!, self)
   const log = yield* recoverLog(wal, files, { bootstrap, isAlone: false })
-  const raftOptions = { ...defaultRaftOptions(self), ...TIMEOUTS, ...network.options }
+  const raftOptions = { ...defaultRaftOptions(self), ...(yield* ClusterTiming).raft, ...network.options }
   const node = yield* makeRaftNode({ log, files, options: raftOptions, peers: { network, deadlines } })
   const others = node.shell.raft.configuration.voters.some((voter) => !sameMember(voter, self))
   if (isAlone && !others) yield* node.electSoleVoter()

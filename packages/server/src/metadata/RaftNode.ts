@@ -29,6 +29,7 @@ import type { RaftOptions } from "@chronik-effect/core/raft/RaftOptions.ts"
 import { Cause, Deferred, Effect, Random, Schedule } from "effect"
 import { Actor, type Behavior, type Rejection, type Spawn } from "../actor/Actor.ts"
 import { Alarm } from "../actor/Alarm.ts"
+import { ClusterTiming } from "../actor/ClusterTiming.ts"
 import type { Deadlines } from "../actor/Deadlines.ts"
 import type { DiskError } from "../io/Disk.ts"
 import { afterNextPoll, monotonicMicros } from "../io/EventLoopTick.ts"
@@ -105,14 +106,15 @@ interface Services {
   readonly random: Prng
   readonly spans: Spans
   readonly spawn: Spawn
+  readonly nowMillis: () => number
 }
-
-const nowMillis = (): number => monotonicMicros() / 1000
 
 /** Creates the actor in the current scope. Its fiber starts with its first message. */
 export const makeRaftNode = Effect.fnUntraced(function* (options: RaftNodeOptions) {
   const random = new Prng(yield* Random.nextIntBetween(0, 2 ** 32 - 1))
-  const node = new RaftNode(options, { wal: yield* Wal, random, spans: yield* makeSpans, spawn: yield* Actor.spawner })
+  const { msAt } = yield* ClusterTiming
+  const services = { wal: yield* Wal, random, spans: yield* makeSpans, spawn: yield* Actor.spawner }
+  const node = new RaftNode(options, { ...services, nowMillis: () => msAt(monotonicMicros()) })
   yield* Effect.addFinalizer(() => Effect.sync(() => node.stop("the node is stopping")))
   return node
 })
@@ -127,6 +129,7 @@ export class RaftNode implements Behavior<RaftMessage, RaftMessage | RaftSignal>
   readonly shell: RaftShell
   readonly outlet: Outlet
   readonly #wal: Wal["Service"]
+  readonly #nowMillis: () => number
   readonly #files: SnapshotFiles
   readonly #abstention: Abstention
   readonly #report: RaftReport
@@ -142,7 +145,8 @@ export class RaftNode implements Behavior<RaftMessage, RaftMessage | RaftSignal>
   /** What the log waited for after the last round, and since when. */
   #wait: { readonly text: string | undefined; readonly sinceMicros: number } = { text: undefined, sinceMicros: 0 }
 
-  constructor({ log, files, options, peers }: RaftNodeOptions, { wal, random, spans, spawn }: Services) {
+  constructor({ log, files, options, peers }: RaftNodeOptions, { wal, random, spans, spawn, nowMillis }: Services) {
+    this.#nowMillis = nowMillis
     this.#wal = wal
     this.#files = files
     this.#abstention = new Abstention(wal.problem, nowMillis)
@@ -185,7 +189,7 @@ export class RaftNode implements Behavior<RaftMessage, RaftMessage | RaftSignal>
   electSoleVoter(): Effect.Effect<void, WalFailed> {
     const { shell } = this
     return Effect.gen({ self: this }, function* (this: RaftNode) {
-      shell.raft.campaign(nowMillis())
+      shell.raft.campaign(this.#nowMillis())
       for (this.#ready(); !shell.isReady; this.#ready()) {
         assert(shell.pendingWrites > 0, "a sole voter must wait only for its own writes")
         yield* shell.isStalled ? this.#wal.awaitSpace : this.#wal.awaitDurable
@@ -210,15 +214,15 @@ export class RaftNode implements Behavior<RaftMessage, RaftMessage | RaftSignal>
     switch (input._tag) {
       case "Step":
         if (!this.#admits(input.message, input.check) || !this.#abstention.mayReceive(input.message)) return
-        raft.step(nowMillis(), input.message)
+        raft.step(this.#nowMillis(), input.message)
         return this.#report.update()
       case "Tick":
-        return raft.tick(nowMillis())
+        return raft.tick(this.#nowMillis())
       case "Campaign":
-        if (raft.leader === undefined) raft.campaign(nowMillis())
+        if (raft.leader === undefined) raft.campaign(this.#nowMillis())
         return
       case "Disconnected":
-        return raft.disconnected(nowMillis(), input.node)
+        return raft.disconnected(this.#nowMillis(), input.node)
       case "Propose":
         if (ENTRY_HEADER_BYTES + input.payload.length <= this.#wal.recordBytesMax)
           this.#proposals.set(input.ticket, input)
@@ -227,11 +231,11 @@ export class RaftNode implements Behavior<RaftMessage, RaftMessage | RaftSignal>
       case "Withdraw":
         return void this.#proposals.delete(input.ticket)
       case "ChangeMembership":
-        return this.#respond(input.ticket, raft.changeMembership(nowMillis(), input.ticket, input.change))
+        return this.#respond(input.ticket, raft.changeMembership(this.#nowMillis(), input.ticket, input.change))
       case "ReadIndex":
-        return raft.readIndex(nowMillis(), input.ticket)
+        return raft.readIndex(this.#nowMillis(), input.ticket)
       case "TransferLeadership": {
-        const outcome = raft.transferLeadership(nowMillis(), input.to)
+        const outcome = raft.transferLeadership(this.#nowMillis(), input.to)
         // Tell the successor before replying, because a node that is stopping closes its connections next.
         shell.ready()
         return void Deferred.doneUnsafe(input.reply, Effect.succeed(outcome))

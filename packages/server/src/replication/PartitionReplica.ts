@@ -14,6 +14,7 @@ import type { Discard, ReplicaWrite, SaveState } from "@chronik-effect/core/repl
 import type { SendPlan } from "@chronik-effect/core/replication/SendPlan.ts"
 import { Deferred, Effect, Exit } from "effect"
 import { withBackoff } from "../actor/Supervisor.ts"
+import type { ClusterTiming } from "../actor/ClusterTiming.ts"
 import { monotonicMicros } from "../io/EventLoopTick.ts"
 import { type Append, AppendFailed, type AppendWait, type QueueReason, waitForLocalDisk } from "./Append.ts"
 import type { CommitPath, DeletionReply, ReplicaSignal } from "./CommitPath.ts"
@@ -31,14 +32,13 @@ export type Hosted = HostedReplica<Uint8Array, PartitionReplica>
 export interface ReplicaParts extends WriterParts, ReadParts {
   readonly node: Pick<Replication, "hostedReplicas" | "controller" | "pauses" | "wake">
   readonly pauseMsMax: number
+  readonly msAt: ClusterTiming["msAt"]
   readonly saved?: SavedRecords
   /** Called when this node has committed its epoch as the leader, with the duration of the takeover. */
   readonly tookOver: (partition: Partition, takeoverMicros: number) => void
   readonly deposed: (partition: Partition) => void
   readonly drop: (partition: Partition, at: number) => void
 }
-
-const nowMs = (): number => monotonicMicros() / 1000
 
 const REJECTIONS = {
   // The append has waited too long for a leadership transfer, so the client should look for the new leader.
@@ -68,7 +68,7 @@ export class PartitionReplica implements CommitPath, ReplicaShell<Uint8Array>, R
     this.#parts = parts
     this.#writer = new ReplicaWriter(state, parts, (queued) => this.#actor.signal(queued))
     this.#reads = new FollowerReads(state, parts, this)
-    this.#pause = new Pause(parts.pauseMsMax, nowMs, parts.node.pauses)
+    this.#pause = new Pause(parts.pauseMsMax, () => parts.msAt(monotonicMicros()), parts.node.pauses)
     this.partition = makePartition(this)
     this.#actor = this.partition.actor
   }
@@ -158,7 +158,7 @@ export class PartitionReplica implements CommitPath, ReplicaShell<Uint8Array>, R
     const { baseOffset, endOffset, acks } = append
     const sequence = replica.nextSequence
     const result = replica.append(
-      append.appendedMicros / 1000,
+      this.#parts.msAt(append.appendedMicros),
       endOffset - baseOffset,
       append.end - append.start,
       acks === -1
@@ -174,7 +174,7 @@ export class PartitionReplica implements CommitPath, ReplicaShell<Uint8Array>, R
   durable(sequence: number, nowMicros: number): void {
     const { replica } = this.#hosted
     const { localWaiters } = this.#state
-    this.#parts.node.hostedReplicas.durable(this.#hosted, sequence, nowMicros / 1000)
+    this.#parts.node.hostedReplicas.durable(this.#hosted, sequence, this.#parts.msAt(nowMicros))
     if (localWaiters.size > 0) localWaiters.completeBelow(replica.durablePosition.offset)
     this.#parts.node.wake()
   }
@@ -185,7 +185,7 @@ export class PartitionReplica implements CommitPath, ReplicaShell<Uint8Array>, R
    */
   startAt(offset: number): void {
     const { replica } = this.#hosted
-    if (this.isLeader && offset > replica.watermarks.logStartOffset) replica.startAt(nowMs(), offset)
+    if (this.isLeader && offset > replica.watermarks.logStartOffset) replica.startAt(this.#parts.msAt(monotonicMicros()), offset)
     this.#stepped()
   }
 
@@ -199,7 +199,7 @@ export class PartitionReplica implements CommitPath, ReplicaShell<Uint8Array>, R
 
   onSignal(signal: ReplicaSignal, nowMicros: number): void {
     if (signal._tag === "Write") this.#writer.run(signal)
-    else this.#parts.node.hostedReplicas.step(this.#hosted, signal, nowMicros / 1000)
+    else this.#parts.node.hostedReplicas.step(this.#hosted, signal, this.#parts.msAt(nowMicros))
   }
 
   /** Schedules the processing of the state machine's outputs and of its next deadline. */

@@ -8,6 +8,7 @@ import { intakeShare } from "@chronik-effect/core/metadata/IntakeShare.ts"
 import type { PartitionImage, TopicImage } from "@chronik-effect/core/metadata/MetadataImage.ts"
 import { defaultReplicaOptions } from "@chronik-effect/core/replication/Assignment.ts"
 import { Effect, Layer, Queue } from "effect"
+import { ClusterTiming } from "../actor/ClusterTiming.ts"
 import { DiskError } from "../io/Disk.ts"
 import { MetadataStore } from "../metadata/MetadataStore.ts"
 import { FlightRecorder } from "../observe/Recorder.ts"
@@ -130,6 +131,7 @@ const make = Effect.fnUntraced(function* (host: ReplicationHost) {
   })
   const parts: ReplicaParts = {
     node: replication,
+    msAt: (yield* ClusterTiming).msAt,
     // Hold appends for at most a session timeout, which is how long the cluster takes to detect a failed node and elect
     // another leader.
     pauseMsMax: broker.integer("broker.session.timeout.ms"),

@@ -41,6 +41,7 @@ const replicaOn = (world: World, readable: () => void = () => {}) =>
     const parts: ReplicaParts = {
       node: { pauses: new Set() } as ReplicaParts["node"],
       pauseMsMax: 0,
+      msAt: (micros: number) => micros / 1000,
       writes,
       history: new CatchUpThrottle(),
       recorder: new Recorder(),

@@ -91,6 +91,7 @@ const lead = (waitMsMax: number) =>
         wake: () => afterCallback(() => hostedReplicas.pump())
       },
       pauseMsMax: waitMsMax,
+      msAt: (micros: number) => micros / 1000,
       writes,
       history: new CatchUpThrottle(),
       recorder: new Recorder(),

@@ -1,0 +1,19 @@
+/** The time by which the nodes of a cluster judge each other: elections, sessions and the lag of replicas. */
+import { Context } from "effect"
+
+export interface ClusterTiming {
+  /** Converts a recent value of `monotonicMicros` to the clock of the cluster's state machines. */
+  readonly msAt: (micros: number) => number
+  /** The timeouts of the metadata log. */
+  readonly raft: { readonly electionTimeoutMs: number; readonly heartbeatMs: number }
+}
+
+/** Real time, unless a test cluster replaces it. */
+export const ClusterTiming: Context.Reference<ClusterTiming> = Context.Reference("chronik/ClusterTiming", {
+  defaultValue: (): ClusterTiming => ({
+    msAt: (micros) => micros / 1000,
+    // The election timeout is long enough for a briefly busy leader to keep its role. A crashed leader is detected much
+    // earlier, because its connections close.
+    raft: { electionTimeoutMs: 500, heartbeatMs: 100 }
+  })
+})
