@@ -6,6 +6,8 @@ export interface ClusterTiming {
   readonly msAt: (micros: number) => number
   /** The timeouts of the metadata log. */
   readonly raft: { readonly electionTimeoutMs: number; readonly heartbeatMs: number }
+  /** How long a new node without peers waits for a connection from an existing cluster. */
+  readonly listenMs: number
 }
 
 /** Real time, unless a test cluster replaces it. */
@@ -14,6 +16,8 @@ export const ClusterTiming: Context.Reference<ClusterTiming> = Context.Reference
     msAt: (micros) => micros / 1000,
     // The election timeout is long enough for a briefly busy leader to keep its role. A crashed leader is detected much
     // earlier, because its connections close.
-    raft: { electionTimeoutMs: 500, heartbeatMs: 100 }
+    raft: { electionTimeoutMs: 500, heartbeatMs: 100 },
+    // The nodes of a cluster try to reconnect to a missing peer at least once per second.
+    listenMs: 1_250
   })
 })

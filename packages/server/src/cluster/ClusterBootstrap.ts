@@ -13,6 +13,7 @@ import { type BootstrapResponse, decideBootstrap } from "@chronik-effect/core/ra
 import { type Configuration, EMPTY_CONFIGURATION, type Member } from "@chronik-effect/core/raft/Entry.ts"
 import { WalRecordKind } from "@chronik-effect/core/wal/Block.ts"
 import { Context, Data, Deferred, Effect, Exit, Layer, Queue, Random } from "effect"
+import { ClusterTiming } from "../actor/ClusterTiming.ts"
 import type { Disk, DiskError } from "../io/Disk.ts"
 import { PeerSwitch } from "../peer/PeerSwitch.ts"
 import { type PeerIdentity, Peers } from "../peer/Peers.ts"
@@ -90,11 +91,6 @@ export class ExistingClusterFound extends Data.TaggedError("NodeMissed")<{
 }
 
 const LOG_DELAY_MS = 2_000
-/**
- * How long to wait for a connection from an existing cluster. The nodes of a cluster try to reconnect to a missing peer
- * at least once per second.
- */
-const LISTEN_MS = 1_250
 
 /**
  * Derives the cluster id from the voters' directory ids, so that every founder (a node that creates the cluster)
@@ -158,7 +154,7 @@ const failIfClusterExists = Effect.fnUntraced(function* (node: number) {
   }
   yield* peers.subscribe("introduced", { tell: ({ peer }) => check(peer) })
   for (const peer of peers.senders.values()) check(peer)
-  yield* Effect.timeoutOption(Deferred.await(clusterFound), LISTEN_MS)
+  yield* Effect.timeoutOption(Deferred.await(clusterFound), (yield* ClusterTiming).listenMs)
 }, Effect.scoped)
 
 /**

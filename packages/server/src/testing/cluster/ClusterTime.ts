@@ -17,6 +17,8 @@ const STEP_MS_MAX = 15
 
 export class ClusterTime implements ClusterTiming {
   readonly raft = { electionTimeoutMs: 200, heartbeatMs: 40 }
+  /** No other cluster can reach the node. */
+  readonly listenMs = 0
   #realMicros = monotonicMicros()
   #nowMs = this.#realMicros / 1000
   #limitMs = this.#nowMs

@@ -51,7 +51,11 @@ export class Suspension {
     return {
       ...port,
       accept: (onSocket, onFailure) =>
-        port.accept((socket) => this.#whenRunning(() => onSocket(this.#socketOf(socket))), onFailure)
+        port.accept((socket) => {
+          this.#whenRunning(() => {
+            if (socket.isDestroyed !== true) onSocket(this.#socketOf(socket))
+          })
+        }, onFailure)
     }
   }
 

@@ -1,0 +1,173 @@
+/** One node of a test cluster: the layers of `Cluster.ts` on the cluster's network and clock. */
+import { Clock, Context, Deferred, Effect, Layer } from "effect"
+import { type Lifecycle, layerClusterNode, makeLifecycle } from "../../Cluster.ts"
+import { BrokerLifecycle } from "../../cluster/BrokerLifecycle.ts"
+import type { NodeConfigValues } from "../../config/NodeConfig.ts"
+import { type Listen, Ports } from "../../io/Net.ts"
+import { Addresses } from "../../io/NetClient.ts"
+import { Started } from "../../Layers.ts"
+import { ControllerRequests } from "../../metadata/ControllerRequests.ts"
+import { MetadataStore } from "../../metadata/MetadataStore.ts"
+import { NodeHealth, type ProblemList } from "../../observe/NodeHealth.ts"
+import { PeerTunnels } from "../../peer/Peers.ts"
+import { Partitions } from "../../replication/Partitions.ts"
+import type { Harness } from "../Harness.ts"
+import { NodeSockets } from "../NodeSockets.ts"
+import { type NodeLayer, TestNode } from "../TestNode.ts"
+import type { ClusterTime } from "./ClusterTime.ts"
+import type { PeerInterface } from "./PeerNetwork.ts"
+import { RefusingPort } from "./RefusingPort.ts"
+import { Suspension } from "./Suspension.ts"
+import type { Topology } from "./Topology.ts"
+import { Tunnels } from "./Tunnels.ts"
+
+/** A node is `starting` until a controller has registered it. */
+export type NodeState = "starting" | "running" | "paused" | "down"
+
+/** What the cluster's waits read from a running node. */
+export interface NodeView {
+  readonly metadata: MetadataStore["Service"]
+  readonly partitions: Partitions["Service"]
+  readonly health: ProblemList
+  readonly controller: ControllerRequests["Service"]
+}
+
+export interface ClusterParts {
+  readonly harness: Harness
+  readonly topology: Topology
+  readonly time: ClusterTime
+  /** Called whenever something in a node's view may have changed. */
+  readonly onProgress: () => void
+}
+
+/** How long a graceful stop may spend on leadership transfers. */
+const LEADERSHIP_TRANSFER_MS = 1_000
+
+/** Adds what a crash of a cluster node must cut, beyond its TCP connections. */
+class ClusterSockets extends NodeSockets {
+  readonly port: RefusingPort
+  readonly suspension = new Suspension()
+  peers: PeerInterface | undefined = undefined
+  isCut = false
+
+  constructor(port: RefusingPort) {
+    super((options) => port.bind(options))
+    this.port = port
+  }
+
+  override cut(): void {
+    this.isCut = true
+    super.cut()
+    this.peers?.close()
+    // The node needs its timers to free its resources.
+    this.suspension.resume()
+  }
+
+  override setDown(isDown: boolean): void {
+    if (isDown) this.port.refuse()
+    super.setDown(isDown)
+  }
+}
+
+export class ClusterNode extends TestNode {
+  readonly id: number
+  readonly #parts: ClusterParts
+  readonly #sockets: ClusterSockets
+  readonly #tunnels: Tunnels
+  #lifecycle: Lifecycle = makeLifecycle()
+  #view: NodeView | undefined = undefined
+
+  constructor(parts: ClusterParts, values: NodeConfigValues) {
+    const sockets = new ClusterSockets(new RefusingPort())
+    super(parts.harness, values, (config, platform) => this.#layerOfRun(config, platform), sockets)
+    this.id = values.nodeId
+    this.#parts = parts
+    this.#sockets = sockets
+    this.#tunnels = new Tunnels((peer) => parts.topology.canReach(this.id, peer))
+    parts.topology.nodes.push(this)
+  }
+
+  get state(): NodeState {
+    if (this.#sockets.suspension.isPaused) return "paused"
+    if (this.running !== undefined && !this.#sockets.isCut) return "running"
+    return this.isStarting ? "starting" : "down"
+  }
+
+  /** The kit uses a node outside the majority only if there is no majority. */
+  override get isServing(): boolean {
+    const majority = this.#parts.topology.majority()
+    return this.state === "running" && (majority.length === 0 || majority.includes(this))
+  }
+
+  /** Undefined unless the state is `running`. */
+  get view(): NodeView | undefined {
+    return this.state === "running" ? this.#view : undefined
+  }
+
+  pause(): void {
+    this.#sockets.suspension.pause()
+  }
+
+  resume(): void {
+    this.#sockets.suspension.resume()
+  }
+
+  closeBrokenTunnels(): void {
+    this.#tunnels.closeBroken()
+  }
+
+  /** Moves the node's leaderships to other nodes, as a graceful shutdown does first. */
+  leave(): Promise<void> {
+    return Effect.runPromise(this.#lifecycle.leave(LEADERSHIP_TRANSFER_MS))
+  }
+
+  #layerOfRun(...[config, platform]: Parameters<NodeLayer>): ReturnType<NodeLayer> {
+    const lifecycle = makeLifecycle()
+    this.#lifecycle = lifecycle
+    this.#sockets.isCut = false
+    const node = layerClusterNode(config, lifecycle, platform)
+    const watched = Effect.map(Layer.build(node), (services) => {
+      const started = Context.get(services, Started)
+      const { nodeRef } = started
+      const tunnels = this.#tunnels.over(Context.get(services, PeerTunnels))
+      nodeRef.node &&= Context.add(nodeRef.node, PeerTunnels, tunnels)
+      this.#view = {
+        metadata: Context.get(services, MetadataStore),
+        partitions: Context.get(services, Partitions),
+        health: Context.get(services, NodeHealth),
+        controller: Context.get(services, ControllerRequests)
+      }
+      Context.get(services, BrokerLifecycle).watch(this.#parts.onProgress)
+      this.#view.partitions.onLeadership(this.#parts.onProgress)
+      return { ...started, failure: Effect.raceFirst(started.failure, Deferred.await(lifecycle.rejected)) }
+    })
+    return Layer.effect(Started, watched).pipe(
+      Layer.provide(this.#parts.time.layer),
+      Layer.provide(Layer.effectContext(this.#surroundings()))
+    )
+  }
+
+  /** Returns the network and the clock of one run. */
+  #surroundings() {
+    return Effect.gen({ self: this }, function* () {
+      const { port, suspension } = this.#sockets
+      const peers = this.#parts.topology.network.attach(this.id)
+      this.#sockets.peers = peers
+      yield* Effect.addFinalizer(() =>
+        Effect.sync(() => {
+          peers.close()
+          this.#view = undefined
+        })
+      )
+      const listenTcp = yield* Ports
+      const listen: Listen = (options) =>
+        options.host === peers.listening.host
+          ? Effect.succeed(peers.listening)
+          : Effect.map(Effect.andThen(port.reopen, listenTcp(options)), (bound) => suspension.portOf(bound))
+      return Context.make(Ports, listen).pipe(
+        Context.add(Addresses, peers.connect),
+        Context.add(Clock.Clock, suspension.clockOf(yield* Clock.Clock))
+      )
+    })
+  }
+}

@@ -1,0 +1,160 @@
+/**
+ * A test cluster: real cluster nodes under one harness. Its methods change the topology at once. `settled` waits until
+ * the nodes have reacted.
+ */
+import { afterCallback } from "../../io/EventLoopTick.ts"
+import type { NodeConfigValues } from "../../config/NodeConfig.ts"
+import { runtime } from "../../io/Runtime.ts"
+import type { Harness } from "../Harness.ts"
+import { type Wait, waitFor } from "../Wait.ts"
+import { ClusterNode } from "./ClusterNode.ts"
+import { ClusterTime } from "./ClusterTime.ts"
+import { unhealthy, unsettled } from "./Conditions.ts"
+import { peerAddressOf } from "./PeerNetwork.ts"
+import { Topology } from "./Topology.ts"
+
+const REPLICAS_MAX = 3
+/** The first start has no timeout of its own, and compiles much code. This limit only catches a hang. */
+const START_MS_MAX = 60_000
+
+const majorityOf = (count: number): number => Math.floor(count / 2) + 1
+
+/** The broker configs of a test cluster, unless the test sets them. */
+export const clusterDefaults = (nodes: number): ReadonlyArray<readonly [string, string]> => {
+  const replicas = Math.min(nodes, REPLICAS_MAX)
+  return Object.entries({
+    "default.replication.factor": replicas,
+    "min.insync.replicas": majorityOf(replicas),
+    // Groups and transactions survive the loss of any minority.
+    "offsets.topic.replication.factor": nodes,
+    "transaction.state.log.replication.factor": nodes,
+    "transaction.state.log.min.isr": majorityOf(nodes),
+    "offsets.topic.num.partitions": nodes,
+    "transaction.state.log.num.partitions": nodes,
+    "group.initial.rebalance.delay.ms": 0,
+    "broker.heartbeat.interval.ms": 40,
+    "broker.session.timeout.ms": 400,
+    // A leader stays where the test saw it.
+    "auto.leader.rebalance.enable": false
+  }).map(([name, value]) => [name, String(value)])
+}
+
+export class TestCluster {
+  readonly harness: Harness
+  readonly topology: Topology
+  /** The error of each node's latest restart, if it failed. */
+  readonly #startErrors = new Map<number, unknown>()
+  /** The latest restart of each node. A kill removes it, so that it does not go on to start the node. */
+  readonly #restarts = new Map<number, object>()
+  #waits = 0
+  #isProgressDue = false
+
+  /** `values` are the settings of node 1. The other nodes choose a free admin port. */
+  constructor(harness: Harness, count: number, values: NodeConfigValues) {
+    const topology = new Topology(count)
+    this.harness = harness
+    this.topology = topology
+    const parts = { harness, topology, time: new ClusterTime(), onProgress: () => this.#onProgress() }
+    const shared = { ...values, peers: topology.ids.map(peerAddressOf), clusterSecret: runtime.randomBytes(32) }
+    for (const nodeId of topology.ids) {
+      const admin = nodeId > 1 && typeof values.admin === "object" ? { ...values.admin, port: 0 } : values.admin
+      new ClusterNode(parts, { ...shared, nodeId, admin, peerHost: peerAddressOf(nodeId).host })
+    }
+    harness.onReset(() => {
+      topology.sides = []
+      this.#restarts.clear()
+      this.#startErrors.clear()
+    })
+    harness.onSeed(() => this.settled(START_MS_MAX))
+  }
+
+  kill(id: number): Promise<void> {
+    this.#restarts.delete(id)
+    this.#startErrors.delete(id)
+    const freed = this.topology.node(id).crash()
+    this.topology.changed()
+    return freed
+  }
+
+  /** Resolves when the node has begun to start. Without a majority, the start itself cannot finish. */
+  async restart(id: number, crash: boolean): Promise<void> {
+    const node = this.topology.node(id)
+    const isGraceful = !crash && node.state === "running"
+    const stopping = isGraceful ? node.leave() : this.kill(id)
+    const restart = {}
+    this.#restarts.set(id, restart)
+    const isCurrent = () => this.#restarts.get(id) === restart
+    await stopping
+    if (isGraceful && isCurrent()) await (node.state === "paused" ? node.crash() : node.stop())
+    this.harness.checkOpen()
+    if (!isCurrent()) return
+    node.start().catch((error: unknown) => {
+      if (isCurrent()) this.#startErrors.set(id, error)
+      this.topology.changed()
+    })
+    this.topology.changed()
+  }
+
+  pause(id: number): void {
+    const node = this.topology.node(id)
+    if (node.state === "down") throw new Error(`Cannot pause node ${id}, because it is down. Call restart(${id}) first.`)
+    node.pause()
+    this.topology.changed()
+  }
+
+  resume(id: number): void {
+    const node = this.topology.node(id)
+    if (node.state === "down") throw new Error(`Cannot resume node ${id}, because it is down. Call restart(${id}).`)
+    node.resume()
+    this.topology.changed()
+  }
+
+  /** Replaces the current network partition. Without sides, all nodes reach each other. */
+  partition(sides: ReadonlyArray<ReadonlyArray<number>>): void {
+    this.topology.sides = sides
+    this.topology.changed()
+  }
+
+  settled(timeoutMs: number | undefined): Promise<void> {
+    return this.#until("the cluster to settle", timeoutMs, unsettled)
+  }
+
+  healthy(timeoutMs: number | undefined): Promise<void> {
+    return this.#until("the cluster to be healthy", timeoutMs, unhealthy)
+  }
+
+  /** Like `waitFor`, but also checks after each step of the nodes' controllers. */
+  async waitFor<A>(wait: Wait<A>): Promise<A> {
+    this.#waits++
+    try {
+      return await waitFor(this.harness, wait)
+    } finally {
+      this.#waits--
+    }
+  }
+
+  #until(what: string, timeoutMs: number | undefined, missing: (of: Topology) => string | undefined): Promise<void> {
+    return this.waitFor({
+      what,
+      timeoutMs,
+      check: () => {
+        for (const [id, error] of this.#startErrors) {
+          this.#startErrors.delete(id)
+          throw error
+        }
+        const saw = missing(this.topology)
+        return saw === undefined ? { value: undefined } : { saw }
+      }
+    })
+  }
+
+  /** Heartbeats are progress too, so it is reported only while a wait needs it. */
+  #onProgress(): void {
+    if (this.#waits === 0 || this.#isProgressDue) return
+    this.#isProgressDue = true
+    afterCallback(() => {
+      this.#isProgressDue = false
+      this.harness.changed()
+    })
+  }
+}

@@ -1,0 +1,41 @@
+/**
+ * The tunnels through which the kit and the admin client reach other nodes. They fail as soon as the other node is
+ * unreachable, so that a call retries at the new leader instead of waiting for its timeout.
+ */
+import { Deferred, Effect } from "effect"
+import { ConnectFailed } from "../../io/NetClient.ts"
+import type { PeerTunnels } from "../../peer/Peers.ts"
+import { peerAddressOf } from "./PeerNetwork.ts"
+
+export class Tunnels {
+  readonly #canReach: (peer: number) => boolean
+  readonly #open = new Set<{ readonly peer: number; close: () => void }>()
+
+  constructor(canReach: (peer: number) => boolean) {
+    this.#canReach = canReach
+  }
+
+  closeBroken(): void {
+    for (const tunnel of this.#open) if (!this.#canReach(tunnel.peer)) tunnel.close()
+  }
+
+  over(tunnels: PeerTunnels["Service"]): PeerTunnels["Service"] {
+    const open: PeerTunnels["Service"]["open"] = (peer, kind, { data, closed }) =>
+      Effect.suspend(() => {
+        const failure = Effect.fail(new ConnectFailed({ ...peerAddressOf(peer), code: "it is paused or cut off" }))
+        if (!this.#canReach(peer)) return failure
+        const broken = Deferred.makeUnsafe<never, ConnectFailed>()
+        const tunnel = { peer, close: () => void Deferred.doneUnsafe(broken, failure) }
+        this.#open.add(tunnel)
+        const forget = (reason: string): void => {
+          this.#open.delete(tunnel)
+          closed(reason)
+        }
+        return Effect.raceFirst(tunnels.open(peer, kind, { data, closed: forget }), Deferred.await(broken)).pipe(
+          Effect.tap((socket) => Effect.sync(() => Object.assign(tunnel, { close: socket.close }))),
+          Effect.onError(() => Effect.sync(() => this.#open.delete(tunnel)))
+        )
+      })
+    return { ...tunnels, open }
+  }
+}
