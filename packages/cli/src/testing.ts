@@ -16,3 +16,12 @@ export { type ClientSettings, clientSettings } from "./testing/ClientSettings.ts
 export type { Duration, WaitOptions } from "./testing/Duration.ts"
 export type { Kit } from "./testing/Kit.ts"
 export type { BrokerOptions } from "./testing/Options.ts"
+export {
+  type Cluster,
+  type ClusterNode,
+  type ClusterOptions,
+  type ClusterRestartOptions,
+  type NodeIds,
+  type SettleOptions,
+  startCluster
+} from "./testing/Cluster.ts"

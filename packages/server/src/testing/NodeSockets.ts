@@ -36,6 +36,11 @@ export class NodeSockets {
   #isDown = false
   #holdsClients = false
   #cuts = 0
+  readonly #bindPort: Listen
+
+  constructor(bindPort: Listen = Ports.defaultValue()) {
+    this.#bindPort = bindPort
+  }
 
   /** Binds a free port before the node starts, and returns its number. A cluster needs that for its peer addresses. */
   async reserve(host: string): Promise<number> {
@@ -108,7 +113,7 @@ export class NodeSockets {
   }
 
   #bind(options: ListenOptions, isReserved: boolean): Effect.Effect<HeldPort, ListenError> {
-    return Effect.map(Scope.provide(Ports.defaultValue()(options), this.#scope), (listening) => {
+    return Effect.map(Scope.provide(this.#bindPort(options), this.#scope), (listening) => {
       const wanted = isReserved ? listening.port : options.port
       const port: HeldPort = { wanted, listening, waiting: [], isReserved, isInUse: false, acceptor: undefined }
       this.#ports.push(port)

@@ -3,6 +3,8 @@ import { didYouMean } from "@chronik-effect/core/base/Suggest.ts"
 import type { MetadataImage, PartitionImage } from "@chronik-effect/core/metadata/MetadataImage.ts"
 import type { AdminRequest } from "@chronik-effect/core/peer/PeerMessage.ts"
 import { Effect } from "effect"
+import { coordinatorPartition } from "@chronik-effect/core/coordinator/CoordinatorPartition.ts"
+import { OFFSETS_TOPIC } from "../../coordinator/GroupCoordinator.ts"
 import { monotonicMicros } from "../../io/EventLoopTick.ts"
 import type { Outcome } from "../Wait.ts"
 import { availableNodes, missingLeader, NO_MAJORITY, newestImage, unavailable } from "./Conditions.ts"
@@ -44,7 +46,7 @@ export function leaderOf(topology: Topology, topic: string, number: number): num
 export function coordinatorOf(topology: Topology, group: string): number {
   const topic = imageOf(topology).topic(OFFSETS_TOPIC)
   if (topic === undefined) throw new Error(`The group "${group}" has no coordinator yet. Start a consumer first.`)
-  return leaderOf(topology, OFFSETS_TOPIC, partitionFor(group, topic.partitions.length))
+  return leaderOf(topology, OFFSETS_TOPIC, coordinatorPartition(group, topic.partitions.length))
 }
 
 export function controllerOf(topology: Topology): number {

@@ -20,7 +20,7 @@ const START_MS_MAX = 60_000
 const majorityOf = (count: number): number => Math.floor(count / 2) + 1
 
 /** The broker configs of a test cluster, unless the test sets them. */
-export const clusterDefaults = (nodes: number): ReadonlyArray<readonly [string, string]> => {
+const clusterDefaults = (nodes: number): ReadonlyArray<readonly [string, string]> => {
   const replicas = Math.min(nodes, REPLICAS_MAX)
   return Object.entries({
     "default.replication.factor": replicas,
@@ -55,7 +55,8 @@ export class TestCluster {
     this.harness = harness
     this.topology = topology
     const parts = { harness, topology, time: new ClusterTime(), onProgress: () => this.#onProgress() }
-    const shared = { ...values, peers: topology.ids.map(peerAddressOf), clusterSecret: runtime.randomBytes(32) }
+    const broker = new Map([...clusterDefaults(count), ...values.broker])
+    const shared = { ...values, broker, peers: topology.ids.map(peerAddressOf), clusterSecret: runtime.randomBytes(32) }
     for (const nodeId of topology.ids) {
       const admin = nodeId > 1 && typeof values.admin === "object" ? { ...values.admin, port: 0 } : values.admin
       new ClusterNode(parts, { ...shared, nodeId, admin, peerHost: peerAddressOf(nodeId).host })
@@ -113,6 +114,12 @@ export class TestCluster {
   partition(sides: ReadonlyArray<ReadonlyArray<number>>): void {
     this.topology.sides = sides
     this.topology.changed()
+  }
+
+  /** Returns the node for an admin call. If none serves, the call waits for one that is starting, or fails. */
+  adminNode(): ClusterNode {
+    const { nodes } = this.topology
+    return nodes.find(({ isServing }) => isServing) ?? nodes.find(({ state }) => state !== "paused") ?? nodes[0]!
   }
 
   settled(timeoutMs: number | undefined): Promise<void> {
