@@ -11,7 +11,7 @@
  *
  * The API uses plain promises and no Effect types, so callers need not know Effect.
  */
-export { type Broker, startBroker } from "./testing/Broker.ts"
+export { type Broker, type ForkOptions, type StopOptions, startBroker } from "./testing/Broker.ts"
 export { type ClientSettings, clientSettings } from "./testing/ClientSettings.ts"
 export type { Duration, WaitOptions } from "./testing/Duration.ts"
 export type { Kit } from "./testing/Kit.ts"
@@ -25,3 +25,4 @@ export {
   type SettleOptions,
   startCluster
 } from "./testing/Cluster.ts"
+export type { SavedState, Snapshot } from "./testing/Snapshot.ts"
