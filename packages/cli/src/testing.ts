@@ -15,7 +15,6 @@ export { type Broker, type ForkOptions, type StopOptions, startBroker } from "./
 export { type ClientSettings, clientSettings } from "./testing/ClientSettings.ts"
 export type { Duration, WaitOptions } from "./testing/Duration.ts"
 export type { Kit } from "./testing/Kit.ts"
-export type { BrokerOptions } from "./testing/Options.ts"
 export {
   type Cluster,
   type ClusterNode,
@@ -26,3 +25,16 @@ export {
   startCluster
 } from "./testing/Cluster.ts"
 export type { SavedState, Snapshot } from "./testing/Snapshot.ts"
+export type { BrokerOptions, KitOptions, TopicOptions } from "./testing/Options.ts"
+export type {
+  HeaderValue,
+  PartitionOffsets,
+  Produce,
+  ProducedRecord,
+  RecordData,
+  RecordsOptions,
+  RecordToProduce,
+  Topic,
+  TopicRecord,
+  WaitForRecordsOptions
+} from "./testing/Records.ts"

@@ -10,6 +10,7 @@ import { checkBrokerOptions } from "../embedding/OptionChecks.ts"
 import { embeddedBrokerOf, explained } from "../embedding/Started.ts"
 import { kitCall, withCallerStack } from "./Calls.ts"
 import type { Kit } from "./Kit.ts"
+import { applyKitOptions } from "./KitOptions.ts"
 import { makeKit } from "./KitParts.ts"
 import { BROKER_CHECKS } from "./OptionChecks.ts"
 import type { BrokerOptions } from "./Options.ts"
@@ -57,6 +58,7 @@ export const startBroker: (options?: BrokerOptions) => Promise<Broker> = withCal
 /** Starts the only node of a new harness. Of `options`, it uses only those that are not among a node's settings. */
 export async function startNode(values: NodeConfigValues, options: BrokerOptions): Promise<TestNode> {
   const harness = new Harness()
+  applyKitOptions(harness, options)
   const node = new TestNode(harness, values)
   if (options.from !== undefined) startFrom(node, await dataOf(options.from))
   await explained(harness.start(), values)
