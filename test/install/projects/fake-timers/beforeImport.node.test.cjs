@@ -1,0 +1,4 @@
+const fake = require("./nodeClock.cjs")
+
+fake.install()
+require("./scenarios.cjs")(require("node:test").test, fake)
