@@ -11,7 +11,7 @@
  *
  * The API uses plain promises and no Effect types, so callers need not know Effect.
  */
-export { type Broker, startBroker } from "./testing/Broker.ts"
+export { type Broker, type ForkOptions, type StopOptions, startBroker } from "./testing/Broker.ts"
 export { type ClientSettings, clientSettings } from "./testing/ClientSettings.ts"
 export type { Duration, WaitOptions } from "./testing/Duration.ts"
 export type { Kit } from "./testing/Kit.ts"
@@ -28,3 +28,4 @@ export type {
   TopicRecord,
   WaitForRecordsOptions
 } from "./testing/Records.ts"
+export type { SavedState, Snapshot } from "./testing/Snapshot.ts"

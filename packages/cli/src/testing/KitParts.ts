@@ -1,5 +1,6 @@
 /** Puts the parts of the kit together. */
 import type { Harness } from "@chronik-effect/server/testing/Harness.ts"
+import { kitCall } from "./Calls.ts"
 import type { Kit } from "./Kit.ts"
 import { makeProduce } from "./Produce.ts"
 import { topicOf } from "./Topic.ts"
@@ -7,5 +8,6 @@ import { topicOf } from "./Topic.ts"
 export const makeKit = (harness: Harness): Kit => ({
   brokers: harness.nodes.flatMap(({ running }) => running?.bootstrap ?? []),
   produce: makeProduce(harness),
-  topic: (name) => topicOf(harness, name)
+  topic: (name) => topicOf(harness, name),
+  reset: kitCall(harness, () => harness.reset())
 })

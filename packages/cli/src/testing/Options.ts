@@ -1,6 +1,7 @@
 /** The options of a test broker. */
 import type { EmbeddedOptions } from "../embedding/Options.ts"
 import type { Duration } from "./Duration.ts"
+import type { Snapshot } from "./Snapshot.ts"
 
 export interface TopicOptions {
   readonly name: string
@@ -20,4 +21,10 @@ export interface KitOptions {
   readonly waitTimeout?: Duration
 }
 
-export interface BrokerOptions extends EmbeddedOptions, KitOptions {}
+export interface BrokerOptions extends EmbeddedOptions, KitOptions {
+  /**
+   * The data to start with: a snapshot, a directory that `save` has written, or the data directory of a stopped broker.
+   * A directory is copied into memory, and is never changed. Default: no data.
+   */
+  readonly from?: Snapshot | string
+}

@@ -4,7 +4,7 @@ const { mkdtempSync, rmSync } = require("node:fs")
 const { tmpdir } = require("node:os")
 const { join } = require("node:path")
 const { performance } = require("node:perf_hooks")
-const { connect } = require("chronik-effect/admin/promises")
+const { connectAdmin } = require("chronik-effect/admin/promises")
 const { startBroker } = require("chronik-effect/testing")
 const { Kafka, logLevel, Partitioners } = require("kafkajs")
 
@@ -19,9 +19,11 @@ async function roundTrip(broker, sasl) {
   await producer.disconnect()
   const consumer = kafka.consumer({ groupId: "billing" })
   await consumer.subscribe({ topic: "orders", fromBeginning: true })
-  await consumer.run({ eachMessage: async () => {} })
-  await broker.group("billing").waitUntilCaughtUp()
-  // This waits for an empty Fetch, which only the broker's own timer ends.
+  await new Promise((resolve, reject) => {
+    // Only the broker's own timer ends an empty Fetch.
+    consumer.on(consumer.events.END_BATCH_PROCESS, () => consumer.on(consumer.events.FETCH, resolve))
+    consumer.run({ eachMessage: async () => {} }).catch(reject)
+  })
   await consumer.disconnect()
 }
 
@@ -38,9 +40,7 @@ async function keepsRealTime(broker, fake) {
 
 async function adminCalls(broker) {
   await broker.adminClient.createTopic({ topic: "in-process" })
-  const admin = await connect(broker.admin)
-  await admin.createTopic({ topic: "over-http" })
-  await admin.close()
+  await connectAdmin({ address: broker.admin }).createTopic({ topic: "over-http" })
 }
 
 module.exports = (test, fake) => {
