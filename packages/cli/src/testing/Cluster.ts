@@ -1,5 +1,6 @@
 /** A test cluster. Its code is loaded by the first call of `startCluster`. */
 import type { EmbeddedBroker } from "../embedding/EmbeddedBroker.ts"
+import { withCallerStack } from "./Calls.ts"
 import type { WaitOptions } from "./Duration.ts"
 import type { Kit } from "./Kit.ts"
 import type { BrokerOptions } from "./Options.ts"
@@ -77,13 +78,11 @@ export interface Cluster extends Kit, Pick<EmbeddedBroker, "adminClient" | "read
   readonly waitForLeader: (topic: string, partition: number, options?: WaitOptions) => Promise<number>
   /** Resolves when all nodes are running and connected, and all replicas are in sync. */
   readonly waitUntilHealthy: (options?: WaitOptions) => Promise<void>
-  /** Returns the cluster to its state after the start: empty, healthy and on the same ports. */
-  readonly reset: () => Promise<void>
   /** Stops all nodes, whatever their state, and frees their memory. Repeated calls return the same promise. */
   readonly close: () => Promise<void>
 }
 
 /** Starts a cluster, and resolves when all of its nodes accept clients. */
-export async function startCluster(options: ClusterOptions = {}): Promise<Cluster> {
-  return await (await import("./ClusterStart.ts")).start(options)
-}
+export const startCluster: (options?: ClusterOptions) => Promise<Cluster> = withCallerStack(async (options = {}) =>
+  (await import("./ClusterStart.ts")).start(options)
+)

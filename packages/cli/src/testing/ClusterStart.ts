@@ -7,9 +7,9 @@ import { TestCluster } from "@chronik-effect/server/testing/cluster/TestCluster.
 import { Harness } from "@chronik-effect/server/testing/Harness.ts"
 import { valuesOf } from "../embedding/NodeValues.ts"
 import { embeddedBrokerOf, explained } from "../embedding/Started.ts"
-import { kitCall } from "./Calls.ts"
 import type { Cluster, ClusterNode, ClusterOptions } from "./Cluster.ts"
 import { clusterCalls } from "./ClusterCalls.ts"
+import { applyKitOptions } from "./KitOptions.ts"
 import { makeKit } from "./KitParts.ts"
 import { BROKER_CHECKS } from "./OptionChecks.ts"
 
@@ -56,6 +56,7 @@ export async function start(options: ClusterOptions): Promise<Cluster> {
   checkConfigs(values, count)
   const harness = new Harness()
   const cluster = new TestCluster(harness, count, values)
+  applyKitOptions(harness, options)
   await explained(harness.start(), values)
   const close = () => harness.close({ crash: true })
   const callAdmin: CallAdmin = (request) => cluster.adminNode().callAdmin(request)
@@ -80,7 +81,6 @@ export async function start(options: ClusterOptions): Promise<Cluster> {
     adminClient: first.adminClient,
     failed: first.failed,
     readyMs: (monotonicMicros() - startedMicros) / 1000,
-    reset: kitCall(harness, () => harness.reset()),
     close: first.close,
     [Symbol.asyncDispose]: first.close
   }
