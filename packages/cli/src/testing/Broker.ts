@@ -10,6 +10,7 @@ import { checkBrokerOptions } from "../embedding/OptionChecks.ts"
 import { embeddedBrokerOf, explained } from "../embedding/Started.ts"
 import { kitCall, withCallerStack } from "./Calls.ts"
 import type { Kit } from "./Kit.ts"
+import { applyKitOptions } from "./KitOptions.ts"
 import { makeKit } from "./KitParts.ts"
 import { BROKER_CHECKS } from "./OptionChecks.ts"
 import type { BrokerOptions } from "./Options.ts"
@@ -57,6 +58,7 @@ export const startBroker: (options?: BrokerOptions) => Promise<Broker> = withCal
 /** Starts the only node of a new harness. Of `options`, it uses only those that are not among a node's settings. */
 export async function startNode(values: NodeConfigValues, options: BrokerOptions): Promise<TestNode> {
   const harness = new Harness()
+  applyKitOptions(harness, options)
   const node = new TestNode(harness, values)
   if (options.from !== undefined) startFrom(node, await dataOf(options.from))
   await explained(harness.start(), values)
@@ -86,7 +88,7 @@ function lifecycleOf(node: TestNode): Pick<Broker, "restart" | "stop" | "start">
 const { from: _from, dataDir: _dataDir, durability: _durability, ...FORK_CHECKS } = BROKER_CHECKS
 
 function copiesOf(harness: Harness, options: BrokerOptions): Pick<Broker, "snapshot" | "fork" | "save"> {
-  const { dataDir: _, durability: __, ...inherited } = options
+  const { dataDir: _, durability: __, topics: ___, ...inherited } = options
   const own = { port: 0, ...(options.adminPort === undefined ? {} : { adminPort: 0 }) }
   return {
     snapshot: kitCall(harness, async () => snapshotOf(await takeSnapshot(harness))),
