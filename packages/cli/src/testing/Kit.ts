@@ -4,13 +4,13 @@ import type { Produce, Topic } from "./Records.ts"
 export interface Kit {
   /** The bootstrap addresses as a list, which is the form that most JavaScript clients take. */
   readonly brokers: Array<string>
-  /** Writes one record or many, and returns the partition and offset of each. */
-  readonly produce: Produce
-  /** Returns a view of a topic's records and offsets. */
-  readonly topic: (name: string) => Topic
   /**
    * Returns to the state after the start, on the same ports: it closes all connections, and clears the data, the faults,
    * the request log and the clock. Rejects if there is a `dataDir`.
    */
   readonly reset: () => Promise<void>
+  /** Writes one record or many, and returns the partition and offset of each. */
+  readonly produce: Produce
+  /** Returns a view of a topic's records and offsets. */
+  readonly topic: (name: string) => Topic
 }

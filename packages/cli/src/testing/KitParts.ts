@@ -7,7 +7,7 @@ import { topicOf } from "./Topic.ts"
 
 export const makeKit = (harness: Harness): Kit => ({
   brokers: harness.nodes.flatMap(({ running }) => running?.bootstrap ?? []),
+  reset: kitCall(harness, () => harness.reset()),
   produce: makeProduce(harness),
-  topic: (name) => topicOf(harness, name),
-  reset: kitCall(harness, () => harness.reset())
+  topic: (name) => topicOf(harness, name)
 })
