@@ -4,6 +4,7 @@ import { withCallerStack } from "./Calls.ts"
 import type { WaitOptions } from "./Duration.ts"
 import type { Kit } from "./Kit.ts"
 import type { BrokerOptions } from "./Options.ts"
+import type { SavedState } from "./Snapshot.ts"
 
 export interface ClusterOptions extends Omit<BrokerOptions, "port" | "dataDir" | "durability" | "from"> {
   /** The number of nodes, from 1 to 5. Their ids start at 1. Default: 3. */
@@ -78,6 +79,8 @@ export interface Cluster extends Kit, Pick<EmbeddedBroker, "adminClient" | "read
   readonly waitForLeader: (topic: string, partition: number, options?: WaitOptions) => Promise<number>
   /** Resolves when all nodes are running and connected, and all replicas are in sync. */
   readonly waitUntilHealthy: (options?: WaitOptions) => Promise<void>
+  /** Saves the data of all nodes, whatever their state. The result has the `cluster dev` command that opens it. */
+  readonly save: (directory: string) => Promise<SavedState>
   /** Stops all nodes, whatever their state, and frees their memory. Repeated calls return the same promise. */
   readonly close: () => Promise<void>
 }

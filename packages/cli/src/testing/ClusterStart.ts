@@ -1,10 +1,12 @@
 /** Checks the options of a test cluster, and starts it. */
-import { type Check, type Checks, checkArgument, fields, integer } from "@chronik-effect/core/base/Arguments.ts"
+import { type Check, type Checks, checkArgument, fields, integer, text } from "@chronik-effect/core/base/Arguments.ts"
 import type { NodeConfigValues } from "@chronik-effect/server/config/NodeConfig.ts"
 import { monotonicMicros } from "@chronik-effect/server/io/EventLoopTick.ts"
 import type { CallAdmin } from "@chronik-effect/server/observe/StartReport.ts"
 import { TestCluster } from "@chronik-effect/server/testing/cluster/TestCluster.ts"
 import { Harness } from "@chronik-effect/server/testing/Harness.ts"
+import { saveCluster } from "@chronik-effect/server/testing/Snapshot.ts"
+import { kitCall } from "./Calls.ts"
 import { valuesOf } from "../embedding/NodeValues.ts"
 import { embeddedBrokerOf, explained } from "../embedding/Started.ts"
 import type { Cluster, ClusterNode, ClusterOptions } from "./Cluster.ts"
@@ -81,6 +83,10 @@ export async function start(options: ClusterOptions): Promise<Cluster> {
     adminClient: first.adminClient,
     failed: first.failed,
     readyMs: (monotonicMicros() - startedMicros) / 1000,
+    save: kitCall(harness, (directory: string) => {
+      checkArgument("save()", "directory", directory, text)
+      return saveCluster(harness, directory)
+    }),
     close: first.close,
     [Symbol.asyncDispose]: first.close
   }

@@ -6,6 +6,7 @@
 import { Deferred, Effect, Exit } from "effect"
 import type { NodeServices } from "../admin/AdminServer.ts"
 import { skipProducerIds } from "./IssuedIds.ts"
+import type { Caller } from "./KitClient.ts"
 import type { TestNode } from "./TestNode.ts"
 import { Turns } from "./Turns.ts"
 
@@ -18,6 +19,8 @@ export class Harness {
   waitTimeoutMs = 4_000
   /** The longest wait of a Fetch. Undefined leaves the wait to the client. */
   fetchWaitMsMax: number | undefined = 100
+  /** Replaces the client of a single node. */
+  clusterClient: Caller | undefined = undefined
   #nextChange: Deferred.Deferred<void> | undefined = undefined
   readonly #turns = new Turns()
   readonly #resetHooks: Array<Hook> = []

@@ -13,15 +13,16 @@ import type { TestNode } from "./TestNode.ts"
 const TIMEOUT_MS = 15_000
 const SKIP_NODE_AFTER_MS = 500
 
+export const KIT_CLIENT = { clientId: "chronik-effect-testing", timeoutMs: TIMEOUT_MS, passOverMs: SKIP_NODE_AFTER_MS }
+
 export type ClientCall<A, E> = (client: KafkaClient) => Effect.Effect<A, E>
-type Caller = <A, E>(call: ClientCall<A, E>) => Effect.Effect<A, E | ClientError>
+export type Caller = <A, E>(call: ClientCall<A, E>) => Effect.Effect<A, E | ClientError>
 
 /** By incarnation, so that a restarted node gets a new client. */
 const callers = new WeakMap<object, Promise<Caller>>()
 
 const makeCaller = Effect.fnUntraced(function* (nodeId: number) {
-  const options = { clientId: "chronik-effect-testing", timeoutMs: TIMEOUT_MS, passOverMs: SKIP_NODE_AFTER_MS }
-  const client = yield* (yield* inProcessClients(options)).make
+  const client = yield* (yield* inProcessClients(KIT_CLIENT)).make
   const services = yield* Effect.context<never>()
   // Without this, a call would keep retrying, and keep the process alive, after its node has stopped.
   const stopped = Deferred.makeUnsafe<never, ClientError>()
@@ -54,7 +55,7 @@ export const withClientOf = <A, E>(node: TestNode, call: ClientCall<A, E>): Effe
 export const withClient = <A, E>(harness: Harness, call: ClientCall<A, E>): Effect.Effect<A, E | ClientError> =>
   Effect.suspend(() => {
     const node = harness.nodes.find(({ isServing }) => isServing)
-    if (node !== undefined) return withClientOf(node, call)
+    if (node !== undefined) return harness.clusterClient?.(call) ?? withClientOf(node, call)
     return harness.nodes.some(({ isStarting }) => isStarting)
       ? harness.nextChange().pipe(Effect.andThen(Effect.yieldNow), Effect.andThen(withClient(harness, call)))
       : Effect.fail(clientError("closed", "No node is running. Restart one, or start a new broker."))

@@ -32,12 +32,15 @@ export const takeSnapshot = (harness: Harness): Promise<SnapshotData> =>
   harness.inTurn(async () => {
     const [node, ...others] = harness.nodes
     if (node === undefined || others.length > 0) throw new Error("Only a single broker has snapshots, not a cluster.")
-    const { nodeId, dataDir } = node.values
-    const image = node.memory === undefined ? imageOf(dataDir) : copyImage(node.memory)
-    // Recovery would have to scan the preallocated part of the write-ahead log, which is most of a small one.
-    for (const [name, pages] of image.files) if (name.endsWith(".wal")) pages.truncate(pages.writtenSize)
-    return { nodeId, image }
+    return snapshotOfNode(node)
   })
+
+function snapshotOfNode({ values: { nodeId, dataDir }, memory }: TestNode): SnapshotData {
+  const image = memory === undefined ? imageOf(dataDir) : copyImage(memory)
+  // Recovery would have to scan the preallocated part of the write-ahead log, which is most of a small one.
+  for (const [name, pages] of image.files) if (name.endsWith(".wal")) pages.truncate(pages.writtenSize)
+  return { nodeId, image }
+}
 
 /** Makes a snapshot the state of a node's first start, and of each reset. Call it before the harness starts. */
 export function startFrom(node: TestNode, { nodeId, image }: SnapshotData): void {
@@ -83,19 +86,32 @@ export interface SavedSnapshot {
 
 /** Writes an ordinary data directory. `target` must be empty or must not exist. */
 export function saveSnapshot({ nodeId, image }: SnapshotData, target: string): SavedSnapshot {
-  const directory = disk.absolute(target)
-  if (disk.list(directory).length > 0) {
-    throw new Error(`Cannot save to ${directory}, because it is not empty. Choose a new directory, or empty this one.`)
-  }
+  const directory = emptyDirectory(target)
   try {
     writeImage(image, MEMORY_DIRECTORY, directory)
   } catch (cause) {
     throw new Error(`Cannot save to ${directory}: ${reasonOf(cause)}`, { cause })
   }
-  const quoted = /^[\w@%+=:,./\\-]+$/.test(directory) ? directory : `'${directory.replaceAll("'", "'\\''")}'`
   const id = nodeId === defaultNodeConfig.nodeId ? "" : ` --node-id ${nodeId}`
-  return { directory, command: `npx chronik-effect serve --data-dir ${quoted}${id}` }
+  return { directory, command: `npx chronik-effect serve --data-dir ${quoted(directory)}${id}` }
 }
+
+/** Writes the disks of all nodes, as of one instant, in the layout of `cluster dev`. */
+export const saveCluster = (harness: Harness, target: string): Promise<SavedSnapshot> =>
+  harness.inTurn(async () => {
+    const directory = emptyDirectory(target)
+    for (const data of harness.nodes.map(snapshotOfNode)) saveSnapshot(data, disk.join(directory, `node-${data.nodeId}`))
+    const flags = `--nodes ${harness.nodes.length} --data-dir ${quoted(directory)}`
+    return { directory, command: `npx chronik-effect cluster dev ${flags}` }
+  })
+
+function emptyDirectory(target: string): string {
+  const directory = disk.absolute(target)
+  if (disk.list(directory).length === 0) return directory
+  throw new Error(`Cannot save to ${directory}, because it is not empty. Choose a new directory, or empty this one.`)
+}
+
+const quoted = (path: string): string => (/^[\w@%+=:,./\\-]+$/.test(path) ? path : `'${path.replaceAll("'", "'\\''")}'`)
 
 function imageOf(directory: string): MemoryImage {
   const skips = (name: string): boolean => SKIPPED.test(name)

@@ -8,6 +8,7 @@ import { Addresses } from "../../io/NetClient.ts"
 import { Started } from "../../Layers.ts"
 import { ControllerRequests } from "../../metadata/ControllerRequests.ts"
 import { MetadataStore } from "../../metadata/MetadataStore.ts"
+import { KafkaListener } from "../../network/KafkaListener.ts"
 import { NodeHealth, type ProblemList } from "../../observe/NodeHealth.ts"
 import { PeerTunnels } from "../../peer/Peers.ts"
 import { Partitions } from "../../replication/Partitions.ts"
@@ -24,10 +25,11 @@ import { Tunnels } from "./Tunnels.ts"
 /** A node is `starting` until a controller has registered it. */
 export type NodeState = "starting" | "running" | "paused" | "down"
 
-/** What the cluster's waits read from a running node. */
+/** What the cluster uses of a running node. */
 export interface NodeView {
   readonly metadata: MetadataStore["Service"]
   readonly partitions: Partitions["Service"]
+  readonly listener: KafkaListener["Service"]
   readonly health: ProblemList
   readonly controller: ControllerRequests["Service"]
 }
@@ -85,6 +87,7 @@ export class ClusterNode extends TestNode {
     this.#sockets = sockets
     this.#tunnels = new Tunnels((peer) => parts.topology.canReach(this.id, peer))
     parts.topology.nodes.push(this)
+    parts.topology.onChange(() => this.#tunnels.closeBroken())
   }
 
   get state(): NodeState {
@@ -112,13 +115,14 @@ export class ClusterNode extends TestNode {
     this.#sockets.suspension.resume()
   }
 
-  closeBrokenTunnels(): void {
-    this.#tunnels.closeBroken()
-  }
-
   /** Moves the node's leaderships to other nodes, as a graceful shutdown does first. */
   leave(): Promise<void> {
     return Effect.runPromise(this.#lifecycle.leave(LEADERSHIP_TRANSFER_MS))
+  }
+
+  /** Stops the node gracefully, unless it is paused and therefore cannot. */
+  shutDown(): Promise<void> {
+    return this.state === "paused" ? this.crash() : this.stop()
   }
 
   #layerOfRun(...[config, platform]: Parameters<NodeLayer>): ReturnType<NodeLayer> {
@@ -134,6 +138,7 @@ export class ClusterNode extends TestNode {
       this.#view = {
         metadata: Context.get(services, MetadataStore),
         partitions: Context.get(services, Partitions),
+        listener: Context.get(services, KafkaListener),
         health: Context.get(services, NodeHealth),
         controller: Context.get(services, ControllerRequests)
       }

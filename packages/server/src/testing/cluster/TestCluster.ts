@@ -7,6 +7,7 @@ import type { NodeConfigValues } from "../../config/NodeConfig.ts"
 import { runtime } from "../../io/Runtime.ts"
 import type { Harness } from "../Harness.ts"
 import { type Wait, waitFor } from "../Wait.ts"
+import { ClusterClient } from "./ClusterClient.ts"
 import { ClusterNode } from "./ClusterNode.ts"
 import { ClusterTime } from "./ClusterTime.ts"
 import { unhealthy, unsettled } from "./Conditions.ts"
@@ -61,6 +62,8 @@ export class TestCluster {
       const admin = nodeId > 1 && typeof values.admin === "object" ? { ...values.admin, port: 0 } : values.admin
       new ClusterNode(parts, { ...shared, nodeId, admin, peerHost: peerAddressOf(nodeId).host })
     }
+    harness.clusterClient = new ClusterClient(harness, topology).call
+    topology.onChange(() => harness.changed())
     harness.onReset(() => {
       topology.sides = []
       this.#restarts.clear()
@@ -86,7 +89,7 @@ export class TestCluster {
     this.#restarts.set(id, restart)
     const isCurrent = () => this.#restarts.get(id) === restart
     await stopping
-    if (isGraceful && isCurrent()) await (node.state === "paused" ? node.crash() : node.stop())
+    if (isGraceful && isCurrent()) await node.shutDown()
     this.harness.checkOpen()
     if (!isCurrent()) return
     node.start().catch((error: unknown) => {

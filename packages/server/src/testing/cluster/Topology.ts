@@ -8,6 +8,7 @@ export class Topology {
   readonly network: PeerNetwork
   /** The sides of the network partition. Nodes that are not listed form one more side. */
   sides: ReadonlyArray<ReadonlyArray<number>> = []
+  readonly #listeners: Array<() => void> = []
 
   constructor(count: number) {
     this.ids = Array.from({ length: count }, (_, index) => index + 1)
@@ -31,10 +32,13 @@ export class Topology {
     return groups.find(({ length }) => length > this.ids.length / 2) ?? []
   }
 
+  onChange(listener: () => void): void {
+    this.#listeners.push(listener)
+  }
+
   /** Applies a change of the sides or of a node's state. */
   changed(): void {
     this.network.wake()
-    for (const node of this.nodes) node.closeBrokenTunnels()
-    this.node(1).harness.changed()
+    for (const listener of this.#listeners) listener()
   }
 }

@@ -1,5 +1,5 @@
 /**
- * The tunnels through which the kit and the admin client reach other nodes. They fail as soon as the other node is
+ * The tunnels through which the admin client reaches other nodes. They fail as soon as the other node is
  * unreachable, so that a call retries at the new leader instead of waiting for its timeout.
  */
 import { Deferred, Effect } from "effect"
