@@ -7,6 +7,6 @@ import { snapshotOrDirectory } from "./Snapshot.ts"
 
 export const BROKER_CHECKS: Checks<BrokerOptions> = {
   ...EMBEDDED_CHECKS,
-  from: snapshotOrDirectory,
-  ...KIT_CHECKS
+  ...KIT_CHECKS,
+  from: snapshotOrDirectory
 }

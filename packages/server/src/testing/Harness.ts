@@ -5,14 +5,19 @@
  */
 import { Deferred, Effect, Exit } from "effect"
 import type { NodeServices } from "../admin/AdminServer.ts"
+import type { ClientConnection } from "./ClientConnection.ts"
+import { Clock } from "./Clock.ts"
+import { FaultTable } from "./FaultTable.ts"
 import { skipProducerIds } from "./IssuedIds.ts"
 import type { Caller } from "./KitClient.ts"
+import { RequestLog } from "./RequestLog.ts"
 import type { TestNode } from "./TestNode.ts"
 import { Turns } from "./Turns.ts"
 
 type Hook = () => void | Promise<void>
 
 export class Harness {
+  readonly clock = new Clock()
   /** All nodes, including those that are down. */
   readonly nodes: Array<TestNode> = []
   /** The default timeout of a wait. It leaves time for the report within a test runner's limit of 5 s. */
@@ -21,9 +26,14 @@ export class Harness {
   fetchWaitMsMax: number | undefined = 100
   /** Replaces the client of a single node. */
   clusterClient: Caller | undefined = undefined
+  readonly requests: RequestLog = new RequestLog()
+  readonly faults: FaultTable = new FaultTable(() => this.changed())
+  /** The clients' open connections that have sent a request. */
+  readonly connections: Set<ClientConnection> = new Set()
+  nextConnectionId = 1
   #nextChange: Deferred.Deferred<void> | undefined = undefined
   readonly #turns = new Turns()
-  readonly #resetHooks: Array<Hook> = []
+  readonly #resetHooks: Array<Hook> = [() => this.faults.clear(), () => this.requests.clear()]
   readonly #seedHooks: Array<Hook> = []
   readonly #closeHooks: Array<Hook> = []
   #closing: Promise<void> | undefined = undefined
@@ -109,6 +119,7 @@ export class Harness {
         await Promise.all(this.nodes.map((node) => node.erase()))
         const issued = this.nodes.flatMap((node) => node.issued ?? [])
         for (const node of this.nodes) node.values = { ...node.values, clusterId: issued[0]?.clusterId }
+        this.clock.reset()
         for (const hook of this.#resetHooks) await hook()
         await Promise.all(this.nodes.map((node) => node.start()))
         await this.nodes[0]?.run(skipProducerIds(Math.max(...issued.map(({ nextProducerId }) => nextProducerId))))
