@@ -4,7 +4,7 @@
  */
 import { MetadataLog } from "@chronik-effect/server/metadata/MetadataLog.ts"
 import { MetadataStore } from "@chronik-effect/server/metadata/MetadataStore.ts"
-import type { Partition, Partition } from "@chronik-effect/server/replication/Partition.ts"
+import type { Partition } from "@chronik-effect/server/replication/Partition.ts"
 import { Partitions } from "@chronik-effect/server/replication/Partitions.ts"
 import { Context } from "effect"
 import type { Kernel } from "../kernel/Kernel.ts"
