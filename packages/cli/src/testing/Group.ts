@@ -1,0 +1,83 @@
+/** `group()`: the members and the progress of one consumer group. */
+import { type Checks, checkArgument, fields, integer, text } from "@chronik-effect/core/base/Arguments.ts"
+import { duration } from "@chronik-effect/core/testing/Duration.ts"
+import { requireGroup, totalLag } from "@chronik-effect/server/testing/Groups.ts"
+import { waitUntilCaughtUp, waitUntilReady } from "@chronik-effect/server/testing/GroupWaits.ts"
+import type { Harness } from "@chronik-effect/server/testing/Harness.ts"
+import { kitCall, timeoutMsOf } from "./Calls.ts"
+import type { WaitOptions } from "./Duration.ts"
+
+export interface ReadyOptions extends WaitOptions {
+  /** The exact number of members. Default: one or more. */
+  readonly members?: number
+}
+
+export interface GroupMember {
+  readonly memberId: string
+  readonly clientId: string
+  /** The `group.instance.id` of a static member. */
+  readonly instanceId: string | null
+  readonly assignment: ReadonlyArray<{ readonly topic: string; readonly partition: number }>
+}
+
+export interface GroupPartition {
+  readonly topic: string
+  readonly partition: number
+  /** The member that owns the partition. */
+  readonly memberId: string | null
+  readonly committed: number | null
+  /** The high watermark. */
+  readonly end: number
+  /** The number of records that the group has yet to process and commit. */
+  readonly lag: number
+}
+
+export interface GroupDescription {
+  readonly id: string
+  readonly protocol: "classic" | "consumer"
+  /** Kafka's name of the state, such as `"Stable"`, `"Empty"` or `"PreparingRebalance"`. */
+  readonly state: string
+  readonly members: ReadonlyArray<GroupMember>
+  /** All partitions of the topics that the group is assigned or has committed offsets for. */
+  readonly partitions: ReadonlyArray<GroupPartition>
+}
+
+/** A view of one consumer group. The group need not exist yet. */
+export interface Group {
+  readonly id: string
+  /**
+   * Waits until the group is stable, and its members have fetched each of their partitions. A record that is produced
+   * after that reaches even a consumer that starts at the latest offset.
+   */
+  readonly waitUntilReady: (options?: ReadyOptions) => Promise<void>
+  /** Waits until the group exists, is not rebalancing, and has a lag of 0. */
+  readonly waitUntilCaughtUp: (options?: WaitOptions) => Promise<void>
+  /** Returns the number of records that the group has yet to process and commit. Rejects if it does not exist. */
+  readonly lag: () => Promise<number>
+  /** Returns the state, the members and the offsets. Rejects if the group does not exist. */
+  readonly describe: () => Promise<GroupDescription>
+}
+
+const WAIT: Checks<WaitOptions> = { timeout: duration }
+const READY: Checks<ReadyOptions> = { members: integer(1), ...WAIT }
+
+export function groupOf(harness: Harness, id: string): Group {
+  checkArgument("group()", "id", id, text)
+  return {
+    id,
+    waitUntilReady: kitCall(harness, (options = {}) => {
+      checkArgument("waitUntilReady()", "options", options, fields(READY))
+      return waitUntilReady(harness, id, options.members, timeoutMsOf(options))
+    }),
+    waitUntilCaughtUp: kitCall(harness, (options = {}) => {
+      checkArgument("waitUntilCaughtUp()", "options", options, fields(WAIT))
+      return waitUntilCaughtUp(harness, id, timeoutMsOf(options))
+    }),
+    lag: kitCall(harness, async () => totalLag(await requireGroup(harness, id))),
+    describe: kitCall(harness, async () => {
+      const { group, positions } = await requireGroup(harness, id)
+      const members = group.members.map(({ clientHost: _clientHost, ...member }) => member)
+      return { id, protocol: group.type, state: group.state, members, partitions: positions }
+    })
+  }
+}

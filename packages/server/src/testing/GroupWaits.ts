@@ -1,0 +1,88 @@
+/** Waits until a consumer group is ready for records, or has processed them. */
+import type { Claims } from "@chronik-effect/core/testing/Claims.ts"
+import { Effect } from "effect"
+import type { ClientError } from "../client/kafka/ClientError.ts"
+import type { DescribedGroup } from "../client/kafka/GroupAdmin.ts"
+import type { KafkaClient } from "../client/kafka/KafkaClient.ts"
+import { lookUpGroup, noSuchGroup, totalLag, viewGroup } from "./Groups.ts"
+import type { Harness } from "./Harness.ts"
+import { withClient } from "./KitClient.ts"
+import { atMost, counted } from "./Text.ts"
+import { waitFor } from "./Wait.ts"
+
+const NO_PARTITIONS = "The group has no partitions. Does its topic exist?"
+
+/** Returns a sentence that says why the wait goes on, or undefined if it is over. */
+type Obstacle = (client: KafkaClient) => Effect.Effect<string | undefined, ClientError>
+
+const waitWhile = (harness: Harness, group: string, what: string, timeoutMs: number | undefined, obstacle: Obstacle) =>
+  waitFor<void>(harness, {
+    what: `group "${group}" to ${what}`,
+    group,
+    timeoutMs,
+    check: () => Effect.map(withClient(harness, obstacle), (saw) => (saw === undefined ? { value: undefined } : { saw }))
+  })
+
+/** Waits for a stable group whose members have fetched all their partitions. Default for `members`: at least one. */
+export const waitUntilReady = (harness: Harness, id: string, members?: number, timeoutMs?: number): Promise<void> =>
+  waitWhile(
+    harness,
+    id,
+    members === undefined ? "be ready" : `be ready with ${counted(members, "member")}`,
+    timeoutMs,
+    Effect.fnUntraced(function* (client) {
+      const group = yield* lookUpGroup(client, id)
+      if (group === undefined) return yield* noSuchGroup(client, id)
+      const count = group.members.length
+      if (group.state !== "Stable" || count !== (members ?? count)) {
+        return `The group is ${group.state}, with ${counted(count, "member")}.`
+      }
+      if (group.members.every(({ assignment }) => assignment.length === 0)) return NO_PARTITIONS
+      return yield* missingFetches(client, harness.claims, group)
+    })
+  )
+
+const missingFetches = Effect.fnUntraced(function* (client: KafkaClient, claims: Claims, group: DescribedGroup) {
+  const { groupId, members } = group
+  // These members joined before this broker started, on the same data directory.
+  if (!claims.groups().has(groupId)) {
+    for (const { memberId, clientId, assignment } of members) claims.assigned(groupId, memberId, clientId, assignment)
+  }
+  const statuses = () =>
+    members.flatMap((member) =>
+      member.assignment.map((one) => ({ name: `${one.topic}-${one.partition}`, ...claims.status(groupId, member, one) }))
+    )
+  // A member that was evicted or has expired never said that it left.
+  for (const rival of new Set(statuses().flatMap(({ rivals }) => rivals))) {
+    const other = yield* lookUpGroup(client, rival.group)
+    if (!other?.members.some(({ memberId }) => memberId === rival.id)) claims.left(rival.group, rival.id)
+  }
+  const missing = statuses().filter(({ hasFetched }) => !hasFetched)
+  if (missing.length === 0) return undefined
+  const names = atMost(5, missing.map(({ name }) => name)).join(", ")
+  const [rival] = missing.flatMap(({ rivals }) => rivals)
+  return rival === undefined
+    ? `The group is Stable, but has not fetched ${names} since the assignment. Is the consumer running, and not paused?`
+    : `Group "${rival.group}" reads ${names} with the same client id, and only one of the two has fetched since the ` +
+        "assignment. Give each consumer its own client id."
+})
+
+/** Waits until a group has partitions, and no record is left after its position in any of them. */
+export const waitUntilCaughtUp = (harness: Harness, id: string, timeoutMs?: number): Promise<void> =>
+  waitWhile(
+    harness,
+    id,
+    "catch up",
+    timeoutMs,
+    Effect.fnUntraced(function* (client) {
+      const view = yield* viewGroup(client, harness.claims, id)
+      if (view === undefined) return yield* noSuchGroup(client, id)
+      const { group, positions } = view
+      const lag = totalLag(view)
+      const hint = positions.every(({ committed }) => committed === null) ? " The group has not committed any offset." : ""
+      if (lag > 0) return `Its lag is ${counted(lag, "record")}.${hint}`
+      // During a rebalance, the group may be about to get a topic for which it has no offsets yet.
+      if (group.state !== "Stable" && group.state !== "Empty") return `The group is ${group.state}.`
+      return positions.length === 0 ? NO_PARTITIONS : undefined
+    })
+  )

@@ -1,0 +1,113 @@
+/** Describes a consumer group: its members, and how far it has read. */
+import { didYouMean } from "@chronik-effect/core/base/Suggest.ts"
+import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
+import * as RecordBatch from "@chronik-effect/core/record/RecordBatch.ts"
+import type { Claims, TopicPartition } from "@chronik-effect/core/testing/Claims.ts"
+import { Effect } from "effect"
+import type { ClientError } from "../client/kafka/ClientError.ts"
+import { recordsOf } from "../client/kafka/Fetch.ts"
+import { type DescribedGroup, describeGroup, groupOffsets, listGroups } from "../client/kafka/GroupAdmin.ts"
+import type { KafkaClient } from "../client/kafka/KafkaClient.ts"
+import type { Harness } from "./Harness.ts"
+import { callClient } from "./KitClient.ts"
+import { boundsOf, partitionsOf, type Range, visitRange } from "./Reading.ts"
+import { lookUpTopic } from "./Topics.ts"
+
+export interface Position extends TopicPartition {
+  readonly memberId: string | null
+  readonly committed: number | null
+  readonly end: number
+  readonly lag: number
+}
+
+export interface GroupView {
+  readonly group: DescribedGroup
+  readonly positions: ReadonlyArray<Position>
+}
+
+export const lookUpGroup = (client: KafkaClient, id: string): Effect.Effect<DescribedGroup | undefined, ClientError> =>
+  Effect.catchIf(
+    describeGroup(client, id),
+    ({ code }) => code === ErrorCode.GROUP_ID_NOT_FOUND,
+    () => Effect.undefined
+  )
+
+/** Says that a group does not exist, and suggests a similar id. */
+export const noSuchGroup = (client: KafkaClient, id: string): Effect.Effect<string, ClientError> =>
+  Effect.map(listGroups(client), (groups) => {
+    const others = groups.map(({ groupId }) => groupId).filter((other) => other !== id)
+    return `Group "${id}" does not exist.${didYouMean(id, others) || " No consumer has joined it."}`
+  })
+
+/** Counts the records in a range. Only a batch that the range cuts is decompressed. */
+const countRecords = Effect.fnUntraced(function* (client: KafkaClient, range: Range) {
+  let count = 0
+  const isInside = (offset: number) => offset >= range.from && offset < range.end
+  yield* visitRange(client, range, (bytes, pos) => {
+    if (isInside(RecordBatch.baseOffset(bytes, pos)) && isInside(RecordBatch.lastOffset(bytes, pos))) {
+      count += RecordBatch.recordsCount(bytes, pos)
+      return undefined
+    }
+    const reader = recordsOf(bytes, pos)
+    if (!("next" in reader)) return reader
+    while (reader.next()) count += Number(isInside(reader.offset))
+    return undefined
+  })
+  return count
+})
+
+/**
+ * Counts the records that a consumer at an offset has yet to process. The difference of the offsets would also count
+ * markers, aborted records and compacted records, and most clients never commit past those. The records of an open
+ * transaction count, because its commit may already have been acknowledged.
+ */
+const lagAt = Effect.fnUntraced(function* (client: KafkaClient, { topic, partition }: TopicPartition, offset: number) {
+  const { start, stable, end } = yield* boundsOf(client, topic, partition)
+  const from = Math.max(start, offset)
+  const decided = yield* countRecords(client, { topic, partition, from, end: stable, committedOnly: true })
+  const open = yield* countRecords(client, { topic, partition, from: Math.max(from, stable), end, committedOnly: false })
+  return { end, lag: decided + open }
+})
+
+/**
+ * Returns a group with its position in every partition of the topics that it is assigned or has committed offsets for.
+ * Without a committed offset, the lag counts from where the group began to read, or else from the start of the log.
+ */
+export const viewGroup = Effect.fnUntraced(function* (
+  client: KafkaClient,
+  claims: Claims,
+  id: string
+): Effect.fn.Return<GroupView | undefined, ClientError> {
+  const group = yield* lookUpGroup(client, id)
+  if (group === undefined) return undefined
+  const offsets = yield* groupOffsets(client, id)
+  const assigned = group.members.flatMap((member) => member.assignment.map((one) => ({ ...one, member })))
+  const positions: Array<Position> = []
+  for (const topic of [...new Set([...offsets, ...assigned].map((one) => one.topic))].sort()) {
+    const metadata = yield* lookUpTopic(client, topic)
+    if (metadata === undefined) continue
+    for (const partition of partitionsOf(metadata)) {
+      const isThis = (one: TopicPartition) => one.partition === partition && one.topic === topic
+      const committed = offsets.find(isThis)?.offset ?? null
+      const member = assigned.find(isThis)?.member
+      // A new owner may start at a lower offset than the previous one.
+      const isKnown = member === undefined || claims.status(id, member, { topic, partition }).hasFetched
+      const start = isKnown ? claims.start(id, metadata.topicId, partition) : undefined
+      const lag = yield* lagAt(client, { topic, partition }, committed ?? start ?? 0)
+      positions.push({ topic, partition, memberId: member?.memberId ?? null, committed, ...lag })
+    }
+  }
+  return { group, positions }
+})
+
+export const totalLag = ({ positions }: GroupView): number => positions.reduce((sum, { lag }) => sum + lag, 0)
+
+/** Like `viewGroup`, but rejects if the group does not exist. */
+export const requireGroup = (harness: Harness, id: string): Promise<GroupView> =>
+  callClient(
+    harness,
+    Effect.fnUntraced(function* (client) {
+      const view = yield* viewGroup(client, harness.claims, id)
+      return view ?? (yield* Effect.fail(new Error(yield* noSuchGroup(client, id))))
+    })
+  )
