@@ -3,8 +3,10 @@ import type { Checks } from "@chronik-effect/core/base/Arguments.ts"
 import { EMBEDDED_CHECKS } from "../embedding/OptionChecks.ts"
 import { KIT_CHECKS } from "./KitOptions.ts"
 import type { BrokerOptions } from "./Options.ts"
+import { snapshotOrDirectory } from "./Snapshot.ts"
 
 export const BROKER_CHECKS: Checks<BrokerOptions> = {
   ...EMBEDDED_CHECKS,
-  ...KIT_CHECKS
+  ...KIT_CHECKS,
+  from: snapshotOrDirectory
 }
