@@ -1,23 +1,174 @@
-import { Kafka, logLevel } from "kafkajs"
-import { expect, test } from "vitest"
-import { startBroker } from "../../packages/cli/src/testing.ts"
+import { once } from "node:events"
+import { readdirSync, readFileSync } from "node:fs"
+import { connect, createServer } from "node:net"
+import { join } from "node:path"
+import { describe, expect, onTestFinished, test } from "vitest"
 
-test("restart", async () => {
-  await using broker = await startBroker({ adminPort: 0 })
-  const producer = new Kafka({
-    brokers: broker.brokers,
-    logLevel: logLevel.NOTHING,
-    retry: { initialRetryTime: 5 }
-  }).producer()
-  await producer.connect()
-  const send = async () => (await producer.send({ topic: "orders", messages: [{ value: "book" }] }))[0]?.baseOffset
-  expect(await send()).toBe("0")
-  await broker.restart()
-  expect(await send()).toBe("1")
-  await broker.restart({ crash: true })
-  expect(await send()).toBe("2")
-  expect((await fetch(`http://${broker.admin}/ready`)).status).toBe(200)
-  await broker.reset()
-  expect(await broker.adminClient.topics()).toMatchObject({ topics: [] })
-  await producer.disconnect()
+import { consumerOf, kafkaOf, producerOf, send, testBroker, testDirectory, valuesIn } from "./StateClients.ts"
+
+const poll = { interval: 5 }
+
+const isBound = (port: number): Promise<boolean> =>
+  new Promise((resolve) => {
+    const server = createServer().once("error", () => resolve(true))
+    server.listen(port, "127.0.0.1", () => server.close(() => resolve(false)))
+  })
+
+describe("restart", () => {
+  test.for([
+    { storage: "memory", crash: false },
+    { storage: "memory", crash: true },
+    { storage: "a directory", crash: false },
+    { storage: "a directory", crash: true }
+  ])("keeps the port and the data in $storage (crash: $crash)", async ({ storage, crash }) => {
+    const broker = await testBroker(storage === "memory" ? {} : { dataDir: testDirectory() })
+    const producer = await producerOf(broker, { idempotent: true })
+    await send(producer, "before")
+    const { restart } = broker
+    await restart({ crash })
+    await send(producer, "after")
+    expect(await valuesIn(broker)).toEqual(["before", "after"])
+  })
+
+  test("keeps every listener, the admin port and the admin client, and is not a failure", async () => {
+    const config = {
+      listeners: "ONE://127.0.0.1:0,TWO://localhost:0",
+      "listener.security.protocol.map": "ONE:PLAINTEXT,TWO:PLAINTEXT"
+    }
+    const broker = await testBroker({ adminPort: 0, config })
+    const { topics } = await broker.adminClient.topics()
+    await broker.restart({ crash: true })
+    for (const listener of broker.listeners) await send(await producerOf(listener), listener.name)
+    expect(await valuesIn(broker)).toEqual(["ONE", "TWO"])
+    expect((await fetch(`http://${broker.admin}/ready`)).status).toBe(200)
+    expect((await broker.adminClient.topics()).topics).toHaveLength(topics.length)
+    expect(await Promise.race([broker.failed, "running"])).toBe("running")
+  })
+
+  test("a crash writes nothing more to the data directory", async () => {
+    const dataDir = testDirectory()
+    const broker = await testBroker({ dataDir })
+    await broker.produce("orders", { value: "book" })
+    const written = (): Array<string> =>
+      readdirSync(dataDir, { recursive: true, withFileTypes: true })
+        .filter((entry) => entry.isFile() && !entry.parentPath.endsWith("lock"))
+        .map(({ parentPath, name }) => `${name} ${readFileSync(join(parentPath, name)).toString("hex", 0, 65_536)}`)
+    const before = written()
+    await broker.stop({ crash: true })
+    expect(written()).toEqual(before)
+    await broker.start()
+    const started = written()
+    await broker.stop()
+    expect(written()).not.toEqual(started)
+  })
+
+  test("a stopped broker keeps its port and closes new connections, until it starts again", async () => {
+    const broker = await testBroker({ users: { alice: "secret" } })
+    await broker.produce("orders", { value: "book" })
+    await broker.stop()
+    expect(await isBound(broker.port)).toBe(true)
+    await once(connect(broker.port, broker.host).resume(), "close")
+    await expect(broker.adminClient.topics()).rejects.toThrow("has stopped")
+    await broker.start()
+    expect(await valuesIn(broker)).toEqual(["book"])
+    await broker.close()
+    expect(await isBound(broker.port)).toBe(false)
+  })
+
+  test("calls that overlap take effect in order, and later calls fail", async () => {
+    const broker = await testBroker()
+    const { restart, reset, stop, start, snapshot, close } = broker
+    await broker.produce("orders", { value: "book" })
+    const [before, , , , , after] = await Promise.all([
+      snapshot(),
+      restart(),
+      reset(),
+      stop({ crash: true }),
+      start(),
+      snapshot()
+    ])
+    expect(await valuesIn(await testBroker({ from: before }))).toEqual(["book"])
+    expect(await valuesIn(await testBroker({ from: after }))).toEqual([])
+    await Promise.all([restart({ crash: true }), reset(), close(), close()])
+    expect(await isBound(broker.port)).toBe(false)
+    for (const call of [restart, reset, stop, start, snapshot]) await expect(call()).rejects.toThrow("is closed")
+  })
+
+  test("a wrong option is rejected with the caller's stack", async () => {
+    const broker = await testBroker()
+    // @ts-expect-error: the option is misspelled.
+    const error = await broker.restart({ crsh: true }).catch((thrown: unknown) => thrown)
+    expect(error).toMatchObject({
+      message: 'restart(): there is no option "crsh". Did you mean "crash"?',
+      stack: expect.stringContaining(import.meta.filename)
+    })
+  })
+})
+
+describe("reset", () => {
+  test("returns to the topics of the start, with new topic ids and the same cluster id", async () => {
+    const broker = await testBroker({ topics: [{ name: "orders", partitions: 3 }] })
+    const admin = kafkaOf(broker).admin()
+    onTestFinished(() => admin.disconnect())
+    const ids = async () => ({
+      cluster: (await admin.describeCluster()).clusterId,
+      topic: (await broker.adminClient.topic({ topic: "orders" })).topicId
+    })
+    await broker.produce("orders", { value: "book" })
+    await broker.produce("other", { value: "pen" })
+    const before = await ids()
+    await broker.reset()
+    expect(await admin.listTopics()).toEqual(["orders"])
+    expect(await broker.topic("orders").offsets()).toHaveLength(3)
+    expect(await valuesIn(broker)).toEqual([])
+    const after = await ids()
+    expect(after.cluster).toBe(before.cluster)
+    expect(after.topic).not.toBe(before.topic)
+  })
+
+  test("a client that connects during the reset cannot auto-create a topic of the topics option", async () => {
+    const broker = await testBroker({ topics: ["a", "b", "c", { name: "orders", partitions: 3 }] })
+    const producer = await producerOf(broker)
+    await Promise.all([broker.reset(), broker.reset(), send(producer, "book")])
+    expect(await broker.topic("orders").offsets()).toHaveLength(3)
+  })
+
+  test("a new producer never gets the id of an older one, even if the broker was stopped", async () => {
+    const broker = await testBroker()
+    const old = await producerOf(broker, { idempotent: true })
+    await send(old, "old")
+    await broker.reset()
+    await broker.stop()
+    await broker.reset()
+    const young = await producerOf(broker, { idempotent: true })
+    for (const producer of [young, young, old]) await send(producer, producer === old ? "old" : "young")
+    expect(await valuesIn(broker)).toEqual(["young", "young", "old"])
+  })
+
+  test("a running consumer joins again and reads the new records", async () => {
+    const broker = await testBroker()
+    await broker.produce("orders", [{ value: "one" }, { value: "two" }])
+    const { seen } = await consumerOf(broker)
+    await expect.poll(() => seen, poll).toHaveLength(2)
+    await broker.reset()
+    await broker.produce("orders", { value: "three" })
+    await expect.poll(() => seen, poll).toEqual(["one", "two", "three"])
+  })
+
+  test("returns to the snapshot that the broker started from", async () => {
+    const fixture = await testBroker()
+    await fixture.produce("orders", { value: "fixture" })
+    const broker = await testBroker({ from: await fixture.snapshot() })
+    await broker.produce("orders", { value: "test" })
+    await broker.reset()
+    expect(await valuesIn(broker)).toEqual(["fixture"])
+  })
+
+  test("never deletes a data directory", async () => {
+    const dataDir = testDirectory()
+    const broker = await testBroker({ dataDir })
+    await broker.produce("orders", { value: "book" })
+    await expect(broker.reset()).rejects.toThrow(`reset() would delete the data in ${dataDir}`)
+    expect(await valuesIn(broker)).toEqual(["book"])
+  })
 })

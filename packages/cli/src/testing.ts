@@ -15,7 +15,6 @@ export { type Broker, type ForkOptions, type StopOptions, startBroker } from "./
 export { type ClientSettings, clientSettings } from "./testing/ClientSettings.ts"
 export type { Duration, WaitOptions } from "./testing/Duration.ts"
 export type { Kit } from "./testing/Kit.ts"
-export type { SavedState, Snapshot } from "./testing/Snapshot.ts"
 export type { BrokerOptions, KitOptions, TopicOptions } from "./testing/Options.ts"
 export type {
   HeaderValue,
@@ -29,3 +28,4 @@ export type {
   TopicRecord,
   WaitForRecordsOptions
 } from "./testing/Records.ts"
+export type { SavedState, Snapshot } from "./testing/Snapshot.ts"

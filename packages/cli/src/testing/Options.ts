@@ -1,7 +1,7 @@
 /** The options of a test broker. */
 import type { EmbeddedOptions } from "../embedding/Options.ts"
-import type { Snapshot } from "./Snapshot.ts"
 import type { Duration } from "./Duration.ts"
+import type { Snapshot } from "./Snapshot.ts"
 
 export interface TopicOptions {
   readonly name: string

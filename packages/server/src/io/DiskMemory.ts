@@ -79,7 +79,8 @@ export class MemoryPages {
 
   #ownPage(index: number): Uint8Array {
     const found = this.#pages[index]
-    const page = found === undefined ? new Uint8Array(PAGE_BYTES) : found === this.#shared[index] ? found.slice() : found
+    const page =
+      found === undefined ? new Uint8Array(PAGE_BYTES) : found === this.#shared[index] ? found.slice() : found
     this.#pages[index] = page
     return page
   }

@@ -27,7 +27,9 @@ const removeMembers = Effect.gen(function* () {
   for (const { groupId, groupState, groupType } of yield* loaded(groups.list([], []))) {
     if (groupState === "Empty") continue
     const group =
-      groupType === "consumer" ? yield* loaded(groups.describeConsumer(groupId)) : yield* loaded(groups.describe(groupId))
+      groupType === "consumer"
+        ? yield* loaded(groups.describeConsumer(groupId))
+        : yield* loaded(groups.describe(groupId))
     if ("missing" in group) continue
     const members = group.members.map(({ memberId }) => ({ memberId, groupInstanceId: null }))
     yield* groups.ask({ _tag: "Leave", groupId, members })
@@ -40,7 +42,8 @@ const abortTransactions = Effect.gen(function* () {
   const open = yield* loaded(transactions.list({ states, producerIds: [], longerThanMs: -1, matches: () => true }))
   for (const { transactionalId, timeoutMs, stateName } of open) {
     // This is what a new producer with the same id does.
-    if (stateName === "Ongoing") yield* transactions.ask({ _tag: "Initialize", transactionalId, timeoutMs, expected: undefined })
+    if (stateName === "Ongoing")
+      yield* transactions.ask({ _tag: "Initialize", transactionalId, timeoutMs, expected: undefined })
     yield* transactions.ending(transactionalId) ?? Effect.void
   }
 })
