@@ -1,16 +1,22 @@
 /** What a test broker and a test cluster have in common. Every member also works when it is destructured. */
+import type { Clock } from "./Clock.ts"
 import type { Produce, Topic } from "./Records.ts"
+import type { Faults } from "./Faults.ts"
+import type { Requests } from "./Requests.ts"
 
-export interface Kit {
+export interface Kit extends Requests {
+  readonly faults: Faults
   /** The bootstrap addresses as a list, which is the form that most JavaScript clients take. */
   readonly brokers: Array<string>
+  /** Skips time, for retention, compaction and expiry. */
+  readonly clock: Clock
+  /** Writes one record or many, and returns the partition and offset of each. */
+  readonly produce: Produce
+  /** Returns a view of a topic's records and offsets. */
+  readonly topic: (name: string) => Topic
   /**
    * Returns to the state after the start, on the same ports: it closes all connections, and clears the data, the faults,
    * the request log and the clock. Rejects if there is a `dataDir`.
    */
   readonly reset: () => Promise<void>
-  /** Writes one record or many, and returns the partition and offset of each. */
-  readonly produce: Produce
-  /** Returns a view of a topic's records and offsets. */
-  readonly topic: (name: string) => Topic
 }
