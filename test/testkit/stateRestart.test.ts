@@ -112,7 +112,7 @@ describe("reset", () => {
     onTestFinished(() => admin.disconnect())
     const ids = async () => ({
       cluster: (await admin.describeCluster()).clusterId,
-      topic: (await broker.adminClient.topic({ topic: "orders" })).topicId
+      topic: (await broker.adminClient.topic({ topic: "orders" })).id
     })
     await broker.produce("orders", { value: "book" })
     await broker.produce("other", { value: "pen" })

@@ -150,7 +150,7 @@ describe("save", () => {
     const serve = new BrokerProcess(await freePort(), directory, ["--admin-port", String(adminPort)])
     onTestFinished(() => serve.dispose())
     await serve.start()
-    expect((await fetch(`http://127.0.0.1:${adminPort}/console/`)).headers.get("content-type")).toContain("text/html")
+    expect((await fetch(`http://127.0.0.1:${adminPort}/`)).headers.get("content-type")).toContain("text/html")
     const producer = kafkaOf(serve).producer()
     await producer.connect()
     await send(producer, "pen")

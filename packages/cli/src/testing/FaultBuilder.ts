@@ -11,6 +11,7 @@ import {
 } from "@chronik-effect/core/testing/RuleChecks.ts"
 import { disconnectAll, verifyFaults, waitForHits, waitUntilHeld } from "@chronik-effect/server/testing/FaultCalls.ts"
 import type { InstalledFault } from "@chronik-effect/server/testing/FaultTable.ts"
+import { fillDisk } from "@chronik-effect/server/testing/FullDisk.ts"
 import type { Harness } from "@chronik-effect/server/testing/Harness.ts"
 import { kitCall, timeoutMsOf } from "./Calls.ts"
 import type { WaitOptions } from "./Duration.ts"
@@ -125,6 +126,12 @@ export function makeFaults(harness: Harness): Faults {
   return {
     // A predicate gets only requests of the APIs that it was given with.
     on: on as Faults["on"],
+    fillDisk: (options = {}) => {
+      harness.checkOpen()
+      checkArgument("fillDisk()", "options", options, fields({ node: integer(0) }))
+      checkNode(harness, "fillDisk()", options.node)
+      return faultOf(harness, fillDisk(harness, options.node))
+    },
     disconnectAll: (options = {}) => {
       harness.checkOpen()
       checkArgument("disconnectAll()", "options", options, fields({ node: integer(0) }))

@@ -52,6 +52,11 @@ export interface Faults {
     api: A | ReadonlyArray<A> | "*",
     filter?: RequestFilter<NoInfer<A>>
   ) => FaultBuilder<A>
+  /**
+   * Fills the disk of every node, or of one. From the next record on, producers get KAFKA_STORAGE_ERROR, and reads
+   * continue. Each rejected batch is a hit. `remove()` frees the space.
+   */
+  readonly fillDisk: (options?: { readonly node?: number }) => Fault
   /** Closes the connections of all clients, or only those to one node. Returns how many it closed. */
   readonly disconnectAll: (options?: { readonly node?: number }) => number
   /** Returns the faults that have never struck, including removed ones, unless they are optional. */

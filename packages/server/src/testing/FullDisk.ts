@@ -5,6 +5,21 @@
  * The disk has space while the node starts, as if it had a reserve.
  */
 import type { Wal } from "../storage/wal/Wal.ts"
+import type { InstalledFault } from "./FaultTable.ts"
+import type { Harness } from "./Harness.ts"
+
+/** Fills the disk of one node, or of all nodes, until the fault is removed. */
+export function fillDisk(harness: Harness, nodeId?: number): InstalledFault {
+  const fault = harness.faults.install({
+    description: nodeId === undefined ? "a full disk" : `a full disk on node ${nodeId}`,
+    onRemove: () => {
+      for (const free of frees) free()
+    }
+  })
+  const nodes = harness.nodes.filter(({ values }) => (nodeId ?? values.nodeId) === values.nodeId)
+  const frees = nodes.map(({ fullDisk }) => fullDisk.fill(() => fault.hit()))
+  return fault
+}
 
 export class FullDisk {
   /** One callback for each reason why the disk is full. */

@@ -21,8 +21,6 @@ interface HeldPort {
   readonly wanted: number
   readonly listening: Listening
   readonly waiting: Array<NetSocket>
-  /** Whether the port was bound with `reserve`. `holdClients` does not apply to it. */
-  readonly isReserved: boolean
   /** Whether the current run of the node listens on the port. */
   isInUse: boolean
   acceptor: Acceptor | undefined
@@ -36,11 +34,6 @@ export class NodeSockets {
   #isDown = false
   #holdsClients = false
   #cuts = 0
-
-  /** Binds a free port before the node starts, and returns its number. A cluster needs that for its peer addresses. */
-  async reserve(host: string): Promise<number> {
-    return (await Effect.runPromise(this.#bind({ host, port: 0 }, true))).listening.port
-  }
 
   /** Returns the network for one run of the node. */
   contextOfRun(): Context.Context<never> {
@@ -80,7 +73,7 @@ export class NodeSockets {
         ({ wanted, listening, isInUse }) => !isInUse && wanted === options.port && listening.host === options.host
       )
       return Effect.acquireRelease(
-        Effect.map(held === undefined ? this.#bind(options, false) : Effect.succeed(held), (port) => {
+        Effect.map(held === undefined ? this.#bind(options) : Effect.succeed(held), (port) => {
           port.isInUse = true
           return port
         }),
@@ -107,10 +100,9 @@ export class NodeSockets {
     }
   }
 
-  #bind(options: ListenOptions, isReserved: boolean): Effect.Effect<HeldPort, ListenError> {
+  #bind(options: ListenOptions): Effect.Effect<HeldPort, ListenError> {
     return Effect.map(Scope.provide(Ports.defaultValue()(options), this.#scope), (listening) => {
-      const wanted = isReserved ? listening.port : options.port
-      const port: HeldPort = { wanted, listening, waiting: [], isReserved, isInUse: false, acceptor: undefined }
+      const port: HeldPort = { wanted: options.port, listening, waiting: [], isInUse: false, acceptor: undefined }
       this.#ports.push(port)
       listening.accept(
         (socket) => {
@@ -124,8 +116,8 @@ export class NodeSockets {
     })
   }
 
-  #dispatch({ acceptor, waiting, isReserved }: HeldPort): void {
-    if (acceptor !== undefined && (isReserved || !this.#holdsClients)) {
+  #dispatch({ acceptor, waiting }: HeldPort): void {
+    if (acceptor !== undefined && !this.#holdsClients) {
       for (const socket of this.#accepted) if (socket.isDestroyed === true) this.#accepted.delete(socket)
       for (const socket of waiting.splice(0)) {
         this.#accepted.add(socket)

@@ -5,13 +5,16 @@
  * Calls that overlap take effect in order, except that a crash or `close` interrupts a start, because a cluster node
  * without a quorum would never finish starting.
  */
-import { SkippedTime } from "../actor/SkippedTime.ts"
+
 import { assert } from "@chronik-effect/core/base/Assert.ts"
 import { Context, Effect, Layer } from "effect"
+import { SkippedTime } from "../actor/SkippedTime.ts"
 import type { NodeServices } from "../admin/AdminServer.ts"
 import { layerLogging } from "../config/Logging.ts"
 import type { LogLevels } from "../config/LogLevels.ts"
 import { NodeConfig, type NodeConfigShape, type NodeConfigValues } from "../config/NodeConfig.ts"
+import type { GroupCoordinator } from "../coordinator/GroupCoordinator.ts"
+import type { TransactionCoordinator } from "../coordinator/TransactionCoordinator.ts"
 import { Disk } from "../io/Disk.ts"
 import * as DiskMemory from "../io/DiskMemory.ts"
 import * as DiskNode from "../io/DiskNode.ts"
@@ -36,6 +39,9 @@ export type NodeLayer = (
   config: NodeConfigShape,
   platform: Platform
 ) => Layer.Layer<Started, unknown, NodeConfig | LogLevels>
+
+/** The services that the kit uses. */
+export type TestServices = NodeServices | GroupCoordinator | TransactionCoordinator
 
 async function* noResponses(): AsyncIterable<never> {}
 
@@ -141,10 +147,11 @@ export class TestNode {
   }
 
   /** Runs an effect with this node's services. Resources that the effect acquires live until the node stops. */
-  async run<A, E>(effect: Effect.Effect<A, E, NodeServices>): Promise<A> {
+  async run<A, E>(effect: Effect.Effect<A, E, TestServices>): Promise<A> {
     const services = this.isServing ? this.adminPort.node : undefined
     if (services === undefined) throw new Error(`Node ${this.values.nodeId} is not running.`)
-    return Effect.runPromiseWith(services)(effect)
+    // The context has all of the node's services, although its type lists only those that the admin API uses.
+    return Effect.runPromiseWith(services as Context.Context<TestServices>)(effect)
   }
 
   /** Makes an admin call to the current run. It waits for a start that is in progress. */

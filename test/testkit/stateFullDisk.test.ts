@@ -1,0 +1,74 @@
+import { join } from "node:path"
+import { expect, test } from "vitest"
+import type { Broker } from "../../packages/cli/src/testing.ts"
+import { consumerOf, producerOf, send, testBroker, testDirectory, valuesIn } from "./StateClients.ts"
+
+const poll = { interval: 5 }
+const NO_RETRIES = { retry: { retries: 0 } }
+const STORAGE_ERROR = { cause: { type: "KAFKA_STORAGE_ERROR" } }
+
+const readiness = async ({ admin }: Broker): Promise<string> => (await fetch(`http://${admin}/ready`)).text()
+
+test.for(["memory", "a directory"])("a full disk in %s rejects the next record, until it is freed", async (storage) => {
+  const broker = await testBroker(storage === "memory" ? {} : { dataDir: testDirectory() })
+  const producer = await producerOf(broker, NO_RETRIES)
+  await send(producer, "before")
+  for (const round of ["first", "second"]) {
+    const fault = broker.faults.fillDisk()
+    await expect(send(producer, "small")).rejects.toMatchObject(STORAGE_ERROR)
+    await expect(send(producer, "large".repeat(150_000))).rejects.toMatchObject(STORAGE_ERROR)
+    expect(fault.hits).toBe(2)
+    fault.remove()
+    await send(producer, round)
+  }
+  await broker.restart({ crash: true })
+  expect(await valuesIn(broker)).toEqual(["before", "first", "second"])
+  expect(await Promise.race([broker.failed, "running"])).toBe("running")
+})
+
+test("the broker reports disk-full, serves reads, and deletes topics", async () => {
+  const broker = await testBroker({ topics: ["orders", "old"], adminPort: 0 })
+  await broker.produce("orders", { value: "book" })
+  const fault = broker.faults.fillDisk()
+  const sent = send(await producerOf(broker, { idempotent: true }), "pen")
+  await expect.poll(() => readiness(broker), poll).toMatch(/is full.*ENOSPC/)
+  expect(await valuesIn(broker)).toEqual(["book"])
+  await broker.adminClient.deleteTopic({ topic: "old" })
+  fault.remove()
+  expect(await readiness(broker)).not.toContain("full")
+  await sent
+  expect(await valuesIn(broker)).toEqual(["book", "pen"])
+})
+
+test("a running consumer continues after the disk was full", async () => {
+  const broker = await testBroker()
+  await broker.produce("orders", { value: "book" })
+  const gate = broker.faults.on("OffsetCommit").hold()
+  const { seen } = await consumerOf(broker)
+  await gate.waitUntilHeld()
+  const fault = broker.faults.fillDisk()
+  gate.open()
+  await fault.waitForHits()
+  fault.remove()
+  await broker.produce("orders", { value: "pen" })
+  await expect.poll(() => seen.at(-1), poll).toBe("pen")
+})
+
+test("the disk stays full across a restart, can be saved, and is freed by a reset", async () => {
+  const broker = await testBroker()
+  const producer = await producerOf(broker, NO_RETRIES)
+  await send(producer, "book")
+  broker.faults.fillDisk()
+  await broker.restart()
+  await expect(send(await producerOf(broker, NO_RETRIES), "pen")).rejects.toMatchObject(STORAGE_ERROR)
+  const { directory } = await broker.save(join(testDirectory(), "full"))
+  expect(await valuesIn(await testBroker({ dataDir: directory }))).toEqual(["book"])
+  await broker.reset()
+  await send(await producerOf(broker, NO_RETRIES), "ink")
+  expect(await valuesIn(broker)).toEqual(["ink"])
+})
+
+test("an unknown node is rejected", async () => {
+  const { faults } = await testBroker()
+  expect(() => faults.fillDisk({ node: 7 })).toThrow("fillDisk(): node must be")
+})
