@@ -5,6 +5,7 @@
  * Calls that overlap take effect in order, except that a crash or `close` interrupts a start, because a cluster node
  * without a quorum would never finish starting.
  */
+import { SkippedTime } from "../actor/SkippedTime.ts"
 import { assert } from "@chronik-effect/core/base/Assert.ts"
 import { Context, Effect, Layer } from "effect"
 import { MetadataStore } from "../metadata/MetadataStore.ts"
@@ -202,6 +203,7 @@ export class TestNode {
     })
     return Layer.unwrap(node).pipe(
       Layer.provideMerge(NodeConfig.layer(withTestConfigs(values))),
+      Layer.provide(Layer.succeed(SkippedTime, this.harness.clock.skippedFor(values.nodeId))),
       Layer.provide(layerFetchWait(this.harness)),
       Layer.provide([layerLogging(values), Layer.succeedContext(this.sockets.contextOfRun())])
     )
