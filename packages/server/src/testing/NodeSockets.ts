@@ -34,6 +34,11 @@ export class NodeSockets {
   #isDown = false
   #holdsClients = false
   #cuts = 0
+  readonly #bindPort: Listen
+
+  constructor(bindPort: Listen = Ports.defaultValue()) {
+    this.#bindPort = bindPort
+  }
 
   /** Returns the network for one run of the node. */
   contextOfRun(): Context.Context<never> {
@@ -101,7 +106,7 @@ export class NodeSockets {
   }
 
   #bind(options: ListenOptions): Effect.Effect<HeldPort, ListenError> {
-    return Effect.map(Scope.provide(Ports.defaultValue()(options), this.#scope), (listening) => {
+    return Effect.map(Scope.provide(this.#bindPort(options), this.#scope), (listening) => {
       const port: HeldPort = { wanted: options.port, listening, waiting: [], isInUse: false, acceptor: undefined }
       this.#ports.push(port)
       listening.accept(
