@@ -1,6 +1,7 @@
 /** `group()`: the members and the progress of one consumer group. */
 import { type Checks, checkArgument, fields, integer, text } from "@chronik-effect/core/base/Arguments.ts"
 import { duration } from "@chronik-effect/core/testing/Duration.ts"
+import { evictMembers } from "@chronik-effect/server/testing/Eviction.ts"
 import { requireGroup, totalLag } from "@chronik-effect/server/testing/Groups.ts"
 import { waitUntilCaughtUp, waitUntilReady } from "@chronik-effect/server/testing/GroupWaits.ts"
 import type { Harness } from "@chronik-effect/server/testing/Harness.ts"
@@ -56,6 +57,11 @@ export interface Group {
   readonly lag: () => Promise<number>
   /** Returns the state, the members and the offsets. Rejects if the group does not exist. */
   readonly describe: () => Promise<GroupDescription>
+  /**
+   * Removes the members with this client id, member id or instance id, or else all members, as a session timeout would.
+   * Returns their member ids.
+   */
+  readonly evict: (member?: string) => Promise<Array<string>>
 }
 
 const WAIT: Checks<WaitOptions> = { timeout: duration }
@@ -72,6 +78,10 @@ export function groupOf(harness: Harness, id: string): Group {
     waitUntilCaughtUp: kitCall(harness, (options = {}) => {
       checkArgument("waitUntilCaughtUp()", "options", options, fields(WAIT))
       return waitUntilCaughtUp(harness, id, timeoutMsOf(options))
+    }),
+    evict: kitCall(harness, (member) => {
+      if (member !== undefined) checkArgument("evict()", "member", member, text)
+      return evictMembers(harness, id, member)
     }),
     lag: kitCall(harness, async () => totalLag(await requireGroup(harness, id))),
     describe: kitCall(harness, async () => {

@@ -1,8 +1,10 @@
 /** Puts the parts of the kit together. */
 import type { Harness } from "@chronik-effect/server/testing/Harness.ts"
+import { report } from "@chronik-effect/server/testing/Report.ts"
 import { kitCall } from "./Calls.ts"
 import { makeClock } from "./ClockCalls.ts"
 import { makeFaults } from "./FaultBuilder.ts"
+import { groupOf } from "./Group.ts"
 import type { Kit } from "./Kit.ts"
 import { makeProduce } from "./Produce.ts"
 import { makeRequests } from "./Requests.ts"
@@ -15,5 +17,7 @@ export const makeKit = (harness: Harness): Kit => ({
   faults: makeFaults(harness),
   produce: makeProduce(harness),
   topic: (name) => topicOf(harness, name),
+  group: (id) => groupOf(harness, id),
+  report: kitCall(harness, () => report(harness)),
   reset: kitCall(harness, () => harness.reset())
 })

@@ -38,8 +38,8 @@ interface Member {
 }
 
 /** Members that never leave are forgotten, oldest first. */
-export const MEMBERS_MAX = 2_000
-export const STARTS_MAX = 100_000
+const MEMBERS_MAX = 2_000
+const STARTS_MAX = 100_000
 
 const memberKey = (group: string, memberId: string): string => `${group.length} ${group} ${memberId}`
 const claimKey = (clientId: string, { topic, partition }: TopicPartition): string => `${topic} ${partition} ${clientId}`
@@ -62,7 +62,7 @@ export class Claims {
   }
 
   left(group: string, memberId: string): void {
-    this.joining(group, memberId)
+    for (const key of this.#members.get(memberKey(group, memberId))?.claims.keys() ?? []) this.#drop(key, group)
     this.#members.delete(memberKey(group, memberId))
   }
 
@@ -81,12 +81,7 @@ export class Claims {
       this.#claims.set(key, (this.#claims.get(key) ?? new Map<string, Claim>()).set(group, claim))
     }
     const [oldest] = this.#members.values()
-    if (this.#members.size > MEMBERS_MAX && oldest !== undefined && oldest !== member) this.#forget(oldest)
-  }
-
-  #forget({ group, id, claims }: Member): void {
-    for (const key of claims.keys()) this.#drop(key, group)
-    this.#members.delete(memberKey(group, id))
+    if (this.#members.size > MEMBERS_MAX && oldest !== undefined) this.left(oldest.group, oldest.id)
   }
 
   #drop(key: string, group: string): void {

@@ -20,7 +20,8 @@ const waitWhile = (harness: Harness, group: string, what: string, timeoutMs: num
     what: `group "${group}" to ${what}`,
     group,
     timeoutMs,
-    check: () => Effect.map(withClient(harness, obstacle), (saw) => (saw === undefined ? { value: undefined } : { saw }))
+    check: () =>
+      Effect.map(withClient(harness, obstacle), (saw) => (saw === undefined ? { value: undefined } : { saw }))
   })
 
 /** Waits for a stable group whose members have fetched all their partitions. Default for `members`: at least one. */
@@ -50,7 +51,10 @@ const missingFetches = Effect.fnUntraced(function* (client: KafkaClient, claims:
   }
   const statuses = () =>
     members.flatMap((member) =>
-      member.assignment.map((one) => ({ name: `${one.topic}-${one.partition}`, ...claims.status(groupId, member, one) }))
+      member.assignment.map((one) => ({
+        name: `${one.topic}-${one.partition}`,
+        ...claims.status(groupId, member, one)
+      }))
     )
   // A member that was evicted or has expired never said that it left.
   for (const rival of new Set(statuses().flatMap(({ rivals }) => rivals))) {
@@ -59,7 +63,10 @@ const missingFetches = Effect.fnUntraced(function* (client: KafkaClient, claims:
   }
   const missing = statuses().filter(({ hasFetched }) => !hasFetched)
   if (missing.length === 0) return undefined
-  const names = atMost(5, missing.map(({ name }) => name)).join(", ")
+  const names = atMost(
+    5,
+    missing.map(({ name }) => name)
+  ).join(", ")
   const [rival] = missing.flatMap(({ rivals }) => rivals)
   return rival === undefined
     ? `The group is Stable, but has not fetched ${names} since the assignment. Is the consumer running, and not paused?`
@@ -79,7 +86,9 @@ export const waitUntilCaughtUp = (harness: Harness, id: string, timeoutMs?: numb
       if (view === undefined) return yield* noSuchGroup(client, id)
       const { group, positions } = view
       const lag = totalLag(view)
-      const hint = positions.every(({ committed }) => committed === null) ? " The group has not committed any offset." : ""
+      const hint = positions.every(({ committed }) => committed === null)
+        ? " The group has not committed any offset."
+        : ""
       if (lag > 0) return `Its lag is ${counted(lag, "record")}.${hint}`
       // During a rebalance, the group may be about to get a topic for which it has no offsets yet.
       if (group.state !== "Stable" && group.state !== "Empty") return `The group is ${group.state}.`

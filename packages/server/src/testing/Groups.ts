@@ -10,7 +10,7 @@ import { type DescribedGroup, describeGroup, groupOffsets, listGroups } from "..
 import type { KafkaClient } from "../client/kafka/KafkaClient.ts"
 import type { Harness } from "./Harness.ts"
 import { callClient } from "./KitClient.ts"
-import { boundsOf, partitionsOf, type Range, visitRange } from "./Reading.ts"
+import { boundsOf, partitionsOf, type Range, visitRange } from "./Ranges.ts"
 import { lookUpTopic } from "./Topics.ts"
 
 export interface Position extends TopicPartition {
@@ -65,7 +65,13 @@ const lagAt = Effect.fnUntraced(function* (client: KafkaClient, { topic, partiti
   const { start, stable, end } = yield* boundsOf(client, topic, partition)
   const from = Math.max(start, offset)
   const decided = yield* countRecords(client, { topic, partition, from, end: stable, committedOnly: true })
-  const open = yield* countRecords(client, { topic, partition, from: Math.max(from, stable), end, committedOnly: false })
+  const open = yield* countRecords(client, {
+    topic,
+    partition,
+    from: Math.max(from, stable),
+    end,
+    committedOnly: false
+  })
   return { end, lag: decided + open }
 })
 

@@ -3,8 +3,10 @@
  *
  * A node that runs without a harness loads nothing from this folder.
  */
+import { Claims } from "@chronik-effect/core/testing/Claims.ts"
 import { Deferred, Effect, Exit } from "effect"
 import type { NodeServices } from "../admin/AdminServer.ts"
+import { watchClaims } from "./ClaimWatch.ts"
 import type { ClientConnection } from "./ClientConnection.ts"
 import { Clock } from "./Clock.ts"
 import { FaultTable } from "./FaultTable.ts"
@@ -27,6 +29,7 @@ export class Harness {
   readonly faults: FaultTable = new FaultTable(() => this.changed())
   /** The clients' open connections that have sent a request. */
   readonly connections: Set<ClientConnection> = new Set()
+  readonly claims: Claims = new Claims()
   nextConnectionId = 1
   #nextChange: Deferred.Deferred<void> | undefined = undefined
   readonly #turns = new Turns()
@@ -37,6 +40,10 @@ export class Harness {
   readonly #closed = Deferred.makeUnsafe<void>()
   /** Completes when `close` is called. */
   readonly closed: Effect.Effect<void> = Deferred.await(this.#closed)
+
+  constructor() {
+    watchClaims(this)
+  }
 
   checkOpen(): void {
     if (Deferred.isDoneUnsafe(this.#closed)) throw new Error("The broker is closed. Start a new one.")

@@ -1,100 +1,44 @@
-/** Reads a topic's records and offsets through the kit's own client. */
-import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
+/** Reads and waits for a topic's records. */
 import type { ReadRecord } from "@chronik-effect/core/record/Records.ts"
 import { Effect } from "effect"
-import { EARLIEST, LATEST, listOffset } from "../client/kafka/Admin.ts"
-import { type ClientError, clientError } from "../client/kafka/ClientError.ts"
-import { fetchOnce, recordsOf, visitBatches } from "../client/kafka/Fetch.ts"
+import type { ClientError } from "../client/kafka/ClientError.ts"
 import type { KafkaClient, TopicMetadata } from "../client/kafka/KafkaClient.ts"
+import { listTransactions } from "../client/kafka/TransactionAdmin.ts"
 import type { Harness } from "./Harness.ts"
 import { callClient, withClient } from "./KitClient.ts"
+import { boundsOf, partitionsOf, readRange } from "./Ranges.ts"
 import { counted } from "./Text.ts"
 import { lookUpTopic, noSuchPartition, noSuchTopic, requireTopic } from "./Topics.ts"
 import { type Outcome, waitFor } from "./Wait.ts"
 
-const FETCH_BYTES_MAX = 1024 * 1024
+const topicBounds = (client: KafkaClient, name: string) =>
+  Effect.flatMap(requireTopic(client, name), (topic) =>
+    Effect.forEach(partitionsOf(topic), (partition) => boundsOf(client, name, partition))
+  )
 
-/** The offsets from `from` up to `end` (exclusive) of one partition. */
-export interface Range {
-  readonly topic: string
-  readonly partition: number
-  readonly from: number
-  readonly end: number
-  readonly committedOnly: boolean
-}
-
-/** Calls `visit` for each batch that overlaps a range, except markers and, with `committedOnly`, aborted batches. */
-export const visitRange = Effect.fnUntraced(function* (
-  client: KafkaClient,
-  { topic, partition, from, end, committedOnly }: Range,
-  visit: (bytes: Uint8Array, pos: number) => ClientError | undefined
-): Effect.fn.Return<void, ClientError> {
-  const limits = { maxBytes: FETCH_BYTES_MAX, minBytes: 0, maxWaitMs: 0, isolationLevel: Number(committedOnly) }
-  for (let offset = from; offset < end; ) {
-    const fetched = yield* client
-      .atLeader(topic, partition, (connection) =>
-        Effect.flatMap(client.placement(topic), ({ topicId }) =>
-          fetchOnce(connection, { topic, topicId, partition, offset, ...limits })
-        )
-      )
-      .pipe(Effect.catchIf(isOutOfRange, () => Effect.undefined))
-    const next =
-      fetched === undefined
-        ? yield* listOffset(client, topic, partition, EARLIEST)
-        : visitBatches(fetched, offset, visit)
-    if (typeof next !== "number") return yield* next
-    // Compaction can leave no batch between an offset and the end of the log.
-    if (next <= offset) return
-    offset = next
-  }
-})
-
-const isOutOfRange = ({ code }: ClientError): boolean => code === ErrorCode.OFFSET_OUT_OF_RANGE
-
-export const readRange = (client: KafkaClient, range: Range): Effect.Effect<Array<ReadRecord>, ClientError> =>
-  Effect.suspend(() => {
-    const records: Array<ReadRecord> = []
-    const visited = visitRange(client, range, (bytes, pos) => {
-      const reader = recordsOf(bytes, pos)
-      if (!("next" in reader)) return reader
-      while (reader.next()) {
-        const { offset, timestamp } = reader
-        if (offset < range.from || offset >= range.end) continue
-        records.push({ offset, timestamp, key: reader.key(), value: reader.value(), headers: reader.headers() })
-      }
-      return reader.malformed ? clientError("protocol", `A batch is malformed: ${reader.problem}.`) : undefined
+/**
+ * Waits for the markers of the transactions that have ended. A producer's commit is acknowledged before they are
+ * written, and a test expects to see its records at once.
+ */
+async function afterMarkers(harness: Harness, name: string): Promise<void> {
+  const bounds = await callClient(harness, (client) => topicBounds(client, name))
+  if (bounds.every(({ stable, end }) => stable === end)) return
+  const check = () =>
+    Effect.map(withClient(harness, listTransactions), (transactions): Outcome<void> => {
+      const ending = transactions.find(({ transactionState }) => transactionState.startsWith("Prepare"))
+      return ending ? { saw: `"${ending.transactionalId}" is in ${ending.transactionState}.` } : { value: undefined }
     })
-    return Effect.as(visited, records)
-  })
-
-export interface Bounds {
-  readonly start: number
-  /** The last stable offset: where the oldest open transaction begins, or else `end`. */
-  readonly stable: number
-  readonly end: number
+  return waitFor(harness, { what: "the markers of a transaction", check })
 }
 
-export const boundsOf = (client: KafkaClient, topic: string, partition: number): Effect.Effect<Bounds, ClientError> =>
-  Effect.all({
-    start: listOffset(client, topic, partition, EARLIEST),
-    stable: listOffset(client, topic, partition, LATEST, 1),
-    end: listOffset(client, topic, partition, LATEST)
-  })
-
-export const partitionsOf = ({ partitions }: TopicMetadata): ReadonlyArray<number> =>
-  partitions.map((_, index) => index)
-
-export const offsets = (
+export async function offsets(
   harness: Harness,
   name: string
-): Promise<Array<{ readonly partition: number; readonly start: number; readonly end: number }>> =>
-  callClient(harness, (client) =>
-    Effect.flatMap(requireTopic(client, name), (topic) =>
-      Effect.forEach(partitionsOf(topic), (partition) =>
-        Effect.map(boundsOf(client, name, partition), ({ start, end }) => ({ partition, start, end }))
-      )
-    )
-  )
+): Promise<Array<{ readonly partition: number; readonly start: number; readonly end: number }>> {
+  await afterMarkers(harness, name)
+  const bounds = await callClient(harness, (client) => topicBounds(client, name))
+  return bounds.map(({ start, end }, partition) => ({ partition, start, end }))
+}
 
 export interface Selection<A> {
   readonly topic: string
@@ -143,8 +87,9 @@ class Progress<A> {
   })
 }
 
-export const records = <A>(harness: Harness, selection: Selection<A>): Promise<Array<A>> =>
-  callClient(harness, (client) =>
+export async function records<A>(harness: Harness, selection: Selection<A>): Promise<Array<A>> {
+  await afterMarkers(harness, selection.topic)
+  return callClient(harness, (client) =>
     Effect.flatMap(requireTopic(client, selection.topic), (topic): Effect.Effect<Array<A>, Error> => {
       const { partition = 0 } = selection
       return partition < topic.partitions.length
@@ -152,6 +97,7 @@ export const records = <A>(harness: Harness, selection: Selection<A>): Promise<A
         : Effect.fail(new Error(noSuchPartition(topic, partition)))
     })
   )
+}
 
 export function waitForRecords<A>(
   harness: Harness,

@@ -56,7 +56,9 @@ const groupsLines = Effect.fnUntraced(function* (harness: Harness, first: string
   // Listing needs every node. The groups that clients have joined are known without it.
   const listed = yield* Effect.orElseSucceed(ask(listGroups, withinMs / 3), () => [])
   const joined = [...harness.claims.groups()].reverse()
-  const ids = [...new Set([...(first === undefined ? [] : [first]), ...joined, ...listed.map(({ groupId }) => groupId)])]
+  const ids = [
+    ...new Set([...(first === undefined ? [] : [first]), ...joined, ...listed.map(({ groupId }) => groupId)])
+  ]
   const described = yield* Effect.forEach(
     ids.slice(0, GROUPS_MAX),
     (id) =>
@@ -95,7 +97,9 @@ function faultLine({ definition, hits, waiting, failure }: InstalledFault): stri
 
 function requestLine({ api, clientId, parts, outcome, errors, faults }: LogEntry, node: string): string {
   const subjects = parts.map(({ topic, partition, offset }) =>
-    topic === undefined ? "" : `${topic}${partition === undefined ? "" : `-${partition}`}${offset === undefined ? "" : `@${offset}`}`
+    topic === undefined
+      ? ""
+      : `${topic}${partition === undefined ? "" : `-${partition}`}${offset === undefined ? "" : `@${offset}`}`
   )
   const named = [...new Set([parts[0]?.group ?? parts[0]?.transactionalId ?? "", ...subjects])].filter(Boolean)
   const results = [...errors, ...(outcome === "pending" || outcome === "disconnected" ? [outcome] : [])]

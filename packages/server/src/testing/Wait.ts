@@ -3,6 +3,7 @@ import { Deferred, Effect } from "effect"
 import { ClientError } from "../client/kafka/ClientError.ts"
 import { watchLogs } from "./Changes.ts"
 import type { Harness } from "./Harness.ts"
+import { report } from "./Report.ts"
 
 /** The result of a wait, or a sentence that says what the check saw instead. */
 export type Outcome<A> = { readonly value: A } | { readonly saw: string }
@@ -10,6 +11,8 @@ export type Outcome<A> = { readonly value: A } | { readonly saw: string }
 export interface Wait<A> {
   /** Completes the sentence "Timed out waiting for …". */
   readonly what: string
+  /** The group that the report describes first. */
+  readonly group?: string | undefined
   /** Default: `harness.waitTimeoutMs`. */
   readonly timeoutMs?: number | undefined
   /** If the check throws or fails, the wait rejects with that error, unless it is a retriable `ClientError`. */
@@ -24,6 +27,8 @@ export class WaitTimeoutError extends Error {
 
 /** The first check may take this long even if the timeout is shorter, so that a timeout of 0 checks once. */
 const FIRST_CHECK_MS = 2_000
+/** After the default timeout, the report must be ready before a test runner gives up. */
+const LATE_REPORT_MS = 450
 
 /** A wait outlasts a restart or a failover. */
 const isTemporary = (error: Error): boolean => error instanceof ClientError && error.retriable
@@ -57,5 +62,7 @@ export async function waitFor<A>(harness: Harness, wait: Wait<A>): Promise<A> {
   )
   const found = await Effect.runPromise(Effect.raceAllFirst([closed, checking, timeout]))
   if (found !== undefined) return found.value
-  throw new WaitTimeoutError(`Timed out after ${timeoutMs} ms waiting for ${what}. ${saw}`)
+  const withinMs = timeoutMs > FIRST_CHECK_MS ? LATE_REPORT_MS : undefined
+  const details = await report(harness, { group: wait.group, withinMs })
+  throw new WaitTimeoutError(`Timed out after ${timeoutMs} ms waiting for ${what}. ${saw}\n\n${details}`)
 }

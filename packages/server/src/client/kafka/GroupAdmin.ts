@@ -134,7 +134,7 @@ const rejected = (code: number, groupId: string, detail: string | null | undefin
   brokerError(code, `Group ${groupId}`, detail)
 
 /** Decodes an assignment. Clients choose these bytes, so an undecodable assignment counts as empty. */
-const assignmentOf = (bytes: Uint8Array): ReadonlyArray<TopicPartition> => {
+export const assignmentOf = (bytes: Uint8Array): ReadonlyArray<TopicPartition> => {
   if (bytes.length === 0) return []
   try {
     const { assignedPartitions } = decodeVersionedLenient(ConsumerProtocolAssignment, bytes)

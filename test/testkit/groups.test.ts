@@ -1,0 +1,217 @@
+import { Consumer, stringDeserializers } from "@platformatic/kafka"
+import { Kafka, logLevel, Partitioners } from "kafkajs"
+import { afterAll, beforeAll, describe, expect, onTestFinished, test } from "vitest"
+import { type Broker, clientSettings, startBroker } from "../../packages/cli/src/testing.ts"
+
+const ROUNDS = Number(process.env.ROUNDS ?? 3)
+
+let broker: Broker
+let topics = 0
+
+beforeAll(async () => {
+  broker = await startBroker({ partitions: 2, fetchWait: 20, waitTimeout: "20 seconds" })
+})
+afterAll(() => broker.close())
+
+/** Creates a topic with one old record in each partition. Its name also serves as a group id. */
+async function oldTopic(): Promise<string> {
+  const topic = `topic${topics++}`
+  await broker.produce(topic, [{ value: "old" }, { value: "old" }])
+  return topic
+}
+
+const kafkaOf = (clientId = "kafkajs") =>
+  new Kafka({ ...clientSettings.kafkajs.client, clientId, brokers: broker.brokers, logLevel: logLevel.NOTHING })
+
+interface Running {
+  readonly stop: () => Promise<unknown>
+}
+
+type OnValue = (value: string) => unknown
+
+async function kafkajs(groupId: string, topic: string, onValue: OnValue, fromBeginning = false): Promise<Running> {
+  const consumer = kafkaOf().consumer({ ...clientSettings.kafkajs.consumer, groupId })
+  onTestFinished(() => consumer.disconnect())
+  await consumer.connect()
+  await consumer.subscribe({ topic, fromBeginning })
+  void consumer.run({ eachMessage: async ({ message }) => void (await onValue(String(message.value))) })
+  return { stop: () => consumer.disconnect() }
+}
+
+const platformatic =
+  (groupProtocol: "classic" | "consumer") =>
+  async (groupId: string, topic: string, onValue: OnValue): Promise<Running> => {
+    const shared = { groupId, clientId: "app", bootstrapBrokers: broker.brokers, deserializers: stringDeserializers }
+    const consumer = new Consumer(
+      groupProtocol === "classic"
+        ? { ...clientSettings.platformatic.consumer, ...shared }
+        : { ...clientSettings.platformatic.client, ...shared, groupProtocol }
+    )
+    const stream = consumer.consume({ topics: [topic], mode: "latest" })
+    void stream.then((messages) => messages.on("data", ({ value }) => onValue(value)))
+    const stop = () => stream.then(() => consumer.close(true))
+    onTestFinished(stop)
+    return { stop }
+  }
+
+/** Collects values, and resolves when it has `count` of them. */
+function collector(count: number) {
+  const values: Array<string> = []
+  const { promise, resolve } = Promise.withResolvers<Array<string>>()
+  return { all: promise, add: (value: string) => values.push(value) === count && resolve(values) }
+}
+
+const fresh = [0, 1].map((partition) => ({ partition, value: "new" }))
+const ignore = () => {}
+
+describe("waitUntilReady", () => {
+  describe.each([
+    ["kafkajs", kafkajs],
+    ["@platformatic/kafka", platformatic("classic")],
+    ["@platformatic/kafka with the consumer protocol", platformatic("consumer")]
+  ])("a latest consumer of %s misses no record", (_, consume) => {
+    test("alone", { repeats: ROUNDS - 1 }, async () => {
+      const topic = await oldTopic()
+      const { all, add } = collector(2)
+      await consume(topic, topic, add)
+      await broker.group(topic).waitUntilReady()
+      await broker.produce(topic, fresh)
+      expect(await all).toEqual(["new", "new"])
+    })
+
+    test("after a rebalance", { repeats: ROUNDS - 1 }, async () => {
+      const topic = await oldTopic()
+      const { all, add } = collector(2)
+      await consume(topic, topic, add)
+      await broker.group(topic).waitUntilReady()
+      await consume(topic, topic, add)
+      await broker.group(topic).waitUntilReady({ members: 2 })
+      await broker.produce(topic, fresh)
+      expect(await all).toEqual(["new", "new"])
+    })
+  })
+
+  test("does not take another group's Fetches with the same client id for the group's own", async () => {
+    const topic = await oldTopic()
+    await kafkajs("first", topic, ignore)
+    await broker.group("first").waitUntilReady()
+    const gate = broker.faults.on("OffsetFetch", { group: "second" }).hold()
+    const { all, add } = collector(2)
+    await kafkajs("second", topic, add)
+    await gate.waitForHits(1)
+    const { waitUntilReady } = broker.group("second")
+    await expect(waitUntilReady({ timeout: 100 })).rejects.toThrow(`has not fetched ${topic}-0, ${topic}-1`)
+    gate.open()
+    await waitUntilReady()
+    await broker.produce(topic, fresh)
+    expect(await all).toEqual(["new", "new"])
+  })
+
+  test("counts members without partitions, and waits for a member to leave", async () => {
+    const topic = await oldTopic()
+    const [first] = await Promise.all([1, 2, 3].map(() => kafkajs(topic, topic, ignore)))
+    const group = broker.group(topic)
+    await group.waitUntilReady({ members: 3 })
+    const { members, ...rest } = await group.describe()
+    expect(members.map(({ assignment }) => assignment.length).sort()).toEqual([0, 1, 1])
+    expect(rest).toMatchObject({
+      id: topic,
+      protocol: "classic",
+      state: "Stable",
+      partitions: [{ end: 1 }, { end: 1 }]
+    })
+    await Promise.all([group.waitUntilReady({ members: 2 }), first?.stop()])
+    expect((await group.describe()).members).toHaveLength(2)
+  })
+})
+
+describe("lag and waitUntilCaughtUp", () => {
+  test("a group that does not exist is not caught up", async () => {
+    const group = broker.group("nobody")
+    await expect(group.waitUntilCaughtUp({ timeout: 0 })).rejects.toThrow('Group "nobody" does not exist.')
+    await expect(group.lag()).rejects.toThrow('Group "nobody" does not exist.')
+    await expect(group.waitUntilReady({ member: 2 } as never)).rejects.toThrow('Did you mean "members"?')
+  })
+
+  test("records count until they are committed, not until they are fetched", async () => {
+    const topic = await oldTopic()
+    const group = broker.group(topic)
+    const caughtUp = group.waitUntilCaughtUp()
+    const handler = Promise.withResolvers<void>()
+    await kafkajs(topic, topic, () => handler.promise, true)
+    onTestFinished(() => handler.resolve())
+    await group.waitUntilReady()
+    expect(await group.lag()).toBe(2)
+    handler.resolve()
+    await caughtUp
+    expect((await group.describe()).partitions).toMatchObject([{ committed: 1 }, { committed: 1 }])
+  })
+
+  test("a latest consumer with nothing to commit is caught up", async () => {
+    const topic = await oldTopic()
+    await kafkajs(topic, topic, ignore)
+    await broker.group(topic).waitUntilCaughtUp()
+    expect((await broker.group(topic).describe()).partitions).toMatchObject(Array(2).fill({ committed: null, lag: 0 }))
+  })
+
+  test("markers, aborted records and deleted records are no lag", async () => {
+    const topic = await oldTopic()
+    const [admin, group] = [kafkaOf().admin(), broker.group(topic)]
+    const producer = kafkaOf().producer({ transactionalId: topic, createPartitioner: Partitioners.DefaultPartitioner })
+    onTestFinished(async () => void (await Promise.all([admin.disconnect(), producer.disconnect()])))
+    await Promise.all([admin.connect(), producer.connect()])
+    for (const end of ["commit", "abort"] as const) {
+      const transaction = await producer.transaction()
+      await transaction.send({ topic, messages: [0, 0].map((partition) => ({ partition, value: end })) })
+      await transaction[end]()
+    }
+    expect(await broker.topic(topic).offsets()).toMatchObject([{ end: 7 }, { end: 1 }])
+    await admin.setOffsets({ groupId: topic, topic, partitions: [{ partition: 0, offset: "0" }] })
+    expect(await group.lag()).toBe(4)
+    await admin.deleteTopicRecords({ topic, partitions: [{ partition: 0, offset: "2" }] })
+    expect(await group.lag()).toBe(2)
+    await admin.setOffsets({
+      groupId: topic,
+      topic,
+      partitions: [
+        { partition: 0, offset: "3" },
+        { partition: 1, offset: "1" }
+      ]
+    })
+    await group.waitUntilCaughtUp({ timeout: 0 })
+  })
+})
+
+test("a timeout reports members, lag, faults and the last requests, with the idle ones folded", async () => {
+  const { brokers, produce, group, faults, close } = await startBroker({ fetchWait: 5 })
+  onTestFinished(close)
+  const kafka = new Kafka({ clientId: "app", brokers, logLevel: logLevel.NOTHING })
+  const consumer = kafka.consumer({ ...clientSettings.kafkajs.consumer, groupId: "billing" })
+  onTestFinished(() => consumer.disconnect())
+  await consumer.subscribe({ topic: "orders" })
+  await consumer.run({ eachMessage: async () => {} })
+  await group("billing").waitUntilReady()
+  await faults.on("Fetch").times(3).delay(0).waitForHits(3)
+  const gate = faults.on("OffsetCommit").hold()
+  onTestFinished(() => gate.open())
+  await produce("orders", [{ value: "a" }, { value: "b" }])
+  await gate.waitForHits(1)
+  const error = await group("billing")
+    .waitUntilCaughtUp({ timeout: 0 })
+    .catch((failure: Error) => failure)
+  console.log(error)
+  expect(error).toMatchObject({ name: "WaitTimeoutError" })
+  const lines = String(error).split("\n")
+  expect(lines.length).toBeLessThan(30)
+  expect(lines).toEqual(
+    expect.arrayContaining([
+      expect.stringContaining('waiting for group "billing" to catch up. Its lag is 2 records.'),
+      'Group "billing": Stable, 1 member, lag 2',
+      expect.stringMatching(/^ {2}member app-.*: orders-0$/),
+      "  orders-0: committed nothing, end 2, lag 2",
+      expect.stringMatching(/OffsetCommit.*: 1 hit, holding 1 request$/),
+      "  app: OffsetCommit billing orders-0@2 -> pending (fault)",
+      expect.stringMatching(/app: Fetch orders-0@0 .*\(\d+ times\)$/)
+    ])
+  )
+})
