@@ -11,6 +11,7 @@ import type { ClientConnection } from "./ClientConnection.ts"
 import { Clock } from "./Clock.ts"
 import { FaultTable } from "./FaultTable.ts"
 import { skipProducerIds } from "./IssuedIds.ts"
+import type { Caller } from "./KitClient.ts"
 import { RequestLog } from "./RequestLog.ts"
 import type { TestNode } from "./TestNode.ts"
 import { Turns } from "./Turns.ts"
@@ -25,6 +26,8 @@ export class Harness {
   waitTimeoutMs = 4_000
   /** The longest wait of a Fetch. Undefined leaves the wait to the client. */
   fetchWaitMsMax: number | undefined = 100
+  /** Replaces the client of a single node. */
+  clusterClient: Caller | undefined = undefined
   readonly requests: RequestLog = new RequestLog()
   readonly faults: FaultTable = new FaultTable(() => this.changed())
   /** The clients' open connections that have sent a request. */
