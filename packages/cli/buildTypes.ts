@@ -66,7 +66,7 @@ function write(out: string, texts: ReadonlyMap<string, string>, format: "js" | "
     const relocated = text.replace(SPECIFIER, (quoted, specifier: string) => {
       const target = resolve(module, specifier)
       if (target === undefined) return quoted
-      return `"${posix.relative(posix.dirname(module), target).replace(/^(?!\.)/, "./")}.${format}"`
+      return `"${posix.relative(posix.dirname(module), `${target}.${format}`).replace(/^(?!\.)/, "./")}"`
     })
     // TypeScript does not know these types by default.
     const references = [
