@@ -10,6 +10,7 @@ import { cluster } from "./ClusterCommands.ts"
 import { group, transaction } from "./GroupCommands.ts"
 import { insight } from "./InsightCommands.ts"
 import { SETTINGS } from "./settings/Setting.ts"
+import { TESTING_FLAGS, testing } from "./TestingCommands.ts"
 import { consume, produce, topic } from "./TopicCommands.ts"
 import { cert, user } from "./UserCommands.ts"
 
@@ -44,11 +45,13 @@ const serve: Command = {
       name: "ready-file",
       value: "FILE",
       doc: "Write the broker's address to this file once it is ready, and remove the file on shutdown"
-    }
+    },
+    ...TESTING_FLAGS
   ],
   examples: [
     ["Start a broker on 127.0.0.1:9092", "chronik-effect serve"],
     ["Start an in-memory broker on a free port", "chronik-effect serve --ephemeral --kafka-port 0"],
+    ["Start a broker for tests, with a topic", "chronik-effect serve --testing --topic orders:3"],
     ["Accept clients from other hosts", "chronik-effect serve --host 0.0.0.0 --advertised-addr kafka.example.com"]
   ],
   run: async (parsed) => (await import("./commands/Serve.ts")).serve(parsed)
@@ -241,6 +244,7 @@ export const ROOT: Command = {
     config,
     acl,
     ...insight,
+    testing,
     doctor,
     bench,
     completion

@@ -2,7 +2,7 @@
 import type { Command, Flag } from "./args/Command.ts"
 import { JSON_OUTPUT } from "./ClientFlags.ts"
 
-const ADMIN: ReadonlyArray<Flag> = [
+export const ADMIN: ReadonlyArray<Flag> = [
   JSON_OUTPUT,
   {
     name: "admin",

@@ -6,13 +6,14 @@
  * therefore needs no closing, and a protocol error in one call cannot fail another.
  */
 import { InvalidInput, Unavailable } from "@chronik-effect/core/admin/AdminErrors.ts"
-import { AdminRpcs } from "@chronik-effect/core/admin/AdminRpcs.ts"
+import { type AdminRpc, AdminRpcs } from "@chronik-effect/core/admin/AdminRpcs.ts"
 import { unknownFieldProblem } from "@chronik-effect/core/admin/Inputs.ts"
 import type * as Cause from "effect/Cause"
 import * as Effect from "effect/Effect"
 import * as Predicate from "effect/Predicate"
 import type * as Rpc from "effect/rpc/Rpc"
 import * as RpcClient from "effect/rpc/RpcClient"
+import * as RpcGroup from "effect/rpc/RpcGroup"
 import * as RpcSchema from "effect/rpc/RpcSchema"
 import * as Schema from "effect/Schema"
 import * as SchemaAST from "effect/SchemaAST"
@@ -78,7 +79,7 @@ const payloadOf = (rpc: Rpc.AnyWithProps, request: unknown = {}): Effect.Effect<
 
 /** Returns the call on a new `RpcClient`. `Call` is the Effect or the Stream that the call's schema declares. */
 const open = <Call>({ protocol }: Target, rpc: Rpc.AnyWithProps, payload: unknown) =>
-  RpcClient.make(AdminRpcs, { flatten: true, spanPrefix: "AdminClient" }).pipe(
+  RpcClient.make(RpcGroup.make(rpc as AdminRpc), { flatten: true, spanPrefix: "AdminClient" }).pipe(
     Effect.provideServiceEffect(RpcClient.Protocol, protocol),
     // The tag is known only at run time, so the client's signature for each tag is of no use here.
     Effect.map((client) => (client as (tag: string, payload: unknown) => Call)(rpc._tag, payload))
@@ -107,9 +108,13 @@ const stream = (transport: Transport, rpc: Rpc.AnyWithProps, request: unknown): 
   }).pipe(Stream.unwrap, Stream.mapError(named))
 
 /** Returns the methods by name. */
-export const makeMethods = (transport: Transport, timeoutMs: number = TIMEOUT_MS): Readonly<Record<string, Method>> =>
+export const makeMethods = (
+  transport: Transport,
+  timeoutMs: number = TIMEOUT_MS,
+  rpcs: ReadonlyArray<Rpc.AnyWithProps> = RPCS
+): Readonly<Record<string, Method>> =>
   Object.fromEntries(
-    RPCS.map((rpc) => [
+    rpcs.map((rpc) => [
       methodName(rpc),
       (request?: unknown) =>
         isStream(rpc) ? stream(transport, rpc, request) : call(transport, rpc, request, timeoutMs)

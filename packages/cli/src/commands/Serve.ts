@@ -10,15 +10,16 @@ import { join, resolve } from "node:path"
 import { DEFAULT_ADMIN, type NodeConfigValues } from "@chronik-effect/server/config/NodeConfig.ts"
 import type { RunningNode, StartReport } from "@chronik-effect/server/observe/StartReport.ts"
 import type { Parsed } from "../args/Command.ts"
-import { CliFailure, EXIT_FAILED } from "../CliFailure.ts"
+import { CliFailure, EXIT_FAILED, usage } from "../CliFailure.ts"
 import { devLink } from "../dev/DevLink.ts"
 import { renderBanner } from "../render/banner.ts"
 import { type ProcessEvent, renderEvent } from "../render/event.ts"
 import { paintFor } from "../render/paint.ts"
 import { restrictsClients } from "../settings/Protection.ts"
-import { resolveSettings } from "../settings/Sources.ts"
+import { type ResolvedSettings, resolveSettings } from "../settings/Sources.ts"
 import { VERSION } from "../Version.ts"
 import { explainStart } from "./Explain.ts"
+import { isSet } from "./Flags.ts"
 import { generateKeys } from "./GeneratedKeys.ts"
 import { watchParent } from "./ParentWatch.ts"
 import { removeReadyFile, writeReadyFile } from "./ReadyFile.ts"
@@ -35,11 +36,9 @@ const POOL_THREADS = 16
 export async function serve(parsed: Parsed): Promise<number> {
   // It is not too late to set this variable: libuv reads it when the pool is first used.
   process.env.UV_THREADPOOL_SIZE ||= String(POOL_THREADS)
-  const { values, warnings } = resolveSettings({
-    flags: parsed.flags,
-    env: process.env,
-    readFile: (path) => readFileSync(path)
-  })
+  const settings = resolveSettings({ flags: parsed.flags, env: process.env, readFile: (path) => readFileSync(path) })
+  const { warnings } = settings
+  const { values, startNode } = await modeOf(parsed, settings)
   const warn = (message: string) =>
     logEvent(values, { message: "warning", level: "WARN", sentence: `warning: ${message}` })
   const dataDir = resolve(values.dataDir)
@@ -57,7 +56,7 @@ export async function serve(parsed: Parsed): Promise<number> {
   const signals = listenToSignals(config)
   const readyFile = parsed.flags.get("ready-file")?.[0]
   removeReadyFile(readyFile)
-  const node = await start(config)
+  const node = await start(startNode, config)
   writeReadyFile(readyFile, node.bootstrap)
   const { report } = node
   if (restrictsClients(values) && report.dataDir !== undefined) warnIfReadable(report.dataDir, warn)
@@ -123,11 +122,25 @@ function listenToSignals(config: NodeConfigValues): Signals {
   return signals
 }
 
-async function start(config: NodeConfigValues): Promise<RunningNode> {
-  const startNode =
+/** The kind of node to start, and its final settings. */
+export interface Mode {
+  readonly values: NodeConfigValues
+  readonly startNode: (config: NodeConfigValues) => Promise<RunningNode>
+}
+
+async function modeOf(parsed: Parsed, settings: ResolvedSettings): Promise<Mode> {
+  if (isSet(parsed, "testing")) return (await import("../testing/ServeTesting.ts")).testingMode(parsed, settings)
+  const needsTesting = ["topic", "from"].find((name) => parsed.flags.has(name))
+  if (needsTesting !== undefined) throw usage(`--${needsTesting} is only for a test broker. Add --testing, or remove it.`)
+  const { values } = settings
+  const startNode: Mode["startNode"] = async (config) =>
     config.peers === undefined
-      ? (await import("@chronik-effect/server/Standalone.ts")).startStandalone
-      : (await import("@chronik-effect/server/Cluster.ts")).startCluster
+      ? (await import("@chronik-effect/server/Standalone.ts")).startStandalone(config)
+      : (await import("@chronik-effect/server/Cluster.ts")).startCluster(config)
+  return { values, startNode }
+}
+
+async function start(startNode: Mode["startNode"], config: NodeConfigValues): Promise<RunningNode> {
   try {
     return await startNode(config)
   } catch (error) {

@@ -34,7 +34,7 @@ function durability(report: StartReport): string {
 
 function recovered(report: StartReport): string {
   const { recovery } = report
-  if (report.durability === "ephemeral") return "nothing to recover"
+  if (report.durability === "ephemeral" && (report.fresh || report.testing !== true)) return "nothing to recover"
   if (report.fresh) return "nothing (new data directory)"
   const what = `${count(recovery.topics, "topic")}, ${count(recovery.partitions, "partition")} in ${duration(recovery.elapsedMs)}`
   if (recovery.cleanStop) return `${what} after a clean shutdown`
@@ -83,6 +83,8 @@ const open = (listeners: StartReport["listeners"]): ReadonlyArray<string> => {
 
 const METADATA_ACKS_WARNING = "metadata.acks=leader: a failover may lose acknowledged config and quota changes"
 
+const TESTING_WARNING = 'FOR TESTS ONLY: the admin port can inject faults and erase all data; see "chronik-effect testing --help"'
+
 export function renderBanner(report: StartReport, paint: Paint = plain): string {
   const safe = report.durability === "durable"
   const rows: ReadonlyArray<readonly [string, string]> = [
@@ -94,6 +96,7 @@ export function renderBanner(report: StartReport, paint: Paint = plain): string 
           ["console", consoleUrl(report.admin)]
         ] as const)),
     ...open(report.listeners).map((text) => ["access", paint("yellow", text)] as const),
+    ...(report.testing === true ? [["testing", paint("yellow", TESTING_WARNING)] as const] : []),
     ["data", report.dataDir ?? "none"],
     ["durability", paint(safe ? "green" : "yellow", durability(report))],
     ...(report.metadataAcks === "leader" ? [["metadata", paint("yellow", METADATA_ACKS_WARNING)] as const] : []),

@@ -5,10 +5,11 @@
  * speed of its reader, so nothing piles up in between.
  */
 import { AdminRpcs } from "@chronik-effect/core/admin/AdminRpcs.ts"
-import { Effect, Option, Queue, type Scope } from "effect"
-import { type RpcMessage, RpcSerialization, RpcServer } from "effect/rpc"
+import { Effect, type Layer, Option, Queue, type Scope } from "effect"
+import { type Rpc, type RpcGroup, type RpcMessage, RpcSerialization, RpcServer } from "effect/rpc"
 import { type HandlerServices, handlers } from "./AdminHandlers.ts"
 import { rejectionOf } from "./InvalidCalls.ts"
+import type { Fault } from "./Responses.ts"
 
 export interface Caller {
   readonly respond: (message: RpcMessage.FromServerEncoded) => Effect.Effect<void>
@@ -23,7 +24,19 @@ export interface AdminCalls {
   readonly submit: (caller: Caller, messages: ReadonlyArray<RpcMessage.FromClientEncoded>) => { disconnect: () => void }
 }
 
-export const makeAdminCalls: Effect.Effect<AdminCalls, never, HandlerServices | Scope.Scope> = Effect.gen(function* () {
+/** The calls of one `RpcGroup`, as the admin port serves them. */
+export interface CallGroup {
+  readonly rpcs: ReadonlyMap<string, Rpc.AnyWithProps>
+  /** The read-only calls. */
+  readonly views: ReadonlyMap<string, Rpc.Any>
+  readonly calls: Effect.Effect<AdminCalls, Fault>
+}
+
+/** Runs an RPC server for the group until the scope closes. */
+export const serveCalls = Effect.fnUntraced(function* <Rpcs extends Rpc.Any & Rpc.AnyWithProps, R>(
+  group: RpcGroup.RpcGroup<Rpcs>,
+  layer: Layer.Layer<Rpc.ToHandler<Rpcs>, never, R>
+) {
   const callers = new Map<number, Caller>()
   const disconnects = yield* Queue.make<number>()
   let receive!: (clientId: number, message: RpcMessage.FromClientEncoded) => Effect.Effect<void>
@@ -42,13 +55,13 @@ export const makeAdminCalls: Effect.Effect<AdminCalls, never, HandlerServices | 
       codecFor: RpcSerialization.ndjson.codecFor
     })
   })
-  yield* RpcServer.make(AdminRpcs, {
+  yield* RpcServer.make(group, {
     spanPrefix: "admin",
     disableFatalDefects: true,
     onInvalidRequest: ({ clientId, message }) => Effect.sync(() => callers.get(clientId)?.invalid?.(message))
   }).pipe(
     Effect.provideService(RpcServer.Protocol, protocol),
-    Effect.provide(AdminRpcs.toLayer(handlers)),
+    Effect.provide(layer),
     Effect.forkScoped({ startImmediately: true })
   )
   const run = Effect.runForkWith(yield* Effect.context<never>())
@@ -58,7 +71,7 @@ export const makeAdminCalls: Effect.Effect<AdminCalls, never, HandlerServices | 
       const id = next++
       callers.set(id, caller)
       const handle = (message: RpcMessage.FromClientEncoded) => {
-        const rejection = rejectionOf(message)
+        const rejection = rejectionOf(group.requests, message)
         return rejection === undefined ? receive(id, message) : caller.respond(rejection)
       }
       run(Effect.forEach([...messages, { _tag: "Eof" } as const], handle, { discard: true }))
@@ -68,5 +81,10 @@ export const makeAdminCalls: Effect.Effect<AdminCalls, never, HandlerServices | 
         }
       }
     }
-  }
+  } satisfies AdminCalls
 })
+
+export const makeAdminCalls: Effect.Effect<AdminCalls, never, HandlerServices | Scope.Scope> = serveCalls(
+  AdminRpcs,
+  AdminRpcs.toLayer(handlers)
+)

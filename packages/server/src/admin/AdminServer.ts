@@ -8,8 +8,10 @@
  * /            the web console
  * ```
  * This module is loaded on the first connection. `nodeRef` holds the node's services once the node serves clients.
- * Until then, and at the limit of requests, the server responds only to the two probes.
+ * Until then, and at the limit of requests, the server responds only to the two probes. The exception is
+ * `moreCalls`: those calls do not belong to a run of the node, and the test kit restarts the node with them.
  */
+import { AdminRpcs, AdminViews } from "@chronik-effect/core/admin/AdminRpcs.ts"
 import { Cause, type Context, Effect, Fiber, type Scope } from "effect"
 import * as HttpMiddleware from "effect/http/HttpMiddleware"
 import * as HttpRouter from "effect/http/HttpRouter"
@@ -17,7 +19,7 @@ import { HttpServerRequest } from "effect/http/HttpServerRequest"
 import type { HttpServerResponse } from "effect/http/HttpServerResponse"
 import { type LoadServer, REQUESTS_MAX } from "../io/HttpPort.ts"
 import { RequestsInProgress, serveHttp } from "../io/HttpServer.ts"
-import { type AdminCalls, makeAdminCalls } from "./AdminCalls.ts"
+import { type AdminCalls, type CallGroup, makeAdminCalls } from "./AdminCalls.ts"
 import type { HandlerServices } from "./AdminHandlers.ts"
 import { type AdminKeys, type Exposure, makeGuard } from "./Guard.ts"
 import { callOverJson, listCalls } from "./JsonCalls.ts"
@@ -55,16 +57,13 @@ const ROUTER_CONFIG = {
   decodeStaticPath: false
 }
 
-export const makeAdminServer = (keys: AdminKeys, nodeRef: NodeRef): LoadServer =>
+export const makeAdminServer = (keys: AdminKeys, nodeRef: NodeRef, moreCalls?: CallGroup): LoadServer =>
   Effect.gen(function* () {
     const guarded = makeGuarded(keys)
-    const callsOf = makeCallsOf()
+    const groups = [makeNodeCalls(nodeRef), ...(moreCalls === undefined ? [] : [moreCalls])]
     const serving = (handle: (request: HttpServerRequest, node: Node) => ReturnType<Handler>): Handler =>
-      Effect.fnUntraced(function* (request) {
-        if (nodeRef.node === undefined) return yield* Effect.fail(STARTING)
-        if ((yield* RequestsInProgress)() > REQUESTS_MAX) return yield* Effect.fail(OVERLOADED)
-        return yield* handle(request, nodeRef.node)
-      })
+      limited((request) => (nodeRef.node === undefined ? Effect.fail(STARTING) : handle(request, nodeRef.node)))
+    const calling: typeof limited = moreCalls === undefined ? serving : limited
     const route = (path: HttpRouter.PathInput, exposure: Exposure, handle: Handler) =>
       HttpRouter.route("*", path, guarded(exposure, handle))
     const routes = HttpRouter.addAll([
@@ -83,19 +82,17 @@ export const makeAdminServer = (keys: AdminKeys, nodeRef: NodeRef): LoadServer =
       route(
         "/api",
         "private",
-        serving(() => Effect.succeed(reply(listCalls())))
+        serving(() => Effect.succeed(reply(listCalls(groups))))
       ),
       route(
         "/api/*",
         "private",
-        serving((request, node) =>
-          Effect.flatMap(callsOf(node), (calls) => callOverJson(request, pathOf(request).slice("/api/".length), calls))
-        )
+        calling((request) => callOverJson(request, pathOf(request).slice("/api/".length), groups))
       ),
       route(
         "/rpc",
         "private",
-        serving((request, node) => Effect.flatMap(callsOf(node), (calls) => callOverRpc(request, calls)))
+        calling((request) => callOverRpc(request, groups))
       )
     ])
     const router = yield* HttpRouter.toHttpEffect(routes)
@@ -113,6 +110,12 @@ export const makeAdminServer = (keys: AdminKeys, nodeRef: NodeRef): LoadServer =
     Effect.provideService(HttpMiddleware.TracerDisabledWhen, () => true)
   )
 
+/** Rejects a request if too many are in progress. */
+const limited =
+  (handle: Handler): Handler =>
+  (request) =>
+    RequestsInProgress.use((count) => (count() > REQUESTS_MAX ? Effect.fail(OVERLOADED) : handle(request)))
+
 /** Returns the middleware that checks access before it runs a handler, and turns faults into responses. */
 const makeGuarded = (keys: AdminKeys) => {
   const guard = makeGuard(keys)
@@ -124,12 +127,15 @@ const makeGuarded = (keys: AdminKeys) => {
 }
 
 /** The RPC server is expensive, so it is created on first use, in the node's scope, once per run of the node. */
-const makeCallsOf = (): ((node: Node) => Effect.Effect<AdminCalls>) => {
+const makeNodeCalls = (nodeRef: NodeRef): CallGroup => {
   let current: { readonly node: Node; readonly calls: Fiber.Fiber<AdminCalls> } | undefined
-  return (node) => {
+  const calls = Effect.suspend(() => {
+    const { node } = nodeRef
+    if (node === undefined) return Effect.fail(STARTING)
     if (current?.node !== node) current = { node, calls: Effect.runForkWith(node)(makeAdminCalls) }
     return Fiber.join(current.calls)
-  }
+  })
+  return { rpcs: AdminRpcs.requests, views: AdminViews.requests, calls }
 }
 
 const unknownPath: Handler = (request) => {

@@ -7,12 +7,13 @@
  */
 
 import type { AdminError } from "@chronik-effect/core/admin/AdminErrors.ts"
-import { AdminRpcs } from "@chronik-effect/core/admin/AdminRpcs.ts"
+import type { TimedOut } from "@chronik-effect/core/admin/TestingRpcs.ts"
+import { didYouMean } from "@chronik-effect/core/base/Suggest.ts"
 import { Cause, Effect, Queue, type Scope, Stream } from "effect"
 import type { HttpServerRequest } from "effect/http/HttpServerRequest"
 import type { HttpServerResponse } from "effect/http/HttpServerResponse"
-import { type RpcMessage, RpcSchema } from "effect/rpc"
-import type { AdminCalls, Caller } from "./AdminCalls.ts"
+import { type Rpc, type RpcMessage, RpcSchema } from "effect/rpc"
+import type { AdminCalls, Caller, CallGroup } from "./AdminCalls.ts"
 import { payloadOf } from "./JsonPayload.ts"
 import { type Fault, fault, json, lines, reply } from "./Responses.ts"
 
@@ -21,29 +22,38 @@ const SEND_HEADERS_AFTER_MS = 200
 /** An idle stream sends a blank line this often, so that neither the client nor a proxy considers it dead. */
 const HEARTBEAT_MS = 15_000
 
-const STATUS: Readonly<Record<AdminError["_tag"], number>> = {
+const STATUS: Readonly<Record<(AdminError | TimedOut)["_tag"], number>> = {
   InvalidInput: 400,
   NotFound: 404,
   Unavailable: 503,
+  TimedOut: 504,
   Defect: 500
 }
 
-const isStream = (tag: string): boolean => {
-  const rpc = AdminRpcs.requests.get(tag)
-  return rpc !== undefined && RpcSchema.isStreamSchema(rpc.successSchema)
-}
+const isStream = (rpc: Rpc.AnyWithProps): boolean => RpcSchema.isStreamSchema(rpc.successSchema)
 
-export const listCalls = () =>
-  [...AdminRpcs.requests.keys()].sort().map((call) => ({ call, path: `/api/${call}`, stream: isStream(call) }))
+export const listCalls = (groups: ReadonlyArray<CallGroup>) =>
+  groups
+    .flatMap(({ rpcs }) => [...rpcs.values()])
+    .sort((a, b) => (a._tag < b._tag ? -1 : 1))
+    .map((rpc) => ({ call: rpc._tag, path: `/api/${rpc._tag}`, stream: isStream(rpc) }))
+
+const unknownCall = (tag: string, groups: ReadonlyArray<CallGroup>): Fault => {
+  const known = groups.flatMap(({ rpcs }) => [...rpcs.keys()])
+  return fault(404, "UnknownCall", `Unknown call "${tag}".${didYouMean(tag, known)} GET /api lists all calls.`)
+}
 
 export const callOverJson = Effect.fnUntraced(function* (
   request: HttpServerRequest,
   tag: string,
-  calls: AdminCalls
+  groups: ReadonlyArray<CallGroup>
 ): Effect.fn.Return<HttpServerResponse, Fault, Scope.Scope> {
-  const payload = yield* payloadOf(request, tag)
-  const results = yield* call(tag, payload, calls)
-  if (!isStream(tag)) {
+  const group = groups.find(({ rpcs }) => rpcs.has(tag))
+  if (group === undefined) return yield* Effect.fail(unknownCall(tag, groups))
+  const rpc = group.rpcs.get(tag)!
+  const payload = yield* payloadOf(request, rpc, group.views.has(tag))
+  const results = yield* call(rpc, payload, yield* group.calls)
+  if (!isStream(rpc)) {
     const [value] = yield* Effect.catchIf(Queue.take(results), Cause.isDone, () => Effect.succeed([]))
     return reply(value ?? null)
   }
@@ -67,7 +77,7 @@ export const callOverJson = Effect.fnUntraced(function* (
  * Starts a call, and returns the chunks of its stream, or one chunk with its result. Closing the scope interrupts the
  * call.
  */
-const call = Effect.fnUntraced(function* (tag: string, payload: unknown, calls: AdminCalls) {
+const call = Effect.fnUntraced(function* (rpc: Rpc.AnyWithProps, payload: unknown, calls: AdminCalls) {
   const results = yield* Effect.acquireRelease(
     Queue.bounded<ReadonlyArray<unknown>, Fault | Cause.Done>(1),
     Queue.shutdown
@@ -81,13 +91,13 @@ const call = Effect.fnUntraced(function* (tag: string, payload: unknown, calls: 
       if (message._tag !== "Exit") return Effect.void
       const outcome = outcomeOf(message.exit)
       if ("status" in outcome) fail(outcome)
-      else if (!isStream(tag)) Queue.offerUnsafe(results, [outcome.value])
+      else if (!isStream(rpc)) Queue.offerUnsafe(results, [outcome.value])
       return Effect.void
     },
     done: () => Queue.endUnsafe(results)
   }
   yield* Effect.acquireRelease(
-    Effect.sync(() => calls.submit(caller, [{ _tag: "Request", id: 0, tag, payload, headers: [] }])),
+    Effect.sync(() => calls.submit(caller, [{ _tag: "Request", id: 0, tag: rpc._tag, payload, headers: [] }])),
     ({ disconnect }) => Effect.sync(disconnect)
   )
   return results
@@ -100,6 +110,9 @@ const outcomeOf = (exit: RpcMessage.ResponseExitEncoded["exit"]): Fault | { read
     // The RPC server has encoded the error with the call's schema.
     const error = reason.error as typeof AdminError.Encoded
     return { ...error, status: STATUS[error._tag] }
+  }
+  if (exit.cause.every(({ _tag }) => _tag === "Interrupt")) {
+    return fault(503, "Unavailable", "The node canceled the call, because it is stopping.")
   }
   return fault(500, "Defect", "The call failed with an internal error. See the node's log for details.")
 }

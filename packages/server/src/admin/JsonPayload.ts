@@ -4,22 +4,22 @@
  *
  * GET is allowed only for read-only calls, because any page can make a browser send a GET with a link or an image.
  */
-import { type AdminRpc, AdminRpcs, AdminViews } from "@chronik-effect/core/admin/AdminRpcs.ts"
 import { unknownFieldProblem } from "@chronik-effect/core/admin/Inputs.ts"
 import { Effect, Schema, SchemaAST } from "effect"
 import type { HttpServerRequest } from "effect/http/HttpServerRequest"
+import type { Rpc } from "effect/rpc"
+import { payloadCodecOf } from "./InvalidCalls.ts"
 import { bodyOf, type Fault, fault } from "./Responses.ts"
 
 /** Returns the payload in the JSON encoding that `effect/rpc` expects. */
 export const payloadOf = Effect.fnUntraced(function* (
   request: HttpServerRequest,
-  tag: string
+  rpc: Rpc.AnyWithProps,
+  isReadOnly: boolean
 ): Effect.fn.Return<unknown, Fault> {
-  const rpc = AdminRpcs.requests.get(tag)
-  if (rpc === undefined) return yield* rejected(404, "UnknownCall", `Unknown call "${tag}". GET /api lists all calls.`)
   const isGet = request.method === "GET"
-  if (isGet && !AdminViews.requests.has(tag)) {
-    return yield* rejected(405, "InvalidInput", `${tag} is not read-only, so it requires POST.`)
+  if (isGet && !isReadOnly) {
+    return yield* rejected(405, "InvalidInput", `${rpc._tag} is not read-only, so it requires POST.`)
   }
   const input = isGet ? queryOf(request.url) : yield* jsonOf(request)
   const problem = unknownFieldProblem(rpc, input)
@@ -56,8 +56,8 @@ const queryOf = (url: string): unknown => {
 }
 
 /** Converts the strings of a query to the types of the call's fields. */
-const fromQuery = ({ payloadSchema }: AdminRpc, query: unknown): Effect.Effect<unknown, Fault> => {
-  const codec: Schema.Codec<unknown, unknown> = payloadSchema
+const fromQuery = (rpc: Rpc.AnyWithProps, query: unknown): Effect.Effect<unknown, Fault> => {
+  const codec = payloadCodecOf(rpc)
   return Schema.decodeUnknownEffect(Schema.toCodecStringTree(codec))(query).pipe(
     Effect.flatMap(Schema.encodeUnknownEffect(Schema.toCodecJson(codec))),
     Effect.mapError(({ message }) => fault(400, "InvalidInput", message))

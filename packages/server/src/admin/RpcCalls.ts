@@ -5,15 +5,16 @@ import { Effect, Queue, type Scope, Stream } from "effect"
 import type { HttpServerRequest } from "effect/http/HttpServerRequest"
 import type { HttpServerResponse } from "effect/http/HttpServerResponse"
 import { type RpcMessage, RpcSerialization } from "effect/rpc"
-import type { AdminCalls, Caller } from "./AdminCalls.ts"
+import type { AdminCalls, Caller, CallGroup } from "./AdminCalls.ts"
 import { bodyOf, type Fault, fault, lines } from "./Responses.ts"
 
 /** A blank line is sent at this interval, because `fetch` and proxies close a response that stays silent. */
 const KEEP_ALIVE_MS = 15_000
 
+/** The first group also gets the messages that belong to no group. */
 export const callOverRpc = Effect.fnUntraced(function* (
   request: HttpServerRequest,
-  calls: AdminCalls
+  groups: ReadonlyArray<CallGroup>
 ): Effect.fn.Return<HttpServerResponse, Fault, Scope.Scope> {
   if (request.method !== "POST") return yield* Effect.fail(fault(405, "InvalidInput", "The method must be POST."))
   const parser = RpcSerialization.ndjson.makeUnsafe()
@@ -21,7 +22,16 @@ export const callOverRpc = Effect.fnUntraced(function* (
   if (messages === undefined) {
     return yield* Effect.fail(fault(400, "InvalidInput", "The body must contain one JSON message per line."))
   }
-  const responses = Stream.map(responsesTo(calls, messages), (message) => parser.encode(message) ?? "")
+  const groupOf = (message: RpcMessage.FromClientEncoded): CallGroup =>
+    groups.find(({ rpcs }) => message._tag === "Request" && rpcs.has(message.tag)) ?? groups[0]!
+  const streams = yield* Effect.forEach(new Set(messages.map(groupOf)), (group) => {
+    const own = messages.filter((message) => groupOf(message) === group)
+    return Effect.map(group.calls, (calls) => responsesTo(calls, own))
+  })
+  const responses = Stream.map(
+    streams.length === 0 ? Stream.empty : streams.reduce((all, one) => Stream.merge(all, one)),
+    (message) => parser.encode(message) ?? ""
+  )
   const keepAlives = Stream.fromEffectRepeat(Effect.as(Effect.sleep(KEEP_ALIVE_MS), "\n"))
   return lines(Stream.merge(responses, keepAlives, { haltStrategy: "left" }))
 })

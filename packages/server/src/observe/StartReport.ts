@@ -57,6 +57,8 @@ export interface StartReport {
   readonly listeners: ReadonlyArray<ListenerReport>
   /** The admin port, if there is one. */
   readonly admin?: AdminAddress | undefined
+  /** Set if the node runs under the test kit (`serve --testing`). */
+  readonly testing?: true | undefined
   readonly durability: Durability
   /** Set if this cluster node acknowledges config changes before a quorum has them (`metadata.acks=leader`). */
   readonly metadataAcks?: "leader" | undefined
