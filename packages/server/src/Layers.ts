@@ -63,7 +63,7 @@ const PRODUCERS_SHARE = 1 / 8
 /** The WAL blocks needed at startup: those of the metadata log, plus one for the registration. */
 const WAL_START_BLOCKS = START_BLOCKS + 1
 /** The data directory of an ephemeral node on its in-memory disk. */
-const MEMORY_DIRECTORY = "/ephemeral"
+export const MEMORY_DIRECTORY = "/ephemeral"
 
 /** The result of a completed start. */
 export class Started extends Context.Service<
@@ -281,7 +281,11 @@ export interface Platform {
   /** Overrides the batch size at which batches are written directly to segment files. */
   readonly directBytesMin?: number
   /** Stands between the listener and the request handlers. The test kit logs requests and injects faults there. */
-  readonly interceptor?: Layer.Layer<RequestHandler, never, RequestHandler | MetadataStore>
+  readonly interceptor?: Layer.Layer<
+    RequestHandler,
+    never,
+    RequestHandler | MetadataStore | NodeConfig | Deadlines | GroupCoordinator
+  >
   /** Replaces the node's own admin port. The test kit's port stays bound while the node restarts. */
   readonly adminPort?: (nodeRef: NodeRef) => ReturnType<typeof AdminPort.layer>
 }

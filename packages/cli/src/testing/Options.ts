@@ -1,4 +1,30 @@
 /** The options of a test broker. */
 import type { EmbeddedOptions } from "../embedding/Options.ts"
+import type { Duration } from "./Duration.ts"
+import type { Snapshot } from "./Snapshot.ts"
 
-export interface BrokerOptions extends EmbeddedOptions {}
+export interface TopicOptions {
+  readonly name: string
+  /** Default: the broker's `partitions` option. */
+  readonly partitions?: number
+  /** Default: the broker's `default.replication.factor`. */
+  readonly replicationFactor?: number
+  /** Topic configs with Kafka's names, such as `{ "cleanup.policy": "compact" }`. */
+  readonly config?: Readonly<Record<string, string | number | boolean>>
+}
+
+/** The options that a test broker and a test cluster share. */
+export interface KitOptions {
+  /** Topics that are ready for clients when the start resolves. A topic that already exists must match. */
+  readonly topics?: ReadonlyArray<string | TopicOptions>
+  /** The default timeout of every wait. Keep it below the test runner's timeout. Default: 4 seconds. */
+  readonly waitTimeout?: Duration
+}
+
+export interface BrokerOptions extends EmbeddedOptions, KitOptions {
+  /**
+   * The data to start with: a snapshot, a directory that `save` has written, or the data directory of a stopped broker.
+   * A directory is copied into memory, and is never changed. Default: no data.
+   */
+  readonly from?: Snapshot | string
+}
