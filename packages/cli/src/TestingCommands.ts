@@ -196,7 +196,7 @@ export const testing: Command = {
       ["Let a week pass", 'chronik-effect testing advance "7 days"'],
       {
         arguments: [{ name: "duration", doc: 'How far to advance, such as 90s, 7d or "7 days"' }],
-        flags: [{ name: "transactions", doc: "Also let open transactions time out" }]
+        flags: [{ name: "transactions", doc: "Also let open transactions time out" }, TIMEOUT]
       }
     ),
     command(
@@ -215,7 +215,7 @@ export const testing: Command = {
       "Show the requests that clients have sent",
       "requests",
       ["Show a group's commits in full", "chronik-effect testing requests OffsetCommit --group billing --json"],
-      { arguments: [{ ...API, optional: true }], flags: REQUEST_FILTER }
+      { arguments: [{ ...API, optional: true }], flags: [...REQUEST_FILTER, { name: "all", doc: "Include heartbeats and Fetches without records" }] }
     ),
     command("save", "Save the broker's data to a new temporary directory, and print its path", "save", [
       "Keep the state for serve --from or --data-dir",

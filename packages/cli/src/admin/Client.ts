@@ -90,7 +90,7 @@ const call = Effect.fnUntraced(function* (transport: Transport, rpc: Rpc.AnyWith
   const target = yield* transport
   return yield* Effect.flatten(open<Effect.Effect<unknown, unknown>>(target, rpc, payload)).pipe(
     Effect.scoped,
-    Effect.catchCause((cause) => Effect.fail(errorOf(cause, target.name, rpc._tag))),
+    Effect.catchCause((cause) => Effect.fail(errorOf(cause, target.name, rpc))),
     Effect.timeoutOrElse({
       duration: ms,
       orElse: () => Effect.fail(new Unavailable({ message: `The node at ${target.name} did not respond in time.` }))
@@ -103,7 +103,7 @@ const stream = (transport: Transport, rpc: Rpc.AnyWithProps, request: unknown): 
     const payload = yield* payloadOf(rpc, request)
     const target = yield* transport
     return Stream.unwrap(open<Stream.Stream<unknown, unknown>>(target, rpc, payload)).pipe(
-      Stream.catchCause((cause: Cause.Cause<unknown>) => Stream.fail(errorOf(cause, target.name, rpc._tag)))
+      Stream.catchCause((cause: Cause.Cause<unknown>) => Stream.fail(errorOf(cause, target.name, rpc)))
     )
   }).pipe(Stream.unwrap, Stream.mapError(named))
 

@@ -71,14 +71,17 @@ const withCause = <E extends Error>(error: E, failure: unknown): E => {
   return Object.defineProperty(error, "cause", { value, configurable: true, writable: true })
 }
 
-/** Returns the typed error for a call that failed. `node` names the node, and `tag` the call. */
-export const errorOf = (cause: Cause.Cause<unknown>, node: string, tag: string): AdminError | CommonError => {
+/** Returns the typed error for a call that failed. `node` names the node. */
+export const errorOf = (cause: Cause.Cause<unknown>, node: string, rpc: Rpc.AnyWithProps): AdminError | CommonError => {
+  const { _tag: tag } = rpc
   if (Cause.hasInterruptsOnly(cause)) {
     return new Unavailable({ message: `The node at ${node} canceled the call. It may be stopping.` })
   }
   const error = Cause.squash(cause)
   const declared = chainOf(error).find(isDeclared)
   if (declared !== undefined) return declared
+  // A call outside `AdminRpcs` may declare another error. It has the fields of an admin error.
+  if (Schema.is(rpc.errorSchema)(error)) return error as AdminError
   if (Option.isSome(Cause.findErrorOption(cause))) {
     return withCause(new Unreachable({ message: `Cannot connect to ${node}: ${reasonOf(error)}.` }), error)
   }

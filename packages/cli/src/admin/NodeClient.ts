@@ -12,6 +12,7 @@ import * as Scope from "effect/Scope"
 import type { AdminApi, AdminOptions } from "./AdminApi.ts"
 import { overHttp } from "./Http.ts"
 import { makePromised } from "./Promised.ts"
+import { makeTestingClient, type TestingApi } from "./TestingClient.ts"
 
 export { isAdminError } from "./Guards.ts"
 export { DEFAULT_ADDRESS } from "./Http.ts"
@@ -19,6 +20,7 @@ export { DEFAULT_ADDRESS } from "./Http.ts"
 /** Clients that share one pool of connections. */
 export interface NodeClients {
   readonly connect: (options: AdminOptions) => AdminApi
+  readonly connectTesting: (options: AdminOptions) => TestingApi
   /** Closes the connections. */
   readonly close: () => Promise<void>
 }
@@ -35,6 +37,7 @@ export function openClients(extraCa: string | undefined): NodeClients {
   )
   return {
     connect: (options) => makePromised(overHttp(options, http), options.timeoutMs),
+    connectTesting: (options) => makeTestingClient(overHttp(options, http)),
     close: () => Effect.runPromise(Scope.close(scope, Exit.void))
   }
 }

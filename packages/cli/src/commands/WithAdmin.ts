@@ -6,6 +6,7 @@ import { readFileSync } from "node:fs"
 import type { AdminApi, AdminError } from "../admin/AdminApi.ts"
 import { localAdminAddress } from "../admin/LocalCluster.ts"
 import { DEFAULT_ADDRESS, isAdminError, openClients } from "../admin/NodeClient.ts"
+import type { TestingApi } from "../admin/TestingClient.ts"
 import type { Parsed } from "../args/Command.ts"
 import { CliFailure, EXIT_FAILED, usage } from "../CliFailure.ts"
 import { toConfigUnit } from "../settings/Quantity.ts"
@@ -14,6 +15,7 @@ import { readText } from "./ClientAccess.ts"
 
 export interface AdminTarget {
   readonly admin: AdminApi
+  readonly testing: TestingApi
   readonly address: string
   /** Returns a client for another node of the same cluster, with the same admin key. */
   readonly at: (address: string) => AdminApi
@@ -50,7 +52,8 @@ export async function withAdmin(parsed: Parsed, run: (target: AdminTarget) => Pr
   try {
     // If no address was given, pass none. The client then looks for a running dev cluster (`cluster dev`) itself. It
     // refuses to send the user's admin key to that cluster, because the key may be meant for a different broker.
-    await run({ admin: given === undefined ? clients.connect({ key }) : at(given), address, at })
+    const options = given === undefined ? { key } : { address: given, key }
+    await run({ admin: clients.connect(options), testing: clients.connectTesting(options), address, at })
     return 0
   } catch (error) {
     throw isAdminError(error) ? new CliFailure(message(error, address), EXIT_FAILED, { cause: error }) : error

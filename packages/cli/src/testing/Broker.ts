@@ -61,6 +61,10 @@ export async function startNode(values: NodeConfigValues, options: BrokerOptions
   applyKitOptions(harness, options)
   const node = new TestNode(harness, values)
   if (options.from !== undefined) startFrom(node, await dataOf(options.from))
+  if (options.remoteControl === true) {
+    if (values.admin === undefined) throw new TypeError("remoteControl needs an admin port. Add adminPort: 0.")
+    node.adminPort.moreCalls = async () => (await import("./RemoteHandlers.ts")).serveTestingCalls(node)
+  }
   await explained(harness.start(), values)
   return node
 }

@@ -1,5 +1,5 @@
 /** One check for each option in `Options.ts`. */
-import type { Checks } from "@chronik-effect/core/base/Arguments.ts"
+import { boolean, type Checks } from "@chronik-effect/core/base/Arguments.ts"
 import { EMBEDDED_CHECKS } from "../embedding/OptionChecks.ts"
 import { KIT_CHECKS } from "./KitOptions.ts"
 import type { BrokerOptions } from "./Options.ts"
@@ -7,6 +7,7 @@ import { snapshotOrDirectory } from "./Snapshot.ts"
 
 export const BROKER_CHECKS: Checks<BrokerOptions> = {
   ...EMBEDDED_CHECKS,
+  remoteControl: boolean,
   from: snapshotOrDirectory,
   ...KIT_CHECKS
 }

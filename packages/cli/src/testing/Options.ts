@@ -27,4 +27,6 @@ export interface BrokerOptions extends EmbeddedOptions, KitOptions {
    * A directory is copied into memory, and is never changed. Default: no data.
    */
   readonly from?: Snapshot | string
+  /** Whether `adminPort` also serves the testing calls, for `connectBroker` and other languages. Default: false. */
+  readonly remoteControl?: boolean
 }

@@ -1,0 +1,59 @@
+/** `serve --testing`: runs the node under the test kit, in memory, with the testing calls on its admin port. */
+import type { NodeConfigValues } from "@chronik-effect/server/config/NodeConfig.ts"
+import type { RunningNode } from "@chronik-effect/server/observe/StartReport.ts"
+import type { Parsed } from "../args/Command.ts"
+import { CliFailure, EXIT_FAILED, usage } from "../CliFailure.ts"
+import type { Mode } from "../commands/Serve.ts"
+import { readInt } from "../settings/Setting.ts"
+import type { ResolvedSettings } from "../settings/Sources.ts"
+import { startNode } from "./Broker.ts"
+import type { BrokerOptions, TopicOptions } from "./Options.ts"
+
+/** Rejects the settings of a broker whose data matters. A test broker must never be mistaken for one. */
+function checkSettings({ values, origins }: ResolvedSettings): void {
+  const conflict = (setting: string, what: string, advice: string) => {
+    const origin = origins.get(setting)
+    return usage(`--testing cannot be used with ${what}${origin === undefined ? "" : ` (from ${origin})`}. ${advice}`)
+  }
+  // With --kafka-env alone, the directory is only the default of Kafka's images.
+  if ((origins.get("data-dir") ?? "--kafka-env") !== "--kafka-env") {
+    const advice = "A test broker keeps its data in memory. Remove that setting. To start from a copy, use --from DIR."
+    throw conflict("data-dir", "a data directory", advice)
+  }
+  if (values.peers !== undefined) {
+    const advice = 'A test broker is a single node. Remove that setting, or use "cluster dev" for a local cluster.'
+    throw conflict("peer", "peers", advice)
+  }
+  const inMemory = "A test broker keeps its data in memory. Remove that setting."
+  if (values.durability === "unsafe-no-fsync") throw conflict("unsafe-no-fsync", "unsafe-no-fsync", inMemory)
+  if (values.durability === "durable" && origins.has("ephemeral")) throw conflict("ephemeral", "ephemeral=false", inMemory)
+  if (values.admin === "off") {
+    throw conflict("admin-port", "admin-port=off", "Tests control the broker through that port. Use 0 for a free port.")
+  }
+}
+
+function topicOf(text: string): TopicOptions {
+  const colon = text.indexOf(":")
+  const name = colon < 0 ? text : text.slice(0, colon)
+  if (name === "") throw usage(`--topic must be NAME or NAME:PARTITIONS, such as orders:3, but is "${text}".`)
+  if (colon < 0) return { name }
+  return { name, partitions: readInt(text.slice(colon + 1), `The end of --topic ${text}`, 1, 100_000, "a number of partitions") }
+}
+
+async function start(config: NodeConfigValues, options: BrokerOptions): Promise<RunningNode> {
+  const node = await startNode(config, options).catch((cause: unknown) => {
+    throw cause instanceof Error ? new CliFailure(cause.message, EXIT_FAILED, { cause }) : cause
+  })
+  const { harness, failed, callAdmin } = node
+  const running = await node.start()
+  return { ...running, report: { ...running.report, testing: true }, failed, callAdmin, close: () => harness.close() }
+}
+
+export function testingMode({ flags }: Parsed, settings: ResolvedSettings): Mode {
+  checkSettings(settings)
+  const [from] = flags.get("from") ?? []
+  if (from === "") throw usage("--from is empty. Set it to a data directory, or omit it.")
+  const topics = (flags.get("topic") ?? []).map(topicOf)
+  const options: BrokerOptions = { topics, remoteControl: true, ...(from === undefined ? {} : { from }) }
+  return { values: { ...settings.values, durability: "ephemeral" }, startNode: (config) => start(config, options) }
+}
