@@ -29,7 +29,12 @@ const { values: flags } = parseArgs({ options: { before: { type: "string" }, "no
 execFileSync(process.execPath, [join(CHECKOUT, "packages/cli/build.ts"), "--if-changed"], { stdio: "ignore" })
 const { startBroker }: typeof Testing = createRequire(import.meta.url)(join(CHECKOUT, "packages/cli/dist/testing.cjs"))
 
-function report(title: string, value: number, unit: string, { below = Number.POSITIVE_INFINITY, note = "" } = {}): void {
+function report(
+  title: string,
+  value: number,
+  unit: string,
+  { below = Number.POSITIVE_INFINITY, note = "" } = {}
+): void {
   const isMet = value < below
   if (!isMet) process.exitCode = 1
   const target = Number.isFinite(below) ? `${isMet ? "ok" : "MISSED"}: below ${below}` : ""
@@ -116,6 +121,17 @@ async function idleConsumer(): Promise<void> {
   report("disconnect() of that consumer", await timed(consumer.disconnect), "ms")
 }
 
+async function closeWithClient(): Promise<number> {
+  const broker = await startBroker({ topics: ["orders"], fetchWait: "client" })
+  await broker.produce("orders", { value: "book" })
+  const kafka = new Kafka({ brokers: broker.brokers, logLevel: logLevel.NOTHING })
+  const { consumer, consumed } = await startConsumer(kafka, "orders")
+  await consumed
+  await broker.waitForRequest({ api: "OffsetCommit" })
+  const [closeMs] = await Promise.all([timed(broker.close), consumer.disconnect()])
+  return closeMs
+}
+
 const inNewProcess = (measurement: string, checkout: string): Figures => {
   const args = ["--expose-gc", join(import.meta.dirname, "TestKitProcess.ts"), measurement, checkout]
   return parseFigures(execFileSync(process.execPath, args, { encoding: "utf8", timeout: 60_000 }))
@@ -165,6 +181,7 @@ await repeat("The whole test: start, topic, one record, teardown", () => timed(w
 await repeat("startBroker()", () => startMs(startBroker))
 await fork()
 await idleConsumer()
+report("close() while a consumer waits for records", await closeWithClient(), "ms")
 manyBrokers()
 if (flags.before !== undefined) plainBroker(resolve(flags.before))
 if (flags["no-kafka"] !== true) await apacheKafka()

@@ -9,6 +9,7 @@ import { valuesOf } from "../embedding/NodeValues.ts"
 import { checkBrokerOptions } from "../embedding/OptionChecks.ts"
 import { embeddedBrokerOf, explained } from "../embedding/Started.ts"
 import { kitCall, withCallerStack } from "./Calls.ts"
+import { checkTicks } from "./FakeTicks.ts"
 import type { Kit } from "./Kit.ts"
 import { applyKitOptions } from "./KitOptions.ts"
 import { makeKit } from "./KitParts.ts"
@@ -45,6 +46,7 @@ export interface Broker extends EmbeddedBroker, Kit {
 /** Starts a broker. Rejects with an `Error` whose message says what is wrong and what to do. */
 export const startBroker: (options?: BrokerOptions) => Promise<Broker> = withCallerStack(async (options = {}) => {
   checkBrokerOptions("startBroker()", options, BROKER_CHECKS)
+  checkTicks("startBroker()")
   const node = await startNode(valuesOf(options), options)
   const { harness, failed, callAdmin } = node
   return {

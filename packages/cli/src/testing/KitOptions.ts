@@ -1,10 +1,11 @@
-/** The options that a test broker and a test cluster share: `topics` and `waitTimeout`. */
+/** The options that a test broker and a test cluster share: `topics`, `waitTimeout` and `fetchWait`. */
 import {
   type Check,
   type Checks,
   fields,
   integer,
   listOf,
+  mismatch,
   required,
   text
 } from "@chronik-effect/core/base/Arguments.ts"
@@ -24,10 +25,17 @@ const TOPIC: Checks<TopicOptions> = {
 
 const topic: Check = (value, name) => (typeof value === "string" ? text : fields(TOPIC))(value, name)
 
-export const KIT_CHECKS: Checks<KitOptions> = { topics: listOf(topic), waitTimeout: duration }
+const fetchWait: Check = (value, name) =>
+  value === "client" || (duration(value, name) === undefined && durationMs(name, value) > 0)
+    ? undefined
+    : mismatch(name, '"client" or a duration of at least 1 ms', value)
+
+export const KIT_CHECKS: Checks<KitOptions> = { topics: listOf(topic), waitTimeout: duration, fetchWait }
 
 /** Applies checked options to a harness that has not started yet. */
-export function applyKitOptions(harness: Harness, { topics = [], waitTimeout }: KitOptions): void {
+export function applyKitOptions(harness: Harness, { topics = [], waitTimeout, fetchWait }: KitOptions): void {
+  if (fetchWait !== undefined)
+    harness.fetchWaitMsMax = fetchWait === "client" ? undefined : durationMs("fetchWait", fetchWait)
   if (waitTimeout !== undefined) harness.waitTimeoutMs = durationMs("waitTimeout", waitTimeout)
   const described = topics.map((one) => {
     const { config = {}, ...rest }: TopicOptions = typeof one === "string" ? { name: one } : one

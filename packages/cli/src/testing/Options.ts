@@ -19,6 +19,12 @@ export interface KitOptions {
   readonly topics?: ReadonlyArray<string | TopicOptions>
   /** The default timeout of every wait. Keep it below the test runner's timeout. Default: 4 seconds. */
   readonly waitTimeout?: Duration
+  /**
+   * The longest time for which the broker holds a Fetch that finds no records. The wait is shorter after a consumer has
+   * joined or read something, so that it can disconnect at once. `"client"` waits as long as the client asks, as Kafka
+   * does. Default: 100 ms.
+   */
+  readonly fetchWait?: Duration | "client"
 }
 
 export interface BrokerOptions extends EmbeddedOptions, KitOptions {

@@ -25,18 +25,26 @@ function positionOf({ topics }: FetchRequest): number {
   return sum
 }
 
+/** Returns how long to hold an empty Fetch. */
+export function waitMsOf(
+  { minBytes, maxWaitMs }: Pick<FetchRequest, "minBytes" | "maxWaitMs">,
+  idleMs: number,
+  waitMsMax: number | undefined
+): number {
+  // A client that asks for a minimum size wants its records batched, and an early response would split the batch.
+  if (waitMsMax === undefined || minBytes > 1) return maxWaitMs
+  return Math.min(maxWaitMs, waitMsMax, Math.max(WAIT_MS_MIN, idleMs * IDLE_SHARE))
+}
+
 export const layerFetchWait = (harness: Harness): Layer.Layer<never> =>
   Layer.sync(FetchWaitMs, () => {
     const idle = new WeakMap<Connection, { readonly position: number; readonly sinceMicros: number }>()
     return ({ connection, receivedAtMicros }, body) => {
-      const { fetchWaitMsMax } = harness
-      // A client that asks for a minimum size wants its records batched, and an early response would split the batch.
-      if (fetchWaitMsMax === undefined || body.minBytes > 1 || connection.principal.type === NODE) return body.maxWaitMs
+      if (connection.principal.type === NODE) return body.maxWaitMs
       const position = positionOf(body)
       const last = idle.get(connection)
       const sinceMicros = last?.position === position ? last.sinceMicros : receivedAtMicros
       idle.set(connection, { position, sinceMicros })
-      const idleMs = (receivedAtMicros - sinceMicros) / 1_000
-      return Math.min(body.maxWaitMs, fetchWaitMsMax, Math.max(WAIT_MS_MIN, idleMs * IDLE_SHARE))
+      return waitMsOf(body, (receivedAtMicros - sinceMicros) / 1_000, harness.fetchWaitMsMax)
     }
   })
