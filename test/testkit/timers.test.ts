@@ -98,7 +98,7 @@ describe.concurrent("the wait of an empty Fetch", () => {
 
 describe("the test broker's defaults", () => {
   const configsOf = async ({ adminClient }: Broker) =>
-    Object.fromEntries((await adminClient.describeConfigs({ type: "broker", name: "1" })).map((c) => [c.name, c.value]))
+    Object.fromEntries((await adminClient.configs({ kind: "broker", name: "1" })).map((c) => [c.name, c.value]))
 
   test("give way to the user's configs, and to the user's lower bounds", async () => {
     const config = { "group.min.session.timeout.ms": 6_000, "group.consumer.min.heartbeat.interval.ms": 1_000 }

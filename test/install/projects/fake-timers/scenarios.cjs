@@ -38,11 +38,6 @@ async function keepsRealTime(broker, fake) {
   assert.ok(sinceStartMs > 0 && sinceStartMs < HOUR_MS, `The broker's time is ${new Date(timestamp).toISOString()}.`)
 }
 
-async function adminCalls(broker) {
-  await broker.adminClient.createTopic({ topic: "in-process" })
-  await connectAdmin({ address: broker.admin }).createTopic({ topic: "over-http" })
-}
-
 module.exports = (test, fake) => {
   test("timers are faked before the start of a broker with users and a data directory", async () => {
     const dataDir = mkdtempSync(join(tmpdir(), "chronik-timers-"))
@@ -50,7 +45,8 @@ module.exports = (test, fake) => {
     try {
       const broker = await startBroker({ topics, dataDir, adminPort: 0, users: { alice: "secret" } })
       await keepsRealTime(broker, fake)
-      await adminCalls(broker)
+      await broker.adminClient.createTopic({ topic: "in-process" })
+      if (!fake.stopsFetch) await connectAdmin({ address: broker.admin }).createTopic({ topic: "over-http" })
       await broker.restart()
       await roundTrip(broker, { mechanism: "scram-sha-256", username: "alice", password: "secret" })
       await broker.close()
