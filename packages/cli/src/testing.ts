@@ -24,8 +24,18 @@ export type {
 export { type Broker, type ForkOptions, type StopOptions, startBroker } from "./testing/Broker.ts"
 export { type ClientSettings, clientSettings } from "./testing/ClientSettings.ts"
 export type { AdvanceOptions, Clock } from "./testing/Clock.ts"
+export {
+  type Cluster,
+  type ClusterNode,
+  type ClusterOptions,
+  type ClusterRestartOptions,
+  type NodeIds,
+  type SettleOptions,
+  startCluster
+} from "./testing/Cluster.ts"
 export type { Duration, WaitOptions } from "./testing/Duration.ts"
 export type { Fault, FaultBuilder, Faults, Gate } from "./testing/Faults.ts"
+export type { Group, GroupDescription, GroupMember, GroupPartition, ReadyOptions } from "./testing/Group.ts"
 export type { Kit } from "./testing/Kit.ts"
 export type { BrokerOptions, KitOptions, TopicOptions } from "./testing/Options.ts"
 export type {
