@@ -7,6 +7,7 @@ import { readdirSync, readFileSync } from "node:fs"
 import { join } from "node:path"
 import { pathToFileURL } from "node:url"
 import { type AdminRpc, AdminRpcs } from "@chronik-effect/core/admin/AdminRpcs.ts"
+import { type TestingRpc, TestingRpcs } from "@chronik-effect/core/admin/TestingRpcs.ts"
 import { Predicate, Schema, type SchemaAST } from "effect"
 import { RpcSchema } from "effect/rpc"
 import { parseAst } from "rolldown/parseAst"
@@ -94,7 +95,12 @@ function fieldDocs(root: Declaration, names: ReadonlyArray<string>): ReadonlyMap
 const exportedSchemas = new Map<SchemaAST.AST, Declaration>()
 for (const file of files) {
   for (const [name, value] of Object.entries(await import(pathToFileURL(join(FOLDER, file)).href))) {
-    if (Schema.isSchema(value) && file !== "AdminErrors.ts") exportedSchemas.set(value.ast, resolve(name, file)!)
+    if (
+      Schema.isSchema(value) &&
+      !(Predicate.hasProperty(value, "prototype") && value.prototype instanceof Error) &&
+      file !== "AdminErrors.ts"
+    )
+      exportedSchemas.set(value.ast, resolve(name, file)!)
   }
 }
 
@@ -139,6 +145,7 @@ function printDefinition(ast: SchemaAST.AST, root: Declaration): string {
     case "Boolean":
     case "Null":
     case "Undefined":
+    case "Unknown":
     case "Void":
       return ast._tag.toLowerCase()
     case "Literal":
@@ -165,7 +172,7 @@ const tagsOf = (ast: SchemaAST.AST): ReadonlyArray<string> => {
 }
 
 export interface Call {
-  readonly rpc: AdminRpc
+  readonly rpc: AdminRpc | TestingRpc
   /** The name of the client's method. */
   readonly name: string
   readonly doc: string
@@ -178,7 +185,7 @@ export interface Call {
   readonly errors: ReadonlyArray<string>
 }
 
-export const calls: ReadonlyArray<Call> = Array.from(AdminRpcs.requests.values(), (rpc) => {
+const callOf = (rpc: Call["rpc"]): Call => {
   const root = resolve(rpc._tag)!
   const stream = RpcSchema.isStreamSchema(rpc.successSchema) ? rpc.successSchema : undefined
   const { ast: input } = rpc.payloadSchema
@@ -191,11 +198,15 @@ export const calls: ReadonlyArray<Call> = Array.from(AdminRpcs.requests.values()
     output: print((stream?.success ?? rpc.successSchema).ast, root),
     errors: tagsOf((stream?.error ?? rpc.errorSchema).ast)
   }
-})
+}
+
+export const calls: ReadonlyArray<Call> = Array.from(AdminRpcs.requests.values(), callOf)
+export const testingCalls: ReadonlyArray<Call> = Array.from(TestingRpcs.requests.values(), callOf)
 
 /** The schemas that the contract exports, which the types of the calls refer to by name. */
-export const namedTypes: ReadonlyArray<{ readonly name: string; readonly doc: string; readonly type: string }> =
-  Array.from(exportedSchemas, ([ast, root]) => ({ name: root.name, doc: root.doc, type: printDefinition(ast, root) }))
+const exportedTypes = Array.from(exportedSchemas, ([ast, root]) => ({ ...root, type: printDefinition(ast, root) }))
+export const testingTypes = exportedTypes.filter(({ file }) => file === "TestingRpcs.ts")
+export const namedTypes = exportedTypes.filter((type) => !testingTypes.includes(type))
 
 const COMMON_TAGS = CommonError.members.map(({ identifier }) => identifier)
 

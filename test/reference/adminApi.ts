@@ -13,7 +13,7 @@ const PORT_ERRORS = [
 ] as const
 
 /** Removes what only makes the types longer: modifiers, the `undefined` of optional fields, and most of Kafka's names. */
-const simplified = (type: string): string =>
+export const simplified = (type: string): string =>
   type
     .replaceAll("readonly ", "")
     .replace(/ \| undefined| \| Lowercase<[^>]*>/g, "")

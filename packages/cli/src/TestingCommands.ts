@@ -215,7 +215,10 @@ export const testing: Command = {
       "Show the requests that clients have sent",
       "requests",
       ["Show a group's commits in full", "chronik-effect testing requests OffsetCommit --group billing --json"],
-      { arguments: [{ ...API, optional: true }], flags: [...REQUEST_FILTER, { name: "all", doc: "Include heartbeats and Fetches without records" }] }
+      {
+        arguments: [{ ...API, optional: true }],
+        flags: [...REQUEST_FILTER, { name: "all", doc: "Include heartbeats and Fetches without records" }]
+      }
     ),
     command("save", "Save the broker's data to a new temporary directory, and print its path", "save", [
       "Keep the state for serve --from or --data-dir",

@@ -50,5 +50,16 @@ export type {
   TopicRecord,
   WaitForRecordsOptions
 } from "./testing/Records.ts"
+export {
+  type ConnectOptions,
+  connectBroker,
+  type RemoteBroker,
+  type RemoteFault,
+  type RemoteFaultBuilder,
+  type RemoteFaults,
+  type RemoteGate,
+  type RemoteRequest,
+  type RemoteTopic
+} from "./testing/Remote.ts"
 export type { RequestFilter, RequestQuery, Requests } from "./testing/Requests.ts"
 export type { SavedState, Snapshot } from "./testing/Snapshot.ts"

@@ -81,7 +81,8 @@ export const errorOf = (cause: Cause.Cause<unknown>, node: string, rpc: Rpc.AnyW
   const declared = chainOf(error).find(isDeclared)
   if (declared !== undefined) return declared
   // A call outside `AdminRpcs` may declare another error. It has the fields of an admin error.
-  if (Schema.is(rpc.errorSchema)(error)) return error as AdminError
+  const isOwn: (value: unknown) => boolean = Schema.is(rpc.errorSchema)
+  if (isOwn(error)) return error as AdminError
   if (Option.isSome(Cause.findErrorOption(cause))) {
     return withCause(new Unreachable({ message: `Cannot connect to ${node}: ${reasonOf(error)}.` }), error)
   }

@@ -6,7 +6,9 @@ import { makeMethods, type Transport } from "./Client.ts"
 import { named, Unsupported } from "./Errors.ts"
 
 export type TestingApi = {
-  readonly [Call in TestingRpc as Uncapitalize<Call["_tag"]>]: (request: Rpc.Payload<Call>) => Promise<Rpc.Success<Call>>
+  readonly [Call in TestingRpc as Uncapitalize<Call["_tag"]>]: (
+    request: Rpc.Payload<Call>
+  ) => Promise<Rpc.Success<Call>>
 }
 
 /** The broker ends a wait at the wait's own timeout, with a report. */

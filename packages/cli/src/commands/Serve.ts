@@ -131,7 +131,8 @@ export interface Mode {
 async function modeOf(parsed: Parsed, settings: ResolvedSettings): Promise<Mode> {
   if (isSet(parsed, "testing")) return (await import("../testing/ServeTesting.ts")).testingMode(parsed, settings)
   const needsTesting = ["topic", "from"].find((name) => parsed.flags.has(name))
-  if (needsTesting !== undefined) throw usage(`--${needsTesting} is only for a test broker. Add --testing, or remove it.`)
+  if (needsTesting !== undefined)
+    throw usage(`--${needsTesting} is only for a test broker. Add --testing, or remove it.`)
   const { values } = settings
   const startNode: Mode["startNode"] = async (config) =>
     config.peers === undefined

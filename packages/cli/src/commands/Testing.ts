@@ -19,7 +19,8 @@ const command =
 
 /** The broker checks most flags. Its messages about them have the form `times must be …`. */
 function asUsageError(error: unknown): never {
-  const isInvalid = error instanceof Error && !(error instanceof CliFailure) && "_tag" in error && error._tag === "InvalidInput"
+  const isInvalid =
+    error instanceof Error && !(error instanceof CliFailure) && "_tag" in error && error._tag === "InvalidInput"
   throw isInvalid && /^\S+ must be |^A fault needs/.test(error.message) ? usage(error.message) : error
 }
 
@@ -130,7 +131,8 @@ export const waitForRecords = command(
 )
 
 export const waitUntilReady = command(
-  (api, parsed) => api.waitUntilReady({ group: first(parsed), members: numberOf(parsed, "members"), ...timeoutOf(parsed) }),
+  (api, parsed) =>
+    api.waitUntilReady({ group: first(parsed), members: numberOf(parsed, "members"), ...timeoutOf(parsed) }),
   (_, parsed) => `Group "${first(parsed)}" is ready.`
 )
 
@@ -145,7 +147,8 @@ export const waitForRequest = command(
 )
 
 export const requests = command(
-  (api, parsed) => api.requests({ api: parsed.arguments[0], ...matchOf(parsed), idle: isSet(parsed, "all") ? undefined : false }),
+  (api, parsed) =>
+    api.requests({ api: parsed.arguments[0], ...matchOf(parsed), idle: isSet(parsed, "all") ? undefined : false }),
   requestTable
 )
 
@@ -160,13 +163,22 @@ export const restart = command(
 )
 
 export const advance = command(
-  (api, parsed) => api.advanceClock({ by: durationOf(first(parsed)), transactions: isSet(parsed, "transactions"), ...timeoutOf(parsed) }),
+  (api, parsed) =>
+    api.advanceClock({
+      by: durationOf(first(parsed)),
+      transactions: isSet(parsed, "transactions"),
+      ...timeoutOf(parsed)
+    }),
   (_, parsed) => `Advanced the clock by ${first(parsed).replace(/^\d+$/, "$& ms")}.`
 )
 
 export const evict = command(
   (api, parsed) => api.evict({ group: first(parsed), member: parsed.arguments[1] }),
-  ({ memberIds }) => table("EVICTED", memberIds.map((memberId) => [memberId]))
+  ({ memberIds }) =>
+    table(
+      "EVICTED",
+      memberIds.map((memberId) => [memberId])
+    )
 )
 
 export const disconnect = command(

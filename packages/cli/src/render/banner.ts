@@ -83,7 +83,8 @@ const open = (listeners: StartReport["listeners"]): ReadonlyArray<string> => {
 
 const METADATA_ACKS_WARNING = "metadata.acks=leader: a failover may lose acknowledged config and quota changes"
 
-const TESTING_WARNING = 'FOR TESTS ONLY: the admin port can inject faults and erase all data; see "chronik-effect testing --help"'
+const TESTING_WARNING =
+  'FOR TESTS ONLY: the admin port can inject faults and erase all data; see "chronik-effect testing --help"'
 
 export function renderBanner(report: StartReport, paint: Paint = plain): string {
   const safe = report.durability === "durable"

@@ -68,12 +68,17 @@ const encoded = ({ key = null, value, headers = {}, partition, timestamp }: Reco
   ...(timestamp === undefined ? {} : { timestamp: Number(timestamp) })
 })
 
+/** Checks the arguments of `produce()`, and encodes its records. */
+export function outgoingRecords(...[topic, records]: Parameters<Produce>): Array<OutgoingRecord> {
+  checkArgument("produce()", "topic", topic, text)
+  checkArgument("produce()", Array.isArray(records) ? "records" : "record", records, oneOrList(fields(RECORD)))
+  return [records].flat().map(encoded)
+}
+
 export function makeProduce(harness: Harness): Produce {
   let previous: Promise<unknown> = Promise.resolve()
   return kitCall(harness, (topic, records) => {
-    checkArgument("produce()", "topic", topic, text)
-    checkArgument("produce()", Array.isArray(records) ? "records" : "record", records, oneOrList(fields(RECORD)))
-    const outgoing = [records].flat().map(encoded)
+    const outgoing = outgoingRecords(topic, records)
     // Calls run in the order in which they were made, even if the caller does not await each one.
     const run = () => produce(harness, topic, outgoing)
     const result = previous.then(run, run)

@@ -19,8 +19,9 @@ import type { FaultRule } from "@chronik-effect/core/testing/FaultRule.ts"
 import type { LoggedRequest } from "@chronik-effect/core/testing/LoggedRequest.ts"
 import { type CallGroup, serveCalls } from "@chronik-effect/server/admin/AdminCalls.ts"
 import { evictMembers } from "@chronik-effect/server/testing/Eviction.ts"
-import { fillDisk, waitForHits } from "@chronik-effect/server/testing/FaultCalls.ts"
+import { waitForHits } from "@chronik-effect/server/testing/FaultCalls.ts"
 import type { InstalledFault } from "@chronik-effect/server/testing/FaultTable.ts"
+import { fillDisk } from "@chronik-effect/server/testing/FullDisk.ts"
 import type { Harness } from "@chronik-effect/server/testing/Harness.ts"
 import { saveSnapshot, takeSnapshot } from "@chronik-effect/server/testing/Snapshot.ts"
 import type { TestNode } from "@chronik-effect/server/testing/TestNode.ts"
@@ -51,7 +52,8 @@ const waiting = <A>(timeout: number | string | undefined, run: (options: { timeo
       if (ms > WAIT_MS_MAX) throw new RangeError(`timeout must be at most ${WAIT_MS_MAX / 60_000} minutes.`)
       return run({ timeout: ms })
     },
-    catch: (error) => (error instanceof WaitTimeoutError ? new TimedOut({ message: error.message }) : rejectionOf(error))
+    catch: (error) =>
+      error instanceof WaitTimeoutError ? new TimedOut({ message: error.message }) : rejectionOf(error)
   })
 
 const stateOf = ({ id, definition, hits, waiting, isArmed }: InstalledFault): FaultState => ({
@@ -160,8 +162,11 @@ const handlersOf = (node: TestNode) => {
         return records.map(storedRecordOf)
       }),
     WaitUntilReady: ({ group, members, timeout }) =>
-      waiting(timeout, (options) => kit.group(group).waitUntilReady(members === undefined ? options : { members, ...options })),
-    WaitUntilCaughtUp: ({ group, timeout }) => waiting(timeout, (options) => kit.group(group).waitUntilCaughtUp(options)),
+      waiting(timeout, (options) =>
+        kit.group(group).waitUntilReady(members === undefined ? options : { members, ...options })
+      ),
+    WaitUntilCaughtUp: ({ group, timeout }) =>
+      waiting(timeout, (options) => kit.group(group).waitUntilCaughtUp(options)),
     GroupLag: ({ group }) => attempt(async () => ({ lag: await kit.group(group).lag() }))
   })
 }

@@ -26,7 +26,8 @@ function checkSettings({ values, origins }: ResolvedSettings): void {
   }
   const inMemory = "A test broker keeps its data in memory. Remove that setting."
   if (values.durability === "unsafe-no-fsync") throw conflict("unsafe-no-fsync", "unsafe-no-fsync", inMemory)
-  if (values.durability === "durable" && origins.has("ephemeral")) throw conflict("ephemeral", "ephemeral=false", inMemory)
+  if (values.durability === "durable" && origins.has("ephemeral"))
+    throw conflict("ephemeral", "ephemeral=false", inMemory)
   if (values.admin === "off") {
     throw conflict("admin-port", "admin-port=off", "Tests control the broker through that port. Use 0 for a free port.")
   }
@@ -37,7 +38,10 @@ function topicOf(text: string): TopicOptions {
   const name = colon < 0 ? text : text.slice(0, colon)
   if (name === "") throw usage(`--topic must be NAME or NAME:PARTITIONS, such as orders:3, but is "${text}".`)
   if (colon < 0) return { name }
-  return { name, partitions: readInt(text.slice(colon + 1), `The end of --topic ${text}`, 1, 100_000, "a number of partitions") }
+  return {
+    name,
+    partitions: readInt(text.slice(colon + 1), `The end of --topic ${text}`, 1, 100_000, "a number of partitions")
+  }
 }
 
 async function start(config: NodeConfigValues, options: BrokerOptions): Promise<RunningNode> {

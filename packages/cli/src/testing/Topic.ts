@@ -26,7 +26,7 @@ const WAIT: Checks<WaitForRecordsOptions> = { ...RECORDS, timeout: duration }
 const textOf = (bytes: Uint8Array | null): string | null => (bytes === null ? null : utf8Text(bytes))
 const copyOf = (bytes: Uint8Array | null): Uint8Array | null => (bytes === null ? null : new Uint8Array(bytes))
 
-function recordOf(topic: string, partition: number, stored: ReadRecord): TopicRecord {
+export function recordOf(topic: string, partition: number, stored: ReadRecord): TopicRecord {
   const { offset, timestamp } = stored
   const value = textOf(stored.value)
   const headers = [...Map.groupBy(stored.headers, ({ key }) => key)].map(([key, all]) => {

@@ -75,7 +75,10 @@ export const StoredRecord = Schema.Struct({
   key: Schema.NullOr(Schema.String),
   value: Schema.NullOr(Schema.String),
   /** A header that occurs more than once has a list. */
-  headers: Schema.Record(Schema.String, Schema.Union([Schema.String, Schema.Null, Schema.Array(Schema.NullOr(Schema.String))])),
+  headers: Schema.Record(
+    Schema.String,
+    Schema.Union([Schema.String, Schema.Null, Schema.Array(Schema.NullOr(Schema.String))])
+  ),
   /** The exact bytes. In JSON they are base64-encoded. */
   keyBytes: Schema.NullOr(Schema.Uint8Array),
   valueBytes: Schema.NullOr(Schema.Uint8Array),
@@ -152,7 +155,11 @@ export const FillDisk = Rpc.make("FillDisk", { success: FaultState, error: Testi
 export const Faults = Rpc.make("Faults", { success: Schema.Array(FaultState), error: TestingError })
 
 /** Ends a fault. Requests that it holds or delays continue. */
-export const RemoveFault = Rpc.make("RemoveFault", { payload: { id: Schema.Int }, success: FaultState, error: TestingError })
+export const RemoveFault = Rpc.make("RemoveFault", {
+  payload: { id: Schema.Int },
+  success: FaultState,
+  error: TestingError
+})
 
 /** Lets the requests that a `hold` fault holds continue, and all later ones. */
 export const OpenGate = Rpc.make("OpenGate", { payload: { id: Schema.Int }, success: FaultState, error: TestingError })

@@ -21,7 +21,10 @@ const problemOf = (rpcs: Rpcs, { tag, payload }: RpcMessage.RequestEncoded): str
 }
 
 /** Returns the response to a request with invalid input, or undefined if the RPC server may handle the message. */
-export const rejectionOf = (rpcs: Rpcs, message: RpcMessage.FromClientEncoded): RpcMessage.FromServerEncoded | undefined => {
+export const rejectionOf = (
+  rpcs: Rpcs,
+  message: RpcMessage.FromClientEncoded
+): RpcMessage.FromServerEncoded | undefined => {
   if (message._tag !== "Request") return undefined
   const problem = problemOf(rpcs, message)
   if (problem === undefined) return undefined

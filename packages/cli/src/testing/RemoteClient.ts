@@ -1,0 +1,107 @@
+/** Gives the testing calls the shape of the kit. The client of the calls rejects unknown and invalid options. */
+import type { FaultState, StoredRecord, TestingInput } from "@chronik-effect/core/admin/TestingRpcs.ts"
+import { WaitTimeoutError } from "@chronik-effect/server/testing/Wait.ts"
+import type { AdminApi, AdminOptions } from "../admin/AdminApi.ts"
+import { overHttp } from "../admin/Http.ts"
+import { makePromised } from "../admin/Promised.ts"
+import { makeTestingClient, type TestingApi } from "../admin/TestingClient.ts"
+import { withCallerStack } from "./Calls.ts"
+import { outgoingRecords } from "./Produce.ts"
+import type { Produce } from "./Records.ts"
+import type { RemoteBroker, RemoteFault, RemoteFaultBuilder, RemoteFaults, RemoteRequest } from "./Remote.ts"
+import { recordOf } from "./Topic.ts"
+
+/** Gives errors the caller's stack, and a timeout the same error as in the broker's own process. */
+const call = <Args extends ReadonlyArray<unknown>, A>(run: (...args: Args) => Promise<A>) =>
+  withCallerStack((...args: Args) =>
+    run(...args).catch((error: unknown) => {
+      const hasTimedOut = error instanceof Error && "_tag" in error && error._tag === "TimedOut"
+      throw hasTimedOut ? new WaitTimeoutError(error.message) : error
+    })
+  )
+
+const ignore = (): void => {}
+
+const faultOf = (api: TestingApi, { id, description }: FaultState): RemoteFault => ({
+  description,
+  hits: call(async () => {
+    const fault = (await api.faults()).find((one) => one.id === id)
+    if (fault !== undefined) return fault.hits
+    throw new Error(`The broker has forgotten the fault [${description}]. Read its hits before reset() or clear().`)
+  }),
+  waitForHits: call((count, options) => api.waitForHits({ id, count, ...options }).then(ignore)),
+  remove: call(() => api.removeFault({ id }).then(ignore))
+})
+
+function builderOf(api: TestingApi, rule: TestingInput<"AddFault">): RemoteFaultBuilder {
+  const add = async (action: Partial<typeof rule>) => faultOf(api, await api.addFault({ ...rule, ...action }))
+  return {
+    // Without a count, the fault must be rejected, and not strike forever.
+    times: (times) => builderOf(api, { ...rule, times: times ?? Number.NaN }),
+    before: () => builderOf(api, { ...rule, after: false }),
+    after: () => builderOf(api, { ...rule, after: true }),
+    optional: () => builderOf(api, { ...rule, optional: true }),
+    error: call((error) => add({ error })),
+    delay: call((delay) => add({ delay })),
+    hold: call(async () => {
+      const gate = await add({ hold: true })
+      return { ...gate, open: gate.remove }
+    }),
+    disconnect: call(() => add({ disconnect: true })),
+    evict: call(() => add({ evict: true }))
+  }
+}
+
+const faultsOf = (api: TestingApi): RemoteFaults => ({
+  on: (selector, filter) => builderOf(api, { ...filter, api: selector }),
+  fillDisk: call(async () => faultOf(api, await api.fillDisk())),
+  disconnectAll: call(async () => (await api.disconnectAll()).connections),
+  verify: call(() => api.verifyFaults()),
+  clear: call(() => api.clearFaults())
+})
+
+const recordsOf = (records: ReadonlyArray<StoredRecord>) =>
+  records.map(({ topic, partition, offset, timestamp, keyBytes, valueBytes, headerBytes }) =>
+    recordOf(topic, partition, { offset, timestamp, key: keyBytes, value: valueBytes, headers: headerBytes })
+  )
+
+const produceWith = (admin: AdminApi): Produce =>
+  call(async (topic, given) => {
+    const records = outgoingRecords(topic, given).map(({ key, value = null, headers = [], partition, timestamp }) => ({
+      ...{ key, value, partition, createTimeMs: timestamp },
+      headers: headers.map((header) => ({ name: header.key, value: header.value }))
+    }))
+    return [...(await admin.produce({ topic, records }))]
+  })
+
+export async function connect(options: AdminOptions): Promise<RemoteBroker> {
+  const api = makeTestingClient(overHttp(options))
+  const adminClient = makePromised(overHttp(options))
+  const { bootstrap } = await api.testingStatus()
+  return {
+    bootstrap,
+    brokers: [bootstrap],
+    adminClient,
+    produce: produceWith(adminClient),
+    topic: (topic) => ({
+      name: topic,
+      records: call((which) => api.topicRecords({ ...which, topic }).then(recordsOf)),
+      waitForRecords: call((count, which) => api.waitForRecords({ ...which, topic, count }).then(recordsOf))
+    }),
+    group: (group) => ({
+      id: group,
+      waitUntilReady: call((how) => api.waitUntilReady({ ...how, group })),
+      waitUntilCaughtUp: call((how) => api.waitUntilCaughtUp({ ...how, group })),
+      lag: call(async () => (await api.groupLag({ group })).lag),
+      evict: call(async (member) => [...(await api.evict({ group, member })).memberIds])
+    }),
+    faults: faultsOf(api),
+    // The contract admits names that a newer broker may have added.
+    requests: call((filter = {}) => api.requests(filter) as Promise<Array<RemoteRequest>>),
+    waitForRequest: call((filter, how) => api.waitForRequest({ ...filter, ...how }) as Promise<RemoteRequest>),
+    clock: { advance: call((by, how) => api.advanceClock({ ...how, by }).then(ignore)) },
+    reset: call(() => api.reset()),
+    restart: call((how = {}) => api.restart(how)),
+    save: call(() => api.save())
+  }
+}
