@@ -1,15 +1,19 @@
+import { spawn, spawnSync } from "node:child_process"
+import { once } from "node:events"
+import { createInterface } from "node:readline"
 import { Consumer, stringDeserializers } from "@platformatic/kafka"
 import { Kafka, logLevel, Partitioners } from "kafkajs"
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from "vitest"
 import { type Broker, clientSettings, startBroker } from "../../packages/cli/src/testing.ts"
 
-const ROUNDS = Number(process.env.ROUNDS ?? 3)
+/** Set ROUNDS to search for rare races. */
+const ROUNDS = Number(process.env.ROUNDS ?? 2)
 
 let broker: Broker
 let topics = 0
 
 beforeAll(async () => {
-  broker = await startBroker({ partitions: 2, fetchWait: 20, waitTimeout: "20 seconds" })
+  broker = await startBroker({ partitions: 2, waitTimeout: "20 seconds" })
 })
 afterAll(() => broker.close())
 
@@ -54,6 +58,27 @@ const platformatic =
     return { stop }
   }
 
+const hasKcat = spawnSync("kcat", ["-V"]).error === undefined
+
+/** librdkafka, with cooperative rebalances. */
+async function kcat(groupId: string, topic: string, onValue: OnValue): Promise<Running> {
+  const settings = [
+    "partition.assignment.strategy=cooperative-sticky",
+    "heartbeat.interval.ms=50",
+    "fetch.wait.max.ms=50"
+  ]
+  const args = ["-b", broker.bootstrap, "-u", "-q", ...settings.flatMap((one) => ["-X", one]), "-G", groupId, topic]
+  const child = spawn("kcat", args, { stdio: ["ignore", "pipe", "inherit"] })
+  const exited = once(child, "exit")
+  createInterface(child.stdout).on("line", onValue)
+  const stop = () => {
+    child.kill("SIGKILL")
+    return exited
+  }
+  onTestFinished(async () => void (await stop()))
+  return { stop }
+}
+
 /** Collects values, and resolves when it has `count` of them. */
 function collector(count: number) {
   const values: Array<string> = []
@@ -89,6 +114,17 @@ describe("waitUntilReady", () => {
       await broker.produce(topic, fresh)
       expect(await all).toEqual(["new", "new"])
     })
+  })
+
+  test.skipIf(!hasKcat)("a latest consumer of librdkafka misses no record", { timeout: 30_000 }, async () => {
+    const topic = await oldTopic()
+    const { all, add } = collector(2)
+    await kcat(topic, topic, add)
+    await broker.group(topic).waitUntilReady()
+    await kcat(topic, topic, add)
+    await broker.group(topic).waitUntilReady({ members: 2 })
+    await broker.produce(topic, fresh)
+    expect(await all).toEqual(["new", "new"])
   })
 
   test("does not take another group's Fetches with the same client id for the group's own", async () => {
@@ -166,24 +202,21 @@ describe("lag and waitUntilCaughtUp", () => {
       await transaction[end]()
     }
     expect(await broker.topic(topic).offsets()).toMatchObject([{ end: 7 }, { end: 1 }])
-    await admin.setOffsets({ groupId: topic, topic, partitions: [{ partition: 0, offset: "0" }] })
+    const commit = (partition: number, offset: number) =>
+      broker.adminClient.resetGroup({ group: topic, to: { offset }, topics: [{ topic, partitions: [partition] }] })
+    await commit(0, 0)
     expect(await group.lag()).toBe(4)
+    await admin.fetchTopicOffsets(topic)
     await admin.deleteTopicRecords({ topic, partitions: [{ partition: 0, offset: "2" }] })
     expect(await group.lag()).toBe(2)
-    await admin.setOffsets({
-      groupId: topic,
-      topic,
-      partitions: [
-        { partition: 0, offset: "3" },
-        { partition: 1, offset: "1" }
-      ]
-    })
+    await commit(0, 3)
+    await commit(1, 1)
     await group.waitUntilCaughtUp({ timeout: 0 })
   })
 })
 
 test("a timeout reports members, lag, faults and the last requests, with the idle ones folded", async () => {
-  const { brokers, produce, group, faults, close } = await startBroker({ fetchWait: 5 })
+  const { brokers, produce, group, faults, close } = await startBroker()
   onTestFinished(close)
   const kafka = new Kafka({ clientId: "app", brokers, logLevel: logLevel.NOTHING })
   const consumer = kafka.consumer({ ...clientSettings.kafkajs.consumer, groupId: "billing" })
@@ -199,7 +232,6 @@ test("a timeout reports members, lag, faults and the last requests, with the idl
   const error = await group("billing")
     .waitUntilCaughtUp({ timeout: 0 })
     .catch((failure: Error) => failure)
-  console.log(error)
   expect(error).toMatchObject({ name: "WaitTimeoutError" })
   const lines = String(error).split("\n")
   expect(lines.length).toBeLessThan(30)

@@ -1,7 +1,9 @@
+import { spawn, spawnSync } from "node:child_process"
+import { once } from "node:events"
 import { inspect } from "node:util"
 import { CompressionTypes, Kafka, logLevel, Partitioners } from "kafkajs"
-import { afterAll, beforeAll, describe, expect, onTestFinished, test } from "vitest"
-import { type Broker, type BrokerOptions, startBroker } from "../../packages/cli/src/testing.ts"
+import { afterAll, beforeAll, describe, expect, onTestFinished, test, vi } from "vitest"
+import { type Broker, type BrokerOptions, startBroker, startCluster } from "../../packages/cli/src/testing.ts"
 
 let broker: Broker
 let kafka: Kafka
@@ -29,6 +31,42 @@ async function connectedProducer(transactionalId?: string) {
 }
 
 const valuesOf = (records: ReadonlyArray<{ readonly value: string | null }>) => records.map(({ value }) => value)
+
+describe("topics", () => {
+  test("are created with their settings, and again after a reset", async () => {
+    const topics = [{ name: "orders", partitions: 2, config: { "retention.ms": "1h" } }]
+    const { produce, topic, reset, adminClient } = await start({ topics })
+    await produce("orders", { value: "a" })
+    await reset()
+    expect(await produce("orders", { value: "b" })).toEqual([{ partition: 0, offset: 0 }])
+    expect(await topic("orders").offsets()).toMatchObject([{ end: 1 }, { end: 0 }])
+    expect(await adminClient.topic({ topic: "orders" })).toMatchObject({ configs: { "retention.ms": "3600000" } })
+  })
+
+  test("may exist already, unless they conflict", async () => {
+    const wide = { name: "wide", partitions: 5, config: { "retention.ms": 86_400_000, "cleanup.policy": "delete" } }
+    const from = await broker.snapshot()
+    expect(await (await start({ from, topics: ["orders", wide] })).topic("wide").offsets()).toHaveLength(5)
+    await expect(startBroker({ from, topics: [{ ...wide, partitions: 2 }] })).rejects.toThrow(
+      'Topic "wide" already exists with partitions = 5, but the topics option asks for 2.'
+    )
+    await expect(startBroker({ from, topics: [{ ...wide, config: { "retention.ms": 1 } }] })).rejects.toThrow(
+      "retention.ms = 86400000"
+    )
+  })
+
+  test("that cannot be created fail the start, and free the port", async () => {
+    const { port, close } = await startBroker()
+    await close()
+    await expect(startBroker({ port, topics: ["no spaces"] })).rejects.toThrow("INVALID_TOPIC_EXCEPTION")
+    await expect(startBroker({ port, topics: [{ name: "a", config: { "retention.mss": 1 } }] })).rejects.toThrow(
+      "retention.mss"
+    )
+    await expect(startBroker({ topics: [{ name: "a", partition: 1 } as never] })).rejects.toThrow(
+      'topics[0] has no field "partition". Did you mean "partitions"?'
+    )
+  })
+})
 
 describe("produce", () => {
   test("writes text, bytes, JSON, tombstones, headers and timestamps", async () => {
@@ -126,6 +164,41 @@ describe("topic", () => {
     expect(valuesOf(await waiting)).toEqual(["committed", "open"])
   })
 
+  test.skipIf(spawnSync("kcat", ["-V"]).error !== undefined)("reads every codec", async () => {
+    const values = ["gzip", "snappy", "lz4", "zstd"].map((codec) => codec.padEnd(500))
+    for (const value of values) {
+      const args = ["-b", broker.bootstrap, "-P", "-t", "codecs", "-z", value.trim()]
+      const child = spawn("kcat", args, { stdio: ["pipe", "ignore", "inherit"] })
+      child.stdin.end(value)
+      await once(child, "exit")
+    }
+    expect(valuesOf(await broker.topic("codecs").records())).toEqual(values)
+  })
+
+  test("reads a compacted log", async () => {
+    const config = { "cleanup.policy": "compact", "max.compaction.lag.ms": "1h", "delete.retention.ms": "1h" }
+    const { produce, topic, clock } = await start({ topics: [{ name: "users", config }] })
+    await produce(
+      "users",
+      ["a", "b", "a"].map((key, n) => ({ key, value: n }))
+    )
+    await produce("users", { key: "b", value: null })
+    await clock.advance("1 day")
+    expect(await topic("users").records()).toMatchObject([{ offset: 2, key: "a", value: "2" }])
+  })
+
+  test("waits across a restart, and times out, under fake timers", async () => {
+    const { produce, topic, restart } = await start({ topics: ["orders"], waitTimeout: 10 })
+    const before = Date.now()
+    vi.useFakeTimers({ now: 0 })
+    onTestFinished(() => void vi.useRealTimers())
+    await expect(topic("orders").waitForRecords()).rejects.toThrow("Timed out after 10 ms")
+    const waiting = topic("orders").waitForRecords(1, { timeout: "7 weeks" })
+    await restart({ crash: true })
+    await produce("orders", { value: "a" })
+    expect((await waiting)[0]?.timestamp).toBeGreaterThanOrEqual(before)
+  })
+
   test("starts at the log start offset", async () => {
     await broker.produce("truncated", [{ value: "a" }, { value: "b" }, { value: "c" }])
     const admin = kafka.admin()
@@ -162,7 +235,6 @@ describe("topic", () => {
     await expect(waitForRecords(1, { where: (record) => record.json() })).rejects.toThrow("is not JSON")
     await expect(waitForRecords(1, { timeout: "2 secnds" as never })).rejects.toThrow('Did you mean "2 seconds"?')
     await expect(waitForRecords({ count: 1 } as never)).rejects.toThrow("count must be an integer")
-    expect(await waitForRecords(1, { timeout: "7 weeks" })).toHaveLength(1)
   })
 
   test("rejects pending waits and later calls at close, with the caller's stack", async () => {
@@ -177,4 +249,17 @@ describe("topic", () => {
     })
     await expect(produce("orders", { value: "x" })).rejects.toThrow("The broker is closed.")
   })
+})
+
+test("a cluster replicates the topics, and the calls outlast a failover", { timeout: 60_000 }, async () => {
+  await using cluster = await startCluster({ topics: ["orders"], waitTimeout: "20 seconds" })
+  const { produce, topic, leaderOf, kill, adminClient } = cluster
+  expect((await adminClient.topic({ topic: "orders" })).partitions[0]?.replicas).toHaveLength(3)
+  const waiting = topic("orders").waitForRecords(2)
+  await produce("orders", { value: "a" })
+  const leader = leaderOf("orders", 0)
+  await Promise.all([produce("orders", { value: "b" }), kill(leader)])
+  expect(valuesOf(await waiting)).toEqual(["a", "b"])
+  await Promise.all(cluster.nodes.filter(({ id }) => id !== leader).map(({ id }) => cluster.pause(id, { wait: false })))
+  await expect(topic("orders").waitForRecords(3, { timeout: 0 })).rejects.toThrow("Nodes that are not serving: 1, 2, 3")
 })

@@ -4,7 +4,6 @@ import type { RecordInput } from "@chronik-effect/core/record/BatchBuilder.ts"
 import { partitionOfKey } from "@chronik-effect/core/record/Partitioner.ts"
 import { Clock, Effect } from "effect"
 import type { ClientError } from "../client/kafka/ClientError.ts"
-import type { KafkaClient } from "../client/kafka/KafkaClient.ts"
 import { makeProducer, type Producer } from "../client/kafka/Produce.ts"
 import type { Harness } from "./Harness.ts"
 import { callClient } from "./KitClient.ts"
@@ -28,8 +27,8 @@ const BATCH_BYTES_MAX = 256 * 1024
 const RECORD_OVERHEAD_BYTES = 16
 const TOO_LARGE: ReadonlySet<number> = new Set([ErrorCode.MESSAGE_TOO_LARGE, ErrorCode.RECORD_LIST_TOO_LARGE])
 
-/** The number of records without a key or partition so far, by topic. It starts over when the node restarts. */
-const turns = new WeakMap<KafkaClient, Map<string, number>>()
+/** The number of records without a key or partition so far, by topic id. */
+const turns = new WeakMap<Harness, Map<string, number>>()
 
 /** Stores records, and returns their places in the same order. Each partition gets its records in the given order. */
 export const produce = (
@@ -47,7 +46,7 @@ export const produce = (
       const timestamp = yield* Clock.currentTimeMillis
       const entries = records.map((record) => {
         const partition =
-          record.partition ?? (record.key ? partitionOfKey(record.key, count) : turn(client, name) % count)
+          record.partition ?? (record.key ? partitionOfKey(record.key, count) : turn(harness, topic.topicId) % count)
         return { record: { timestamp, ...record }, placed: { partition, offset: -1 } }
       })
       // Only a failover can lose a response to this client, and the retry must not store the records twice.
@@ -61,10 +60,11 @@ export const produce = (
     })
   )
 
-function turn(client: KafkaClient, topic: string): number {
-  const byTopic = turns.get(client) ?? new Map<string, number>()
-  const taken = byTopic.get(topic) ?? 0
-  turns.set(client, byTopic.set(topic, taken + 1))
+function turn(harness: Harness, topicId: string): number {
+  const byTopic = turns.get(harness) ?? new Map<string, number>()
+  if (!turns.has(harness)) harness.onReset(() => byTopic.clear())
+  const taken = byTopic.get(topicId) ?? 0
+  turns.set(harness, byTopic.set(topicId, taken + 1))
   return taken
 }
 
