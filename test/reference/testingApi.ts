@@ -6,7 +6,7 @@ import { block, code, page, table } from "./markdown.ts"
 
 const ERRORS = [
   ["InvalidInput", "400"],
-  ["NotFound", "404"],
+  ["Failed", "409"],
   ["TimedOut", "504"]
 ] as const
 
@@ -34,7 +34,7 @@ export function testingApiPage(): string {
     "The body of an error response has a `_tag` and a `message`. Any call can also fail with the [errors of the admin port](admin-api.md#errors).",
     table(
       ["Tag", "Status", "Meaning"],
-      ERRORS.map(([tag, status]) => [code(tag), status, docOf(tag)])
+      ERRORS.map(([tag, status]) => [code(tag), status, tag === "InvalidInput" ? "The input is invalid." : docOf(tag)])
     ),
     "## Types",
     "`ApiName` and `ErrorName` are in the [admin API reference](admin-api.md#types).",

@@ -1,8 +1,9 @@
 /** `testing`: controls a broker that runs with `serve --testing`, through its admin port. */
 import type { ClientRequest, FaultState, StoredRecord } from "@chronik-effect/core/admin/TestingRpcs.ts"
+import { isAdminError } from "../admin/NodeClient.ts"
 import type { TestingApi } from "../admin/TestingClient.ts"
 import type { Parsed } from "../args/Command.ts"
-import { CliFailure, usage } from "../CliFailure.ts"
+import { usage } from "../CliFailure.ts"
 import { renderTable } from "../render/table.ts"
 import { readInt } from "../settings/Setting.ts"
 import { isSet, print } from "./Flags.ts"
@@ -17,11 +18,9 @@ const command =
       print(isSet(parsed, "json") ? JSON.stringify(result ?? {}, asBase64, 2) : render(result, parsed))
     })
 
-/** The broker checks most flags. Its messages about them have the form `times must be …`. */
+/** The broker checks most flags and arguments. */
 function asUsageError(error: unknown): never {
-  const isInvalid =
-    error instanceof Error && !(error instanceof CliFailure) && "_tag" in error && error._tag === "InvalidInput"
-  throw isInvalid && /^\S+ must be |^A fault needs/.test(error.message) ? usage(error.message) : error
+  throw isAdminError(error, "InvalidInput") ? usage(error.message) : error
 }
 
 function asBase64(this: Readonly<Record<string, unknown>>, key: string, value: unknown): unknown {

@@ -2,9 +2,10 @@
 import { mkdtemp } from "node:fs/promises"
 import { tmpdir } from "node:os"
 import { join } from "node:path"
-import { InvalidInput, NotFound } from "@chronik-effect/core/admin/AdminErrors.ts"
+import { InvalidInput } from "@chronik-effect/core/admin/AdminErrors.ts"
 import {
   type ClientRequest,
+  Failed,
   type FaultState,
   type StoredRecord,
   type TestingInput,
@@ -31,16 +32,16 @@ import { makeKit } from "./KitParts.ts"
 import type { RecordsOptions, TopicRecord } from "./Records.ts"
 import type { RequestQuery } from "./Requests.ts"
 
-/** Removes the names of the library's function and parameter from a message. A call has neither. */
-const forCall = (message: string): string =>
-  message.replace(/^[\w.]+\(\): /, "").replace(/^(?:options|filter|fault\.action|fault)\./, "")
+/** The library's function and parameter in a message, as in `requests(): filter.api must be`. A call has neither. */
+const LIBRARY_NAMES = /^[\w.]+\(\): (?:options\.|filter\.)?|(?<=^Cannot add the fault: )fault\.(?:action\.)?/
 
-const rejectionOf = (error: unknown): InvalidInput | NotFound =>
-  error instanceof NotFound
-    ? error
-    : new InvalidInput({ message: forCall(error instanceof Error ? error.message : String(error)) })
+/** The kit rejects a wrong argument with a `TypeError` or a `RangeError`. */
+const rejectionOf = (error: unknown): InvalidInput | Failed => {
+  const message = (error instanceof Error ? error.message : String(error)).replace(LIBRARY_NAMES, "")
+  return error instanceof TypeError || error instanceof RangeError ? new InvalidInput({ message }) : new Failed({ message })
+}
 
-const attempt = <A>(run: () => A | Promise<A>): Effect.Effect<A, InvalidInput | NotFound> =>
+const attempt = <A>(run: () => A | Promise<A>): Effect.Effect<A, InvalidInput | Failed> =>
   Effect.tryPromise({ try: async () => run(), catch: rejectionOf })
 
 /** Runs a wait with the timeout of its call. */
@@ -67,7 +68,7 @@ const stateOf = ({ id, definition, hits, waiting, isArmed }: InstalledFault): Fa
 function faultById({ faults }: Harness, id: number): InstalledFault {
   const fault = faults.all.find((one) => one.id === id)
   if (fault !== undefined) return fault
-  throw new NotFound({ message: `There is no fault ${id}. Resetting the broker or clearing its faults forgets them.` })
+  throw new Error(`There is no fault ${id}. Resetting the broker or clearing its faults forgets them.`)
 }
 
 function ruleOf({ after, error, delay, disconnect, hold, evict, ...match }: TestingInput<"AddFault">): FaultRule {

@@ -4,8 +4,11 @@
  */
 import { Rpc, RpcGroup } from "effect/rpc"
 import * as Schema from "effect/Schema"
-import { InvalidInput, NotFound } from "./AdminErrors.ts"
+import { InvalidInput } from "./AdminErrors.ts"
 import { ApiName, ErrorName } from "./KafkaNames.ts"
+
+/** The input is valid, but the broker's state does not allow the call. For example, the topic or fault does not exist. */
+export class Failed extends Schema.TaggedError<Failed>()("Failed", { message: Schema.String }) {}
 
 /** A wait has reached its timeout. The message reports what the wait saw, the groups, the faults and the last requests. */
 export class TimedOut extends Schema.TaggedError<TimedOut>()("TimedOut", { message: Schema.String }) {}
@@ -13,8 +16,8 @@ export class TimedOut extends Schema.TaggedError<TimedOut>()("TimedOut", { messa
 /** The longest timeout of a wait. A wait whose caller has gone away continues until its timeout. */
 export const WAIT_MS_MAX = 600_000
 
-const TestingError = Schema.Union([InvalidInput, NotFound])
-const WaitError = Schema.Union([InvalidInput, NotFound, TimedOut])
+const TestingError = Schema.Union([InvalidInput, Failed])
+const WaitError = Schema.Union([InvalidInput, Failed, TimedOut])
 
 const Duration = Schema.Union([Schema.Finite, Schema.String])
 

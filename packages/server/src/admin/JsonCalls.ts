@@ -7,7 +7,7 @@
  */
 
 import type { AdminError } from "@chronik-effect/core/admin/AdminErrors.ts"
-import type { TimedOut } from "@chronik-effect/core/admin/TestingRpcs.ts"
+import type { Failed, TimedOut } from "@chronik-effect/core/admin/TestingRpcs.ts"
 import { didYouMean } from "@chronik-effect/core/base/Suggest.ts"
 import { Cause, Effect, Queue, type Scope, Stream } from "effect"
 import type { HttpServerRequest } from "effect/http/HttpServerRequest"
@@ -22,10 +22,11 @@ const SEND_HEADERS_AFTER_MS = 200
 /** An idle stream sends a blank line this often, so that neither the client nor a proxy considers it dead. */
 const HEARTBEAT_MS = 15_000
 
-const STATUS: Readonly<Record<(AdminError | TimedOut)["_tag"], number>> = {
+const STATUS: Readonly<Record<(AdminError | Failed | TimedOut)["_tag"], number>> = {
   InvalidInput: 400,
   NotFound: 404,
   Unavailable: 503,
+  Failed: 409,
   TimedOut: 504,
   Defect: 500
 }
