@@ -8,7 +8,7 @@ import { temporaryDirectory } from "../support/BrokerProcess.ts"
 type Address = Pick<Broker, "bootstrap">
 
 export const kafkaOf = ({ bootstrap }: Address): Kafka =>
-  new Kafka({ ...clientSettings.kafkajs.client, brokers: [bootstrap], logLevel: logLevel.NOTHING })
+  new Kafka({ ...clientSettings.kafkajs.client, brokers: bootstrap.split(","), logLevel: logLevel.NOTHING })
 
 /** Starts a broker that outlives the test's clients. */
 export async function testBroker(options: BrokerOptions = {}): Promise<Broker> {

@@ -1,6 +1,6 @@
 import { join } from "node:path"
-import { expect, test } from "vitest"
-import type { Broker } from "../../packages/cli/src/testing.ts"
+import { expect, onTestFinished, test } from "vitest"
+import { type Broker, startCluster } from "../../packages/cli/src/testing.ts"
 import { consumerOf, producerOf, send, testBroker, testDirectory, valuesIn } from "./StateClients.ts"
 
 const poll = { interval: 5 }
@@ -66,6 +66,22 @@ test("the disk stays full across a restart, can be saved, and is freed by a rese
   await broker.reset()
   await send(await producerOf(broker, NO_RETRIES), "ink")
   expect(await valuesIn(broker)).toEqual(["ink"])
+})
+
+test("in a cluster, a node with a full disk loses its leadership, and catches up once it has space", async () => {
+  const cluster = await startCluster({ nodes: 3, topics: ["orders"] })
+  onTestFinished(cluster.close)
+  const node = cluster.leaderOf("orders", 0)
+  const producer = await producerOf(cluster, { idempotent: true })
+  const fault = cluster.faults.fillDisk({ node })
+  await send(producer, "book")
+  expect(fault.hits).toBeGreaterThan(0)
+  expect(cluster.leaderOf("orders", 0)).not.toBe(node)
+  fault.remove()
+  await cluster.waitUntilHealthy()
+  await cluster.moveLeader("orders", 0, node)
+  await send(producer, "pen")
+  expect(await valuesIn(cluster)).toEqual(["book", "pen"])
 })
 
 test("an unknown node is rejected", async () => {

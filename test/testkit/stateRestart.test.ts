@@ -45,6 +45,29 @@ describe("restart", () => {
     expect(await Promise.race([broker.failed, "running"])).toBe("running")
   })
 
+  test("keeps the faults, the request log and the clock, which a reset clears", async () => {
+    const broker = await testBroker()
+    const { faults, requests, clock } = broker
+    await send(await producerOf(broker), "book")
+    await clock.advance("1 hour")
+    faults.on("EndTxn").disconnect()
+    const state = () => [faults.unused().length, requests({ api: "Produce" }).length, clock.elapsed]
+    await broker.restart({ crash: true })
+    expect(state()).toEqual([1, 1, 3_600_000])
+    await broker.reset()
+    expect(state()).toEqual([0, 0, 0])
+  })
+
+  test("a crash loses the response to a stored record, so a plain producer sends it twice", async () => {
+    const broker = await testBroker()
+    const gate = broker.faults.on("Produce").times(1).after().hold()
+    const sent = send(await producerOf(broker), "book")
+    await gate.waitUntilHeld()
+    await broker.restart({ crash: true })
+    await sent
+    expect(await valuesIn(broker)).toEqual(["book", "book"])
+  })
+
   test("a crash writes nothing more to the data directory", async () => {
     const dataDir = testDirectory()
     const broker = await testBroker({ dataDir })

@@ -1,4 +1,4 @@
-import { readdirSync, statSync, writeFileSync } from "node:fs"
+import { readdirSync, rmSync, statSync, writeFileSync } from "node:fs"
 import { join } from "node:path"
 import { Consumer } from "@platformatic/kafka"
 import { describe, expect, onTestFinished, test } from "vitest"
@@ -133,6 +133,9 @@ describe("snapshot", () => {
     await expect(startBroker({ from, dataDir: empty })).rejects.toThrow("cannot have a dataDir")
     await expect(startBroker({ from: { ...from } })).rejects.toThrow("from must be the result of snapshot()")
     expect(readdirSync(empty)).toEqual([])
+    await from.save(empty)
+    writeFileSync(join(empty, "cluster.json"), "{}")
+    await expect(startBroker({ from: empty })).rejects.toThrow("it belongs to a cluster node")
   })
 })
 
@@ -163,6 +166,24 @@ describe("save", () => {
     expect(await valuesIn(copy)).toEqual(["book", "pen", "ink"])
     await copy.close()
     expect(filesIn(directory)).toEqual(before)
+  })
+
+  test("works after the broker has failed", async () => {
+    const dataDir = testDirectory()
+    const broker = await testBroker({ dataDir, topics: ["orders", "other"] })
+    await broker.produce("orders", { value: "book" })
+    const producer = await producerOf(broker, { retry: { retries: 0 } })
+    rmSync(join(dataDir, "lock"), { recursive: true })
+    // The broker notices at a write, but checks its lock only every 100 ms.
+    const write = () =>
+      producer.send({ topic: "other", messages: [{ value: "pen" }] }).then(
+        () => "stored",
+        () => "failed"
+      )
+    await expect.poll(write, poll).toBe("failed")
+    expect(await broker.failed).toContain("lock")
+    const { directory } = await broker.save(testDirectory())
+    expect(await valuesIn(await testBroker({ dataDir: directory }))).toEqual(["book"])
   })
 
   test("never writes into a directory that is not empty", async () => {
