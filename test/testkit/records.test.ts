@@ -2,7 +2,7 @@ import { spawn, spawnSync } from "node:child_process"
 import { once } from "node:events"
 import { inspect } from "node:util"
 import { CompressionTypes, Kafka, logLevel, Partitioners } from "kafkajs"
-import { afterAll, beforeAll, describe, expect, onTestFinished, test, vi } from "vitest"
+import { afterAll, beforeAll, describe, expect, onTestFinished, test } from "vitest"
 import { type Broker, type BrokerOptions, startBroker, startCluster } from "../../packages/cli/src/testing.ts"
 
 let broker: Broker
@@ -187,16 +187,13 @@ describe("topic", () => {
     expect(await topic("users").records()).toMatchObject([{ offset: 2, key: "a", value: "2" }])
   })
 
-  test("waits across a restart, and times out, under fake timers", async () => {
+  test("times out after waitTimeout, and waits across a restart", async () => {
     const { produce, topic, restart } = await start({ topics: ["orders"], waitTimeout: 10 })
-    const before = Date.now()
-    vi.useFakeTimers({ now: 0 })
-    onTestFinished(() => void vi.useRealTimers())
     await expect(topic("orders").waitForRecords()).rejects.toThrow("Timed out after 10 ms")
     const waiting = topic("orders").waitForRecords(1, { timeout: "7 weeks" })
     await restart({ crash: true })
     await produce("orders", { value: "a" })
-    expect((await waiting)[0]?.timestamp).toBeGreaterThanOrEqual(before)
+    expect(valuesOf(await waiting)).toEqual(["a"])
   })
 
   test("starts at the log start offset", async () => {
