@@ -5,7 +5,7 @@ const { tmpdir } = require("node:os")
 const { join } = require("node:path")
 const { performance } = require("node:perf_hooks")
 const { connectAdmin } = require("chronik-effect/admin/promises")
-const { startBroker } = require("chronik-effect/testing")
+const { startBroker, startCluster } = require("chronik-effect/testing")
 const { Kafka, logLevel, Partitioners } = require("kafkajs")
 
 const HOUR_MS = 3_600_000
@@ -67,6 +67,18 @@ module.exports = (test, fake) => {
       await keepsRealTime(broker, fake)
       await roundTrip(broker)
       await broker.close()
+    } finally {
+      fake.uninstall()
+    }
+  })
+
+  test("timers are faked during the failover of a cluster", async () => {
+    fake.install()
+    try {
+      const cluster = await startCluster({ topics })
+      await cluster.pause(cluster.controller())
+      await keepsRealTime(cluster, fake)
+      await cluster.close()
     } finally {
       fake.uninstall()
     }
