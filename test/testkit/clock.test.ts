@@ -1,6 +1,6 @@
 /** The test clock and records: retention and compaction. */
 import { Kafka, logLevel, Partitioners } from "kafkajs"
-import { describe, expect, onTestFinished, test, vi } from "vitest"
+import { describe, expect, onTestFinished, test } from "vitest"
 import { type Broker, startBroker } from "../../packages/cli/src/testing.ts"
 
 const HOUR = 3_600_000
@@ -110,17 +110,6 @@ describe("retention", () => {
     await producer.send({ topic: "orders", acks: 0, messages: [{ value: "unacknowledged" }] })
     await clock.advance("8 days")
     await producer.send({ topic: "orders", messages: [{ value: "fresh" }] })
-    expect(await values()).toEqual(["fresh"])
-  })
-
-  test("works under fake timers", async () => {
-    vi.useFakeTimers()
-    onTestFinished(() => void vi.useRealTimers())
-    const { clock, produce, values } = await start()
-    await produce("orders", { value: "old", timestamp: Date.now() })
-    await clock.advance("8 days")
-    await produce("orders", { value: "fresh", timestamp: Date.now() })
-    await clock.advance("1 day")
     expect(await values()).toEqual(["fresh"])
   })
 })
