@@ -11,9 +11,30 @@
  *
  * The API uses plain promises and no Effect types, so callers need not know Effect.
  */
-export type { AdvanceOptions, Clock } from "./testing/Clock.ts"
+
+export type {
+  ApiName,
+  ErrorName,
+  LoggedRequest,
+  RequestOf,
+  ResponseOf,
+  SentBatch,
+  SentRecord
+} from "@chronik-effect/core/testing/LoggedRequest.ts"
+export { type Broker, type ForkOptions, type StopOptions, startBroker } from "./testing/Broker.ts"
 export { type ClientSettings, clientSettings } from "./testing/ClientSettings.ts"
+export type { AdvanceOptions, Clock } from "./testing/Clock.ts"
+export {
+  type Cluster,
+  type ClusterNode,
+  type ClusterOptions,
+  type ClusterRestartOptions,
+  type NodeIds,
+  type SettleOptions,
+  startCluster
+} from "./testing/Cluster.ts"
 export type { Duration, WaitOptions } from "./testing/Duration.ts"
+export type { Fault, FaultBuilder, Faults, Gate } from "./testing/Faults.ts"
 export type { Kit } from "./testing/Kit.ts"
 export type { BrokerOptions, KitOptions, TopicOptions } from "./testing/Options.ts"
 export type {
@@ -28,5 +49,5 @@ export type {
   TopicRecord,
   WaitForRecordsOptions
 } from "./testing/Records.ts"
-export { type Broker, type ForkOptions, type StopOptions, startBroker } from "./testing/Broker.ts"
+export type { RequestFilter, RequestQuery, Requests } from "./testing/Requests.ts"
 export type { SavedState, Snapshot } from "./testing/Snapshot.ts"

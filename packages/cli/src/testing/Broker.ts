@@ -88,7 +88,7 @@ function lifecycleOf(node: TestNode): Pick<Broker, "restart" | "stop" | "start">
 const { from: _from, dataDir: _dataDir, durability: _durability, ...FORK_CHECKS } = BROKER_CHECKS
 
 function copiesOf(harness: Harness, options: BrokerOptions): Pick<Broker, "snapshot" | "fork" | "save"> {
-  const { dataDir: _, durability: __, ...inherited } = options
+  const { dataDir: _, durability: __, topics: ___, ...inherited } = options
   const own = { port: 0, ...(options.adminPort === undefined ? {} : { adminPort: 0 }) }
   return {
     snapshot: kitCall(harness, async () => snapshotOf(await takeSnapshot(harness))),

@@ -1,8 +1,11 @@
 /** What a test broker and a test cluster have in common. Every member also works when it is destructured. */
 import type { Clock } from "./Clock.ts"
 import type { Produce, Topic } from "./Records.ts"
+import type { Faults } from "./Faults.ts"
+import type { Requests } from "./Requests.ts"
 
-export interface Kit {
+export interface Kit extends Requests {
+  readonly faults: Faults
   /** The bootstrap addresses as a list, which is the form that most JavaScript clients take. */
   readonly brokers: Array<string>
   /** Skips time, for retention, compaction and expiry. */
