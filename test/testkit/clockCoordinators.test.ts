@@ -115,7 +115,10 @@ describe("transactions", () => {
   test("one advance aborts a transaction and then compacts the records that it held back", async () => {
     const broker = await start({ "cleanup.policy": "compact" })
     await begin(broker)
-    await broker.produce("orders", ["b1", "b2"].map((value) => ({ key: "b", value })))
+    await broker.produce(
+      "orders",
+      ["b1", "b2"].map((value) => ({ key: "b", value }))
+    )
     await broker.clock.advance("30 days", { transactions: true })
     expect((await broker.topic("orders").records()).map(({ value }) => value)).toEqual(["b2"])
   })

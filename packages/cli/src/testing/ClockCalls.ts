@@ -13,7 +13,11 @@ export const makeClock = (harness: Harness): Clock => ({
   advance: kitCall(harness, (time: Duration, options: AdvanceOptions = {}) => {
     checkArgument("advance()", "duration", time, duration)
     checkArgument("advance()", "options", options, OPTIONS)
-    return advanceClock(harness, { ms: durationMs("duration", time), transactions: options.transactions, timeoutMs: timeoutMsOf(options) })
+    return advanceClock(harness, {
+      ms: durationMs("duration", time),
+      transactions: options.transactions,
+      timeoutMs: timeoutMsOf(options)
+    })
   }),
   get elapsed() {
     return harness.clock.elapsedMs

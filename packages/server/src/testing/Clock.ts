@@ -17,6 +17,8 @@ const PRODUCER_APIS: ReadonlySet<number> = new Set([0, 22, 24, 25, 26])
 
 export class Clock {
   state: ClockState = NEW_CLOCK
+  /** Runs at the start of each advance. A cluster waits here until it has reacted to a failure. */
+  prepare: (timeoutMs: number | undefined) => Promise<void> = async () => {}
   #initial: ClockState = NEW_CLOCK
   readonly #producers = new Set<Connection>()
 

@@ -42,17 +42,17 @@ export function advanceClock(harness: Harness, { ms, transactions = false, timeo
       remainingMs -= stepMs
     } while (remainingMs > 0)
   })
-  return harness.inTurn(() => {
+  return harness.inTurn(async () => {
     harness.servingNode()
     checkLeap(harness.clock.state.leaps, ms)
+    await harness.clock.prepare(timeoutMs)
     return run(harness, "the effects of the skipped time to be committed", advance, timeoutMs)
   })
 }
 
-/** Applies the skipped time to nodes that have missed it, and to new leaders. Call it in the turn that changed them. */
-export async function catchUpWithClock(harness: Harness): Promise<void> {
+/** Applies the skipped time to nodes that have missed it, and to new leaders. */
+export async function catchUpWithClock(harness: Harness, timeoutMs: number | undefined): Promise<void> {
   const { clock } = harness
-  if (clock.elapsedMs === 0) return
   const catchUp = Effect.gen(function* () {
     yield* finishRequests(harness)
     const ends = yield* endOffsets(harness)
@@ -62,10 +62,10 @@ export async function catchUpWithClock(harness: Harness): Promise<void> {
       clock.state.leaps.all.some(({ transactions }) => transactions)
     )
   })
-  await run(harness, "the nodes to catch up with the clock", catchUp)
+  await run(harness, "the nodes to catch up with the clock", catchUp, timeoutMs)
 }
 
-const run = (harness: Harness, what: string, work: Effect.Effect<void>, timeoutMs?: number): Promise<void> =>
+const run = (harness: Harness, what: string, work: Effect.Effect<void>, timeoutMs: number | undefined): Promise<void> =>
   waitFor(harness, { what, timeoutMs, check: () => Effect.as(work, { value: undefined }) })
 
 type Services = NodeServices | Retention | LogCleaner | Flusher | GroupCoordinator | TransactionCoordinator
@@ -160,7 +160,11 @@ const leap = Effect.fnUntraced(function* (harness: Harness, ms: number, transact
   const now = Effect.clockWith(({ currentTimeMillis }) => currentTimeMillis)
   const atMillis = yield* now
   // A connected producer keeps real time and expects its ids to stay valid.
-  const leaps = withLeap(clock.state.leaps, { atMillis, ms, transactions, producers: !clock.hasProducers }, ends)
+  const leaps = withLeap(
+    withEnds(clock.state.leaps, ends),
+    { atMillis, ms, transactions, producers: !clock.hasProducers },
+    ends
+  )
   clock.state = { ...clock.state, leaps }
   // Leave the leap's millisecond, so that no later timestamp can be taken for an earlier one.
   yield* Effect.sleep(COORDINATOR_LAG_MS + 2)

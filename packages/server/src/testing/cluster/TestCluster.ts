@@ -2,9 +2,11 @@
  * A test cluster: real cluster nodes under one harness. Its methods change the topology at once. `settled` waits until
  * the nodes have reacted.
  */
-import { afterCallback } from "../../io/EventLoopTick.ts"
+
 import type { NodeConfigValues } from "../../config/NodeConfig.ts"
+import { afterCallback } from "../../io/EventLoopTick.ts"
 import { runtime } from "../../io/Runtime.ts"
+import { catchUpWithClock } from "../ClockAdvance.ts"
 import type { Harness } from "../Harness.ts"
 import { type Wait, waitFor } from "../Wait.ts"
 import { ClusterClient } from "./ClusterClient.ts"
@@ -47,6 +49,8 @@ export class TestCluster {
   readonly #startErrors = new Map<number, unknown>()
   /** The latest restart of each node. A kill removes it, so that it does not go on to start the node. */
   readonly #restarts = new Map<number, object>()
+  /** Whether the clock advanced while a node or a leader was missing. */
+  #hasMissedTime = false
   #waits = 0
   #isProgressDue = false
 
@@ -66,9 +70,14 @@ export class TestCluster {
     topology.onChange(() => harness.changed())
     harness.onReset(() => {
       topology.sides = []
+      this.#hasMissedTime = false
       this.#restarts.clear()
       this.#startErrors.clear()
     })
+    harness.clock.prepare = async (timeoutMs) => {
+      await this.settled(timeoutMs)
+      this.#hasMissedTime = unhealthy(topology) !== undefined
+    }
     harness.onSeed(() => this.settled(START_MS_MAX))
   }
 
@@ -101,7 +110,8 @@ export class TestCluster {
 
   pause(id: number): void {
     const node = this.topology.node(id)
-    if (node.state === "down") throw new Error(`Cannot pause node ${id}, because it is down. Call restart(${id}) first.`)
+    if (node.state === "down")
+      throw new Error(`Cannot pause node ${id}, because it is down. Call restart(${id}) first.`)
     node.pause()
     this.topology.changed()
   }
@@ -143,8 +153,12 @@ export class TestCluster {
     }
   }
 
-  #until(what: string, timeoutMs: number | undefined, missing: (of: Topology) => string | undefined): Promise<void> {
-    return this.waitFor({
+  async #until(
+    what: string,
+    timeoutMs: number | undefined,
+    missing: (of: Topology) => string | undefined
+  ): Promise<void> {
+    await this.waitFor({
       what,
       timeoutMs,
       check: () => {
@@ -156,6 +170,9 @@ export class TestCluster {
         return saw === undefined ? { value: undefined } : { saw }
       }
     })
+    if (!this.#hasMissedTime) return
+    this.#hasMissedTime = unhealthy(this.topology) !== undefined
+    await catchUpWithClock(this.harness, timeoutMs)
   }
 
   /** Heartbeats are progress too, so it is reported only while a wait needs it. */
