@@ -59,7 +59,7 @@ describe("groups", () => {
     const stream = await consumer.consume({ topics: ["orders"], mode: "earliest", autocommit: false })
     const { value: message } = await stream[Symbol.asyncIterator]().next()
     await clock.advance("365 days")
-    await message.commit()
+    await message!.commit()
     await consumer.close(true)
     await clock.advance("6 days")
     expect(await committedOffset(broker)).toBe("1")
