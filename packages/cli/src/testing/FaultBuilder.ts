@@ -1,5 +1,5 @@
 /** Turns a builder chain into a rule in the harness's fault table. */
-import { checkArgument, fields, integer, oneOf } from "@chronik-effect/core/base/Arguments.ts"
+import { checkArgument, fields, integer } from "@chronik-effect/core/base/Arguments.ts"
 import { durationMs } from "@chronik-effect/core/testing/Duration.ts"
 import { describeMatch, type FaultAction, type FaultRule } from "@chronik-effect/core/testing/FaultRule.ts"
 import {
@@ -49,8 +49,9 @@ const gateOf = (harness: Harness, gate: InstalledFault): Gate => ({
 })
 
 const checkNode = (harness: Harness, caller: string, node: number | undefined): void => {
-  const ids = harness.nodes.map(({ values }) => String(values.nodeId))
-  if (node !== undefined) checkArgument(caller, "node", String(node), oneOf(ids, "the id of a node"))
+  const ids = harness.nodes.map(({ values }) => values.nodeId ?? 1)
+  if (node === undefined || ids.includes(node)) return
+  throw new TypeError(`${caller}: There is no node ${node}. The node ids are ${ids.join(", ")}.`)
 }
 
 /** A chain that is in progress. It is settled once it has an action, or has thrown. */

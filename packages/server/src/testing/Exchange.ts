@@ -2,8 +2,8 @@
  * One client request on its way through the interceptor: the `before` faults, the handler, the `after` faults and the
  * response.
  *
- * In each phase, the faults strike in the order in which they were added, and at most one of each action. Several
- * errors can strike one request, but each part fails only once. Two faults for the same requests therefore take turns.
+ * In each phase, the faults strike in the order in which they were added. A part that has failed meets no further
+ * fault, and a request meets at most one delay, gate and eviction per phase. Similar faults therefore take turns.
  *
  * A Fetch changes nothing, so the handler always gets all its partitions, which keeps its session intact. A Fetch that
  * was already waiting for records when a `before` fault was added meets that fault when its response is ready.
@@ -105,7 +105,7 @@ export class Exchange implements QueuedRequest {
       if ((rule.phase ?? "before") !== this.#phase && !isLateFetch) continue
       this.#seen.add(fault)
       if (this.#actions.has(rule.action.type)) continue
-      const parts = matchingParts(rule, this.#entry, rule.action.type === "error" ? this.#parts : this.#decoded.parts)
+      const parts = matchingParts(rule, this.#entry, this.#parts)
       if (parts.length > 0 && this.#satisfies(fault) && this.#strike(fault, rule, parts) === "stop") return
     }
     if (this.#phase === "before") this.#forward()
