@@ -54,6 +54,15 @@ describe("retention", () => {
     expect(await values()).toEqual([])
   })
 
+  test("a fresh record survives the broker's own periodic check", async () => {
+    const topics = ["orders", { name: "canary", config: { "retention.ms": 1 } }]
+    await using broker = await startBroker({ topics, config: { "log.retention.check.interval.ms": 5 } })
+    await broker.clock.advance("365 days")
+    for (const topic of ["orders", "canary"]) await broker.produce(topic, { value: "fresh" })
+    await expect.poll(() => broker.topic("canary").records(), { interval: 5, timeout: 30_000 }).toEqual([])
+    expect(await broker.topic("orders").records()).toHaveLength(1)
+  })
+
   test("old records that share a segment with a fresh one stay until it expires, as in Kafka", async () => {
     const { clock, produce, values } = await start()
     await produce("orders", { value: "old" })
