@@ -13,10 +13,10 @@ import { disconnectAll, verifyFaults, waitForHits, waitUntilHeld } from "@chroni
 import type { InstalledFault } from "@chronik-effect/server/testing/FaultTable.ts"
 import { fillDisk } from "@chronik-effect/server/testing/FullDisk.ts"
 import type { Harness } from "@chronik-effect/server/testing/Harness.ts"
-import { kitCall, timeoutMsOf } from "./Calls.ts"
+import { kitCall } from "./Calls.ts"
 import type { WaitOptions } from "./Duration.ts"
 import type { Fault, FaultBuilder, Faults, Gate } from "./Faults.ts"
-import type { RequestFilter } from "./Requests.ts"
+import { checkedTimeoutMs, type RequestFilter } from "./Requests.ts"
 
 const FILTER = fields({ ...MATCH_CHECKS, where: predicate })
 
@@ -29,7 +29,7 @@ export function faultOf(harness: Harness, fault: InstalledFault): Fault {
     },
     waitForHits: kitCall(harness, (count: number = 1, options: WaitOptions = {}) => {
       checkArgument("waitForHits()", "count", count, integer(1))
-      return waitForHits(harness, fault, count, timeoutMsOf(options))
+      return waitForHits(harness, fault, count, checkedTimeoutMs("waitForHits()", options))
     }),
     remove: () => fault.remove(),
     [Symbol.dispose]: () => fault.remove()
@@ -44,7 +44,9 @@ const gateOf = (harness: Harness, gate: InstalledFault): Gate => ({
   get held() {
     return gate.waiting.size
   },
-  waitUntilHeld: kitCall(harness, (options: WaitOptions = {}) => waitUntilHeld(harness, gate, timeoutMsOf(options))),
+  waitUntilHeld: kitCall(harness, (options: WaitOptions = {}) =>
+    waitUntilHeld(harness, gate, checkedTimeoutMs("waitUntilHeld()", options))
+  ),
   release: () => gate.release(),
   open: () => gate.remove()
 })

@@ -1,5 +1,6 @@
 /** The log of the requests that clients have sent. */
 import { boolean, checkArgument, fields } from "@chronik-effect/core/base/Arguments.ts"
+import { duration } from "@chronik-effect/core/testing/Duration.ts"
 import type { FILTER_APIS } from "@chronik-effect/core/testing/Layouts.ts"
 import type { ApiName, ErrorName, LoggedRequest, Outcome } from "@chronik-effect/core/testing/LoggedRequest.ts"
 import { inapplicableField, LOG_FILTER_CHECKS, predicate } from "@chronik-effect/core/testing/RuleChecks.ts"
@@ -64,6 +65,11 @@ const checked = (caller: string, filter: LogQuery): LogQuery => {
   return filter
 }
 
+export const checkedTimeoutMs = (caller: string, options: WaitOptions): number | undefined => {
+  checkArgument(caller, "options", options, fields({ timeout: duration }))
+  return timeoutMsOf(options)
+}
+
 export function makeRequests(harness: Harness): Requests {
   const untyped = {
     requests: (filter: LogQuery = {}) => {
@@ -71,7 +77,7 @@ export function makeRequests(harness: Harness): Requests {
       return findRequests(harness, checked("requests()", filter))
     },
     waitForRequest: kitCall(harness, (filter: LogQuery, options: WaitOptions = {}) =>
-      waitForRequest(harness, checked("waitForRequest()", filter), timeoutMsOf(options))
+      waitForRequest(harness, checked("waitForRequest()", filter), checkedTimeoutMs("waitForRequest()", options))
     ),
     clearRequests: () => {
       harness.checkOpen()

@@ -25,7 +25,11 @@ const noSuchMember = (groupId: string, name: string | undefined, members: Readon
 }
 
 const evict = Effect.fnUntraced(function* (client: KafkaClient, groupId: string, name: string | undefined) {
-  const { members } = yield* describeGroup(client, groupId)
+  const { members } = yield* Effect.catchIf(
+    describeGroup(client, groupId),
+    ({ code }) => code === ErrorCode.GROUP_ID_NOT_FOUND,
+    () => Effect.succeed({ members: [] })
+  )
   const chosen = members.filter((member) => name === undefined || namesOf(member).includes(name))
   if (chosen.length === 0) return yield* Effect.fail(noSuchMember(groupId, name, members))
   const request = { groupId, members: chosen.map(({ memberId }) => ({ memberId, groupInstanceId: null })) }
