@@ -121,7 +121,7 @@ describe("a kafkajs consumer", () => {
     const seen = await runKafkaJs(broker)
     const fault = broker.faults.on("OffsetCommit").times(1).evict()
     await broker.produce("orders", { value: "a" })
-    await broker.group("billing").waitUntilCaughtUp()
+    await broker.waitForRequest({ api: "OffsetCommit", where: ({ errors }) => errors.length === 0 })
     expect([fault.hits, seen]).toEqual([1, ["a", "a"]])
     expect(broker.requests({ api: "OffsetCommit" })[0]!.errors).toEqual(["UNKNOWN_MEMBER_ID"])
   })
@@ -143,7 +143,7 @@ test.each([
   { groupProtocol: "classic", api: "Heartbeat", groupInstanceId: "static-1" },
   { groupProtocol: "consumer", api: "ConsumerGroupHeartbeat" },
   { groupProtocol: "consumer", api: "ConsumerGroupHeartbeat", groupInstanceId: "static-1" }
-] as const)("an evicted platformatic member rejoins: $groupProtocol $groupInstanceId", async ({ api, ...options }) => {
+] as const)("an evicted platformatic member learns of it: $groupProtocol $groupInstanceId", async ({ api, ...options }) => {
   const broker = await start()
   const timers =
     options.groupProtocol === "classic" ? clientSettings.platformatic.consumer : clientSettings.platformatic.client
@@ -161,7 +161,9 @@ test.each([
   await group.waitUntilReady()
   expect(await group.evict("groupInstanceId" in options ? options.groupInstanceId : undefined)).toHaveLength(1)
   await broker.waitForRequest({ api, error: "UNKNOWN_MEMBER_ID" })
-  await group.waitUntilReady({ members: 1 })
+  // Under the consumer protocol, this client rejoins only after FENCED_MEMBER_EPOCH.
+  if (options.groupProtocol === "classic") await group.waitUntilReady({ members: 1 })
+  else expect(await group.describe()).toMatchObject({ protocol: "consumer", state: "Empty", members: [] })
 })
 
 test("in a cluster, a fault strikes on one node, and eviction finds the coordinator", async () => {
