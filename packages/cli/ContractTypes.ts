@@ -139,6 +139,7 @@ function printDefinition(ast: SchemaAST.AST, root: Declaration): string {
     case "Boolean":
     case "Null":
     case "Undefined":
+    case "Unknown":
     case "Void":
       return ast._tag.toLowerCase()
     case "Literal":
