@@ -1,5 +1,5 @@
 /** The kit's layers, under the `TestClock` of `it.effect`. */
-import { expect, expectTypeOf, it } from "@effect/vitest"
+import { expect, expectTypeOf, it, vi } from "@effect/vitest"
 import { Cause, Effect, Exit } from "effect"
 import { Kafka, logLevel } from "kafkajs"
 import { type KitError, TestBroker, TestCluster } from "../../packages/cli/src/testing/effect.ts"
@@ -69,6 +69,15 @@ it.effect("a fault that never struck fails the scope", () =>
     const test = TestBroker.use(({ faults }) => faults.on("Produce", { topic: "ordres" }).disconnect())
     const exit = yield* Effect.exit(Effect.provide(test, TestBroker.layer()))
     expect(Exit.isFailure(exit) && Cause.pretty(exit.cause)).toContain('(topic "ordres")')
+  })
+)
+
+it.effect("a failure prints the report past the TestConsole, and stays the only failure", () =>
+  Effect.gen(function* () {
+    using printed = vi.spyOn(console, "error").mockReturnValue()
+    const test = TestBroker.use(({ faults }) => Effect.andThen(faults.on("Fetch").disconnect(), Effect.fail("oops")))
+    expect(yield* Effect.exit(Effect.provide(test, TestBroker.layer()))).toEqual(Exit.fail("oops"))
+    expect(printed).toHaveBeenCalledWith(expect.stringContaining("disconnect before Fetch: 0 hits"))
   })
 )
 

@@ -78,7 +78,9 @@ describe("a failed test", () => {
   test("shows the report and the command, and leaves its data", async () => {
     const [folder, ...others] = readdirSync(directory)
     expect([folder, others]).toEqual([expect.stringMatching(/^throws-a-b-/), []])
-    expect(messages.get("throws")).toMatch(/^Oops\.\n\nNo client has sent a request[\s\S]*serve --data-dir \S*throws-a-b/)
+    expect(messages.get("throws")).toMatch(
+      /^Oops\.\n\nNo client has sent a request[\s\S]*serve --data-dir \S*throws-a-b/
+    )
     await using saved = await startBroker({ from: join(directory, folder!) })
     await expect(saved.topic("orders")).toHaveRecords([{ value: "book" }])
   })

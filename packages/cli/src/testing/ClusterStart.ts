@@ -6,9 +6,9 @@ import type { CallAdmin } from "@chronik-effect/server/observe/StartReport.ts"
 import { TestCluster } from "@chronik-effect/server/testing/cluster/TestCluster.ts"
 import { Harness } from "@chronik-effect/server/testing/Harness.ts"
 import { saveCluster } from "@chronik-effect/server/testing/Snapshot.ts"
-import { kitCall } from "./Calls.ts"
 import { valuesOf } from "../embedding/NodeValues.ts"
 import { embeddedBrokerOf, explained } from "../embedding/Started.ts"
+import { kitCall } from "./Calls.ts"
 import type { Cluster, ClusterNode, ClusterOptions } from "./Cluster.ts"
 import { clusterCalls } from "./ClusterCalls.ts"
 import { applyKitOptions } from "./KitOptions.ts"
@@ -34,7 +34,8 @@ const CLUSTER_CHECKS: Checks<ClusterOptions> & Record<string, Check> = {
 }
 
 /** The configs that give a node its identity, its addresses or its connections to other nodes. */
-const PER_NODE = /^(advertised\.)?listeners$|^listener\.security\.protocol\.map$|inter\.broker\.(protocol|listener\.name)$/
+const PER_NODE =
+  /^(advertised\.)?listeners$|^listener\.security\.protocol\.map$|inter\.broker\.(protocol|listener\.name)$/
 
 function checkConfigs({ broker }: NodeConfigValues, nodes: number): void {
   for (const [name, value] of broker) {

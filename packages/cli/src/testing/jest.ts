@@ -56,8 +56,8 @@ export interface WithFixture<A, Options> {
   ): (...args: Args) => Promise<void>
 }
 
-/** The fixtures of tests that have not returned, with the tests' names. */
-const running = new Map<Fixture<Broker | Cluster>, string>()
+/** The fixtures of tests that have not returned, with the tests' names. A test can time out while its fixture starts. */
+const running = new Map<Promise<Fixture<Broker | Cluster>>, string>()
 /** These stay open until the next test, so that `afterEach` can disconnect clients. */
 const finished: Array<Broker | Cluster> = []
 
@@ -66,20 +66,23 @@ async function closeFinished(): Promise<void> {
 }
 
 async function runWith<A extends Broker | Cluster>(
-  fixture: Fixture<A>,
+  starting: Promise<Fixture<A>>,
   name: string,
-  run: () => unknown
+  run: (kit: A) => unknown
 ): Promise<void> {
-  running.set(fixture, name)
+  running.set(starting, name)
+  let fixture: Fixture<A> | undefined
   try {
-    await run()
+    fixture = await starting
+    // Once `afterAll` has taken the fixture, Jest has reported the test and allows no more imports or output.
+    if (!running.has(starting)) return
+    await run(fixture.kit)
     fixture.kit.faults.verify()
   } catch (error) {
-    // After `afterAll`, Jest has reported the test and allows no more output.
-    if (running.has(fixture)) await explainFailure(fixture, name, error)
+    if (fixture !== undefined && running.has(starting)) await explainFailure(fixture, name, error)
     throw error
   } finally {
-    if (running.delete(fixture)) finished.push(fixture.kit)
+    if (running.delete(starting) && fixture !== undefined) finished.push(fixture.kit)
   }
 }
 
@@ -97,8 +100,8 @@ function wrapper<A extends Broker | Cluster, Options>(
     return async (...args: ReadonlyArray<unknown>) => {
       const { currentConcurrentTestName, currentTestName = "test" } = expect.getState()
       const name = currentConcurrentTestName?.() ?? currentTestName
-      const fixture = await start(typeof options === "function" ? await options() : options)
-      await runWith(fixture, name, () => run(fixture.kit, ...args))
+      const starting = Promise.resolve(typeof options === "function" ? options() : options).then(start)
+      await runWith(starting, name, (kit) => run(kit, ...args))
     }
   }
 }
@@ -113,8 +116,11 @@ expect.extend(matchers)
 beforeEach(closeFinished)
 afterAll(async () => {
   // Jest does not tell a test function that it has timed out.
-  for (const [fixture, name] of running) {
-    running.delete(fixture)
+  const unfinished = [...running]
+  running.clear()
+  for (const [starting, name] of unfinished) {
+    const fixture = await starting.catch((error: unknown) => console.error(`"${name}" could not start: ${error}`))
+    if (fixture === undefined) continue
     finished.push(fixture.kit)
     console.error(`"${name}" did not finish.${await fixture.explain(name, "")}`)
   }

@@ -43,10 +43,19 @@ export interface KitFixtures {
 type Use<A> = (value: A) => Promise<void>
 type Hooks = Pick<TestContext, "task" | "onTestFinished">
 
-async function provide<A extends Broker | Cluster>(fixture: Fixture<A>, hooks: Hooks, use: Use<A>): Promise<void> {
+async function provide<A extends Broker | Cluster>(
+  starting: Promise<Fixture<A>>,
+  hooks: Hooks,
+  use: Use<A>
+): Promise<void> {
   const { task, onTestFinished } = hooks
   // These callbacks run after the fixtures' teardown, the first one last. So the test's own can still disconnect clients.
-  onTestFinished(() => fixture.kit.close())
+  onTestFinished(async () => {
+    // A test can time out while its fixture starts. If the start fails, that is already the test's error.
+    const [started] = await Promise.allSettled([starting])
+    if (started.status === "fulfilled") await started.value.kit.close()
+  })
+  const fixture = await starting
   // A retried test keeps the errors of its earlier attempts.
   const errorIndex = task.result?.errors?.length ?? 0
   await use(fixture.kit)
@@ -62,17 +71,17 @@ async function provide<A extends Broker | Cluster>(fixture: Fixture<A>, hooks: H
 
 /** The fixtures of `test`, to add to a test of your own: `myTest.extend<KitFixtures>(fixtures)`. */
 export const fixtures = {
-  brokerOptions: {},
-  clusterOptions: {},
+  brokerOptions: {} as BrokerFixtureOptions,
+  clusterOptions: {} as ClusterOptions,
   // Vitest finds the dependencies of a fixture in the pattern of its first parameter.
   broker: async (
     { brokerOptions, task, onTestFinished }: Hooks & Pick<KitFixtures, "brokerOptions">,
     use: Use<Broker>
-  ): Promise<void> => provide(await brokerFixture(brokerOptions), { task, onTestFinished }, use),
+  ): Promise<void> => provide(brokerFixture(brokerOptions), { task, onTestFinished }, use),
   cluster: async (
     { clusterOptions, task, onTestFinished }: Hooks & Pick<KitFixtures, "clusterOptions">,
     use: Use<Cluster>
-  ): Promise<void> => provide(await clusterFixture(clusterOptions), { task, onTestFinished }, use)
+  ): Promise<void> => provide(clusterFixture(clusterOptions), { task, onTestFinished }, use)
 }
 
 /** Vitest's `test`, with the fixtures `broker` and `cluster`. */

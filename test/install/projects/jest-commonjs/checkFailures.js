@@ -6,7 +6,7 @@ const { stripVTControlCharacters } = require("node:util")
 
 const jest = [require.resolve("jest/bin/jest"), "--testRegex", "failing.js$"]
 const env = { ...process.env, CHRONIK_SAVE_ON_FAILURE: "saved" }
-const { status, stdout, stderr } = spawnSync(process.execPath, jest, { env, encoding: "utf8", timeout: 120_000 })
+const { status, stdout, stderr } = spawnSync(process.execPath, jest, { env, encoding: "utf8", timeout: 60_000 })
 const output = stripVTControlCharacters(stdout + stderr)
 const sectionOf = (name) => output.split("● ").find((section) => section.startsWith(name)) ?? output
 

@@ -83,12 +83,13 @@ export async function explainFailure(
   const { stack } = Object(error)
   const isAppended =
     typeof stack === "string" &&
-    stack.includes(message) &&
     Reflect.set(Object(error), "message", message + explanation) &&
     Reflect.set(
       Object(error),
       "stack",
-      stack.replace(message, () => message + explanation)
+      stack.includes(message) ? stack.replace(message, () => message + explanation) : stack + explanation
     )
+  // Jest shows the message of a failed `node:assert` only if it is not a generated one.
+  if (isAppended && "generatedMessage" in Object(error)) Reflect.set(Object(error), "generatedMessage", false)
   if (!isAppended && explanation !== "") console.error(`"${testName}" failed.${explanation}`)
 }
