@@ -5,11 +5,11 @@ import { waitMsOf } from "@chronik-effect/server/testing/FetchWait.ts"
 import { Admin, Consumer, Producer } from "@platformatic/kafka"
 import { type ConsumerConfig, Kafka, logLevel, Partitioners } from "kafkajs"
 import { describe, expect, test } from "vitest"
-import { type Broker, clientSettings, startBroker } from "../../packages/cli/src/testing.ts"
+import { type Broker, clientSettings, startBroker, startCluster } from "../../packages/cli/src/testing.ts"
 
 const HOUR_MS = 3_600_000
 
-async function consume({ brokers }: Broker, config: Partial<ConsumerConfig> = {}) {
+async function consume({ brokers }: Pick<Broker, "brokers">, config: Partial<ConsumerConfig> = {}) {
   const consumer = new Kafka({ brokers, logLevel: logLevel.NOTHING }).consumer({ groupId: "billing", ...config })
   const fetchesMs: Array<number> = []
   let onFetch = (): void => {}
@@ -63,6 +63,13 @@ describe.concurrent("the wait of an empty Fetch", () => {
     await using consumer = await consume(broker, { maxWaitTimeInMs: HOUR_MS })
     // A slow host only makes these longer.
     expect((await consumer.fetches(24)).at(-1)).toBeGreaterThan(50)
+  })
+
+  test("also ends in a cluster", async () => {
+    // With a partition on every node, KafkaJS does not sleep for `maxWaitTimeInMs` by itself.
+    await using cluster = await startCluster({ topics: [{ name: "orders", partitions: 3 }] })
+    await using consumer = await consume(cluster, { maxWaitTimeInMs: HOUR_MS })
+    expect(await consumer.fetches(6)).toHaveLength(6)
   })
 
   test("also ends after a restart, and for an authenticated client", async () => {
