@@ -11,6 +11,7 @@ import { embeddedBrokerOf, explained } from "../embedding/Started.ts"
 import { kitCall } from "./Calls.ts"
 import type { Cluster, ClusterNode, ClusterOptions } from "./Cluster.ts"
 import { clusterCalls } from "./ClusterCalls.ts"
+import { checkTicks } from "./FakeTicks.ts"
 import { applyKitOptions } from "./KitOptions.ts"
 import { makeKit } from "./KitParts.ts"
 import { BROKER_CHECKS } from "./OptionChecks.ts"
@@ -54,6 +55,7 @@ function checkConfigs({ broker }: NodeConfigValues, nodes: number): void {
 export async function start(options: ClusterOptions): Promise<Cluster> {
   const startedMicros = monotonicMicros()
   checkArgument("startCluster()", "options", options, fields(CLUSTER_CHECKS))
+  checkTicks("startCluster()")
   const { nodes: count = 3 } = options
   const values = valuesOf(options)
   checkConfigs(values, count)
