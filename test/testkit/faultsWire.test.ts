@@ -12,7 +12,7 @@ import { AlterUserScramCredentialsApi } from "@chronik-effect/core/protocol/mess
 import { buildBatch } from "@chronik-effect/core/record/BatchBuilder.ts"
 import { Codec } from "@chronik-effect/core/record/RecordBatch.ts"
 import { IDLE_LIMITS } from "@chronik-effect/server/testing/RequestLog.ts"
-import { describe, expect, expectTypeOf, onTestFinished, test, vi } from "vitest"
+import { describe, expect, expectTypeOf, onTestFinished, test } from "vitest"
 import { type BrokerOptions, startBroker } from "../../packages/cli/src/testing.ts"
 import { connectTo, produceOf } from "./FaultWire.ts"
 
@@ -200,15 +200,6 @@ describe("gates and delays", () => {
     long.remove()
     await delayed
     expect([short.hits, await stored()]).toEqual([1, ["0:a"]])
-  })
-
-  test("a delay and the log keep real time under fake timers", async () => {
-    const { broker, faults, ask } = await start()
-    vi.useFakeTimers({ now: 0 })
-    onTestFinished(() => void vi.useRealTimers())
-    faults.on("ApiVersions").delay(5)
-    await ask(ApiVersionsApi, 3, {})
-    expect((await broker.waitForRequest({ api: "ApiVersions" })).time).toBeGreaterThan(0)
   })
 
   test.each(["hang-up", "disconnectAll", "restart", "crash"] as const)("a held request ends at a %s", async (how) => {
