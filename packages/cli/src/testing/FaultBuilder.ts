@@ -1,5 +1,5 @@
 /** Turns a builder chain into a rule in the harness's fault table. */
-import { checkArgument, fields, integer, oneOf } from "@chronik-effect/core/base/Arguments.ts"
+import { checkArgument, fields, integer } from "@chronik-effect/core/base/Arguments.ts"
 import { durationMs } from "@chronik-effect/core/testing/Duration.ts"
 import { describeMatch, type FaultAction, type FaultRule } from "@chronik-effect/core/testing/FaultRule.ts"
 import {
@@ -13,10 +13,10 @@ import { disconnectAll, verifyFaults, waitForHits, waitUntilHeld } from "@chroni
 import type { InstalledFault } from "@chronik-effect/server/testing/FaultTable.ts"
 import { fillDisk } from "@chronik-effect/server/testing/FullDisk.ts"
 import type { Harness } from "@chronik-effect/server/testing/Harness.ts"
-import { kitCall, timeoutMsOf } from "./Calls.ts"
+import { kitCall } from "./Calls.ts"
 import type { WaitOptions } from "./Duration.ts"
 import type { Fault, FaultBuilder, Faults, Gate } from "./Faults.ts"
-import type { RequestFilter } from "./Requests.ts"
+import { checkedTimeoutMs, type RequestFilter } from "./Requests.ts"
 
 const FILTER = fields({ ...MATCH_CHECKS, where: predicate })
 
@@ -29,7 +29,7 @@ export function faultOf(harness: Harness, fault: InstalledFault): Fault {
     },
     waitForHits: kitCall(harness, (count: number = 1, options: WaitOptions = {}) => {
       checkArgument("waitForHits()", "count", count, integer(1))
-      return waitForHits(harness, fault, count, timeoutMsOf(options))
+      return waitForHits(harness, fault, count, checkedTimeoutMs("waitForHits()", options))
     }),
     remove: () => fault.remove(),
     [Symbol.dispose]: () => fault.remove()
@@ -44,14 +44,17 @@ const gateOf = (harness: Harness, gate: InstalledFault): Gate => ({
   get held() {
     return gate.waiting.size
   },
-  waitUntilHeld: kitCall(harness, (options: WaitOptions = {}) => waitUntilHeld(harness, gate, timeoutMsOf(options))),
+  waitUntilHeld: kitCall(harness, (options: WaitOptions = {}) =>
+    waitUntilHeld(harness, gate, checkedTimeoutMs("waitUntilHeld()", options))
+  ),
   release: () => gate.release(),
   open: () => gate.remove()
 })
 
 const checkNode = (harness: Harness, caller: string, node: number | undefined): void => {
-  const ids = harness.nodes.map(({ values }) => String(values.nodeId))
-  if (node !== undefined) checkArgument(caller, "node", String(node), oneOf(ids, "the id of a node"))
+  const ids = harness.nodes.map(({ values }) => values.nodeId ?? 1)
+  if (node === undefined || ids.includes(node)) return
+  throw new TypeError(`${caller}: There is no node ${node}. The node ids are ${ids.join(", ")}.`)
 }
 
 /** A chain that is in progress. It is settled once it has an action, or has thrown. */
