@@ -59,7 +59,9 @@ describe("reset and restart", () => {
   it("end the streams of the old node", async () => {
     await broker.produce("orders", { value: "book" })
     const overJson = await get("/api/Records?topic=orders&follow=true&from=earliest")
-    const overRpc = broker.adminClient.records({ topic: "orders", follow: true, from: "earliest" })[Symbol.asyncIterator]()
+    const overRpc = broker.adminClient
+      .records({ topic: "orders", follow: true, from: "earliest" })
+      [Symbol.asyncIterator]()
     await overRpc.next()
     const ended = expect(overRpc.next()).rejects.toMatchObject({ _tag: "Unavailable" })
     await broker.reset()
@@ -76,7 +78,11 @@ describe("connectBroker", () => {
     expect(await fault.hits()).toBe(2)
     await broker.faults.verify()
     const requests = await broker.requests({ api: "Produce" })
-    expect(requests.map(({ errors }) => errors.join())).toEqual(["NOT_LEADER_OR_FOLLOWER", "NOT_LEADER_OR_FOLLOWER", ""])
+    expect(requests.map(({ errors }) => errors.join())).toEqual([
+      "NOT_LEADER_OR_FOLLOWER",
+      "NOT_LEADER_OR_FOLLOWER",
+      ""
+    ])
     expect(requests[2]).toMatchObject({ request: { acks: -1 }, batches: [{ records: [{ value: "book" }] }] })
   })
 
@@ -145,7 +151,12 @@ describe("the JSON routes", () => {
   })
 
   it.each([
-    ["AddFault", { api: "Prodcue", hold: true }, 400, ': api must be a Kafka API such as "Produce", not "Prodcue". Did you'],
+    [
+      "AddFault",
+      { api: "Prodcue", hold: true },
+      400,
+      ': api must be a Kafka API such as "Produce", not "Prodcue". Did you'
+    ],
     ["AddFault", { api: "Produce", error: "NOT_CONTROLER" }, 400, 'Did you mean "NOT_CONTROLLER"?'],
     ["AddFault", { api: "Produce", hold: true, tims: 1 }, 400, 'Did you mean "times"?'],
     ["AddFault", { api: "Produce", hold: true, disconnect: true }, 400, "exactly one action"],
@@ -167,7 +178,9 @@ describe("the JSON routes", () => {
     // `fetch` does not let a caller set the Host header.
     const withHost = await new Promise((resolve, reject) => {
       const headers = { host: "page.example", "content-type": "application/json" }
-      request(`http://${served.admin}/api/Reset`, { method: "POST", headers }, (response) => resolve(response.resume().statusCode))
+      request(`http://${served.admin}/api/Reset`, { method: "POST", headers }, (response) =>
+        resolve(response.resume().statusCode)
+      )
         .on("error", reject)
         .end()
     })
@@ -181,7 +194,13 @@ describe("the commands", () => {
     const id = (await testing("fault", "add", "Produce", "--topic", "orders", "--hold")).stdout.trim()
     const sent = send("book")
     expect((await testing("wait", "hits", id, "--timeout", "1m")).code).toBe(0)
-    expect(rowsOf((await testing("fault", "list")).stdout)[1]).toEqual([id, "1", "1", "yes", 'hold before Produce (topic "orders")'])
+    expect(rowsOf((await testing("fault", "list")).stdout)[1]).toEqual([
+      id,
+      "1",
+      "1",
+      "yes",
+      'hold before Produce (topic "orders")'
+    ])
     await testing("fault", "open", id)
     await sent
     expect(rowsOf((await testing("requests", "Produce")).stdout)[1]).toContain("answered")
@@ -216,7 +235,10 @@ describe("the commands", () => {
     onTestFinished(() => rmSync(directory, { recursive: true }))
     expect(statSync(directory).mode & 0o077).toBe(0)
     const files = () =>
-      readdirSync(directory, { recursive: true, encoding: "utf8" }).map((name) => [name, statSync(`${directory}/${name}`).mtimeMs])
+      readdirSync(directory, { recursive: true, encoding: "utf8" }).map((name) => [
+        name,
+        statSync(`${directory}/${name}`).mtimeMs
+      ])
     const before = files()
     const copy = await serve("--testing", "--from", directory)
     onTestFinished(async () => void (await copy.stop()))

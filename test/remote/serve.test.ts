@@ -68,7 +68,11 @@ it("serves them from startBroker only with remoteControl", async () => {
 })
 
 it("requires the generated admin key if clients must authenticate, also after a reset", async () => {
-  const served = await serve("--testing", "--set", "authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer")
+  const served = await serve(
+    "--testing",
+    "--set",
+    "authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer"
+  )
   onTestFinished(async () => void (await served.stop()))
   expect(renderBanner(served.report)).toContain("FOR TESTS ONLY")
   const keyFile = served.report.admin!.keyFile!
@@ -82,10 +86,13 @@ it("requires the generated admin key if clients must authenticate, also after a 
   expect(existsSync(keyFile)).toBe(false)
 })
 
-it.skipIf(spawnSync("python3", ["-c", "import pytest, confluent_kafka"]).status !== 0)("runs the pytest recipe", async () => {
-  symlinkSync(LAUNCHER, join(folder, "chronik-effect"))
-  const PATH = [folder, dirname(process.execPath), process.env.PATH].join(delimiter)
-  const pytest = ["-B", "-m", "pytest", "-q", "-p", "no:cacheprovider", join(import.meta.dirname, "python")]
-  const { stdout } = await run("python3", pytest, { cwd: folder, env: { ...process.env, PATH } })
-  expect(stdout).toContain("1 passed")
-})
+it.skipIf(spawnSync("python3", ["-c", "import pytest, confluent_kafka"]).status !== 0)(
+  "runs the pytest recipe",
+  async () => {
+    symlinkSync(LAUNCHER, join(folder, "chronik-effect"))
+    const PATH = [folder, dirname(process.execPath), process.env.PATH].join(delimiter)
+    const pytest = ["-B", "-m", "pytest", "-q", "-p", "no:cacheprovider", join(import.meta.dirname, "python")]
+    const { stdout } = await run("python3", pytest, { cwd: folder, env: { ...process.env, PATH } })
+    expect(stdout).toContain("1 passed")
+  }
+)

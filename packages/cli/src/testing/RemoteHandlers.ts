@@ -38,7 +38,9 @@ const LIBRARY_NAMES = /^[\w.]+\(\): (?:options\.|filter\.)?|(?<=^Cannot add the 
 /** The kit rejects a wrong argument with a `TypeError` or a `RangeError`. */
 const rejectionOf = (error: unknown): InvalidInput | Failed => {
   const message = (error instanceof Error ? error.message : String(error)).replace(LIBRARY_NAMES, "")
-  return error instanceof TypeError || error instanceof RangeError ? new InvalidInput({ message }) : new Failed({ message })
+  return error instanceof TypeError || error instanceof RangeError
+    ? new InvalidInput({ message })
+    : new Failed({ message })
 }
 
 const attempt = <A>(run: () => A | Promise<A>): Effect.Effect<A, InvalidInput | Failed> =>

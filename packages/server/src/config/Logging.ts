@@ -39,16 +39,20 @@ const forwardingLogger = (log: (line: LogLine) => void): Logger.Logger<unknown, 
     })
   })
 
-export const layerLogging = (values: {
-  readonly logFormat: LogFormat
-  readonly logLevel: LogLevel
-  readonly observer?: Observer | undefined
-}): Layer.Layer<LogLevels> => {
+/** Once `crashed` aborts, nothing more is logged, as if the process had been killed. */
+export const layerLogging = (
+  values: {
+    readonly logFormat: LogFormat
+    readonly logLevel: LogLevel
+    readonly observer?: Observer | undefined
+  },
+  crashed?: AbortSignal
+): Layer.Layer<LogLevels> => {
   const levels = make(values.logLevel)
   const forward = values.observer?.log
   const lines = forward === undefined ? logger(values.logFormat) : forwardingLogger(forward)
   const wanted = Logger.make<unknown, void>((line) => {
-    if (levels.writes(line.logLevel)) lines.log(line)
+    if (levels.writes(line.logLevel) && crashed?.aborted !== true) lines.log(line)
   })
   return Layer.mergeAll(
     Logger.layer([wanted]),

@@ -1,10 +1,11 @@
 /**
- * The admin port of a test node. The first incarnation binds it, and it stays bound until `close`. Its HTTP server can
+ * The admin port of a test node. The first run binds it, and it stays bound until `close`. Its HTTP server can
  * therefore respond to a call that replaces the node.
  */
 import { Context, Effect, Exit, Layer, Scope } from "effect"
 import type { CallGroup } from "../admin/AdminCalls.ts"
 import type { NodeRef } from "../admin/AdminServer.ts"
+import { layerLogging } from "../config/Logging.ts"
 import { NodeConfig } from "../config/NodeConfig.ts"
 import type { Platform } from "../Layers.ts"
 import { AdminPort } from "../network/AdminPort.ts"
@@ -14,16 +15,16 @@ export class LastingAdminPort {
   moreCalls: (() => Promise<Effect.Effect<CallGroup, never, Scope.Scope>>) | undefined = undefined
   readonly #scope = Scope.makeUnsafe()
   #bound: AdminPort["Service"] | undefined = undefined
-  #incarnation: NodeRef = { node: undefined }
+  #run: NodeRef = { node: undefined }
 
-  /** The services of the current incarnation. Undefined while the node is down. */
+  /** The services of the current run. Undefined while the node is down. */
   get node(): NodeRef["node"] {
-    return this.#incarnation.node
+    return this.#run.node
   }
 
-  /** Returns the port's layer for one incarnation. */
+  /** Returns the port's layer for one run. */
   readonly layerFor: NonNullable<Platform["adminPort"]> = (nodeRef) => {
-    this.#incarnation = nodeRef
+    this.#run = nodeRef
     return this.#bound === undefined ? Layer.effect(AdminPort, this.#bind()) : Layer.succeed(AdminPort, this.#bound)
   }
 
@@ -34,13 +35,16 @@ export class LastingAdminPort {
 
   #bind() {
     return Effect.gen({ self: this }, function* () {
-      const { admin } = yield* NodeConfig
+      const config = yield* NodeConfig
+      const { admin } = config
       const load = Effect.gen({ self: this }, function* () {
         const { makeAdminServer } = yield* Effect.promise(() => import("../admin/AdminServer.ts"))
         const moreCalls = this.moreCalls && (yield* Effect.flatten(Effect.promise(this.moreCalls)))
         return yield* makeAdminServer(typeof admin === "object" ? admin : {}, this, moreCalls)
       })
-      this.#bound = Context.get(yield* Layer.buildWithScope(AdminPort.layer(load), this.#scope), AdminPort)
+      // The port needs its own logger, because that of a run is silent after a crash.
+      const layer = Layer.provide(AdminPort.layer(load), layerLogging(config))
+      this.#bound = Context.get(yield* Layer.buildWithScope(layer, this.#scope), AdminPort)
       return this.#bound
     })
   }

@@ -212,7 +212,7 @@ export class TestNode {
       Layer.provideMerge(NodeConfig.layer(withTestConfigs(values))),
       Layer.provide(Layer.succeed(SkippedTime, this.harness.clock.skippedFor(values.nodeId))),
       Layer.provide(layerFetchWait(this.harness)),
-      Layer.provide([layerLogging(values), Layer.succeedContext(this.sockets.contextOfRun())])
+      Layer.provide([layerLogging(values, power), Layer.succeedContext(this.sockets.contextOfRun())])
     )
   }
 
