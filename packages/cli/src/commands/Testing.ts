@@ -1,8 +1,9 @@
 /** `testing`: controls a broker that runs with `serve --testing`, through its admin port. */
 import type { ClientRequest, FaultState, StoredRecord } from "@chronik-effect/core/admin/TestingRpcs.ts"
+import { isAdminError } from "../admin/NodeClient.ts"
 import type { TestingApi } from "../admin/TestingClient.ts"
 import type { Parsed } from "../args/Command.ts"
-import { CliFailure, usage } from "../CliFailure.ts"
+import { usage } from "../CliFailure.ts"
 import { renderTable } from "../render/table.ts"
 import { readInt } from "../settings/Setting.ts"
 import { isSet, print } from "./Flags.ts"
@@ -17,10 +18,9 @@ const command =
       print(isSet(parsed, "json") ? JSON.stringify(result ?? {}, asBase64, 2) : render(result, parsed))
     })
 
-/** The broker checks most flags. Its messages about them have the form `times must be …`. */
+/** The broker checks most flags and arguments. */
 function asUsageError(error: unknown): never {
-  const isInvalid = error instanceof Error && !(error instanceof CliFailure) && "_tag" in error && error._tag === "InvalidInput"
-  throw isInvalid && /^\S+ must be |^A fault needs/.test(error.message) ? usage(error.message) : error
+  throw isAdminError(error, "InvalidInput") ? usage(error.message) : error
 }
 
 function asBase64(this: Readonly<Record<string, unknown>>, key: string, value: unknown): unknown {
@@ -130,7 +130,8 @@ export const waitForRecords = command(
 )
 
 export const waitUntilReady = command(
-  (api, parsed) => api.waitUntilReady({ group: first(parsed), members: numberOf(parsed, "members"), ...timeoutOf(parsed) }),
+  (api, parsed) =>
+    api.waitUntilReady({ group: first(parsed), members: numberOf(parsed, "members"), ...timeoutOf(parsed) }),
   (_, parsed) => `Group "${first(parsed)}" is ready.`
 )
 
@@ -145,7 +146,8 @@ export const waitForRequest = command(
 )
 
 export const requests = command(
-  (api, parsed) => api.requests({ api: parsed.arguments[0], ...matchOf(parsed), idle: isSet(parsed, "all") ? undefined : false }),
+  (api, parsed) =>
+    api.requests({ api: parsed.arguments[0], ...matchOf(parsed), idle: isSet(parsed, "all") ? undefined : false }),
   requestTable
 )
 
@@ -160,13 +162,22 @@ export const restart = command(
 )
 
 export const advance = command(
-  (api, parsed) => api.advanceClock({ by: durationOf(first(parsed)), transactions: isSet(parsed, "transactions"), ...timeoutOf(parsed) }),
+  (api, parsed) =>
+    api.advanceClock({
+      by: durationOf(first(parsed)),
+      transactions: isSet(parsed, "transactions"),
+      ...timeoutOf(parsed)
+    }),
   (_, parsed) => `Advanced the clock by ${first(parsed).replace(/^\d+$/, "$& ms")}.`
 )
 
 export const evict = command(
   (api, parsed) => api.evict({ group: first(parsed), member: parsed.arguments[1] }),
-  ({ memberIds }) => table("EVICTED", memberIds.map((memberId) => [memberId]))
+  ({ memberIds }) =>
+    table(
+      "EVICTED",
+      memberIds.map((memberId) => [memberId])
+    )
 )
 
 export const disconnect = command(

@@ -2,9 +2,10 @@
 import { mkdtemp } from "node:fs/promises"
 import { tmpdir } from "node:os"
 import { join } from "node:path"
-import { InvalidInput, NotFound } from "@chronik-effect/core/admin/AdminErrors.ts"
+import { InvalidInput } from "@chronik-effect/core/admin/AdminErrors.ts"
 import {
   type ClientRequest,
+  Failed,
   type FaultState,
   type StoredRecord,
   type TestingInput,
@@ -19,8 +20,9 @@ import type { FaultRule } from "@chronik-effect/core/testing/FaultRule.ts"
 import type { LoggedRequest } from "@chronik-effect/core/testing/LoggedRequest.ts"
 import { type CallGroup, serveCalls } from "@chronik-effect/server/admin/AdminCalls.ts"
 import { evictMembers } from "@chronik-effect/server/testing/Eviction.ts"
-import { fillDisk, waitForHits } from "@chronik-effect/server/testing/FaultCalls.ts"
+import { waitForHits } from "@chronik-effect/server/testing/FaultCalls.ts"
 import type { InstalledFault } from "@chronik-effect/server/testing/FaultTable.ts"
+import { fillDisk } from "@chronik-effect/server/testing/FullDisk.ts"
 import type { Harness } from "@chronik-effect/server/testing/Harness.ts"
 import { saveSnapshot, takeSnapshot } from "@chronik-effect/server/testing/Snapshot.ts"
 import type { TestNode } from "@chronik-effect/server/testing/TestNode.ts"
@@ -30,16 +32,18 @@ import { makeKit } from "./KitParts.ts"
 import type { RecordsOptions, TopicRecord } from "./Records.ts"
 import type { RequestQuery } from "./Requests.ts"
 
-/** Removes the names of the library's function and parameter from a message. A call has neither. */
-const forCall = (message: string): string =>
-  message.replace(/^[\w.]+\(\): /, "").replace(/^(?:options|filter|fault\.action|fault)\./, "")
+/** The library's function and parameter in a message, as in `requests(): filter.api must be`. A call has neither. */
+const LIBRARY_NAMES = /^[\w.]+\(\): (?:options\.|filter\.)?|(?<=^Cannot add the fault: )fault\.(?:action\.)?/
 
-const rejectionOf = (error: unknown): InvalidInput | NotFound =>
-  error instanceof NotFound
-    ? error
-    : new InvalidInput({ message: forCall(error instanceof Error ? error.message : String(error)) })
+/** The kit rejects a wrong argument with a `TypeError` or a `RangeError`. */
+const rejectionOf = (error: unknown): InvalidInput | Failed => {
+  const message = (error instanceof Error ? error.message : String(error)).replace(LIBRARY_NAMES, "")
+  return error instanceof TypeError || error instanceof RangeError
+    ? new InvalidInput({ message })
+    : new Failed({ message })
+}
 
-const attempt = <A>(run: () => A | Promise<A>): Effect.Effect<A, InvalidInput | NotFound> =>
+const attempt = <A>(run: () => A | Promise<A>): Effect.Effect<A, InvalidInput | Failed> =>
   Effect.tryPromise({ try: async () => run(), catch: rejectionOf })
 
 /** Runs a wait with the timeout of its call. */
@@ -51,7 +55,8 @@ const waiting = <A>(timeout: number | string | undefined, run: (options: { timeo
       if (ms > WAIT_MS_MAX) throw new RangeError(`timeout must be at most ${WAIT_MS_MAX / 60_000} minutes.`)
       return run({ timeout: ms })
     },
-    catch: (error) => (error instanceof WaitTimeoutError ? new TimedOut({ message: error.message }) : rejectionOf(error))
+    catch: (error) =>
+      error instanceof WaitTimeoutError ? new TimedOut({ message: error.message }) : rejectionOf(error)
   })
 
 const stateOf = ({ id, definition, hits, waiting, isArmed }: InstalledFault): FaultState => ({
@@ -65,7 +70,7 @@ const stateOf = ({ id, definition, hits, waiting, isArmed }: InstalledFault): Fa
 function faultById({ faults }: Harness, id: number): InstalledFault {
   const fault = faults.all.find((one) => one.id === id)
   if (fault !== undefined) return fault
-  throw new NotFound({ message: `There is no fault ${id}. Resetting the broker or clearing its faults forgets them.` })
+  throw new Error(`There is no fault ${id}. Resetting the broker or clearing its faults forgets them.`)
 }
 
 function ruleOf({ after, error, delay, disconnect, hold, evict, ...match }: TestingInput<"AddFault">): FaultRule {
@@ -160,8 +165,11 @@ const handlersOf = (node: TestNode) => {
         return records.map(storedRecordOf)
       }),
     WaitUntilReady: ({ group, members, timeout }) =>
-      waiting(timeout, (options) => kit.group(group).waitUntilReady(members === undefined ? options : { members, ...options })),
-    WaitUntilCaughtUp: ({ group, timeout }) => waiting(timeout, (options) => kit.group(group).waitUntilCaughtUp(options)),
+      waiting(timeout, (options) =>
+        kit.group(group).waitUntilReady(members === undefined ? options : { members, ...options })
+      ),
+    WaitUntilCaughtUp: ({ group, timeout }) =>
+      waiting(timeout, (options) => kit.group(group).waitUntilCaughtUp(options)),
     GroupLag: ({ group }) => attempt(async () => ({ lag: await kit.group(group).lag() }))
   })
 }

@@ -4,8 +4,11 @@
  */
 import { Rpc, RpcGroup } from "effect/rpc"
 import * as Schema from "effect/Schema"
-import { InvalidInput, NotFound } from "./AdminErrors.ts"
+import { InvalidInput } from "./AdminErrors.ts"
 import { ApiName, ErrorName } from "./KafkaNames.ts"
+
+/** The input is valid, but the broker's state does not allow the call. For example, the topic or fault does not exist. */
+export class Failed extends Schema.TaggedError<Failed>()("Failed", { message: Schema.String }) {}
 
 /** A wait has reached its timeout. The message reports what the wait saw, the groups, the faults and the last requests. */
 export class TimedOut extends Schema.TaggedError<TimedOut>()("TimedOut", { message: Schema.String }) {}
@@ -13,8 +16,8 @@ export class TimedOut extends Schema.TaggedError<TimedOut>()("TimedOut", { messa
 /** The longest timeout of a wait. A wait whose caller has gone away continues until its timeout. */
 export const WAIT_MS_MAX = 600_000
 
-const TestingError = Schema.Union([InvalidInput, NotFound])
-const WaitError = Schema.Union([InvalidInput, NotFound, TimedOut])
+const TestingError = Schema.Union([InvalidInput, Failed])
+const WaitError = Schema.Union([InvalidInput, Failed, TimedOut])
 
 const Duration = Schema.Union([Schema.Finite, Schema.String])
 
@@ -75,7 +78,10 @@ export const StoredRecord = Schema.Struct({
   key: Schema.NullOr(Schema.String),
   value: Schema.NullOr(Schema.String),
   /** A header that occurs more than once has a list. */
-  headers: Schema.Record(Schema.String, Schema.Union([Schema.String, Schema.Null, Schema.Array(Schema.NullOr(Schema.String))])),
+  headers: Schema.Record(
+    Schema.String,
+    Schema.Union([Schema.String, Schema.Null, Schema.Array(Schema.NullOr(Schema.String))])
+  ),
   /** The exact bytes. In JSON they are base64-encoded. */
   keyBytes: Schema.NullOr(Schema.Uint8Array),
   valueBytes: Schema.NullOr(Schema.Uint8Array),
@@ -152,7 +158,11 @@ export const FillDisk = Rpc.make("FillDisk", { success: FaultState, error: Testi
 export const Faults = Rpc.make("Faults", { success: Schema.Array(FaultState), error: TestingError })
 
 /** Ends a fault. Requests that it holds or delays continue. */
-export const RemoveFault = Rpc.make("RemoveFault", { payload: { id: Schema.Int }, success: FaultState, error: TestingError })
+export const RemoveFault = Rpc.make("RemoveFault", {
+  payload: { id: Schema.Int },
+  success: FaultState,
+  error: TestingError
+})
 
 /** Lets the requests that a `hold` fault holds continue, and all later ones. */
 export const OpenGate = Rpc.make("OpenGate", { payload: { id: Schema.Int }, success: FaultState, error: TestingError })
