@@ -189,7 +189,8 @@ const reasonOf = (cause: Cause.Cause<unknown>): string => {
   return error instanceof Error ? error.message : String(error)
 }
 
-function serviceOf({ geometry, log, ring, segments, appender, committer }: Parts, watch: DiskWatch): Wal["Service"] {
+function serviceOf(parts: Parts, watch: DiskWatch): Wal["Service"] {
+  const { geometry, log, ring, segments, appender, committer } = parts
   const segmentBytes = segmentBytesOf(geometry)
   return Wal.of({
     reserve: (kind, logId, length, endOffset) => appender.reserve(kind, logId, length, endOffset),
@@ -247,18 +248,20 @@ function serviceOf({ geometry, log, ring, segments, appender, committer }: Parts
       tornBytes: log.tornBytes,
       isProven: (address) => !log.unprovenOfAll.some(({ start, end }) => address >= start && address < end)
     },
-    stats: () => ({
-      blocks: committer.blocks,
-      frames: committer.frames,
-      bytes: committer.bytes,
-      pendingBytes: appender.pendingBytes,
-      flights: committer.inFlightCount,
-      segments: segments.live.length,
-      freeSegments: segments.free.length,
-      detachedChunks: ring.detachedChunks,
-      lastSyncMicros: committer.lastSyncMicros,
-      waitingMicros: committer.waitingMicros,
-      full: appender.full
-    })
+    stats: () => statsOf(parts)
   })
 }
+
+const statsOf = ({ ring, segments, appender, committer }: Parts): ReturnType<Wal["Service"]["stats"]> => ({
+  blocks: committer.blocks,
+  frames: committer.frames,
+  bytes: committer.bytes,
+  pendingBytes: appender.pendingBytes,
+  flights: committer.inFlightCount,
+  segments: segments.live.length,
+  freeSegments: segments.free.length,
+  detachedChunks: ring.detachedChunks,
+  lastSyncMicros: committer.lastSyncMicros,
+  waitingMicros: committer.waitingMicros,
+  full: appender.full
+})
