@@ -115,6 +115,9 @@ test("all nodes can be killed, and restarted one by one", async () => {
   await Promise.all([1, 2, 3].map((id) => cluster.kill(id)))
   await cluster.restart(1)
   expect(states()).toEqual(["starting", "down", "down"])
+  await expect(cluster.topic("orders").records()).rejects.toThrow("No majority of the nodes")
+  await expect(cluster.adminClient.topics()).rejects.toThrow("has stopped")
+  await expect(cluster.clock.advance("1 day")).rejects.toThrow("No node is running")
   await cluster.restart(2)
   expect(states()).toEqual(["running", "running", "down"])
   expect(await cluster.topic("orders").records()).toEqual(records)
@@ -158,7 +161,7 @@ test.each([
   [{ config: { listeners: "PLAINTEXT://127.0.0.1:0" } }, 'config["listeners"] cannot be set'],
   [{ config: { "default.replication.factor": 4 } }, "is 4, which is more than nodes (3)."],
   [{ config: { "log.retention.ms": "soon" } }, "log.retention.ms"]
-])("rejects the options %j", async (options, message) => {
+])("rejects the options %j", async (options: object, message) => {
   await expect(startCluster(options)).rejects.toThrow(message)
 })
 

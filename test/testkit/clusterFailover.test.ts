@@ -12,14 +12,18 @@ beforeAll(async () => {
 
 afterAll(() => cluster.close())
 
-const kafkaOf = (brokers = cluster.brokers) =>
-  new Kafka({
+async function producerAt(brokers: Array<string>) {
+  const producer = new Kafka({
     ...clientSettings.kafkajs.client,
     brokers,
     logLevel: logLevel.NOTHING,
     requestTimeout: 300,
     enforceRequestTimeout: true
-  })
+  }).producer(clientSettings.kafkajs.producer)
+  await producer.connect()
+  onTestFinished(() => producer.disconnect())
+  return producer
+}
 
 const UNDO = { kill: "restart", pause: "resume", partition: "heal" } as const
 
@@ -31,24 +35,25 @@ test.each(["kill", "pause", "partition"] as const)(
   async (failure) => {
     const topic = failure
     const victim = await cluster.moveLeader(topic, 0, cluster.controller())
-    const producer = kafkaOf().producer(clientSettings.kafkajs.producer)
-    await producer.connect()
-    onTestFinished(() => producer.disconnect())
+    const producer = await producerAt(cluster.brokers)
     const acknowledged: Array<{ offset: number; value: string }> = []
-    const send = async (value: string) => {
-      const [result] = await producer.send({ topic, timeout: 200, messages: [{ value }] })
+    const send = async (value: string, sender = producer) => {
+      const [result] = await sender.send({ topic, timeout: 200, messages: [{ value }] })
       acknowledged.push({ offset: Number(result?.baseOffset), value })
     }
     let isSending = true
     const streams = ["a", "b", "c"].map(async (name) => {
-      for (let count = 0; isSending; count++) await send(`${name}${count}`)
+      for (let count = 0; isSending; count++) {
+        // A send may fail during the failover. Its record is then not acknowledged.
+        await Promise.allSettled([send(`${name}${count}`)])
+      }
     })
     await cluster.topic(topic).waitForRecords(20)
 
     await cluster[failure](victim)
     expect(cluster.leaderOf(topic, 0)).not.toBe(victim)
     expect(cluster.controller()).not.toBe(victim)
-    await send("without the old leader")
+    await send("without the old leader", await producerAt([cluster.node(cluster.controller()).bootstrap]))
     await undo(failure, victim)
     isSending = false
     await Promise.all(streams)
@@ -70,8 +75,8 @@ test("a group keeps its member and its offsets when its coordinator is killed", 
   const messages = stream[Symbol.asyncIterator]()
   const next = async () => {
     const { value: message } = await messages.next()
-    await message.commit()
-    return String(message.value)
+    await message?.commit()
+    return String(message?.value)
   }
   expect(await next()).toBe("before")
   const { memberId } = consumer
@@ -110,7 +115,12 @@ test("new clients, groups and topics work while the first bootstrap node is down
 
 test("a paused node responds to nothing, and finds out after resume that it was replaced", async () => {
   const leader = cluster.leaderOf("kit", 0)
-  const producer = new Producer({ clientId: "stale", bootstrapBrokers: cluster.brokers, retries: 0, repeatOnStaleMetadata: false })
+  const producer = new Producer({
+    clientId: "stale",
+    bootstrapBrokers: cluster.brokers,
+    retries: 0,
+    repeatOnStaleMetadata: false
+  })
   onTestFinished(() => producer.close())
   const send = () => producer.send({ acks: -1, messages: [{ topic: "kit", value: Buffer.from("late") }] })
   await send()

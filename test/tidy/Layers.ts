@@ -168,6 +168,7 @@ export const SLEEPERS: ReadonlyMap<string, string> = new Map([
   ["packages/server/src/storage/wal/DiskWatch.ts", "the check interval while the disk is busy or unhealthy"],
   ["packages/server/src/replication/FollowerReads.ts", "the delay before a failed read is retried"],
   ["packages/server/src/replication/ReplicaWrites.ts", "the delay before a full disk is retried"],
+  ["packages/server/src/testing/cluster/ClusterTime.ts", "the ticks that show that the event loop is running"],
   ["packages/server/src/peer/PeerLink.ts", "the reconnect backoff and the ping interval"],
   ["packages/server/src/peer/PeerLinks.ts", "the interval for closing unresponsive connections"],
   ["packages/server/src/client/kafka/KafkaClient.ts", "the delay between two attempts"],

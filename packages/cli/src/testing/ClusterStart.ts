@@ -2,15 +2,15 @@
 import { type Check, type Checks, checkArgument, fields, integer, text } from "@chronik-effect/core/base/Arguments.ts"
 import type { NodeConfigValues } from "@chronik-effect/server/config/NodeConfig.ts"
 import { monotonicMicros } from "@chronik-effect/server/io/EventLoopTick.ts"
-import type { CallAdmin } from "@chronik-effect/server/observe/StartReport.ts"
 import { TestCluster } from "@chronik-effect/server/testing/cluster/TestCluster.ts"
 import { Harness } from "@chronik-effect/server/testing/Harness.ts"
 import { saveCluster } from "@chronik-effect/server/testing/Snapshot.ts"
-import { kitCall } from "./Calls.ts"
 import { valuesOf } from "../embedding/NodeValues.ts"
 import { embeddedBrokerOf, explained } from "../embedding/Started.ts"
+import { kitCall } from "./Calls.ts"
 import type { Cluster, ClusterNode, ClusterOptions } from "./Cluster.ts"
 import { clusterCalls } from "./ClusterCalls.ts"
+import { checkTicks } from "./FakeTicks.ts"
 import { applyKitOptions } from "./KitOptions.ts"
 import { makeKit } from "./KitParts.ts"
 import { BROKER_CHECKS } from "./OptionChecks.ts"
@@ -34,7 +34,8 @@ const CLUSTER_CHECKS: Checks<ClusterOptions> & Record<string, Check> = {
 }
 
 /** The configs that give a node its identity, its addresses or its connections to other nodes. */
-const PER_NODE = /^(advertised\.)?listeners$|^listener\.security\.protocol\.map$|inter\.broker\.(protocol|listener\.name)$/
+const PER_NODE =
+  /^(advertised\.)?listeners$|^listener\.security\.protocol\.map$|inter\.broker\.(protocol|listener\.name)$/
 
 function checkConfigs({ broker }: NodeConfigValues, nodes: number): void {
   for (const [name, value] of broker) {
@@ -53,6 +54,7 @@ function checkConfigs({ broker }: NodeConfigValues, nodes: number): void {
 export async function start(options: ClusterOptions): Promise<Cluster> {
   const startedMicros = monotonicMicros()
   checkArgument("startCluster()", "options", options, fields(CLUSTER_CHECKS))
+  checkTicks("startCluster()")
   const { nodes: count = 3 } = options
   const values = valuesOf(options)
   checkConfigs(values, count)
@@ -61,7 +63,7 @@ export async function start(options: ClusterOptions): Promise<Cluster> {
   applyKitOptions(harness, options)
   await explained(harness.start(), values)
   const close = () => harness.close({ crash: true })
-  const callAdmin: CallAdmin = (request) => cluster.adminNode().callAdmin(request)
+  const { callAdmin } = cluster
   const failed = Promise.race(harness.nodes.map(async (node) => `Node ${node.values.nodeId}: ${await node.failed}`))
   const running = await Promise.all(harness.nodes.map((node) => node.start()))
   const brokers = running.map((node) => embeddedBrokerOf({ ...node, callAdmin, failed, close }))

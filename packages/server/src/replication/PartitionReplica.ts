@@ -13,8 +13,8 @@ import type { AppendRequest } from "@chronik-effect/core/replication/AppendReque
 import type { Discard, ReplicaWrite, SaveState } from "@chronik-effect/core/replication/Output.ts"
 import type { SendPlan } from "@chronik-effect/core/replication/SendPlan.ts"
 import { Deferred, Effect, Exit } from "effect"
-import { withBackoff } from "../actor/Supervisor.ts"
 import type { ClusterTiming } from "../actor/ClusterTiming.ts"
+import { withBackoff } from "../actor/Supervisor.ts"
 import { monotonicMicros } from "../io/EventLoopTick.ts"
 import { type Append, AppendFailed, type AppendWait, type QueueReason, waitForLocalDisk } from "./Append.ts"
 import type { CommitPath, DeletionReply, ReplicaSignal } from "./CommitPath.ts"
@@ -185,7 +185,8 @@ export class PartitionReplica implements CommitPath, ReplicaShell<Uint8Array>, R
    */
   startAt(offset: number): void {
     const { replica } = this.#hosted
-    if (this.isLeader && offset > replica.watermarks.logStartOffset) replica.startAt(this.#parts.msAt(monotonicMicros()), offset)
+    if (this.isLeader && offset > replica.watermarks.logStartOffset)
+      replica.startAt(this.#parts.msAt(monotonicMicros()), offset)
     this.#stepped()
   }
 

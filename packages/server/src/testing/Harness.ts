@@ -75,7 +75,7 @@ export class Harness {
 
   /** Runs an effect with the services of a serving node. If the only node is restarting, it waits for that. */
   async run<A, E>(effect: Effect.Effect<A, E, NodeServices>): Promise<A> {
-    while (!this.nodes.some(({ isServing }) => isServing) && this.nodes.some(({ isStarting }) => isStarting)) {
+    while (!this.nodes.some(({ isServing }) => isServing) && this.nodes.some(({ willServe }) => willServe)) {
       await Effect.runPromise(this.nextChange())
     }
     return this.servingNode().run(effect)

@@ -54,9 +54,10 @@ export const withClientOf = <A, E>(node: TestNode, call: ClientCall<A, E>): Effe
 /** Runs a call with the client of a serving node, which reaches the whole cluster. Waits for a restart in progress. */
 export const withClient = <A, E>(harness: Harness, call: ClientCall<A, E>): Effect.Effect<A, E | ClientError> =>
   Effect.suspend(() => {
+    if (harness.clusterClient !== undefined) return harness.clusterClient(call)
     const node = harness.nodes.find(({ isServing }) => isServing)
-    if (node !== undefined) return harness.clusterClient?.(call) ?? withClientOf(node, call)
-    return harness.nodes.some(({ isStarting }) => isStarting)
+    if (node !== undefined) return withClientOf(node, call)
+    return harness.nodes.some(({ willServe }) => willServe)
       ? harness.nextChange().pipe(Effect.andThen(Effect.yieldNow), Effect.andThen(withClient(harness, call)))
       : Effect.fail(clientError("closed", "No node is running. Restart one, or start a new broker."))
   })

@@ -43,7 +43,7 @@ export type NodeLayer = (
 /** The services that the kit uses. */
 export type TestServices = NodeServices | GroupCoordinator | TransactionCoordinator
 
-async function* noResponses(): AsyncIterable<never> {}
+export async function* noResponses(): AsyncIterable<never> {}
 
 export class TestNode {
   readonly harness: Harness
@@ -92,6 +92,11 @@ export class TestNode {
   /** Whether a start or a restart is in progress. */
   get isStarting(): boolean {
     return this.#starts > 0
+  }
+
+  /** Whether a call may wait for the node, because its start will finish. */
+  get willServe(): boolean {
+    return this.isStarting
   }
 
   /** The current run. Undefined while the node is down. */
@@ -156,7 +161,7 @@ export class TestNode {
 
   /** Makes an admin call to the current run. It waits for a start that is in progress. */
   readonly callAdmin: CallAdmin = async (request) => {
-    while (!this.isServing && this.isStarting) await Effect.runPromise(this.harness.nextChange())
+    while (!this.isServing && this.willServe) await Effect.runPromise(this.harness.nextChange())
     return this.#running?.callAdmin(request) ?? noResponses()
   }
 

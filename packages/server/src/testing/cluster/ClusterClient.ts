@@ -16,6 +16,8 @@ import type { Topology } from "./Topology.ts"
 /** The `.invalid` domain never resolves. */
 const addressOf = (nodeId: number) => ({ nodeId, host: `node-${nodeId}.invalid`, port: 9092 })
 
+const ENDED = Effect.fail(clientError("closed", "The cluster was closed or reset."))
+
 interface Current {
   readonly client: KafkaClient
   readonly scope: Scope.Closeable
@@ -27,6 +29,7 @@ export class ClusterClient {
   readonly #topology: Topology
   readonly #open = new Map<ClientSocket, ClusterNode>()
   #current: Current | undefined = undefined
+  #isClosed = false
 
   constructor(harness: Harness, topology: Topology) {
     this.#topology = topology
@@ -34,11 +37,15 @@ export class ClusterClient {
       for (const [socket, node] of this.#open) if (!node.isServing) socket.close()
     })
     harness.onReset(() => this.#forget())
-    harness.onClose(() => this.#forget())
+    harness.onClose(() => {
+      this.#isClosed = true
+      return this.#forget()
+    })
   }
 
   readonly call: Caller = (call) =>
     Effect.suspend(() => {
+      if (this.#isClosed) return ENDED
       if (this.#topology.majority().length === 0) return Effect.fail(clientError("closed", NO_MAJORITY))
       this.#current ??= this.#make()
       const { client, ended } = this.#current
@@ -57,7 +64,7 @@ export class ClusterClient {
     const current = this.#current
     this.#current = undefined
     if (current === undefined) return
-    Deferred.doneUnsafe(current.ended, Effect.fail(clientError("closed", "The cluster was closed or reset.")))
+    Deferred.doneUnsafe(current.ended, ENDED)
     await Effect.runPromise(Scope.close(current.scope, Exit.void))
   }
 

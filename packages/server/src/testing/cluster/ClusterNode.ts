@@ -102,6 +102,10 @@ export class ClusterNode extends TestNode {
     return this.state === "running" && (majority.length === 0 || majority.includes(this))
   }
 
+  override get willServe(): boolean {
+    return this.state === "starting" && this.#parts.topology.majority().includes(this)
+  }
+
   /** Undefined unless the state is `running`. */
   get view(): NodeView | undefined {
     return this.state === "running" ? this.#view : undefined

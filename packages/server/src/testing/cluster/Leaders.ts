@@ -1,9 +1,9 @@
 /** Finds and moves the leaders of a test cluster. */
 import { didYouMean } from "@chronik-effect/core/base/Suggest.ts"
+import { coordinatorPartition } from "@chronik-effect/core/coordinator/CoordinatorPartition.ts"
 import type { MetadataImage, PartitionImage } from "@chronik-effect/core/metadata/MetadataImage.ts"
 import type { AdminRequest } from "@chronik-effect/core/peer/PeerMessage.ts"
 import { Effect } from "effect"
-import { coordinatorPartition } from "@chronik-effect/core/coordinator/CoordinatorPartition.ts"
 import { OFFSETS_TOPIC } from "../../coordinator/GroupCoordinator.ts"
 import { monotonicMicros } from "../../io/EventLoopTick.ts"
 import type { Outcome } from "../Wait.ts"

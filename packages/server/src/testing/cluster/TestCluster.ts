@@ -6,8 +6,10 @@
 import type { NodeConfigValues } from "../../config/NodeConfig.ts"
 import { afterCallback } from "../../io/EventLoopTick.ts"
 import { runtime } from "../../io/Runtime.ts"
+import type { CallAdmin } from "../../observe/StartReport.ts"
 import { catchUpWithClock } from "../ClockAdvance.ts"
 import type { Harness } from "../Harness.ts"
+import { noResponses } from "../TestNode.ts"
 import { type Wait, waitFor } from "../Wait.ts"
 import { ClusterClient } from "./ClusterClient.ts"
 import { ClusterNode } from "./ClusterNode.ts"
@@ -129,10 +131,11 @@ export class TestCluster {
     this.topology.changed()
   }
 
-  /** Returns the node for an admin call. If none serves, the call waits for one that is starting, or fails. */
-  adminNode(): ClusterNode {
+  /** Makes an admin call at a node that serves or is about to. Without one, the call gets no response and fails. */
+  readonly callAdmin: CallAdmin = async (request) => {
     const { nodes } = this.topology
-    return nodes.find(({ isServing }) => isServing) ?? nodes.find(({ state }) => state !== "paused") ?? nodes[0]!
+    const node = nodes.find(({ isServing }) => isServing) ?? nodes.find(({ willServe }) => willServe)
+    return node?.callAdmin(request) ?? noResponses()
   }
 
   settled(timeoutMs: number | undefined): Promise<void> {
