@@ -2,7 +2,6 @@
 import { type Check, type Checks, checkArgument, fields, integer, text } from "@chronik-effect/core/base/Arguments.ts"
 import type { NodeConfigValues } from "@chronik-effect/server/config/NodeConfig.ts"
 import { monotonicMicros } from "@chronik-effect/server/io/EventLoopTick.ts"
-import type { CallAdmin } from "@chronik-effect/server/observe/StartReport.ts"
 import { TestCluster } from "@chronik-effect/server/testing/cluster/TestCluster.ts"
 import { Harness } from "@chronik-effect/server/testing/Harness.ts"
 import { saveCluster } from "@chronik-effect/server/testing/Snapshot.ts"
@@ -64,7 +63,7 @@ export async function start(options: ClusterOptions): Promise<Cluster> {
   applyKitOptions(harness, options)
   await explained(harness.start(), values)
   const close = () => harness.close({ crash: true })
-  const callAdmin: CallAdmin = (request) => cluster.adminNode().callAdmin(request)
+  const { callAdmin } = cluster
   const failed = Promise.race(harness.nodes.map(async (node) => `Node ${node.values.nodeId}: ${await node.failed}`))
   const running = await Promise.all(harness.nodes.map((node) => node.start()))
   const brokers = running.map((node) => embeddedBrokerOf({ ...node, callAdmin, failed, close }))
