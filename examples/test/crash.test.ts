@@ -1,0 +1,21 @@
+import { expect, orders, test } from "./fixtures.ts"
+
+test("skips the duplicates after a crash", async ({ broker, spawn, start, pricing }) => {
+  const commit = broker.faults.on("OffsetCommit", { clientId: "first" }).hold()
+  await broker.produce("orders", orders("a", "b"))
+
+  // The process dies after it has sent both invoices, but before its commit is stored.
+  const first = spawn(broker, "first")
+  await commit.waitUntilHeld()
+  first.kill("SIGKILL")
+  // Without this, the group would wait 30 seconds for the dead member.
+  await broker.group("billing").evict("first")
+
+  await broker.produce("orders", orders("c"))
+  await start(broker, "second")
+  await expect(broker.group("billing")).toBeCaughtUp()
+
+  // Kafka delivered "a" and "b" again, but each order has one invoice.
+  expect(pricing.calls).toEqual(["a", "b", "c"])
+  await expect(broker.topic("invoices")).toHaveRecords([{ key: "a" }, { key: "b" }, { key: "c" }])
+})

@@ -1,0 +1,19 @@
+import { expect, orders, test } from "./fixtures.ts"
+
+test("continues with the oldest remaining order after retention has passed it", async ({ broker, start, pricing }) => {
+  await broker.produce("orders", orders("a"))
+  using call = pricing.hold("a")
+  await start(broker)
+  await call.reached
+
+  // While the service is stuck, an order arrives and expires. The default retention is 7 days.
+  await broker.produce("orders", orders("expired"))
+  await broker.clock.advance("8 days")
+  await broker.produce("orders", orders("fresh"))
+
+  call.release()
+  await broker.waitForRequest({ api: "Fetch", error: "OFFSET_OUT_OF_RANGE" })
+
+  // A consumer that resets to the latest offset would lose the fresh order too.
+  await expect(broker.topic("invoices")).toHaveRecords([{ key: "a" }, { key: "fresh" }])
+})
