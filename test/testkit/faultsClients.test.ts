@@ -143,28 +143,31 @@ test.each([
   { groupProtocol: "classic", api: "Heartbeat", groupInstanceId: "static-1" },
   { groupProtocol: "consumer", api: "ConsumerGroupHeartbeat" },
   { groupProtocol: "consumer", api: "ConsumerGroupHeartbeat", groupInstanceId: "static-1" }
-] as const)("an evicted platformatic member learns of it: $groupProtocol $groupInstanceId", async ({ api, ...options }) => {
-  const broker = await start()
-  const timers =
-    options.groupProtocol === "classic" ? clientSettings.platformatic.consumer : clientSettings.platformatic.client
-  const consumer = new Consumer({
-    ...timers,
-    ...options,
-    clientId: "app",
-    groupId: "billing",
-    bootstrapBrokers: broker.brokers
-  })
-  const stream = await consumer.consume({ topics: ["orders"], mode: "earliest" })
-  onTestFinished(() => consumer.close(true))
-  stream.resume()
-  const group = broker.group("billing")
-  await group.waitUntilReady()
-  expect(await group.evict("groupInstanceId" in options ? options.groupInstanceId : undefined)).toHaveLength(1)
-  await broker.waitForRequest({ api, error: "UNKNOWN_MEMBER_ID" })
-  // Under the consumer protocol, this client rejoins only after FENCED_MEMBER_EPOCH.
-  if (options.groupProtocol === "classic") await group.waitUntilReady({ members: 1 })
-  else expect(await group.describe()).toMatchObject({ protocol: "consumer", state: "Empty", members: [] })
-})
+] as const)(
+  "an evicted platformatic member learns of it: $groupProtocol $groupInstanceId",
+  async ({ api, ...options }) => {
+    const broker = await start()
+    const timers =
+      options.groupProtocol === "classic" ? clientSettings.platformatic.consumer : clientSettings.platformatic.client
+    const consumer = new Consumer({
+      ...timers,
+      ...options,
+      clientId: "app",
+      groupId: "billing",
+      bootstrapBrokers: broker.brokers
+    })
+    const stream = await consumer.consume({ topics: ["orders"], mode: "earliest" })
+    onTestFinished(() => consumer.close(true))
+    stream.resume()
+    const group = broker.group("billing")
+    await group.waitUntilReady()
+    expect(await group.evict("groupInstanceId" in options ? options.groupInstanceId : undefined)).toHaveLength(1)
+    await broker.waitForRequest({ api, error: "UNKNOWN_MEMBER_ID" })
+    // Under the consumer protocol, this client rejoins only after FENCED_MEMBER_EPOCH.
+    if (options.groupProtocol === "classic") await group.waitUntilReady({ members: 1 })
+    else expect(await group.describe()).toMatchObject({ protocol: "consumer", state: "Empty", members: [] })
+  }
+)
 
 test("in a cluster, a fault strikes on one node, and eviction finds the coordinator", async () => {
   const cluster = await startCluster({ nodes: 3, topics: ["orders"] })

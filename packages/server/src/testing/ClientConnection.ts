@@ -10,8 +10,6 @@ import type { Connection } from "../network/RequestHandler.ts"
 export interface QueuedRequest {
   /** Starts the request. It must call `passed` once it no longer holds up later requests. */
   start(): void
-  /** Whether a fault holds or delays the request or its response. */
-  readonly isWaiting: boolean
   /** Ends the request, because its connection has closed. */
   abandon(): void
 }
@@ -21,8 +19,6 @@ export class ClientConnection {
   readonly node: number
   /** The requests that have not ended. */
   readonly requests = new Set<QueuedRequest>()
-  /** Whether the connection is closing gracefully, usually because its node is stopping. Nothing may wait then. */
-  isClosing = false
   readonly #connection: Connection
   readonly #queue: Array<QueuedRequest> = []
   #isBusy = false
@@ -33,8 +29,8 @@ export class ClientConnection {
     this.id = id
     this.node = node
     this.#connection = connection
-    // These calls come from the handlers and the listener, and also concern the requests that are queued here.
-    const { hold, unhold, closeGracefully } = connection
+    // A handler that holds the connection must also hold the requests that are queued here.
+    const { hold, unhold } = connection
     Object.assign(connection, {
       hold: () => {
         this.#isHeldByHandler = true
@@ -44,11 +40,6 @@ export class ClientConnection {
         this.#isHeldByHandler = false
         unhold()
         this.#drain()
-      },
-      closeGracefully: (reason) => {
-        this.isClosing = true
-        if ([...this.requests].some(({ isWaiting }) => isWaiting)) this.disconnect(reason)
-        else closeGracefully(reason)
       }
     } satisfies Partial<Connection>)
   }

@@ -74,10 +74,6 @@ export class Exchange implements QueuedRequest {
     request.retain()
   }
 
-  get isWaiting(): boolean {
-    return this.#cancelWait !== undefined
-  }
-
   get #hasEnded(): boolean {
     return this.#entry.outcome !== "pending"
   }
@@ -138,9 +134,8 @@ export class Exchange implements QueuedRequest {
     } else this.#actions.add(action.type)
     fault.remaining--
     this.#entry.faults.push(fault.definition.description)
-    if (action.type === "disconnect" || (action.type !== "error" && this.#connection.isClosing)) {
-      this.#connection.disconnect()
-    } else if (action.type !== "error") this.#wait(fault, action.type === "delay" ? action.ms : undefined)
+    if (action.type === "disconnect") this.#connection.disconnect()
+    else if (action.type !== "error") this.#wait(fault, action.type === "delay" ? action.ms : undefined)
     fault.hit()
     return action.type === "error" ? "continue" : "stop"
   }

@@ -61,7 +61,6 @@ const unaltered = (node: NodeAccess, connection: ClientConnection, request: Requ
     if (connection.requests.delete(queued)) request.release()
   }
   const queued: QueuedRequest = {
-    isWaiting: false,
     abandon,
     start: () => {
       node.handle(request)
