@@ -86,5 +86,5 @@ test("in a cluster, a node with a full disk loses its leadership, and catches up
 
 test("an unknown node is rejected", async () => {
   const { faults } = await testBroker()
-  expect(() => faults.fillDisk({ node: 7 })).toThrow("fillDisk(): node must be")
+  expect(() => faults.fillDisk({ node: 7 })).toThrow("fillDisk(): There is no node 7.")
 })

@@ -1,4 +1,4 @@
-import { readdirSync, rmSync, statSync, writeFileSync } from "node:fs"
+import { readdirSync, readFileSync, rmSync, statSync, writeFileSync } from "node:fs"
 import { join } from "node:path"
 import { Consumer } from "@platformatic/kafka"
 import { describe, expect, onTestFinished, test } from "vitest"
@@ -125,7 +125,9 @@ describe("snapshot", () => {
 
   test("from rejects what it cannot use", async () => {
     const dataDir = testDirectory()
-    const from = await (await testBroker({ dataDir })).snapshot()
+    const broker = await testBroker({ dataDir })
+    await broker.produce("orders", { value: "book" })
+    const from = await broker.snapshot()
     const empty = testDirectory()
     await expect(startBroker({ from: dataDir })).rejects.toThrow("a broker is running on it")
     await expect(startBroker({ from: empty })).rejects.toThrow("it has no node.json")
@@ -134,6 +136,9 @@ describe("snapshot", () => {
     await expect(startBroker({ from: { ...from } })).rejects.toThrow("from must be the result of snapshot()")
     expect(readdirSync(empty)).toEqual([])
     await from.save(empty)
+    const wal = join(empty, "wal", `${"0".repeat(20)}.wal`)
+    writeFileSync(wal, readFileSync(wal).fill(1, 520, 540))
+    await expect(startBroker({ from: empty })).rejects.toThrow(`The write-ahead log is damaged at ${wal}`)
     writeFileSync(join(empty, "cluster.json"), "{}")
     await expect(startBroker({ from: empty })).rejects.toThrow("it belongs to a cluster node")
   })

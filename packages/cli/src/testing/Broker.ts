@@ -1,6 +1,7 @@
 /** A single test broker. */
 import { boolean, checkArgument, fields, text } from "@chronik-effect/core/base/Arguments.ts"
 import type { NodeConfigValues } from "@chronik-effect/server/config/NodeConfig.ts"
+import { MEMORY_DIRECTORY } from "@chronik-effect/server/Layers.ts"
 import { Harness } from "@chronik-effect/server/testing/Harness.ts"
 import { saveSnapshot, startFrom, takeSnapshot } from "@chronik-effect/server/testing/Snapshot.ts"
 import { TestNode } from "@chronik-effect/server/testing/TestNode.ts"
@@ -67,7 +68,13 @@ export async function startNode(values: NodeConfigValues, options: BrokerOptions
     if (values.admin === undefined) throw new TypeError("remoteControl needs an admin port. Add adminPort: 0.")
     node.adminPort.moreCalls = async () => (await import("./RemoteHandlers.ts")).serveTestingCalls(node)
   }
-  await explained(harness.start(), values)
+  await explained(harness.start(), values).catch((error: unknown) => {
+    // The node knows only the path of its copy in memory.
+    if (error instanceof Error && typeof options.from === "string") {
+      error.message = error.message.split(MEMORY_DIRECTORY).join(options.from)
+    }
+    throw error
+  })
   return node
 }
 

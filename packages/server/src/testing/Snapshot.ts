@@ -104,7 +104,8 @@ export function saveSnapshot({ nodeId, image }: SnapshotData, target: string): S
 export const saveCluster = (harness: Harness, target: string): Promise<SavedSnapshot> =>
   harness.inTurn(async () => {
     const directory = emptyDirectory(target)
-    for (const data of harness.nodes.map(snapshotOfNode)) saveSnapshot(data, disk.join(directory, `node-${data.nodeId}`))
+    for (const data of harness.nodes.map(snapshotOfNode))
+      saveSnapshot(data, disk.join(directory, `node-${data.nodeId}`))
     const flags = `--nodes ${harness.nodes.length} --data-dir ${quoted(directory)}`
     return { directory, command: `npx chronik-effect cluster dev ${flags}` }
   })
