@@ -134,6 +134,7 @@ describe("waitUntilReady", () => {
     const gate = broker.faults.on("OffsetFetch", { group: "second" }).hold()
     const { all, add } = collector(2)
     await kafkajs("second", topic, add)
+    onTestFinished(() => gate.open())
     await gate.waitForHits(1)
     const { waitUntilReady } = broker.group("second")
     await expect(waitUntilReady({ timeout: 100 })).rejects.toThrow(`has not fetched ${topic}-0, ${topic}-1`)
