@@ -35,40 +35,47 @@ interface Fixtures {
 
 const topics = ["orders", { name: "invoices", config: { "retention.ms": -1 } }, "dead-letters"]
 
-export const test = base.extend<Fixtures>({
-  // biome-ignore lint/correctness/noEmptyPattern: Vitest requires a pattern here
-  pricing: ({}, use) => use(new Pricing()),
+export const test = base
+  .extend<Fixtures>({
+    // biome-ignore lint/correctness/noEmptyPattern: Vitest requires a pattern here
+    pricing: ({}, use) => use(new Pricing()),
 
-  // biome-ignore lint/correctness/noEmptyPattern: Vitest requires a pattern here
-  billed: async ({}, use) => {
-    const directory = mkdtempSync(join(tmpdir(), "billed-"))
-    await use(new BilledOrders(directory))
-    rmSync(directory, { recursive: true })
-  },
+    // biome-ignore lint/correctness/noEmptyPattern: Vitest requires a pattern here
+    billed: async ({}, use) => {
+      const directory = mkdtempSync(join(tmpdir(), "billed-"))
+      await use(new BilledOrders(directory))
+      rmSync(directory, { recursive: true })
+    },
 
-  start: async ({ pricing, billed }, use) => {
-    const instances: Array<Promise<Service>> = []
-    await use(async ({ brokers }, name = "service", consumer = {}) => {
-      const options: ServiceOptions = { brokers, name, priceOf: pricing.priceOf, billed }
-      const settings = clientSettings[client]
-      const instance = startService(options, { ...settings, consumer: { ...settings.consumer, ...consumer } })
-      instances.push(instance)
-      await instance
-    })
-    await Promise.all(instances.map(async (instance) => (await instance).stop()))
-  },
+    start: async ({ pricing, billed }, use) => {
+      const instances: Array<Promise<Service>> = []
+      await use(async ({ brokers }, name = "service", consumer = {}) => {
+        const options: ServiceOptions = { brokers, name, priceOf: pricing.priceOf, billed }
+        const settings = clientSettings[client]
+        const instance = startService(options, { ...settings, consumer: { ...settings.consumer, ...consumer } })
+        instances.push(instance)
+        await instance
+      })
+      await Promise.all(instances.map(async (instance) => (await instance).stop()))
+    },
 
-  spawn: async ({ billed }, use) => {
-    const children: Array<ChildProcess> = []
-    await use(({ brokers }, name) => {
-      const env = { ...process.env, KAFKA_BROKERS: brokers.join(), INSTANCE: name, BILLED_DIRECTORY: billed.directory }
-      const child = fork(join(import.meta.dirname, "../src/main.ts"), { env, execArgv: [] })
-      children.push(child)
-      return child
-    })
-    for (const child of children) child.kill("SIGKILL")
-  }
-}).override({ brokerOptions: { topics }, clusterOptions: { topics } })
+    spawn: async ({ billed }, use) => {
+      const children: Array<ChildProcess> = []
+      await use(({ brokers }, name) => {
+        const env = {
+          ...process.env,
+          KAFKA_BROKERS: brokers.join(),
+          INSTANCE: name,
+          BILLED_DIRECTORY: billed.directory
+        }
+        const child = fork(join(import.meta.dirname, "../src/main.ts"), { env, execArgv: [] })
+        children.push(child)
+        return child
+      })
+      for (const child of children) child.kill("SIGKILL")
+    }
+  })
+  .override({ brokerOptions: { topics }, clusterOptions: { topics } })
 
 /** Returns a valid record for each order id. */
 export const orders = (...ids: Array<string>) => ids.map((id) => ({ key: id, value: { id, quantity: 2 } }))

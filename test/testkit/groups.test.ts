@@ -248,3 +248,18 @@ test("a timeout reports members, lag, faults and the last requests, with the idl
     ])
   )
 })
+
+test("waitUntilRebalancing resolves once a join waits for a busy member", async () => {
+  const topic = await oldTopic()
+  const { waitUntilReady, waitUntilRebalancing, describe } = broker.group(topic)
+  await kafkajs(topic, topic, ignore)
+  await waitUntilReady()
+  await expect(waitUntilRebalancing({ timeout: 0 })).rejects.toThrow("to rebalance. The group is Stable.")
+
+  using heartbeat = broker.faults.on("Heartbeat", { group: topic }).hold()
+  await heartbeat.waitUntilHeld()
+  const rebalancing = waitUntilRebalancing()
+  await kafkajs(topic, topic, ignore)
+  await rebalancing
+  expect(await describe()).toMatchObject({ state: "PreparingRebalance" })
+})

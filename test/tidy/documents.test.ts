@@ -19,7 +19,7 @@ const markdownIn = (folder: string, recursive: boolean) =>
     .filter((name) => name.endsWith(".md"))
     .map((name) => join(folder, name))
 
-const PAGES = [...markdownIn(".", false), ...markdownIn("docs", true)]
+const PAGES = [...markdownIn(".", false), ...markdownIn("docs", true), "examples/README.md"]
 /** The pages for contributors, and the one on benchmarks, also name the flags of development scripts. */
 const USER_PAGES = PAGES.filter((page) => !/internals|CONTRIBUTING|performance/.test(page))
 

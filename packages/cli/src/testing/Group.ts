@@ -3,7 +3,7 @@ import { type Checks, checkArgument, fields, integer, text } from "@chronik-effe
 import { duration } from "@chronik-effect/core/testing/Duration.ts"
 import { evictMembers } from "@chronik-effect/server/testing/Eviction.ts"
 import { requireGroup, totalLag } from "@chronik-effect/server/testing/Groups.ts"
-import { waitUntilCaughtUp, waitUntilReady } from "@chronik-effect/server/testing/GroupWaits.ts"
+import { waitUntilCaughtUp, waitUntilReady, waitUntilRebalancing } from "@chronik-effect/server/testing/GroupWaits.ts"
 import type { Harness } from "@chronik-effect/server/testing/Harness.ts"
 import { kitCall, timeoutMsOf } from "./Calls.ts"
 import type { WaitOptions } from "./Duration.ts"
@@ -53,6 +53,8 @@ export interface Group {
   readonly waitUntilReady: (options?: ReadyOptions) => Promise<void>
   /** Waits until the group exists, is not rebalancing, and has a lag of 0. */
   readonly waitUntilCaughtUp: (options?: WaitOptions) => Promise<void>
+  /** Waits until the group is rebalancing. Keep a member busy or hold its JoinGroup, or the rebalance may end unseen. */
+  readonly waitUntilRebalancing: (options?: WaitOptions) => Promise<void>
   /** Returns the number of records that the group has yet to process and commit. Rejects if it does not exist. */
   readonly lag: () => Promise<number>
   /** Returns the state, the members and the offsets. Rejects if the group does not exist. */
@@ -78,6 +80,10 @@ export function groupOf(harness: Harness, id: string): Group {
     waitUntilCaughtUp: kitCall(harness, (options = {}) => {
       checkArgument("waitUntilCaughtUp()", "options", options, fields(WAIT))
       return waitUntilCaughtUp(harness, id, timeoutMsOf(options))
+    }),
+    waitUntilRebalancing: kitCall(harness, (options = {}) => {
+      checkArgument("waitUntilRebalancing()", "options", options, fields(WAIT))
+      return waitUntilRebalancing(harness, id, timeoutMsOf(options))
     }),
     evict: kitCall(harness, (member) => {
       if (member !== undefined) checkArgument("evict()", "member", member, text)

@@ -82,7 +82,7 @@ export interface RemoteBroker {
   readonly adminClient: AdminApi
   readonly produce: Produce
   readonly topic: (name: string) => RemoteTopic
-  readonly group: (id: string) => Omit<Group, "describe">
+  readonly group: (id: string) => Omit<Group, "describe" | "waitUntilRebalancing">
   readonly faults: RemoteFaults
   readonly requests: (filter?: Omit<RequestQuery, "where" | "node">) => Promise<Array<RemoteRequest>>
   readonly waitForRequest: (

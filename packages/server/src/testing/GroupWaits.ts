@@ -43,6 +43,20 @@ export const waitUntilReady = (harness: Harness, id: string, members?: number, t
     })
   )
 
+/** Waits until a group is in a rebalance. A rebalance that no member holds up may be over before a check sees it. */
+export const waitUntilRebalancing = (harness: Harness, id: string, timeoutMs?: number): Promise<void> =>
+  waitWhile(
+    harness,
+    id,
+    "rebalance",
+    timeoutMs,
+    Effect.fnUntraced(function* (client) {
+      const group = yield* lookUpGroup(client, id)
+      if (group === undefined) return yield* noSuchGroup(client, id)
+      return group.state === "Stable" || group.state === "Empty" ? `The group is ${group.state}.` : undefined
+    })
+  )
+
 const missingFetches = Effect.fnUntraced(function* (client: KafkaClient, claims: Claims, group: DescribedGroup) {
   const { groupId, members } = group
   // These members joined before this broker started, on the same data directory.

@@ -1,0 +1,85 @@
+/**
+ * `npm run examples`: installs a copy of `examples/` with the packed package, and runs its tests with every client.
+ *
+ * `--repeat N` runs each test N times, and `--busy N` keeps N threads busy meanwhile. Confluent's client normally
+ * downloads its addon from GitHub. If `LIBRDKAFKA_PREFIX` names an installed librdkafka, the addon is built against it.
+ */
+import { spawn } from "node:child_process"
+import { once } from "node:events"
+import { cpSync, existsSync, mkdtempSync, rmSync } from "node:fs"
+import { tmpdir } from "node:os"
+import { basename, dirname, join } from "node:path"
+import { parseArgs } from "node:util"
+import { Worker } from "node:worker_threads"
+import { environment, npmInstall, REPOSITORY, run } from "./InstallEnvironment.ts"
+
+const NODE = dirname(process.execPath)
+/** What a run inside the checkout leaves behind. */
+const LEFTOVERS = new Set(["node_modules", "package-lock.json", ".venv"])
+
+const { values } = parseArgs({ options: { repeat: { type: "string" }, busy: { type: "string" } } })
+
+function countOf(flag: keyof typeof values, least: number): number {
+  const count = Number(values[flag] ?? least)
+  if (Number.isInteger(count) && count >= least) return count
+  throw new Error(`--${flag} must be an integer of at least ${least}, not "${values[flag]}".`)
+}
+
+const repeat = countOf("repeat", 1)
+const busy = countOf("busy", 0)
+const folder = mkdtempSync(join(tmpdir(), "chronik-examples-"))
+const cwd = join(folder, "examples")
+
+/** Runs a command in the copy, with its output visible and without a time limit. Returns whether it succeeded. */
+async function succeeds(command: ReadonlyArray<string>, variables: NodeJS.ProcessEnv = {}): Promise<boolean> {
+  const env = { ...environment(NODE), ...variables }
+  const [code] = await once(spawn(command[0]!, command.slice(1), { cwd, env, stdio: "inherit" }), "exit")
+  return code === 0
+}
+
+async function buildConfluentAddon(prefix: string): Promise<void> {
+  const nodeFolder = dirname(NODE)
+  const built = await succeeds(["npm", "rebuild", "@confluentinc/kafka-javascript"], {
+    BUILD_LIBRDKAFKA: "0",
+    CKJS_LINKING: "dynamic",
+    CXXFLAGS: `-O0 -I${prefix}/include/librdkafka`,
+    LDFLAGS: `-L${prefix}/lib -Wl,-rpath,${prefix}/lib`,
+    npm_config_build_from_source: "true",
+    // Without this, node-gyp downloads Node's headers.
+    ...(existsSync(join(nodeFolder, "include/node")) ? { npm_config_nodedir: nodeFolder } : {})
+  })
+  if (!built) throw new Error(`Cannot build Confluent's addon against the librdkafka in ${prefix}.`)
+}
+
+async function install(): Promise<void> {
+  cpSync(join(REPOSITORY, "examples"), cwd, { recursive: true, filter: (path) => !LEFTOVERS.has(basename(path)) })
+  await run("node", ["packages/cli/prepare.js", "--if-changed"], { cwd: REPOSITORY, node: NODE })
+  const pack = ["pack", "--json", "--ignore-scripts", "--pack-destination", folder]
+  const [{ filename }] = JSON.parse(await run("npm", pack, { cwd: REPOSITORY, node: NODE }))
+  const prefix = process.env.LIBRDKAFKA_PREFIX
+  await npmInstall(cwd, NODE, "--save-dev", join(folder, filename), ...(prefix ? ["--ignore-scripts"] : []))
+  if (prefix) await buildConfluentAddon(prefix)
+
+  await run("python3", ["-m", "venv", ".venv"], { cwd })
+  const packages = ["-r", "python/requirements.txt", ...(repeat > 1 ? ["pytest-repeat"] : [])]
+  await run(".venv/bin/pip", ["install", "--quiet", "--no-compile", ...packages], { cwd })
+}
+
+const CHECKS = {
+  types: ["npm", "run", "--silent", "typecheck"],
+  vitest: ["npm", "test", "--silent", "--", "--reporter=verbose", `--repeats=${repeat - 1}`],
+  pytest: [".venv/bin/pytest", "--quiet", "python", ...(repeat > 1 ? [`--count=${repeat}`] : [])]
+}
+
+try {
+  await install()
+  for (let started = 0; started < busy; started++) new Worker("for (;;);", { eval: true }).unref()
+  for (const [name, command] of Object.entries(CHECKS)) {
+    const beganMs = performance.now()
+    const passed = await succeeds(command)
+    console.log(`${name}: ${passed ? "passed" : "FAILED"} in ${((performance.now() - beganMs) / 1_000).toFixed(1)} s`)
+    if (!passed) process.exitCode = 1
+  }
+} finally {
+  rmSync(folder, { recursive: true, force: true })
+}
