@@ -95,7 +95,27 @@ const failIfRejected = (url: string) => (response: HttpClientResponse.HttpClient
       })
 
 /** One line holds a whole result, or the decompressed records of a fetch, so the default of 16 MiB is too low. */
-const ndjson = RpcSerialization.makeNdjson({ maxBufferSize: 500_000_000 })
+const LINE_LENGTH_MAX = 500_000_000
+const lines = RpcSerialization.makeNdjson({ maxBufferSize: LINE_LENGTH_MAX })
+
+/** Gives the parser whole lines. It scans its whole buffer for each chunk, which takes quadratic time for a long line. */
+const ndjson: typeof lines = {
+  ...lines,
+  makeUnsafe: (options) => {
+    const parser = lines.makeUnsafe(options)
+    const decoder = new TextDecoder()
+    let held = ""
+    const decode: typeof parser.decode = (chunk) => {
+      const text = typeof chunk === "string" ? chunk : decoder.decode(chunk, { stream: true })
+      held += text
+      if (!text.includes("\n") && held.length <= LINE_LENGTH_MAX) return []
+      const complete = held
+      held = ""
+      return parser.decode(complete)
+    }
+    return { ...parser, decode }
+  }
+}
 
 const fetchClient = Effect.provide(Effect.service(HttpClient.HttpClient), FetchHttpClient.layer)
 

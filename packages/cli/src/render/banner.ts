@@ -37,6 +37,7 @@ function recovered(report: StartReport): string {
   if (report.durability === "ephemeral" && (report.fresh || report.testing !== true)) return "nothing to recover"
   if (report.fresh) return "nothing (new data directory)"
   const what = `${count(recovery.topics, "topic")}, ${count(recovery.partitions, "partition")} in ${duration(recovery.elapsedMs)}`
+  if (report.testing === true) return `${what}, copied from the --from directory`
   if (recovery.cleanStop) return `${what} after a clean shutdown`
   const frames = `${count(recovery.walFrames, "batch", "batches")} from the WAL`
   const torn = recovery.tornBytes === 0 ? "" : `, an incomplete write of ${count(recovery.tornBytes, "byte")} truncated`

@@ -36,15 +36,27 @@ export const callOverRpc = Effect.fnUntraced(function* (
   return lines(Stream.merge(responses, keepAlives, { haltStrategy: "left" }))
 })
 
-/** Runs the calls while the stream is being read. Closing the stream interrupts them. */
+const isCancellation = (message: RpcMessage.FromServerEncoded): boolean =>
+  message._tag === "Exit" &&
+  message.exit._tag === "Failure" &&
+  message.exit.cause.some(({ _tag }) => _tag === "Interrupt")
+
+/**
+ * Runs the calls while the stream is being read. Closing the stream interrupts them. A node that stops cancels its calls,
+ * and does not wait for a slow reader to take those responses.
+ */
 export const responsesTo = (
   calls: AdminCalls,
   messages: ReadonlyArray<RpcMessage.FromClientEncoded>
-): Stream.Stream<RpcMessage.FromServerEncoded> =>
-  Stream.callback(
+): Stream.Stream<RpcMessage.FromServerEncoded> => {
+  const cancellations: Array<RpcMessage.FromServerEncoded> = []
+  const responses = Stream.callback<RpcMessage.FromServerEncoded>(
     (output) => {
       const caller: Caller = {
-        respond: (message) => Effect.asVoid(Queue.offer(output, message)),
+        respond: (message) =>
+          isCancellation(message)
+            ? Effect.sync(() => void (Queue.offerUnsafe(output, message) || cancellations.push(message)))
+            : Effect.asVoid(Queue.offer(output, message)),
         done: () => Queue.endUnsafe(output)
       }
       return Effect.acquireRelease(
@@ -54,6 +66,11 @@ export const responsesTo = (
     },
     { bufferSize: 1 }
   )
+  return Stream.concat(
+    responses,
+    Stream.suspend(() => Stream.fromArray(cancellations))
+  )
+}
 
 const messagesOf = (
   parser: RpcSerialization.Parser,
