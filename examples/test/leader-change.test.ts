@@ -1,9 +1,14 @@
 import { expect, orders, test } from "./fixtures.ts"
 
-test("sends an invoice to the new leader after a leader change", async ({ cluster, start }) => {
+// Three nodes take far longer to start than one broker, so the setup is a hook and not part of the test's time.
+test.beforeEach(async ({ cluster, start }) => {
+  await start(cluster)
+  await cluster.group("billing").waitUntilReady()
+})
+
+test("sends an invoice to the new leader after a leader change", async ({ cluster }) => {
   using write = cluster.faults.on("Produce", { topic: "invoices" }).hold()
   await cluster.produce("orders", orders("a"))
-  await start(cluster)
 
   // The leader changes while the invoice is on its way to the old one.
   await write.waitUntilHeld()

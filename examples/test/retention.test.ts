@@ -1,9 +1,10 @@
 import { expect, orders, test } from "./fixtures.ts"
 
 test("continues with the oldest remaining order after retention has passed it", async ({ broker, start, pricing }) => {
-  await broker.produce("orders", orders("a"))
-  using call = pricing.hold("a")
   await start(broker)
+  await broker.group("billing").waitUntilReady()
+  using call = pricing.hold("a")
+  await broker.produce("orders", orders("a"))
   await call.reached
 
   // While the service is stuck, an order arrives and expires. The default retention is 7 days.
