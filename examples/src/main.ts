@@ -12,3 +12,5 @@ const service = await startService({
   billed: new BilledOrders(BILLED_DIRECTORY)
 })
 for (const signal of ["SIGINT", "SIGTERM"]) process.once(signal, service.stop)
+// Tells a parent process, such as a process manager or a test.
+process.send?.("ready")

@@ -1,11 +1,16 @@
+import type { ChildProcess } from "node:child_process"
 import { expect, orders, test } from "./fixtures.ts"
 
-test("skips the duplicates after a crash", async ({ broker, spawn, start, pricing }) => {
+let first: ChildProcess
+test.beforeEach(async ({ broker, spawn }) => {
+  first = await spawn(broker, "first")
+})
+
+test("skips the duplicates after a crash", async ({ broker, start, pricing }) => {
   const commit = broker.faults.on("OffsetCommit", { clientId: "first" }).hold()
   await broker.produce("orders", orders("a", "b"))
 
   // The process dies after it has sent both invoices, but before its commit is stored.
-  const first = spawn(broker, "first")
   await commit.waitUntilHeld()
   first.kill("SIGKILL")
   // Without this, the group would wait 30 seconds for the dead member.

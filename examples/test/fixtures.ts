@@ -1,5 +1,6 @@
 /** Adds the order service to the test kit's `broker` and `cluster` fixtures. */
 import { type ChildProcess, fork } from "node:child_process"
+import { once } from "node:events"
 import { mkdtempSync, rmSync } from "node:fs"
 import { tmpdir } from "node:os"
 import { join } from "node:path"
@@ -30,7 +31,7 @@ interface Fixtures {
   /** Starts an instance in the test's process. `consumer` overrides settings of its consumer. */
   start: (kafka: Kafka, name?: string, consumer?: object) => Promise<void>
   /** Starts an instance in its own process, so that the test can kill it. */
-  spawn: (kafka: Kafka, name: string) => ChildProcess
+  spawn: (kafka: Kafka, name: string) => Promise<ChildProcess>
 }
 
 const topics = ["orders", { name: "invoices", config: { "retention.ms": -1 } }, "dead-letters"]
@@ -61,7 +62,7 @@ export const test = base
 
     spawn: async ({ billed }, use) => {
       const children: Array<ChildProcess> = []
-      await use(({ brokers }, name) => {
+      await use(async ({ brokers }, name) => {
         const env = {
           ...process.env,
           KAFKA_BROKERS: brokers.join(),
@@ -70,7 +71,8 @@ export const test = base
         }
         const child = fork(join(import.meta.dirname, "../src/main.ts"), { env, execArgv: [] })
         children.push(child)
-        return child
+        await once(child, "message")
+      return child
       })
       for (const child of children) child.kill("SIGKILL")
     }

@@ -6,7 +6,8 @@ test("bills the orders of a topic that was deleted and recreated", async ({ brok
   await expect(broker.group("billing")).toBeCaughtUp()
 
   await broker.adminClient.deleteTopic({ topic: "orders" })
-  await broker.waitForRequest({ api: "Fetch", error: "UNKNOWN_TOPIC_OR_PARTITION" })
+  // The consumer notices in a Fetch or in a metadata refresh, whichever comes first.
+  await broker.waitForRequest({ topic: "orders", error: "UNKNOWN_TOPIC_OR_PARTITION" })
   await broker.adminClient.createTopic({ topic: "orders" })
 
   // Offsets start again, so a service that recognizes duplicates by their offset would drop this order.
