@@ -1,4 +1,4 @@
-import { readdirSync, statSync, writeFileSync } from "node:fs"
+import { readdirSync, readFileSync, rmSync, statSync, writeFileSync } from "node:fs"
 import { join } from "node:path"
 import { Consumer } from "@platformatic/kafka"
 import { describe, expect, onTestFinished, test } from "vitest"
@@ -125,7 +125,9 @@ describe("snapshot", () => {
 
   test("from rejects what it cannot use", async () => {
     const dataDir = testDirectory()
-    const from = await (await testBroker({ dataDir })).snapshot()
+    const broker = await testBroker({ dataDir })
+    await broker.produce("orders", { value: "book" })
+    const from = await broker.snapshot()
     const empty = testDirectory()
     await expect(startBroker({ from: dataDir })).rejects.toThrow("a broker is running on it")
     await expect(startBroker({ from: empty })).rejects.toThrow("it has no node.json")
@@ -133,6 +135,12 @@ describe("snapshot", () => {
     await expect(startBroker({ from, dataDir: empty })).rejects.toThrow("cannot have a dataDir")
     await expect(startBroker({ from: { ...from } })).rejects.toThrow("from must be the result of snapshot()")
     expect(readdirSync(empty)).toEqual([])
+    await from.save(empty)
+    const wal = join(empty, "wal", `${"0".repeat(20)}.wal`)
+    writeFileSync(wal, readFileSync(wal).fill(1, 520, 540))
+    await expect(startBroker({ from: empty })).rejects.toThrow(`The write-ahead log is damaged at ${wal}`)
+    writeFileSync(join(empty, "cluster.json"), "{}")
+    await expect(startBroker({ from: empty })).rejects.toThrow("it belongs to a cluster node")
   })
 })
 
@@ -163,6 +171,24 @@ describe("save", () => {
     expect(await valuesIn(copy)).toEqual(["book", "pen", "ink"])
     await copy.close()
     expect(filesIn(directory)).toEqual(before)
+  })
+
+  test("works after the broker has failed", async () => {
+    const dataDir = testDirectory()
+    const broker = await testBroker({ dataDir, topics: ["orders", "other"] })
+    await broker.produce("orders", { value: "book" })
+    const producer = await producerOf(broker, { retry: { retries: 0 } })
+    rmSync(join(dataDir, "lock"), { recursive: true })
+    // The broker notices at a write, but checks its lock only every 100 ms.
+    const write = () =>
+      producer.send({ topic: "other", messages: [{ value: "pen" }] }).then(
+        () => "stored",
+        () => "failed"
+      )
+    await expect.poll(write, poll).toBe("failed")
+    expect(await broker.failed).toContain("lock")
+    const { directory } = await broker.save(testDirectory())
+    expect(await valuesIn(await testBroker({ dataDir: directory }))).toEqual(["book"])
   })
 
   test("never writes into a directory that is not empty", async () => {

@@ -6,13 +6,14 @@
  * therefore needs no closing, and a protocol error in one call cannot fail another.
  */
 import { InvalidInput, Unavailable } from "@chronik-effect/core/admin/AdminErrors.ts"
-import { AdminRpcs } from "@chronik-effect/core/admin/AdminRpcs.ts"
+import { type AdminRpc, AdminRpcs } from "@chronik-effect/core/admin/AdminRpcs.ts"
 import { unknownFieldProblem } from "@chronik-effect/core/admin/Inputs.ts"
 import type * as Cause from "effect/Cause"
 import * as Effect from "effect/Effect"
 import * as Predicate from "effect/Predicate"
 import type * as Rpc from "effect/rpc/Rpc"
 import * as RpcClient from "effect/rpc/RpcClient"
+import * as RpcGroup from "effect/rpc/RpcGroup"
 import * as RpcSchema from "effect/rpc/RpcSchema"
 import * as Schema from "effect/Schema"
 import * as SchemaAST from "effect/SchemaAST"
@@ -78,7 +79,7 @@ const payloadOf = (rpc: Rpc.AnyWithProps, request: unknown = {}): Effect.Effect<
 
 /** Returns the call on a new `RpcClient`. `Call` is the Effect or the Stream that the call's schema declares. */
 const open = <Call>({ protocol }: Target, rpc: Rpc.AnyWithProps, payload: unknown) =>
-  RpcClient.make(AdminRpcs, { flatten: true, spanPrefix: "AdminClient" }).pipe(
+  RpcClient.make(RpcGroup.make(rpc as AdminRpc), { flatten: true, spanPrefix: "AdminClient" }).pipe(
     Effect.provideServiceEffect(RpcClient.Protocol, protocol),
     // The tag is known only at run time, so the client's signature for each tag is of no use here.
     Effect.map((client) => (client as (tag: string, payload: unknown) => Call)(rpc._tag, payload))
@@ -89,7 +90,7 @@ const call = Effect.fnUntraced(function* (transport: Transport, rpc: Rpc.AnyWith
   const target = yield* transport
   return yield* Effect.flatten(open<Effect.Effect<unknown, unknown>>(target, rpc, payload)).pipe(
     Effect.scoped,
-    Effect.catchCause((cause) => Effect.fail(errorOf(cause, target.name, rpc._tag))),
+    Effect.catchCause((cause) => Effect.fail(errorOf(cause, target.name, rpc))),
     Effect.timeoutOrElse({
       duration: ms,
       orElse: () => Effect.fail(new Unavailable({ message: `The node at ${target.name} did not respond in time.` }))
@@ -102,14 +103,18 @@ const stream = (transport: Transport, rpc: Rpc.AnyWithProps, request: unknown): 
     const payload = yield* payloadOf(rpc, request)
     const target = yield* transport
     return Stream.unwrap(open<Stream.Stream<unknown, unknown>>(target, rpc, payload)).pipe(
-      Stream.catchCause((cause: Cause.Cause<unknown>) => Stream.fail(errorOf(cause, target.name, rpc._tag)))
+      Stream.catchCause((cause: Cause.Cause<unknown>) => Stream.fail(errorOf(cause, target.name, rpc)))
     )
   }).pipe(Stream.unwrap, Stream.mapError(named))
 
 /** Returns the methods by name. */
-export const makeMethods = (transport: Transport, timeoutMs: number = TIMEOUT_MS): Readonly<Record<string, Method>> =>
+export const makeMethods = (
+  transport: Transport,
+  timeoutMs: number = TIMEOUT_MS,
+  rpcs: ReadonlyArray<Rpc.AnyWithProps> = RPCS
+): Readonly<Record<string, Method>> =>
   Object.fromEntries(
-    RPCS.map((rpc) => [
+    rpcs.map((rpc) => [
       methodName(rpc),
       (request?: unknown) =>
         isStream(rpc) ? stream(transport, rpc, request) : call(transport, rpc, request, timeoutMs)
