@@ -2,12 +2,14 @@
 import { once } from "node:events"
 import { readdirSync, rmSync, statSync } from "node:fs"
 import { request } from "node:http"
+import { createRequire } from "node:module"
 import { text } from "node:stream/consumers"
 import { TestingRpcs } from "@chronik-effect/core/admin/TestingRpcs.ts"
 import { Kafka, logLevel } from "kafkajs"
 import { afterAll, beforeAll, beforeEach, describe, expect, it, onTestFinished, vi } from "vitest"
 import { clientSettings, connectBroker, type RemoteBroker } from "../../packages/cli/src/testing.ts"
 import { commandLine, rowsOf } from "../../packages/cli/test/commands/CommandLine.ts"
+import { LAUNCHER } from "../support/Launcher.ts"
 import { type Served, serve } from "./TestingProcess.ts"
 
 /** Long enough for any wait on a busy host. */
@@ -132,9 +134,11 @@ describe("connectBroker", () => {
   })
 
   it("works under fake timers", async () => {
+    // Only the bundle has its own timers.
+    const bundled: { connectBroker: typeof connectBroker } = createRequire(LAUNCHER)("../dist/testing.cjs")
     vi.useFakeTimers()
     onTestFinished(() => void vi.useRealTimers())
-    const { produce, topic, restart } = await connectBroker(served.admin)
+    const { produce, topic, restart } = await bundled.connectBroker(served.admin)
     await produce("orders", { value: "book" })
     await restart()
     expect(await topic("orders").waitForRecords(1, PATIENT)).toHaveLength(1)
