@@ -232,7 +232,7 @@ describe("the commands", () => {
   it("add, list, open and clear faults", async () => {
     const id = (await testing("fault", "add", "Produce", "--topic", "orders", "--hold")).stdout.trim()
     const sent = send("book")
-    expect((await testing("wait", "hits", id, "--timeout", "1m")).code).toBe(0)
+    expect((await testing("wait", "hits", id, "--within", "1m")).code).toBe(0)
     expect(rowsOf((await testing("fault", "list")).stdout)[1]).toEqual([
       id,
       "1",
@@ -252,7 +252,7 @@ describe("the commands", () => {
     expect((await testing("restart")).code).toBe(0)
     const { stdout } = await testing("wait", "records", "orders", "--json")
     expect(JSON.parse(stdout)).toMatchObject([{ value: "book", valueBytes: "Ym9vaw==" }])
-    const advanced = await testing("advance", "8 days", "--timeout", "1m", "--json")
+    const advanced = await testing("advance", "8 days", "--within", "1m", "--json")
     expect(JSON.parse(advanced.stdout)).toEqual({ elapsedMs: 8 * 86_400_000 })
     await testing("reset")
     expect(await (await get("/api/TestingStatus")).json()).toMatchObject({ elapsedMs: 0 })
@@ -261,8 +261,8 @@ describe("the commands", () => {
   it.each([
     ["fault add Fetch --error OFFSET_OUT_OF_RANG", 2, 'Did you mean "OFFSET_OUT_OF_RANGE"?'],
     ["fault add Fetch", 2, "exactly one action"],
-    ["wait ready billing --timeout 5", 2, "needs a unit"],
-    ["wait caught-up billing --timeout 0ms", 1, "Timed out after 0 ms"],
+    ["wait ready billing --within 5", 2, "needs a unit"],
+    ["wait caught-up billing --within 0ms", 1, "Timed out after 0 ms"],
     ["fault remove 999", 1, "There is no fault 999."]
   ])("%s fails", async (line, code, message) => {
     expect(await testing(...line.split(" "))).toEqual({ code, stdout: "", stderr: expect.stringContaining(message) })

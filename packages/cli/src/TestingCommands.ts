@@ -20,8 +20,8 @@ export const TESTING_FLAGS: ReadonlyArray<Flag> = [
 
 const NEEDS_TESTING = 'The broker must have been started with "serve --testing".'
 
-const TIMEOUT: Flag = {
-  name: "timeout",
+const WITHIN: Flag = {
+  name: "within",
   value: "DURATION",
   doc: "How long to wait, such as 500ms or 30s",
   fallback: "4s"
@@ -66,8 +66,8 @@ const fault: Command = {
       "Make matching requests fail, and print the fault's ID",
       "addFault",
       [
-        "Reject the next two writes to a topic",
-        "chronik-effect testing fault add Produce --topic orders --times 2 --error NOT_LEADER_OR_FOLLOWER"
+        "Reject the next two writes",
+        "chronik-effect testing fault add Produce --times 2 --error NOT_ENOUGH_REPLICAS"
       ],
       {
         notes: ["Pass exactly one of --error, --delay, --disconnect, --hold and --evict."],
@@ -118,7 +118,7 @@ const fault: Command = {
 const wait: Command = {
   name: "wait",
   doc: "Wait for records, a group, a request or a fault",
-  notes: ["If --timeout expires, the command reports the groups and the last requests, and exits with 1."],
+  notes: ["If the time runs out, the command reports the groups and the last requests, and exits with 1."],
   flags: [],
   examples: [["Wait for two records", "chronik-effect testing wait records orders --count 2"]],
   subcommands: [
@@ -126,10 +126,10 @@ const wait: Command = {
       "records",
       "Wait until a topic has records, and print them",
       "waitForRecords",
-      ["Wait up to 30 seconds for two records", "chronik-effect testing wait records orders --count 2 --timeout 30s"],
+      ["Wait up to 30 seconds for two records", "chronik-effect testing wait records orders --count 2 --within 30s"],
       {
         arguments: [{ name: "topic", doc: "Topic name" }],
-        flags: [{ name: "count", value: "N", doc: "Number of records", fallback: "1" }, TIMEOUT]
+        flags: [{ name: "count", value: "N", doc: "Number of records", fallback: "1" }, WITHIN]
       }
     ),
     command(
@@ -139,7 +139,7 @@ const wait: Command = {
       ["Wait for two consumers", "chronik-effect testing wait ready billing --members 2"],
       {
         arguments: [GROUP],
-        flags: [{ name: "members", value: "N", doc: "Number of members", fallback: "at least one" }, TIMEOUT]
+        flags: [{ name: "members", value: "N", doc: "Number of members", fallback: "at least one" }, WITHIN]
       }
     ),
     command(
@@ -147,21 +147,21 @@ const wait: Command = {
       "Wait until a group has committed all records",
       "waitUntilCaughtUp",
       ["Wait until the lag is zero", "chronik-effect testing wait caught-up billing"],
-      { arguments: [GROUP], flags: [TIMEOUT] }
+      { arguments: [GROUP], flags: [WITHIN] }
     ),
     command(
       "request",
       "Wait until the request log has a matching request, and print it",
       "waitForRequest",
       ["Wait for a commit", "chronik-effect testing wait request OffsetCommit --group billing"],
-      { arguments: [API], flags: [...REQUEST_FILTER, TIMEOUT] }
+      { arguments: [API], flags: [...REQUEST_FILTER, WITHIN] }
     ),
     command(
       "hits",
       "Wait until a fault has struck",
       "waitForHits",
       ["Wait until fault 1 has struck twice", "chronik-effect testing wait hits 1 --count 2"],
-      { arguments: [FAULT_ID], flags: [{ name: "count", value: "N", doc: "Number of hits", fallback: "1" }, TIMEOUT] }
+      { arguments: [FAULT_ID], flags: [{ name: "count", value: "N", doc: "Number of hits", fallback: "1" }, WITHIN] }
     )
   ]
 }
@@ -193,10 +193,10 @@ export const testing: Command = {
       "advance",
       "Advance the clock that retention, compaction and offset expiry use",
       "advance",
-      ["Let a week pass", 'chronik-effect testing advance "7 days"'],
+      ["Let a week pass", "chronik-effect testing advance '7 days'"],
       {
         arguments: [{ name: "duration", doc: 'How far to advance, such as 90s, 7d or "7 days"' }],
-        flags: [{ name: "transactions", doc: "Also let open transactions time out" }, TIMEOUT]
+        flags: [{ name: "transactions", doc: "Also let open transactions time out" }, WITHIN]
       }
     ),
     command(

@@ -42,9 +42,9 @@ const durationFlag = (parsed: Parsed, flag: string): number | string | undefined
 }
 
 const timeoutOf = (parsed: Parsed) => {
-  // Other commands take --timeout in seconds, so a bare number would be ambiguous.
-  const timeout = durationFlag(parsed, "timeout")
-  if (typeof timeout === "number") throw usage(`--timeout needs a unit, such as ${timeout}s or ${timeout}ms.`)
+  // A bare number is ambiguous, because the --timeout of other commands is in seconds.
+  const timeout = durationFlag(parsed, "within")
+  if (typeof timeout === "number") throw usage(`--within needs a unit, such as ${timeout}s or ${timeout}ms.`)
   return { timeout }
 }
 
