@@ -65,10 +65,7 @@ const fault: Command = {
       "add",
       "Make matching requests fail, and print the fault's ID",
       "addFault",
-      [
-        "Reject the next two writes",
-        "chronik-effect testing fault add Produce --times 2 --error NOT_ENOUGH_REPLICAS"
-      ],
+      ["Reject the next two writes", "chronik-effect testing fault add Produce --times 2 --error NOT_ENOUGH_REPLICAS"],
       {
         notes: ["Pass exactly one of --error, --delay, --disconnect, --hold and --evict."],
         arguments: [API],
@@ -171,10 +168,7 @@ export const testing: Command = {
   doc: "Control a test broker: faults, reset, the clock and waits",
   notes: [NEEDS_TESTING],
   flags: [],
-  examples: [
-    ["Start a test broker", "chronik-effect serve --testing"],
-    ["Erase its data between two tests", "chronik-effect testing reset"]
-  ],
+  examples: [["Erase the data between two tests", "chronik-effect testing reset"]],
   subcommands: [
     fault,
     wait,
