@@ -2,12 +2,14 @@
 import { once } from "node:events"
 import { readdirSync, rmSync, statSync } from "node:fs"
 import { request } from "node:http"
+import { createRequire } from "node:module"
 import { text } from "node:stream/consumers"
 import { TestingRpcs } from "@chronik-effect/core/admin/TestingRpcs.ts"
 import { Kafka, logLevel } from "kafkajs"
 import { afterAll, beforeAll, beforeEach, describe, expect, it, onTestFinished, vi } from "vitest"
 import { clientSettings, connectBroker, type RemoteBroker } from "../../packages/cli/src/testing.ts"
 import { commandLine, rowsOf } from "../../packages/cli/test/commands/CommandLine.ts"
+import { LAUNCHER } from "../support/Launcher.ts"
 import { type Served, serve } from "./TestingProcess.ts"
 
 /** Long enough for any wait on a busy host. */
@@ -132,9 +134,11 @@ describe("connectBroker", () => {
   })
 
   it("works under fake timers", async () => {
+    // Only the bundle has its own timers.
+    const bundled: { connectBroker: typeof connectBroker } = createRequire(LAUNCHER)("../dist/testing.cjs")
     vi.useFakeTimers()
     onTestFinished(() => void vi.useRealTimers())
-    const { produce, topic, restart } = await connectBroker(served.admin)
+    const { produce, topic, restart } = await bundled.connectBroker(served.admin)
     await produce("orders", { value: "book" })
     await restart()
     expect(await topic("orders").waitForRecords(1, PATIENT)).toHaveLength(1)
@@ -228,7 +232,7 @@ describe("the commands", () => {
   it("add, list, open and clear faults", async () => {
     const id = (await testing("fault", "add", "Produce", "--topic", "orders", "--hold")).stdout.trim()
     const sent = send("book")
-    expect((await testing("wait", "hits", id, "--timeout", "1m")).code).toBe(0)
+    expect((await testing("wait", "hits", id, "--within", "1m")).code).toBe(0)
     expect(rowsOf((await testing("fault", "list")).stdout)[1]).toEqual([
       id,
       "1",
@@ -248,7 +252,7 @@ describe("the commands", () => {
     expect((await testing("restart")).code).toBe(0)
     const { stdout } = await testing("wait", "records", "orders", "--json")
     expect(JSON.parse(stdout)).toMatchObject([{ value: "book", valueBytes: "Ym9vaw==" }])
-    const advanced = await testing("advance", "8 days", "--timeout", "1m", "--json")
+    const advanced = await testing("advance", "8 days", "--within", "1m", "--json")
     expect(JSON.parse(advanced.stdout)).toEqual({ elapsedMs: 8 * 86_400_000 })
     await testing("reset")
     expect(await (await get("/api/TestingStatus")).json()).toMatchObject({ elapsedMs: 0 })
@@ -257,8 +261,8 @@ describe("the commands", () => {
   it.each([
     ["fault add Fetch --error OFFSET_OUT_OF_RANG", 2, 'Did you mean "OFFSET_OUT_OF_RANGE"?'],
     ["fault add Fetch", 2, "exactly one action"],
-    ["wait ready billing --timeout 5", 2, "needs a unit"],
-    ["wait caught-up billing --timeout 0ms", 1, "Timed out after 0 ms"],
+    ["wait ready billing --within 5", 2, "needs a unit"],
+    ["wait caught-up billing --within 0ms", 1, "Timed out after 0 ms"],
     ["fault remove 999", 1, "There is no fault 999."]
   ])("%s fails", async (line, code, message) => {
     expect(await testing(...line.split(" "))).toEqual({ code, stdout: "", stderr: expect.stringContaining(message) })
