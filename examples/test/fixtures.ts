@@ -72,7 +72,7 @@ export const test = base
         const child = fork(join(import.meta.dirname, "../src/main.ts"), { env, execArgv: [] })
         children.push(child)
         await once(child, "message")
-      return child
+        return child
       })
       for (const child of children) child.kill("SIGKILL")
     }
