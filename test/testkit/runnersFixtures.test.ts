@@ -59,6 +59,20 @@ describe("a cluster", () => {
   })
 })
 
+describe("a failed cluster test", () => {
+  const directory = mkdtempSync(join(tmpdir(), "chronik-failed-"))
+  afterAll(() => rmSync(directory, { recursive: true }))
+  test.override({ clusterOptions: { nodes: 2, saveOnFailure: directory } })
+
+  test.fails("throws", async ({ cluster }) => {
+    expect(cluster.brokers).toEqual([])
+  })
+
+  test("leaves the data of each node", () => {
+    expect(readdirSync(directory).map((folder) => readdirSync(join(directory, folder)))).toEqual([["node-1", "node-2"]])
+  })
+})
+
 describe("a failed test", () => {
   const directory = mkdtempSync(join(tmpdir(), "chronik-failed-"))
   afterAll(() => rmSync(directory, { recursive: true }))

@@ -23,7 +23,6 @@ import type {
   ApiName,
   Broker,
   Cluster,
-  ClusterOptions,
   FaultBuilder,
   Faults,
   LoggedRequest,
@@ -32,7 +31,13 @@ import type {
   WaitOptions
 } from "../testing.ts"
 import { attempt, type Effectful, effectful, type KitError, originalOf } from "./runners/Effectful.ts"
-import { type BrokerFixtureOptions, brokerFixture, clusterFixture, type Fixture } from "./runners/Fixture.ts"
+import {
+  type BrokerFixtureOptions,
+  brokerFixture,
+  type ClusterFixtureOptions,
+  clusterFixture,
+  type Fixture
+} from "./runners/Fixture.ts"
 
 export { type Effectful, KitCallFailed, type KitError, WaitTimedOut } from "./runners/Effectful.ts"
 
@@ -135,9 +140,9 @@ const testClusterOf = (cluster: Cluster): TestCluster => effectful<TestCluster>(
 
 export const TestCluster: Context.Service<TestCluster, TestCluster> & {
   /** Runs a cluster until the layer's scope closes. */
-  readonly layer: (options?: ClusterOptions) => Layer.Layer<TestCluster, KitError>
+  readonly layer: (options?: ClusterFixtureOptions) => Layer.Layer<TestCluster, KitError>
 } = Object.assign(Context.Service<TestCluster>("chronik-effect/TestCluster"), {
-  layer: (options: ClusterOptions = {}) =>
+  layer: (options: ClusterFixtureOptions = {}) =>
     Layer.effect(
       TestCluster,
       Effect.map(

@@ -10,10 +10,11 @@
  * ```
  */
 import { checkArgument, satisfying } from "@chronik-effect/core/base/Arguments.ts"
-import type { Broker, Cluster, ClusterOptions } from "../testing.ts"
+import type { Broker, Cluster } from "../testing.ts"
 import {
   type BrokerFixtureOptions,
   brokerFixture,
+  type ClusterFixtureOptions,
   clusterFixture,
   explainFailure,
   type Fixture
@@ -21,7 +22,7 @@ import {
 import { type KitMatchers, matchers } from "./runners/Matchers.ts"
 
 export type { ExpectedRecord } from "./runners/ExpectedRecords.ts"
-export type { BrokerFixtureOptions, KitMatchers }
+export type { BrokerFixtureOptions, ClusterFixtureOptions, KitMatchers }
 
 declare global {
   namespace jest {
@@ -110,7 +111,7 @@ function wrapper<A extends Broker | Cluster, Options>(
 export const withBroker: WithFixture<Broker, BrokerFixtureOptions> = wrapper("withBroker()", brokerFixture)
 
 /** Gives a test a new cluster, and closes it afterwards. */
-export const withCluster: WithFixture<Cluster, ClusterOptions> = wrapper("withCluster()", clusterFixture)
+export const withCluster: WithFixture<Cluster, ClusterFixtureOptions> = wrapper("withCluster()", clusterFixture)
 
 expect.extend(matchers)
 beforeEach(closeFinished)

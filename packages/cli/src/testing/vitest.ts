@@ -10,10 +10,11 @@
  * ```
  */
 import { test as base, expect, type TestAPI, type TestContext } from "vitest"
-import type { Broker, Cluster, ClusterOptions } from "../testing.ts"
+import type { Broker, Cluster } from "../testing.ts"
 import {
   type BrokerFixtureOptions,
   brokerFixture,
+  type ClusterFixtureOptions,
   clusterFixture,
   explainFailure,
   type Fixture
@@ -21,7 +22,7 @@ import {
 import { type KitMatchers, matchers } from "./runners/Matchers.ts"
 
 export type { ExpectedRecord } from "./runners/ExpectedRecords.ts"
-export type { BrokerFixtureOptions, KitMatchers }
+export type { BrokerFixtureOptions, ClusterFixtureOptions, KitMatchers }
 export { expect }
 
 declare module "vitest" {
@@ -37,7 +38,7 @@ export interface KitFixtures {
   /** A new cluster for each test that uses it. */
   cluster: Cluster
   /** The options of `cluster`. Override them for a file or a suite. */
-  clusterOptions: ClusterOptions
+  clusterOptions: ClusterFixtureOptions
 }
 
 type Use<A> = (value: A) => Promise<void>
@@ -72,7 +73,7 @@ async function provide<A extends Broker | Cluster>(
 /** The fixtures of `test`, to add to a test of your own: `myTest.extend<KitFixtures>(fixtures)`. */
 export const fixtures = {
   brokerOptions: {} as BrokerFixtureOptions,
-  clusterOptions: {} as ClusterOptions,
+  clusterOptions: {} as ClusterFixtureOptions,
   // Vitest finds the dependencies of a fixture in the pattern of its first parameter.
   broker: async (
     { brokerOptions, task, onTestFinished }: Hooks & Pick<KitFixtures, "brokerOptions">,

@@ -11,13 +11,16 @@ import {
   startCluster
 } from "../../testing.ts"
 
-export interface BrokerFixtureOptions extends BrokerOptions {
+interface FixtureOptions {
   /**
    * If the test fails, save the broker's data in a new folder inside this directory, and print the command that opens
    * it. Default: the environment variable CHRONIK_SAVE_ON_FAILURE, or no saving.
    */
   readonly saveOnFailure?: string
 }
+
+export interface BrokerFixtureOptions extends BrokerOptions, FixtureOptions {}
+export interface ClusterFixtureOptions extends ClusterOptions, FixtureOptions {}
 
 export interface Fixture<A extends Broker | Cluster> {
   readonly kit: A
@@ -35,41 +38,48 @@ async function report(kit: Broker | Cluster, message: string): Promise<string> {
   return `\n\n${await kit.report().catch((error: unknown) => `There is no report: ${messageOf(error)}`)}`
 }
 
-async function save(broker: Broker, directory: string, testName: string): Promise<string> {
+async function save(kit: Broker | Cluster, directory: string, testName: string): Promise<string> {
   try {
     mkdirSync(directory, { recursive: true })
     const name = testName
       .replace(/[^\p{L}\p{N}]+/gu, "-")
       .replace(/^-|-$/g, "")
       .slice(0, FOLDER_NAME_LENGTH_MAX)
-    const { command } = await broker.save(mkdtempSync(join(directory, `${name}-`)))
+    const { command } = await kit.save(mkdtempSync(join(directory, `${name}-`)))
     return `\n\nThe broker's data is saved. To open it, run:\n  ${command}`
   } catch (error) {
     return `\n\nCannot save the broker's data in ${directory}: ${messageOf(error)}`
   }
 }
 
-export async function brokerFixture(options: BrokerFixtureOptions): Promise<Fixture<Broker>> {
-  checkArgument(
-    "broker fixture",
-    "options",
-    options,
-    recordOf(() => undefined)
-  )
-  const { saveOnFailure = process.env.CHRONIK_SAVE_ON_FAILURE || undefined, ...brokerOptions } = options
-  if (saveOnFailure !== undefined) checkArgument("broker fixture", "saveOnFailure", saveOnFailure, text)
-  const kit = await startBroker(brokerOptions)
-  return {
-    kit,
-    explain: async (testName, message) =>
-      (await report(kit, message)) + (saveOnFailure === undefined ? "" : await save(kit, saveOnFailure, testName))
+const fixtureOf =
+  <Options extends object, A extends Broker | Cluster>(caller: string, start: (options: Options) => Promise<A>) =>
+  async (options: Options & FixtureOptions): Promise<Fixture<A>> => {
+    checkArgument(
+      caller,
+      "options",
+      options,
+      recordOf(() => undefined)
+    )
+    const { saveOnFailure = process.env.CHRONIK_SAVE_ON_FAILURE || undefined, ...others } = options
+    if (saveOnFailure !== undefined) checkArgument(caller, "saveOnFailure", saveOnFailure, text)
+    // TypeScript cannot tell that `Options` has no `saveOnFailure`.
+    const kit = await start(others as Options)
+    return {
+      kit,
+      explain: async (testName, message) =>
+        (await report(kit, message)) + (saveOnFailure === undefined ? "" : await save(kit, saveOnFailure, testName))
+    }
   }
-}
 
-export async function clusterFixture(options: ClusterOptions): Promise<Fixture<Cluster>> {
-  const kit = await startCluster(options)
-  return { kit, explain: (_, message) => report(kit, message) }
-}
+export const brokerFixture: (options: BrokerFixtureOptions) => Promise<Fixture<Broker>> = fixtureOf(
+  "broker fixture",
+  startBroker
+)
+export const clusterFixture: (options: ClusterFixtureOptions) => Promise<Fixture<Cluster>> = fixtureOf(
+  "cluster fixture",
+  startCluster
+)
 
 /** Appends the fixture's explanation to the error of a failed test, where every reporter shows it. */
 export async function explainFailure(
