@@ -26,7 +26,7 @@ import { fillDisk } from "@chronik-effect/server/testing/FullDisk.ts"
 import type { Harness } from "@chronik-effect/server/testing/Harness.ts"
 import { saveSnapshot, takeSnapshot } from "@chronik-effect/server/testing/Snapshot.ts"
 import type { TestNode } from "@chronik-effect/server/testing/TestNode.ts"
-import { WaitTimeoutError } from "@chronik-effect/server/testing/Wait.ts"
+import { WaitTimeoutError, withWaitSignal } from "@chronik-effect/server/testing/Wait.ts"
 import { Effect, type Scope } from "effect"
 import { makeKit } from "./KitParts.ts"
 import type { RecordsOptions, TopicRecord } from "./Records.ts"
@@ -46,14 +46,14 @@ const rejectionOf = (error: unknown): InvalidInput | Failed => {
 const attempt = <A>(run: () => A | Promise<A>): Effect.Effect<A, InvalidInput | Failed> =>
   Effect.tryPromise({ try: async () => run(), catch: rejectionOf })
 
-/** Runs a wait with the timeout of its call. */
+/** Runs a wait with the timeout of its call, until the caller disconnects. */
 const waiting = <A>(timeout: number | string | undefined, run: (options: { timeout?: number }) => Promise<A>) =>
   Effect.tryPromise({
-    try: async () => {
-      if (timeout === undefined) return run({})
+    try: async (signal) => {
+      if (timeout === undefined) return withWaitSignal(signal, () => run({}))
       const ms = durationMs("timeout", timeout)
       if (ms > WAIT_MS_MAX) throw new RangeError(`timeout must be at most ${WAIT_MS_MAX / 60_000} minutes.`)
-      return run({ timeout: ms })
+      return withWaitSignal(signal, () => run({ timeout: ms }))
     },
     catch: (error) =>
       error instanceof WaitTimeoutError ? new TimedOut({ message: error.message }) : rejectionOf(error)

@@ -39,6 +39,7 @@ export class Harness {
   readonly #resetHooks: Array<Hook> = [() => this.faults.clear(), () => this.requests.clear()]
   readonly #seedHooks: Array<Hook> = []
   readonly #closeHooks: Array<Hook> = []
+  #lastReset: Promise<unknown> | undefined = undefined
   #closing: Promise<void> | undefined = undefined
   readonly #closed = Deferred.makeUnsafe<void>()
   /** Completes when `close` is called. */
@@ -114,6 +115,20 @@ export class Harness {
 
   /** Returns all nodes to their state after `start`, on the same ports. Nodes that are down start again. */
   reset(): Promise<void> {
+    const reset = this.#reset()
+    const settled = Promise.allSettled([reset]).then(() => {
+      if (this.#lastReset === settled) this.#lastReset = undefined
+    })
+    this.#lastReset = settled
+    return reset
+  }
+
+  /** Resolves when no reset is pending. A call that did not wait could auto-create a topic before a hook creates it. */
+  async afterResets(): Promise<void> {
+    while (this.#lastReset !== undefined) await this.#lastReset
+  }
+
+  #reset(): Promise<void> {
     return this.inTurn(async () => {
       const stored = this.nodes.find(({ memory }) => memory === undefined)
       if (stored !== undefined) {

@@ -62,6 +62,9 @@ export const withClient = <A, E>(harness: Harness, call: ClientCall<A, E>): Effe
       : Effect.fail(clientError("closed", "No node is running. Restart one, or start a new broker."))
   })
 
-/** Like `withClient`, as a promise. */
-export const callClient = <A, E>(harness: Harness, call: ClientCall<A, E>): Promise<A> =>
-  Effect.runPromise(withClient(harness, call))
+/** Like `withClient`, as a promise. It also waits for a reset, so the hooks of a reset must not use it. */
+export async function callClient<A, E>(harness: Harness, call: ClientCall<A, E>): Promise<A> {
+  await harness.afterResets()
+  harness.checkOpen()
+  return Effect.runPromise(withClient(harness, call))
+}

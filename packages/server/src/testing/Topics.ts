@@ -6,11 +6,11 @@ import { createTopic, listTopics, type NewTopic, topicConfigs } from "../client/
 import { brokerError, type ClientError } from "../client/kafka/ClientError.ts"
 import type { KafkaClient, TopicMetadata } from "../client/kafka/KafkaClient.ts"
 import type { Harness } from "./Harness.ts"
-import { callClient } from "./KitClient.ts"
+import { withClient } from "./KitClient.ts"
 
 /** Creates topics, and resolves when clients can use them. An existing topic must match its description. */
 export async function createTopics(harness: Harness, topics: ReadonlyArray<NewTopic>): Promise<void> {
-  for (const topic of topics) await callClient(harness, (client) => ensureTopic(client, topic))
+  for (const topic of topics) await Effect.runPromise(withClient(harness, (client) => ensureTopic(client, topic)))
 }
 
 const ensureTopic = (client: KafkaClient, topic: NewTopic): Effect.Effect<unknown, Error> =>

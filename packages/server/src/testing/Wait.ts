@@ -1,6 +1,7 @@
 /** The loop behind every wait of the test kit. It checks a condition after each change, and never on a timer. */
 import { Deferred, Effect } from "effect"
 import { ClientError } from "../client/kafka/ClientError.ts"
+import { runtime } from "../io/Runtime.ts"
 import { watchLogs } from "./Changes.ts"
 import type { Harness } from "./Harness.ts"
 import { report } from "./Report.ts"
@@ -30,6 +31,39 @@ const FIRST_CHECK_MS = 2_000
 /** After the default timeout, the report must be ready before a test runner gives up. */
 const LATE_REPORT_MS = 450
 
+/** A wait may spend this long on checks before it begins to pause between them. */
+const UNPACED_MS = 50
+const PAUSE_PER_CHECK_MS = 3
+const PAUSE_MS_MAX = 250
+
+const nowMs = (): number => runtime.micros() / 1000
+
+/**
+ * Returns a function that computes the pause after a check. A check may read a whole topic, and would otherwise run
+ * after every request and starve the clients that it waits for. No pause reaches the timeout.
+ */
+function makePacer(timeoutMs: number): (checkMs: number) => number {
+  const deadlineMs = nowMs() + timeoutMs
+  let spentMs = 0
+  return (checkMs) => {
+    const isPaced = spentMs > UNPACED_MS
+    spentMs += checkMs
+    return isPaced ? Math.min(checkMs * PAUSE_PER_CHECK_MS, PAUSE_MS_MAX, (deadlineMs - nowMs()) / 2 - checkMs) : 0
+  }
+}
+
+let callerSignal: AbortSignal | undefined
+
+/** Runs `start`. The waits that it begins before it returns are rejected when `signal` aborts. */
+export function withWaitSignal<A>(signal: AbortSignal, start: () => A): A {
+  callerSignal = signal
+  try {
+    return start()
+  } finally {
+    callerSignal = undefined
+  }
+}
+
 /** A wait outlasts a restart or a failover. */
 const isTemporary = (error: Error): boolean => error instanceof ClientError && error.retriable
 const asOutcome = ({ message }: Error): Effect.Effect<{ readonly saw: string }> => Effect.succeed({ saw: message })
@@ -38,9 +72,12 @@ const asOutcome = ({ message }: Error): Effect.Effect<{ readonly saw: string }> 
 export async function waitFor<A>(harness: Harness, wait: Wait<A>): Promise<A> {
   harness.checkOpen()
   const { what, timeoutMs = harness.waitTimeoutMs } = wait
+  const signal = callerSignal
   const checkedOnce = Deferred.makeUnsafe<void>()
   let saw = "The broker did not respond."
+  const pauseAfter = makePacer(timeoutMs)
   const round = Effect.gen(function* () {
+    const startMs = nowMs()
     const changed = harness.nextChange()
     yield* watchLogs(harness)
     const checked = wait.check()
@@ -48,6 +85,8 @@ export async function waitFor<A>(harness: Harness, wait: Wait<A>): Promise<A> {
     if ("value" in outcome) return outcome
     saw = outcome.saw
     yield* Deferred.succeed(checkedOnce, undefined)
+    const pauseMs = pauseAfter(nowMs() - startMs)
+    if (pauseMs > 0) yield* Effect.sleep(pauseMs)
     yield* changed
     // A change is reported from inside the broker. Let the broker finish, and check once for a burst of changes.
     return yield* Effect.as(Effect.yieldNow, undefined)
@@ -60,7 +99,7 @@ export async function waitFor<A>(harness: Harness, wait: Wait<A>): Promise<A> {
     Effect.andThen(Effect.timeoutOption(Deferred.await(checkedOnce), Math.max(0, FIRST_CHECK_MS - timeoutMs))),
     Effect.as(undefined)
   )
-  const found = await Effect.runPromise(Effect.raceAllFirst([closed, checking, timeout]))
+  const found = await Effect.runPromise(Effect.raceAllFirst([closed, checking, timeout]), { signal })
   if (found !== undefined) return found.value
   const withinMs = timeoutMs > FIRST_CHECK_MS ? LATE_REPORT_MS : undefined
   const details = await report(harness, { group: wait.group, withinMs })

@@ -1,0 +1,75 @@
+/** Waits under load, and calls that overlap. */
+import { setImmediate as nextTurn } from "node:timers/promises"
+import { Harness } from "@chronik-effect/server/testing/Harness.ts"
+import { waitFor } from "@chronik-effect/server/testing/Wait.ts"
+import { assert, expect, it, onTestFinished, vi } from "vitest"
+import { valuesOf } from "../../packages/cli/src/embedding/NodeValues.ts"
+import { embeddedBrokerOf } from "../../packages/cli/src/embedding/Started.ts"
+import { startNode } from "../../packages/cli/src/testing/Broker.ts"
+import { startBroker } from "../../packages/cli/src/testing.ts"
+
+it("does not repeat a costly check at every change, and still sees the last change", async () => {
+  const harness = new Harness()
+  let changes = 0
+  let checks = 0
+  const check = () => {
+    checks++
+    Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 10)
+    return changes === 400 ? { value: undefined } : { saw: "Too few." }
+  }
+  const done = waitFor(harness, { what: "all changes", timeoutMs: 60_000, check })
+  while (changes < 400) {
+    await nextTurn()
+    changes++
+    harness.changed()
+  }
+  await done
+  expect(checks).toBeLessThan(100)
+})
+
+it("runs a call that overlaps a reset after the topics exist again", async () => {
+  await using broker = await startBroker({ topics: ["first", { name: "orders", partitions: 3 }] })
+  const [, placed, offsets] = await Promise.all([
+    broker.reset(),
+    nextTurn().then(() => broker.produce("orders", { value: "book", partition: 2 })),
+    broker.topic("orders").offsets()
+  ])
+  expect(placed).toEqual([{ partition: 2, offset: 0 }])
+  expect(offsets).toHaveLength(3)
+})
+
+it.each([
+  ["WaitForHits", { id: 1 }],
+  ["WaitForRequest", { api: "Produce" }],
+  ["WaitForRecords", { topic: "orders" }],
+  ["WaitUntilReady", { group: "billing" }],
+  ["WaitUntilCaughtUp", { group: "billing" }]
+])("ends %s when its caller disconnects", async (call, input) => {
+  const options = { adminPort: 0, remoteControl: true }
+  const node = await startNode(valuesOf(options), options)
+  const { harness } = node
+  onTestFinished(() => harness.close())
+  harness.faults.install({ description: "unused" })
+  const { admin } = embeddedBrokerOf(await node.start())
+  assert(admin !== undefined)
+  const rounds = vi.spyOn(harness, "nextChange")
+  const caller = new AbortController()
+  const response = fetch(`http://${admin}/api/${call}`, {
+    method: "POST",
+    headers: { "content-type": "application/json" },
+    body: JSON.stringify({ ...input, timeout: "10 minutes" }),
+    signal: caller.signal
+  })
+  await vi.waitFor(() => expect(rounds).toHaveBeenCalled(), 20_000)
+  caller.abort()
+  await expect(response).rejects.toThrow("aborted")
+
+  await vi.waitFor(async () => {
+    rounds.mockClear()
+    for (let turn = 0; turn < 200; turn++) {
+      harness.changed()
+      await nextTurn()
+    }
+    expect(rounds).not.toHaveBeenCalled()
+  }, 3_000)
+})
