@@ -5,6 +5,7 @@ import { ProduceApi } from "@chronik-effect/core/protocol/messages/00_Produce.ts
 import { FetchApi, type FetchResponse } from "@chronik-effect/core/protocol/messages/01_Fetch.ts"
 import { MetadataApi } from "@chronik-effect/core/protocol/messages/03_Metadata.ts"
 import { ApiVersionsApi } from "@chronik-effect/core/protocol/messages/18_ApiVersions.ts"
+import { EndTxnApi } from "@chronik-effect/core/protocol/messages/26_EndTxn.ts"
 import { SaslAuthenticateApi } from "@chronik-effect/core/protocol/messages/36_SaslAuthenticate.ts"
 import { RenewDelegationTokenApi } from "@chronik-effect/core/protocol/messages/39_RenewDelegationToken.ts"
 import { IncrementalAlterConfigsApi } from "@chronik-effect/core/protocol/messages/44_IncrementalAlterConfigs.ts"
@@ -34,6 +35,13 @@ const resultsOf = ({ responses }: FetchResponse) =>
 const NOT_LEADER = ErrorCode.NOT_LEADER_OR_FOLLOWER
 
 describe("errors", () => {
+  test("an old version gets the error that Kafka sends in place of a newer one", async () => {
+    const { faults, ask } = await start()
+    faults.on("EndTxn").error("PRODUCER_FENCED")
+    const end = async (version: number) => (await ask(EndTxnApi, version, { transactionalId: "shop" })).errorCode
+    expect([await end(1), await end(2)]).toEqual([ErrorCode.INVALID_PRODUCER_EPOCH, ErrorCode.PRODUCER_FENCED])
+  })
+
   test.each([
     ["before", ["0:a"]],
     ["after", ["0:a", "1:a"]]

@@ -92,6 +92,38 @@ test("toContainRecord waits for one record among others", async ({ broker }) => 
   expect(await failureOf(expect(orders).not.toContainRecord({ value: "pen" }))).toContain('"value":"pen"')
 })
 
+test("a negated asymmetric matcher must hold for both the text and the JSON", async ({ broker }) => {
+  const orders = broker.topic("orders")
+  await broker.produce("orders", { key: ["a"], value: { password: "secret" } })
+  for (const wrong of [
+    { value: expect.not.stringContaining("secret") },
+    { value: expect.not.stringMatching(/secret/) },
+    { value: expect.not.objectContaining({ password: "secret" }) },
+    { key: expect.not.arrayContaining(["a"]) }
+  ]) {
+    expect(await failureOf(expect(orders).toHaveRecords([wrong]))).toContain("does not have the expected")
+  }
+  await expect(orders).toHaveRecords([{ value: expect.not.stringContaining("card") }])
+  await expect(orders).toHaveRecords([{ value: expect.not.objectContaining({ card: 1 }) }])
+})
+
+test("headers match as a whole, and in the forms of a value", async ({ broker }) => {
+  const orders = broker.topic("orders")
+  await broker.produce("orders", { value: "a", headers: { tries: "3", id: new Uint8Array([0xff]), via: ["a", "b"] } })
+  for (const headers of [
+    expect.objectContaining({ tries: "3" }),
+    { tries: 3 },
+    { id: Buffer.from([0xff]) },
+    { via: ["a", "b"] },
+    { other: undefined }
+  ]) {
+    expect(await failureOf(expect(orders).not.toContainRecord({ headers }))).toContain("to have no such record")
+  }
+  for (const headers of [expect.not.objectContaining({ tries: "3" }), { tries: 4 }, { id: Buffer.from([0xfe]) }]) {
+    await expect(orders).not.toContainRecord({ headers })
+  }
+})
+
 test("toHaveRecordCount rejects too few and too many", async ({ broker }) => {
   const orders = broker.topic("orders")
   await Promise.all([

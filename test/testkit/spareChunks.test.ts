@@ -1,3 +1,4 @@
+import { CommitRing, RING_CHUNKS } from "@chronik-effect/server/storage/wal/CommitRing.ts"
 import { spareChunks } from "@chronik-effect/server/storage/wal/SpareChunks.ts"
 import { GEOMETRY } from "@chronik-effect/server/storage/wal/WalLayer.ts"
 import { expect, test } from "vitest"
@@ -20,3 +21,13 @@ test.for([false, true])(
     expect(isZero()).toBe(true)
   }
 )
+
+test("a WAL that skipped to its next segment, and so used one buffer twice, passes on none of its data", () => {
+  const bytes = 1 << 16
+  const ring = new CommitRing(bytes, spareChunks)
+  ring.enter(0)
+  ring.chunkAt(0).fill(1)
+  ring.enter(RING_CHUNKS * bytes)
+  ring.close(RING_CHUNKS * bytes + 100)
+  expect(spareChunks.take(bytes).includes(1)).toBe(false)
+})

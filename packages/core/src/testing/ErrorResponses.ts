@@ -44,6 +44,14 @@ const REPEATING: ReadonlySet<string> = new Set([
   "DescribeUserScramCredentials"
 ])
 
+/** The first version that knows PRODUCER_FENCED. Kafka sends INVALID_PRODUCER_EPOCH to older ones (KIP-588). */
+const FENCED_FROM: Readonly<Record<string, number>> = {
+  InitProducerId: 4,
+  AddPartitionsToTxn: 2,
+  AddOffsetsToTxn: 2,
+  EndTxn: 2
+}
+
 /** The fields that Kafka sets to -1 next to an error, and whose default is another value. */
 const UNKNOWN_FIELDS = [
   "baseOffset",
@@ -86,11 +94,13 @@ const errorFields = (fields: Fields, version: number, error: ErrorName): Struct 
 export const planFailure = (
   api: Api,
   version: number,
-  error: ErrorName,
+  wanted: ErrorName,
   match: RequestMatch,
   parts: ReadonlyArray<Part>,
   isWhole: boolean
 ): Failure | undefined => {
+  const isTooNew = wanted === "PRODUCER_FENCED" && version < (FENCED_FROM[api.name] ?? 0)
+  const error = isTooNew ? "INVALID_PRODUCER_EPOCH" : wanted
   const hasTopLevel = errorFieldOf(api.response.fields, version) !== undefined
   const hasEntries = parts.some((part) => answered(part).length > 0)
   const isInnermost = (match.topic ?? match.partition ?? match.offset) !== undefined || TOPIC_ERRORS.has(error)

@@ -7,7 +7,7 @@ export interface ExpectedRecord {
   readonly key?: unknown
   /** Text, bytes, null, or any other value, which is compared with the parsed JSON. */
   readonly value?: unknown
-  /** The record may have other headers too. */
+  /** Each header is compared like a value. The record may have other headers too. */
   readonly headers?: Readonly<Record<string, unknown>>
   readonly topic?: string
   readonly partition?: number
@@ -16,6 +16,8 @@ export interface ExpectedRecord {
 }
 
 export type Equals = (actual: unknown, expected: unknown) => boolean
+
+const isMatcher = (value: unknown): boolean => typeof Object(value).asymmetricMatch === "function"
 
 function parsed(text: string): unknown {
   try {
@@ -34,18 +36,31 @@ function contentLike(expected: unknown, text: string | null, bytes: Uint8Array |
     // To a test runner, a Buffer differs from a Uint8Array with the same bytes.
     return Buffer.compare(wanted, bytes) === 0 ? expected : Buffer.from(bytes)
   }
-  if (typeof expected === "string" || expected === null || expected === undefined || equals(text, expected)) return text
-  return parsed(text)
+  if (typeof expected === "string" || expected === null || expected === undefined) return text
+  // A matcher passes if either form fits. A negated one passes any value of another type, so both forms must fit.
+  const isNegated = isMatcher(expected) && Object(expected).inverse === true
+  return equals(text, expected) === isNegated ? parsed(text) : text
+}
+
+/** Returns the expected headers in the form in which they are expected, or all headers for a matcher. */
+function headersLike(expected: ExpectedRecord["headers"] = {}, record: TopicRecord, equals: Equals) {
+  if (isMatcher(expected)) return record.headers
+  const named = Object.entries(record.headers).filter(([name]) => Object.hasOwn(expected, name))
+  return Object.fromEntries(
+    named.map(([name, text]) => {
+      const bytes = record.headerBytes.find(({ key }) => key === name)?.value ?? null
+      return [name, typeof text === "string" ? contentLike(expected[name], text, bytes, equals) : text]
+    })
+  )
 }
 
 /** Returns the fields of a record that `expected` has, so that the two can be compared and shown in a diff. */
 export function recordLike(expected: ExpectedRecord, record: TopicRecord, equals: Equals): ExpectedRecord {
-  const headers = Object.entries(record.headers).filter(([name]) => Object.hasOwn(expected.headers ?? {}, name))
   const all = {
     ...record,
     key: contentLike(expected.key, record.key, record.keyBytes, equals),
     value: contentLike(expected.value, record.value, record.valueBytes, equals),
-    headers: Object.fromEntries(headers)
+    headers: headersLike(expected.headers, record, equals)
   }
   return Object.fromEntries(Object.entries(all).filter(([name]) => Object.hasOwn(expected, name)))
 }

@@ -33,6 +33,7 @@ export class CommitRing {
   readonly #chunks: Array<Chunk | undefined> = new Array(RING_CHUNKS).fill(undefined)
   readonly #memory: ChunkMemory
   #detached = 0
+  #entered = 0
 
   constructor(chunkBytes: number, memory: ChunkMemory = freshChunks) {
     this.#memory = memory
@@ -76,6 +77,7 @@ export class CommitRing {
     }
     if (chunk === undefined) chunk = this.#chunks[slot] = makeChunk(this.#memory.take(this.chunkBytes))
     chunk.base = base
+    this.#entered++
   }
 
   lease(address: number): Lease | undefined {
@@ -92,10 +94,13 @@ export class CommitRing {
     if (chunk.leases === 0 && chunk.detached) this.#detached--
   }
 
-  /** Gives the memory back if the log, which ends at `end`, has used only one chunk. The ring then holds nothing. */
+  /**
+   * Gives the memory back if the log, which ends at `end`, never left its first chunk. The ring then holds nothing. A
+   * chunk that was entered twice has older bytes beyond `end`.
+   */
   close(end: number): void {
-    const [chunk, ...others] = this.#chunks.filter((one) => one !== undefined)
-    if (chunk === undefined || others.length > 0 || chunk.leases > 0 || this.#memory === freshChunks) return
+    const chunk = this.#chunks.find((one) => one !== undefined)
+    if (chunk === undefined || this.#entered > 1 || chunk.leases > 0 || this.#memory === freshChunks) return
     this.#chunks.fill(undefined)
     this.#memory.giveBack(chunk.bytes, alignUp(end) - chunk.base)
   }
