@@ -2,7 +2,7 @@ import { spawn, spawnSync } from "node:child_process"
 import { once } from "node:events"
 import { createInterface } from "node:readline"
 import { Consumer, stringDeserializers } from "@platformatic/kafka"
-import { Kafka, logLevel, Partitioners } from "kafkajs"
+import { Kafka, logLevel, type PartitionAssigner, PartitionAssigners, Partitioners } from "kafkajs"
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from "vitest"
 import { type Broker, clientSettings, startBroker } from "../../packages/cli/src/testing.ts"
 
@@ -182,6 +182,24 @@ describe("lag and waitUntilCaughtUp", () => {
     handler.resolve()
     await caughtUp
     expect((await group.describe()).partitions).toMatchObject([{ committed: 1 }, { committed: 1 }])
+  })
+
+  test("a topic counts if a member subscribes to it, even if nobody is assigned it", async () => {
+    const [topic, other] = [await oldTopic(), await oldTopic()]
+    const group = broker.group(topic)
+    // A leader does this if its metadata is older than the topic.
+    const omitting: PartitionAssigner = (context) => {
+      const assigner = PartitionAssigners.roundRobin(context)
+      return { ...assigner, assign: (all) => assigner.assign({ ...all, topics: [topic] }) }
+    }
+    const settings = { ...clientSettings.kafkajs.consumer, groupId: topic, partitionAssigners: [omitting] }
+    const consumer = kafkaOf("omitting").consumer(settings)
+    onTestFinished(() => consumer.disconnect())
+    await consumer.subscribe({ topics: [topic, other] })
+    void consumer.run({ eachMessage: async () => {} })
+    await broker.waitForRequest({ api: "Fetch", clientId: "omitting" })
+    await expect(group.waitUntilCaughtUp({ timeout: 0 })).rejects.toThrow("Its lag is 2 records.")
+    await expect(group.waitUntilReady({ timeout: 0 })).rejects.toThrow(`no member is assigned topic "${other}"`)
   })
 
   test("a latest consumer with nothing to commit is caught up", async () => {

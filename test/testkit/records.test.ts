@@ -1,9 +1,18 @@
 import { spawn, spawnSync } from "node:child_process"
 import { once } from "node:events"
+import { mkdtempSync, rmSync } from "node:fs"
+import { tmpdir } from "node:os"
+import { join } from "node:path"
 import { inspect } from "node:util"
 import { CompressionTypes, Kafka, logLevel, Partitioners } from "kafkajs"
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from "vitest"
-import { type Broker, type BrokerOptions, startBroker, startCluster } from "../../packages/cli/src/testing.ts"
+import {
+  type Broker,
+  type BrokerOptions,
+  clientSettings,
+  startBroker,
+  startCluster
+} from "../../packages/cli/src/testing.ts"
 
 let broker: Broker
 let kafka: Kafka
@@ -259,4 +268,24 @@ test("a cluster replicates the topics, and the calls outlast a failover", { time
   expect(valuesOf(await waiting)).toEqual(["a", "b"])
   await Promise.all(cluster.nodes.filter(({ id }) => id !== leader).map(({ id }) => cluster.pause(id, { wait: false })))
   await expect(topic("orders").waitForRecords(3, { timeout: 0 })).rejects.toThrow("Nodes that are not serving: 1, 2, 3")
+})
+
+test("waitForRecords returns the records of a transaction whose commit was acknowledged", async () => {
+  // The sync of a real disk keeps the markers pending for a moment.
+  const dataDir = mkdtempSync(join(tmpdir(), "chronik-markers-"))
+  onTestFinished(() => rmSync(dataDir, { recursive: true }))
+  await using durable = await startBroker({ dataDir })
+  await durable.produce("orders", { value: "plain" })
+  const kafka = new Kafka({ ...clientSettings.kafkajs.client, brokers: durable.brokers, logLevel: logLevel.NOTHING })
+  const producer = kafka.producer({ transactionalId: "shop", createPartitioner: Partitioners.DefaultPartitioner })
+  await producer.connect()
+  const counts: Array<number> = []
+  for (let round = 0; round < 30; round++) {
+    const transaction = await producer.transaction()
+    await transaction.send({ topic: "orders", messages: [{ value: "a" }] })
+    await transaction.commit()
+    counts.push((await durable.topic("orders").waitForRecords(1)).length)
+  }
+  await producer.disconnect()
+  expect(counts).toEqual(counts.map((_, round) => round + 2))
 })

@@ -54,7 +54,8 @@ export async function describe(parsed: Parsed): Promise<number> {
       lag: lagOf(position) ?? null,
       member: position.member?.memberId ?? null
     }))
-    print(JSON.stringify({ ...group, positions: shown }))
+    const { subscribed: _, ...described } = group
+    print(JSON.stringify({ ...described, positions: shown }))
     return 0
   }
   const { type, state, assignor, members } = group

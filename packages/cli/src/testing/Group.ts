@@ -39,7 +39,7 @@ export interface GroupDescription {
   /** Kafka's name of the state, such as `"Stable"`, `"Empty"` or `"PreparingRebalance"`. */
   readonly state: string
   readonly members: ReadonlyArray<GroupMember>
-  /** All partitions of the topics that the group is assigned or has committed offsets for. */
+  /** All partitions of the topics that the group subscribes to, is assigned or has committed offsets for. */
   readonly partitions: ReadonlyArray<GroupPartition>
 }
 

@@ -8,6 +8,7 @@ import { lookUpGroup, noSuchGroup, totalLag, viewGroup } from "./Groups.ts"
 import type { Harness } from "./Harness.ts"
 import { withClient } from "./KitClient.ts"
 import { atMost, counted } from "./Text.ts"
+import { lookUpTopic } from "./Topics.ts"
 import { waitFor } from "./Wait.ts"
 
 const NO_PARTITIONS = "The group has no partitions. Does its topic exist?"
@@ -39,6 +40,11 @@ export const waitUntilReady = (harness: Harness, id: string, members?: number, t
         return `The group is ${group.state}, with ${counted(count, "member")}.`
       }
       if (group.members.every(({ assignment }) => assignment.length === 0)) return NO_PARTITIONS
+      const assigned = new Set(group.members.flatMap(({ assignment }) => assignment.map(({ topic }) => topic)))
+      for (const topic of group.subscribed) {
+        if (assigned.has(topic) || (yield* lookUpTopic(client, topic)) === undefined) continue
+        return `The group is Stable, but no member is assigned topic "${topic}". Create it before the consumer starts.`
+      }
       return yield* missingFetches(client, harness.claims, group)
     })
   )

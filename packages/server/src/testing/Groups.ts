@@ -76,8 +76,9 @@ const lagAt = Effect.fnUntraced(function* (client: KafkaClient, { topic, partiti
 })
 
 /**
- * Returns a group with its position in every partition of the topics that it is assigned or has committed offsets for.
- * Without a committed offset, the lag counts from where the group began to read, or else from the start of the log.
+ * Returns a group with its position in every partition of the topics that it subscribes to, is assigned or has
+ * committed offsets for. Without a committed offset, the lag counts from where the group began to read, or else from
+ * the start of the log.
  */
 export const viewGroup = Effect.fnUntraced(function* (
   client: KafkaClient,
@@ -89,7 +90,8 @@ export const viewGroup = Effect.fnUntraced(function* (
   const offsets = yield* groupOffsets(client, id)
   const assigned = group.members.flatMap((member) => member.assignment.map((one) => ({ ...one, member })))
   const positions: Array<Position> = []
-  for (const topic of [...new Set([...offsets, ...assigned].map((one) => one.topic))].sort()) {
+  const topics = new Set([...group.subscribed, ...[...offsets, ...assigned].map((one) => one.topic)])
+  for (const topic of [...topics].sort()) {
     const metadata = yield* lookUpTopic(client, topic)
     if (metadata === undefined) continue
     for (const partition of partitionsOf(metadata)) {

@@ -16,6 +16,13 @@ const topicBounds = (client: KafkaClient, name: string) =>
     Effect.forEach(partitionsOf(topic), (partition) => boundsOf(client, name, partition))
   )
 
+/** Returns a sentence about a transaction whose markers are still being written, if there is one. */
+const pendingMarkers = (client: KafkaClient): Effect.Effect<string | undefined, ClientError> =>
+  Effect.map(listTransactions(client), (transactions) => {
+    const ending = transactions.find(({ transactionState }) => transactionState.startsWith("Prepare"))
+    return ending && `"${ending.transactionalId}" is in ${ending.transactionState}.`
+  })
+
 /**
  * Waits for the markers of the transactions that have ended. A producer's commit is acknowledged before they are
  * written, and a test expects to see its records at once.
@@ -24,10 +31,7 @@ async function afterMarkers(harness: Harness, name: string): Promise<void> {
   const bounds = await callClient(harness, (client) => topicBounds(client, name))
   if (bounds.every(({ stable, end }) => stable === end)) return
   const check = () =>
-    Effect.map(withClient(harness, listTransactions), (transactions): Outcome<void> => {
-      const ending = transactions.find(({ transactionState }) => transactionState.startsWith("Prepare"))
-      return ending ? { saw: `"${ending.transactionalId}" is in ${ending.transactionState}.` } : { value: undefined }
-    })
+    Effect.map(withClient(harness, pendingMarkers), (saw): Outcome<void> => (saw ? { saw } : { value: undefined }))
   return waitFor(harness, { what: "the markers of a transaction", check })
 }
 
@@ -113,7 +117,12 @@ export function waitForRecords<A>(
     if (partition !== undefined && partition >= topic.partitions.length)
       return { saw: noSuchPartition(topic, partition) }
     const value = yield* progress.advance(client, topic)
-    if (value.length >= count) return { value }
+    if (value.length >= count) {
+      if (!progress.hasOpenTransaction) return { value }
+      // The transaction's commit may already have been acknowledged, and the result must then include its records.
+      const saw = yield* pendingMarkers(client)
+      return saw === undefined ? { value: yield* progress.advance(client, topic) } : { saw }
+    }
     const others = progress.leftOut === 0 ? "" : `, and ${progress.leftOut} that "where" rejected`
     const open = progress.hasOpenTransaction ? " An open transaction hides further records." : ""
     return { saw: `Found ${counted(value.length, "record")}${others}.${open}` }

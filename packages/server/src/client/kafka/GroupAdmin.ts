@@ -13,7 +13,10 @@ import { DeleteGroupsApi } from "@chronik-effect/core/protocol/messages/42_Delet
 import { OffsetDeleteApi } from "@chronik-effect/core/protocol/messages/47_OffsetDelete.ts"
 import { ConsumerGroupDescribeApi } from "@chronik-effect/core/protocol/messages/69_ConsumerGroupDescribe.ts"
 import { ProtocolError } from "@chronik-effect/core/protocol/ProtocolError.ts"
-import { ConsumerProtocolAssignment } from "@chronik-effect/core/protocol/records/ConsumerProtocol.ts"
+import {
+  ConsumerProtocolAssignment,
+  ConsumerProtocolSubscription
+} from "@chronik-effect/core/protocol/records/ConsumerProtocol.ts"
 import { decodeVersionedLenient } from "@chronik-effect/core/protocol/records/CoordinatorRecord.ts"
 import * as Effect from "effect/Effect"
 import { brokerError, type ClientError } from "./ClientError.ts"
@@ -42,6 +45,8 @@ export interface DescribedGroup {
   /** For a classic group, the protocol that the members chose. For a consumer group, the broker's assignor. */
   readonly assignor: string
   readonly members: ReadonlyArray<GroupMember>
+  /** The topics that any member subscribes to by name. They need not exist, or be assigned yet. */
+  readonly subscribed: ReadonlyArray<string>
 }
 
 export interface CommittedOffset extends TopicPartition {
@@ -91,6 +96,7 @@ const describeConsumer = Effect.fnUntraced(function* (
     type: "consumer",
     state: group.groupState,
     assignor: group.assignorName,
+    subscribed: group.members.flatMap(({ subscribedTopicNames }) => subscribedTopicNames),
     members: group.members.map(({ memberId, instanceId, clientId, clientHost, assignment }) => ({
       memberId,
       instanceId,
@@ -120,6 +126,10 @@ const describeClassic = Effect.fnUntraced(function* (
     type: "classic",
     state: group.groupState,
     assignor: group.protocolData,
+    subscribed:
+      group.protocolType === CONSUMER_PROTOCOL
+        ? group.members.flatMap(({ memberMetadata }) => subscriptionOf(memberMetadata))
+        : [],
     members: group.members.map((member) => ({
       memberId: member.memberId,
       instanceId: member.groupInstanceId,
@@ -133,17 +143,26 @@ const describeClassic = Effect.fnUntraced(function* (
 const rejected = (code: number, groupId: string, detail: string | null | undefined): ClientError =>
   brokerError(code, `Group ${groupId}`, detail)
 
-/** Decodes an assignment. Clients choose these bytes, so an undecodable assignment counts as empty. */
-export const assignmentOf = (bytes: Uint8Array): ReadonlyArray<TopicPartition> => {
-  if (bytes.length === 0) return []
-  try {
-    const { assignedPartitions } = decodeVersionedLenient(ConsumerProtocolAssignment, bytes)
-    return assignedPartitions.flatMap(({ topic, partitions }) => partitions.map((partition) => ({ topic, partition })))
-  } catch (error) {
-    if (error instanceof ProtocolError) return []
-    throw error
+/** Clients choose the bytes of an assignment or a subscription, so undecodable ones count as empty. */
+const orEmpty =
+  <A>(decode: (bytes: Uint8Array) => ReadonlyArray<A>) =>
+  (bytes: Uint8Array): ReadonlyArray<A> => {
+    if (bytes.length === 0) return []
+    try {
+      return decode(bytes)
+    } catch (error) {
+      if (error instanceof ProtocolError) return []
+      throw error
+    }
   }
-}
+
+export const assignmentOf: (bytes: Uint8Array) => ReadonlyArray<TopicPartition> = orEmpty((bytes) =>
+  decodeVersionedLenient(ConsumerProtocolAssignment, bytes).assignedPartitions.flatMap(({ topic, partitions }) =>
+    partitions.map((partition) => ({ topic, partition }))
+  )
+)
+
+const subscriptionOf = orEmpty((bytes) => decodeVersionedLenient(ConsumerProtocolSubscription, bytes).topics)
 
 /** Returns all committed offsets of the group, sorted by topic and partition. */
 export const groupOffsets = (
