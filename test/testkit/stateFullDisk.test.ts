@@ -26,6 +26,16 @@ test.for(["memory", "a directory"])("a full disk in %s rejects the next record, 
   expect(await Promise.race([broker.failed, "running"])).toBe("running")
 })
 
+test("produce() rejects at once", async () => {
+  const broker = await testBroker({ topics: ["orders"] })
+  const fault = broker.faults.fillDisk()
+  await expect(broker.produce("orders", { value: "book" })).rejects.toThrow("remove that fault first")
+  expect(fault.hits).toBe(1)
+  fault.remove()
+  await broker.produce("orders", { value: "pen" })
+  expect(await valuesIn(broker)).toEqual(["pen"])
+})
+
 test("the broker reports disk-full, serves reads, and deletes topics", async () => {
   const broker = await testBroker({ topics: ["orders", "old"], adminPort: 0 })
   await broker.produce("orders", { value: "book" })
@@ -77,11 +87,15 @@ test("in a cluster, a node with a full disk loses its leadership, and catches up
   await send(producer, "book")
   expect(fault.hits).toBeGreaterThan(0)
   expect(cluster.leaderOf("orders", 0)).not.toBe(node)
+  await cluster.produce("orders", { value: "ink" })
+  const all = cluster.faults.fillDisk()
+  await expect(cluster.produce("orders", { value: "lamp" })).rejects.toThrow("remove that fault first")
+  all.remove()
   fault.remove()
   await cluster.waitUntilHealthy()
   await cluster.moveLeader("orders", 0, node)
   await send(producer, "pen")
-  expect(await valuesIn(cluster)).toEqual(["book", "pen"])
+  expect(await valuesIn(cluster)).toEqual(["book", "ink", "pen"])
 })
 
 test("an unknown node is rejected", async () => {

@@ -85,17 +85,52 @@ describe("restart", () => {
     expect(written()).not.toEqual(started)
   })
 
-  test("a stopped broker keeps its port and closes new connections, until it starts again", async () => {
+  test("a stopped broker refuses connections, until it starts again", async () => {
     const broker = await testBroker({ users: { alice: "secret" } })
     await broker.produce("orders", { value: "book" })
     await broker.stop()
-    expect(await isBound(broker.port)).toBe(true)
-    await once(connect(broker.port, broker.host).resume(), "close")
+    await expect(once(connect(broker.port, broker.host), "connect")).rejects.toThrow("ECONNREFUSED")
     await expect(broker.adminClient.topics()).rejects.toThrow("has stopped")
     await broker.start()
+    await once(connect(broker.port, broker.host).end(), "connect")
     expect(await valuesIn(broker)).toEqual(["book"])
     await broker.close()
     expect(await isBound(broker.port)).toBe(false)
+  })
+
+  test("a client that connects during a stop is disconnected, and every listener comes back after a reset", async () => {
+    const config = {
+      listeners: "ONE://127.0.0.1:0,TWO://localhost:0",
+      "listener.security.protocol.map": "ONE:PLAINTEXT,TWO:PLAINTEXT"
+    }
+    const broker = await testBroker({ config })
+    const stopped = broker.stop({ crash: true })
+    const closed = new Promise((resolve) => connect(broker.port, broker.host).on("error", resolve).on("close", resolve))
+    await Promise.all([stopped, closed])
+    await broker.stop()
+    await broker.reset()
+    for (const listener of broker.listeners) await send(await producerOf(listener), listener.name)
+    expect(await valuesIn(broker)).toEqual(["ONE", "TWO"])
+  })
+
+  test("a start that fails names the option to change", async () => {
+    const broker = await testBroker()
+    const { port } = broker
+    await expect(testBroker({ port })).rejects.toThrow("choose another port with the port option.")
+    await expect(testBroker({ adminPort: port })).rejects.toThrow("choose another port with the adminPort option.")
+    await expect(testBroker({ dataDir: import.meta.filename })).rejects.toThrow("with the dataDir option.")
+    await broker.stop()
+    const other = await testBroker({ port })
+    await expect(broker.start()).rejects.toThrow(`Port ${port} on 127.0.0.1 is in use`)
+    await other.close()
+    await broker.start()
+  })
+
+  test("a call that close interrupts asks for the missing await", async () => {
+    const broker = await testBroker({ topics: ["orders"] })
+    const calls = [broker.produce("orders", { value: "book" }), broker.topic("orders").records()]
+    const rejected = calls.map((call) => expect(call).rejects.toThrow('Is an "await" missing?'))
+    await Promise.all([broker.close(), ...rejected])
   })
 
   test("calls that overlap take effect in order, and later calls fail", async () => {

@@ -6,12 +6,12 @@ import { startStandalone } from "@chronik-effect/server/Standalone.ts"
 import type { EmbeddedBroker } from "./embedding/EmbeddedBroker.ts"
 import { valuesOf } from "./embedding/NodeValues.ts"
 import type { EmbeddedOptions } from "./embedding/Options.ts"
-import { embeddedBrokerOf, explained } from "./embedding/Started.ts"
+import { embeddedBrokerOf, explained, inOptionTerms } from "./embedding/Started.ts"
 
 export type { EmbeddedBroker, EmbeddedOptions }
 
 /** Starts a broker. Rejects with an `Error` whose message says what is wrong and what to do. */
 export async function startEmbedded(options: EmbeddedOptions = {}): Promise<EmbeddedBroker> {
   const values = valuesOf(options)
-  return embeddedBrokerOf(await explained(startStandalone(values), values))
+  return embeddedBrokerOf(await inOptionTerms(explained(startStandalone(values), values)))
 }

@@ -13,6 +13,25 @@ export const explained = <A>(start: Promise<A>, values: NodeConfigValues): Promi
     throw message === undefined ? error : new Error(message, { cause: error })
   })
 
+const OPTION_OF_FLAG: Readonly<Record<string, string>> = {
+  "--kafka-port": "the port option",
+  "--admin-port": "the adminPort option",
+  "--host": "the host option",
+  "--data-dir": "the dataDir option",
+  "--listener": 'the config "listeners"',
+  "--tls-cert": 'the config "ssl.keystore.location"'
+}
+
+/** Makes the error of a failed start name options instead of `serve`'s flags. Flags inside a command stay. */
+export const inOptionTerms = <A>(start: Promise<A>): Promise<A> =>
+  start.catch((error: unknown) => {
+    if (error instanceof Error) {
+      const named = error.message.replace(/(?<= with | by )--[a-z-]+/g, (flag) => OPTION_OF_FLAG[flag] ?? flag)
+      if (named !== error.message) throw new Error(named, { cause: error.cause })
+    }
+    throw error
+  })
+
 export function embeddedBrokerOf(node: RunningNode): EmbeddedBroker {
   if (node.report.admin === undefined) noteBrokerWithoutPort()
   const link = { name: node.bootstrap, exchange: node.callAdmin }

@@ -8,7 +8,7 @@ import { TestNode } from "@chronik-effect/server/testing/TestNode.ts"
 import type { EmbeddedBroker } from "../embedding/EmbeddedBroker.ts"
 import { valuesOf } from "../embedding/NodeValues.ts"
 import { checkBrokerOptions } from "../embedding/OptionChecks.ts"
-import { embeddedBrokerOf, explained } from "../embedding/Started.ts"
+import { embeddedBrokerOf, explained, inOptionTerms } from "../embedding/Started.ts"
 import { kitCall, withCallerStack } from "./Calls.ts"
 import { checkTicks } from "./FakeTicks.ts"
 import type { Kit } from "./Kit.ts"
@@ -29,7 +29,7 @@ export type ForkOptions = Omit<BrokerOptions, "from" | "dataDir" | "durability">
 export interface Broker extends EmbeddedBroker, Kit {
   /** Stops the broker and starts it again, with the same ports and data. Clients that connect meanwhile wait. */
   readonly restart: (options?: StopOptions) => Promise<void>
-  /** Stops the broker until `start`. It keeps its ports and data, and closes every new connection. */
+  /** Stops the broker until `start`. It keeps its ports and data, and refuses connections. */
   readonly stop: (options?: StopOptions) => Promise<void>
   /** Starts a stopped broker again. Does nothing if the broker is running. */
   readonly start: () => Promise<void>
@@ -48,7 +48,7 @@ export interface Broker extends EmbeddedBroker, Kit {
 export const startBroker: (options?: BrokerOptions) => Promise<Broker> = withCallerStack(async (options = {}) => {
   checkBrokerOptions("startBroker()", options, BROKER_CHECKS)
   checkTicks("startBroker()")
-  const node = await startNode(valuesOf(options), options)
+  const node = await inOptionTerms(startNode(valuesOf(options), options))
   const { harness, failed, callAdmin } = node
   return {
     ...embeddedBrokerOf({ ...(await node.start()), failed, callAdmin, close: () => harness.close() }),
@@ -83,7 +83,7 @@ const STOP_OPTIONS = fields({ crash: boolean })
 function lifecycleOf(node: TestNode): Pick<Broker, "restart" | "stop" | "start"> {
   const { harness } = node
   const inTurn = async (step: () => Promise<unknown>): Promise<void> => {
-    await explained(harness.inTurn(step), node.values)
+    await inOptionTerms(explained(harness.inTurn(step), node.values))
   }
   return {
     restart: kitCall(harness, (options: StopOptions = {}) => {
@@ -92,7 +92,10 @@ function lifecycleOf(node: TestNode): Pick<Broker, "restart" | "stop" | "start">
     }),
     stop: kitCall(harness, (options: StopOptions = {}) => {
       checkArgument("stop()", "options", options, STOP_OPTIONS)
-      return inTurn(() => (options.crash === true ? node.crash() : node.stop()))
+      return inTurn(async () => {
+        await (options.crash === true ? node.crash() : node.stop())
+        await node.sockets.refuse()
+      })
     }),
     start: kitCall(harness, () => inTurn(() => node.start()))
   }

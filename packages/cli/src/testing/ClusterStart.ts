@@ -6,7 +6,7 @@ import { TestCluster } from "@chronik-effect/server/testing/cluster/TestCluster.
 import { Harness } from "@chronik-effect/server/testing/Harness.ts"
 import { saveCluster } from "@chronik-effect/server/testing/Snapshot.ts"
 import { valuesOf } from "../embedding/NodeValues.ts"
-import { embeddedBrokerOf, explained } from "../embedding/Started.ts"
+import { embeddedBrokerOf, explained, inOptionTerms } from "../embedding/Started.ts"
 import { kitCall } from "./Calls.ts"
 import type { Cluster, ClusterNode, ClusterOptions } from "./Cluster.ts"
 import { clusterCalls } from "./ClusterCalls.ts"
@@ -61,7 +61,7 @@ export async function start(options: ClusterOptions): Promise<Cluster> {
   const harness = new Harness()
   const cluster = new TestCluster(harness, count, values)
   applyKitOptions(harness, options)
-  await explained(harness.start(), values)
+  await inOptionTerms(explained(harness.start(), values))
   const close = () => harness.close({ crash: true })
   const { callAdmin } = cluster
   const failed = Promise.race(harness.nodes.map(async (node) => `Node ${node.values.nodeId}: ${await node.failed}`))

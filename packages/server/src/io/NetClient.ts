@@ -64,6 +64,8 @@ export interface ClientSocketHandlers {
 }
 
 export interface ClientSocket {
+  /** Absent unless the connection is a TCP connection. */
+  readonly localPort?: number | undefined
   /**
    * Sends the parts as one write. They must not change until `sent` reports that the kernel has them. `sent` is called
    * once, even if the connection breaks first.
@@ -186,6 +188,9 @@ const attach = (socket: net.Socket, handlers: ClientSocketHandlers, isPlain: boo
       socket.cork()
       for (let i = 0; i < parts.length; i++) socket.write(parts[i]!, i === parts.length - 1 ? sent : undefined)
       socket.uncork()
+    },
+    get localPort() {
+      return socket.localPort
     },
     bufferedBytes: () => socket.writableLength,
     close: () => {

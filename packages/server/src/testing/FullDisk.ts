@@ -29,7 +29,7 @@ export class FullDisk {
   /** Fills the disk until the returned function is called. `onRejected` is called for each rejected batch. */
   fill(onRejected: () => void): () => void {
     this.#fills.add(onRejected)
-    this.#wal?.withholdSpace(this.#rejected)
+    this.#wal?.withholdSpace(this.rejected)
     return () => {
       if (this.#fills.delete(onRejected) && this.#fills.size === 0) this.#wal?.withholdSpace(undefined)
     }
@@ -38,7 +38,11 @@ export class FullDisk {
   /** Sets the WAL of the node's current run. */
   attach(wal: Wal["Service"] | undefined): void {
     this.#wal = wal
-    if (this.#fills.size > 0) wal?.withholdSpace(this.#rejected)
+    if (this.#fills.size > 0) wal?.withholdSpace(this.rejected)
+  }
+
+  get isFull(): boolean {
+    return this.#fills.size > 0
   }
 
   /** See `DiskGuard`. */
@@ -46,7 +50,8 @@ export class FullDisk {
     return grows && this.#wal !== undefined && this.#fills.size > 0 ? "ENOSPC" : undefined
   }
 
-  readonly #rejected = (): void => {
+  /** Counts a rejected batch. */
+  readonly rejected = (): void => {
     for (const onRejected of this.#fills) onRejected()
   }
 }

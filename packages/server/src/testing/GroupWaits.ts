@@ -101,7 +101,7 @@ export const waitUntilCaughtUp = (harness: Harness, id: string, timeoutMs?: numb
       const { group, positions } = view
       const lag = totalLag(view)
       const hint = positions.every(({ committed }) => committed === null)
-        ? " The group has not committed any offset."
+        ? " The group has not committed any offset. If it commits on a timer, shorten that with clientSettings."
         : ""
       if (lag > 0) return `Its lag is ${counted(lag, "record")}.${hint}`
       // During a rebalance, the group may be about to get a topic for which it has no offsets yet.

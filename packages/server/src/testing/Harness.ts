@@ -48,8 +48,12 @@ export class Harness {
     watchClaims(this)
   }
 
+  get isClosed(): boolean {
+    return Deferred.isDoneUnsafe(this.#closed)
+  }
+
   checkOpen(): void {
-    if (Deferred.isDoneUnsafe(this.#closed)) throw new Error("The broker is closed. Start a new one.")
+    if (this.isClosed) throw new Error("The broker is closed. Start a new one.")
   }
 
   /** Reports an event that a test may be waiting for, such as a response to a client or the start of a node. */
@@ -157,7 +161,7 @@ export class Harness {
       await start()
       // The hooks make calls that fail once `close` has been called.
       for (const hook of this.#seedHooks) {
-        if (Deferred.isDoneUnsafe(this.#closed)) return
+        if (this.isClosed) return
         await hook()
       }
     } finally {

@@ -64,4 +64,7 @@ export const withClient = <A, E>(harness: Harness, call: ClientCall<A, E>): Effe
 
 /** Like `withClient`, as a promise. */
 export const callClient = <A, E>(harness: Harness, call: ClientCall<A, E>): Promise<A> =>
-  Effect.runPromise(withClient(harness, call))
+  Effect.runPromise(withClient(harness, call)).catch((cause: unknown) => {
+    if (!harness.isClosed) throw cause
+    throw new Error('The broker was closed before the call finished. Is an "await" missing?', { cause })
+  })

@@ -1,25 +1,22 @@
 /**
  * The sockets of a test node.
  *
- * A port stays bound from its first use until the node is closed, so no other process can take it during a restart.
- * While the node is starting, new connections wait unread. While it is down, they are closed at once.
+ * The node keeps a port from its first use until it is closed, so no other process is given the port in between.
+ * While the node is starting, new connections wait unread. While it is down, they are refused.
  */
 import { Context, Effect, Exit, Scope } from "effect"
 import { type Listen, type ListenError, type Listening, type ListenOptions, type NetSocket, Ports } from "../io/Net.ts"
 import { Addresses, type ClientSocket, type Connect, ConnectFailed } from "../io/NetClient.ts"
+import { type Acceptor, RefusingPort } from "./RefusingPort.ts"
 
 /** The number of connections that may wait at one port. */
 const WAITING_MAX = 1024
 
-interface Acceptor {
-  readonly onSocket: (socket: NetSocket) => void
-  readonly onFailure: (message: string) => void
-}
-
 interface HeldPort {
-  /** The port that the node asks for, which may be 0. */
-  readonly wanted: number
-  readonly listening: Listening
+  /** What the node asks for. Its port may be 0. */
+  readonly wanted: ListenOptions
+  port: number
+  readonly tcp: RefusingPort
   readonly waiting: Array<NetSocket>
   /** Whether the current run of the node listens on the port. */
   isInUse: boolean
@@ -34,10 +31,11 @@ export class NodeSockets {
   #isDown = false
   #holdsClients = false
   #cuts = 0
-  readonly #bindPort: Listen
+  readonly #refusesAtOnce: boolean
 
-  constructor(bindPort: Listen = Ports.defaultValue()) {
-    this.#bindPort = bindPort
+  /** With `refusesAtOnce`, `setDown` needs no `refuse`. That costs one connection per port from the start. */
+  constructor({ refusesAtOnce = false } = {}) {
+    this.#refusesAtOnce = refusesAtOnce
   }
 
   /** Returns the network for one run of the node. */
@@ -48,7 +46,18 @@ export class NodeSockets {
   /** Sets whether new connections are closed, instead of waiting for the node. */
   setDown(isDown: boolean): void {
     this.#isDown = isDown
-    for (const port of this.#ports) this.#dispatch(port)
+    for (const port of this.#ports) {
+      if (isDown && this.#refusesAtOnce) port.tcp.refuse()
+      this.#dispatch(port)
+    }
+  }
+
+  /** Refuses new connections until the next run listens. */
+  async refuse(): Promise<void> {
+    for (const { tcp } of this.#ports) {
+      await Effect.runPromise(tcp.reserve)
+      tcp.refuse()
+    }
   }
 
   /** Sets whether new clients wait although the node is running, for example until its topics exist. */
@@ -75,10 +84,10 @@ export class NodeSockets {
   readonly #listen: Listen = (options) =>
     Effect.suspend(() => {
       const held = this.#ports.find(
-        ({ wanted, listening, isInUse }) => !isInUse && wanted === options.port && listening.host === options.host
+        ({ wanted, isInUse }) => !isInUse && wanted.port === options.port && wanted.host === options.host
       )
       return Effect.acquireRelease(
-        Effect.map(held === undefined ? this.#bind(options) : Effect.succeed(held), (port) => {
+        Effect.map(held === undefined ? this.#bind(options) : Effect.as(held.tcp.reopen, held), (port) => {
           port.isInUse = true
           return port
         }),
@@ -93,8 +102,8 @@ export class NodeSockets {
   #lend(port: HeldPort): Listening {
     const cuts = this.#cuts
     return {
-      host: port.listening.host,
-      port: port.listening.port,
+      host: port.wanted.host,
+      port: port.port,
       accept: (onSocket, onFailure) => {
         if (cuts === this.#cuts) port.acceptor = { onSocket, onFailure }
         this.#dispatch(port)
@@ -106,18 +115,20 @@ export class NodeSockets {
   }
 
   #bind(options: ListenOptions): Effect.Effect<HeldPort, ListenError> {
-    return Effect.map(Scope.provide(this.#bindPort(options), this.#scope), (listening) => {
-      const port: HeldPort = { wanted: options.port, listening, waiting: [], isInUse: false, acceptor: undefined }
-      this.#ports.push(port)
-      listening.accept(
-        (socket) => {
-          if (port.waiting.length === WAITING_MAX) return socket.destroy()
-          port.waiting.push(socket)
-          this.#dispatch(port)
-        },
-        (message) => port.acceptor?.onFailure(message)
-      )
-      return port
+    const tcp = new RefusingPort({
+      onSocket: (socket) => {
+        if (held.waiting.length === WAITING_MAX) return socket.destroy()
+        held.waiting.push(socket)
+        this.#dispatch(held)
+      },
+      onFailure: (message) => held.acceptor?.onFailure(message)
+    })
+    const held: HeldPort = { wanted: options, port: 0, tcp, waiting: [], isInUse: false, acceptor: undefined }
+    return Effect.gen({ self: this }, function* () {
+      held.port = yield* Scope.provide(tcp.bind(options), this.#scope)
+      if (this.#refusesAtOnce) yield* tcp.reserve
+      this.#ports.push(held)
+      return held
     })
   }
 

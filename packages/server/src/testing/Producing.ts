@@ -3,7 +3,7 @@ import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import type { RecordInput } from "@chronik-effect/core/record/BatchBuilder.ts"
 import { partitionOfKey } from "@chronik-effect/core/record/Partitioner.ts"
 import { Clock, Effect } from "effect"
-import type { ClientError } from "../client/kafka/ClientError.ts"
+import { brokerError, type ClientError } from "../client/kafka/ClientError.ts"
 import { makeProducer, type Producer } from "../client/kafka/Produce.ts"
 import type { Harness } from "./Harness.ts"
 import { callClient } from "./KitClient.ts"
@@ -49,6 +49,10 @@ export const produce = (
           record.partition ?? (record.key ? partitionOfKey(record.key, count) : turn(harness, topic.topicId) % count)
         return { record: { timestamp, ...record }, placed: { partition, offset: -1 } }
       })
+      const partitions = new Set(entries.map(({ placed }) => placed.partition))
+      for (const { partitionIndex, replicaNodes } of topic.partitions) {
+        if (partitions.has(partitionIndex)) yield* requireSpace(harness, `${name}-${partitionIndex}`, replicaNodes)
+      }
       // Only a failover can lose a response to this client, and the retry must not store the records twice.
       const producer = yield* makeProducer(client, { idempotent: harness.nodes.length > 1 })
       yield* Effect.forEach(
@@ -59,6 +63,19 @@ export const produce = (
       return entries.map(({ placed }) => placed)
     })
   )
+
+/** A write needs space on a majority of the replicas. Retrying cannot help, because only the test frees a disk. */
+function requireSpace(
+  harness: Harness,
+  partition: string,
+  replicas: ReadonlyArray<number>
+): Effect.Effect<void, Error> {
+  const full = harness.nodes.filter(({ values, fullDisk }) => fullDisk.isFull && replicas.includes(values.nodeId))
+  if (full.length === 0 || full.length * 2 < replicas.length) return Effect.void
+  for (const { fullDisk } of full) fullDisk.rejected()
+  const advice = "The disk is full. Produce before faults.fillDisk(), or remove that fault first."
+  return Effect.fail(brokerError(ErrorCode.KAFKA_STORAGE_ERROR, `Producing to ${partition}`, advice))
+}
 
 function turn(harness: Harness, topicId: string): number {
   const byTopic = turns.get(harness) ?? new Map<string, number>()

@@ -109,7 +109,7 @@ export class TestNode {
     return this.#starting(async () => {})
   }
 
-  /** Stops the node gracefully, unless it is down. Its ports stay bound, and close every new connection. */
+  /** Stops the node gracefully, unless it is down. It keeps its ports, but accepts no connections. */
   stop(): Promise<void> {
     return this.#turns.take(() => this.#goDown(false))
   }

@@ -17,7 +17,6 @@ import { NodeSockets } from "../NodeSockets.ts"
 import { type NodeLayer, TestNode } from "../TestNode.ts"
 import type { ClusterTime } from "./ClusterTime.ts"
 import type { PeerInterface } from "./PeerNetwork.ts"
-import { RefusingPort } from "./RefusingPort.ts"
 import { Suspension } from "./Suspension.ts"
 import type { Topology } from "./Topology.ts"
 import { Tunnels } from "./Tunnels.ts"
@@ -47,15 +46,9 @@ const LEADERSHIP_TRANSFER_MS = 1_000
 
 /** Adds what a crash of a cluster node must cut, beyond its TCP connections. */
 class ClusterSockets extends NodeSockets {
-  readonly port: RefusingPort
   readonly suspension = new Suspension()
   peers: PeerInterface | undefined = undefined
   isCut = false
-
-  constructor(port: RefusingPort) {
-    super((options) => port.bind(options))
-    this.port = port
-  }
 
   override cut(): void {
     this.isCut = true
@@ -63,11 +56,6 @@ class ClusterSockets extends NodeSockets {
     this.peers?.close()
     // The node needs its timers to free its resources.
     this.suspension.resume()
-  }
-
-  override setDown(isDown: boolean): void {
-    if (isDown) this.port.refuse()
-    super.setDown(isDown)
   }
 }
 
@@ -80,7 +68,7 @@ export class ClusterNode extends TestNode {
   #view: NodeView | undefined = undefined
 
   constructor(parts: ClusterParts, values: NodeConfigValues) {
-    const sockets = new ClusterSockets(new RefusingPort())
+    const sockets = new ClusterSockets({ refusesAtOnce: true })
     super(parts.harness, values, (config, platform) => this.#layerOfRun(config, platform), sockets)
     this.id = values.nodeId
     this.#parts = parts
@@ -159,7 +147,7 @@ export class ClusterNode extends TestNode {
   /** Returns the network and the clock of one run. */
   #surroundings() {
     return Effect.gen({ self: this }, function* () {
-      const { port, suspension } = this.#sockets
+      const { suspension } = this.#sockets
       const peers = this.#parts.topology.network.attach(this.id)
       this.#sockets.peers = peers
       yield* Effect.addFinalizer(() =>
@@ -172,7 +160,7 @@ export class ClusterNode extends TestNode {
       const listen: Listen = (options) =>
         options.host === peers.listening.host
           ? Effect.succeed(peers.listening)
-          : Effect.map(Effect.andThen(port.reopen, listenTcp(options)), (bound) => suspension.portOf(bound))
+          : Effect.map(listenTcp(options), (bound) => suspension.portOf(bound))
       return Context.make(Ports, listen).pipe(
         Context.add(Addresses, peers.connect),
         Context.add(Clock.Clock, suspension.clockOf(yield* Clock.Clock))
