@@ -117,6 +117,9 @@ describe("restart", () => {
     const broker = await testBroker()
     const { port } = broker
     await expect(testBroker({ port })).rejects.toThrow("choose another port with the port option.")
+    await expect(testBroker({ port, users: { alice: "secret" } })).rejects.toThrow("with the host and port options.")
+    const config = { listeners: `PLAINTEXT://127.0.0.1:${port}` }
+    await expect(testBroker({ config })).rejects.toThrow('with the config "listeners".')
     await expect(testBroker({ adminPort: port })).rejects.toThrow("choose another port with the adminPort option.")
     await expect(testBroker({ dataDir: import.meta.filename })).rejects.toThrow("with the dataDir option.")
     await broker.stop()

@@ -13,5 +13,5 @@ export type { EmbeddedBroker, EmbeddedOptions }
 /** Starts a broker. Rejects with an `Error` whose message says what is wrong and what to do. */
 export async function startEmbedded(options: EmbeddedOptions = {}): Promise<EmbeddedBroker> {
   const values = valuesOf(options)
-  return embeddedBrokerOf(await inOptionTerms(explained(startStandalone(values), values)))
+  return embeddedBrokerOf(await inOptionTerms(explained(startStandalone(values), values), values))
 }

@@ -42,7 +42,7 @@ function listenAddress(port: unknown, at: ListenConfig) {
   }
   const listener = at.listeners?.find((one) => one.port === port)
   if (listener !== undefined) return { ...listener, hostFlag: "--listener", portFlag: "--listener" }
-  return { host, port: kafkaPort, hostFlag: "--host", portFlag: "--kafka-port" }
+  return { host, port: typeof port === "number" ? port : kafkaPort, hostFlag: "--host", portFlag: "--kafka-port" }
 }
 
 function listenMessage(code: string, at: ReturnType<typeof listenAddress>): string | undefined {

@@ -13,20 +13,22 @@ export const explained = <A>(start: Promise<A>, values: NodeConfigValues): Promi
     throw message === undefined ? error : new Error(message, { cause: error })
   })
 
-const OPTION_OF_FLAG: Readonly<Record<string, string>> = {
-  "--kafka-port": "the port option",
+const LISTENERS = 'the config "listeners"'
+
+const optionsByFlag = ({ broker }: NodeConfigValues): Readonly<Record<string, string>> => ({
+  "--kafka-port": broker.has("listeners") ? LISTENERS : "the port option",
   "--admin-port": "the adminPort option",
-  "--host": "the host option",
+  "--host": broker.has("listeners") ? LISTENERS : "the host option",
   "--data-dir": "the dataDir option",
-  "--listener": 'the config "listeners"',
+  "--listener": broker.has("listeners") ? LISTENERS : "the host and port options",
   "--tls-cert": 'the config "ssl.keystore.location"'
-}
+})
 
 /** Makes the error of a failed start name options instead of `serve`'s flags. Flags inside a command stay. */
-export const inOptionTerms = <A>(start: Promise<A>): Promise<A> =>
+export const inOptionTerms = <A>(start: Promise<A>, values: NodeConfigValues): Promise<A> =>
   start.catch((error: unknown) => {
     if (error instanceof Error) {
-      const named = error.message.replace(/(?<= with | by )--[a-z-]+/g, (flag) => OPTION_OF_FLAG[flag] ?? flag)
+      const named = error.message.replace(/(?<= with | by )--[a-z-]+/g, (flag) => optionsByFlag(values)[flag] ?? flag)
       if (named !== error.message) throw new Error(named, { cause: error.cause })
     }
     throw error

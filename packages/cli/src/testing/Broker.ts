@@ -48,7 +48,8 @@ export interface Broker extends EmbeddedBroker, Kit {
 export const startBroker: (options?: BrokerOptions) => Promise<Broker> = withCallerStack(async (options = {}) => {
   checkBrokerOptions("startBroker()", options, BROKER_CHECKS)
   checkTicks("startBroker()")
-  const node = await inOptionTerms(startNode(valuesOf(options), options))
+  const values = valuesOf(options)
+  const node = await inOptionTerms(startNode(values, options), values)
   const { harness, failed, callAdmin } = node
   return {
     ...embeddedBrokerOf({ ...(await node.start()), failed, callAdmin, close: () => harness.close() }),
@@ -83,7 +84,7 @@ const STOP_OPTIONS = fields({ crash: boolean })
 function lifecycleOf(node: TestNode): Pick<Broker, "restart" | "stop" | "start"> {
   const { harness } = node
   const inTurn = async (step: () => Promise<unknown>): Promise<void> => {
-    await inOptionTerms(explained(harness.inTurn(step), node.values))
+    await inOptionTerms(explained(harness.inTurn(step), node.values), node.values)
   }
   return {
     restart: kitCall(harness, (options: StopOptions = {}) => {

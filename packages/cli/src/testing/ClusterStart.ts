@@ -61,7 +61,7 @@ export async function start(options: ClusterOptions): Promise<Cluster> {
   const harness = new Harness()
   const cluster = new TestCluster(harness, count, values)
   applyKitOptions(harness, options)
-  await inOptionTerms(explained(harness.start(), values))
+  await inOptionTerms(explained(harness.start(), values), values)
   const close = () => harness.close({ crash: true })
   const { callAdmin } = cluster
   const failed = Promise.race(harness.nodes.map(async (node) => `Node ${node.values.nodeId}: ${await node.failed}`))
