@@ -13,6 +13,27 @@ export const explained = <A>(start: Promise<A>, values: NodeConfigValues): Promi
     throw message === undefined ? error : new Error(message, { cause: error })
   })
 
+const LISTENERS = 'the config "listeners"'
+
+const optionsByFlag = ({ broker }: NodeConfigValues): Readonly<Record<string, string>> => ({
+  "--kafka-port": broker.has("listeners") ? LISTENERS : "the port option",
+  "--admin-port": "the adminPort option",
+  "--host": broker.has("listeners") ? LISTENERS : "the host option",
+  "--data-dir": "the dataDir option",
+  "--listener": broker.has("listeners") ? LISTENERS : "the host and port options",
+  "--tls-cert": 'the config "ssl.keystore.location"'
+})
+
+/** Makes the error of a failed start name options instead of `serve`'s flags. Flags inside a command stay. */
+export const inOptionTerms = <A>(start: Promise<A>, values: NodeConfigValues): Promise<A> =>
+  start.catch((error: unknown) => {
+    if (error instanceof Error) {
+      const named = error.message.replace(/(?<= with | by )--[a-z-]+/g, (flag) => optionsByFlag(values)[flag] ?? flag)
+      if (named !== error.message) throw new Error(named, { cause: error.cause })
+    }
+    throw error
+  })
+
 export function embeddedBrokerOf(node: RunningNode): EmbeddedBroker {
   if (node.report.admin === undefined) noteBrokerWithoutPort()
   const link = { name: node.bootstrap, exchange: node.callAdmin }
