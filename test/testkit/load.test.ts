@@ -1,11 +1,13 @@
 /** Waits under load, and calls that overlap. */
 import { setImmediate as nextTurn } from "node:timers/promises"
+import { isDeepStrictEqual } from "node:util"
 import { Harness } from "@chronik-effect/server/testing/Harness.ts"
 import { waitFor } from "@chronik-effect/server/testing/Wait.ts"
 import { assert, expect, it, onTestFinished, vi } from "vitest"
 import { valuesOf } from "../../packages/cli/src/embedding/NodeValues.ts"
 import { embeddedBrokerOf } from "../../packages/cli/src/embedding/Started.ts"
 import { startNode } from "../../packages/cli/src/testing/Broker.ts"
+import { matchers } from "../../packages/cli/src/testing/runners/Matchers.ts"
 import { startBroker } from "../../packages/cli/src/testing.ts"
 
 it("does not repeat a costly check at every change, and still sees the last change", async () => {
@@ -36,6 +38,26 @@ it("runs a call that overlaps a reset after the topics exist again", async () =>
   ])
   expect(placed).toEqual([{ partition: 2, offset: 0 }])
   expect(offsets).toHaveLength(3)
+})
+
+it.each([
+  { anyOrder: true, prefix: "", pass: true },
+  { anyOrder: false, prefix: "other ", pass: false }
+])("compares many records in linear time: %o", async ({ anyOrder, prefix, pass }) => {
+  await using broker = await startBroker()
+  const ids = Array.from({ length: 1_000 }, (_, id) => id)
+  await broker.produce(
+    "orders",
+    ids.map((id) => ({ key: `key ${id}`, value: { id } }))
+  )
+  let comparisons = 0
+  const equals = (actual: unknown, expected: unknown) => ++comparisons > 0 && isDeepStrictEqual(actual, expected)
+  const expected = ids.toReversed().map((id) => ({ key: `${prefix}key ${id}`, value: { id } }))
+  const context = { equals, utils: { diff: () => "" } }
+  const verdict = await matchers.toHaveRecords.call(context, broker.topic("orders"), expected, { anyOrder })
+  verdict.message()
+  expect(verdict.pass).toBe(pass)
+  expect(comparisons).toBeLessThan(20 * ids.length)
 })
 
 it.each([

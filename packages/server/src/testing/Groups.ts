@@ -4,6 +4,7 @@ import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import * as RecordBatch from "@chronik-effect/core/record/RecordBatch.ts"
 import type { Claims, TopicPartition } from "@chronik-effect/core/testing/Claims.ts"
 import { Effect } from "effect"
+import { LATEST, listOffset } from "../client/kafka/Admin.ts"
 import type { ClientError } from "../client/kafka/ClientError.ts"
 import { recordsOf } from "../client/kafka/Fetch.ts"
 import { type DescribedGroup, describeGroup, groupOffsets, listGroups } from "../client/kafka/GroupAdmin.ts"
@@ -62,6 +63,8 @@ const countRecords = Effect.fnUntraced(function* (client: KafkaClient, range: Ra
  * transaction count, because its commit may already have been acknowledged.
  */
 const lagAt = Effect.fnUntraced(function* (client: KafkaClient, { topic, partition }: TopicPartition, offset: number) {
+  const latest = yield* listOffset(client, topic, partition, LATEST)
+  if (offset >= latest) return { end: latest, lag: 0 }
   const { start, stable, end } = yield* boundsOf(client, topic, partition)
   const from = Math.max(start, offset)
   const decided = yield* countRecords(client, { topic, partition, from, end: stable, committedOnly: true })

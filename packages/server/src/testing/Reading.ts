@@ -64,7 +64,7 @@ class Progress<A> {
     this.#selection = selection
   }
 
-  /** Reads what is new, and returns all selected records by partition and offset. */
+  /** Reads what is new, and returns the number of selected records. */
   readonly advance = Effect.fnUntraced({ self: this }, function* (client: KafkaClient, metadata: TopicMetadata) {
     const { topic, partition: only, committedOnly, select } = this.#selection
     if (metadata.topicId !== this.#topicId) {
@@ -87,8 +87,13 @@ class Progress<A> {
       }
       read.next = Math.max(from, end)
     }
-    return this.#partitions.flatMap(({ selected }) => selected)
+    return this.#partitions.reduce((sum, { selected }) => sum + selected.length, 0)
   })
+
+  /** Returns all selected records by partition and offset. */
+  selected(): Array<A> {
+    return this.#partitions.flatMap(({ selected }) => selected)
+  }
 }
 
 export async function records<A>(harness: Harness, selection: Selection<A>): Promise<Array<A>> {
@@ -96,8 +101,9 @@ export async function records<A>(harness: Harness, selection: Selection<A>): Pro
   return callClient(harness, (client) =>
     Effect.flatMap(requireTopic(client, selection.topic), (topic): Effect.Effect<Array<A>, Error> => {
       const { partition = 0 } = selection
+      const progress = new Progress(selection)
       return partition < topic.partitions.length
-        ? new Progress(selection).advance(client, topic)
+        ? Effect.map(progress.advance(client, topic), () => progress.selected())
         : Effect.fail(new Error(noSuchPartition(topic, partition)))
     })
   )
@@ -116,16 +122,18 @@ export function waitForRecords<A>(
     if (topic === undefined) return { saw: yield* noSuchTopic(client, name) }
     if (partition !== undefined && partition >= topic.partitions.length)
       return { saw: noSuchPartition(topic, partition) }
-    const value = yield* progress.advance(client, topic)
-    if (value.length >= count) {
-      if (!progress.hasOpenTransaction) return { value }
+    const found = yield* progress.advance(client, topic)
+    if (found >= count) {
+      if (!progress.hasOpenTransaction) return { value: progress.selected() }
       // The transaction's commit may already have been acknowledged, and the result must then include its records.
       const saw = yield* pendingMarkers(client)
-      return saw === undefined ? { value: yield* progress.advance(client, topic) } : { saw }
+      if (saw !== undefined) return { saw }
+      yield* progress.advance(client, topic)
+      return { value: progress.selected() }
     }
     const others = progress.leftOut === 0 ? "" : `, and ${progress.leftOut} that "where" rejected`
     const open = progress.hasOpenTransaction ? " An open transaction hides further records." : ""
-    return { saw: `Found ${counted(value.length, "record")}${others}.${open}` }
+    return { saw: `Found ${counted(found, "record")}${others}.${open}` }
   })
   const what = `${counted(count, "record")} in ${partition === undefined ? "" : `partition ${partition} of `}topic "${name}"`
   return waitFor(harness, { what, timeoutMs, check: () => withClient(harness, check) })

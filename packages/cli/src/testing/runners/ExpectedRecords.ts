@@ -66,20 +66,44 @@ export function recordLike(expected: ExpectedRecord, record: TopicRecord, equals
 }
 
 /**
+ * Returns a function that finds the records that may match an expectation, by the text of their key or value or by one
+ * of its JSON fields. Comparing every record with every expectation would take seconds for 1,000 records.
+ */
+export function candidatesAmong(records: ReadonlyArray<TopicRecord>) {
+  const indexes = new Map<string, Map<unknown, ReadonlyArray<TopicRecord>>>()
+  const having = (path: string, read: (record: TopicRecord) => unknown, wanted: unknown) => {
+    const index = indexes.get(path) ?? Map.groupBy(records, read)
+    indexes.set(path, index)
+    return index.get(wanted) ?? []
+  }
+  const choices = (part: "key" | "value", wanted: unknown): ReadonlyArray<ReadonlyArray<TopicRecord>> => {
+    if (typeof wanted === "string") return [having(part, (record) => record[part], wanted)]
+    if (isMatcher(wanted) || Object.prototype.toString.call(wanted) !== "[object Object]") return []
+    return Object.entries(Object(wanted))
+      .filter(([, field]) => typeof field === "string" || typeof field === "number")
+      .map(([name, field]) => having(`${part}.${name}`, (record) => Object(parsed(record[part] ?? ""))[name], field))
+  }
+  return ({ key, value }: ExpectedRecord): ReadonlyArray<TopicRecord> =>
+    [...choices("key", key), ...choices("value", value)].reduce((a, b) => (b.length < a.length ? b : a), records)
+}
+
+/**
  * Reorders records so that as many as possible stand at the index of an expectation that they match. Taking the first
  * match would not do: a loose expectation could take the only record of a strict one.
  */
 export function alignRecords<A, B>(
   records: ReadonlyArray<A>,
   expected: ReadonlyArray<B>,
-  matches: (record: A, expected: B) => boolean
+  matches: (record: A, expected: B) => boolean,
+  candidatesOf: (expected: B) => ReadonlyArray<A> = () => records
 ): ReadonlyArray<A> {
   const owners = new Map<A, number>()
   const place = (index: number, tried: Set<A>): boolean => {
     const fits = (record: A): boolean => !tried.has(record) && matches(record, expected[index]!)
+    const candidates = candidatesOf(expected[index]!)
     const found =
-      records.find((record) => !owners.has(record) && fits(record)) ??
-      records.find((record) => owners.has(record) && fits(record) && place(owners.get(record)!, tried.add(record)))
+      candidates.find((record) => !owners.has(record) && fits(record)) ??
+      candidates.find((record) => owners.has(record) && fits(record) && place(owners.get(record)!, tried.add(record)))
     if (found !== undefined) owners.set(found, index)
     return found !== undefined
   }

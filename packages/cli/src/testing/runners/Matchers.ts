@@ -19,7 +19,7 @@ import type {
   WaitForRecordsOptions,
   WaitOptions
 } from "../../testing.ts"
-import { alignRecords, type Equals, type ExpectedRecord, recordLike } from "./ExpectedRecords.ts"
+import { alignRecords, candidatesAmong, type Equals, type ExpectedRecord, recordLike } from "./ExpectedRecords.ts"
 
 export interface HaveRecordsOptions extends WaitForRecordsOptions {
   /** Accept the records in any order. Default: by partition, and then by offset. */
@@ -113,15 +113,15 @@ async function toHaveRecords(
   const { anyOrder = false, ...wait } = options
   const { records, report } = await awaitRecords(this, topic, expected.length, wait)
   const matches = (record: TopicRecord, one: ExpectedRecord) => this.equals(recordLike(one, record, this.equals), one)
-  const actual = (anyOrder ? alignRecords(records, expected, matches) : records).map((record, index) =>
+  const aligned = () => alignRecords(records, expected, matches, candidatesAmong(records))
+  const actual = (anyOrder ? aligned() : records).map((record, index) =>
     recordLike(expected[index] ?? expected.at(-1) ?? { key: "", value: "" }, record, this.equals)
   )
   const message = (): string => {
     if (this.isNot === true)
       return `Expected topic "${topic.name}" not to have exactly these records:${listed(records)}`
     const isReordered =
-      records.length === expected.length &&
-      alignRecords(records, expected, matches).every((record, index) => matches(record, expected[index]!))
+      records.length === expected.length && aligned().every((record, index) => matches(record, expected[index]!))
     const hint = isReordered && report === "" ? " Only the order differs. To accept that, pass { anyOrder: true }." : ""
     return `Topic "${topic.name}" does not have the expected records.${hint}\n\n${this.utils.diff(expected, actual)}${report}`
   }
