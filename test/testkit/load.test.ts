@@ -40,6 +40,20 @@ it("runs a call that overlaps a reset after the topics exist again", async () =>
   expect(offsets).toHaveLength(3)
 })
 
+it("keeps a call that waits for a restart out of the reset that follows", async () => {
+  await using broker = await startBroker({ topics: ["first", "second", { name: "orders", partitions: 3 }] })
+  await broker.adminClient.topic({ topic: "orders" })
+  await broker.stop()
+  const started = broker.restart()
+  await Promise.resolve()
+  const produced = broker.produce("orders", { value: "book", partition: 2 })
+  const described = broker.adminClient.topic({ topic: "orders" })
+  for (let step = 0; step < 10; step++) await Promise.resolve()
+  const [placed, topic] = await Promise.all([produced, described, started, broker.reset()])
+  expect(placed).toEqual([{ partition: 2, offset: 0 }])
+  expect(topic.partitions).toHaveLength(3)
+})
+
 it.each([
   { anyOrder: true, prefix: "", pass: true },
   { anyOrder: false, prefix: "other ", pass: false }

@@ -80,9 +80,7 @@ export class Harness {
 
   /** Runs an effect with the services of a serving node. If the only node is restarting, it waits for that. */
   async run<A, E>(effect: Effect.Effect<A, E, NodeServices>): Promise<A> {
-    while (!this.nodes.some(({ isServing }) => isServing) && this.nodes.some(({ willServe }) => willServe)) {
-      await Effect.runPromise(this.nextChange())
-    }
+    while (this.#isRestarting) await Effect.runPromise(this.nextChange())
     return this.servingNode().run(effect)
   }
 
@@ -127,9 +125,18 @@ export class Harness {
     return reset
   }
 
-  /** Resolves when no reset is pending. A call that did not wait could auto-create a topic before a hook creates it. */
-  async afterResets(): Promise<void> {
-    while (this.#lastReset !== undefined) await this.#lastReset
+  /**
+   * Waits for pending resets, and for a restart of the only node. A call that ran during a reset could miss a topic, or
+   * auto-create it before a hook does.
+   */
+  async afterRestarts(): Promise<void> {
+    while (this.#lastReset !== undefined || this.#isRestarting) {
+      await (this.#lastReset ?? Effect.runPromise(this.nextChange()))
+    }
+  }
+
+  get #isRestarting(): boolean {
+    return !this.nodes.some(({ isServing }) => isServing) && this.nodes.some(({ willServe }) => willServe)
   }
 
   #reset(): Promise<void> {

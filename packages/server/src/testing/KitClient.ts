@@ -64,7 +64,7 @@ export const withClient = <A, E>(harness: Harness, call: ClientCall<A, E>): Effe
 
 /** Like `withClient`, as a promise. It also waits for a reset, so the hooks of a reset must not use it. */
 export async function callClient<A, E>(harness: Harness, call: ClientCall<A, E>): Promise<A> {
-  await harness.afterResets()
+  await harness.afterRestarts()
   return Effect.runPromise(withClient(harness, call)).catch((cause: unknown) => {
     if (!harness.isClosed) throw cause
     throw new Error('The broker was closed before the call finished. Is an "await" missing?', { cause })

@@ -159,9 +159,9 @@ export class TestNode {
     return Effect.runPromiseWith(services as Context.Context<TestServices>)(effect)
   }
 
-  /** Makes an admin call to the current run. It waits for a start that is in progress. */
+  /** Makes an admin call to the current run. It waits for a start or a reset that is in progress. */
   readonly callAdmin: CallAdmin = async (request) => {
-    while (!this.isServing && this.willServe) await Effect.runPromise(this.harness.nextChange())
+    await this.harness.afterRestarts()
     return this.#running?.callAdmin(request) ?? noResponses()
   }
 

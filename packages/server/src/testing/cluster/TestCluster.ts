@@ -133,6 +133,7 @@ export class TestCluster {
 
   /** Makes an admin call at a node that serves or is about to. Without one, the call gets no response and fails. */
   readonly callAdmin: CallAdmin = async (request) => {
+    await this.harness.afterRestarts()
     const { nodes } = this.topology
     const node = nodes.find(({ isServing }) => isServing) ?? nodes.find(({ willServe }) => willServe)
     return node?.callAdmin(request) ?? noResponses()
