@@ -376,6 +376,16 @@ describe("mistakes", () => {
     expect(faults.verify).toThrow("threw SyntaxError")
   })
 
+  test("an async predicate is an error, because its promise would match every request", async () => {
+    const { broker, faults, ask } = await start()
+    const where = (async () => false) as never
+    const fault = faults.on("ApiVersions", { where }).delay(0)
+    await ask(ApiVersionsApi, 3, {})
+    await expect(broker.waitForRequest({ where })).rejects.toThrow("not a promise")
+    expect(() => broker.requests({ where })).toThrow("not a promise")
+    await expect(fault.waitForHits()).rejects.toThrow("not a promise")
+  })
+
   test("a chain without an action is an unhandled rejection", async () => {
     const { faults } = await start()
     const runners = process.listeners("unhandledRejection")

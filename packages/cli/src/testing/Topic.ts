@@ -11,6 +11,7 @@ import {
 import { utf8Text } from "@chronik-effect/core/base/Bytes.ts"
 import type { ReadRecord } from "@chronik-effect/core/record/Records.ts"
 import { duration } from "@chronik-effect/core/testing/Duration.ts"
+import { fitsWhere } from "@chronik-effect/core/testing/RuleChecks.ts"
 import type { Harness } from "@chronik-effect/server/testing/Harness.ts"
 import * as Reading from "@chronik-effect/server/testing/Reading.ts"
 import { kitCall, timeoutMsOf } from "./Calls.ts"
@@ -64,9 +65,7 @@ const selectionOf = (topic: string, options: RecordsOptions): Reading.Selection<
   committedOnly: options.isolation !== "read_uncommitted",
   select: (partition, stored) => {
     const record = recordOf(topic, partition, stored)
-    const matches: unknown = options.where === undefined || options.where(record)
-    if (matches instanceof Promise) throw new TypeError("where must return true or false, not a promise.")
-    return matches ? record : undefined
+    return fitsWhere(options.where, record) ? record : undefined
   }
 })
 

@@ -18,6 +18,7 @@ import type { FaultAction, FaultRule, Phase } from "@chronik-effect/core/testing
 import { MEMBER_APIS } from "@chronik-effect/core/testing/Layouts.ts"
 import type { Outcome } from "@chronik-effect/core/testing/LoggedRequest.ts"
 import { matchingParts, type Part, type Struct, textOf, withOnly } from "@chronik-effect/core/testing/Parts.ts"
+import { fitsWhere } from "@chronik-effect/core/testing/RuleChecks.ts"
 import type { SessionMirror } from "@chronik-effect/core/testing/SessionMirror.ts"
 import type { Deadlines } from "../actor/Deadlines.ts"
 import type { Request } from "../network/RequestHandler.ts"
@@ -112,7 +113,7 @@ export class Exchange implements QueuedRequest {
     const { where } = fault.definition
     if (where === undefined) return true
     try {
-      return Boolean(where(this.#entry.view(this.#frame && this.#decode(this.#frame))))
+      return fitsWhere(where, this.#entry.view(this.#frame && this.#decode(this.#frame)))
     } catch (cause) {
       fault.failure = { cause }
       this.#node.harness.changed()

@@ -1,6 +1,7 @@
 /** The calls on faults and on the request log that the library and the admin API share. */
 import { describeMatch, type LogFilter } from "@chronik-effect/core/testing/FaultRule.ts"
 import type { LoggedRequest } from "@chronik-effect/core/testing/LoggedRequest.ts"
+import { fitsWhere } from "@chronik-effect/core/testing/RuleChecks.ts"
 import type { InstalledFault } from "./FaultTable.ts"
 import type { Harness } from "./Harness.ts"
 import { IDLE_LIMITS, LOG_LIMITS } from "./RequestLog.ts"
@@ -27,7 +28,7 @@ export const findRequests = ({ requests }: Harness, query: LogQuery): Array<Logg
     )
   }
   const found = requests.find(query).map((entry) => entry.view())
-  return found.filter((request) => query.where === undefined || query.where(request))
+  return found.filter((request) => fitsWhere(query.where, request))
 }
 
 /** Waits for the first matching request that has ended, or for one in progress if the query asks for `pending`. */
@@ -42,7 +43,7 @@ export const waitForRequest = (harness: Harness, query: LogQuery, timeoutMs?: nu
         if (entry.outcome === "pending" && query.outcome !== "pending") pending++
         else if (!rejected.has(entry)) {
           const value = entry.view()
-          if (query.where === undefined || query.where(value)) return { value }
+          if (fitsWhere(query.where, value)) return { value }
           rejected.add(entry)
         }
       }
