@@ -35,6 +35,22 @@ const resultsOf = ({ responses }: FetchResponse) =>
 const NOT_LEADER = ErrorCode.NOT_LEADER_OR_FOLLOWER
 
 describe("errors", () => {
+  test.each([
+    ["NOT_ENOUGH_REPLICAS", [0, 1, 0, 1], ["NOT_ENOUGH_REPLICAS", "OUT_OF_ORDER_SEQUENCE_NUMBER"], ["0:0", "0:1"]],
+    ["MESSAGE_TOO_LARGE", [0, 1], ["MESSAGE_TOO_LARGE"], ["0:1"]]
+  ] as const)("after %s, a new producer's later batch waits only for a retry", async (error, sent, errors, values) => {
+    const { broker, faults, ask, stored } = await start()
+    faults.on("Produce").times(1).error(error)
+    for (const baseSequence of sent) {
+      const record = { timestamp: Date.now(), value: Buffer.from(String(baseSequence)) }
+      const records = buildBatch([record], { producerId: 7, producerEpoch: 0, baseSequence })
+      const topicData = [{ name: "orders", partitionData: [{ index: 0, records }] }]
+      await ask(ProduceApi, 9, { acks: -1, timeoutMs: 30_000, topicData })
+    }
+    expect(broker.requests({ api: "Produce" }).flatMap((request) => request.errors)).toEqual(errors)
+    expect(await stored()).toEqual(values)
+  })
+
   test("an old version gets the error that Kafka sends in place of a newer one", async () => {
     const { faults, ask } = await start()
     faults.on("EndTxn").error("PRODUCER_FENCED")

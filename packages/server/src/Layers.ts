@@ -284,7 +284,7 @@ export interface Platform {
   readonly interceptor?: Layer.Layer<
     RequestHandler,
     never,
-    RequestHandler | MetadataStore | NodeConfig | Deadlines | GroupCoordinator
+    RequestHandler | MetadataStore | NodeConfig | Deadlines | GroupCoordinator | Partitions.Partitions
   >
   /** Replaces the node's own admin port. The test kit's port stays bound while the node restarts. */
   readonly adminPort?: (nodeRef: NodeRef) => ReturnType<typeof AdminPort.layer>

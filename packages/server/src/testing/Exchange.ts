@@ -13,15 +13,18 @@ import { decodeResponse, encodeResponseFrame } from "@chronik-effect/core/protoc
 import { codecOf } from "@chronik-effect/core/protocol/Message.ts"
 import type { FetchRequest, FetchResponse } from "@chronik-effect/core/protocol/messages/01_Fetch.ts"
 import { Writer } from "@chronik-effect/core/protocol/Writer.ts"
+import { HEADER_BYTES } from "@chronik-effect/core/record/RecordBatch.ts"
 import { type Failure, planFailure, withFailure } from "@chronik-effect/core/testing/ErrorResponses.ts"
 import type { FaultAction, FaultRule, Phase } from "@chronik-effect/core/testing/FaultRule.ts"
 import { MEMBER_APIS } from "@chronik-effect/core/testing/Layouts.ts"
 import type { Outcome } from "@chronik-effect/core/testing/LoggedRequest.ts"
-import { matchingParts, type Part, type Struct, textOf, withOnly } from "@chronik-effect/core/testing/Parts.ts"
+import { fieldOf, matchingParts, type Part, type Struct, textOf, withOnly } from "@chronik-effect/core/testing/Parts.ts"
 import { fitsWhere } from "@chronik-effect/core/testing/RuleChecks.ts"
 import type { SessionMirror } from "@chronik-effect/core/testing/SessionMirror.ts"
 import type { Deadlines } from "../actor/Deadlines.ts"
+import { RETRIABLE_NAMES } from "../client/kafka/ClientError.ts"
 import type { Request } from "../network/RequestHandler.ts"
+import type { Partitions } from "../replication/Partitions.ts"
 import type { ClientConnection, QueuedRequest } from "./ClientConnection.ts"
 import type { InstalledFault } from "./FaultTable.ts"
 import { concatenated, ForwardedRequest } from "./ForwardedRequest.ts"
@@ -34,6 +37,7 @@ export interface NodeAccess {
   readonly handle: (request: Request) => void
   readonly deadlines: Deadlines["Service"]
   readonly sessions: SessionMirror
+  readonly partitions: Partitions["Service"]
   /** Evicts a group member, and reports whether it was one. */
   readonly evict: (group: string, memberId: string, done: (wasMember: boolean) => void) => void
 }
@@ -184,6 +188,7 @@ export class Exchange implements QueuedRequest {
     const needsHandler = this.#parts.length > 0 || api === "Metadata" || api === "Fetch"
     this.#phase = "after"
     this.#actions.clear()
+    if (api === "Produce") this.#expectRetries()
     if (!needsHandler || this.#failures.some(({ isTopLevel }) => isTopLevel)) this.#respond()
     else {
       const body = this.#failures.length === 0 ? undefined : this.#remainingBody()
@@ -191,6 +196,20 @@ export class Exchange implements QueuedRequest {
     }
     this.#releaseBytes()
     this.#connection.passed()
+  }
+
+  /**
+   * Tells the partitions of the batches that failed temporarily, as the handler would. A new producer's next batch, which
+   * is already in flight, would otherwise be stored first, and the retry never.
+   */
+  #expectRetries(): void {
+    const failed = this.#failures.flatMap(({ error, parts }) => (RETRIABLE_NAMES.has(error) ? parts : []))
+    for (const { topic = "", partition, path } of failed) {
+      if (partition === undefined) continue
+      const batch = fieldOf(path.at(-1)!.entry, "records")
+      if (!(batch instanceof Uint8Array) || batch.length < HEADER_BYTES) continue
+      this.#node.partitions.find(topic, partition)?.noteRejected(batch)
+    }
   }
 
   #remainingBody(): Uint8Array {

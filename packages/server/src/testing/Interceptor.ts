@@ -25,6 +25,7 @@ import { REQUEST_ELEMENTS_MAX } from "../handlers/RequestBody.ts"
 import type { Platform } from "../Layers.ts"
 import { MetadataStore } from "../metadata/MetadataStore.ts"
 import { type Connection, type Request, RequestHandler } from "../network/RequestHandler.ts"
+import { Partitions } from "../replication/Partitions.ts"
 import { ClientConnection, type QueuedRequest } from "./ClientConnection.ts"
 import { type Decoded, Exchange, type NodeAccess } from "./Exchange.ts"
 import type { TestNode } from "./TestNode.ts"
@@ -96,6 +97,7 @@ const make = Effect.fnUntraced(function* ({ harness }: TestNode) {
     handle: handler.handle,
     deadlines: yield* Deadlines,
     sessions,
+    partitions: yield* Partitions,
     evict: yield* makeEvict
   }
   const connections = new Map<Connection, ClientConnection>()

@@ -32,7 +32,7 @@ export class ClientError extends Data.TaggedError("ClientError")<{
 }> {}
 
 /** The errors that fresh metadata or a short wait can resolve. */
-const RETRIABLE_NAMES: ReadonlySet<string> = new Set([
+export const RETRIABLE_NAMES: ReadonlySet<string> = new Set([
   "UNKNOWN_TOPIC_OR_PARTITION",
   "LEADER_NOT_AVAILABLE",
   "NOT_LEADER_OR_FOLLOWER",
