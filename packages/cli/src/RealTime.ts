@@ -11,9 +11,15 @@ type Callback = (...args: Array<unknown>) => void
 
 const node: Partial<NodeJS.Process> | undefined = globalThis.process
 
-/** Jest and Vitest mark a fake with `clock`. Spies and the fakes of `node:test` have other names than the original. */
-const isReal = (candidate: unknown, name: string): boolean =>
-  typeof candidate === "function" && candidate.name === name && !("clock" in candidate)
+/**
+ * Jest and Vitest mark a fake with `clock`, spies have `mock`, and the fakes of `node:test` are bound private methods.
+ * Any other wrapper, such as a monitoring agent's, keeps real time and is faster than the equivalents below.
+ */
+const isReal = (candidate: unknown): boolean =>
+  typeof candidate === "function" &&
+  !("clock" in candidate) &&
+  Reflect.get(candidate, "mock") === undefined &&
+  !candidate.name.startsWith("bound #")
 
 /** A timer on the `Scheduler` class of `node:timers/promises`. Runners replace only the methods of its instance. */
 class SchedulerTimer {
@@ -84,7 +90,7 @@ const realTimers = () => {
   if (timers === undefined) return globalThis
   const sets = ["setTimeout", "setInterval", "setImmediate"] as const
   const clears = ["clearTimeout", "clearInterval", "clearImmediate"] as const
-  return [...sets, ...clears].every((name) => isReal(timers[name], name)) ? timers : schedulerTimers()
+  return [...sets, ...clears].every((name) => isReal(timers[name])) ? timers : schedulerTimers()
 }
 
 export const { setTimeout, clearTimeout, setInterval, clearInterval, setImmediate, clearImmediate } = realTimers()
@@ -92,12 +98,12 @@ export const { setTimeout, clearTimeout, setInterval, clearInterval, setImmediat
 export const queueMicrotask = (task: () => void): void => void Promise.resolve().then(task)
 
 export const nextTick: (task: Callback, ...args: Array<unknown>) => void =
-  node?.nextTick !== undefined && isReal(node.nextTick, "nextTick")
+  node?.nextTick !== undefined && isReal(node.nextTick)
     ? node.nextTick
     : (task, ...args) => queueMicrotask(() => task(...args))
 
 /** Undefined if it is already faked. Effect's `Clock` then uses `performanceNow`. */
-export const hrtime = isReal(node?.hrtime, "hrtime") ? node?.hrtime : undefined
+export const hrtime = isReal(node?.hrtime) ? node?.hrtime : undefined
 
 // The build would redirect `Date.now` here too.
 const { now } = Date
