@@ -271,7 +271,7 @@ describe("a key in another format", () => {
 it("explains a missing or unusable certificate", async () => {
   const start = (config: Record<string, string>) =>
     startEmbedded({ config: { listeners: "SSL://127.0.0.1:0", ...config } })
-  await expect(start({})).rejects.toThrow("Set its file with --tls-cert")
+  await expect(start({})).rejects.toThrow('Set its file with the config "ssl.keystore.location"')
   await expect(start({ "ssl.keystore.location": path("ca") })).rejects.toThrow("cannot be used")
   await expect(start({ "ssl.keystore.location": path("nowhere") })).rejects.toThrow("no such file")
 })
