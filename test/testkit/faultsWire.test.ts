@@ -344,17 +344,17 @@ describe("the request log", () => {
 describe("mistakes", () => {
   test("wrong arguments are type errors and exceptions", async () => {
     const { broker, faults } = await start()
-    // @ts-expect-error
+    // @ts-expect-error: the API name is misspelled
     expect(() => faults.on("Prodcue")).toThrow('Did you mean "Produce"?')
-    // @ts-expect-error
+    // @ts-expect-error: a Fetch names no group
     expect(() => faults.on("Fetch", { group: "billing" })).toThrow('Fetch requests cannot be selected by "group"')
-    // @ts-expect-error
+    // @ts-expect-error: a Heartbeat names no topic
     expect(() => faults.on(["Produce", "Heartbeat"], { topic: "orders" })).toThrow("Heartbeat requests cannot")
-    // @ts-expect-error
+    // @ts-expect-error: the field is misspelled
     expect(() => faults.on("Produce", { topc: "orders" })).toThrow('Did you mean "topic"?')
-    // @ts-expect-error
+    // @ts-expect-error: this is the error's old name
     expect(() => faults.on("Produce").error("NOT_LEADER_FOR_PARTITION")).toThrow('calls it "NOT_LEADER_OR_FOLLOWER"')
-    // @ts-expect-error
+    // @ts-expect-error: a Heartbeat names no topic
     expect(() => broker.requests({ api: "Heartbeat", topic: "orders" })).toThrow("Heartbeat requests cannot")
     expect(() => faults.on("Produce").times(0).hold()).toThrow("times must be an integer of at least 1")
     expect(() => faults.on("Produce").evict()).toThrow("Produce requests name no member")

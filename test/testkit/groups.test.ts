@@ -184,7 +184,7 @@ describe("lag and waitUntilCaughtUp", () => {
     expect((await group.describe()).partitions).toMatchObject([{ committed: 1 }, { committed: 1 }])
   })
 
-  test("a topic counts if a member subscribes to it, even if nobody is assigned it", async () => {
+  test("a topic counts if a member subscribes to it, even if it is not assigned yet", async () => {
     const [topic, other] = [await oldTopic(), await oldTopic()]
     const group = broker.group(topic)
     // A leader does this if its metadata is older than the topic.

@@ -173,7 +173,7 @@ export const SLEEPERS: ReadonlyMap<string, string> = new Map([
   ["packages/server/src/peer/PeerLinks.ts", "the interval for closing unresponsive connections"],
   ["packages/server/src/client/kafka/KafkaClient.ts", "the delay between two attempts"],
   ["packages/server/src/client/kafka/Connection.ts", "the response timeout"],
-  ["packages/server/src/testing/Wait.ts", "the timeout of a wait"],
+  ["packages/server/src/testing/Wait.ts", "the timeout of a wait, and the pause between costly checks"],
   ["packages/server/src/io/CodecThread.ts", "the timeout of an idle thread"],
   ["packages/server/src/admin/Observing.ts", "the interval at which an embedding program gets spans and metrics"],
   ["packages/server/src/admin/RpcCalls.ts", "the interval of keep-alives"],

@@ -1,4 +1,4 @@
-/** The loop behind every wait of the test kit. It checks a condition after each change, and never on a timer. */
+/** The loop behind every wait of the test kit. It checks a condition again only after a change. */
 import { Deferred, Effect } from "effect"
 import { ClientError } from "../client/kafka/ClientError.ts"
 import { runtime } from "../io/Runtime.ts"

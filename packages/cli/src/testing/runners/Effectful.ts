@@ -62,7 +62,7 @@ const isHandle = (value: unknown): value is object =>
 
 const effectfulValue = (value: unknown): unknown => (isHandle(value) ? effectful(value) : value)
 
-/** Returns the effectful form of a method. `receiver` is evaluated anew each time an effect runs. */
+/** Returns the effectful form of a method. `receiver` is evaluated each time an effect runs. */
 const methodOf =
   (receiver: () => object, name: string) =>
   (...args: ReadonlyArray<unknown>): unknown => {
