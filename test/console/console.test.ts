@@ -3,7 +3,7 @@ import { createServer, type Server } from "node:http"
 import type { AddressInfo } from "node:net"
 import type { RunningNode } from "@chronik-effect/server/observe/StartReport.ts"
 import { Kafka, logLevel } from "kafkajs"
-import type { Browser } from "playwright-core"
+import type { Browser, Route } from "playwright-core"
 import { afterAll, beforeAll, describe, expect, it } from "vitest"
 import { ANY_PORT, startNode } from "../../packages/server/test/admin/Node.ts"
 import { hasBrowser, openBrowser, openPage } from "./Browser.ts"
@@ -66,7 +66,7 @@ describe.skipIf(!hasBrowser)("the console", { timeout: 120_000 }, () => {
 
     await page.keyboard.press("4")
     await page.getByLabel("API").selectOption("Produce")
-    const trace = page.locator(".traces li").first()
+    const trace = page.locator(".traces li", { has: page.locator(".api", { hasText: "Produce" }) }).first()
     await trace.getByRole("button").click()
     // Each stage has its own bar.
     await trace.locator(".waterfall .stage").nth(2).waitFor()
@@ -107,6 +107,20 @@ describe.skipIf(!hasBrowser)("the console", { timeout: 120_000 }, () => {
       await page.locator("main :is(td, .fiber)").first().waitFor()
     }
     expect(errors).toEqual([])
+  })
+
+  it("does not show the previous filter's requests while it loads the new ones", async () => {
+    const { page } = await openPage(browser, `${urlOf(node)}#/requests`)
+    await page.locator(".traces li").first().waitFor()
+    const held = Promise.withResolvers<Route>()
+    await page.route("**/api/Traces", (route) =>
+      route.request().postDataJSON().api === "Produce" ? held.resolve(route) : route.continue()
+    )
+    await page.getByLabel("API").selectOption("Produce")
+    const request = await held.promise
+    expect(await page.locator(".traces li").count()).toBe(0)
+    await request.continue()
+    expect(await page.locator(".traces .api").first().textContent()).toBe("Produce")
   })
 
   it("distinguishes a hidden config from an unset one", async () => {

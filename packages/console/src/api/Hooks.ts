@@ -12,7 +12,10 @@ import {
 } from "./Calls.ts"
 
 export interface CallState<A> {
-  /** The last result. It is kept while the next call is pending, and if that call fails. */
+  /**
+   * The last result. It is kept while the next call is pending, and if that call fails, unless the payload has changed
+   * in more than its `search` and `limit`.
+   */
   readonly value: A | undefined
   readonly error: CallError | undefined
   readonly refresh: () => void
@@ -23,13 +26,18 @@ const RETRY_MS = 2_000
 export const errorOf = (error: unknown): CallError =>
   error instanceof CallError ? error : new CallError("Defect", String(error))
 
+/** Identifies what a call asks about. `search` and `limit` only narrow a list, which should not flicker while typing. */
+const subjectOf = (tag: CallTag, payload: unknown): string =>
+  JSON.stringify([tag, payload], (key, value) => (key === "search" || key === "limit" ? undefined : value))
+
 /**
  * Makes the call on the first render, and repeats it every `everyMs` and whenever the payload changes. Polling pauses
  * while the page is hidden.
  */
 export function useCall<T extends CallTag>(tag: T, payload: Payload<T>, everyMs?: number): CallState<Success<T>> {
-  const [state, setState] = useState<{ value?: Success<T>; error?: CallError }>({})
+  const [state, setState] = useState<{ subject?: string; value?: Success<T>; error?: CallError }>({})
   const [round, setRound] = useState(0)
+  const subject = subjectOf(tag, payload)
   const text = JSON.stringify(payload)
   // The effect depends on the payload's JSON text. Incrementing `round` repeats the call.
   useEffect(() => {
@@ -43,13 +51,13 @@ export function useCall<T extends CallTag>(tag: T, payload: Payload<T>, everyMs?
     const run = () => {
       call(tag, payload, controller.signal).then(
         (value) => {
-          setState({ value })
+          setState({ subject, value })
           if (everyMs !== undefined) later(everyMs)
         },
         (error: unknown) => {
           if (controller.signal.aborted) return
           const failure = errorOf(error)
-          setState((before) => ({ ...before, error: failure }))
+          setState((before) => ({ ...(before.subject === subject ? before : { subject }), error: failure }))
           if (everyMs !== undefined || failure.tag === "Gone") later(Math.max(everyMs ?? 0, RETRY_MS))
         }
       )
@@ -61,7 +69,8 @@ export function useCall<T extends CallTag>(tag: T, payload: Payload<T>, everyMs?
     }
   }, [tag, text, everyMs, round])
   const refresh = useCallback(() => setRound((before) => before + 1), [])
-  return { value: state.value, error: state.error, refresh }
+  const { value, error } = state.subject === subject ? state : {}
+  return { value, error, refresh }
 }
 
 export interface StreamState<A> {
