@@ -164,9 +164,9 @@ describe("waitUntilReady", () => {
 
 describe("lag and waitUntilCaughtUp", () => {
   test("a group that does not exist is not caught up", async () => {
-    const group = broker.group("nobody")
-    await expect(group.waitUntilCaughtUp({ timeout: 0 })).rejects.toThrow('Group "nobody" does not exist.')
-    await expect(group.lag()).rejects.toThrow('Group "nobody" does not exist.')
+    const group = broker.group("missing")
+    await expect(group.waitUntilCaughtUp({ timeout: 0 })).rejects.toThrow('Group "missing" does not exist.')
+    await expect(group.lag()).rejects.toThrow('Group "missing" does not exist.')
     await expect(group.waitUntilReady({ member: 2 } as never)).rejects.toThrow('Did you mean "members"?')
   })
 

@@ -8,6 +8,7 @@
  * A Fetch changes nothing, so the handler always gets all its partitions, which keeps its session intact. A Fetch that
  * was already waiting for records when a `before` fault was added meets that fault when its response is ready.
  */
+import { concatBytes } from "@chronik-effect/core/base/Bytes.ts"
 import type { Api } from "@chronik-effect/core/protocol/Api.ts"
 import { decodeResponse, encodeResponseFrame } from "@chronik-effect/core/protocol/Frame.ts"
 import { codecOf } from "@chronik-effect/core/protocol/Message.ts"
@@ -27,7 +28,7 @@ import type { Request } from "../network/RequestHandler.ts"
 import type { Partitions } from "../replication/Partitions.ts"
 import type { ClientConnection, QueuedRequest } from "./ClientConnection.ts"
 import type { InstalledFault } from "./FaultTable.ts"
-import { concatenated, ForwardedRequest } from "./ForwardedRequest.ts"
+import { ForwardedRequest } from "./ForwardedRequest.ts"
 import type { Harness } from "./Harness.ts"
 import type { LogEntry } from "./RequestLog.ts"
 
@@ -218,7 +219,7 @@ export class Exchange implements QueuedRequest {
     const remaining = api.name === "Fetch" ? { ...body, maxWaitMs: 0 } : withOnly(this.#entry.api, body, this.#parts)
     const writer = new Writer(1024)
     codecOf(api.request, this.#entry.version).encode(writer, remaining)
-    return concatenated(writer.finish())
+    return concatBytes(writer.finish())
   }
 
   #handled(frame: Uint8Array | undefined): void {
@@ -267,7 +268,7 @@ export class Exchange implements QueuedRequest {
 
   #encode(response: Struct): Uint8Array {
     const { apiVersion, correlationId } = this.#request
-    return concatenated(encodeResponseFrame(this.#decoded.api, apiVersion, correlationId, response))
+    return concatBytes(encodeResponseFrame(this.#decoded.api, apiVersion, correlationId, response))
   }
 
   #releaseBytes(): void {

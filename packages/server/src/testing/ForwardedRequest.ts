@@ -1,16 +1,7 @@
 /** A client's request as the handlers get it from the interceptor: its response goes back to the interceptor. */
+import { concatBytes } from "@chronik-effect/core/base/Bytes.ts"
 import type { Connection, Lease, Request } from "../network/RequestHandler.ts"
 import type { Handling } from "../observe/Waits.ts"
-
-export const concatenated = (parts: ReadonlyArray<Uint8Array>): Uint8Array => {
-  const whole = new Uint8Array(parts.reduce((bytes, part) => bytes + part.length, 0))
-  let at = 0
-  for (const part of parts) {
-    whole.set(part, at)
-    at += part.length
-  }
-  return whole
-}
 
 /** It has no `sendAhead`, because bytes that are already on the socket could be neither logged nor changed. */
 export class ForwardedRequest implements Request {
@@ -59,7 +50,7 @@ export class ForwardedRequest implements Request {
   }
 
   respond(parts: ReadonlyArray<Uint8Array>, leases: ReadonlyArray<Lease> = []): void {
-    const frame = concatenated(parts)
+    const frame = concatBytes(parts)
     for (const lease of leases) lease.release()
     this.#onResponse(frame)
   }
