@@ -27,17 +27,18 @@
  */
 import { assert } from "../base/Assert.ts"
 
+/** Kinds 4 to 10 occur only in data directories of formats 2 to 7. */
 export const WalRecordKind = {
+  /** A record batch that is appended to a log, exactly as consumers receive it. */
   Batch: 1,
   Metadata: 2,
   Vote: 3,
-  Promise: 4,
-  Marker: 5,
-  HighWatermark: 6,
-  Truncate: 7,
-  LogStart: 8,
-  Hosted: 9,
-  Placed: 10
+  /** A copy of an earlier Batch record, which replaces it. */
+  Relocated: 11,
+  /** Any other change to a log (`log/Edit`). */
+  Edit: 12,
+  /** An empty record. Its writer learns when everything before it is durable. */
+  Mark: 13
 } as const
 export type WalRecordKind = (typeof WalRecordKind)[keyof typeof WalRecordKind]
 
@@ -181,7 +182,7 @@ export const recordLength = (bytes: Uint8Array, at: number) =>
 
 /** Returns whether the block's CRC covers only the batch header of such a record. */
 export const isExcludedFromCrc = (kind: number, length: number) =>
-  kind === WalRecordKind.Batch && length >= BATCH_COVERED_WHOLE_BELOW
+  (kind === WalRecordKind.Batch || kind === WalRecordKind.Relocated) && length >= BATCH_COVERED_WHOLE_BELOW
 
 /** zlib's CRC-32. `seed` is the CRC of the preceding bytes. */
 export type Crc32 = (bytes: Uint8Array, seed?: number) => number

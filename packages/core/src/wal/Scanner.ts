@@ -69,6 +69,8 @@ export interface Run {
 export interface ScannedLog {
   readonly _tag: "Log"
   readonly runs: ReadonlyArray<Run>
+  /** The sequence number of the first block, or 0 for an empty log. */
+  readonly firstSequence: number
   /** The sequence number and CRC of the last block. Both are 0 for an empty log. */
   readonly lastSequence: number
   readonly lastCrc: number
@@ -219,6 +221,7 @@ class LogScan {
   readonly #segmentBytes: number
   readonly #reader: BlockReader
   readonly #runs: Array<Run> = []
+  #firstSequence = 0
   /** The sequence number, CRC and clean-stop flag of the last block in the chain. */
   #sequence = 0
   #crc = 0
@@ -262,6 +265,7 @@ class LogScan {
     return {
       _tag: "Log",
       runs: this.#runs,
+      firstSequence: this.#firstSequence,
       lastSequence: this.#sequence,
       lastCrc: this.#crc,
       cleanStop: this.#clean,
@@ -307,6 +311,7 @@ class LogScan {
     // durable, which is true for the WAL but not for the files that they describe.
     if (salt !== this.#salt) this.#unprovenOfAll.push(...this.#unproven())
     this.#salt = salt
+    this.#firstSequence ||= header.sequence
     this.#sequence = header.sequence
     this.#crc = header.crc
     this.#clean = (header.flags & CLEAN_STOP) !== 0

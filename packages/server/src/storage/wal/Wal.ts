@@ -243,6 +243,8 @@ export class Wal extends Context.Service<
     readonly isUnderPressure: () => boolean
     /** Completes when another block is durable, or a segment has been created or freed. */
     readonly progress: Effect.Effect<void, WalFailed>
+    /** Returns the end of all reserved records. */
+    readonly endAddress: () => number
     /** Returns the address below which everything is on disk. */
     readonly durableAddress: () => number
     /** Completes when everything reserved so far is durable. */
@@ -285,10 +287,14 @@ export class Wal extends Context.Service<
     readonly erase: Effect.Effect<void>
     readonly recovered: {
       /**
-       * Visits every record found at startup, in order. Rereads the files on each call, so use it only before the first
-       * `release`.
+       * Visits the records found at startup, in order. Records below `from` may be skipped. Rereads the files on each
+       * call, so use it only before the first `release`.
        */
-      readonly frames: (visit: WalRecordVisitor) => void
+      readonly frames: (visit: WalRecordVisitor, from?: number) => void
+      /** Whether the WAL still has its very first block, or has no block at all. */
+      readonly isComplete: boolean
+      /** The address ranges of the valid blocks, in order. */
+      readonly runs: ReadonlyArray<{ readonly start: number; readonly end: number }>
       /** Visits the records of the blocks that hold metadata or votes, and of a few other blocks. */
       readonly metadata: (visit: WalRecordVisitor) => void
       /** Whether the last run synced everything and wrote the clean shutdown mark. */

@@ -152,11 +152,11 @@ export class WalAppender {
     const directBytes = this.#directBytes + bytes
     if (this.#directBytes > 0 && directBytes > this.#limits.pendingBytesMax) return this.#reject()
     if (this.#end + RECORD_HEADER_BYTES + length <= this.#batchLimit) return true
-    return length <= this.recordBytesMax && this.#openBlock(WalRecordKind.Placed, length, true)
+    return length <= this.recordBytesMax && this.#openBlock(WalRecordKind.Relocated, length, true)
   }
 
   place(logId: number, length: number, endOffset: number, bytes: number, also: ReadonlyArray<ExtraSync>): number {
-    const address = this.reserve(WalRecordKind.Placed, logId, length, endOffset, true)
+    const address = this.reserve(WalRecordKind.Edit, logId, length, endOffset, true)
     assert(address >= 0, "space must be checked before a direct write is recorded")
     const block = this.#open!
     block.directBytes += bytes
@@ -398,7 +398,7 @@ const makeBlock = (segment: WalSegmentFile): WalBlock => ({
  * Returns whether a record of this kind carries record batches. Such records must leave the last part of a segment free
  * for metadata.
  */
-const isBatchKind = (kind: number): boolean => kind === WalRecordKind.Batch || kind === WalRecordKind.Placed
+const isBatchKind = (kind: number): boolean => kind === WalRecordKind.Batch || kind === WalRecordKind.Relocated
 
 function grow(block: WalBlock): void {
   const logIds = new Uint32Array(2 * block.logIds.length)

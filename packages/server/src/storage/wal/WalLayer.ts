@@ -196,7 +196,7 @@ function serviceOf(parts: Parts, watch: DiskWatch): Wal["Service"] {
     reserve: (kind, logId, length, endOffset) => appender.reserve(kind, logId, length, endOffset),
     canReserveDirect: (bytes, length) => appender.canReserveDirect(bytes, length),
     reserveDirect: (logId, length, endOffset, bytes, also) => appender.place(logId, length, endOffset, bytes, also),
-    relocate: (logId, length) => appender.reserve(WalRecordKind.Batch, logId, length, 0, true),
+    relocate: (logId, length) => appender.reserve(WalRecordKind.Relocated, logId, length, 0, true),
     chunkAt: (address) => ring.chunkAt(address),
     positionAt: (address) => ring.positionAt(address),
     recordBytesMax: appender.recordBytesMax,
@@ -214,6 +214,7 @@ function serviceOf(parts: Parts, watch: DiskWatch): Wal["Service"] {
     awaitSpace: committer.awaitSpace,
     isUnderPressure: () => appender.isUnderPressure,
     progress: committer.progress,
+    endAddress: () => appender.end,
     durableAddress: () => appender.durableAddress,
     awaitDurable: committer.awaitDurable,
     view: (address, length) => {
@@ -242,7 +243,9 @@ function serviceOf(parts: Parts, watch: DiskWatch): Wal["Service"] {
     endSegment: () => appender.endSegment(),
     erase: segments.erase(() => appender.end),
     recovered: {
-      frames: (visit) => visitLog(log, geometry, visit),
+      frames: (visit, from = 0) => visitLog({ live: log.live, runs: log.runs.filter(({ end }) => end > from) }, geometry, visit),
+      isComplete: log.firstSequence <= 1,
+      runs: log.runs,
       metadata: (visit) => visitLog({ live: log.live, runs: log.metadataBlocks }, geometry, visit),
       cleanStop: log.cleanStop,
       tornBytes: log.tornBytes,

@@ -38,6 +38,7 @@ export interface OpenedLog {
   readonly runs: ReadonlyArray<Run>
   readonly unprovenOfAll: ReadonlyArray<Run>
   readonly metadataBlocks: ReadonlyArray<Run>
+  readonly firstSequence: number
   readonly lastSequence: number
   readonly lastCrc: number
   readonly cleanStop: boolean
@@ -106,8 +107,8 @@ export function openLog(
   live.push(makeHead(disk, directory, next, free, segmentBytes))
   // This also syncs the directory, so the new file names are durable before any block is written to those files.
   writeSalt(disk, directory, salt, disk.crc32)
-  const { runs, unprovenOfAll, metadataBlocks, lastSequence, lastCrc, cleanStop, tornBytes } = scan
-  return { live, free, runs, unprovenOfAll, metadataBlocks, lastSequence, lastCrc, cleanStop, tornBytes }
+  const { runs, unprovenOfAll, metadataBlocks, firstSequence, lastSequence, lastCrc, cleanStop, tornBytes } = scan
+  return { live, free, runs, unprovenOfAll, metadataBlocks, firstSequence, lastSequence, lastCrc, cleanStop, tornBytes }
 }
 
 /**
