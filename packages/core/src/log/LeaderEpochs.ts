@@ -239,3 +239,8 @@ export class LeaderEpochs {
     return epochs
   }
 }
+
+export type ReadonlyLeaderEpochs = Omit<
+  LeaderEpochs,
+  "assign" | "truncateToPosition" | "keepTo" | "truncateTo" | "startAt" | "clear"
+>

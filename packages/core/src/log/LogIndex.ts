@@ -198,3 +198,5 @@ export class LogIndex {
     this.#originAddress = originAddress
   }
 }
+
+export type ReadonlyLogIndex = Omit<LogIndex, "append" | "moveTo" | "dropFirst" | "keepFirst" | "clear">

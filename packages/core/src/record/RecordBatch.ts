@@ -150,6 +150,10 @@ export function maxTimestamp(bytes: Uint8Array, pos: number): number {
 export function producerId(bytes: Uint8Array, pos: number): number {
   return readInt64(bytes, pos + PRODUCER_ID_AT)
 }
+/** Cheaper than `producerId`, because it reads only the sign. */
+export function hasProducerId(bytes: Uint8Array, pos: number): boolean {
+  return bytes[pos + PRODUCER_ID_AT]! < 0x80
+}
 
 export function producerEpoch(bytes: Uint8Array, pos: number): number {
   return readInt16(bytes, pos + PRODUCER_EPOCH_AT)

@@ -9,13 +9,13 @@
  */
 import { Effect } from "effect"
 import { attemptDisk, Disk, type DiskError, diskCallback } from "../../io/Disk.ts"
-import { CHECKPOINT_FILE } from "../log/Checkpoint.ts"
+import { CHECKPOINT_FILE, TOPICS_DIRECTORY } from "./Entries.ts"
 import { type NodeFile, writeNodeFile } from "./NodeFile.ts"
 
 /**
  * The entries that are moved. Everything else stays: the lock, keys, `cluster.json`, and records saved from conflicts.
  */
-const MOVED = ["wal", "metadata", CHECKPOINT_FILE, "topics"]
+const MOVED = ["wal", "metadata", CHECKPOINT_FILE, TOPICS_DIRECTORY]
 
 export const damagedName = (name: string, directoryId: string): string => `${name}.${directoryId}.damaged`
 
@@ -49,7 +49,7 @@ export const deleteDamaged: (
 ) {
   const disk = yield* Disk
   const pathOf = (name: string) => disk.join(directory, damagedName(name, directoryId))
-  const topics = pathOf("topics")
+  const topics = pathOf(TOPICS_DIRECTORY)
   const replicas = (yield* attemptDisk(() => disk.list(topics))).map((name) => disk.join(topics, name))
   const salvaged = replicas.filter((path) => path.endsWith(".salvaged"))
   const paths = [...replicas, ...MOVED.map(pathOf)]

@@ -63,12 +63,14 @@ class Pool {
 export class SegmentFileBuffers {
   readonly #large: Pool
   readonly #small = new Pool(SMALL_BYTES, SMALL_KEPT)
-  /** The number of buffers that are leased and not yet released. */
-  leased = 0
   #leasedBytes = 0
 
   constructor(kept = BUFFERS_KEPT) {
     this.#large = new Pool(BUFFER_BYTES, kept)
+  }
+
+  get leasedBytes(): number {
+    return this.#leasedBytes
   }
 
   /** Whether more than half of the pool is in use. Callers that can manage with less memory should then do so. */
@@ -85,7 +87,6 @@ export class SegmentFileBuffers {
   }
 
   #makeLease(bytes: Uint8Array, put: Pool["put"] | undefined): PooledBuffer {
-    this.leased++
     this.#leasedBytes += bytes.length
     let released = false
     return {
@@ -93,7 +94,6 @@ export class SegmentFileBuffers {
       release: () => {
         if (released) return
         released = true
-        this.leased--
         this.#leasedBytes -= bytes.length
         put?.(bytes)
       }

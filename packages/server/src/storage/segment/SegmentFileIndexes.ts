@@ -2,7 +2,11 @@
  * Bounds the memory of loaded indexes, regardless of the number of partitions, by unloading the least recently used
  * ones.
  */
-import type { SegmentFile } from "./SegmentFile.ts"
+export interface IndexedFile {
+  readonly indexBytes: number
+  /** Frees the indexes, which are reloaded when needed. Returns false if they cannot be freed now. */
+  readonly unloadIndexes: () => boolean
+}
 
 const INDEX_BYTES_MAX = 24 * 1024 * 1024
 /** The memory overhead of the objects around a loaded index. */
@@ -11,7 +15,7 @@ const OVERHEAD_BYTES = 512
 export class SegmentFileIndexes {
   readonly #bytesMax: number
   /** The loaded files, least recently used first, each with the size it was charged. */
-  readonly #loaded = new Map<SegmentFile, number>()
+  readonly #loaded = new Map<IndexedFile, number>()
   #bytes = 0
 
   constructor(bytesMax = INDEX_BYTES_MAX) {
@@ -22,7 +26,7 @@ export class SegmentFileIndexes {
     return this.#bytes
   }
 
-  used(file: SegmentFile): void {
+  used(file: IndexedFile): void {
     this.forget(file)
     const bytes = file.indexBytes + OVERHEAD_BYTES
     this.#loaded.set(file, bytes)
@@ -30,14 +34,14 @@ export class SegmentFileIndexes {
     if (this.#bytes > this.#bytesMax) this.#evict(file)
   }
 
-  forget(file: SegmentFile): void {
+  forget(file: IndexedFile): void {
     const bytes = this.#loaded.get(file)
     if (bytes === undefined) return
     this.#loaded.delete(file)
     this.#bytes -= bytes
   }
 
-  #evict(keep: SegmentFile): void {
+  #evict(keep: IndexedFile): void {
     for (const file of this.#loaded.keys()) {
       if (this.#bytes <= this.#bytesMax) return
       if (file !== keep && file.unloadIndexes()) this.forget(file)

@@ -4,7 +4,8 @@
  * Any later call of `get` may close a handle that is not pinned, so a handle must not be kept across a suspension
  * without `pin`. If a descriptor were closed during a thread pool operation, that operation could hit another file.
  */
-import type { Disk, DiskFile } from "../../io/Disk.ts"
+import { Effect } from "effect"
+import { attemptDisk, type Disk, type DiskError, type DiskFile } from "../../io/Disk.ts"
 
 export const OPEN_FILES_MAX = 512
 
@@ -18,7 +19,7 @@ export class SegmentFileHandles {
   readonly #max: number
   /** The open files, least recently used first. */
   readonly #open = new Map<string, Entry>()
-  /** Files that were closed but are still pinned. Their names may already belong to other files. */
+  /** Files that were closed but are still pinned. */
   readonly #closing = new Map<DiskFile, Entry>()
 
   constructor(disk: Disk["Service"], max = OPEN_FILES_MAX) {
@@ -57,7 +58,27 @@ export class SegmentFileHandles {
     file.close()
   }
 
-  /** Closes the file, now or after its last pin is released. Its name can be reused immediately. */
+  /**
+   * Runs a thread pool operation on a pinned handle. It is uninterruptible, because the operation uses the descriptor
+   * and the caller's buffer until it calls back.
+   */
+  inPool<A = void>(
+    path: string,
+    start: (file: DiskFile, done: (error: DiskError | undefined, result: A) => void) => void
+  ): Effect.Effect<A, DiskError> {
+    return Effect.flatMap(
+      attemptDisk(() => this.pin(path)),
+      (file) =>
+        Effect.callback<A, DiskError>((resume) =>
+          start(file, (error, result) => {
+            this.unpin(path, file)
+            resume(error === undefined ? Effect.succeed(result) : Effect.fail(error))
+          })
+        )
+    ).pipe(Effect.uninterruptible)
+  }
+
+  /** Closes the file, now or after its last pin is released. */
   close(path: string): void {
     const entry = this.#open.get(path)
     if (entry === undefined) return

@@ -1,0 +1,3 @@
+/** Names in the data directory that several parts of storage use. */
+export const CHECKPOINT_FILE = "partitions.checkpoint"
+export const TOPICS_DIRECTORY = "topics"

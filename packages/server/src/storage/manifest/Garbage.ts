@@ -1,0 +1,121 @@
+/**
+ * Removes the files, directories and file tails that the manifest no longer lists. Nothing else deletes listed bytes,
+ * and they are deleted only after the edit that dropped them is proven (`Journal.proven`).
+ *
+ * Files also wait for `file.delete.delay.ms`, which is only for people and tools that inspect them. The delay is
+ * skipped when disk space is low. The list of garbage is not stored, because the next startup finds it again.
+ */
+import { DeadlineHeap } from "@chronik-effect/core/base/DeadlineHeap.ts"
+import { Effect, Queue } from "effect"
+import { attemptDisk, type Disk, type DiskError, diskCallback } from "../../io/Disk.ts"
+import { asIdle } from "../../observe/Fibers.ts"
+import type { SegmentFileHandles } from "../segment/SegmentFileHandles.ts"
+import type { WalFailed } from "../wal/Wal.ts"
+import type { Journal } from "./Journal.ts"
+
+/** If less than this fraction of the disk is free, files are deleted without delay. */
+const FREE_SHARE_MIN = 0.1
+
+export interface GarbageParts {
+  readonly disk: Disk["Service"]
+  readonly journal: Journal
+  readonly handles: SegmentFileHandles
+  readonly dataDirectory: string
+  readonly monotonicMillis: () => number
+}
+
+/** A whole file or directory, or the bytes of a file from `from` on. */
+interface Removal {
+  readonly path: string
+  readonly from?: number
+}
+
+export class Garbage {
+  readonly #parts: GarbageParts
+  readonly #waiting = new DeadlineHeap<Removal>()
+  readonly #wakeUps: Queue.Queue<void>
+  #removing = 0
+  #isHurried = false
+
+  constructor(parts: GarbageParts, wakeUps: Queue.Queue<void>) {
+    this.#parts = parts
+    this.#wakeUps = wakeUps
+  }
+
+  /** The number of removals that have not finished. */
+  get size(): number {
+    return this.#waiting.size + this.#removing
+  }
+
+  remove(path: string, delayMs = 0): void {
+    this.#add({ path }, delayMs)
+  }
+
+  /** Removes the bytes from `from` on. The file must be closed, so that it cannot grow again. */
+  trim(path: string, from: number): void {
+    this.#add({ path, from }, 0)
+  }
+
+  /** Deletes all waiting files now, because disk space is needed. */
+  hurry(): void {
+    this.#isHurried = this.#waiting.size > 0
+    Queue.offerUnsafe(this.#wakeUps, undefined)
+  }
+
+  /** The fiber's main loop. */
+  readonly run: Effect.Effect<never, WalFailed> = Effect.gen({ self: this }, function* (this: Garbage) {
+    while (true) {
+      const now = this.#parts.monotonicMillis()
+      const due = this.#popDue(this.#isHurried || this.#isSpaceLow() ? Number.POSITIVE_INFINITY : now)
+      this.#isHurried = false
+      this.#removing = due.length
+      if (due.length > 0) {
+        yield* this.#parts.journal.proven
+        for (const removal of due) {
+          yield* Effect.catch(this.#remove(removal), ({ message }) =>
+            Effect.logWarning(`Cannot remove ${removal.path}; the next start will try again: ${message}`)
+          )
+        }
+        continue
+      }
+      const woken = Queue.take(this.#wakeUps)
+      const next = this.#waiting.nextDeadline()
+      if (next === Number.POSITIVE_INFINITY) yield* woken
+      else yield* asIdle(Effect.raceFirst(Effect.sleep(Math.max(1, Math.ceil(next - now))), woken))
+    }
+  })
+
+  #add(removal: Removal, delayMs: number): void {
+    this.#waiting.add(this.#parts.monotonicMillis() + delayMs, removal)
+    Queue.offerUnsafe(this.#wakeUps, undefined)
+  }
+
+  #popDue(now: number): Array<Removal> {
+    const due: Array<Removal> = []
+    for (let one = this.#waiting.popExpired(now); one !== undefined; one = this.#waiting.popExpired(now)) due.push(one)
+    return due
+  }
+
+  #isSpaceLow(): boolean {
+    if (this.#waiting.size === 0) return false
+    const space = this.#parts.disk.space(this.#parts.dataDirectory)
+    return space !== undefined && space.usableBytes < space.totalBytes * FREE_SHARE_MIN
+  }
+
+  /** Removes a directory's files one at a time, so that freeing their blocks does not delay the WAL's syncs. */
+  readonly #remove = Effect.fnUntraced(function* (
+    this: Garbage,
+    { path, from }: Removal
+  ): Effect.fn.Return<void, DiskError> {
+    const { disk, handles } = this.#parts
+    if (from === undefined) handles.close(path)
+    if (!(yield* attemptDisk(() => disk.exists(path)))) return
+    if (from !== undefined) {
+      return yield* attemptDisk(() => {
+        if (handles.get(path).size() > from) handles.get(path).truncate(from)
+      })
+    }
+    for (const name of yield* attemptDisk(() => disk.list(path))) yield* this.#remove({ path: disk.join(path, name) })
+    yield* diskCallback((done) => disk.removeLater(path, done))
+  })
+}

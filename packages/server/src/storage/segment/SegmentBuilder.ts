@@ -1,0 +1,58 @@
+/** Describes the batches that are being added to one segment file: the entry that the file will have, and its index. */
+import { assert } from "@chronik-effect/core/base/Assert.ts"
+import type { FileEntry } from "@chronik-effect/core/log/Edit.ts"
+import * as RecordBatch from "@chronik-effect/core/record/RecordBatch.ts"
+import type { IndexPoint, SegmentFile } from "./SegmentFile.ts"
+
+export class SegmentBuilder {
+  readonly file: SegmentFile
+  /** The file's entry before the first batch. Its size is 0 for a new file. */
+  readonly before: FileEntry
+  readonly #entry: { -readonly [Field in keyof FileEntry]: FileEntry[Field] }
+  readonly #indexIntervalBytes: number
+  readonly #points: Array<IndexPoint> = []
+  #bytesSinceIndex: number
+
+  /** Throws `StorageError` or `DiskError`. */
+  constructor(file: SegmentFile, indexIntervalBytes: number) {
+    this.file = file
+    this.before = file.entry
+    this.#entry = { ...file.entry }
+    this.#indexIntervalBytes = indexIntervalBytes
+    this.#bytesSinceIndex = file.prepareAppend()
+  }
+
+  get size(): number {
+    return this.#entry.size
+  }
+  get endOffset(): number {
+    return this.#entry.endOffset
+  }
+
+  add(bytes: Uint8Array, pos: number, size: number): void {
+    const entry = this.#entry
+    assert(RecordBatch.baseOffset(bytes, pos) === entry.endOffset, "the batches of a file must have no gaps")
+    const timestamp = RecordBatch.maxTimestamp(bytes, pos)
+    const lastOffset = RecordBatch.lastOffset(bytes, pos)
+    // Skip the empty batches that compaction leaves, because they have no timestamp.
+    if (entry.size === 0 || (entry.isClosed && entry.firstTimestamp < 0)) entry.firstTimestamp = timestamp
+    if (timestamp > entry.maxTimestamp) {
+      entry.maxTimestamp = timestamp
+      entry.maxTimestampOffset = lastOffset
+    }
+    if (this.#bytesSinceIndex > this.#indexIntervalBytes) {
+      const { maxTimestamp, maxTimestampOffset } = entry
+      this.#points.push({ lastOffset, position: entry.size, maxTimestamp, maxTimestampOffset })
+      this.#bytesSinceIndex = 0
+    }
+    this.#bytesSinceIndex += size
+    entry.size += size
+    entry.endOffset = lastOffset + 1
+  }
+
+  /** Hands the index entries to the file, and returns its new entry. Throws `StorageError`. */
+  finish(): FileEntry {
+    this.file.addIndexPoints(this.#points.splice(0))
+    return { ...this.#entry }
+  }
+}

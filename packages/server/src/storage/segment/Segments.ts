@@ -1,0 +1,108 @@
+/** The open segment files of one log, as its manifest lists them, and their directory. */
+import { assert } from "@chronik-effect/core/base/Assert.ts"
+import type { FileEntry } from "@chronik-effect/core/log/Edit.ts"
+import { isSameFile } from "@chronik-effect/core/log/LogManifest.ts"
+import { Effect } from "effect"
+import { type DiskError, diskCallback } from "../../io/Disk.ts"
+import { type SegmentContext, SegmentFile } from "./SegmentFile.ts"
+
+export interface SegmentsContext extends SegmentContext {
+  /** `<data directory>/topics`. */
+  readonly directory: string
+  /** Returns a number that no file of this data directory has had in its name. */
+  readonly nextFileId: () => number
+}
+
+export class Segments {
+  readonly context: SegmentsContext
+  /** The name and path of the log's directory, which is created with its first file. */
+  readonly name: string
+  readonly directory: string
+  #files: ReadonlyArray<SegmentFile>
+  #unnamedFrom: number
+  #isDirectoryDurable = false
+
+  /** No file has had a base offset of `unnamedFrom` or more. */
+  constructor(context: SegmentsContext, name: string, entries: ReadonlyArray<FileEntry>, unnamedFrom: number) {
+    this.context = context
+    this.name = name
+    this.directory = context.disk.join(context.directory, name)
+    this.#files = entries.map((entry) => new SegmentFile(context, this.directory, entry))
+    this.#unnamedFrom = unnamedFrom
+  }
+
+  /** The files in offset order. The array is replaced, and not changed, when the files change. */
+  get files(): ReadonlyArray<SegmentFile> {
+    return this.#files
+  }
+  /** The exclusive end offset of the files, or -1 if there are none. */
+  get endOffset(): number {
+    return this.#files.length === 0 ? -1 : this.#files[this.#files.length - 1]!.endOffset
+  }
+  get bytes(): number {
+    return this.#files.reduce((bytes, file) => bytes + file.size, 0)
+  }
+
+  /** Returns the file that holds `offset`, or else the next file. `offset` must be below `endOffset`. */
+  find(offset: number): SegmentFile {
+    let low = 0
+    let high = this.#files.length
+    while (low < high) {
+      const middle = (low + high) >>> 1
+      if (this.#files[middle]!.endOffset <= offset) low = middle + 1
+      else high = middle
+    }
+    assert(low < this.#files.length, "an offset below the end of the files must be in one of them")
+    return this.#files[low]!
+  }
+
+  /** Adopts the manifest's new list of files. `added` is the file that is new in it. Returns the removed files. */
+  follow(entries: ReadonlyArray<FileEntry>, added: SegmentFile | undefined): ReadonlyArray<SegmentFile> {
+    const old = this.#files
+    const removed: Array<SegmentFile> = []
+    let next = 0
+    this.#files = entries.map((entry) => {
+      while (next < old.length && old[next]!.baseOffset < entry.baseOffset) removed.push(old[next++]!)
+      const file = isSameFile(old[next]?.entry, entry) ? old[next++] : added
+      assert(file !== undefined && isSameFile(file.entry, entry), "a listed file must have been created first")
+      if (file.entry !== entry) file.follow(entry)
+      return file
+    })
+    for (; next < old.length; next++) removed.push(old[next]!)
+    for (const file of removed) file.markRemoved()
+    return removed
+  }
+
+  /** Creates an empty file under a new name. It is garbage until an edit lists it. Throws `DiskError`. */
+  create(baseOffset: number, isClosed = false): SegmentFile {
+    const id = baseOffset < this.#unnamedFrom ? this.context.nextFileId() : 0
+    const times = { firstTimestamp: -1, maxTimestamp: -1, maxTimestampOffset: baseOffset }
+    const entry = { baseOffset, id, endOffset: baseOffset, size: 0, ...times, isClosed }
+    const file = new SegmentFile(this.context, this.directory, entry)
+    this.makeDirectory()
+    this.context.handles.get(file.logPath, true)
+    this.#unnamedFrom = Math.max(this.#unnamedFrom, baseOffset + 1)
+    return file
+  }
+
+  /** Throws `DiskError`. */
+  makeDirectory(): void {
+    if (!this.#isDirectoryDurable) this.context.disk.makeDirectory(this.directory)
+  }
+
+  /** The directories that must be synced to make a new file's name durable. */
+  get unsyncedDirectories(): ReadonlyArray<string> {
+    return this.#isDirectoryDurable ? [this.directory] : [this.directory, this.context.directory]
+  }
+
+  /** Records that `unsyncedDirectories` are synced, or will be before any later edit is durable. */
+  markSynced(): void {
+    this.#isDirectoryDurable = true
+  }
+
+  /** Makes the names of new files durable. */
+  syncNames(): Effect.Effect<void, DiskError> {
+    const sync = (path: string) => diskCallback((done) => this.context.disk.syncDirectoryLater(path, done))
+    return Effect.map(Effect.forEach(this.unsyncedDirectories, sync), () => this.markSynced())
+  }
+}
