@@ -208,7 +208,8 @@ const layerRegistration = (config: NodeConfigShape, lifecycle: Lifecycle) => {
       const rejected = markUnusable({ refused: true }, new NodeRejected({ directory }))
       const removed = markUnusable({ removed: true }, new NodeRemoved({ directory, node: config.nodeId }))
       const history = yield* LostHistory
-      history.logsRead((yield* PartitionStores).latestEpoch)
+      const { logs } = (yield* PartitionStores).context.journal
+      history.logsRead((logId) => logs.get(logId)?.epochs.latestEpoch ?? -1)
       const ended = Effect.raceAllFirst([
         Effect.andThen(node.refused, rejected),
         Effect.andThen(node.removed, removed),

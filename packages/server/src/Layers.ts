@@ -45,7 +45,7 @@ import type * as Partitions from "./replication/Partitions.ts"
 import * as LogCleaner from "./storage/cleaning/LogCleaner.ts"
 import * as Retention from "./storage/cleaning/Retention.ts"
 import * as Scrub from "./storage/cleaning/Scrub.ts"
-import { expectedWalEnd, expectFiles, expectNoFiles } from "./storage/directory/ExpectedFiles.ts"
+import { expectedWalEnd } from "./storage/manifest/Checkpoint.ts"
 import { migrate } from "./storage/directory/Migration.ts"
 import { NodeIdentity } from "./storage/directory/NodeIdentity.ts"
 import * as Flusher from "./storage/flush/Flusher.ts"
@@ -258,12 +258,12 @@ export const startFlushing = Effect.gen(function* () {
   const flusher = yield* Flusher.Flusher
   const image = metadata.image()
   const { nodeId } = yield* NodeConfig
-  for (const { name, topicId, partitions } of image.topics()) {
-    for (const { partition, logId, replicas } of partitions) {
-      if (!replicas.includes(nodeId)) stores.dropRemains({ topic: name, topicId, partition, logId }, image.offset)
-    }
-  }
-  stores.sweep((topicId) => image.topicById(topicId) !== undefined)
+  const known = [...image.topics()].flatMap(({ name: topic, topicId, partitions }) =>
+    partitions.map(({ partition, logId, replicas }) => {
+      return { topic, topicId, partition, logId, isAssigned: replicas.includes(nodeId) }
+    })
+  )
+  stores.sweep(known, image.offset)
   flusher.start()
 })
 
@@ -315,23 +315,15 @@ const layerWal = (config: NodeConfigShape, platform: Platform) =>
     Effect.gen(function* () {
       const { lockLost } = yield* NodeIdentity
       const directory = directoryOf(config)
-      const hasPeers = config.peers !== undefined
-      const isDurable = config.durability === "durable"
-      const expectedEnd = hasPeers ? yield* expectedWalEnd(directory) : undefined
-      const wal = yield* WalLayer.make({
+      return yield* WalLayer.make({
         ...platform.wal,
         directory: `${directory}/wal`,
         durability: config.durability,
         startBlocks: WAL_START_BLOCKS,
         stallMs: config.broker.integer("disk.stall.timeout.ms"),
-        // Check the end of the WAL only with fsync enabled. Without fsync, a power loss may keep any subset of the last
-        // writes.
-        expectedEnd: isDurable ? expectedEnd : undefined,
+        expectedEnd: yield* expectedWalEnd(directory),
         lockLost
       })
-      if (!isDurable) yield* expectNoFiles(directory)
-      else if (hasPeers) yield* expectFiles(directory, wal)
-      return wal
     })
   )
 
@@ -425,6 +417,7 @@ export const layerNode = <OM, EM, RM, EP, RP, OR, ER, RR>(
         dataDir: directory,
         decompress,
         hasPeers: config.peers !== undefined,
+        syncs: config.durability === "durable",
         warmBytes: platform.memoryBytes * PAGE_CACHE_SHARE,
         producerBytesMax: platform.memoryBytes * PRODUCERS_SHARE,
         ...(platform.directBytesMin === undefined ? {} : { directBytesMin: platform.directBytesMin }),

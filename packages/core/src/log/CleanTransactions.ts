@@ -1,7 +1,7 @@
 /**
  * Transaction tracking for a compaction pass. It decides when a transaction marker may be removed: a marker gets its
- * expiry time only when no record of its transaction is left, and is removed only after a checkpoint has recorded that
- * those records are gone.
+ * expiry time only when no record of its transaction is left, and is removed only after an earlier pass has recorded
+ * that those records are gone.
  *
  * The records of an aborted transaction are removed at once, together with the transaction's entry in the list of
  * aborted transactions that consumers receive. The abort marker must outlive that entry, because a consumer that
@@ -14,18 +14,18 @@ import type { ProducerState } from "./ProducerState.ts"
 
 export class CleanTransactions {
   readonly #producers: ProducerState
-  readonly #checkpointedTo: number
+  readonly #cleanedTo: number
   readonly #fromStart: boolean
   /** Producers with retained records in a transaction that is open at the current position of the scan. */
   readonly #withRetainedBatches = new Set<number>()
 
   /**
-   * `checkpointedTo` is the offset below which a checkpoint records the log as clean. `fromStart` is whether the pass
+   * `cleanedTo` is the offset below which the manifest lists the log as clean. `fromStart` is whether the pass
    * starts at the log start.
    */
-  constructor(producers: ProducerState, checkpointedTo: number, fromStart: boolean) {
+  constructor(producers: ProducerState, cleanedTo: number, fromStart: boolean) {
     this.#producers = producers
-    this.#checkpointedTo = checkpointedTo
+    this.#cleanedTo = cleanedTo
     this.#fromStart = fromStart
   }
 
@@ -48,6 +48,6 @@ export class CleanTransactions {
    * epoch.
    */
   canRemove({ producerId, producerEpoch }: TransactionMarker, offset: number): boolean {
-    return offset < this.#checkpointedTo && !this.#producers.isOnlyMarked(producerId, producerEpoch)
+    return offset < this.#cleanedTo && !this.#producers.isOnlyMarked(producerId, producerEpoch)
   }
 }

@@ -10,7 +10,7 @@ import type { PeerAddress } from "@chronik-effect/core/peer/PeerMessage.ts"
 import { Clock, Data, Effect } from "effect"
 import { MetadataUnreadable } from "../metadata/RaftRecovery.ts"
 import { Peers } from "../peer/Peers.ts"
-import { CheckpointLost } from "../storage/directory/ExpectedFiles.ts"
+import { CheckpointLost } from "../storage/manifest/Checkpoint.ts"
 import { replaceNodeFile } from "../storage/directory/NodeFile.ts"
 import { NodeIdentity } from "../storage/directory/NodeIdentity.ts"
 import { WalCorrupt } from "../storage/wal/Wal.ts"
@@ -49,7 +49,7 @@ const NO_CONTROLLER = waiting(
  */
 export const damageOf = (error: unknown): string | undefined => {
   if (error instanceof WalCorrupt || error instanceof MetadataUnreadable) return error.damage
-  return error instanceof CheckpointLost ? error.message : undefined
+  return error instanceof CheckpointLost ? error.damage : undefined
 }
 
 /**

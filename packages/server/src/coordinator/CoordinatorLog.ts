@@ -18,7 +18,8 @@ import { Cause, Data, Effect } from "effect"
 import { decompress } from "../io/Compression.ts"
 import type { Append, AppendFailed } from "../replication/Append.ts"
 import type { Partition } from "../replication/Partition.ts"
-import { type Read, StorageError } from "../storage/log/PartitionStore.ts"
+import type { Read } from "../storage/log/LogReader.ts"
+import { StorageError } from "../storage/segment/StorageError.ts"
 
 /** The log could not be read to its end. The coordinator never serves from partial state. */
 export class CoordinatorLogUnreadable extends Data.TaggedError("CoordinatorLogUnreadable")<{

@@ -42,7 +42,7 @@ import { type Handling, METADATA_CATCH_UP, type PartitionName, type PastWait, ty
 import { ClientQuotas } from "../quota/ClientQuotas.ts"
 import type { Partition } from "../replication/Partition.ts"
 import { Partitions } from "../replication/Partitions.ts"
-import { BUFFERS_KEPT } from "../storage/log/SegmentFileBuffers.ts"
+import { BUFFERS_KEPT } from "../storage/segment/SegmentFileBuffers.ts"
 import { makeRecordAccess, type RecordAccess, readAccessCheck } from "./access/RecordAccess.ts"
 import { closestReplicas } from "./ClosestReplica.ts"
 import { CurrentLeaders } from "./CurrentLeaders.ts"

@@ -16,7 +16,7 @@ import type { FetchResponse } from "@chronik-effect/core/protocol/messages/01_Fe
 import { RecordSlices } from "@chronik-effect/core/protocol/RecordSlices.ts"
 import type { Lease } from "../network/RequestHandler.ts"
 import type { Partition } from "../replication/Partition.ts"
-import type { Read } from "../storage/log/PartitionStore.ts"
+import type { Read } from "../storage/log/LogReader.ts"
 import type { CurrentLeaders } from "./CurrentLeaders.ts"
 import { type PartitionRead, releaseReads } from "./FetchRead.ts"
 import type { FetchContext } from "./FetchSessions.ts"

@@ -8,7 +8,7 @@
  */
 import { writeTo } from "../io/DirectWrite.ts"
 import type { Lease, Request } from "../network/RequestHandler.ts"
-import type { FileSpan } from "../storage/log/FileSpan.ts"
+import type { FileSpan } from "../storage/segment/FileSpan.ts"
 
 /** The backing store of all placeholders. It is never read or written, so it uses no physical memory. */
 let placeholderStore = new Uint8Array(0)

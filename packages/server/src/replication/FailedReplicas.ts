@@ -1,15 +1,13 @@
 /**
  * Handles this node's failed replicas: reports them to `NodeHealth`, notifies their state machines, and deletes the
- * files that were moved aside once a healthy copy exists. The controller decides which replica leads and when a failed
+ * files that were kept once a healthy copy exists. The controller decides which replica leads and when a failed
  * replica is rebuilt.
  */
 import type { MetadataImage, PartitionImage } from "@chronik-effect/core/metadata/MetadataImage.ts"
 import type { ProblemKey } from "@chronik-effect/core/node/Problem.ts"
 import type { ReplicaFailure } from "@chronik-effect/core/node/ReplicaFailure.ts"
-import type { DiskError } from "../io/Disk.ts"
 import type { ProblemList } from "../observe/NodeHealth.ts"
-import { deleteKeptLog, salvageKeptLog } from "../storage/log/DroppedLogs.ts"
-import type { StoreContext } from "../storage/log/SegmentsContext.ts"
+import type { KeptLogs } from "../storage/log/KeptLogs.ts"
 import type { Partition } from "./Partition.ts"
 
 interface PartitionRef {
@@ -54,17 +52,15 @@ const partitionOfLog = (image: MetadataImage, logId: number): PartitionRef | und
 
 export class FailedReplicas {
   readonly #node: number
-  readonly #context: StoreContext
+  readonly #keptLogs: KeptLogs
   readonly #health: ProblemList
   /** Failed replicas, and partitions whose old files are kept, by log id. */
   readonly #failed = new Map<number, Partition>()
   readonly #kept = new Map<number, PartitionRef>()
-  /** Replicas that cannot be created, by log id. */
-  readonly #blocked = new Map<number, PartitionRef>()
 
-  constructor(node: number, context: StoreContext, health: ProblemList) {
+  constructor(node: number, keptLogs: KeptLogs, health: ProblemList) {
     this.#node = node
-    this.#context = context
+    this.#keptLogs = keptLogs
     this.#health = health
   }
 
@@ -75,33 +71,14 @@ export class FailedReplicas {
     else {
       this.#failed.set(partition.logId, partition)
       const message = `${failure.reason} ${describeNextStep(failure, partition.replicas)}`
-      if (!this.#context.isStarting) this.#health.report({ ...keyOf(partition), message })
+      this.#health.report({ ...keyOf(partition), message })
     }
-  }
-
-  block(logId: number, partitionRef: PartitionRef, { message: cause }: DiskError): void {
-    this.#blocked.set(logId, partitionRef)
-    const message =
-      `The replica cannot be created, because its old directory cannot be moved aside. ${cause} Fix the mount or ` +
-      "the permissions, then restart the node."
-    this.#health.report({ ...keyOf(partitionRef), message })
-  }
-
-  /** Clears the problem once the replica exists or no longer belongs on this node. */
-  unblock(logId: number): void {
-    const partitionRef = this.#blocked.get(logId)
-    if (partitionRef === undefined) return
-    this.#blocked.delete(logId)
-    if (!this.#failed.has(logId)) this.#health.clear(keyOf(partitionRef))
   }
 
   /** Called after each metadata change, and once at startup. */
   onMetadataApplied(image: MetadataImage): void {
     for (const partition of this.#failed.values()) if (partition.store.deleted) this.#forget(partition)
-    for (const [logId, { topicId, partition }] of this.#blocked) {
-      if (!image.topicById(topicId)?.partitions[partition]?.replicas.includes(this.#node)) this.unblock(logId)
-    }
-    for (const [logId, { at, path }] of this.#context.keptLogs) {
+    for (const [logId, { at, path }] of this.#keptLogs.all) {
       const partitionRef = this.#kept.get(logId) ?? partitionOfLog(image, logId)
       const assignment = partitionRef && image.topicById(partitionRef.topicId)?.partitions[partitionRef.partition]
       // Wait until the metadata has reached `at`. Startup first applies older metadata, in which the failed replica is
@@ -109,8 +86,8 @@ export class FailedReplicas {
       const isDone = image.offset >= at && (assignment === undefined || isReplaced(assignment, this.#node))
       if (partitionRef !== undefined) this.#keep(logId, partitionRef, path)
       if (partitionRef !== undefined && assignment !== undefined && hasLostSource(assignment, this.#node, at)) {
-        salvageKeptLog(this.#context, logId, `${partitionRef.topic}-${partitionRef.partition}`)
-      } else if (isDone) deleteKeptLog(this.#context, logId)
+        this.#keptLogs.salvage(logId, `${partitionRef.topic}-${partitionRef.partition}`)
+      } else if (isDone) this.#keptLogs.delete(logId)
       else continue
       this.#kept.delete(logId)
       if (partitionRef !== undefined && !this.#failed.has(logId)) this.#health.clear(keyOf(partitionRef))
@@ -119,7 +96,7 @@ export class FailedReplicas {
 
   #keep(logId: number, partitionRef: PartitionRef, path: string): void {
     this.#kept.set(logId, partitionRef)
-    if (this.#failed.has(logId) || this.#blocked.has(logId)) return
+    if (this.#failed.has(logId)) return
     const message =
       `The replica failed and is being rebuilt from the leader. Its old files stay in ${path} until the rebuild ` +
       "is complete."
@@ -128,7 +105,6 @@ export class FailedReplicas {
 
   #forget(partition: Partition): void {
     this.#failed.delete(partition.logId)
-    const isPending = this.#context.keptLogs.has(partition.logId) || this.#blocked.has(partition.logId)
-    if (!isPending) this.#health.clear(keyOf(partition))
+    if (!this.#keptLogs.all.has(partition.logId)) this.#health.clear(keyOf(partition))
   }
 }

@@ -14,8 +14,9 @@ import {
 import type { Batch } from "@chronik-effect/core/replication/AppendRequest.ts"
 import type { SendPlan } from "@chronik-effect/core/replication/SendPlan.ts"
 import { Cause, Effect } from "effect"
-import { type PartitionStore, Read } from "../storage/log/PartitionStore.ts"
-import { StorageError } from "../storage/log/SegmentsContext.ts"
+import { emptyRead, type Read } from "../storage/log/LogReader.ts"
+import type { PartitionStore } from "../storage/log/PartitionStore.ts"
+import { StorageError } from "../storage/segment/StorageError.ts"
 import type { Fork } from "./Appender.ts"
 import { type CatchUpReader, type CatchUpThrottle, CHUNK_BYTES } from "./CatchUpThrottle.ts"
 import type { PartitionState } from "./PartitionState.ts"
@@ -111,9 +112,7 @@ export class FollowerReads implements CatchUpReader {
       return this.#store.read(offset, endOffset, maxBytes, true, verifiesAll)
     } catch (error) {
       if (!(error instanceof StorageError)) throw error
-      const read = new Read(offset)
-      read.cold = { offset, endOffset, maxBytes, minOneBatch: true, verifiesAll }
-      return read
+      return { ...emptyRead(offset), cold: { offset, endOffset, maxBytes, minOneBatch: true, verifiesAll } }
     }
   }
 

@@ -73,7 +73,7 @@ export class LocalCommit implements CommitPath {
   deleteRecords(offset: number, reply: DeletionReply): boolean {
     const { store, wal, watermarks } = this.#state
     this.startAt(offset)
-    if (store.noteLogStart()) {
+    if (store.context.journal.drain()) {
       // The sender waits for the fsync even if the log start did not move: the request that moved it may still be open.
       const synced = Effect.mapError(wal.awaitDurable, () => STORAGE_ERROR)
       Deferred.doneUnsafe(reply, Effect.as(synced, watermarks.logStartOffset))

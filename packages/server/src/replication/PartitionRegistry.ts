@@ -71,7 +71,7 @@ const makeParts = Effect.gen(function* () {
     nowMillis: (): number => clock.currentTimeMillisUnsafe(),
     measures: yield* Measures,
     steps: yield* makeReplicaSteps,
-    failures: new FailedReplicas(nodeId, stores.context, yield* NodeHealth)
+    failures: new FailedReplicas(nodeId, stores.kept, yield* NodeHealth)
   }
 })
 
@@ -145,15 +145,14 @@ export class PartitionRegistry {
     const { store } = state
     const partition = new Partition({ internal, state, commit, spawn, fork })
     const { actor } = partition
-    store.owner = {
+    store.listen({
       highWatermark: () => partition.highWatermark,
       lastStableOffset: () => partition.lastStableOffset,
       heldByAll: () => partition.heldByAll,
       startAt: (offset) => actor.signal({ _tag: "Retain", offset }),
       expireProducers: (nowMillis) => actor.signal({ _tag: "ExpireProducers", nowMillis }),
-      rejectAppends: () => store.fail({ kind: "broken", reason: `Cannot write to ${store.segments.directory}.` }),
       failureChanged: () => this.failureChanged(partition)
-    }
+    })
     proposer.register(store.logId, {
       durable: (sequence) => actor.signal({ _tag: "Synced", sequence }),
       failed: () => partition.close(ErrorCode.KAFKA_STORAGE_ERROR)
@@ -239,7 +238,7 @@ export class PartitionRegistry {
     hosted.settings = topicSettings(topic, this.parts.metadata.brokerConfig())
     for (const partition of localPartitionsOf(hosted)) {
       partition.actor.signal({ _tag: "Configure", config: { settings: hosted.settings } })
-      if (hosted.settings.compacts) this.parts.stores.context.uncleaned.add(partition.store)
+      if (hosted.settings.compacts) this.parts.stores.context.pending.uncleaned.add(partition.logId)
     }
   }
 }

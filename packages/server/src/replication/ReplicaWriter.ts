@@ -11,11 +11,9 @@ import type { Batch } from "@chronik-effect/core/replication/AppendRequest.ts"
 import type { RecoveredReplica } from "@chronik-effect/core/replication/Assignment.ts"
 import type { OffsetAndEpoch } from "@chronik-effect/core/replication/OffsetAndEpoch.ts"
 import type { ReplicaWrite } from "@chronik-effect/core/replication/Output.ts"
-import { DiskError } from "../io/Disk.ts"
 import { monotonicMicros } from "../io/EventLoopTick.ts"
 import type { Recorder } from "../observe/Recorder.ts"
 import type { PartitionStore } from "../storage/log/PartitionStore.ts"
-import { saveLeaderProducers } from "../storage/log/PartitionStoreSnapshots.ts"
 import type { PartitionState } from "./PartitionState.ts"
 import type { Attempt, ReplicaWrites } from "./ReplicaWrites.ts"
 
@@ -63,9 +61,8 @@ export class ReplicaWriter {
   }
 
   /**
-   * Queues a write. If the replica is removed while the write waits, the write is dropped: after a checkpoint, recovery
-   * would attribute it to the replica's next log. The exception is a promise (the stored vow to reject older leader
-   * epochs), which is always written.
+   * Queues a write. If the replica is removed while the write waits, the write is dropped. The exception is a promise
+   * (the stored vow to reject older leader epochs), which is always written.
    */
   #enqueue(sequence: number, write: ReplicaWrite<Uint8Array>): void {
     const store = this.#store
@@ -73,7 +70,10 @@ export class ReplicaWriter {
     let isRetry = false
     this.#parts.writes.put(() => {
       if (queued.isDone) return true
-      if (store.deleted || this.#isBroken) return write._tag !== "Promise" || store.notePromise(write.epoch)
+      if (store.deleted || this.#isBroken) {
+        if (write._tag === "Promise") store.notePromise(write.epoch)
+        return true
+      }
       if (isRetry) this.#retry(queued)
       else this.run(queued)
       return queued.isDone || this.#isBroken
@@ -111,19 +111,33 @@ export class ReplicaWriter {
   /** Returns a retryable attempt for the write. A retry does not repeat the steps that have already been written. */
   #attempt(sequence: number, write: ReplicaWrite<Uint8Array>): Attempt {
     const store = this.#store
+    const edit = (change: () => void, rest: Attempt = () => true): Attempt => {
+      let isChanged = false
+      return () => {
+        if (!isChanged) change()
+        isChanged = true
+        return rest() && store.mark(sequence)
+      }
+    }
     switch (write._tag) {
       case "Promise":
-        return () => store.notePromise(write.epoch) && store.mark(sequence)
+        return edit(() => store.notePromise(write.epoch))
       case "Marker":
-        return () => store.beginEpoch(write.marker.epoch, write.marker.unclean) && store.mark(sequence)
+        return edit(() => store.beginEpoch(write.marker.epoch, write.marker.unclean))
       case "HighWatermark":
-        return () => store.noteHighWatermark(write.offset) && store.mark(sequence)
+        return edit(() => store.noteHighWatermark(write.offset))
       case "LogStart":
-        return () => this.#startAt(write.offset) && store.mark(sequence)
+        return edit(() => {
+          store.startAt(write.offset)
+          this.#state.wakeReaders()
+        })
       case "Truncate":
-        return () => this.#truncate(write.to) && store.mark(sequence)
+        return edit(
+          () => store.truncateTo(write.to.offset, write.to.epoch),
+          () => this.#fillTo(write.to)
+        )
       case "Reset":
-        return () => this.#reset(write.to, write.unclean, write.state) && store.mark(sequence)
+        return edit(() => store.reset(write.to.offset, write.to.epoch, write.unclean, write.state))
       case "Batches":
         return this.#append(write.batches, write.endOffset, sequence)
       case "Bulk": {
@@ -133,9 +147,9 @@ export class ReplicaWriter {
           while (appends.length > 0 || epochs.length > 0) {
             const next = write.batches[write.batches.length - appends.length]
             const startsEpoch = epochs[0] !== undefined && (next === undefined || epochs[0].offset <= next.baseOffset)
-            if (!(startsEpoch ? store.beginEpoch(epochs[0]!.epoch, epochs[0]!.unclean) : appends[0]!())) return false
-            if (startsEpoch) epochs.shift()
-            else appends.shift()
+            if (startsEpoch) store.beginEpoch(epochs[0]!.epoch, epochs.shift()!.unclean)
+            else if (appends[0]!()) appends.shift()
+            else return false
           }
           return store.mark(sequence)
         }
@@ -164,12 +178,11 @@ export class ReplicaWriter {
   }
 
   /**
-   * Truncates the log. A truncation point inside a compacted range removes the whole filler batch that covers the
+   * Completes a truncation. A truncation point inside a compacted range removes the whole filler batch that covers the
    * range, so a new filler is appended up to that point.
    */
-  #truncate({ epoch, offset }: OffsetAndEpoch): boolean {
+  #fillTo({ epoch, offset }: OffsetAndEpoch): boolean {
     const store = this.#store
-    if (!store.truncateTo(offset, epoch)) return false
     return store.logEndOffset >= offset || this.#appendOne(filler(store.logEndOffset, offset, epoch), 0)
   }
 
@@ -186,43 +199,6 @@ export class ReplicaWriter {
     return true
   }
 
-  #startAt(offset: number): boolean {
-    this.#store.startAt(offset)
-    this.#state.wakeReaders()
-    return this.#store.noteLogStart()
-  }
-
-  /** Drops the whole log and restarts it at `to`. */
-  #reset(to: OffsetAndEpoch, unclean: boolean, state: Uint8Array | undefined): boolean {
-    const store = this.#store
-    if (!store.truncateTo(store.logStartOffset)) return false
-    store.startAt(to.offset)
-    if (!store.noteLogStart() || !store.beginEpoch(to.epoch, unclean)) return false
-    if (state !== undefined) {
-      store.producers.decode(state)
-      this.#saveProducers()
-    }
-    return true
-  }
-
-  /**
-   * Saves the producer state after a reset. If the disk is full, the reset continues anyway, because the reset may be
-   * what frees space. The unsaved state is lost only if the node crashes before the next flush.
-   */
-  #saveProducers(): void {
-    try {
-      saveLeaderProducers(this.#store)
-    } catch (error) {
-      if (!(error instanceof DiskError)) throw error
-      const { topic, partition } = this.#store.identity
-      this.#store.context.report(
-        `Cannot save the producer state of ${topic}-${partition}. ${error.message} If the node crashes before ` +
-          `disk space is available again, retries of records below offset ${this.#store.logStartOffset} may be ` +
-          "stored twice."
-      )
-    }
-  }
-
   /**
    * Writes the high watermark to the WAL, so that this node can detect lost records after a restart. Records committed
    * by a bare majority are lost if a member of that majority is restored from a snapshot, and only this WAL record can
@@ -234,11 +210,12 @@ export class ReplicaWriter {
     const isStored = !this.#parts.writes.isWaiting && !this.#store.deleted && highWatermark <= this.#store.logEndOffset
     if (
       !isStored ||
-      highWatermark <= this.#store.notedHighWatermark ||
+      highWatermark <= this.#store.manifest.state.highWatermark ||
       nowMicros - this.#persistedMicros < HIGH_WATERMARK_WRITE_INTERVAL_MS * 1_000
     )
       return
-    if (this.#store.noteHighWatermark(highWatermark)) this.#persistedMicros = nowMicros
+    this.#store.noteHighWatermark(highWatermark)
+    this.#persistedMicros = nowMicros
   }
 }
 
@@ -283,7 +260,7 @@ export const recoveredReplica = (store: PartitionStore): RecoveredReplica => {
     markers,
     logStartOffset,
     logEndOffset,
-    highWatermark: Math.max(logStartOffset, Math.min(store.notedHighWatermark, logEndOffset)),
-    promised: Math.max(store.promised, markers.at(-1)!.epoch)
+    highWatermark: Math.max(logStartOffset, Math.min(store.manifest.state.highWatermark, logEndOffset)),
+    promised: Math.max(store.manifest.state.promised, markers.at(-1)!.epoch)
   }
 }

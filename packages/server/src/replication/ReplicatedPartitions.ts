@@ -5,11 +5,9 @@
 import { reassignmentBytesPerSecond } from "@chronik-effect/core/config/ReassignmentThrottle.ts"
 import { topicSettings } from "@chronik-effect/core/config/TopicSettings.ts"
 import { intakeShare } from "@chronik-effect/core/metadata/IntakeShare.ts"
-import type { PartitionImage, TopicImage } from "@chronik-effect/core/metadata/MetadataImage.ts"
 import { defaultReplicaOptions } from "@chronik-effect/core/replication/Assignment.ts"
 import { Effect, Layer, Queue } from "effect"
 import { ClusterTiming } from "../actor/ClusterTiming.ts"
-import { DiskError } from "../io/Disk.ts"
 import { MetadataStore } from "../metadata/MetadataStore.ts"
 import { FlightRecorder } from "../observe/Recorder.ts"
 import { Peers } from "../peer/Peers.ts"
@@ -19,7 +17,6 @@ import type { FollowerReads } from "./FollowerReads.ts"
 import type { Partition } from "./Partition.ts"
 import { PartitionRegistry } from "./PartitionRegistry.ts"
 import { PartitionReplica, type ReplicaParts } from "./PartitionReplica.ts"
-import type { PartitionState } from "./PartitionState.ts"
 import { type PartitionServices, Partitions, serviceOf } from "./Partitions.ts"
 import { ReassignmentThrottle } from "./ReassignmentThrottle.ts"
 import { Replication, type ReplicationHost, type ReplicationParts } from "./Replication.ts"
@@ -40,32 +37,10 @@ const makeThrottle = Effect.fnUntraced(function* ({ nowMs, alarm }: ReplicationH
   return throttle
 })
 
-/**
- * Opens a replica's log. If an earlier replica's directory cannot be moved aside, it returns undefined instead of
- * throwing, so that other partitions are not affected.
- */
-const tryOpenLog = (
-  registry: PartitionRegistry,
-  topic: TopicImage,
-  image: PartitionImage
-): PartitionState | undefined => {
-  const { failures } = registry.parts
-  try {
-    const state = registry.openLog(topic, image)
-    failures.unblock(image.logId)
-    return state
-  } catch (error) {
-    if (!(error instanceof DiskError)) throw error
-    failures.block(image.logId, { topic: topic.name, topicId: topic.topicId, partition: image.partition }, error)
-    return undefined
-  }
-}
-
 /** Lets `HostedReplicas` open logs. `parts` is a function, because the replicas' parts refer to `HostedReplicas`. */
 const portsOf = (registry: PartitionRegistry, parts: () => ReplicaParts): ReplicationParts["ports"] => ({
   open: (topic, image) => {
-    const state = tryOpenLog(registry, topic, image)
-    if (state === undefined) return undefined
+    const state = registry.openLog(topic, image)
     const shell = new PartitionReplica(state, parts(), (commit) => registry.add(topic, state, commit))
     return { shell, recovered: recoveredReplica(state.store) }
   },
@@ -74,17 +49,15 @@ const portsOf = (registry: PartitionRegistry, parts: () => ReplicaParts): Replic
     hosted.shell.attach(hosted)
     if (partition.store.failure !== undefined) registry.failureChanged(partition)
   },
-  since: (_, { logId }) => registry.parts.stores.hostedAt(logId),
-  // This is the log's first WAL record. It supersedes anything left by an earlier replica of the partition on this node.
-  created: ({ shell }, at) => parts().writes.put(() => shell.partition.store.noteHosted(at)),
+  since: (_, { logId }) => registry.parts.stores.context.journal.logs.get(logId)?.state.hostedAt ?? 0,
+  created: ({ shell }, at) => shell.partition.store.noteHosted(at),
   dropped: () => {},
   minInSync: (topic) => topicSettings(topic, registry.parts.metadata.brokerConfig()).minInsyncReplicas
 })
 
 /** What the registry does when a replica gains or loses its leadership, or leaves this node. */
 const eventsOf = (
-  registry: PartitionRegistry,
-  writes: ReplicaWrites
+  registry: PartitionRegistry
 ): Pick<ReplicaParts, "tookOver" | "deposed" | "drop"> => {
   const { measures, steps, stores } = registry.parts
   const announce = (partition: Partition): void => {
@@ -101,9 +74,7 @@ const eventsOf = (
       announce(partition)
     },
     drop: (partition, at) => {
-      if (registry.remove(partition)) return
-      stores.drop(partition.store, at)
-      writes.put(() => stores.noteDropped(partition.logId, at))
+      if (!registry.remove(partition)) stores.drop(partition.store, at)
     }
   }
 }
@@ -141,7 +112,7 @@ const make = Effect.fnUntraced(function* (host: ReplicationHost) {
     history,
     saved: yield* makeSavedRecords(stores.context, writes, frames),
     throttle: yield* makeThrottle(host),
-    ...eventsOf(registry, writes)
+    ...eventsOf(registry)
   }
   yield* writes.run
   yield* frames.run

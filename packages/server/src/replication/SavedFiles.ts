@@ -9,7 +9,7 @@ import { concatBytes } from "@chronik-effect/core/base/Bytes.ts"
 import { Effect } from "effect"
 import { attemptDisk, type Disk, type DiskFile, diskCallback } from "../io/Disk.ts"
 import type { PartitionStore } from "../storage/log/PartitionStore.ts"
-import { StorageError } from "../storage/log/SegmentsContext.ts"
+import { StorageError } from "../storage/segment/StorageError.ts"
 
 const NAME = /^(\d+)\.\d+-\d+\.(\d+)\.log$/
 const CHUNK_BYTES = 1 << 20

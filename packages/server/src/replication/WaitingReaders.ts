@@ -7,7 +7,7 @@
  *
  * `core/purgatory` decides which reader is woken and when.
  */
-import type { LogIndex } from "@chronik-effect/core/log/LogIndex.ts"
+import type { ReadonlyLogIndex } from "@chronik-effect/core/log/LogIndex.ts"
 import { ReadableBytes } from "@chronik-effect/core/purgatory/ByteWait.ts"
 
 /** A log position that readers follow: the high watermark or the last stable offset. */
@@ -22,7 +22,7 @@ class FollowedEnd {
     return this.bytes
   }
 
-  moved(end: number, index: LogIndex): void {
+  moved(end: number, index: ReadonlyLogIndex): void {
     if (this.bytes.waiting === 0 || end === this.#countedTo) return
     const from = this.#countedTo
     this.#countedTo = end
@@ -49,7 +49,7 @@ export class WaitingReaders {
   }
 
   /** Called when the watermarks may have moved. */
-  moved(highWatermark: number, lastStableOffset: number, index: LogIndex): void {
+  moved(highWatermark: number, lastStableOffset: number, index: ReadonlyLogIndex): void {
     this.#all.moved(highWatermark, index)
     this.#committed?.moved(lastStableOffset, index)
   }
@@ -64,7 +64,7 @@ export class WaitingReaders {
  * Returns the size of the batches in `[from, end)`, or undefined if they are not all in the index or the log was
  * truncated.
  */
-const bytesBetween = (index: LogIndex, from: number, end: number): number | undefined => {
+const bytesBetween = (index: ReadonlyLogIndex, from: number, end: number): number | undefined => {
   if (end < from || index.size === 0 || from < index.firstOffset) return undefined
   let bytes = 0
   for (let i = index.indexOf(from); i < index.size && index.endOffsetOf(i) <= end; i++) bytes += index.length(i)

@@ -16,7 +16,6 @@ import { LogCleaner } from "../storage/cleaning/LogCleaner.ts"
 import { Retention } from "../storage/cleaning/Retention.ts"
 import { Flusher } from "../storage/flush/Flusher.ts"
 import type { PartitionStore } from "../storage/log/PartitionStore.ts"
-import { activeBaseOffset, segmentsOf } from "../storage/log/PartitionStoreSegments.ts"
 import { Wal } from "../storage/wal/Wal.ts"
 import type { Clock } from "./Clock.ts"
 
@@ -60,10 +59,8 @@ const compact = Effect.fnUntraced(function* (stores: ReadonlyArray<PartitionStor
 
 /** Returns when the active segment is too old, or Infinity if it is empty. */
 const rollMillis = (store: PartitionStore): number => {
-  const active = segmentsOf(store).at(-1)
-  if (active === undefined || activeBaseOffset(store) >= active.endOffset) return Number.POSITIVE_INFINITY
-  // A restart forgets that the last file was rolled.
-  if (active.endOffset <= store.cleanedOffset) return 0
+  const active = store.rolls.segments().at(-1)
+  if (active === undefined || store.rolls.activeBaseOffset() >= active.endOffset) return Number.POSITIVE_INFINITY
   const { baseOffset, firstTimestamp, createdMillis } = active
   const startMillis = onAgeClock(store, baseOffset, firstTimestamp < 0 ? createdMillis : firstTimestamp)
   return startMillis + segmentMsMax(store.identity.settings()) + 1
@@ -72,16 +69,16 @@ const rollMillis = (store: PartitionStore): number => {
 /** Returns the time until each moment at which a pass may become due. */
 const compactionDeadlinesMs = (store: PartitionStore): ReadonlyArray<number> => {
   const { minCompactionLagMs, maxCompactionLagMs } = store.identity.settings()
-  const lags = segmentsOf(store)
-    .filter(({ endOffset }) => endOffset > store.cleanedOffset)
+  const lags = store.rolls.segments()
+    .filter(({ endOffset }) => endOffset > store.manifest.state.cleanedOffset)
     .map((segment) => segmentOnAgeClock(store, segment))
     .flatMap((segment) => [segment.maxTimestamp + minCompactionLagMs, segment.firstTimestamp + maxCompactionLagMs + 1])
   const nowMillis = ageClockMillis(store.context)
-  return [rollMillis(store), store.deleteHorizonMillis, ...lags].map((millis) => millis - nowMillis)
+  return [rollMillis(store), store.manifest.state.deleteHorizonMillis, ...lags].map((millis) => millis - nowMillis)
 }
 
 /** Forgets the producers that skipped time has expired. Appends do not consult the clock, so they pay nothing for it. */
-const expireProducers = ({ producers, context, owner }: PartitionStore): void => {
+const expireProducers = ({ producers, context, listener }: PartitionStore): void => {
   let newestExpired = -1
   for (const { lastAppendMillis } of producers.entries()) {
     const ageMs = context.nowMillis() - lastAppendMillis + context.skipped.sinceMs(lastAppendMillis, "producers")
@@ -89,5 +86,5 @@ const expireProducers = ({ producers, context, owner }: PartitionStore): void =>
   }
   if (newestExpired < 0) return
   // One call may scan only some of the tables.
-  for (const _ of producers.tables) owner?.expireProducers?.(newestExpired + producers.expirationMs)
+  for (const _ of producers.tables) listener.expireProducers(newestExpired + producers.expirationMs)
 }

@@ -3,7 +3,7 @@
  * time (`SkippedTime`). A record then ages only by the time that was skipped after it arrived.
  */
 import type { PartitionStore } from "../log/PartitionStore.ts"
-import type { StoreContext } from "../log/SegmentsContext.ts"
+import type { StoreContext } from "../log/StoreContext.ts"
 
 export const ageClockMillis = (context: StoreContext): number => context.nowMillis() + context.skipped.totalMs()
 

@@ -1,32 +1,30 @@
 /**
  * One compaction pass over one partition. The pass collects the keys of the dirty range. It then rewrites every file
- * below the end of that range without the superseded records, merging small adjacent files, and swaps the new files in
- * one at a time.
+ * below the end of that range without the superseded records, merging small adjacent files, and offers the new files to
+ * the log one at a time.
  *
  * A pass may stop before the end of the dirty range if the keys fill their memory limit; the next pass continues from
- * there. A pass is aborted if the log is truncated or moved meanwhile. Files already swapped in then stay. That is
+ * there. A pass is aborted if the log is truncated, or loses one of its files, meanwhile. Files already replaced then stay. That is
  * safe, because a dropped record always has a newer record with the same key in a later file, below the high watermark.
- * Files are swapped in offset order, so that a tombstone is removed only after all the records that it hides.
+ * Files are replaced in offset order, so that a tombstone is removed only after all the records that it hides.
  */
-import { assert } from "@chronik-effect/core/base/Assert.ts"
 import { type CleanedBatch, type CleanRules, cleanBatch, gatherKeys } from "@chronik-effect/core/log/CleanBatch.ts"
 import { type CleanPlan, groupFiles } from "@chronik-effect/core/log/CleanPlan.ts"
 import { CleanTransactions } from "@chronik-effect/core/log/CleanTransactions.ts"
 import { OffsetMap } from "@chronik-effect/core/log/OffsetMap.ts"
 import type { Compressor } from "@chronik-effect/core/record/Compression.ts"
 import * as RecordBatch from "@chronik-effect/core/record/RecordBatch.ts"
-import { Effect, Exit } from "effect"
+import { Effect } from "effect"
 import type { DiskError } from "../../io/Disk.ts"
-import { attempt } from "../flush/FlusherSync.ts"
+import { CleanWork, type VisitResult } from "../log/CleanWork.ts"
 import type { PartitionStore } from "../log/PartitionStore.ts"
-import type { SegmentFile } from "../log/SegmentFile.ts"
-import { BUFFER_BYTES } from "../log/SegmentFileBuffers.ts"
-import { swapIn } from "../log/SegmentSwap.ts"
-import { StorageError } from "../log/SegmentsContext.ts"
+import { discardWritten } from "../log/Unlisted.ts"
+import type { SegmentFile } from "../segment/SegmentFile.ts"
+import { BUFFER_BYTES } from "../segment/SegmentFileBuffers.ts"
+import { attempt, StorageError } from "../segment/StorageError.ts"
 import { CleanedFile } from "./CleanedFile.ts"
 import { checkCleanedFile } from "./CleanedFileCheck.ts"
 import { type Throttle, walkBatches } from "./CleanReader.ts"
-import { CleanWork, type VisitResult } from "./CleanWork.ts"
 
 /** The maximum decompressed size of one batch's records. */
 const DECOMPRESSED_BYTES_MAX = 256 * 1024 * 1024
@@ -37,6 +35,8 @@ export interface CleanPassParts {
   readonly dedupeBufferBytes: number
   readonly throttle: Throttle
   readonly seed: number
+  /** When the first tombstone of a file may be removed. Known only for the files that this process has cleaned. */
+  readonly horizons: WeakMap<SegmentFile, number>
 }
 
 export interface CleanPassResult {
@@ -52,6 +52,7 @@ export interface CleanPassResult {
 interface Pass extends CleanPassParts {
   readonly store: PartitionStore
   readonly plan: CleanPlan
+  readonly generation: number
   readonly nowMillis: number
   readonly work: CleanWork
   bytesRead: number
@@ -59,58 +60,44 @@ interface Pass extends CleanPassParts {
   filesReplaced: number
 }
 
-/**
- * Closes the files that a plan covers, so that nothing more is appended to them. Call it in the same tick in which the
- * plan was made: the plan excludes only the files that the flusher was writing to at that moment.
- */
-export const closeFiles = (store: PartitionStore, plan: CleanPlan): void => {
-  for (const file of filesOf(store, plan)) {
-    assert(file.closed || !file.isBeingWritten, "a file that the flusher is writing to must not be compacted")
-    file.closed = true
-  }
+/** A pass that is due, with the generation of the log in which it was planned. */
+export interface DuePass {
+  readonly store: PartitionStore
+  readonly plan: CleanPlan
+  readonly generation: number
 }
 
-/** Returns the offset below which every replica has all records, including replicas that are being added. */
-export const heldByAll = ({ owner }: PartitionStore): number => owner?.heldByAll?.() ?? Number.POSITIVE_INFINITY
-
-const filesOf = (store: PartitionStore, plan: CleanPlan): ReadonlyArray<SegmentFile> =>
-  store.segments.files.filter((file) => file.endOffset <= plan.filesEndOffset && file.baseOffset < plan.endOffset)
-
-/** Runs one pass. Call `closeFiles` first. */
+/** Runs one pass. The log's last file must be closed if the plan covers it. */
 export const runCleanPass = Effect.fnUntraced(function* (
   parts: CleanPassParts,
-  store: PartitionStore,
-  plan: CleanPlan,
+  due: DuePass,
   nowMillis: number
 ): Effect.fn.Return<CleanPassResult, DiskError | StorageError> {
+  const { store, plan } = due
+  const { state } = store.manifest
   const work = new CleanWork(store.context, parts.compress)
-  const pass: Pass = { ...parts, store, plan, nowMillis, work, bytesRead: 0, bytesWritten: 0, filesReplaced: 0 }
-  const files = filesOf(store, plan)
-  store.truncatedDuringPass = Number.POSITIVE_INFINITY
-  const cleanedBefore = store.cleanedOffset
-  for (const file of files) file.retain()
-  const isAborted = yield* Effect.ensuring(
-    cleanFiles(pass, files),
-    Effect.sync(() => {
-      for (const file of files) file.release()
-    })
-  )
+  const pass: Pass = { ...parts, ...due, nowMillis, work, bytesRead: 0, bytesWritten: 0, filesReplaced: 0 }
+  const cleanedBefore = state.cleanedOffset
+  // Compaction removes batches that recovery would need to rebuild the producer state, so a snapshot must cover them.
+  if (state.unsavedFrom < plan.filesEndOffset) yield* store.writeProducers()
+  const files = store.segments.files.filter((file) => file.endOffset <= plan.filesEndOffset && file.baseOffset < plan.endOffset)
+  const isAborted = isStale(pass) || state.unsavedFrom < plan.filesEndOffset || (yield* cleanFiles(pass, files))
   const { bytesRead, bytesWritten, filesReplaced } = pass
-  const isProgress = filesReplaced > 0 || store.cleanedOffset > cleanedBefore
+  const isProgress = filesReplaced > 0 || state.cleanedOffset > cleanedBefore
   return { isAborted, isProgress, bytesRead, bytesWritten, filesReplaced }
 })
 
+/** After a truncation, the collected keys may belong to records that no longer exist. */
+const isStale = ({ store, generation }: Pass): boolean => store.manifest.generation !== generation
+
+/** Returns whether the pass was aborted. */
 const cleanFiles = Effect.fnUntraced(function* (pass: Pass, files: ReadonlyArray<SegmentFile>) {
   const { store, plan } = pass
-  // Abort if the plan's files have since been deleted, or truncated and rewritten.
-  const lacksDirty = plan.endOffset > plan.dirtyFrom && files.at(-1)?.endOffset !== plan.endOffset
-  if (lacksDirty || !files.every(({ closed }) => closed)) return true
+  const { state } = store.manifest
+  // Abort if the plan's files have since been deleted.
+  if (plan.endOffset > plan.dirtyFrom && files.at(-1)?.endOffset !== plan.endOffset) return true
   const keys = new OffsetMap(pass.dedupeBufferBytes, plan.dirtyFrom, plan.endOffset, pass.seed)
-  const transactions = new CleanTransactions(
-    store.producers,
-    store.checkpointedCleanedOffset,
-    plan.reason !== "deleteHorizon"
-  )
+  const transactions = new CleanTransactions(store.producers, state.cleanedOffset, plan.reason !== "deleteHorizon")
   const endOffset = yield* collectDirtyKeys(pass, files, keys, transactions)
   if (endOffset === undefined) return true
   if (endOffset === plan.dirtyFrom && plan.endOffset > plan.dirtyFrom) {
@@ -122,22 +109,17 @@ const cleanFiles = Effect.fnUntraced(function* (pass: Pass, files: ReadonlyArray
     })
   }
   const rules = rulesOf(pass, keys, endOffset, transactions)
-  let horizon = Number.POSITIVE_INFINITY
   for (const group of groupsOf(pass, files, endOffset)) {
-    const file = yield* cleanGroup(pass, group, rules)
-    // Abort after a truncation, because the collected keys may belong to records that no longer exist.
-    if (file === undefined || wasTruncated(pass, endOffset)) return true
+    if (isStale(pass) || !(yield* cleanGroup(pass, group, rules))) return true
   }
-  store.cleanedOffset = Math.max(store.cleanedOffset, endOffset)
-  store.producers.transactions.cleanedTo(store.cleanedOffset)
-  for (const file of store.segments.files) {
-    if (file.baseOffset < store.cleanedOffset) horizon = Math.min(horizon, file.deleteHorizonMillis ?? horizon)
-  }
-  store.deleteHorizonMillis = horizon
+  const offset = Math.max(state.cleanedOffset, endOffset)
+  const deleteHorizonMillis = store.segments.files
+    .filter(({ baseOffset }) => baseOffset < offset)
+    .reduce((first, file) => Math.min(first, pass.horizons.get(file) ?? first), Number.POSITIVE_INFINITY)
+  if (!store.offer({ _tag: "Cleaned", offset, deleteHorizonMillis }, pass.generation)) return true
+  store.producers.transactions.cleanedTo(offset)
   return false
 })
-
-const wasTruncated = ({ store }: Pass, endOffset: number): boolean => store.truncatedDuringPass < endOffset
 
 /**
  * Collects the keys of the dirty range. Returns the offset up to which they fit, or undefined if the log was truncated.
@@ -152,6 +134,7 @@ const collectDirtyKeys = Effect.fnUntraced(function* (
   let endOffset = plan.dirtyFrom
   let isFull = false
   for (const file of files) {
+    if (file.isRemoved) return undefined
     if (file.endOffset <= plan.dirtyFrom || isFull) continue
     const from = Math.max(plan.dirtyFrom, file.baseOffset)
     const scanStart = yield* attempt(() => file.scanStart(from))
@@ -197,11 +180,11 @@ const rulesOf = (
   return {
     nowMillis,
     deleteRetentionMs: settings.deleteRetentionMs,
-    heldByAll: heldByAll(store),
+    heldByAll: store.listener.heldByAll(),
     keys,
     endOffset,
     isLastOfProducer: (producerId, baseOffset) => {
-      const committed = store.owner?.highWatermark() ?? store.logEndOffset
+      const committed = store.listener.highWatermark()
       return store.producers.lastBatchBelow(producerId, committed) === baseOffset
     },
     transactions,
@@ -218,9 +201,9 @@ const groupsOf = (
   const { plan, store, nowMillis } = pass
   if (plan.reason === "deleteHorizon") {
     // Nothing is dirty, so only files with expired tombstones are worth rewriting.
-    const replicatedOffset = heldByAll(store)
+    const replicatedOffset = store.listener.heldByAll()
     const isDue = (file: SegmentFile) =>
-      (file.deleteHorizonMillis ?? 0) <= nowMillis && file.endOffset <= replicatedOffset
+      (pass.horizons.get(file) ?? 0) <= nowMillis && file.endOffset <= replicatedOffset
     return files.filter(isDue).map((file) => [file])
   }
   const selectedFiles = files.filter((file) => file.baseOffset < endOffset)
@@ -236,31 +219,19 @@ const groupsOf = (
 const isFiller = (bytes: Uint8Array, pos: number): boolean =>
   RecordBatch.recordsCount(bytes, pos) === 0 && RecordBatch.producerId(bytes, pos) < 0
 
-/**
- * Compacts a group of files. Returns the file that now holds the group's offsets, or undefined if the log has changed.
- */
-const cleanGroup = Effect.fnUntraced(function* (pass: Pass, group: ReadonlyArray<SegmentFile>, rules: CleanRules) {
-  const { segments, identity, context } = pass.store
-  const writeBuffer = context.buffers.lease(BUFFER_BYTES)
-  const first = group[0]!
-  const { endOffset } = group.at(-1)!
-  const cleanedFile = yield* attempt(
-    () => new CleanedFile(segments, first.baseOffset, endOffset, identity.settings(), writeBuffer.bytes)
-  ).pipe(Effect.onError(() => Effect.sync(() => writeBuffer.release())))
-  const isSwapped = yield* rewriteGroup(pass, group, rules, cleanedFile).pipe(
-    Effect.onExit((exit) =>
+/** Compacts a group of files into one. Returns false if the log has changed. */
+const cleanGroup = (pass: Pass, group: ReadonlyArray<SegmentFile>, rules: CleanRules) => {
+  const { store } = pass
+  return Effect.acquireUseRelease(
+    attempt(() => new CleanedFile(store.segments, group[0]!.baseOffset, store.identity.settings())),
+    (cleanedFile) => rewriteGroup(pass, group, rules, cleanedFile),
+    (cleanedFile) =>
       Effect.sync(() => {
-        writeBuffer.release()
         cleanedFile.release()
-        // Discard the new file only if it was not swapped in. After the first step of the swap, the file has a
-        // different name and the swap is responsible for it.
-        if (Exit.isFailure(exit) || exit.value !== "swapped") cleanedFile.discard()
+        if (!store.segments.files.includes(cleanedFile.file)) discardWritten(store, [cleanedFile.file])
       })
-    )
   )
-  if (isSwapped === "unchanged") return first
-  return isSwapped === "swapped" ? cleanedFile.file : undefined
-})
+}
 
 const rewriteGroup = Effect.fnUntraced(function* (
   pass: Pass,
@@ -269,11 +240,11 @@ const rewriteGroup = Effect.fnUntraced(function* (
   cleanedFile: CleanedFile
 ) {
   const { store } = pass
-  let isChanged = group.length > 1
   const { file } = cleanedFile
+  let isChanged = group.length > 1
+  let horizon = Number.POSITIVE_INFINITY
   for (const old of group) {
-    const start = { position: 0, baseOffset: old.baseOffset, lastOffset: -1 }
-    const isComplete = yield* walkBatches(old, start, pass, (bytes, pos, size) =>
+    const isComplete = yield* walkBatches(old, old.start, pass, (bytes, pos, size) =>
       pass.work.run(cleanBatch(bytes, pos, rules), (result) => {
         // Dropping a filler (an empty batch that covers removed offsets) is not a change, because the new file
         // recreates it.
@@ -283,29 +254,25 @@ const rewriteGroup = Effect.fnUntraced(function* (
           cleanedFile.removed(bytes, pos)
           return undefined
         }
-        file.deleteHorizonMillis = Math.min(file.deleteHorizonMillis ?? 0, result.deleteHorizonMillis)
+        horizon = Math.min(horizon, result.deleteHorizonMillis)
         return addTo(pass, cleanedFile, old, result, bytes, pos, size)
       })
     )
-    if (!isComplete) return "changed"
+    if (!isComplete || isStale(pass)) return false
     pass.bytesRead += old.size
   }
-  if (!isChanged) {
-    group[0]!.deleteHorizonMillis = file.deleteHorizonMillis
-    return "unchanged"
-  }
-  yield* cleanedFile.finish
+  pass.horizons.set(isChanged ? file : group[0]!, horizon)
+  if (!isChanged) return true
+  yield* cleanedFile.finish(group.at(-1)!.endOffset)
   yield* checkCleanedFile(file, pass.work)
-  file.flushedMark = Math.min(...group.map((old) => old.flushedMark))
-  file.markVerified(0, file.size)
   // Abort if a replica was added meanwhile. It may have copied records whose tombstones are missing from the new file.
-  const lacksTombstones = heldByAll(store) < Math.min(rules.heldByAll, file.endOffset)
-  const isAborted = store.deleted || lacksTombstones || wasTruncated(pass, rules.endOffset)
-  const isSwapped = isAborted ? false : yield* swapIn(store.segments, group, file)
-  if (!isSwapped) return "changed"
+  if (store.listener.heldByAll() < Math.min(rules.heldByAll, file.endOffset)) return false
+  if (!store.offer({ _tag: "ReplaceFiles", file: file.entry }, pass.generation, file)) return false
+  file.markWritten(0, Math.min(...group.map(({ writeMark }) => writeMark)))
+  file.saveIndexes()
   pass.bytesWritten += file.size
   pass.filesReplaced += group.length
-  return "swapped"
+  return true
 })
 
 const addTo = (

@@ -3,19 +3,17 @@
  * batch.
  *
  * The reader yields to the event loop after 0.3 ms of work (`CleanWork`) and obeys
- * `log.cleaner.io.max.bytes.per.second`. The caller keeps the file from being deleted (`retain`). If the file is
- * truncated meanwhile, the walk ends.
+ * `log.cleaner.io.max.bytes.per.second`. If the file is truncated or removed meanwhile, the walk ends.
  */
 import { MAX_MESSAGE_BYTES_LIMIT } from "@chronik-effect/core/config/TopicConfig.ts"
 import { verifyCrc } from "@chronik-effect/core/log/CleanSteps.ts"
 import * as RecordBatch from "@chronik-effect/core/record/RecordBatch.ts"
 import { Effect } from "effect"
 import type { DiskError } from "../../io/Disk.ts"
-import { attempt } from "../flush/FlusherSync.ts"
-import { batchSizeAt, type ScanStart, type SegmentFile } from "../log/SegmentFile.ts"
-import { BUFFER_BYTES, type PooledBuffer } from "../log/SegmentFileBuffers.ts"
-import type { StorageError } from "../log/SegmentsContext.ts"
-import { type CleanWork, SLICE_MICROS, type VisitResult } from "./CleanWork.ts"
+import { type CleanWork, SLICE_MICROS, type VisitResult } from "../log/CleanWork.ts"
+import { batchSizeAt, type ScanStart, type SegmentFile } from "../segment/SegmentFile.ts"
+import { BUFFER_BYTES, type PooledBuffer } from "../segment/SegmentFileBuffers.ts"
+import { attempt, type StorageError } from "../segment/StorageError.ts"
 
 /** Above this size, a checksum is computed in steps. */
 const CRC_INLINE_BYTES_MAX = 128 * 1024
@@ -42,7 +40,7 @@ export interface Pace {
  */
 export type Visit = (bytes: Uint8Array, pos: number, size: number) => VisitResult
 
-/** Visits the batches of a file. Returns false if the file was truncated during the walk. */
+/** Visits the batches of a file. Returns false if the file was truncated or removed during the walk. */
 export const walkBatches = Effect.fnUntraced(function* (
   file: SegmentFile,
   scanStart: ScanStart,
@@ -50,24 +48,28 @@ export const walkBatches = Effect.fnUntraced(function* (
   visit: Visit
 ): Effect.fn.Return<boolean, DiskError | StorageError> {
   const walk = new Walk(file, scanStart, work, visit)
-  const { version } = file
+  const { size } = file
+  const isChanged = () => file.isRemoved || file.size < size
   return yield* Effect.gen(function* () {
-    while (walk.position < file.size) {
+    while (!walk.isAtEnd && !isChanged()) {
       const length = yield* walk.fill
-      if (file.version !== version) return false
+      if (isChanged()) return false
       yield* throttle.used(length)
       walk.begin(length)
       for (let next = yield* attempt(() => walk.step()); next !== "more"; next = yield* attempt(() => walk.step())) {
         if (next === "stop" || (yield* next) === "stop") return true
-        if (file.version !== version) return false
+        if (isChanged()) return false
       }
     }
-    return true
-  }).pipe(Effect.ensuring(Effect.sync(() => walk.release())))
+    return !isChanged()
+  }).pipe(
+    Effect.catchIf(isChanged, () => Effect.succeed(false)),
+    Effect.ensuring(Effect.sync(() => walk.release()))
+  )
 })
 
 class Walk {
-  position: number
+  #position: number
   readonly #file: SegmentFile
   readonly #work: CleanWork
   readonly #visit: Visit
@@ -81,7 +83,7 @@ class Walk {
     this.#file = file
     this.#work = work
     this.#visit = visit
-    this.position = scanStart.position
+    this.#position = scanStart.position
     this.#expectedOffset = scanStart.baseOffset
     this.#firstBatchLastOffset = scanStart.lastOffset
     this.#buffer = file.context.buffers.lease(BUFFER_BYTES)
@@ -91,37 +93,28 @@ class Walk {
     this.#buffer.release()
   }
 
-  /** Reads the next chunk, starting at `position`. */
-  readonly fill: Effect.Effect<number, DiskError | StorageError> = Effect.suspend(() => {
-    const file = this.#file
-    const { handles } = file.context
-    const path = file.logPath
-    const want = Math.min(this.#buffer.bytes.length, file.size - this.position)
-    return Effect.flatMap(
-      attempt(() => handles.pin(path)),
-      (handle) =>
-        Effect.callback<number, DiskError>((resume) =>
-          handle.readLater(this.#buffer.bytes, 0, want, this.position, (error, length) => {
-            handles.unpin(path, handle)
-            resume(error === undefined ? Effect.succeed(length) : Effect.fail(error))
-          })
-        )
-    )
-  }).pipe(Effect.uninterruptible)
+  get isAtEnd(): boolean {
+    return this.#position >= this.#file.size
+  }
+
+  /** Reads the next chunk. */
+  readonly fill: Effect.Effect<number, DiskError> = Effect.suspend(() => {
+    const { context, logPath, size } = this.#file
+    const want = Math.min(this.#buffer.bytes.length, size - this.#position)
+    return context.handles.inPool(logPath, (file, done) => file.readLater(this.#buffer.bytes, 0, want, this.#position, done))
+  })
 
   begin(length: number): void {
     this.#length = length
     this.#pos = 0
   }
 
-  /** Visits batches until an effect has to run. Returns `finishChunk` when the chunk is used up. Throws `StorageError`. */
+  /** Visits batches until an effect has to run. Returns `more` when the chunk is used up. Throws `StorageError`. */
   step(): Exclude<VisitResult, undefined> | "more" {
     const { bytes } = this.#buffer
     const { disk } = this.#file.context
     const since = disk.nowMicros()
     for (let seen = 0; this.#pos + RecordBatch.HEADER_BYTES <= this.#length; seen++) {
-      // Stop at the file's end offset, not at its last byte, because a crash may have restored a truncated tail.
-      if (this.#expectedOffset === this.#file.endOffset) return "stop"
       if (seen > 0 && (seen === BATCHES_PER_SLICE || disk.nowMicros() - since > SLICE_MICROS)) return PAUSE
       const pos = this.#pos
       const size = this.#sizeAt(pos)
@@ -152,21 +145,21 @@ class Walk {
       this.#buffer.release()
       this.#buffer = buffers.lease(size)
     }
-    this.position += this.#pos
+    this.#position += this.#pos
     this.#pos = this.#length = 0
     return "more"
   }
 
   #sizeAt(pos: number): number {
     const { bytes } = this.#buffer
-    const size = batchSizeAt(bytes, pos, this.#expectedOffset, this.#file.size - this.position - pos)
+    const size = batchSizeAt(bytes, pos, this.#expectedOffset, this.#file.size - this.#position - pos)
     const isExpectedBatch =
       this.#expectedOffset >= 0 || RecordBatch.lastOffset(bytes, pos) === this.#firstBatchLastOffset
     if (size > 0 && isExpectedBatch) return size
-    throw this.#file.damaged(`there is no valid next batch at position ${this.position + pos}`)
+    throw this.#file.damaged(`there is no valid next batch at position ${this.#position + pos}`)
   }
 
   #damaged(pos: number, what: string) {
-    return this.#file.damaged(`the batch at position ${this.position + pos} ${what}`)
+    return this.#file.damaged(`the batch at position ${this.#position + pos} ${what}`)
   }
 }

@@ -8,10 +8,10 @@
 import * as RecordBatch from "@chronik-effect/core/record/RecordBatch.ts"
 import { Effect } from "effect"
 import type { DiskError } from "../../io/Disk.ts"
-import type { SegmentFile } from "../log/SegmentFile.ts"
-import { StorageError } from "../log/SegmentsContext.ts"
+import type { SegmentFile } from "../segment/SegmentFile.ts"
+import { StorageError } from "../segment/StorageError.ts"
 import { type Throttle, walkBatches } from "./CleanReader.ts"
-import type { CleanWork } from "./CleanWork.ts"
+import type { CleanWork } from "../log/CleanWork.ts"
 
 /** The check is not throttled, because the file was just written and is read from the page cache. */
 const UNTHROTTLED: Throttle = { used: () => Effect.void }
@@ -23,8 +23,7 @@ export const checkCleanedFile = Effect.fnUntraced(function* (
 ): Effect.fn.Return<void, DiskError | StorageError> {
   let checkedBytes = 0
   let endOffset = file.baseOffset
-  const start = { position: 0, baseOffset: file.baseOffset, lastOffset: -1 }
-  yield* walkBatches(file, start, { throttle: UNTHROTTLED, work }, (bytes, pos, size) => {
+  yield* walkBatches(file, file.start, { throttle: UNTHROTTLED, work }, (bytes, pos, size) => {
     checkedBytes += size
     endOffset = RecordBatch.endOffset(bytes, pos)
     return undefined

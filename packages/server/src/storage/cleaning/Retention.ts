@@ -3,9 +3,9 @@
  * `log.retention.check.interval.ms`.
  *
  * `core/log/Retention` plans the deletion by segment, using the segments that Kafka would have rolled, whether they are
- * in files or still in the WAL. The log start offset is advanced through the partition's owner, so that fetches see it,
- * and the files are then deleted. Because this fiber runs periodically, it also expires producers and retries log start
- * records for which the WAL had no space.
+ * in files or still in the WAL. The log start offset is advanced through the partition, so that fetches see it,
+ * and the files are then deleted. Because this fiber runs periodically, it also expires producers, and retries a
+ * producer snapshot that a deletion is waiting for.
  */
 import { planRetention, type RetentionSegment } from "@chronik-effect/core/log/Retention.ts"
 import type { LogSegment } from "@chronik-effect/core/log/SegmentRolls.ts"
@@ -13,9 +13,7 @@ import { Context, Duration, Effect, Layer } from "effect"
 import { supervise, withBackoff } from "../../actor/Supervisor.ts"
 import { asIdle } from "../../observe/Fibers.ts"
 import type { PartitionStore } from "../log/PartitionStore.ts"
-import { segmentsOf, updateRollsFully } from "../log/PartitionStoreSegments.ts"
 import { PartitionStores } from "../log/PartitionStores.ts"
-import { StorageError } from "../log/SegmentsContext.ts"
 import { onAgeClock } from "./Ages.ts"
 
 export interface RetentionOptions {
@@ -40,8 +38,7 @@ const make = Effect.fnUntraced(function* (options: RetentionOptions) {
     let moved = 0
     let seen = 0
     for (const store of [...stores.all()]) {
-      // Ignore read errors here, because `applyRetention` reports them.
-      if (hasLimits(store)) yield* Effect.ignore(updateRollsFully(store))
+      if (hasLimits(store)) yield* store.rolls.updateFully()
       if (applyRetention(store, stores.context.nowMillis())) moved++
       if (++seen % STORES_PER_TICK === 0) yield* Effect.yieldNow
     }
@@ -68,31 +65,20 @@ const hasLimits = (store: PartitionStore): boolean => {
 /** Applies retention to one partition. Returns whether its log start offset moved. */
 export const applyRetention = (store: PartitionStore, nowMillis: number): boolean => {
   if (store.deleted) return false
-  store.noteLogStart()
-  if (store.owner?.expireProducers === undefined) store.producers.expire(nowMillis)
-  else store.owner.expireProducers(nowMillis)
+  const { listener } = store
+  listener.expireProducers(nowMillis)
+  if (store.manifest.awaitsSnapshot) store.saveProducers()
   if (!hasLimits(store)) return false
-  const settings = store.identity.settings()
-  const endOffset = Math.min(store.owner?.highWatermark() ?? store.logEndOffset, store.logEndOffset)
-  try {
-    const start = planRetention(
-      segmentsOf(store).map((segment) => toRetentionSegment(store, segment)),
-      store.logStartOffset,
-      endOffset,
-      settings,
-      nowMillis + store.context.skipped.totalMs()
-    )
-    if (start <= store.logStartOffset) return false
-    if (store.owner === undefined) store.startAt(start)
-    else store.owner.startAt(start)
-    return true
-  } catch (error) {
-    // One unreadable time index must not stop retention for all other partitions.
-    if (!(error instanceof StorageError)) throw error
-    store.failIfDamaged(error)
-    store.context.report(`Retention skipped a partition. ${error.message}`)
-    return false
-  }
+  const start = planRetention(
+    store.rolls.segments().map((segment) => toRetentionSegment(store, segment)),
+    store.logStartOffset,
+    Math.min(listener.highWatermark(), store.logEndOffset),
+    store.identity.settings(),
+    nowMillis + store.context.skipped.totalMs()
+  )
+  if (start <= store.logStartOffset) return false
+  listener.startAt(start)
+  return true
 }
 
 /**

@@ -2,19 +2,18 @@
  * The scrub is one fiber that reads all segment files at a limited rate, so that damage is found while other replicas
  * still have the data.
  *
- * It reads like a consumer of old data, with all the checks of `PartitionStoreRead`, and a read that finds damage fails
+ * It reads like a consumer of old data, with all the checks of `LogReader`, and a read that finds damage fails
  * the replica. A damaged log that passes the scrub becomes healthy again, since retention may have deleted the damaged
  * file. Records that are only in the WAL are not read.
  */
 import { Context, Duration, Effect, Layer, Queue } from "effect"
 import { supervise, withBackoff } from "../../actor/Supervisor.ts"
 import { asIdle } from "../../observe/Fibers.ts"
-import { attempt } from "../flush/FlusherSync.ts"
-import { gapProblem, sizeOnDisk, sizeProblem } from "../log/FileCheck.ts"
+import { gapProblem, sizeOnDisk, sizeProblem } from "../segment/FileCheck.ts"
 import type { PartitionStore } from "../log/PartitionStore.ts"
 import { PartitionStores } from "../log/PartitionStores.ts"
-import { storageError } from "../log/SegmentFile.ts"
-import { BUFFER_BYTES } from "../log/SegmentFileBuffers.ts"
+import { attempt, storageError } from "../segment/StorageError.ts"
+import { BUFFER_BYTES } from "../segment/SegmentFileBuffers.ts"
 
 export interface ScrubSettings {
   /** `log.scrub.bytes.per.second`; 0 turns the scrub off. */
@@ -58,13 +57,13 @@ const pace = Effect.fnUntraced(function* ({ settings, changed, stats }: Scrubber
 /** Returns an error message if the file that holds `offset` is missing or too short. */
 const fileProblem = ({ segments, context }: PartitionStore, offset: number): string | undefined => {
   const file = segments.find(offset)
-  return sizeProblem(file, sizeOnDisk(context, file.logPath))
+  return sizeProblem(file, context.disk.exists(file.logPath) ? sizeOnDisk(context.disk, file.logPath) : undefined)
 }
 
 /** Reads all files of a log. Returns an error message if a file is missing or too short, and fails if a read fails. */
 const verify = Effect.fnUntraced(function* (scrubber: Scrubber, store: PartitionStore) {
-  const { segments, index } = store
-  const gap = gapProblem(segments, store.logStartOffset, index.size > 0 ? index.firstOffset : store.logEndOffset)
+  const { segments } = store
+  const gap = gapProblem(store.manifest, segments.directory)
   if (gap !== undefined) return gap
   const passEnd = segments.endOffset
   // The log may be truncated, compacted or deleted between two reads.

@@ -5,31 +5,35 @@
  *
  * An hour after a deletion, the eraser closes the open segment, waits for it to be flushed, and overwrites the old
  * blocks in recycled segments with zeros. There is one timer for the whole node, and none while nothing is deleted.
- * Startup also schedules an erase, for deletions in earlier runs, whose segments are all closed by then.
+ * Startup also schedules an erase, for deletions in earlier runs.
  *
- * Partition files are not erased here; `log/Removals` unlinks them.
+ * Partition files are not erased here; `manifest/Garbage` unlinks them.
  */
-import { OFFSET_RECORD_BYTES, writeOffsetRecord } from "@chronik-effect/core/log/WalRecords.ts"
-import { WalRecordKind } from "@chronik-effect/core/wal/Block.ts"
 import { Effect, Queue } from "effect"
 import { asIdle } from "../../observe/Fibers.ts"
-import type { StoreContext } from "../log/SegmentsContext.ts"
+import type { StoreContext } from "../log/StoreContext.ts"
 import type { WalFailed } from "../wal/Wal.ts"
 
 export const ERASE_AFTER = "1 hour"
 
 /** Erases deleted records from the WAL. `allFlushed` must complete when every sealed segment has been released. */
-export const eraseDropped = Effect.fnUntraced(function* (
-  context: StoreContext,
+export const eraseDeleted = Effect.fnUntraced(function* (
+  { wal, journal, pending }: StoreContext,
   allFlushed: Effect.Effect<void>
 ): Effect.fn.Return<void, WalFailed> {
-  const { wal } = context
-  const logId = context.droppedLogId
-  context.droppedLogId = undefined
+  yield* Queue.clear(pending.deletions)
   // Erase first, so that the WAL continues in a zeroed segment. Otherwise old bytes would remain between the new blocks
   // in that segment.
   yield* wal.erase
-  if (logId !== undefined) yield* endSegment(context, logId)
+  yield* wal.awaitDurable
+  const open = wal.segments().at(-1)!
+  if (open.endAddress > open.startAddress) {
+    wal.endSegment()
+    // The record that this writes goes into the next segment, which seals the open one.
+    yield* journal.proven
+    // The segment is still open if other writes were in flight or no new segment was ready. Retry in an hour.
+    if (wal.segments().at(-1)!.sequence === open.sequence) Queue.offerUnsafe(pending.deletions, undefined)
+  }
   yield* allFlushed
   yield* wal.erase
 })
@@ -38,31 +42,7 @@ export const eraseDropped = Effect.fnUntraced(function* (
 export const eraser = (context: StoreContext, allFlushed: Effect.Effect<void>): Effect.Effect<never, WalFailed> =>
   Effect.forever(
     asIdle(Effect.sleep(ERASE_AFTER)).pipe(
-      Effect.andThen(Effect.suspend(() => eraseDropped(context, allFlushed))),
-      Effect.andThen(Queue.take(context.drops))
+      Effect.andThen(eraseDeleted(context, allFlushed)),
+      Effect.andThen(Queue.take(context.pending.deletions))
     )
   )
-
-/**
- * Closes the open segment by writing a no-op record into the next one. Once that record is durable, the previous
- * segment is sealed.
- */
-const endSegment = Effect.fnUntraced(function* (context: StoreContext, logId: number) {
-  const { wal } = context
-  const openSegment = () => wal.segments().at(-1)!
-  yield* wal.awaitDurable
-  const { sequence, startAddress, endAddress } = openSegment()
-  if (endAddress === startAddress) return
-  wal.endSegment()
-  let address = wal.reserve(WalRecordKind.LogStart, logId, OFFSET_RECORD_BYTES, 0)
-  while (address < 0) {
-    yield* wal.awaitSpace
-    address = wal.reserve(WalRecordKind.LogStart, logId, OFFSET_RECORD_BYTES, 0)
-  }
-  writeOffsetRecord(wal.chunkAt(address), wal.positionAt(address), 0)
-  context.controlWritten(address)
-  yield* wal.awaitDurable
-  // The segment is still open if other writes were in flight or no new segment was ready. Retry in an hour, unless the
-  // segment has filled up by then.
-  if (openSegment().sequence === sequence) context.dropped(logId)
-})

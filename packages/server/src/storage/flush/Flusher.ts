@@ -3,48 +3,29 @@
  * and then releases the WAL segment for recycling.
  *
  * A partition's *portion* is its unflushed data up to the end of that WAL segment. A portion of 64 KiB or more is
- * appended to the partition's files. A smaller portion is *relocated*: its Batch records are written again at the head
+ * appended to the partition's files. A smaller portion is *relocated*: its batches are written again at the head
  * of the WAL. Thousands of quiet partitions therefore do not create thousands of tiny files. At most an eighth of a
  * segment is relocated; beyond that, the largest portions go to files.
  *
- * A crash at any point is safe because of this order:
- * 1. The files are written beyond their confirmed end, and synced.
- * 2. The batches are removed from the WAL index.
- * 3. Once all partitions are done, a checkpoint covers the segment's control records, and the WAL's other users
- *    (dependents, such as the metadata log) move their records out of the segment.
- * 4. The segment is released. Until then, recovery finds everything in the WAL, and truncates the files where the WAL's
- *    data starts.
+ * A segment is released only when the manifest lists no batch in it, the edits that say so are proven, a checkpoint is
+ * past it, and the WAL's other users (dependents, such as the metadata log) have moved their records out of it.
  *
  * One fiber flushes the segments in order, each as late as possible (`FlushPolicy`). It yields regularly while copying,
- * and its syncs run in the thread pool, a few at a time. A failed write or sync leaves the files unchanged, and the
- * whole segment is later rewritten from the WAL. A sync is never retried on the same bytes.
+ * and its syncs run in the thread pool, a few at a time. A failed write or sync leaves the log unchanged.
  */
-
 import { Context, Deferred, Effect, Exit, Layer, Queue } from "effect"
 import { type SupervisedOptions, supervise, withBackoff } from "../../actor/Supervisor.ts"
 import type { DiskError } from "../../io/Disk.ts"
 import { asIdle } from "../../observe/Fibers.ts"
-import { trimKeptLog } from "../log/DroppedLogs.ts"
 import { withPartitionSpan } from "../log/PartitionSpan.ts"
 import type { PartitionStore } from "../log/PartitionStore.ts"
-import { walBatch } from "../log/PartitionStoreRead.ts"
-import { rollSegment } from "../log/PartitionStoreSegments.ts"
 import { PartitionStores } from "../log/PartitionStores.ts"
-import { BUFFER_BYTES } from "../log/SegmentFileBuffers.ts"
-import { StorageError } from "../log/SegmentsContext.ts"
+import type { StoreContext } from "../log/StoreContext.ts"
+import { attempt, StorageError } from "../segment/StorageError.ts"
 import { Wal, WalFailed } from "../wal/Wal.ts"
-import { eraseDropped, eraser } from "./Eraser.ts"
-import { attempt, flushTruncations, syncPendingState } from "./FlusherSync.ts"
+import { eraseDeleted, eraser } from "./Eraser.ts"
 import { FlushPolicy } from "./FlushPolicy.ts"
-import {
-  committedPortion,
-  flushPortion,
-  isInSegment,
-  type Portion,
-  type PortionParts,
-  portionOf,
-  YIELD_BYTES
-} from "./Portions.ts"
+import { flushBelow, type Portion, portionOf, relocateSome, YIELD_BYTES } from "./Portions.ts"
 import { Unflushed } from "./Unflushed.ts"
 
 /** A partition with less than this in the WAL is relocated instead of flushed. */
@@ -52,7 +33,7 @@ export const RELOCATED_BYTES_MAX = 64 * 1024
 /** The share of a segment that relocated records may fill. */
 const RELOCATED_SHARE = 1 / 8
 /**
- * How much backlog (see `backlogs`) to copy at a time, as a share of a WAL segment. The flusher then returns to
+ * How much backlog (`PendingWork.backlogs`) to copy at a time, as a share of a WAL segment. The flusher then returns to
  * sealed segments, for which producers may be waiting.
  */
 const BACKLOG_SHARE = 1 / 4
@@ -109,29 +90,23 @@ export class Flusher extends Context.Service<
   }
 >()("chronik/Flusher") {}
 
-interface Parts extends PortionParts {
+interface Parts {
+  readonly wal: Wal["Service"]
+  readonly context: StoreContext
   readonly stores: PartitionStores["Service"]
   readonly stats: FlusherStats
+  readonly policy: FlushPolicy
   readonly unflushed: Unflushed
   readonly dependents: Map<string, (segment: SealedSegment) => Effect.Effect<void, FlushError>>
+  readonly requests: Array<FlushRequest>
+  /** The callers that are waiting for all sealed segments to be flushed. */
+  readonly waiters: Array<Deferred.Deferred<void>>
 }
 
 interface FlushRequest {
   readonly store: PartitionStore
   readonly endOffset: number | undefined
   readonly done: Deferred.Deferred<void>
-}
-
-/** The flusher's work other than segments that are due. */
-interface Work {
-  readonly requests: Array<FlushRequest>
-  /**
-   * The partitions whose backlog (their data in the WAL) must be flushed before they can write large batches directly
-   * to segment files.
-   */
-  readonly backlogs: Set<PartitionStore>
-  /** The callers that are waiting for all sealed segments to be flushed. */
-  readonly waiters: Array<Deferred.Deferred<void>>
 }
 
 const ERASER_FIBER: SupervisedOptions = {
@@ -144,82 +119,65 @@ const ERASER_FIBER: SupervisedOptions = {
 const make = Effect.gen(function* () {
   const wal = yield* Wal
   const stores = yield* PartitionStores
-  const stats: FlusherStats = { segments: 0, flushedBytes: 0, relocatedBytes: 0, relocatedBatches: 0 }
+  const { context } = stores
   const parts: Parts = {
     wal,
     stores,
-    context: stores.context,
-    stats,
+    context,
+    stats: { segments: 0, flushedBytes: 0, relocatedBytes: 0, relocatedBatches: 0 },
+    policy: new FlushPolicy(wal, context.disk, context.dataDirectory),
     unflushed: new Unflushed(wal.segmentBytes),
     dependents: new Map(),
-    bytes: 0,
-    bytesDone: 0
+    requests: [],
+    waiters: []
   }
-  const policy = new FlushPolicy(wal, stores.context.disk, stores.context.dataDirectory)
-  const wakeUps = yield* Queue.sliding<void>(1)
-  const work: Work = { requests: [], backlogs: new Set(), waiters: [] }
   let isStarted = false
-  const round = flushAll(parts, work, policy)
-  const wake = () => void Queue.offerUnsafe(wakeUps, undefined)
-  stores.context.onBacklog = (store) => {
-    work.backlogs.add(store)
-    wake()
-  }
-  const retryingRound = retryOnShortage(round, (cause) => freeDiskSpace(parts, cause), wake)
+  const woken = Queue.take(context.pending.flusherWakeUps)
+  const wake = () => void Queue.offerUnsafe(context.pending.flusherWakeUps, undefined)
+  const round = retryOnShortage(flushAll(parts), (cause) => freeDiskSpace(parts, cause), wake)
   yield* supervise(
     { name: "flusher", part: "log", waits: { queue: "a sealed segment" }, restart: withBackoff, onDown: wake },
     Effect.gen(function* () {
       while (true) {
-        yield* isStarted ? asIdle(policy.awaitWork(Queue.take(wakeUps))) : Queue.take(wakeUps)
-        if (isStarted) yield* retryingRound
+        yield* isStarted ? asIdle(parts.policy.awaitWork(woken)) : woken
+        if (isStarted) yield* round
       }
     })
   )
-  const idle = Effect.suspend(() => {
-    const waiter = Deferred.makeUnsafe<void>()
-    work.waiters.push(waiter)
-    Queue.offerUnsafe(wakeUps, undefined)
-    return Deferred.await(waiter)
-  })
-  yield* supervise(ERASER_FIBER, eraser(stores.context, idle))
+  const ask = (enqueue: (done: Deferred.Deferred<void>) => void) =>
+    Effect.suspend(() => {
+      const done = Deferred.makeUnsafe<void>()
+      enqueue(done)
+      wake()
+      return Deferred.await(done)
+    })
+  const idle = ask((done) => parts.waiters.push(done))
+  yield* supervise(ERASER_FIBER, eraser(context, idle))
   return Flusher.of({
     sealed: wake,
     dependent: (name, flush) => void parts.dependents.set(name, flush),
     start: () => {
       isStarted = true
-      scheduleStartupErase(stores)
       wake()
     },
     idle,
-    erase: Effect.suspend(() => eraseDropped(stores.context, idle)),
-    flushNow: (store, endOffset) =>
-      Effect.suspend(() => {
-        const done = Deferred.makeUnsafe<void>()
-        work.requests.push({ store, endOffset, done })
-        Queue.offerUnsafe(wakeUps, undefined)
-        return Deferred.await(done)
-      }),
-    stats
+    erase: eraseDeleted(context, idle),
+    flushNow: (store, endOffset) => ask((done) => parts.requests.push({ store, endOffset, done })),
+    stats: parts.stats
   })
 })
 
 /**
- * Flushes until nothing is due. Requests are served between segments, because under a steady load there is always
+ * Flushes until nothing is due. Other work is done between segments, because under a steady load there is always
  * another segment.
  */
-const flushAll = Effect.fnUntraced(function* (
-  parts: Parts,
-  { requests, backlogs, waiters }: Work,
-  policy: FlushPolicy
-) {
+const flushAll = Effect.fnUntraced(function* (parts: Parts) {
+  const { requests, waiters, policy } = parts
   while (true) {
-    // Report no flush progress for this work: no segment is being flushed, so data copied now does not free space for
-    // producers.
-    parts.bytes = 0
     for (let request = requests.shift(); request !== undefined; request = requests.shift()) {
       yield* flushRequested(parts, request)
     }
-    yield* flushBacklogs(parts, backlogs)
+    yield* doPendingWork(parts)
     const segment = policy.oldestDue(waiters.length > 0)
     if (segment === undefined) break
     yield* Effect.withSpan(flushSegment(parts, segment), "wal flush", {
@@ -236,16 +194,11 @@ const flushAll = Effect.fnUntraced(function* (
  */
 const freeDiskSpace = ({ wal, context, stores }: Parts, cause: string): void => {
   wal.reportFlushProgress(Number.POSITIVE_INFINITY, cause)
-  for (const logId of context.keptLogs.keys()) {
+  for (const logId of stores.kept.all.keys()) {
     const copy = stores.find(logId)
-    if (copy !== undefined) trimKeptLog(context, copy)
+    if (copy !== undefined) stores.kept.trim(copy)
   }
-  context.removals.hurry()
-}
-
-/** Schedules an erase, because deletions from before startup are not remembered. */
-const scheduleStartupErase = (stores: PartitionStores["Service"]): void => {
-  for (const { logId } of stores.all()) stores.context.droppedLogId ??= logId
+  context.garbage.hurry()
 }
 
 const RETRY_DELAY = "1 second"
@@ -274,203 +227,140 @@ const retryOnShortage = (
   return Effect.catch(done, (error) => (error instanceof WalFailed ? Effect.fail(error) : wait(error.message)))
 }
 
-const flushSegment = Effect.fnUntraced(function* (
-  parts: Parts,
-  segment: { readonly sequence: number; readonly startAddress: number; readonly endAddress: number }
-) {
+const flushSegment = Effect.fnUntraced(function* (parts: Parts, segment: SealedSegment) {
   const { wal, stores, stats } = parts
-  // From now on, direct writes must not rely on a record in this segment or copy a batch out of it.
-  parts.context.flushingBelow = segment.startAddress + wal.segmentBytes
-  // Make the truncation records written so far durable. Only then may files be truncated.
-  yield* wal.awaitDurable
-  const { files, relocated } = planSegmentFlush(parts, segment.sequence)
-  parts.bytes = files.reduce((sum, { bytes }) => sum + bytes, 0)
-  parts.bytesDone = 0
-  yield* Effect.annotateCurrentSpan({ "chronik.bytes": parts.bytes, "chronik.partitions": files.length })
+  const { journal } = parts.context
+  const files = planFiles(parts, portionsOf(parts, segment))
+  const bytes = files.reduce((sum, portion) => sum + portion.bytes, 0)
+  yield* Effect.annotateCurrentSpan({ "chronik.bytes": bytes, "chronik.partitions": files.length })
+  let bytesDone = 0
   wal.reportFlushProgress(0)
-  yield* flushPortions(parts, segment.sequence, files)
-  const unflushed = files.filter(({ store }) => parts.unflushed.has(store))
-  yield* relocatePortions(parts, segment.sequence, [...relocated, ...unflushed])
-  yield* flushAllTruncations(parts)
-  for (const store of [...stores.touchedIn(segment.sequence)]) {
-    if (store.needsSnapshot && !store.deleted) yield* parts.unflushed.isolateFailure(store, syncPendingState(store))
+  yield* flushPortions(parts, segment, files, (copied) => {
+    bytesDone += copied
+    wal.reportFlushProgress(bytesDone / bytes)
+  })
+  yield* relocatePortions(parts, segment)
+  // Flush the portions that found no space in the WAL.
+  yield* flushPortions(parts, segment, portionsOf(parts, segment))
+  const [left] = portionsOf(parts, segment)
+  if (left !== undefined) {
+    const path = stores.find(left.logId)?.segments.directory ?? parts.context.directory
+    const reason = "these files cannot be written, and the write-ahead log has no space left to keep their records."
+    return yield* new StorageError({ path, reason })
   }
-  yield* stores.coverBelow(segment.startAddress + wal.segmentBytes)
+  yield* journal.proven
+  yield* journal.checkpoint(wal.segments().find(({ sequence }) => sequence > segment.sequence)!.startAddress)
   for (const flush of parts.dependents.values()) yield* flush(segment)
-  stores.forgetSegment(segment.sequence)
   stats.segments++
   wal.release(segment.sequence)
 })
 
-/**
- * Applies all pending truncations. While a partition's files cannot be truncated, its truncation record is kept in the
- * WAL.
- */
-const flushAllTruncations = Effect.fnUntraced(function* ({ wal, stores, unflushed }: Parts) {
-  for (const store of [...stores.all()]) {
-    if (!store.segments.hasTruncations) continue
-    yield* unflushed.isolateFailure(store, flushTruncations(wal, store))
-    if (!store.segments.hasTruncations) continue
-    while (!store.repeatTruncation()) {
-      if (wal.full()) {
-        const reason = "the write-ahead log has no space left to keep the truncation record."
-        return yield* new StorageError({ path: store.segments.directory, reason })
-      }
-      yield* wal.awaitSpace
-    }
-    yield* wal.awaitDurable
-  }
-})
+const portionsOf = ({ context }: Parts, segment: SealedSegment): Array<Portion> =>
+  [...context.journal.logs].flatMap(([logId, { index }]) => portionOf(logId, index, segment) ?? [])
 
-/** Splits the partitions of a segment into those that are flushed to files and those that are relocated. */
-const planSegmentFlush = (parts: Parts, sequence: number): { files: Array<Portion>; relocated: Array<Portion> } => {
-  const { wal, stores } = parts
-  const portions: Array<Portion> = []
-  for (const store of stores.touchedIn(sequence)) {
-    const portion = portionOf(store, sequence, wal.segmentBytes)
-    if (portion !== undefined) portions.push(portion)
-  }
-  portions.sort((a, b) => a.ownBytes - b.ownBytes)
+/** Returns the portions that are flushed to files. The others are relocated. */
+const planFiles = ({ wal }: Parts, portions: Array<Portion>): ReadonlyArray<Portion> => {
   let space = wal.segmentBytes * RELOCATED_SHARE
-  const files: Array<Portion> = []
-  const relocated: Array<Portion> = []
-  for (const portion of portions) {
-    if (portion.bytes < RELOCATED_BYTES_MAX && portion.ownBytes <= space) {
-      space -= portion.ownBytes
-      relocated.push(portion)
-    } else files.push(portion)
-  }
-  return { files, relocated }
+  return portions
+    .sort((a, b) => a.ownBytes - b.ownBytes)
+    .filter(({ bytes, ownBytes }) => {
+      if (bytes >= RELOCATED_BYTES_MAX || ownBytes > space) return true
+      space -= ownBytes
+      return false
+    })
 }
 
-const flushRequested = (parts: Parts, { store, endOffset, done }: FlushRequest) =>
-  parts.unflushed
-    .isolateFailure(store, withPartitionSpan("partition flush", store, flushCommitted(parts, store, endOffset)))
-    .pipe(Effect.ensuring(Effect.sync(() => Deferred.doneUnsafe(done, Exit.void))))
-
-const flushBacklogs = Effect.fnUntraced(function* (parts: Parts, backlogs: Set<PartitionStore>) {
-  const flushedBytesLimit = parts.stats.flushedBytes + parts.wal.segmentBytes * BACKLOG_SHARE
-  for (const store of [...backlogs]) {
-    if (parts.stats.flushedBytes >= flushedBytesLimit) return
-    // Wait for the disk first, because a replica may know of commits that are not yet durable on its own disk.
-    const { logEndOffset, version } = store
-    yield* parts.wal.awaitDurable
-    backlogs.delete(store)
-    if (parts.unflushed.has(store)) continue
-    const portion = () => (store.version === version ? committedPortion(store, logEndOffset) : undefined)
-    // Only log a resource shortage here, so that it cannot keep a due segment from being flushed. It is reported when
-    // that flush fails.
-    const flush = withPartitionSpan("partition flush", store, flushPortion(parts, store, portion))
-    yield* Effect.catch(parts.unflushed.isolateFailure(store, flush), (error) =>
-      error instanceof WalFailed ? Effect.fail(error) : Effect.logDebug(error.message)
-    )
-  }
-})
-
-const flushCommitted = Effect.fnUntraced(function* (parts: Parts, store: PartitionStore, endOffset?: number) {
-  yield* parts.wal.awaitDurable
-  const portion = () => committedPortion(store, endOffset ?? Number.POSITIVE_INFINITY)
-  while (!(yield* flushPortion(parts, store, portion))) yield* Effect.yieldNow
-  if (endOffset === undefined) rollSegment(store)
-})
-
-/**
- * Writes, syncs and confirms the portions, and retries partitions that changed meanwhile. Several partitions run
- * concurrently, so that one is written while another waits for its sync.
- */
-const flushPortions = (parts: Parts, sequence: number, portions: ReadonlyArray<Portion>) =>
+/** Flushes several logs at once, so that one is written while another waits for its sync. */
+const flushPortions = (
+  { wal, stores, stats, unflushed }: Parts,
+  segment: SealedSegment,
+  portions: ReadonlyArray<Portion>,
+  copied?: (bytes: number) => void
+) =>
   Effect.forEach(
-    portions,
-    Effect.fnUntraced(function* ({ store }: Portion) {
-      // Retry if the log was truncated or its start moved during the write.
-      const { segmentBytes } = parts.wal
-      const portion = () => portionOf(store, sequence, segmentBytes)
-      const flush = Effect.gen(function* () {
-        while (!(yield* flushPortion(parts, store, portion))) yield* Effect.yieldNow
-        parts.unflushed.markFlushed(store)
+    portions.flatMap(({ logId }) => stores.find(logId) ?? []),
+    (store) => {
+      const flush = flushBelow(store, () => portionOf(store.logId, store.index, segment)?.endOffset ?? 0, copied)
+      const counted = Effect.map(flush, (bytes) => {
+        stats.flushedBytes += bytes
+        if (bytes > 0) unflushed.markFlushed(store)
       })
-      yield* parts.unflushed.isolateFailure(store, flush)
-    }),
-    { concurrency: parts.wal.isUnderPressure() ? PARTITIONS_UNDER_PRESSURE : PARTITIONS_AT_ONCE, discard: true }
+      return unflushed.isolateFailure(store, counted)
+    },
+    { concurrency: wal.isUnderPressure() ? PARTITIONS_UNDER_PRESSURE : PARTITIONS_AT_ONCE, discard: true }
   )
 
-/**
- * Relocates small portions to the head of the WAL. Portions for which there is no space are flushed to files instead.
- */
-const relocatePortions = Effect.fnUntraced(function* (
-  parts: Parts,
-  sequence: number,
-  portions: ReadonlyArray<Portion>
-) {
-  const { wal, stats } = parts
-  const moves: Array<{ store: PartitionStore; baseOffset: number; from: number; to: number }> = []
-  const rejected: Array<Portion> = []
-  const input = parts.context.buffers.lease(BUFFER_BYTES)
-  yield* Effect.gen(function* () {
-    let sinceYield = 0
-    for (const { store } of portions) {
-      // Use the current index, because the log may have changed since the plan, or while this loop yielded.
-      for (let i = 0; i < store.index.size && !store.deleted; i++) {
-        const from = store.index.address(i)
-        if (!isInSegment(sequence, wal.segmentBytes, from)) {
-          if (i >= store.index.risingFrom && from > sequence * wal.segmentBytes) break
-          continue
-        }
-        let newAddress = yield* attempt(() => relocate(wal, store, i, input.bytes))
-        // This partition's files cannot be written, so wait for WAL space. If the WAL is full, the next round retries.
-        while (newAddress < 0 && parts.unflushed.has(store) && !wal.full()) {
-          yield* wal.awaitSpace
-          newAddress = yield* attempt(() => relocate(wal, store, i, input.bytes))
-        }
-        if (newAddress < 0) {
-          const portion = portionOf(store, sequence, wal.segmentBytes)
-          if (portion !== undefined) rejected.push(portion)
-          break
-        }
-        moves.push({ store, baseOffset: store.index.baseOffset(i), from, to: newAddress })
-        sinceYield += store.index.length(i)
-      }
-      if (sinceYield < YIELD_BYTES) continue
-      sinceYield = 0
-      yield* Effect.yieldNow
-    }
-  }).pipe(Effect.ensuring(Effect.sync(() => input.release())))
-  if (moves.length > 0) yield* wal.awaitDurable
-  for (const { store, baseOffset, from, to } of moves) {
-    const i = store.index.indexOfExact(baseOffset)
-    // The batch was truncated or flushed meanwhile, so its new copy is simply not used.
-    if (i < 0 || store.index.address(i) !== from) continue
-    store.index.moveTo(i, to)
-    store.touch(to)
-    stats.relocatedBytes += store.index.length(i)
+/** Relocates what is left in the segment, as far as the WAL has space. */
+const relocatePortions = Effect.fnUntraced(function* (parts: Parts, segment: SealedSegment) {
+  const { wal, stats, stores, context, unflushed } = parts
+  let yieldedAt = stats.relocatedBytes
+  const moved = (bytes: number): void => {
+    stats.relocatedBytes += bytes
     stats.relocatedBatches++
   }
-  yield* flushPortions(parts, sequence, rejected)
-  // The segment must not be released while it holds the only copy of any batch.
-  const left = rejected.find(({ store }) => portionOf(store, sequence, wal.segmentBytes) !== undefined)
-  if (left === undefined) return
-  const reason = "these files cannot be written, and the write-ahead log has no space left to keep their records."
-  return yield* new StorageError({ path: left.store.segments.directory, reason })
+  for (const { logId } of portionsOf(parts, segment)) {
+    const manifest = context.journal.logs.get(logId)
+    if (manifest === undefined) continue
+    const store = stores.find(logId)
+    const log = store ?? { context, manifest, segments: context, failIfDamaged: () => {} }
+    for (let result = "more"; result === "more"; ) {
+      result = yield* attempt(() => relocateSome(logId, log, segment.endAddress, moved))
+      // Wait for space if the log's files cannot take the batches. If the WAL is full, the next round retries.
+      const waits = result === "noSpace" && (store === undefined || unflushed.has(store)) && !wal.full()
+      if (waits) result = yield* Effect.as(wal.awaitSpace, "more")
+      if (stats.relocatedBytes - yieldedAt < YIELD_BYTES) continue
+      yieldedAt = stats.relocatedBytes
+      yield* Effect.yieldNow
+    }
+  }
 })
 
-const relocate = (wal: Wal["Service"], store: PartitionStore, i: number, buffer: Uint8Array): number => {
-  const length = store.index.length(i)
-  // Copy the bytes out first, because reserving space may overwrite their old place in the commit ring (the WAL's
-  // memory buffer).
-  const view = walBatch(store, i, buffer)
-  const batch = view.buffer === buffer.buffer ? view : copyInto(buffer, view)
-  const to = wal.relocate(store.logId, length)
-  if (to < 0) return -1
-  wal.chunkAt(to).set(batch, wal.positionAt(to))
-  // Register the copy immediately. If it is never used, its segment only has one more partition to check.
-  store.touch(to)
-  return to
-}
+/** Flushes a log's committed batches, in any WAL segment. Their WAL copies stay until those segments are recycled. */
+const flushCommitted = ({ stats }: Parts, store: PartitionStore, endOffset: number) =>
+  withPartitionSpan(
+    "partition flush",
+    store,
+    Effect.map(
+      flushBelow(store, () => Math.min(store.listener.highWatermark(), endOffset)),
+      (bytes) => {
+        stats.flushedBytes += bytes
+      }
+    )
+  )
 
-const copyInto = (buffer: Uint8Array, view: Uint8Array): Uint8Array => {
-  if (view.length > buffer.length) return view.slice()
-  buffer.set(view)
-  return buffer.subarray(0, view.length)
-}
+const flushRequested = (parts: Parts, { store, endOffset, done }: FlushRequest) =>
+  parts.wal.awaitDurable.pipe(
+    Effect.andThen(flushCommitted(parts, store, endOffset ?? Number.POSITIVE_INFINITY)),
+    Effect.map(() => (endOffset === undefined ? store.closeFile() : undefined)),
+    (flush) => parts.unflushed.isolateFailure(store, flush),
+    Effect.ensuring(Effect.sync(() => Deferred.doneUnsafe(done, Exit.void)))
+  )
+
+/** Does the work that logs have asked for (`PendingWork`). */
+const doPendingWork = Effect.fnUntraced(function* (parts: Parts) {
+  const { wal, stores, stats, unflushed } = parts
+  const { backlogs, unsaved } = parts.context.pending
+  // Only log a resource shortage here, so that it cannot keep a due segment from being flushed. It is reported when
+  // that flush fails.
+  const tolerantly = (store: PartitionStore, work: Effect.Effect<void, DiskError | StorageError>) =>
+    Effect.catch(unflushed.isolateFailure(store, work), (error) => Effect.logDebug(error.message))
+  const flushedBytesLimit = stats.flushedBytes + wal.segmentBytes * BACKLOG_SHARE
+  for (const logId of [...backlogs]) {
+    if (stats.flushedBytes >= flushedBytesLimit) break
+    const store = stores.find(logId)
+    const endOffset = store?.logEndOffset ?? 0
+    // Wait for the disk first, so that these batches can be committed.
+    yield* wal.awaitDurable
+    backlogs.delete(logId)
+    if (store !== undefined && !unflushed.has(store)) yield* tolerantly(store, flushCommitted(parts, store, endOffset))
+  }
+  for (const logId of [...unsaved]) {
+    unsaved.delete(logId)
+    const store = stores.find(logId)
+    if (store === undefined) continue
+    for (const file of store.segments.files) file.saveIndexes()
+    yield* tolerantly(store, store.writeProducers())
+  }
+})
 
 export const layer: Layer.Layer<Flusher, never, Wal | PartitionStores> = Layer.effect(Flusher, make)

@@ -1,196 +1,160 @@
 /**
- * A portion is a run of one partition's oldest batches in the WAL. This module flushes it to the partition's files: the
- * batches are written beyond the confirmed end, synced, and only then removed from the WAL index. `Flusher` decides
- * which partition is flushed and when.
+ * A portion is a run of one log's oldest batches in the WAL. This module moves it out of its WAL segment: to the log's
+ * files, or to the head of the WAL. `Flusher` decides which logs are moved, where and when.
  */
-import { Effect, Exit } from "effect"
+import type { ReadonlyLogIndex } from "@chronik-effect/core/log/LogIndex.ts"
+import { Effect } from "effect"
 import type { DiskError } from "../../io/Disk.ts"
+import { type WalLog, walBatch } from "../log/LogReader.ts"
 import type { PartitionStore } from "../log/PartitionStore.ts"
-import { walBatch } from "../log/PartitionStoreRead.ts"
-import { updateRollsFully } from "../log/PartitionStoreSegments.ts"
-import { BUFFER_BYTES, type PooledBuffer } from "../log/SegmentFileBuffers.ts"
-import type { StorageError, StoreContext } from "../log/SegmentsContext.ts"
-import { SegmentsWriter } from "../log/SegmentsWriter.ts"
-import type { Wal } from "../wal/Wal.ts"
-import { applyDurableTruncations, attempt, syncWritten } from "./FlusherSync.ts"
+import { discardWritten } from "../log/Unlisted.ts"
+import { BUFFER_BYTES } from "../segment/SegmentFileBuffers.ts"
+import { SegmentsWriter } from "../segment/SegmentsWriter.ts"
+import { attempt, type StorageError } from "../segment/StorageError.ts"
 
 /** The limits on bytes copied and batches visited before yielding to the event loop. */
 export const YIELD_BYTES = 512 * 1024
 const YIELD_BATCHES = 1_000
 
-export interface PortionParts {
-  readonly wal: Wal["Service"]
-  readonly context: StoreContext
-  readonly stats: { flushedBytes: number }
-  /** The total and completed bytes to copy for the WAL segment being flushed. */
-  bytes: number
-  bytesDone: number
+/** The addresses of a WAL segment. */
+export interface AddressRange {
+  readonly startAddress: number
+  readonly endAddress: number
 }
 
-/** The first `count` batches in a partition's index, with their size. */
 export interface Portion {
-  readonly store: PartitionStore
-  readonly count: number
+  readonly logId: number
+  /** The end offset of the log's last batch in the WAL segment, and the size of all batches up to there. */
+  readonly endOffset: number
   readonly bytes: number
-  /** The bytes that are in this WAL segment itself, which is the cost of relocating them. */
+  /** The bytes that are in the segment itself, which is the cost of relocating them. The others were relocated. */
   readonly ownBytes: number
-  /** Whether some of the batches were relocated (written again at the head of the WAL) earlier. */
-  readonly hasRelocated: boolean
 }
 
-export const isInSegment = (sequence: number, segmentBytes: number, address: number): boolean =>
-  Math.floor(address / segmentBytes) === sequence
+/** Returns the position of the first batch from `i` on that is below `endAddress`, or -1 if there is none. */
+const nextBelow = (index: ReadonlyLogIndex, i: number, endAddress: number): number => {
+  for (; i < index.size && i <= index.risingFrom; i++) if (index.address(i) < endAddress) return i
+  return i < index.size && index.address(i) < endAddress ? i : -1
+}
 
-/** Returns the partition's batches up to its last batch in the WAL segment, or undefined if it has none left there. */
-export const portionOf = (store: PartitionStore, sequence: number, segmentBytes: number): Portion | undefined => {
-  const { index } = store
-  if (store.deleted) return undefined
+/** Returns the log's portion for the oldest WAL segment, or undefined if the log has no batch there. */
+export const portionOf = (logId: number, index: ReadonlyLogIndex, { endAddress }: AddressRange): Portion | undefined => {
   let count = 0
   let bytes = 0
   let ownBytes = 0
-  let total = 0
-  for (let i = 0; i < index.size; i++) {
-    const length = index.length(i)
-    total += length
-    if (isInSegment(sequence, segmentBytes, index.address(i))) {
-      count = i + 1
-      bytes = total
-      ownBytes += length
-    } else if (i >= index.risingFrom && index.address(i) > sequence * segmentBytes) break
+  for (let i = nextBelow(index, 0, endAddress); i >= 0; i = nextBelow(index, count, endAddress)) {
+    while (count <= i) bytes += index.length(count++)
+    ownBytes += index.length(i)
   }
-  return count === 0 ? undefined : { store, count, bytes, ownBytes, hasRelocated: ownBytes < bytes }
-}
-
-/** A portion that is written to files but not yet confirmed. */
-interface PendingPortion {
-  readonly portion: Portion
-  readonly writer: SegmentsWriter
-  readonly version: number
+  return count === 0 ? undefined : { logId, endOffset: index.endOffsetOf(count - 1), bytes, ownBytes }
 }
 
 /**
- * Returns all committed batches below `endOffset`, in any WAL segment. Their WAL copies stay until those segments are
- * recycled.
+ * Flushes the batches that end at or below `endOffset()` to the log's files, and returns their size. `copied` is called
+ * with each amount of bytes written. If the log changes meanwhile, the flush starts again.
  */
-export const committedPortion = (store: PartitionStore, endOffset: number): Portion | undefined => {
-  const { index } = store
-  const committed = Math.min(store.owner?.highWatermark() ?? store.logEndOffset, endOffset)
-  let count = 0
-  let bytes = 0
-  // Stop at the first batch that is not durable in the WAL. A replica may know of commits that are not yet on its own
-  // disk. If it flushed those batches, nothing would record where the files end after a crash.
-  const durable = store.context.wal.durableAddress()
-  while (count < index.size && index.endOffsetOf(count) <= committed && index.address(count) < durable) {
-    bytes += index.length(count++)
-  }
-  return count === 0 || store.deleted ? undefined : { store, count, bytes, ownBytes: bytes, hasRelocated: true }
-}
-
-/** Flushes a portion. Returns false, with nothing flushed, if the log changed meanwhile. */
-export const flushPortion = Effect.fnUntraced(function* (
-  parts: PortionParts,
+export const flushBelow = Effect.fnUntraced(function* (
   store: PartitionStore,
-  portionNow: () => Portion | undefined
-) {
-  if (store.segments.hasTruncations) yield* applyDurableTruncations(parts.wal, store)
-  yield* updateRollsFully(store)
-  const { version } = store
-  // Recompute the portion. After a change it may consist of different batches, and batches that are not yet durable
-  // must not reach the files.
-  const portion = portionNow()
-  if (portion === undefined) return true
-  store.isFlushing = true
-  const writeBuffer = parts.context.buffers.lease(BUFFER_BYTES)
-  const input = parts.context.buffers.lease(BUFFER_BYTES)
-  const startsSegment = (offset: number) => store.rolls?.startsAt(offset) ?? false
-  const writer = new SegmentsWriter(store.segments, store.identity.settings(), startsSegment, writeBuffer.bytes)
-  return yield* writePortion(parts, { portion, writer, version }, input).pipe(
-    Effect.onExit((exit) =>
-      Effect.sync(() => {
-        store.isFlushing = false
-        writeBuffer.release()
-        input.release()
-        if (Exit.isFailure(exit)) discard(parts, writer, store)
-      })
+  endOffset: () => number,
+  copied: (bytes: number) => void = () => {}
+): Effect.fn.Return<number, DiskError | StorageError> {
+  const { buffers, pending } = store.context
+  let bytes: number | undefined
+  while (bytes === undefined) {
+    bytes = yield* Effect.acquireUseRelease(
+      Effect.sync(() => [buffers.lease(BUFFER_BYTES), buffers.lease(BUFFER_BYTES)] as const),
+      ([input, output]) => store.withFiles(flushOnce(store, endOffset, copied, input.bytes, output.bytes)),
+      (leases) => Effect.sync(() => leases.map((lease) => lease.release()))
     )
+  }
+  if (bytes > 0 && store.identity.settings().compacts) pending.uncleaned.add(store.logId)
+  // Keep the snapshot ahead of the files, so that recovery need not read them and retention can always delete them.
+  if (store.manifest.state.unsavedFrom < store.segments.endOffset) store.saveProducers()
+  return bytes
+})
+
+/** Writes, syncs and offers the batches. Returns undefined if the log changed meanwhile. */
+const flushOnce = Effect.fnUntraced(function* (
+  store: PartitionStore,
+  endOffset: () => number,
+  copied: (bytes: number) => void,
+  input: Uint8Array,
+  output: Uint8Array
+): Effect.fn.Return<number | undefined, DiskError | StorageError> {
+  const rolls = yield* store.rolls.updateFully()
+  const { index, segments } = store
+  const { generation, unflushedOffset } = store.manifest
+  const last = segments.files.at(-1)
+  const isStale = () =>
+    store.manifest.generation !== generation || index.firstOffset !== unflushedOffset || (last?.isRemoved === true && !last.entry.isClosed)
+  const count = Math.min(index.indexOf(endOffset()), index.indexOf(rolls.endOffset))
+  if (count === 0) return 0
+  const { indexIntervalBytes } = store.identity.settings()
+  const writer = new SegmentsWriter(segments, indexIntervalBytes, (offset) => rolls.startsAt(offset), output)
+  let next = 0
+  let total = 0
+  const addSome = (): void => {
+    const [from, before] = [next, total]
+    while (next < count && total - before < YIELD_BYTES && next - from < YIELD_BATCHES && writer.hasSpace(index.length(next))) {
+      const batch = walBatch(store, next++, input)
+      writer.add(batch, 0, batch.length)
+      total += batch.length
+    }
+    copied(total - before)
+  }
+  const commit = (): boolean => {
+    const written: Array<{ readonly saveIndexes: () => boolean }> = []
+    const isListed = writer.commit((file, part) => {
+      written.push(part.file)
+      return store.offer({ _tag: "ExtendFile", file, fromOffset: part.before.endOffset }, generation, part.file)
+    })
+    if (isListed) for (const file of written) file.saveIndexes()
+    return isListed
+  }
+  return yield* Effect.gen(function* () {
+    while (next < count && !isStale()) {
+      yield* attempt(addSome)
+      yield* next === count || !writer.hasSpace(index.length(next)) ? writer.writeGathered() : Effect.yieldNow
+    }
+    if (!isStale()) yield* writer.sync()
+    return !isStale() && (yield* attempt(commit)) ? total : undefined
+  }).pipe(
+    // The files of a log that has changed may have been deleted, so their errors mean nothing.
+    Effect.catchIf(isStale, () => Effect.succeed(undefined)),
+    Effect.ensuring(Effect.sync(() => discardWritten(store, writer.discard())))
   )
 })
 
-/** Rolls back a failed flush. An error here is only logged, so that it does not hide the original failure. */
-const discard = (parts: PortionParts, writer: SegmentsWriter, store: PartitionStore): void => {
+/**
+ * Relocates a log's batches below `endAddress` to the head of the WAL, up to `YIELD_BYTES` of them. `moved` is called
+ * with the size of each. Throws `StorageError`.
+ */
+export const relocateSome = (
+  logId: number,
+  log: WalLog,
+  endAddress: number,
+  moved: (bytes: number) => void
+): "done" | "more" | "noSpace" => {
+  const { buffers, journal } = log.context
+  const { index } = log.manifest
+  const buffer = buffers.lease(BUFFER_BYTES)
   try {
-    writer.discard()
-  } catch (error) {
-    parts.context.report(
-      `Cannot roll back the files in ${store.segments.directory} after a failed flush: ${String(error)}`
-    )
+    let bytes = 0
+    for (let i = nextBelow(index, 0, endAddress); i >= 0; i = nextBelow(index, i + 1, endAddress)) {
+      if (bytes >= YIELD_BYTES) return "more"
+      let batch = walBatch(log, i, buffer.bytes)
+      // Copy the bytes out first, because reserving space may overwrite their old place in the commit ring.
+      if (batch.length > buffer.bytes.length) batch = batch.slice()
+      else if (batch.buffer !== buffer.bytes.buffer) {
+        buffer.bytes.set(batch)
+        batch = buffer.bytes.subarray(0, batch.length)
+      }
+      if (!journal.relocate(logId, batch)) return "noSpace"
+      bytes += batch.length
+      moved(batch.length)
+    }
+    return "done"
+  } finally {
+    buffer.release()
   }
-}
-
-const writePortion = Effect.fnUntraced(function* (parts: PortionParts, written: PendingPortion, input: PooledBuffer) {
-  const { portion, writer, version } = written
-  const { store, count } = portion
-  for (let i = 0; i < count; ) {
-    if (store.version !== version || store.deleted) return yield* abort(writer)
-    const from = i
-    const before = writer.bytes
-    i = yield* attempt(() => addBatches(written, from, input.bytes))
-    parts.bytesDone += writer.bytes - before
-    const isFull = i < count && !writer.hasSpace(store.index.length(i))
-    if (isFull || i === count) yield* writeGatheredLater(writer)
-    else yield* Effect.yieldNow
-    if (parts.bytes > 0) parts.wal.reportFlushProgress(parts.bytesDone / parts.bytes)
-  }
-  yield* syncWritten(store, writer)
-  if (store.version !== version || store.deleted) return yield* abort(writer)
-  yield* attempt(() => confirm(parts, written))
-  // Request a checkpoint that records how far the files are valid. Relocated copies stay in the WAL longer than this
-  // segment, and recovery must not mistake them for the log end when the later batches are only in files. The
-  // checkpoint is needed before any segment is recycled, because those later batches may be in an older segment than
-  // the copy.
-  if (portion.hasRelocated) parts.context.controlWritten(0)
-  // Request a checkpoint if the partition has no batch left in the WAL. If its last file is lost, only the checkpoint
-  // can tell recovery where the log ends, and elections rely on that offset.
-  if (parts.context.hasPeers && store.index.size === 0) parts.context.controlWritten(0)
-  return true
-})
-
-/** Adds batches, starting at index `i`, up to the limits for one tick. Returns the index of the next batch. */
-const addBatches = ({ portion, writer }: PendingPortion, i: number, input: Uint8Array): number => {
-  let bytes = 0
-  let next = i
-  while (next < portion.count && bytes < YIELD_BYTES && next - i < YIELD_BATCHES) {
-    const { store } = portion
-    if (!writer.hasSpace(store.index.length(next))) return next
-    const batch = walBatch(store, next++, input)
-    writer.add(batch, 0, batch.length)
-    bytes += batch.length
-  }
-  return next
-}
-
-const writeGatheredLater = (writer: SegmentsWriter): Effect.Effect<void, DiskError | StorageError> =>
-  Effect.flatMap(
-    attempt(() => writer.takeGathered()),
-    (write) =>
-      write === undefined
-        ? Effect.void
-        : Effect.callback<void, DiskError>((resume) =>
-            write((error) => resume(error === undefined ? Effect.void : Effect.fail(error)))
-          )
-  ).pipe(Effect.uninterruptible)
-
-const abort = (writer: SegmentsWriter) =>
-  Effect.as(
-    attempt(() => writer.discard()),
-    false
-  )
-
-const confirm = (parts: PortionParts, { portion, writer }: PendingPortion): void => {
-  const { store, count } = portion
-  writer.confirm()
-  store.index.dropFirst(count)
-  store.rolls?.flushedTo(store.segments.endOffset)
-  if (store.identity.settings().compacts) parts.context.uncleaned.add(store)
-  parts.stats.flushedBytes += writer.bytes
 }

@@ -10,10 +10,10 @@
 import { Cause, Effect } from "effect"
 import type { PartitionStore } from "../log/PartitionStore.ts"
 import { WalFailed } from "../wal/Wal.ts"
-import { isShortage } from "./FlusherSync.ts"
+import { isShortage } from "../segment/StorageError.ts"
 
 export class Unflushed {
-  readonly #stores = new Set<PartitionStore>()
+  readonly #stores = new WeakSet<PartitionStore>()
   readonly #bytesMax: number
 
   constructor(bytesMax: number) {
@@ -54,7 +54,7 @@ export class Unflushed {
     }
     let bytesInWal = 0
     for (let i = 0; i < store.index.size; i++) bytesInWal += store.index.length(i)
-    if (bytesInWal > this.#bytesMax) store.owner?.rejectAppends?.()
+    if (bytesInWal > this.#bytesMax) store.fail({ kind: "broken", reason: `Cannot write to ${store.segments.directory}.` })
   }
 }
 

@@ -16,8 +16,8 @@ import { CompressionFault } from "@chronik-effect/core/record/Compression.ts"
 import { Effect } from "effect"
 import { type CodecThreadFailed, compressInThread, decompressInThread } from "../../io/CodecThread.ts"
 import type { DiskError } from "../../io/Disk.ts"
-import { attempt } from "../flush/FlusherSync.ts"
-import { StorageError, type StoreContext } from "../log/SegmentsContext.ts"
+import { attempt, StorageError } from "../segment/StorageError.ts"
+import type { StoreContext } from "./StoreContext.ts"
 
 /**
  * The time after which the cleaner yields. It is short because acknowledging a record takes several ticks, and each

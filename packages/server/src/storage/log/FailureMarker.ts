@@ -1,12 +1,12 @@
 /**
  * The failure marker is `replica-failed.json` in a partition's directory, with `{ kind, reason }`. It preserves a
- * replica's failure across restarts. The marker is renamed away with its directory, so it never applies to the
- * partition's next log.
+ * replica's failure across restarts. The log's next incarnation has another directory, so the marker never
+ * applies to it.
  */
 import { utf8Text } from "@chronik-effect/core/base/Bytes.ts"
 import type { ReplicaFailure } from "@chronik-effect/core/node/ReplicaFailure.ts"
 import { DiskError, readWhole, writeWhole } from "../../io/Disk.ts"
-import type { Segments } from "./Segments.ts"
+import type { LogView } from "./StoreContext.ts"
 
 export const FAILURE_MARKER = "replica-failed.json"
 
@@ -14,7 +14,8 @@ export const FAILURE_MARKER = "replica-failed.json"
  * Writes the marker, or removes it if there is no failure. It is synchronous, because the marker must be on disk before
  * the controller learns of the failure.
  */
-export const saveFailure = ({ context, directory }: Segments, failure: ReplicaFailure | undefined): void => {
+export const saveFailure = ({ context, segments }: LogView, failure: ReplicaFailure | undefined): void => {
+  const { directory } = segments
   const { disk } = context
   try {
     if (failure === undefined) return disk.remove(disk.join(directory, FAILURE_MARKER))
@@ -30,10 +31,9 @@ export const saveFailure = ({ context, directory }: Segments, failure: ReplicaFa
 }
 
 /** Returns the failure that an earlier process recorded. An unreadable marker counts as the most severe failure. */
-export const savedFailure = ({ context: { disk }, directory }: Segments): ReplicaFailure | undefined => {
+export const savedFailure = ({ context: { disk }, segments: { directory } }: LogView): ReplicaFailure => {
   const path = disk.join(directory, FAILURE_MARKER)
   try {
-    if (!disk.exists(path)) return undefined
     const { kind, reason } = JSON.parse(utf8Text(readWhole(disk, path))) as ReplicaFailure
     // Load `broken` as `damaged`: the broken in-memory state does not survive a restart, so only the files are in
     // doubt.

@@ -2,137 +2,113 @@
  * Presents a partition's log as Kafka segments, whether the data is in files or still in the write-ahead log (WAL).
  * Each file is one segment. The data in the WAL is divided where Kafka would have rolled a segment
  * (`core/log/SegmentRolls`); these segment boundaries are called *rolls*. The first part in the WAL continues the last
- * file if that file can still grow.
+ * file unless that file is closed.
  *
  * The rolls are computed on demand for retention, the cleaner and the flusher; appends do no work for them. Each call
  * processes only the batches added since the previous call, so an idle partition costs one comparison. The result is
- * not stored on disk, because it can be recomputed from the same bytes.
+ * not stored on disk, because it can be recomputed from the manifest.
  */
-
-import type { LogSegment } from "@chronik-effect/core/log/SegmentRolls.ts"
-import { SegmentRolls } from "@chronik-effect/core/log/SegmentRolls.ts"
+import { type LogSegment, SegmentRolls } from "@chronik-effect/core/log/SegmentRolls.ts"
 import { isInternalTopic } from "@chronik-effect/core/metadata/Decide.ts"
-import { baseOffset, endOffset, maxTimestamp } from "@chronik-effect/core/record/RecordBatch.ts"
+import * as RecordBatch from "@chronik-effect/core/record/RecordBatch.ts"
 import { Effect } from "effect"
-import type { DiskError } from "../../io/Disk.ts"
-import { attempt } from "../flush/FlusherSync.ts"
-import type { PartitionStore } from "./PartitionStore.ts"
-import type { SegmentFile } from "./SegmentFile.ts"
-import type { StorageError } from "./SegmentsContext.ts"
+import type { SegmentFile } from "../segment/SegmentFile.ts"
+import type { LogView } from "./StoreContext.ts"
 
 /** The number of batches to process before yielding to the event loop. */
 const BATCHES_PER_TICK = 20_000
 
-/**
- * Processes up to `batchesMax` batches added since the last call. Returns false if more remain.
- *
- * **Errors** Throws `StorageError` if the last file's timestamps are needed and cannot be read.
- */
-export const updateRolls = (store: PartitionStore, batchesMax = Number.POSITIVE_INFINITY): boolean => {
-  const { index, context } = store
-  if (index.size === 0) {
-    store.rolls = undefined
-    return true
+export class LogRolls {
+  readonly #log: LogView
+  #rolls: SegmentRolls | undefined
+  #generation = 0
+
+  constructor(log: LogView) {
+    this.#log = log
   }
-  if (!isCurrent(store)) store.rolls = beginRolls(store)
-  const rolls = store.rolls!
-  if (rolls.endOffset === index.endOffset) return true
-  const limits = store.identity.settings()
-  const nowMillis = context.nowMillis()
-  const from = index.indexOf(rolls.endOffset)
-  const end = Math.min(index.size, from + batchesMax)
-  for (let i = from; i < end; i++) {
-    const endOffset = index.endOffsetOf(i)
-    rolls.add(index.baseOffset(i), endOffset, index.length(i), index.maxTimestamp(i), limits, nowMillis)
+
+  /** Whether the rolls are up to date and show no complete segment in the WAL. Costs only a comparison. */
+  get isOnlyActiveInWal(): boolean {
+    const { index } = this.#log.manifest
+    return index.size === 0 || (this.#current?.segments.length === 1 && this.#rolls?.endOffset === index.endOffset)
   }
-  return end === index.size
-}
 
-/** Returns the rolls up to the log end, plus one batch that is about to be appended. Throws `StorageError`. */
-export const rollsWith = (store: PartitionStore, bytes: Uint8Array, pos: number, size: number): SegmentRolls => {
-  updateRolls(store)
-  const rolls = store.rolls ?? beginRolls(store)
-  const { context, identity } = store
-  const times = [maxTimestamp(bytes, pos), identity.settings(), context.nowMillis()] as const
-  rolls.add(baseOffset(bytes, pos), endOffset(bytes, pos), size, ...times)
-  return rolls
-}
+  /** Updates the rolls, yielding in between. They are up to date in the tick in which this completes. */
+  updateFully(): Effect.Effect<SegmentRolls> {
+    const { index } = this.#log.manifest
+    const rolls = this.#update(BATCHES_PER_TICK)
+    if (rolls.endOffset >= index.endOffset) return Effect.succeed(rolls)
+    return Effect.flatMap(Effect.yieldNow, () => this.updateFully())
+  }
 
-/** Returns whether the rolls are up to date and show no complete segment in the WAL. Costs only a comparison. */
-export const isOnlyActiveInWal = ({ rolls, index }: PartitionStore): boolean =>
-  index.size === 0 || (rolls?.segments.length === 1 && rolls.endOffset === index.endOffset)
+  /** Returns the rolls up to the log end, plus one batch that is about to be appended. */
+  with(batch: Uint8Array): SegmentRolls {
+    const { context, identity } = this.#log
+    const rolls = this.#update()
+    this.#rolls = undefined
+    const offsets = [RecordBatch.baseOffset(batch, 0), RecordBatch.endOffset(batch, 0)] as const
+    rolls.add(...offsets, batch.length, RecordBatch.maxTimestamp(batch, 0), identity.settings(), context.nowMillis())
+    return rolls
+  }
 
-/** Runs `updateRolls` to the end, yielding in between. The rolls are up to date in the tick in which this completes. */
-export const updateRollsFully = (store: PartitionStore): Effect.Effect<void, DiskError | StorageError> =>
-  Effect.flatMap(
-    attempt(() => updateRolls(store, BATCHES_PER_TICK)),
-    (isDone) => (isDone ? Effect.void : Effect.andThen(Effect.yieldNow, updateRollsFully(store)))
-  )
+  /** Returns all segments in offset order. The last one is the active segment. */
+  segments(): ReadonlyArray<LogSegment> {
+    const inWal = this.#update().segments
+    const walFrom = inWal[0]?.baseOffset ?? Number.POSITIVE_INFINITY
+    const inFiles = this.#log.segments.files.filter((file) => file.baseOffset < walFrom)
+    return [...inFiles.map((file) => this.#segmentOf(file)), ...inWal]
+  }
 
-/** Returns whether the rolls are still valid. The cleaner may have closed the file that the first segment continued. */
-const isCurrent = ({ rolls, index, segments }: PartitionStore): boolean => {
-  const first = rolls?.segments[0]
-  if (first === undefined) return false
-  const last = segments.files.at(-1)
-  return first.baseOffset >= index.firstOffset || (last?.baseOffset === first.baseOffset && !last.closed)
-}
+  /**
+   * Returns the base offset of Kafka's active segment. Compaction never touches that segment, because a client that
+   * loads a compacted topic waits for its last record.
+   *
+   * **Gotchas** In the coordinators' internal topics, data in files never counts as active: nothing else reads those
+   * topics, and startup has to read everything that remains.
+   */
+  activeBaseOffset(): number {
+    const { identity, manifest, segments } = this.#log
+    const base = this.#update().segments.at(-1)?.baseOffset ?? manifest.state.endOffset
+    return isInternalTopic(identity.topic) ? Math.max(base, segments.endOffset) : base
+  }
 
-const beginRolls = (store: PartitionStore): SegmentRolls => {
-  const rolls = new SegmentRolls(store.logId, (offset) => store.context.skipped.beforeMs(store.identity, offset))
-  const last = store.segments.files.at(-1)
-  // Continue the last file only if it is open and not compacted. A compacted file was already a complete segment.
-  if (last === undefined || last.closed || last.endOffset <= store.cleanedOffset) return rolls
-  rolls.segments.push(segmentOfFile(store, last))
-  return rolls
-}
+  /** The cached rolls, if they still begin where the WAL's data does: in the open last file, or right after the files. */
+  get #current(): SegmentRolls | undefined {
+    const { index, state, generation } = this.#log.manifest
+    if (index.size === 0 || generation !== this.#generation) return undefined
+    this.#rolls?.dropBelow(index.firstOffset)
+    const base = this.#rolls?.segments[0]?.baseOffset
+    const last = state.files.at(-1)
+    return base === index.firstOffset || (last?.isClosed === false && base === last.baseOffset) ? this.#rolls : undefined
+  }
 
-const segmentOfFile = (store: PartitionStore, file: SegmentFile): LogSegment => {
-  const { indexIntervalBytes } = store.identity.settings()
-  file.seenMillis ??= store.context.nowMillis()
-  return {
-    baseOffset: file.baseOffset,
-    endOffset: file.endOffset,
-    bytes: file.size,
-    firstTimestamp: file.firstBatchTimestamp(),
-    maxTimestamp: file.largestTimestamp().timestamp,
-    createdMillis: file.seenMillis,
-    changedMillis: file.grownMillis ?? file.seenMillis,
+  /** Processes up to `batchesMax` batches that were added since the last call. */
+  #update(batchesMax = Number.POSITIVE_INFINITY): SegmentRolls {
+    const { manifest, identity, context } = this.#log
+    const { index } = manifest
+    const rolls = this.#current ?? this.#begin()
+    this.#rolls = index.size === 0 ? undefined : rolls
+    this.#generation = manifest.generation
+    const [limits, nowMillis] = [identity.settings(), context.nowMillis()]
+    const from = index.indexOf(rolls.endOffset)
+    for (let i = from; i < Math.min(index.size, from + batchesMax); i++) {
+      rolls.add(index.baseOffset(i), index.endOffsetOf(i), index.length(i), index.maxTimestamp(i), limits, nowMillis)
+    }
+    return rolls
+  }
+
+  #begin(): SegmentRolls {
+    const { identity, context, segments } = this.#log
+    const rolls = new SegmentRolls(identity.logId, (offset) => context.skipped.beforeMs(identity, offset))
+    const last = segments.files.at(-1)
+    if (last?.entry.isClosed === false) rolls.segments.push(this.#segmentOf(last))
+    return rolls
+  }
+
+  #segmentOf({ entry, times }: SegmentFile): LogSegment {
+    const { baseOffset, endOffset, size: bytes, firstTimestamp, maxTimestamp } = entry
     // An estimate, because loading the index is not worth it.
-    indexEntries: Math.floor(file.size / Math.max(4096, indexIntervalBytes)),
-    bytesSinceIndex: 0
+    const indexEntries = Math.floor(bytes / Math.max(4096, this.#log.identity.settings().indexIntervalBytes))
+    return { baseOffset, endOffset, bytes, firstTimestamp, maxTimestamp, ...times, indexEntries, bytesSinceIndex: 0 }
   }
-}
-
-/** Returns all segments in offset order. The last one is the active segment. Throws `StorageError`. */
-export const segmentsOf = (store: PartitionStore): ReadonlyArray<LogSegment> => {
-  updateRolls(store)
-  const { files } = store.segments
-  const inWal = store.rolls?.segments ?? []
-  const walFrom = inWal[0]?.baseOffset ?? Number.POSITIVE_INFINITY
-  const segments = files.flatMap((file) => (file.baseOffset < walFrom ? [segmentOfFile(store, file)] : []))
-  for (const segment of inWal) segments.push(segment)
-  return segments
-}
-
-/**
- * Returns the base offset of Kafka's active segment. Compaction never touches that segment, because a client that loads
- * a compacted topic waits for its last record.
- *
- * **Gotchas** In the coordinators' internal topics, data in files never counts as active: nothing else reads those
- * topics, and startup has to read everything that remains. Throws `StorageError`.
- */
-export const activeBaseOffset = (store: PartitionStore): number => {
-  updateRolls(store)
-  const { segments, rolls, logEndOffset } = store
-  const last = segments.files.at(-1)
-  const isFileComplete = last === undefined || last.closed
-  const base = rolls?.segments.at(-1)?.baseOffset ?? (isFileComplete ? logEndOffset : last.baseOffset)
-  return isInternalTopic(store.identity.topic) ? Math.max(base, segments.endOffset) : base
-}
-
-/** Rolls the log, so that the next batch starts a new segment. */
-export const rollSegment = (store: PartitionStore): void => {
-  const last = store.segments.files.at(-1)
-  if (last !== undefined) last.closed = true
-  store.rolls = undefined
 }

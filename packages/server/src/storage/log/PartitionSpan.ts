@@ -1,10 +1,10 @@
 /** Spans for background work on one partition. */
 import { Effect } from "effect"
-import type { PartitionStore } from "./PartitionStore.ts"
+import type { LogView } from "./StoreContext.ts"
 
 export const withPartitionSpan = <A, E>(
   name: string,
-  { identity }: PartitionStore,
+  { identity }: LogView,
   effect: Effect.Effect<A, E>
 ): Effect.Effect<A, E> =>
   Effect.withSpan(effect, name, {

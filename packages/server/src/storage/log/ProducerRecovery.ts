@@ -1,70 +1,61 @@
 /**
- * Recovers a partition's producer and transaction state at startup. The state comes from a clean shutdown's checkpoint,
- * or from the newest snapshot that matches the log plus the batches after it. Without a usable snapshot, it is rebuilt
- * from all files.
+ * Brings a log's producer and transaction state up to the log end, from its snapshot and its batch headers. A
+ * truncation is handled by the same code, whether it happens now or happened after the snapshot was taken.
+ *
+ * The functions return an error message if batches that the state needs cannot be read.
  */
-import type { PartitionStore } from "./PartitionStore.ts"
-import { lastSeenMillis, replayFiles } from "./PartitionStoreRead.ts"
-import { readSnapshots, replaceSnapshotsBeyondLogEnd } from "./PartitionStoreSnapshots.ts"
-import type { RecoveredBatch, RecoveredLog } from "./WalLogRecovery.ts"
+import * as RecordBatch from "@chronik-effect/core/record/RecordBatch.ts"
+import { damageIn } from "../segment/StorageError.ts"
+import { walBatch } from "./LogReader.ts"
+import type { LogView } from "./StoreContext.ts"
 
-/** Recovers the state. Returns an error message if it needs batches that cannot be read. */
-export const recoverProducers = (store: PartitionStore, recovered: RecoveredLog): string | undefined => {
-  const { producers, segments } = store
-  if (recovered.clean !== undefined) {
-    if (recovered.clean.producers.length > 0) producers.decode(recovered.clean.producers)
-    return undefined
+/** Rolls the state back to `endOffset`, and replays the batches from `fromOffset` on. */
+export const rewindProducers = (log: LogView, endOffset: number, fromOffset = endOffset): string | undefined => {
+  const { producers, manifest } = log
+  if (producers.truncateTo(endOffset)) return replayProducers(log, Math.min(fromOffset, endOffset))
+  // A producer has lost all its remembered batches, so its older batches are needed. Keep the state for deleted
+  // records, which the log cannot provide.
+  producers.truncateTo(manifest.firstOffset)
+  return replayProducers(log, manifest.firstOffset)
+}
+
+/** Applies the batches from `fromOffset` on. */
+export const replayProducers = (log: LogView, fromOffset: number): string | undefined => {
+  const { producers, segments, context, manifest } = log
+  const { index, state } = manifest
+  const nowMillis = context.nowMillis()
+  let readTo = Math.max(fromOffset, state.startOffset)
+  let problem: string | undefined
+  const visit = (bytes: Uint8Array, pos: number): boolean => {
+    const baseOffset = RecordBatch.baseOffset(bytes, pos)
+    const endOffset = RecordBatch.endOffset(bytes, pos)
+    if (endOffset <= fromOffset) return true
+    // Timestamps come from clients and may be years old. A producer that expires too early has a retry stored twice.
+    producers.appended(bytes, pos, baseOffset, Math.max(nowMillis, RecordBatch.maxTimestamp(bytes, pos)))
+    if (baseOffset <= readTo) readTo = Math.max(readTo, endOffset)
+    return true
   }
-  const snapshots = segments.directoryExists ? readSnapshots(segments, store.logStartOffset) : []
-  const hasFiles = segments.files.length > 0
-  // If no snapshot is usable, replay the files from the beginning.
-  let replayFromOffset = (snapshots.length > 0 || recovered.hasProducers) && hasFiles ? segments.firstOffset : -1
-  const firstAvailableOffset = Math.min(
-    hasFiles ? segments.firstOffset : store.logStartOffset,
-    recovered.firstWalOffset
-  )
-  const newestSnapshotMayBeLost = snapshots.filter(({ producers }) => producers !== undefined).length < 2
-  // Use a snapshot even if no file is left, because sequence numbers outlive the records that retention has deleted.
-  for (const snapshot of snapshots) {
-    if (snapshot.producers === undefined) continue
-    producers.add(snapshot.producers)
-    if (snapshot.transactions !== undefined) {
-      producers.transactions.decode(snapshot.transactions)
-      // The snapshot may be older than the last compaction. Update its transactions for that compaction before the log
-      // is replayed, so that transactions opened by the replay stay open.
-      producers.transactions.cleanedTo(store.cleanedOffset)
-    }
-    // Skip a snapshot with open transactions if the records right after it have been deleted. They may have included
-    // the commit or abort markers, and those transactions would then never end.
-    const isOutdated =
-      newestSnapshotMayBeLost && snapshot.fromOffset < firstAvailableOffset && producers.transactions.openCount > 0
-    // The snapshot may be ahead of the durable log. If truncating it loses state, try the older snapshot.
-    if (!isOutdated && (snapshot.endOffset <= store.logEndOffset || producers.truncateTo(store.logEndOffset))) {
-      replayFromOffset = snapshot.fromOffset
-      break
-    }
-    producers.clear()
-  }
-  const replay = (batches: ReadonlyArray<RecoveredBatch>) => {
-    for (const { baseOffset, endOffset, header, maxTimestamp } of batches) {
-      if (header !== undefined && endOffset > replayFromOffset)
-        producers.appended(header, 0, baseOffset, lastSeenMillis(store, maxTimestamp))
+  const tolerateDamage = (read: () => void): void => {
+    try {
+      read()
+    } catch (error) {
+      const damage = damageIn(segments.directory, error)
+      problem ??= damage
     }
   }
-  // Replay in offset order, because a batch that is replayed after a newer one counts as already known.
-  replay(recovered.belowStart.filter(({ baseOffset }) => baseOffset < segments.firstOffset))
-  // The files need no replay if there is no snapshot and the checkpoint recorded no producer state. In that case, only
-  // batches that are still in the WAL can have a producer id.
-  const readTo = replayFromOffset < 0 ? undefined : replayFiles(store, producers, replayFromOffset)
-  store.hasPartialProducers =
-    readTo !== undefined && readTo < (store.index.size > 0 ? store.index.firstOffset : store.logEndOffset)
-  replay([...recovered.belowStart, ...(replayFromOffset < 0 ? recovered.inFiles : []), ...recovered.batches])
-  // Forget aborted transactions in the compacted range. The WAL may still contain transactions that compaction has
-  // removed from the files, including their markers.
-  producers.transactions.startAt(Math.max(store.logStartOffset, store.cleanedOffset))
-  replaceSnapshotsBeyondLogEnd(store, snapshots)
-  if (snapshots.length === 0 && replayFromOffset >= 0) store.needsSnapshot = true
-  return store.hasPartialProducers
-    ? `The batch at offset ${readTo} in ${segments.directory} cannot be read.`
-    : undefined
+  for (const file of segments.files) {
+    if (file.endOffset > fromOffset) tolerateDamage(() => file.scan(file.scanStart(fromOffset), visit))
+  }
+  tolerateDamage(() => {
+    const header = new Uint8Array(index.endOffset > fromOffset ? RecordBatch.HEADER_BYTES : 0)
+    for (let i = index.indexOf(fromOffset); i < index.size; i++) {
+      const view = context.wal.view(index.address(i), index.length(i))
+      if (view === undefined) context.wal.read(index.address(i), header.length, header, 0)
+      visit(view ?? (RecordBatch.isControl(header, 0) ? walBatch(log, i, header) : header), 0)
+    }
+  })
+  // Deletion and compaction have removed the aborted records below these offsets.
+  producers.transactions.startAt(Math.max(state.startOffset, state.cleanedOffset))
+  if (readTo >= state.endOffset) return undefined
+  return problem ?? `The batch at offset ${readTo} in ${segments.directory} cannot be read.`
 }

@@ -5,7 +5,7 @@
  * batch is read, decompressed if necessary, and scanned. Data below the log start is skipped without being read.
  *
  * A small batch is scanned inline. A batch that decompresses to a large size or has very many records is handled by the
- * codec thread and in steps between event-loop ticks (`cleaning/CleanWork`), one such batch at a time per node. The log
+ * codec thread and in steps between event-loop ticks (`CleanWork`), one such batch at a time per node. The log
  * may change meanwhile, so the search resumes by offset and not by file position.
  */
 import { RECORDS_PER_STEP, type Steps } from "@chronik-effect/core/log/CleanSteps.ts"
@@ -14,13 +14,12 @@ import * as RecordBatch from "@chronik-effect/core/record/RecordBatch.ts"
 import { openRecords, type RecordReader } from "@chronik-effect/core/record/Records.ts"
 import { Effect, Semaphore } from "effect"
 import { compress } from "../../io/Compression.ts"
-import type { DiskError } from "../../io/Disk.ts"
-import { CleanWork } from "../cleaning/CleanWork.ts"
-import type { PartitionStore } from "./PartitionStore.ts"
-import { readFailed, walBatch } from "./PartitionStoreRead.ts"
-import { type ScanStart, type SegmentFile, storageError } from "./SegmentFile.ts"
-import { BUFFER_BYTES } from "./SegmentFileBuffers.ts"
-import { StorageError } from "./SegmentsContext.ts"
+import type { SegmentFile } from "../segment/SegmentFile.ts"
+import { BUFFER_BYTES } from "../segment/SegmentFileBuffers.ts"
+import { attempt, StorageError, storageError } from "../segment/StorageError.ts"
+import { CleanWork } from "./CleanWork.ts"
+import { readFailed, walBatch } from "./LogReader.ts"
+import type { LogView } from "./StoreContext.ts"
 
 export interface TimestampedOffset {
   readonly offset: number
@@ -51,14 +50,14 @@ interface Paused {
 type Visit = (record: RecordReader, batch: Uint8Array) => boolean
 
 export const offsetForTimestamp = Effect.fnUntraced(function* (
-  store: PartitionStore,
+  log: LogView,
   timestamp: number,
   endOffset: number
 ): Effect.fn.Return<TimestampedOffset | undefined, StorageError> {
-  let from = store.logStartOffset
+  let from = log.manifest.state.startOffset
   let hit: TimestampedOffset | undefined
   const visit: Visit = (record, batch) => {
-    if (record.timestamp < timestamp || record.offset < store.logStartOffset) return true
+    if (record.timestamp < timestamp || record.offset < log.manifest.state.startOffset) return true
     hit = {
       offset: record.offset,
       timestamp: record.timestamp,
@@ -67,18 +66,18 @@ export const offsetForTimestamp = Effect.fnUntraced(function* (
     return false
   }
   while (hit === undefined) {
-    const paused = yield* attempt(store, () => search(store, timestamp, from, endOffset, visit))
+    const paused = yield* reading(log, () => search(log, timestamp, from, endOffset, visit))
     if (paused === undefined) break
     from = paused.from
     if (!paused.large) yield* Effect.yieldNow
-    else from = yield* walkLarge(store, from, visit)
+    else from = yield* walkLarge(log, from, visit)
   }
   return hit !== undefined && hit.offset < endOffset ? hit : undefined
 })
 
 /** Scans the batches that can contain the timestamp, starting at `from`, until `visit` returns false. */
 const search = (
-  store: PartitionStore,
+  log: LogView,
   timestamp: number,
   from: number,
   endOffset: number,
@@ -89,30 +88,30 @@ const search = (
   /** Returns false if the search is finished or has to pause. */
   const scanBatch = (batch: Uint8Array): boolean => {
     const baseOffset = RecordBatch.baseOffset(batch, 0)
-    const walked = left-- > 0 ? walkInline(store, batch, visit) : "later"
+    const walked = left-- > 0 ? walkInline(log, batch, visit) : "later"
     if (walked === "later" || walked === "large") paused = { from: baseOffset, large: walked === "large" }
     return walked === "whole"
   }
-  for (const file of store.segments.files) {
+  for (const file of log.segments.files) {
     if (file.baseOffset >= endOffset) return undefined
-    if (file.endOffset <= from || file.largestTimestamp().timestamp < timestamp) continue
+    if (file.endOffset <= from || file.entry.maxTimestamp < timestamp) continue
     let continues = true
     file.scan(
       file.scanStart(Math.max(from, file.timeIndex().offsetBefore(timestamp))),
       (bytes, pos, position, size) => {
         if (RecordBatch.baseOffset(bytes, pos) >= endOffset) return false
         if (RecordBatch.endOffset(bytes, pos) <= from || RecordBatch.maxTimestamp(bytes, pos) < timestamp) return true
-        continues = useBatch(store, file, position, size, scanBatch)
+        continues = useBatch(log, file, position, size, scanBatch)
         return continues
       }
     )
     if (!continues) return paused
   }
-  const { index } = store
-  const buffer = store.context.buffers.lease(BUFFER_BYTES)
+  const { index } = log.manifest
+  const buffer = log.context.buffers.lease(BUFFER_BYTES)
   try {
     for (let i = index.indexOf(from); i < index.size && index.baseOffset(i) < endOffset; i++) {
-      if (index.maxTimestamp(i) >= timestamp && !scanBatch(walBatch(store, i, buffer.bytes))) return paused
+      if (index.maxTimestamp(i) >= timestamp && !scanBatch(walBatch(log, i, buffer.bytes))) return paused
     }
   } finally {
     buffer.release()
@@ -121,104 +120,58 @@ const search = (
 }
 
 export const maxTimestampOf = Effect.fnUntraced(function* (
-  store: PartitionStore,
+  log: LogView,
   endOffset: number
 ): Effect.fn.Return<TimestampedOffset | undefined, StorageError> {
-  const { logStartOffset } = store
+  const { segments, manifest } = log
+  const { startOffset } = manifest.state
   let largest = -1
-  const parts: Array<SegmentFile> = []
-  const straddling = yield* attempt(store, () => {
-    for (const file of store.segments.files) {
-      if (file.baseOffset >= endOffset) break
-      if (file.baseOffset < logStartOffset || file.endOffset > endOffset) parts.push(file)
-      else largest = Math.max(largest, file.largestTimestamp().timestamp)
-    }
-    const { index } = store
-    let straddling = -1
-    for (let i = 0; i < index.size && index.endOffsetOf(i) <= endOffset; i++) {
-      if (index.baseOffset(i) < logStartOffset) straddling = logStartOffset
-      else largest = Math.max(largest, index.maxTimestamp(i))
-    }
-    return straddling
-  })
-  const straddlingOffsets = straddling < 0 ? [] : [straddling]
-  for (const file of parts) {
-    const found = yield* largestWithin(store, file, logStartOffset, endOffset)
-    largest = Math.max(largest, found.timestamp)
-    if (found.straddling) straddlingOffsets.push(logStartOffset)
+  let straddles = false
+  let from = startOffset
+  const consider = (baseOffset: number, end: number, timestamp: number): boolean => {
+    if (end > endOffset) return false
+    if (baseOffset >= startOffset) largest = Math.max(largest, timestamp)
+    else straddles ||= end > startOffset
+    from = Math.max(from, end)
+    return true
   }
-  for (const offset of straddlingOffsets) {
-    yield* walkLarge(store, offset, (record) => {
-      if (record.offset >= logStartOffset) largest = Math.max(largest, record.timestamp)
+  /** Considers the next part of the file that holds `from`. Returns false at `endOffset`. */
+  const considerFile = (): boolean => {
+    const file = segments.find(from)
+    if (file.baseOffset >= startOffset && consider(file.baseOffset, file.endOffset, file.entry.maxTimestamp)) return true
+    const before = from
+    let left = HEADERS_PER_TICK
+    file.scan(file.scanStart(from), (bytes, pos) => {
+      const timestamp = RecordBatch.maxTimestamp(bytes, pos)
+      return consider(RecordBatch.baseOffset(bytes, pos), RecordBatch.endOffset(bytes, pos), timestamp) && (from === before || --left > 0)
+    })
+    return from > before
+  }
+  while (from < segments.endOffset && (yield* reading(log, considerFile))) yield* Effect.yieldNow
+  const { index } = manifest
+  for (let i = index.indexOf(from); i < index.size; i++) consider(index.baseOffset(i), index.endOffsetOf(i), index.maxTimestamp(i))
+  if (straddles) {
+    yield* walkLarge(log, startOffset, (record) => {
+      if (record.offset >= startOffset) largest = Math.max(largest, record.timestamp)
       return true
     })
   }
-  return largest < 0 ? undefined : yield* offsetForTimestamp(store, largest, endOffset)
+  return largest < 0 ? undefined : yield* offsetForTimestamp(log, largest, endOffset)
 })
 
-/**
- * Returns the largest timestamp of the whole batches between `logStartOffset` and `endOffset`. `straddling` is whether a batch
- * straddles the log start.
- */
-const largestWithin = Effect.fnUntraced(function* (
-  store: PartitionStore,
-  file: SegmentFile,
-  logStartOffset: number,
-  endOffset: number
-): Effect.fn.Return<{ readonly timestamp: number; readonly straddling: boolean }, StorageError> {
-  let timestamp = -1
-  let straddling = false
-  let scanStart: ScanStart | undefined = yield* attempt(store, () =>
-    file.scanStart(Math.max(file.baseOffset, logStartOffset))
-  )
-  // Keep the file on disk, even if it is removed from the log meanwhile.
-  file.retain()
-  return yield* Effect.gen(function* () {
-    while (scanStart !== undefined) {
-      const from: ScanStart = scanStart
-      scanStart = yield* attempt(store, () => {
-        if (store.deleted) return undefined
-        let left = HEADERS_PER_TICK
-        let next: ScanStart | undefined
-        file.scan(from, (bytes, pos, position) => {
-          const baseOffset = RecordBatch.baseOffset(bytes, pos)
-          if (RecordBatch.endOffset(bytes, pos) > endOffset) return false
-          if (left-- === 0) {
-            next = { position, baseOffset, lastOffset: -1 }
-            return false
-          }
-          if (baseOffset >= logStartOffset) timestamp = Math.max(timestamp, RecordBatch.maxTimestamp(bytes, pos))
-          else if (RecordBatch.endOffset(bytes, pos) > logStartOffset) straddling = true
-          return true
-        })
-        return next
-      })
-      if (scanStart !== undefined) yield* Effect.yieldNow
-    }
-    return { timestamp, straddling }
-  }).pipe(Effect.ensuring(Effect.sync(() => file.release())))
-})
-
-const attempt = <A>(store: PartitionStore, run: () => A): Effect.Effect<A, StorageError> =>
-  Effect.suspend(() => {
-    try {
-      return Effect.succeed(run())
-    } catch (error) {
-      const cause = readFailed(store, error)
-      return cause instanceof StorageError ? Effect.fail(cause) : Effect.die(error)
-    }
-  })
+const reading = <A>(log: LogView, run: () => A): Effect.Effect<A, StorageError> =>
+  Effect.mapError(attempt(run), (error) => readFailed(log, error))
 
 const useBatch = <A>(
-  store: PartitionStore,
+  log: LogView,
   file: SegmentFile,
   position: number,
   size: number,
   use: (batch: Uint8Array) => A
 ): A => {
-  const buffer = store.context.buffers.lease(size)
+  const buffer = log.context.buffers.lease(size)
   try {
-    const length = store.context.handles.get(file.logPath).read(buffer.bytes, 0, size, position)
+    const length = log.context.handles.get(file.logPath).read(buffer.bytes, 0, size, position)
     const batch = buffer.bytes.subarray(0, size)
     if (length < size || !RecordBatch.verifyCrc(batch, 0)) {
       throw file.damaged(`the batch at position ${position} has an invalid checksum`)
@@ -233,61 +186,57 @@ const useBatch = <A>(
  * Scans a batch inline. Returns `whole` if all records were visited, `enough` if `visit` stopped the scan, and `large`
  * if the batch is too large.
  */
-const walkInline = (store: PartitionStore, batch: Uint8Array, visit: Visit): "whole" | "enough" | "large" => {
+const walkInline = (log: LogView, batch: Uint8Array, visit: Visit): "whole" | "enough" | "large" => {
   if (RecordBatch.recordsCount(batch, 0) > INLINE_RECORDS_MAX) return "large"
-  const reader = openRecords(batch, 0, store.context.decompress, INLINE_BYTES_MAX)
+  const reader = openRecords(batch, 0, log.context.decompress, INLINE_BYTES_MAX)
   if (reader instanceof CompressionFault) {
     if (reader.kind === "tooLarge") return "large"
-    throw unreadableRecordsError(store, batch, reader.message)
+    throw unreadableRecordsError(log, batch, reader.message)
   }
   while (reader.next()) if (!visit(reader, batch)) return "enough"
-  if (reader.malformed) throw unreadableRecordsError(store, batch, reader.problem)
+  if (reader.malformed) throw unreadableRecordsError(log, batch, reader.problem)
   return "whole"
 }
 
-const unreadableRecordsError = (store: PartitionStore, batch: Uint8Array, problem: string): StorageError =>
+const unreadableRecordsError = (log: LogView, batch: Uint8Array, problem: string): StorageError =>
   new StorageError({
-    path: store.segments.directory,
+    path: log.segments.directory,
     reason: `the records of the batch at offset ${RecordBatch.baseOffset(batch, 0)} cannot be read: ${problem}`
   })
 
 /** Scans the batch that contains `offset`, whatever its size. Returns the batch's end offset. */
-const walkLarge = (store: PartitionStore, offset: number, visit: Visit): Effect.Effect<number, StorageError> =>
+const walkLarge = (log: LogView, offset: number, visit: Visit): Effect.Effect<number, StorageError> =>
   largeBatches.withPermits(1)(
     Effect.gen(function* () {
-      const batch = yield* attempt(store, () => batchAt(store, Math.max(offset, store.logStartOffset)))
-      if (batch === undefined) return store.logEndOffset
-      const work = new CleanWork(store.context, compress)
+      const batch = yield* reading(log, () => batchAt(log, Math.max(offset, log.manifest.state.startOffset)))
+      if (batch === undefined) return log.manifest.state.endOffset
+      const work = new CleanWork(log.context, compress)
       let problem: string | undefined
       const walked = work.run(walk(batch, visit), (found) => {
         problem = found
         return undefined
       })
-      if (walked !== undefined && walked !== "stop") yield* Effect.mapError(walked, asStorageError(store))
-      if (problem !== undefined) return yield* unreadableRecordsError(store, batch, problem)
+      if (walked !== undefined && walked !== "stop") yield* Effect.mapError(walked, (error) => storageError(log.segments.directory, error))
+      if (problem !== undefined) return yield* unreadableRecordsError(log, batch, problem)
       return RecordBatch.endOffset(batch, 0)
     })
   )
-
-const asStorageError =
-  (store: PartitionStore) =>
-  (error: DiskError | StorageError): StorageError =>
-    storageError(store.segments.directory, error) as StorageError
 
 /**
  * Returns a copy of the batch, because the log may change while it is scanned. Returns undefined if the batch no longer
  * exists.
  */
-const batchAt = (store: PartitionStore, offset: number): Uint8Array | undefined => {
-  const { segments, index } = store
-  if (store.deleted || offset >= store.logEndOffset) return undefined
+const batchAt = (log: LogView, offset: number): Uint8Array | undefined => {
+  const { segments } = log
+  const { index, state } = log.manifest
+  if (offset >= state.endOffset) return undefined
   if (offset < segments.endOffset) {
     const file = segments.find(offset)
     const { position, size } = file.locate(offset)
-    return useBatch(store, file, position, size, (batch) => batch.slice())
+    return useBatch(log, file, position, size, (batch) => batch.slice())
   }
   const i = index.indexOf(offset)
-  return i === index.size ? undefined : walBatch(store, i, new Uint8Array(index.length(i))).slice()
+  return i === index.size ? undefined : walBatch(log, i, new Uint8Array(index.length(i))).slice()
 }
 
 /** Scans a batch in steps. Returns an error message if the batch is malformed. */

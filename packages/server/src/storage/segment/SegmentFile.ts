@@ -302,7 +302,8 @@ export class SegmentFile {
   /** Saves new index entries. Returns false if that fails, which is harmless because they can be rebuilt. */
   saveIndexes(): boolean {
     try {
-      if (this.#indexSaved + this.#timeSaved < this.indexBytes || this.#hasStaleEntries) this.#save()
+      const isBehind = this.#indexSaved + this.#timeSaved < this.indexBytes || this.#hasStaleEntries
+      if (isBehind && !this.#isRemoved) this.#save()
       return true
     } catch (error) {
       if (error instanceof DiskError) return false
