@@ -75,7 +75,10 @@ export interface WalOptions {
   readonly pendingBytesMax?: number
   /** The limit on live segments. `reserve` fails if the flusher lags that far behind. Default 16. */
   readonly segmentsMax?: number
-  /** The space at the end of a segment that Batch records may not use while there is no next segment. Default 1 MiB. */
+  /**
+   * The space at the end of a segment that batches may not use while there is no next segment. Only Edit records may
+   * ever use its last quarter. Default 1 MiB.
+   */
   readonly metadataReserveBytes?: number
   /** `disk.stall.timeout.ms`. Default 10 s. */
   readonly stallMs?: number

@@ -7,6 +7,11 @@
  * address when a block is opened. A record that crosses this address takes the slow path, which opens the next block or
  * rejects the record.
  *
+ * **Tiers** The end of the preallocated space is kept for whatever frees space. From the end backward: the clean
+ * shutdown mark, a quarter of `metadataReserveBytes` for Edit records, and the rest of it for all records but batches.
+ * The first two tiers are always kept, because a full disk may be detected only after the space has been used, and an
+ * unfinished spare segment is removed then.
+ *
  * The appender deliberately does no I/O and never waits. It returns -1 for a rejection, and `Wal.awaitSpace` later
  * signals that a retry is worthwhile. Blocks are pooled; a block belongs to the committer from `take` until `recycle`.
  */
@@ -52,8 +57,9 @@ export interface AppenderLimits {
   readonly metadataReserveBytes: number
 }
 
-/** The space kept at the end of a segment for the clean shutdown mark. */
 const STOP_MARK_BYTES = 2 * BLOCK_ALIGNMENT
+/** A deletion needs two blocks: one for its edit, and a later one that proves that the edit is durable. */
+const EDIT_RESERVE_BYTES_MIN = 2 * BLOCK_ALIGNMENT
 /** The share of the pending limit above which the WAL is under pressure. */
 const PRESSURE_SHARE = 1 / 4
 const NO_BLOCK = -1
@@ -69,6 +75,8 @@ export class WalAppender {
   readonly #ring: CommitRing
   readonly #segments: WalSegments
   readonly #limits: AppenderLimits
+  /** The preallocated bytes that only Edit records and the clean shutdown mark may use. */
+  readonly #lastTiersBytes: number
   readonly #sealed: Array<WalBlock> = []
   readonly #pool: Array<WalBlock> = []
   #open: WalBlock | undefined
@@ -77,7 +85,8 @@ export class WalAppender {
   /** The end of the last record, where the next one starts. */
   #end: number
   /** The address up to which the open block accepts records, or -1 if no block is open. */
-  #limit = NO_BLOCK
+  #editLimit = NO_BLOCK
+  #metadataLimit = NO_BLOCK
   #batchLimit = NO_BLOCK
   /** The limit for producers' batches, which must not get too far ahead of the flusher. */
   #producerLimit = NO_BLOCK
@@ -98,6 +107,7 @@ export class WalAppender {
     this.#ring = ring
     this.#segments = segments
     this.#limits = limits
+    this.#lastTiersBytes = STOP_MARK_BYTES + Math.max(EDIT_RESERVE_BYTES_MIN, limits.metadataReserveBytes / 4)
     this.#sequence = lastSequence
     this.#end = segments.head.startAddress
     this.#chunkBase = this.#end
@@ -134,29 +144,31 @@ export class WalAppender {
     return this.#rejected
   }
 
-  reserve(kind: number, logId: number, length: number, endOffset: number, isRelocated = false): number {
+  reserve(kind: number, logId: number, length: number, endOffset: number): number {
     assert(
       length >= 0 && logId >= 0 && logId <= LOG_ID_MAX,
       "a WAL record needs a non-negative length and a 32-bit log id"
     )
-    const header = this.#end
-    const limit = !isBatchKind(kind) ? this.#limit : isRelocated ? this.#batchLimit : this.#producerLimit
-    if (header + RECORD_HEADER_BYTES + length > limit) {
-      if (!this.#openBlock(kind, length, isRelocated)) return -1
-      return this.#appendRecord(this.#end, kind, logId, length, endOffset)
-    }
-    return this.#appendRecord(header, kind, logId, length, endOffset)
+    const limit = kind === WalRecordKind.Batch ? this.#producerLimit : this.#limitOf(kind)
+    if (this.#end + RECORD_HEADER_BYTES + length > limit && !this.#openBlock(kind, length)) return -1
+    return this.#appendRecord(this.#end, kind, logId, length, endOffset)
   }
 
+  #limitOf(kind: number): number {
+    if (kind === WalRecordKind.Relocated) return this.#batchLimit
+    return kind === WalRecordKind.Edit ? this.#editLimit : this.#metadataLimit
+  }
+
+  /** A direct write adds data, so its Edit record must fit under the limits for batches. */
   canReserveDirect(bytes: number, length: number): boolean {
     const directBytes = this.#directBytes + bytes
     if (this.#directBytes > 0 && directBytes > this.#limits.pendingBytesMax) return this.#reject()
     if (this.#end + RECORD_HEADER_BYTES + length <= this.#batchLimit) return true
-    return length <= this.recordBytesMax && this.#openBlock(WalRecordKind.Relocated, length, true)
+    return length <= this.recordBytesMax && this.#openBlock(WalRecordKind.Relocated, length)
   }
 
   place(logId: number, length: number, endOffset: number, bytes: number, also: ReadonlyArray<ExtraSync>): number {
-    const address = this.reserve(WalRecordKind.Edit, logId, length, endOffset, true)
+    const address = this.reserve(WalRecordKind.Edit, logId, length, endOffset)
     assert(address >= 0, "space must be checked before a direct write is recorded")
     const block = this.#open!
     block.directBytes += bytes
@@ -189,7 +201,7 @@ export class WalAppender {
   }
 
   /** Opens a block with space for the given record. Returns false, with nothing changed, if there is no space. */
-  #openBlock(kind: number, length: number, isRelocated: boolean): boolean {
+  #openBlock(kind: number, length: number): boolean {
     assert(length <= this.recordBytesMax, `a WAL record must not exceed ${this.recordBytesMax} bytes`)
     const size = BLOCK_HEADER_BYTES + RECORD_HEADER_BYTES + length
     let start = alignUp(this.#end)
@@ -198,29 +210,29 @@ export class WalAppender {
     if (this.#stopped) return this.#reject()
     const pending = this.#end > this.durableAddress
     if (pending && start + size - this.durableAddress > this.#limits.pendingBytesMax) return this.#reject()
-    const isFromProducer = kind === WalRecordKind.Batch && !isRelocated
+    const isFromProducer = kind === WalRecordKind.Batch
     if (this.#onWithheld !== undefined && isBatchKind(kind)) {
       if (isFromProducer) this.#onWithheld()
       return this.#rejectForSegment(kind)
     }
-    if (isFromProducer && start + size + STOP_MARK_BYTES > this.#segments.producerEnd) return this.#reject()
+    if (isFromProducer && start + size + this.#lastTiersBytes > this.#segments.producerEnd) return this.#reject()
     const { head, spare } = this.#segments
+    const { segmentBytes } = this.#limits
     // If the head segment cannot grow on a full disk, move on to a complete spare. Recycled segments may occupy exactly
     // the space that the head would need.
-    const isStuck =
-      this.#segments.noSpace && this.#end > head.startAddress && start + size > head.startAddress + head.filled
-    const mustEnd = this.#isEnding || (isStuck && spare?.filled === this.#limits.segmentBytes)
-    const isEnding = mustEnd && !pending && spare !== undefined && size <= spare.filled
-    if (isEnding || start + size > head.startAddress + this.#limits.segmentBytes - this.#reservedTailBytes(kind)) {
-      if (spare === undefined || size > spare.filled) return this.#rejectForSegment(kind)
+    const isAllocated = start + size <= this.#allocatedEnd(kind)
+    const isStuck = this.#segments.noSpace && this.#end > head.startAddress && !isAllocated
+    const mustEnd = this.#isEnding || (isStuck && spare?.filled === segmentBytes)
+    const fitsSpare = spare !== undefined && Math.min(size + this.#lastTiersBytes, segmentBytes) <= spare.filled
+    if ((mustEnd && !pending && fitsSpare) || start + size > this.#segmentEnd(kind)) {
+      if (!fitsSpare) return this.#rejectForSegment(kind)
       this.#seal()
       this.#segments.advance(this.#end)
       this.#isEnding = false
       start = spare.startAddress
       // The skipped range does not count as pending data.
       if (!pending) this.durableAddress = start
-    } else if (start + size > head.startAddress + head.filled - this.#reservedAllocatedBytes(kind))
-      return this.#rejectForSegment(kind)
+    } else if (!isAllocated) return this.#rejectForSegment(kind)
     this.#seal()
     this.#startBlock(start)
     this.#setLimits(start, size)
@@ -245,20 +257,25 @@ export class WalAppender {
     this.#segments.withhold(onRejected !== undefined)
   }
 
-  /** Returns the bytes at the end of a segment that a record of this kind must not use. */
-  #reservedTailBytes(kind: number): number {
-    const reserved = isBatchKind(kind) && this.#segments.spare === undefined
-    return reserved ? Math.max(STOP_MARK_BYTES, this.#limits.metadataReserveBytes) : STOP_MARK_BYTES
+  /** Returns the address up to which a record of this kind may use the head once the head is fully preallocated. */
+  #segmentEnd(kind: number): number {
+    return this.#segments.head.startAddress + this.#limits.segmentBytes - this.#keptBytes(kind, true)
+  }
+
+  /** Returns the address up to which a record of this kind may use the preallocated part of the head. */
+  #allocatedEnd(kind: number): number {
+    const { head, noSpace, isOutOfSpace } = this.#segments
+    return head.startAddress + head.filled - this.#keptBytes(kind, noSpace || isOutOfSpace)
   }
 
   /**
-   * Returns the bytes at the end of the head's allocated part that a record of this kind must not use. On a full disk,
-   * batches leave this space to metadata, so that the node can still learn of a deletion.
+   * Returns the bytes that a record of this kind must leave free. If the head cannot grow and has no successor, batches
+   * leave space to metadata, so that the node can still learn of a deletion.
    */
-  #reservedAllocatedBytes(kind: number): number {
-    const { noSpace, isOutOfSpace, spare } = this.#segments
-    const isKept = isBatchKind(kind) && (noSpace || isOutOfSpace) && spare === undefined
-    return isKept ? this.#limits.metadataReserveBytes : 0
+  #keptBytes(kind: number, isHeadFinal: boolean): number {
+    if (kind === WalRecordKind.Edit) return STOP_MARK_BYTES
+    if (!isBatchKind(kind) || !isHeadFinal || this.#segments.spare !== undefined) return this.#lastTiersBytes
+    return Math.max(this.#lastTiersBytes, STOP_MARK_BYTES + this.#limits.metadataReserveBytes)
   }
 
   #reject(): false {
@@ -299,19 +316,23 @@ export class WalAppender {
   }
 
   #setLimits(start: number, size: number): void {
-    const { head } = this.#segments
     const base = Math.min(
       this.#chunkBase + this.#ring.chunkBytes,
       start + Math.max(size, this.#limits.blockBytesMax),
-      head.startAddress + head.filled,
       Math.max(start + size, this.durableAddress + this.#limits.pendingBytesMax)
     )
-    const segmentEnd = head.startAddress + this.#limits.segmentBytes
-    this.#limit = Math.min(base, segmentEnd - this.#reservedTailBytes(WalRecordKind.Metadata))
+    this.#editLimit = Math.min(base, this.#allocatedEnd(WalRecordKind.Edit))
+    this.#metadataLimit = Math.min(base, this.#allocatedEnd(WalRecordKind.Metadata))
     if (this.#onWithheld !== undefined) return
-    const filledEnd = head.startAddress + head.filled - this.#reservedAllocatedBytes(WalRecordKind.Batch)
-    this.#batchLimit = Math.min(base, filledEnd, segmentEnd - this.#reservedTailBytes(WalRecordKind.Batch))
+    this.#batchLimit = Math.min(base, this.#allocatedEnd(WalRecordKind.Batch), this.#segmentEnd(WalRecordKind.Batch))
     this.#producerLimit = Math.min(this.#batchLimit, Math.max(start + size, this.#segments.producerEnd))
+  }
+
+  #clearLimits(): void {
+    this.#editLimit = NO_BLOCK
+    this.#metadataLimit = NO_BLOCK
+    this.#batchLimit = NO_BLOCK
+    this.#producerLimit = NO_BLOCK
   }
 
   #seal(): void {
@@ -319,9 +340,7 @@ export class WalAppender {
     if (block === undefined) return
     block.end = this.#end
     this.#open = undefined
-    this.#limit = NO_BLOCK
-    this.#batchLimit = NO_BLOCK
-    this.#producerLimit = NO_BLOCK
+    this.#clearLimits()
     this.#sealed.push(block)
   }
 
@@ -358,9 +377,7 @@ export class WalAppender {
 
   stop(): void {
     this.#stopped = true
-    this.#limit = NO_BLOCK
-    this.#batchLimit = NO_BLOCK
-    this.#producerLimit = NO_BLOCK
+    this.#clearLimits()
   }
 
   /**

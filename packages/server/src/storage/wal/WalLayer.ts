@@ -196,7 +196,7 @@ function serviceOf(parts: Parts, watch: DiskWatch): Wal["Service"] {
     reserve: (kind, logId, length, endOffset) => appender.reserve(kind, logId, length, endOffset),
     canReserveDirect: (bytes, length) => appender.canReserveDirect(bytes, length),
     reserveDirect: (logId, length, endOffset, bytes, also) => appender.place(logId, length, endOffset, bytes, also),
-    relocate: (logId, length) => appender.reserve(WalRecordKind.Relocated, logId, length, 0, true),
+    relocate: (logId, length) => appender.reserve(WalRecordKind.Relocated, logId, length, 0),
     chunkAt: (address) => ring.chunkAt(address),
     positionAt: (address) => ring.positionAt(address),
     recordBytesMax: appender.recordBytesMax,
@@ -243,7 +243,8 @@ function serviceOf(parts: Parts, watch: DiskWatch): Wal["Service"] {
     endSegment: () => appender.endSegment(),
     erase: segments.erase(() => appender.end),
     recovered: {
-      frames: (visit, from = 0) => visitLog({ live: log.live, runs: log.runs.filter(({ end }) => end > from) }, geometry, visit),
+      frames: (visit, from = 0) =>
+        visitLog({ live: log.live, runs: log.runs.filter(({ end }) => end > from) }, geometry, visit),
       isComplete: log.firstSequence <= 1,
       runs: log.runs,
       metadata: (visit) => visitLog({ live: log.live, runs: log.metadataBlocks }, geometry, visit),

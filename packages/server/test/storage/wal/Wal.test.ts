@@ -1,7 +1,7 @@
 import { WalRecordKind } from "@chronik-effect/core/wal/Block.ts"
 import { DiskError } from "@chronik-effect/server/io/Disk.ts"
 import { make as makeMemory } from "@chronik-effect/server/io/DiskMemory.ts"
-import { DETACHED_CHUNKS_MAX } from "@chronik-effect/server/storage/wal/CommitRing.ts"
+import { DETACHED_CHUNKS_MAX, RING_CHUNKS } from "@chronik-effect/server/storage/wal/CommitRing.ts"
 import { expect, it } from "@effect/vitest"
 import { Effect, Exit, Fiber } from "effect"
 import { TestClock } from "effect/testing"
@@ -305,7 +305,7 @@ describe("room", () => {
       const node = yield* startManual(disk)
       let reserved = 0
       while (write(node, reserved + 1, 1000)) reserved++
-      expect(reserved).toBeGreaterThan(10)
+      expect(reserved).toBeGreaterThanOrEqual(10)
       expect(node.wal.stats().pendingBytes).toBeLessThanOrEqual(16384)
       expect(node.wal.full()).toBe(false)
       const space = yield* Effect.forkChild(node.wal.awaitSpace, { startImmediately: true })
@@ -481,6 +481,7 @@ describe("reading", () => {
       }
       yield* node.wal.awaitDurable
       const into = new Uint8Array(1000)
+      const chunkOf = (address: number) => Math.floor(address / 8192)
       let viewed = 0
       for (const [number, address] of addresses) {
         node.wal.read(address, 900, into, 50)
@@ -488,7 +489,7 @@ describe("reading", () => {
         const view = node.wal.view(address, 900)
         if (view !== undefined) expect(view).toEqual(payloadOf(number, 900))
         viewed += view === undefined ? 0 : 1
-        expect(view === undefined).toBe(address < node.wal.durableAddress() - 4 * 8192)
+        expect(view === undefined).toBe(chunkOf(address) <= chunkOf(node.wal.durableAddress() - 1) - RING_CHUNKS)
       }
       expect(viewed).toBeGreaterThan(20)
       expect(node.wal.view(node.wal.durableAddress(), 1)).toBeUndefined()
