@@ -14,7 +14,8 @@ describe("the bytes of a block", () => {
     log.append([{ kind: WalRecordKind.Vote, logId: 0, payload: new Uint8Array([0xaa]) }])
     const block = log.append([
       { kind: WalRecordKind.Metadata, logId: 0, payload: new Uint8Array([1, 2, 3]) },
-      { kind: WalRecordKind.HighWatermark, logId: 0xfffefdfc, payload: new Uint8Array() }
+      // A kind of formats 2 to 7.
+      { kind: 6, logId: 0xfffefdfc, payload: new Uint8Array() }
     ])
     expect(hex(log.file(0).subarray(block.address, block.address + block.length))).toMatchInlineSnapshot(`
       "a1e94b3a4357414c0100000018040000

@@ -9,10 +9,11 @@ const metadata = (...bytes: Array<number>): Frame => ({
   logId: 0,
   payload: Uint8Array.from(bytes)
 })
+const holdsBatch = (kind: number) => kind === WalRecordKind.Batch || kind === WalRecordKind.Relocated
 const filled = (kind: number, length: number, value = 7): Frame => ({
   kind,
   logId: 3,
-  payload: kind === WalRecordKind.Batch ? batch(new Uint8Array(length).fill(value)) : new Uint8Array(length).fill(value)
+  payload: holdsBatch(kind) ? batch(new Uint8Array(length).fill(value)) : new Uint8Array(length).fill(value)
 })
 
 const scanned = (log: LogImage): ScannedLog => {
@@ -32,7 +33,7 @@ const arbitraryFrame: fc.Arbitrary<Frame> = fc
     logId: fc.nat(0xffffffff),
     payload: fc.oneof(fc.uint8Array({ maxLength: 40 }), fc.uint8Array({ minLength: 1990, maxLength: 3000 }))
   })
-  .map((frame) => (frame.kind === WalRecordKind.Batch ? { ...frame, payload: batch(frame.payload) } : frame))
+  .map((frame) => (holdsBatch(frame.kind) ? { ...frame, payload: batch(frame.payload) } : frame))
 
 describe("a log that was written", () => {
   it("is read back whole, whatever its records, chunks, segments and restarts", () => {
@@ -170,7 +171,7 @@ describe("damage (rule 33)", () => {
     const log = new LogImage()
     log.append([metadata(1, 2, 3), filled(WalRecordKind.Batch, 90)])
     log.append([filled(WalRecordKind.Batch, 2100), metadata(9)])
-    log.append([filled(WalRecordKind.Promise, 30)])
+    log.append([filled(WalRecordKind.Edit, 30)])
     log.append([metadata(4)])
     log.append([metadata(5)], { durable: 3 })
     return log
