@@ -82,7 +82,7 @@ export const DISK_MUTATIONS: ReadonlyArray<Mutation> = [
   ),
   mutation(
     "a full node cannot write metadata",
-    "server/src/storage/wal/WalSegments.ts",
+    "server/src/storage/wal/WalMaintainer.ts",
     "return this.#isEssential && this.isOutOfSpace",
     "return false",
     ALL_FULL
@@ -103,7 +103,7 @@ export const DISK_MUTATIONS: ReadonlyArray<Mutation> = [
   ),
   mutation(
     "a full WAL has no space for the entries that replace uncommitted ones",
-    "server/src/storage/wal/WalSegments.ts",
+    "server/src/storage/wal/WalMaintainer.ts",
     ' || this.#isEssential ? "spare"',
     ' ? "spare"',
     "a WAL that is full of uncommitted metadata accepts the next leader's entries"

@@ -21,7 +21,7 @@ export const DETACHED_CHUNKS_MAX = 4
 interface Chunk {
   readonly bytes: Uint8Array
   readonly view: DataView
-  /** The address of the chunk's first byte, or -1 while it is unused. */
+  /** The address of the chunk's first byte. */
   base: number
   leases: number
   detached: boolean
@@ -61,22 +61,22 @@ export class CommitRing {
 
   holds(address: number, length: number): boolean {
     const chunk = this.#chunks[(address / this.chunkBytes) & (RING_CHUNKS - 1)]
-    if (chunk === undefined || chunk.base < 0) return false
-    return address >= chunk.base && address + length <= chunk.base + this.chunkBytes
+    return chunk !== undefined && address >= chunk.base && address + length <= chunk.base + this.chunkBytes
   }
 
   /** Starts the chunk at `base`. It replaces the chunk four positions earlier, whose bytes must already be on disk. */
   enter(base: number): void {
     assert(base % this.chunkBytes === 0, "the ring must be entered at the start of a chunk")
     const slot = (base / this.chunkBytes) & (RING_CHUNKS - 1)
-    let chunk = this.#chunks[slot]
-    if (chunk !== undefined && chunk.leases > 0) {
-      chunk.detached = true
+    const old = this.#chunks[slot]
+    if (old !== undefined && old.leases > 0) {
+      old.detached = true
       this.#detached++
-      chunk = undefined
     }
-    if (chunk === undefined) chunk = this.#chunks[slot] = makeChunk(this.#memory.take(this.chunkBytes))
-    chunk.base = base
+    if (old === undefined || old.detached) {
+      const bytes = this.#memory.take(this.chunkBytes)
+      this.#chunks[slot] = { bytes, view: new DataView(bytes.buffer), base, leases: 0, detached: false }
+    } else old.base = base
     this.#entered++
   }
 
@@ -84,14 +84,14 @@ export class CommitRing {
     if (this.#detached >= DETACHED_CHUNKS_MAX || !this.holds(address, 0)) return undefined
     const chunk = this.#chunkOf(address)
     chunk.leases++
-    return new ChunkLease(this, chunk)
-  }
-
-  /** Ends a lease. Only `ChunkLease` calls this. */
-  endLease(chunk: Chunk): void {
-    chunk.leases--
-    assert(chunk.leases >= 0, "a chunk's lease cannot end twice")
-    if (chunk.leases === 0 && chunk.detached) this.#detached--
+    let isHeld = true
+    return {
+      release: () => {
+        if (!isHeld) return
+        isHeld = false
+        if (--chunk.leases === 0 && chunk.detached) this.#detached--
+      }
+    }
   }
 
   /**
@@ -110,24 +110,4 @@ export class CommitRing {
     if (chunk === undefined) throw new Error("no WAL record was ever reserved in this chunk of the ring")
     return chunk
   }
-}
-
-class ChunkLease implements Lease {
-  readonly #ring: CommitRing
-  #chunk: Chunk | undefined
-
-  constructor(ring: CommitRing, chunk: Chunk) {
-    this.#ring = ring
-    this.#chunk = chunk
-  }
-
-  release = (): void => {
-    const chunk = this.#chunk
-    this.#chunk = undefined
-    if (chunk !== undefined) this.#ring.endLease(chunk)
-  }
-}
-
-function makeChunk(bytes: Uint8Array): Chunk {
-  return { bytes, view: new DataView(bytes.buffer), base: -1, leases: 0, detached: false }
 }

@@ -35,21 +35,25 @@ const RECOVERY_MS_MAX = 60_000
 const RELAPSE_MS = 300_000
 
 export class DiskWatch {
-  problem: DiskProblem | undefined
   readonly #log: WatchedLog
   readonly #health: ProblemList
   readonly #signal = new Signal()
   readonly #checkMs: number
+  #problem: DiskProblem | undefined
   #reported: Problem | undefined
   #wasOverdue = false
   #healthyMs = 0
   #recoveryMs = RECOVERY_MS_MIN
   #recoveredAtMs = Number.NEGATIVE_INFINITY
 
-  constructor(log: WatchedLog, health: ProblemList) {
+  constructor(health: ProblemList, log: WatchedLog) {
     this.#log = log
     this.#health = health
     this.#checkMs = Math.min(CHECK_MS_MAX, log.stallMs / 4)
+  }
+
+  get problem(): DiskProblem | undefined {
+    return this.#problem
   }
 
   /** Called when a disk operation starts or the WAL runs out of space. */
@@ -57,7 +61,7 @@ export class DiskWatch {
 
   readonly run: Effect.Effect<never> = Effect.forever(
     Effect.gen({ self: this }, function* (this: DiskWatch) {
-      if (this.problem === undefined && this.#log.waitingMs() === 0) yield* this.#signal.wait
+      if (this.#problem === undefined && this.#log.waitingMs() === 0) yield* this.#signal.wait
       yield* Effect.sleep(this.#checkMs)
       this.#check()
     })
@@ -83,7 +87,7 @@ export class DiskWatch {
   }
 
   #setProblem(problem: DiskProblem | undefined): void {
-    const before = this.problem
+    const before = this.#problem
     const old = this.#reported
     const next = problem && this.#describe(problem)
     if (next?.kind === old?.kind) return
@@ -93,7 +97,7 @@ export class DiskWatch {
       const isRelapse = nowMs - this.#recoveredAtMs < RELAPSE_MS
       this.#recoveryMs = isRelapse ? Math.min(2 * this.#recoveryMs, RECOVERY_MS_MAX) : RECOVERY_MS_MIN
     }
-    this.problem = problem
+    this.#problem = problem
     this.#reported = next
     // Report the new problem first, so that the node never looks healthy in between.
     if (next !== undefined) this.#health.report(next)

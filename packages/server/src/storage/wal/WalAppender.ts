@@ -22,6 +22,7 @@ import {
   BLOCK_ALIGNMENT,
   BLOCK_HEADER_BYTES,
   CHUNK_OVERHEAD_BYTES,
+  CLEAN_STOP,
   encodeRecordHeader,
   isExcludedFromCrc,
   RECORD_HEADER_BYTES,
@@ -30,9 +31,13 @@ import {
 import type { CommitRing } from "./CommitRing.ts"
 import type { ExtraSync } from "./Wal.ts"
 import type { WalSegmentFile } from "./WalFile.ts"
+import type { WalMaintainer } from "./WalMaintainer.ts"
 import type { WalSegments } from "./WalSegments.ts"
 
-export interface WalBlock {
+/** Only the appender changes a block. */
+export type WalBlock = Readonly<Block>
+
+interface Block {
   sequence: number
   segment: WalSegmentFile
   start: number
@@ -50,11 +55,15 @@ export interface WalBlock {
   directBytes: number
 }
 
-export interface AppenderLimits {
+export interface AppenderOptions {
   readonly segmentBytes: number
   readonly blockBytesMax: number
   readonly pendingBytesMax: number
   readonly metadataReserveBytes: number
+  /** The sequence number of the last block on disk. */
+  readonly lastSequence: number
+  /** Called when there is a new block to write. */
+  readonly onWork: () => void
 }
 
 const STOP_MARK_BYTES = 2 * BLOCK_ALIGNMENT
@@ -66,24 +75,22 @@ const NO_BLOCK = -1
 const LOG_ID_MAX = 0xffffffff
 
 export class WalAppender {
-  /** The address below which everything is on disk. The committer advances it. */
-  durableAddress: number
   readonly recordBytesMax: number
-  /** Called when there is a new block to write. */
-  onWork: () => void = () => {}
 
   readonly #ring: CommitRing
   readonly #segments: WalSegments
-  readonly #limits: AppenderLimits
+  readonly #maintainer: WalMaintainer
+  readonly #options: AppenderOptions
   /** The preallocated bytes that only Edit records and the clean shutdown mark may use. */
   readonly #lastTiersBytes: number
-  readonly #sealed: Array<WalBlock> = []
-  readonly #pool: Array<WalBlock> = []
-  #open: WalBlock | undefined
+  readonly #sealed: Array<Block> = []
+  readonly #pool: Array<Block> = []
+  #open: Block | undefined
   #bytes: Uint8Array
   #chunkBase: number
   /** The end of the last record, where the next one starts. */
   #end: number
+  #durableAddress: number
   /** The address up to which the open block accepts records, or -1 if no block is open. */
   #editLimit = NO_BLOCK
   #metadataLimit = NO_BLOCK
@@ -101,17 +108,18 @@ export class WalAppender {
   /** Set while space is withheld. */
   #onWithheld: (() => void) | undefined = undefined
 
-  constructor(ring: CommitRing, segments: WalSegments, limits: AppenderLimits, lastSequence: number) {
-    assert(limits.pendingBytesMax <= 2 * ring.chunkBytes, "pending bytes must leave half of the ring to readers")
-    assert(limits.blockBytesMax <= ring.chunkBytes, "a block must fit into one chunk")
+  constructor(ring: CommitRing, segments: WalSegments, maintainer: WalMaintainer, options: AppenderOptions) {
+    assert(options.pendingBytesMax <= 2 * ring.chunkBytes, "pending bytes must leave half of the ring to readers")
+    assert(options.blockBytesMax <= ring.chunkBytes, "a block must fit into one chunk")
     this.#ring = ring
     this.#segments = segments
-    this.#limits = limits
-    this.#lastTiersBytes = STOP_MARK_BYTES + Math.max(EDIT_RESERVE_BYTES_MIN, limits.metadataReserveBytes / 4)
-    this.#sequence = lastSequence
+    this.#maintainer = maintainer
+    this.#options = options
+    this.#lastTiersBytes = STOP_MARK_BYTES + Math.max(EDIT_RESERVE_BYTES_MIN, options.metadataReserveBytes / 4)
+    this.#sequence = options.lastSequence
     this.#end = segments.head.startAddress
     this.#chunkBase = this.#end
-    this.durableAddress = this.#end
+    this.#durableAddress = this.#end
     this.recordBytesMax = ring.chunkBytes - CHUNK_OVERHEAD_BYTES
     ring.enter(this.#end)
     this.#bytes = ring.chunkAt(this.#end)
@@ -122,21 +130,26 @@ export class WalAppender {
     return this.#end
   }
 
+  /** The address below which everything is on disk. */
+  get durableAddress(): number {
+    return this.#durableAddress
+  }
+
   get pendingBytes(): number {
-    return this.#end - this.durableAddress
+    return this.#end - this.#durableAddress
   }
 
   /** Whether a reservation failed for lack of disk space, and there is still none. */
   get full(): boolean {
-    return this.#full && this.#segments.cannotGrow
+    return this.#full && this.#maintainer.cannotGrow
   }
 
   /** See `Wal.isUnderPressure`. */
   get isUnderPressure(): boolean {
     return (
       this.#rejected ||
-      this.pendingBytes > this.#limits.pendingBytesMax * PRESSURE_SHARE ||
-      this.#segments.isUnderPressure
+      this.pendingBytes > this.#options.pendingBytesMax * PRESSURE_SHARE ||
+      this.#maintainer.isUnderPressure
     )
   }
 
@@ -151,37 +164,7 @@ export class WalAppender {
     )
     const limit = kind === WalRecordKind.Batch ? this.#producerLimit : this.#limitOf(kind)
     if (this.#end + RECORD_HEADER_BYTES + length > limit && !this.#openBlock(kind, length)) return -1
-    return this.#appendRecord(this.#end, kind, logId, length, endOffset)
-  }
-
-  #limitOf(kind: number): number {
-    if (kind === WalRecordKind.Relocated) return this.#batchLimit
-    return kind === WalRecordKind.Edit ? this.#editLimit : this.#metadataLimit
-  }
-
-  /** A direct write adds data, so its Edit record must fit under the limits for batches. */
-  canReserveDirect(bytes: number, length: number): boolean {
-    const directBytes = this.#directBytes + bytes
-    if (this.#directBytes > 0 && directBytes > this.#limits.pendingBytesMax) return this.#reject()
-    if (this.#end + RECORD_HEADER_BYTES + length <= this.#batchLimit) return true
-    return length <= this.recordBytesMax && this.#openBlock(WalRecordKind.Relocated, length)
-  }
-
-  place(logId: number, length: number, endOffset: number, bytes: number, also: ReadonlyArray<ExtraSync>): number {
-    const address = this.reserve(WalRecordKind.Edit, logId, length, endOffset)
-    assert(address >= 0, "space must be checked before a direct write is recorded")
-    const block = this.#open!
-    block.directBytes += bytes
-    this.#directBytes += bytes
-    this.#segments.countDirectWrite(bytes)
-    for (const one of also) {
-      if (block.also.some(({ path }) => path === one.path)) one.release()
-      else block.also.push(one)
-    }
-    return address
-  }
-
-  #appendRecord(header: number, kind: number, logId: number, length: number, endOffset: number): number {
+    const header = this.#end
     const block = this.#open!
     const place = header - this.#chunkBase
     encodeRecordHeader(this.#bytes, place, kind, logId, length)
@@ -200,6 +183,39 @@ export class WalAppender {
     return header + RECORD_HEADER_BYTES
   }
 
+  #limitOf(kind: number): number {
+    if (kind === WalRecordKind.Relocated) return this.#batchLimit
+    return kind === WalRecordKind.Edit ? this.#editLimit : this.#metadataLimit
+  }
+
+  /** A direct write adds data, so its Edit record must fit under the limits for batches. */
+  canReserveDirect(bytes: number, length: number): boolean {
+    const directBytes = this.#directBytes + bytes
+    if (this.#directBytes > 0 && directBytes > this.#options.pendingBytesMax) return this.#reject()
+    if (this.#end + RECORD_HEADER_BYTES + length <= this.#batchLimit) return true
+    return length <= this.recordBytesMax && this.#openBlock(WalRecordKind.Relocated, length)
+  }
+
+  reserveDirect(
+    logId: number,
+    length: number,
+    endOffset: number,
+    bytes: number,
+    also: ReadonlyArray<ExtraSync>
+  ): number {
+    const address = this.reserve(WalRecordKind.Edit, logId, length, endOffset)
+    assert(address >= 0, "space must be checked before a direct write is recorded")
+    const block = this.#open!
+    block.directBytes += bytes
+    this.#directBytes += bytes
+    this.#maintainer.countDirectWrite(bytes)
+    for (const one of also) {
+      if (block.also.some(({ path }) => path === one.path)) one.release()
+      else block.also.push(one)
+    }
+    return address
+  }
+
   /** Opens a block with space for the given record. Returns false, with nothing changed, if there is no space. */
   #openBlock(kind: number, length: number): boolean {
     assert(length <= this.recordBytesMax, `a WAL record must not exceed ${this.recordBytesMax} bytes`)
@@ -208,35 +224,35 @@ export class WalAppender {
     const chunkEnd = this.#chunkBase + this.#ring.chunkBytes
     if (start + size > chunkEnd) start = chunkEnd
     if (this.#stopped) return this.#reject()
-    const pending = this.#end > this.durableAddress
-    if (pending && start + size - this.durableAddress > this.#limits.pendingBytesMax) return this.#reject()
+    const pending = this.#end > this.#durableAddress
+    if (pending && start + size - this.#durableAddress > this.#options.pendingBytesMax) return this.#reject()
     const isFromProducer = kind === WalRecordKind.Batch
     if (this.#onWithheld !== undefined && isBatchKind(kind)) {
       if (isFromProducer) this.#onWithheld()
       return this.#rejectForSegment(kind)
     }
-    if (isFromProducer && start + size + this.#lastTiersBytes > this.#segments.producerEnd) return this.#reject()
+    if (isFromProducer && start + size + this.#lastTiersBytes > this.#maintainer.producerEnd) return this.#reject()
     const { head, spare } = this.#segments
-    const { segmentBytes } = this.#limits
+    const { segmentBytes } = this.#options
     // If the head segment cannot grow on a full disk, move on to a complete spare. Recycled segments may occupy exactly
     // the space that the head would need.
     const isAllocated = start + size <= this.#allocatedEnd(kind)
-    const isStuck = this.#segments.noSpace && this.#end > head.startAddress && !isAllocated
+    const isStuck = this.#maintainer.noSpace && this.#end > head.startAddress && !isAllocated
     const mustEnd = this.#isEnding || (isStuck && spare?.filled === segmentBytes)
     const fitsSpare = spare !== undefined && Math.min(size + this.#lastTiersBytes, segmentBytes) <= spare.filled
     if ((mustEnd && !pending && fitsSpare) || start + size > this.#segmentEnd(kind)) {
       if (!fitsSpare) return this.#rejectForSegment(kind)
       this.#seal()
-      this.#segments.advance(this.#end)
+      this.#maintainer.advance(this.#end)
       this.#isEnding = false
       start = spare.startAddress
       // The skipped range does not count as pending data.
-      if (!pending) this.durableAddress = start
+      if (!pending) this.#durableAddress = start
     } else if (!isAllocated) return this.#rejectForSegment(kind)
     this.#seal()
     this.#startBlock(start)
     this.#setLimits(start, size)
-    this.onWork()
+    this.#options.onWork()
     return true
   }
 
@@ -254,17 +270,18 @@ export class WalAppender {
     this.#onWithheld = onRejected
     this.#batchLimit = NO_BLOCK
     this.#producerLimit = NO_BLOCK
-    this.#segments.withhold(onRejected !== undefined)
+    this.#maintainer.withhold(onRejected !== undefined)
   }
 
   /** Returns the address up to which a record of this kind may use the head once the head is fully preallocated. */
   #segmentEnd(kind: number): number {
-    return this.#segments.head.startAddress + this.#limits.segmentBytes - this.#keptBytes(kind, true)
+    return this.#segments.head.startAddress + this.#options.segmentBytes - this.#keptBytes(kind, true)
   }
 
   /** Returns the address up to which a record of this kind may use the preallocated part of the head. */
   #allocatedEnd(kind: number): number {
-    const { head, noSpace, isOutOfSpace } = this.#segments
+    const { head } = this.#segments
+    const { noSpace, isOutOfSpace } = this.#maintainer
     return head.startAddress + head.filled - this.#keptBytes(kind, noSpace || isOutOfSpace)
   }
 
@@ -275,7 +292,7 @@ export class WalAppender {
   #keptBytes(kind: number, isHeadFinal: boolean): number {
     if (kind === WalRecordKind.Edit) return STOP_MARK_BYTES
     if (!isBatchKind(kind) || !isHeadFinal || this.#segments.spare !== undefined) return this.#lastTiersBytes
-    return Math.max(this.#lastTiersBytes, STOP_MARK_BYTES + this.#limits.metadataReserveBytes)
+    return Math.max(this.#lastTiersBytes, STOP_MARK_BYTES + this.#options.metadataReserveBytes)
   }
 
   #reject(): false {
@@ -284,10 +301,10 @@ export class WalAppender {
   }
 
   #rejectForSegment(kind: number): false {
-    this.#segments.demand(!isBatchKind(kind))
-    if (this.#segments.cannotGrow) {
+    this.#maintainer.demand(!isBatchKind(kind))
+    if (this.#maintainer.cannotGrow) {
       this.#full = true
-      this.#segments.ranOutAt(this.#end)
+      this.#maintainer.ranOutAt(this.#end)
     }
     return this.#reject()
   }
@@ -297,7 +314,7 @@ export class WalAppender {
     const base = start - (start % chunkBytes)
     // The constructor has already entered the very first chunk.
     if (base !== this.#chunkBase) {
-      assert(base - this.durableAddress <= 3 * chunkBytes, "the ring must overwrite only bytes that are on disk")
+      assert(base - this.#durableAddress <= 3 * chunkBytes, "the ring must overwrite only bytes that are on disk")
       this.#ring.enter(base)
       this.#chunkBase = base
       this.#bytes = this.#ring.chunkAt(base)
@@ -318,14 +335,14 @@ export class WalAppender {
   #setLimits(start: number, size: number): void {
     const base = Math.min(
       this.#chunkBase + this.#ring.chunkBytes,
-      start + Math.max(size, this.#limits.blockBytesMax),
-      Math.max(start + size, this.durableAddress + this.#limits.pendingBytesMax)
+      start + Math.max(size, this.#options.blockBytesMax),
+      Math.max(start + size, this.#durableAddress + this.#options.pendingBytesMax)
     )
     this.#editLimit = Math.min(base, this.#allocatedEnd(WalRecordKind.Edit))
     this.#metadataLimit = Math.min(base, this.#allocatedEnd(WalRecordKind.Metadata))
     if (this.#onWithheld !== undefined) return
     this.#batchLimit = Math.min(base, this.#allocatedEnd(WalRecordKind.Batch), this.#segmentEnd(WalRecordKind.Batch))
-    this.#producerLimit = Math.min(this.#batchLimit, Math.max(start + size, this.#segments.producerEnd))
+    this.#producerLimit = Math.min(this.#batchLimit, Math.max(start + size, this.#maintainer.producerEnd))
   }
 
   #clearLimits(): void {
@@ -353,18 +370,19 @@ export class WalAppender {
     return this.#sealed.length > 0
   }
 
-  get hasWork(): boolean {
-    return this.#open !== undefined || this.#sealed.length > 0
-  }
-
   /** Takes the next block to write, sealing the current block if necessary. There must be one. */
   take(): WalBlock {
     if (this.#sealed.length === 0) this.#seal()
     return this.#sealed.shift()!
   }
 
+  /** Called when the oldest block in flight is durable, before its writers are notified. */
+  committed(block: WalBlock): void {
+    this.#durableAddress = block.end
+  }
+
   recycle(block: WalBlock): void {
-    this.#segments.blockDone(block.end)
+    this.#maintainer.blockDone(block.end)
     this.#directBytes -= block.directBytes
     this.#pool.push(block)
   }
@@ -372,7 +390,7 @@ export class WalAppender {
   /** Called when space may have become available, so rejected reservations are worth retrying. */
   progressed(): void {
     this.#rejected = false
-    if (!this.#segments.cannotGrow) this.#full = false
+    if (!this.#maintainer.cannotGrow) this.#full = false
   }
 
   stop(): void {
@@ -384,19 +402,18 @@ export class WalAppender {
    * Returns an empty block for the clean shutdown mark, if the head has space for it. Call it after `stop`, with
    * nothing pending.
    */
-  stopMark(flags: number): WalBlock | undefined {
-    assert(this.#stopped && !this.hasWork, "the clean shutdown mark must be the last block")
+  stopMark(): WalBlock | undefined {
+    assert(this.#stopped && this.nextSegment === undefined, "the clean shutdown mark must be the last block")
     const { head } = this.#segments
     const start = alignUp(this.#end)
     if (start + BLOCK_HEADER_BYTES > head.startAddress + head.filled) return undefined
     this.#startBlock(start)
-    this.#open!.flags = flags
-    this.#seal()
+    this.#open!.flags = CLEAN_STOP
     return this.take()
   }
 }
 
-const makeBlock = (segment: WalSegmentFile): WalBlock => ({
+const makeBlock = (segment: WalSegmentFile): Block => ({
   sequence: 0,
   segment,
   start: 0,
@@ -411,13 +428,9 @@ const makeBlock = (segment: WalSegmentFile): WalBlock => ({
   directBytes: 0
 })
 
-/**
- * Returns whether a record of this kind carries record batches. Such records must leave the last part of a segment free
- * for metadata.
- */
 const isBatchKind = (kind: number): boolean => kind === WalRecordKind.Batch || kind === WalRecordKind.Relocated
 
-function grow(block: WalBlock): void {
+function grow(block: Block): void {
   const logIds = new Uint32Array(2 * block.logIds.length)
   logIds.set(block.logIds)
   const endOffsets = new Float64Array(logIds.length)

@@ -10,29 +10,31 @@
  * **Failure** The first failed write or sync fails the WAL. No later group commit completes, even if its own sync
  * succeeded, because the kernel reports an error only once and then marks the pages clean (rule 34).
  */
-import { blockCrc, CLEAN_STOP, type Crc32, emptyHeader, encodeHeader, VERSION } from "@chronik-effect/core/wal/Block.ts"
+import { blockCrc, emptyHeader, encodeHeader, type Geometry, VERSION } from "@chronik-effect/core/wal/Block.ts"
+import type { Salt } from "@chronik-effect/core/wal/Scanner.ts"
 import { Deferred, Effect, Exit } from "effect"
 import { type Disk, DiskError } from "../../io/Disk.ts"
 import type { MeasureSet } from "../../observe/Measures.ts"
 import type { CommitRing } from "./CommitRing.ts"
-import { type BatchNotification, type WalEvents, WalFailed } from "./Wal.ts"
+import { type BatchNotification, type WalEvents, WalFailed, type WalStats } from "./Wal.ts"
 import type { WalAppender, WalBlock } from "./WalAppender.ts"
-import type { WalSegmentFile } from "./WalFile.ts"
+import type { WalFolder } from "./WalFile.ts"
 import type { WalSegments } from "./WalSegments.ts"
 import { Signal } from "./WalSignal.ts"
 
-export const COMMITS_IN_FLIGHT_MAX = 2
+const COMMITS_IN_FLIGHT_MAX = 2
 
-export interface CommitterOptions {
-  readonly syncs: boolean
-  readonly chunkLog2: number
-  readonly segmentChunks: number
-  readonly saltLow: number
-  readonly saltHigh: number
+export interface CommitterOptions extends Pick<WalFolder, "disk" | "syncs"> {
+  readonly geometry: Geometry
+  readonly salt: Salt
+  /** The sequence number and CRC of the last block on disk. */
   readonly lastSequence: number
   readonly lastCrc: number
-  readonly lockLost: () => string | undefined
+  readonly events: WalEvents["Service"]
   readonly measures: MeasureSet
+  readonly lockLost: () => string | undefined
+  /** Called when a block has been written and is waiting for its sync. */
+  readonly onBusy: () => void
 }
 
 /** A group commit: a written block whose sync is in progress. Two of these objects exist and are reused. */
@@ -55,66 +57,51 @@ interface DurableWaiter {
 type Notification = { -readonly [K in keyof BatchNotification]: BatchNotification[K] }
 
 export class WalCommitter {
-  failure: WalFailed | undefined
-  blocks = 0
-  frames = 0
-  bytes = 0
-  lastSyncMicros = 0
-  /** Called when a block has been written and is waiting for its sync. */
-  onBusy: () => void = () => {}
-
   readonly #disk: Disk["Service"]
-  readonly #crc32: Crc32
   readonly #ring: CommitRing
   readonly #segments: WalSegments
   readonly #appender: WalAppender
-  readonly #events: WalEvents["Service"]
   readonly #options: CommitterOptions
   readonly #signal = new Signal()
   readonly #inFlight: Array<GroupCommit> = []
   readonly #idleCommits: Array<GroupCommit> = []
   readonly #durableWaiters: Array<DurableWaiter> = []
+  /** The header of the next block. Between writes, it keeps the last CRC and the last durable sequence number. */
   readonly #header = emptyHeader()
   readonly #notification: Notification
+  readonly #totals = { blocks: 0, frames: 0, bytes: 0, lastSyncMicros: 0 }
+  #failure: WalFailed | undefined
   #spaceAvailable: Deferred.Deferred<void, WalFailed> | undefined
   #progress: Deferred.Deferred<void, WalFailed> | undefined
-  /** The CRC of the last block written. */
-  #crc: number
-  #durableSequence: number
   #syncing = 0
   #onSyncsFinished: (() => void) | undefined
-  /** The lowest live segment for which `sealed` has not been emitted. */
-  #unsealed: WalSegmentFile
 
-  constructor(
-    disk: Disk["Service"],
-    ring: CommitRing,
-    segments: WalSegments,
-    appender: WalAppender,
-    events: WalEvents["Service"],
-    options: CommitterOptions
-  ) {
-    this.#disk = disk
-    this.#crc32 = disk.crc32
+  constructor(ring: CommitRing, segments: WalSegments, appender: WalAppender, options: CommitterOptions) {
+    this.#disk = options.disk
     this.#ring = ring
     this.#segments = segments
     this.#appender = appender
-    this.#events = events
     this.#options = options
-    this.#crc = options.lastCrc
-    this.#durableSequence = options.lastSequence
-    this.#unsealed = segments.head
+    const header = this.#header
+    header.version = VERSION
+    header.chunkLog2 = Math.log2(options.geometry.chunkBytes)
+    header.segmentChunks = options.geometry.segmentChunks
+    header.saltLow = options.salt.low
+    header.saltHigh = options.salt.high
+    header.durableSequence = options.lastSequence
+    header.previousCrc = options.lastCrc
     const none = { logIds: [], endOffsets: [], writtenAtMicros: 0, durableAtMicros: 0 }
     this.#notification = { sequence: 0, count: 0, endAddress: 0, ...none }
     for (let i = 0; i < COMMITS_IN_FLIGHT_MAX; i++) this.#idleCommits.push(this.#makeCommit())
-    appender.onWork = () => {
-      if (this.#inFlight.length < COMMITS_IN_FLIGHT_MAX) this.#signal.notifyLater()
-    }
-    segments.onProgress = () => this.#progressed()
   }
 
-  get inFlightCount(): number {
-    return this.#inFlight.length
+  /** Called when there is a new block to write. */
+  wake(): void {
+    if (this.#inFlight.length < COMMITS_IN_FLIGHT_MAX) this.#signal.notifyLater()
+  }
+
+  get stats(): Pick<WalStats, "blocks" | "frames" | "bytes" | "lastSyncMicros" | "flights" | "waitingMicros"> {
+    return { ...this.#totals, flights: this.#inFlight.length, waitingMicros: this.waitingMicros }
   }
 
   /** How long the oldest block in flight has been waiting for the disk, or 0 if there is none. */
@@ -124,19 +111,16 @@ export class WalCommitter {
   }
 
   /** The committer's fiber. It ends only by failing. */
-  readonly run: Effect.Effect<never, WalFailed> = Effect.suspend(() => this.#loop())
-
-  readonly #loop = Effect.fnUntraced(function* (this: WalCommitter) {
+  readonly run: Effect.Effect<never, WalFailed> = Effect.gen({ self: this }, function* (this: WalCommitter) {
     while (true) {
       yield* this.#signal.wait
       this.#step()
-      if (this.failure !== undefined) return yield* Effect.fail(this.failure)
+      if (this.#failure !== undefined) return yield* Effect.fail(this.#failure)
     }
   })
 
   #step(): void {
-    const isTickOver = this.#signal.tickEnded
-    this.#signal.tickEnded = false
+    const isTickOver = this.#signal.takeTickEnded()
     this.#complete()
     // Bound the loop. Without syncs, a launch completes immediately, and the callers that it notifies could keep the
     // loop running by reserving more records.
@@ -149,7 +133,7 @@ export class WalCommitter {
 
   /** Returns whether the next block may be launched. Blocks of two segments are never in flight together. */
   #mayLaunch(isTickOver: boolean): boolean {
-    if (this.failure !== undefined || this.#inFlight.length === COMMITS_IN_FLIGHT_MAX) return false
+    if (this.#failure !== undefined || this.#inFlight.length === COMMITS_IN_FLIGHT_MAX) return false
     const segment = this.#appender.nextSegment
     if (segment === undefined || !(isTickOver || this.#appender.hasSealed)) return false
     return this.#inFlight.length === 0 || this.#inFlight[0]!.block!.segment === segment
@@ -168,7 +152,7 @@ export class WalCommitter {
     }
     commit.writtenAtMicros = this.#disk.nowMicros()
     this.#inFlight.push(commit)
-    this.onBusy()
+    this.#options.onBusy()
     if (this.#options.syncs) {
       commit.error = undefined
       commit.syncs = 1 + block.also.length
@@ -194,22 +178,15 @@ export class WalCommitter {
     const place = this.#ring.positionAt(block.start)
     const length = block.end - block.start
     const header = this.#header
-    header.version = VERSION
     header.flags = block.flags
-    header.chunkLog2 = this.#options.chunkLog2
-    header.segmentChunks = this.#options.segmentChunks
     header.sequence = block.sequence
-    header.durableSequence = this.#durableSequence
     header.address = block.start
     header.length = length
     header.recordCount = block.count
-    header.previousCrc = this.#crc
-    header.saltLow = this.#options.saltLow
-    header.saltHigh = this.#options.saltHigh
     encodeHeader(view, place, header)
-    const crc = blockCrc(bytes, place, place + length, block.gaps, block.gapCount, this.#crc32) >>> 0
+    const crc = blockCrc(bytes, place, place + length, block.gaps, block.gapCount, this.#disk.crc32) >>> 0
     view.setUint32(place, crc, true)
-    this.#crc = crc
+    header.previousCrc = crc
     block.segment.file.write(bytes, place, length, block.start - block.segment.startAddress)
   }
 
@@ -235,7 +212,7 @@ export class WalCommitter {
 
   /** Completes the durable group commits, in order. */
   #complete(): void {
-    while (this.failure === undefined && this.#inFlight.length > 0) {
+    while (this.#failure === undefined && this.#inFlight.length > 0) {
       const commit = this.#inFlight[0]!
       if (commit.state === "syncing") return
       if (commit.state === "failed") {
@@ -257,41 +234,36 @@ export class WalCommitter {
 
   #onCommitted(commit: GroupCommit, block: WalBlock): void {
     // Read these now. Code that is notified below may reserve a record, which reuses this block object.
-    const { start, end } = block
-    this.#durableSequence = block.sequence
-    this.#appender.durableAddress = end
-    this.blocks++
-    this.frames += block.count
-    this.bytes += end - start
-    block.segment.frames += block.count
-    this.lastSyncMicros = commit.durableAtMicros - commit.writtenAtMicros
-    this.#options.measures.committed(commit.writtenAtMicros, commit.durableAtMicros, end - start, block.count)
+    const { start, end, segment, count } = block
+    this.#header.durableSequence = block.sequence
+    this.#appender.committed(block)
+    const totals = this.#totals
+    totals.blocks++
+    totals.frames += count
+    totals.bytes += end - start
+    totals.lastSyncMicros = commit.durableAtMicros - commit.writtenAtMicros
+    this.#options.measures.committed(commit.writtenAtMicros, commit.durableAtMicros, end - start, count)
     const notification = this.#notification
     notification.sequence = block.sequence
-    notification.count = block.count
+    notification.count = count
     notification.logIds = block.logIds
     notification.endOffsets = block.endOffsets
     notification.endAddress = end
     notification.writtenAtMicros = commit.writtenAtMicros
     notification.durableAtMicros = commit.durableAtMicros
-    this.#events.committed(notification)
+    this.#options.events.committed(notification)
     this.#appender.recycle(block)
-    while (this.#unsealed !== this.#segments.head && this.#unsealed.endAddress <= end) {
-      const { live } = this.#segments
-      const segment = this.#unsealed
-      segment.sealed = true
-      this.#unsealed = live[live.indexOf(segment) + 1]!
-      this.#events.sealed(segment.sequence)
-    }
+    this.#segments.blockDone(segment, count, end)
     const waiters = this.#durableWaiters
     while (waiters.length > 0 && waiters[0]!.address <= end) {
       Deferred.doneUnsafe(waiters.shift()!.deferred, Exit.void)
     }
-    this.#progressed()
+    this.progressed()
   }
 
-  #progressed(): void {
-    if (this.failure !== undefined) return
+  /** Wakes the writers that are waiting for space, and then those that are waiting for any progress. */
+  progressed(): void {
+    if (this.#failure !== undefined) return
     this.#appender.progressed()
     const awaitSpace = this.#spaceAvailable
     const progress = this.#progress
@@ -303,11 +275,11 @@ export class WalCommitter {
 
   /** Fails the WAL. Idempotent: the first reason is kept. */
   fail(reason: string): void {
-    if (this.failure !== undefined) return
+    if (this.#failure !== undefined) return
     const failure = new WalFailed({ reason })
-    this.failure = failure
+    this.#failure = failure
     this.#appender.stop()
-    this.#events.failed(failure)
+    this.#options.events.failed(failure)
     const exit = Exit.fail(failure)
     for (const waiter of this.#durableWaiters.splice(0)) Deferred.doneUnsafe(waiter.deferred, exit)
     if (this.#spaceAvailable !== undefined) Deferred.doneUnsafe(this.#spaceAvailable, exit)
@@ -316,7 +288,7 @@ export class WalCommitter {
   }
 
   readonly awaitDurable: Effect.Effect<void, WalFailed> = Effect.suspend(() => {
-    if (this.failure !== undefined) return Effect.fail(this.failure)
+    if (this.#failure !== undefined) return Effect.fail(this.#failure)
     const address = this.#appender.end
     if (address <= this.#appender.durableAddress) return Effect.void
     const deferred = Deferred.makeUnsafe<void, WalFailed>()
@@ -325,14 +297,14 @@ export class WalCommitter {
   })
 
   readonly awaitSpace: Effect.Effect<void, WalFailed> = Effect.suspend(() => {
-    if (this.failure !== undefined) return Effect.fail(this.failure)
+    if (this.#failure !== undefined) return Effect.fail(this.#failure)
     if (!this.#appender.rejected) return Effect.void
     this.#spaceAvailable ??= Deferred.makeUnsafe<void, WalFailed>()
     return Deferred.await(this.#spaceAvailable)
   })
 
   readonly progress: Effect.Effect<void, WalFailed> = Effect.suspend(() => {
-    if (this.failure !== undefined) return Effect.fail(this.failure)
+    if (this.#failure !== undefined) return Effect.fail(this.#failure)
     this.#progress ??= Deferred.makeUnsafe<void, WalFailed>()
     return Deferred.await(this.#progress)
   })
@@ -351,8 +323,8 @@ export class WalCommitter {
    */
   markCleanStop(): void {
     this.#appender.stop()
-    if (this.failure !== undefined || this.#inFlight.length > 0 || this.#appender.hasWork) return
-    const block = this.#appender.stopMark(CLEAN_STOP)
+    if (this.#failure !== undefined || this.#inFlight.length > 0 || this.#appender.nextSegment !== undefined) return
+    const block = this.#appender.stopMark()
     if (block === undefined) return
     this.#write(block)
     if (this.#options.syncs) block.segment.file.datasyncNow()

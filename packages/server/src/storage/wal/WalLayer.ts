@@ -1,5 +1,5 @@
 /**
- * Builds the `Wal` service from its parts: recovery, ring, appender, segments and committer.
+ * Builds the `Wal` service from its parts: recovery, ring, appender, segments, maintainer and committer.
  *
  * When its scope closes, it syncs all reserved records, writes the clean shutdown mark, stops the fibers and closes the
  * files, in that order.
@@ -9,19 +9,19 @@ import { Cause, Effect, Layer, Random, type Scope } from "effect"
 import { supervise, withBackoff } from "../../actor/Supervisor.ts"
 import { Disk, DiskError } from "../../io/Disk.ts"
 import { asIdle } from "../../observe/Fibers.ts"
-import { type MeasureSet, Measures } from "../../observe/Measures.ts"
-import { NodeHealth, type ProblemList } from "../../observe/NodeHealth.ts"
+import { Measures } from "../../observe/Measures.ts"
+import { NodeHealth } from "../../observe/NodeHealth.ts"
 import { CommitRing } from "./CommitRing.ts"
 import { DiskWatch } from "./DiskWatch.ts"
 import { freshChunks, spareChunks } from "./SpareChunks.ts"
 import { Wal, WalCorrupt, WalEvents, type WalOptions } from "./Wal.ts"
 import { WalAppender } from "./WalAppender.ts"
 import { WalCommitter } from "./WalCommitter.ts"
-import { type OpenedLog, openLog, visitLog } from "./WalRecovery.ts"
+import { WalMaintainer } from "./WalMaintainer.ts"
+import { type OpenedLog, openLog, visitRuns } from "./WalRecovery.ts"
 import { WalSegments } from "./WalSegments.ts"
 
 const MIB = 1 << 20
-const TWO_32 = 2 ** 32
 
 /** The geometry of every data directory. Only tests use a different one. */
 export const GEOMETRY: Geometry = { chunkBytes: 16 * MIB, segmentChunks: 4 }
@@ -31,103 +31,90 @@ export const layer = (options: WalOptions): Layer.Layer<Wal, WalCorrupt | DiskEr
   Layer.effect(Wal, make(options))
 
 interface Parts {
-  readonly geometry: Geometry
   readonly log: OpenedLog
+  readonly segmentBytes: number
   readonly ring: CommitRing
   readonly segments: WalSegments
+  readonly maintainer: WalMaintainer
   readonly appender: WalAppender
   readonly committer: WalCommitter
+  readonly watch: DiskWatch
 }
 
 export const make: (
   options: WalOptions
 ) => Effect.Effect<Wal["Service"], WalCorrupt | DiskError, Disk | WalEvents | Scope.Scope> = Effect.fnUntraced(
   function* (options: WalOptions) {
-    const disk = yield* Disk
-    const events = yield* WalEvents
-    const measures = yield* Measures
-    const salt = { low: yield* random32, high: yield* random32 }
-    const parts = yield* Effect.suspend(() => {
-      try {
-        return Effect.succeed(assemble(options, disk, events, salt, measures))
-      } catch (error) {
-        if (error instanceof WalCorrupt || error instanceof DiskError) return Effect.fail(error)
-        throw error
-      }
-    })
-    const watch = watchDisk(parts, options, disk, yield* NodeHealth)
-    yield* start(parts, watch)
-    return serviceOf(parts, watch)
+    const parts = yield* assemble(options)
+    yield* start(parts)
+    return serviceOf(parts)
   }
 )
 
-function watchDisk(
-  { segments, committer }: Parts,
-  options: WalOptions,
-  disk: Disk["Service"],
-  health: ProblemList
-): DiskWatch {
-  const watch = new DiskWatch(
-    {
-      directory: options.directory,
-      stallMs: options.stallMs ?? 10_000,
-      nowMs: () => disk.nowMicros() / 1000,
-      waitingMs: () => Math.max(committer.waitingMicros, segments.waitingMicros) / 1000,
-      isOutOfSpace: () => segments.isOutOfSpace,
-      shortage: () => segments.shortage,
-      changed: () => segments.onProgress()
-    },
-    health
-  )
-  committer.onBusy = watch.wake
-  segments.onBusy = watch.wake
-  return watch
-}
+const random32 = Random.nextIntBetween(0, 2 ** 32 - 1)
 
-const random32 = Random.nextIntBetween(0, TWO_32 - 1)
-
-function assemble(
-  options: WalOptions,
-  disk: Disk["Service"],
-  events: WalEvents["Service"],
-  salt: { readonly low: number; readonly high: number },
-  measures: MeasureSet
-): Parts {
-  const { chunkBytes = GEOMETRY.chunkBytes, segmentChunks = GEOMETRY.segmentChunks } = options
+const assemble = Effect.fnUntraced(function* (options: WalOptions) {
+  const { directory, chunkBytes = GEOMETRY.chunkBytes, segmentChunks = GEOMETRY.segmentChunks } = options
   const geometry = { chunkBytes, segmentChunks }
   assertGeometry(geometry)
   const segmentBytes = segmentBytesOf(geometry)
-  const syncs = options.durability === "durable"
+  const disk = yield* Disk
+  const events = yield* WalEvents
+  const folder = { disk, directory, segmentBytes, syncs: options.durability === "durable" }
   const memory = options.durability === "ephemeral" ? spareChunks : freshChunks
-  const log = openLog(disk, options.directory, geometry, memory, salt, syncs, options.expectedEnd)
+  const salt = { low: yield* random32, high: yield* random32 }
+  const log = yield* attemptOpen(() => openLog(folder, geometry, memory, salt, options.expectedEnd))
+  const { lastSequence, lastCrc } = log.scan
+  const onProgress = (): void => committer.progressed()
+  const watch: DiskWatch = new DiskWatch(yield* NodeHealth, {
+    directory,
+    stallMs: options.stallMs ?? 10_000,
+    nowMs: () => disk.nowMicros() / 1000,
+    waitingMs: () => Math.max(committer.waitingMicros, maintainer.waitingMicros) / 1000,
+    isOutOfSpace: () => maintainer.isOutOfSpace,
+    shortage: () => maintainer.shortage,
+    changed: onProgress
+  })
   const ring = new CommitRing(chunkBytes, memory)
-  const segmentsMax = Math.max(options.segmentsMax ?? 16, log.live.length + 1)
-  const segments = new WalSegments(
-    disk,
-    { directory: options.directory, segmentBytes, segmentsMax, syncs, startBlocks: options.startBlocks ?? 1 },
-    log.live,
-    log.free
-  )
-  const appenderLimits = {
+  const segments = new WalSegments(folder, log.live, log.free, (sequence) => events.sealed(sequence))
+  const maintainer = new WalMaintainer(segments, {
+    ...folder,
+    segmentsMax: Math.max(options.segmentsMax ?? 16, log.live.length + 1),
+    startBlocks: options.startBlocks ?? 1,
+    onBusy: watch.wake,
+    onProgress
+  })
+  const appender = new WalAppender(ring, segments, maintainer, {
     segmentBytes,
     blockBytesMax: Math.min(options.blockBytesMax ?? 4 * MIB, chunkBytes),
     pendingBytesMax: Math.min(options.pendingBytesMax ?? 32 * MIB, 2 * chunkBytes),
-    metadataReserveBytes: Math.min(options.metadataReserveBytes ?? MIB, chunkBytes / 2)
-  }
-  const appender = new WalAppender(ring, segments, appenderLimits, log.lastSequence)
-  const committer = new WalCommitter(disk, ring, segments, appender, events, {
-    syncs,
-    chunkLog2: Math.log2(chunkBytes),
-    segmentChunks: geometry.segmentChunks,
-    saltLow: salt.low,
-    saltHigh: salt.high,
-    lastSequence: log.lastSequence,
-    lastCrc: log.lastCrc,
-    lockLost: options.lockLost ?? (() => undefined),
-    measures
+    metadataReserveBytes: Math.min(options.metadataReserveBytes ?? MIB, chunkBytes / 2),
+    lastSequence,
+    onWork: (): void => committer.wake()
   })
-  return { geometry, log: { ...log, live: [...log.live] }, ring, segments, appender, committer }
-}
+  const committer = new WalCommitter(ring, segments, appender, {
+    ...folder,
+    geometry,
+    salt,
+    lastSequence,
+    lastCrc,
+    events,
+    measures: yield* Measures,
+    lockLost: options.lockLost ?? (() => undefined),
+    onBusy: watch.wake
+  })
+  return { log, segmentBytes, ring, segments, maintainer, appender, committer, watch }
+})
+
+const attemptOpen = (open: () => OpenedLog): Effect.Effect<OpenedLog, WalCorrupt | DiskError> =>
+  Effect.suspend(() => {
+    try {
+      return Effect.succeed(open())
+    } catch (error) {
+      if (error instanceof WalCorrupt || error instanceof DiskError) return Effect.fail(error)
+      throw error
+    }
+  })
 
 /** Reports a fiber as busy while its disk operation is in progress. */
 const diskWait = (part: { readonly waitingMicros: number }, text: string) => ({
@@ -135,11 +122,8 @@ const diskWait = (part: { readonly waitingMicros: number }, text: string) => ({
   waitingMicros: () => part.waitingMicros
 })
 
-/**
- * Starts the fibers and registers the finalizers. They run in reverse order: sync and write the clean shutdown mark,
- * stop the fibers, close the files.
- */
-const start = Effect.fnUntraced(function* ({ ring, segments, appender, committer }: Parts, watch: DiskWatch) {
+/** Starts the fibers and registers the finalizers, which run in reverse order. */
+const start = Effect.fnUntraced(function* ({ ring, segments, maintainer, appender, committer, watch }: Parts) {
   yield* Effect.addFinalizer(() =>
     Effect.andThen(
       committer.syncsFinished,
@@ -155,11 +139,11 @@ const start = Effect.fnUntraced(function* ({ ring, segments, appender, committer
       name: "wal segments",
       part: "log",
       waits: { time: "a segment to prepare or recycle" },
-      ...diskWait(segments, "the disk has not finished preparing a WAL segment"),
+      ...diskWait(maintainer, "the disk has not finished preparing a WAL segment"),
       restart: "never",
       onDown
     },
-    segments.maintain
+    maintainer.run
   )
   yield* supervise(
     {
@@ -189,23 +173,23 @@ const reasonOf = (cause: Cause.Cause<unknown>): string => {
   return error instanceof Error ? error.message : String(error)
 }
 
-function serviceOf(parts: Parts, watch: DiskWatch): Wal["Service"] {
-  const { geometry, log, ring, segments, appender, committer } = parts
-  const segmentBytes = segmentBytesOf(geometry)
+function serviceOf(parts: Parts): Wal["Service"] {
+  const { segmentBytes, ring, segments, maintainer, appender, committer, watch } = parts
   return Wal.of({
     reserve: (kind, logId, length, endOffset) => appender.reserve(kind, logId, length, endOffset),
     canReserveDirect: (bytes, length) => appender.canReserveDirect(bytes, length),
-    reserveDirect: (logId, length, endOffset, bytes, also) => appender.place(logId, length, endOffset, bytes, also),
+    reserveDirect: (logId, length, endOffset, bytes, also) =>
+      appender.reserveDirect(logId, length, endOffset, bytes, also),
     relocate: (logId, length) => appender.reserve(WalRecordKind.Relocated, logId, length, 0),
     chunkAt: (address) => ring.chunkAt(address),
     positionAt: (address) => ring.positionAt(address),
     recordBytesMax: appender.recordBytesMax,
     segmentBytes,
-    deferredSegmentsMax: segments.deferredMax,
+    deferredSegmentsMax: maintainer.deferredMax,
     full: () => appender.full,
     problem: () => watch.problem,
     demandSpace: () => {
-      if (segments.isOutOfSpace) segments.demand(true)
+      if (maintainer.isOutOfSpace) maintainer.demand(true)
     },
     withholdSpace: (onRejected) => {
       appender.withholdSpace(onRejected)
@@ -222,13 +206,7 @@ function serviceOf(parts: Parts, watch: DiskWatch): Wal["Service"] {
       const place = ring.positionAt(address)
       return ring.chunkAt(address).subarray(place, place + length)
     },
-    read: (address, length, into, at) => {
-      const segment = segments.bySequence(Math.floor(address / segmentBytes))
-      const code = "ENOENT"
-      if (segment === undefined) throw new DiskError({ operation: "read", path: `WAL address ${address}`, code })
-      const got = segment.file.read(into, at, length, address - segment.startAddress)
-      if (got < length) throw new DiskError({ operation: "read", path: segment.path, code: "ESHORT" })
-    },
+    read: (address, length, into, at) => segments.read(address, length, into, at),
     lease: (address) => ring.lease(address),
     segments: () =>
       segments.live.map((segment) => ({
@@ -238,34 +216,31 @@ function serviceOf(parts: Parts, watch: DiskWatch): Wal["Service"] {
         sealed: segment.sealed,
         frames: segment.frames
       })),
-    release: (sequence) => segments.release(sequence),
-    reportFlushProgress: (part, cause) => segments.reportFlushProgress(part, cause),
+    release: (sequence) => maintainer.release(sequence),
+    reportFlushProgress: (part, cause) => maintainer.reportFlushProgress(part, cause),
     endSegment: () => appender.endSegment(),
-    erase: segments.erase(() => appender.end),
-    recovered: {
-      frames: (visit, from = 0) =>
-        visitLog({ live: log.live, runs: log.runs.filter(({ end }) => end > from) }, geometry, visit),
-      isComplete: log.firstSequence <= 1,
-      runs: log.runs,
-      metadata: (visit) => visitLog({ live: log.live, runs: log.metadataBlocks }, geometry, visit),
-      cleanStop: log.cleanStop,
-      tornBytes: log.tornBytes,
-      isProven: (address) => !log.unprovenOfAll.some(({ start, end }) => address >= start && address < end)
-    },
-    stats: () => statsOf(parts)
+    erase: maintainer.erase(() => appender.end),
+    recovered: recoveredOf(parts.log, segmentBytes),
+    stats: () => ({
+      ...committer.stats,
+      pendingBytes: appender.pendingBytes,
+      segments: segments.live.length,
+      freeSegments: segments.free.length,
+      detachedChunks: ring.detachedChunks,
+      full: appender.full
+    })
   })
 }
 
-const statsOf = ({ ring, segments, appender, committer }: Parts): ReturnType<Wal["Service"]["stats"]> => ({
-  blocks: committer.blocks,
-  frames: committer.frames,
-  bytes: committer.bytes,
-  pendingBytes: appender.pendingBytes,
-  flights: committer.inFlightCount,
-  segments: segments.live.length,
-  freeSegments: segments.free.length,
-  detachedChunks: ring.detachedChunks,
-  lastSyncMicros: committer.lastSyncMicros,
-  waitingMicros: committer.waitingMicros,
-  full: appender.full
+const recoveredOf = ({ live, scan }: OpenedLog, segmentBytes: number): Wal["Service"]["recovered"] => ({
+  frames: (visit, from = 0) => {
+    const runs = scan.runs.filter(({ end }) => end > from)
+    visitRuns(live, runs, segmentBytes, visit)
+  },
+  isComplete: scan.firstSequence <= 1,
+  runs: scan.runs,
+  metadata: (visit) => visitRuns(live, scan.metadataBlocks, segmentBytes, visit),
+  cleanStop: scan.cleanStop,
+  tornBytes: scan.tornBytes,
+  isProven: (address) => !scan.unprovenOfAll.some(({ start, end }) => address >= start && address < end)
 })

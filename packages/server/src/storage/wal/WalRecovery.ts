@@ -15,7 +15,7 @@
  * detection. This module deliberately does not interpret the records, and keeps only the runs (the address ranges of
  * valid blocks) in memory.
  */
-import { alignUp, type Crc32, type Geometry, segmentBytesOf } from "@chronik-effect/core/wal/Block.ts"
+import { alignUp, type Geometry, segmentBytesOf } from "@chronik-effect/core/wal/Block.ts"
 import {
   type DamagedLog,
   type LogSource,
@@ -28,21 +28,23 @@ import {
 import { type Disk, type DiskFile, readWhole, writeWhole } from "../../io/Disk.ts"
 import { type ChunkMemory, freshChunks } from "./SpareChunks.ts"
 import { WalCorrupt, type WalRecordVisitor } from "./Wal.ts"
-import { asSegment, createSegment, freeName, liveName, type WalSegmentFile } from "./WalFile.ts"
-import { SLICE_BYTES } from "./WalSegments.ts"
+import {
+  createSegment,
+  liveName,
+  renameAsFree,
+  renameAsLive,
+  SLICE_BYTES,
+  segmentAt,
+  segmentOf,
+  type WalFolder,
+  type WalSegmentFile
+} from "./WalFile.ts"
 
 export interface OpenedLog {
   /** The sealed segments in order, followed by the empty head. */
-  readonly live: Array<WalSegmentFile>
-  readonly free: Array<WalSegmentFile>
-  readonly runs: ReadonlyArray<Run>
-  readonly unprovenOfAll: ReadonlyArray<Run>
-  readonly metadataBlocks: ReadonlyArray<Run>
-  readonly firstSequence: number
-  readonly lastSequence: number
-  readonly lastCrc: number
-  readonly cleanStop: boolean
-  readonly tornBytes: number
+  readonly live: ReadonlyArray<WalSegmentFile>
+  readonly free: ReadonlyArray<WalSegmentFile>
+  readonly scan: ScannedLog
 }
 
 const START_FILE = "start"
@@ -53,112 +55,94 @@ const PEEK_BYTES = 64
 const WINDOW_BYTES = 1 << 18
 const ZEROS = new Uint8Array(WINDOW_BYTES)
 
-interface FoundFile {
-  readonly sequence: number
-  readonly path: string
-  readonly file: DiskFile
-  readonly size: number
-}
-
 /** Opens and recovers the WAL. Throws `WalCorrupt` or `DiskError`. */
 export function openLog(
-  disk: Disk["Service"],
-  directory: string,
+  folder: WalFolder,
   geometry: Geometry,
   memory: ChunkMemory,
   salt: Salt,
-  syncs: boolean,
   expectedEnd?: number
 ): OpenedLog {
-  const segmentBytes = segmentBytesOf(geometry)
+  const { disk, directory, segmentBytes, syncs } = folder
   disk.makeDirectory(directory)
   if (syncs) disk.syncDirectory(disk.join(directory, ".."))
   const names = disk.list(directory)
-  const files = findAll(disk, directory, names, LIVE)
-  const freeFiles = findAll(disk, directory, names, FREE)
-  const scan = scanFiles(disk, directory, files, geometry, memory)
+  const files = openAll(folder, names, LIVE, "write")
+  const free = openAll(folder, names, FREE, "write")
+  const all = [...files, ...free]
+  const scan = scanFiles(folder, files, geometry, memory)
   const reject = (error: WalCorrupt): WalCorrupt => {
-    for (const { file } of [...files, ...freeFiles]) file.close()
+    for (const { file } of all) file.close()
     return error
   }
-  if (scan._tag === "Damaged") throw reject(corruptAt(disk, directory, scan))
+  if (scan._tag === "Damaged") throw reject(corruptAt(folder, scan))
   if (expectedEnd !== undefined) {
-    if (files.length + freeFiles.length === 0)
-      throw reject(new WalCorrupt({ path: directory, reason: "All of its segments are missing." }))
+    if (all.length === 0) throw reject(new WalCorrupt({ path: directory, reason: "All of its segments are missing." }))
     const position = expectedEnd % segmentBytes
     // Skip the check if `expectedEnd` is the start of a segment. That segment was still empty, so the address does not
     // prove that any block existed.
     if (position > 0 && (scan.runs.at(-1)?.end ?? 0) < expectedEnd) {
       const reason = "The checkpoint shows that the log was durable up to that position, but the log ends earlier."
-      throw reject(corruptAt(disk, directory, { segment: Math.floor(expectedEnd / segmentBytes), position, reason }))
+      throw reject(corruptAt(folder, { segment: Math.floor(expectedEnd / segmentBytes), position, reason }))
     }
   }
-  const live = liveOf(files, scan.runs, segmentBytes)
-  if (syncs) rewriteUnproven(live, scan.unproven, segmentBytes)
-  const kept = new Set(live.map((segment) => segment.sequence))
-  const next = Math.max(-1, ...files.map((f) => f.sequence), ...freeFiles.map((f) => f.sequence)) + 1
-  const free = freeFiles.map((found) => freeSegmentOf(found, found.path, segmentBytes))
-  for (const found of files) {
-    if (kept.has(found.sequence)) continue
-    const path = disk.join(directory, freeName(found.sequence))
-    disk.rename(found.path, path)
-    free.push(freeSegmentOf(found, path, segmentBytes))
+  if (syncs) for (const run of scan.unproven) rewrite(segmentAt(files, run.start, segmentBytes)!, run)
+  const live: Array<WalSegmentFile> = []
+  for (const segment of files) {
+    const last = scan.runs.findLast((run) => Math.floor(run.start / segmentBytes) === segment.sequence)
+    if (last === undefined) free.push(renameAsFree(folder, segment))
+    else live.push({ ...segment, endAddress: last.end, sealed: true })
   }
-  live.push(makeHead(disk, directory, next, free, segmentBytes))
+  live.push(makeHead(folder, Math.max(-1, ...all.map(({ sequence }) => sequence)) + 1, free.pop()))
   // This also syncs the directory, so the new file names are durable before any block is written to those files.
-  writeSalt(disk, directory, salt, disk.crc32)
-  const { runs, unprovenOfAll, metadataBlocks, firstSequence, lastSequence, lastCrc, cleanStop, tornBytes } = scan
-  return { live, free, runs, unprovenOfAll, metadataBlocks, firstSequence, lastSequence, lastCrc, cleanStop, tornBytes }
+  writeSalt(folder, salt)
+  return { live, free, scan }
 }
 
-/**
- * Visits the records of the blocks that hold metadata, without changing anything. Throws `WalCorrupt` or `DiskError`.
- */
+/** Visits the records of the blocks that hold metadata, and changes nothing. Throws `WalCorrupt` or `DiskError`. */
 export function visitMetadata(
   disk: Disk["Service"],
   directory: string,
   geometry: Geometry,
   visit: WalRecordVisitor
 ): void {
-  const files = findAll(disk, directory, disk.list(directory), LIVE, "read")
+  const folder = { disk, directory, segmentBytes: segmentBytesOf(geometry), syncs: false }
+  const files = openAll(folder, disk.list(directory), LIVE, "read")
   try {
-    const scan = scanFiles(disk, directory, files, geometry, freshChunks)
-    if (scan._tag === "Damaged") throw corruptAt(disk, directory, scan)
-    visitLog({ live: liveOf(files, scan.runs, segmentBytesOf(geometry)), runs: scan.metadataBlocks }, geometry, visit)
+    const scan = scanFiles(folder, files, geometry, freshChunks)
+    if (scan._tag === "Damaged") throw corruptAt(folder, scan)
+    visitRuns(files, scan.metadataBlocks, folder.segmentBytes, visit)
   } finally {
     for (const { file } of files) file.close()
   }
 }
 
-const corruptAt = (
-  disk: Disk["Service"],
-  directory: string,
-  { segment, position, reason, isForeign }: Omit<DamagedLog, "_tag">
-): WalCorrupt =>
-  new WalCorrupt({ path: `${disk.join(directory, liveName(segment))}, byte ${position}`, reason, isForeign })
+function corruptAt({ disk, directory }: WalFolder, damage: Omit<DamagedLog, "_tag">): WalCorrupt {
+  const { segment, position, reason, isForeign } = damage
+  return new WalCorrupt({ path: `${disk.join(directory, liveName(segment))}, byte ${position}`, reason, isForeign })
+}
 
-function findAll(
-  disk: Disk["Service"],
-  directory: string,
+/** Opens the files whose names match, in order. Their content is unknown, so all of it counts as stale. */
+function openAll(
+  { disk, directory, segmentBytes }: WalFolder,
   names: ReadonlyArray<string>,
   pattern: RegExp,
-  mode: "read" | "write" = "write"
-): ReadonlyArray<FoundFile> {
-  const found: Array<FoundFile> = []
+  mode: "read" | "write"
+): Array<WalSegmentFile> {
+  const found: Array<WalSegmentFile> = []
   for (const name of names) {
     const match = pattern.exec(name)
     if (match === null) continue
     const path = disk.join(directory, name)
     const file = disk.open(path, mode)
-    found.push({ sequence: Number(match[1]), path, file, size: file.size() })
+    found.push(segmentOf(file, path, Number(match[1]), Math.min(file.size(), segmentBytes), segmentBytes))
   }
   return found.sort((a, b) => a.sequence - b.sequence)
 }
 
 function scanFiles(
-  disk: Disk["Service"],
-  directory: string,
-  files: ReadonlyArray<FoundFile>,
+  folder: WalFolder,
+  files: ReadonlyArray<WalSegmentFile>,
   geometry: Geometry,
   memory: ChunkMemory
 ): ScannedLog | DamagedLog {
@@ -175,9 +159,9 @@ function scanFiles(
       image ??= new ChunkImage(memory.take(geometry.chunkBytes))
       return image.read(bySequence.get(segment)!, chunk * geometry.chunkBytes)
     },
-    salt: readSalt(disk, directory, disk.crc32)
+    salt: readSalt(folder)
   }
-  const scan = scanLog(source, geometry, disk.crc32)
+  const scan = scanLog(source, geometry, folder.disk.crc32)
   image?.giveBack(memory)
   return scan
 }
@@ -224,97 +208,53 @@ class ChunkImage {
   }
 }
 
-function rewriteUnproven(
-  live: ReadonlyArray<WalSegmentFile>,
-  unproven: ReadonlyArray<Run>,
-  segmentBytes: number
-): void {
-  for (const { start, end } of unproven) {
-    const segment = live.find((one) => one.sequence === Math.floor(start / segmentBytes))!
-    const bytes = new Uint8Array(end - start)
-    segment.file.read(bytes, 0, bytes.length, start - segment.startAddress)
-    segment.file.write(bytes, 0, bytes.length, start - segment.startAddress)
-    segment.file.datasyncNow()
-  }
+function rewrite({ file, startAddress }: WalSegmentFile, { start, end }: Run): void {
+  const bytes = new Uint8Array(end - start)
+  file.read(bytes, 0, bytes.length, start - startAddress)
+  file.write(bytes, 0, bytes.length, start - startAddress)
+  file.datasyncNow()
 }
 
-/** Returns the files that hold part of the block chain. */
-function liveOf(
-  files: ReadonlyArray<FoundFile>,
-  runs: ReadonlyArray<Run>,
-  segmentBytes: number
-): Array<WalSegmentFile> {
-  const live: Array<WalSegmentFile> = []
-  for (const found of files) {
-    const last = runs.findLast((run) => Math.floor(run.start / segmentBytes) === found.sequence)
-    if (last === undefined) continue
-    const segment = asSegment(reusedFile(found.file, found.size), found.sequence, found.path, segmentBytes)
-    segment.endAddress = last.end
-    segment.sealed = true
-    live.push(segment)
-  }
-  return live
-}
-
-const freeSegmentOf = (found: FoundFile, path: string, segmentBytes: number) =>
-  asSegment(reusedFile(found.file, Math.min(found.size, segmentBytes)), found.sequence, path, segmentBytes)
-
-/** Returns the state of a file from an earlier run. Its content is unknown, so all of it counts as stale. */
-const reusedFile = (file: DiskFile, bytes: number) => ({ file, filled: bytes, staleBytes: bytes })
-
-function makeHead(
-  disk: Disk["Service"],
-  directory: string,
-  sequence: number,
-  free: Array<WalSegmentFile>,
-  segmentBytes: number
-): WalSegmentFile {
-  const path = disk.join(directory, liveName(sequence))
-  const recycled = free.pop()
-  if (recycled !== undefined) disk.rename(recycled.path, path)
-  const head =
-    recycled === undefined
-      ? createSegment(disk, sequence, path, segmentBytes)
-      : asSegment(recycled, sequence, path, segmentBytes)
-  // Preallocate the first slice here, because startup writes before the fiber that fills segments (`WalSegments`)
+function makeHead(folder: WalFolder, sequence: number, recycled: WalSegmentFile | undefined): WalSegmentFile {
+  const head = recycled === undefined ? createSegment(folder, sequence) : renameAsLive(folder, recycled, sequence)
+  // Preallocate the first slice here, because startup writes before the fiber that fills segments (`WalMaintainer`)
   // starts. A recycled file may need this too: a crash may have left it without any of its zeros.
-  const length = Math.min(SLICE_BYTES, segmentBytes)
-  if (head.filled < length) {
-    head.file.allocate(head.filled, length - head.filled)
-    head.filled = length
-  }
-  return head
+  const filled = Math.min(SLICE_BYTES, folder.segmentBytes)
+  if (head.filled >= filled) return head
+  head.file.allocate(head.filled, filled - head.filled)
+  return { ...head, filled }
 }
 
-function readSalt(disk: Disk["Service"], directory: string, crc32: Crc32): Salt | undefined {
+function readSalt({ disk, directory }: WalFolder): Salt | undefined {
   const path = disk.join(directory, START_FILE)
   if (!disk.exists(path)) return undefined
   const bytes = readWhole(disk, path)
   if (bytes.length !== 12) return undefined
   const view = new DataView(bytes.buffer, bytes.byteOffset, bytes.length)
-  if (crc32(bytes.subarray(0, 8)) >>> 0 !== view.getUint32(8, true)) return undefined
+  if (disk.crc32(bytes.subarray(0, 8)) >>> 0 !== view.getUint32(8, true)) return undefined
   return { low: view.getUint32(0, true), high: view.getUint32(4, true) }
 }
 
-function writeSalt(disk: Disk["Service"], directory: string, salt: Salt, crc32: Crc32): void {
+function writeSalt({ disk, directory }: WalFolder, salt: Salt): void {
   const bytes = new Uint8Array(12)
   const view = new DataView(bytes.buffer)
   view.setUint32(0, salt.low, true)
   view.setUint32(4, salt.high, true)
-  view.setUint32(8, crc32(bytes.subarray(0, 8)) >>> 0, true)
+  view.setUint32(8, disk.crc32(bytes.subarray(0, 8)) >>> 0, true)
   writeWhole(disk, directory, START_FILE, bytes)
 }
 
 /** Visits every record of the runs by rereading the files. They were verified when the WAL was opened. */
-export function visitLog(log: Pick<OpenedLog, "live" | "runs">, geometry: Geometry, visit: WalRecordVisitor): void {
-  const segmentBytes = segmentBytesOf(geometry)
-  const bytes = new Uint8Array(log.runs.reduce((most, run) => Math.max(most, run.end - run.start), 0))
+export function visitRuns(
+  files: ReadonlyArray<WalSegmentFile>,
+  runs: ReadonlyArray<Run>,
+  segmentBytes: number,
+  visit: WalRecordVisitor
+): void {
+  const bytes = new Uint8Array(runs.reduce((most, run) => Math.max(most, run.end - run.start), 0))
   const view = new DataView(bytes.buffer)
-  for (const run of log.runs) {
-    const sequence = Math.floor(run.start / segmentBytes)
-    const segment = log.live.find((one) => one.sequence === sequence)
-    if (segment === undefined)
-      throw new Error(`Segment ${sequence} of the write-ahead log was released before it was read back.`)
+  for (const run of runs) {
+    const segment = segmentAt(files, run.start, segmentBytes)!
     const length = segment.file.read(bytes, 0, run.end - run.start, run.start - segment.startAddress)
     for (let at = 0; at < length; ) {
       const end = at + view.getUint32(at + 40, true)

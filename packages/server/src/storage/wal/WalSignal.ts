@@ -8,8 +8,7 @@
 import { Effect, Scheduler } from "effect"
 
 export class Signal {
-  /** Whether an event-loop tick has ended since this flag was last cleared. */
-  tickEnded = false
+  #tickEnded = false
   #resume: ((effect: Effect.Effect<void>) => void) | undefined
   #pending = false
   #scheduled = false
@@ -31,6 +30,13 @@ export class Signal {
     })
   )
 
+  /** Returns whether `notifyLater` has fired, at the end of an event-loop tick, since the last call. */
+  takeTickEnded(): boolean {
+    const tickEnded = this.#tickEnded
+    this.#tickEnded = false
+    return tickEnded
+  }
+
   notify(): void {
     const resume = this.#resume
     this.#resume = undefined
@@ -41,7 +47,7 @@ export class Signal {
   notifyLater(): void {
     if (this.#scheduled) return
     if (this.#dispatcher === undefined) {
-      this.tickEnded = true
+      this.#tickEnded = true
       this.#pending = true
       return
     }
@@ -51,7 +57,7 @@ export class Signal {
 
   readonly #fire = () => {
     this.#scheduled = false
-    this.tickEnded = true
+    this.#tickEnded = true
     this.notify()
   }
 }
