@@ -11,6 +11,7 @@ import {
 } from "@chronik-effect/server/storage/wal/Wal.ts"
 import { make } from "@chronik-effect/server/storage/wal/WalLayer.ts"
 import { Effect, Exit, Scope } from "effect"
+import { DiskFaulty } from "../../support/DiskFaulty.ts"
 
 export const DIRECTORY = "/data/wal"
 export const SMALL: WalOptions = {
@@ -112,3 +113,39 @@ export const until = (what: string, holds: () => boolean): Effect.Effect<void> =
   })
 
 export const turns = (count: number) => Effect.repeat(Effect.yieldNow, { times: count - 1 })
+
+export const manual = (seed = 1) => {
+  const disk = new DiskFaulty(seed)
+  disk.manualSyncs = true
+  return disk
+}
+
+/** Completes every sync that zeroes the spare segment, and holds back the syncs of blocks. */
+const flushSegments = Effect.fnUntraced(function* (disk: DiskFaulty) {
+  for (let i = 0; i < 20; i++) {
+    yield* turns(2)
+    while (disk.pendingSyncs.length > 0) disk.finishSync()
+  }
+})
+
+export const startManual = Effect.fnUntraced(function* (disk: DiskFaulty) {
+  const node = yield* startNode(disk.service)
+  yield* flushSegments(disk)
+  return node
+})
+
+export const finishAll = Effect.fnUntraced(function* (disk: DiskFaulty, node: WalNode) {
+  disk.manualSyncs = false
+  while (disk.pendingSyncs.length > 0) disk.finishSync()
+  yield* node.close
+})
+
+/** Writes until the number is reached, waiting for space. */
+export const writeAll = Effect.fnUntraced(function* (node: WalNode, from: number, to: number, length: number) {
+  for (let number = from; number <= to; number++) {
+    while (!write(node, number, length)) yield* node.wal.awaitSpace
+  }
+  yield* node.wal.awaitDurable
+})
+
+export const range = (from: number, to: number) => Array.from({ length: to - from + 1 }, (_, i) => from + i)
