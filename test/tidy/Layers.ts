@@ -51,6 +51,19 @@ export const LAYER_EXCEPTIONS: ReadonlyMap<string, string> = new Map([
   ]
 ])
 
+export const STORAGE_ROOT = `${SERVER}/storage`
+/** The folders of storage. Each may import only those before it. */
+export const STORAGE_FOLDERS: ReadonlyArray<string> = [
+  "directory",
+  "wal",
+  "segment",
+  "manifest",
+  "log",
+  "flush",
+  "cleaning",
+  "legacy"
+]
+
 /** The server modules that the command line may import without loading the broker. */
 export const CLI_MAY_IMPORT: ReadonlyArray<string> = [
   `${SERVER}/client`,

@@ -1,5 +1,5 @@
 /**
- * Reads the project's sources and extracts what the checks need: imports, mentioned names and functions.
+ * Reads the project's sources and extracts what the checks need: imports, mentioned names, functions and fields.
  *
  * Uses the bundler's parser (oxc), so a comment or string that looks like an import is not mistaken for one.
  */
@@ -31,6 +31,8 @@ export interface Source {
   /** `Date.now`, `process.env`, and free identifiers in call position such as `setTimeout`. */
   readonly mentions: ReadonlyArray<{ readonly name: string; readonly line: number }>
   readonly functions: ReadonlyArray<LongFunction>
+  /** The fields and setters that code outside their class can assign. */
+  readonly publicMutables: ReadonlyArray<{ readonly name: string; readonly line: number }>
 }
 
 export type Node = { readonly type: string; readonly start: number; readonly end: number } & Record<string, unknown>
@@ -81,6 +83,8 @@ function importOf(node: Node, lineAt: (position: number) => number): Import | un
   const line = lineAt(node.start)
   const literal = isNode(node.source) && typeof node.source.value === "string" ? node.source.value : undefined
   switch (node.type) {
+    case "TSImportType":
+      return { specifier: literal ?? "", kind: "type", names: [], line }
     case "ImportExpression":
       return { specifier: literal ?? "", kind: "dynamic", names: [], line }
     case "ImportDeclaration": {
@@ -101,6 +105,17 @@ function importOf(node: Node, lineAt: (position: number) => number): Import | un
   }
 }
 
+const FIELDS = /^(TSAbstract)?(PropertyDefinition|AccessorProperty)$|^TSParameterProperty$/
+const METHODS = /^(TSAbstract)?MethodDefinition$/
+
+/** Returns whether the node is a class member that any code can assign. A subclass can assign a protected one. */
+function isPublicMutable(node: Node): boolean {
+  const isAssignable = FIELDS.test(node.type) ? node.readonly !== true : METHODS.test(node.type) && node.kind === "set"
+  return (
+    isAssignable && node.accessibility !== "private" && !(isNode(node.key) && node.key.type === "PrivateIdentifier")
+  )
+}
+
 export function sourceOf(path: string, text: string): Source {
   const starts = [0]
   for (let at = text.indexOf("\n"); at >= 0; at = text.indexOf("\n", at + 1)) starts.push(at + 1)
@@ -117,6 +132,7 @@ export function sourceOf(path: string, text: string): Source {
   const imports: Array<Import> = []
   const mentions: Array<{ name: string; line: number }> = []
   const functions: Array<LongFunction> = []
+  const publicMutables: Array<{ name: string; line: number }> = []
   const program = parseAst(text, { lang: path.endsWith("x") ? "tsx" : "ts" }) as unknown as Node
   for (const [node, parent] of walk(program, undefined)) {
     const found = importOf(node, lineAt)
@@ -127,13 +143,15 @@ export function sourceOf(path: string, text: string): Source {
       if (name !== "")
         mentions.push({ name: node.type === "NewExpression" ? `new ${name}` : name, line: lineAt(node.start) })
     }
+    if (isPublicMutable(node))
+      publicMutables.push({ name: nameOf(node.key ?? node.parameter), line: lineAt(node.start) })
     if (FUNCTIONS.has(node.type)) {
       const line = lineAt(node.start)
       functions.push({ name: functionName(node, parent), line, lines: lineAt(node.end - 1) - line + 1 })
     }
   }
   const lines = text.endsWith("\n") ? starts.length - 1 : starts.length
-  return { path, lines, imports, mentions, functions }
+  return { path, lines, imports, mentions, functions, publicMutables }
 }
 
 export const REPOSITORY = join(import.meta.dirname, "../..")

@@ -27,8 +27,8 @@ import type { Import, Source } from "./Source.ts"
 
 export type Problems = ReadonlyArray<string>
 
-const within = (path: string, folder: string): boolean => path === folder || path.startsWith(`${folder}/`)
-const where = (source: Source, line: number): string => `${source.path}:${line}`
+export const within = (path: string, folder: string): boolean => path === folder || path.startsWith(`${folder}/`)
+export const where = (source: Source, line: number): string => `${source.path}:${line}`
 
 export const placeOf = (path: string): Place | undefined => LAYERS.find((place) => within(path, place.path))
 

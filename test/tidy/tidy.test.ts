@@ -4,6 +4,7 @@
 import { describe, expect, it } from "vitest"
 import * as Checks from "./checks.ts"
 import { listFiles, readSource, type Source, sourceOf } from "./Source.ts"
+import * as Storage from "./storageChecks.ts"
 
 const PRODUCT = ["packages/core/src", "packages/server/src", "packages/cli/src", "packages/console/src"]
 const product = listFiles(...PRODUCT).map(readSource)
@@ -17,6 +18,10 @@ const fixture = (path: string, text: string): ReadonlyArray<Source> => [sourceOf
 describe("the repository", () => {
   it("respects its layers", () => expect(Checks.layerProblems(product)).toEqual([]))
   it("has no import cycles within a layer", () => expect(Checks.circleProblems(product)).toEqual([]))
+  it("has no import cycles in storage", () => expect(Storage.cycleProblems(product)).toEqual([]))
+  it("has no public mutable fields in storage", () => expect(Storage.mutableFieldProblems(product)).toEqual([]))
+  it("respects the order of the storage folders", () => expect(Storage.folderOrderProblems(product)).toEqual([]))
+  it("loads the code for old formats on demand", () => expect(Storage.legacyProblems(product)).toEqual([]))
   it("keeps core pure", () => expect(Checks.purityProblems(product)).toEqual([]))
   it("imports Node in io and the command line only", () => expect(Checks.nodeProblems(product)).toEqual([]))
   it("gets time and randomness through ports", () => expect(Checks.runtimeProblems(product)).toEqual([]))
@@ -65,6 +70,61 @@ describe("layers, on a deliberate violation", () => {
     ]
     expect(Checks.circleProblems(pair)).toHaveLength(1)
     expect(Checks.circleProblems(pair.slice(0, 1))).toEqual([])
+  })
+})
+
+describe("storage, on a deliberate violation", () => {
+  const stored = (path: string, text: string) => sourceOf(`packages/server/src/storage/${path}`, text)
+
+  it.each([
+    'import { a } from "./A.ts"',
+    'import type { A } from "./A.ts"',
+    'type C = import("./A.ts").A',
+    'export * from "@chronik-effect/server/storage/log/A.ts"',
+    'const load = () => import("./A.ts")'
+  ])("detects a cycle that is closed by %s", (text) => {
+    const chain = [stored("log/A.ts", 'import "./B.ts"\nimport "./C.ts"'), stored("log/B.ts", 'import "./C.ts"')]
+    expect(Storage.cycleProblems([...chain, stored("log/C.ts", "")])).toEqual([])
+    expect(Storage.cycleProblems([...chain, stored("log/C.ts", text)])).toEqual([
+      expect.stringContaining("log/A.ts → log/B.ts → log/C.ts → log/A.ts")
+    ])
+  })
+
+  it.each([
+    "size = 0",
+    "public size: number | undefined",
+    "protected size = 0",
+    "static size = 0",
+    "abstract size: number",
+    "accessor size = 0",
+    "size = () => 0",
+    "set size(value: number) {}",
+    "constructor(public size: number) {}"
+  ])("detects the class member %s", (member) => {
+    const text = `abstract class A { ${member} }`
+    expect(Storage.mutableFieldProblems([stored("log/A.ts", text)])).toEqual([expect.stringContaining("assign size")])
+    expect(Storage.mutableFieldProblems(fixture(LOW, text))).toEqual([])
+  })
+
+  it("lets readonly and private members, getters and methods pass", () => {
+    const text = "class A { readonly a = 0; #b = 0; private c = 0; get d() { return 0 }; set #e(e) {}; f() {} }"
+    expect(Storage.mutableFieldProblems([stored("log/A.ts", text)])).toEqual([])
+  })
+
+  it("detects an import from a later folder, and a file outside the listed folders", () => {
+    const text = 'import type { A } from "../manifest/A.ts"'
+    const problemsIn = (path: string) => Storage.folderOrderProblems([stored(path, text)])
+    expect(problemsIn("wal/B.ts")).toEqual([expect.stringContaining("only earlier folders")])
+    expect(problemsIn("attic/B.ts")).toEqual([expect.stringContaining("STORAGE_FOLDERS")])
+    expect([...problemsIn("manifest/B.ts"), ...problemsIn("log/B.ts")]).toEqual([])
+  })
+
+  it("detects a static import of the code for old formats", () => {
+    const problemsOf = (text: string) => Storage.legacyProblems(fixture("packages/server/src/Layers.ts", text))
+    expect(problemsOf('import { a } from "./storage/legacy/A.ts"')).toHaveLength(1)
+    expect(problemsOf('import { type A } from "./storage/legacy/A.ts"')).toHaveLength(1)
+    expect(problemsOf('const load = () => import("./storage/legacy/A.ts")')).toEqual([])
+    expect(Storage.legacyProblems([stored("legacy/B.ts", 'import { a } from "./A.ts"')])).toEqual([])
   })
 })
 

@@ -1,0 +1,64 @@
+/** The stricter conventions of `storage/`: its imports go in one direction, and each piece of state has one owner. */
+import { type Problems, resolve, where, within } from "./checks.ts"
+import { STORAGE_FOLDERS, STORAGE_ROOT } from "./Layers.ts"
+import type { Source } from "./Source.ts"
+
+const LEGACY = `${STORAGE_ROOT}/legacy`
+
+const storageOf = (sources: ReadonlyArray<Source>) => sources.filter(({ path }) => within(path, STORAGE_ROOT))
+
+/** Returns the imports of repository files, each with its target. */
+const importsOf = (source: Source) =>
+  source.imports.flatMap((found) => {
+    const target = resolve(source.path, found.specifier)
+    return target === undefined ? [] : [{ ...found, target }]
+  })
+
+/** No file may import itself, directly or through others. Type imports and dynamic imports count. */
+export function cycleProblems(sources: ReadonlyArray<Source>): Problems {
+  const unvisited = new Map(storageOf(sources).map((source) => [source.path, source]))
+  const problems: Array<string> = []
+  const visit = (path: string, trail: ReadonlyArray<string>): void => {
+    if (trail.includes(path)) {
+      const cycle = [...trail.slice(trail.indexOf(path)), path].map((one) => one.slice(STORAGE_ROOT.length + 1))
+      problems.push(
+        `Import cycle in storage: ${cycle.join(" → ")}. Move what these files share into a file of its own.`
+      )
+    }
+    const source = unvisited.get(path)
+    if (source === undefined) return
+    unvisited.delete(path)
+    for (const target of new Set(importsOf(source).map((found) => found.target))) visit(target, [...trail, path])
+  }
+  for (const path of unvisited.keys()) visit(path, [])
+  return problems
+}
+
+export const mutableFieldProblems = (sources: ReadonlyArray<Source>): Problems =>
+  storageOf(sources).flatMap((source) =>
+    source.publicMutables.map(
+      ({ name, line }) => `${where(source, line)} lets other code assign ${name}. Make it readonly or private.`
+    )
+  )
+
+const rankOf = (path: string) => STORAGE_FOLDERS.findIndex((folder) => within(path, `${STORAGE_ROOT}/${folder}`))
+
+/** A folder may import only the folders before it in `STORAGE_FOLDERS`. */
+export const folderOrderProblems = (sources: ReadonlyArray<Source>): Problems =>
+  storageOf(sources).flatMap((source) => {
+    const rank = rankOf(source.path)
+    if (rank < 0) return [`${source.path} is in no folder that STORAGE_FOLDERS lists in test/tidy/Layers.ts.`]
+    return importsOf(source)
+      .filter(({ target }) => rankOf(target) > rank)
+      .map(({ target, line }) => `${where(source, line)} imports ${target}, but may import only earlier folders.`)
+  })
+
+/** The code for old formats is loaded only for a data directory that needs it. */
+export const legacyProblems = (sources: ReadonlyArray<Source>): Problems =>
+  sources
+    .filter(({ path }) => !within(path, LEGACY))
+    .flatMap((source) =>
+      importsOf(source)
+        .filter(({ target, kind }) => within(target, LEGACY) && kind !== "dynamic")
+        .map(({ target, line }) => `${where(source, line)} imports ${target} statically. Load it with import().`)
+    )
