@@ -25,7 +25,7 @@ export const framesOf = (node: MetadataNode, ...kinds: ReadonlyArray<number>): R
 
 /** Writes a WAL record of another log. Returns false if there is no space. */
 const fillSome = (node: MetadataNode, length: number): boolean => {
-  const address = node.wal.reserve(WalRecordKind.HighWatermark, 7, length, 0)
+  const address = node.wal.reserve(WalRecordKind.Mark, 7, length, 0)
   if (address < 0) return false
   const place = node.wal.positionAt(address)
   node.wal.chunkAt(address).fill(0, place, place + length)

@@ -39,7 +39,7 @@ const visitAll = (frames: ReadonlyArray<Frame>, visit: WalRecordVisitor): void =
     visit(kind, METADATA_LOG_ID, 100 * n, bytes, 0, bytes.length)
   })
   visit(WalRecordKind.Batch, 3, 100 * frames.length, new Uint8Array(80), 0, 80)
-  visit(WalRecordKind.HighWatermark, METADATA_LOG_ID, 100 * frames.length + 90, new Uint8Array(8), 0, 8)
+  visit(WalRecordKind.Mark, METADATA_LOG_ID, 100 * frames.length + 90, new Uint8Array(8), 0, 8)
 }
 
 const recover = (

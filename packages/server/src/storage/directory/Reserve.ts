@@ -33,13 +33,11 @@ export const freeSpaceForStartup = (disk: Disk["Service"], walDirectory: string)
   leavesSpace(disk, walDirectory, 0) ? 0 : shrink(disk, walDirectory, START_BYTES, 0)
 
 /**
- * Frees a small part of the reserve for the WAL, keeping enough for a startup. Returns the bytes freed. Throws
- * `DiskError`.
+ * Frees a part of the reserve for the WAL, keeping enough for a startup. The part is larger than the space that a
+ * segment keeps for edits, so one call is enough to begin a segment. Returns the bytes freed. Throws `DiskError`.
  */
-export const drawOnReserve = (disk: Disk["Service"], walDirectory: string, segmentBytes: number): number => {
-  const part = segmentBytes / 16
-  return shrink(disk, walDirectory, Math.min(MIB, part), Math.min(START_BYTES, part))
-}
+export const drawOnReserve = (disk: Disk["Service"], walDirectory: string, segmentBytes: number): number =>
+  shrink(disk, walDirectory, Math.min(MIB, segmentBytes / 4), Math.min(START_BYTES, segmentBytes / 16))
 
 const shrink = (disk: Disk["Service"], walDirectory: string, bytes: number, keptBytes: number): number => {
   const path = pathOf(disk, walDirectory)
