@@ -175,7 +175,7 @@ export const SLEEPERS: ReadonlyMap<string, string> = new Map([
   ["packages/server/src/storage/cleaning/LogCleaner.ts", "the delay between rounds, and its I/O throttle"],
   ["packages/server/src/storage/cleaning/Retention.ts", "the retention check interval"],
   ["packages/server/src/storage/cleaning/Scrub.ts", "the delay between passes, and its rate limit"],
-  ["packages/server/src/storage/log/DirectWriteRecovery.ts", "the delay that lets one block prove many large batches"],
+  ["packages/server/src/storage/manifest/Journal.ts", "the delay before a full disk is retried"],
   ["packages/server/src/storage/flush/Eraser.ts", "how long deleted data may remain in the WAL"],
   ["packages/server/src/storage/flush/Flusher.ts", "the delay before a full disk is retried"],
   ["packages/server/src/storage/wal/DiskWatch.ts", "the check interval while the disk is busy or unhealthy"],
@@ -197,7 +197,7 @@ export const SLEEPERS: ReadonlyMap<string, string> = new Map([
   ["packages/server/src/io/NetClient.ts", "the connect timeout"],
   ["packages/server/src/io/NameCache.ts", "how long a connect waits for a slow name server"],
   ["packages/server/src/io/DirectoryLock.ts", "the delay before another attempt"],
-  ["packages/server/src/storage/log/Removals.ts", "file.delete.delay.ms"],
+  ["packages/server/src/storage/manifest/Garbage.ts", "file.delete.delay.ms"],
   ["packages/server/src/io/ProcessProbes.ts", "the timer that measures event-loop delay"],
   ["packages/server/src/io/LockSocket.ts", "the response timeout"],
   ["packages/server/src/io/DirectoryClaim.ts", "the heartbeat, and the wait for another host's heartbeat"]
