@@ -56,9 +56,7 @@ const portsOf = (registry: PartitionRegistry, parts: () => ReplicaParts): Replic
 })
 
 /** What the registry does when a replica gains or loses its leadership, or leaves this node. */
-const eventsOf = (
-  registry: PartitionRegistry
-): Pick<ReplicaParts, "tookOver" | "deposed" | "drop"> => {
+const eventsOf = (registry: PartitionRegistry): Pick<ReplicaParts, "tookOver" | "deposed" | "drop"> => {
   const { measures, steps, stores } = registry.parts
   const announce = (partition: Partition): void => {
     for (const listener of registry.leadershipListeners) listener(partition)

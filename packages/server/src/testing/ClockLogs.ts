@@ -69,7 +69,8 @@ const rollMillis = (store: PartitionStore): number => {
 /** Returns the time until each moment at which a pass may become due. */
 const compactionDeadlinesMs = (store: PartitionStore): ReadonlyArray<number> => {
   const { minCompactionLagMs, maxCompactionLagMs } = store.identity.settings()
-  const lags = store.rolls.segments()
+  const lags = store.rolls
+    .segments()
     .filter(({ endOffset }) => endOffset > store.manifest.state.cleanedOffset)
     .map((segment) => segmentOnAgeClock(store, segment))
     .flatMap((segment) => [segment.maxTimestamp + minCompactionLagMs, segment.firstTimestamp + maxCompactionLagMs + 1])

@@ -80,7 +80,9 @@ export const runCleanPass = Effect.fnUntraced(function* (
   const cleanedBefore = state.cleanedOffset
   // Compaction removes batches that recovery would need to rebuild the producer state, so a snapshot must cover them.
   if (state.unsavedFrom < plan.filesEndOffset) yield* store.writeProducers()
-  const files = store.segments.files.filter((file) => file.endOffset <= plan.filesEndOffset && file.baseOffset < plan.endOffset)
+  const files = store.segments.files.filter(
+    (file) => file.endOffset <= plan.filesEndOffset && file.baseOffset < plan.endOffset
+  )
   const isAborted = isStale(pass) || state.unsavedFrom < plan.filesEndOffset || (yield* cleanFiles(pass, files))
   const { bytesRead, bytesWritten, filesReplaced } = pass
   const isProgress = filesReplaced > 0 || state.cleanedOffset > cleanedBefore

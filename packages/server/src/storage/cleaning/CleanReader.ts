@@ -101,7 +101,9 @@ class Walk {
   readonly fill: Effect.Effect<number, DiskError> = Effect.suspend(() => {
     const { context, logPath, size } = this.#file
     const want = Math.min(this.#buffer.bytes.length, size - this.#position)
-    return context.handles.inPool(logPath, (file, done) => file.readLater(this.#buffer.bytes, 0, want, this.#position, done))
+    return context.handles.inPool(logPath, (file, done) =>
+      file.readLater(this.#buffer.bytes, 0, want, this.#position, done)
+    )
   })
 
   begin(length: number): void {

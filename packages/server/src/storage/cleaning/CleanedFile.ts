@@ -62,7 +62,8 @@ export class CleanedFile {
    */
   add(bytes: Uint8Array, pos: number, size: number): Effect.Effect<void, DiskError> | undefined {
     const fits = RecordBatch.HEADER_BYTES + size <= BUFFER_BYTES - this.#bufferedBytes
-    if (!fits && this.#bufferedBytes > 0) return Effect.flatMap(this.#flush(), () => this.add(bytes, pos, size) ?? Effect.void)
+    if (!fits && this.#bufferedBytes > 0)
+      return Effect.flatMap(this.#flush(), () => this.add(bytes, pos, size) ?? Effect.void)
     this.#fillTo(RecordBatch.baseOffset(bytes, pos))
     if (fits) return void this.#bufferBatch(bytes, pos, size)
     // A batch larger than the whole buffer is written from its own memory.
@@ -101,7 +102,10 @@ export class CleanedFile {
     this.#written += length
     if (this.#written - this.#synced < SYNC_BYTES) return write
     this.#synced = this.#written
-    return Effect.andThen(write, diskCallback((done) => this.#handle.datasync(done)))
+    return Effect.andThen(
+      write,
+      diskCallback((done) => this.#handle.datasync(done))
+    )
   }
 
   /** Adds a filler up to `offset`. The write buffer must have space for a header. */

@@ -8,10 +8,10 @@
 import * as RecordBatch from "@chronik-effect/core/record/RecordBatch.ts"
 import { Effect } from "effect"
 import type { DiskError } from "../../io/Disk.ts"
+import type { CleanWork } from "../log/CleanWork.ts"
 import type { SegmentFile } from "../segment/SegmentFile.ts"
 import { StorageError } from "../segment/StorageError.ts"
 import { type Throttle, walkBatches } from "./CleanReader.ts"
-import type { CleanWork } from "../log/CleanWork.ts"
 
 /** The check is not throttled, because the file was just written and is read from the page cache. */
 const UNTHROTTLED: Throttle = { used: () => Effect.void }

@@ -93,7 +93,16 @@ const make = Effect.fnUntraced(function* (options: LogCleanerOptions) {
     uncleanable: 0
   }
   const throttle = makeThrottle(() => options.settings().ioBytesPerSecondMax)
-  const cleaner: Cleaner = { options, context, stats, throttle, warned: new WeakSet(), uncleanable: new WeakSet(), horizons: new WeakMap(), seed: 0 }
+  const cleaner: Cleaner = {
+    options,
+    context,
+    stats,
+    throttle,
+    warned: new WeakSet(),
+    uncleanable: new WeakSet(),
+    horizons: new WeakMap(),
+    seed: 0
+  }
   const rounds = yield* Semaphore.make(1)
 
   const { uncleaned } = context.pending
@@ -162,13 +171,23 @@ const duePassOf = (cleaner: Cleaner, store: PartitionStore): DuePass | undefined
   if (isClean && ageClockMillis(context) < tombstonesDueMillis(cleaner, store)) return undefined
   // Leave out the last file if the flusher is appending to it.
   const usable = store.isFlushing && files.at(-1)?.isClosed === false ? files.slice(0, -1) : files
-  const plan = planOf(cleaner, store, usable.map((file) => ({ ...file, bytes: file.size })), segments.endOffset)
+  const plan = planOf(
+    cleaner,
+    store,
+    usable.map((file) => ({ ...file, bytes: file.size })),
+    segments.endOffset
+  )
   if (plan === undefined) return undefined
   if (plan.filesEndOffset >= segments.endOffset) store.closeFile()
   return { store, plan, generation: manifest.generation }
 }
 
-const planOf = (cleaner: Cleaner, store: PartitionStore, segments: Parameters<typeof planCleaning>[0], endOffset: number) => {
+const planOf = (
+  cleaner: Cleaner,
+  store: PartitionStore,
+  segments: Parameters<typeof planCleaning>[0],
+  endOffset: number
+) => {
   const { listener, rolls, manifest } = store
   const state = {
     logStartOffset: store.logStartOffset,
@@ -211,7 +230,8 @@ const clean = Effect.fnUntraced(function* (cleaner: Cleaner, due: DuePass) {
       cleaner.warned.delete(store)
       // Have the removed records erased from the WAL too. Internal topics are exempt: their records are superseded all
       // the time and are not user data.
-      if (filesReplaced > 0 && !isInternalTopic(store.identity.topic)) Queue.offerUnsafe(context.pending.deletions, undefined)
+      if (filesReplaced > 0 && !isInternalTopic(store.identity.topic))
+        Queue.offerUnsafe(context.pending.deletions, undefined)
       if (isAborted) stats.abortedPasses++
       else stats.passes++
       return isProgress

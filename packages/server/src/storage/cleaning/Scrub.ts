@@ -9,11 +9,11 @@
 import { Context, Duration, Effect, Layer, Queue } from "effect"
 import { supervise, withBackoff } from "../../actor/Supervisor.ts"
 import { asIdle } from "../../observe/Fibers.ts"
-import { gapProblem, sizeOnDisk, sizeProblem } from "../segment/FileCheck.ts"
 import type { PartitionStore } from "../log/PartitionStore.ts"
 import { PartitionStores } from "../log/PartitionStores.ts"
-import { attempt, storageError } from "../segment/StorageError.ts"
+import { gapProblem, sizeOnDisk, sizeProblem } from "../segment/FileCheck.ts"
 import { BUFFER_BYTES } from "../segment/SegmentFileBuffers.ts"
+import { attempt, storageError } from "../segment/StorageError.ts"
 
 export interface ScrubSettings {
   /** `log.scrub.bytes.per.second`; 0 turns the scrub off. */

@@ -38,7 +38,11 @@ const nextBelow = (index: ReadonlyLogIndex, i: number, endAddress: number): numb
 }
 
 /** Returns the log's portion for the oldest WAL segment, or undefined if the log has no batch there. */
-export const portionOf = (logId: number, index: ReadonlyLogIndex, { endAddress }: AddressRange): Portion | undefined => {
+export const portionOf = (
+  logId: number,
+  index: ReadonlyLogIndex,
+  { endAddress }: AddressRange
+): Portion | undefined => {
   let count = 0
   let bytes = 0
   let ownBytes = 0
@@ -86,7 +90,9 @@ const flushOnce = Effect.fnUntraced(function* (
   const { generation, unflushedOffset } = store.manifest
   const last = segments.files.at(-1)
   const isStale = () =>
-    store.manifest.generation !== generation || index.firstOffset !== unflushedOffset || (last?.isRemoved === true && !last.entry.isClosed)
+    store.manifest.generation !== generation ||
+    index.firstOffset !== unflushedOffset ||
+    (last?.isRemoved === true && !last.entry.isClosed)
   const count = Math.min(index.indexOf(endOffset()), index.indexOf(rolls.endOffset))
   if (count === 0) return 0
   const { indexIntervalBytes } = store.identity.settings()
@@ -95,7 +101,12 @@ const flushOnce = Effect.fnUntraced(function* (
   let total = 0
   const addSome = (): void => {
     const [from, before] = [next, total]
-    while (next < count && total - before < YIELD_BYTES && next - from < YIELD_BATCHES && writer.hasSpace(index.length(next))) {
+    while (
+      next < count &&
+      total - before < YIELD_BYTES &&
+      next - from < YIELD_BATCHES &&
+      writer.hasSpace(index.length(next))
+    ) {
       const batch = walBatch(store, next++, input)
       writer.add(batch, 0, batch.length)
       total += batch.length

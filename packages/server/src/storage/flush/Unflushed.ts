@@ -9,8 +9,8 @@
  */
 import { Cause, Effect } from "effect"
 import type { PartitionStore } from "../log/PartitionStore.ts"
-import { WalFailed } from "../wal/Wal.ts"
 import { isShortage } from "../segment/StorageError.ts"
+import { WalFailed } from "../wal/Wal.ts"
 
 export class Unflushed {
   readonly #stores = new WeakSet<PartitionStore>()
@@ -54,7 +54,8 @@ export class Unflushed {
     }
     let bytesInWal = 0
     for (let i = 0; i < store.index.size; i++) bytesInWal += store.index.length(i)
-    if (bytesInWal > this.#bytesMax) store.fail({ kind: "broken", reason: `Cannot write to ${store.segments.directory}.` })
+    if (bytesInWal > this.#bytesMax)
+      store.fail({ kind: "broken", reason: `Cannot write to ${store.segments.directory}.` })
   }
 }
 

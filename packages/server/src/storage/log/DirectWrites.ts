@@ -12,13 +12,13 @@ import * as RecordBatch from "@chronik-effect/core/record/RecordBatch.ts"
 import { leavesSpace } from "../directory/Reserve.ts"
 import { addHeaderCrc } from "../manifest/DirectWriteCheck.ts"
 import type { SegmentBuilder } from "../segment/SegmentBuilder.ts"
-import { SegmentsWriter } from "../segment/SegmentsWriter.ts"
-import type { ExtraSync } from "../wal/Wal.ts"
 import type { SegmentFile } from "../segment/SegmentFile.ts"
+import { SegmentsWriter } from "../segment/SegmentsWriter.ts"
 import { storageError } from "../segment/StorageError.ts"
+import type { ExtraSync } from "../wal/Wal.ts"
 import type { LogRolls } from "./LogRolls.ts"
-import { discardWritten } from "./Unlisted.ts"
 import { askFlusher, type LogView } from "./StoreContext.ts"
+import { discardWritten } from "./Unlisted.ts"
 
 /** From this size on, an extra sync is cheaper than writing the batch twice. */
 export const DIRECT_BYTES_MIN = 256 * 1024

@@ -147,7 +147,10 @@ export const readCold: (log: LogView, plan: ColdRead) => Effect.Effect<Read, Sto
     const outcome = yield* Effect.gen(function* () {
       const scan = yield* attempt(() => new FileScan(log, fileAt(log, plan.offset), read, plan))
       while (!scan.isDone && !isChanged()) yield* scan.readLater()
-    }).pipe(Effect.onInterrupt(() => release), Effect.result)
+    }).pipe(
+      Effect.onInterrupt(() => release),
+      Effect.result
+    )
     if (outcome._tag === "Success" && !isChanged()) return read
     yield* release
     if (outcome._tag === "Failure" && !isChanged()) return yield* readFailed(log, outcome.failure)
@@ -214,7 +217,9 @@ class FileScan {
     const { handles, buffers } = this.#file.context
     const buffer = buffers.lease(this.#want)
     return handles
-      .inPool<number>(this.#file.logPath, (file, done) => file.readLater(buffer.bytes, 0, this.#want, this.#position, done))
+      .inPool<number>(this.#file.logPath, (file, done) =>
+        file.readLater(buffer.bytes, 0, this.#want, this.#position, done)
+      )
       .pipe(
         Effect.flatMap((length) => attempt(() => this.#extractBatches(buffer, length))),
         Effect.ensuring(Effect.sync(() => this.#releaseUnlessUsed(buffer)))
@@ -322,13 +327,7 @@ const hasRecordedEpoch = (epochs: ReadonlyLeaderEpochs, bytes: Uint8Array, pos: 
   )
 }
 
-const readWal = (
-  log: LogView,
-  read: Draft,
-  endOffset: number,
-  maxBytes: number,
-  minOneBatch: boolean
-): void => {
+const readWal = (log: LogView, read: Draft, endOffset: number, maxBytes: number, minOneBatch: boolean): void => {
   const { context, manifest } = log
   const { index } = manifest
   const { wal } = context
@@ -409,7 +408,12 @@ export type WalLog = Pick<LogView, "context" | "manifest" | "failIfDamaged"> & {
 }
 
 /** Throws `StorageError` unless the bytes at `pos` are batch `i` of the index. */
-const checkWalBatch = ({ manifest: { index, epochs }, segments }: WalLog, i: number, bytes: Uint8Array, pos: number): void => {
+const checkWalBatch = (
+  { manifest: { index, epochs }, segments }: WalLog,
+  i: number,
+  bytes: Uint8Array,
+  pos: number
+): void => {
   const isExpected =
     RecordBatch.sizeInBytes(bytes, pos) === index.length(i) &&
     RecordBatch.baseOffset(bytes, pos) === index.baseOffset(i) &&

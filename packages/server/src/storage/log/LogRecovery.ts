@@ -7,7 +7,15 @@
 import { decide, FILE_CASES } from "@chronik-effect/core/log/RecoveryCases.ts"
 import type { Recovered } from "../manifest/Recovery.ts"
 import { gapProblem, sizeOnDisk, sizeProblem } from "../segment/FileCheck.ts"
-import { baseOffsetIn, directoryName, isOwnFile, LOG_SUFFIX, SEGMENT_SUFFIXES, segmentName, snapshotName } from "../segment/Names.ts"
+import {
+  baseOffsetIn,
+  directoryName,
+  isOwnFile,
+  LOG_SUFFIX,
+  SEGMENT_SUFFIXES,
+  segmentName,
+  snapshotName
+} from "../segment/Names.ts"
 import type { SegmentFile } from "../segment/SegmentFile.ts"
 import { Segments } from "../segment/Segments.ts"
 import { damageIn } from "../segment/StorageError.ts"
@@ -39,7 +47,9 @@ export const openStore = (context: StoreContext, identity: PartitionIdentity, st
       return undefined
     }
   }
-  const names = new Set(startup.directories.has(name) ? tolerateDamage(() => disk.list(disk.join(context.directory, name))) : [])
+  const names = new Set(
+    startup.directories.has(name) ? tolerateDamage(() => disk.list(disk.join(context.directory, name))) : []
+  )
   let { unnamedFrom } = state
   for (const one of names) unnamedFrom = Math.max(unnamedFrom, baseOffsetIn(one) + 1)
   const store = new PartitionStore(identity, context, new Segments(context, name, state.files, unnamedFrom))
@@ -47,7 +57,9 @@ export const openStore = (context: StoreContext, identity: PartitionIdentity, st
 
   const sizes = new Map<SegmentFile, number | undefined>()
   for (const file of store.segments.files) {
-    const size = names.has(segmentName(file.entry) + LOG_SUFFIX) ? tolerateDamage(() => sizeOnDisk(disk, file.logPath)) : undefined
+    const size = names.has(segmentName(file.entry) + LOG_SUFFIX)
+      ? tolerateDamage(() => sizeOnDisk(disk, file.logPath))
+      : undefined
     sizes.set(file, size)
     const decision = decide(FILE_CASES, { isListed: true, size: compare(size, file.size), hasFailed: false })
     if (decision === "damage") problem ??= sizeProblem(file, size)

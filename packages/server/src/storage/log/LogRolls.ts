@@ -79,7 +79,9 @@ export class LogRolls {
     this.#rolls?.dropBelow(index.firstOffset)
     const base = this.#rolls?.segments[0]?.baseOffset
     const last = state.files.at(-1)
-    return base === index.firstOffset || (last?.isClosed === false && base === last.baseOffset) ? this.#rolls : undefined
+    return base === index.firstOffset || (last?.isClosed === false && base === last.baseOffset)
+      ? this.#rolls
+      : undefined
   }
 
   /** Processes up to `batchesMax` batches that were added since the last call. */

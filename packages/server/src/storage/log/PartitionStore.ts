@@ -163,7 +163,14 @@ export class PartitionStore implements LogView {
    * **Gotchas** The base offset and epoch are not covered by the batch's CRC and are set here, possibly in `bytes`
    * itself.
    */
-  append(bytes: Uint8Array, start: number, end: number, baseOffset: number, epoch: number, writeSequence: number): number {
+  append(
+    bytes: Uint8Array,
+    start: number,
+    end: number,
+    baseOffset: number,
+    epoch: number,
+    writeSequence: number
+  ): number {
     const { context, manifest } = this
     assert(!manifest.isDeleted, "a deleted log must not be appended to")
     const batch = start === 0 && end === bytes.length ? bytes : bytes.subarray(start, end)
@@ -313,7 +320,11 @@ export class PartitionStore implements LogView {
         assert(this.#isFlushing !== isFlushing, "only one flush may append to a log's files")
         this.#isFlushing = isFlushing
       })
-    return Effect.acquireUseRelease(lock(true), () => flush, () => lock(false))
+    return Effect.acquireUseRelease(
+      lock(true),
+      () => flush,
+      () => lock(false)
+    )
   }
 
   /** Makes the next batch start a new file. */
@@ -389,7 +400,9 @@ export class PartitionStore implements LogView {
     if (this.deleted || !isWorse(failure, this.#failure)) return
     this.#failure = failure
     saveFailure(this, failure)
-    this.context.report(`The replica of ${this.identity.topic}-${this.identity.partition} has failed. ${failure.reason}`)
+    this.context.report(
+      `The replica of ${this.identity.topic}-${this.identity.partition} has failed. ${failure.reason}`
+    )
     this.#listener?.failureChanged()
   }
 
@@ -413,7 +426,8 @@ export class PartitionStore implements LogView {
     const { state } = this.manifest
     const { files, snapshot } = state
     journal.record(this.logId, edit)
-    if (snapshot?.stored !== undefined && state.snapshot !== snapshot) garbage.remove(snapshotPath(this, snapshot.stored.id))
+    if (snapshot?.stored !== undefined && state.snapshot !== snapshot)
+      garbage.remove(snapshotPath(this, snapshot.stored.id))
     if (state.files === files) return
     for (const file of this.segments.follow(state.files, added)) {
       for (const path of file.paths) garbage.remove(path, this.identity.settings().fileDeleteDelayMs)

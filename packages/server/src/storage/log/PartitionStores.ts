@@ -211,7 +211,10 @@ const makeContext = Effect.fnUntraced(function* (
     indexes: new SegmentFileIndexes(),
     pageCache: new PageCache(disk, options.warmBytes ?? WARM_BYTES),
     directBytesMin: options.directBytesMin ?? DIRECT_BYTES_MIN,
-    inlineSnapshotBytesMax: Math.min(options.inlineSnapshotBytesMax ?? INLINE_SNAPSHOT_BYTES_MAX, wal.recordBytesMax / 2),
+    inlineSnapshotBytesMax: Math.min(
+      options.inlineSnapshotBytesMax ?? INLINE_SNAPSHOT_BYTES_MAX,
+      wal.recordBytesMax / 2
+    ),
     // Every startup continues the WAL at a higher address, so no earlier process has used these numbers.
     nextFileId: () => {
       fileId = Math.max(fileId + 1, wal.endAddress())

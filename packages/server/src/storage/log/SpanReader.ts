@@ -14,12 +14,7 @@ const HEADERS_BYTES = 8 * 1024
  * Returns what `PartitionStore.read` would return, as a span. Returns undefined if a span is not possible or not
  * worthwhile.
  */
-export const readSpan = (
-  log: LogView,
-  offset: number,
-  endOffset: number,
-  maxBytes: number
-): Read | undefined => {
+export const readSpan = (log: LogView, offset: number, endOffset: number, maxBytes: number): Read | undefined => {
   try {
     return findSpan(log, offset, endOffset, maxBytes)
   } catch (error) {

@@ -76,13 +76,7 @@ export const offsetForTimestamp = Effect.fnUntraced(function* (
 })
 
 /** Scans the batches that can contain the timestamp, starting at `from`, until `visit` returns false. */
-const search = (
-  log: LogView,
-  timestamp: number,
-  from: number,
-  endOffset: number,
-  visit: Visit
-): Paused | undefined => {
+const search = (log: LogView, timestamp: number, from: number, endOffset: number, visit: Visit): Paused | undefined => {
   let left = BATCHES_PER_TICK
   let paused: Paused | undefined
   /** Returns false if the search is finished or has to pause. */
@@ -138,18 +132,23 @@ export const maxTimestampOf = Effect.fnUntraced(function* (
   /** Considers the next part of the file that holds `from`. Returns false at `endOffset`. */
   const considerFile = (): boolean => {
     const file = segments.find(from)
-    if (file.baseOffset >= startOffset && consider(file.baseOffset, file.endOffset, file.entry.maxTimestamp)) return true
+    if (file.baseOffset >= startOffset && consider(file.baseOffset, file.endOffset, file.entry.maxTimestamp))
+      return true
     const before = from
     let left = HEADERS_PER_TICK
     file.scan(file.scanStart(from), (bytes, pos) => {
       const timestamp = RecordBatch.maxTimestamp(bytes, pos)
-      return consider(RecordBatch.baseOffset(bytes, pos), RecordBatch.endOffset(bytes, pos), timestamp) && (from === before || --left > 0)
+      return (
+        consider(RecordBatch.baseOffset(bytes, pos), RecordBatch.endOffset(bytes, pos), timestamp) &&
+        (from === before || --left > 0)
+      )
     })
     return from > before
   }
   while (from < segments.endOffset && (yield* reading(log, considerFile))) yield* Effect.yieldNow
   const { index } = manifest
-  for (let i = index.indexOf(from); i < index.size; i++) consider(index.baseOffset(i), index.endOffsetOf(i), index.maxTimestamp(i))
+  for (let i = index.indexOf(from); i < index.size; i++)
+    consider(index.baseOffset(i), index.endOffsetOf(i), index.maxTimestamp(i))
   if (straddles) {
     yield* walkLarge(log, startOffset, (record) => {
       if (record.offset >= startOffset) largest = Math.max(largest, record.timestamp)
@@ -216,7 +215,8 @@ const walkLarge = (log: LogView, offset: number, visit: Visit): Effect.Effect<nu
         problem = found
         return undefined
       })
-      if (walked !== undefined && walked !== "stop") yield* Effect.mapError(walked, (error) => storageError(log.segments.directory, error))
+      if (walked !== undefined && walked !== "stop")
+        yield* Effect.mapError(walked, (error) => storageError(log.segments.directory, error))
       if (problem !== undefined) return yield* unreadableRecordsError(log, batch, problem)
       return RecordBatch.endOffset(batch, 0)
     })

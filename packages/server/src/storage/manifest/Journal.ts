@@ -56,7 +56,12 @@ export class Journal {
       )
     yield* onEach("journal", "an edit that did not fit", stalls, journal.durable)
     // Prove direct writes even if the node goes idle. Otherwise recovery would mistake later damage for a torn write.
-    yield* onEach("direct write confirmer", "a direct write", directWrites, Effect.delay(journal.proven, PROOF_DELAY_MS))
+    yield* onEach(
+      "direct write confirmer",
+      "a direct write",
+      directWrites,
+      Effect.delay(journal.proven, PROOF_DELAY_MS)
+    )
     return journal
   })
 
@@ -133,7 +138,13 @@ export class Journal {
    * Records the edit of a direct write, and returns its address. It is durable only when the files in `also` are synced
    * too. The backlog must be empty, and `Wal.canReserveDirect` must have succeeded.
    */
-  recordDirect(logId: number, edit: Edit, writeSequence: number, bytes: number, also: ReadonlyArray<ExtraSync>): number {
+  recordDirect(
+    logId: number,
+    edit: Edit,
+    writeSequence: number,
+    bytes: number,
+    also: ReadonlyArray<ExtraSync>
+  ): number {
     assert(this.#backlog.length === 0, "a direct write must not overtake an earlier edit")
     this.#manifest.apply(logId, edit)
     const encoded = encodeEdit(this.#manifest.sequence, edit)

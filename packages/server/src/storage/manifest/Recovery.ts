@@ -73,7 +73,12 @@ class Replay {
     const decision = decide(EDIT_CASES, {
       sequence: step < 1 ? "applied" : step === 1 ? "next" : "later",
       followsTorn: this.torn.has(logId),
-      kind: isDirect && !this.#parts.wal.recovered.isProven(address) ? "unproven" : LASTING.has(edit._tag) ? "lasting" : "ordinary"
+      kind:
+        isDirect && !this.#parts.wal.recovered.isProven(address)
+          ? "unproven"
+          : LASTING.has(edit._tag)
+            ? "lasting"
+            : "ordinary"
     })
     if (decision === "ignore") return
     if (decision === "checkpointLost") throw new AssertionError(`${step - 1} edits are missing`)
@@ -101,7 +106,8 @@ class Replay {
     let run = runs[0]
     for (let i = 0; i < index.size; i++) {
       const address = index.address(i)
-      if (run === undefined || address < run.start || address >= run.end) run = runs.findLast(({ start }) => start <= address)
+      if (run === undefined || address < run.start || address >= run.end)
+        run = runs.findLast(({ start }) => start <= address)
       if (run !== undefined && address < run.end) continue
       const place = run === undefined && runs.length > 0 ? "beforeWal" : "lostTail"
       const isDamage = decide(BATCH_CASES, { place }) === "damage"
@@ -135,7 +141,9 @@ export const recover = Effect.fnUntraced(function* (
   yield* Effect.catchDefect(
     attempt(() => replay.run()),
     (defect) =>
-      defect instanceof AssertionError ? lost(`does not match the write-ahead log: ${defect.message}`) : Effect.die(defect)
+      defect instanceof AssertionError
+        ? lost(`does not match the write-ahead log: ${defect.message}`)
+        : Effect.die(defect)
   )
   const journal = yield* Journal.make(parts, manifest, address)
   if (decision === "rewriteCheckpoint" || replay.hasDecided) yield* journal.checkpoint()

@@ -319,7 +319,9 @@ export class SegmentFile {
   }
 
   #startAtEntry(index: OffsetIndex, entry: number): ScanStart {
-    return entry < 0 ? this.start : { position: index.position(entry), baseOffset: -1, lastOffset: index.lastOffset(entry) }
+    return entry < 0
+      ? this.start
+      : { position: index.position(entry), baseOffset: -1, lastOffset: index.lastOffset(entry) }
   }
 
   #loadIndexes(): void {

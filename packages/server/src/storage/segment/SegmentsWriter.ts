@@ -38,7 +38,8 @@ export class SegmentsWriter {
   add(bytes: Uint8Array, pos: number, size: number): SegmentBuilder {
     const part = this.#partFor(RecordBatch.baseOffset(bytes, pos))
     if (this.#gathered + size > this.#gather.length) this.#writeGatheredNow()
-    if (size > this.#gather.length) this.#segments.context.handles.get(part.file.logPath).write(bytes, pos, size, part.size)
+    if (size > this.#gather.length)
+      this.#segments.context.handles.get(part.file.logPath).write(bytes, pos, size, part.size)
     else {
       this.#gather.set(pos === 0 && size === bytes.length ? bytes : bytes.subarray(pos, pos + size), this.#gathered)
       this.#gathered += size
