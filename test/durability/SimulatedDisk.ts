@@ -14,8 +14,8 @@
  */
 import { crc32 } from "node:zlib"
 import { Prng } from "@chronik-effect/core/base/Prng.ts"
-import { Disk, DiskError, type DiskFile, type DiskOperation } from "@chronik-effect/server/io/Disk.ts"
-import { MemoryPages } from "@chronik-effect/server/io/DiskMemory.ts"
+import { Disk, DiskError, type DiskFile, type DiskOperation, type DiskSpace } from "@chronik-effect/server/io/Disk.ts"
+import { FileContent } from "./FileContent.ts"
 
 export const LOSSES = ["lost", "some", "torn", "killed"] as const
 export type Loss = (typeof LOSSES)[number]
@@ -28,8 +28,8 @@ type Change =
   | { readonly _tag: "Truncate"; readonly length: number }
 
 interface Inode {
-  readonly now: MemoryPages
-  readonly durable: MemoryPages
+  readonly now: FileContent
+  readonly durable: FileContent
   unsynced: Array<Change>
 }
 
@@ -63,10 +63,19 @@ const rootWithData = (): Directory => {
   return root
 }
 
-const apply = (pages: MemoryPages, change: Change): void => {
-  if (change._tag === "Truncate") pages.truncate(change.length)
-  else pages.write(change.bytes, 0, change.bytes.length, change.position)
+const apply = (content: FileContent, change: Change): void => {
+  if (change._tag === "Truncate") content.truncate(change.length)
+  else content.write(change.position, change.bytes)
 }
+
+const copyOf = (bytes: Uint8Array, start: number, length: number): Uint8Array => {
+  const copy = Buffer.allocUnsafe(length)
+  copy.set(bytes.subarray(start, start + length))
+  return new Uint8Array(copy.buffer, copy.byteOffset, length)
+}
+
+const ZEROS = new Uint8Array(1 << 20)
+const zeros = (length: number) => (length <= ZEROS.length ? ZEROS.subarray(0, length) : new Uint8Array(length))
 
 export class SimulatedDisk {
   readonly service: Disk["Service"]
@@ -77,6 +86,8 @@ export class SimulatedDisk {
   reject: (operation: DiskOperation, path: string) => string | undefined = () => undefined
   /** Called before a file grows. Returning false fails the operation with `ENOSPC`. */
   mayGrow: (bytes: number) => boolean = () => true
+  /** The size and the free space that the disk reports, if any. */
+  space: () => DiskSpace | undefined = () => undefined
   /** The number of boundaries passed: changes of bytes and names, and the starts and ends of syncs. */
   operations = 0
   /** Called at each boundary; may call `crash`. */
@@ -207,9 +218,9 @@ export class SimulatedDisk {
     return {
       path,
       write: (bytes, start, length, position) =>
-        this.#write("write", path, inode, position, bytes.slice(start, start + length)),
+        this.#write("write", path, inode, position, copyOf(bytes, start, length)),
       writeLater: (bytes, start, length, position, done) =>
-        this.#writeLater(() => this.#write("write", path, inode, position, bytes.slice(start, start + length)), done),
+        this.#writeLater(() => this.#write("write", path, inode, position, copyOf(bytes, start, length)), done),
       read: (into, at, length, position) => {
         this.#ask("read", path)
         return inode.now.read(into, at, length, position)
@@ -221,9 +232,9 @@ export class SimulatedDisk {
           else done(undefined, inode.now.read(into, at, length, position))
         })
       },
-      allocate: (position, length) => this.#write("allocate", path, inode, position, new Uint8Array(length)),
+      allocate: (position, length) => this.#write("allocate", path, inode, position, zeros(length)),
       allocateLater: (position, length, done) =>
-        this.#writeLater(() => this.#write("allocate", path, inode, position, new Uint8Array(length)), done),
+        this.#writeLater(() => this.#write("allocate", path, inode, position, zeros(length)), done),
       datasync: (done) => this.#datasync(path, inode, done),
       datasyncNow: () => {
         this.#ask("datasync", path)
@@ -263,10 +274,14 @@ export class SimulatedDisk {
     this.#passed(operation, path)
   }
 
-  #syncNames(path: string): void {
+  /** Begins to sync a directory. The returned function completes the sync, which saves only the earlier changes. */
+  #beginNameSync(path: string): () => void {
     const directory = this.#find(path)
-    for (const naming of this.#namings) if (naming.directory === directory) naming.apply(naming.directory.durable)
-    this.#namings = this.#namings.filter((naming) => naming.directory !== directory)
+    const saves = new Set(this.#namings.filter((naming) => naming.directory === directory))
+    return () => {
+      for (const naming of this.#namings) if (saves.has(naming)) naming.apply(naming.directory.durable)
+      this.#namings = this.#namings.filter((naming) => !saves.has(naming))
+    }
   }
 
   #makeDirectory(path: string): void {
@@ -311,7 +326,7 @@ export class SimulatedDisk {
       this.#passed("truncate", path)
       return this.#file(path, known)
     }
-    const inode: Inode = { now: new MemoryPages(), durable: new MemoryPages(), unsynced: [] }
+    const inode: Inode = { now: new FileContent(), durable: new FileContent(), unsynced: [] }
     this.#name("open", path, directory, (names) => names.set(lastOf(path), inode))
     return this.#file(path, inode)
   }
@@ -344,20 +359,21 @@ export class SimulatedDisk {
       },
       syncDirectory: (path) => {
         this.#ask("syncDirectory", path)
-        this.#syncNames(path)
+        this.#beginNameSync(path)()
         this.#passed("syncDirectory", path)
       },
       syncDirectoryLater: (path, done) => {
         const code = this.#dead ? "EIO" : this.reject("syncDirectory", path)
+        const complete = this.#beginNameSync(path)
         this.later("syncDirectory", () => {
           if (!this.#dead && code === undefined) {
-            this.#syncNames(path)
+            complete()
             this.#passed("syncDirectory", path)
           }
           done(this.#dead || code !== undefined ? this.#error("syncDirectory", path, code ?? "EIO") : undefined)
         })
       },
-      space: () => undefined,
+      space: () => this.space(),
       absolute: (path) => path,
       join: (...parts) => parts.join("/").replace(/\/[^/]+\/\.\.$/, ""),
       nowMicros: () => this.nowMicros(),
@@ -405,7 +421,7 @@ function survivorOf(inode: Inode, loss: Loss, share: number, random: Prng): Inod
     const end = position + bytes.length
     for (let from = position; from < end; ) {
       const to = Math.min(end, (Math.floor(from / SECTOR_BYTES) + 1) * SECTOR_BYTES)
-      if (random.chance(share)) medium.write(bytes, from - position, to - from, from)
+      if (random.chance(share)) medium.write(from, bytes.subarray(from - position, to - position))
       from = to
     }
   }
