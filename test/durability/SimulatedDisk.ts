@@ -55,6 +55,19 @@ interface PendingSync {
 const parentOf = (path: string) => path.slice(0, Math.max(0, path.lastIndexOf("/")))
 const lastOf = (path: string) => path.slice(path.lastIndexOf("/") + 1)
 
+const splitPaths = new Map<string, ReadonlyArray<string>>()
+const SPLIT_PATHS_MAX = 10_000
+
+/** Splits a path. The results are cached, because splitting is most of the cost of a lookup. */
+const namesIn = (path: string): ReadonlyArray<string> => {
+  const known = splitPaths.get(path)
+  if (known !== undefined) return known
+  if (splitPaths.size === SPLIT_PATHS_MAX) splitPaths.clear()
+  const names = path.split("/").filter((name) => name !== "")
+  splitPaths.set(path, names)
+  return names
+}
+
 const rootWithData = (): Directory => {
   const root = new Directory()
   const data = new Directory()
@@ -254,8 +267,7 @@ export class SimulatedDisk {
 
   #find(path: string): Inode | Directory | undefined {
     let found: Inode | Directory | undefined = this.#root
-    for (const name of path.split("/")) {
-      if (name === "") continue
+    for (const name of namesIn(path)) {
       if (!(found instanceof Directory)) return undefined
       found = found.now.get(name)
     }

@@ -7,7 +7,15 @@ import * as RecordBatch from "@chronik-effect/core/record/RecordBatch.ts"
 import { readAllRecords } from "@chronik-effect/core/record/Records.ts"
 import { decompress } from "@chronik-effect/server/io/Compression.ts"
 import type { PartitionStore } from "@chronik-effect/server/storage/log/PartitionStore.ts"
-import { abortedOf, type Entry, type Excuses, isMarker, type LogState, NOW_MILLIS, transactionsOf } from "./LogModel.ts"
+import {
+  abortedOf,
+  type Entry,
+  type Excuses,
+  isMarker,
+  type LogState,
+  tombstoneName,
+  transactionsOf
+} from "./LogModel.ts"
 
 type Difference = string | undefined
 
@@ -37,12 +45,15 @@ export const seenIn = (store: PartitionStore, bytes: Uint8Array): Seen => {
       continue
     }
     const isDropped = RecordBatch.isTransactional(bytes, pos) && dropping.has(RecordBatch.producerId(bytes, pos))
-    for (const { offset, value } of readAllRecords(bytes, pos, decompress, bytes.length) ?? []) {
-      seen.set(offset, { name: String.fromCharCode(...value!.subarray(0, value!.indexOf(0x20))), isDropped })
+    for (const { offset, key, value } of readAllRecords(bytes, pos, decompress, bytes.length) ?? []) {
+      const name = value === null ? tombstoneName(textOf(key!)) : textOf(value.subarray(0, value.indexOf(0x20)))
+      seen.set(offset, { name, isDropped })
     }
   }
   return seen
 }
+
+const textOf = (bytes: Uint8Array): string => String.fromCharCode(...bytes)
 
 const markerName = (kind: string, of: Pick<Entry, "producerId" | "producerEpoch" | "coordinatorEpoch">): string =>
   `${kind} ${of.producerId}/${of.producerEpoch}/${of.coordinatorEpoch}`
@@ -50,23 +61,51 @@ const markerName = (kind: string, of: Pick<Entry, "producerId" | "producerEpoch"
 const differs = (what: string, found: unknown, due: unknown): Difference =>
   found === due ? undefined : `${what} is ${String(found)}, not ${String(due)}`
 
-export const differenceOf = (store: PartitionStore, seen: Seen, log: LogState, excuses: Excuses): Difference =>
-  inRecords(seen, log, excuses) ??
-  inEpochs(store, log) ??
-  inProducers(store, log, excuses) ??
-  inTransactions(store, log, excuses)
+/** What was found in a store. */
+export interface Finding {
+  readonly store: PartitionStore
+  readonly seen: Seen
+  /** The offsets at which a read has failed for a good reason. */
+  readonly unreadable: ReadonlySet<number>
+  /** False if the replica has reported that it cannot restore its producer state. */
+  readonly hasProducers: boolean
+}
 
-const inRecords = (seen: Seen, log: LogState, { compacted }: Excuses): Difference => {
+export const differenceOf = (found: Finding, log: LogState, excuses: Excuses): Difference =>
+  inRecords(found, log, excuses) ??
+  inEpochs(found.store, log) ??
+  (found.hasProducers
+    ? (inProducers(found.store, log, excuses) ?? inTransactions(found.store, log, excuses))
+    : undefined)
+
+const inRecords = ({ seen, unreadable, hasProducers }: Finding, log: LogState, { compacted }: Excuses): Difference => {
   const aborted = abortedOf(log)
+  /** For each key, the offset of the last value that a consumer has received. */
+  const values = new Map<string, number>()
+  /** The producers of which a consumer has missed a transaction marker. */
+  const unmarked = new Set<number>()
   for (const entry of log.entries) {
     for (let offset = Math.max(entry.base, log.start); offset < entry.end; offset++) {
       const record = entry.records[offset - entry.base]
       const found = seen.get(offset)
+      if (found === undefined && unreadable.has(offset)) {
+        if (record === undefined) unmarked.add(entry.producerId)
+        else values.delete(record.key)
+        continue
+      }
+      if (record !== undefined && !aborted.has(entry)) {
+        if (found === undefined && record.isTombstone && values.has(record.key)) {
+          return `the tombstone at ${offset} is gone, but not the record at ${values.get(record.key)}`
+        }
+        if (found !== undefined && record.isTombstone) values.delete(record.key)
+        else if (found !== undefined) values.set(record.key, offset)
+      }
       if (found === undefined && compacted.has(record ?? entry)) continue
-      const difference =
-        differs(`the record at ${offset}`, found?.name, record?.name ?? markerName(entry.kind, entry)) ??
-        differs(`that the record at ${offset} is aborted`, found?.isDropped, aborted.has(entry))
-      if (difference !== undefined) return difference
+      const name = record?.name ?? markerName(entry.kind, entry)
+      if (found?.name !== name) return differs(`the record at ${offset}`, found?.name, name)
+      if (hasProducers && !unmarked.has(entry.producerId) && found.isDropped !== aborted.has(entry)) {
+        return differs(`that the record at ${offset} is aborted`, found.isDropped, aborted.has(entry))
+      }
     }
   }
   return undefined
@@ -83,7 +122,8 @@ const inEpochs = (store: PartitionStore, log: LogState): Difference => {
   return differs("the latest epoch", store.epochs.latestEpoch, log.epochs.at(-1)?.epoch ?? -1)
 }
 
-const inProducers = ({ producers }: PartitionStore, log: LogState, excuses: Excuses): Difference => {
+const inProducers = ({ producers, context }: PartitionStore, log: LogState, excuses: Excuses): Difference => {
+  const nowMillis = context.nowMillis()
   const written = Map.groupBy(log.entries, ({ producerId }) => producerId)
   written.delete(-1)
   const known = new Map(Array.from(producers.entries(), (one) => [one.producerId, one]))
@@ -93,16 +133,21 @@ const inProducers = ({ producers }: PartitionStore, log: LogState, excuses: Excu
   for (const [id, own] of written) {
     const [batch, marker] = [own.findLast((entry) => !isMarker(entry)), own.findLast(isMarker)]
     if (isLost(batch) || isLost(marker)) continue
+    // An expired producer may be forgotten, and is then known only by its later writes.
+    if (batch !== undefined && excuses.expired.has(batch)) {
+      if (known.get(id)?.epoch === own.at(-1)!.producerEpoch) continue
+    }
+    if (excuses.expired.has(own.at(-1)!)) continue
     const epoch = own.at(-1)!.producerEpoch
     const last = batch?.producerEpoch === epoch ? batch : undefined
-    const retry = last && producers.checkSequence(id, epoch, last.sequence, last.records.length, NOW_MILLIS)
+    const retry = last && producers.checkSequence(id, epoch, last.sequence, last.records.length, nowMillis)
     const lastSequence = last === undefined ? -1 : last.sequence + last.records.length - 1
     const difference =
       differs(`the epoch of producer ${id}`, known.get(id)?.epoch, epoch) ??
       differs(`the last sequence of producer ${id}`, known.get(id)?.lastSequence, lastSequence) ??
       differs(`the offset for a retry of producer ${id}`, retry?.duplicate?.baseOffset, last?.base)
     if (difference !== undefined) return difference
-    if (marker !== undefined && excuses.compacted.has(marker)) continue
+    if (marker !== undefined && (excuses.compacted.has(marker) || excuses.expired.has(marker))) continue
     const [found, due] = [producers.transactions.coordinatorEpochOf(id), marker?.coordinatorEpoch ?? -1]
     if (found !== due) return differs(`the coordinator of producer ${id}`, found, due)
   }

@@ -1,70 +1,124 @@
 /**
- * One process run of the storage layers on a simulated disk. Its clock is frozen, so everything happens in event-loop
- * ticks, in the same order each time. A warning or error logged before the crash is a failure, and so is a wait that
- * never ends.
+ * One process run of the storage layers on a simulated disk and a simulated event loop. A defect is a failure, and so
+ * is a wait that never ends, or a logged warning that no fault explains.
  */
-import { setImmediate as nextTurn } from "node:timers/promises"
-import { compress } from "@chronik-effect/server/io/Compression.ts"
+import { Prng } from "@chronik-effect/core/base/Prng.ts"
+import { compress, decompress } from "@chronik-effect/server/io/Compression.ts"
+import { Disk } from "@chronik-effect/server/io/Disk.ts"
+import { EventLog, Events } from "@chronik-effect/server/observe/EventLog.ts"
+import { FiberRegistry, Fibers } from "@chronik-effect/server/observe/Fibers.ts"
+import { NodeHealth, ProblemList } from "@chronik-effect/server/observe/NodeHealth.ts"
 import * as LogCleaner from "@chronik-effect/server/storage/cleaning/LogCleaner.ts"
-import { Flusher } from "@chronik-effect/server/storage/flush/Flusher.ts"
-import { PartitionStores } from "@chronik-effect/server/storage/log/PartitionStores.ts"
-import { Cause, Clock, Context, Effect, Exit, Layer, Logger, Scope } from "effect"
-import { start, type World } from "../../../packages/server/test/storage/log/PartitionStoreWorld.ts"
+import * as Scrub from "@chronik-effect/server/storage/cleaning/Scrub.ts"
+import { expectedWalEnd, expectFiles } from "@chronik-effect/server/storage/directory/ExpectedFiles.ts"
+import * as Flusher from "@chronik-effect/server/storage/flush/Flusher.ts"
+import * as PartitionStores from "@chronik-effect/server/storage/log/PartitionStores.ts"
+import { Wal, WalEvents, type WalFailed } from "@chronik-effect/server/storage/wal/Wal.ts"
+import * as WalLayer from "@chronik-effect/server/storage/wal/WalLayer.ts"
+import { Cause, Clock, Context, Effect, Exit, Layer, Logger, Random, References, Scheduler, Scope } from "effect"
 import type { SimulatedDisk } from "../../durability/SimulatedDisk.ts"
+import { EventLoop } from "./EventLoop.ts"
 import { NOW_MILLIS } from "./LogModel.ts"
 
-export const PLACED_BYTES_MIN = 10_000
-const TURNS_MAX = 20_000
-const NOW_NANOS = BigInt(NOW_MILLIS) * 1_000_000n
+export const DATA = "/data"
+export const DIRECT_BYTES_MIN = 10_000
+const TURNS_MAX = 50_000
+/** Longer than any delay after which storage retries. */
+const PATIENCE_MS = 20_000
 
-const STANDING: Clock.Clock = {
-  currentTimeMillisUnsafe: () => NOW_MILLIS,
-  currentTimeMillis: Effect.succeed(NOW_MILLIS),
-  currentTimeNanosUnsafe: () => NOW_NANOS,
-  currentTimeNanos: Effect.succeed(NOW_NANOS),
-  monotonicTimeNanosUnsafe: () => 0n,
-  monotonicTimeNanos: Effect.succeed(0n),
-  sleep: () => Effect.never
+const CLEANER = {
+  enabled: false,
+  backoffMs: 1e9,
+  dedupeBufferBytes: 1e4,
+  ioBytesPerSecondMax: Number.POSITIVE_INFINITY
 }
+export const SCRUB_INTERVAL_MS = 25_000
 
-const CLEANER = { enabled: false, backoffMs: 1, dedupeBufferBytes: 1e5, ioBytesPerSecondMax: Number.POSITIVE_INFINITY }
-
-export interface Layers extends World {
+export interface Layers {
+  readonly wal: Wal["Service"]
+  readonly stores: PartitionStores.PartitionStores["Service"]
+  readonly flusher: Flusher.Flusher["Service"]
   readonly cleaner: LogCleaner.LogCleaner["Service"]
 }
 
+/** What a process needs to know about its history. */
+export interface Surroundings {
+  readonly nowMillis: number
+  readonly hasPeers: boolean
+  readonly scrubs: boolean
+  readonly inlineSnapshotBytesMax: number
+  /** Whether a fault has been injected that explains a warning or an expected error. */
+  readonly expectsErrors: () => boolean
+  readonly say: (line: string) => void
+}
+
+const CALM: Surroundings = {
+  nowMillis: NOW_MILLIS,
+  hasPeers: false,
+  scrubs: false,
+  inlineSnapshotBytesMax: 4096,
+  expectsErrors: () => false,
+  say: () => {}
+}
+
+/** Thrown by a wait once the process has ended. */
+export const CRASHED = new Error("the process has crashed")
+
+/** A logged defect looks like this. An expected error is a `DiskError`, a `StorageError` or a `WalFailed`. */
+const DEFECT = /(?:Assertion|Type|Range|Reference)\w*(?:Error|Failed)|Assertion failed/
+
 export class StorageProcess {
+  readonly loop = new EventLoop()
+  /** Called when the WAL fails, after which a node exits. */
+  onWalFailure: (error: WalFailed) => void = (error) => this.fail(error.message)
   readonly #disk: SimulatedDisk
+  readonly #around: Surroundings
   readonly #scope = Scope.makeUnsafe()
+  readonly #services: Context.Context<Scope.Scope | Disk>
   #problem: string | undefined
-  readonly #logger = Logger.make(({ logLevel, message, cause }) => {
-    if (logLevel !== "Info") this.#problem ??= `logged: ${String(message)} ${Cause.pretty(cause)}`
-  })
 
-  constructor(disk: SimulatedDisk) {
+  constructor(disk: SimulatedDisk, around: Surroundings = CALM, seed = 1) {
     this.#disk = disk
-  }
-
-  async start(): Promise<Layers> {
-    const started = start(this.#disk.service, { directBytesMin: PLACED_BYTES_MIN, chunkBytes: 32 * 1024 })
-    const world = await this.run(
-      "the start",
-      Effect.acquireRelease(started, ({ close }) => close)
+    this.#around = around
+    disk.later = (_, done) => this.loop.after(0, done)
+    disk.nowMicros = () => this.loop.nowMicros + 20 * disk.operations
+    const random = new Prng(seed)
+    const logger = Logger.make(({ logLevel, message, cause }) => {
+      if (logLevel === "Info" || !disk.alive) return
+      const line = `logged: ${String(message)} ${Cause.pretty(cause)}`
+      if (around.expectsErrors() && !Cause.hasDies(cause) && !DEFECT.test(line)) around.say(line.split("\n")[0]!)
+      else this.fail(line)
+    })
+    this.#services = Context.make(Scope.Scope, this.#scope).pipe(
+      Context.add(Disk, disk.service),
+      Context.add(Clock.Clock, clockOf(this.loop, around)),
+      Context.add(Scheduler.Scheduler, this.loop.scheduler),
+      Context.add(Random.Random, { nextIntUnsafe: () => random.uint32(), nextDoubleUnsafe: () => random.fraction() }),
+      Context.add(Logger.CurrentLoggers, new Set([logger])),
+      Context.add(References.TracerEnabled, false),
+      // Nothing global may refer to the fibers, because a crash does not stop them.
+      Context.add(Fibers, new FiberRegistry()),
+      Context.add(Events, new EventLog()),
+      Context.add(NodeHealth, new ProblemList())
     )
-    const built = Layer.build(LogCleaner.layer({ compress, settings: () => CLEANER })).pipe(
-      Effect.provideService(PartitionStores, world.stores),
-      Effect.provideService(Flusher, world.flusher)
-    )
-    return { ...world, cleaner: Context.get(await this.run("the cleaner", built), LogCleaner.LogCleaner) }
   }
 
-  stop(): Promise<void> {
-    return this.run("the stop", Scope.close(this.#scope, Exit.void))
+  /** Starts the layers as a node does. The flusher waits for `flusher.start()`. */
+  get starting(): Effect.Effect<Layers, unknown, Scope.Scope | Disk> {
+    return buildLayers(this.#around, (error) => this.#disk.alive && this.onWalFailure(error))
   }
 
-  /** Stops the fibers after a crash, because they would retain all memory of this run. */
-  abandon(): void {
-    this.#begin(Scope.close(this.#scope, Exit.void))
+  start(): Layers {
+    return this.run("the start", this.starting)
+  }
+
+  stop(): void {
+    this.run("the stop", Scope.close(this.#scope, Exit.void))
+  }
+
+  /** Makes the current wait throw. */
+  fail(problem: string): void {
+    this.#problem ??= problem
   }
 
   /** Runs an effect in the background, at most until the stop. */
@@ -72,35 +126,90 @@ export class StorageProcess {
     const watched = Effect.onError(effect, (cause) =>
       Cause.hasInterruptsOnly(cause) ? Effect.void : Effect.logError(cause)
     )
-    this.#begin(Effect.forkScoped(watched, { startImmediately: true }))
+    Effect.runForkWith(this.#services)(Effect.forkScoped(watched, { startImmediately: true }))
   }
 
-  async run<A>(what: string, effect: Effect.Effect<A, unknown, Scope.Scope>): Promise<A> {
-    const fiber = this.#begin(effect)
-    await this.until(what, () => fiber.pollUnsafe() !== undefined)
+  run<A>(what: string, effect: Effect.Effect<A, unknown, Scope.Scope | Disk>): A {
+    const fiber = Effect.runForkWith(this.#services)(effect)
+    this.until(what, () => fiber.pollUnsafe() !== undefined)
     const exit = fiber.pollUnsafe()!
     if (Exit.isFailure(exit)) throw new Error(`${what} failed: ${Cause.pretty(exit.cause)}`)
     return exit.value
   }
 
-  /** Waits until `holds` returns true. Throws if the process has crashed. */
-  async until(what: string, holds: () => boolean): Promise<void> {
-    for (let turn = 0; turn < TURNS_MAX; turn++) {
-      const isDone = this.#disk.alive && holds()
-      if (!this.#disk.alive) throw new Error("the process has crashed")
-      if (this.#problem !== undefined) throw new Error(this.#problem)
-      if (isDone) return
-      await nextTurn()
-    }
-    throw new Error(`${what} never ends`)
+  /** Called when a wait has lasted suspiciously long. Returns whether it has removed a reason to wait. */
+  onStuck: () => boolean = () => false
+
+  /** Waits until `holds` returns true. */
+  until(what: string, holds: () => boolean): void {
+    if (this.within(PATIENCE_MS / 8, holds)) return
+    this.onStuck()
+    if (!this.within(PATIENCE_MS, holds)) throw new Error(`${what} never ends`)
   }
 
-  #begin<A>(effect: Effect.Effect<A, unknown, Scope.Scope>) {
-    return effect.pipe(
-      Scope.provide(this.#scope),
-      Effect.provideService(Clock.Clock, STANDING),
-      Effect.provideService(Logger.CurrentLoggers, new Set([this.#logger])),
-      Effect.runFork
-    )
+  /** Runs until `holds` returns true, for at most `ms`, and returns whether it did. Throws if the process has ended. */
+  within(ms: number, holds: () => boolean = () => false): boolean {
+    const endMicros = this.loop.nowMicros + ms * 1000
+    for (let turn = 0; turn < TURNS_MAX; turn++) {
+      const isDone = this.#disk.alive && holds()
+      if (this.#problem !== undefined) throw new Error(this.#problem)
+      if (!this.#disk.alive) throw CRASHED
+      if (isDone || this.loop.nowMicros >= endMicros) return isDone
+      this.loop.turn(endMicros)
+    }
+    throw new Error("the process is busy forever")
+  }
+
+  /** Runs this many turns of the event loop. */
+  turns(count: number): void {
+    this.within(count / 10)
   }
 }
+
+const clockOf = (loop: EventLoop, around: Surroundings): Clock.Clock => {
+  const wallNanos = () => BigInt(around.nowMillis) * 1_000_000n
+  const monotonicNanos = () => BigInt(Math.round(loop.nowMicros * 1000))
+  return {
+    currentTimeMillisUnsafe: () => around.nowMillis,
+    currentTimeMillis: Effect.sync(() => around.nowMillis),
+    currentTimeNanosUnsafe: wallNanos,
+    currentTimeNanos: Effect.sync(wallNanos),
+    monotonicTimeNanosUnsafe: monotonicNanos,
+    monotonicTimeNanos: Effect.sync(monotonicNanos),
+    sleep: loop.sleep
+  }
+}
+
+const buildLayers = Effect.fnUntraced(function* (around: Surroundings, failed: (error: WalFailed) => void) {
+  const { hasPeers, scrubs, inlineSnapshotBytesMax } = around
+  let flusher: Layers["flusher"] | undefined
+  const events = WalEvents.of({ committed: () => {}, failed, sealed: (sequence) => flusher?.sealed(sequence) })
+  const wal = yield* WalLayer.make({
+    directory: `${DATA}/wal`,
+    durability: "durable",
+    chunkBytes: 32 * 1024,
+    segmentChunks: 4,
+    blockBytesMax: 32 * 1024,
+    metadataReserveBytes: 8 * 1024,
+    expectedEnd: hasPeers ? yield* expectedWalEnd(DATA) : undefined
+  }).pipe(Effect.provideService(WalEvents, events))
+  if (hasPeers) yield* expectFiles(DATA, wal)
+  const options = { dataDir: DATA, decompress, hasPeers, directBytesMin: DIRECT_BYTES_MIN, inlineSnapshotBytesMax }
+  const scrub = { bytesPerSecond: 1e9, intervalMs: SCRUB_INTERVAL_MS }
+  const layers = LogCleaner.layer({ compress, settings: () => CLEANER }).pipe(
+    scrubs
+      ? Layer.merge(
+          Scrub.layer(
+            () => scrub,
+            () => () => {}
+          )
+        )
+      : (layer) => layer,
+    Layer.provideMerge(Flusher.layer),
+    Layer.provideMerge(PartitionStores.layer(options))
+  )
+  const built = yield* Effect.provideService(Layer.build(layers), Wal, wal)
+  flusher = Context.get(built, Flusher.Flusher)
+  const stores = Context.get(built, PartitionStores.PartitionStores)
+  return { wal, stores, flusher, cleaner: Context.get(built, LogCleaner.LogCleaner) }
+})

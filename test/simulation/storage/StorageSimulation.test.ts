@@ -3,26 +3,26 @@ import { parseSteps, showSteps, simulate, stepsOf } from "./StorageSimulation.ts
 
 it.each(Array.from({ length: 20 }, (_, i) => i + 1))(
   "the log matches the model across all restarts of seed %i",
-  async (seed) => {
-    expect(await simulate(seed), `npm run simulate:storage -- --seed ${seed} --shrink`).toBeUndefined()
+  (seed) => {
+    expect(simulate(seed), `npm run simulate:storage -- --seed ${seed} --shrink`).toBeUndefined()
   }
 )
 
-it("a recorded history replays identically, down to each disk operation", async () => {
-  const told = async (steps = stepsOf(3)) => {
+it("a recorded history replays identically, down to each disk operation", () => {
+  const told = (steps = stepsOf(3)) => {
     const lines: Array<string> = []
     const note = (line: string) => void lines.push(line)
-    await simulate(3, steps, { step: note, disk: note })
+    simulate(3, steps, { step: note, disk: note })
     return lines
   }
-  const first = await told()
+  const first = told()
   expect(first.length).toBeGreaterThan(200)
-  expect(await told(parseSteps(showSteps(stepsOf(3))))).toEqual(first)
+  expect(told(parseSteps(showSteps(stepsOf(3))))).toEqual(first)
 })
 
-it("a file that is deleted while the flusher syncs others causes no error", async () => {
+it("a file that is deleted while the flusher syncs others causes no error", () => {
   const steps =
     "compact:819 small:9 commit:727 commit:421 crash:587 others:345 crash:966 others:736 large:168 large:82 commit:646 crash:293 " +
     "others:842 flushPartition:613 stop:744 look:678 small:263 flushPartition:192 truncateTail:295 flushPartition:649 small:418 large:44 start:155 others:706"
-  expect(await simulate(12105, parseSteps(steps))).toBeUndefined()
+  expect(simulate(12105, parseSteps(steps))).toBeUndefined()
 })

@@ -17,7 +17,7 @@ import { append, openStream, readAll, SETTINGS } from "../../../packages/server/
 import { type Loss, SimulatedDisk } from "../../durability/SimulatedDisk.ts"
 import { seenIn } from "./LogComparison.ts"
 import { NOW_MILLIS } from "./LogModel.ts"
-import { type Layers, PLACED_BYTES_MIN, StorageProcess } from "./StorageProcess.ts"
+import { DIRECT_BYTES_MIN, type Layers, StorageProcess } from "./StorageProcess.ts"
 
 const timestamp = NOW_MILLIS
 /** Enough for anything that is not held back. */
@@ -44,12 +44,12 @@ class Replica {
   readonly layers: Layers
   readonly usually: SimulatedDisk["later"]
 
-  static async on(disk = new SimulatedDisk(1), flushes = true): Promise<Replica> {
+  static on(disk = new SimulatedDisk(1), flushes = true): Replica {
     const process = new StorageProcess(disk)
-    const replica = new Replica(disk, process, await process.start())
+    const replica = new Replica(disk, process, process.start())
     if (replica.store.hostedAt === 0) replica.store.noteHosted(1)
     if (flushes) replica.layers.flusher.start()
-    await replica.put()
+    replica.put()
     return replica
   }
 
@@ -69,9 +69,9 @@ class Replica {
     return this.process.run("a flush", this.layers.wal.awaitDurable)
   }
 
-  async flushed(...batches: ReadonlyArray<Uint8Array>) {
-    await this.put(...batches)
-    await this.process.run("a flush to segment files", this.layers.flusher.flushNow(this.store))
+  flushed(...batches: ReadonlyArray<Uint8Array>) {
+    this.put(...batches)
+    this.process.run("a flush to segment files", this.layers.flusher.flushNow(this.store))
   }
 
   compaction() {
@@ -126,103 +126,103 @@ class Replica {
   }
 
   /** Returns the names of the records that a read_committed consumer gets. */
-  async names() {
+  names() {
     const { store } = this
-    const bytes = await this.process.run("a read", readAll(store, store.logStartOffset, store.logEndOffset, 1e6))
+    const bytes = this.process.run("a read", readAll(store, store.logStartOffset, store.logEndOffset, 1e6))
     const seen = [...seenIn(store, bytes).values()]
     return seen.filter(({ name, isDropped }) => !isDropped && !name.includes("/")).map(({ name }) => name)
   }
 }
 
 /** The replica is added again: its log has nothing of the former one, also after a checkpoint and a crash. */
-const expectNewLog = async (replica: Replica): Promise<void> => {
+const expectNewLog = (replica: Replica): void => {
   replica.store.noteHosted(3)
-  await replica.put(record("new"))
-  await replica.process.run("a checkpoint", replica.layers.stores.checkpoint)
-  expect(await (await replica.crashed()).names()).toEqual(["new"])
+  replica.put(record("new"))
+  replica.process.run("a checkpoint", replica.layers.stores.checkpoint)
+  expect(replica.crashed().names()).toEqual(["new"])
 }
 
 describe("a replica that leaves the node", () => {
-  it("stays removed after a crash that lost the WAL record of its removal but not the removal of its files", async () => {
-    const replica = await Replica.on()
-    await replica.flushed(record("a"))
-    await replica.process.run("a checkpoint", replica.layers.stores.checkpoint)
+  it("stays removed after a crash that lost the WAL record of its removal but not the removal of its files", () => {
+    const replica = Replica.on()
+    replica.flushed(record("a"))
+    replica.process.run("a checkpoint", replica.layers.stores.checkpoint)
     replica.leaveAndReturn()
-    const next = await replica.crashed()
+    const next = replica.crashed()
     next.layers.stores.sweep(() => true)
-    await next.turns()
-    expect((await next.crashed("killed")).store).toMatchObject({ hostedAt: 2, logEndOffset: 0 })
+    next.turns()
+    expect(next.crashed("killed").store).toMatchObject({ hostedAt: 2, logEndOffset: 0 })
   })
 
   it.each([true, false])(
     "leaves nothing to its next log after a crash that undid the removal of its files (recorded: %s)",
-    async (noted) => {
-      const replica = await Replica.on()
-      await replica.flushed(record("old"), record("older"))
+    (noted) => {
+      const replica = Replica.on()
+      replica.flushed(record("old"), record("older"))
       const { store } = replica
       replica.layers.stores.drop(store, 2)
       if (noted) replica.layers.stores.noteDropped(1, 2)
-      await replica.put()
+      replica.put()
       const disk = replica.disk.crash("lost", 1)
       replica.process.abandon()
       const process = new StorageProcess(disk)
-      const next = new Replica(disk, process, await process.start())
+      const next = new Replica(disk, process, process.start())
       expect(disk.service.exists(store.segments.directory)).toBe(true)
       next.layers.stores.dropRemains(store.identity, 2)
       next.layers.stores.sweep(() => true)
       expect(disk.service.exists(store.segments.directory)).toBe(false)
       next.store.noteHosted(3)
-      await next.put()
-      expect(await (await next.crashed()).names()).toEqual([])
+      next.put()
+      expect(next.crashed().names()).toEqual([])
     }
   )
 
-  it("leaves nothing to its next log after a crash that lost the WAL record of its removal but not a checkpoint", async () => {
-    const replica = await Replica.on()
-    await replica.put(record("old"), record("older"))
+  it("leaves nothing to its next log after a crash that lost the WAL record of its removal but not a checkpoint", () => {
+    const replica = Replica.on()
+    replica.put(record("old"), record("older"))
     replica.layers.stores.drop(replica.store, 2)
-    await replica.process.run("a checkpoint", replica.layers.stores.checkpoint)
-    const next = await replica.crashed()
-    expect(await next.names()).toEqual([])
-    await expectNewLog(next)
+    replica.process.run("a checkpoint", replica.layers.stores.checkpoint)
+    const next = replica.crashed()
+    expect(next.names()).toEqual([])
+    expectNewLog(next)
   })
 
-  it("leaves nothing to a next log that is checkpointed before either is recorded in the WAL", async () => {
-    const replica = await Replica.on()
-    await replica.put(record("old"), record("older"))
+  it("leaves nothing to a next log that is checkpointed before either is recorded in the WAL", () => {
+    const replica = Replica.on()
+    replica.put(record("old"), record("older"))
     replica.layers.stores.drop(replica.store, 2)
     expect(replica.store.logEndOffset).toBe(0)
-    await replica.process.run("a checkpoint", replica.layers.stores.checkpoint)
-    const next = await replica.crashed()
-    expect(await next.names()).toEqual([])
-    await expectNewLog(next)
+    replica.process.run("a checkpoint", replica.layers.stores.checkpoint)
+    const next = replica.crashed()
+    expect(next.names()).toEqual([])
+    expectNewLog(next)
   })
 
-  it("leaves nothing to its next log if a start had no space to record the removal, and reports that", async () => {
-    const replica = await Replica.on()
-    await replica.flushed(record("old"), record("older"))
-    await replica.put(record("oldest"))
+  it("leaves nothing to its next log if a start had no space to record the removal, and reports that", () => {
+    const replica = Replica.on()
+    replica.flushed(record("old"), record("older"))
+    replica.put(record("oldest"))
     replica.store.notePromise(7)
-    await replica.put()
+    replica.put()
     const disk = replica.disk.crash("lost", 1)
     replica.process.abandon()
     const process = new StorageProcess(disk)
-    const next = new Replica(disk, process, await process.start())
+    const next = new Replica(disk, process, process.start())
     const { stores, wal } = next.layers
     const said = vi.spyOn(stores.context, "warn").mockImplementation(() => {})
     vi.spyOn(wal, "reserve").mockReturnValueOnce(-1)
     stores.dropRemains(replica.store.identity, 2)
     expect(said).toHaveBeenCalledExactlyOnceWith(expect.stringContaining("until the next start"))
     stores.sweep(() => true)
-    await expectNewLog(next)
+    expectNewLog(next)
     expect(next.store.promised).toBe(7)
   })
 
-  it("adds nothing to its next log's files through a write that was waiting for space", async () => {
-    const replica = await Replica.on()
-    const large = () => record("old", {}, PLACED_BYTES_MIN)
-    await replica.put(large())
-    await replica.put(large())
+  it("adds nothing to its next log's files through a write that was waiting for space", () => {
+    const replica = Replica.on()
+    const large = () => record("old", {}, DIRECT_BYTES_MIN)
+    replica.put(large())
+    replica.put(large())
     const { store } = replica
     replica.layers.stores.drop(store, 2)
     const { directory } = replica.store.segments
@@ -230,149 +230,149 @@ describe("a replica that leaves the node", () => {
     saveLeaderProducers(store)
     expect(replica.disk.service.exists(directory)).toBe(false)
     replica.layers.stores.noteDropped(1, 2)
-    await expectNewLog(replica)
+    expectNewLog(replica)
   })
 
-  it("loses no file of its next log to a pending removal for the old log", async () => {
-    const replica = await Replica.on()
-    await replica.flushed(record("old"))
+  it("loses no file of its next log to a pending removal for the old log", () => {
+    const replica = Replica.on()
+    replica.flushed(record("old"))
     replica.store.startAt(1)
     replica.leaveAndReturn()
-    await replica.flushed(record("new"))
+    replica.flushed(record("new"))
     replica.layers.stores.context.removals.hurry()
-    await replica.turns()
-    expect(await replica.names()).toEqual(["new"])
+    replica.turns()
+    expect(replica.names()).toEqual(["new"])
   })
 
-  it("loses no file to a flush of the old log, and reports nothing", async () => {
-    const replica = await Replica.on()
-    await replica.put(record("old"))
+  it("loses no file to a flush of the old log, and reports nothing", () => {
+    const replica = Replica.on()
+    replica.put(record("old"))
     const held = replica.hold(".log")
     replica.process.fork(replica.layers.flusher.flushNow(replica.store))
-    await replica.process.until("a sync", () => held.length > 0)
+    replica.process.until("a sync", () => held.length > 0)
     replica.disk.later = replica.usually
     replica.leaveAndReturn()
-    for (const name of ["a", "b"]) await replica.put(record(name, {}, PLACED_BYTES_MIN))
+    for (const name of ["a", "b"]) replica.put(record(name, {}, DIRECT_BYTES_MIN))
     held[0]!()
-    await replica.turns()
-    expect(await replica.names()).toEqual(["a", "b"])
+    replica.turns()
+    expect(replica.names()).toEqual(["a", "b"])
   })
 })
 
 describe("the producer state that a leader sends to a reset log", () => {
-  it("survives a crash, even as the first write to a data directory", async () => {
-    const replica = await Replica.on()
+  it("survives a crash, even as the first write to a data directory", () => {
+    const replica = Replica.on()
     replica.reset(5, 8)
-    await replica.put()
-    expect((await replica.crashed()).producers).toEqual([8])
+    replica.put()
+    expect(replica.crashed().producers).toEqual([8])
   })
 
-  it("does not replace the only durable snapshot", async () => {
-    const replica = await Replica.on()
+  it("does not replace the only durable snapshot", () => {
+    const replica = Replica.on()
     replica.reset(5, 8)
-    const unsynced = await replica.process.run("a snapshot", writeSnapshot(replica.store))
+    const unsynced = replica.process.run("a snapshot", writeSnapshot(replica.store))
     unsynced.close()
     replica.reset(9, 6)
-    expect((await replica.crashed()).producers).toEqual([8])
+    expect(replica.crashed().producers).toEqual([8])
   })
 
-  it("survives a kill during one snapshot and a power failure during the next", async () => {
+  it("survives a kill during one snapshot and a power failure during the next", () => {
     for (let seed = 1; seed <= 40; seed++) {
-      const replica = await Replica.on()
+      const replica = Replica.on()
       replica.reset(5, 8)
-      await replica.put(record("a", by(7)))
-      await replica.process.run("a snapshot", writeSnapshot(replica.store))
-      const next = await replica.crashed("killed")
-      await next.put(record("b", by(6)))
-      await next.process.run("a snapshot", writeSnapshot(next.store))
-      expect((await next.crashed("some", seed)).producers).toEqual([6, 7, 8])
+      replica.put(record("a", by(7)))
+      replica.process.run("a snapshot", writeSnapshot(replica.store))
+      const next = replica.crashed("killed")
+      next.put(record("b", by(6)))
+      next.process.run("a snapshot", writeSnapshot(next.store))
+      expect(next.crashed("some", seed).producers).toEqual([6, 7, 8])
     }
   })
 
-  it("is not mistaken for the state of the old log, which a crash has brought back", async () => {
-    const replica = await Replica.on()
-    await replica.flushed(record("a", by(7)))
+  it("is not mistaken for the state of the old log, which a crash has brought back", () => {
+    const replica = Replica.on()
+    replica.flushed(record("a", by(7)))
     replica.reset(5, 8)
-    const next = await replica.crashed("killed")
-    expect([await next.names(), next.producers]).toEqual([["a"], [7]])
+    const next = replica.crashed("killed")
+    expect([next.names(), next.producers]).toEqual([["a"], [7]])
   })
 })
 
-it("a replica that restarts while it is being added keeps its records, even through the next crash", async () => {
-  const replica = await Replica.on()
-  await replica.flushed(record("a"))
-  await replica.put(record("b"))
-  const next = await replica.crashed()
+it("a replica that restarts while it is being added keeps its records, even through the next crash", () => {
+  const replica = Replica.on()
+  replica.flushed(record("a"))
+  replica.put(record("b"))
+  const next = replica.crashed()
   next.store.noteHosted(5)
-  await next.put(record("c"))
-  expect(await (await next.crashed()).names()).toEqual(["a", "b", "c"])
+  next.put(record("c"))
+  expect(next.crashed().names()).toEqual(["a", "b", "c"])
 })
 
 describe("aborted transactions", () => {
-  it("stay hidden if a crash undoes the deletion of their records", async () => {
-    const replica = await Replica.on()
-    await replica.put(record("aborted", by(7, 0, true)), marker(7, false), record("b"))
+  it("stay hidden if a crash undoes the deletion of their records", () => {
+    const replica = Replica.on()
+    replica.put(record("aborted", by(7, 0, true)), marker(7, false), record("b"))
     replica.store.startAt(2)
     saveProducers(replica.store)
-    expect(await (await replica.crashed("killed")).names()).toEqual(["b"])
+    expect(replica.crashed("killed").names()).toEqual(["b"])
   })
 
-  it("that compaction has removed hide nothing later, though the write-ahead log still has them", async () => {
-    const replica = await Replica.on()
-    replica.settings.segmentBytes = 1.5 * PLACED_BYTES_MIN
-    await replica.put(record("aborted", by(7, 0, true)), marker(7, false), record("b", by(7, 1, true)), marker(7, true))
+  it("that compaction has removed hide nothing later, though the write-ahead log still has them", () => {
+    const replica = Replica.on()
+    replica.settings.segmentBytes = 1.5 * DIRECT_BYTES_MIN
+    replica.put(record("aborted", by(7, 0, true)), marker(7, false), record("b", by(7, 1, true)), marker(7, true))
     for (const name of ["c", "d", "e"]) {
       replica.settings.compacts = false
-      await replica.put(record(name, {}, PLACED_BYTES_MIN))
-      if (name !== "c") await replica.process.run("compaction", replica.compaction())
+      replica.put(record(name, {}, DIRECT_BYTES_MIN))
+      if (name !== "c") replica.process.run("compaction", replica.compaction())
     }
-    expect(await (await replica.crashed()).names()).toEqual(["b", "c", "d", "e"])
+    expect(replica.crashed().names()).toEqual(["b", "c", "d", "e"])
   })
 })
 
 describe("a truncation", () => {
-  it("reaches no file before its WAL record is durable, even if the flusher is waiting for another truncation", async () => {
-    const replica = await Replica.on()
-    await replica.flushed(record("a"), record("b"), record("c"))
-    await replica.process.run("a checkpoint", replica.layers.stores.checkpoint)
+  it("reaches no file before its WAL record is durable, even if the flusher is waiting for another truncation", () => {
+    const replica = Replica.on()
+    replica.flushed(record("a"), record("b"), record("c"))
+    replica.process.run("a checkpoint", replica.layers.stores.checkpoint)
     const held = replica.hold(".wal")
     replica.store.truncateTo(2)
     replica.process.fork(replica.layers.flusher.flushNow(replica.store))
-    await replica.turns()
+    replica.turns()
     const truncations = replica.disk.counts.get("truncate")
     replica.store.truncateTo(1)
     held[0]!()
-    await replica.turns()
+    replica.turns()
     expect(replica.disk.counts.get("truncate")).toBe(truncations)
   })
 
-  it("of a whole file that was truncated before leaves nothing to sync", async () => {
-    const replica = await Replica.on()
-    await replica.flushed(record("a"), record("b"))
+  it("of a whole file that was truncated before leaves nothing to sync", () => {
+    const replica = Replica.on()
+    replica.flushed(record("a"), record("b"))
     replica.store.truncateTo(1)
-    await replica.flushed()
+    replica.flushed()
     replica.store.truncateTo(0)
-    await expect(replica.process.stop()).resolves.toBeUndefined()
+    expect(replica.process.stop()).resolves.toBeUndefined()
   })
 
-  it("keeps the producer state of deleted records, wherever a crash interrupts it", async () => {
+  it("keeps the producer state of deleted records, wherever a crash interrupts it", () => {
     for (let operations = 0; operations < 5; operations++) {
-      const replica = await Replica.on()
+      const replica = Replica.on()
       replica.reset(5, 8)
-      await replica.flushed(record("a", by(7)))
-      await replica.flushed(record("b", by(7, 1)))
+      replica.flushed(record("a", by(7)))
+      replica.flushed(record("b", by(7, 1)))
       let [left, disk] = [operations, replica.disk]
       replica.disk.onOperation = () => {
         if (left-- === 0) disk = disk.crash("killed", 1)
       }
       replica.store.truncateTo(5)
-      expect((await Replica.on(disk)).producers).toEqual([7, 8])
+      expect(Replica.on(disk).producers).toEqual([7, 8])
     }
   })
 
-  it("of more batches than are remembered keeps the state from a deleted transaction marker", async () => {
-    const replica = await Replica.on()
-    await replica.put(marker(7, true), ...Array.from({ length: 6 }, (_, i) => record("a", by(7, i, true))))
+  it("of more batches than are remembered keeps the state from a deleted transaction marker", () => {
+    const replica = Replica.on()
+    replica.put(marker(7, true), ...Array.from({ length: 6 }, (_, i) => record("a", by(7, i, true))))
     replica.store.startAt(1)
     replica.store.truncateTo(1)
     const { producers } = replica.store
@@ -380,50 +380,50 @@ describe("a truncation", () => {
   })
 })
 
-it("records committed by other replicas are not flushed before this WAL has them, or the files' end would be unknown", async () => {
-  const replica = await Replica.on()
-  await replica.flushed(record("a"))
+it("records committed by other replicas are not flushed before this WAL has them, or the files' end would be unknown", () => {
+  const replica = Replica.on()
+  replica.flushed(record("a"))
   const written: Array<string> = []
   replica.disk.onWrite = (path) => written.push(path)
   replica.hold(".wal")
   append(replica.store, record("b"))
   replica.process.fork(replica.layers.flusher.flushNow(replica.store))
-  await replica.turns()
+  replica.turns()
   expect(written.filter((path) => path.endsWith(".log"))).toEqual([])
 })
 
-it("a segment of the write-ahead log stays until the deletion of its records is durable", async () => {
-  const replica = await Replica.on()
+it("a segment of the write-ahead log stays until the deletion of its records is durable", () => {
+  const replica = Replica.on()
   const { wal, stores, flusher } = replica.layers
   const held = replica.hold(".log")
-  while (!wal.segments()[0]!.sealed) await replica.put(record("a", {}, 9000))
+  while (!wal.segments()[0]!.sealed) replica.put(record("a", {}, 9000))
   replica.process.fork(flusher.idle)
-  await replica.process.until("a sync", () => held.length > 0)
-  await replica.process.run("a checkpoint", stores.checkpoint)
+  replica.process.until("a sync", () => held.length > 0)
+  replica.process.run("a checkpoint", stores.checkpoint)
   replica.hold(".wal")
   replica.store.startAt(replica.store.logEndOffset)
   held[0]!()
-  await replica.turns()
+  replica.turns()
   expect(flusher.stats.segments).toBe(0)
 })
 
-it("a torn file whose records have since been deleted is not damage, and is removed", async () => {
-  const replica = await Replica.on()
-  await replica.put(record("a"))
+it("a torn file whose records have since been deleted is not damage, and is removed", () => {
+  const replica = Replica.on()
+  replica.put(record("a"))
   const held = replica.hold(".log")
   replica.process.fork(replica.layers.flusher.flushNow(replica.store))
-  await replica.process.until("a sync", () => held.length > 0)
+  replica.process.until("a sync", () => held.length > 0)
   replica.store.startAt(1)
-  await replica.put()
+  replica.put()
   const path = `${replica.store.segments.directory}/${segmentName(0)}.log`
   replica.disk.service.open(path, "write").write(new Uint8Array(20), 0, 20, 0)
-  const next = await replica.crashed("killed")
-  await next.process.stop()
+  const next = replica.crashed("killed")
+  next.process.stop()
   expect(next.disk.service.exists(path)).toBe(false)
 })
 
-it("a batch that was relocated and then flushed alone does not lose the batches after it", async () => {
-  const replica = await Replica.on(new SimulatedDisk(1), false)
+it("a batch that was relocated and then flushed alone does not lose the batches after it", () => {
+  const replica = Replica.on(new SimulatedDisk(1), false)
   const { wal, flusher } = replica.layers
   const other = openStream(replica.layers, 2)
   const fill = (sequence: number) =>
@@ -432,46 +432,46 @@ it("a batch that was relocated and then flushed alone does not lose the batches 
       append(other, record("other", {}, 9000))
       return false
     })
-  await replica.put(record("a"))
-  await fill(0)
-  await replica.put(record("b", {}, 9000), record("c", {}, 9000))
-  await fill(1)
-  await replica.put()
+  replica.put(record("a"))
+  fill(0)
+  replica.put(record("b", {}, 9000), record("c", {}, 9000))
+  fill(1)
+  replica.put()
   // Runs between the two segments, when the copy of the first batch is in the third.
   flusher.dependent("a request", () => Effect.sync(() => replica.process.fork(flusher.flushNow(replica.store, 1))))
   flusher.start()
-  await replica.process.run("settling", flusher.idle)
-  await replica.put(record("d"))
-  await replica.turns()
-  expect(await (await replica.crashed()).names()).toEqual(["a", "b", "c", "d"])
+  replica.process.run("settling", flusher.idle)
+  replica.put(record("d"))
+  replica.turns()
+  expect(replica.crashed().names()).toEqual(["a", "b", "c", "d"])
 })
 
-it.each(["deletion", "cut"])("compaction yields to a %s at any moment, and continues afterward", async (change) => {
+it.each(["deletion", "cut"])("compaction yields to a %s at any moment, and continues afterward", (change) => {
   for (let turns = 0; turns < 24; turns++) {
-    const replica = await Replica.on()
-    await replica.flushed(record("a"), record("k1"), record("k2"))
-    await replica.put(record("z"))
+    const replica = Replica.on()
+    replica.flushed(record("a"), record("k1"), record("k2"))
+    replica.put(record("z"))
     replica.process.fork(replica.compaction())
-    await replica.turns(turns)
+    replica.turns(turns)
     if (change === "deletion") replica.store.startAt(3)
     else replica.store.truncateTo(1)
-    await replica.turns()
-    await replica.flushed(record("m1"), record("m2"))
-    await replica.put(record("y"))
-    await replica.process.run("compaction", replica.compaction())
-    expect(await (await replica.crashed()).names()).toEqual([change === "cut" ? "a" : "z", "m2", "y"])
+    replica.turns()
+    replica.flushed(record("m1"), record("m2"))
+    replica.put(record("y"))
+    replica.process.run("compaction", replica.compaction())
+    expect(replica.crashed().names()).toEqual([change === "cut" ? "a" : "z", "m2", "y"])
   }
 })
 
-it("a file of an unfinished flush that a power failure brings back after a clean stop does not become part of the log", async () => {
-  const replica = await Replica.on()
-  await replica.flushed(record("a"))
+it("a file of an unfinished flush that a power failure brings back after a clean stop does not become part of the log", () => {
+  const replica = Replica.on()
+  replica.flushed(record("a"))
   const { directory } = replica.store.segments
-  await replica.process.stop()
+  replica.process.stop()
   replica.disk.service.open(`${directory}/${segmentName(2)}.log`, "create").datasyncNow()
   replica.disk.service.syncDirectory(directory)
-  const next = await replica.crashed()
-  await next.flushed(record("b"), record("c"))
-  await next.process.run("a checkpoint", next.layers.stores.checkpoint)
-  expect(await (await next.crashed()).names()).toEqual(["a", "b", "c"])
+  const next = replica.crashed()
+  next.flushed(record("b"), record("c"))
+  next.process.run("a checkpoint", next.layers.stores.checkpoint)
+  expect(next.crashed().names()).toEqual(["a", "b", "c"])
 })

@@ -2,8 +2,9 @@
  * `npm run simulate:storage`: runs many seeds, or one seed with its history. `docs/internals/simulation.md` lists the
  * options.
  */
+import { setImmediate as nextTurn } from "node:timers/promises"
 import { parseArgs } from "node:util"
-import { parseSteps, showSteps, shrink, simulate, stepsOf } from "./StorageSimulation.ts"
+import { kindOf, parseSteps, showSteps, shrink, simulate, stepsOf } from "./StorageSimulation.ts"
 
 const { values } = parseArgs({
   options: {
@@ -16,31 +17,50 @@ const { values } = parseArgs({
   }
 })
 
+/** The number of failed seeds that are printed per kind of failure. */
+const EXAMPLES_MAX = 3
+
 const print = (line: string): void => void process.stdout.write(`${line}\n`)
 
-const one = async (seed: number): Promise<boolean> => {
+const one = (seed: number): boolean => {
   let steps = values.steps === undefined ? stepsOf(seed) : parseSteps(values.steps)
-  const first = values.shrink ? await simulate(seed, steps) : undefined
-  if (first !== undefined) steps = await shrink(seed, steps, first)
-  const failure = await simulate(seed, steps, values.disk ? { step: print, disk: print } : { step: print })
+  const first = values.shrink ? simulate(seed, steps) : undefined
+  if (first !== undefined) steps = shrink(seed, steps, first)
+  const failure = simulate(seed, steps, values.disk ? { step: print, disk: print } : { step: print })
   print(failure === undefined ? `seed ${seed} passed` : `FAILED: --seed ${seed} --steps "${showSteps(steps)}"`)
   return failure === undefined
 }
 
-const many = async (from: number, count: number): Promise<boolean> => {
-  let failed = 0
-  let seed = from
-  const endMs = performance.now() + Number(values.minutes ?? Number.POSITIVE_INFINITY) * 60_000
-  for (; seed < from + count && performance.now() < endMs; seed++) {
-    const failure = await simulate(seed)
+const count = (counts: Map<string, number>, what: string): number => {
+  counts.set(what, (counts.get(what) ?? 0) + 1)
+  return counts.get(what)!
+}
+
+const many = async (from: number, seedsMax: number): Promise<boolean> => {
+  // Every simulated disk error would otherwise capture a stack.
+  Error.stackTraceLimit = 0
+  const [seedsThatReach, failures] = [new Map<string, number>(), new Map<string, number>()]
+  const startMs = performance.now()
+  const endMs = startMs + Number(values.minutes ?? Number.POSITIVE_INFINITY) * 60_000
+  let [seeds, failed] = [0, 0]
+  for (; seeds < seedsMax && performance.now() < endMs; seeds++) {
+    const [seed, reached] = [from + seeds, new Set<string>()]
+    const failure = simulate(seed, stepsOf(seed), { reached: (what) => void reached.add(what) })
+    for (const what of reached) count(seedsThatReach, what)
+    // The targets of weak references are collected only between turns.
+    await nextTurn()
     if (failure === undefined) continue
     failed++
-    print(`seed ${seed} FAILED: ${failure.split("\n")[0]}`)
+    if (count(failures, kindOf(failure)) <= EXAMPLES_MAX) print(`seed ${seed} FAILED: ${failure.split("\n")[0]}`)
   }
-  print(`${seed - from - failed} of ${seed - from} seeds passed`)
+  print("Seeds that reached each case:")
+  for (const what of [...seedsThatReach.keys()].sort())
+    print(`${String(seedsThatReach.get(what)).padStart(8)}  ${what}`)
+  for (const [kind, times] of failures) print(`${String(times).padStart(8)}  FAILED: ${kind}`)
+  print(`${seeds - failed} of ${seeds} seeds passed, ${((performance.now() - startMs) / seeds).toFixed(1)} ms per seed`)
   return failed === 0
 }
 
 const from = Number(values.seed)
 const isOne = values.seeds === undefined && values.minutes === undefined
-process.exitCode = (await (isOne ? one(from) : many(from, Number(values.seeds ?? Number.POSITIVE_INFINITY)))) ? 0 : 1
+process.exitCode = (isOne ? one(from) : await many(from, Number(values.seeds ?? Number.POSITIVE_INFINITY))) ? 0 : 1

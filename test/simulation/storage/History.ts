@@ -1,0 +1,121 @@
+/** The state of a simulation that outlives its processes. */
+import type { Prng } from "@chronik-effect/core/base/Prng.ts"
+import type { TopicSettings } from "@chronik-effect/core/config/TopicSettings.ts"
+import { SETTINGS } from "../../../packages/server/test/storage/log/PartitionStoreWorld.ts"
+import type { Damage } from "./Damage.ts"
+import type { Trouble } from "./DiskTrouble.ts"
+import { Excuses, emptyLog, type LogState, NOW_MILLIS, type Workload } from "./LogModel.ts"
+import type { Surroundings } from "./StorageProcess.ts"
+
+export const HOUR_MS = 3_600_000
+export const FILE_DELETE_DELAY_MS_MAX = 3_000
+
+/** One partition of one topic. It is dropped and created again under the same log id, until its topic is deleted. */
+export interface LogHistory {
+  readonly logId: number
+  readonly settings: Omit<TopicSettings, "compacts"> & { compacts: boolean }
+  readonly excuses: Excuses
+  /** The states that a crash may leave, each with the WAL's end address after it. The last one is the current state. */
+  states: Array<{ readonly log: LogState; address: number }>
+  committed: number
+  /** Compaction has relied on the log below this offset, so no truncation may go there. */
+  cleanable: number
+  /** The damage to its files that has not been repaired. */
+  damage: Array<Damage>
+  /** Whether a fault has given the replica a reason to fail. */
+  mayFail: boolean
+}
+
+export interface Watch {
+  readonly step?: (line: string) => void
+  readonly disk?: (line: string) => void
+  /** Called each time that a history reaches a kind of fault or a case of recovery. */
+  readonly reached?: (what: string) => void
+}
+
+export class History implements Surroundings, Workload {
+  readonly numberedShare: number
+  readonly tombstoneShare: number
+  readonly hasSlowWal: boolean
+  readonly hasPeers: boolean
+  readonly scrubs: boolean
+  readonly inlineSnapshotBytesMax: number
+  readonly say: (line: string) => void
+  readonly reached: (what: string) => void
+  /** Most steps go to the first log. */
+  readonly logs: Array<LogHistory>
+  /** A log that only advances the WAL. */
+  fillerId: number
+  readonly deletedIds = new Set<number>()
+  nowMillis = NOW_MILLIS
+  serial = 0
+  starts = 0
+  trouble: Trouble | undefined
+  /** Whether the disk has rejected an operation of the current process. */
+  wasRejected = false
+  /** The damage to the WAL or the checkpoint that has not been repaired. */
+  nodeDamage: Array<Damage> = []
+  readonly #settings: TopicSettings
+  #lastLogId = 0
+
+  constructor(random: Prng, watch: Watch) {
+    this.#settings = {
+      ...SETTINGS,
+      segmentBytes: random.pick([20_000, 50_000, 400_000]),
+      fileDeleteDelayMs: random.pick([0, FILE_DELETE_DELAY_MS_MAX]),
+      maxCompactionLagMs: 1e12,
+      minCleanableDirtyRatio: 0,
+      deleteRetentionMs: random.pick([0, HOUR_MS]),
+      producerExpirationMs: random.pick([2, 5]) * HOUR_MS
+    }
+    this.numberedShare = random.pick([0, 0.2, 0.8, 0.8, 1])
+    this.tombstoneShare = random.pick([0, 0.3, 0.6])
+    this.hasSlowWal = random.chance(0.5)
+    this.hasPeers = random.chance(0.5)
+    this.scrubs = random.chance(0.3)
+    this.inlineSnapshotBytesMax = random.pick([0, 200, 4096])
+    this.say = watch.step ?? (() => {})
+    this.reached = watch.reached ?? (() => {})
+    this.logs = [this.newLog(), this.newLog()]
+    this.fillerId = this.newLogId()
+  }
+
+  newLogId(): number {
+    return ++this.#lastLogId
+  }
+
+  newLog(): LogHistory {
+    return {
+      logId: this.newLogId(),
+      settings: { ...this.#settings },
+      excuses: new Excuses(),
+      states: [{ log: emptyLog(0), address: 0 }],
+      committed: 0,
+      cleanable: 0,
+      damage: [],
+      mayFail: false
+    }
+  }
+
+  readonly expectsErrors = (): boolean =>
+    this.wasRejected || this.nodeDamage.length > 0 || this.logs.some(({ mayFail }) => mayFail)
+
+  /** Runs `look` while the disk has no trouble. */
+  untroubled<A>(look: () => A): A {
+    const { trouble } = this
+    this.trouble = undefined
+    try {
+      return look()
+    } finally {
+      this.trouble = trouble
+    }
+  }
+
+  /** Ends the disk's trouble, and returns whether it had any. */
+  heal(): boolean {
+    if (this.trouble === undefined) return false
+    this.say("the disk recovers")
+    this.trouble = undefined
+    return true
+  }
+}

@@ -1,0 +1,56 @@
+/** Finds the state of the model that a store holds, and checks that every error in reading it has a cause. */
+import type { PartitionStore } from "@chronik-effect/server/storage/log/PartitionStore.ts"
+import type { History, LogHistory } from "./History.ts"
+import { differenceOf, type Finding, seenIn } from "./LogComparison.ts"
+import type { LogState } from "./LogModel.ts"
+import type { StorageProcess } from "./StorageProcess.ts"
+import { type Contents, readLog } from "./StoredLog.ts"
+
+const outlineOf = (log: Omit<LogState, "entries" | "epochs">): string =>
+  `${log.start}-${log.end}@${log.hostedAt} (committed ${Math.max(log.start, log.highWatermark)}, promised ${log.promised})`
+
+/** Returns the one of `logs` that the store holds. Throws if there is none. */
+export const matchingState = (
+  history: History,
+  process: StorageProcess,
+  model: LogHistory,
+  store: PartitionStore,
+  logs: ReadonlyArray<LogState>
+): LogState => {
+  const { logStartOffset: start, logEndOffset: end, notedHighWatermark: highWatermark, hostedAt, promised } = store
+  const outline = outlineOf({ start, end, highWatermark, hostedAt, promised })
+  const files = store.segments.files.map((file) => `${file.baseOffset}-${file.endOffset}`)
+  history.say(`${model.logId}: found ${outline}, files ${files.join(" ")}, clean to ${store.cleanedOffset}`)
+  const alike = logs.filter((log) => outlineOf(log) === outline)
+  if (alike.length === 0)
+    throw new Error(`the log is ${outline}, not ${[...new Set(logs.map(outlineOf))].join(" or ")}`)
+  const contents = history.untroubled(() => process.run("a read", readLog(store, model.mayFail)))
+  checkErrors(history, model, store, contents)
+  const found: Finding = {
+    store,
+    seen: seenIn(store, contents.bytes),
+    unreadable: new Set(contents.errors.keys()),
+    hasProducers: !(store.hasPartialProducers && store.failure !== undefined)
+  }
+  const differences = new Set<string>()
+  // Unreadable records match anything, including the later records that never replaced them.
+  for (const log of found.unreadable.size > 0 ? alike : alike.toReversed()) {
+    const difference = differenceOf(found, log, model.excuses)
+    if (difference === undefined) return log
+    differences.add(difference)
+  }
+  throw new Error([...differences].join("; or "))
+}
+
+const checkErrors = (history: History, model: LogHistory, store: PartitionStore, { errors }: Contents): void => {
+  const { failure } = store
+  if (failure !== undefined && !model.mayFail) throw new Error(`a replica has failed without cause: ${failure.reason}`)
+  if (failure !== undefined) history.reached(`outcome: a replica has failed as ${failure.kind}`)
+  if (errors.size > 0) history.reached("outcome: a read reports damage")
+  for (const [offset, error] of errors) {
+    const path = offset < store.segments.endOffset ? store.segments.find(offset)?.logPath : undefined
+    const isDamaged = model.damage.some(({ paths }) => paths.includes(path ?? "")) || history.nodeDamage.length > 0
+    if (!isDamaged) throw new Error(`an intact record cannot be read, at ${offset}: ${error.message}`)
+    if (error.isDamage !== true && failure === undefined) throw new Error(`damage is not reported: ${error.message}`)
+  }
+}
