@@ -1,0 +1,90 @@
+/** The directories of failed replicas that were dropped. Each is kept until a healthy copy of its log exists. */
+import { DiskError } from "../../io/Disk.ts"
+import { baseOffsetIn, LOG_SUFFIX } from "../segment/Names.ts"
+import type { PartitionStore } from "./PartitionStore.ts"
+import type { StoreContext } from "./StoreContext.ts"
+
+export interface KeptLog {
+  readonly name: string
+  readonly path: string
+  /** The end offset of the metadata entry that removed the replica. */
+  readonly at: number
+}
+
+export class KeptLogs {
+  readonly #context: StoreContext
+  readonly #kept = new Map<number, KeptLog>()
+
+  constructor(context: StoreContext) {
+    this.#context = context
+    for (const logId of context.journal.logs.keys()) this.follow(logId)
+  }
+
+  /** By log id. */
+  get all(): ReadonlyMap<number, KeptLog> {
+    return this.#kept
+  }
+
+  /** Takes note of the directory that the manifest keeps for a log. */
+  follow(logId: number): void {
+    const { disk, directory, journal } = this.#context
+    const { kept } = journal.log(logId).state
+    if (kept !== undefined) this.#kept.set(logId, { ...kept, path: disk.join(directory, kept.name) })
+  }
+
+  /** Deletes the directory, once a healthy copy has replaced it. */
+  delete(logId: number): void {
+    const { path } = this.#kept.get(logId)!
+    this.#release(logId)
+    this.#context.garbage.remove(path)
+  }
+
+  /**
+   * Renames the directory so that nothing deletes it. Used when the partition has lost the replicas that this replica
+   * was to be rebuilt from.
+   */
+  salvage(logId: number, partition: string): void {
+    const { disk, directory, warn } = this.#context
+    const { path, at } = this.#kept.get(logId)!
+    const salvaged = disk.join(directory, `${logId}.${at}.salvaged`)
+    try {
+      if (disk.exists(path)) {
+        disk.rename(path, salvaged)
+        disk.syncDirectory(directory)
+        warn(
+          `The damaged files of ${partition} may hold records that the partition has lost. They stay in ${salvaged} until you delete them.`
+        )
+      }
+      this.#release(logId)
+    } catch (error) {
+      if (!(error instanceof DiskError)) throw error
+      this.#kept.delete(logId)
+      warn(`Copy ${path} now: it may hold records that ${partition} has lost. ${error.message}`)
+    }
+  }
+
+  /**
+   * Deletes kept files on a full disk, to make space for the copy that replaces them. A file is deleted only if the
+   * copy has all its offsets, because the leader and this node have then verified those batches. The last kept file
+   * always stays, because only the next file's name shows where a file ends.
+   */
+  trim(copy: PartitionStore): void {
+    const { disk, garbage, warn } = this.#context
+    const { path, at } = this.#kept.get(copy.logId)!
+    if (copy.failure !== undefined || copy.manifest.state.hostedAt < at) return
+    try {
+      const names = disk.list(path).filter((name) => name.endsWith(LOG_SUFFIX) && baseOffsetIn(name) >= 0)
+      const reached = Math.max(...names.map(baseOffsetIn).filter((base) => base <= copy.logEndOffset))
+      for (const name of names) if (baseOffsetIn(name) < reached) garbage.remove(disk.join(path, name))
+    } catch (error) {
+      if (!(error instanceof DiskError)) throw error
+      warn(`Cannot free space in ${path}. ${error.message}`)
+    }
+  }
+
+  #release(logId: number): void {
+    const { journal } = this.#context
+    this.#kept.delete(logId)
+    if (journal.logs.has(logId)) journal.record(logId, { _tag: "ReleaseKept" })
+  }
+}

@@ -1,0 +1,441 @@
+/**
+ * Assembles the result of a read: first from segment files, then from the write-ahead log (WAL).
+ *
+ * Files yield one slice per read of up to 1 MiB, ending at a batch boundary. The commit ring (the in-memory buffer of
+ * the newest WAL records) yields one view per batch, with a lease that keeps its memory from being reused. WAL data
+ * that has left the ring is read in runs of adjacent batches, with one system call per run.
+ *
+ * Data from disk is verified before it is returned. Each batch's CRC is checked (once while the bytes are recent, and
+ * on every read after that). Batches must also be contiguous and have the recorded leader epoch, because the CRC covers
+ * neither the base offset nor the leader epoch.
+ */
+import type { ReadonlyLeaderEpochs } from "@chronik-effect/core/log/LeaderEpochs.ts"
+import * as RecordBatch from "@chronik-effect/core/record/RecordBatch.ts"
+import { Effect } from "effect"
+import type { DiskError } from "../../io/Disk.ts"
+import type { Lease } from "../../io/Slabs.ts"
+import type { FileSpan } from "../segment/FileSpan.ts"
+import { batchSizeAt, type SegmentFile } from "../segment/SegmentFile.ts"
+import { BUFFER_BYTES, type PooledBuffer } from "../segment/SegmentFileBuffers.ts"
+import { attempt, StorageError, storageError } from "../segment/StorageError.ts"
+import type { LogView } from "./StoreContext.ts"
+
+/** The bytes that may lie between an index entry and the wanted batch. */
+const INDEX_SLACK_BYTES = 8 * 1024
+const STEPPED_BYTES_MIN = 32 * 1024
+/**
+ * A gap of up to this size between two batches of a partition is read too, which is cheaper than another system call.
+ */
+const RUN_GAP_BYTES = 4 * 1024
+
+/** The result of `PartitionStore.read`. The reader must release all leases when it is done with the slices. */
+export interface Read {
+  readonly slices: Array<Uint8Array>
+  readonly leases: Array<Lease>
+  /** The total size of the slices. For a cold read, an estimate. */
+  readonly bytes: number
+  /**
+   * Whether the slices include a batch with records. Until they do, another batch is added whatever its size, because
+   * some clients treat a response with only empty batches (left by compaction) as the end of the log.
+   */
+  readonly hasRecords: boolean
+  /** The size of the pooled buffers that the leases hold. It exceeds `bytes` if only part of a buffer is used. */
+  readonly pinnedBytes: number
+  /** The offset at which the next read starts. */
+  readonly nextOffset: number
+  readonly cold: ColdRead | undefined
+  /** Replaces `slices`. Set only by `readSpan`. */
+  readonly span: FileSpan | undefined
+}
+
+/** A read while it is being assembled. */
+type Draft = { -readonly [Field in keyof Read]: Read[Field] }
+
+export const emptyRead = (offset: number): Read => ({
+  slices: [],
+  leases: [],
+  bytes: 0,
+  hasRecords: false,
+  pinnedBytes: 0,
+  nextOffset: offset,
+  cold: undefined,
+  span: undefined
+})
+
+/** A read that should not run on the event loop's thread. */
+export interface ColdRead {
+  readonly offset: number
+  readonly endOffset: number
+  readonly maxBytes: number
+  readonly minOneBatch: boolean
+  /** Whether checksums are verified even for recently written bytes. */
+  readonly verifiesAll?: boolean
+}
+
+/** Reads what is in memory or probably in the page cache. See `PartitionStore.read`. */
+export const readWarm = (
+  log: LogView,
+  offset: number,
+  endOffset: number,
+  maxBytes: number,
+  minOneBatch: boolean,
+  verifiesAll: boolean
+): Read => {
+  const read: Draft = emptyRead(offset)
+  if (offset < log.manifest.state.startOffset) return read
+  const { segments, context } = log
+  try {
+    while (read.nextOffset < endOffset && read.nextOffset < segments.endOffset) {
+      const plan = { offset: read.nextOffset, endOffset, maxBytes, minOneBatch, verifiesAll }
+      const file = fileAt(log, read.nextOffset)
+      const { position } = file.scanStart(read.nextOffset)
+      if (!file.isWarm(position) || context.pageCache.isSlow) {
+        // A read is either entirely cold or not at all. Return the data found so far; the next fetch starts with the
+        // cold part.
+        if (read.bytes > 0) return read
+        return { ...read, cold: plan, bytes: Math.max(1, Math.min(maxBytes, file.size - position)) }
+      }
+      const scan = new FileScan(log, file, read, plan)
+      while (!scan.isDone) scan.readNow()
+      if (scan.isFull || read.nextOffset < file.endOffset) return read
+    }
+    if (read.nextOffset < endOffset) readWal(log, read, endOffset, maxBytes, minOneBatch)
+    return read
+  } catch (error) {
+    for (const lease of read.leases) lease.release()
+    throw readFailed(log, error)
+  }
+}
+
+/** Returns the error to throw for a failed read. Fails the replica if the error shows damage. */
+export const readFailed = (log: WalLog, error: unknown): StorageError => {
+  const cause = storageError(log.segments.directory, error)
+  log.failIfDamaged(cause)
+  return cause
+}
+
+const missingOffsetError = (log: LogView, offset: number): StorageError =>
+  new StorageError({
+    path: log.segments.directory,
+    reason: `offset ${offset} is neither in a segment file nor in the WAL`,
+    isDamage: true
+  })
+
+const fileAt = (log: LogView, offset: number): SegmentFile => {
+  const file = log.segments.find(offset)
+  if (file.baseOffset > offset) throw missingOffsetError(log, offset)
+  return file
+}
+
+/** Reads data that is not in the page cache, one chunk at a time through the thread pool. */
+export const readCold: (log: LogView, plan: ColdRead) => Effect.Effect<Read, StorageError> = Effect.fnUntraced(
+  function* (log: LogView, plan: ColdRead) {
+    const { segments, manifest } = log
+    const { generation } = manifest
+    const read: Draft = emptyRead(plan.offset)
+    const release = Effect.sync(() => {
+      for (const lease of read.leases) lease.release()
+    })
+    // The log start has moved meanwhile. The next read finds that the offset is out of range.
+    if (plan.offset < manifest.state.startOffset) return read
+    const changed = () =>
+      new StorageError({ path: segments.directory, reason: "the log was truncated during the read. Try again" })
+    if (plan.offset >= segments.endOffset) return yield* changed()
+    const file = segments.find(plan.offset)
+    const { size } = file
+    const isChanged = () => file.isRemoved || file.size < size
+    const outcome = yield* Effect.gen(function* () {
+      const scan = yield* attempt(() => new FileScan(log, fileAt(log, plan.offset), read, plan))
+      while (!scan.isDone && !isChanged()) yield* scan.readLater()
+    }).pipe(Effect.onInterrupt(() => release), Effect.result)
+    if (outcome._tag === "Success" && !isChanged()) return read
+    yield* release
+    if (outcome._tag === "Failure" && !isChanged()) return yield* readFailed(log, outcome.failure)
+    // Retention or compaction has removed the file, so its errors mean nothing.
+    return yield* manifest.generation === generation ? readCold(log, plan) : changed()
+  }
+)
+
+/**
+ * Extracts the wanted batches from one file, reading one chunk at a time until `isDone`.
+ */
+class FileScan {
+  readonly #epochs: ReadonlyLeaderEpochs
+  readonly #file: SegmentFile
+  readonly #read: Draft
+  readonly #plan: ColdRead
+  readonly #endOffset: number
+  readonly #firstBatchLastOffset: number
+  #expected: number
+  /** The position and length of the next chunk. */
+  #position: number
+  #want: number
+  #full = false
+
+  constructor(log: LogView, file: SegmentFile, read: Draft, plan: ColdRead) {
+    this.#epochs = log.manifest.epochs
+    this.#file = file
+    this.#read = read
+    this.#plan = plan
+    this.#endOffset = Math.min(plan.endOffset, file.endOffset)
+    const scanStart = file.scanStart(read.nextOffset)
+    this.#position = scanStart.position
+    this.#expected = scanStart.baseOffset
+    this.#firstBatchLastOffset = scanStart.lastOffset
+    if (scanStart.baseOffset === read.nextOffset) this.#want = this.#chunkSize(0)
+    // Read only the header, to skip a large batch.
+    else if (file.indexGapBytes(read.nextOffset) > STEPPED_BYTES_MIN)
+      this.#want = this.#cappedToFile(RecordBatch.HEADER_BYTES)
+    else this.#want = this.#chunkSize(INDEX_SLACK_BYTES)
+  }
+
+  /** Whether a limit was reached before the end of the file. */
+  get isFull(): boolean {
+    return this.#full
+  }
+  get isDone(): boolean {
+    return this.#full || this.#read.nextOffset >= this.#endOffset
+  }
+
+  readNow(): void {
+    const { disk, handles, buffers, pageCache } = this.#file.context
+    const buffer = buffers.lease(this.#want)
+    try {
+      const started = disk.nowMicros()
+      const length = handles.get(this.#file.logPath).read(buffer.bytes, 0, this.#want, this.#position)
+      pageCache.recordRead(started)
+      this.#extractBatches(buffer, length)
+    } finally {
+      this.#releaseUnlessUsed(buffer)
+    }
+  }
+
+  readLater(): Effect.Effect<void, DiskError | StorageError> {
+    const { handles, buffers } = this.#file.context
+    const buffer = buffers.lease(this.#want)
+    return handles
+      .inPool<number>(this.#file.logPath, (file, done) => file.readLater(buffer.bytes, 0, this.#want, this.#position, done))
+      .pipe(
+        Effect.flatMap((length) => attempt(() => this.#extractBatches(buffer, length))),
+        Effect.ensuring(Effect.sync(() => this.#releaseUnlessUsed(buffer)))
+      )
+  }
+
+  #releaseUnlessUsed(buffer: PooledBuffer): void {
+    if (this.#read.leases.at(-1) !== buffer) buffer.release()
+  }
+
+  #extractBatches(buffer: PooledBuffer, length: number): void {
+    const { bytes } = buffer
+    const read = this.#read
+    const available = this.#file.size - this.#position
+    const requestedBytes = this.#want
+    let pos = 0
+    let start = -1
+    while (read.nextOffset < this.#endOffset) {
+      if (pos + RecordBatch.HEADER_BYTES > length) {
+        this.#want = this.#chunkSize(INDEX_SLACK_BYTES)
+        break
+      }
+      const size = this.#checkedSizeAt(bytes, pos, available - pos)
+      const end = RecordBatch.endOffset(bytes, pos)
+      const wanted = end > read.nextOffset
+      if (wanted && end <= this.#endOffset && this.#exceedsLimit(size)) {
+        this.#full = true
+        break
+      }
+      if (wanted && pos + size > length) {
+        this.#want = Math.max(size, this.#chunkSize(0))
+        break
+      }
+      if (end > this.#endOffset) {
+        // Verify this batch before stopping. Read limits fall on batch boundaries, so its last offset may be corrupt,
+        // and an empty result would look like "no data yet".
+        this.#verify(bytes, pos, pos + size, this.#position)
+        this.#full = true
+        break
+      }
+      this.#expected = end
+      if (wanted) {
+        if (start < 0) start = pos
+        if (!read.hasRecords) read.hasRecords = RecordBatch.recordsCount(bytes, pos) > 0
+        read.nextOffset = end
+        read.bytes += size
+      }
+      pos += size
+    }
+    this.#position += pos
+    // Either the file is shorter than the log says, or its batches end before the offsets that it should hold.
+    if (!this.isDone && (this.#position >= this.#file.size || (pos === 0 && length < requestedBytes))) {
+      throw this.#file.damaged(
+        `its batches end at ${this.#position + (pos === 0 ? length : 0)}, before offset ${this.#endOffset}`
+      )
+    }
+    if (start < 0) return
+    this.#verify(bytes, start, pos, this.#position - pos)
+    read.slices.push(bytes.subarray(start, pos))
+    read.leases.push(buffer)
+    read.pinnedBytes += buffer.bytes.length
+    this.#file.readEndedAt(read.nextOffset, this.#position)
+  }
+
+  #exceedsLimit(size: number): boolean {
+    const read = this.#read
+    return read.bytes + size > this.#plan.maxBytes && !(this.#plan.minOneBatch && !read.hasRecords)
+  }
+
+  #checkedSizeAt(bytes: Uint8Array, pos: number, available: number): number {
+    const size = batchSizeAt(bytes, pos, this.#expected, available)
+    const isExpectedBatch = this.#expected >= 0 || RecordBatch.lastOffset(bytes, pos) === this.#firstBatchLastOffset
+    if (size > 0 && isExpectedBatch && RecordBatch.endOffset(bytes, pos) <= this.#file.endOffset) return size
+    throw this.#file.damaged(`there is no valid next batch at position ${this.#position + pos}`)
+  }
+
+  #verify(bytes: Uint8Array, start: number, end: number, position: number): void {
+    const isVerified = !this.#plan.verifiesAll && this.#file.isVerified(position + start, position + end)
+    for (let pos = start; pos < end; pos += RecordBatch.sizeInBytes(bytes, pos)) {
+      if ((isVerified || RecordBatch.verifyCrc(bytes, pos)) && hasRecordedEpoch(this.#epochs, bytes, pos)) continue
+      throw this.#file.damaged(`the batch at position ${position + pos} has an invalid checksum`)
+    }
+    this.#file.markVerified(position + start, position + end)
+  }
+
+  /** Returns the size of the next chunk: the space left in the response, capped at one pooled buffer. */
+  #chunkSize(slack: number): number {
+    const space = Math.max(RecordBatch.HEADER_BYTES, this.#plan.maxBytes - this.#read.bytes)
+    return this.#cappedToFile(Math.min(BUFFER_BYTES, space + slack))
+  }
+
+  #cappedToFile(bytes: number): number {
+    return Math.min(bytes, this.#file.size - this.#position)
+  }
+}
+
+const hasRecordedEpoch = (epochs: ReadonlyLeaderEpochs, bytes: Uint8Array, pos: number): boolean => {
+  const recordedEpoch = epochs.epochAt(RecordBatch.baseOffset(bytes, pos))
+  const epoch = RecordBatch.partitionLeaderEpoch(bytes, pos)
+  // The epoch list is bounded, so its first entry also stands for the epochs that were dropped from it.
+  return (
+    recordedEpoch < 0 ||
+    recordedEpoch === epoch ||
+    (recordedEpoch === epochs.firstEpoch && epoch >= 0 && epoch < recordedEpoch)
+  )
+}
+
+const readWal = (
+  log: LogView,
+  read: Draft,
+  endOffset: number,
+  maxBytes: number,
+  minOneBatch: boolean
+): void => {
+  const { context, manifest } = log
+  const { index } = manifest
+  const { wal } = context
+  let chunk: Uint8Array | undefined
+  if (index.size === 0 && read.bytes === 0) throw missingOffsetError(log, read.nextOffset)
+  for (let i = index.indexOf(read.nextOffset); i < index.size; i++) {
+    const length = index.length(i)
+    if (index.baseOffset(i) > read.nextOffset) {
+      if (read.bytes > 0) return
+      throw missingOffsetError(log, read.nextOffset)
+    }
+    if (index.endOffsetOf(i) > endOffset) return
+    if (read.bytes + length > maxBytes && !(minOneBatch && !read.hasRecords)) return
+    const address = index.address(i)
+    const view = wal.view(address, length)
+    if (view === undefined) {
+      i = readRun(log, read, i, endOffset, maxBytes)
+      continue
+    }
+    const pinned = chunk !== undefined && wal.chunkAt(address) === chunk
+    const lease = pinned ? undefined : wal.lease(address)
+    if (pinned || lease !== undefined) {
+      if (lease !== undefined) {
+        read.leases.push(lease)
+        chunk = wal.chunkAt(address)
+      }
+      read.slices.push(view)
+    } else {
+      // Slow readers already pin the maximum share of the ring, so this reader gets a copy.
+      read.slices.push(new Uint8Array(view))
+    }
+    read.bytes += length
+    read.hasRecords = true
+    read.nextOffset = index.endOffsetOf(i)
+  }
+}
+
+/**
+ * Reads batch `first`, and the batches right after it that have also left the ring, with one system call. Returns the
+ * index of the last one.
+ */
+const readRun = (log: LogView, read: Draft, first: number, endOffset: number, maxBytes: number): number => {
+  const { context, manifest } = log
+  const { index } = manifest
+  const { wal } = context
+  const from = index.address(first)
+  const segment = Math.floor(from / wal.segmentBytes)
+  let last = first
+  let end = from + index.length(first)
+  let bytes = read.bytes + index.length(first)
+  for (let i = first + 1; i < index.size && index.endOffsetOf(i) <= endOffset; i++) {
+    const address = index.address(i)
+    bytes += index.length(i)
+    const next = address + index.length(i)
+    if (address < end || address - end > RUN_GAP_BYTES || next - from > BUFFER_BYTES || bytes > maxBytes) break
+    if (Math.floor(next / wal.segmentBytes) !== segment || wal.view(address, index.length(i)) !== undefined) break
+    last = i
+    end = next
+  }
+  const buffer = context.buffers.lease(end - from)
+  read.leases.push(buffer)
+  read.pinnedBytes += buffer.bytes.length
+  wal.read(from, end - from, buffer.bytes, 0)
+  for (let i = first; i <= last; i++) {
+    const pos = index.address(i) - from
+    checkWalBatch(log, i, buffer.bytes, pos)
+    read.slices.push(buffer.bytes.subarray(pos, pos + index.length(i)))
+    read.bytes += index.length(i)
+  }
+  read.hasRecords = true
+  read.nextOffset = index.endOffsetOf(last)
+  return last
+}
+
+/** The part of a log that its batches in the WAL can be read with. */
+export type WalLog = Pick<LogView, "context" | "manifest" | "failIfDamaged"> & {
+  readonly segments: Pick<LogView["segments"], "directory">
+}
+
+/** Throws `StorageError` unless the bytes at `pos` are batch `i` of the index. */
+const checkWalBatch = ({ manifest: { index, epochs }, segments }: WalLog, i: number, bytes: Uint8Array, pos: number): void => {
+  const isExpected =
+    RecordBatch.sizeInBytes(bytes, pos) === index.length(i) &&
+    RecordBatch.baseOffset(bytes, pos) === index.baseOffset(i) &&
+    RecordBatch.verifyCrc(bytes, pos) &&
+    hasRecordedEpoch(epochs, bytes, pos)
+  if (isExpected) return
+  const reason = `the batch at offset ${index.baseOffset(i)} is damaged in the WAL (address ${index.address(i)})`
+  throw new StorageError({ path: segments.directory, reason, isDamage: true })
+}
+
+/**
+ * Returns batch `i` of the WAL tier, as a view of the ring or else read into `buffer` and verified. Throws
+ * `StorageError`.
+ */
+export const walBatch = (log: WalLog, i: number, buffer: Uint8Array): Uint8Array => {
+  const { wal } = log.context
+  const { index } = log.manifest
+  const length = index.length(i)
+  const view = wal.view(index.address(i), length)
+  if (view !== undefined) return view
+  const into = length <= buffer.length ? buffer : new Uint8Array(length)
+  try {
+    wal.read(index.address(i), length, into, 0)
+    checkWalBatch(log, i, into, 0)
+  } catch (error) {
+    throw readFailed(log, error)
+  }
+  return into.subarray(0, length)
+}
