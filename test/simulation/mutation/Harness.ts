@@ -22,6 +22,7 @@ export interface MutationResult {
 const PLANT = new URL("./applyMutation.ts", import.meta.url).href
 const SCENARIO_WORLD = new URL("./ScenarioWorld.ts", import.meta.url).pathname
 const SCENE_WORLD = new URL("../server/scenes/all.ts", import.meta.url).pathname
+const STORAGE_WORLD = new URL("./StorageWorld.ts", import.meta.url).pathname
 const CHUNK = 25
 /** Faults that are off unless a mutation enables them, because they displace other faults and make runs longer. */
 const UNLESS_ASKED = [
@@ -60,7 +61,7 @@ const firstFailure = async (
 
 const whereSought = async (
   simulation: string,
-  { scenario, scene, seedsMax, sets }: Mutation
+  { scenario, scene, inStorage, seedsMax, sets }: Mutation
 ): Promise<{ readonly world: string; readonly jobs: ReadonlyArray<Job> }> => {
   if (scenario !== undefined) return { world: SCENARIO_WORLD, jobs: [{ seed: SCENARIOS.indexOf(scenario) + 1, sets }] }
   if (scene !== undefined) {
@@ -68,7 +69,8 @@ const whereSought = async (
     const { SCENES } = await import("../server/scenes/all.ts")
     return { world: SCENE_WORLD, jobs: [{ seed: SCENES.findIndex(({ name }) => name === scene) + 1, sets }] }
   }
-  return { world: simulation, jobs: Array.from({ length: seedsMax }, (_, i) => ({ seed: i + 1, sets })) }
+  const jobs = Array.from({ length: seedsMax }, (_, i) => ({ seed: i + 1, sets }))
+  return { world: inStorage === true ? STORAGE_WORLD : simulation, jobs }
 }
 
 export const tryMutation = async (simulation: string, mutation: Mutation): Promise<MutationResult> => {

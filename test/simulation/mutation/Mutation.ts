@@ -24,6 +24,8 @@ export interface Mutation extends Edit {
   readonly scenario?: string
   /** The name of the server scenario that must detect the mutation. No seeds are run. */
   readonly scene?: string
+  /** Whether the seeds are those of the storage simulator. */
+  readonly inStorage?: boolean
   /** The number of seeds within which the mutation must be detected. */
   readonly seedsMax: number
   /** Option overrides that create the situation in which the bug matters. */

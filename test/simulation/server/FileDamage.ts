@@ -1,5 +1,6 @@
 /** Ways to damage a segment file of a simulated node, running or not. The change is durable immediately. */
 import type { Disk } from "@chronik-effect/server/io/Disk.ts"
+import type { SegmentFile } from "@chronik-effect/server/storage/segment/SegmentFile.ts"
 import type { ServerNode } from "./ServerNode.ts"
 
 const onDisk = ({ disk }: ServerNode, change: (service: Disk["Service"]) => void): void => {
@@ -7,6 +8,17 @@ const onDisk = ({ disk }: ServerNode, change: (service: Disk["Service"]) => void
   disk.reject = () => undefined
   change(disk.service)
   disk.reject = reject
+}
+
+/**
+ * Makes a running node verify a file's bytes again. It trusts recently written bytes because they are in the page
+ * cache, but damage is on the medium.
+ */
+export const evict = (file: SegmentFile): void => {
+  const { entry } = file
+  // A file that shrinks forgets what it has verified.
+  file.follow({ ...entry, size: entry.size + 1 })
+  file.follow(entry)
 }
 
 export const flipBit = (node: ServerNode, path: string, position: number, bit = 0): void =>

@@ -107,7 +107,7 @@ export class ServerCluster {
           clockRate: 1 + uniform(this.#random, -clockDrift, clockDrift),
           onEnd: (reason) => this.#ended(node, reason),
           onError: (message) => {
-            const unsaved = /Cannot save the producer state of (\S+)\. /.exec(message)?.[1]
+            const unsaved = /Cannot save the producer state in \/data\/topics\/([^.]+)\./.exec(message)?.[1]
             if (unsaved !== undefined) this.unsavedProducers.add(unsaved)
             if (this.excuses.some((excuses) => excuses(node, message))) return
             if (this.disk(node).rejected === 0) this.complaints.push(`node ${node} logs an error: ${message}`)

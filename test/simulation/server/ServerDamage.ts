@@ -12,13 +12,13 @@ import { Context } from "effect"
 import { exponential } from "../kernel/Draw.ts"
 import type { Faults } from "../kernel/Faults.ts"
 import type { Options } from "../kernel/Options.ts"
-import { deleteFile, flipBit } from "./FileDamage.ts"
+import { deleteFile, evict, flipBit } from "./FileDamage.ts"
 import type { HealthyMajority } from "./HealthyMajority.ts"
 import type { ServerCluster } from "./ServerCluster.ts"
 import type { ServerNode, Services } from "./ServerNode.ts"
 import { drawsDamage, imageAt } from "./ServerWiping.ts"
 
-/** Longer than the delay of `confirmDirectWrites`. */
+/** Longer than the journal's delay before it proves a direct write. */
 const LOOK_MS = 60
 
 /**
@@ -94,7 +94,7 @@ export class ServerDamage {
     if (last === undefined) return true
     if (last.node.services === undefined || placed.target.length > 0) return false
     const now = Context.get(last.node.services, Partitions).findById(partition.topicId, partition.partition)
-    return now !== undefined && now.store.hostedAt > last.hostedAt
+    return now !== undefined && now.store.manifest.state.hostedAt > last.hostedAt
   }
 
   #choose(random: Prng): void {
@@ -109,12 +109,10 @@ export class ServerDamage {
     const strike = (): void => {
       const isThere = partition.store.segments.files.includes(file) && size > 0 && file.size >= size
       if (!isThere || partition.highWatermark < end || !this.#isWhole(node, partition)) return
-      this.#last.set(nameOf(partition), { node, hostedAt: partition.store.hostedAt })
+      this.#last.set(nameOf(partition), { node, hostedAt: partition.store.manifest.state.hostedAt })
       this.#harmed.push({ node: node.node, name: nameOf(partition) })
       this.#sickness.declare({ node: node.node, place: partition })
-      // Recently written bytes are trusted because they are in the page cache. This damage is on the medium, so treat
-      // them as evicted.
-      file.verifiedFrom = file.verifiedTo = 0
+      evict(file)
       const position = random.below(size)
       const deletes = random.chance(0.4)
       const what = deletes ? "is deleted" : `has a flipped bit at ${position}`

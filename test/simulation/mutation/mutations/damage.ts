@@ -14,9 +14,9 @@ const position = seenBy("a replica that has lost its first and last file keeps i
 export const DAMAGE_MUTATIONS: ReadonlyArray<Mutation> = [
   seenBy("a leader with a damaged file steps down, and a consumer gets every record")(
     "a read that finds damage fails no replica",
-    `${LOG}/PartitionStoreRead.ts`,
-    "if (segments.files.includes(file)) store.failIfDamaged(Cause.squash(exit.cause))",
-    ""
+    `${LOG}/LogReader.ts`,
+    "return yield* readFailed(log, outcome.failure)",
+    "return yield* storageError(segments.directory, outcome.failure)"
   ),
   seenBy("the scrub finds a damaged follower")(
     "the scrub trusts recently written bytes",
@@ -63,26 +63,26 @@ export const DAMAGE_MUTATIONS: ReadonlyArray<Mutation> = [
   ),
   seenBy("a start after a stop finds missing and short files")(
     "a start trusts the sizes in the checkpoint",
-    `${LOG}/FileRecovery.ts`,
-    "sizeOnDisk(segments.context, file.logPath)",
+    `${LOG}/LogRecovery.ts`,
+    "sizeOnDisk(disk, file.logPath)",
     "file.size"
   ),
   afterCrash(
     "a start misses a gap between two files",
-    `${LOG}/FileRecovery.ts`,
-    "isInner ? endProblem(file) : undefined",
-    "undefined"
+    `${LOG}/LogRecovery.ts`,
+    'if (decision === "damage") problem',
+    'if (decision === "damage" && [state.files[0], state.files.at(-1)].includes(file.entry)) problem'
   ),
   position(
     "a missing first file moves the log start",
     `${LOG}/LogRecovery.ts`,
-    "keepsStart\n    ? recovered.logStartOffset\n    : ",
-    ""
+    "sizes.set(file, size)",
+    "if (size === undefined && file === store.segments.files[0]) store.startAt(file.endOffset)"
   ),
   position(
     "a lost last file is mistaken for a torn write",
-    `${LOG}/DirectWriteRecovery.ts`,
-    "if (!store.deleted) store.mark(0)",
+    "server/src/storage/manifest/Journal.ts",
+    "Queue.offerUnsafe(this.#directWrites, undefined)",
     ""
   ),
   silent(
@@ -91,12 +91,24 @@ export const DAMAGE_MUTATIONS: ReadonlyArray<Mutation> = [
     " || hosted.replica.stopped) return false",
     ") return false"
   ),
-  silent("a restart forgets a failure", `${LOG}/PartitionStore.ts`, "saveFailure(this.segments, failure)", ""),
+  silent("a restart forgets a failure", `${LOG}/PartitionStore.ts`, "saveFailure(this, failure)", ""),
   kept(
     "damaged files are deleted before the copy is complete",
     "server/src/replication/FailedReplicas.ts",
     "? !adding.includes(node) :",
     "? true :"
+  ),
+  kept(
+    "a start sweeps the directory of a failed replica",
+    `${LOG}/PartitionStores.ts`,
+    "const unused = [...directories].filter(",
+    "for (const { name } of this.kept.all.values()) used.delete(name)\n    const unused = [...directories].filter("
+  ),
+  seenBy("a failed replica keeps the bytes that its manifest does not list")(
+    "a start removes the unlisted files of a failed replica",
+    `${LOG}/LogRecovery.ts`,
+    "const hasFailed = store.failure !== undefined",
+    "const hasFailed = false"
   ),
   kept(
     "a start deletes damaged files by old metadata",

@@ -8,6 +8,7 @@ import { mutationsByScene } from "./define.ts"
 const seenBy = mutationsByScene("damaged directories")
 
 const PLAN = "core/src/metadata/Rebuild.ts"
+const CASES = "core/src/log/RecoveryCases.ts"
 const START = "server/src/cluster/DamagedStart.ts"
 const FILES = "server/src/storage/directory/DamagedFiles.ts"
 const kept = seenBy("a rebuilt node keeps its old files until its replicas count")
@@ -59,9 +60,10 @@ export const DAMAGED_DIRECTORY_MUTATIONS: ReadonlyArray<Mutation> = [
   ),
   seenBy("a node is rebuilt after its checkpoint is deleted")(
     "a start does not notice a missing checkpoint",
-    "server/src/Layers.ts",
-    "else if (hasPeers) yield* expectFiles(directory, wal)",
-    ""
+    CASES,
+    '[{ startsInTime: false }, "checkpointLost"]',
+    '[{ startsInTime: false }, "replay"]',
+    [{ file: `packages/${CASES}`, find: '"later" }, "checkpointLost"]', replace: '"later" }, "ignore"]' }]
   ),
   seenBy("a node is rebuilt after its log is cut short")(
     "a start accepts a log that ends before its checkpoint",

@@ -11,6 +11,7 @@ import { DISK_MUTATIONS } from "./disks.ts"
 import { SERVER_REASSIGNMENT_MUTATIONS } from "./reassignments.ts"
 import { RESTORE_MUTATIONS } from "./restores.ts"
 import { STATUS_MUTATIONS } from "./status.ts"
+import { STORAGE_MUTATIONS } from "./storage.ts"
 import { TRANSACTION_MUTATIONS } from "./transactions.ts"
 
 const mutation: typeof defineMutation = (name, rule, file, ...rest) =>
@@ -81,16 +82,16 @@ export const SERVER_MUTATIONS: ReadonlyArray<Mutation> = [
   mutation(
     "records leave the log before their file is synced",
     "flushing",
-    "storage/flush/FlusherSync.ts",
-    "  yield* syncFiles(context, [...writer.files, ...segments.unsynced])\n  segments.unsynced.clear()",
-    "  segments.unsynced.clear()",
+    "storage/segment/SegmentsWriter.ts",
+    "for (const { file } of this.#parts) yield* handles.inPool(file.logPath, (handle, done) => handle.datasync(done))",
+    "",
     ALONE
   ),
   mutation(
     "the name of a new file is not synced",
     "flushing",
-    "storage/flush/FlusherSync.ts",
-    "if (writer.filesCreated || segments.namesUnsynced || !segments.namesRecovered) yield* syncNames(store)",
+    "storage/segment/SegmentsWriter.ts",
+    "if (this.#parts.some(({ before }) => before.size === 0)) yield* this.#segments.syncNames()",
     "",
     ALONE
   ),
@@ -98,14 +99,14 @@ export const SERVER_MUTATIONS: ReadonlyArray<Mutation> = [
     "a promise is forgotten by a restart",
     "restart",
     "replication/ReplicaWriter.ts",
-    "promised: Math.max(store.promised, markers.at(-1)!.epoch)",
+    "promised: Math.max(store.manifest.state.promised, markers.at(-1)!.epoch)",
     "promised: markers.at(-1)!.epoch"
   ),
   mutation(
     "a restarted replica considers its whole log committed",
     "restart",
     "replication/ReplicaWriter.ts",
-    "highWatermark: Math.max(logStartOffset, Math.min(store.notedHighWatermark, logEndOffset))",
+    "highWatermark: Math.max(logStartOffset, Math.min(store.manifest.state.highWatermark, logEndOffset))",
     "highWatermark: logEndOffset"
   ),
   mutation(
@@ -118,9 +119,9 @@ export const SERVER_MUTATIONS: ReadonlyArray<Mutation> = [
   mutation(
     "a reset log forgets its producers",
     "idempotence",
-    "replication/ReplicaWriter.ts",
-    "if (state !== undefined) {",
-    "if (state?.length === 0) {",
+    "storage/log/PartitionStore.ts",
+    "if (state !== undefined) this.producers.decode(state)",
+    "",
     LATECOMERS
   ),
   mutation(
@@ -213,9 +214,9 @@ export const SERVER_MUTATIONS: ReadonlyArray<Mutation> = [
   mutation(
     "the directory of a partition that is gone stays",
     "topics and moves",
-    "storage/log/DroppedLogs.ts",
-    "if (droppedAt === undefined) removeDirectory(context, name, delayMs)",
-    "if (droppedAt === undefined) return",
+    "storage/log/PartitionStore.ts",
+    "if (!isKept) context.garbage.remove(",
+    'if (!isKept && edit._tag === "Drop") context.garbage.remove(',
     { scene: "the directory of a deleted topic is removed" }
   ),
   mutation(
@@ -238,8 +239,8 @@ export const SERVER_MUTATIONS: ReadonlyArray<Mutation> = [
     "the first batch after a truncation is not written",
     "write order",
     "replication/ReplicaWriter.ts",
-    "return () => this.#truncate(write.to) && store.mark(sequence)",
-    "return () => store.mark(sequence)",
+    "() => store.truncateTo(write.to.offset, write.to.epoch),",
+    "() => {},",
     { scene: "records that only a deposed leader has are replaced by the next leader's" }
   ),
   mutation(
@@ -296,6 +297,7 @@ export const SERVER_MUTATIONS: ReadonlyArray<Mutation> = [
   ...DAMAGED_DIRECTORY_MUTATIONS,
   ...DISK_MUTATIONS,
   ...STATUS_MUTATIONS,
+  ...STORAGE_MUTATIONS,
   ...RESTORE_MUTATIONS,
   ...SERVER_REASSIGNMENT_MUTATIONS,
   ...TRANSACTION_MUTATIONS

@@ -25,7 +25,7 @@ export const TRANSACTION_MUTATIONS: ReadonlyArray<Mutation> = [
   mutation(
     "compaction forgets aborted transactions whose records are left",
     "server/src/storage/cleaning/CleanPass.ts",
-    "transactions.cleanedTo(store.cleanedOffset)",
+    "transactions.cleanedTo(offset)",
     "transactions.cleanedTo(store.logEndOffset)",
     "aborted records stay hidden in a compacted log"
   ),

@@ -6,6 +6,7 @@ import { resetPartition } from "@chronik-effect/server/client/kafka/ResetAdmin.t
 import { NodeHealth } from "@chronik-effect/server/observe/NodeHealth.ts"
 import { Partitions } from "@chronik-effect/server/replication/Partitions.ts"
 import { Scrub } from "@chronik-effect/server/storage/cleaning/Scrub.ts"
+import { PartitionStores } from "@chronik-effect/server/storage/log/PartitionStores.ts"
 import { Context, Effect } from "effect"
 import { deleteFile, flipBit, shortenFile } from "../FileDamage.ts"
 import { imageAt } from "../ServerWiping.ts"
@@ -37,7 +38,7 @@ const fill = (scene: Scene, replicas: ReadonlyArray<number>): ReadonlyArray<stri
   scene.ask("the topic", (kafka) => createTopic(kafka, { name: TOPIC, assignments: [replicas], configs: CONFIGS }))
   for (let offset = 0; offset < RECORDS; offset++) scene.finish(`record ${offset}`, send(scene, offset))
   scene.pass(100)
-  const paths = scene.partition(replicas[0]!, TOPIC)!.store.segments.files.map((file) => file.logPath)
+  const paths = pathsOn(scene, replicas[0]!)
   scene.must(`the records fill 4 files, not ${paths.length}`, paths.length === 4)
   return paths
 }
@@ -52,10 +53,16 @@ const problemsOf = (scene: Scene, node: number): string =>
     .join("\n")
 
 const keptOn = (scene: Scene, node: number): ReadonlyArray<string> =>
+  [...Context.getUnsafe(scene.cluster.node(node).services!, PartitionStores).kept.all.values()].map(({ name }) => name)
+
+const directoriesOn = (scene: Scene, node: number): ReadonlyArray<string> =>
   scene.cluster
     .node(node)
     .disk.service.list("/data/topics")
-    .filter((name) => name.endsWith(".damaged"))
+    .filter((name) => name.startsWith(`${TOPIC}-0.`))
+
+const pathsOn = (scene: Scene, node: number): ReadonlyArray<string> =>
+  scene.partition(node, TOPIC)!.store.segments.files.map((file) => file.logPath)
 
 const mustRead = (scene: Scene, from: number, to: number): void => {
   const records = scene.ask("the records", (kafka) => readPartition(kafka, TOPIC, 0, from, to))
@@ -69,10 +76,11 @@ const mustFail = (scene: Scene, node: number): void =>
 /** Waits until the nodes have a new log, count again, and have deleted the old one. */
 const mustHeal = (scene: Scene, nodes: ReadonlyArray<number>, replicas: number, end = RECORDS): void => {
   const isWhole = (node: number) =>
-    (scene.partition(node, TOPIC)?.store.hostedAt ?? 0) > 0 && problemsOf(scene, node) === ""
+    (scene.partition(node, TOPIC)?.store.manifest.state.hostedAt ?? 0) > 0 && problemsOf(scene, node) === ""
   const isSettled = () => placed(scene).isr.length === replicas && placed(scene).target.length === 0
   scene.until("the replicas have been rebuilt", () => nodes.every(isWhole) && isSettled(), 20_000)
-  for (const node of nodes) scene.must("the damaged files are deleted", keptOn(scene, node).length === 0)
+  const isTidy = (node: number) => keptOn(scene, node).length === 0 && directoriesOn(scene, node).length === 1
+  scene.until("the damaged files are deleted", () => nodes.every(isTidy), 100)
   for (const node of placed(scene).replicas) {
     scene.must(`node ${node} has the log from its start`, scene.partition(node, TOPIC)!.logStartOffset === 0)
   }
@@ -95,11 +103,11 @@ const readerFindsIt = (scene: Scene): void => {
   const leader = scene.cluster.node(1)
   flipBit(leader, paths[1]!, 1_000)
   // The file is no longer recent.
-  for (const file of scene.partition(1, TOPIC)!.store.segments.files) file.flushedMark = -1
+  for (const file of scene.partition(1, TOPIC)!.store.segments.files) file.markWritten(file.size, -1)
   const reading = scene.start(Effect.flatMap(scene.kafka, (kafka) => readPartition(kafka, TOPIC, 0, 0, RECORDS)))
   mustFail(scene, 1)
   const sinceMs = scene.kernel.nowMs()
-  scene.until("the files are moved aside", () => keptOn(scene, 1).length === 1)
+  scene.until("the replica is dropped, and its files are kept", () => keptOn(scene, 1).length === 1)
   scene.must("another replica leads", placed(scene).leader !== 1)
   scene.finish("a write", send(scene, RECORDS))
   scene.must("writes resume in time", scene.kernel.nowMs() - sinceMs < WRITES_RESUME_MS)
@@ -120,20 +128,19 @@ const scrubFindsIt =
 const startFindsIt =
   (how: "stop" | "crash") =>
   (scene: Scene): void => {
-    const paths = fill(scene, [1, 2, 3])
+    const names = (paths: ReadonlyArray<string>) => paths.map((path) => path.split("/").at(-1)).join()
+    const leaderNames = names(fill(scene, [1, 2, 3]))
     const node = scene.cluster.node(3)
-    const harms = [
-      ...[0, 1, 3].map((file) => () => deleteFile(node, paths[file]!)),
-      ...[1, 3].map((file) => () => shortenFile(node, paths[file]!, VALUE_BYTES + 500))
+    const harms: ReadonlyArray<(paths: ReadonlyArray<string>) => void> = [
+      ...[0, 1, 3].map((file) => (paths: ReadonlyArray<string>) => deleteFile(node, paths[file]!)),
+      ...[1, 3].map((file) => (paths: ReadonlyArray<string>) => shortenFile(node, paths[file]!, VALUE_BYTES + 500))
     ]
     for (const harm of harms) {
       const { store } = scene.partition(3, TOPIC)!
-      scene.must(
-        "its files are those of the leader",
-        store.segments.files.map(({ logPath }) => logPath).join() === paths.join()
-      )
-      restart(scene, 3, how, harm)
-      scene.until("it is rebuilt", () => (scene.partition(3, TOPIC)?.store.hostedAt ?? 0) > store.hostedAt)
+      const paths = pathsOn(scene, 3)
+      scene.must("its files are those of the leader", names(paths) === leaderNames)
+      restart(scene, 3, how, () => harm(paths))
+      scene.until("it is rebuilt", () => (scene.partition(3, TOPIC)?.store.manifest.state.hostedAt ?? 0) > store.manifest.state.hostedAt)
       mustHeal(scene, [3], 3)
     }
   }
@@ -186,7 +193,7 @@ const keptUntilCopied = (scene: Scene): void => {
   flipBit(scene.cluster.node(2), paths[0]!, 1_000)
   leader.disk.reject = (operation, path) =>
     operation === "read" && path === paths[3] ? "ENOMEM" : reject(operation, path)
-  scene.until("the files are moved aside", () => keptOn(scene, 2).length === 1)
+  scene.until("the replica is dropped, and its files are kept", () => keptOn(scene, 2).length === 1)
   for (const how of ["crash", "stop"] as const) {
     restart(scene, 2, how)
     scene.pass(1_000)
@@ -337,19 +344,24 @@ const recoverAfterLoss = (scene: Scene): void => {
 }
 
 /** As with a directory that is a mount point, or in a read-only parent. */
-const cannotMoveAside = (scene: Scene): void => {
+const cannotBeRenamed = (scene: Scene): void => {
   const paths = fill(scene, [1, 2, 3])
   const node = scene.cluster.node(3)
   const { directory } = scene.partition(3, TOPIC)!.store.segments
   node.disk.reject = (operation, path) => (operation === "rename" && path === directory ? "EBUSY" : undefined)
   flipBit(node, paths[1]!, 1_000)
-  scene.until("the controller adds the replica again", () => placed(scene).adding.includes(3))
+  mustHeal(scene, [3], 3)
+}
+
+/** The bytes may be the only copy of a record. */
+const keepsUnlisted = (scene: Scene): void => {
+  const paths = fill(scene, [1])
+  const node = scene.cluster.node(1)
+  const unlisted = paths[3]!.replace(".log", ".1.log")
+  restart(scene, 1, "stop", () => node.disk.service.rename(paths[3]!, unlisted))
+  mustFail(scene, 1)
   scene.pass(500)
-  const problem = problemsOf(scene, 3)
-  scene.must(`the node reports the cause, not "${problem}"`, problem.includes(`"rename" failed on ${directory}: EBUSY`))
-  scene.finish("a write", send(scene, RECORDS))
-  restart(scene, 3, "stop")
-  mustHeal(scene, [3], 3, RECORDS + 1)
+  scene.must("the unlisted file stays", node.disk.service.exists(unlisted))
 }
 
 /** The disk has space for a third of the copy. */
@@ -369,7 +381,7 @@ const copyFillsDisk = (scene: Scene): void => {
   const { store } = scene.partition(2, TOPIC)!
   node.process!.call(() => store.fail({ kind: "damaged", reason: "A bit has flipped." }))
   const files = store.segments.files.map(({ logPath, endOffset }) => ({ name: logPath.split("/").at(-1), endOffset }))
-  scene.until("the files are moved aside", () => keptOn(scene, 2).length === 1)
+  scene.until("the replica is dropped, and its files are kept", () => keptOn(scene, 2).length === 1)
   const kept = `/data/topics/${keptOn(scene, 2)[0]}`
   const isCopied = () => {
     const copiedTo = scene.partition(2, TOPIC)?.logEndOffset ?? 0
@@ -407,7 +419,7 @@ export const DAMAGE_SCENES: ReadonlyArray<Play> = [
   three("damaged files are kept until the copy is complete", keptUntilCopied, SCRUBBING),
   three("a reset keeps the files of a damaged replica", sourceIsLost([1, 2], resetAfterLoss), SCRUBBING),
   three("a recovery keeps the files of a damaged replica", sourceIsLost([1, 2, 3], recoverAfterLoss), SCRUBBING),
-  three("a directory that cannot be moved aside is reported, and a restart heals it", cannotMoveAside, SCRUBBING),
+  three("a replica whose directory cannot be renamed is rebuilt", cannotBeRenamed, SCRUBBING),
   three("a copy that fills the disk reuses the space of the files that it has replaced", copyFillsDisk),
   three("damage is not sent to a follower", neverCopied),
   {
@@ -420,6 +432,7 @@ export const DAMAGE_SCENES: ReadonlyArray<Play> = [
   three("two replicas that are damaged in different places both stay", lastCopies([1, 2]), SCRUBBING),
   three("the only replica keeps serving what is readable", lastCopies([1]), SCRUBBING),
   { name: "a single node keeps serving what is readable", nodes: 1, broker: SCRUBBING, play: lastCopies([1]) },
+  { name: "a failed replica keeps the bytes that its manifest does not list", nodes: 1, play: keepsUnlisted },
   ...Object.entries(INPUTS).map(([input, method]) =>
     three(`an exception during ${input} fails that replica only`, throwsIn(method))
   ),

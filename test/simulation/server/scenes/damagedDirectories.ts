@@ -119,8 +119,6 @@ const walOf = (node: ServerNode) => Context.get(node.services!, Wal)
 const recycleFirstSegment = (scene: Scene, node: ServerNode): void => {
   const process = node.process!
   const wal = walOf(node)
-  const { context, logId } = scene.partition(node.node, TOPIC)!.store
-  context.droppedLogId = logId
   const { erase } = Context.getUnsafe(node.services!, Flusher)
   process.call(() => scene.cluster.network.run(process, erase))
   scene.until("the first segment is recycled", () => wal.segments()[0]!.sequence > 0 || !process.alive)
@@ -137,6 +135,23 @@ const snapshotIsDamaged = (harm: (node: ServerNode, path: string) => void) => (s
   stop(scene, node)
   for (const name of node.disk.service.list("/data/metadata")) harm(node, `/data/metadata/${name}`)
   mustRefill(scene, node, "The metadata log is damaged")
+}
+
+const checkpointIsDeleted = (scene: Scene): void => {
+  const node = fill(scene)
+  recycleFirstSegment(scene, node)
+  stop(scene, node)
+  deleteFile(node, CHECKPOINT)
+  mustRefill(scene, node, "is missing")
+}
+
+const checkpointIsNotNeeded = (scene: Scene): void => {
+  const node = fill(scene, [1])
+  stop(scene, node)
+  deleteFile(node, CHECKPOINT)
+  node.start()
+  scene.until("it is ready", () => node.services !== undefined)
+  mustHeal(scene, node)
 }
 
 const keepsFilesWhileCopying = (scene: Scene): void => {
@@ -358,7 +373,6 @@ export const DAMAGED_DIRECTORY_SCENES: ReadonlyArray<Play> = [
   healsFrom("its log is deleted", "crash", "segments are missing", (node) => deleteFile(node, "/data/wal")),
   healsFrom("its log is cut short", "stop", "ends earlier", (node) => shortenFile(node, FIRST_SEGMENT, 2_048)),
   healsFrom("a flipped bit in its checkpoint", "stop", "has an invalid checksum", flipCheckpoint),
-  healsFrom("its checkpoint is deleted", "stop", "is missing", (node) => deleteFile(node, CHECKPOINT)),
   ...(
     [
       [
@@ -366,6 +380,8 @@ export const DAMAGED_DIRECTORY_SCENES: ReadonlyArray<Play> = [
         snapshotIsDamaged((node, path) => flipBit(node, path, 40))
       ],
       ["a node is rebuilt after its snapshots are deleted", snapshotIsDamaged(deleteFile)],
+      ["a node is rebuilt after its checkpoint is deleted", checkpointIsDeleted],
+      ["a node needs no checkpoint while its log has its first block", checkpointIsNotNeeded],
       ["a rebuilt node keeps its old files until its replicas count", keepsFilesWhileCopying],
       ["a rebuilt node survives a power failure at each step of moving its files", crashesWhileMoving],
       ["two damaged nodes of three are not rebuilt", twoAreDamaged],

@@ -322,7 +322,7 @@ const compacted = (scene: Scene): void => {
   scene.pass(2 * SEGMENT_MS)
   transaction("aborted-2", false)
   scene.pass(CLEANED_MS)
-  const { cleanedOffset } = scene.partition(1, TOPIC)!.store
+  const { cleanedOffset } = scene.partition(1, TOPIC)!.store.manifest.state
   scene.must("there was a pass of compaction", cleanedOffset > 0)
   reads(scene, "new")
 }
@@ -360,7 +360,7 @@ const compactedOffsets = (scene: Scene): void => {
     })
   )
   scene.pass(CLEANED_MS)
-  const cleaned = [0, 1].map((partition) => scene.partition(1, OFFSETS, partition)!.store.cleanedOffset)
+  const cleaned = [0, 1].map((partition) => scene.partition(1, OFFSETS, partition)!.store.manifest.state.cleanedOffset)
   scene.must("there was a pass of compaction", Math.max(...cleaned) > 0)
   scene.cluster.node(1).crash("killed")
   scene.cluster.node(1).start()
