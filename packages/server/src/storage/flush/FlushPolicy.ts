@@ -85,9 +85,9 @@ export class FlushPolicy {
   #isDue(waiting: number): boolean {
     // New writes during a flush end the quiet period.
     if (this.#isQuiet && this.#endAddress - this.#checkedEndAddress > this.#wal.segmentBytes / 4) this.#isQuiet = false
-    return (
-      this.#isQuiet || waiting > this.#wal.deferredSegmentsMax || this.#batches > BATCHES_MAX || !this.#fits(waiting)
-    )
+    // Writers that retry on a full disk may wake the flusher so often that it never sees a quiet period.
+    if (this.#isQuiet || this.#wal.full()) return true
+    return waiting > this.#wal.deferredSegmentsMax || this.#batches > BATCHES_MAX || !this.#fits(waiting)
   }
 
   get #endAddress(): number {
