@@ -25,13 +25,20 @@ export interface Checkpoint {
 export class CheckpointLost extends Data.TaggedError("CheckpointLost")<{
   readonly path: string
   readonly reason: string
+  /** Whether another version may be able to read the checkpoint. */
+  readonly isForeign?: true
 }> {
-  get damage(): string {
+  /** The description of the damage, without the advice. Undefined unless bytes are wrong or missing. */
+  get damage(): string | undefined {
+    return this.isForeign ? undefined : this.finding
+  }
+
+  get finding(): string {
     return `The checkpoint ${this.path} ${this.reason}.`
   }
 
   override get message() {
-    return `${this.damage} Do not replace it with an older copy. In a cluster, start this node with an empty data directory. On a single node, restore the whole data directory from a backup.`
+    return `${this.finding} Do not replace it with an older copy. In a cluster, start this node with an empty data directory. On a single node, restore the whole data directory from a backup.`
   }
 }
 
@@ -55,7 +62,7 @@ const readVerified = Effect.fnUntraced(function* (dataDirectory: string) {
     return yield* new CheckpointLost({ path, reason: "has an invalid checksum" })
   }
   if (view.getUint32(0, true) !== CHECKPOINT_MAGIC) {
-    return yield* new CheckpointLost({ path, reason: "is damaged, or was written by another version" })
+    return yield* new CheckpointLost({ path, reason: "is damaged, or was written by another version", isForeign: true })
   }
   const body = bytes.subarray(HEADER_BYTES)
   return { address: view.getFloat64(8, true), wasSynced: view.getUint32(16, true) === 1, body }
