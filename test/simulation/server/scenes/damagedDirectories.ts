@@ -233,7 +233,7 @@ const crashesWhileMoving = (scene: Scene): void => {
 const twoAreDamaged = (scene: Scene): void => {
   fill(scene)
   const nodes = [1, 2].map((node) => scene.cluster.node(node))
-  for (const node of nodes) node.crash("lost")
+  for (const node of nodes) stop(scene, node)
   for (const node of nodes) flipCheckpoint(node)
   for (const node of nodes) node.start()
   for (const node of nodes) mustReject(scene, node, "No controller has responded")

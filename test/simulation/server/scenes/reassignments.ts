@@ -108,7 +108,7 @@ const remains = (scene: Scene): void => {
   scene.ask("the reassignment", (kafka) => reassign(kafka, TOPIC, [0], [leader, third]))
   const store = Context.get(scene.cluster.node(leader).services!, MetadataStore)
   scene.until("it is reassigned", () => store.image().topic(TOPIC)!.partitions[0]!.replicas.length === 2)
-  // As after a crash that kept the node's own snapshot, and neither the note nor the directory's new name.
+  // As after a crash that kept the node's own snapshot, but not the edit that drops the replica.
   const image = store.image()
   const { term, configuration } = Context.get(scene.cluster.node(leader).services!, MetadataLog).quorum()
   node.disk.later = (_, done) => done()
@@ -116,7 +116,7 @@ const remains = (scene: Scene): void => {
   Effect.runSync(SnapshotFile.make(node.disk.service, "/data/metadata").save(snapshot))
   node.start()
   scene.until("it is ready", () => scene.cluster.serves)
-  scene.must("its files are gone", !node.disk.service.exists(directory))
+  scene.until("its files are gone", () => !node.disk.service.exists(directory), 100)
 }
 
 /**

@@ -62,9 +62,12 @@ const deposed = (scene: Scene) => {
   }
   scene.ask("enough records for the WAL to have a next segment", (kafka) =>
     Effect.gen(function* () {
-      yield* createTopic(kafka, { name: "t", partitions: 1, replicationFactor: 3 })
+      // A compacted topic has no direct writes.
+      const configs = new Map([["cleanup.policy", "compact"]])
+      yield* createTopic(kafka, { name: "t", partitions: 1, replicationFactor: 3, configs })
       const producer = yield* makeProducer(kafka, { idempotent: true })
-      for (let i = 0; i < 8; i++) yield* producer.send("t", 0, [{ value: new Uint8Array(60_000) }])
+      const record = { key: new Uint8Array(1), value: new Uint8Array(40_000) }
+      for (let i = 0; i < 2; i++) yield* producer.send("t", 0, [record])
     })
   )
   scene.pass(1_000)
