@@ -12,7 +12,8 @@ import * as RetentionModule from "@chronik-effect/server/storage/cleaning/Retent
 import { Retention } from "@chronik-effect/server/storage/cleaning/Retention.ts"
 import * as FlusherModule from "@chronik-effect/server/storage/flush/Flusher.ts"
 import { Flusher } from "@chronik-effect/server/storage/flush/Flusher.ts"
-import type { PartitionStore, Read } from "@chronik-effect/server/storage/log/PartitionStore.ts"
+import type { Read } from "@chronik-effect/server/storage/log/LogReader.ts"
+import type { PartitionStore } from "@chronik-effect/server/storage/log/PartitionStore.ts"
 import * as PartitionStoresModule from "@chronik-effect/server/storage/log/PartitionStores.ts"
 import { PartitionStores } from "@chronik-effect/server/storage/log/PartitionStores.ts"
 import { Wal, WalEvents } from "@chronik-effect/server/storage/wal/Wal.ts"
@@ -64,11 +65,12 @@ export interface WorldOptions {
   readonly chunkBytes?: number
   readonly warmBytes?: number
   readonly directBytesMin?: number
+  readonly inlineSnapshotBytesMax?: number
 }
 
 export const topicIdOf = (logId: number): string => `topic${logId}`.padEnd(22, "A")
 
-/** Starts a node on `disk`. The flusher waits for `flusher.begin()`. */
+/** Starts a node on `disk`. The flusher waits for `flusher.start()`. */
 export const start = (disk: Disk["Service"], options: WorldOptions = {}): Effect.Effect<World, unknown> =>
   Effect.gen(function* () {
     const scope = yield* Scope.make()
@@ -86,10 +88,11 @@ export const start = (disk: Disk["Service"], options: WorldOptions = {}): Effect
       blockBytesMax: 32 * 1024,
       metadataReserveBytes: 8 * 1024
     }).pipe(Layer.provide(events))
-    const { warmBytes, directBytesMin } = options
+    const { warmBytes, directBytesMin, inlineSnapshotBytesMax } = options
     const limits = {
       ...(warmBytes === undefined ? {} : { warmBytes }),
-      ...(directBytesMin === undefined ? {} : { directBytesMin })
+      ...(directBytesMin === undefined ? {} : { directBytesMin }),
+      ...(inlineSnapshotBytesMax === undefined ? {} : { inlineSnapshotBytesMax })
     }
     const layers = Layer.mergeAll(FlusherModule.layer, RetentionModule.layer({ checkIntervalMs: 300_000 })).pipe(
       Layer.provideMerge(
