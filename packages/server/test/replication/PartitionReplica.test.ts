@@ -155,7 +155,7 @@ describe("a replica's log", () => {
           write({ _tag: "Marker", marker: { epoch: 4, offset: 0, unclean: false } })
           write({ _tag: "Batches", batches: [batchAt(0, 2, 4)], endOffset: 2 })
           world.stores.drop(store, 2)
-          yield* world.stores.checkpoint
+          yield* world.stores.context.journal.checkpoint()
           hasSpace = true
           yield* writes.written
           yield* world.wal.awaitDurable
@@ -164,7 +164,7 @@ describe("a replica's log", () => {
           yield* world.close
           const again = yield* start(next.service)
           const found = openStream(again, 1)
-          expect([found.logEndOffset, found.epochs.size, found.promised]).toEqual([0, 0, 4])
+          expect([found.logEndOffset, found.epochs.size, found.manifest.state.promised]).toEqual([0, 0, 4])
           yield* again.close
         })
       )
@@ -235,7 +235,7 @@ describe("a replica's log", () => {
         yield* world.flusher.flushNow(store)
         disk.reject = reject
         expect(sent(replica, 0, 5)).toBeUndefined()
-        yield* use(replica, told, () => world.stores.context.buffers.leased)
+        yield* use(replica, told, () => world.stores.context.buffers.leasedBytes)
         yield* world.close
       }).pipe(Effect.scoped, Effect.provide(TestClock.layer()))
     )

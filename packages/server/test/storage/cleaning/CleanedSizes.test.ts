@@ -12,7 +12,7 @@ import { readAllRecords } from "@chronik-effect/core/record/Records.ts"
 import { decompress } from "@chronik-effect/server/io/Compression.ts"
 import type { Disk } from "@chronik-effect/server/io/Disk.ts"
 import * as DiskMemory from "@chronik-effect/server/io/DiskMemory.ts"
-import { BUFFER_BYTES } from "@chronik-effect/server/storage/log/SegmentFileBuffers.ts"
+import { BUFFER_BYTES } from "@chronik-effect/server/storage/segment/SegmentFileBuffers.ts"
 import { Effect } from "effect"
 import { describe, expect, it } from "vitest"
 import { appendWaiting, openStream, readAll, start, type World } from "../log/PartitionStoreWorld.ts"
@@ -62,7 +62,7 @@ const cleans = (...logs: ReadonlyArray<Sizes>) =>
         const { store, model } = yield* filled(world, i + 1, sizes)
         expect(yield* recordsOf(store, MIB)).toEqual(model.newest)
         yield* cleaner.round
-        expect(store.segments.notCleanable).toBeUndefined()
+        expect(cleaner.stats.uncleanable).toBe(0)
         expect(cleaner.stats.passes).toBe(i + 1)
         for (const readBytes of [1, 5 * MIB]) expect(yield* recordsOf(store, readBytes)).toEqual(model.newest)
         world.stores.delete(store)
@@ -135,7 +135,7 @@ const spoiling = (spoil: (bytes: Uint8Array) => Uint8Array): Disk["Service"] => 
   const disk = DiskMemory.make()
   const open: Disk["Service"]["open"] = (path, mode) => {
     const file = disk.open(path, mode)
-    if (!path.endsWith(".cleaned")) return file
+    if (!/\d\.\d+\.log$/.test(path)) return file
     const write = file.writeLater.bind(file)
     const writeLater: typeof file.writeLater = (bytes, start, length, position, done) => {
       const spoilt = spoil(bytes.slice(start, start + length))
@@ -162,8 +162,8 @@ describe("a cleaned file that is not what it should be", () => {
         const before = yield* readAll(store, 0, store.logEndOffset, MIB)
         yield* (yield* cleanerOf(world)).round
         expect(yield* readAll(store, 0, store.logEndOffset, MIB)).toEqual(before)
-        expect(store.segments.notCleanable).toContain("the log is left unchanged")
-        expect(store.segments.files[0]!.logPath).toMatch(/0\.log$/)
+        expect(errors.join()).toContain("the log is left unchanged")
+        expect(store.segments.files[0]!.entry.id).toBe(0)
         yield* world.close
       })
     )

@@ -59,14 +59,10 @@ describe("Retention", () => {
         const world = yield* start(DiskMemory.make())
         const store = yield* filled(world, { retentionBytes: 300_000 })
         const moved: Array<number> = []
-        store.owner = {
-          highWatermark: () => 20,
-          lastStableOffset: () => 20,
-          startAt: (offset) => void moved.push(offset)
-        }
+        store.listen({ highWatermark: () => 20, startAt: (offset) => void moved.push(offset) })
         applyRetention(store, 0)
         expect(moved).toEqual([store.segments.files.findLast((file) => file.endOffset <= 20)!.endOffset])
-        store.owner = undefined
+        store.listen({})
         applyRetention(store, 0)
         expect(store.sizeBytes).toBeGreaterThanOrEqual(300_000)
         expect(store.sizeBytes).toBeLessThan(360_000)

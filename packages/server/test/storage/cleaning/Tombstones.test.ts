@@ -21,20 +21,14 @@ const replicated = Effect.fnUntraced(function* () {
   world.flusher.start()
   const store = openStream(world, 1, { ...COMPACTS, deleteRetentionMs: 0 })
   const held = { byAll: 0 }
-  store.owner = {
-    highWatermark: () => store.logEndOffset,
-    lastStableOffset: () => store.logEndOffset,
-    heldByAll: () => held.byAll,
-    startAt: () => {}
-  }
+  store.listen({ heldByAll: () => held.byAll })
   yield* put(world, store, "gone", "old")
   yield* put(world, store, "gone", null)
   yield* put(world, store, "stays", "new")
   yield* world.flusher.flushNow(store)
   const cleaner = yield* cleanerOf(world)
   const keys = Effect.map(recordsOf(store, 1_000), (records) => [...records.keys()])
-  const isRewriting = () => disk.list(store.segments.directory).some((name) => name.endsWith(".cleaned"))
-  return { world, store, held, cleaner, keys, isRewriting }
+  return { disk, world, store, held, cleaner, keys }
 })
 
 it("keeps a tombstone while a replica lacks it, without rechecking it repeatedly", () =>
@@ -60,11 +54,12 @@ it("does not replace a file that has lost a tombstone when a replica was added m
   run(
     Effect.scoped(
       Effect.gen(function* () {
-        const { world, store, held, cleaner, keys, isRewriting } = yield* replicated()
+        const { disk, world, store, held, cleaner, keys } = yield* replicated()
         held.byAll = 3
         yield* cleaner.round
-        const { owner } = store
-        store.owner = { ...owner!, heldByAll: () => (isRewriting() ? 0 : 3) }
+        const names = disk.list(store.segments.directory)
+        const isRewriting = () => disk.list(store.segments.directory).some((name) => !names.includes(name))
+        store.listen({ heldByAll: () => (isRewriting() ? 0 : 3) })
         yield* cleaner.round
         expect(cleaner.stats.abortedPasses).toBe(1)
         expect(yield* keys).toEqual(["gone", "stays"])

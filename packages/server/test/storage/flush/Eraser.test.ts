@@ -5,7 +5,7 @@ import type { PartitionStore } from "@chronik-effect/server/storage/log/Partitio
 import { expect, it } from "@effect/vitest"
 import { Effect } from "effect"
 import { TestClock } from "effect/testing"
-import { appendWaiting, DATA, openStream, readAll, start, type World } from "../log/PartitionStoreWorld.ts"
+import { appendWaiting, DATA, openStream, readAll, start, sweep, type World } from "../log/PartitionStoreWorld.ts"
 import { until } from "../wal/WalHarness.ts"
 
 const SECRET = "born in 1815, likes poetry"
@@ -26,7 +26,7 @@ const send = (world: World, store: PartitionStore, text: string) =>
 const node = Effect.fnUntraced(function* (disk: Disk["Service"]) {
   const world = yield* start(disk)
   const stores = [1, 2].map((logId) => openStream(world, logId))
-  world.stores.sweep(() => true)
+  sweep(world)
   world.flusher.start()
   return { world, personal: stores[0]!, other: stores[1]! }
 })

@@ -9,6 +9,7 @@ import {
   openStream,
   readAll,
   start,
+  sweep,
   type World
 } from "../log/PartitionStoreWorld.ts"
 
@@ -128,7 +129,7 @@ describe("Flusher", () => {
         for (let life = 0; life < 6; life++) {
           const world = yield* start(disk.service)
           yield* check(world, logs)
-          world.stores.sweep(() => true)
+          sweep(world)
           world.flusher.start()
           yield* fill(world, logs, [...logs.keys()], 600_000)
           yield* world.wal.awaitDurable

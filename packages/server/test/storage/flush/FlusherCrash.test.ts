@@ -8,6 +8,7 @@ import {
   openStream,
   readAll,
   start,
+  sweep,
   type World
 } from "../log/PartitionStoreWorld.ts"
 
@@ -33,7 +34,7 @@ const STREAMS = 4
 const script = (world: World, truth: Truth) =>
   Effect.gen(function* () {
     for (let logId = 1; logId <= STREAMS; logId++) world.stores.find(logId) ?? openStream(world, logId)
-    world.stores.sweep(() => true)
+    sweep(world)
     world.flusher.start()
     for (let i = 0; i < 150; i++) {
       const quiet = i % 12 === 0

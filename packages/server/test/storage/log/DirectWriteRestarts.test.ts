@@ -80,7 +80,7 @@ const live = Effect.fnUntraced(function* ({ disk, durableEnd }: Crash, model: Mo
   const store = openStream(world, 1)
   if (durable > model.start + TRUNCATION_MAX && random.chance(0.3)) {
     durable -= 1 + random.below(TRUNCATION_MAX)
-    expect(store.truncateTo(durable)).toBe(true)
+    store.truncateTo(durable)
     model.truncateTo(durable)
     yield* world.wal.awaitDurable
   }
@@ -102,7 +102,7 @@ const live = Effect.fnUntraced(function* ({ disk, durableEnd }: Crash, model: Mo
       if (i < count - 1 && !random.chance(bytes / 40_000)) continue
       yield* world.wal.awaitDurable
       durable = model.end
-      if (random.chance(0.1)) yield* world.stores.checkpoint
+      if (random.chance(0.1)) yield* world.stores.context.journal.checkpoint()
       if (!random.chance(0.05) || durable <= model.start + TRUNCATION_MAX) continue
       model.start = durable - TRUNCATION_MAX
       store.startAt(model.start)
@@ -171,7 +171,7 @@ it("a truncated batch is not a duplicate after a crash, though a producer snapsh
       yield* world.wal.awaitDurable
       world.flusher.start()
       yield* world.flusher.flushNow(store, 1)
-      expect(store.truncateTo(1)).toBe(true)
+      store.truncateTo(1)
       yield* append(world, model, 10)
       yield* world.wal.awaitDurable
       const again = yield* start(disk.image(1).service, OPTIONS)
@@ -188,7 +188,7 @@ it("a start has space for its own WAL records if a crash has left a spare segmen
       service.makeDirectory(`${DATA}/wal`)
       service.open(`${DATA}/wal/${liveName(0)}`, "create").close()
       const world = yield* start(service, OPTIONS)
-      expect(openStream(world, 1).noteEnd()).toBeGreaterThanOrEqual(0)
+      expect(openStream(world, 1).mark(0)).toBe(true)
       yield* world.close
     })
   ))

@@ -42,11 +42,7 @@ describe("a large batch", () => {
         const world = yield* start(disk, OPTIONS)
         const store = openStream(world, 1)
         const model = new ModelLog()
-        // The first batch goes through the WAL, because recovery needs a record of where the segment files end.
-        model.add(yield* appendWaiting(world, store, makeBatch(LARGE)))
-        yield* world.wal.awaitDurable
         const before = { ...bytes }
-        expect(before.log).toBe(0)
         for (let i = 0; i < 20; i++) {
           model.add(yield* appendWaiting(world, store, makeBatch({ records: 1, bytes: 40 })))
           model.add(yield* appendWaiting(world, store, makeBatch(LARGE)))
@@ -73,12 +69,12 @@ describe("a large batch", () => {
         const model = new ModelLog()
         for (let i = 0; i < 260; i++)
           model.add(yield* appendWaiting(world, store, makeBatch({ records: 1, bytes: 10 })))
-        for (let i = 0; i < 2; i++) {
+        for (const isDirect of [false, true]) {
           model.add(yield* appendWaiting(world, store, makeBatch(LARGE)))
+          expect(store.segments.endOffset === model.end).toBe(isDirect)
           yield* world.wal.awaitDurable
           yield* world.flusher.idle
         }
-        expect(world.stores.context.directBytes).toBe(makeBatch(LARGE).length)
         const next = disk.crash(1)
         yield* world.close
         const again = yield* start(next.service, OPTIONS)

@@ -13,6 +13,7 @@ import {
   openStream,
   readAll,
   start,
+  sweep,
   type World
 } from "./PartitionStoreWorld.ts"
 
@@ -37,16 +38,16 @@ describe("recovery of partition logs", () => {
           const first = yield* start(disk.service)
           first.flusher.start()
           const store = openStream(first, end === "stop" ? 1 : 2)
-          expect(store.noteHosted(11)).toBe(true)
+          store.noteHosted(11)
           for (let i = 0; i < 5; i++) append(store, makeBatch({ records: 1, bytes: 20 }))
-          expect(store.notePromise(3)).toBe(true)
-          expect(store.beginEpoch(3)).toBe(true)
+          store.notePromise(3)
+          store.beginEpoch(3)
           append(store, makeBatch({ records: 1, bytes: 20 }), 3)
-          expect(store.beginEpoch(4, true)).toBe(true)
-          expect(store.beginEpoch(4)).toBe(true)
-          expect(store.notePromise(7)).toBe(true)
+          store.beginEpoch(4, true)
+          store.beginEpoch(4)
+          store.notePromise(7)
           store.startAt(2)
-          expect(store.noteHighWatermark(5)).toBe(true)
+          store.noteHighWatermark(5)
           yield* pushOut(first, 3)
           if (end === "crash") {
             const next = disk.crash(1)
@@ -57,8 +58,8 @@ describe("recovery of partition logs", () => {
           const again = openStream(world, store.logId)
           expect(again.epochs.toPairs()).toEqual([0, 2, 3, 5, ~4, 6])
           expect([again.epochs.isUnclean(3), again.epochs.isUnclean(4)]).toEqual([false, true])
-          expect([again.promised, again.hostedAt]).toEqual([7, 11])
-          expect([again.logStartOffset, again.logEndOffset, again.notedHighWatermark]).toEqual([2, 6, 5])
+          expect([again.manifest.state.promised, again.manifest.state.hostedAt]).toEqual([7, 11])
+          expect([again.logStartOffset, again.logEndOffset, again.manifest.state.highWatermark]).toEqual([2, 6, 5])
           expect(again.epochs.endOffsetFor(0, again.logEndOffset)).toEqual({ leaderEpoch: 0, endOffset: 5 })
           expect(again.epochs.endOffsetFor(4, again.logEndOffset)).toEqual({ leaderEpoch: 4, endOffset: 6 })
           yield* world.close
@@ -75,18 +76,17 @@ describe("recovery of partition logs", () => {
           first.flusher.start()
           const store = openStream(first, 1)
           for (let i = 0; i < 5; i++) yield* appendWaiting(first, store, makeBatch({ records: 1, bytes: 20 }))
-          expect(store.notePromise(7)).toBe(true)
+          store.notePromise(7)
           first.stores.drop(store, 40 + rounds)
-          expect(first.stores.noteDropped(1, 40 + rounds)).toBe(true)
           // With the segments that held all of it recycled, or not.
           yield* pushOut(first, rounds)
           const next = disk.crash(1)
           yield* first.close
           disk = next
           const world = yield* start(disk.service)
-          expect(world.stores.hostedAt(1)).toBe(40 + rounds)
+          expect(world.stores.context.journal.log(1).state.hostedAt).toBe(40 + rounds)
           const again = openStream(world, 1)
-          expect([again.logStartOffset, again.logEndOffset, again.promised]).toEqual([0, 0, 7])
+          expect([again.logStartOffset, again.logEndOffset, again.manifest.state.promised]).toEqual([0, 0, 7])
           expect(again.epochs.size).toBe(0)
           const last = disk.crash(2)
           yield* world.close
@@ -107,7 +107,7 @@ describe("recovery of partition logs", () => {
           log.add(yield* appendWaiting(world, store, makeBatch({ records: 1, bytes: 9000 })))
         yield* pushOut(world, 2)
         expect(store.segments.endOffset).toBe(100)
-        expect(store.truncateTo(37)).toBe(true)
+        store.truncateTo(37)
         log.truncateTo(37)
         log.add(append(store, makeBatch({ records: 1, bytes: 50 }))!)
         yield* pushOut(world, 3)
@@ -166,7 +166,7 @@ describe("recovery of partition logs", () => {
         for (let i = 0; i < 100; i++)
           log.add(yield* appendWaiting(world, store, makeBatch({ records: 1, bytes: 9000 })))
         yield* pushOut(world, 2)
-        for (let epoch = 1; epoch <= EPOCHS_MAX; epoch++) while (!store.beginEpoch(epoch)) yield* world.wal.awaitSpace
+        for (let epoch = 1; epoch <= EPOCHS_MAX; epoch++) store.beginEpoch(epoch)
         expect(store.epochs.firstEpoch).toBe(1)
         expect(Buffer.from(yield* readAll(store, 0, 100, 20_000)).equals(log.from(0))).toBe(true)
         expect(store.failure).toBeUndefined()
@@ -183,7 +183,9 @@ describe("recovery of partition logs", () => {
         yield* world.close
         disk.damage("/data/partitions.checkpoint", 60, 4)
         const exit = yield* Effect.exit(start(disk.service))
-        expect(Exit.isFailure(exit) && (Cause.squash(exit.cause) as Error).message).toContain("checkpoint is damaged")
+        expect(Exit.isFailure(exit) && (Cause.squash(exit.cause) as Error).message).toContain(
+          "checkpoint has an invalid checksum"
+        )
       })
     ))
 
@@ -230,7 +232,7 @@ describe("recovery of partition logs", () => {
           return disk.open(path, mode)
         }
         world = yield* start({ ...disk, open })
-        expect([1, 99].map((logId) => openStream(world, logId).failure?.kind)).toEqual(["broken", undefined])
+        expect([1, 99].map((logId) => openStream(world, logId).failure?.kind)).toEqual(["damaged", undefined])
         yield* world.close
         world = yield* start(disk)
         expect(Buffer.compare(yield* readAll(openStream(world, 1), 0, 100, 50_000), log.from(0))).toBe(0)
@@ -277,7 +279,6 @@ describe("recovery of partition logs", () => {
         yield* pushOut(world, 2)
         const files = store.segments.files.map((file) => file)
         yield* world.close
-        disk.remove("/data/partitions.checkpoint")
         for (const path of files[1]!.paths) disk.remove(path)
         world = yield* start(disk)
         const again = openStream(world, 1)
@@ -328,16 +329,17 @@ describe("recovery of partition logs", () => {
           if (logId % 100 === 0) yield* Effect.yieldNow
           yield* appendWaiting(world, store, makeBatch({ records: 1, bytes: 20 }))
         }
-        world.stores.sweep(() => true)
+        sweep(world)
         yield* world.close
         for (const kind of ["clean", "after a crash"]) {
+          // No WAL segment has been recycled, so the WAL alone has everything.
           if (kind !== "clean") disk.remove("/data/partitions.checkpoint")
           const stopCounting = startCountingCalls()
           world = yield* start(disk, options)
           for (let logId = 1; logId <= count; logId++) openStream(world, logId)
           expect(stopCounting() / count, `calls per partition, ${kind}`).toBeLessThan(250)
           expect(world.stores.find(count)!.logEndOffset).toBe(1)
-          world.stores.sweep(() => true)
+          sweep(world)
           yield* world.close
         }
       })
@@ -364,11 +366,12 @@ it.each([0, 1])(
         world.flusher.start()
         for (let i = 0; i < 5; i++) yield* appendWaiting(world, store, large(i))
         yield* pushOut(world, 1)
-        expect(store.truncateTo(2) && store.beginEpoch(1)).toBe(true)
+        store.truncateTo(2)
+        store.beginEpoch(1)
         for (let i = 0; i < behind; i++) append(store, makeBatch({ records: 1, bytes: 40_000 }), 1)
         yield* crash
         disk.reject = (operation, path) => (operation === "read" && path.endsWith(".log") ? "EIO" : undefined)
-        expect(openStream(world, 1).failure?.kind).toBe("broken")
+        expect(openStream(world, 1).failure?.kind).toBe("damaged")
         disk.reject = () => undefined
         world.flusher.start()
         yield* pushOut(world, 1)

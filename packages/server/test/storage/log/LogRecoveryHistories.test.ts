@@ -14,7 +14,6 @@ import * as DiskNode from "@chronik-effect/server/io/DiskNode.ts"
 import * as LogCleaner from "@chronik-effect/server/storage/cleaning/LogCleaner.ts"
 import { Flusher } from "@chronik-effect/server/storage/flush/Flusher.ts"
 import type { PartitionStore } from "@chronik-effect/server/storage/log/PartitionStore.ts"
-import { writeSnapshot } from "@chronik-effect/server/storage/log/PartitionStoreSnapshots.ts"
 import { PartitionStores } from "@chronik-effect/server/storage/log/PartitionStores.ts"
 import { describe, expect, it } from "@effect/vitest"
 import { Context, Effect, Layer } from "effect"
@@ -27,7 +26,8 @@ import {
   readAll,
   SETTINGS,
   start,
-  type World
+  type World,
+  type WorldOptions
 } from "./PartitionStoreWorld.ts"
 
 const LARGE = 12_000
@@ -67,8 +67,12 @@ const texts = (store: PartitionStore) =>
 const storedAt = (store: PartitionStore, batch: Uint8Array) =>
   store.producers.check(batch, 0, Date.now()).duplicate?.baseOffset
 
-const begin = Effect.fnUntraced(function* (settings: TopicSettings = SETTINGS, disk = new DiskFaulty(1)) {
-  const world = yield* start(disk.service, OPTIONS)
+const begin = Effect.fnUntraced(function* (
+  settings: TopicSettings = SETTINGS,
+  disk = new DiskFaulty(1),
+  options: WorldOptions = OPTIONS
+) {
+  const world = yield* start(disk.service, options)
   const store = openStream(world, 1, settings)
   world.flusher.start()
   const crashed = Effect.suspend(() =>
@@ -77,7 +81,7 @@ const begin = Effect.fnUntraced(function* (settings: TopicSettings = SETTINGS, d
   return { disk, world, store, crashed }
 })
 
-/** For histories in which directories are renamed. */
+/** For histories in which directories are removed. */
 const beginOnRealDisk = Effect.gen(function* () {
   const disk = Context.get(yield* Layer.build(DiskNode.layer), Disk)
   const folder = mkdtempSync(join(tmpdir(), "chronik-histories-"))
@@ -120,7 +124,6 @@ const turnWalOver = Effect.fnUntraced(function* (world: World) {
 
 const leaveAndReturn = Effect.fnUntraced(function* (world: World, store: PartitionStore, at: number) {
   world.stores.drop(store, at)
-  world.stores.noteDropped(1, at)
   yield* world.wal.awaitDurable
   const next = openStream(world, 1, store.identity.settings())
   next.noteHosted(at + 1)
@@ -163,7 +166,7 @@ describe("a truncation that is still in the WAL", () => {
       yield* put(world, store, record("x"), ...["k1", "k2", "k3"].map((text) => record(text, {}, LARGE)))
       settings.compacts = true
       yield* world.flusher.flushNow(store)
-      world.stores.context.uncleaned.add(store)
+      world.stores.context.pending.uncleaned.add(store.logId)
       yield* compact(world)
       expect(yield* texts(yield* crashed)).toEqual(["x", "k3"])
     })
@@ -176,8 +179,8 @@ describe("a truncation that is still in the WAL", () => {
       store.noteHighWatermark(3)
       store.truncateTo(1)
       yield* put(world, store, record("d"), record("e"))
-      yield* world.stores.checkpoint
-      expect((yield* crashed).notedHighWatermark).toBe(1)
+      yield* world.stores.context.journal.checkpoint()
+      expect((yield* crashed).manifest.state.highWatermark).toBe(1)
     })
   )
 })
@@ -189,7 +192,7 @@ describe("a replica that has left a node and come back", () => {
       store.noteHosted(1)
       yield* put(world, store, record("a"), record("old1"), record("old2"))
       yield* put(world, yield* leaveAndReturn(world, store, 5), record("a"), record("new"))
-      yield* world.stores.checkpoint
+      yield* world.stores.context.journal.checkpoint()
       expect(yield* texts(yield* crashed)).toEqual(["a", "new"])
     })
   )
@@ -246,20 +249,30 @@ describe("the producer state from deleted records", () => {
   )
 })
 
-it.live("a producer snapshot does not reach the disk before the truncation that it follows", () =>
+it.live("a producer snapshot has no effect before the truncation that it follows is durable", () =>
   Effect.gen(function* () {
-    const { world, store, crashed } = yield* begin()
+    const { disk, world, store } = yield* begin(SETTINGS, new DiskFaulty(1), { inlineSnapshotBytesMax: 0 })
     yield* put(world, store, record("a", by(7, 0)))
     yield* world.flusher.flushNow(store)
     yield* put(world, store, record("old", by(9, 0)))
+    const images = [disk.image(0)]
+    disk.onOperation = () => void images.push(disk.image(images.length))
     store.truncateTo(1)
     append(store, record("new", by(8, 0)))
-    const file = yield* writeSnapshot(store)
-    file.datasyncNow()
-    store.context.disk.syncDirectory(store.segments.directory)
-    const after = yield* crashed
-    expect(storedAt(after, record("new", by(8, 0)))).toBe(1)
-    expect(yield* texts(after)).toEqual(["a", "new"])
+    yield* store.writeProducers()
+    yield* world.wal.awaitDurable
+    disk.onOperation = () => {}
+    const found = new Set<string>()
+    for (const image of [...images, disk.image(0)]) {
+      const next = yield* start(image.service)
+      const after = openStream(next, 1)
+      const kept = yield* texts(after)
+      expect(storedAt(after, record("old", by(9, 0)))).toBe(kept.includes("old") ? 1 : undefined)
+      expect(storedAt(after, record("new", by(8, 0)))).toBe(kept.includes("new") ? 1 : undefined)
+      found.add(kept.join())
+      yield* next.close
+    }
+    expect([...found]).toEqual(["a,old", "a,new"])
   })
 )
 

@@ -1,6 +1,7 @@
 import { buildBatch } from "@chronik-effect/core/record/BatchBuilder.ts"
 import * as RecordBatch from "@chronik-effect/core/record/RecordBatch.ts"
-import { StorageError } from "@chronik-effect/server/storage/log/PartitionStore.ts"
+import * as DiskMemory from "@chronik-effect/server/io/DiskMemory.ts"
+import { StorageError } from "@chronik-effect/server/storage/segment/StorageError.ts"
 import { Cause, Effect, Exit, Logger } from "effect"
 import { describe, expect, it, vi } from "vitest"
 import { DiskFaulty } from "../../support/DiskFaulty.ts"
@@ -12,6 +13,7 @@ import {
   openStream,
   readAll,
   start,
+  sweep,
   type World
 } from "./PartitionStoreWorld.ts"
 
@@ -98,14 +100,16 @@ describe("PartitionStore.read", () => {
         const { store, log } = yield* flushed(world, 60, 3000)
         const read = store.read(0, log.end, 50_000, true)
         const before = Buffer.concat(read.slices)
+        const leased = world.stores.context.buffers.leasedBytes
+        expect(leased).toBeGreaterThanOrEqual(before.length)
         for (let i = 0; i < 40; i++) {
           const other = store.read(i * 2, log.end, 50_000, true)
           for (const lease of other.leases) lease.release()
         }
         expect(Buffer.compare(Buffer.concat(read.slices), before)).toBe(0)
-        expect(world.stores.context.buffers.leased).toBe(1)
+        expect(world.stores.context.buffers.leasedBytes).toBe(leased)
         for (const lease of read.leases) lease.release()
-        expect(world.stores.context.buffers.leased).toBe(0)
+        expect(world.stores.context.buffers.leasedBytes).toBe(0)
       })
     ))
 
@@ -126,7 +130,7 @@ describe("PartitionStore.read", () => {
           const fiber = yield* Effect.forkChild(Effect.exit(store.readCold(stale)), { startImmediately: true })
           store.truncateTo(4)
           expect(failureOf(yield* fiber.pipe(joined))?.message).toContain("truncated during the read")
-          expect(world.stores.context.buffers.leased).toBe(0)
+          expect(world.stores.context.buffers.leasedBytes).toBe(0)
         }),
       { warmBytes: 0 }
     ))
@@ -158,7 +162,7 @@ describe("a flipped bit", () => {
             disk.damage(file.logPath, place, 1 << (place % 8))
           }
           expect(Buffer.compare(yield* readAll(store, 0, log.end, 100_000), log.from(0))).toBe(0)
-          expect(world.stores.context.buffers.leased).toBe(0)
+          expect(world.stores.context.buffers.leasedBytes).toBe(0)
         }),
       { warmBytes: 0 }
     ))
@@ -264,7 +268,7 @@ describe("deletion and orphans", () => {
   it("a deleted topic is unreadable at once and its directory goes; unknown topics are swept at the start", () =>
     run(
       Effect.gen(function* () {
-        const disk = (yield* Effect.promise(() => import("@chronik-effect/server/io/DiskMemory.ts"))).make()
+        const disk = DiskMemory.make()
         let world = yield* start(disk)
         world.flusher.start()
         const { store } = yield* flushed(world, 60, 3000)
@@ -274,7 +278,7 @@ describe("deletion and orphans", () => {
         while (disk.list("/data/topics").length > 1) yield* Effect.yieldNow
         yield* world.close
         world = yield* start(disk)
-        expect(world.stores.sweep((topicId) => topicId.startsWith("topic9"))).toBe(1)
+        expect(sweep(world, [9])).toBe(1)
         while (disk.list("/data/topics").length > 0) yield* Effect.yieldNow
         yield* world.close
       })
@@ -283,7 +287,7 @@ describe("deletion and orphans", () => {
   it("a start that learns of the deletion before it sweeps leaves that directory alone", () =>
     run(
       Effect.gen(function* () {
-        const disk = (yield* Effect.promise(() => import("@chronik-effect/server/io/DiskMemory.ts"))).make()
+        const disk = DiskMemory.make()
         let world = yield* start(disk)
         world.flusher.start()
         const { logId } = (yield* flushed(world, 60, 3000)).store
@@ -291,7 +295,7 @@ describe("deletion and orphans", () => {
         world = yield* start(disk)
         const before = disk.list("/data/topics").length
         world.stores.delete(openStream(world, logId))
-        expect(world.stores.sweep(() => false)).toBe(before - 1)
+        expect(sweep(world, [])).toBe(before - 1)
         while (disk.list("/data/topics").length > 0) yield* Effect.yieldNow
         yield* world.close
       })

@@ -12,6 +12,7 @@ import {
   readAll,
   SETTINGS,
   start,
+  sweep,
   type World,
   type WorldOptions
 } from "./PartitionStoreWorld.ts"
@@ -150,7 +151,8 @@ const apply = (world: World, model: Expected, target: PartitionStore, step: Step
     } else if (step.do === "truncate") {
       // Only between batches, because that is where replicas diverge.
       const truncation = Math.max(model.start, model.batches.at(-step.back)?.base ?? model.start)
-      if (truncation >= model.end || !target.truncateTo(truncation)) return
+      if (truncation >= model.end) return
+      target.truncateTo(truncation)
       model.truncateTo(truncation)
       model.changed()
     } else if (step.do === "startAt") {
@@ -161,7 +163,7 @@ const apply = (world: World, model: Expected, target: PartitionStore, step: Step
       model.batches = model.batches.filter((batch) => batch.end > offset)
       model.changed()
     } else if (step.do === "epoch") {
-      if (target.beginEpoch(model.epoch + 1)) model.epoch++
+      target.beginEpoch(++model.epoch)
     } else if (step.do === "read" && model.end > model.start) {
       const offset = Math.floor(model.start + (model.end - 1 - model.start) * step.share)
       const bytes = yield* readAll(target, offset, model.end, step.maxBytes)
@@ -175,7 +177,7 @@ const play = (seed: number, script: ReadonlyArray<Step>, options: WorldOptions) 
     const begin = Effect.gen(function* () {
       const started = yield* start(disk.service, options)
       for (let logId = 1; logId <= LOGS; logId++) store(started, logId)
-      started.stores.sweep(() => true)
+      sweep(started)
       started.flusher.start()
       return started
     })

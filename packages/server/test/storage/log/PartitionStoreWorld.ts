@@ -120,6 +120,13 @@ export const start = (disk: Disk["Service"], options: WorldOptions = {}): Effect
 export const openStream = (world: World, logId: number, settings: TopicSettings = SETTINGS): PartitionStore =>
   world.stores.open({ topic: "t", topicId: topicIdOf(logId), partition: logId, logId, settings: () => settings })
 
+/** Sweeps as a node does whose metadata has exactly these logs, all assigned to it. */
+export const sweep = ({ stores }: World, logIds = Array.from(stores.all(), ({ logId }) => logId)): number =>
+  stores.sweep(
+    logIds.map((logId) => ({ topic: "t", topicId: topicIdOf(logId), partition: logId, logId, isAssigned: true })),
+    0
+  )
+
 export interface BatchShape {
   readonly records: number
   readonly bytes: number

@@ -3,8 +3,8 @@ import { buildMarkerBatch } from "@chronik-effect/core/record/ControlRecord.ts"
 import type { Disk } from "@chronik-effect/server/io/Disk.ts"
 import * as ScrubModule from "@chronik-effect/server/storage/cleaning/Scrub.ts"
 import type { PartitionStore } from "@chronik-effect/server/storage/log/PartitionStore.ts"
-import { readSnapshots } from "@chronik-effect/server/storage/log/PartitionStoreSnapshots.ts"
 import { PartitionStores } from "@chronik-effect/server/storage/log/PartitionStores.ts"
+import { snapshotPath } from "@chronik-effect/server/storage/log/ProducerSnapshots.ts"
 import { Context, Effect, Layer, Logger } from "effect"
 import { expect, it } from "vitest"
 import { DiskFaulty } from "../../support/DiskFaulty.ts"
@@ -57,10 +57,10 @@ const scrubOnce = Effect.fnUntraced(function* ({ stores }: World) {
   while (Context.get(built, ScrubModule.Scrub).stats.passes === 0) yield* Effect.yieldNow
 }, Effect.scoped)
 
-/** The older snapshot knows producer 1's transaction as open, and the newer one as aborted. The WAL holds neither. */
+/** A first snapshot file has producer 1's transaction as open, and the listed one as aborted. The WAL holds no batch. */
 const twoSnapshots = Effect.gen(function* () {
   const disk = new DiskFaulty(1)
-  const world = yield* start(disk.service)
+  const world = yield* start(disk.service, { inlineSnapshotBytesMax: 0 })
   // The first checkpoint is older than the first producer.
   yield* write(world, [makeBatch({ records: 1, bytes: 30_000 })])
   yield* pushOut(world)
@@ -69,8 +69,7 @@ const twoSnapshots = Effect.gen(function* () {
     yield* pushOut(world)
   }
   const store = open(world)
-  const [newer, older] = readSnapshots(store.segments).map(({ path }) => path) as [string, string]
-  return { disk, world, store, newer, older }
+  return { disk, world, store, path: snapshotPath(store, store.manifest.state.snapshot!.stored!.id) }
 })
 
 const stateOf = ({ producers }: PartitionStore) => ({
@@ -96,41 +95,36 @@ const HARMS = {
   }
 }
 
-it.each([
-  ["missing", "both"],
-  ["missing", "the newer one"],
-  ["damaged", "both"],
-  ["damaged", "the newer one"]
-] as const)("rebuilds the state from the log if snapshots are %s: %s", (harm, which) =>
+it.each(["missing", "damaged"] as const)("rebuilds the state from the log if the snapshot is %s", (harm) =>
   run(
     Effect.gen(function* () {
-      const { disk, world, store, newer, older } = yield* twoSnapshots
+      const { disk, world, store, path } = yield* twoSnapshots
       expect(stateOf(store)).toEqual(STATE)
       const left = yield* crash(disk, world)
-      for (const path of which === "both" ? [newer, older] : [newer]) HARMS[harm](left.service, path)
+      HARMS[harm](left.service, path)
       expect(yield* stateAfterStart(left)).toEqual(STATE)
     })
   )
 )
 
-it("rebuilds the state if the snapshots were lost during a graceful shutdown, and the node crashes later", () =>
+it("rebuilds the state if the snapshot was lost during a graceful shutdown, and the node crashes later", () =>
   run(
     Effect.gen(function* () {
-      const { disk, world, newer, older } = yield* twoSnapshots
+      const { disk, world, path } = yield* twoSnapshots
       yield* world.close
-      for (const path of [newer, older]) disk.service.remove(path)
-      disk.service.syncDirectory(newer.slice(0, newer.lastIndexOf("/")))
+      disk.service.remove(path)
+      disk.service.syncDirectory(path.slice(0, path.lastIndexOf("/")))
       expect(yield* stateAfterStart(yield* crash(disk, yield* start(disk.service)))).toEqual(STATE)
     })
   ))
 
-it("does not reopen a transaction from the older snapshot if its marker has been deleted", () =>
+it("does not reopen a transaction from an older snapshot if its marker has been deleted", () =>
   run(
     Effect.gen(function* () {
-      const { disk, world, store, newer } = yield* twoSnapshots
+      const { disk, world, store, path } = yield* twoSnapshots
       store.startAt(store.logEndOffset)
       const left = yield* crash(disk, world)
-      left.service.remove(newer)
+      left.service.remove(path)
       expect((yield* stateAfterStart(left)).open[0]).toBe(-1)
     })
   ))
@@ -138,17 +132,13 @@ it("does not reopen a transaction from the older snapshot if its marker has been
 it("saves no state that a read error has left incomplete", () =>
   run(
     Effect.gen(function* () {
-      const { disk, world, newer, older } = yield* twoSnapshots
+      const { disk, world, path } = yield* twoSnapshots
       yield* write(world, records(3))
       const left = yield* crash(disk, world)
-      left.service.remove(newer)
+      left.service.remove(path)
       const broken = yield* start(left.service)
-      let isReplaying = false
-      left.reject = (operation, path) => {
-        isReplaying ||= path === older
-        return isReplaying && operation === "read" && path.endsWith(".log") ? "EIO" : undefined
-      }
-      expect(open(broken).failure?.kind).toBe("broken")
+      left.reject = (operation, name) => (operation === "read" && name.endsWith(".log") ? "EIO" : undefined)
+      expect(open(broken).failure?.kind).toBe("damaged")
       left.reject = () => undefined
       yield* pushOut(broken)
       expect(yield* stateAfterStart(yield* crash(left, broken))).toEqual({ ...STATE, open: [-1, 5, 8] })
@@ -158,7 +148,7 @@ it("saves no state that a read error has left incomplete", () =>
 it("saves no state that was rebuilt from a damaged file, so that restoring the file restores the state", () =>
   run(
     Effect.gen(function* () {
-      const { disk, world, store, newer, older } = yield* twoSnapshots
+      const { disk, world, store, path } = yield* twoSnapshots
       const file = store.segments.find(4)
       const { position } = file.locate(4)
       yield* write(world, records(3))
@@ -169,7 +159,7 @@ it("saves no state that was rebuilt from a damaged file, so that restoring the f
         handle.datasyncNow()
         handle.close()
       }
-      for (const path of [newer, older]) HARMS.damaged(left.service, path)
+      HARMS.damaged(left.service, path)
       setMagic(left, 0)
       const damaged = yield* start(left.service)
       expect(open(damaged).failure?.kind).toBe("damaged")

@@ -1,7 +1,6 @@
 import { Prng } from "@chronik-effect/core/base/Prng.ts"
 import type { Lease } from "@chronik-effect/server/io/Slabs.ts"
-import { readSpan } from "@chronik-effect/server/storage/log/FileSpan.ts"
-import { recordReadTime } from "@chronik-effect/server/storage/log/SlowReads.ts"
+import { readSpan } from "@chronik-effect/server/storage/log/SpanReader.ts"
 import { expect, it } from "@effect/vitest"
 import { Effect } from "effect"
 import { DiskFaulty } from "../../support/DiskFaulty.ts"
@@ -45,7 +44,7 @@ it.live("a span matches a read, whatever the offset and the limits", () =>
       offset = found?.nextOffset ?? below(model.end)
     }
     expect(spans).toBeGreaterThan(200)
-    expect(store.context.buffers.leased).toBe(0)
+    expect(store.context.buffers.leasedBytes).toBe(0)
   })
 )
 
@@ -54,10 +53,11 @@ it.live("there is no span for unverified bytes, or for a while after a slow or f
     const { store, model, clock } = yield* filled
     const span = () => readSpan(store, 0, model.end, 500_000)?.span
     const file = store.segments.files[0]!
-    file.verifiedTo = 300_000
+    file.damaged("forgets what was verified")
+    file.markVerified(0, 300_000)
     expect(span()).toBeUndefined()
-    file.verifiedTo = file.size
-    recordReadTime(store.context, -5_000)
+    file.markVerified(0, file.size)
+    store.context.pageCache.recordRead(-5_000)
     expect(span()).toBeUndefined()
     clock.micros = 100_000
     const found = span()!

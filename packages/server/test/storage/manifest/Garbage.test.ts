@@ -4,8 +4,8 @@ import { expect, it } from "@effect/vitest"
 import { Effect } from "effect"
 import { TestClock } from "effect/testing"
 import { DiskFaulty } from "../../support/DiskFaulty.ts"
+import { appendWaiting, DATA, makeBatch, openStream, SETTINGS, start, type World } from "../log/PartitionStoreWorld.ts"
 import { until } from "../wal/WalHarness.ts"
-import { appendWaiting, DATA, makeBatch, openStream, SETTINGS, start, type World } from "./PartitionStoreWorld.ts"
 
 /** One partition with all its records in segment files, and the names of the `.log` files. */
 const inFiles = (world: World, fileDeleteDelayMs: number) =>
@@ -29,7 +29,7 @@ it.effect("files are deleted file.delete.delay.ms after retention releases them"
     expect(paths.every((path) => disk.exists(path))).toBe(true)
     yield* TestClock.adjust("1 second")
     yield* until("the files are gone", () => !paths.some((path) => disk.exists(path)))
-    expect(store.context.removals.size).toBe(0)
+    yield* until("nothing waits", () => store.context.garbage.size === 0)
     yield* world.close
   })
 )
@@ -44,10 +44,10 @@ it.effect("deletion is not delayed if the disk is nearly full or the flusher fin
     applyRetention(first.store, 1e9)
     yield* until("the files are gone", () => !first.paths.some((path) => disk.exists(path)))
     usableBytes = 50
-    first.store.context.removals.later(`${DATA}/topics/x`, 60_000)
-    expect(first.store.context.removals.size).toBe(1)
-    first.store.context.removals.hurry()
-    yield* until("all of it was taken", () => first.store.context.removals.size === 0)
+    first.store.context.garbage.remove(`${DATA}/topics/x`, 60_000)
+    expect(first.store.context.garbage.size).toBe(1)
+    first.store.context.garbage.hurry()
+    yield* until("all of it was taken", () => first.store.context.garbage.size === 0)
     yield* world.close
   })
 )
@@ -56,10 +56,13 @@ it.effect("a clean shutdown leaves nothing that the next start would not find", 
   Effect.gen(function* () {
     const disk = DiskMemory.make()
     const world = yield* start(disk)
-    const { store, paths } = yield* inFiles(world, 60_000)
+    const { store } = yield* inFiles(world, 60_000)
     applyRetention(store, 1e9)
     yield* world.close
-    expect(paths.some((path) => disk.exists(path))).toBe(false)
+    const again = yield* start(disk)
+    openStream(again, 1)
+    yield* until("the files are gone", () => disk.list(store.segments.directory).length === 0)
+    yield* again.close
   })
 )
 
@@ -88,7 +91,7 @@ it.live.each([true, false])(
       const disk = new DiskFaulty(1)
       let world = yield* start(disk.service, { hasPeers })
       const { store, paths } = yield* inFiles(world, 0)
-      yield* world.stores.checkpoint
+      yield* world.stores.context.journal.checkpoint()
       disk.reject = (operation, path) =>
         operation === "allocate" || (operation === "write" && !path.includes("/wal/")) ? "ENOSPC" : undefined
       const fillWal = () => {
@@ -98,7 +101,7 @@ it.live.each([true, false])(
       for (const offset of [2, 4]) {
         yield* until("the WAL is full", fillWal)
         store.startAt(offset)
-        expect(store.noteLogStart()).toBe(false)
+        expect(store.mark(0)).toBe(false)
         yield* until("the files are gone", () => !paths.slice(0, offset).some((path) => disk.service.exists(path)))
       }
       disk.service.syncDirectory(store.segments.directory)

@@ -1,5 +1,4 @@
 import { PRODUCERS_PER_TABLE, type ProducerState } from "@chronik-effect/core/log/ProducerState.ts"
-import * as DiskMemory from "@chronik-effect/server/io/DiskMemory.ts"
 import { Effect, Logger } from "effect"
 import { describe, expect, it } from "vitest"
 import { DiskFaulty } from "../../support/DiskFaulty.ts"
@@ -7,15 +6,6 @@ import { append, appendWaiting, makeBatch, openStream, SETTINGS, start, type Wor
 
 const run = <A>(effect: Effect.Effect<A, unknown>): Promise<A> =>
   Effect.runPromise(effect.pipe(Effect.provide(Logger.layer([]))))
-
-/**
- * `producers.0` as data format 2 had it, at offset 12. Producer 7 wrote two records from sequence 2^31-1 on at offset 0, then
- * in epoch 1 two from sequence 0 at 8; producer 2^40 six of one record in epoch 3 from offset 2; producer 9 sequences 5 and 6 at 10.
- */
-const FORMAT_2 = Buffer.from(
-  "Q0VQU5769BsAAAAAAAAADAAAAAMAAAAAAAAABwABAAADo1KUQAAAAgAAf////wAAAAAAAAAAAAAAAAAAAAAAAAACAAEAAAAAAAAAAQAAAAAAAAAIAAAAAAAAAAoAAAEAAAAAAAADAAADo1KUQAABBQADAAAAAQAAAAEAAAAAAAAAAwAAAAAAAAAEAAMAAAACAAAAAgAAAAAAAAAEAAAAAAAAAAUAAwAAAAMAAAADAAAAAAAAAAUAAAAAAAAABgADAAAABAAAAAQAAAAAAAAABgAAAAAAAAAHAAMAAAAFAAAABQAAAAAAAAAHAAAAAAAAAAgAAAAAAAAACQAAAAADo1KUQAAAAQAAAAAABQAAAAYAAAAAAAAACgAAAAAAAAAM",
-  "base64"
-)
 
 /** Writes to another partition until all earlier data has left the WAL. */
 const pushOut = (world: World, fillers = 60) =>
@@ -41,48 +31,6 @@ const told = (state: ProducerState) =>
 const REMEMBERING = { ...SETTINGS, producerExpirationMs: Number.MAX_SAFE_INTEGER }
 
 describe("producer snapshots", () => {
-  it("of data format 2 are read, and replaced by the next one", () =>
-    run(
-      Effect.gen(function* () {
-        const disk = DiskMemory.make()
-        const first = yield* start(disk)
-        first.flusher.start()
-        const store = openStream(first, 1)
-        for (let i = 0; i < 12; i++) yield* appendWaiting(first, store, makeBatch({ records: 1, bytes: 9000 }))
-        yield* pushOut(first)
-        const path = disk.join(store.segments.directory, "producers.0")
-        yield* first.close
-        disk.remove("/data/partitions.checkpoint")
-        const file = disk.open(path, "create")
-        file.write(FORMAT_2, 0, FORMAT_2.length, 0)
-        file.close()
-
-        let world = yield* start(disk)
-        const check = (id: number, epoch: number, sequence: number, records: number) => {
-          const batch = makeBatch({ records, bytes: 20, producer: { id, epoch, sequence } })
-          const { errorCode, duplicate } = openStream(world, 1).producers.check(batch, 0, Date.now())
-          return duplicate?.baseOffset ?? (errorCode === 0 ? "next" : errorCode)
-        }
-        const expectAll = () => {
-          expect([check(7, 1, 0, 2), check(7, 1, 2, 1), check(7, 0, 1, 1)]).toEqual([8, "next", 47])
-          expect([check(2 ** 40, 3, 1, 1), check(2 ** 40, 3, 5, 1)]).toEqual([3, 7])
-          expect([check(2 ** 40, 3, 0, 1), check(2 ** 40, 3, 6, 1)]).toEqual([45, "next"])
-          expect([check(9, 0, 5, 2), check(9, 0, 6, 1)]).toEqual([10, 45])
-        }
-        expectAll()
-        for (let round = 0; round < 3; round++) {
-          world.flusher.start()
-          yield* appendWaiting(world, openStream(world, 1), makeBatch({ records: 1, bytes: 50_000 }))
-          yield* pushOut(world)
-          yield* world.close
-          disk.remove("/data/partitions.checkpoint")
-          world = yield* start(disk)
-          expectAll()
-        }
-        yield* world.close
-      })
-    ))
-
   it("are consistent if the log grew while they were written", () =>
     run(
       Effect.gen(function* () {

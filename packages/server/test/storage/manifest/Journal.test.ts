@@ -1,9 +1,8 @@
-/** When the WAL may discard information that is otherwise only in a checkpoint. */
 import { Effect, Fiber } from "effect"
 import { expect, it } from "vitest"
 import { run, turns, until } from "../../replication/PartitionHarness.ts"
 import { DiskFaulty } from "../../support/DiskFaulty.ts"
-import { append, makeBatch, openStream, start } from "./PartitionStoreWorld.ts"
+import { append, makeBatch, openStream, start } from "../log/PartitionStoreWorld.ts"
 
 it.each([
   ["is on its way to the disk", undefined],
@@ -24,17 +23,19 @@ it.each([
           while (disk.pendingSyncs.length > 0) disk.finishSync()
         })
       )
-      // The cleaner requests its own checkpoint while the flusher is about to release a segment.
-      const cleaners = yield* Effect.forkChild(Effect.exit(world.stores.checkpoint), { startImmediately: true })
+      // Another checkpoint is being written while the flusher is about to release a segment.
+      const other = yield* Effect.forkChild(Effect.exit(world.stores.context.journal.checkpoint()), {
+        startImmediately: true
+      })
       const isWritten = () => disk.pendingSyncs.some(({ path }) => path.includes("checkpoint"))
       yield* until("the checkpoint is synced", isWritten)
-      const covered = yield* Effect.forkChild(world.stores.coverBelow(world.wal.segmentBytes), {
+      const covered = yield* Effect.forkChild(world.stores.context.journal.checkpoint(world.wal.endAddress()), {
         startImmediately: true
       })
       yield* turns(20)
       expect(covered.pollUnsafe()).toBeUndefined()
       disk.finishSync(0, error)
-      expect((yield* Fiber.join(cleaners))._tag).toBe(error === undefined ? "Success" : "Failure")
+      expect((yield* Fiber.join(other))._tag).toBe(error === undefined ? "Success" : "Failure")
       if (error !== undefined) {
         yield* until("another one is synced", isWritten)
         disk.finishSync()

@@ -11,8 +11,8 @@ import * as DiskMemory from "@chronik-effect/server/io/DiskMemory.ts"
 import type { PartitionStore } from "@chronik-effect/server/storage/log/PartitionStore.ts"
 import { Effect } from "effect"
 import { afterAll, expect, it } from "vitest"
-import { appendWaiting, openStream, start, type World } from "../log/PartitionStoreWorld.ts"
-import { COMPACTS, cleanerOf, fingerprint, MIB, recordsOf, run } from "./CleanerWorld.ts"
+import { COMPACTS, cleanerOf, fingerprint, MIB, recordsOf, run } from "../cleaning/CleanerWorld.ts"
+import { appendWaiting, openStream, start, type World } from "./PartitionStoreWorld.ts"
 
 const RECORDS = 8_000
 
@@ -51,7 +51,7 @@ it.each([
         const before = store.segments.bytes
         const cleaner = yield* cleanerOf(world)
         yield* cleaner.round
-        expect(store.segments.notCleanable).toBeUndefined()
+        expect(cleaner.stats.uncleanable).toBe(0)
         expect(store.segments.bytes).toBeLessThan(before * 0.6)
         expect(yield* recordsOf(store, MIB)).toEqual(newest)
         yield* world.close
