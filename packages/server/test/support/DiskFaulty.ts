@@ -82,6 +82,11 @@ export class DiskFaulty {
     return !this.#dead
   }
 
+  /** The space that counts against `capacityBytes`. */
+  get usedBytes(): number {
+    return this.#used
+  }
+
   /** Returns the disk as the next start finds it. This disk rejects everything from now on, and pending syncs fail. */
   crash(seed: number): DiskFaulty {
     const image = this.image(seed)

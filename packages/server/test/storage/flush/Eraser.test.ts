@@ -15,7 +15,7 @@ const holds = (disk: Disk["Service"], text: string): boolean => {
   const within = (path: string): boolean => {
     const names = disk.list(path)
     if (names.length > 0) return names.some((name) => within(disk.join(path, name)))
-    return !path.endsWith("/topics") && Buffer.from(readWhole(disk, path)).includes(text)
+    return !/\/topics(?:\/[^/]+)?$/.test(path) && Buffer.from(readWhole(disk, path)).includes(text)
   }
   return within(DATA)
 }

@@ -370,7 +370,7 @@ it.each([0, 1])(
         store.beginEpoch(1)
         for (let i = 0; i < behind; i++) append(store, makeBatch({ records: 1, bytes: 40_000 }), 1)
         yield* crash
-        disk.reject = (operation, path) => (operation === "read" && path.endsWith(".log") ? "EIO" : undefined)
+        disk.reject = (operation, path) => (operation === "open" && path.endsWith(".log") ? "EIO" : undefined)
         expect(openStream(world, 1).failure?.kind).toBe("damaged")
         disk.reject = () => undefined
         world.flusher.start()

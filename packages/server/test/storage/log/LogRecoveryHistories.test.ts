@@ -111,6 +111,7 @@ const compact = Effect.fnUntraced(function* (world: World) {
     Effect.provideService(Flusher, world.flusher)
   )
   yield* Context.get(built, LogCleaner.LogCleaner).round
+  yield* world.wal.awaitDurable
 })
 
 /** Writes to another partition until the WAL has released everything that it holds now. */

@@ -174,7 +174,7 @@ describe("a flipped bit", () => {
         let world = yield* start(disk.service)
         world.flusher.start()
         const { store, log } = yield* flushed(world, 60, 1500)
-        const { path } = store.segments.files[0]!
+        const path = store.segments.files[0]!.logPath.replace(/\.log$/, "")
         yield* world.close
         for (const [suffix, place] of [
           [".index", 3],
@@ -284,7 +284,7 @@ describe("deletion and orphans", () => {
       })
     ))
 
-  it("a start that learns of the deletion before it sweeps leaves that directory alone", () =>
+  it("a start that learns of the deletion before it sweeps removes every directory", () =>
     run(
       Effect.gen(function* () {
         const disk = DiskMemory.make()
@@ -295,7 +295,7 @@ describe("deletion and orphans", () => {
         world = yield* start(disk)
         const before = disk.list("/data/topics").length
         world.stores.delete(openStream(world, logId))
-        expect(sweep(world, [])).toBe(before - 1)
+        expect(sweep(world, [])).toBe(before)
         while (disk.list("/data/topics").length > 0) yield* Effect.yieldNow
         yield* world.close
       })

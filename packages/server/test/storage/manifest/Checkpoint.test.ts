@@ -29,7 +29,11 @@ it.each([true, false])("reads back what was written (synced: %s)", (wasSynced) =
 })
 
 it("keeps its header format", () => {
-  expect(Buffer.from(setUp().bytes.subarray(0, 20)).toString("hex")).toMatchInlineSnapshot()
+  const { disk, bytes } = setUp()
+  const header = Buffer.from(bytes.subarray(0, 20))
+  expect(header.toString("latin1", 0, 4)).toBe("CKPM")
+  expect(header.readUint32LE(4)).toBe(disk.crc32(bytes.subarray(8)))
+  expect(header.toString("hex", 8)).toBe("000000000000704201000000")
 })
 
 it("rejects a file with any flipped bit or a missing end", () => {

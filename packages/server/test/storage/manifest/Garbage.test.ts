@@ -1,11 +1,20 @@
 import * as DiskMemory from "@chronik-effect/server/io/DiskMemory.ts"
 import { applyRetention } from "@chronik-effect/server/storage/cleaning/Retention.ts"
 import { expect, it } from "@effect/vitest"
-import { Effect } from "effect"
+import { Effect, Logger } from "effect"
 import { TestClock } from "effect/testing"
 import { DiskFaulty } from "../../support/DiskFaulty.ts"
-import { appendWaiting, DATA, makeBatch, openStream, SETTINGS, start, type World } from "../log/PartitionStoreWorld.ts"
-import { until } from "../wal/WalHarness.ts"
+import {
+  append,
+  appendWaiting,
+  DATA,
+  makeBatch,
+  openStream,
+  SETTINGS,
+  start,
+  type World
+} from "../log/PartitionStoreWorld.ts"
+import { turns, until } from "../wal/WalHarness.ts"
 
 /** One partition with all its records in segment files, and the names of the `.log` files. */
 const inFiles = (world: World, fileDeleteDelayMs: number) =>
@@ -112,4 +121,54 @@ it.live.each([true, false])(
       expect([failure, logStartOffset, logEndOffset]).toEqual([undefined, 4, 5])
       yield* world.close
     })
+)
+
+const STATES = ["small", "large and saved", "large and unsaved"] as const
+
+it.effect.each(STATES.flatMap((state) => ["records", "topic"].map((deleted) => ({ state, deleted }))))(
+  "deleting the $deleted frees a full disk, with a producer state that is $state",
+  ({ state, deleted }) =>
+    Effect.gen(function* () {
+      const disk = new DiskFaulty(1)
+      let world = yield* start(disk.service)
+      const settings = { ...SETTINGS, fileDeleteDelayMs: 0, producerExpirationMs: Number.MAX_SAFE_INTEGER }
+      const [store, other] = [openStream(world, 1, settings), openStream(world, 2)]
+      const from = (id: number) => makeBatch({ records: 1, bytes: 3_000, producer: { id, epoch: 0, sequence: 0 } })
+      world.flusher.start()
+      disk.reject = (_, path) => (state === "large and unsaved" && path.endsWith(".snapshot") ? "ENOSPC" : undefined)
+      for (let i = 0; i < 300; i++)
+        yield* appendWaiting(world, store, state === "small" ? makeBatch({ records: 1, bytes: 3_000 }) : from(i))
+      yield* world.flusher.flushNow(store)
+      yield* world.flusher.idle
+      expect(store.manifest.state.snapshot?.stored !== undefined).toBe(state === "large and saved")
+      const paths = store.segments.files.map(({ logPath }) => logPath)
+      yield* appendWaiting(world, store, from(300))
+      // Whatever the node frees by itself is taken at once.
+      disk.onOperation = () => {
+        disk.capacityBytes = disk.usedBytes
+      }
+      disk.onOperation()
+      disk.reject = () => undefined
+      const small = () => makeBatch({ records: 1, bytes: 3_000 })
+      yield* until("the WAL is full", () => {
+        while (append(other, small()) !== undefined || other.mark(0));
+        return world.wal.full()
+      })
+      if (deleted === "topic") world.stores.delete(store)
+      else store.startAt(300)
+      for (let i = 0; i < 20 && paths.some(disk.service.exists); i++)
+        yield* Effect.andThen(TestClock.adjust("1 second"), turns(50))
+      expect(paths.filter(disk.service.exists)).toEqual([])
+      const left = disk.crash(1)
+      yield* world.close
+      world = yield* start(left.service)
+      const { failure, logStartOffset, logEndOffset, producers } = openStream(world, 1, settings)
+      expect([failure, logStartOffset, logEndOffset]).toEqual(
+        deleted === "topic" ? [undefined, 0, 0] : [undefined, 300, 301]
+      )
+      const stored = state === "large and saved" ? [7, 300] : [300]
+      for (const id of deleted === "topic" ? [] : stored)
+        expect(producers.check(from(id), 0, 0).duplicate?.baseOffset).toBe(id)
+      yield* world.close
+    }).pipe(Effect.provide(Logger.layer([])))
 )

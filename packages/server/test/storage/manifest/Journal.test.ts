@@ -1,8 +1,9 @@
-import { Effect, Fiber } from "effect"
-import { expect, it } from "vitest"
+import { expect, it } from "@effect/vitest"
+import { Effect, Fiber, Logger } from "effect"
+import { TestClock } from "effect/testing"
 import { run, turns, until } from "../../replication/PartitionHarness.ts"
 import { DiskFaulty } from "../../support/DiskFaulty.ts"
-import { append, makeBatch, openStream, start } from "../log/PartitionStoreWorld.ts"
+import { append, makeBatch, openStream, start, type World } from "../log/PartitionStoreWorld.ts"
 
 it.each([
   ["is on its way to the disk", undefined],
@@ -45,4 +46,60 @@ it.each([
       yield* world.close
     })
   )
+)
+
+/** Records edits until one has to wait. */
+const stall = ({ stores, wal }: World): boolean => {
+  const { journal } = stores.context
+  while (journal.drain()) journal.record(9, { _tag: "Drop", at: 1, kept: { name: "n".repeat(400), at: 1 } })
+  return wal.full()
+}
+
+it.effect.each(["space", "a checkpoint", "both at once"] as const)(
+  "edits that find the WAL full take effect at once, hold back batches, and are saved in order by %s",
+  (savedBy) =>
+    Effect.gen(function* () {
+      const disk = new DiskFaulty(1)
+      const world = yield* start(disk.service)
+      const { journal } = world.stores.context
+      const [store, other] = [openStream(world, 1), openStream(world, 2)]
+      const small = () => makeBatch({ records: 1, bytes: 1 })
+      for (let i = 0; i < 5; i++) append(store, small())
+      disk.reject = (operation) => (operation === "allocate" ? "ENOSPC" : undefined)
+      yield* until("the WAL is full", () => stall(world))
+      yield* world.wal.awaitDurable
+      stall(world)
+      // Any other order gives the epochs other start offsets.
+      store.beginEpoch(1)
+      store.truncateTo(3)
+      store.beginEpoch(2)
+      expect([store.logEndOffset, store.epochs.toPairs()]).toEqual([3, [0, 0, 2, 3]])
+      expect([append(other, small()), other.mark(1)]).toEqual([undefined, false])
+      if (savedBy !== "space") {
+        disk.manualSyncs = true
+        const checkpoint = yield* Effect.forkChild(journal.checkpoint())
+        yield* until("the checkpoint is written", () =>
+          disk.pendingSyncs.some(({ path }) => path.includes("checkpoint"))
+        )
+        disk.manualSyncs = false
+        if (savedBy === "both at once") disk.reject = () => undefined
+        while (savedBy === "both at once" && !journal.drain()) yield* TestClock.adjust("1 second")
+        disk.finishSync(disk.pendingSyncs.findIndex(({ path }) => path.includes("checkpoint")))
+        yield* Fiber.join(checkpoint)
+        expect(journal.drain()).toBe(true)
+      }
+      const images = savedBy === "space" ? [] : [disk.image(1)]
+      disk.reject = () => undefined
+      while (append(other, small()) === undefined) yield* TestClock.adjust("1 second")
+      other.notePromise(4)
+      yield* journal.durable
+      for (const image of [...images, disk.image(2)]) {
+        const next = yield* start(image.service)
+        const { logEndOffset, epochs } = openStream(next, 1)
+        expect([logEndOffset, epochs.toPairs()]).toEqual([3, [0, 0, 2, 3]])
+        expect(openStream(next, 2).manifest.state.promised).toBe(images.includes(image) ? 0 : 4)
+        yield* next.close
+      }
+      yield* world.close
+    }).pipe(Effect.provide(Logger.layer([])))
 )
