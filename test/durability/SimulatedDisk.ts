@@ -49,6 +49,9 @@ interface Naming {
 
 interface PendingSync {
   readonly path: string
+  readonly inode: Inode
+  /** The error of an overlapping sync of the file. Linux reports a failed write-back on every open descriptor. */
+  failure?: string
   readonly done: (error: DiskError | undefined) => void
 }
 
@@ -198,12 +201,13 @@ export class SimulatedDisk {
   #datasync(path: string, inode: Inode, done: (error: DiskError | undefined) => void): void {
     if (this.#dead) return this.later("close", () => done(this.#error("datasync", path, "EIO")))
     const saves = new Set(inode.unsynced)
-    const sync: PendingSync = { path, done }
+    const sync: PendingSync = { path, inode, done }
     this.#pending.add(sync)
     this.#passed("datasync", path)
     this.later("datasync", () => {
       if (this.#dead || !this.#pending.delete(sync)) return
-      const code = this.reject("datasync", path)
+      const code = sync.failure ?? this.reject("datasync", path)
+      if (code !== undefined) for (const other of this.#pending) if (other.inode === inode) other.failure = code
       if (code === undefined) for (const change of inode.unsynced) if (saves.has(change)) apply(inode.durable, change)
       inode.unsynced = inode.unsynced.filter((change) => !saves.has(change))
       this.#passed("datasync", path)

@@ -5,6 +5,7 @@ import { SETTINGS } from "../../../packages/server/test/storage/log/PartitionSto
 import type { Damage } from "./Damage.ts"
 import type { Trouble } from "./DiskTrouble.ts"
 import { Excuses, emptyLog, type LogState, NOW_MILLIS, type Workload } from "./LogModel.ts"
+import type { PlainManifest } from "./ManifestCheck.ts"
 import type { Surroundings } from "./StorageProcess.ts"
 
 export const HOUR_MS = 3_600_000
@@ -24,6 +25,8 @@ export interface LogHistory {
   damage: Array<Damage>
   /** Whether a fault has given the replica a reason to fail. */
   mayFail: boolean
+  /** Whether a startup could not read its files, and so may have kept a torn direct write. */
+  isUnverified: boolean
 }
 
 export interface Watch {
@@ -46,13 +49,19 @@ export class History implements Surroundings, Workload {
   readonly logs: Array<LogHistory>
   /** A log that only advances the WAL. */
   fillerId: number
-  readonly deletedIds = new Set<number>()
+  hasFillerFault = false
+  /** The paths that a durable manifest has listed. */
+  readonly usedNames = new Set<string>()
+  /** The manifest at the end of the last process, if that stopped cleanly. */
+  stoppedWith: PlainManifest | undefined
   nowMillis = NOW_MILLIS
   serial = 0
   starts = 0
   trouble: Trouble | undefined
   /** Whether the disk has rejected an operation of the current process. */
   wasRejected = false
+  /** Whether the disk may have kept the current process from removing a file. */
+  mayLeaveGarbage = false
   /** The damage to the WAL or the checkpoint that has not been repaired. */
   nodeDamage: Array<Damage> = []
   readonly #settings: TopicSettings
@@ -93,12 +102,13 @@ export class History implements Surroundings, Workload {
       committed: 0,
       cleanable: 0,
       damage: [],
-      mayFail: false
+      mayFail: false,
+      isUnverified: false
     }
   }
 
   readonly expectsErrors = (): boolean =>
-    this.wasRejected || this.nodeDamage.length > 0 || this.logs.some(({ mayFail }) => mayFail)
+    this.wasRejected || this.hasFillerFault || this.nodeDamage.length > 0 || this.logs.some(({ mayFail }) => mayFail)
 
   /** Runs `look` while the disk has no trouble. */
   untroubled<A>(look: () => A): A {

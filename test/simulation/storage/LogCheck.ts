@@ -6,8 +6,8 @@ import type { LogState } from "./LogModel.ts"
 import type { StorageProcess } from "./StorageProcess.ts"
 import { type Contents, readLog } from "./StoredLog.ts"
 
-const outlineOf = (log: Omit<LogState, "entries" | "epochs">): string =>
-  `${log.start}-${log.end}@${log.hostedAt} (committed ${Math.max(log.start, log.highWatermark)}, promised ${log.promised})`
+const outlineOf = (log: Pick<LogState, "start" | "end" | "hostedAt" | "highWatermark">): string =>
+  `${log.start}-${log.end}@${log.hostedAt} (committed ${Math.max(log.start, log.highWatermark)})`
 
 /** Returns the one of `logs` that the store holds. Throws if there is none. */
 export const matchingState = (
@@ -17,13 +17,15 @@ export const matchingState = (
   store: PartitionStore,
   logs: ReadonlyArray<LogState>
 ): LogState => {
-  const { logStartOffset: start, logEndOffset: end, notedHighWatermark: highWatermark, hostedAt, promised } = store
-  const outline = outlineOf({ start, end, highWatermark, hostedAt, promised })
+  const { startOffset: start, endOffset: end, highWatermark, hostedAt, promised, cleanedOffset } = store.manifest.state
+  const outline = outlineOf({ start, end, highWatermark, hostedAt })
   const files = store.segments.files.map((file) => `${file.baseOffset}-${file.endOffset}`)
-  history.say(`${model.logId}: found ${outline}, files ${files.join(" ")}, clean to ${store.cleanedOffset}`)
+  history.say(`${model.logId}: found ${outline}, files ${files.join(" ")}, clean to ${cleanedOffset}`)
   const alike = logs.filter((log) => outlineOf(log) === outline)
   if (alike.length === 0)
     throw new Error(`the log is ${outline}, not ${[...new Set(logs.map(outlineOf))].join(" or ")}`)
+  // A promise outlasts the loss of the changes before it.
+  if (!logs.some((log) => log.promised === promised)) throw new Error(`the promise is ${promised}, not ${logs[0]!.promised}`)
   const contents = history.untroubled(() => process.run("a read", readLog(store, model.mayFail)))
   checkErrors(history, model, store, contents)
   const found: Finding = {
@@ -36,7 +38,7 @@ export const matchingState = (
   // Unreadable records match anything, including the later records that never replaced them.
   for (const log of found.unreadable.size > 0 ? alike : alike.toReversed()) {
     const difference = differenceOf(found, log, model.excuses)
-    if (difference === undefined) return log
+    if (difference === undefined) return log.promised === promised ? log : { ...log, promised }
     differences.add(difference)
   }
   throw new Error([...differences].join("; or "))
@@ -49,7 +51,7 @@ const checkErrors = (history: History, model: LogHistory, store: PartitionStore,
   if (errors.size > 0) history.reached("outcome: a read reports damage")
   for (const [offset, error] of errors) {
     const path = offset < store.segments.endOffset ? store.segments.find(offset)?.logPath : undefined
-    const isDamaged = model.damage.some(({ paths }) => paths.includes(path ?? "")) || history.nodeDamage.length > 0
+    const isDamaged = model.damage.some(({ paths }) => paths.includes(path ?? "")) || history.nodeDamage.length > 0 || (model.isUnverified && failure !== undefined)
     if (!isDamaged) throw new Error(`an intact record cannot be read, at ${offset}: ${error.message}`)
     if (error.isDamage !== true && failure === undefined) throw new Error(`damage is not reported: ${error.message}`)
   }

@@ -103,6 +103,8 @@ export class Excuses {
   readonly outlived = new Set<Entry>()
   /** The first batches of transactions whose end was committed, which likewise only the log remembers. */
   readonly ended = new Set<Entry>()
+  /** The first batches of transactions that were in a lost snapshot. */
+  readonly forgotten = new Set<Entry>()
   /** Entries that are old enough for their producer to have expired. */
   readonly expired = new Set<Entry>()
   /** The earliest time at which compaction may remove each tombstone. */
@@ -118,6 +120,12 @@ export class Excuses {
     for (const { entries, marker } of transactionsOf(log)) {
       if (marker !== undefined && marker.base < offset) this.ended.add(entries[0]!)
     }
+  }
+
+  /** Records that storage has reported the loss of the producer snapshot, so that only the log remembers anything. */
+  snapshotLost(log: LogState): void {
+    for (const entry of log.entries) this.outlived.add(entry)
+    for (const { entries } of transactionsOf(log)) this.forgotten.add(entries[0]!)
   }
 
   /** Records that the producers' writes up to `timestamp` have expired. */

@@ -1,14 +1,16 @@
 /** One process of a history, from its start to its end, and what happens to the disk before the next one starts. */
 import { Prng } from "@chronik-effect/core/base/Prng.ts"
 import type { DiskOperation } from "@chronik-effect/server/io/Disk.ts"
+import { attempt } from "@chronik-effect/server/storage/segment/StorageError.ts"
 import { Effect } from "effect"
 import { LOSSES, type SimulatedDisk } from "../../durability/SimulatedDisk.ts"
 import { damageFile, deleteDirectory, isData } from "./Damage.ts"
 import { afflict } from "./DiskTrouble.ts"
 import type { History, Watch } from "./History.ts"
-import { DATA, type Layers, StorageProcess } from "./StorageProcess.ts"
+import { checkSameManifest, listedFiles, plainManifest } from "./ManifestCheck.ts"
+import { DATA, StorageProcess } from "./StorageProcess.ts"
 import { StorageRun } from "./StorageRun.ts"
-import { directoryPrefixOf } from "./StoredLog.ts"
+import { directoryPrefixOf, TOPICS } from "./StoredLog.ts"
 
 const REPLICA_STEPS = [
   "small",
@@ -58,12 +60,15 @@ export class ProcessLife {
   #doom: { readonly random: Prng; operations: number } | undefined
   #pace: Prng
   #hasSeenEio = false
+  /** The paths that the manifest has listed during this process. */
+  readonly #listed = new Set<string>()
 
   constructor(history: History, disk: SimulatedDisk, watch: Watch) {
     this.#history = history
     this.#disk = disk
     this.#pace = new Prng(history.serial)
     history.wasRejected = false
+    history.mayLeaveGarbage = false
     const process = new StorageProcess(disk, history, ++history.starts)
     this.#process = process
     process.onStuck = () => history.heal()
@@ -79,6 +84,7 @@ export class ProcessLife {
     disk.onOperation = (operation, path) => {
       isOfWal = path.endsWith(".wal")
       watch.disk?.(`    ${operation} ${path}`)
+      this.#watchNames(operation, path)
       if (this.#doom !== undefined && this.#doom.operations-- === 0) this.#end(this.#doom.random)
     }
     afflict(
@@ -88,11 +94,26 @@ export class ProcessLife {
         watch.disk?.(`    ${operation} ${path} fails with ${code}`)
         history.reached(`fault: ${name}`)
         history.wasRejected = true
+        history.mayLeaveGarbage ||= code === "EIO" || code === "EMFILE"
         this.#hasSeenEio ||= code === "EIO"
         if (code !== "EIO" && (code !== "EMFILE" || this.#run !== undefined)) return
-        for (const log of history.logs) log.mayFail ||= path.startsWith(directoryPrefixOf(log.logId))
+        const concerns = (logId: number) => path === TOPICS || path.startsWith(directoryPrefixOf(logId))
+        history.hasFillerFault ||= concerns(history.fillerId)
+        for (const log of history.logs.filter(({ logId }) => concerns(logId))) {
+          log.mayFail = true
+          log.isUnverified ||= code === "EIO" && this.#run === undefined
+        }
       }
     )
+  }
+
+  /** Checks that no name is used twice. Storage removes a listed file only once its listing is durable. */
+  #watchNames(operation: DiskOperation, path: string): void {
+    const { usedNames } = this.#history
+    if (operation === "remove" && (this.#listed.has(path) || /topics\/[^/]+$/.test(path))) usedNames.add(path)
+    if (operation !== "open" && operation !== "makeDirectory") return
+    if (usedNames.has(path)) this.#process.fail(`a name is used again: ${path}`)
+    if (path.endsWith(".snapshot")) this.#history.reached("log: a producer snapshot goes to a file")
   }
 
   /** Takes steps until the process ends. Returns the disk that it leaves, or undefined when the history is over. */
@@ -116,18 +137,22 @@ export class ProcessLife {
 
   #start(): StorageRun | undefined {
     const history = this.#history
-    const started = this.#process.run("the start", Effect.result(this.#process.starting))
+    const { stoppedWith } = history
+    history.stoppedWith = undefined
+    const opened = Effect.flatMap(this.#process.starting, (layers) => {
+      if (stoppedWith !== undefined && history.nodeDamage.length === 0) {
+        checkSameManifest(stoppedWith, plainManifest(layers))
+        history.reached("check: a clean restart keeps the manifest")
+      }
+      return attempt(() => new StorageRun(history, this.#process, layers, this.#disk))
+    })
+    const started = this.#process.run("the start", Effect.result(opened))
     if (started._tag === "Failure") return void this.#failToStart(started.failure)
-    const run = this.#open(started.success)
-    if (run === undefined) return undefined
+    const run = started.success
     for (const replica of run.replicas) replica.recover()
     this.#run = run
     run.begin()
     return run
-  }
-
-  #open(layers: Layers): StorageRun | undefined {
-    return new StorageRun(this.#history, this.#process, layers, this.#disk)
   }
 
   /** Removes the cause of a failed startup. The next startup must then find everything. */
@@ -145,6 +170,7 @@ export class ProcessLife {
   #take(run: StorageRun, [name, seed]: Step): void {
     const random = new Prng(seed)
     this.#pace = new Prng(seed + 1)
+    for (const { store } of run.replicas) for (const path of listedFiles(store).keys()) this.#listed.add(path)
     if (isReplicaStep(name)) run.replica(random)[name](random)
     else if (name === "crash") this.#crashSoon(random)
     else if (name === "stop") this.#stop(random)
@@ -172,6 +198,7 @@ export class ProcessLife {
     this.#history.say("stop")
     this.#process.stop()
     this.#history.reached("end: clean stop")
+    if (!this.#history.wasRejected) this.#history.stoppedWith = plainManifest(this.#run!.layers)
     return this.#end(random)
   }
 
@@ -197,6 +224,7 @@ export class ProcessLife {
     history.reached(`damage: ${damage.kind}${target === "directory" ? "" : `, ${target}`}`)
     if (parent !== directory) history.nodeDamage.push(damage)
     else if (target === "directory" || isData(name)) model.damage.push(damage)
+    if (damage.paths.some((path) => path.endsWith(".snapshot"))) model.excuses.snapshotLost(model.states.at(-1)!.log)
     if (parent === directory) model.mayFail = true
     else if (target === ".wal") for (const log of history.logs) log.mayFail = true
   }

@@ -1,12 +1,13 @@
 /** The operations of one replica on its store during one process run. Each is also applied to the model. */
 import type { Prng } from "@chronik-effect/core/base/Prng.ts"
 import { ProducerState } from "@chronik-effect/core/log/ProducerState.ts"
-import { type PartitionStore, StorageError } from "@chronik-effect/server/storage/log/PartitionStore.ts"
-import { saveLeaderProducers } from "@chronik-effect/server/storage/log/PartitionStoreSnapshots.ts"
+import type { PartitionStore } from "@chronik-effect/server/storage/log/PartitionStore.ts"
+import { StorageError } from "@chronik-effect/server/storage/segment/StorageError.ts"
 import { append } from "../../../packages/server/test/storage/log/PartitionStoreWorld.ts"
 import type { History, LogHistory } from "./History.ts"
 import { matchingState } from "./LogCheck.ts"
 import { appended, bytesOf, emptyLog, type LogState, nextEntry, transactionsOf, truncateAt } from "./LogModel.ts"
+import { listedFiles } from "./ManifestCheck.ts"
 import { DIRECT_BYTES_MIN, type Layers, type StorageProcess } from "./StorageProcess.ts"
 import { openLog } from "./StoredLog.ts"
 
@@ -19,7 +20,6 @@ export class ReplicaRun {
   readonly #process: StorageProcess
   readonly #layers: Layers
   #store: PartitionStore
-  #isNew = false
 
   constructor(model: LogHistory, history: History, process: StorageProcess, layers: Layers) {
     this.model = model
@@ -44,7 +44,7 @@ export class ReplicaRun {
       const first = store.producers.transactions.firstUnstable(highWatermark())
       return Math.max(store.logStartOffset, first < 0 ? highWatermark() : Math.min(first, highWatermark()))
     }
-    store.owner = { highWatermark, lastStableOffset, startAt: (offset) => store.startAt(offset) }
+    store.listen({ highWatermark, lastStableOffset })
     return store
   }
 
@@ -60,7 +60,8 @@ export class ReplicaRun {
     )
     if (log !== this.log) this.#history.reached("recovery: a log has lost unacknowledged changes")
     model.states = [{ log, address: 0 }]
-    model.committed = Math.max(log.start, this.#store.notedHighWatermark)
+    model.committed = Math.max(log.start, this.#store.manifest.state.highWatermark)
+    for (const path of listedFiles(this.#store).keys()) this.#history.usedNames.add(path)
   }
 
   look(): void {
@@ -77,23 +78,31 @@ export class ReplicaRun {
     )
   }
 
-  /**
-   * Applies a change, and returns whether it did. `attempt` returns false while the WAL has no space. An optional change
-   * is abandoned if the disk is in trouble.
-   */
-  #change(line: string, logs: ReadonlyArray<LogState>, attempt: () => boolean, isOptional = false): boolean {
+  /** Makes a change that storage never rejects. It may wait in memory until the WAL has space. */
+  #edit(line: string, log: LogState, change: () => void): void {
+    const { wal } = this.#layers
+    const [state, before] = [{ log, address: Number.POSITIVE_INFINITY }, wal.endAddress()]
+    this.#history.say(`${this.model.logId}: ${line}`)
+    this.model.states.push(state)
+    change()
+    if (wal.endAddress() > before) state.address = wal.endAddress()
+    else if (this.#history.trouble !== undefined) this.#history.reached("fault: an edit waits for space")
+  }
+
+  /** Repeats `attempt` until the WAL has space. Gives up and returns false if the disk is in trouble. */
+  #write(line: string, log: LogState, attempt: () => boolean): boolean {
     const { states, logId } = this.model
-    const added = logs.map((log) => ({ log, address: Number.POSITIVE_INFINITY }))
+    const state = { log, address: Number.POSITIVE_INFINITY }
     this.#history.say(`${logId}: ${line}`)
-    states.push(...added)
-    if (!isOptional || this.#history.trouble === undefined) this.#process.until(`the wait to ${line}`, attempt)
+    states.push(state)
+    if (this.#history.trouble === undefined) this.#process.until("the wait for space", attempt)
     else if (!this.#process.within(TRY_MS, attempt)) {
       this.#history.say("rejected")
       this.#history.reached("fault: a write is rejected")
-      states.length -= added.length
+      states.pop()
       return false
     }
-    for (const state of added) state.address = this.#layers.wal.segments().at(-1)!.endAddress
+    state.address = this.#layers.wal.endAddress()
     return true
   }
 
@@ -102,10 +111,7 @@ export class ReplicaRun {
     const { hostedAt, promised } = this.log
     if (hostedAt % 2 === 1) return
     this.model.cleanable = 0
-    this.#isNew = true
-    this.#change(`host at ${hostedAt + 1}`, [emptyLog(hostedAt + 1, promised)], () =>
-      this.#store.noteHosted(hostedAt + 1)
-    )
+    this.#edit(`host at ${hostedAt + 1}`, emptyLog(hostedAt + 1, promised), () => this.#store.noteHosted(hostedAt + 1))
   }
 
   #append(random: Prng, valueBytes: number): boolean {
@@ -115,7 +121,7 @@ export class ReplicaRun {
     const [log, bytes] = [appended(this.log, entry), bytesOf(entry)]
     this.model.excuses.appended(log)
     const line = `append ${entry.base}-${entry.end} ${entry.kind} ${entry.producerId}/${entry.producerEpoch}, ${bytes.length} B`
-    return this.#change(line, [log], () => append(this.#store, bytes, log.epochs.at(-1)!.epoch) !== undefined, true)
+    return this.#write(line, log, () => append(this.#store, bytes, log.epochs.at(-1)!.epoch) !== undefined)
   }
 
   small(random: Prng): void {
@@ -131,18 +137,20 @@ export class ReplicaRun {
   epoch(): void {
     const [log, epoch] = [this.log, this.#history.serial++]
     const next = { ...log, epochs: [...log.epochs, { epoch, start: log.end }] }
-    this.#change(`begin epoch ${epoch}`, [next], () => this.#store.beginEpoch(epoch))
+    this.#edit(`begin epoch ${epoch}`, next, () => this.#store.beginEpoch(epoch))
   }
 
   promise(): void {
-    const promised = this.#history.serial++
-    this.#change(`promise ${promised}`, [{ ...this.log, promised }], () => this.#store.notePromise(promised))
+    const promised = ++this.#history.serial
+    this.#edit(`promise ${promised}`, { ...this.log, promised }, () => this.#store.notePromise(promised))
   }
 
   /** Waits until all changes so far are acknowledged. Returns false if the disk is in trouble and rejects that. */
   flush(): boolean {
-    if (!this.#change("flush", [this.log], () => this.#store.mark(0), true)) return false
+    if (!this.#write("flush", this.log, () => this.#store.mark(0))) return false
+    const listed = listedFiles(this.#store)
     this.#process.run("a flush", this.#layers.wal.awaitDurable)
+    for (const path of listed.keys()) this.#history.usedNames.add(path)
     return true
   }
 
@@ -158,9 +166,9 @@ export class ReplicaRun {
     model.excuses.committed(this.log, highWatermark)
     onAdvance()
     this.#store.producers.transactions.firstUnstable(highWatermark)
-    if (random.chance(0.5) || highWatermark <= this.#store.notedHighWatermark) return
+    if (random.chance(0.5) || highWatermark <= this.#store.manifest.state.highWatermark) return
     const next = { ...this.log, highWatermark }
-    this.#change("note the high watermark", [next], () => this.#store.noteHighWatermark(highWatermark), true)
+    this.#edit("note the high watermark", next, () => this.#store.noteHighWatermark(highWatermark))
   }
 
   truncateTail(random: Prng): void {
@@ -180,20 +188,18 @@ export class ReplicaRun {
     this.#truncate(base, log.epochs.findLast(({ start }) => start <= base)!.epoch)
   }
 
-  /** Returns false if the truncation has failed. The replica is then rebuilt, as a cluster does after an exception. */
-  #truncate(offset: number, epoch: number): boolean {
+  #truncate(offset: number, epoch: number): void {
     const { model } = this
     model.committed = Math.min(model.committed, offset)
     try {
-      const next = truncateAt(this.log, offset, epoch)
-      return this.#change(`truncate to ${offset}`, [next], () => this.#store.truncateTo(offset, epoch))
+      this.#edit(`truncate to ${offset}`, truncateAt(this.log, offset, epoch), () => this.#store.truncateTo(offset, epoch))
     } catch (error) {
-      if (!(error instanceof StorageError && model.mayFail)) throw error
+      if (!(error instanceof StorageError && this.#history.expectsErrors())) throw error
       this.#history.say(error.message)
       this.#history.reached("fault: a truncation fails")
+      // A cluster rebuilds a replica whose code has thrown an exception.
       this.#drop()
       this.#create()
-      return false
     }
   }
 
@@ -201,17 +207,11 @@ export class ReplicaRun {
     const { committed } = this.model
     if (committed <= this.log.start) return
     const start = random.chance(0.3) ? committed : random.between(this.log.start + 1, committed)
-    this.#change(`start at ${start}`, [{ ...this.log, start }], () => {
-      this.#store.startAt(start)
-      return this.#store.noteLogStart()
-    })
+    this.#edit(`start at ${start}`, { ...this.log, start }, () => this.#store.startAt(start))
   }
 
   /** Resets the log, as if the leader's log started beyond its end. */
   reset(random: Prng): void {
-    // A leader sends a reset only after it has heard from a new or reset log.
-    if (this.#isNew && !this.flush()) return
-    this.#isNew = true
     const [history, { model }, store] = [this.#history, this, this.#store]
     let log = this.log
     for (let i = random.between(1, 6); i > 0; i--) {
@@ -219,25 +219,13 @@ export class ReplicaRun {
       model.excuses.appended(log)
     }
     const producers = new ProducerState(() => Number.POSITIVE_INFINITY)
-    for (const entry of log.entries)
-      producers.appended(bytesOf({ ...entry, valueBytes: 0 }), 0, entry.base, entry.timestamp)
+    for (const entry of log.entries) producers.appended(bytesOf({ ...entry, valueBytes: 0 }), 0, entry.base, entry.timestamp)
     const [start, epoch] = [log.end, history.serial++]
+    const state = producers.isEmpty ? undefined : producers.encode()
     model.excuses.committed(log, start)
-    if (this.log.end > this.log.start && !this.#truncate(this.log.start, -1)) return
-    const steps = [
-      truncateAt(this.log, this.log.start, -1),
-      { ...log, start, epochs: [] },
-      { ...log, start, epochs: [{ epoch, start }] }
-    ]
-    this.#change(`reset to ${start}`, steps, () => {
-      store.startAt(start)
-      if (!store.noteLogStart() || !store.beginEpoch(epoch)) return false
-      if (producers.isEmpty) return true
-      store.producers.decode(producers.encode())
-      saveLeaderProducers(store)
-      return true
-    })
-    history.reached("log: reset with the leader's producer state")
+    this.#edit(`reset to ${start}`, { ...log, start, epochs: [{ epoch, start }] }, () => store.reset(start, epoch, false, state))
+    if (state !== undefined) history.reached("log: reset with the leader's producer state")
+    if (history.wasRejected && store.manifest.state.snapshot === undefined) model.excuses.snapshotLost(log)
     model.committed = start
   }
 
@@ -252,10 +240,7 @@ export class ReplicaRun {
     const { stores } = this.#layers
     const at = this.log.hostedAt + 1
     this.model.committed = 0
-    this.#change(`drop at ${at}`, [emptyLog(at, this.log.promised)], () => {
-      if (!this.#store.deleted) stores.drop(this.#store, at)
-      return stores.noteDropped(this.model.logId, at)
-    })
+    this.#edit(`drop at ${at}`, emptyLog(at, this.log.promised), () => stores.drop(this.#store, at))
     this.#history.reached("log: dropped")
   }
 

@@ -10,7 +10,8 @@ import { FiberRegistry, Fibers } from "@chronik-effect/server/observe/Fibers.ts"
 import { NodeHealth, ProblemList } from "@chronik-effect/server/observe/NodeHealth.ts"
 import * as LogCleaner from "@chronik-effect/server/storage/cleaning/LogCleaner.ts"
 import * as Scrub from "@chronik-effect/server/storage/cleaning/Scrub.ts"
-import { expectedWalEnd, expectFiles } from "@chronik-effect/server/storage/directory/ExpectedFiles.ts"
+import { expectedWalEnd } from "@chronik-effect/server/storage/manifest/Checkpoint.ts"
+import { SegmentFileBuffers } from "@chronik-effect/server/storage/segment/SegmentFileBuffers.ts"
 import * as Flusher from "@chronik-effect/server/storage/flush/Flusher.ts"
 import * as PartitionStores from "@chronik-effect/server/storage/log/PartitionStores.ts"
 import { Wal, WalEvents, type WalFailed } from "@chronik-effect/server/storage/wal/Wal.ts"
@@ -180,6 +181,9 @@ const clockOf = (loop: EventLoop, around: Surroundings): Clock.Clock => {
   }
 }
 
+/** The processes share one pool of buffers unless a crash has left some leased. New buffers would cost most of a start. */
+let buffers = new SegmentFileBuffers()
+
 const buildLayers = Effect.fnUntraced(function* (around: Surroundings, failed: (error: WalFailed) => void) {
   const { hasPeers, scrubs, inlineSnapshotBytesMax } = around
   let flusher: Layers["flusher"] | undefined
@@ -191,9 +195,8 @@ const buildLayers = Effect.fnUntraced(function* (around: Surroundings, failed: (
     segmentChunks: 4,
     blockBytesMax: 32 * 1024,
     metadataReserveBytes: 8 * 1024,
-    expectedEnd: hasPeers ? yield* expectedWalEnd(DATA) : undefined
+    expectedEnd: yield* expectedWalEnd(DATA)
   }).pipe(Effect.provideService(WalEvents, events))
-  if (hasPeers) yield* expectFiles(DATA, wal)
   const options = { dataDir: DATA, decompress, hasPeers, directBytesMin: DIRECT_BYTES_MIN, inlineSnapshotBytesMax }
   const scrub = { bytesPerSecond: 1e9, intervalMs: SCRUB_INTERVAL_MS }
   const layers = LogCleaner.layer({ compress, settings: () => CLEANER }).pipe(
@@ -211,5 +214,7 @@ const buildLayers = Effect.fnUntraced(function* (around: Surroundings, failed: (
   const built = yield* Effect.provideService(Layer.build(layers), Wal, wal)
   flusher = Context.get(built, Flusher.Flusher)
   const stores = Context.get(built, PartitionStores.PartitionStores)
+  if (buffers.leased > 0) buffers = new SegmentFileBuffers()
+  Object.assign(stores.context, { buffers })
   return { wal, stores, flusher, cleaner: Context.get(built, LogCleaner.LogCleaner) }
 })

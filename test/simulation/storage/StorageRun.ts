@@ -5,14 +5,14 @@ import {
   append,
   makeBatch,
   SETTINGS,
-  topicIdOf
 } from "../../../packages/server/test/storage/log/PartitionStoreWorld.ts"
 import type { SimulatedDisk } from "../../durability/SimulatedDisk.ts"
 import { drawTrouble } from "./DiskTrouble.ts"
 import { FILE_DELETE_DELAY_MS_MAX, type History, HOUR_MS } from "./History.ts"
+import { checkDirectories, checkDirectory } from "./ManifestCheck.ts"
 import { ReplicaRun } from "./ReplicaRun.ts"
 import type { Layers, StorageProcess } from "./StorageProcess.ts"
-import { directoryPrefixOf, openLog } from "./StoredLog.ts"
+import { directoryPrefixOf, openLog, partitionOf } from "./StoredLog.ts"
 
 const FILLER_BATCH = makeBatch({ records: 1, bytes: 9000 })
 
@@ -40,8 +40,8 @@ export class StorageRun {
   /** Completes the startup, after which the replicas are checked. */
   begin(): void {
     const { logs, fillerId } = this.#history
-    const known = [...logs.map(({ logId }) => logId), fillerId].map(topicIdOf)
-    this.layers.stores.sweep((topicId) => known.includes(topicId))
+    const partitions = [...logs.map(({ logId }) => logId), fillerId].map((logId) => partitionOf(logId))
+    this.layers.stores.sweep(partitions, Number.MAX_SAFE_INTEGER)
     this.layers.flusher.start()
     for (const replica of this.replicas) replica.host()
   }
@@ -61,7 +61,6 @@ export class StorageRun {
     const store = this.replicas[which]?.store ?? this.#filler()
     history.say(`${store.logId}: delete the topic`)
     history.reached("log: topic deleted")
-    history.deletedIds.add(store.logId)
     if (which === this.replicas.length) history.fillerId = history.newLogId()
     else history.logs[which] = history.newLog()
     this.layers.stores.delete(store)
@@ -91,7 +90,7 @@ export class StorageRun {
   }
 
   checkpoint(random: Prng): void {
-    this.#work(random, "checkpoint", this.layers.stores.checkpoint)
+    this.#work(random, "checkpoint", this.layers.stores.context.journal.checkpoint())
   }
 
   compact(random: Prng): void {
@@ -99,7 +98,7 @@ export class StorageRun {
     const { cleaner, stores } = this.layers
     const stays = random.chance(0.5)
     model.settings.compacts = true
-    stores.context.uncleaned.add(store)
+    stores.context.pending.uncleaned.add(store.logId)
     this.#cleanings++
     this.#excuseCleaning()
     const before = cleaner.stats.filesReplaced
@@ -171,7 +170,14 @@ export class StorageRun {
     this.prove()
     this.look()
     this.#process.run("flushing", this.layers.flusher.idle)
+    const { stores } = this.layers
+    for (const logId of [...stores.kept.all.keys()]) stores.kept.delete(logId)
     this.#process.within(FILE_DELETE_DELAY_MS_MAX + 3_000)
+    if (this.#history.mayLeaveGarbage) return
+    checkDirectories(this.layers)
+    if (this.#filler().failure === undefined) checkDirectory(this.#filler())
+    for (const { store, model } of this.replicas) if (!model.mayFail) checkDirectory(store)
+    this.#history.reached("check: the directories hold exactly the listed files")
   }
 
   look(): void {

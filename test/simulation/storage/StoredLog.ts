@@ -1,15 +1,21 @@
 /** Opens, appends to and reads a partition's log, as a replica does. */
 import { concatBytes } from "@chronik-effect/core/base/Bytes.ts"
 import type { TopicSettings } from "@chronik-effect/core/config/TopicSettings.ts"
-import { type PartitionStore, StorageError } from "@chronik-effect/server/storage/log/PartitionStore.ts"
+import type { PartitionStore } from "@chronik-effect/server/storage/log/PartitionStore.ts"
+import type { KnownPartition } from "@chronik-effect/server/storage/log/PartitionStores.ts"
+import { StorageError } from "@chronik-effect/server/storage/segment/StorageError.ts"
 import { Effect } from "effect"
 import { topicIdOf } from "../../../packages/server/test/storage/log/PartitionStoreWorld.ts"
 import { DATA, type Layers } from "./StorageProcess.ts"
 
 export const TOPICS = `${DATA}/topics`
 
+export const partitionOf = (logId: number, isAssigned = true): KnownPartition => {
+  return { topic: "t", topicId: topicIdOf(logId), partition: logId, logId, isAssigned }
+}
+
 export const openLog = ({ stores }: Layers, logId: number, settings: TopicSettings): PartitionStore =>
-  stores.open({ topic: "t", topicId: topicIdOf(logId), partition: logId, logId, settings: () => settings })
+  stores.open({ ...partitionOf(logId), settings: () => settings })
 
 /** Returns the prefix of the paths of all directories that a log has ever had. */
 export const directoryPrefixOf = (logId: number): string => `${TOPICS}/t-${logId}.`

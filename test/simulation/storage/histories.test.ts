@@ -138,7 +138,7 @@ class Replica {
 const expectNewLog = (replica: Replica): void => {
   replica.store.noteHosted(3)
   replica.put(record("new"))
-  replica.process.run("a checkpoint", replica.layers.stores.checkpoint)
+  replica.process.run("a checkpoint", replica.layers.stores.context.journal.checkpoint())
   expect(replica.crashed().names()).toEqual(["new"])
 }
 
@@ -146,7 +146,7 @@ describe("a replica that leaves the node", () => {
   it("stays removed after a crash that lost the WAL record of its removal but not the removal of its files", () => {
     const replica = Replica.on()
     replica.flushed(record("a"))
-    replica.process.run("a checkpoint", replica.layers.stores.checkpoint)
+    replica.process.run("a checkpoint", replica.layers.stores.context.journal.checkpoint())
     replica.leaveAndReturn()
     const next = replica.crashed()
     next.layers.stores.sweep(() => true)
@@ -181,7 +181,7 @@ describe("a replica that leaves the node", () => {
     const replica = Replica.on()
     replica.put(record("old"), record("older"))
     replica.layers.stores.drop(replica.store, 2)
-    replica.process.run("a checkpoint", replica.layers.stores.checkpoint)
+    replica.process.run("a checkpoint", replica.layers.stores.context.journal.checkpoint())
     const next = replica.crashed()
     expect(next.names()).toEqual([])
     expectNewLog(next)
@@ -192,7 +192,7 @@ describe("a replica that leaves the node", () => {
     replica.put(record("old"), record("older"))
     replica.layers.stores.drop(replica.store, 2)
     expect(replica.store.logEndOffset).toBe(0)
-    replica.process.run("a checkpoint", replica.layers.stores.checkpoint)
+    replica.process.run("a checkpoint", replica.layers.stores.context.journal.checkpoint())
     const next = replica.crashed()
     expect(next.names()).toEqual([])
     expectNewLog(next)
@@ -334,7 +334,7 @@ describe("a truncation", () => {
   it("reaches no file before its WAL record is durable, even if the flusher is waiting for another truncation", () => {
     const replica = Replica.on()
     replica.flushed(record("a"), record("b"), record("c"))
-    replica.process.run("a checkpoint", replica.layers.stores.checkpoint)
+    replica.process.run("a checkpoint", replica.layers.stores.context.journal.checkpoint())
     const held = replica.hold(".wal")
     replica.store.truncateTo(2)
     replica.process.fork(replica.layers.flusher.flushNow(replica.store))
@@ -472,6 +472,6 @@ it("a file of an unfinished flush that a power failure brings back after a clean
   replica.disk.service.syncDirectory(directory)
   const next = replica.crashed()
   next.flushed(record("b"), record("c"))
-  next.process.run("a checkpoint", next.layers.stores.checkpoint)
+  next.process.run("a checkpoint", next.layers.stores.context.journal.checkpoint())
   expect(next.crashed().names()).toEqual(["a", "b", "c"])
 })
