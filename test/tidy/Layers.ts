@@ -176,6 +176,7 @@ export const SLEEPERS: ReadonlyMap<string, string> = new Map([
   ["packages/server/src/storage/cleaning/Retention.ts", "the retention check interval"],
   ["packages/server/src/storage/cleaning/Scrub.ts", "the delay between passes, and its rate limit"],
   ["packages/server/src/storage/manifest/Journal.ts", "the delay before a full disk is retried"],
+  ["packages/server/src/storage/log/PartitionStores.ts", "the delay before a lack of descriptors is retried"],
   ["packages/server/src/storage/flush/Eraser.ts", "how long deleted data may remain in the WAL"],
   ["packages/server/src/storage/flush/Flusher.ts", "the delay before a full disk is retried"],
   ["packages/server/src/storage/wal/DiskWatch.ts", "the check interval while the disk is busy or unhealthy"],

@@ -17,7 +17,7 @@ import { SegmentsWriter } from "../segment/SegmentsWriter.ts"
 import { storageError } from "../segment/StorageError.ts"
 import type { ExtraSync } from "../wal/Wal.ts"
 import type { LogRolls } from "./LogRolls.ts"
-import { askFlusher, type LogView } from "./StoreContext.ts"
+import { askFlusher, type LogView, type StoreContext } from "./StoreContext.ts"
 import { discardWritten } from "./Unlisted.ts"
 
 /** From this size on, an extra sync is cheaper than writing the batch twice. */
@@ -28,6 +28,7 @@ const PRECEDING_BATCHES_MAX = 256
 /** The most files that one direct write may touch, and an upper bound for the WAL record of each. */
 const FILES_MAX = 8
 const EDIT_BYTES_MAX = 400
+const DESCRIPTOR_RETRY_MS = 50
 
 /** The result if the batch has to go through the WAL. */
 export const NOT_DIRECT = -2
@@ -110,9 +111,16 @@ export const writeDirect = (log: LogView, logRolls: LogRolls, batch: Uint8Array,
   return address
 }
 
+/** Waits for a free descriptor if necessary, because an error would fail the whole WAL. */
+const syncDirectory = (context: StoreContext, path: string, done: Parameters<ExtraSync["sync"]>[0]): void =>
+  context.disk.syncDirectoryLater(path, (error) => {
+    if (error?.code !== "EMFILE" && error?.code !== "ENFILE") return done(error)
+    context.later(DESCRIPTOR_RETRY_MS, () => syncDirectory(context, path, done))
+  })
+
 /** Returns the syncs of all files and new names, which the WAL must run. Throws `DiskError`. */
 const syncsOf = ({ segments, context }: LogView, parts: ReadonlyArray<SegmentBuilder>): ReadonlyArray<ExtraSync> => {
-  const { handles, disk } = context
+  const { handles } = context
   const syncs: Array<ExtraSync> = []
   try {
     for (const path of parts.map(({ file }) => file.logPath)) {
@@ -125,7 +133,7 @@ const syncsOf = ({ segments, context }: LogView, parts: ReadonlyArray<SegmentBui
   }
   if (parts.every(({ before }) => before.size > 0)) return syncs
   for (const path of segments.unsyncedDirectories) {
-    syncs.push({ path, sync: (done) => disk.syncDirectoryLater(path, done), release: () => {} })
+    syncs.push({ path, sync: (done) => syncDirectory(context, path, done), release: () => {} })
   }
   segments.markSynced()
   return syncs

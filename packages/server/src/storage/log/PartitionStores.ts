@@ -224,6 +224,7 @@ const makeContext = Effect.fnUntraced(function* (
     skipped: yield* SkippedTime,
     decompress: options.decompress,
     producerBudget: new ProducerBudget(Math.floor((options.producerBytesMax ?? PRODUCER_BYTES_MAX) / PRODUCER_BYTES)),
+    later: (delayMs, run) => void runFork(Effect.delay(Effect.sync(run), delayMs)),
     report: (message) => void runFork(Effect.logError(message)),
     warn: (message) => void runFork(Effect.logWarning(message))
   }

@@ -43,6 +43,8 @@ export interface StoreContext extends SegmentsContext {
   readonly decompress: Decompressor
   /** Shared by the producer states of all partitions. */
   readonly producerBudget: ProducerBudget
+  /** Runs a callback after a delay. */
+  readonly later: (delayMs: number, run: () => void) => void
   /** Logs an error about one partition's data on disk. */
   readonly report: (message: string) => void
   readonly warn: (message: string) => void
