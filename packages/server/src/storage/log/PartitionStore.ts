@@ -342,8 +342,11 @@ export class PartitionStore implements LogView {
       if (snapshot !== undefined) loadSnapshot(this, snapshot)
     } catch (error) {
       const damage = damageIn(this.segments.directory, error)
+      // Keep a snapshot that may become readable again, because the log cannot replace it for deleted records.
+      const isLost = !(error instanceof DiskError) || error.code === "ENOENT"
+      if (!isLost) this.#notePartial(damage)
       // Give up the snapshot only if the log is readable. Otherwise the next startup can try both again.
-      if (this.#notePartial(replayProducers(this, 0)) === undefined) {
+      if (this.#notePartial(replayProducers(this, 0)) === undefined && isLost) {
         this.#record({ _tag: "Snapshot", snapshot: { fromOffset: 0, endOffset: 0, bytes: new Uint8Array(4) } })
       }
       return damage
