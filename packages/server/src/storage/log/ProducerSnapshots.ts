@@ -61,8 +61,13 @@ export const writeSnapshotNow = ({ producers, context, segments }: LogView, offs
   const id = context.nextFileId()
   const bytes = concatBytes([...snapshotChunks(producers)])
   segments.makeDirectory()
-  writeWhole(disk, segments.directory, snapshotName(id), bytes)
-  disk.syncDirectory(context.directory)
+  try {
+    writeWhole(disk, segments.directory, snapshotName(id), bytes)
+    disk.syncDirectory(context.directory)
+  } catch (error) {
+    for (const suffix of ["", ".tmp"]) context.garbage.remove(disk.join(segments.directory, snapshotName(id) + suffix))
+    throw error
+  }
   return { fromOffset: offset, endOffset: offset, stored: { id, size: bytes.length, crc: disk.crc32(bytes) } }
 }
 
