@@ -5,6 +5,7 @@
  * The functions return an error message if batches that the state needs cannot be read.
  */
 import * as RecordBatch from "@chronik-effect/core/record/RecordBatch.ts"
+import { SCAN_BYTES } from "../segment/SegmentFile.ts"
 import { damageIn } from "../segment/StorageError.ts"
 import { walBatch } from "./LogReader.ts"
 import type { LogView } from "./StoreContext.ts"
@@ -35,6 +36,11 @@ export const replayProducers = (log: LogView, fromOffset: number): string | unde
     if (baseOffset <= readTo) readTo = Math.max(readTo, endOffset)
     return true
   }
+  // A damaged header would become a wrong state, which a snapshot then keeps. Larger batches are too costly to read.
+  const visitIfIntact = (bytes: Uint8Array, pos: number, _position: number, size: number): boolean => {
+    const isChecked = size <= SCAN_BYTES && RecordBatch.endOffset(bytes, pos) > fromOffset
+    return (!isChecked || RecordBatch.verifyCrc(bytes, pos)) && visit(bytes, pos)
+  }
   const tolerateDamage = (read: () => void): void => {
     try {
       read()
@@ -44,7 +50,7 @@ export const replayProducers = (log: LogView, fromOffset: number): string | unde
     }
   }
   for (const file of segments.files) {
-    if (file.endOffset > fromOffset) tolerateDamage(() => file.scan(file.scanStart(fromOffset), visit))
+    if (file.endOffset > fromOffset) tolerateDamage(() => file.scan(file.scanStart(fromOffset), visitIfIntact))
   }
   tolerateDamage(() => {
     const header = new Uint8Array(index.endOffset > fromOffset ? RecordBatch.HEADER_BYTES : 0)

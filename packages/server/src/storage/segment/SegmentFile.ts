@@ -19,7 +19,7 @@ import type { SegmentFileHandles } from "./SegmentFileHandles.ts"
 import type { SegmentFileIndexes } from "./SegmentFileIndexes.ts"
 import { StorageError, storageError } from "./StorageError.ts"
 
-const SCAN_BYTES = 64 * 1024
+export const SCAN_BYTES = 64 * 1024
 /** The interval of a rebuilt index. */
 const INDEX_INTERVAL_BYTES = 4096
 
@@ -52,8 +52,8 @@ export interface ScanStart {
 }
 
 /**
- * A callback for each batch. The buffer holds at least the header at `pos`, and the whole batch if it is a control
- * batch. Return false to end the scan.
+ * A callback for each batch. The buffer holds at least the header at `pos`. It holds the whole batch if that is a
+ * control batch, or fits a chunk of the default size. Return false to end the scan.
  */
 export type HeaderVisitor = (bytes: Uint8Array, pos: number, position: number, size: number) => boolean
 
@@ -234,7 +234,9 @@ export class SegmentFile {
         while (pos + RecordBatch.HEADER_BYTES <= read) {
           const size = batchSizeAt(buffer.bytes, pos, expected, endPosition - position - pos)
           if (size === 0) return position + pos
-          if (pos > 0 && pos + size > read && RecordBatch.isControl(buffer.bytes, pos)) break
+          const needsWhole =
+            (size <= SCAN_BYTES && chunkBytes >= SCAN_BYTES) || RecordBatch.isControl(buffer.bytes, pos)
+          if (pos > 0 && pos + size > read && needsWhole) break
           const { lastOffset } = scanStart
           if (expected < 0 && RecordBatch.lastOffset(buffer.bytes, pos) !== lastOffset) return position + pos
           expected = RecordBatch.endOffset(buffer.bytes, pos)
