@@ -12,12 +12,12 @@ import type { Decompressor } from "@chronik-effect/core/record/Compression.ts"
 import { Context, Effect, Layer, Queue } from "effect"
 import { SkippedTime } from "../../actor/SkippedTime.ts"
 import { supervise, withBackoff } from "../../actor/Supervisor.ts"
-import { attemptDisk, Disk } from "../../io/Disk.ts"
+import { attemptDisk, Disk, DiskError } from "../../io/Disk.ts"
 import { TOPICS_DIRECTORY } from "../directory/Entries.ts"
 import { Garbage } from "../manifest/Garbage.ts"
 import type { Journal } from "../manifest/Journal.ts"
 import { type RecoveryError, recover } from "../manifest/Recovery.ts"
-import { directoryName, isOwnDirectory, type PartitionName } from "../segment/Names.ts"
+import { directoryName, incarnationIn, isOwnDirectory, type PartitionName } from "../segment/Names.ts"
 import { PageCache } from "../segment/PageCache.ts"
 import { SegmentFileBuffers } from "../segment/SegmentFileBuffers.ts"
 import { OPEN_FILES_MAX, SegmentFileHandles } from "../segment/SegmentFileHandles.ts"
@@ -119,12 +119,14 @@ class Stores {
     const { journal, garbage, disk, directory } = this.context
     const { directories } = this.#startup
     const known = new Set<number>()
+    const logIds = new Map<string, number>()
     const used = new Set([...this.#open.values()].map(({ segments }) => segments.name))
     for (const partition of partitions) {
       const { logId } = partition
       const log = journal.logs.get(logId)
       const name = directoryName(partition, log?.state.incarnation ?? 0)
       known.add(logId)
+      logIds.set(`${partition.partition}.${partition.topicId}`, logId)
       if (this.#open.has(logId) || partition.isAssigned || (log?.state.hostedAt ?? 0) > at) used.add(name)
       else if (directories.has(name) || log?.isBlank === false) {
         const hasFailed = disk.exists(disk.join(directory, name, FAILURE_MARKER))
@@ -136,8 +138,27 @@ class Stores {
     for (const { name } of this.kept.all.values()) used.add(name)
     for (const { state } of journal.logs.values()) if (state.kept !== undefined) used.add(state.kept.name)
     const unused = [...directories].filter((name) => !used.has(name) && isOwnDirectory(name))
-    for (const name of unused) garbage.remove(disk.join(directory, name))
+    for (const name of unused) {
+      const { key = "", incarnation = -1 } = incarnationIn(name) ?? {}
+      const log = journal.logs.get(logIds.get(key) ?? -1)
+      if (logIds.has(key) && incarnation >= (log?.state.incarnation ?? 0)) this.#removeNeverListed(name)
+      else garbage.remove(disk.join(directory, name))
+    }
     return unused.length
+  }
+
+  /**
+   * Removes the directory of an incarnation that a crash has undone. The log may soon use that name again, so a later
+   * removal could delete its new files.
+   */
+  #removeNeverListed(name: string): void {
+    const { disk, directory, warn } = this.context
+    try {
+      disk.remove(disk.join(directory, name))
+    } catch (error) {
+      if (!(error instanceof DiskError)) throw error
+      warn(`Cannot remove ${disk.join(directory, name)}; the next start will try again: ${error.message}`)
+    }
   }
 
   /** If an earlier directory is being kept, this one is a partly rebuilt copy, and has nothing that the leader lacks. */

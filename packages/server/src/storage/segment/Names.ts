@@ -32,6 +32,12 @@ export const directoryName = ({ topic, partition, topicId }: PartitionName, inca
   return topic.slice(0, NAME_BYTES_MAX - rest.length) + rest
 }
 
+/** Returns the partition and the incarnation in a directory's name, if that is not its first incarnation. */
+export const incarnationIn = (name: string): { readonly key: string; readonly incarnation: number } | undefined => {
+  const [, key, incarnation] = /-(\d+\.[\w-]{22})\.(\d+)$/.exec(name) ?? []
+  return key === undefined ? undefined : { key, incarnation: Number(incarnation) }
+}
+
 /** Returns a segment's name without a suffix. */
 export const segmentName = ({ baseOffset, id }: Pick<FileEntry, "baseOffset" | "id">): string =>
   String(baseOffset).padStart(20, "0") + (id === 0 ? "" : `.${id}`)
