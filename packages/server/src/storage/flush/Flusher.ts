@@ -240,8 +240,9 @@ const flushSegment = Effect.fnUntraced(function* (parts: Parts, segment: SealedS
     wal.reportFlushProgress(bytesDone / bytes)
   })
   yield* relocatePortions(parts, segment)
-  // Flush the portions that found no space in the WAL.
+  // Flush the portions that found no space in the WAL. Those whose files then fail wait for that space.
   yield* flushPortions(parts, segment, portionsOf(parts, segment))
+  yield* relocatePortions(parts, segment)
   const [left] = portionsOf(parts, segment)
   if (left !== undefined) {
     const path = stores.find(left.logId)?.segments.directory ?? parts.context.directory

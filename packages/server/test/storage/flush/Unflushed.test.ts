@@ -1,5 +1,5 @@
 import { Effect } from "effect"
-import { expect, it } from "vitest"
+import { expect, it, vi } from "vitest"
 import { DiskFaulty } from "../../support/DiskFaulty.ts"
 import {
   appendWaiting,
@@ -22,6 +22,7 @@ it.each(["ENAMETOOLONG", "EACCES", "EIO"])(
         const broken = (path: string) => path.includes(topicIdOf(2))
         disk.reject = (operation, path) => (operation === "open" && broken(path) ? code : undefined)
         const world = yield* start(disk.service)
+        const progress = vi.spyOn(world.wal, "reportFlushProgress")
         const logs = [1, 2, 3].map((logId) => ({ store: openStream(world, logId), log: new ModelLog() }))
         world.flusher.start()
         const write = Effect.fnUntraced(function* (rounds: number) {
@@ -44,6 +45,8 @@ it.each(["ENAMETOOLONG", "EACCES", "EIO"])(
         yield* write(500)
         expect(logs.map(({ store }) => store.segments.files.length > 0)).toEqual([true, false, true])
         expect(world.wal.segments().length).toBeLessThan(4)
+        // A pause of the flusher would reject the writes of all partitions.
+        expect(progress.mock.calls.flatMap(([, cause]) => cause ?? [])).toEqual([])
         yield* check
         disk.reject = () => undefined
         yield* write(200)
