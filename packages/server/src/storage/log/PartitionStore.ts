@@ -21,13 +21,20 @@ import { Effect, Queue } from "effect"
 import { DiskError } from "../../io/Disk.ts"
 import type { SegmentFile } from "../segment/SegmentFile.ts"
 import type { Segments } from "../segment/Segments.ts"
-import { damageIn, StorageError } from "../segment/StorageError.ts"
+import { damageIn, isDiskFull, StorageError } from "../segment/StorageError.ts"
 import { NOT_DIRECT, writeDirect } from "./DirectWrites.ts"
 import { saveFailure } from "./FailureMarker.ts"
 import { type ColdRead, type Read, readCold, readWarm } from "./LogReader.ts"
 import { LogRolls } from "./LogRolls.ts"
 import { replayProducers, rewindProducers } from "./ProducerRecovery.ts"
-import { inlineSnapshot, loadSnapshot, snapshotPath, writeSnapshot, writeSnapshotNow } from "./ProducerSnapshots.ts"
+import {
+  emptySnapshot,
+  inlineSnapshot,
+  loadSnapshot,
+  snapshotPath,
+  writeSnapshot,
+  writeSnapshotNow
+} from "./ProducerSnapshots.ts"
 import { askFlusher, type LogView, type PartitionIdentity, type StoreContext } from "./StoreContext.ts"
 import { maxTimestampOf, offsetForTimestamp, type TimestampedOffset } from "./TimeSearch.ts"
 
@@ -281,10 +288,7 @@ export class PartitionStore implements LogView {
     } catch (error) {
       if (!(error instanceof DiskError)) throw error
       // Reset anyway, because the reset may be what frees space.
-      this.context.report(
-        `Cannot save the producer state in ${this.segments.directory}. ${error.message} If the node restarts before ` +
-          `more records arrive, retries of records below offset ${offset} may be stored twice.`
-      )
+      this.#reportUnsaved(error, offset)
     }
     this.#record({ _tag: "Reset", offset, epoch, isUnclean, snapshot })
     Queue.offerUnsafe(this.context.pending.deletions, undefined)
@@ -347,7 +351,7 @@ export class PartitionStore implements LogView {
       if (!isLost) this.#notePartial(damage)
       // Give up the snapshot only if the log is readable. Otherwise the next startup can try both again.
       if (this.#notePartial(replayProducers(this, 0)) === undefined && isLost) {
-        this.#record({ _tag: "Snapshot", snapshot: { fromOffset: 0, endOffset: 0, bytes: new Uint8Array(4) } })
+        this.#record({ _tag: "Snapshot", snapshot: emptySnapshot(0) })
       }
       return damage
     }
@@ -376,6 +380,22 @@ export class PartitionStore implements LogView {
     return Effect.map(
       Effect.onError(writeSnapshot(this, id), () => Effect.sync(discard)),
       (snapshot) => void (this.offer({ _tag: "Snapshot", snapshot }, generation) || discard())
+    ).pipe(Effect.tapError((error) => Effect.sync(() => this.#releaseDeletedFiles(error))))
+  }
+
+  /** On a full disk, deleted files cannot wait for a snapshot, because the snapshot waits for their space. */
+  #releaseDeletedFiles(error: DiskError): void {
+    const first = this.segments.files[0]
+    if (!isDiskFull(error) || !this.#needsSnapshot || first === undefined || first.endOffset > this.logStartOffset)
+      return
+    this.#reportUnsaved(error, this.logStartOffset)
+    this.#record({ _tag: "Snapshot", snapshot: emptySnapshot(this.logStartOffset) })
+  }
+
+  #reportUnsaved({ message }: DiskError, offset: number): void {
+    this.context.report(
+      `Cannot save the producer state in ${this.segments.directory}. ${message} If the node restarts before ` +
+        `more records arrive, retries of records below offset ${offset} may be stored twice.`
     )
   }
 

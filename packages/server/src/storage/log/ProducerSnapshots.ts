@@ -47,6 +47,13 @@ export function* snapshotChunks(producers: ProducerState): Generator<Uint8Array>
 export const snapshotPath = ({ context, segments }: LogView, id: number): string =>
   context.disk.join(segments.directory, snapshotName(id))
 
+/** Returns a snapshot without producers, which has recovery rebuild the state from the batches from `offset` on. */
+export const emptySnapshot = (offset: number): SnapshotEntry => ({
+  fromOffset: offset,
+  endOffset: offset,
+  bytes: new Uint8Array(4)
+})
+
 /** Returns the state as of `offset` as an inline snapshot, or undefined if it is too large. */
 export const inlineSnapshot = ({ producers, context }: LogView, offset: number): SnapshotEntry | undefined => {
   const bytesMax = context.inlineSnapshotBytesMax

@@ -27,6 +27,8 @@ const SHORTAGES = /\b(?:ENOMEM|ENOSPC|EDQUOT|ESHORT|EMFILE|ENFILE|EAGAIN)\b/
  */
 export const isShortage = (error: { readonly message: string }): boolean => SHORTAGES.test(error.message)
 
+export const isDiskFull = ({ code }: DiskError): boolean => ["ENOSPC", "EDQUOT", "ESHORT"].includes(code)
+
 const isUnreadable = ({ operation, code }: DiskError): boolean =>
   READS.includes(operation) && (code === "ESHORT" || !SHORTAGES.test(code))
 

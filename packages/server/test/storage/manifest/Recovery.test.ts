@@ -135,7 +135,7 @@ describe("the checkpoint", () => {
             reason: expect.stringContaining("Offsets 0 to 0 are missing")
           })
           yield* expectLog(store, model, 1)
-          expect(yield* Effect.isFailure(readAll(store, 0, 2, 1e6))).toBe(true)
+          expect(() => store.read(0, 2, 1e6, true)).toThrow("neither in a segment file nor in the WAL")
           expect(openStream(world, 2)).toMatchObject({ failure: undefined, logEndOffset: 1 })
           yield* world.close
         }
