@@ -15,6 +15,8 @@ export interface Trouble {
 
 const isSync = (operation: DiskOperation) => operation === "datasync" || operation === "syncDirectory"
 const isOfWal = (path: string) => path.includes("/wal")
+/** An open file keeps the name under which it was opened. */
+export const isWalSegment = (path: string): boolean => path.endsWith(".wal") || path.endsWith(".free")
 /** The free space that the WAL leaves, in proportion to its small segments. */
 const LEFT_BYTES = 16 * 1024
 
@@ -31,7 +33,7 @@ export const drawTrouble = (random: Prng, disk: SimulatedDisk, directory: string
     () =>
       // A block write needs no space, because its segment was allocated before.
       rejecting("no space", random.pick(["ENOSPC", "ESHORT"]), (operation, path) =>
-        operation === "write" ? !path.endsWith(".wal") : operation === "allocate"
+        operation === "write" ? !isWalSegment(path) : operation === "allocate"
       ),
     () => rejecting("no space for names", "ENOSPC", (operation) => operation === "makeDirectory"),
     () => ({

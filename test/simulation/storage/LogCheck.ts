@@ -25,9 +25,12 @@ export const matchingState = (
   if (alike.length === 0)
     throw new Error(`the log is ${outline}, not ${[...new Set(logs.map(outlineOf))].join(" or ")}`)
   // A promise outlasts the loss of the changes before it.
-  if (!logs.some((log) => log.promised === promised)) throw new Error(`the promise is ${promised}, not ${logs[0]!.promised}`)
+  if (!logs.some((log) => log.promised === promised))
+    throw new Error(`the promise is ${promised}, not ${logs[0]!.promised}`)
   const contents = history.untroubled(() => process.run("a read", readLog(store, model.mayFail)))
   checkErrors(history, model, store, contents)
+  // The replica has reported this, and gives the state up for good once the unreadable records are deleted.
+  if (store.hasPartialProducers) for (const log of alike) model.excuses.snapshotLost(log)
   const found: Finding = {
     store,
     seen: seenIn(store, contents.bytes),
@@ -51,7 +54,10 @@ const checkErrors = (history: History, model: LogHistory, store: PartitionStore,
   if (errors.size > 0) history.reached("outcome: a read reports damage")
   for (const [offset, error] of errors) {
     const path = offset < store.segments.endOffset ? store.segments.find(offset)?.logPath : undefined
-    const isDamaged = model.damage.some(({ paths }) => paths.includes(path ?? "")) || history.nodeDamage.length > 0 || (model.isUnverified && failure !== undefined)
+    const isDamaged =
+      model.damage.some(({ paths }) => paths.includes(path ?? "")) ||
+      history.nodeDamage.length > 0 ||
+      (model.isUnverified && failure !== undefined)
     if (!isDamaged) throw new Error(`an intact record cannot be read, at ${offset}: ${error.message}`)
     if (error.isDamage !== true && failure === undefined) throw new Error(`damage is not reported: ${error.message}`)
   }

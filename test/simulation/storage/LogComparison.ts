@@ -162,7 +162,11 @@ const inTransactions = ({ producers }: PartitionStore, log: LogState, excuses: E
     if (found >= 0) open++
     const held = entries.find(({ end }) => end > log.start)
     const coversHeld = held === undefined || (found >= 0 && found <= held.base)
-    if (found === entries[0]!.base || (coversHeld && (excuses.ended.has(entries[0]!) || excuses.forgotten.has(entries[0]!)))) continue
+    if (
+      found === entries[0]!.base ||
+      (coversHeld && (excuses.ended.has(entries[0]!) || excuses.forgotten.has(entries[0]!)))
+    )
+      continue
     return differs(`the first offset of the transaction of producer ${producerId}`, found, entries[0]!.base)
   }
   return differs("the number of open transactions", producers.transactions.openCount, open)

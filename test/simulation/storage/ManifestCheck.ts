@@ -7,7 +7,12 @@ import type { Layers } from "./StorageProcess.ts"
 
 const plainOf = ({ state, epochs, index }: ReadonlyLogManifest): Record<string, unknown> => ({
   ...state,
-  snapshot: state.snapshot && [state.snapshot.fromOffset, state.snapshot.endOffset, state.snapshot.stored, state.snapshot.bytes?.join()],
+  snapshot: state.snapshot && [
+    state.snapshot.fromOffset,
+    state.snapshot.endOffset,
+    state.snapshot.stored,
+    state.snapshot.bytes?.join()
+  ],
   epochs: epochs.toPairs(),
   batches: Array.from({ length: index.size }, (_, i) => {
     return [index.baseOffset(i), index.endOffsetOf(i), index.address(i), index.length(i), index.maxTimestamp(i)]
@@ -27,7 +32,9 @@ export const checkSameManifest = (before: PlainManifest, after: PlainManifest): 
     const [due, found] = [before.get(logId) ?? BLANK, after.get(logId) ?? BLANK]
     const field = Object.keys(due).find((name) => !isDeepStrictEqual(due[name], found[name]))
     if (field === undefined) continue
-    throw new Error(`a clean restart changes ${field} of log ${logId} from ${JSON.stringify(due[field])} to ${JSON.stringify(found[field])}`)
+    throw new Error(
+      `a clean restart changes ${field} of log ${logId} from ${JSON.stringify(due[field])} to ${JSON.stringify(found[field])}`
+    )
   }
 }
 
@@ -56,7 +63,9 @@ export const checkDirectory = (store: PartitionStore): void => {
 /** Checks that an idle node has no directory of a dropped log or of a deleted topic. */
 export const checkDirectories = ({ stores }: Layers): void => {
   const { disk, directory } = stores.context
-  const used = new Set([...Array.from(stores.all(), ({ segments }) => segments), ...stores.kept.all.values()].map(({ name }) => name))
+  const used = new Set(
+    [...Array.from(stores.all(), ({ segments }) => segments), ...stores.kept.all.values()].map(({ name }) => name)
+  )
   const extra = disk.list(directory).find((name) => !used.has(name))
   if (extra !== undefined) throw new Error(`a deleted log's directory stays: ${extra}`)
 }

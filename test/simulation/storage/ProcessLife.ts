@@ -5,7 +5,7 @@ import { attempt } from "@chronik-effect/server/storage/segment/StorageError.ts"
 import { Effect } from "effect"
 import { LOSSES, type SimulatedDisk } from "../../durability/SimulatedDisk.ts"
 import { damageFile, deleteDirectory, isData } from "./Damage.ts"
-import { afflict } from "./DiskTrouble.ts"
+import { afflict, isWalSegment } from "./DiskTrouble.ts"
 import type { History, Watch } from "./History.ts"
 import { checkSameManifest, listedFiles, plainManifest } from "./ManifestCheck.ts"
 import { DATA, StorageProcess } from "./StorageProcess.ts"
@@ -82,7 +82,7 @@ export class ProcessLife {
     disk.later = (operation, done) =>
       process.loop.after(turnsOf(operation, isOfWal && history.hasSlowWal, this.#pace), done)
     disk.onOperation = (operation, path) => {
-      isOfWal = path.endsWith(".wal")
+      isOfWal = isWalSegment(path)
       watch.disk?.(`    ${operation} ${path}`)
       this.#watchNames(operation, path)
       if (this.#doom !== undefined && this.#doom.operations-- === 0) this.#end(this.#doom.random)
@@ -110,7 +110,11 @@ export class ProcessLife {
   /** Checks that no name is used twice. Storage removes a listed file only once its listing is durable. */
   #watchNames(operation: DiskOperation, path: string): void {
     const { usedNames } = this.#history
-    if (operation === "remove" && (this.#listed.has(path) || /topics\/[^/]+$/.test(path))) usedNames.add(path)
+    if (
+      operation === "remove" &&
+      (this.#listed.has(path) || [...usedNames].some((name) => name.startsWith(`${path}/`)))
+    )
+      usedNames.add(path)
     if (operation !== "open" && operation !== "makeDirectory") return
     if (usedNames.has(path)) this.#process.fail(`a name is used again: ${path}`)
     if (path.endsWith(".snapshot")) this.#history.reached("log: a producer snapshot goes to a file")

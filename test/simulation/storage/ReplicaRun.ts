@@ -192,7 +192,9 @@ export class ReplicaRun {
     const { model } = this
     model.committed = Math.min(model.committed, offset)
     try {
-      this.#edit(`truncate to ${offset}`, truncateAt(this.log, offset, epoch), () => this.#store.truncateTo(offset, epoch))
+      this.#edit(`truncate to ${offset}`, truncateAt(this.log, offset, epoch), () =>
+        this.#store.truncateTo(offset, epoch)
+      )
     } catch (error) {
       if (!(error instanceof StorageError && this.#history.expectsErrors())) throw error
       this.#history.say(error.message)
@@ -207,6 +209,7 @@ export class ReplicaRun {
     const { committed } = this.model
     if (committed <= this.log.start) return
     const start = random.chance(0.3) ? committed : random.between(this.log.start + 1, committed)
+    if (this.#store.hasPartialProducers) this.model.excuses.snapshotLost(this.log)
     this.#edit(`start at ${start}`, { ...this.log, start }, () => this.#store.startAt(start))
   }
 
@@ -219,11 +222,14 @@ export class ReplicaRun {
       model.excuses.appended(log)
     }
     const producers = new ProducerState(() => Number.POSITIVE_INFINITY)
-    for (const entry of log.entries) producers.appended(bytesOf({ ...entry, valueBytes: 0 }), 0, entry.base, entry.timestamp)
+    for (const entry of log.entries)
+      producers.appended(bytesOf({ ...entry, valueBytes: 0 }), 0, entry.base, entry.timestamp)
     const [start, epoch] = [log.end, history.serial++]
     const state = producers.isEmpty ? undefined : producers.encode()
     model.excuses.committed(log, start)
-    this.#edit(`reset to ${start}`, { ...log, start, epochs: [{ epoch, start }] }, () => store.reset(start, epoch, false, state))
+    this.#edit(`reset to ${start}`, { ...log, start, epochs: [{ epoch, start }] }, () =>
+      store.reset(start, epoch, false, state)
+    )
     if (state !== undefined) history.reached("log: reset with the leader's producer state")
     if (history.wasRejected && store.manifest.state.snapshot === undefined) model.excuses.snapshotLost(log)
     model.committed = start

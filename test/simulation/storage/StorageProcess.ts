@@ -10,10 +10,10 @@ import { FiberRegistry, Fibers } from "@chronik-effect/server/observe/Fibers.ts"
 import { NodeHealth, ProblemList } from "@chronik-effect/server/observe/NodeHealth.ts"
 import * as LogCleaner from "@chronik-effect/server/storage/cleaning/LogCleaner.ts"
 import * as Scrub from "@chronik-effect/server/storage/cleaning/Scrub.ts"
-import { expectedWalEnd } from "@chronik-effect/server/storage/manifest/Checkpoint.ts"
-import { SegmentFileBuffers } from "@chronik-effect/server/storage/segment/SegmentFileBuffers.ts"
 import * as Flusher from "@chronik-effect/server/storage/flush/Flusher.ts"
 import * as PartitionStores from "@chronik-effect/server/storage/log/PartitionStores.ts"
+import { expectedWalEnd } from "@chronik-effect/server/storage/manifest/Checkpoint.ts"
+import { SegmentFileBuffers } from "@chronik-effect/server/storage/segment/SegmentFileBuffers.ts"
 import { Wal, WalEvents, type WalFailed } from "@chronik-effect/server/storage/wal/Wal.ts"
 import * as WalLayer from "@chronik-effect/server/storage/wal/WalLayer.ts"
 import { Cause, Clock, Context, Effect, Exit, Layer, Logger, Random, References, Scheduler, Scope } from "effect"
@@ -53,7 +53,7 @@ export interface Surroundings {
   readonly say: (line: string) => void
 }
 
-const CALM: Surroundings = {
+export const CALM: Surroundings = {
   nowMillis: NOW_MILLIS,
   hasPeers: false,
   scrubs: false,

@@ -1,11 +1,7 @@
 /** The steps of a history during one process run. */
 import type { Prng } from "@chronik-effect/core/base/Prng.ts"
 import { Effect } from "effect"
-import {
-  append,
-  makeBatch,
-  SETTINGS,
-} from "../../../packages/server/test/storage/log/PartitionStoreWorld.ts"
+import { append, makeBatch, SETTINGS } from "../../../packages/server/test/storage/log/PartitionStoreWorld.ts"
 import type { SimulatedDisk } from "../../durability/SimulatedDisk.ts"
 import { drawTrouble } from "./DiskTrouble.ts"
 import { FILE_DELETE_DELAY_MS_MAX, type History, HOUR_MS } from "./History.ts"

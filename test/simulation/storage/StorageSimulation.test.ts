@@ -1,7 +1,7 @@
 import { expect, it } from "vitest"
 import { parseSteps, showSteps, simulate, stepsOf } from "./StorageSimulation.ts"
 
-it.each(Array.from({ length: 20 }, (_, i) => i + 1))(
+it.each(Array.from({ length: 40 }, (_, i) => i + 1))(
   "the log matches the model across all restarts of seed %i",
   (seed) => {
     expect(simulate(seed), `npm run simulate:storage -- --seed ${seed} --shrink`).toBeUndefined()

@@ -1,235 +1,97 @@
 /**
- * Short histories in which segment files are ahead of the write-ahead log, or one log succeeds another under the same
- * name.
+ * Short histories in which segment files are ahead of the write-ahead log, or one log succeeds another on the same
+ * node.
  */
-import { ProducerState } from "@chronik-effect/core/log/ProducerState.ts"
-import { buildBatch } from "@chronik-effect/core/record/BatchBuilder.ts"
-import { buildMarkerBatch } from "@chronik-effect/core/record/ControlRecord.ts"
-import {
-  saveLeaderProducers,
-  saveProducers,
-  writeSnapshot
-} from "@chronik-effect/server/storage/log/PartitionStoreSnapshots.ts"
-import { segmentName } from "@chronik-effect/server/storage/log/SegmentFile.ts"
+import { segmentName } from "@chronik-effect/server/storage/segment/Names.ts"
 import { Effect } from "effect"
 import { describe, expect, it, vi } from "vitest"
-import { append, openStream, readAll, SETTINGS } from "../../../packages/server/test/storage/log/PartitionStoreWorld.ts"
-import { type Loss, SimulatedDisk } from "../../durability/SimulatedDisk.ts"
-import { seenIn } from "./LogComparison.ts"
-import { NOW_MILLIS } from "./LogModel.ts"
-import { DIRECT_BYTES_MIN, type Layers, StorageProcess } from "./StorageProcess.ts"
-
-const timestamp = NOW_MILLIS
-/** Enough for anything that is not held back. */
-const TURNS = 200
-
-const by = (producerId: number, baseSequence = 0, transactional = false) => ({
-  producerId,
-  producerEpoch: 0,
-  baseSequence,
-  transactional
-})
-
-/** Its key is the first letter of its name. */
-const record = (name: string, producer: Partial<ReturnType<typeof by>> = {}, bytes = 0) =>
-  buildBatch([{ timestamp, key: Buffer.from(name[0]!), value: Buffer.from(`${name} `.padEnd(bytes)) }], producer)
-
-const marker = (producerId: number, committed: boolean) =>
-  buildMarkerBatch({ producerId, producerEpoch: 0, committed, coordinatorEpoch: 3, timestamp })
-
-class Replica {
-  readonly settings = { ...SETTINGS, fileDeleteDelayMs: 60_000, maxCompactionLagMs: 1e12, minCleanableDirtyRatio: 0 }
-  readonly disk: SimulatedDisk
-  readonly process: StorageProcess
-  readonly layers: Layers
-  readonly usually: SimulatedDisk["later"]
-
-  static on(disk = new SimulatedDisk(1), flushes = true): Replica {
-    const process = new StorageProcess(disk)
-    const replica = new Replica(disk, process, process.start())
-    if (replica.store.hostedAt === 0) replica.store.noteHosted(1)
-    if (flushes) replica.layers.flusher.start()
-    replica.put()
-    return replica
-  }
-
-  constructor(disk: SimulatedDisk, process: StorageProcess, layers: Layers) {
-    this.disk = disk
-    this.process = process
-    this.layers = layers
-    this.usually = disk.later
-  }
-
-  get store() {
-    return openStream(this.layers, 1, this.settings)
-  }
-
-  put(...batches: ReadonlyArray<Uint8Array>) {
-    for (const batch of batches) expect(append(this.store, batch)).toBeDefined()
-    return this.process.run("a flush", this.layers.wal.awaitDurable)
-  }
-
-  flushed(...batches: ReadonlyArray<Uint8Array>) {
-    this.put(...batches)
-    this.process.run("a flush to segment files", this.layers.flusher.flushNow(this.store))
-  }
-
-  compaction() {
-    this.settings.compacts = true
-    this.layers.stores.context.uncleaned.add(this.store)
-    return this.layers.cleaner.round
-  }
-
-  turns(count = TURNS) {
-    let left = count
-    return this.process.until("some turns", () => left-- === 0)
-  }
-
-  /**
-   * Holds back future syncs of files with this suffix. Each completes when its function in the returned list is called.
-   */
-  hold(suffix: string): Array<() => void> {
-    const { disk } = this
-    const later = this.usually
-    const held: Array<() => void> = []
-    let isMeant = false
-    disk.onOperation = (_, path) => {
-      isMeant = path.endsWith(suffix)
-    }
-    disk.later = (operation, done) => (operation === "datasync" && isMeant ? held.push(done) : later(operation, done))
-    return held
-  }
-
-  leaveAndReturn() {
-    this.layers.stores.drop(this.store, 2)
-    this.layers.stores.noteDropped(1, 2)
-    this.store.noteHosted(3)
-  }
-
-  reset(offset: number, producerId: number) {
-    const given = new ProducerState()
-    given.appended(record("given", by(producerId)), 0, 0, timestamp)
-    this.store.truncateTo(this.store.logStartOffset)
-    this.store.startAt(offset)
-    this.store.producers.decode(given.encode())
-    saveLeaderProducers(this.store)
-  }
-
-  crashed(loss: Loss = "lost", seed = 1) {
-    const left = this.disk.crash(loss, seed)
-    this.process.abandon()
-    return Replica.on(left)
-  }
-
-  get producers() {
-    return Array.from(this.store.producers.entries(), ({ producerId }) => producerId).sort()
-  }
-
-  /** Returns the names of the records that a read_committed consumer gets. */
-  names() {
-    const { store } = this
-    const bytes = this.process.run("a read", readAll(store, store.logStartOffset, store.logEndOffset, 1e6))
-    const seen = [...seenIn(store, bytes).values()]
-    return seen.filter(({ name, isDropped }) => !isDropped && !name.includes("/")).map(({ name }) => name)
-  }
-}
+import { append, SETTINGS } from "../../../packages/server/test/storage/log/PartitionStoreWorld.ts"
+import { SimulatedDisk } from "../../durability/SimulatedDisk.ts"
+import { by, marker, Replica, record } from "./ScriptedReplica.ts"
+import { DIRECT_BYTES_MIN } from "./StorageProcess.ts"
+import { openLog } from "./StoredLog.ts"
 
 /** The replica is added again: its log has nothing of the former one, also after a checkpoint and a crash. */
 const expectNewLog = (replica: Replica): void => {
   replica.store.noteHosted(3)
   replica.put(record("new"))
-  replica.process.run("a checkpoint", replica.layers.stores.context.journal.checkpoint())
+  replica.checkpoint()
   expect(replica.crashed().names()).toEqual(["new"])
 }
 
 describe("a replica that leaves the node", () => {
-  it("stays removed after a crash that lost the WAL record of its removal but not the removal of its files", () => {
+  it.each([true, false])("stays removed after a crash before its files were removed (recorded: %s)", (isRecorded) => {
     const replica = Replica.on()
-    replica.flushed(record("a"))
-    replica.process.run("a checkpoint", replica.layers.stores.context.journal.checkpoint())
-    replica.leaveAndReturn()
-    const next = replica.crashed()
-    next.layers.stores.sweep(() => true)
+    replica.flushed(record("old"), record("older"))
+    replica.checkpoint()
+    const { directory } = replica.store.segments
+    replica.layers.stores.drop(replica.store, 2)
+    if (isRecorded) replica.put()
+    const next = new Replica(replica.disk.crash("lost", 1))
+    expect(next.disk.service.exists(directory)).toBe(true)
+    next.sweep(false, 2)
     next.turns()
-    expect(next.crashed("killed").store).toMatchObject({ hostedAt: 2, logEndOffset: 0 })
+    expect(next.disk.service.exists(directory)).toBe(false)
+    const last = next.crashed()
+    expect(last.store.manifest.state).toMatchObject({ hostedAt: 2, endOffset: 0 })
+    expectNewLog(last)
   })
 
-  it.each([true, false])(
-    "leaves nothing to its next log after a crash that undid the removal of its files (recorded: %s)",
-    (noted) => {
-      const replica = Replica.on()
-      replica.flushed(record("old"), record("older"))
-      const { store } = replica
-      replica.layers.stores.drop(store, 2)
-      if (noted) replica.layers.stores.noteDropped(1, 2)
-      replica.put()
-      const disk = replica.disk.crash("lost", 1)
-      replica.process.abandon()
-      const process = new StorageProcess(disk)
-      const next = new Replica(disk, process, process.start())
-      expect(disk.service.exists(store.segments.directory)).toBe(true)
-      next.layers.stores.dropRemains(store.identity, 2)
-      next.layers.stores.sweep(() => true)
-      expect(disk.service.exists(store.segments.directory)).toBe(false)
-      next.store.noteHosted(3)
-      next.put()
-      expect(next.crashed().names()).toEqual([])
-    }
-  )
+  it("loses no file if it leaves again after a crash has undone its removal", () => {
+    const replica = Replica.on()
+    replica.leaveAndReturn()
+    append(replica.store, record("undone", {}, DIRECT_BYTES_MIN))
+    const next = replica.crashed("killed")
+    next.sweep(true, 1)
+    next.leaveAndReturn()
+    next.put(record("new", {}, DIRECT_BYTES_MIN))
+    next.turns()
+    expect(next.crashed().names()).toEqual(["new"])
+  })
 
-  it("leaves nothing to its next log after a crash that lost the WAL record of its removal but not a checkpoint", () => {
+  it("leaves nothing to its next log after a checkpoint that follows its removal at once", () => {
     const replica = Replica.on()
     replica.put(record("old"), record("older"))
     replica.layers.stores.drop(replica.store, 2)
-    replica.process.run("a checkpoint", replica.layers.stores.context.journal.checkpoint())
+    replica.checkpoint()
     const next = replica.crashed()
     expect(next.names()).toEqual([])
     expectNewLog(next)
   })
 
-  it("leaves nothing to a next log that is checkpointed before either is recorded in the WAL", () => {
+  it("leaves nothing to a next log that is checkpointed before it is hosted", () => {
     const replica = Replica.on()
     replica.put(record("old"), record("older"))
     replica.layers.stores.drop(replica.store, 2)
     expect(replica.store.logEndOffset).toBe(0)
-    replica.process.run("a checkpoint", replica.layers.stores.context.journal.checkpoint())
+    replica.checkpoint()
     const next = replica.crashed()
     expect(next.names()).toEqual([])
     expectNewLog(next)
   })
 
-  it("leaves nothing to its next log if a start had no space to record the removal, and reports that", () => {
+  it("leaves nothing to its next log if a start had no space to record the removal", () => {
     const replica = Replica.on()
     replica.flushed(record("old"), record("older"))
     replica.put(record("oldest"))
     replica.store.notePromise(7)
     replica.put()
-    const disk = replica.disk.crash("lost", 1)
-    replica.process.abandon()
-    const process = new StorageProcess(disk)
-    const next = new Replica(disk, process, process.start())
-    const { stores, wal } = next.layers
-    const said = vi.spyOn(stores.context, "warn").mockImplementation(() => {})
-    vi.spyOn(wal, "reserve").mockReturnValueOnce(-1)
-    stores.dropRemains(replica.store.identity, 2)
-    expect(said).toHaveBeenCalledExactlyOnceWith(expect.stringContaining("until the next start"))
-    stores.sweep(() => true)
+    const next = new Replica(replica.disk.crash("lost", 1))
+    vi.spyOn(next.layers.wal, "reserve").mockReturnValueOnce(-1)
+    next.sweep(false, 2)
     expectNewLog(next)
-    expect(next.store.promised).toBe(7)
+    expect(next.store.manifest.state.promised).toBe(7)
   })
 
-  it("adds nothing to its next log's files through a write that was waiting for space", () => {
+  it("adds nothing to any file through a write that was waiting for space", () => {
     const replica = Replica.on()
     const large = () => record("old", {}, DIRECT_BYTES_MIN)
     replica.put(large())
-    replica.put(large())
     const { store } = replica
     replica.layers.stores.drop(store, 2)
-    const { directory } = replica.store.segments
-    expect(append(store, large())).toBeDefined()
-    saveLeaderProducers(store)
-    expect(replica.disk.service.exists(directory)).toBe(false)
-    replica.layers.stores.noteDropped(1, 2)
+    const writes = replica.disk.counts.get("write")
+    expect(() => append(store, large())).toThrow("a deleted log must not be appended to")
+    expect(replica.disk.counts.get("write")).toBe(writes)
     expectNewLog(replica)
   })
 
@@ -239,7 +101,7 @@ describe("a replica that leaves the node", () => {
     replica.store.startAt(1)
     replica.leaveAndReturn()
     replica.flushed(record("new"))
-    replica.layers.stores.context.removals.hurry()
+    replica.layers.stores.context.garbage.hurry()
     replica.turns()
     expect(replica.names()).toEqual(["new"])
   })
@@ -270,8 +132,7 @@ describe("the producer state that a leader sends to a reset log", () => {
   it("does not replace the only durable snapshot", () => {
     const replica = Replica.on()
     replica.reset(5, 8)
-    const unsynced = replica.process.run("a snapshot", writeSnapshot(replica.store))
-    unsynced.close()
+    replica.put()
     replica.reset(9, 6)
     expect(replica.crashed().producers).toEqual([8])
   })
@@ -281,10 +142,12 @@ describe("the producer state that a leader sends to a reset log", () => {
       const replica = Replica.on()
       replica.reset(5, 8)
       replica.put(record("a", by(7)))
-      replica.process.run("a snapshot", writeSnapshot(replica.store))
+      replica.process.fork(replica.store.writeProducers())
+      replica.turns(seed % 5)
       const next = replica.crashed("killed")
       next.put(record("b", by(6)))
-      next.process.run("a snapshot", writeSnapshot(next.store))
+      next.process.fork(next.store.writeProducers())
+      next.turns(seed >> 2)
       expect(next.crashed("some", seed).producers).toEqual([6, 7, 8])
     }
   })
@@ -313,7 +176,7 @@ describe("aborted transactions", () => {
     const replica = Replica.on()
     replica.put(record("aborted", by(7, 0, true)), marker(7, false), record("b"))
     replica.store.startAt(2)
-    saveProducers(replica.store)
+    replica.store.saveProducers()
     expect(replica.crashed("killed").names()).toEqual(["b"])
   })
 
@@ -334,7 +197,7 @@ describe("a truncation", () => {
   it("reaches no file before its WAL record is durable, even if the flusher is waiting for another truncation", () => {
     const replica = Replica.on()
     replica.flushed(record("a"), record("b"), record("c"))
-    replica.process.run("a checkpoint", replica.layers.stores.context.journal.checkpoint())
+    replica.checkpoint()
     const held = replica.hold(".wal")
     replica.store.truncateTo(2)
     replica.process.fork(replica.layers.flusher.flushNow(replica.store))
@@ -352,21 +215,20 @@ describe("a truncation", () => {
     replica.store.truncateTo(1)
     replica.flushed()
     replica.store.truncateTo(0)
-    expect(replica.process.stop()).resolves.toBeUndefined()
+    replica.process.stop()
+    expect(replica.crashed().names()).toEqual([])
   })
 
   it("keeps the producer state of deleted records, wherever a crash interrupts it", () => {
-    for (let operations = 0; operations < 5; operations++) {
+    for (let turns = 0; turns < 12; turns++) {
       const replica = Replica.on()
       replica.reset(5, 8)
       replica.flushed(record("a", by(7)))
       replica.flushed(record("b", by(7, 1)))
-      let [left, disk] = [operations, replica.disk]
-      replica.disk.onOperation = () => {
-        if (left-- === 0) disk = disk.crash("killed", 1)
-      }
       replica.store.truncateTo(5)
-      expect(Replica.on(disk).producers).toEqual([7, 8])
+      replica.turns(turns)
+      const next = replica.crashed("killed")
+      expect(next.producers).toEqual(next.store.logEndOffset === 5 ? [8] : [7, 8])
     }
   })
 
@@ -380,26 +242,24 @@ describe("a truncation", () => {
   })
 })
 
-it("records committed by other replicas are not flushed before this WAL has them, or the files' end would be unknown", () => {
+it("records committed by other replicas are not listed in a file before this WAL has them", () => {
   const replica = Replica.on()
   replica.flushed(record("a"))
-  const written: Array<string> = []
-  replica.disk.onWrite = (path) => written.push(path)
   replica.hold(".wal")
   append(replica.store, record("b"))
   replica.process.fork(replica.layers.flusher.flushNow(replica.store))
   replica.turns()
-  expect(written.filter((path) => path.endsWith(".log"))).toEqual([])
+  expect(replica.crashed().names()).toEqual(["a"])
 })
 
 it("a segment of the write-ahead log stays until the deletion of its records is durable", () => {
   const replica = Replica.on()
-  const { wal, stores, flusher } = replica.layers
+  const { wal, flusher } = replica.layers
   const held = replica.hold(".log")
   while (!wal.segments()[0]!.sealed) replica.put(record("a", {}, 9000))
   replica.process.fork(flusher.idle)
   replica.process.until("a sync", () => held.length > 0)
-  replica.process.run("a checkpoint", stores.checkpoint)
+  replica.checkpoint()
   replica.hold(".wal")
   replica.store.startAt(replica.store.logEndOffset)
   held[0]!()
@@ -415,17 +275,18 @@ it("a torn file whose records have since been deleted is not damage, and is remo
   replica.process.until("a sync", () => held.length > 0)
   replica.store.startAt(1)
   replica.put()
-  const path = `${replica.store.segments.directory}/${segmentName(0)}.log`
+  const path = `${replica.store.segments.directory}/${segmentName({ baseOffset: 0, id: 0 })}.log`
   replica.disk.service.open(path, "write").write(new Uint8Array(20), 0, 20, 0)
   const next = replica.crashed("killed")
-  next.process.stop()
+  next.turns()
+  expect(next.store.failure).toBeUndefined()
   expect(next.disk.service.exists(path)).toBe(false)
 })
 
 it("a batch that was relocated and then flushed alone does not lose the batches after it", () => {
   const replica = Replica.on(new SimulatedDisk(1), false)
   const { wal, flusher } = replica.layers
-  const other = openStream(replica.layers, 2)
+  const other = openLog(replica.layers, 2, SETTINGS)
   const fill = (sequence: number) =>
     replica.process.until("a full segment", () => {
       if (wal.segments().at(-1)!.sequence > sequence) return true
@@ -468,10 +329,50 @@ it("a file of an unfinished flush that a power failure brings back after a clean
   replica.flushed(record("a"))
   const { directory } = replica.store.segments
   replica.process.stop()
-  replica.disk.service.open(`${directory}/${segmentName(2)}.log`, "create").datasyncNow()
+  replica.disk.service.open(`${directory}/${segmentName({ baseOffset: 2, id: 0 })}.log`, "create").datasyncNow()
   replica.disk.service.syncDirectory(directory)
   const next = replica.crashed()
   next.flushed(record("b"), record("c"))
-  next.process.run("a checkpoint", next.layers.stores.context.journal.checkpoint())
+  next.checkpoint()
   expect(next.crashed().names()).toEqual(["a", "b", "c"])
+})
+
+describe("a disk error", () => {
+  it("that is a lack of descriptors only delays a direct write", () => {
+    const replica = Replica.on()
+    let rejections = 2
+    replica.disk.reject = (operation) => (operation === "syncDirectory" && rejections-- > 0 ? "EMFILE" : undefined)
+    replica.put(record("a", {}, DIRECT_BYTES_MIN))
+    expect(rejections).toBeLessThan(0)
+    expect(replica.crashed().names()).toEqual(["a"])
+  })
+
+  it("at one start does not lose the producer state of deleted records", () => {
+    const replica = Replica.on()
+    replica.reset(5, 8)
+    replica.put()
+    const disk = replica.disk.crash("lost", 1)
+    disk.reject = (_, path) => (path.endsWith(".snapshot") ? "EIO" : undefined)
+    const next = Replica.on(disk, true, true)
+    expect(next.store.failure?.kind).toBe("damaged")
+    expect(Replica.on(disk.crash("lost", 1), true, true).producers).toEqual([8])
+  })
+
+  it("during a reset leaves no unfinished snapshot", () => {
+    const replica = Replica.on(new SimulatedDisk(1), true, true)
+    replica.disk.reject = (operation, path) => (operation === "write" && path.endsWith(".tmp") ? "ENOSPC" : undefined)
+    replica.reset(5, 8)
+    replica.turns()
+    expect(replica.disk.service.list(replica.store.segments.directory)).toEqual([])
+  })
+})
+
+it("a flipped bit in a producer id fails the replica at startup, and does not become producer state", () => {
+  const replica = Replica.on()
+  replica.put(record("a", by(7), DIRECT_BYTES_MIN))
+  replica.process.within(100)
+  const disk = replica.disk.crash("lost", 1)
+  disk.service.open(replica.store.segments.files[0]!.logPath, "write").write(Uint8Array.of(6), 0, 1, 50)
+  const next = Replica.on(disk, true, true)
+  expect([next.store.failure?.kind, next.producers]).toEqual(["damaged", []])
 })
