@@ -209,8 +209,9 @@ export class SegmentFile {
     while (last >= 0 && time.offset(last) >= endOffset) last--
     // No batch before a time index entry has a larger timestamp, so only the rest is scanned.
     const visit: HeaderVisitor = (bytes, pos) => {
-      if (RecordBatch.maxTimestamp(bytes, pos) <= shorter.maxTimestamp) return true
-      shorter.maxTimestamp = RecordBatch.maxTimestamp(bytes, pos)
+      const timestamp = RecordBatch.maxTimestamp(bytes, pos)
+      if (timestamp <= shorter.maxTimestamp || timestamp > this.#entry.maxTimestamp) return true
+      shorter.maxTimestamp = timestamp
       shorter.maxTimestampOffset = RecordBatch.lastOffset(bytes, pos)
       return true
     }
@@ -364,7 +365,8 @@ export class SegmentFile {
     this.scan(scanStart, (bytes, pos, position) => {
       const offset = RecordBatch.lastOffset(bytes, pos)
       const timestamp = RecordBatch.maxTimestamp(bytes, pos)
-      if (timestamp > largest.timestamp) largest = { timestamp, offset }
+      // A timestamp beyond the listed maximum is damage, which a read of its batch reports.
+      if (timestamp > largest.timestamp && timestamp <= this.#entry.maxTimestamp) largest = { timestamp, offset }
       if (position - indexedPosition <= INDEX_INTERVAL_BYTES) return true
       indexedPosition = position
       index.append(offset, position)
