@@ -320,6 +320,7 @@ it.each(["deletion", "cut"])("compaction yields to a %s at any moment, and conti
     replica.flushed(record("m1"), record("m2"))
     replica.put(record("y"))
     replica.process.run("compaction", replica.compaction())
+    replica.put()
     expect(replica.crashed().names()).toEqual([change === "cut" ? "a" : "z", "m2", "y"])
   }
 })
