@@ -27,6 +27,7 @@ export const replayProducers = (log: LogView, fromOffset: number): string | unde
   const nowMillis = context.nowMillis()
   let readTo = Math.max(fromOffset, state.startOffset)
   let problem: string | undefined
+  let firstError: unknown
   const visit = (bytes: Uint8Array, pos: number): boolean => {
     const baseOffset = RecordBatch.baseOffset(bytes, pos)
     const endOffset = RecordBatch.endOffset(bytes, pos)
@@ -47,10 +48,17 @@ export const replayProducers = (log: LogView, fromOffset: number): string | unde
     } catch (error) {
       const damage = damageIn(segments.directory, error)
       problem ??= damage
+      firstError ??= error
     }
   }
   for (const file of segments.files) {
-    if (file.endOffset > fromOffset) tolerateDamage(() => file.scan(file.scanStart(fromOffset), visitIfIntact))
+    if (file.endOffset <= fromOffset) continue
+    tolerateDamage(() => {
+      const position = file.scan(file.scanStart(fromOffset), visitIfIntact)
+      if (position < file.size && file.baseOffset < state.startOffset && readTo <= state.startOffset) {
+        throw file.damaged(`the batch at position ${position} cannot be read`)
+      }
+    })
   }
   tolerateDamage(() => {
     const header = new Uint8Array(index.endOffset > fromOffset ? RecordBatch.HEADER_BYTES : 0)
@@ -62,6 +70,9 @@ export const replayProducers = (log: LogView, fromOffset: number): string | unde
   })
   // Deletion and compaction have removed the aborted records below these offsets.
   producers.transactions.startAt(Math.max(state.startOffset, state.cleanedOffset))
-  if (readTo >= state.endOffset) return undefined
-  return problem ?? `The batch at offset ${readTo} in ${segments.directory} cannot be read.`
+  if (readTo < state.endOffset)
+    return problem ?? `The batch at offset ${readTo} in ${segments.directory} cannot be read.`
+  // Deleting unreadable records gives up their producer state. That must not go unnoticed, but blocks nothing.
+  log.failIfDamaged(firstError)
+  return undefined
 }
