@@ -7,6 +7,7 @@ import type { Trouble } from "./DiskTrouble.ts"
 import { Excuses, emptyLog, type LogState, NOW_MILLIS, type Workload } from "./LogModel.ts"
 import type { PlainManifest } from "./ManifestCheck.ts"
 import type { Surroundings } from "./StorageProcess.ts"
+import { directoryPrefixOf } from "./StoredLog.ts"
 
 export const HOUR_MS = 3_600_000
 export const FILE_DELETE_DELAY_MS_MAX = 3_000
@@ -109,6 +110,15 @@ export class History implements Surroundings, Workload {
 
   readonly expectsErrors = (): boolean =>
     this.wasRejected || this.hasFillerFault || this.nodeDamage.length > 0 || this.logs.some(({ mayFail }) => mayFail)
+
+  readonly warned = (line: string): void => {
+    this.say(line)
+    for (const { logId, excuses, states } of this.logs) {
+      if (!line.includes(`Cannot save the producer state in ${directoryPrefixOf(logId)}`)) continue
+      this.reached("outcome: a producer snapshot is given up")
+      for (const { log } of states) excuses.snapshotLost(log)
+    }
+  }
 
   /** Runs `look` while the disk has no trouble. */
   untroubled<A>(look: () => A): A {

@@ -30,7 +30,8 @@ export const matchingState = (
   const contents = history.untroubled(() => process.run("a read", readLog(store, model.mayFail)))
   checkErrors(history, model, store, contents)
   // The replica has reported this, and gives the state up for good once the unreadable records are deleted.
-  if (store.hasPartialProducers) for (const log of alike) model.excuses.snapshotLost(log)
+  const mayLack = model.isUnverified || (store.failure !== undefined && model.damage.length > 0)
+  if (store.hasPartialProducers || mayLack) for (const log of alike) model.excuses.snapshotLost(log)
   const found: Finding = {
     store,
     seen: seenIn(store, contents.bytes),

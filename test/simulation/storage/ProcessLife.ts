@@ -60,6 +60,7 @@ export class ProcessLife {
   #doom: { readonly random: Prng; operations: number } | undefined
   #pace: Prng
   #hasSeenEio = false
+  #hasCheckpointed = false
   /** The paths that the manifest has listed during this process. */
   readonly #listed = new Set<string>()
 
@@ -84,7 +85,7 @@ export class ProcessLife {
     disk.onOperation = (operation, path) => {
       isOfWal = isWalSegment(path)
       watch.disk?.(`    ${operation} ${path}`)
-      this.#watchNames(operation, path)
+      this.#observe(operation, path)
       if (this.#doom !== undefined && this.#doom.operations-- === 0) this.#end(this.#doom.random)
     }
     afflict(
@@ -107,14 +108,19 @@ export class ProcessLife {
     )
   }
 
-  /** Checks that no name is used twice. Storage removes a listed file only once its listing is durable. */
-  #watchNames(operation: DiskOperation, path: string): void {
+  /** Counts cases, and checks that no name is used twice. Storage removes a listed file only once its listing is durable. */
+  #observe(operation: DiskOperation, path: string): void {
     const { usedNames } = this.#history
     if (
       operation === "remove" &&
       (this.#listed.has(path) || [...usedNames].some((name) => name.startsWith(`${path}/`)))
     )
       usedNames.add(path)
+    if (this.#run === undefined && operation === "write" && path.endsWith(".log"))
+      this.#history.reached("recovery: an unproven direct write is kept")
+    this.#hasCheckpointed ||= operation === "rename" && path.includes("checkpoint")
+    if (operation === "truncate" && path.endsWith(".log"))
+      this.#history.reached("garbage: the end of a file is trimmed")
     if (operation !== "open" && operation !== "makeDirectory") return
     if (usedNames.has(path)) this.#process.fail(`a name is used again: ${path}`)
     if (path.endsWith(".snapshot")) this.#history.reached("log: a producer snapshot goes to a file")
@@ -148,6 +154,9 @@ export class ProcessLife {
         checkSameManifest(stoppedWith, plainManifest(layers))
         history.reached("check: a clean restart keeps the manifest")
       }
+      if (this.#hasCheckpointed) history.reached("recovery: a direct write is verified or torn")
+      const { tornBytes } = layers.wal.recovered
+      if (tornBytes > 0) history.reached("recovery: a torn WAL block is discarded")
       return attempt(() => new StorageRun(history, this.#process, layers, this.#disk))
     })
     const started = this.#process.run("the start", Effect.result(opened))

@@ -231,7 +231,6 @@ export class ReplicaRun {
       store.reset(start, epoch, false, state)
     )
     if (state !== undefined) history.reached("log: reset with the leader's producer state")
-    if (history.wasRejected && store.manifest.state.snapshot === undefined) model.excuses.snapshotLost(log)
     model.committed = start
   }
 

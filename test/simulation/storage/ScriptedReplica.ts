@@ -129,4 +129,3 @@ export class Replica {
     return seen.filter(({ name, isDropped }) => !isDropped && !name.includes("/")).map(({ name }) => name)
   }
 }
-

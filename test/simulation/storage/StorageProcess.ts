@@ -50,7 +50,8 @@ export interface Surroundings {
   readonly inlineSnapshotBytesMax: number
   /** Whether a fault has been injected that explains a warning or an expected error. */
   readonly expectsErrors: () => boolean
-  readonly say: (line: string) => void
+  /** Receives each warning that a fault explains. */
+  readonly warned: (line: string) => void
 }
 
 export const CALM: Surroundings = {
@@ -59,7 +60,7 @@ export const CALM: Surroundings = {
   scrubs: false,
   inlineSnapshotBytesMax: 4096,
   expectsErrors: () => false,
-  say: () => {}
+  warned: () => {}
 }
 
 /** Thrown by a wait once the process has ended. */
@@ -87,7 +88,7 @@ export class StorageProcess {
     const logger = Logger.make(({ logLevel, message, cause }) => {
       if (logLevel === "Info" || !disk.alive) return
       const line = `logged: ${String(message)} ${Cause.pretty(cause)}`
-      if (around.expectsErrors() && !Cause.hasDies(cause) && !DEFECT.test(line)) around.say(line.split("\n")[0]!)
+      if (around.expectsErrors() && !Cause.hasDies(cause) && !DEFECT.test(line)) around.warned(line.split("\n")[0]!)
       else this.fail(line)
     })
     this.#services = Context.make(Scope.Scope, this.#scope).pipe(

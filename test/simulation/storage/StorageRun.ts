@@ -1,5 +1,6 @@
 /** The steps of a history during one process run. */
 import type { Prng } from "@chronik-effect/core/base/Prng.ts"
+import { applyRetention } from "@chronik-effect/server/storage/cleaning/Retention.ts"
 import { Effect } from "effect"
 import { append, makeBatch, SETTINGS } from "../../../packages/server/test/storage/log/PartitionStoreWorld.ts"
 import type { SimulatedDisk } from "../../durability/SimulatedDisk.ts"
@@ -167,6 +168,7 @@ export class StorageRun {
     this.look()
     this.#process.run("flushing", this.layers.flusher.idle)
     const { stores } = this.layers
+    for (const { store } of this.replicas) applyRetention(store, this.#history.nowMillis)
     for (const logId of [...stores.kept.all.keys()]) stores.kept.delete(logId)
     this.#process.within(FILE_DELETE_DELAY_MS_MAX + 3_000)
     if (this.#history.mayLeaveGarbage) return

@@ -9,7 +9,7 @@ import { append, SETTINGS } from "../../../packages/server/test/storage/log/Part
 import { SimulatedDisk } from "../../durability/SimulatedDisk.ts"
 import { by, marker, Replica, record } from "./ScriptedReplica.ts"
 import { DIRECT_BYTES_MIN } from "./StorageProcess.ts"
-import { openLog } from "./StoredLog.ts"
+import { openLog, readLog } from "./StoredLog.ts"
 
 /** The replica is added again: its log has nothing of the former one, also after a checkpoint and a crash. */
 const expectNewLog = (replica: Replica): void => {
@@ -366,6 +366,26 @@ describe("a disk error", () => {
     replica.turns()
     expect(replica.disk.service.list(replica.store.segments.directory)).toEqual([])
   })
+})
+
+it("a flipped bit in a timestamp makes only its batch unreadable", () => {
+  const replica = Replica.on()
+  replica.put(record("a", {}, DIRECT_BYTES_MIN), record("b", {}, DIRECT_BYTES_MIN))
+  replica.process.within(100)
+  const disk = replica.disk.crash("lost", 1)
+  disk.service.open(replica.store.segments.files[0]!.logPath, "write").write(Uint8Array.of(32), 0, 1, 35)
+  const next = Replica.on(disk, true, true)
+  expect([...next.process.run("a read", readLog(next.store, true)).errors.keys()]).toEqual([0])
+})
+
+it("an unreadable file below the log start fails the replica if its producer state is in no snapshot", () => {
+  const replica = Replica.on(new SimulatedDisk(1), false)
+  replica.put(record("a", by(7), DIRECT_BYTES_MIN))
+  replica.store.startAt(1)
+  replica.process.within(100)
+  const disk = replica.disk.crash("lost", 1)
+  disk.reject = (operation, path) => (operation === "read" && path.endsWith(".log") ? "EIO" : undefined)
+  expect(Replica.on(disk, false, true).store.failure?.kind).toBe("damaged")
 })
 
 it("a flipped bit in a producer id fails the replica at startup, and does not become producer state", () => {
