@@ -1,4 +1,7 @@
-/** Mutations of the order in which storage writes, deletes and recovers. The storage simulator must detect them. */
+/**
+ * Mutations of the order in which storage writes, deletes and recovers. The storage simulator must detect those that
+ * name no scenario.
+ */
 import type { Edit, Mutation } from "../Mutation.ts"
 import { defineMutation } from "./define.ts"
 
@@ -50,10 +53,12 @@ export const STORAGE_MUTATIONS: ReadonlyArray<Mutation> = [
     "incarnation: incarnation + 1",
     "incarnation"
   ),
-  mutation(
+  defineMutation(
     "a batch overtakes the journal's backlog",
+    "storage",
     `${STORAGE}/manifest/Journal.ts`,
     "this.drain() ? wal.reserve(WalRecordKind.Batch",
-    "true ? wal.reserve(WalRecordKind.Batch"
+    "true ? wal.reserve(WalRecordKind.Batch",
+    { scene: "a batch is written after the edits that wait for WAL space" }
   )
 ]

@@ -11,6 +11,7 @@ import { EMPTY_DISK_SCENES } from "./emptyDisks.ts"
 import { FAILOVER_SCENES } from "./failovers.ts"
 import { GROUP_SCENES } from "./groups.ts"
 import { INCARNATION_SCENES } from "./incarnations.ts"
+import { JOURNAL_SCENES } from "./journal.ts"
 import { LATE_PARTITION_SCENES } from "./latePartitions.ts"
 import { METADATA_SCENES } from "./metadata.ts"
 import { NODE_SCENES } from "./nodes.ts"
@@ -48,6 +49,7 @@ export const SCENES: ReadonlyArray<Play> = [
   ...PLACEMENT_SCENES,
   ...LATE_PARTITION_SCENES,
   ...REMOVAL_SCENES,
+  ...JOURNAL_SCENES,
   ...DAMAGE_SCENES,
   ...DAMAGED_DIRECTORY_SCENES
 ]
