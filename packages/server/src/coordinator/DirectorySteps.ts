@@ -33,5 +33,10 @@ export const DIRECTORY_STEPS: ReadonlyArray<MigrationStep<MetadataStore | Partit
     from: 6,
     what: "it can now contain damaged replicas and conflicting records, which older versions would not report",
     run: Effect.void
+  },
+  {
+    from: 7,
+    what: "its checkpoint now lists all files of each partition, in a form that older versions cannot read",
+    run: Effect.void
   }
 ]

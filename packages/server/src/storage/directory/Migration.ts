@@ -2,18 +2,17 @@
  * Migrates a data directory from its current format to the format of this version.
  *
  * A format change needs a new number in `NodeFile` and one step here, from N to N+1. Pending steps run in order, after
- * all of the node's partitions are open and before any client is served. After each step, `node.json` is replaced with
- * the new format number. That rename is the only moment at which the format changes.
+ * all of the node's partitions are open and before any client is served. After each step, `node.json` records the
+ * progress in `upgradingFrom`. A step may be interrupted at any point, and running it again must give the same result.
+ * Deleting old data must be a separate step, after the step that copies it.
  *
- * A step that is interrupted at any point must therefore leave a directory that is valid in format N. Running the step
- * again must give the same result, even if a version that uses format N has written to the directory in between.
- * Deleting old data must be a separate step, after the step that copies it. Data that is read before the partitions are
- * open (the write-ahead log, file names) cannot wait for a step, so its reader must accept both formats.
+ * Data that is read before the partitions are open cannot wait for a step. `storage/legacy` converts that data first,
+ * and from then on older releases reject the directory.
  */
 import { assert } from "@chronik-effect/core/base/Assert.ts"
 import { Data, Effect } from "effect"
 import type { Disk, DiskError } from "../../io/Disk.ts"
-import { FORMAT, FORMAT_OLDEST, type NodeFile, writeNodeFile } from "./NodeFile.ts"
+import { FORMAT, FORMAT_OLDEST, markUpgrade, type NodeFile, reachedFormat } from "./NodeFile.ts"
 
 export interface MigrationStep<R> {
   /** The format that this step starts from. It produces the next format. */
@@ -31,8 +30,7 @@ export class MigrationFailed extends Data.TaggedError("MigrationFailed")<{
   override get message() {
     return (
       `Cannot upgrade the data directory ${this.directory} from format ${this.from} to ${this.from + 1}: ` +
-      `${this.reason}. No data was lost. Fix the cause and start again, or keep using a version that supports ` +
-      `format ${this.from}.`
+      `${this.reason}. No data was lost. Fix the cause and start this release again.`
     )
   }
 }
@@ -52,10 +50,10 @@ export const migrate: <R>(
     "every supported format needs a migration step to the next format"
   )
   for (const { from, what, run } of steps) {
-    if (from < file.format) continue
+    if (from < reachedFormat(file)) continue
     yield* Effect.logInfo(`Upgrading the data directory from format ${from} to ${from + 1}: ${what}.`)
     yield* Effect.mapError(run, ({ message }) => new MigrationFailed({ directory, from, reason: message }))
-    yield* writeNodeFile(directory, { ...file, format: from + 1 })
+    yield* markUpgrade(directory, file, from + 1)
   }
   return FORMAT
 })

@@ -5,7 +5,8 @@
  * the directory is formatted. The incarnation counts startups, and is incremented on disk before the node does anything
  * externally visible. The file is replaced atomically, so a crash leaves either the old or the new version.
  *
- * An older format number stays in the file until `Migration` has run its step.
+ * An upgrade sets `format` before it writes anything new, so that older releases reject the directory. The old number
+ * moves to `upgradingFrom`, where `Migration` counts it up and finally removes it.
  *
  * This module deliberately never repairs the file. It rejects a file that is unreadable, has an unknown format or
  * belongs to another node. Treating the directory as empty instead would make the node forget the leader epochs that it
@@ -16,13 +17,15 @@ import { Data, Effect, Predicate, Random } from "effect"
 import { Disk, DiskError, readWhole, writeWhole } from "../../io/Disk.ts"
 
 /** The current format. `Migration` upgrades older directories to it. */
-export const FORMAT = 7
+export const FORMAT = 8
 /** The oldest format that this version can open. */
 export const FORMAT_OLDEST = 2
 export const NODE_FILE = "node.json"
 
 export interface NodeFile {
   readonly format: number
+  /** The format from which the next migration step starts, while an upgrade is unfinished. */
+  readonly upgradingFrom?: number | undefined
   readonly clusterId: string
   readonly nodeId: number
   readonly directoryId: string
@@ -64,7 +67,7 @@ export interface NodeIdentity {
  */
 const isNodeFile = (json: unknown): json is NodeFile =>
   Predicate.isObject(json) &&
-  [json.format, json.nodeId, json.incarnation].every(Number.isSafeInteger) &&
+  [json.format, json.upgradingFrom ?? 0, json.nodeId, json.incarnation].every(Number.isSafeInteger) &&
   [json.clusterId, json.directoryId].every(Predicate.isString)
 
 /** Opens or formats the directory and starts a new incarnation. */
@@ -93,10 +96,22 @@ export const openNodeFile: (
 export const writeNodeFile: (directory: string, file: NodeFile) => Effect.Effect<void, DiskError, Disk> =
   Effect.fnUntraced(function* (directory: string, file: NodeFile) {
     const disk = yield* Disk
-    const { format, clusterId, nodeId, directoryId, incarnation, replaces } = file
-    const text = `${JSON.stringify({ format, clusterId, nodeId, directoryId, incarnation, replaces }, undefined, 2)}\n`
+    const { format, upgradingFrom, clusterId, nodeId, directoryId, incarnation, replaces } = file
+    const fields = { format, upgradingFrom, clusterId, nodeId, directoryId, incarnation, replaces }
+    const text = `${JSON.stringify(fields, undefined, 2)}\n`
     yield* tryDisk(() => writeWhole(disk, directory, NODE_FILE, new TextEncoder().encode(text)))
   })
+
+/** Returns the format from which the next migration step starts. It is `FORMAT` if no step is left. */
+export const reachedFormat = (file: NodeFile): number => file.upgradingFrom ?? file.format
+
+/** Makes older releases reject the directory, and records that the migration steps below `reached` are done. */
+export const markUpgrade = (
+  directory: string,
+  file: NodeFile,
+  reached = reachedFormat(file)
+): Effect.Effect<void, DiskError, Disk> =>
+  writeNodeFile(directory, { ...file, format: FORMAT, upgradingFrom: reached < FORMAT ? reached : undefined })
 
 /**
  * Gives the directory a new identity, as if the node had a new disk. The incarnation never decreases, so later startups

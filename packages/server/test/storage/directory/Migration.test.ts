@@ -32,10 +32,11 @@ it.effect("a directory goes through the steps that it lacks, in order, each unti
     expect(error.message).toContain(
       `Cannot upgrade the data directory /data from format ${last} to ${FORMAT}: the disk is full.`
     )
-    expect((yield* open).format).toBe(last)
+    expect(yield* open).toMatchObject({ format: FORMAT, upgradingFrom: last })
     expect(yield* migrate("/data", yield* open, stepsTo(ran))).toBe(FORMAT)
     const held = yield* open
     expect(held).toMatchObject({ format: FORMAT, incarnation: 5 })
+    expect(held.upgradingFrom).toBeUndefined()
     yield* migrate("/data", held, stepsTo(ran))
     expect(ran).toEqual([...stepsTo([]).map(({ from }) => from), last])
   }).pipe(Effect.provideService(Disk, make()))
