@@ -166,8 +166,9 @@ const readLogs = (context: ImportContext, options: ImportOptions, old: Map<numbe
     const imported = importLog(context, directory, log)
     logs.set(logId, { ...imported, directory, state: { ...imported.state, incarnation, kept: kept.get(logId) } })
   }
-  const unknown = [...old.keys()].filter((logId) => logId >= options.names.nextLogId)
-  if (unknown.length > 0) {
+  // The other nodes could still supply that metadata, and the files of those logs would then be gone.
+  const unknown = [...old].filter(([logId, { isDropped }]) => logId >= options.names.nextLogId && !isDropped)
+  if (options.hasPeers && unknown.length > 0) {
     const reason = `It has records of ${unknown.length} partitions that its metadata does not know`
     const advice = "Run the previous release until the node has caught up, stop it gracefully, and start again."
     throw new ImportFailed({ directory: options.directory, reason, advice })

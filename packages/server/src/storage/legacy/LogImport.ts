@@ -2,7 +2,7 @@
  * Converts one log of formats 2 to 7 into its manifest. If an offset is both in the write-ahead log (WAL) and in a
  * file, the WAL wins. A gap is never closed: the log keeps its offsets, and opening it then fails the replica.
  */
-import { utf8Text } from "@chronik-effect/core/base/Bytes.ts"
+import { concatBytes, utf8Text } from "@chronik-effect/core/base/Bytes.ts"
 import type { FileEntry } from "@chronik-effect/core/log/Edit.ts"
 import { LeaderEpochs } from "@chronik-effect/core/log/LeaderEpochs.ts"
 import { LogIndex } from "@chronik-effect/core/log/LogIndex.ts"
@@ -11,6 +11,7 @@ import { ProducerState } from "@chronik-effect/core/log/ProducerState.ts"
 import type { ReplicaFailure } from "@chronik-effect/core/node/ReplicaFailure.ts"
 import { readWhole } from "../../io/Disk.ts"
 import { FAILURE_MARKER } from "../log/FailureMarker.ts"
+import { snapshotChunks } from "../log/ProducerSnapshots.ts"
 import { gapProblem } from "../segment/FileCheck.ts"
 import { baseOffsetIn } from "../segment/Names.ts"
 import type { SegmentContext } from "../segment/SegmentFile.ts"
@@ -28,7 +29,7 @@ export interface ImportContext extends SegmentContext {
 export interface ImportedLog {
   readonly state: LogState
   readonly index: LogIndex
-  /** The result of `ProducerState.encode`, unless the state is empty. */
+  /** The producer snapshot, unless the state is empty. */
   readonly producers: Uint8Array | undefined
   readonly failure: ReplicaFailure | undefined
   readonly warning: string | undefined
@@ -71,6 +72,7 @@ export const importLog = (context: ImportContext, directory: string, log: OldLog
   const index = indexOf(batches)
   syncFiles(context, directory, names, files)
   const producers = new ProducerState(() => context.producerExpirationMs)
+  if (clean !== undefined && clean.producers.length > 0) producers.decode(clean.producers)
   const sources = { directory, names, state, unflushedOffset: Math.min(walFirst, endOffset), log }
   const unreadable = clean === undefined ? rebuildProducers(context, sources, producers) : undefined
   const reason = gapProblem(new LogManifest({ ...state, startOffset: knownStart }, index), directory) ?? unreadable
@@ -80,7 +82,7 @@ export const importLog = (context: ImportContext, directory: string, log: OldLog
   return {
     state,
     index,
-    producers: clean?.producers.length ? clean.producers : producers.isEmpty ? undefined : producers.encode(),
+    producers: producers.isEmpty ? undefined : concatBytes([...snapshotChunks(producers)]),
     failure: reason === undefined ? undefined : { kind, reason },
     warning:
       last?.isClosed && last.endOffset >= knownStart
