@@ -46,6 +46,7 @@ import * as LogCleaner from "./storage/cleaning/LogCleaner.ts"
 import * as Retention from "./storage/cleaning/Retention.ts"
 import * as Scrub from "./storage/cleaning/Scrub.ts"
 import { migrate } from "./storage/directory/Migration.ts"
+import { FORMAT, reachedFormat } from "./storage/directory/NodeFile.ts"
 import { NodeIdentity } from "./storage/directory/NodeIdentity.ts"
 import * as Flusher from "./storage/flush/Flusher.ts"
 import * as PartitionStores from "./storage/log/PartitionStores.ts"
@@ -309,20 +310,45 @@ export const layerIdentity = (config: NodeConfigShape, { locks }: Platform) =>
     hasPeers: config.peers !== undefined
   })
 
+const isUpgrading = (identity: NodeIdentity["Service"]): boolean => reachedFormat(identity) < FORMAT
+const loadImporter = Effect.promise(() => import("./storage/legacy/Import.ts"))
+
+/** Imports the logs of an older data directory. It follows the metadata's recovery, which rejects foreign metadata. */
+const layerImport = (config: NodeConfigShape) =>
+  Layer.effectDiscard(
+    Effect.gen(function* () {
+      const file = yield* NodeIdentity
+      if (!isUpgrading(file)) return
+      const directory = directoryOf(config)
+      const { readLogNames } = yield* Effect.promise(() => import("./metadata/LogNames.ts"))
+      yield* (yield* loadImporter).importDirectory({
+        directory,
+        file,
+        names: yield* readLogNames(directory),
+        hasPeers: config.peers !== undefined,
+        syncs: config.durability === "durable",
+        producerExpirationMs: (yield* MetadataStore).brokerConfig().integer("producer.id.expiration.ms")
+      })
+    })
+  )
+
 const layerWal = (config: NodeConfigShape, platform: Platform) =>
   Layer.effect(
     Wal,
     Effect.gen(function* () {
-      const { lockLost } = yield* NodeIdentity
+      const identity = yield* NodeIdentity
       const directory = directoryOf(config)
+      const expectedEnd = isUpgrading(identity)
+        ? yield* (yield* loadImporter).expectedOldWalEnd(directory, config.peers !== undefined)
+        : yield* expectedWalEnd(directory)
       return yield* WalLayer.make({
         ...platform.wal,
         directory: `${directory}/wal`,
         durability: config.durability,
         startBlocks: WAL_START_BLOCKS,
         stallMs: config.broker.integer("disk.stall.timeout.ms"),
-        expectedEnd: yield* expectedWalEnd(directory),
-        lockLost
+        expectedEnd,
+        lockLost: identity.lockLost
       })
     })
   )
@@ -442,7 +468,7 @@ export const layerNode = <OM, EM, RM, EP, RP, OR, ER, RR>(
     Layer.provideMerge(AccessControl.layer),
     Layer.provideMerge(Replicas),
     Layer.provideMerge(Layer.merge(WalNotifications, layerClusterEvents)),
-    Layer.provideMerge(Logs),
+    Layer.provideMerge(Layer.provide(Logs, layerImport(config))),
     Layer.provideMerge(layerStoreChanges.pipe(Layer.provideMerge(Metadata))),
     Layer.provideMerge(Storage),
     Layer.provideMerge(Base),

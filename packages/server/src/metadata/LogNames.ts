@@ -21,7 +21,10 @@ export const readLogNames: (dataDirectory: string) => Effect.Effect<LogNames, Me
     const disk = yield* Disk
     const files = SnapshotFile.make(disk, disk.join(dataDirectory, "metadata"))
     // The members and the vote do not matter here.
-    const { recovered } = yield* recoverLog(yield* Wal, files, { bootstrap: { voters: [], learners: [] }, isAlone: true })
+    const { recovered } = yield* recoverLog(yield* Wal, files, {
+      bootstrap: { voters: [], learners: [] },
+      isAlone: true
+    })
     const partitions = new Map<number, PartitionName>()
     const add = ({ name, topicId, partitions: all }: TopicImage): void => {
       for (const { logId, partition } of all) partitions.set(logId, { topic: name, topicId, partition })

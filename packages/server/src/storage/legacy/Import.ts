@@ -12,12 +12,11 @@
  */
 import { LogManifest } from "@chronik-effect/core/log/LogManifest.ts"
 import { Manifest } from "@chronik-effect/core/log/Manifest.ts"
-import { isWorse } from "@chronik-effect/core/node/ReplicaFailure.ts"
 import { Data, Effect } from "effect"
 import { Disk, DiskError, writeWhole } from "../../io/Disk.ts"
 import { CHECKPOINT_FILE, TOPICS_DIRECTORY } from "../directory/Entries.ts"
 import { markUpgrade, type NodeFile } from "../directory/NodeFile.ts"
-import { FAILURE_MARKER, savedFailure } from "../log/FailureMarker.ts"
+import { FAILURE_MARKER } from "../log/FailureMarker.ts"
 import { CheckpointLost, encodeCheckpoint, expectedWalEnd } from "../manifest/Checkpoint.ts"
 import { directoryName, type PartitionName, snapshotName } from "../segment/Names.ts"
 import { PageCache } from "../segment/PageCache.ts"
@@ -32,7 +31,7 @@ import { collectLogs, type OldLog, oldLog } from "./OldWal.ts"
 
 /** An empty file in the `wal` folder of a cluster node. It shows that the checkpoint exists and that the WAL reaches it. */
 const HAS_CHECKPOINT = "has-checkpoint"
-const INLINE_BYTES_MAX = 2048
+const INLINE_BYTES_MAX = 4096
 /** The directory of a dropped replica, with its log id and the metadata offset of the drop. */
 const DROPPED_DIRECTORY = /^(\d+)\.(\d+)\.(?:(damaged)|dropped\.deleted)$/
 
@@ -89,10 +88,15 @@ export const expectedOldWalEnd: (
   hasPeers: boolean
 ) {
   const disk = yield* Disk
-  const [checkpoint, isExpected] = yield* attempt(directory, "Fix the cause and start again.", () => [
-    readOldCheckpoint(disk, directory),
-    hasPeers && disk.exists(disk.join(directory, "wal", HAS_CHECKPOINT))
-  ] as const)
+  const [checkpoint, isExpected] = yield* attempt(
+    directory,
+    "Fix the cause and start again.",
+    () =>
+      [
+        readOldCheckpoint(disk, directory),
+        hasPeers && disk.exists(disk.join(directory, "wal", HAS_CHECKPOINT))
+      ] as const
+  )
   if (checkpoint === "imported") return yield* expectedWalEnd(directory)
   // Without that file, the checkpoint may be ahead of the WAL.
   if (checkpoint !== undefined) return isExpected ? checkpoint.address : 0
@@ -107,7 +111,9 @@ export const importDirectory: (
     const { directory } = options
     const [disk, wal, clock] = [yield* Disk, yield* Wal, yield* Effect.clockWith(Effect.succeed)]
     const write = (run: () => void) => attempt(directory, "Fix the cause and start this release again.", run)
-    const checkpoint = yield* attempt(directory, "Fix the cause and start again.", () => readOldCheckpoint(disk, directory))
+    const checkpoint = yield* attempt(directory, "Fix the cause and start again.", () =>
+      readOldCheckpoint(disk, directory)
+    )
     if (checkpoint !== "imported") {
       yield* Effect.logInfo(`Upgrading the data directory: reading the partitions' files.`)
       const context: ImportContext = {
@@ -132,7 +138,12 @@ export const importDirectory: (
       yield* write(() => {
         const manifest = new Manifest(new Map(Array.from(logs, ([logId, log]) => [logId, saveLog(disk, log)])))
         disk.syncDirectory(disk.join(directory, TOPICS_DIRECTORY))
-        writeWhole(disk, directory, CHECKPOINT_FILE, encodeCheckpoint({ address, wasSynced: options.syncs, manifest }, disk))
+        writeWhole(
+          disk,
+          directory,
+          CHECKPOINT_FILE,
+          encodeCheckpoint({ address, wasSynced: options.syncs, manifest }, disk)
+        )
       })
     }
     yield* write(() => {
@@ -197,13 +208,14 @@ const saveLog = (disk: Disk["Service"], { directory, state, index, producers, fa
     writeWhole(disk, directory, name, bytes)
   }
   // Opening the log finds a missing directory anyway, and the directory of a deleted topic must not return.
-  const isMarked = failure !== undefined && (failure.kind === "incomplete" || disk.exists(directory))
-  if (isMarked && isWorse(failure, savedFailure(disk, directory))) {
+  const isUnmarked = disk.exists(directory) && !disk.exists(disk.join(directory, FAILURE_MARKER))
+  if (failure !== undefined && (failure.kind === "incomplete" || isUnmarked)) {
     save(FAILURE_MARKER, new TextEncoder().encode(`${JSON.stringify(failure)}\n`))
   }
   if (producers === undefined) return new LogManifest(state, index)
   const offsets = { fromOffset: state.endOffset, endOffset: state.endOffset }
-  if (producers.length <= INLINE_BYTES_MAX) return new LogManifest({ ...state, snapshot: { ...offsets, bytes: producers } }, index)
+  if (producers.length <= INLINE_BYTES_MAX)
+    return new LogManifest({ ...state, snapshot: { ...offsets, bytes: producers } }, index)
   const stored = { id: 0, size: producers.length, crc: disk.crc32(producers) }
   save(snapshotName(stored.id), producers)
   return new LogManifest({ ...state, snapshot: { ...offsets, stored } }, index)

@@ -49,11 +49,15 @@ export const importLog = (context: ImportContext, directory: string, log: OldLog
   // On a full disk, an empty file `<offset>.start` recorded the log start. Batches that are still in the WAL return.
   const marks = names.map((name) => (clean === undefined && /^\d+\.start$/.test(name) ? Number.parseInt(name, 10) : 0))
   const knownStart = marks.reduce((start, mark) => Math.max(start, Math.min(mark, walFirst)), log.startOffset)
-  const found = clean?.files.map((file) => restoreFile(context, directory, file)) ?? findFiles(context, directory, names, filesEndMax)
+  const found =
+    clean?.files.map((file) => restoreFile(context, directory, file)) ??
+    findFiles(context, directory, names, filesEndMax)
   const files = found.filter(({ baseOffset, endOffset }) => endOffset > Math.max(baseOffset, knownStart))
   // A standalone node starts at its first record, because a full disk may have had no space even for that file.
   const keepsStart = hasPeers || clean !== undefined || !disk.exists(directory) || names.includes(FAILURE_MARKER)
-  const startOffset = keepsStart ? knownStart : Math.max(knownStart, files[0]?.baseOffset ?? batches[0]?.baseOffset ?? 0)
+  const startOffset = keepsStart
+    ? knownStart
+    : Math.max(knownStart, files[0]?.baseOffset ?? batches[0]?.baseOffset ?? 0)
   const ends = [found.at(-1), batches.at(-1), clean].map((last) => last?.endOffset ?? 0)
   const endOffset = Math.max(startOffset, flushedOffset, ...ends)
   const state: LogState = {

@@ -119,7 +119,17 @@ const decode = (bytes: Uint8Array, view: DataView, version: number): OldCheckpoi
     // Before format 7, only the clean part shows whether there were producers.
     const hasProducers = state === HAS_PRODUCERS || (clean?.producers.length ?? 0) > 0
     const isDropped = state === DROPPED
-    return { ...offsets, cleanedOffset, deleteHorizonMillis, promised, hostedAt, isDropped, hasProducers, epochs, clean }
+    return {
+      ...offsets,
+      cleanedOffset,
+      deleteHorizonMillis,
+      promised,
+      hostedAt,
+      isDropped,
+      hasProducers,
+      epochs,
+      clean
+    }
   }
   const [address, isClean] = [next(), next() === 1]
   const entries = new Map(many(next(), () => [next(), readEntry()] as const))

@@ -66,7 +66,12 @@ export const completeSwaps = (disk: Disk["Service"], directory: string): void =>
 }
 
 /** Runs `use` on a file, and then drops its indexes, so that they are never saved. */
-const withFile = <A>(context: SegmentContext, directory: string, entry: FileEntry, use: (file: SegmentFile) => A): A => {
+const withFile = <A>(
+  context: SegmentContext,
+  directory: string,
+  entry: FileEntry,
+  use: (file: SegmentFile) => A
+): A => {
   const file = new SegmentFile(context, directory, entry)
   try {
     return use(file)
@@ -91,7 +96,12 @@ export const scanFile = (
 ): void => withFile(context, directory, entry, (file) => scanFrom(file, Math.max(offset, entry.baseOffset), visit))
 
 /** Returns the entry for a file's batches below `endMax`. It is closed if the file has further bytes. */
-export const measureFile = (context: SegmentContext, directory: string, baseOffset: number, endMax: number): FileEntry => {
+export const measureFile = (
+  context: SegmentContext,
+  directory: string,
+  baseOffset: number,
+  endMax: number
+): FileEntry => {
   const bytes = sizeOnDisk(context.disk, context.disk.join(directory, logName(baseOffset)))
   const times = { firstTimestamp: -1, maxTimestamp: -1, maxTimestampOffset: baseOffset }
   const whole = { baseOffset, id: 0, endOffset: endMax, size: bytes, ...times, isClosed: false }

@@ -96,7 +96,8 @@ export const rebuildProducers = (
   // Timestamps come from clients, and a producer that expires too early could have a retry stored twice.
   const replay = (bytes: Uint8Array, pos: number): void => {
     const seenMillis = Math.max(RecordBatch.maxTimestamp(bytes, pos), context.nowMillis())
-    if (RecordBatch.endOffset(bytes, pos) > from) producers.appended(bytes, pos, RecordBatch.baseOffset(bytes, pos), seenMillis)
+    if (RecordBatch.endOffset(bytes, pos) > from)
+      producers.appended(bytes, pos, RecordBatch.baseOffset(bytes, pos), seenMillis)
   }
   const inWal = [...log.batches, ...log.direct].sort((a, b) => a.baseOffset - b.baseOffset)
   const replayWal = (isWanted: (batch: WalBatch) => boolean): void => {

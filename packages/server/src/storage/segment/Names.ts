@@ -44,7 +44,7 @@ export const baseOffsetIn = (name: string): number =>
 
 /** The other files that a broker of any format creates in a log's directory, except for the failure marker. */
 const OTHER_FILES =
-  /^(?:producers\.(?:\d+\.snapshot|[01])|leader-epoch-checkpoint|\d+\.start|\d{20}\..*(?:cleaned|deleted))$|\.tmp$/
+  /^(?:producers\.(?:\d+\.snapshot|[01])|leader-epoch-checkpoint|\d+\.start|\d{20}\..*(?:cleaned|swap|deleted))$|\.tmp$/
 
 /** Returns whether a broker created this file or directory. Other names belong to the operator, and are left alone. */
 export const isOwnFile = (name: string): boolean => baseOffsetIn(name) >= 0 || OTHER_FILES.test(name)
