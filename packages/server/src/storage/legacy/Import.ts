@@ -24,7 +24,7 @@ import { SegmentFileBuffers } from "../segment/SegmentFileBuffers.ts"
 import { SegmentFileHandles } from "../segment/SegmentFileHandles.ts"
 import { SegmentFileIndexes } from "../segment/SegmentFileIndexes.ts"
 import { StorageError } from "../segment/StorageError.ts"
-import { Wal, type WalFailed } from "../wal/Wal.ts"
+import { Wal } from "../wal/Wal.ts"
 import { type ImportContext, type ImportedLog, importLog } from "./LogImport.ts"
 import { readOldCheckpoint } from "./OldCheckpoint.ts"
 import { collectLogs, type OldLog, oldLog } from "./OldWal.ts"
@@ -106,7 +106,7 @@ export const expectedOldWalEnd: (
 /** Imports the directory, unless an earlier startup has. */
 export const importDirectory: (
   options: ImportOptions
-) => Effect.Effect<void, ImportFailed | CheckpointLost | WalFailed | DiskError, Disk | Wal> = Effect.fnUntraced(
+) => Effect.Effect<void, ImportFailed | CheckpointLost | DiskError, Disk | Wal> = Effect.fnUntraced(
   function* (options: ImportOptions) {
     const { directory } = options
     const [disk, wal, clock] = [yield* Disk, yield* Wal, yield* Effect.clockWith(Effect.succeed)]
@@ -133,8 +133,8 @@ export const importDirectory: (
       }).pipe(Effect.ensuring(Effect.sync(() => context.handles.closeAll())))
       for (const { warning } of logs.values()) if (warning !== undefined) yield* Effect.logWarning(warning)
       yield* markUpgrade(directory, options.file)
-      const address = wal.endAddress()
-      yield* wal.awaitDurable
+      // Each startup continues in a new segment, where this process has written only metadata so far.
+      const address = Math.ceil((wal.recovered.runs.at(-1)?.end ?? 0) / wal.segmentBytes) * wal.segmentBytes
       yield* write(() => {
         const manifest = new Manifest(new Map(Array.from(logs, ([logId, log]) => [logId, saveLog(disk, log)])))
         disk.syncDirectory(disk.join(directory, TOPICS_DIRECTORY))
