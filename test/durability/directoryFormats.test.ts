@@ -11,6 +11,7 @@ import { execFileSync } from "node:child_process"
 import { readFileSync, rmSync, writeFileSync } from "node:fs"
 import { join } from "node:path"
 import { brotliDecompressSync } from "node:zlib"
+import { FORMAT } from "@chronik-effect/server/storage/directory/NodeFile.ts"
 import { expect, it } from "vitest"
 import { BrokerProcess, freePort, temporaryDirectory } from "../support/BrokerProcess.ts"
 import { imageOf } from "./DirectoryImage.ts"
@@ -45,7 +46,8 @@ it.each(["killed", "clean"])(
         expect(await imageOf(broker.port, TIMES)).toEqual(expected)
         await broker.end(end)
       }
-      expect(JSON.parse(readFileSync(join(directory, name, "node.json"), "utf8")).format).toBeGreaterThan(2)
+      const { format, upgradingFrom } = JSON.parse(readFileSync(join(directory, name, "node.json"), "utf8"))
+      expect({ format, upgradingFrom }).toEqual({ format: FORMAT })
     } finally {
       await broker.end()
       rmSync(directory, { recursive: true })

@@ -16,7 +16,7 @@ import { Disk, readWhole } from "@chronik-effect/server/io/Disk.ts"
 import { MetadataStore } from "@chronik-effect/server/metadata/MetadataStore.ts"
 import { Partitions } from "@chronik-effect/server/replication/Partitions.ts"
 import { migrate } from "@chronik-effect/server/storage/directory/Migration.ts"
-import { FORMAT, writeNodeFile } from "@chronik-effect/server/storage/directory/NodeFile.ts"
+import { FORMAT, reachedFormat, writeNodeFile } from "@chronik-effect/server/storage/directory/NodeFile.ts"
 import { Deferred, Effect, Exit, Logger } from "effect"
 import { expect, it } from "vitest"
 import { creation } from "./Script.ts"
@@ -34,7 +34,7 @@ const run = <A>(effect: Effect.Effect<A, unknown>): Promise<A> =>
   Effect.runPromise(effect.pipe(Effect.provide(Logger.layer([]))))
 
 const formatOf = (disk: SimulatedDisk): number =>
-  JSON.parse(Buffer.from(readWhole(disk.service, `${DATA}/node.json`)).toString()).format
+  reachedFormat(JSON.parse(Buffer.from(readWhole(disk.service, `${DATA}/node.json`)).toString()))
 
 /** Commits to the partition that format 2 selects. An undefined offset deletes. */
 const commit = Effect.fnUntraced(function* (

@@ -106,53 +106,53 @@ export const expectedOldWalEnd: (
 /** Imports the directory, unless an earlier startup has. */
 export const importDirectory: (
   options: ImportOptions
-) => Effect.Effect<void, ImportFailed | CheckpointLost | DiskError, Disk | Wal> = Effect.fnUntraced(
-  function* (options: ImportOptions) {
-    const { directory } = options
-    const [disk, wal, clock] = [yield* Disk, yield* Wal, yield* Effect.clockWith(Effect.succeed)]
-    const write = (run: () => void) => attempt(directory, "Fix the cause and start this release again.", run)
-    const checkpoint = yield* attempt(directory, "Fix the cause and start again.", () =>
-      readOldCheckpoint(disk, directory)
-    )
-    if (checkpoint !== "imported") {
-      yield* Effect.logInfo(`Upgrading the data directory: reading the partitions' files.`)
-      const context: ImportContext = {
-        ...options,
-        disk,
-        handles: new SegmentFileHandles(disk),
-        buffers: new SegmentFileBuffers(),
-        indexes: new SegmentFileIndexes(),
-        pageCache: new PageCache(disk, 0),
-        nowMillis: () => clock.currentTimeMillisUnsafe()
-      }
-      const logs = yield* attempt(directory, UNREADABLE_ADVICE, () => {
-        const old = collectLogs(wal.recovered, checkpoint)
-        // Records of the current format show that the imported checkpoint is gone.
-        if (old === undefined) throw missingCheckpoint(disk, directory)
-        return readLogs(context, options, old)
-      }).pipe(Effect.ensuring(Effect.sync(() => context.handles.closeAll())))
-      for (const { warning } of logs.values()) if (warning !== undefined) yield* Effect.logWarning(warning)
-      yield* markUpgrade(directory, options.file)
-      // Each startup continues in a new segment, where this process has written only metadata so far.
-      const address = Math.ceil((wal.recovered.runs.at(-1)?.end ?? 0) / wal.segmentBytes) * wal.segmentBytes
-      yield* write(() => {
-        const manifest = new Manifest(new Map(Array.from(logs, ([logId, log]) => [logId, saveLog(disk, log)])))
-        disk.syncDirectory(disk.join(directory, TOPICS_DIRECTORY))
-        writeWhole(
-          disk,
-          directory,
-          CHECKPOINT_FILE,
-          encodeCheckpoint({ address, wasSynced: options.syncs, manifest }, disk)
-        )
-      })
+) => Effect.Effect<void, ImportFailed | CheckpointLost | DiskError, Disk | Wal> = Effect.fnUntraced(function* (
+  options: ImportOptions
+) {
+  const { directory } = options
+  const [disk, wal, clock] = [yield* Disk, yield* Wal, yield* Effect.clockWith(Effect.succeed)]
+  const write = (run: () => void) => attempt(directory, "Fix the cause and start this release again.", run)
+  const checkpoint = yield* attempt(directory, "Fix the cause and start again.", () =>
+    readOldCheckpoint(disk, directory)
+  )
+  if (checkpoint !== "imported") {
+    yield* Effect.logInfo(`Upgrading the data directory: reading the partitions' files.`)
+    const context: ImportContext = {
+      ...options,
+      disk,
+      handles: new SegmentFileHandles(disk),
+      buffers: new SegmentFileBuffers(),
+      indexes: new SegmentFileIndexes(),
+      pageCache: new PageCache(disk, 0),
+      nowMillis: () => clock.currentTimeMillisUnsafe()
     }
+    const logs = yield* attempt(directory, UNREADABLE_ADVICE, () => {
+      const old = collectLogs(wal.recovered, checkpoint)
+      // Records of the current format show that the imported checkpoint is gone.
+      if (old === undefined) throw missingCheckpoint(disk, directory)
+      return readLogs(context, options, old)
+    }).pipe(Effect.ensuring(Effect.sync(() => context.handles.closeAll())))
+    for (const { warning } of logs.values()) if (warning !== undefined) yield* Effect.logWarning(warning)
+    yield* markUpgrade(directory, options.file)
+    // Each startup continues in a new segment, where this process has written only metadata so far.
+    const address = Math.ceil((wal.recovered.runs.at(-1)?.end ?? 0) / wal.segmentBytes) * wal.segmentBytes
     yield* write(() => {
-      // A killed process may have renamed the checkpoint without syncing its name.
-      disk.syncDirectory(directory)
-      disk.remove(disk.join(directory, "wal", HAS_CHECKPOINT))
+      const manifest = new Manifest(new Map(Array.from(logs, ([logId, log]) => [logId, saveLog(disk, log)])))
+      disk.syncDirectory(disk.join(directory, TOPICS_DIRECTORY))
+      writeWhole(
+        disk,
+        directory,
+        CHECKPOINT_FILE,
+        encodeCheckpoint({ address, wasSynced: options.syncs, manifest }, disk)
+      )
     })
   }
-)
+  yield* write(() => {
+    // A killed process may have renamed the checkpoint without syncing its name.
+    disk.syncDirectory(directory)
+    disk.remove(disk.join(directory, "wal", HAS_CHECKPOINT))
+  })
+})
 
 type PlacedLog = ImportedLog & { readonly directory: string }
 

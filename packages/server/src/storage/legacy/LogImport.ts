@@ -40,7 +40,7 @@ export const importLog = (context: ImportContext, directory: string, log: OldLog
   const { disk, hasPeers } = context
   const { clean } = log
   const isTorn = cutAtTornWrite(context, directory, log)
-  if (clean === undefined) completeSwaps(disk, directory)
+  completeSwaps(disk, directory, clean?.files)
   const names = disk.list(directory)
   const flushedOffset = Math.max(log.startOffset, log.flushedOffset, log.direct.at(-1)?.endOffset ?? 0)
   const batches = log.batches.filter(({ endOffset }) => endOffset > flushedOffset)

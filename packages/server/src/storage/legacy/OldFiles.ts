@@ -49,11 +49,17 @@ const readBatch = (file: DiskFile, position: number, baseOffset: number): Uint8A
 /**
  * Completes the compactions that a crash interrupted: `<base>.<end>.swap` replaces the files with those offsets. A swap
  * that overlaps another one was built from it, so the larger one is completed last.
+ *
+ * After a clean shutdown, a swap counts only if it is one of the `listed` files, whose last rename a power loss undid.
  */
-export const completeSwaps = (disk: Disk["Service"], directory: string): void => {
-  const swaps = disk.list(directory).flatMap((name) => {
+export const completeSwaps = (disk: Disk["Service"], directory: string, listed?: ReadonlyArray<OldFile>): void => {
+  const names = disk.list(directory)
+  const isMissing = (base: number, end: number): boolean | undefined =>
+    listed?.some((file) => file.baseOffset === base && file.endOffset === end && !names.includes(logName(base)))
+  const swaps = names.flatMap((name) => {
     const match = SWAP_NAME.exec(name)
-    return match === null ? [] : [{ name, base: Number(match[1]), end: Number(match[2]) }]
+    const [base, end] = [Number(match?.[1]), Number(match?.[2])]
+    return match === null || isMissing(base, end) === false ? [] : [{ name, base, end }]
   })
   for (const { name, base, end } of swaps.sort((a, b) => a.end - a.base - (b.end - b.base))) {
     disk.syncDirectory(directory)
