@@ -134,6 +134,11 @@ it("a file that a clean shutdown listed is found under its name from before the 
   expect(await recover(disk)).toEqual(EXPECTED.clean)
 })
 
+it("a standalone log whose first file was emptied keeps its start offset", async () => {
+  const disk = oldDisk("relocated", (files) => files.set(fileAt(0), NOTHING))
+  expect(await recover(disk, false)).toMatchObject({ failure: "damaged", offsets: [0, 34] })
+})
+
 it("a start marker shows that the first files were deleted on purpose", async () => {
   const disk = oldDisk("relocated", (files) => files.set(`${LOG}/3.start`, NOTHING).delete(fileAt(0)))
   expect(await recover(disk)).toMatchObject({ failure: null, offsets: [3, 34] })

@@ -55,9 +55,10 @@ export const importLog = (context: ImportContext, directory: string, log: OldLog
   const files = found.filter(({ baseOffset, endOffset }) => endOffset > Math.max(baseOffset, knownStart))
   // A standalone node starts at its first record, because a full disk may have had no space even for that file.
   const keepsStart = hasPeers || clean !== undefined || !disk.exists(directory) || names.includes(FAILURE_MARKER)
-  const startOffset = keepsStart
-    ? knownStart
-    : Math.max(knownStart, files[0]?.baseOffset ?? batches[0]?.baseOffset ?? 0)
+  const first = found.find(
+    (file, i) => (found[i + 1]?.baseOffset ?? file.endOffset) > Math.max(file.baseOffset, knownStart)
+  )
+  const startOffset = keepsStart ? knownStart : Math.max(knownStart, (first ?? batches[0])?.baseOffset ?? 0)
   const ends = [found.at(-1), batches.at(-1), clean].map((last) => last?.endOffset ?? 0)
   const endOffset = Math.max(startOffset, flushedOffset, ...ends)
   const state: LogState = {
