@@ -1,5 +1,5 @@
 /**
- * The workload of a compacted partition between two crashes: keyed appends, cleaner passes, reads during file swaps,
+ * The workload of a compacted partition between two crashes: keyed appends, cleaner passes, reads while files are replaced,
  * and clock jumps that expire tombstones. `KeyedLog` defines the valid results.
  */
 import type { Prng } from "@chronik-effect/core/base/Prng.ts"

@@ -16,7 +16,7 @@ import { buildBatch } from "@chronik-effect/core/record/BatchBuilder.ts"
 import * as RecordBatch from "@chronik-effect/core/record/RecordBatch.ts"
 import { Append } from "@chronik-effect/server/replication/Append.ts"
 import type { Partition } from "@chronik-effect/server/replication/Partition.ts"
-import type { Read } from "@chronik-effect/server/storage/log/PartitionStore.ts"
+import type { Read } from "@chronik-effect/server/storage/log/LogReader.ts"
 import { Deferred, Effect, Exit } from "effect"
 import type { StorageStack } from "./StorageStack.ts"
 

@@ -119,7 +119,7 @@ const moveStart = (life: ScriptRun) =>
     yield* leaveActor
     const partition = hosted(life)
     const log = life.promises.log(partition.topic, partition.topicId, partition.partition)
-    partition.store.owner!.startAt(life.random.between(partition.logStartOffset, partition.highWatermark))
+    partition.store.listener.startAt(life.random.between(partition.logStartOffset, partition.highWatermark))
     log.start = partition.logStartOffset
     if (!life.random.chance(0.5)) return
     yield* life.stack.wal.awaitDurable

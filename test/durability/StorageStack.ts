@@ -8,6 +8,7 @@ import type { MetadataImage } from "@chronik-effect/core/metadata/MetadataImage.
 import { NodeConfig } from "@chronik-effect/server/config/NodeConfig.ts"
 import { compress, decompress } from "@chronik-effect/server/io/Compression.ts"
 import { Disk } from "@chronik-effect/server/io/Disk.ts"
+import { startFlushing } from "@chronik-effect/server/Layers.ts"
 import { MetadataLog, START_BLOCKS } from "@chronik-effect/server/metadata/MetadataLog.ts"
 import { MetadataStore } from "@chronik-effect/server/metadata/MetadataStore.ts"
 import { METADATA_LOG_ID } from "@chronik-effect/server/metadata/RaftRecords.ts"
@@ -18,9 +19,11 @@ import * as Retention from "@chronik-effect/server/storage/cleaning/Retention.ts
 import { NodeIdentity } from "@chronik-effect/server/storage/directory/NodeIdentity.ts"
 import * as Flusher from "@chronik-effect/server/storage/flush/Flusher.ts"
 import * as PartitionStores from "@chronik-effect/server/storage/log/PartitionStores.ts"
+import { snapshotPath } from "@chronik-effect/server/storage/log/ProducerSnapshots.ts"
 import { Wal } from "@chronik-effect/server/storage/wal/Wal.ts"
 import * as WalLayer from "@chronik-effect/server/storage/wal/WalLayer.ts"
 import { Context, Effect, Exit, Layer, Scope } from "effect"
+import type { SimulatedDisk } from "./SimulatedDisk.ts"
 
 export const DATA = "/data"
 export const NODE_ID = 1
@@ -61,13 +64,17 @@ const Connections = Layer.effectDiscard(
 )
 
 export interface StackOptions {
-  /** Data flushed earlier than this is read through the thread pool, where a crash or a swap can race with the read. */
+  /** Data flushed earlier than this is read through the thread pool, where a crash or compaction can race with the read. */
   readonly warmBytes?: number
   /**
    * Larger batches are written directly to their files. Default: 1,000 bytes, which many batches of a script exceed.
    */
   readonly directBytesMin?: number
+  /** Larger producer snapshots are files. Default: 200 bytes, which holds one busy producer but not two. */
+  readonly inlineSnapshotBytesMax?: number
 }
+
+const SIZES = { directBytesMin: 1_000, inlineSnapshotBytesMax: 200 }
 
 const layerOn = (disk: Disk["Service"], options: StackOptions) => {
   const Base = Layer.mergeAll(
@@ -98,7 +105,7 @@ const layerOn = (disk: Disk["Service"], options: StackOptions) => {
   const settings = () => ({ enabled: true, backoffMs: 3_600_000, ...CLEANER_LIMITS })
   const Logs = LogCleaner.layer({ compress, settings }).pipe(
     Layer.provideMerge(Layer.mergeAll(Flusher.layer, Retention.layer({ checkIntervalMs: 3_600_000 }))),
-    Layer.provideMerge(PartitionStores.layer({ dataDir: DATA, decompress, directBytesMin: 1_000, ...options }))
+    Layer.provideMerge(PartitionStores.layer({ dataDir: DATA, decompress, ...SIZES, ...options }))
   )
   return Partitions.layer.pipe(
     Layer.provideMerge(Connections),
@@ -108,6 +115,33 @@ const layerOn = (disk: Disk["Service"], options: StackOptions) => {
     Layer.provideMerge(Base)
   )
 }
+
+/** Counts the bytes that are written to segment files from now on. The function returns those of direct writes. */
+export const countDirectBytes = (disk: SimulatedDisk): ((stack: StorageStack) => number) => {
+  let written = 0
+  disk.onWrite = (path, _, bytes) => {
+    if (path.endsWith(".log")) written += bytes.length
+  }
+  return ({ flusher, cleaner }) => written - flusher.stats.flushedBytes - cleaner.stats.bytesWritten
+}
+
+/** Returns the paths in `topics/` that no manifest lists, once the garbage has been removed. */
+export const unlistedPaths = Effect.fnUntraced(function* ({ stores }: StorageStack) {
+  const { disk, directory, garbage } = stores.context
+  garbage.hurry()
+  while (garbage.size > 0) yield* Effect.yieldNow
+  const listed = new Set<string>()
+  for (const store of stores.all()) {
+    const stored = store.manifest.state.snapshot?.stored
+    listed.add(store.segments.directory)
+    if (stored !== undefined) listed.add(snapshotPath(store, stored.id))
+    for (const path of store.segments.files.flatMap(({ paths }) => paths)) listed.add(path)
+  }
+  const below = (path: string) => disk.list(path).map((name) => disk.join(path, name))
+  return below(directory)
+    .flatMap((path) => [path, ...below(path)])
+    .filter((path) => !listed.has(path))
+})
 
 /** Starts the stack, or fails with the start error. Nothing is registered or flushed before `begin`. */
 export const startStack = (disk: Disk["Service"], options: StackOptions = {}): Effect.Effect<StorageStack, unknown> =>
@@ -143,10 +177,7 @@ export const startStack = (disk: Disk["Service"], options: StackOptions = {}): E
       proposer: Context.get(get, BatchProposer.BatchProposer),
       recoveredImage: metadata.image(),
       registration,
-      begin: () => {
-        stores.sweep((topicId) => metadata.image().topicById(topicId) !== undefined)
-        flusher.start()
-      },
+      begin: () => Effect.runSyncWith(get)(startFlushing),
       close: Scope.close(scope, Exit.void)
     }
   })

@@ -4,12 +4,12 @@ import { measureCleaning, sweepCleaning } from "./cleanEverywhere.ts"
 const POINTS = 30
 
 describe("a crash at disk operation boundaries during compaction", () => {
-  it("is tested on a run that has cleaner passes and file swaps", async () => {
+  it("is tested on a run that has cleaner passes and replaces files", async () => {
     const { boundaries, coverage } = await measureCleaning(1)
     expect(boundaries).toBeGreaterThan(400)
     expect(coverage.passes).toBeGreaterThan(3)
     expect(coverage.filesReplaced).toBeGreaterThan(10)
-    expect(coverage.placedBytes).toBeGreaterThan(10_000)
+    expect(coverage.directBytes).toBeGreaterThan(10_000)
   })
 
   it("keeps the newest value of every key, moves no offset, and leaves one version of every file", async () => {

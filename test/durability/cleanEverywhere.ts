@@ -1,10 +1,10 @@
 /**
- * Crashes a compacting node at every disk boundary, including between the writes, syncs and renames of a swap.
+ * Crashes a compacting node at every disk boundary, including while a cleaned file is written, listed and replaces others.
  *
  * This works like `crashEverywhere.ts`, with one compacted partition and a model of the records that a cleaned log may
  * lack. The node restarts on the crashed disk, reads the whole log, cleans it again, and crashes at a random boundary.
- * The third run stops cleanly, and the fourth starts from its checkpoint. At the end, all expired tombstones must be
- * gone.
+ * The third run stops cleanly, and the fourth starts from its checkpoint. At the end, all expired tombstones and all
+ * replaced files must be gone.
  *
  *   node test/durability/cleanEverywhere.ts [--all] [--seed N] [--points N] [--from K] [--to K]
  *     [--loss lost|some|torn|killed]
@@ -26,19 +26,18 @@ import {
 import { Violation } from "./DurabilityModel.ts"
 import { KeyedLog } from "./KeyedLog.ts"
 import { LOSSES, type Loss, SimulatedDisk } from "./SimulatedDisk.ts"
-import { type StorageStack, startStack } from "./StorageStack.ts"
+import { countDirectBytes, type StorageStack, startStack, unlistedPaths } from "./StorageStack.ts"
 
 const STEPS = 90
 const STEPS_LATER = 30
 /** About one batch in three is this large. */
-const PLACED_BYTES_MIN = 600
+const DIRECT_BYTES_MIN = 600
 const HANG = "20 seconds"
 
 export interface CleaningCoverage {
   passes: number
   filesReplaced: number
-  renames: number
-  placedBytes: number
+  directBytes: number
 }
 
 interface LifeOptions {
@@ -58,6 +57,7 @@ const oneLife = Effect.fnUntraced(function* (options: LifeOptions) {
   const { disk, log, time, random, crashAt, coverage } = options
   const isAlive = () => disk.alive
   const crashed = Deferred.makeUnsafe<void>()
+  const directBytes = countDirectBytes(disk)
   let left: SimulatedDisk | undefined
   disk.onOperation = () => {
     if (crashAt === undefined || left !== undefined || disk.operations !== crashAt.boundary) return
@@ -65,7 +65,7 @@ const oneLife = Effect.fnUntraced(function* (options: LifeOptions) {
     Deferred.doneUnsafe(crashed, Exit.void)
   }
   const whole = Effect.gen(function* () {
-    const stack = yield* startStack(disk.service, { warmBytes: 0, directBytesMin: PLACED_BYTES_MIN })
+    const stack = yield* startStack(disk.service, { warmBytes: 0, directBytesMin: DIRECT_BYTES_MIN })
     const work = Effect.gen(function* () {
       const life: CleaningRun = { stack, log, random, time, isAlive }
       yield* begin(life)
@@ -73,12 +73,13 @@ const oneLife = Effect.fnUntraced(function* (options: LifeOptions) {
       if (options.isLast === true) {
         yield* setPolicy(life, "compact")
         yield* endOfTombstones(life)
+        const unlisted = yield* unlistedPaths(stack)
+        if (unlisted.length > 0) throw new Violation(`${unlisted.join(", ")} are never removed`)
       }
       if (coverage === undefined) return
       coverage.passes += stack.cleaner.stats.passes
       coverage.filesReplaced += stack.cleaner.stats.filesReplaced
-      coverage.renames += disk.counts.get("rename") ?? 0
-      coverage.placedBytes += stack.stores.context.directBytes
+      coverage.directBytes += directBytes(stack)
     })
     const exit = yield* Effect.exit(Effect.raceFirst(work, Deferred.await(crashed)))
     yield* stack.close
@@ -134,7 +135,7 @@ const endOfTombstones = Effect.fnUntraced(function* (life: CleaningRun) {
   }
   const bytes = yield* verifyWhole(life)
   // A section that is not dirty enough for a pass may still hold tombstones that no pass has seen.
-  const left = log.tombstonesIn(bytes).filter((offset) => offset < store.cleanedOffset)
+  const left = log.tombstonesIn(bytes).filter((offset) => offset < store.manifest.state.cleanedOffset)
   if (left.length > 0) throw new Violation(`the tombstones at ${left.join(", ")} are never removed`)
 })
 
@@ -182,7 +183,7 @@ const crashedAt = (seed: number, boundary: number, loss: Loss) => {
 
 export const measureCleaning = async (seed: number) => {
   const disk = new SimulatedDisk(seed)
-  const coverage: CleaningCoverage = { passes: 0, filesReplaced: 0, renames: 0, placedBytes: 0 }
+  const coverage: CleaningCoverage = { passes: 0, filesReplaced: 0, directBytes: 0 }
   const time = new ShiftedTime()
   const life = { number: 1, disk, log: newLog(), time, random: new Prng(seed), steps: STEPS, coverage, isLast: true }
   await Effect.runPromise(oneLife(life).pipe(time.provide, quiet))

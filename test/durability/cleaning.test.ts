@@ -8,7 +8,7 @@ import { buildBatch, type RecordInput } from "@chronik-effect/core/record/BatchB
 import * as RecordBatch from "@chronik-effect/core/record/RecordBatch.ts"
 import { readAllRecords } from "@chronik-effect/core/record/Records.ts"
 import { decompress } from "@chronik-effect/server/io/Compression.ts"
-import { replayProducers } from "@chronik-effect/server/storage/log/PartitionStoreRead.ts"
+import { replayProducers } from "@chronik-effect/server/storage/log/ProducerRecovery.ts"
 import { Effect, Fiber, Logger } from "effect"
 import { expect, it } from "vitest"
 import {
@@ -24,13 +24,15 @@ import { cleanAll } from "./cleanEverywhere.ts"
 import { readAll, submitBatch } from "./DurabilityModel.ts"
 import { KeyedLog } from "./KeyedLog.ts"
 import { SimulatedDisk } from "./SimulatedDisk.ts"
-import { startStack } from "./StorageStack.ts"
+import { startStack, unlistedPaths } from "./StorageStack.ts"
 
 interface World extends CleaningRun {
   readonly disk: SimulatedDisk
 }
 
 const FOLDER = `/data/topics/kv-0.${TOPIC_ID}`
+/** A cleaned file has the base offset of an older file, so its name has an id. */
+const CLEANED_FILE = /\d{20}\.\d+\.log$/
 
 /** Runs `body` on a node with one topic that has these configs, and collects the logged errors. */
 const onNode = (
@@ -92,12 +94,6 @@ const shown = (world: World) =>
 
 const filesOf = ({ stack }: World) => partitionOf(stack).store.segments.files
 
-/** Lists the files in the partition's directory other than segments, indexes, epochs and producer snapshots. */
-const namesBeside = ({ disk }: World) =>
-  disk.service
-    .list(FOLDER)
-    .filter((name) => !/^(\d{20}\.(log|index|timeindex)|leader-epoch-checkpoint|producers\.\d)$/.test(name))
-
 /** Waits for a condition, because files are removed in the background. */
 const until = (holds: () => boolean) =>
   Effect.whileLoop({ while: () => !holds(), body: () => Effect.yieldNow, step: () => {} })
@@ -115,8 +111,8 @@ it("keeps the newest value of each key at its offset, and merges small files", (
       expect(stats.passes).toBeGreaterThanOrEqual(5)
       expect(stats.bytesWritten).toBeLessThan(stats.bytesRead / 2)
       expect(filesOf(world).length).toBe(1)
-      expect(partitionOf(world.stack).store.cleanedOffset).toBe(world.log.end)
-      yield* until(() => namesBeside(world).length === 0)
+      expect(partitionOf(world.stack).store.manifest.state.cleanedOffset).toBe(world.log.end)
+      expect(yield* unlistedPaths(world.stack)).toEqual([])
     })
   ))
 
@@ -156,7 +152,7 @@ it("max.compaction.lag.ms forces a pass at any dirty ratio, also for records in 
       yield* append(world, 1)
       yield* cleanAll(world.stack)
       expect(world.stack.cleaner.stats.passes).toBe(1)
-      expect(store.cleanedOffset).toBe(begun)
+      expect(store.manifest.state.cleanedOffset).toBe(begun)
       expect(begun).toBeGreaterThan(complete)
       expect(store.index.firstOffset).toBe(begun)
       yield* verifyWhole(world)
@@ -239,7 +235,7 @@ it("removes a tombstone delete.retention.ms after its first cleaning, not earlie
       expect(yield* shown(world)).toEqual([[1, "b", "1"]])
       expect(partitionOf(world.stack).highWatermark).toBe(3)
       // No further pass is pending.
-      expect(world.stack.stores.context.uncleaned.size).toBe(0)
+      expect(world.stack.stores.context.pending.uncleaned.size).toBe(0)
     })
   ))
 
@@ -258,7 +254,7 @@ it("runs several passes if the keys do not fit into the dedupe buffer", () =>
       const found = yield* shown(world)
       // A pass compares only the keys of its own section. All newest values must be present at their offsets.
       for (let i = 0; i < 600; i++) expect(found).toContainEqual([600 + i, `key-${i}`, "v1"])
-      expect(partitionOf(world.stack).store.cleanedOffset).toBe(1_200)
+      expect(partitionOf(world.stack).store.manifest.state.cleanedOffset).toBe(1_200)
     })
   ))
 
@@ -278,13 +274,13 @@ it("abandons only the pass if the disk is full, and repeats it later", () =>
     Effect.gen(function* () {
       yield* append(world, 40)
       yield* settle(world)
-      for (const operation of ["open", "write", "datasync", "rename", "syncDirectory"] as const) {
+      for (const operation of ["open", "write", "datasync", "syncDirectory"] as const) {
         world.disk.reject = (asked, path) =>
-          asked === operation && (path.includes(".cleaned") || path === FOLDER) ? "ENOSPC" : undefined
+          asked === operation && (CLEANED_FILE.test(path) || path === FOLDER) ? "ENOSPC" : undefined
         expect(yield* world.stack.cleaner.round).toBe(0)
         yield* verifyWhole(world)
         yield* append(world, 1)
-        expect(world.disk.service.list(FOLDER).filter((name) => /cleaned|swap/.test(name))).toEqual([])
+        expect(yield* unlistedPaths(world.stack)).toEqual([])
       }
       world.disk.reject = () => undefined
       expect(world.stack.cleaner.stats.passes).toBe(0)
@@ -295,21 +291,22 @@ it("abandons only the pass if the disk is full, and repeats it later", () =>
     })
   ))
 
-it("serves from the cleaned file while renames fail, and finishes them later", () =>
+it("serves from the cleaned file while the old files cannot be removed, and removes them at the next start", () =>
   onNode({}, (world) =>
     Effect.gen(function* () {
       yield* append(world, 40)
       yield* settle(world)
-      world.disk.reject = (asked, path) => (asked === "rename" && path.endsWith(".log") ? "ENOSPC" : undefined)
-      yield* world.stack.cleaner.round
-      const { segments } = partitionOf(world.stack).store
-      expect(segments.unfinished.length).toBe(1)
-      yield* verifyWhole(world)
-      world.disk.reject = () => undefined
+      const { logPath } = filesOf(world)[0]!
+      world.disk.reject = (asked, path) => (asked === "remove" && path.startsWith(FOLDER) ? "EIO" : undefined)
       yield* cleanAll(world.stack)
-      expect(segments.unfinished.length).toBe(0)
-      expect(world.disk.service.list(FOLDER).filter((name) => /cleaned|swap/.test(name))).toEqual([])
-      yield* verifyWhole(world)
+      expect(yield* unlistedPaths(world.stack)).toContain(logPath)
+      const cleaned = yield* verifyWhole(world)
+      const disk = world.disk.crash("lost", 1)
+      const stack = yield* startStack(disk.service, { warmBytes: 0 })
+      stack.begin()
+      expect(yield* verifyWhole({ ...world, stack })).toEqual(cleaned)
+      expect(yield* unlistedPaths(stack)).toEqual([])
+      yield* stack.close
     })
   ))
 
@@ -335,7 +332,7 @@ it("reports a damaged file, skips its partition, and cleans the others", () =>
       expect(stack.cleaner.stats.uncleanable).toBe(1)
       expect(errors.filter((line) => line.includes("is disabled until the next start")).length).toBe(1)
       expect(filesOf(world)[0]!.logPath).toBe(path)
-      expect(other.store.cleanedOffset).toBe(20)
+      expect(other.store.manifest.state.cleanedOffset).toBe(20)
       expect(other.store.segments.bytes).toBeLessThan(300)
       yield* cleanAll(stack)
       expect(errors.filter((line) => line.includes("is disabled until the next start")).length).toBe(1)
@@ -376,7 +373,8 @@ it("keeps producer state in the cleaned files", () =>
         [5, 2, 31],
         [6, 2, 30]
       ])
-      replayProducers(store)
+      store.producers.clear()
+      expect(replayProducers(store, 0)).toBeUndefined()
       expect(numbers()).toEqual([
         [5, 2, 31],
         [6, 2, 30]

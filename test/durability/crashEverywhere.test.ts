@@ -9,8 +9,9 @@ describe("a crash at disk operation boundaries", () => {
     expect(boundaries).toBeGreaterThan(800)
     expect(coverage.flushedSegments).toBeGreaterThan(5)
     expect(coverage.relocatedBatches).toBeGreaterThan(10)
-    expect(coverage.placedBytes).toBeGreaterThan(10_000)
+    expect(coverage.directBytes).toBeGreaterThan(10_000)
     expect(coverage.snapshots).toBeGreaterThan(0)
+    expect(coverage.producerFiles).toBeGreaterThan(0)
   })
 
   it("never loses, moves, duplicates or invents a record, across two crashes with every kind of loss", async () => {

@@ -10,12 +10,12 @@
  */
 import { parseArgs } from "node:util"
 import { Prng } from "@chronik-effect/core/base/Prng.ts"
-import { StorageError } from "@chronik-effect/server/storage/log/SegmentsContext.ts"
+import { StorageError } from "@chronik-effect/server/storage/segment/StorageError.ts"
 import { Cause, Deferred, Effect, Exit, Logger } from "effect"
 import { DurabilityModel, Violation } from "./DurabilityModel.ts"
 import { runScript } from "./Script.ts"
 import { LOSSES, type Loss, SimulatedDisk } from "./SimulatedDisk.ts"
-import { startStack } from "./StorageStack.ts"
+import { countDirectBytes, startStack, unlistedPaths } from "./StorageStack.ts"
 
 const STEPS = 160
 const STEPS_LATER = 30
@@ -32,8 +32,9 @@ export interface SweepReport {
 export interface Coverage {
   flushedSegments: number
   relocatedBatches: number
-  placedBytes: number
+  directBytes: number
   snapshots: number
+  producerFiles: number
 }
 
 interface LifeOptions {
@@ -53,8 +54,10 @@ const oneLife = Effect.fnUntraced(function* (options: LifeOptions) {
   const { disk, promises, random, crashAt } = options
   const isAlive = () => disk.alive
   const crashed = Deferred.makeUnsafe<void>()
+  const directBytes = countDirectBytes(disk)
   let left: SimulatedDisk | undefined
-  disk.onOperation = () => {
+  disk.onOperation = (operation, path) => {
+    if (options.coverage && operation === "open" && path.includes("/producers.")) options.coverage.producerFiles++
     if (crashAt === undefined || left !== undefined || disk.operations !== crashAt.boundary) return
     left = disk.crash(crashAt.loss, crashAt.seed)
     Deferred.doneUnsafe(crashed, Exit.void)
@@ -67,11 +70,16 @@ const oneLife = Effect.fnUntraced(function* (options: LifeOptions) {
       yield* promises.propose(stack, stack.registration, isAlive)
       stack.begin()
       yield* runScript({ stack, promises, random, isAlive }, options.steps)
+      if (options.number > 2) {
+        yield* stack.flusher.idle
+        const unlisted = yield* unlistedPaths(stack)
+        if (unlisted.length > 0) throw new Violation(`${unlisted.join(", ")} are never removed`)
+      }
       if (options.coverage !== undefined && isAlive()) {
         yield* stack.flusher.idle
         options.coverage.flushedSegments += stack.flusher.stats.segments
         options.coverage.relocatedBatches += stack.flusher.stats.relocatedBatches
-        options.coverage.placedBytes += stack.stores.context.directBytes
+        options.coverage.directBytes += directBytes(stack)
         options.coverage.snapshots += disk.service.list("/data/metadata").length
       }
     })
@@ -136,7 +144,7 @@ const crashedAt = (seed: number, boundary: number, loss: Loss) => {
 
 export const measure = async (seed: number): Promise<{ readonly boundaries: number; readonly coverage: Coverage }> => {
   const disk = new SimulatedDisk(seed)
-  const coverage = { flushedSegments: 0, relocatedBatches: 0, placedBytes: 0, snapshots: 0 }
+  const coverage = { flushedSegments: 0, relocatedBatches: 0, directBytes: 0, snapshots: 0, producerFiles: 0 }
   const life = { number: 1, disk, promises: new DurabilityModel(), random: new Prng(seed), steps: STEPS, coverage }
   await Effect.runPromise(oneLife(life).pipe(quiet))
   return { boundaries: disk.operations, coverage }

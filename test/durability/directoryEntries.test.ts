@@ -23,7 +23,7 @@ const snapshot = (endOffset: number, payload: ReadonlyArray<number>): SnapshotFi
 
 /** Starts a node, checks it against the model, registers it, and starts the flusher. */
 const begin = Effect.fnUntraced(function* (disk: SimulatedDisk, promises: DurabilityModel) {
-  const stack = yield* startStack(disk.service)
+  const stack = yield* startStack(disk.service, { inlineSnapshotBytesMax: 0 })
   yield* promises.verify(stack)
   yield* promises.propose(stack, stack.registration, () => disk.alive)
   stack.begin()
@@ -88,7 +88,7 @@ describe("unsynced directory entries", () => {
           yield* promises.propose(stack, large(), () => true)
           yield* settle(disk, stack, promises, -1)
           if (killed) {
-            disk = yield* killedIn(disk, stack, settle(disk, stack, promises, PRODUCER), "open", "producers.0")
+            disk = yield* killedIn(disk, stack, settle(disk, stack, promises, PRODUCER), "open", /producers\.\d+\.snapshot$/)
             stack = yield* begin(disk, promises)
           }
           yield* settle(disk, stack, promises, PRODUCER)
@@ -109,7 +109,7 @@ describe("unsynced directory entries", () => {
         const promises = new DurabilityModel()
         const stack = yield* begin(disk, promises)
         yield* promises.propose(stack, creation("t", TOPIC, 1), () => true)
-        const killed = yield* killedIn(disk, stack, settle(disk, stack, promises, PRODUCER), "datasync", ".log")
+        const killed = yield* killedIn(disk, stack, settle(disk, stack, promises, PRODUCER), "datasync", /\.log$/)
         const second = yield* begin(killed, promises)
         expect(second.stores.find(second.partitions.findById(TOPIC, 0)!.logId)!.segments.files.length).toBe(1)
         const left = killed.crash("lost", 2)
@@ -126,7 +126,7 @@ describe("unsynced directory entries", () => {
         const promises = new DurabilityModel()
         const stack = yield* begin(disk, promises)
         yield* promises.propose(stack, creation("t", TOPIC, 1), () => true)
-        const killed = yield* killedIn(disk, stack, settle(disk, stack, promises, PRODUCER), "makeDirectory", TOPIC)
+        const killed = yield* killedIn(disk, stack, settle(disk, stack, promises, PRODUCER), "makeDirectory", /topics\/t-0/)
         const second = yield* begin(killed, promises)
         yield* settle(killed, second, promises, PRODUCER)
         const left = killed.crash("lost", 2)
@@ -155,18 +155,18 @@ const killedIn = Effect.fnUntraced(function* (
   stack: StorageStack,
   work: Effect.Effect<unknown, unknown>,
   operation: DiskOperation,
-  suffix: string
+  paths: RegExp
 ) {
   let killed: SimulatedDisk | undefined
   disk.onOperation = (done, path) => {
-    if (killed === undefined && done === operation && path.endsWith(suffix)) killed = disk.crash("killed", 1)
+    if (killed === undefined && done === operation && paths.test(path)) killed = disk.crash("killed", 1)
   }
   yield* Effect.raceFirst(
     Effect.exit(work),
     untilTrue(() => killed !== undefined)
   )
   yield* stack.close
-  if (killed === undefined) throw new Error(`the node never reached ${operation} ${suffix}`)
+  if (killed === undefined) throw new Error(`the node never reached ${operation} ${paths}`)
   return killed
 })
 

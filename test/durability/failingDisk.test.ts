@@ -16,7 +16,7 @@ const run = <A>(effect: Effect.Effect<A, unknown>): Promise<A> =>
   Effect.runPromise(effect.pipe(Effect.provide(Logger.layer([]))))
 
 const begin = Effect.fnUntraced(function* (disk: SimulatedDisk, promises: DurabilityModel) {
-  const stack = yield* startStack(disk.service)
+  const stack = yield* startStack(disk.service, { inlineSnapshotBytesMax: 0 })
   yield* promises.verify(stack)
   yield* promises.propose(stack, stack.registration, alive)
   stack.begin()
@@ -108,10 +108,10 @@ const SITES: ReadonlyArray<Site> = [
   },
   { name: "an index file", rejects: (operation, path) => operation === "write" && path.endsWith("index") },
   { name: "a producer snapshot", rejects: (operation, path) => operation === "write" && path.includes("producers.") },
-  { name: "a metadata snapshot", rejects: (operation, path) => operation === "write" && path.includes(".snapshot") },
+  { name: "a metadata snapshot", rejects: (operation, path) => operation === "write" && path.includes("/metadata/") },
   {
     name: "the rename of a metadata snapshot",
-    rejects: (operation, path) => operation === "rename" && path.includes(".snapshot")
+    rejects: (operation, path) => operation === "rename" && path.includes("/metadata/")
   },
   { name: "the checkpoint", rejects: (operation, path) => operation === "write" && path.includes("checkpoint.tmp") },
   {

@@ -1,17 +1,15 @@
-import { readInt64 } from "@chronik-effect/core/base/Bytes.ts"
-import { readWhole } from "@chronik-effect/server/io/Disk.ts"
 import { Deferred, Effect, Exit, Logger } from "effect"
 import { expect, it } from "vitest"
 import { DurabilityModel, makeBatch } from "./DurabilityModel.ts"
 import { creation } from "./Script.ts"
 import { SimulatedDisk } from "./SimulatedDisk.ts"
-import { type StorageStack, startStack } from "./StorageStack.ts"
+import { type StorageStack, startStack, unlistedPaths } from "./StorageStack.ts"
 
 const TOPIC = "T00000000000000000000A"
 const PRODUCER = 7
 
 const begin = Effect.fnUntraced(function* (disk: SimulatedDisk, promises: DurabilityModel) {
-  const stack = yield* startStack(disk.service, { directBytesMin: 1 << 20 })
+  const stack = yield* startStack(disk.service, { directBytesMin: 1 << 20, inlineSnapshotBytesMax: 0 })
   yield* promises.verify(stack)
   yield* promises.propose(stack, stack.registration, () => disk.alive)
   stack.begin()
@@ -35,17 +33,6 @@ const produce = Effect.fnUntraced(function* (
     yield* Effect.all(burst, { concurrency: "unbounded" })
   }
 })
-
-/** Returns the end offset of the newest producer snapshot on the disk, or -1 if there is none. */
-const snapshotEnd = (disk: SimulatedDisk): number => {
-  const folder = `/data/topics/t-0.${TOPIC}`
-  const ends = disk.service
-    .list(folder)
-    .filter((name) => name.startsWith("producers."))
-    .map((name) => readWhole(disk.service, `${folder}/${name}`))
-    .map((bytes) => (bytes.length < 16 ? -1 : readInt64(bytes, 8)))
-  return Math.max(-1, ...ends)
-}
 
 /** Crashes when the nth snapshot is durable. Returns undefined if there were fewer snapshots. */
 const crashAtSnapshot = Effect.fnUntraced(function* (promises: DurabilityModel, n: number) {
@@ -75,8 +62,10 @@ it("a snapshot of batches lost in a crash is not used after the log has grown pa
         const left = yield* crashAtSnapshot(promises, n)
         if (left === undefined) break
         const stack = yield* begin(left, promises)
-        if (snapshotEnd(left) > stack.partitions.findById(TOPIC, 0)!.logEndOffset)
-          throw new Error("a snapshot beyond the log end survived the start")
+        const { snapshot, endOffset } = stack.partitions.findById(TOPIC, 0)!.store.manifest.state
+        expect(snapshot?.endOffset ?? 0).toBeLessThanOrEqual(endOffset)
+        yield* stack.flusher.idle
+        expect(yield* unlistedPaths(stack)).toEqual([])
         // Other records take the offsets of the lost records.
         yield* produce(left, stack, promises, -1, 4)
         ahead++
