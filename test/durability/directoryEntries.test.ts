@@ -5,11 +5,13 @@ import { describe, expect, it } from "vitest"
 import { DurabilityModel, makeBatch } from "./DurabilityModel.ts"
 import { creation } from "./Script.ts"
 import { SimulatedDisk } from "./SimulatedDisk.ts"
-import { type StorageStack, startStack } from "./StorageStack.ts"
+import { type StackOptions, type StorageStack, startStack } from "./StorageStack.ts"
 
 const FOLDER = "/data/metadata"
 const TOPIC = "T00000000000000000000A"
 const PRODUCER = 7
+/** Makes the flusher write every batch, and a snapshot file after it. */
+const FLUSHED: StackOptions = { directBytesMin: 1 << 20, inlineSnapshotBytesMax: 0 }
 
 const run = <A>(effect: Effect.Effect<A, unknown>): Promise<A> =>
   Effect.runPromise(effect.pipe(Effect.provide(Logger.layer([]))))
@@ -22,8 +24,8 @@ const snapshot = (endOffset: number, payload: ReadonlyArray<number>): SnapshotFi
 })
 
 /** Starts a node, checks it against the model, registers it, and starts the flusher. */
-const begin = Effect.fnUntraced(function* (disk: SimulatedDisk, promises: DurabilityModel) {
-  const stack = yield* startStack(disk.service, { inlineSnapshotBytesMax: 0 })
+const begin = Effect.fnUntraced(function* (disk: SimulatedDisk, promises: DurabilityModel, options?: StackOptions) {
+  const stack = yield* startStack(disk.service, options)
   yield* promises.verify(stack)
   yield* promises.propose(stack, stack.registration, () => disk.alive)
   stack.begin()
@@ -83,13 +85,13 @@ describe("unsynced directory entries", () => {
         Effect.gen(function* () {
           let disk = new SimulatedDisk(1)
           const promises = new DurabilityModel()
-          let stack = yield* begin(disk, promises)
+          let stack = yield* begin(disk, promises, FLUSHED)
           yield* promises.propose(stack, creation("t", TOPIC, 1), () => true)
           yield* promises.propose(stack, large(), () => true)
           yield* settle(disk, stack, promises, -1)
           if (killed) {
             disk = yield* killedIn(disk, stack, settle(disk, stack, promises, PRODUCER), "open", /producers\.\d+\.snapshot$/)
-            stack = yield* begin(disk, promises)
+            stack = yield* begin(disk, promises, FLUSHED)
           }
           yield* settle(disk, stack, promises, PRODUCER)
           // Moves the producer's batches out of the WAL, so that only the snapshot has its state.

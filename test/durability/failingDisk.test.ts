@@ -6,7 +6,7 @@ import { describe, expect, it } from "vitest"
 import { DurabilityModel, makeBatch, type Outcome, readAll, submitBatch } from "./DurabilityModel.ts"
 import { creation } from "./Script.ts"
 import { SimulatedDisk } from "./SimulatedDisk.ts"
-import { type StorageStack, startStack } from "./StorageStack.ts"
+import { type StackOptions, type StorageStack, startStack } from "./StorageStack.ts"
 
 const TOPIC = "T00000000000000000000A"
 const PARTITIONS = 3
@@ -15,8 +15,8 @@ const alive = () => true
 const run = <A>(effect: Effect.Effect<A, unknown>): Promise<A> =>
   Effect.runPromise(effect.pipe(Effect.provide(Logger.layer([]))))
 
-const begin = Effect.fnUntraced(function* (disk: SimulatedDisk, promises: DurabilityModel) {
-  const stack = yield* startStack(disk.service, { inlineSnapshotBytesMax: 0 })
+const begin = Effect.fnUntraced(function* (disk: SimulatedDisk, promises: DurabilityModel, options?: StackOptions) {
+  const stack = yield* startStack(disk.service, options)
   yield* promises.verify(stack)
   yield* promises.propose(stack, stack.registration, alive)
   stack.begin()
@@ -97,7 +97,11 @@ describe("a failed WAL sync", () => {
 interface Site {
   readonly name: string
   readonly rejects: (operation: DiskOperation, path: string) => boolean
+  readonly options?: StackOptions
 }
+
+/** Only the flusher writes indexes and snapshot files this soon. */
+const FLUSHED: StackOptions = { directBytesMin: 1 << 20, inlineSnapshotBytesMax: 0 }
 
 const SITES: ReadonlyArray<Site> = [
   { name: "a new WAL segment", rejects: (operation) => operation === "allocate" },
@@ -106,8 +110,8 @@ const SITES: ReadonlyArray<Site> = [
     name: "the creation of a segment file",
     rejects: (operation, path) => operation === "open" && path.endsWith(".log")
   },
-  { name: "an index file", rejects: (operation, path) => operation === "write" && path.endsWith("index") },
-  { name: "a producer snapshot", rejects: (operation, path) => operation === "write" && path.includes("producers.") },
+  { name: "an index file", rejects: (operation, path) => operation === "write" && path.endsWith("index"), options: FLUSHED },
+  { name: "a producer snapshot", rejects: (operation, path) => operation === "write" && path.includes("producers."), options: FLUSHED },
   { name: "a metadata snapshot", rejects: (operation, path) => operation === "write" && path.includes("/metadata/") },
   {
     name: "the rename of a metadata snapshot",
@@ -150,13 +154,13 @@ const sendAgain = Effect.fnUntraced(function* (stack: StorageStack, promises: Du
 })
 
 describe("a full disk", () => {
-  for (const { name, rejects } of SITES) {
+  for (const { name, rejects, options } of SITES) {
     it(`at ${name}: reads continue, nothing acknowledged is lost, and writes resume when there is space`, () =>
       run(
         Effect.gen(function* () {
           const disk = new SimulatedDisk(11)
           const promises = new DurabilityModel()
-          const stack = yield* begin(disk, promises)
+          const stack = yield* begin(disk, promises, options)
           yield* promises.propose(stack, creation("t", TOPIC, PARTITIONS), alive)
           // Less than one WAL segment: its spare exists, and the next spare must be created on the full disk.
           for (let i = 0; i < 20; i++) yield* send(stack, promises, i % PARTITIONS, 1_000)
@@ -173,6 +177,9 @@ describe("a full disk", () => {
 
           disk.reject = () => undefined
           if (waiting !== undefined) expect((yield* Fiber.join(waiting)).errorCode).toBe(ErrorCode.NONE)
+          yield* sendAgain(stack, promises)
+          // That append may have fit into the rest of a full WAL. More need the flusher's next attempt.
+          yield* stack.flusher.idle
           yield* sendAgain(stack, promises)
           yield* promises.propose(stack, creation("u", `${TOPIC.slice(0, -1)}B`, 1), alive)
           for (let i = 0; i < 60; i++) {
@@ -192,10 +199,10 @@ describe("a full disk", () => {
   it("a crash while it is full loses nothing that was acknowledged", () =>
     run(
       Effect.gen(function* () {
-        for (const { rejects } of SITES) {
+        for (const { rejects, options } of SITES) {
           const disk = new SimulatedDisk(13)
           const promises = new DurabilityModel()
-          const stack = yield* begin(disk, promises)
+          const stack = yield* begin(disk, promises, options)
           yield* promises.propose(stack, creation("t", TOPIC, PARTITIONS), alive)
           disk.reject = (operation, path) => (rejects(operation, path) ? "ENOSPC" : undefined)
           yield* sendUntilStuck(stack, promises, 120)

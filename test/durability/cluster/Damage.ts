@@ -2,7 +2,7 @@
  * Faults that kill a node and restart it with a flipped bit in a segment file, or without that file. The start or the
  * scrub must detect the damage. The disk comparison at the end of the run reads every log.
  */
-import { closeSync, globSync, openSync, readSync, rmSync, statSync, writeSync } from "node:fs"
+import { closeSync, existsSync, globSync, openSync, readSync, rmSync, statSync, writeSync } from "node:fs"
 import { dirname } from "node:path"
 import { setTimeout as pause } from "node:timers/promises"
 import type { Prng } from "@chronik-effect/core/base/Prng.ts"
@@ -47,8 +47,6 @@ const flip = (path: string, random: Prng): void => {
   closeSync(file)
 }
 
-const inodeOf = (path: string): number | undefined => statSync(path, { throwIfNoEntry: false })?.ino
-
 const damage =
   (kind: string, harm: (path: string, random: Prng) => void) =>
   (nodes: Nodes, node: number, random: Prng): Omit<Fault, "hit"> => {
@@ -67,14 +65,13 @@ const damage =
         const filled = paths.sort().filter((path) => statSync(path).size > 0)
         if (filled.length === 0) return broker.start()
         const path = random.pick(filled)
-        const inode = inodeOf(dirname(path))
         harm(path, random)
         await broker.start()
-        // Waits until the directory is moved aside. It stays if the file was about to be deleted or rewritten anyway.
+        // The rebuilt replica has a new directory. The old one stays if the file was already garbage.
         const endMs = performance.now() + FOUND_MS_MAX
-        while (inodeOf(dirname(path)) === inode && performance.now() < endMs) await pause(50)
+        while (existsSync(dirname(path)) && performance.now() < endMs) await pause(50)
         const isOurs = path.includes(`/${TOPIC}-0.`)
-        if (isOurs && inodeOf(dirname(path)) === inode) throw new Error(`the ${kind} ${path} was not repaired`)
+        if (isOurs && existsSync(dirname(path))) throw new Error(`the ${kind} ${path} was not repaired`)
       }
     }
   }

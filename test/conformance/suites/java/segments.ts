@@ -41,10 +41,10 @@ const logFiles = (dataDir: string, topic: string): ReadonlyArray<string> =>
     .flatMap((name) => readdirSync(join(dataDir, "topics", name)).map((file) => join(dataDir, "topics", name, file)))
     .filter((path) => path.endsWith(".log") && statSync(path).size > 0)
 
-const flushedLogFile = async (dataDir: string, topic: string): Promise<string> => {
+const flushedLogFile = async (dataDir: string, topic: string, names = /\.log$/): Promise<string> => {
   const deadline = performance.now() + SETTLED_MS_MAX
   for (;;) {
-    const file = logFiles(dataDir, topic)[0]
+    const file = logFiles(dataDir, topic).find((path) => names.test(path))
     if (file !== undefined) return file
     if (performance.now() > deadline) throw new Error(`no file of ${topic} within ${SETTLED_MS_MAX} ms`)
     await new Promise((next) => setTimeout(next, 50))
@@ -82,6 +82,38 @@ const largeBatchCase = (cases: Cases, tools: JavaTools, dataDir: string) =>
     equal(sizes.filter((size) => size >= 256 * 1024).length > 10, true, `batches of ${sizes.join(", ")} bytes`)
   })
 
+const checkIndexes = async (tools: JavaTools, log: string): Promise<void> => {
+  for (const kind of ["index", "timeindex"]) {
+    const file = log.replace(/log$/, kind)
+    const told = await tools.run(DUMP, ["--index-sanity-check", "--files", file])
+    match(told, /passed sanity check/)
+    const entries = await tools.run(DUMP, ["--files", file])
+    match(entries, kind === "index" ? /offset: \d+ position: \d+/ : /timestamp: \d+ offset: \d+/)
+    equal(/mismatch|Found|out of order/i.test(entries), false, entries.slice(-2000))
+  }
+}
+
+/** A cleaned file has the base offset of the file that it replaces, so it is named `<base>.<id>.log`. */
+const cleanedFileCase = (cases: Cases, tools: JavaTools, dataDir: string) =>
+  cases.add("DumpLogSegments reads a compacted file and its indexes", async () => {
+    const configs = ["cleanup.policy=compact", "segment.ms=100", "min.cleanable.dirty.ratio=0.01"]
+    await tools.admin(
+      "org.apache.kafka.tools.TopicCommand",
+      ...["--create", "--topic", "cleaned", "--partitions", "1", ...configs.flatMap((one) => ["--config", one])]
+    )
+    const keyed = ["--property", "parse.key=true", "--property", "key.separator=:"]
+    const lines = (value: string) => Array.from({ length: 500 }, (_, i) => `key-${i}:${value}-${"x".repeat(100)}`)
+    await tools.produce("cleaned", [...lines("old"), ...lines("new")], ...keyed)
+    // This record rolls the segment.
+    await tools.produce("cleaned", ["last:1"], ...keyed)
+    const log = await flushedLogFile(dataDir, "cleaned", /\/0{20}\.\d+\.log$/)
+    const told = await tools.run(DUMP, ["--deep-iteration", "--print-data-log", "--files", log])
+    match(told, /Log starting offset: 0/)
+    match(told, /key: key-0 payload: new-/)
+    equal(/isvalid: false|invalid bytes|Non-consecutive/i.test(told), false, told.slice(-2000))
+    await checkIndexes(tools, log)
+  })
+
 export const segmentCases = async (cases: Cases, tools: JavaTools, broker: BrokerAddress): Promise<void> => {
   const { dataDir } = broker
   if (dataDir === undefined) return
@@ -102,16 +134,10 @@ export const segmentCases = async (cases: Cases, tools: JavaTools, broker: Broke
   await largeBatchCase(cases, tools, dataDir)
 
   await cases.add("DumpLogSegments passes its sanity check on the indexes", async () => {
-    const log = await flushedLogFile(dataDir, "dumped")
-    for (const kind of ["index", "timeindex"]) {
-      const file = log.replace(/log$/, kind)
-      const told = await tools.run(DUMP, ["--index-sanity-check", "--files", file])
-      match(told, /passed sanity check/)
-      const entries = await tools.run(DUMP, ["--files", file])
-      match(entries, kind === "index" ? /offset: \d+ position: \d+/ : /timestamp: \d+ offset: \d+/)
-      equal(/mismatch|Found|out of order/i.test(entries), false, entries.slice(-2000))
-    }
+    await checkIndexes(tools, await flushedLogFile(dataDir, "dumped"))
   })
+
+  await cleanedFileCase(cases, tools, dataDir)
 
   await cases.add("DumpLogSegments decodes __consumer_offsets", async () => {
     const told = await tools.run(DUMP, [
