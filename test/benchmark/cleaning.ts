@@ -92,7 +92,8 @@ const turnsFile = join(temporaryDirectory(), "turns")
 process.env.LONGEST_TURN_FILE = turnsFile
 process.env.NODE_OPTIONS = `--import ${new URL("./LongestTick.ts", import.meta.url).href}`
 const broker = new BrokerProcess(await freePort(), temporaryDirectory(), [
-  ...["--set", "log.cleaner.backoff.ms=50"],
+  // The size of the files shows the progress only if replaced files are removed at once.
+  ...["--set", "log.cleaner.backoff.ms=50", "--set", "log.segment.delete.delay.ms=0"],
   ...["--set", `log.cleaner.dedupe.buffer.size=${values["dedupe-bytes"]}`]
 ])
 await broker.start()

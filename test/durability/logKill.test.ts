@@ -17,8 +17,11 @@ import { batchOf, createTopic, fetchOne, produce, utf8 } from "../badinput/Reque
 import { BrokerProcess, freePort, temporaryDirectory } from "../support/BrokerProcess.ts"
 import { readPartition } from "./readPartition.ts"
 
-/** Compacts immediately, even small logs. */
-const EAGER = ["--set", "log.cleaner.backoff.ms=20", "--set", "log.cleaner.max.compaction.lag.ms=1"]
+/** Compacts immediately, even small logs, and removes the replaced files at once. */
+const EAGER = [
+  ...["--set", "log.cleaner.backoff.ms=20", "--set", "log.cleaner.max.compaction.lag.ms=1"],
+  ...["--set", "log.segment.delete.delay.ms=0"]
+]
 
 let broker: BrokerProcess | undefined
 
@@ -40,7 +43,7 @@ const logBytes = (dataDir: string, topic: string): number => {
   return directories
     .flatMap((name) => readdirSync(join(folder, name)).map((file) => join(folder, name, file)))
     .filter((file) => file.endsWith(".log"))
-    .reduce((sum, file) => sum + statSync(file, { throwIfNoEntry: false })!.size, 0)
+    .reduce((sum, file) => sum + (statSync(file, { throwIfNoEntry: false })?.size ?? 0), 0)
 }
 
 const waited = { timeout: 30_000, interval: 20 }

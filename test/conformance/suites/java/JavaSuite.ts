@@ -40,7 +40,10 @@ const PARTS: Readonly<Record<string, Part>> = {
 }
 
 /** Additional broker configs for some parts. */
-const CONFIGS: Readonly<Record<string, Readonly<Record<string, string>>>> = { security: SECURED }
+const CONFIGS: Readonly<Record<string, Readonly<Record<string, string>>>> = {
+  security: SECURED,
+  segments: { "log.cleaner.backoff.ms": "200" }
+}
 
 const runAll = async (context: Context, version: KafkaVersion): Promise<ReadonlyArray<Case>> => {
   const classpath = await jars(version)
