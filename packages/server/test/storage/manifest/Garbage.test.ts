@@ -1,11 +1,20 @@
 import * as DiskMemory from "@chronik-effect/server/io/DiskMemory.ts"
 import { applyRetention } from "@chronik-effect/server/storage/cleaning/Retention.ts"
 import { expect, it } from "@effect/vitest"
-import { Effect } from "effect"
+import { Effect, Logger } from "effect"
 import { TestClock } from "effect/testing"
 import { DiskFaulty } from "../../support/DiskFaulty.ts"
-import { until } from "../wal/WalHarness.ts"
-import { appendWaiting, DATA, makeBatch, openStream, SETTINGS, start, type World } from "./PartitionStoreWorld.ts"
+import {
+  append,
+  appendWaiting,
+  DATA,
+  makeBatch,
+  openStream,
+  SETTINGS,
+  start,
+  type World
+} from "../log/PartitionStoreWorld.ts"
+import { turns, until } from "../wal/WalHarness.ts"
 
 /** One partition with all its records in segment files, and the names of the `.log` files. */
 const inFiles = (world: World, fileDeleteDelayMs: number) =>
@@ -29,7 +38,7 @@ it.effect("files are deleted file.delete.delay.ms after retention releases them"
     expect(paths.every((path) => disk.exists(path))).toBe(true)
     yield* TestClock.adjust("1 second")
     yield* until("the files are gone", () => !paths.some((path) => disk.exists(path)))
-    expect(store.context.removals.size).toBe(0)
+    yield* until("nothing waits", () => store.context.garbage.size === 0)
     yield* world.close
   })
 )
@@ -44,10 +53,10 @@ it.effect("deletion is not delayed if the disk is nearly full or the flusher fin
     applyRetention(first.store, 1e9)
     yield* until("the files are gone", () => !first.paths.some((path) => disk.exists(path)))
     usableBytes = 50
-    first.store.context.removals.later(`${DATA}/topics/x`, 60_000)
-    expect(first.store.context.removals.size).toBe(1)
-    first.store.context.removals.hurry()
-    yield* until("all of it was taken", () => first.store.context.removals.size === 0)
+    first.store.context.garbage.remove(`${DATA}/topics/x`, 60_000)
+    expect(first.store.context.garbage.size).toBe(1)
+    first.store.context.garbage.hurry()
+    yield* until("all of it was taken", () => first.store.context.garbage.size === 0)
     yield* world.close
   })
 )
@@ -56,10 +65,13 @@ it.effect("a clean shutdown leaves nothing that the next start would not find", 
   Effect.gen(function* () {
     const disk = DiskMemory.make()
     const world = yield* start(disk)
-    const { store, paths } = yield* inFiles(world, 60_000)
+    const { store } = yield* inFiles(world, 60_000)
     applyRetention(store, 1e9)
     yield* world.close
-    expect(paths.some((path) => disk.exists(path))).toBe(false)
+    const again = yield* start(disk)
+    openStream(again, 1)
+    yield* until("the files are gone", () => disk.list(store.segments.directory).length === 0)
+    yield* again.close
   })
 )
 
@@ -88,7 +100,7 @@ it.live.each([true, false])(
       const disk = new DiskFaulty(1)
       let world = yield* start(disk.service, { hasPeers })
       const { store, paths } = yield* inFiles(world, 0)
-      yield* world.stores.checkpoint
+      yield* world.stores.context.journal.checkpoint()
       disk.reject = (operation, path) =>
         operation === "allocate" || (operation === "write" && !path.includes("/wal/")) ? "ENOSPC" : undefined
       const fillWal = () => {
@@ -98,7 +110,7 @@ it.live.each([true, false])(
       for (const offset of [2, 4]) {
         yield* until("the WAL is full", fillWal)
         store.startAt(offset)
-        expect(store.noteLogStart()).toBe(false)
+        expect(store.mark(0)).toBe(false)
         yield* until("the files are gone", () => !paths.slice(0, offset).some((path) => disk.service.exists(path)))
       }
       disk.service.syncDirectory(store.segments.directory)
@@ -109,4 +121,54 @@ it.live.each([true, false])(
       expect([failure, logStartOffset, logEndOffset]).toEqual([undefined, 4, 5])
       yield* world.close
     })
+)
+
+const STATES = ["small", "large and saved", "large and unsaved"] as const
+
+it.effect.each(STATES.flatMap((state) => ["records", "topic"].map((deleted) => ({ state, deleted }))))(
+  "deleting the $deleted frees a full disk, with a producer state that is $state",
+  ({ state, deleted }) =>
+    Effect.gen(function* () {
+      const disk = new DiskFaulty(1)
+      let world = yield* start(disk.service)
+      const settings = { ...SETTINGS, fileDeleteDelayMs: 0, producerExpirationMs: Number.MAX_SAFE_INTEGER }
+      const [store, other] = [openStream(world, 1, settings), openStream(world, 2)]
+      const from = (id: number) => makeBatch({ records: 1, bytes: 3_000, producer: { id, epoch: 0, sequence: 0 } })
+      world.flusher.start()
+      disk.reject = (_, path) => (state === "large and unsaved" && path.endsWith(".snapshot") ? "ENOSPC" : undefined)
+      for (let i = 0; i < 300; i++)
+        yield* appendWaiting(world, store, state === "small" ? makeBatch({ records: 1, bytes: 3_000 }) : from(i))
+      yield* world.flusher.flushNow(store)
+      yield* world.flusher.idle
+      expect(store.manifest.state.snapshot?.stored !== undefined).toBe(state === "large and saved")
+      const paths = store.segments.files.map(({ logPath }) => logPath)
+      yield* appendWaiting(world, store, from(300))
+      // Whatever the node frees by itself is taken at once.
+      disk.onOperation = () => {
+        disk.capacityBytes = disk.usedBytes
+      }
+      disk.onOperation()
+      disk.reject = () => undefined
+      const small = () => makeBatch({ records: 1, bytes: 3_000 })
+      yield* until("the WAL is full", () => {
+        while (append(other, small()) !== undefined || other.mark(0));
+        return world.wal.full()
+      })
+      if (deleted === "topic") world.stores.delete(store)
+      else store.startAt(300)
+      for (let i = 0; i < 20 && paths.some(disk.service.exists); i++)
+        yield* Effect.andThen(TestClock.adjust("1 second"), turns(50))
+      expect(paths.filter(disk.service.exists)).toEqual([])
+      const left = disk.crash(1)
+      yield* world.close
+      world = yield* start(left.service)
+      const { failure, logStartOffset, logEndOffset, producers } = openStream(world, 1, settings)
+      expect([failure, logStartOffset, logEndOffset]).toEqual(
+        deleted === "topic" ? [undefined, 0, 0] : [undefined, 300, 301]
+      )
+      const stored = state === "large and saved" ? [7, 300] : [300]
+      for (const id of deleted === "topic" ? [] : stored)
+        expect(producers.check(from(id), 0, 0).duplicate?.baseOffset).toBe(id)
+      yield* world.close
+    }).pipe(Effect.provide(Logger.layer([])))
 )
