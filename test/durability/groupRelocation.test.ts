@@ -1,5 +1,5 @@
 /**
- * Upgrades a format 2 directory with a crash at each disk boundary, after which the old version may use it again. When
+ * Upgrades a format 2 directory with a crash at each disk boundary, after which more offsets may be committed. When
  * the upgrade has finished, the latest commits must be in the partitions that Kafka's rule selects, and deleted offsets
  * must be gone.
  */

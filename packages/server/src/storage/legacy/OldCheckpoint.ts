@@ -76,7 +76,9 @@ export const readOldCheckpoint = (disk: Disk["Service"], directory: string): Old
   }
   if (view.getUint32(0, true) === CHECKPOINT_MAGIC) return "imported"
   const version = MAGICS.indexOf(view.getUint32(0, true))
-  if (version < 0) throw new CheckpointLost({ path, reason: "is damaged, or was written by another version" })
+  if (version < 0) {
+    throw new CheckpointLost({ path, reason: "is damaged, or was written by another version", isForeign: true })
+  }
   return decode(bytes, view, version)
 }
 
