@@ -43,7 +43,7 @@ export const markOld = (disk: Disk["Service"]): void => {
 
 /** Imports the directory if necessary, and opens both logs. Returns the first. The node stops with the scope. */
 export const startImported = Effect.fnUntraced(
-  function* (_: Disk["Service"], hasPeers = false) {
+  function* (_: Disk["Service"], hasPeers: boolean) {
     const file = yield* openNodeFile(DATA, { nodeId: 1 })
     const expectedEnd = yield* expectedOldWalEnd(DATA, hasPeers)
     const events = Layer.succeed(WalEvents, { committed: () => {}, failed: () => {}, sealed: () => {} })

@@ -18,7 +18,7 @@ import { CHECKPOINT_FILE, TOPICS_DIRECTORY } from "../directory/Entries.ts"
 import { markUpgrade, type NodeFile } from "../directory/NodeFile.ts"
 import { FAILURE_MARKER } from "../log/FailureMarker.ts"
 import { CheckpointLost, encodeCheckpoint, expectedWalEnd } from "../manifest/Checkpoint.ts"
-import { directoryName, type PartitionName, snapshotName } from "../segment/Names.ts"
+import { directoryName, type LogNames, snapshotName } from "../segment/Names.ts"
 import { PageCache } from "../segment/PageCache.ts"
 import { SegmentFileBuffers } from "../segment/SegmentFileBuffers.ts"
 import { SegmentFileHandles } from "../segment/SegmentFileHandles.ts"
@@ -34,12 +34,6 @@ const HAS_CHECKPOINT = "has-checkpoint"
 const INLINE_BYTES_MAX = 4096
 /** The directory of a dropped replica, with its log id and the metadata offset of the drop. */
 const DROPPED_DIRECTORY = /^(\d+)\.(\d+)\.(?:(damaged)|dropped\.deleted)$/
-
-export interface LogNames {
-  readonly partitions: ReadonlyMap<number, PartitionName>
-  /** Any other log id below this one belongs to a deleted topic. */
-  readonly nextLogId: number
-}
 
 export interface ImportOptions {
   readonly directory: string
@@ -116,7 +110,7 @@ export const importDirectory: (
     readOldCheckpoint(disk, directory)
   )
   if (checkpoint !== "imported") {
-    yield* Effect.logInfo(`Upgrading the data directory: reading the partitions' files.`)
+    yield* Effect.logInfo("Upgrading the data directory: reading the partitions' files.")
     const context: ImportContext = {
       ...options,
       disk,

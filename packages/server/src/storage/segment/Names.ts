@@ -26,6 +26,13 @@ export interface PartitionName {
   readonly partition: number
 }
 
+/** The partitions that a node's metadata knows, by log id. */
+export interface LogNames {
+  readonly partitions: ReadonlyMap<number, PartitionName>
+  /** Any other log id below this one belongs to a deleted topic. */
+  readonly nextLogId: number
+}
+
 /** The topic name is only for people, so it is shortened if the whole name would be too long. */
 export const directoryName = ({ topic, partition, topicId }: PartitionName, incarnation: number): string => {
   const rest = `-${partition}.${topicId}${incarnation === 0 ? "" : `.${incarnation}`}`
