@@ -26,6 +26,13 @@ export interface PartitionName {
   readonly partition: number
 }
 
+/** The partitions that a node's metadata knows, by log id. */
+export interface LogNames {
+  readonly partitions: ReadonlyMap<number, PartitionName>
+  /** Any other log id below this one belongs to a deleted topic. */
+  readonly nextLogId: number
+}
+
 /** The topic name is only for people, so it is shortened if the whole name would be too long. */
 export const directoryName = ({ topic, partition, topicId }: PartitionName, incarnation: number): string => {
   const rest = `-${partition}.${topicId}${incarnation === 0 ? "" : `.${incarnation}`}`
@@ -50,7 +57,7 @@ export const baseOffsetIn = (name: string): number =>
 
 /** The other files that a broker of any format creates in a log's directory, except for the failure marker. */
 const OTHER_FILES =
-  /^(?:producers\.(?:\d+\.snapshot|[01])|leader-epoch-checkpoint|\d+\.start|\d{20}\..*(?:cleaned|deleted))$|\.tmp$/
+  /^(?:producers\.(?:\d+\.snapshot|[01])|leader-epoch-checkpoint|\d+\.start|\d{20}\..*(?:cleaned|swap|deleted))$|\.tmp$/
 
 /** Returns whether a broker created this file or directory. Other names belong to the operator, and are left alone. */
 export const isOwnFile = (name: string): boolean => baseOffsetIn(name) >= 0 || OTHER_FILES.test(name)
