@@ -10,10 +10,10 @@ import { FiberRegistry, Fibers } from "@chronik-effect/server/observe/Fibers.ts"
 import { NodeHealth, ProblemList } from "@chronik-effect/server/observe/NodeHealth.ts"
 import * as LogCleaner from "@chronik-effect/server/storage/cleaning/LogCleaner.ts"
 import * as Scrub from "@chronik-effect/server/storage/cleaning/Scrub.ts"
-import { expectedWalEnd } from "@chronik-effect/server/storage/manifest/Checkpoint.ts"
-import { SegmentFileBuffers } from "@chronik-effect/server/storage/segment/SegmentFileBuffers.ts"
 import * as Flusher from "@chronik-effect/server/storage/flush/Flusher.ts"
 import * as PartitionStores from "@chronik-effect/server/storage/log/PartitionStores.ts"
+import { expectedWalEnd } from "@chronik-effect/server/storage/manifest/Checkpoint.ts"
+import { SegmentFileBuffers } from "@chronik-effect/server/storage/segment/SegmentFileBuffers.ts"
 import { Wal, WalEvents, type WalFailed } from "@chronik-effect/server/storage/wal/Wal.ts"
 import * as WalLayer from "@chronik-effect/server/storage/wal/WalLayer.ts"
 import { Cause, Clock, Context, Effect, Exit, Layer, Logger, Random, References, Scheduler, Scope } from "effect"
@@ -50,16 +50,17 @@ export interface Surroundings {
   readonly inlineSnapshotBytesMax: number
   /** Whether a fault has been injected that explains a warning or an expected error. */
   readonly expectsErrors: () => boolean
-  readonly say: (line: string) => void
+  /** Receives each warning that a fault explains. */
+  readonly warned: (line: string) => void
 }
 
-const CALM: Surroundings = {
+export const CALM: Surroundings = {
   nowMillis: NOW_MILLIS,
   hasPeers: false,
   scrubs: false,
   inlineSnapshotBytesMax: 4096,
   expectsErrors: () => false,
-  say: () => {}
+  warned: () => {}
 }
 
 /** Thrown by a wait once the process has ended. */
@@ -87,7 +88,7 @@ export class StorageProcess {
     const logger = Logger.make(({ logLevel, message, cause }) => {
       if (logLevel === "Info" || !disk.alive) return
       const line = `logged: ${String(message)} ${Cause.pretty(cause)}`
-      if (around.expectsErrors() && !Cause.hasDies(cause) && !DEFECT.test(line)) around.say(line.split("\n")[0]!)
+      if (around.expectsErrors() && !Cause.hasDies(cause) && !DEFECT.test(line)) around.warned(line.split("\n")[0]!)
       else this.fail(line)
     })
     this.#services = Context.make(Scope.Scope, this.#scope).pipe(
