@@ -32,6 +32,7 @@ const SETTINGS = [
   "offsets.topic.segment.bytes=1048576",
   "offsets.topic.num.partitions=1",
   "log.cleaner.backoff.ms=500",
+  "log.segment.delete.delay.ms=0",
   "log.cleaner.min.cleanable.ratio=0.1"
 ]
 const check = (what: string, errorCode: number): void => {

@@ -90,7 +90,13 @@ describe("unsynced directory entries", () => {
           yield* promises.propose(stack, large(), () => true)
           yield* settle(disk, stack, promises, -1)
           if (killed) {
-            disk = yield* killedIn(disk, stack, settle(disk, stack, promises, PRODUCER), "open", /producers\.\d+\.snapshot$/)
+            disk = yield* killedIn(
+              disk,
+              stack,
+              settle(disk, stack, promises, PRODUCER),
+              "open",
+              /producers\.\d+\.snapshot$/
+            )
             stack = yield* begin(disk, promises, FLUSHED)
           }
           yield* settle(disk, stack, promises, PRODUCER)
@@ -128,7 +134,13 @@ describe("unsynced directory entries", () => {
         const promises = new DurabilityModel()
         const stack = yield* begin(disk, promises)
         yield* promises.propose(stack, creation("t", TOPIC, 1), () => true)
-        const killed = yield* killedIn(disk, stack, settle(disk, stack, promises, PRODUCER), "makeDirectory", /topics\/t-0/)
+        const killed = yield* killedIn(
+          disk,
+          stack,
+          settle(disk, stack, promises, PRODUCER),
+          "makeDirectory",
+          /topics\/t-0/
+        )
         const second = yield* begin(killed, promises)
         yield* settle(killed, second, promises, PRODUCER)
         const left = killed.crash("lost", 2)

@@ -110,8 +110,16 @@ const SITES: ReadonlyArray<Site> = [
     name: "the creation of a segment file",
     rejects: (operation, path) => operation === "open" && path.endsWith(".log")
   },
-  { name: "an index file", rejects: (operation, path) => operation === "write" && path.endsWith("index"), options: FLUSHED },
-  { name: "a producer snapshot", rejects: (operation, path) => operation === "write" && path.includes("producers."), options: FLUSHED },
+  {
+    name: "an index file",
+    rejects: (operation, path) => operation === "write" && path.endsWith("index"),
+    options: FLUSHED
+  },
+  {
+    name: "a producer snapshot",
+    rejects: (operation, path) => operation === "write" && path.includes("producers."),
+    options: FLUSHED
+  },
   { name: "a metadata snapshot", rejects: (operation, path) => operation === "write" && path.includes("/metadata/") },
   {
     name: "the rename of a metadata snapshot",

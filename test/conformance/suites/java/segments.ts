@@ -4,7 +4,8 @@
  * Batches are flushed to a partition's files when a WAL segment is full, so the cases write enough to fill one.
  */
 import { equal, match } from "node:assert/strict"
-import { readdirSync, statSync } from "node:fs"
+import { copyFileSync, existsSync, mkdtempDisposableSync, readdirSync, statSync } from "node:fs"
+import { tmpdir } from "node:os"
 import { join } from "node:path"
 import { OffsetCommitApi } from "@chronik-effect/core/protocol/messages/08_OffsetCommit.ts"
 import { FindCoordinatorApi } from "@chronik-effect/core/protocol/messages/10_FindCoordinator.ts"
@@ -41,10 +42,10 @@ const logFiles = (dataDir: string, topic: string): ReadonlyArray<string> =>
     .flatMap((name) => readdirSync(join(dataDir, "topics", name)).map((file) => join(dataDir, "topics", name, file)))
     .filter((path) => path.endsWith(".log") && statSync(path).size > 0)
 
-const flushedLogFile = async (dataDir: string, topic: string, names = /\.log$/): Promise<string> => {
+const flushedLogFile = async (dataDir: string, topic: string, isWanted = (_: string) => true): Promise<string> => {
   const deadline = performance.now() + SETTLED_MS_MAX
   for (;;) {
-    const file = logFiles(dataDir, topic).find((path) => names.test(path))
+    const file = logFiles(dataDir, topic).find(isWanted)
     if (file !== undefined) return file
     if (performance.now() > deadline) throw new Error(`no file of ${topic} within ${SETTLED_MS_MAX} ms`)
     await new Promise((next) => setTimeout(next, 50))
@@ -96,22 +97,31 @@ const checkIndexes = async (tools: JavaTools, log: string): Promise<void> => {
 /** A cleaned file has the base offset of the file that it replaces, so it is named `<base>.<id>.log`. */
 const cleanedFileCase = (cases: Cases, tools: JavaTools, dataDir: string) =>
   cases.add("DumpLogSegments reads a compacted file and its indexes", async () => {
-    const configs = ["cleanup.policy=compact", "segment.ms=100", "min.cleanable.dirty.ratio=0.01"]
     await tools.admin(
       "org.apache.kafka.tools.TopicCommand",
-      ...["--create", "--topic", "cleaned", "--partitions", "1", ...configs.flatMap((one) => ["--config", one])]
+      ...["--create", "--topic", "cleaned", "--partitions", "1", "--config", "segment.ms=100"]
     )
     const keyed = ["--property", "parse.key=true", "--property", "key.separator=:"]
     const lines = (value: string) => Array.from({ length: 500 }, (_, i) => `key-${i}:${value}-${"x".repeat(100)}`)
     await tools.produce("cleaned", [...lines("old"), ...lines("new")], ...keyed)
-    // This record rolls the segment.
+    // This record rolls the segment. Compaction starts afterwards, so that one pass cleans all earlier records.
     await tools.produce("cleaned", ["last:1"], ...keyed)
-    const log = await flushedLogFile(dataDir, "cleaned", /\/0{20}\.\d+\.log$/)
+    await tools.admin(
+      "kafka.admin.ConfigCommand",
+      ...["--alter", "--topic", "cleaned", "--add-config", "cleanup.policy=compact"]
+    )
+    // The indexes are written once the file is complete.
+    const isCleaned = (path: string) => /0{20}\.\d+\.log$/.test(path) && existsSync(path.replace(/log$/, "timeindex"))
+    const log = await flushedLogFile(dataDir, "cleaned", isCleaned)
     const told = await tools.run(DUMP, ["--deep-iteration", "--print-data-log", "--files", log])
     match(told, /Log starting offset: 0/)
     match(told, /key: key-0 payload: new-/)
-    equal(/isvalid: false|invalid bytes|Non-consecutive/i.test(told), false, told.slice(-2000))
-    await checkIndexes(tools, log)
+    equal(/isvalid: false|invalid bytes|key: key-0 payload: old/.test(told), false, told.slice(-2000))
+    // The tool looks for an index's batches in `<base>.log`, so the indexes can be checked only in a renamed copy.
+    using copy = mkdtempDisposableSync(join(tmpdir(), "chronik-dump-"))
+    const plain = join(copy.path, "0".repeat(20))
+    for (const kind of ["log", "index", "timeindex"]) copyFileSync(log.replace(/log$/, kind), `${plain}.${kind}`)
+    await checkIndexes(tools, `${plain}.log`)
   })
 
 export const segmentCases = async (cases: Cases, tools: JavaTools, broker: BrokerAddress): Promise<void> => {
