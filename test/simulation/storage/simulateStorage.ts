@@ -40,8 +40,7 @@ const many = async (from: number, seedsMax: number): Promise<boolean> => {
   // Every simulated disk error would otherwise capture a stack.
   Error.stackTraceLimit = 0
   const [seedsThatReach, failures] = [new Map<string, number>(), new Map<string, number>()]
-  const startMs = performance.now()
-  const endMs = startMs + Number(values.minutes ?? Number.POSITIVE_INFINITY) * 60_000
+  const endMs = performance.now() + Number(values.minutes ?? Number.POSITIVE_INFINITY) * 60_000
   let [seeds, failed] = [0, 0]
   for (; seeds < seedsMax && performance.now() < endMs; seeds++) {
     const [seed, reached] = [from + seeds, new Set<string>()]
@@ -57,7 +56,10 @@ const many = async (from: number, seedsMax: number): Promise<boolean> => {
   for (const what of [...seedsThatReach.keys()].sort())
     print(`${String(seedsThatReach.get(what)).padStart(8)}  ${what}`)
   for (const [kind, times] of failures) print(`${String(times).padStart(8)}  FAILED: ${kind}`)
-  print(`${seeds - failed} of ${seeds} seeds passed, ${((performance.now() - startMs) / seeds).toFixed(1)} ms per seed`)
+  const { user, system } = process.cpuUsage()
+  print(
+    `${seeds - failed} of ${seeds} seeds passed, with ${((user + system) / 1000 / seeds).toFixed(1)} ms of CPU time each`
+  )
   return failed === 0
 }
 
