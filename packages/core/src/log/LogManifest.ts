@@ -65,6 +65,10 @@ type EditOf<Tag> = Extract<Edit, { readonly _tag: Tag }>
 export const isSameFile = (a: FileEntry | undefined, b: FileEntry): boolean =>
   a?.baseOffset === b.baseOffset && a.id === b.id
 
+/** Only the last file is ever open, so a truncation cannot make an earlier file grow again. */
+const closed = (files: ReadonlyArray<FileEntry>): ReadonlyArray<FileEntry> =>
+  files.length === 0 ? files : files.with(-1, { ...files.at(-1)!, isClosed: true })
+
 export class LogManifest {
   readonly #state: { -readonly [Field in Exclude<keyof LogState, "epochs">]: LogState[Field] }
   readonly #epochs: LeaderEpochs
@@ -187,10 +191,8 @@ export class LogManifest {
         const after = state.files.filter(({ baseOffset }) => baseOffset >= edit.file.endOffset)
         return this.#set({ files: [...before, edit.file, ...after] })
       }
-      case "CloseFile": {
-        const last = state.files.at(-1)
-        return this.#set({ files: last === undefined ? [] : state.files.with(-1, { ...last, isClosed: true }) })
-      }
+      case "CloseFile":
+        return this.#set({ files: closed(state.files) })
       case "Cleaned":
         return this.#set({ cleanedOffset: edit.offset, deleteHorizonMillis: edit.deleteHorizonMillis })
       case "Truncate":
@@ -261,7 +263,7 @@ export class LogManifest {
 
   #extend({ file, direct }: EditOf<"ExtendFile">): void {
     const state = this.#state
-    state.files = isSameFile(state.files.at(-1), file) ? state.files.with(-1, file) : [...state.files, file]
+    state.files = isSameFile(state.files.at(-1), file) ? state.files.with(-1, file) : [...closed(state.files), file]
     state.unnamedFrom = Math.max(state.unnamedFrom, file.baseOffset + 1)
     this.#index.dropFirst(this.#index.indexOf(file.endOffset))
     if (direct !== undefined && file.endOffset > state.endOffset) {
