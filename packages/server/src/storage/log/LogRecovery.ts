@@ -71,8 +71,6 @@ export const openStore = (context: StoreContext, identity: PartitionIdentity, st
   const producerProblem = store.recoverProducers()
   if (producerProblem !== undefined) store.fail({ kind, reason: producerProblem })
 
-  // Never append to the last file of a failed replica. It may be short, or its unlisted bytes may be needed.
-  if (store.failure !== undefined) store.closeFile()
   if (names.size > 0) removeGarbage(store, names, sizes)
   if (store.manifest.awaitsSnapshot) store.saveProducers()
   if (store.logEndOffset > 0 && identity.settings().compacts) context.pending.uncleaned.add(identity.logId)

@@ -423,6 +423,8 @@ export class PartitionStore implements LogView {
     if (this.deleted || !isWorse(failure, this.#failure)) return
     this.#failure = failure
     saveFailure(this, failure)
+    // Never append to the last file of a failed replica. It may be short or deleted, or have unlisted records.
+    this.closeFile()
     this.context.report(
       `The replica of ${this.identity.topic}-${this.identity.partition} has failed. ${failure.reason}`
     )
