@@ -146,6 +146,9 @@ export const recover = Effect.fnUntraced(function* (
         : Effect.die(defect)
   )
   const journal = yield* Journal.make(parts, manifest, address)
+  // Only the checkpoint knows a decision. Skip an edit number in the WAL, so that no replay can do without it.
+  if (replay.hasDecided) manifest.apply(0, { _tag: "Noop" })
   if (decision === "rewriteCheckpoint" || replay.hasDecided) yield* journal.checkpoint()
+  if (replay.hasDecided) journal.record(0, { _tag: "Noop" })
   return { journal, torn: replay.torn, unverified: replay.unverified }
 })
