@@ -35,9 +35,10 @@ const compare = (found: number | undefined, listed: number) =>
 /** Throws `StorageError` if the node lacks memory or descriptors. */
 export const openStore = (context: StoreContext, identity: PartitionIdentity, startup: Startup): PartitionStore => {
   const { disk } = context
-  const { state } = context.journal.log(identity.logId)
+  const manifest = context.journal.log(identity.logId)
+  const { state } = manifest
   const name = directoryName(identity, state.incarnation)
-  let problem = startup.unverified.get(identity.logId)
+  let problem = startup.unverified.get(manifest)
   const tolerateDamage = <A>(read: () => A): A | undefined => {
     try {
       return read()

@@ -5,6 +5,7 @@
  */
 import { AssertionError } from "@chronik-effect/core/base/Assert.ts"
 import { decodeEdit, type Edit } from "@chronik-effect/core/log/Edit.ts"
+import type { ReadonlyLogManifest } from "@chronik-effect/core/log/LogManifest.ts"
 import { Manifest } from "@chronik-effect/core/log/Manifest.ts"
 import { BATCH_CASES, CHECKPOINT_CASES, decide, EDIT_CASES } from "@chronik-effect/core/log/RecoveryCases.ts"
 import * as RecordBatch from "@chronik-effect/core/record/RecordBatch.ts"
@@ -24,15 +25,15 @@ export interface Recovered {
   readonly journal: Journal
   /** The logs that lost a torn direct write. */
   readonly torn: ReadonlySet<number>
-  /** The logs with a direct write that could not be read, and why. */
-  readonly unverified: ReadonlyMap<number, string>
+  /** The incarnations with a direct write that could not be read, and why. */
+  readonly unverified: ReadonlyMap<ReadonlyLogManifest, string>
 }
 
 const LASTING: ReadonlySet<Edit["_tag"]> = new Set(["Promise", "Drop", "ReleaseKept", "Delete", "Noop"])
 
 class Replay {
   readonly torn = new Set<number>()
-  readonly unverified = new Map<number, string>()
+  readonly unverified = new Map<ReadonlyLogManifest, string>()
   readonly #parts: JournalParts
   readonly #manifest: Manifest
   readonly #from: number
@@ -94,7 +95,7 @@ class Replay {
     try {
       if (!secureDirectWrite(disk, topics, edit)) this.torn.add(logId)
     } catch (error) {
-      this.unverified.set(logId, damageIn(topics, error))
+      this.unverified.set(this.#manifest.log(logId), damageIn(topics, error))
     }
     return !this.torn.has(logId)
   }
