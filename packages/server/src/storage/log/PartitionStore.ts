@@ -10,7 +10,7 @@
  * pooled buffers. They stay unchanged until the read's leases (its holds on that memory) are released.
  */
 import { assert } from "@chronik-effect/core/base/Assert.ts"
-import type { Edit } from "@chronik-effect/core/log/Edit.ts"
+import type { Edit, SnapshotEntry } from "@chronik-effect/core/log/Edit.ts"
 import type { ReadonlyLeaderEpochs } from "@chronik-effect/core/log/LeaderEpochs.ts"
 import type { ReadonlyLogIndex } from "@chronik-effect/core/log/LogIndex.ts"
 import type { ReadonlyLogManifest } from "@chronik-effect/core/log/LogManifest.ts"
@@ -377,10 +377,16 @@ export class PartitionStore implements LogView {
     const { generation } = this.manifest
     const id = this.context.nextFileId()
     const discard = () => this.context.garbage.remove(snapshotPath(this, id))
-    return Effect.map(
-      Effect.onError(writeSnapshot(this, id), () => Effect.sync(discard)),
-      (snapshot) => void (this.offer({ _tag: "Snapshot", snapshot }, generation) || discard())
-    ).pipe(Effect.tapError((error) => Effect.sync(() => this.#releaseDeletedFiles(error))))
+    const offer = (snapshot: SnapshotEntry): void => {
+      // A newer snapshot may have overtaken this one, and the batches between the two may be deleted.
+      const isOutdated = snapshot.fromOffset < this.manifest.state.unsavedFrom
+      if (isOutdated || !this.offer({ _tag: "Snapshot", snapshot }, generation)) discard()
+    }
+    return writeSnapshot(this, id).pipe(
+      Effect.onError(() => Effect.sync(discard)),
+      Effect.map(offer),
+      Effect.tapError((error) => Effect.sync(() => this.#releaseDeletedFiles(error)))
+    )
   }
 
   /** On a full disk, deleted files cannot wait for a snapshot, because the snapshot waits for their space. */
