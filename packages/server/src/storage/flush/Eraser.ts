@@ -29,8 +29,9 @@ export const eraseDeleted = Effect.fnUntraced(function* (
   const open = wal.segments().at(-1)!
   if (open.endAddress > open.startAddress) {
     wal.endSegment()
-    // The record that this writes goes into the next segment, which seals the open one.
-    yield* journal.proven
+    // This record goes into the next segment, which seals the open one.
+    journal.record(0, { _tag: "Noop" })
+    yield* journal.durable
     // The segment is still open if other writes were in flight or no new segment was ready. Retry in an hour.
     if (wal.segments().at(-1)!.sequence === open.sequence) Queue.offerUnsafe(pending.deletions, undefined)
   }

@@ -37,6 +37,9 @@ export class Journal {
   readonly #manifest: Manifest
   #backlog: Array<{ readonly logId: number; readonly sequence: number; readonly bytes: Uint8Array }> = []
   #checkpointAddress: number
+  /** Counts the changes, including one for whatever recovery has replayed, and how many of them are proven. */
+  #changes = 1
+  #provenChanges = 0
   /** One checkpoint is written at a time, so that an older one never replaces a newer one. */
   readonly #checkpoints = Semaphore.makeUnsafe(1)
   readonly #stalls: Queue.Queue<void>
@@ -92,6 +95,7 @@ export class Journal {
   record(logId: number, edit: Edit): void {
     // Apply first, so that an edit that fails an assertion never reaches the WAL.
     this.#manifest.apply(logId, edit)
+    if (edit._tag !== "Noop") this.#changes++
     const { sequence } = this.#manifest
     this.#backlog.push({ logId, sequence, bytes: encodeEdit(sequence, edit) })
     if (this.#backlog.length === 1 && !this.drain()) Queue.offerUnsafe(this.#stalls, undefined)
@@ -124,14 +128,17 @@ export class Journal {
     RecordBatch.setBaseOffset(ring, at, baseOffset)
     RecordBatch.setPartitionLeaderEpoch(ring, at, epoch)
     log.append(ring, at, address, batch.length)
+    this.#changes++
     return address
   }
 
   /** Moves a batch to the head of the WAL. `batch` must not be a view of the WAL. Returns false if there is no space. */
   relocate(logId: number, batch: Uint8Array): boolean {
     const address = this.drain() ? this.#copyIn(this.#wal.relocate(logId, batch.length), batch) : -1
-    if (address >= 0) this.#manifest.log(logId).relocate(RecordBatch.baseOffset(batch, 0), address, batch.length)
-    return address >= 0
+    if (address < 0) return false
+    this.#manifest.log(logId).relocate(RecordBatch.baseOffset(batch, 0), address, batch.length)
+    this.#changes++
+    return true
   }
 
   /**
@@ -147,6 +154,7 @@ export class Journal {
   ): number {
     assert(this.#backlog.length === 0, "a direct write must not overtake an earlier edit")
     this.#manifest.apply(logId, edit)
+    this.#changes++
     const encoded = encodeEdit(this.#manifest.sequence, edit)
     Queue.offerUnsafe(this.#directWrites, undefined)
     return this.#copyIn(this.#wal.reserveDirect(logId, encoded.length, writeSequence, bytes, also), encoded)
@@ -171,9 +179,13 @@ export class Journal {
    * discards them, so the bytes that they have made obsolete may be deleted.
    */
   readonly proven: Effect.Effect<void, WalFailed> = Effect.gen({ self: this }, function* (this: Journal) {
+    const changes = this.#changes
+    // Retries on a full disk would otherwise use up the bytes that the WAL keeps for deletions.
+    if (changes === this.#provenChanges) return
     yield* this.durable
     this.record(0, { _tag: "Noop" })
     yield* this.durable
+    this.#provenChanges = Math.max(this.#provenChanges, changes)
   })
 
   /** Writes a checkpoint, unless the last one is at or beyond `address`. */
