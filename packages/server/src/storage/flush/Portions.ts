@@ -100,6 +100,8 @@ const flushOnce = Effect.fnUntraced(function* (
   let next = 0
   let total = 0
   const addSome = (): void => {
+    // Check in the same tick, because the fiber may have yielded since the caller's check.
+    if (isStale()) return
     const [from, before] = [next, total]
     while (
       next < count &&
