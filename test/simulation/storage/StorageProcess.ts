@@ -215,7 +215,7 @@ const buildLayers = Effect.fnUntraced(function* (around: Surroundings, failed: (
   const built = yield* Effect.provideService(Layer.build(layers), Wal, wal)
   flusher = Context.get(built, Flusher.Flusher)
   const stores = Context.get(built, PartitionStores.PartitionStores)
-  if (buffers.leased > 0) buffers = new SegmentFileBuffers()
+  if (buffers.leasedBytes > 0) buffers = new SegmentFileBuffers()
   Object.assign(stores.context, { buffers })
   return { wal, stores, flusher, cleaner: Context.get(built, LogCleaner.LogCleaner) }
 })

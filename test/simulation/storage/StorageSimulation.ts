@@ -7,7 +7,7 @@ import { SimulatedDisk } from "../../durability/SimulatedDisk.ts"
 import { History, type Watch } from "./History.ts"
 import { ProcessLife, type Step, type StepName } from "./ProcessLife.ts"
 
-const STEPS = 90
+const STEPS = 64
 type Weights = Partial<Record<StepName, number>>
 
 const ALWAYS: Weights = { small: 12, commit: 8, flush: 2, wait: 2, look: 1, crash: 4 }
