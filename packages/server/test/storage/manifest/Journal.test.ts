@@ -1,3 +1,4 @@
+import { WalRecordKind } from "@chronik-effect/core/wal/Block.ts"
 import { expect, it } from "@effect/vitest"
 import { Effect, Fiber, Logger } from "effect"
 import { TestClock } from "effect/testing"
@@ -103,3 +104,24 @@ it.effect.each(["space", "a checkpoint", "both at once"] as const)(
       yield* world.close
     }).pipe(Effect.provide(Logger.layer([])))
 )
+
+it("a small batch, copy or mark that would fit does not overtake a large edit that waits", () =>
+  run(
+    Effect.gen(function* () {
+      const world = yield* start(new DiskFaulty(1).service)
+      const { journal } = world.stores.context
+      const store = openStream(world, 1)
+      const batch = append(store, makeBatch({ records: 1, bytes: 1 }))!
+      // The WAL accepts only a limited number of bytes in one tick.
+      while (journal.drain()) journal.record(9, { _tag: "Drop", at: 1, kept: { name: "n".repeat(30_000), at: 1 } })
+      expect([append(store, batch.slice()), journal.relocate(1, batch), store.mark(1)]).toEqual([
+        undefined,
+        false,
+        false
+      ])
+      expect(world.wal.reserve(WalRecordKind.Mark, 1, 0, 0)).toBeGreaterThan(0)
+      yield* journal.durable
+      expect(append(store, batch.slice())).toBeDefined()
+      yield* world.close
+    })
+  ))
