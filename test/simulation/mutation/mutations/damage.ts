@@ -8,7 +8,7 @@ const PLAN = "core/src/controller/ReassignmentPlan.ts"
 const LOG = "server/src/storage/log"
 const silent = seenBy("a replica with an incomplete log makes no promise, even after a restart")
 const kept = seenBy("damaged files are kept until the copy is complete")
-const afterCrash = seenBy("a start after a crash finds missing and short files")
+const afterStop = seenBy("a start after a stop finds missing and short files")
 const position = seenBy("a replica that has lost its first and last file keeps its position")
 
 export const DAMAGE_MUTATIONS: ReadonlyArray<Mutation> = [
@@ -61,13 +61,13 @@ export const DAMAGE_MUTATIONS: ReadonlyArray<Mutation> = [
     'failure?.kind === "broken" || ',
     ""
   ),
-  seenBy("a start after a stop finds missing and short files")(
+  afterStop(
     "a start trusts the sizes in the checkpoint",
     `${LOG}/LogRecovery.ts`,
     "sizeOnDisk(disk, file.logPath)",
     "file.size"
   ),
-  afterCrash(
+  afterStop(
     "a start misses a gap between two files",
     `${LOG}/LogRecovery.ts`,
     'if (decision === "damage") problem',
