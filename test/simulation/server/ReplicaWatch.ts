@@ -62,7 +62,10 @@ export class ReplicaWatch {
       const watched = this.#watched.get(partition) ?? this.#begin(node, partition)
       this.#promises(watched.held, node, partition, replica)
       this.#commits(watched, node, partition)
-      watched.committed.cleanedOffset = Math.max(watched.committed.cleanedOffset, partition.store.manifest.state.cleanedOffset)
+      watched.committed.cleanedOffset = Math.max(
+        watched.committed.cleanedOffset,
+        partition.store.manifest.state.cleanedOffset
+      )
       // Damage has destroyed the end of this log. Like a lost disk, it still counts as holding the records.
       const hasLostEnd = partition.store.failure?.kind === "incomplete"
       watched.held.end = hasLostEnd ? Number.POSITIVE_INFINITY : replica.logEndOffset
@@ -72,7 +75,10 @@ export class ReplicaWatch {
 
   /** Returns the offset below which the replicas of a partition may differ because of compaction. */
   cleanedOffsetOf({ topicId, partition, store }: Partition): number {
-    return Math.max(store.manifest.state.cleanedOffset, this.#committed.get(`${topicId}/${partition}`)?.cleanedOffset ?? 0)
+    return Math.max(
+      store.manifest.state.cleanedOffset,
+      this.#committed.get(`${topicId}/${partition}`)?.cleanedOffset ?? 0
+    )
   }
 
   /** A node that is starting already replicates, but its replicas cannot be seen yet: their logs may end anywhere. */

@@ -37,9 +37,13 @@ export const STORAGE_MUTATIONS: ReadonlyArray<Mutation> = [
     [without(`${STORAGE}/flush/Portions.ts`, "store.manifest.generation !== generation ||")]
   ),
   mutation("an unproven direct write is not verified", RECOVERY, " && this.#verify(logId, edit)", ""),
-  mutation("the records after a torn direct write are applied", RECOVERY, "followsTorn: this.torn.has(logId)", "followsTorn: false", [
-    without(RECOVERY, "if (this.torn.has(logId)) return")
-  ]),
+  mutation(
+    "the records after a torn direct write are applied",
+    RECOVERY,
+    "followsTorn: this.torn.has(logId)",
+    "followsTorn: false",
+    [without(RECOVERY, "if (this.torn.has(logId)) return")]
+  ),
   mutation("a start writes no checkpoint after an unproven direct write", RECOVERY, " || replay.hasDecided", ""),
   mutation(
     "deleted records are removed before the producer snapshot covers them",

@@ -140,7 +140,10 @@ const startFindsIt =
       const paths = pathsOn(scene, 3)
       scene.must("its files are those of the leader", names(paths) === leaderNames)
       restart(scene, 3, how, () => harm(paths))
-      scene.until("it is rebuilt", () => (scene.partition(3, TOPIC)?.store.manifest.state.hostedAt ?? 0) > store.manifest.state.hostedAt)
+      scene.until(
+        "it is rebuilt",
+        () => (scene.partition(3, TOPIC)?.store.manifest.state.hostedAt ?? 0) > store.manifest.state.hostedAt
+      )
       mustHeal(scene, [3], 3)
     }
   }

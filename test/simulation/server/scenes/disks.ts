@@ -126,7 +126,8 @@ const givesWay = (how: "full" | "stalled") => (scene: Scene) => {
   scene.must("it does not name itself as the leader", told?.partitions[0]?.leaderId !== sick)
   disk.cure()
   rest(scene)
-  scene.until("it leads again", () => t().leader === sick)
+  // One slow fsync can cost it the election, and the controller tries again after 5 s.
+  scene.until("it leads again", () => t().leader === sick, 20_000)
   scene.must("it is the same process, without a problem", node.lives === 1 && problemsOf(node).length === 0)
 }
 
