@@ -9,7 +9,7 @@ import { append, SETTINGS } from "../../../packages/server/test/storage/log/Part
 import { SimulatedDisk } from "../../durability/SimulatedDisk.ts"
 import { by, marker, Replica, record } from "./ScriptedReplica.ts"
 import { DIRECT_BYTES_MIN } from "./StorageProcess.ts"
-import { openLog, readLog } from "./StoredLog.ts"
+import { openLog, readLog, TOPICS } from "./StoredLog.ts"
 
 /** The replica is added again: its log has nothing of the former one, also after a checkpoint and a crash. */
 const expectNewLog = (replica: Replica): void => {
@@ -40,8 +40,10 @@ describe("a replica that leaves the node", () => {
   it("loses no file if it leaves again after a crash has undone its removal", () => {
     const replica = Replica.on()
     replica.leaveAndReturn()
-    append(replica.store, record("undone", {}, DIRECT_BYTES_MIN))
-    const next = replica.crashed("killed")
+    replica.store.segments.makeDirectory()
+    replica.disk.service.syncDirectory(TOPICS)
+    const next = replica.crashed()
+    expect(next.store.manifest.state.incarnation).toBe(0)
     next.sweep(true, 1)
     next.leaveAndReturn()
     next.put(record("new", {}, DIRECT_BYTES_MIN))
