@@ -48,7 +48,7 @@ describe("a replica that leaves the node", () => {
     next.leaveAndReturn()
     next.put(record("new", {}, DIRECT_BYTES_MIN))
     next.turns()
-    expect(next.crashed().names()).toEqual(["new"])
+    expect(next.crashed("killed").names()).toEqual(["new"])
   })
 
   it("leaves nothing to its next log after a checkpoint that follows its removal at once", () => {
