@@ -35,9 +35,10 @@ const compare = (found: number | undefined, listed: number) =>
 /** Throws `StorageError` if the node lacks memory or descriptors. */
 export const openStore = (context: StoreContext, identity: PartitionIdentity, startup: Startup): PartitionStore => {
   const { disk } = context
-  const { state } = context.journal.log(identity.logId)
+  const manifest = context.journal.log(identity.logId)
+  const { state } = manifest
   const name = directoryName(identity, state.incarnation)
-  let problem = startup.unverified.get(identity.logId)
+  let problem = startup.unverified.get(manifest)
   const tolerateDamage = <A>(read: () => A): A | undefined => {
     try {
       return read()
@@ -71,8 +72,6 @@ export const openStore = (context: StoreContext, identity: PartitionIdentity, st
   const producerProblem = store.recoverProducers()
   if (producerProblem !== undefined) store.fail({ kind, reason: producerProblem })
 
-  // Never append to the last file of a failed replica. It may be short, or its unlisted bytes may be needed.
-  if (store.failure !== undefined) store.closeFile()
   if (names.size > 0) removeGarbage(store, names, sizes)
   if (store.manifest.awaitsSnapshot) store.saveProducers()
   if (store.logEndOffset > 0 && identity.settings().compacts) context.pending.uncleaned.add(identity.logId)
