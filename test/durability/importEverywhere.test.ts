@@ -11,6 +11,7 @@ import { readFileSync } from "node:fs"
 import { join } from "node:path"
 import { brotliDecompressSync, crc32 } from "node:zlib"
 import { ProducerState } from "@chronik-effect/core/log/ProducerState.ts"
+import { maxTimestamp } from "@chronik-effect/core/record/RecordBatch.ts"
 import { readWhole } from "@chronik-effect/server/io/Disk.ts"
 import { FORMAT } from "@chronik-effect/server/storage/directory/NodeFile.ts"
 import { readOldCheckpoint } from "@chronik-effect/server/storage/legacy/OldCheckpoint.ts"
@@ -89,6 +90,18 @@ it.each(Object.keys(IMAGES))("the %s disk keeps everything, wherever its import 
   }
   expect(crashes).toBeGreaterThan(20)
 })
+
+it.each(["relocated", "swap", "torn", "clean"])("the files of the %s disk get their timestamps", (name) =>
+  Effect.gen(function* () {
+    const { store } = yield* startImported(oldDisk(name).service, true)
+    expect(store.segments.files.length).toBeGreaterThan(0)
+    for (const file of store.segments.files) {
+      const timestamps: Array<number> = []
+      file.scan(file.start, (bytes, pos) => timestamps.push(maxTimestamp(bytes, pos)) > 0)
+      expect(file.entry.maxTimestamp).toBe(Math.max(...timestamps))
+    }
+  }).pipe(Effect.scoped, Effect.provide(Logger.layer([])), Effect.runPromise)
+)
 
 it("bytes and names that a killed process left in the page cache survive a power loss after the import", async () => {
   const files = filesOf("relocated")

@@ -109,7 +109,8 @@ export const measureFile = (
   endMax: number
 ): FileEntry => {
   const bytes = sizeOnDisk(context.disk, context.disk.join(directory, logName(baseOffset)))
-  const times = { firstTimestamp: -1, maxTimestamp: -1, maxTimestampOffset: baseOffset }
+  // These are upper bounds, which the scans below narrow.
+  const times = { firstTimestamp: -1, maxTimestamp: Number.MAX_SAFE_INTEGER, maxTimestampOffset: baseOffset }
   const whole = { baseOffset, id: 0, endOffset: endMax, size: bytes, ...times, isClosed: false }
   return withFile(context, directory, whole, (file) => {
     let [size, endOffset, firstTimestamp] = [0, baseOffset, -1]
