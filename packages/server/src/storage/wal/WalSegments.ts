@@ -41,6 +41,8 @@ export class WalSegments {
   /** The lowest live segment that is not sealed. */
   #unsealed: Segment
   #releasedCount = 0
+  /** Set while the directory's last change is not synced. A failed sync is repeated before any other name changes. */
+  #unsynced: { readonly spare: Segment | undefined } | undefined
 
   constructor(
     folder: WalFolder,
@@ -128,6 +130,7 @@ export class WalSegments {
 
   closeAll(): void {
     for (const { file } of [...this.#live, ...this.#spares, ...this.#free]) file.close()
+    this.#unsynced?.spare?.file.close()
   }
 
   /**
@@ -175,13 +178,13 @@ export class WalSegments {
    * directory is synced, a crash may keep a later rename and lose an earlier one.
    */
   readonly recycle = Effect.fnUntraced(function* (this: WalSegments, mayKeepFree: () => boolean) {
+    if (this.#unsynced !== undefined) return yield* this.#syncNames(this.#unsynced.spare)
     const segment = this.#live[0]!
     segment.staleBytes = Math.max(segment.staleBytes, segment.endAddress - segment.startAddress)
     const spare = yield* this.#unlessDeleted(segment, this.#retire(segment, mayKeepFree))
     this.#live.shift()
     this.#releasedCount--
-    yield* this.#syncNames()
-    if (spare !== undefined) this.#spares.push(spare)
+    yield* this.#syncNames(spare)
   })
 
   /** Turns a released segment into a spare and returns it, if one is needed. Otherwise frees or removes the file. */
@@ -193,20 +196,20 @@ export class WalSegments {
   })
 
   readonly makeSpare = Effect.fnUntraced(function* (this: WalSegments, mayUseReserve: boolean) {
+    if (this.#unsynced !== undefined) return yield* this.#syncNames(this.#unsynced.spare)
     const recycled = this.#free.at(-1)
     const spare = yield* recycled === undefined
       ? this.#create(mayUseReserve)
       : this.#unlessDeleted(recycled, this.#reuse(recycled))
     if (recycled !== undefined) this.#free.pop()
-    if (spare === undefined) return
-    yield* this.#syncNames()
-    this.#spares.push(spare)
+    if (spare !== undefined) yield* this.#syncNames(spare)
   })
 
   /** Removes an unfinished spare, because flushing and metadata need its space more. */
   dropSpare(): Effect.Effect<void, DiskError> {
     const spare = this.#spares.at(-1)
-    if (spare === undefined || spare.filled === this.#folder.segmentBytes) return Effect.void
+    const isKept = spare === undefined || spare.filled === this.#folder.segmentBytes || this.#unsynced !== undefined
+    if (isKept) return Effect.void
     return this.#remove(this.#spares.pop()!)
   }
 
@@ -253,9 +256,14 @@ export class WalSegments {
     })
   }
 
-  #syncNames(): Effect.Effect<void, DiskError> {
+  /** Makes the last rename or creation durable. Only then may the WAL use the `spare` that it has produced. */
+  #syncNames(spare: Segment | undefined): Effect.Effect<void, DiskError> {
     const { disk, directory, syncs } = this.#folder
-    return syncs ? diskCallback((done) => disk.syncDirectoryLater(directory, done)) : Effect.void
+    this.#unsynced = { spare }
+    return Effect.map(syncs ? diskCallback((done) => disk.syncDirectoryLater(directory, done)) : Effect.void, () => {
+      this.#unsynced = undefined
+      if (spare !== undefined) this.#spares.push(spare)
+    })
   }
 }
 
