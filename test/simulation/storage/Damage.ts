@@ -38,6 +38,8 @@ const remove = (disk: Files, path: string): void => {
 
 /** Damages one file. `mayLoseEnd` allows the file to be shortened or deleted. */
 export const damageFile = (disk: Files, path: string, random: Prng, mayLoseEnd = true): Damage => {
+  // Otherwise a power loss could bring back an older file of this name, which the repair would then corrupt.
+  disk.syncDirectory(parentOf(path))
   const bytes = contentOf(disk, path)
   // The unused part of a WAL segment is not worth many draws.
   const used = path.endsWith(".wal") ? bytes.findLastIndex((byte) => byte !== 0) + 1 : bytes.length

@@ -26,3 +26,14 @@ it("a file that is deleted while the flusher syncs others causes no error", () =
     "others:842 flushPartition:613 stop:744 look:678 small:263 flushPartition:192 truncateTail:295 flushPartition:649 small:418 large:44 start:155 others:706"
   expect(simulate(12105, parseSteps(steps))).toBeUndefined()
 })
+
+it("a recycled WAL segment is not emptied under its old name if its rename could not be synced", () => {
+  const steps =
+    "large:403 stop:963 small:377 stop:697 trouble:117 small:264 small:732 commit:880 large:838 look:686 crash:819 large:48 large:719 large:218"
+  expect(simulate(20645, parseSteps(steps))).toBeUndefined()
+})
+
+it("a transaction does not stay open after its unreadable marker was deleted", () => {
+  const steps = "large:792 stop:129 large:16 damage:83 large:477 commit:179 crash:363 start:387"
+  expect(simulate(21246, parseSteps(steps))).toBeUndefined()
+})

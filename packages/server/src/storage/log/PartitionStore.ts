@@ -26,7 +26,7 @@ import { NOT_DIRECT, writeDirect } from "./DirectWrites.ts"
 import { saveFailure } from "./FailureMarker.ts"
 import { type ColdRead, type Read, readCold, readWarm } from "./LogReader.ts"
 import { LogRolls } from "./LogRolls.ts"
-import { replayProducers, rewindProducers } from "./ProducerRecovery.ts"
+import { rebuildProducers, replayProducers, rewindProducers } from "./ProducerRecovery.ts"
 import {
   emptySnapshot,
   inlineSnapshot,
@@ -269,6 +269,10 @@ export class PartitionStore implements LogView {
       if (offset > this.logEndOffset) this.#clearProducers()
       this.#record({ _tag: "AdvanceStart", offset })
       this.producers.transactions.startAt(offset)
+      if (this.hasPartialProducers && offset >= this.#partialBelow) {
+        this.#partialBelow = 0
+        this.#notePartial(rebuildProducers(this))
+      }
       Queue.offerUnsafe(this.context.pending.deletions, undefined)
     }
     if (this.manifest.awaitsSnapshot) this.saveProducers()
@@ -407,7 +411,7 @@ export class PartitionStore implements LogView {
 
   /** A partial state is not saved while the unreadable batches are in the log, so that the next startup tries again. */
   get #needsSnapshot(): boolean {
-    return this.manifest.state.unsavedFrom < Number.POSITIVE_INFINITY && this.logStartOffset >= this.#partialBelow
+    return this.manifest.state.unsavedFrom < Number.POSITIVE_INFINITY && !this.hasPartialProducers
   }
 
   #notePartial(problem: string | undefined): string | undefined {

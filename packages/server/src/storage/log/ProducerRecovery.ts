@@ -72,7 +72,16 @@ export const replayProducers = (log: LogView, fromOffset: number): string | unde
   producers.transactions.startAt(Math.max(state.startOffset, state.cleanedOffset))
   if (readTo < state.endOffset)
     return problem ?? `The batch at offset ${readTo} in ${segments.directory} cannot be read.`
-  // Deleting unreadable records gives up their producer state. That must not go unnoticed, but blocks nothing.
+  if (firstError === undefined || fromOffset >= state.startOffset) return undefined
   log.failIfDamaged(firstError)
-  return undefined
+  return rebuildProducers(log)
+}
+
+/**
+ * Builds the state from the remaining batches alone, after unreadable batches were deleted. Those may have ended a
+ * transaction, which would otherwise stay open forever.
+ */
+export const rebuildProducers = (log: LogView): string | undefined => {
+  log.producers.clear()
+  return replayProducers(log, log.manifest.state.startOffset)
 }
