@@ -7,6 +7,7 @@ import { NodeHealth } from "@chronik-effect/server/observe/NodeHealth.ts"
 import { Partitions } from "@chronik-effect/server/replication/Partitions.ts"
 import { Scrub } from "@chronik-effect/server/storage/cleaning/Scrub.ts"
 import { PartitionStores } from "@chronik-effect/server/storage/log/PartitionStores.ts"
+import { Wal } from "@chronik-effect/server/storage/wal/Wal.ts"
 import { Context, Effect } from "effect"
 import { deleteFile, flipBit, shortenFile } from "../FileDamage.ts"
 import { imageAt } from "../ServerWiping.ts"
@@ -197,6 +198,10 @@ const keptUntilCopied = (scene: Scene): void => {
   leader.disk.reject = (operation, path) =>
     operation === "read" && path === paths[3] ? "ENOMEM" : reject(operation, path)
   scene.until("the replica is dropped, and its files are kept", () => keptOn(scene, 2).length === 1)
+  // The crash keeps the drop, but the node has not yet saved that its metadata entry is committed.
+  const wal = Context.get(scene.cluster.node(2).services!, Wal)
+  const droppedAt = wal.endAddress()
+  scene.until("the drop is durable", () => wal.durableAddress() >= droppedAt)
   for (const how of ["crash", "stop"] as const) {
     restart(scene, 2, how)
     scene.pass(1_000)
@@ -256,7 +261,8 @@ const lastCopies =
     scene.pass(3_000)
     for (const node of replicas) {
       mustFail(scene, node)
-      scene.must("no file is moved", paths.every(scene.cluster.node(node).disk.service.exists))
+      scene.must("the replica is not dropped", pathsOn(scene, node).join() === paths.join())
+      scene.must("no file is removed", paths.every(scene.cluster.node(node).disk.service.exists))
     }
     scene.finish("a write", send(scene, RECORDS))
     mustRead(scene, 0, 2)
