@@ -9,7 +9,6 @@ import { ownedBatches } from "@chronik-effect/core/peer/ReplicaCodec.ts"
 import { NO_PRODUCER_ID, partitionLeaderEpoch, producerId } from "@chronik-effect/core/record/RecordBatch.ts"
 import type { Batch } from "@chronik-effect/core/replication/AppendRequest.ts"
 import type { RecoveredReplica } from "@chronik-effect/core/replication/Assignment.ts"
-import type { OffsetAndEpoch } from "@chronik-effect/core/replication/OffsetAndEpoch.ts"
 import type { ReplicaWrite } from "@chronik-effect/core/replication/Output.ts"
 import { monotonicMicros } from "../io/EventLoopTick.ts"
 import type { Recorder } from "../observe/Recorder.ts"
@@ -134,7 +133,7 @@ export class ReplicaWriter {
       case "Truncate":
         return edit(
           () => store.truncateTo(write.to.offset, write.to.epoch),
-          () => this.#fillTo(write.to)
+          () => this.#fillTo(write.to.offset)
         )
       case "Reset":
         return edit(() => store.reset(write.to.offset, write.to.epoch, write.unclean, write.state))
@@ -179,11 +178,11 @@ export class ReplicaWriter {
 
   /**
    * Completes a truncation. A truncation point inside a compacted range removes the whole filler batch that covers the
-   * range, so a new filler is appended up to that point.
+   * range, so a new filler is appended up to that point. It has the epoch of its first offset, which reads verify.
    */
-  #fillTo({ epoch, offset }: OffsetAndEpoch): boolean {
-    const store = this.#store
-    return store.logEndOffset >= offset || this.#appendOne(filler(store.logEndOffset, offset, epoch), 0)
+  #fillTo(offset: number): boolean {
+    const { logEndOffset, epochs } = this.#store
+    return logEndOffset >= offset || this.#appendOne(filler(logEndOffset, offset, epochs.epochAt(logEndOffset)), 0)
   }
 
   /** Appends a batch exactly as it is in the leader's log. Its bytes already contain the offsets and the epoch. */
