@@ -54,6 +54,8 @@ export const openStore = (context: StoreContext, identity: PartitionIdentity, st
   let { unnamedFrom } = state
   for (const one of names) unnamedFrom = Math.max(unnamedFrom, baseOffsetIn(one) + 1)
   const store = new PartitionStore(identity, context, new Segments(context, name, state.files, unnamedFrom))
+  // A crash between a truncation and its filler leaves the epochs that started within the filler.
+  store.truncateTo(state.endOffset, store.epochs.epochAt(state.endOffset))
   if (names.has(FAILURE_MARKER)) store.fail(savedFailure(store))
 
   const sizes = new Map<SegmentFile, number | undefined>()
