@@ -93,6 +93,8 @@ export function openLog(
     if (last === undefined) free.push(renameAsFree(folder, segment))
     else live.push({ ...segment, endAddress: last.end, sealed: true })
   }
+  // An earlier run may not have used fsync. The last segment was synced together with its unproven blocks.
+  for (const { file, endAddress } of live.slice(0, -1)) if (syncs && endAddress > (expectedEnd ?? 0)) file.datasyncNow()
   live.push(makeHead(folder, Math.max(-1, ...all.map(({ sequence }) => sequence)) + 1, free.pop()))
   // This also syncs the directory, so the new file names are durable before any block is written to those files.
   writeSalt(folder, salt)
