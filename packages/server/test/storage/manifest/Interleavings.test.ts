@@ -1,12 +1,18 @@
 /** Orders of events that random crashes rarely reach: background work that finishes late, and faults that combine. */
+import { buildBatch } from "@chronik-effect/core/record/BatchBuilder.ts"
 import { readWhole, writeWhole } from "@chronik-effect/server/io/Disk.ts"
+import { Recorder } from "@chronik-effect/server/observe/Recorder.ts"
+import { PartitionState } from "@chronik-effect/server/replication/PartitionState.ts"
+import { ReplicaWriter } from "@chronik-effect/server/replication/ReplicaWriter.ts"
+import { ReplicaWrites } from "@chronik-effect/server/replication/ReplicaWrites.ts"
 import { CHECKPOINT_FILE } from "@chronik-effect/server/storage/directory/Entries.ts"
 import { flushBelow } from "@chronik-effect/server/storage/flush/Portions.ts"
 import type { PartitionStore } from "@chronik-effect/server/storage/log/PartitionStore.ts"
-import { Effect, Fiber, Scheduler } from "effect"
-import { expect, it } from "vitest"
+import { Effect, Fiber, Queue, Scheduler } from "effect"
+import { describe, expect, it } from "vitest"
 import { run, until } from "../../replication/PartitionHarness.ts"
 import { DiskFaulty } from "../../support/DiskFaulty.ts"
+import { COMPACTS, cleanerOf } from "../cleaning/CleanerWorld.ts"
 import {
   append,
   appendWaiting,
@@ -19,6 +25,7 @@ import {
   SETTINGS,
   start
 } from "../log/PartitionStoreWorld.ts"
+import { recoveredOf, startNode, writeAll } from "../wal/WalHarness.ts"
 
 const DIRECT = 20_000
 const LASTING = { ...SETTINGS, segmentBytes: 50_000, producerExpirationMs: Number.MAX_SAFE_INTEGER }
@@ -161,5 +168,61 @@ it("a truncation between any two steps of a flush does not fail the replica", ()
         expect([store.failure, store.logEndOffset, store.segments.files]).toEqual([undefined, 0, []])
         yield* store.context.wal.awaitDurable
       }
+    })
+  ))
+
+describe("a truncation inside a compacted range that spans the start of an epoch", () => {
+  /** Returns a log whose offsets 0 to 5 are one filler, in which epoch 2 starts at offset 3. */
+  const compacted = Effect.gen(function* () {
+    const disk = new DiskFaulty(1)
+    const world = yield* Effect.acquireRelease(start(disk.service), ({ close }) => close)
+    const store = openStream(world, 1, COMPACTS)
+    const record = { timestamp: 1000, key: Uint8Array.of(1), value: Uint8Array.of(1) }
+    world.flusher.start()
+    for (const epoch of [1, 1, 1, 2, 2, 2, 2]) append(store, buildBatch([record]), epoch)
+    yield* world.flusher.flushNow(store)
+    yield* (yield* cleanerOf(world)).round
+    expect(store.segments.files[0]!.locate(4).baseOffset).toBe(0)
+    return { disk, world, store }
+  })
+
+  it("leaves a log that can be read after a restart", () =>
+    run(
+      Effect.gen(function* () {
+        const { disk, world, store } = yield* compacted
+        const config = { leaderEpoch: 2, replicas: 3, inSyncReplicas: 3, settings: COMPACTS }
+        const writes = new ReplicaWrites(world.wal, yield* Queue.unbounded<void>(), () => {})
+        const state = new PartitionState(store, config, world.wal, () => 1000)
+        const writer = new ReplicaWriter(state, { writes, recorder: new Recorder() }, (queued) => writer.run(queued))
+        writer.write(1, { _tag: "Truncate", to: { epoch: 2, offset: 4 } })
+        yield* world.close
+        const next = (yield* nodeOn(disk)).store
+        expect([next.read(0, 4, 1e6, true).nextOffset, next.epochs.toPairs()]).toEqual([4, [1, 0, 2, 3]])
+      })
+    ))
+
+  it("leaves no epoch beyond the log end if a crash loses the new filler", () =>
+    run(
+      Effect.gen(function* () {
+        const { disk, world, store } = yield* compacted
+        store.truncateTo(4, 2)
+        yield* world.wal.awaitDurable
+        const next = (yield* nodeOn(disk.image(1))).store
+        expect([next.logEndOffset, next.epochs.toPairs()]).toEqual([0, [1, 0]])
+      })
+    ))
+})
+
+it("a durable run keeps its records in a power failure that follows a run without fsync", () =>
+  run(
+    Effect.gen(function* () {
+      const disk = new DiskFaulty(1)
+      const unsafe = yield* startNode(disk.service, { durability: "unsafe-no-fsync" })
+      yield* writeAll(unsafe, 0, 19, 2_000)
+      yield* unsafe.close
+      const durable = yield* Effect.acquireRelease(startNode(disk.service), ({ close }) => close)
+      yield* writeAll(durable, 20, 20, 100)
+      const next = yield* Effect.acquireRelease(startNode(disk.image(1).service), ({ close }) => close)
+      expect(recoveredOf(next)).toEqual(Array.from({ length: 21 }, (_, i) => i))
     })
   ))
