@@ -159,7 +159,11 @@ it("a truncation between any two steps of a flush does not fail the replica", ()
       const { store } = yield* nodeOn(new DiskFaulty(1))
       for (let steps = 0, isFlushed = false; !isFlushed; steps++) {
         for (let i = 0; i < 5; i++) append(store, makeBatch({ records: 1, bytes: 10 }))
-        const stepwise = Effect.provideService(flushBelow(store, () => 5), Scheduler.MaxOpsBeforeYield, 3)
+        const stepwise = Effect.provideService(
+          flushBelow(store, () => 5),
+          Scheduler.MaxOpsBeforeYield,
+          3
+        )
         const flush = yield* Effect.forkChild(stepwise)
         for (let i = 0; i < steps; i++) yield* Effect.yieldNow
         isFlushed = store.index.size === 0
