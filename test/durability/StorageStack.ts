@@ -126,8 +126,10 @@ export const countDirectBytes = (disk: SimulatedDisk): ((stack: StorageStack) =>
 }
 
 /** Returns the paths in `topics/` that no manifest lists, once the garbage has been removed. */
-export const unlistedPaths = Effect.fnUntraced(function* ({ stores }: StorageStack) {
+export const unlistedPaths = Effect.fnUntraced(function* ({ stores, flusher }: StorageStack) {
   const { disk, directory, garbage } = stores.context
+  // A file that is being written is not listed yet. The flusher's current round may have missed the latest requests.
+  yield* Effect.andThen(flusher.idle, flusher.idle)
   garbage.hurry()
   while (garbage.size > 0) yield* Effect.yieldNow
   const listed = new Set<string>()

@@ -71,7 +71,6 @@ const oneLife = Effect.fnUntraced(function* (options: LifeOptions) {
       stack.begin()
       yield* runScript({ stack, promises, random, isAlive }, options.steps)
       if (options.number > 2) {
-        yield* stack.flusher.idle
         const unlisted = yield* unlistedPaths(stack)
         if (unlisted.length > 0) throw new Violation(`${unlisted.join(", ")} are never removed`)
       }

@@ -64,7 +64,6 @@ it("a snapshot of batches lost in a crash is not used after the log has grown pa
         const stack = yield* begin(left, promises)
         const { snapshot, endOffset } = stack.partitions.findById(TOPIC, 0)!.store.manifest.state
         expect(snapshot?.endOffset ?? 0).toBeLessThanOrEqual(endOffset)
-        yield* stack.flusher.idle
         expect(yield* unlistedPaths(stack)).toEqual([])
         // Other records take the offsets of the lost records.
         yield* produce(left, stack, promises, -1, 4)
