@@ -5,7 +5,7 @@ import { attempt } from "@chronik-effect/server/storage/segment/StorageError.ts"
 import { Effect } from "effect"
 import { LOSSES, type SimulatedDisk } from "../../durability/SimulatedDisk.ts"
 import { damageFile, deleteDirectory, isData } from "./Damage.ts"
-import { afflict } from "./DiskTrouble.ts"
+import { afflict, isWalSegment } from "./DiskTrouble.ts"
 import type { History, Watch } from "./History.ts"
 import { checkSameManifest, listedFiles, plainManifest } from "./ManifestCheck.ts"
 import { DATA, StorageProcess } from "./StorageProcess.ts"
@@ -60,6 +60,7 @@ export class ProcessLife {
   #doom: { readonly random: Prng; operations: number } | undefined
   #pace: Prng
   #hasSeenEio = false
+  #hasCheckpointed = false
   /** The paths that the manifest has listed during this process. */
   readonly #listed = new Set<string>()
 
@@ -82,9 +83,9 @@ export class ProcessLife {
     disk.later = (operation, done) =>
       process.loop.after(turnsOf(operation, isOfWal && history.hasSlowWal, this.#pace), done)
     disk.onOperation = (operation, path) => {
-      isOfWal = path.endsWith(".wal")
+      isOfWal = isWalSegment(path)
       watch.disk?.(`    ${operation} ${path}`)
-      this.#watchNames(operation, path)
+      this.#observe(operation, path)
       if (this.#doom !== undefined && this.#doom.operations-- === 0) this.#end(this.#doom.random)
     }
     afflict(
@@ -107,10 +108,19 @@ export class ProcessLife {
     )
   }
 
-  /** Checks that no name is used twice. Storage removes a listed file only once its listing is durable. */
-  #watchNames(operation: DiskOperation, path: string): void {
+  /** Counts cases, and checks that no name is used twice. Storage removes a listed file only once its listing is durable. */
+  #observe(operation: DiskOperation, path: string): void {
     const { usedNames } = this.#history
-    if (operation === "remove" && (this.#listed.has(path) || /topics\/[^/]+$/.test(path))) usedNames.add(path)
+    if (
+      operation === "remove" &&
+      (this.#listed.has(path) || [...usedNames].some((name) => name.startsWith(`${path}/`)))
+    )
+      usedNames.add(path)
+    if (this.#run === undefined && operation === "write" && path.endsWith(".log"))
+      this.#history.reached("recovery: an unproven direct write is kept")
+    this.#hasCheckpointed ||= operation === "rename" && path.includes("checkpoint")
+    if (operation === "truncate" && path.endsWith(".log"))
+      this.#history.reached("garbage: the end of a file is trimmed")
     if (operation !== "open" && operation !== "makeDirectory") return
     if (usedNames.has(path)) this.#process.fail(`a name is used again: ${path}`)
     if (path.endsWith(".snapshot")) this.#history.reached("log: a producer snapshot goes to a file")
@@ -144,6 +154,9 @@ export class ProcessLife {
         checkSameManifest(stoppedWith, plainManifest(layers))
         history.reached("check: a clean restart keeps the manifest")
       }
+      if (this.#hasCheckpointed) history.reached("recovery: a direct write is verified or torn")
+      const { tornBytes } = layers.wal.recovered
+      if (tornBytes > 0) history.reached("recovery: a torn WAL block is discarded")
       return attempt(() => new StorageRun(history, this.#process, layers, this.#disk))
     })
     const started = this.#process.run("the start", Effect.result(opened))

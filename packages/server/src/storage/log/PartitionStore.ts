@@ -10,7 +10,7 @@
  * pooled buffers. They stay unchanged until the read's leases (its holds on that memory) are released.
  */
 import { assert } from "@chronik-effect/core/base/Assert.ts"
-import type { Edit } from "@chronik-effect/core/log/Edit.ts"
+import type { Edit, SnapshotEntry } from "@chronik-effect/core/log/Edit.ts"
 import type { ReadonlyLeaderEpochs } from "@chronik-effect/core/log/LeaderEpochs.ts"
 import type { ReadonlyLogIndex } from "@chronik-effect/core/log/LogIndex.ts"
 import type { ReadonlyLogManifest } from "@chronik-effect/core/log/LogManifest.ts"
@@ -26,7 +26,7 @@ import { NOT_DIRECT, writeDirect } from "./DirectWrites.ts"
 import { saveFailure } from "./FailureMarker.ts"
 import { type ColdRead, type Read, readCold, readWarm } from "./LogReader.ts"
 import { LogRolls } from "./LogRolls.ts"
-import { replayProducers, rewindProducers } from "./ProducerRecovery.ts"
+import { rebuildProducers, replayProducers, rewindProducers } from "./ProducerRecovery.ts"
 import {
   emptySnapshot,
   inlineSnapshot,
@@ -269,6 +269,10 @@ export class PartitionStore implements LogView {
       if (offset > this.logEndOffset) this.#clearProducers()
       this.#record({ _tag: "AdvanceStart", offset })
       this.producers.transactions.startAt(offset)
+      if (this.hasPartialProducers && offset >= this.#partialBelow) {
+        this.#partialBelow = 0
+        this.#notePartial(rebuildProducers(this))
+      }
       Queue.offerUnsafe(this.context.pending.deletions, undefined)
     }
     if (this.manifest.awaitsSnapshot) this.saveProducers()
@@ -377,10 +381,16 @@ export class PartitionStore implements LogView {
     const { generation } = this.manifest
     const id = this.context.nextFileId()
     const discard = () => this.context.garbage.remove(snapshotPath(this, id))
-    return Effect.map(
-      Effect.onError(writeSnapshot(this, id), () => Effect.sync(discard)),
-      (snapshot) => void (this.offer({ _tag: "Snapshot", snapshot }, generation) || discard())
-    ).pipe(Effect.tapError((error) => Effect.sync(() => this.#releaseDeletedFiles(error))))
+    const offer = (snapshot: SnapshotEntry): void => {
+      // A newer snapshot may have overtaken this one, and the batches between the two may be deleted.
+      const isOutdated = snapshot.fromOffset < this.manifest.state.unsavedFrom
+      if (isOutdated || !this.offer({ _tag: "Snapshot", snapshot }, generation)) discard()
+    }
+    return writeSnapshot(this, id).pipe(
+      Effect.onError(() => Effect.sync(discard)),
+      Effect.map(offer),
+      Effect.tapError((error) => Effect.sync(() => this.#releaseDeletedFiles(error)))
+    )
   }
 
   /** On a full disk, deleted files cannot wait for a snapshot, because the snapshot waits for their space. */
@@ -401,7 +411,7 @@ export class PartitionStore implements LogView {
 
   /** A partial state is not saved while the unreadable batches are in the log, so that the next startup tries again. */
   get #needsSnapshot(): boolean {
-    return this.manifest.state.unsavedFrom < Number.POSITIVE_INFINITY && this.logStartOffset >= this.#partialBelow
+    return this.manifest.state.unsavedFrom < Number.POSITIVE_INFINITY && !this.hasPartialProducers
   }
 
   #notePartial(problem: string | undefined): string | undefined {
@@ -423,6 +433,8 @@ export class PartitionStore implements LogView {
     if (this.deleted || !isWorse(failure, this.#failure)) return
     this.#failure = failure
     saveFailure(this, failure)
+    // Never append to the last file of a failed replica. It may be short or deleted, or have unlisted records.
+    this.closeFile()
     this.context.report(
       `The replica of ${this.identity.topic}-${this.identity.partition} has failed. ${failure.reason}`
     )
