@@ -2,7 +2,7 @@
  * The names of a log's directory and files. A name that the manifest has listed is never used again, so nothing is
  * renamed, and old files can be removed at any later time.
  *
- * - Directory: `<topic>-<partition>.<topic id>`, with `.<incarnation>` after the replica has been dropped once.
+ * - Directory: `<topic>-<partition>.<topic id>`, with `.incarnation-<n>` after the replica has been dropped once.
  * - Segment: `<base offset, 20 digits>.log`, `.index` and `.timeindex`, with `.<id>` before the suffix if the base
  *   offset has been used before.
  * - Producer snapshot: `producers.<id>.snapshot`.
@@ -35,13 +35,13 @@ export interface LogNames {
 
 /** The topic name is only for people, so it is shortened if the whole name would be too long. */
 export const directoryName = ({ topic, partition, topicId }: PartitionName, incarnation: number): string => {
-  const rest = `-${partition}.${topicId}${incarnation === 0 ? "" : `.${incarnation}`}`
+  const rest = `-${partition}.${topicId}${incarnation === 0 ? "" : `.incarnation-${incarnation}`}`
   return topic.slice(0, NAME_BYTES_MAX - rest.length) + rest
 }
 
 /** Returns the partition and the incarnation in a directory's name, if that is not its first incarnation. */
 export const incarnationIn = (name: string): { readonly key: string; readonly incarnation: number } | undefined => {
-  const [, key, incarnation] = /-(\d+\.[\w-]{22})\.(\d+)$/.exec(name) ?? []
+  const [, key, incarnation] = /-(\d+\.[\w-]{22})\.incarnation-(\d+)$/.exec(name) ?? []
   return key === undefined ? undefined : { key, incarnation: Number(incarnation) }
 }
 
@@ -62,4 +62,4 @@ const OTHER_FILES =
 /** Returns whether a broker created this file or directory. Other names belong to the operator, and are left alone. */
 export const isOwnFile = (name: string): boolean => baseOffsetIn(name) >= 0 || OTHER_FILES.test(name)
 export const isOwnDirectory = (name: string): boolean =>
-  /^.+-\d+\.[\w-]{22}(?:\.\d+)?$|^\d+\.\d+\.damaged$|\.deleted$/.test(name)
+  /^.+-\d+\.[\w-]{22}(?:\.incarnation-\d+)?$|^\d+\.\d+\.damaged$|\.deleted$/.test(name)

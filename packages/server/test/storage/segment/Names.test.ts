@@ -35,7 +35,7 @@ it("a name that has always fit stays unchanged, because its directory may exist"
     if (whole.length <= 255) expect(nameOf(topic, partition, ID)).toBe(whole)
   }
   expect(nameOf("orders", 3, ID)).toBe(`orders-3.${ID}`)
-  expect(nameOf("orders", 3, ID, 2)).toBe(`orders-3.${ID}.2`)
+  expect(nameOf("orders", 3, ID, 2)).toBe(`orders-3.${ID}.incarnation-2`)
 })
 
 it("names that are equal once shortened, and partitions of one topic, do not collide", () => {
@@ -52,5 +52,7 @@ it("the broker recognizes its own files, and no others", () => {
   }
   expect(isOwnFile(snapshotName(4096))).toBe(true)
   expect(["notes.txt", "00000000000000000007.log.bak", "replica-failed.json"].filter(isOwnFile)).toEqual([])
-  expect(["lost+found", "1.40.salvaged", `orders-3.${ID}.bak`].filter(isOwnDirectory)).toEqual([])
+  expect(
+    ["lost+found", "1.40.salvaged", `orders-3.${ID}.bak`, `orders-3.${ID}.20261226`].filter(isOwnDirectory)
+  ).toEqual([])
 })
