@@ -36,6 +36,9 @@ const remove = (disk: Files, path: string): void => {
   disk.syncDirectory(parentOf(path))
 }
 
+/** Returns whether a deleted segment file exists again. It was garbage then, and its name was free for a new file. */
+const isReused = (disk: Files, path: string): boolean => path.endsWith(".log") && disk.exists(path)
+
 /** Damages one file. `mayLoseEnd` allows the file to be shortened or deleted. */
 export const damageFile = (disk: Files, path: string, random: Prng, mayLoseEnd = true): Damage => {
   // Otherwise a power loss could bring back an older file of this name, which the repair would then corrupt.
@@ -48,7 +51,8 @@ export const damageFile = (disk: Files, path: string, random: Prng, mayLoseEnd =
     mayLoseEnd ? (["flipped bit", "flipped bit", "shortened", "deleted"] as const) : (["flipped bit"] as const)
   )
   const damage = (detail: string, from: number, to: number): Damage => {
-    const repair = (later: Files) => (kind === "deleted" || later.exists(path)) && put(later, path, bytes, from, to)
+    const isNeeded = (later: Files) => (kind === "deleted" ? !isReused(later, path) : later.exists(path))
+    const repair = (later: Files) => isNeeded(later) && put(later, path, bytes, from, to)
     return { kind, paths: [path], detail: `${path} ${detail}`, repair }
   }
   if (kind === "deleted") {
@@ -73,7 +77,7 @@ export const deleteDirectory = (disk: Files, directory: string): Damage => {
   const backup = paths.filter(isData).map((path) => ({ path, bytes: contentOf(disk, path) }))
   remove(disk, directory)
   const repair = (later: Files) => {
-    for (const { path, bytes } of backup) put(later, path, bytes, 0, bytes.length)
+    for (const { path, bytes } of backup) if (!isReused(later, path)) put(later, path, bytes, 0, bytes.length)
   }
   return { kind: "deleted directory", paths, detail: `${directory} is deleted`, repair }
 }

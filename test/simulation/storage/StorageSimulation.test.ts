@@ -37,3 +37,9 @@ it("a transaction does not stay open after its unreadable marker was deleted", (
   const steps = "large:792 stop:129 large:16 damage:83 large:477 commit:179 crash:363 start:387"
   expect(simulate(21246, parseSteps(steps))).toBeUndefined()
 })
+
+it("a wrong entry in the middle of an index does not fail the replica", () => {
+  const steps =
+    "small:818 small:597 small:870 large:839 move:120 small:624 large:970 move:56 large:867 small:752 commit:325 flush:826 others:152 start:299 damage:853"
+  expect(simulate(42686, parseSteps(steps))).toBeUndefined()
+})

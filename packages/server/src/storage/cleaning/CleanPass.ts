@@ -139,9 +139,9 @@ const collectDirtyKeys = Effect.fnUntraced(function* (
     if (file.isRemoved) return undefined
     if (file.endOffset <= plan.dirtyFrom || isFull) continue
     const from = Math.max(plan.dirtyFrom, file.baseOffset)
-    const scanStart = yield* attempt(() => file.scanStart(from))
-    pass.bytesRead += file.size - scanStart.position
-    const isComplete = yield* walkBatches(file, scanStart, pass, (bytes, pos) => {
+    const start = yield* attempt(() => file.locate(from))
+    pass.bytesRead += file.size - start.position
+    const isComplete = yield* walkBatches(file, start, pass, (bytes, pos) => {
       const end = RecordBatch.endOffset(bytes, pos)
       if (end <= plan.dirtyFrom) return undefined
       return pass.work.run(gatherKeys(bytes, pos, keys, transactions, DECOMPRESSED_BYTES_MAX), (gathered) => {

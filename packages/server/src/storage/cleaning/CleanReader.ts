@@ -11,7 +11,7 @@ import * as RecordBatch from "@chronik-effect/core/record/RecordBatch.ts"
 import { Effect } from "effect"
 import type { DiskError } from "../../io/Disk.ts"
 import { type CleanWork, SLICE_MICROS, type VisitResult } from "../log/CleanWork.ts"
-import { batchSizeAt, type ScanStart, type SegmentFile } from "../segment/SegmentFile.ts"
+import { batchSizeAt, type SegmentFile } from "../segment/SegmentFile.ts"
 import { BUFFER_BYTES, type PooledBuffer } from "../segment/SegmentFileBuffers.ts"
 import { attempt, type StorageError } from "../segment/StorageError.ts"
 
@@ -22,6 +22,8 @@ const BATCH_BYTES_MAX = 4 * MAX_MESSAGE_BYTES_LIMIT
 const BATCHES_PER_SLICE = 1_000
 
 const PAUSE: Exclude<VisitResult, undefined> = Effect.as(Effect.yieldNow, undefined)
+
+type BatchStart = { readonly position: number; readonly baseOffset: number }
 
 /** Sleeps as needed to stay below a rate in bytes per second. */
 export interface Throttle {
@@ -43,11 +45,11 @@ export type Visit = (bytes: Uint8Array, pos: number, size: number) => VisitResul
 /** Visits the batches of a file. Returns false if the file was truncated or removed during the walk. */
 export const walkBatches = Effect.fnUntraced(function* (
   file: SegmentFile,
-  scanStart: ScanStart,
+  start: BatchStart,
   { throttle, work }: Pace,
   visit: Visit
 ): Effect.fn.Return<boolean, DiskError | StorageError> {
-  const walk = new Walk(file, scanStart, work, visit)
+  const walk = new Walk(file, start, work, visit)
   const { size } = file
   const isChanged = () => file.isRemoved || file.size < size
   return yield* Effect.gen(function* () {
@@ -73,19 +75,17 @@ class Walk {
   readonly #file: SegmentFile
   readonly #work: CleanWork
   readonly #visit: Visit
-  readonly #firstBatchLastOffset: number
   #expectedOffset: number
   #buffer: PooledBuffer
   #length = 0
   #pos = 0
 
-  constructor(file: SegmentFile, scanStart: ScanStart, work: CleanWork, visit: Visit) {
+  constructor(file: SegmentFile, start: BatchStart, work: CleanWork, visit: Visit) {
     this.#file = file
     this.#work = work
     this.#visit = visit
-    this.#position = scanStart.position
-    this.#expectedOffset = scanStart.baseOffset
-    this.#firstBatchLastOffset = scanStart.lastOffset
+    this.#position = start.position
+    this.#expectedOffset = start.baseOffset
     this.#buffer = file.context.buffers.lease(BUFFER_BYTES)
   }
 
@@ -155,9 +155,7 @@ class Walk {
   #sizeAt(pos: number): number {
     const { bytes } = this.#buffer
     const size = batchSizeAt(bytes, pos, this.#expectedOffset, this.#file.size - this.#position - pos)
-    const isExpectedBatch =
-      this.#expectedOffset >= 0 || RecordBatch.lastOffset(bytes, pos) === this.#firstBatchLastOffset
-    if (size > 0 && isExpectedBatch) return size
+    if (size > 0) return size
     throw this.#file.damaged(`there is no valid next batch at position ${this.#position + pos}`)
   }
 

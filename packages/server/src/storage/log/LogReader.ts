@@ -15,7 +15,7 @@ import { Effect } from "effect"
 import type { DiskError } from "../../io/Disk.ts"
 import type { Lease } from "../../io/Slabs.ts"
 import type { FileSpan } from "../segment/FileSpan.ts"
-import { batchSizeAt, type SegmentFile } from "../segment/SegmentFile.ts"
+import { batchSizeAt, type ScanStart, type SegmentFile } from "../segment/SegmentFile.ts"
 import { BUFFER_BYTES, type PooledBuffer } from "../segment/SegmentFileBuffers.ts"
 import { attempt, StorageError, storageError } from "../segment/StorageError.ts"
 import type { LogView } from "./StoreContext.ts"
@@ -168,7 +168,8 @@ class FileScan {
   readonly #read: Draft
   readonly #plan: ColdRead
   readonly #endOffset: number
-  readonly #firstBatchLastOffset: number
+  #start: ScanStart
+  /** The base offset of the next batch, or -1 before the batch that an index entry points to. */
   #expected: number
   /** The position and length of the next chunk. */
   #position: number
@@ -184,7 +185,7 @@ class FileScan {
     const scanStart = file.scanStart(read.nextOffset)
     this.#position = scanStart.position
     this.#expected = scanStart.baseOffset
-    this.#firstBatchLastOffset = scanStart.lastOffset
+    this.#start = scanStart
     if (scanStart.baseOffset === read.nextOffset) this.#want = this.#chunkSize(0)
     // Read only the header, to skip a large batch.
     else if (file.indexGapBytes(read.nextOffset) > STEPPED_BYTES_MIN)
@@ -235,6 +236,7 @@ class FileScan {
     const read = this.#read
     const available = this.#file.size - this.#position
     const requestedBytes = this.#want
+    if (this.#expected < 0 && !this.#isIndexedBatch(bytes, length, available)) return this.#stepBack()
     let pos = 0
     let start = -1
     while (read.nextOffset < this.#endOffset) {
@@ -284,6 +286,18 @@ class FileScan {
     this.#file.readEndedAt(read.nextOffset, this.#position)
   }
 
+  #isIndexedBatch(bytes: Uint8Array, length: number, available: number): boolean {
+    const isBatch = length >= RecordBatch.HEADER_BYTES && batchSizeAt(bytes, 0, -1, available) > 0
+    return isBatch && RecordBatch.lastOffset(bytes, 0) === this.#start.lastOffset
+  }
+
+  #stepBack(): void {
+    this.#start = this.#file.startBefore(this.#start)
+    this.#position = this.#start.position
+    this.#expected = this.#start.baseOffset
+    this.#want = this.#chunkSize(INDEX_SLACK_BYTES)
+  }
+
   #exceedsLimit(size: number): boolean {
     const read = this.#read
     return read.bytes + size > this.#plan.maxBytes && !(this.#plan.minOneBatch && !read.hasRecords)
@@ -291,8 +305,7 @@ class FileScan {
 
   #checkedSizeAt(bytes: Uint8Array, pos: number, available: number): number {
     const size = batchSizeAt(bytes, pos, this.#expected, available)
-    const isExpectedBatch = this.#expected >= 0 || RecordBatch.lastOffset(bytes, pos) === this.#firstBatchLastOffset
-    if (size > 0 && isExpectedBatch && RecordBatch.endOffset(bytes, pos) <= this.#file.endOffset) return size
+    if (size > 0 && RecordBatch.endOffset(bytes, pos) <= this.#file.endOffset) return size
     throw this.#file.damaged(`there is no valid next batch at position ${this.#position + pos}`)
   }
 

@@ -178,6 +178,12 @@ export class SegmentFile {
     return this.#startAtEntry(index, index.entryBefore(offset))
   }
 
+  /** Returns the start before one that the index gave, in case that entry is wrong and the file is not. */
+  startBefore({ lastOffset }: ScanStart): ScanStart {
+    const index = this.offsetIndex()
+    return this.#startAtEntry(index, index.entryBefore(lastOffset - 1))
+  }
+
   /**
    * Returns the bytes between the index entries around `offset`. This far exceeds the index interval if a large batch
    * lies between them.
@@ -224,6 +230,16 @@ export class SegmentFile {
    * position without a batch that continues the log.
    */
   scan(scanStart: ScanStart, visit: HeaderVisitor, endPosition = this.size, chunkBytes = SCAN_BYTES): number {
+    let isFound = scanStart.baseOffset >= 0
+    const noting: HeaderVisitor = (bytes, pos, position, size) => {
+      isFound = true
+      return visit(bytes, pos, position, size)
+    }
+    const position = this.#scan(scanStart, noting, endPosition, chunkBytes)
+    return isFound ? position : this.scan(this.startBefore(scanStart), visit, endPosition, chunkBytes)
+  }
+
+  #scan(scanStart: ScanStart, visit: HeaderVisitor, endPosition = this.size, chunkBytes = SCAN_BYTES): number {
     const buffer = this.context.buffers.lease(chunkBytes)
     try {
       const file = this.context.handles.get(this.logPath)
@@ -350,7 +366,7 @@ export class SegmentFile {
 
   #holdsBatchAt(scanStart: ScanStart): boolean {
     let isFound = false
-    this.scan(scanStart, () => {
+    this.#scan(scanStart, () => {
       isFound = true
       return false
     })
@@ -362,7 +378,7 @@ export class SegmentFile {
     const scanStart = this.#startAtEntry(index, index.size - 1)
     let indexedPosition = scanStart.position
     let largest = { timestamp: -1, offset: -1 }
-    this.scan(scanStart, (bytes, pos, position) => {
+    this.#scan(scanStart, (bytes, pos, position) => {
       const offset = RecordBatch.lastOffset(bytes, pos)
       const timestamp = RecordBatch.maxTimestamp(bytes, pos)
       // A timestamp beyond the listed maximum is damage, which a read of its batch reports.
