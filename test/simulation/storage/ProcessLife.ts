@@ -225,7 +225,11 @@ export class ProcessLife {
     const disk = (random.chance(0.3) ? this.#stop(random) : this.#end(random)).service
     const target = random.pick([".log", ".log", ".log", "index", "producers", "directory", "checkpoint", ".wal"])
     const parent = target === ".wal" ? `${DATA}/wal` : target === "checkpoint" ? DATA : directory
-    const names = disk.list(parent).filter((name) => target === "directory" || name.includes(target))
+    // Spare a segment that was never listed: its name may be used again, and the repair would then hit that file.
+    const isGarbage = (name: string) => target === ".log" && !history.usedNames.has(`${parent}/${name}`)
+    const names = disk
+      .list(parent)
+      .filter((name) => target === "directory" || (name.includes(target) && !isGarbage(name)))
     if (names.length === 0 || (parent !== directory && history.nodeDamage.length > 0)) return
     const name = random.pick(names)
     const mayLoseEnd = target !== ".wal" || Number.parseInt(name, 10) < provenBelow

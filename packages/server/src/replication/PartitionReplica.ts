@@ -76,6 +76,7 @@ export class PartitionReplica implements CommitPath, ReplicaShell<Uint8Array>, R
   attach(hosted: Hosted): void {
     this.#hosted = hosted
     this.#state.watermarks = hosted.replica.watermarks
+    this.#state.updateLastStableOffset()
   }
 
   // --- CommitPath: reading

@@ -1,7 +1,9 @@
 import { ProducerState } from "@chronik-effect/core/log/ProducerState.ts"
+import { buildBatch } from "@chronik-effect/core/record/BatchBuilder.ts"
 import { setBaseOffset, setPartitionLeaderEpoch } from "@chronik-effect/core/record/RecordBatch.ts"
 import type { Batch } from "@chronik-effect/core/replication/AppendRequest.ts"
 import type { ReplicaWrite } from "@chronik-effect/core/replication/Output.ts"
+import { Watermarks } from "@chronik-effect/core/replication/Watermarks.ts"
 import { Actor } from "@chronik-effect/server/actor/Actor.ts"
 import { Recorder } from "@chronik-effect/server/observe/Recorder.ts"
 import { CatchUpThrottle } from "@chronik-effect/server/replication/CatchUpThrottle.ts"
@@ -13,7 +15,7 @@ import { ReplicaWrites } from "@chronik-effect/server/replication/ReplicaWrites.
 import { Effect, Logger, Queue } from "effect"
 import { TestClock } from "effect/testing"
 import { describe, expect, it } from "vitest"
-import { makeBatch, openStream, SETTINGS, start, type World } from "../storage/log/PartitionStoreWorld.ts"
+import { append, makeBatch, openStream, SETTINGS, start, type World } from "../storage/log/PartitionStoreWorld.ts"
 import { DiskFaulty } from "../support/DiskFaulty.ts"
 import { turns, until } from "./PartitionHarness.ts"
 
@@ -193,6 +195,21 @@ describe("a replica's log", () => {
           expect([found.logStartOffset, found.logEndOffset]).toEqual([50, 50])
           expect(found.producers.check(batch, 0, 0)).toEqual(duplicate)
           yield* again.close
+        })
+      )
+    ))
+
+  it("holds read_committed consumers back at a recovered transaction before anything new is committed", () =>
+    run(
+      Effect.scoped(
+        Effect.gen(function* () {
+          const world = yield* start(new DiskFaulty(5).service)
+          const producer = { producerId: 7, producerEpoch: 0, baseSequence: 0, transactional: true }
+          append(openStream(world, 1), buildBatch([{ value: new Uint8Array(1) }], producer))
+          const { replica } = yield* replicaOn(world)
+          replica.attach({ replica: { watermarks: new Watermarks(0, 1, 1) } } as Parameters<typeof replica.attach>[0])
+          expect(replica.partition).toMatchObject({ highWatermark: 1, lastStableOffset: 0 })
+          yield* world.close
         })
       )
     ))
