@@ -15,6 +15,7 @@ export interface Options {
   readonly without: ReadonlySet<string>
   readonly match: string
   readonly all: boolean
+  readonly together: boolean
   readonly dir: string
   readonly out: string
   /** The bundle of another checkout. */
@@ -45,6 +46,7 @@ export function readOptions(): Options {
       without: { type: "string" },
       match: { type: "string", default: "" },
       all: { type: "boolean", default: false },
+      together: { type: "boolean", default: false },
       dir: { type: "string", default: tmpdir() },
       out: { type: "string" },
       before: { type: "string" }
@@ -60,6 +62,7 @@ export function readOptions(): Options {
     without: new Set(listOf("without", values.without, ["kafka", "baseline"])),
     match: values.match,
     all: values.all,
+    together: values.together,
     dir: resolve(values.dir),
     out: values.out ?? join(PATHS.results, `peers-${stamp}.json`),
     before: values.before === undefined ? undefined : resolve(values.before, "packages/cli/dist/main.cjs")

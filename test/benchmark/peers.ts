@@ -10,6 +10,7 @@
  *   --warm-up 60          seconds of warm-up for Kafka    --without kafka,baseline         candidates to leave out
  *   --dir FOLDER          where the servers store data    --out FILE         raw results (default: in .cache/bench)
  *   --before CHECKOUT     also measures the bundle that was built in another checkout, to show the effect of a change
+ *   --together            loads the candidates at the same time. Only their CPU times are meaningful then, but noise cancels
  *
  * Exit codes: 0 on success, 1 if a request failed, 2 if an option is invalid or a program is missing.
  */
@@ -66,13 +67,15 @@ function printRow(row: Row, rounds: Rounds): void {
     const [value, cpuUs] = [middle(figures, key), middle(figures, "cpuUs")]
     const errors = figures.reduce((sum, one) => sum + (one.errors ?? 0), 0)
     if (errors > 0) process.exitCode = 1
+    const cpuRatio = median(figures.map((one, i) => rounds[OURS]![i]!.cpuUs! / one.cpuUs!))
     const parts = [
       `  ${name.padEnd(14)} ${column(value, 9, 1)} ${unit.padEnd(6)}`,
       `p50 ${column(middle(figures, "p50us"), 7)} µs`,
       `p99 ${column(middle(figures, "p99us"), 7)} µs`,
       Number.isNaN(cpuUs) ? "" : `CPU ${column(cpuUs, 7, 1)} µs per request`,
       errors > 0 ? `${errors} ERRORS` : "",
-      name === OURS ? "" : `${OURS} is ${(lowerIsBetter ? value / ours : ours / value).toFixed(2)} times as fast`
+      name === OURS ? "" : `${OURS} is ${(lowerIsBetter ? value / ours : ours / value).toFixed(2)} times as fast`,
+      name === OURS || Number.isNaN(cpuRatio) ? "" : `with ${cpuRatio.toFixed(2)} times the CPU time`
     ]
     console.log(parts.filter((part) => part !== "").join("  "))
   }
@@ -86,16 +89,18 @@ async function runRow(row: Row, contestants: ReadonlyArray<Contestant>, comparis
   }
   await untilIdle(contestants)
   const rounds: Rounds = Object.fromEntries(contestants.map(({ name }) => [name, []]))
+  const runOne = async ({ name, port, topic, cpuMs }: Contestant): Promise<void> => {
+    const beforeMs = cpuMs()
+    const run = { generators, port, topic, seconds: options.seconds, warmUpSeconds: RAMP_UP_SECONDS }
+    const figures = await measure(row, run)
+    // The CPU time includes work that a server defers until after its responses, such as flushing the WAL.
+    await untilIdle(contestants)
+    const cpuUs = (1_000 * (cpuMs() - beforeMs)) / (figures.responses ?? Number.NaN)
+    rounds[name]!.push({ ...figures, cpuUs })
+  }
   for (let round = 0; round < options.rounds; round++) {
-    for (const { name, port, topic, cpuMs } of contestants) {
-      const beforeMs = cpuMs()
-      const run = { generators, port, topic, seconds: options.seconds, warmUpSeconds: RAMP_UP_SECONDS }
-      const figures = await measure(row, run)
-      // The CPU time includes work that a server defers until after its responses, such as flushing the WAL.
-      await untilIdle(contestants)
-      const cpuUs = (1_000 * (cpuMs() - beforeMs)) / (figures.responses ?? Number.NaN)
-      rounds[name]!.push({ ...figures, cpuUs })
-    }
+    if (options.together) await Promise.all((round % 2 === 0 ? contestants : contestants.toReversed()).map(runOne))
+    else for (const contestant of contestants) await runOne(contestant)
   }
   printRow(row, rounds)
   return rounds
