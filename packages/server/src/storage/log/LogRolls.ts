@@ -107,10 +107,20 @@ export class LogRolls {
     return rolls
   }
 
-  #segmentOf({ entry, times }: SegmentFile): LogSegment {
+  #segmentOf({ entry, times: { createdMillis, changedMillis } }: SegmentFile): LogSegment {
     const { baseOffset, endOffset, size: bytes, firstTimestamp, maxTimestamp } = entry
     // An estimate, because loading the index is not worth it.
     const indexEntries = Math.floor(bytes / Math.max(4096, this.#log.identity.settings().indexIntervalBytes))
-    return { baseOffset, endOffset, bytes, firstTimestamp, maxTimestamp, ...times, indexEntries, bytesSinceIndex: 0 }
+    return {
+      baseOffset,
+      endOffset,
+      bytes,
+      firstTimestamp,
+      maxTimestamp,
+      createdMillis,
+      changedMillis,
+      indexEntries,
+      bytesSinceIndex: 0
+    }
   }
 }

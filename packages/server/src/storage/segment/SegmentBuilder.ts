@@ -4,6 +4,12 @@ import type { FileEntry } from "@chronik-effect/core/log/Edit.ts"
 import * as RecordBatch from "@chronik-effect/core/record/RecordBatch.ts"
 import type { IndexPoint, SegmentFile } from "./SegmentFile.ts"
 
+/** Copies field by field, because every direct write needs two copies and a spread is slower. */
+const copyOf = (entry: FileEntry): FileEntry => {
+  const { baseOffset, id, endOffset, size, firstTimestamp, maxTimestamp, maxTimestampOffset, isClosed } = entry
+  return { baseOffset, id, endOffset, size, firstTimestamp, maxTimestamp, maxTimestampOffset, isClosed }
+}
+
 export class SegmentBuilder {
   readonly file: SegmentFile
   /** The file's entry before the first batch. Its size is 0 for a new file. */
@@ -17,7 +23,7 @@ export class SegmentBuilder {
   constructor(file: SegmentFile, indexIntervalBytes: number) {
     this.file = file
     this.before = file.entry
-    this.#entry = { ...file.entry }
+    this.#entry = copyOf(file.entry)
     this.#indexIntervalBytes = indexIntervalBytes
     this.#bytesSinceIndex = file.prepareAppend()
   }
@@ -53,6 +59,6 @@ export class SegmentBuilder {
   /** Hands the index entries to the file, and returns its new entry. Throws `StorageError`. */
   finish(): FileEntry {
     this.file.addIndexPoints(this.#points.splice(0))
-    return { ...this.#entry }
+    return copyOf(this.#entry)
   }
 }

@@ -64,11 +64,13 @@ export class SegmentsWriter {
   }
 
   /** Syncs the files and their names. A failed sync is never retried: the bytes are written again instead. */
-  readonly sync = Effect.fnUntraced(function* (this: SegmentsWriter): Effect.fn.Return<void, DiskError> {
-    const { handles } = this.#segments.context
-    for (const { file } of this.#parts) yield* handles.inPool(file.logPath, (handle, done) => handle.datasync(done))
-    if (this.#parts.some(({ before }) => before.size === 0)) yield* this.#segments.syncNames()
-  })
+  sync(): Effect.Effect<void, DiskError> {
+    return Effect.gen({ self: this }, function* (this: SegmentsWriter) {
+      const { handles } = this.#segments.context
+      for (const { file } of this.#parts) yield* handles.inPool(file.logPath, (handle, done) => handle.datasync(done))
+      if (this.#parts.some(({ before }) => before.size === 0)) yield* this.#segments.syncNames()
+    })
+  }
 
   /**
    * Offers each file's new entry to the log's owner, in order. Returns false if `offer` rejects one. Throws
