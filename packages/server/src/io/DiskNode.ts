@@ -194,8 +194,9 @@ export const disk: Disk["Service"] = Disk.of({
       fs.rm(at, { recursive: true, force: true }, (cause) =>
         done(cause === null ? undefined : diskError("remove", at, cause))
       )
-    fs.stat(at, (cause, stats) =>
-      cause === null && stats.isFile() ? truncateInSteps(at, stats.size, remove) : remove()
+    // Truncating through a hard or symbolic link would destroy the file under its other name, such as a backup.
+    fs.lstat(at, (cause, stats) =>
+      cause === null && stats.isFile() && stats.nlink === 1 ? truncateInSteps(at, stats.size, remove) : remove()
     )
   },
   syncDirectory: (at) => attempt("syncDirectory", at, () => syncDirectory(at)),

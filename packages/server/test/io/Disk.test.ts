@@ -1,7 +1,7 @@
 import * as fs from "node:fs"
 import * as os from "node:os"
 import * as path from "node:path"
-import { Disk, type DiskError, readWhole, writeWhole } from "@chronik-effect/server/io/Disk.ts"
+import { Disk, type DiskError, diskCallback, readWhole, writeWhole } from "@chronik-effect/server/io/Disk.ts"
 import { make as makeMemory } from "@chronik-effect/server/io/DiskMemory.ts"
 import { layer as nodeLayer } from "@chronik-effect/server/io/DiskNode.ts"
 import { expect, it } from "@effect/vitest"
@@ -108,3 +108,19 @@ describe.each([
     })
   )
 })
+
+it.live.each([
+  ["hard", fs.linkSync],
+  ["symbolic", fs.symlinkSync]
+] as const)("removing a %s link to a large file leaves that file whole", ([, link]) =>
+  Effect.gen(function* () {
+    const { disk, root } = yield* real
+    const [kept, removed] = [path.join(root, "kept"), path.join(root, "removed")]
+    const bytes = 129 * 1024 * 1024
+    fs.writeFileSync(kept, "")
+    fs.truncateSync(kept, bytes)
+    link(kept, removed)
+    yield* diskCallback((done) => disk.removeLater(removed, done))
+    expect([disk.list(root), fs.statSync(kept).size]).toEqual([["kept"], bytes])
+  })
+)
