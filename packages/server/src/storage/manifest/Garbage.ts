@@ -102,7 +102,10 @@ export class Garbage {
     return space !== undefined && space.usableBytes < space.totalBytes * FREE_SHARE_MIN
   }
 
-  /** Removes a directory's files one at a time, so that freeing their blocks does not delay the WAL's syncs. */
+  /**
+   * Removes a directory's files one at a time, so that freeing their blocks does not delay the WAL's syncs. It lists
+   * only that directory, because an entry may be a symbolic link to files that are not the broker's.
+   */
   readonly #remove = Effect.fnUntraced(function* (
     this: Garbage,
     { path, from }: Removal
@@ -115,7 +118,11 @@ export class Garbage {
         if (handles.get(path).size() > from) handles.get(path).truncate(from)
       })
     }
-    for (const name of yield* attemptDisk(() => disk.list(path))) yield* this.#remove({ path: disk.join(path, name) })
+    for (const name of yield* attemptDisk(() => disk.list(path))) {
+      const entry = disk.join(path, name)
+      handles.close(entry)
+      yield* diskCallback((done) => disk.removeLater(entry, done))
+    }
     yield* diskCallback((done) => disk.removeLater(path, done))
   })
 }

@@ -1,4 +1,7 @@
+import * as fs from "node:fs"
+import * as os from "node:os"
 import * as DiskMemory from "@chronik-effect/server/io/DiskMemory.ts"
+import * as DiskNode from "@chronik-effect/server/io/DiskNode.ts"
 import { applyRetention } from "@chronik-effect/server/storage/cleaning/Retention.ts"
 import { expect, it } from "@effect/vitest"
 import { Effect, Logger } from "effect"
@@ -90,6 +93,26 @@ it.live("the remains of removed files after a crash are deleted at the next star
     expect(again.logStartOffset).toBe(5)
     yield* until("the files are gone", () => !paths.some((path) => left.service.exists(path)))
     yield* world.close
+  })
+)
+
+it.live("deleting a topic does not follow a symbolic link in its directory", () =>
+  Effect.gen(function* () {
+    const { disk } = DiskNode
+    const root = yield* Effect.acquireRelease(
+      Effect.sync(() => fs.mkdtempSync(disk.join(os.tmpdir(), "chronik-garbage-"))),
+      (made) => Effect.sync(() => disk.remove(made))
+    )
+    const world = yield* Effect.acquireRelease(start(disk, { dataDir: disk.join(root, "data") }), ({ close }) => close)
+    const { store } = yield* inFiles(world, 0)
+    const archive = disk.join(root, "archive")
+    disk.makeDirectory(archive)
+    fs.writeFileSync(disk.join(archive, "records"), "")
+    fs.symlinkSync(archive, disk.join(store.segments.directory, "archive"))
+    world.stores.delete(store)
+    yield* Effect.repeat(Effect.yieldNow, { while: () => store.context.garbage.size > 0 })
+    expect(disk.exists(store.segments.directory)).toBe(false)
+    expect(disk.list(archive)).toEqual(["records"])
   })
 )
 
