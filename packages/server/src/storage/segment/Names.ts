@@ -57,9 +57,12 @@ export const baseOffsetIn = (name: string): number =>
 
 /** The other files that a broker of any format creates in a log's directory, except for the failure marker. */
 const OTHER_FILES =
-  /^(?:producers\.(?:\d+\.snapshot|[01])|leader-epoch-checkpoint|\d+\.start|\d{20}\..*(?:cleaned|swap|deleted))$|\.tmp$/
+  /^(?:producers\.(?:\d+\.snapshot|[01])|leader-epoch-checkpoint|\d+\.start|\d{20}\..*(?:cleaned|swap|deleted))$/
+/** A crash leaves these names while a file is being written. */
+const TEMPORARY_FILES = /^(?:producers\.\d+\.snapshot|replica-failed\.json)\.tmp$/
 
 /** Returns whether a broker created this file or directory. Other names belong to the operator, and are left alone. */
-export const isOwnFile = (name: string): boolean => baseOffsetIn(name) >= 0 || OTHER_FILES.test(name)
+export const isOwnFile = (name: string): boolean =>
+  baseOffsetIn(name) >= 0 || OTHER_FILES.test(name) || TEMPORARY_FILES.test(name)
 export const isOwnDirectory = (name: string): boolean =>
-  /^.+-\d+\.[\w-]{22}(?:\.incarnation-\d+)?$|^\d+\.\d+\.damaged$|\.deleted$/.test(name)
+  /^[\w.-]+-\d+\.[\w-]{22}(?:\.incarnation-\d+|\.deleted)?$|^\d+\.\d+\.(?:damaged|dropped\.deleted)$/.test(name)

@@ -56,3 +56,11 @@ it("the broker recognizes its own files, and no others", () => {
     ["lost+found", "1.40.salvaged", `orders-3.${ID}.bak`, `orders-3.${ID}.20261226`].filter(isOwnDirectory)
   ).toEqual([])
 })
+
+it("a name that only ends like one of the broker's belongs to the operator", () => {
+  const segment = "00000000000000000007.log"
+  const files = ["producers.9.snapshot.tmp", "replica-failed.json.tmp", `${segment}.3.deleted`]
+  expect([...files, "notes.tmp", `${segment}.tmp`].filter(isOwnFile)).toEqual(files)
+  const directories = [`orders-3.${ID}.deleted`, "1.40.dropped.deleted", "1.40.damaged"]
+  expect([...directories, "orders.deleted", `Copy of orders-3.${ID}`].filter(isOwnDirectory)).toEqual(directories)
+})
