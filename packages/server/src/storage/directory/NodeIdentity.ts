@@ -13,15 +13,20 @@ import { NODE_FILE, type NodeFile, NodeFileRejected, openNodeFile } from "./Node
 import { freeSpaceForStartup } from "./Reserve.ts"
 
 /**
- * Entries that an otherwise empty directory may contain: leftovers of a crash during formatting, `lost+found`, and the
- * initial users.
+ * Entries that an otherwise empty directory may contain: leftovers of a crash during formatting, the initial users, and
+ * what file systems, file managers and version control put in an empty directory.
  */
 const ALLOWED_ENTRIES: ReadonlySet<string> = new Set([
   NODE_FILE,
   `${NODE_FILE}.tmp`,
   "lock",
+  PENDING_USERS,
   "lost+found",
-  PENDING_USERS
+  ".snapshot",
+  ".zfs",
+  ".DS_Store",
+  ".gitkeep",
+  ".keep"
 ])
 
 export interface NodeIdentityOptions {
