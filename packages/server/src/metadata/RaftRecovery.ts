@@ -17,6 +17,9 @@ import {
 import type { Recovered } from "@chronik-effect/core/raft/RaftOptions.ts"
 import { WalRecordKind } from "@chronik-effect/core/wal/Block.ts"
 import { Data, Effect } from "effect"
+import type { Disk } from "../io/Disk.ts"
+import { TOPICS_DIRECTORY } from "../storage/directory/Entries.ts"
+import { isOwnDirectory } from "../storage/segment/Names.ts"
 import type { Wal } from "../storage/wal/Wal.ts"
 import { EntryAddresses } from "./EntryAddresses.ts"
 import { METADATA_LOG_ID, readEntryRecord, readTruncationRecord, readVoteRecord } from "./RaftRecords.ts"
@@ -47,7 +50,16 @@ export interface RecoverOptions {
    * node must not vote twice in a term, so it does not start (rules 18 and 33).
    */
   readonly isAlone: boolean
+  /** Asked if the log is empty. See `hadEntries`. */
+  readonly hadEntries?: () => boolean
 }
+
+/**
+ * Returns a check of whether the metadata in `directory` once had entries that the WAL may have recycled. An empty log
+ * then means that the snapshots are missing, and a node that started would delete all its partitions.
+ */
+export const hadEntries = (wal: Wal["Service"], disk: Disk["Service"], directory: string) => (): boolean =>
+  !wal.recovered.isComplete && disk.list(directory.replace(/[^\\/]+$/, TOPICS_DIRECTORY)).some(isOwnDirectory)
 
 export const recoverLog: (
   wal: { readonly recovered: Pick<Wal["Service"]["recovered"], "metadata"> },
@@ -77,6 +89,7 @@ export const recoverLog: (
   for (const { endOffset } of damaged) {
     if (endOffset > builder.endIndex) return yield* entriesLost(builder.endIndex, endOffset)
   }
+  if (builder.endIndex === 1 && options.hadEntries?.()) return yield* logLost
   const lastTerm = builder.entries.at(-1)?.term ?? snapshot?.term ?? 0
   let { hardState } = builder
   if (lastTerm > hardState.term) {
@@ -171,6 +184,11 @@ const entriesLost = (from: number, end: number): Effect.Effect<never, MetadataUn
     "Restore the metadata folder of the data directory from a backup, or start with an empty data directory. " +
       CLUSTER_CAUTION
   )
+
+const logLost = unreadable(
+  "The metadata log is missing: the data directory has partitions, but no metadata snapshot.",
+  `Restore the metadata folder of the data directory, or start with an empty data directory. ${CLUSTER_CAUTION}`
+)
 
 const voteLost = (entryTerm: number, term: number): Effect.Effect<never, MetadataUnreadable> =>
   unreadable(

@@ -11,7 +11,7 @@ import { describe, expect, it } from "@effect/vitest"
 import { Effect, Exit, Fiber, References } from "effect"
 import { DiskFaulty } from "../support/DiskFaulty.ts"
 import { CLUSTER, creation, type MetadataNode, registration, startNode, topicId } from "./MetadataHarness.ts"
-import { framesOf, recycle } from "./MetadataWal.ts"
+import { fillSegment, framesOf, recycle } from "./MetadataWal.ts"
 
 const SNAPSHOTS = "/data/metadata"
 
@@ -259,6 +259,27 @@ describe("snapshots", () => {
         )
       })
     )
+  )
+
+  it.live("that are missing keep the node from starting and deleting its partitions, until they are back", () =>
+    Effect.gen(function* () {
+      const disk = DiskMemory.make()
+      const node = yield* startNode(disk)
+      yield* node.store.propose(creation("t0", 1))
+      const before = bytesOf(node)
+      yield* fillSegment(node)
+      yield* recycle(node)
+      yield* node.close
+      disk.makeDirectory(`/data/topics/t0-0.${"A".repeat(22)}`)
+      disk.rename(SNAPSHOTS, `${SNAPSHOTS}.moved`)
+      expect(yield* Effect.flip(startNode(disk))).toMatchObject({
+        damage: expect.stringContaining("The metadata log is missing")
+      })
+      disk.rename(`${SNAPSHOTS}.moved`, SNAPSHOTS)
+      const again = yield* startNode(disk)
+      expect(bytesOf(again)).toBe(before)
+      yield* again.close
+    })
   )
 
   it.live("of another cluster are rejected", () =>
