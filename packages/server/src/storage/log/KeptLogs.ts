@@ -1,6 +1,10 @@
 /** The directories of failed replicas that were dropped. Each is kept until a healthy copy of its log exists. */
+import * as RecordBatch from "@chronik-effect/core/record/RecordBatch.ts"
 import { DiskError } from "../../io/Disk.ts"
+import { sizeOnDisk } from "../segment/FileCheck.ts"
 import { baseOffsetIn, LOG_SUFFIX } from "../segment/Names.ts"
+import { SegmentFile } from "../segment/SegmentFile.ts"
+import { StorageError } from "../segment/StorageError.ts"
 import type { PartitionStore } from "./PartitionStore.ts"
 import type { StoreContext } from "./StoreContext.ts"
 
@@ -65,21 +69,53 @@ export class KeptLogs {
 
   /**
    * Deletes kept files on a full disk, to make space for the copy that replaces them. A file is deleted only if the
-   * copy has all its offsets, because the leader and this node have then verified those batches. The last kept file
-   * always stays, because only the next file's name shows where a file ends.
+   * copy has all its offsets, because the leader and this node have then verified those batches. A file may be
+   * damaged, so a later name must show where it ends, and the last kept file always stays. That name may be of an
+   * unlisted file that overlaps it, so its readable batches must agree.
    */
   trim(copy: PartitionStore): void {
     const { disk, garbage, warn } = this.#context
     const { path, at } = this.#kept.get(copy.logId)!
     if (copy.failure !== undefined || copy.manifest.state.hostedAt < at) return
-    try {
+    const orWarn = (free: () => void): void => {
+      try {
+        free()
+      } catch (error) {
+        if (!(error instanceof DiskError || error instanceof StorageError)) throw error
+        warn(`Cannot free space in ${path}. ${error.message}`)
+      }
+    }
+    orWarn(() => {
       const names = disk.list(path).filter((name) => name.endsWith(LOG_SUFFIX) && baseOffsetIn(name) >= 0)
       const reached = Math.max(...names.map(baseOffsetIn).filter((base) => base <= copy.logEndOffset))
-      for (const name of names) if (baseOffsetIn(name) < reached) garbage.remove(disk.join(path, name))
-    } catch (error) {
-      if (!(error instanceof DiskError)) throw error
-      warn(`Cannot free space in ${path}. ${error.message}`)
+      for (const name of names.filter((one) => baseOffsetIn(one) < reached)) {
+        orWarn(() => {
+          if (!this.#hasBatchBeyond(path, name, copy.logEndOffset)) garbage.remove(disk.join(path, name))
+        })
+      }
+    })
+  }
+
+  /** Returns whether a readable batch of a kept file ends after `offset`. Throws `StorageError` or `DiskError`. */
+  #hasBatchBeyond(directory: string, name: string, offset: number): boolean {
+    const { disk, handles } = this.#context
+    const baseOffset = baseOffsetIn(name)
+    const id = Number(/\.(\d+)\./.exec(name)?.[1] ?? 0)
+    const size = sizeOnDisk(disk, disk.join(directory, name))
+    const times = { firstTimestamp: -1, maxTimestamp: -1, maxTimestampOffset: baseOffset }
+    const entry = { baseOffset, id, endOffset: Number.MAX_SAFE_INTEGER, size, ...times, isClosed: true }
+    const file = new SegmentFile(this.#context, directory, entry)
+    let isBeyond = false
+    try {
+      file.scan(file.scanStart(entry.endOffset), (bytes, pos) => {
+        isBeyond = RecordBatch.endOffset(bytes, pos) > offset
+        return !isBeyond
+      })
+    } finally {
+      file.markRemoved()
+      handles.close(file.logPath)
     }
+    return isBeyond
   }
 
   #release(logId: number): void {

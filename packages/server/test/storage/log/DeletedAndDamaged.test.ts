@@ -1,0 +1,48 @@
+/** What a log does at the edges of its data: below its start, in compacted ranges, and next to damage. */
+import { writeWhole } from "@chronik-effect/server/io/Disk.ts"
+import { segmentName } from "@chronik-effect/server/storage/segment/Names.ts"
+import { Effect } from "effect"
+import { expect, it } from "vitest"
+import { run, until } from "../../replication/PartitionHarness.ts"
+import { DiskFaulty } from "../../support/DiskFaulty.ts"
+import { appendWaiting, type BatchShape, makeBatch, openStream, SETTINGS, start } from "./PartitionStoreWorld.ts"
+
+/** Starts a node with one log. Batches of 10 kB or more go straight to files, and every snapshot is a file. */
+const nodeOn = Effect.fnUntraced(function* (disk: DiskFaulty, settings = SETTINGS) {
+  const options = { directBytesMin: 10_000, inlineSnapshotBytesMax: 0, chunkBytes: 256 * 1024 }
+  const world = yield* Effect.acquireRelease(start(disk.service, options), ({ close }) => close)
+  const store = openStream(world, 1, settings)
+  const put = Effect.fnUntraced(function* (bytes: number, shape: Partial<BatchShape> = {}, to = store) {
+    yield* appendWaiting(world, to, makeBatch({ records: 1, bytes, ...shape }))
+    yield* world.wal.awaitDurable
+  })
+  return { disk, world, store, put }
+})
+
+it("a kept file stays until the copy has its last offset, whatever unlisted file lies next to it", () =>
+  run(
+    Effect.gen(function* () {
+      const { disk, world, store, put } = yield* nodeOn(new DiskFaulty(1), { ...SETTINGS, segmentBytes: 50_000 })
+      for (let i = 0; i < 5; i++) yield* put(20_000)
+      const paths = store.segments.files.map(({ logPath }) => logPath)
+      expect(store.segments.files.map(({ baseOffset }) => baseOffset)).toEqual([0, 2, 4])
+      writeWhole(
+        disk.service,
+        store.segments.directory,
+        `${segmentName({ baseOffset: 3, id: 0 })}.log`,
+        Uint8Array.of()
+      )
+      store.fail({ kind: "damaged", reason: "A file is damaged." })
+      world.stores.drop(store, 5)
+      const copy = openStream(world, 1)
+      copy.noteHosted(6)
+      const keptAfter = Effect.fnUntraced(function* (batches: number) {
+        for (let i = 0; i < batches; i++) yield* put(10, {}, copy)
+        world.stores.kept.trim(copy)
+        yield* until("the garbage is removed", () => copy.context.garbage.size === 0)
+        return paths.map((path) => disk.service.exists(path))
+      })
+      expect(yield* keptAfter(3)).toEqual([false, true, true])
+      expect(yield* keptAfter(1)).toEqual([false, false, true])
+    })
+  ))
