@@ -185,8 +185,16 @@ export class PartitionStore implements LogView {
       const address = this.#appendDirect(batch, epoch, writeSequence)
       if (address !== NOT_DIRECT) return address
     }
+    if (!manifest.continuesAt(baseOffset)) this.#releaseDeletedBatches()
     if (manifest.index.size === 0 && this.identity.settings().compacts) context.pending.uncleaned.add(this.logId)
     return context.journal.append(this.logId, batch, baseOffset, epoch, writeSequence)
+  }
+
+  /** A batch that straddles the log start may overlap deleted batches, which then cannot wait for the flusher. */
+  #releaseDeletedBatches(): void {
+    const offset = this.logStartOffset
+    if (offset !== this.logEndOffset || !this.manifest.awaitsSnapshot) return
+    this.#record({ _tag: "Snapshot", snapshot: this.#snapshotNow(offset) ?? emptySnapshot(offset) })
   }
 
   #appendDirect(batch: Uint8Array, epoch: number, writeSequence: number): number {
@@ -286,15 +294,8 @@ export class PartitionStore implements LogView {
     if (state === undefined && offset === this.logStartOffset) this.producers.truncateTo(offset)
     else this.#clearProducers()
     if (state !== undefined) this.producers.decode(state)
-    let snapshot = inlineSnapshot(this, offset)
-    try {
-      snapshot ??= writeSnapshotNow(this, offset)
-    } catch (error) {
-      if (!(error instanceof DiskError)) throw error
-      // Reset anyway, because the reset may be what frees space.
-      this.#reportUnsaved(error, offset)
-    }
-    this.#record({ _tag: "Reset", offset, epoch, isUnclean, snapshot })
+    // Reset even without a snapshot, because the reset may be what frees space.
+    this.#record({ _tag: "Reset", offset, epoch, isUnclean, snapshot: this.#snapshotNow(offset) })
     Queue.offerUnsafe(this.context.pending.deletions, undefined)
   }
 
@@ -391,6 +392,17 @@ export class PartitionStore implements LogView {
       Effect.map(offer),
       Effect.tapError((error) => Effect.sync(() => this.#releaseDeletedFiles(error)))
     )
+  }
+
+  /** Takes a snapshot of any size on the calling thread. Logs an error and returns undefined if that fails. */
+  #snapshotNow(offset: number): SnapshotEntry | undefined {
+    try {
+      return inlineSnapshot(this, offset) ?? writeSnapshotNow(this, offset)
+    } catch (error) {
+      if (!(error instanceof DiskError)) throw error
+      this.#reportUnsaved(error, offset)
+      return undefined
+    }
   }
 
   /** On a full disk, deleted files cannot wait for a snapshot, because the snapshot waits for their space. */

@@ -1,4 +1,5 @@
 /** What a log does at the edges of its data: below its start, in compacted ranges, and next to damage. */
+import { fillerBatch } from "@chronik-effect/core/log/CleanBatch.ts"
 import { writeWhole } from "@chronik-effect/server/io/Disk.ts"
 import { segmentName } from "@chronik-effect/server/storage/segment/Names.ts"
 import { Effect } from "effect"
@@ -44,5 +45,24 @@ it("a kept file stays until the copy has its last offset, whatever unlisted file
       })
       expect(yield* keptAfter(3)).toEqual([false, true, true])
       expect(yield* keptAfter(1)).toEqual([false, false, true])
+    })
+  ))
+
+it("a batch may straddle the log start while deleted batches wait for a producer snapshot", () =>
+  run(
+    Effect.gen(function* () {
+      const { disk, world, store, put } = yield* nodeOn(new DiskFaulty(1))
+      yield* put(10, { records: 3, producer: { id: 7, epoch: 0, sequence: 0 } })
+      store.startAt(3)
+      expect(store.manifest.awaitsSnapshot).toBe(true)
+      const filler = fillerBatch(1, 6, 0)
+      expect(store.append(filler, 0, filler.length, 1, 0, 0)).toBeGreaterThanOrEqual(0)
+      yield* world.wal.awaitDurable
+      const next = (yield* nodeOn(disk.image(1))).store
+      expect([next.failure, next.read(3, 6, 1e6, true).nextOffset, next.producers.epochOf(7)]).toEqual([
+        undefined,
+        6,
+        0
+      ])
     })
   ))
