@@ -5,7 +5,7 @@
  * The functions return an error message if batches that the state needs cannot be read.
  */
 import * as RecordBatch from "@chronik-effect/core/record/RecordBatch.ts"
-import { SCAN_BYTES } from "../segment/SegmentFile.ts"
+import { SCAN_BYTES, type SegmentFile } from "../segment/SegmentFile.ts"
 import { damageIn } from "../segment/StorageError.ts"
 import { walBatch } from "./LogReader.ts"
 import type { LogView } from "./StoreContext.ts"
@@ -18,6 +18,22 @@ export const rewindProducers = (log: LogView, endOffset: number, fromOffset = en
   // records, which the log cannot provide.
   producers.truncateTo(manifest.firstOffset)
   return replayProducers(log, manifest.firstOffset)
+}
+
+/**
+ * Verifies a batch that a scan has found, because a damaged header would become a wrong state, which a snapshot then
+ * keeps. The scan has only the header of a large batch, so the rest is read, unless the batch has no producer.
+ */
+const isIntact = (file: SegmentFile, bytes: Uint8Array, pos: number, position: number, size: number): boolean => {
+  if (size <= SCAN_BYTES) return RecordBatch.verifyCrc(bytes, pos)
+  if (RecordBatch.producerId(bytes, pos) === RecordBatch.NO_PRODUCER_ID) return true
+  const buffer = file.context.buffers.lease(size)
+  try {
+    const length = file.context.handles.get(file.logPath).read(buffer.bytes, 0, size, position)
+    return length === size && RecordBatch.verifyCrc(buffer.bytes, 0)
+  } finally {
+    buffer.release()
+  }
 }
 
 /** Applies the batches from `fromOffset` on. */
@@ -37,11 +53,6 @@ export const replayProducers = (log: LogView, fromOffset: number): string | unde
     if (baseOffset <= readTo) readTo = Math.max(readTo, endOffset)
     return true
   }
-  // A damaged header would become a wrong state, which a snapshot then keeps. Larger batches are too costly to read.
-  const visitIfIntact = (bytes: Uint8Array, pos: number, _position: number, size: number): boolean => {
-    const isChecked = size <= SCAN_BYTES && RecordBatch.endOffset(bytes, pos) > fromOffset
-    return (!isChecked || RecordBatch.verifyCrc(bytes, pos)) && visit(bytes, pos)
-  }
   const tolerateDamage = (read: () => void): void => {
     try {
       read()
@@ -54,7 +65,11 @@ export const replayProducers = (log: LogView, fromOffset: number): string | unde
   for (const file of segments.files) {
     if (file.endOffset <= fromOffset) continue
     tolerateDamage(() => {
-      const position = file.scan(file.scanStart(fromOffset), visitIfIntact)
+      const position = file.scan(
+        file.scanStart(fromOffset),
+        (bytes, pos, at, size) =>
+          RecordBatch.endOffset(bytes, pos) <= fromOffset || (isIntact(file, bytes, pos, at, size) && visit(bytes, pos))
+      )
       if (position < file.size && file.baseOffset < state.startOffset && readTo <= state.startOffset) {
         throw file.damaged(`the batch at position ${position} cannot be read`)
       }

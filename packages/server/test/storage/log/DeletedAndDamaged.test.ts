@@ -66,3 +66,20 @@ it("a batch may straddle the log start while deleted batches wait for a producer
       ])
     })
   ))
+
+it("a damaged header of a large batch does not become producer state", () =>
+  run(
+    Effect.gen(function* () {
+      const { disk, store, put } = yield* nodeOn(new DiskFaulty(1))
+      yield* put(70_000, { producer: { id: 7, epoch: 0, sequence: 0 } })
+      yield* put(10)
+      yield* store.context.journal.proven
+      const intact = (yield* nodeOn(disk.image(1))).store
+      expect([intact.failure, intact.producers.epochOf(7)]).toEqual([undefined, 0])
+      const left = disk.image(1)
+      const PRODUCER_EPOCH_AT = 52
+      left.damage(store.segments.files[0]!.logPath, PRODUCER_EPOCH_AT, 1)
+      const next = (yield* nodeOn(left)).store
+      expect([next.failure?.kind, next.producers.epochOf(7)]).toEqual(["damaged", -1])
+    })
+  ))
