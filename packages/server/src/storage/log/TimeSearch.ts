@@ -14,7 +14,7 @@ import * as RecordBatch from "@chronik-effect/core/record/RecordBatch.ts"
 import { openRecords, type RecordReader } from "@chronik-effect/core/record/Records.ts"
 import { Effect, Semaphore } from "effect"
 import { compress } from "../../io/Compression.ts"
-import type { SegmentFile } from "../segment/SegmentFile.ts"
+import type { HeaderVisitor, SegmentFile } from "../segment/SegmentFile.ts"
 import { BUFFER_BYTES } from "../segment/SegmentFileBuffers.ts"
 import { attempt, StorageError, storageError } from "../segment/StorageError.ts"
 import { CleanWork } from "./CleanWork.ts"
@@ -90,15 +90,12 @@ const search = (log: LogView, timestamp: number, from: number, endOffset: number
     if (file.baseOffset >= endOffset) return undefined
     if (file.endOffset <= from || file.entry.maxTimestamp < timestamp) continue
     let continues = true
-    file.scan(
-      file.scanStart(Math.max(from, file.timeIndex().offsetBefore(timestamp))),
-      (bytes, pos, position, size) => {
-        if (RecordBatch.baseOffset(bytes, pos) >= endOffset) return false
-        if (RecordBatch.endOffset(bytes, pos) <= from || RecordBatch.maxTimestamp(bytes, pos) < timestamp) return true
-        continues = useBatch(log, file, position, size, scanBatch)
-        return continues
-      }
-    )
+    scanFrom(file, Math.max(from, file.timeIndex().offsetBefore(timestamp)), (bytes, pos, position, size) => {
+      if (RecordBatch.baseOffset(bytes, pos) >= endOffset) return false
+      if (RecordBatch.endOffset(bytes, pos) <= from || RecordBatch.maxTimestamp(bytes, pos) < timestamp) return true
+      continues = useBatch(log, file, position, size, scanBatch)
+      return continues
+    })
     if (!continues) return paused
   }
   const { index } = log.manifest
@@ -136,7 +133,7 @@ export const maxTimestampOf = Effect.fnUntraced(function* (
       return true
     const before = from
     let left = HEADERS_PER_TICK
-    file.scan(file.scanStart(from), (bytes, pos) => {
+    scanFrom(file, from, (bytes, pos) => {
       const timestamp = RecordBatch.maxTimestamp(bytes, pos)
       return (
         consider(RecordBatch.baseOffset(bytes, pos), RecordBatch.endOffset(bytes, pos), timestamp) &&
@@ -157,6 +154,16 @@ export const maxTimestampOf = Effect.fnUntraced(function* (
   }
   return largest < 0 ? undefined : yield* offsetForTimestamp(log, largest, endOffset)
 })
+
+/** Visits headers until `visit` returns false. Throws at a damaged one, because the result may lie behind it. */
+const scanFrom = (file: SegmentFile, offset: number, visit: HeaderVisitor): void => {
+  let continues = true
+  const end = file.scan(file.scanStart(offset), (bytes, pos, position, size) => {
+    continues = visit(bytes, pos, position, size)
+    return continues
+  })
+  if (continues && end < file.size) throw file.damaged(`there is no valid next batch at position ${end}`)
+}
 
 const reading = <A>(log: LogView, run: () => A): Effect.Effect<A, StorageError> =>
   Effect.mapError(attempt(run), (error) => readFailed(log, error))

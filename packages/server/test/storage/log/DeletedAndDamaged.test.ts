@@ -83,3 +83,23 @@ it("a damaged header of a large batch does not become producer state", () =>
       expect([next.failure?.kind, next.producers.epochOf(7)]).toEqual(["damaged", -1])
     })
   ))
+
+it.each(["offsetForTimestamp", "maxTimestamp"] as const)(
+  "%s fails at a damaged header instead of skipping the file",
+  (search) =>
+    run(
+      Effect.gen(function* () {
+        const { disk, world, store, put } = yield* nodeOn(new DiskFaulty(1))
+        for (const timestamp of [1000, 2000, 3000, 5000]) yield* put(100, { timestamp })
+        world.flusher.start()
+        yield* world.flusher.flushNow(store)
+        yield* put(100, { timestamp: 4000 })
+        store.startAt(1)
+        const file = store.segments.files[0]!
+        const MAGIC_AT = 16
+        disk.damage(file.logPath, file.locate(2).position + MAGIC_AT, 1)
+        const found = search === "maxTimestamp" ? store.maxTimestamp(5) : store.offsetForTimestamp(2500, 5)
+        expect(yield* Effect.catch(found, () => Effect.succeed(store.failure?.kind))).toBe("damaged")
+      })
+    )
+)
