@@ -9,6 +9,7 @@
  */
 import { planRetention, type RetentionSegment } from "@chronik-effect/core/log/Retention.ts"
 import type { LogSegment } from "@chronik-effect/core/log/SegmentRolls.ts"
+import { HEADER_BYTES } from "@chronik-effect/core/record/RecordBatch.ts"
 import { Context, Duration, Effect, Layer } from "effect"
 import { supervise, withBackoff } from "../../actor/Supervisor.ts"
 import { asIdle } from "../../observe/Fibers.ts"
@@ -70,7 +71,7 @@ export const applyRetention = (store: PartitionStore, nowMillis: number): boolea
   if (store.manifest.awaitsSnapshot) store.saveProducers()
   if (!hasLimits(store)) return false
   const start = planRetention(
-    store.rolls.segments().map((segment) => toRetentionSegment(store, segment)),
+    retentionSegments(store),
     store.logStartOffset,
     Math.min(listener.highWatermark(), store.logEndOffset),
     store.identity.settings(),
@@ -79,6 +80,18 @@ export const applyRetention = (store: PartitionStore, nowMillis: number): boolea
   if (start <= store.logStartOffset) return false
   listener.startAt(start)
   return true
+}
+
+/** A file that compaction has reduced to a filler has no age of its own, and expires with the segment after it. */
+const retentionSegments = (store: PartitionStore): ReadonlyArray<RetentionSegment> => {
+  const segments: Array<RetentionSegment> = []
+  for (const segment of store.rolls.segments().toReversed()) {
+    const next = segments.at(-1)
+    const own = toRetentionSegment(store, segment)
+    const isEmptied = segment.maxTimestamp < 0 && segment.bytes === HEADER_BYTES
+    segments.push(isEmptied && next !== undefined ? { ...own, maxTimestamp: next.maxTimestamp } : own)
+  }
+  return segments.reverse()
 }
 
 /**

@@ -1,11 +1,14 @@
 /** What a log does at the edges of its data: below its start, in compacted ranges, and next to damage. */
 import { fillerBatch } from "@chronik-effect/core/log/CleanBatch.ts"
+import { buildBatch } from "@chronik-effect/core/record/BatchBuilder.ts"
 import { writeWhole } from "@chronik-effect/server/io/Disk.ts"
+import { applyRetention } from "@chronik-effect/server/storage/cleaning/Retention.ts"
 import { segmentName } from "@chronik-effect/server/storage/segment/Names.ts"
 import { Effect } from "effect"
 import { expect, it } from "vitest"
 import { run, until } from "../../replication/PartitionHarness.ts"
 import { DiskFaulty } from "../../support/DiskFaulty.ts"
+import { COMPACTS, cleanerOf } from "../cleaning/CleanerWorld.ts"
 import { appendWaiting, type BatchShape, makeBatch, openStream, SETTINGS, start } from "./PartitionStoreWorld.ts"
 
 /** Starts a node with one log. Batches of 10 kB or more go straight to files, and every snapshot is a file. */
@@ -103,3 +106,28 @@ it.each(["offsetForTimestamp", "maxTimestamp"] as const)(
       })
     )
 )
+
+it("a file that compaction has emptied expires with the records after it", () =>
+  run(
+    Effect.gen(function* () {
+      const settings = { ...COMPACTS, deletes: true, retentionMs: 60_000, segmentBytes: 1_500 }
+      const { world, store } = yield* nodeOn(new DiskFaulty(1), settings)
+      const timestamp = store.context.nowMillis() - 50_000
+      world.flusher.start()
+      for (const key of [1, 1, 2]) {
+        yield* appendWaiting(
+          world,
+          store,
+          buildBatch([{ timestamp, key: Uint8Array.of(key), value: new Uint8Array(1_000) }])
+        )
+      }
+      yield* world.flusher.flushNow(store)
+      yield* (yield* cleanerOf(world)).round
+      expect(store.segments.files.map(({ entry }) => entry.maxTimestamp)).toEqual([-1, timestamp, timestamp])
+      const startAtAge = (ageMs: number) => {
+        applyRetention(store, timestamp + ageMs)
+        return store.logStartOffset
+      }
+      expect([startAtAge(60_000), startAtAge(60_001)]).toEqual([0, 3])
+    })
+  ))
