@@ -14,6 +14,9 @@ import type { LogView } from "./StoreContext.ts"
 export const rewindProducers = (log: LogView, endOffset: number, fromOffset = endOffset): string | undefined => {
   const { producers, manifest } = log
   if (producers.truncateTo(endOffset)) return replayProducers(log, Math.min(fromOffset, endOffset))
+  // A snapshot may remember markers that compaction has since removed. Undoing one would leave its transaction open.
+  producers.transactions.startAt(manifest.state.cleanedOffset)
+  producers.transactions.firstUnstable(manifest.state.cleanedOffset)
   // A producer has lost all its remembered batches, so its older batches are needed. Keep the state for deleted
   // records, which the log cannot provide.
   producers.truncateTo(manifest.firstOffset)

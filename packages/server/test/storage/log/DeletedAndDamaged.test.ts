@@ -1,6 +1,7 @@
 /** What a log does at the edges of its data: below its start, in compacted ranges, and next to damage. */
 import { fillerBatch } from "@chronik-effect/core/log/CleanBatch.ts"
 import { buildBatch } from "@chronik-effect/core/record/BatchBuilder.ts"
+import { buildMarkerBatch } from "@chronik-effect/core/record/ControlRecord.ts"
 import { writeWhole } from "@chronik-effect/server/io/Disk.ts"
 import { applyRetention } from "@chronik-effect/server/storage/cleaning/Retention.ts"
 import { segmentName } from "@chronik-effect/server/storage/segment/Names.ts"
@@ -131,3 +132,42 @@ it("a file that compaction has emptied expires with the records after it", () =>
       expect([startAtAge(60_000), startAtAge(60_001)]).toEqual([0, 3])
     })
   ))
+
+it.each([true, false])(
+  "a restart after a truncation reopens no transaction whose marker is gone (committed: %s)",
+  (committed) =>
+    run(
+      Effect.gen(function* () {
+        const settings = { ...COMPACTS, segmentBytes: 1_000 }
+        const { disk, world, store } = yield* nodeOn(new DiskFaulty(1), settings)
+        const batchOf = (producerId: number, baseSequence: number) =>
+          buildBatch([{ timestamp: 1000, key: Uint8Array.of(baseSequence), value: new Uint8Array(1_000) }], {
+            producerId,
+            producerEpoch: 0,
+            baseSequence,
+            transactional: producerId === 1
+          })
+        const marker = buildMarkerBatch({
+          producerId: 1,
+          producerEpoch: 0,
+          committed,
+          coordinatorEpoch: 0,
+          timestamp: 1000
+        })
+        const others = Array.from({ length: 7 }, (_, sequence) => batchOf(2, sequence))
+        for (const batch of [batchOf(1, 0), marker, ...others]) yield* appendWaiting(world, store, batch)
+        world.flusher.start()
+        yield* world.flusher.flushNow(store)
+        yield* store.writeProducers()
+        store.producers.transactions.firstUnstable(store.logEndOffset)
+        store.startAt(1)
+        const cleaner = yield* cleanerOf(world)
+        while (store.read(1, 2, 1e6, true).hasRecords) yield* cleaner.round
+        // Producer 2 loses all its remembered batches, so the state is rebuilt from the log.
+        store.truncateTo(4)
+        yield* world.wal.awaitDurable
+        const next = (yield* nodeOn(disk.image(1), settings)).store
+        expect([store, next].map(({ producers }) => producers.transactions.firstUnstable(4))).toEqual([-1, -1])
+      })
+    )
+)
