@@ -119,14 +119,14 @@ class Stores {
     const { journal, garbage, disk, directory } = this.context
     const { directories } = this.#startup
     const known = new Set<number>()
-    const logIds = new Map<string, number>()
+    const byKey = new Map<string, KnownPartition>()
     const used = new Set([...this.#open.values()].map(({ segments }) => segments.name))
     for (const partition of partitions) {
       const { logId } = partition
       const log = journal.logs.get(logId)
       const name = directoryName(partition, log?.state.incarnation ?? 0)
       known.add(logId)
-      logIds.set(`${partition.partition}.${partition.topicId}`, logId)
+      byKey.set(`${partition.partition}.${partition.topicId}`, partition)
       if (this.#open.has(logId) || partition.isAssigned || (log?.state.hostedAt ?? 0) > at) used.add(name)
       else if (directories.has(name) || log?.isBlank === false) {
         const hasFailed = disk.exists(disk.join(directory, name, FAILURE_MARKER))
@@ -137,14 +137,19 @@ class Stores {
     for (const logId of [...journal.logs.keys()]) if (!known.has(logId)) this.forget(logId)
     for (const { name } of this.kept.all.values()) used.add(name)
     for (const { state } of journal.logs.values()) if (state.kept !== undefined) used.add(state.kept.name)
-    const unused = [...directories].filter((name) => !used.has(name) && isOwnDirectory(name))
-    for (const name of unused) {
-      const { key = "", incarnation = -1 } = incarnationIn(name) ?? {}
-      const log = journal.logs.get(logIds.get(key) ?? -1)
-      if (logIds.has(key) && incarnation >= (log?.state.incarnation ?? 0)) this.#removeNeverListed(name)
+    let removed = 0
+    for (const name of directories) {
+      if (used.has(name) || !isOwnDirectory(name)) continue
+      const { key = "", incarnation = 0 } = incarnationIn(name) ?? {}
+      const partition = byKey.get(key)
+      // An operator has copied or renamed this directory.
+      if (partition !== undefined && name !== directoryName(partition, incarnation)) continue
+      const current = journal.logs.get(partition?.logId ?? -1)?.state.incarnation ?? 0
+      if (partition !== undefined && incarnation > 0 && incarnation >= current) this.#removeNeverListed(name)
       else garbage.remove(disk.join(directory, name))
+      removed++
     }
-    return unused.length
+    return removed
   }
 
   /**

@@ -39,9 +39,9 @@ export const directoryName = ({ topic, partition, topicId }: PartitionName, inca
   return topic.slice(0, NAME_BYTES_MAX - rest.length) + rest
 }
 
-/** Returns the partition and the incarnation in a directory's name, if that is not its first incarnation. */
+/** Returns the partition and the incarnation in a directory's name. */
 export const incarnationIn = (name: string): { readonly key: string; readonly incarnation: number } | undefined => {
-  const [, key, incarnation] = /-(\d+\.[\w-]{22})\.incarnation-(\d+)$/.exec(name) ?? []
+  const [, key, incarnation = 0] = /-(\d+\.[\w-]{22})(?:\.incarnation-(\d+))?$/.exec(name) ?? []
   return key === undefined ? undefined : { key, incarnation: Number(incarnation) }
 }
 

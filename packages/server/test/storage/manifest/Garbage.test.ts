@@ -15,6 +15,7 @@ import {
   openStream,
   SETTINGS,
   start,
+  sweep,
   type World
 } from "../log/PartitionStoreWorld.ts"
 import { turns, until } from "../wal/WalHarness.ts"
@@ -113,6 +114,20 @@ it.live("deleting a topic does not follow a symbolic link in its directory", () 
     yield* Effect.repeat(Effect.yieldNow, { while: () => store.context.garbage.size > 0 })
     expect(disk.exists(store.segments.directory)).toBe(false)
     expect(disk.list(archive)).toEqual(["records"])
+  })
+)
+
+it.live("a partition's directory that an operator has renamed is not removed", () =>
+  Effect.gen(function* () {
+    const disk = DiskMemory.make()
+    const world = yield* start(disk)
+    const { segments } = (yield* inFiles(world, 0)).store
+    yield* world.close
+    disk.rename(segments.directory, `${DATA}/topics/old-${segments.name}`)
+    const again = yield* start(disk)
+    openStream(again, 1)
+    expect(sweep(again)).toBe(0)
+    yield* again.close
   })
 )
 
