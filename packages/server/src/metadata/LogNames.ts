@@ -8,7 +8,7 @@ import { Effect } from "effect"
 import { Disk } from "../io/Disk.ts"
 import type { LogNames, PartitionName } from "../storage/segment/Names.ts"
 import { Wal } from "../storage/wal/Wal.ts"
-import { hadEntries, type MetadataUnreadable, recoverLog } from "./RaftRecovery.ts"
+import { type MetadataUnreadable, recoverLog } from "./RaftRecovery.ts"
 import * as SnapshotFile from "./SnapshotFile.ts"
 
 /**
@@ -18,14 +18,11 @@ import * as SnapshotFile from "./SnapshotFile.ts"
 export const readLogNames: (dataDirectory: string) => Effect.Effect<LogNames, MetadataUnreadable, Disk | Wal> =
   Effect.fnUntraced(function* (dataDirectory: string) {
     const disk = yield* Disk
-    const wal = yield* Wal
-    const directory = disk.join(dataDirectory, "metadata")
-    const files = SnapshotFile.make(disk, directory)
+    const files = SnapshotFile.make(disk, disk.join(dataDirectory, "metadata"))
     // The members and the vote do not matter here.
-    const { recovered } = yield* recoverLog(wal, files, {
+    const { recovered } = yield* recoverLog(yield* Wal, files, {
       bootstrap: { voters: [], learners: [] },
-      isAlone: true,
-      hadEntries: hadEntries(wal, disk, directory)
+      isAlone: true
     })
     const partitions = new Map<number, PartitionName>()
     const add = ({ name, topicId, partitions: all }: TopicImage): void => {

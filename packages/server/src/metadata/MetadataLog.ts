@@ -29,7 +29,7 @@ import { Disk, type DiskError } from "../io/Disk.ts"
 import { Wal, type WalFailed } from "../storage/wal/Wal.ts"
 import type { LogSink, RecoveredEntries } from "./LogOutlet.ts"
 import { type LogNetwork, makeRaftNode, type RaftNode } from "./RaftNode.ts"
-import { hadEntries, MetadataUnreadable, recoverLog } from "./RaftRecovery.ts"
+import { MetadataUnreadable, recoverLog } from "./RaftRecovery.ts"
 import type { KeptVote } from "./RaftShell.ts"
 import { type QuorumState, quorumOf, type SharedLog, sharedOf } from "./SharedLog.ts"
 import * as SnapshotFile from "./SnapshotFile.ts"
@@ -118,13 +118,8 @@ export class MetadataLog extends Context.Service<
 
 const makeSingle = Effect.fnUntraced(function* (directory: string, self: Member) {
   const wal = yield* Wal
-  const disk = yield* Disk
-  const files = SnapshotFile.make(disk, directory)
-  const log = yield* recoverLog(wal, files, {
-    bootstrap: { voters: [self], learners: [] },
-    isAlone: true,
-    hadEntries: hadEntries(wal, disk, directory)
-  })
+  const files = SnapshotFile.make(yield* Disk, directory)
+  const log = yield* recoverLog(wal, files, { bootstrap: { voters: [self], learners: [] }, isAlone: true })
   const node = yield* makeRaftNode({ log, files, options: defaultRaftOptions(self) })
   yield* requireSoleMember(node.shell.raft, self)
   yield* node.electSoleVoter()
@@ -141,15 +136,10 @@ const makeShared = Effect.fnUntraced(function* (options: {
   const { self, bootstrap, network } = options
   const wal = yield* Wal
   const deadlines = yield* Deadlines
-  const disk = yield* Disk
-  const files = SnapshotFile.make(disk, options.directory)
+  const files = SnapshotFile.make(yield* Disk, options.directory)
   const { voters } = bootstrap
   const isAlone = voters.length === 1 && sameMember(voters[0]!, self)
-  const log = yield* recoverLog(wal, files, {
-    bootstrap,
-    isAlone: false,
-    hadEntries: hadEntries(wal, disk, options.directory)
-  })
+  const log = yield* recoverLog(wal, files, { bootstrap, isAlone: false })
   const raftOptions = { ...defaultRaftOptions(self), ...(yield* ClusterTiming).raft, ...network.options }
   const node = yield* makeRaftNode({ log, files, options: raftOptions, peers: { network, deadlines } })
   const others = node.shell.raft.configuration.voters.some((voter) => !sameMember(voter, self))

@@ -4,8 +4,11 @@
  * ```
  *   Metadata   index u64   term u64   kind u8 (`EntryKind`)   the entry's payload
  *   Metadata   index u64   term u64 = 0   kind u8 = 3: truncation; removes the entries from the index on
- *   Vote       term u64    voted u8   node u32   directory id, UTF-8, up to the end of the record
+ *   Vote       term u64    flags u8   node u32   [committed index u64]   directory id, UTF-8, up to the record's end
  * ```
+ * The flags are 1 if the node has voted, and 2 if the committed index is present (since format 8). That index is
+ * durable on this node, so a shorter log means that a snapshot is missing.
+ *
  * Integers are little-endian. The WAL provides checksums and lengths. The last Vote record wins. A Metadata record
  * replaces all earlier entries at and after its index. `RaftShell` decides when records are written.
  */
@@ -20,6 +23,8 @@ export const METADATA_LOG_ID = 0
 export const ENTRY_HEADER_BYTES = 17
 
 const VOTE_HEADER_BYTES = 13
+const HAS_VOTED = 1
+const HAS_COMMITTED_INDEX = 2
 const TWO_32 = 2 ** 32
 
 export const entryRecordBytes = (entry: Entry): number => ENTRY_HEADER_BYTES + entry.payload.length
@@ -64,23 +69,32 @@ const entryKind = (kind: number): EntryKind => {
   return kind
 }
 
-export const encodeHardState = ({ term, vote }: HardState): Uint8Array => {
+export const encodeHardState = ({ term, vote }: HardState, committedIndex = 0): Uint8Array => {
   const directoryId = new TextEncoder().encode(vote?.directoryId ?? "")
-  const bytes = new Uint8Array(VOTE_HEADER_BYTES + directoryId.length)
+  const flags = (vote === null ? 0 : HAS_VOTED) | (committedIndex === 0 ? 0 : HAS_COMMITTED_INDEX)
+  const bytes = new Uint8Array(directoryIdPosition(flags) + directoryId.length)
   writeUint64(bytes, 0, term)
-  bytes[8] = vote === null ? 0 : 1
+  bytes[8] = flags
   writeUint32(bytes, 9, vote?.node ?? 0)
-  bytes.set(directoryId, VOTE_HEADER_BYTES)
+  if (committedIndex > 0) writeUint64(bytes, VOTE_HEADER_BYTES, committedIndex)
+  bytes.set(directoryId, directoryIdPosition(flags))
   return bytes
 }
 
 export const readVoteRecord = (bytes: Uint8Array, at: number, length: number): HardState => {
-  assert(length >= VOTE_HEADER_BYTES, "a vote record must have a term and a node")
+  const flags = bytes[at + 8] ?? 0
+  assert(length >= directoryIdPosition(flags), "a vote record must have a term and a node")
   const term = readUint64(bytes, at)
-  if (bytes[at + 8] === 0) return { term, vote: null }
-  const directoryId = utf8Text(bytes.subarray(at + VOTE_HEADER_BYTES, at + length))
+  if ((flags & HAS_VOTED) === 0) return { term, vote: null }
+  const directoryId = utf8Text(bytes.subarray(at + directoryIdPosition(flags), at + length))
   return { term, vote: { node: readUint32(bytes, at + 9), directoryId } }
 }
+
+/** Returns the committed index in a Vote record, or 0 if it has none. */
+export const readCommittedIndex = (bytes: Uint8Array, at: number): number =>
+  (bytes[at + 8]! & HAS_COMMITTED_INDEX) === 0 ? 0 : readUint64(bytes, at + VOTE_HEADER_BYTES)
+
+const directoryIdPosition = (flags: number): number => VOTE_HEADER_BYTES + ((flags & HAS_COMMITTED_INDEX) === 0 ? 0 : 8)
 
 const writeUint32 = (into: Uint8Array, at: number, value: number): void => {
   into[at] = value

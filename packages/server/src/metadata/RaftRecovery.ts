@@ -17,12 +17,15 @@ import {
 import type { Recovered } from "@chronik-effect/core/raft/RaftOptions.ts"
 import { WalRecordKind } from "@chronik-effect/core/wal/Block.ts"
 import { Data, Effect } from "effect"
-import type { Disk } from "../io/Disk.ts"
-import { TOPICS_DIRECTORY } from "../storage/directory/Entries.ts"
-import { isOwnDirectory } from "../storage/segment/Names.ts"
 import type { Wal } from "../storage/wal/Wal.ts"
 import { EntryAddresses } from "./EntryAddresses.ts"
-import { METADATA_LOG_ID, readEntryRecord, readTruncationRecord, readVoteRecord } from "./RaftRecords.ts"
+import {
+  METADATA_LOG_ID,
+  readCommittedIndex,
+  readEntryRecord,
+  readTruncationRecord,
+  readVoteRecord
+} from "./RaftRecords.ts"
 import { type SnapshotFiles, type StoredSnapshot, snapshotOf } from "./SnapshotFile.ts"
 
 /** The error for metadata that cannot be recovered from disk. The node does not start, because it would lose topics. */
@@ -39,6 +42,8 @@ export interface RecoveredLog {
   readonly addresses: EntryAddresses
   /** The WAL address of the last Vote record, or -1 if there is none. */
   readonly voteAddress: number
+  /** The committed index in that record. */
+  readonly committedIndex: number
 }
 
 export interface RecoverOptions {
@@ -50,16 +55,7 @@ export interface RecoverOptions {
    * node must not vote twice in a term, so it does not start (rules 18 and 33).
    */
   readonly isAlone: boolean
-  /** Asked if the log is empty. See `hadEntries`. */
-  readonly hadEntries?: () => boolean
 }
-
-/**
- * Returns a check of whether the metadata in `directory` once had entries that the WAL may have recycled. An empty log
- * then means that the snapshots are missing, and a node that started would delete all its partitions.
- */
-export const hadEntries = (wal: Wal["Service"], disk: Disk["Service"], directory: string) => (): boolean =>
-  !wal.recovered.isComplete && disk.list(directory.replace(/[^\\/]+$/, TOPICS_DIRECTORY)).some(isOwnDirectory)
 
 export const recoverLog: (
   wal: { readonly recovered: Pick<Wal["Service"]["recovered"], "metadata"> },
@@ -71,6 +67,7 @@ export const recoverLog: (
     yield* Effect.logWarning(`The metadata snapshot ${path} is damaged and is not used.`)
   }
   const builder = new LogBuilder(snapshot === undefined ? 0 : snapshot.endOffset - 1)
+  let committedIndex = 0
   wal.recovered.metadata((kind, logId, address, payload, at, length) => {
     if (logId !== METADATA_LOG_ID) return
     if (kind === WalRecordKind.Metadata) {
@@ -78,7 +75,9 @@ export const recoverLog: (
       if (truncateAt === undefined) builder.entry(readEntryRecord(payload, at, length), address, length)
       else builder.truncate(truncateAt)
     }
-    if (kind === WalRecordKind.Vote) builder.vote(readVoteRecord(payload, at, length), address)
+    if (kind !== WalRecordKind.Vote) return
+    builder.vote(readVoteRecord(payload, at, length), address)
+    committedIndex = readCommittedIndex(payload, at)
   })
   if (builder.gapAt !== undefined) return yield* entriesLost(builder.endIndex, builder.gapAt)
   // Drop entries that have an older term than the snapshot. A snapshot from the leader replaced them, but the
@@ -89,7 +88,8 @@ export const recoverLog: (
   for (const { endOffset } of damaged) {
     if (endOffset > builder.endIndex) return yield* entriesLost(builder.endIndex, endOffset)
   }
-  if (builder.endIndex === 1 && options.hadEntries?.()) return yield* logLost
+  // Without the newest snapshot, the node would forget topics and delete their files.
+  if (committedIndex >= builder.endIndex) return yield* entriesLost(builder.endIndex, committedIndex + 1)
   const lastTerm = builder.entries.at(-1)?.term ?? snapshot?.term ?? 0
   let { hardState } = builder
   if (lastTerm > hardState.term) {
@@ -109,7 +109,8 @@ export const recoverLog: (
     },
     snapshot,
     addresses: builder.addresses,
-    voteAddress: builder.voteAddress
+    voteAddress: builder.voteAddress,
+    committedIndex
   }
 })
 
@@ -184,11 +185,6 @@ const entriesLost = (from: number, end: number): Effect.Effect<never, MetadataUn
     "Restore the metadata folder of the data directory from a backup, or start with an empty data directory. " +
       CLUSTER_CAUTION
   )
-
-const logLost = unreadable(
-  "The metadata log is missing: the data directory has partitions, but no metadata snapshot.",
-  `Restore the metadata folder of the data directory, or start with an empty data directory. ${CLUSTER_CAUTION}`
-)
 
 const voteLost = (entryTerm: number, term: number): Effect.Effect<never, MetadataUnreadable> =>
   unreadable(

@@ -117,6 +117,8 @@ export class RaftShell {
   /** The last hard state in the WAL, and its address. The address is -1 if there is none. */
   #hardState: HardState
   #voteAddress: number
+  /** The highest index that recovery knew to be committed. */
+  readonly #recoveredCommit: number
   /**
    * Whether the snapshot in the first queued write is saved: undefined before the save starts, false during the save,
    * and true afterward.
@@ -145,6 +147,7 @@ export class RaftShell {
     this.#recoveredIndex = snapshot?.index ?? 0
     this.#hardState = hardState
     this.#voteAddress = log.voteAddress
+    this.#recoveredCommit = Math.max(log.committedIndex, this.#recoveredIndex)
   }
 
   /** Whether a write is waiting for space in the WAL. */
@@ -353,7 +356,8 @@ export class RaftShell {
 
   #putVote(state: HardState, writeSequence: number): number {
     assert(state.term >= this.#hardState.term, "the term must never decrease")
-    const bytes = encodeHardState(state)
+    // An applied entry is committed, and durable on this node.
+    const bytes = encodeHardState(state, Math.max(this.#recoveredCommit, this.raft.appliedIndex))
     const address = this.#wal.reserve(WalRecordKind.Vote, METADATA_LOG_ID, bytes.length, writeSequence)
     if (address < 0) return -1
     this.#wal.chunkAt(address).set(bytes, this.#wal.positionAt(address))

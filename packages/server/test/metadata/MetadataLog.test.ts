@@ -261,21 +261,24 @@ describe("snapshots", () => {
     )
   )
 
-  it.live("that are missing keep the node from starting and deleting its partitions, until they are back", () =>
+  it.live.each([1, 2])("keep the node from starting if the newest %i of two are missing, until they are back", (lost) =>
     Effect.gen(function* () {
       const disk = DiskMemory.make()
       const node = yield* startNode(disk)
-      yield* node.store.propose(creation("t0", 1))
+      for (const topic of [1, 2]) {
+        yield* node.store.propose(creation(`t${topic}`, topic))
+        yield* fillSegment(node)
+        yield* recycle(node)
+      }
       const before = bytesOf(node)
-      yield* fillSegment(node)
-      yield* recycle(node)
       yield* node.close
-      disk.makeDirectory(`/data/topics/t0-0.${"A".repeat(22)}`)
-      disk.rename(SNAPSHOTS, `${SNAPSHOTS}.moved`)
+      const names = disk.list(SNAPSHOTS).toSorted()
+      expect(names).toHaveLength(2)
+      for (const name of names.slice(-lost)) disk.rename(`${SNAPSHOTS}/${name}`, `/data/${name}`)
       expect(yield* Effect.flip(startNode(disk))).toMatchObject({
-        damage: expect.stringContaining("The metadata log is missing")
+        damage: expect.stringContaining("are neither in an intact snapshot nor in the write-ahead log")
       })
-      disk.rename(`${SNAPSHOTS}.moved`, SNAPSHOTS)
+      for (const name of names.slice(-lost)) disk.rename(`/data/${name}`, `${SNAPSHOTS}/${name}`)
       const again = yield* startNode(disk)
       expect(bytesOf(again)).toBe(before)
       yield* again.close

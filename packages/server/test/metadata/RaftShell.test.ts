@@ -105,7 +105,8 @@ const nothing: RecoveredLog = {
   recovered: { hardState: { term: 0, vote: null }, snapshot: undefined, entries: [], bootstrap: BOOTSTRAP },
   snapshot: undefined,
   addresses: new EntryAddresses(),
-  voteAddress: -1
+  voteAddress: -1,
+  committedIndex: 0
 }
 
 const describeEntry = ({ index, payload, ticket }: CommittedEntry) =>
