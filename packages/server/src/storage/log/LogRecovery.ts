@@ -71,7 +71,7 @@ export const openStore = (context: StoreContext, identity: PartitionIdentity, st
   // A write that looked torn in a damaged log may have been acknowledged, so other replicas must not rely on this one.
   const kind = startup.hasPeers && startup.torn.has(identity.logId) ? "incomplete" : "damaged"
   if (problem !== undefined) store.fail({ kind, reason: problem })
-  const producerProblem = store.recoverProducers()
+  const producerProblem = store.recoverProducers(startup.headers)
   if (producerProblem !== undefined) store.fail({ kind, reason: producerProblem })
 
   if (names.size > 0) removeGarbage(store, names, sizes)

@@ -19,6 +19,7 @@ import { isWorse, type ReplicaFailure } from "@chronik-effect/core/node/ReplicaF
 import { setBaseOffset, setPartitionLeaderEpoch } from "@chronik-effect/core/record/RecordBatch.ts"
 import { Effect, Queue } from "effect"
 import { DiskError } from "../../io/Disk.ts"
+import type { ReplayedHeaders } from "../manifest/ReplayedHeaders.ts"
 import type { SegmentFile } from "../segment/SegmentFile.ts"
 import type { Segments } from "../segment/Segments.ts"
 import { damageIn, isDiskFull, StorageError } from "../segment/StorageError.ts"
@@ -344,7 +345,7 @@ export class PartitionStore implements LogView {
   // --- producer state
 
   /** Loads the producer state. Call it once, before anything else. Returns the damage that it finds. */
-  recoverProducers(): string | undefined {
+  recoverProducers(headers: ReplayedHeaders): string | undefined {
     const { snapshot, rewoundTo, unsavedFrom } = this.manifest.state
     if (snapshot === undefined && unsavedFrom === Number.POSITIVE_INFINITY) return undefined
     try {
@@ -362,7 +363,7 @@ export class PartitionStore implements LogView {
     }
     const isRewound = rewoundTo < Number.POSITIVE_INFINITY
     return this.#notePartial(
-      isRewound ? rewindProducers(this, rewoundTo, snapshot?.fromOffset) : replayProducers(this, unsavedFrom)
+      isRewound ? rewindProducers(this, rewoundTo, snapshot?.fromOffset) : replayProducers(this, unsavedFrom, headers)
     )
   }
 

@@ -115,19 +115,19 @@ class Stores {
    * Removes the logs and directories that do not belong on this node, and returns the number of directories. Call it
    * once, after all partitions are open, with all partitions of the metadata image that ends at `at`.
    */
-  sweep(partitions: Iterable<KnownPartition>, at: number): number {
+  sweep(partitions: ReadonlyArray<KnownPartition>, at: number): number {
     const { journal, garbage, disk, directory } = this.context
-    const { directories } = this.#startup
+    const { directories, headers } = this.#startup
+    headers.clear()
     const known = new Set<number>()
-    const byKey = new Map<string, KnownPartition>()
     const used = new Set([...this.#open.values()].map(({ segments }) => segments.name))
     for (const partition of partitions) {
       const { logId } = partition
+      known.add(logId)
+      if (this.#open.has(logId)) continue
       const log = journal.logs.get(logId)
       const name = directoryName(partition, log?.state.incarnation ?? 0)
-      known.add(logId)
-      byKey.set(`${partition.partition}.${partition.topicId}`, partition)
-      if (this.#open.has(logId) || partition.isAssigned || (log?.state.hostedAt ?? 0) > at) used.add(name)
+      if (partition.isAssigned || (log?.state.hostedAt ?? 0) > at) used.add(name)
       else if (directories.has(name) || log?.isBlank === false) {
         const hasFailed = disk.exists(disk.join(directory, name, FAILURE_MARKER))
         journal.record(logId, { _tag: "Drop", at, kept: this.#keepIf(hasFailed, logId, { name, at }) })
@@ -137,9 +137,11 @@ class Stores {
     for (const logId of [...journal.logs.keys()]) if (!known.has(logId)) this.forget(logId)
     for (const { name } of this.kept.all.values()) used.add(name)
     for (const { state } of journal.logs.values()) if (state.kept !== undefined) used.add(state.kept.name)
+    const unused = [...directories].filter((name) => !used.has(name) && isOwnDirectory(name))
+    if (unused.length === 0) return 0
+    const byKey = new Map(partitions.map((one) => [`${one.partition}.${one.topicId}`, one]))
     let removed = 0
-    for (const name of directories) {
-      if (used.has(name) || !isOwnDirectory(name)) continue
+    for (const name of unused) {
       const { key = "", incarnation = 0 } = incarnationIn(name) ?? {}
       const partition = byKey.get(key)
       // An operator has copied or renamed this directory.

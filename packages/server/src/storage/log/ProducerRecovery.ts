@@ -5,6 +5,7 @@
  * The functions return an error message if batches that the state needs cannot be read.
  */
 import * as RecordBatch from "@chronik-effect/core/record/RecordBatch.ts"
+import type { ReplayedHeaders } from "../manifest/ReplayedHeaders.ts"
 import { SCAN_BYTES, type SegmentFile } from "../segment/SegmentFile.ts"
 import { damageIn } from "../segment/StorageError.ts"
 import { walBatch } from "./LogReader.ts"
@@ -40,7 +41,7 @@ const isIntact = (file: SegmentFile, bytes: Uint8Array, pos: number, position: n
 }
 
 /** Applies the batches from `fromOffset` on. */
-export const replayProducers = (log: LogView, fromOffset: number): string | undefined => {
+export const replayProducers = (log: LogView, fromOffset: number, headers?: ReplayedHeaders): string | undefined => {
   const { producers, segments, context, manifest } = log
   const { index, state } = manifest
   const nowMillis = context.nowMillis()
@@ -81,8 +82,9 @@ export const replayProducers = (log: LogView, fromOffset: number): string | unde
   tolerateDamage(() => {
     const header = new Uint8Array(index.endOffset > fromOffset ? RecordBatch.HEADER_BYTES : 0)
     for (let i = index.indexOf(fromOffset); i < index.size; i++) {
-      const view = context.wal.view(index.address(i), index.length(i))
-      if (view === undefined) context.wal.read(index.address(i), header.length, header, 0)
+      const address = index.address(i)
+      const view = context.wal.view(address, index.length(i))
+      if (view === undefined && !headers?.copyTo(address, header)) context.wal.read(address, header.length, header, 0)
       visit(view ?? (RecordBatch.isControl(header, 0) ? walBatch(log, i, header) : header), 0)
     }
   })

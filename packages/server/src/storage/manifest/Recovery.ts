@@ -18,6 +18,7 @@ import { WalCorrupt, type WalFailed, type WalRecordVisitor } from "../wal/Wal.ts
 import { CheckpointLost, readCheckpoint } from "./Checkpoint.ts"
 import { secureDirectWrite } from "./DirectWriteCheck.ts"
 import { Journal, type JournalParts } from "./Journal.ts"
+import { ReplayedHeaders } from "./ReplayedHeaders.ts"
 
 export type RecoveryError = CheckpointLost | WalCorrupt | WalFailed | StorageError | DiskError
 
@@ -27,6 +28,7 @@ export interface Recovered {
   readonly torn: ReadonlySet<number>
   /** The incarnations with a direct write that could not be read, and why. */
   readonly unverified: ReadonlyMap<ReadonlyLogManifest, string>
+  readonly headers: ReplayedHeaders
 }
 
 const LASTING: ReadonlySet<Edit["_tag"]> = new Set(["Promise", "Drop", "ReleaseKept", "Delete", "Noop"])
@@ -34,6 +36,7 @@ const LASTING: ReadonlySet<Edit["_tag"]> = new Set(["Promise", "Drop", "ReleaseK
 class Replay {
   readonly torn = new Set<number>()
   readonly unverified = new Map<ReadonlyLogManifest, string>()
+  readonly headers = new ReplayedHeaders()
   readonly #parts: JournalParts
   readonly #manifest: Manifest
   readonly #from: number
@@ -60,6 +63,7 @@ class Replay {
     if (address <= this.#from) return
     if (kind === WalRecordKind.Edit) return this.#edit(logId, address, bytes.subarray(at, at + length))
     if (this.torn.has(logId)) return
+    if (kind === WalRecordKind.Batch || kind === WalRecordKind.Relocated) this.headers.add(address, bytes, at)
     if (kind === WalRecordKind.Batch) this.#manifest.log(logId).append(bytes, at, address, length)
     else if (kind === WalRecordKind.Relocated)
       this.#manifest.log(logId).relocate(RecordBatch.baseOffset(bytes, at), address, length)
@@ -151,5 +155,5 @@ export const recover = Effect.fnUntraced(function* (
   if (replay.hasDecided) manifest.apply(0, { _tag: "Noop" })
   if (decision === "rewriteCheckpoint" || replay.hasDecided) yield* journal.checkpoint()
   if (replay.hasDecided) journal.record(0, { _tag: "Noop" })
-  return { journal, torn: replay.torn, unverified: replay.unverified }
+  return { journal, torn: replay.torn, unverified: replay.unverified, headers: replay.headers }
 })
