@@ -181,6 +181,14 @@ export const decodeFields = <A>(bytes: Uint8Array, fields: ReadonlyArray<keyof A
 
 /** `sequence` numbers the edits of all logs of a node, so that recovery notices a missing one. */
 export const encodeEdit = (sequence: number, edit: Edit): Uint8Array => {
+  // Every direct write needs one of these, and `toRow` is several times slower.
+  if (edit._tag === "ExtendFile" && edit.direct !== undefined) {
+    const { baseOffset, id, endOffset, size, firstTimestamp, maxTimestamp, maxTimestampOffset, isClosed } = edit.file
+    const { directory, position, headersCrc, epoch, hasProducer } = edit.direct
+    const file = [baseOffset, id, endOffset, size, firstTimestamp, maxTimestamp, maxTimestampOffset, isClosed]
+    const direct = [directory, position, headersCrc, epoch, hasProducer]
+    return packr.pack([sequence, LAYOUTS.ExtendFile[0], file, edit.fromOffset, direct])
+  }
   const [code, ...fields] = LAYOUTS[edit._tag]
   return packr.pack([sequence, code, ...toRow(edit, fields)])
 }

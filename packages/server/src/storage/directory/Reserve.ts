@@ -15,6 +15,9 @@ import type { Disk, DiskFile } from "../../io/Disk.ts"
 const MIB = 1 << 20
 /** The space for a new WAL head segment and the small files that startup writes. The WAL leaves this much free. */
 export const START_BYTES = 4 * MIB
+/** No disk takes this many bytes in this time. */
+const PLENTY_BYTES = 2048 * MIB
+const PLENTY_LASTS_MICROS = 100_000
 
 const pathOf = (disk: Disk["Service"], walDirectory: string) => disk.join(walDirectory, "reserve")
 
@@ -24,6 +27,18 @@ const pathOf = (disk: Disk["Service"], walDirectory: string) => disk.join(walDir
  */
 export const leavesSpace = (disk: Disk["Service"], walDirectory: string, bytes: number): boolean =>
   (disk.space(walDirectory)?.usableBytes ?? Number.POSITIVE_INFINITY) >= bytes + START_BYTES
+
+/** `leavesSpace` for frequent writes. It makes no system call if the disk had plenty of space a moment ago. */
+export const makeSpaceCheck = (disk: Disk["Service"], directory: string): ((bytes: number) => boolean) => {
+  let plentyUntilMicros = Number.NEGATIVE_INFINITY
+  return (bytes) => {
+    const now = disk.nowMicros()
+    if (now < plentyUntilMicros) return true
+    const usable = disk.space(directory)?.usableBytes
+    if (usable !== undefined && usable >= PLENTY_BYTES) plentyUntilMicros = now + PLENTY_LASTS_MICROS
+    return usable === undefined || usable >= bytes + START_BYTES
+  }
+}
 
 /**
  * Frees space for startup if necessary, and returns the bytes freed. Call it before writing anything. Throws

@@ -9,7 +9,6 @@
 import { assert } from "@chronik-effect/core/base/Assert.ts"
 import type { DirectWrite, Edit } from "@chronik-effect/core/log/Edit.ts"
 import * as RecordBatch from "@chronik-effect/core/record/RecordBatch.ts"
-import { leavesSpace } from "../directory/Reserve.ts"
 import { addHeaderCrc } from "../manifest/DirectWriteCheck.ts"
 import type { SegmentBuilder } from "../segment/SegmentBuilder.ts"
 import type { SegmentFile } from "../segment/SegmentFile.ts"
@@ -40,7 +39,7 @@ const NO_BUFFER = new Uint8Array(0)
  * through the WAL.
  */
 const precedingBatches = (log: LogView, length: number): ReadonlyArray<Uint8Array> | undefined => {
-  const { wal, disk, directory, pending } = log.context
+  const { wal, leavesSpace, pending } = log.context
   const { index } = log.manifest
   const batches: Array<Uint8Array> = []
   let bytes = 0
@@ -51,9 +50,9 @@ const precedingBatches = (log: LogView, length: number): ReadonlyArray<Uint8Arra
     batches.push(view)
   }
   // If disk space is low, use the WAL: its space is already allocated, and startup needs some free space.
-  if (batches.length === index.size) return leavesSpace(disk, directory, bytes + length) ? batches : undefined
+  if (batches.length === index.size) return leavesSpace(bytes + length) ? batches : undefined
   // Have the earlier batches flushed. Otherwise, under a steady load, no later batch would ever be written directly.
-  if (leavesSpace(disk, directory, PRECEDING_BYTES_MAX)) askFlusher(pending, "backlogs", log.identity.logId)
+  if (leavesSpace(PRECEDING_BYTES_MAX)) askFlusher(pending, "backlogs", log.identity.logId)
   return undefined
 }
 

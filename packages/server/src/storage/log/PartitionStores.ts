@@ -14,6 +14,7 @@ import { SkippedTime } from "../../actor/SkippedTime.ts"
 import { supervise, withBackoff } from "../../actor/Supervisor.ts"
 import { attemptDisk, Disk, DiskError } from "../../io/Disk.ts"
 import { TOPICS_DIRECTORY } from "../directory/Entries.ts"
+import { makeSpaceCheck } from "../directory/Reserve.ts"
 import { Garbage } from "../manifest/Garbage.ts"
 import type { Journal } from "../manifest/Journal.ts"
 import { type RecoveryError, recover } from "../manifest/Recovery.ts"
@@ -239,6 +240,7 @@ const makeContext = Effect.fnUntraced(function* (
     indexes: new SegmentFileIndexes(),
     pageCache: new PageCache(disk, options.warmBytes ?? WARM_BYTES),
     directBytesMin: options.directBytesMin ?? DIRECT_BYTES_MIN,
+    leavesSpace: makeSpaceCheck(disk, disk.join(dataDirectory, TOPICS_DIRECTORY)),
     inlineSnapshotBytesMax: Math.min(
       options.inlineSnapshotBytesMax ?? INLINE_SNAPSHOT_BYTES_MAX,
       wal.recordBytesMax / 2

@@ -37,6 +37,8 @@ export interface StoreContext extends SegmentsContext {
   readonly dataDirectory: string
   /** The size from which a batch is written directly to its partition's file (`DirectWrites`). */
   readonly directBytesMin: number
+  /** Returns whether `bytes` may be written without using the space that is kept for startup. */
+  readonly leavesSpace: (bytes: number) => boolean
   /** The size up to which a producer snapshot is part of the manifest instead of a file. */
   readonly inlineSnapshotBytesMax: number
   readonly skipped: Skipped

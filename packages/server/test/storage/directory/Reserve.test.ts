@@ -3,6 +3,7 @@ import { make } from "@chronik-effect/server/io/DiskMemory.ts"
 import {
   freeSpaceForStartup,
   leavesSpace,
+  makeSpaceCheck,
   openReserve,
   START_BYTES
 } from "@chronik-effect/server/storage/directory/Reserve.ts"
@@ -47,4 +48,18 @@ it("a directory without a reserve starts as it is", () => {
   const disk = diskWith(() => 0)
   expect(freeSpaceForStartup(disk, "/data/wal")).toBe(0)
   expect(disk.exists("/data/wal/reserve")).toBe(false)
+})
+
+it("the space check trusts an earlier answer only briefly, and only if there was plenty of space", () => {
+  let [free, micros] = [100 * MIB, 0]
+  const check = makeSpaceCheck({ ...diskWith(() => free), nowMicros: () => micros }, "/data")
+  expect(check(MIB)).toBe(true)
+  free = START_BYTES
+  expect(check(MIB)).toBe(false)
+  free = 4096 * MIB
+  expect(check(MIB)).toBe(true)
+  free = START_BYTES
+  expect(check(MIB)).toBe(true)
+  micros = 100_000
+  expect(check(MIB)).toBe(false)
 })
