@@ -126,6 +126,27 @@ describe("a new partition", () => {
   })
 })
 
+describe("a replayed topic creation", () => {
+  const probe: AppendRequest<string> = {
+    ...{ _tag: "Frame", topicId: "T", partition: 0, epoch: 0, session: 0, acknowledged: true },
+    ...{ from: { node: 1, directoryId: "d1" }, to: { node: 2, directoryId: "d2" } },
+    ...{ previous: { epoch: 0, offset: 3 }, end: { epoch: 0, offset: 3 }, markers: [], batches: [] },
+    ...{ logStartOffset: 0, logStartEpoch: 0, highWatermark: 3, heldByAll: 3, uncleanEpoch: -1 },
+    ...{ startState: undefined, bulk: false }
+  }
+
+  it("reports lost records only for a probe that arrives afterward, because the topic may have been deleted", () => {
+    const node = new Node(2)
+    node.hostedReplicas.receive(probe)
+    for (const [image, delta] of history()) node.hostedReplicas.applied(image, delta)
+    node.sync()
+    expect(node.hosted.failure).toBeUndefined()
+    node.hostedReplicas.receive(probe)
+    node.sync()
+    expect(node.hosted.failure?.kind).toBe("incomplete")
+  })
+})
+
 describe("EarlyAppends", () => {
   const replica = { node: 1, directoryId: "d1" }
   const frame = (batches: AppendRequest<string>["batches"], epoch = 0): AppendRequest<string> => ({
