@@ -73,6 +73,14 @@ export class ReplicaWatch {
     }
   }
 
+  /** A single event may advance a leader's high watermark, send it to the followers and end the process. */
+  exited(partitions: Partitions["Service"]): void {
+    for (const { shell } of partitions.replication?.hostedReplicas.hosted.values() ?? []) {
+      const { leads, committed } = this.#watched.get(shell.partition) ?? {}
+      if (leads && committed !== undefined) committed.offset = Math.max(committed.offset, shell.partition.highWatermark)
+    }
+  }
+
   /** Returns the offset below which the replicas of a partition may differ because of compaction. */
   cleanedOffsetOf({ topicId, partition, store }: Partition): number {
     return Math.max(

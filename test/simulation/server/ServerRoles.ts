@@ -12,7 +12,7 @@ import type { MachineDisk } from "./MachineDisk.ts"
 import { MetadataWatch } from "./MetadataWatch.ts"
 import { ReplicaWatch } from "./ReplicaWatch.ts"
 import type { ServerNode, Services } from "./ServerNode.ts"
-import { takeRan } from "./SimProcess.ts"
+import { type SimProcess, takeRan } from "./SimProcess.ts"
 
 /**
  * One process, and what it led at the last check. It is checked after each of its events, so the check must not
@@ -31,6 +31,8 @@ export class ServerRoles {
   readonly #kernel: Kernel
   readonly #nodes: ReadonlyArray<ServerNode>
   readonly #seen = new WeakMap<Context.Context<Services>, Seen>()
+  /** The last process of each node that was ready. */
+  readonly #last = new Map<number, { readonly process: SimProcess; readonly partitions: Partitions["Service"] }>()
   readonly #watch: ReplicaWatch
   readonly #metadata = new MetadataWatch()
 
@@ -44,12 +46,16 @@ export class ServerRoles {
     const ran = takeRan()
     if (ran.length === 0) return
     for (const { node, lives, process, services } of this.#nodes) {
+      const last = this.#last.get(node)
+      if (last !== undefined && last.process !== process && ran.includes(last.process))
+        this.#watch.exited(last.partitions)
       if (process === undefined || !ran.includes(process)) continue
       if (services === undefined) {
         this.#watch.starting(node)
         continue
       }
       const seen = this.#seenOf(services)
+      if (last?.process !== process) this.#last.set(node, { process, partitions: seen.partitions })
       this.#atMetadata(node, lives, seen)
       if (this.#kernel.tracing) this.#traceStarts(node, seen)
       this.#watch.look(node, seen.partitions)
