@@ -9,26 +9,12 @@
  * Folding works in the window, a buffer that stays in the CPU's L1 cache. Only the remaining tail goes through the
  * lookup tables. The input is never modified.
  */
-import {
-  assembleModule,
-  FOLD_LAG_MAX,
-  FOLD_REACH_BYTES,
-  FOLD_STEP_BYTES,
-  fillTables,
-  TABLE_BYTES
-} from "./Crc32cModule.ts"
+import { compileCrc, FOLD_LAG_MAX, FOLD_REACH_BYTES, FOLD_STEP_BYTES, fillTables, TABLE_BYTES } from "./Crc32cModule.ts"
+import { instantiate } from "./Wasm.ts"
 
 interface Exports {
-  readonly memory: { readonly buffer: ArrayBuffer }
   readonly crc: (position: number, length: number, crc: number) => number
   readonly fold: (from: number, window: number, to: number, length: number) => void
-}
-
-/** The subset of the `WebAssembly` global that is used here. TypeScript ships its types only with the DOM library. */
-declare const WebAssembly: {
-  readonly validate: (bytes: Uint8Array<ArrayBuffer>) => boolean
-  readonly Module: new (bytes: Uint8Array<ArrayBuffer>) => object
-  readonly Instance: new (module: object) => { readonly exports: Exports }
 }
 
 export const BANK_BYTES = 16 * 1024 * 1024
@@ -39,10 +25,7 @@ export const OWN_BYTES = WINDOW + WINDOW_BYTES
 /** For input shorter than this, the lookup tables alone are faster. */
 export const FOLDED_BYTES_MIN = 2 * FOLD_REACH_BYTES
 
-const withVectors = assembleModule(BANK_BYTES)
-const fastestModule = new WebAssembly.Module(
-  WebAssembly.validate(withVectors) ? withVectors : assembleModule(BANK_BYTES, "words")
-)
+const fastestModule = compileCrc("vectors") ?? compileCrc("words")!
 
 export class CrcBank {
   readonly buffer: ArrayBuffer
@@ -52,13 +35,13 @@ export class CrcBank {
   readonly #fold: Exports["fold"]
 
   constructor(module = fastestModule) {
-    const { memory, crc, fold } = new WebAssembly.Instance(module).exports
-    this.buffer = memory.buffer
-    this.#memory = new Uint8Array(memory.buffer)
-    this.#view = new DataView(memory.buffer)
-    this.#tables = crc
-    this.#fold = fold
-    fillTables(new Uint32Array(memory.buffer, 0, TABLE_BYTES / 4))
+    const { exports, buffer } = instantiate<Exports>(module, BANK_BYTES)
+    this.buffer = buffer
+    this.#memory = new Uint8Array(buffer)
+    this.#view = new DataView(buffer)
+    this.#tables = exports.crc
+    this.#fold = exports.fold
+    fillTables(new Uint32Array(buffer, 0, TABLE_BYTES / 4))
   }
 
   /** Computes the CRC of a range. `isInBank` is true if `bytes` is a view of `buffer`. */

@@ -1,11 +1,9 @@
 /**
- * Assembles the WebAssembly module for `Crc32c.ts`, which computes CRC-32C with sixteen lookup tables ("slicing by
+ * The WebAssembly module for `Crc32c.ts`, which computes CRC-32C with sixteen lookup tables ("slicing by
  * 16").
  *
- * The module is small enough to be written out as instructions here, so there is no binary blob and no build step. It
- * exports `memory` (fixed in size, because growing would detach every view of it) and `crc(position, length, crc) →
- * crc`, which continues from a finalized CRC (0 for the first call). The sixteen tables of 256 words start at address
- * 0, and `fillTables` fills them before the first call.
+ * The module exports `crc(position, length, crc) → crc`, which continues from a finalized CRC (0 for the first call).
+ * The sixteen tables of 256 words start at address 0, and `fillTables` fills them before the first call.
  *
  * Each loop iteration reads 16 bytes as four words w0…w3, with the running CRC XORed into w0. Byte j of the 16 is
  * looked up in table 15 - j. `(w >>> (8k - 2)) & 0x3fc` is byte k times four, which is its byte address in the table.
@@ -16,9 +14,31 @@
  * byte, this means `to[i] = from[i] ^ window[i - lag] ^ …`, where `window` holds the removed bytes. `length` is a
  * multiple of `FOLD_STEP_BYTES`. The method is known as Chorba (Sam Russell).
  */
+import {
+  add,
+  advance,
+  and,
+  type Code,
+  compile,
+  doWhile,
+  less,
+  load8,
+  load32,
+  load64,
+  loader,
+  operator,
+  set,
+  shiftLeft,
+  shiftRight,
+  store64,
+  storer,
+  variable,
+  type WasmFunction,
+  whileDo,
+  xor
+} from "./Wasm.ts"
 
 export const TABLE_BYTES = 16 * 1024
-const PAGE_BYTES = 65_536
 
 /**
  * The number of bytes that each power of x in the folding polynomial stands for. It makes the fold distances long
@@ -47,149 +67,60 @@ export function fillTables(tables: Uint32Array): void {
   }
 }
 
-type Code = ReadonlyArray<number>
-
-const POSITION = 0
-const LENGTH = 1
-const CRC = 2
-const END = 3
-const WORD = 4
-
-const I32 = 0x7f
-const VOID = 0x40
-const AND: Code = [0x71]
-const XOR: Code = [0x73]
-const SHL: Code = [0x74]
-const SHR: Code = [0x76]
-const ADD: Code = [0x6a]
-const LESS: Code = [0x49]
-const NOT_LESS: Code = [0x4f]
-
-const local = (index: number): Code => [0x20, index]
-const assign = (index: number, ...value: ReadonlyArray<Code>): Code => [...value.flat(), 0x21, index]
-const constant = (value: number): Code => [0x41, ...signed(value)]
-const loadWord = (offset: number): Code => [0x28, 2, ...unsigned(offset)]
-const loadByte: Code = [0x2d, 0, 0]
-const breakIf = (depth: number): Code => [0x0d, depth]
-const block = (...body: ReadonlyArray<Code>): Code => [0x02, VOID, ...body.flat(), 0x0b]
-const loop = (...body: ReadonlyArray<Code>): Code => [0x03, VOID, ...body.flat(), 0x0b]
-
-function unsigned(value: number): Code {
-  return value < 0x80 ? [value] : [(value & 0x7f) | 0x80, ...unsigned(value >>> 7)]
-}
-
-function signed(value: number): Code {
-  return value >= -64 && value < 64 ? [value & 0x7f] : [(value & 0x7f) | 0x80, ...signed(value >> 7)]
-}
-
-/** Emits the table lookup for byte `k` of word `w`. */
-function lookup(w: number, k: number): Code {
-  const shift = k === 0 ? [...constant(2), ...SHL] : [...constant(8 * k - 2), ...SHR]
-  return [...local(WORD + w), ...shift, ...constant(0x3fc), ...AND, ...loadWord((15 - (4 * w + k)) * 1024)]
-}
-
 /** Emits the XOR of a list as a balanced tree, because short dependency chains matter more than instruction count. */
 function xorAll(values: ReadonlyArray<Code>): Code {
   if (values.length === 1) return values[0]!
   const middle = values.length >> 1
-  return [...xorAll(values.slice(0, middle)), ...xorAll(values.slice(middle)), ...XOR]
+  return xor(xorAll(values.slice(0, middle)), xorAll(values.slice(middle)))
 }
 
-function crcBody(): Code {
-  const invert = assign(CRC, local(CRC), constant(-1), XOR)
-  const endAfter = (mask: number) => assign(END, local(POSITION), local(LENGTH), constant(mask), AND, ADD)
-  const done = [...local(POSITION), ...local(END), ...NOT_LESS, ...breakIf(1)]
-  const advance = (bytes: number) => [
-    ...assign(POSITION, local(POSITION), constant(bytes), ADD),
-    ...local(POSITION),
-    ...local(END),
-    ...LESS,
-    ...breakIf(0)
+function crcFunction(): WasmFunction {
+  const [position, length, crc, end] = [variable(0), variable(1), variable(2), variable(3)]
+  const word = (w: number) => variable(4 + w)
+  const lookup = (w: number, k: number): Code => {
+    const shifted = k === 0 ? shiftLeft(word(w), 2) : shiftRight(word(w), 8 * k - 2)
+    return load32(and(shifted, 0x3fc), (15 - (4 * w + k)) * 1024)
+  }
+  const four = [0, 1, 2, 3]
+  const body = [
+    set(crc, xor(crc, -1)),
+    set(end, add(position, and(length, -16))),
+    whileDo(less(position, end), [
+      ...four.map((w) => set(word(w), w === 0 ? xor(load32(position), crc) : load32(position, 4 * w))),
+      set(crc, xorAll(four.flatMap((w) => four.map((k) => lookup(w, k))))),
+      advance(position, 16)
+    ]),
+    set(end, add(position, and(length, 15))),
+    whileDo(less(position, end), [
+      set(crc, xor(load32(shiftLeft(and(xor(crc, load8(position)), 255), 2)), shiftRight(crc, 8))),
+      advance(position, 1)
+    ])
   ]
-  const words = [0, 1, 2, 3]
-  const sixteen = [
-    ...assign(WORD, local(POSITION), loadWord(0), local(CRC), XOR),
-    ...words.slice(1).flatMap((w) => assign(WORD + w, local(POSITION), loadWord(4 * w))),
-    ...assign(CRC, xorAll(words.flatMap((w) => [0, 1, 2, 3].map((k) => lookup(w, k)))))
-  ]
-  const one = assign(
-    CRC,
-    [
-      ...local(CRC),
-      ...local(POSITION),
-      ...loadByte,
-      ...XOR,
-      ...constant(255),
-      ...AND,
-      ...constant(2),
-      ...SHL,
-      ...loadWord(0)
-    ],
-    [...local(CRC), ...constant(8), ...SHR],
-    XOR
-  )
-  // `done` is the first check in each loop and exits the enclosing block, so the body never runs for an empty range.
-  return [
-    ...invert,
-    ...endAfter(-16),
-    ...block(loop(done, sixteen, advance(16))),
-    ...endAfter(15),
-    ...block(loop(done, one, advance(1))),
-    ...invert,
-    ...local(CRC),
-    0x0b
-  ]
+  return { parameters: 3, locals: 5, body, result: xor(crc, -1) }
 }
 
-/** The unit that is loaded, XORed and stored in one instruction. */
-interface Lane {
-  readonly bytes: number
-  readonly load: Code
-  readonly xor: Code
-  readonly store: Code
-}
-
+/** The units that are loaded, XORed and stored in one instruction. */
 const LANES = {
-  vectors: { bytes: 16, load: [0xfd, 0x00], xor: [0xfd, 0x51], store: [0xfd, 0x0b] },
-  words: { bytes: 8, load: [0x29], xor: [0x85], store: [0x37] }
-} satisfies Record<string, Lane>
+  vectors: { bytes: 16, load: loader(0xfd, 0x00), xor: operator(0xfd, 0x51), store: storer(0xfd, 0x0b) },
+  words: { bytes: 8, load: load64, xor: operator(0x85), store: store64 }
+}
 
-function foldBody(lane: Lane): Code {
-  const [from, window, to, length] = [0, 1, 2, 3]
-  const add = (index: number, bytes: number) => assign(index, local(index), constant(bytes), ADD)
-  const load = (index: number, offset: number) => [...local(index), ...lane.load, 0, ...unsigned(offset)]
-  const one = (at: number): Code => [
-    ...local(to),
-    ...load(from, at),
-    ...FOLD_LAGS.flatMap((lag) => [...load(window, FOLD_REACH_BYTES - lag + at), ...lane.xor]),
-    ...[...lane.store, 0, ...unsigned(at)]
-  ]
-  const step = Array.from({ length: FOLD_STEP_BYTES / lane.bytes }, (_, i) => one(i * lane.bytes))
-  const advance = [from, window, to].map((index) => add(index, FOLD_STEP_BYTES))
-  return [
+function foldFunction(lane: (typeof LANES)["words"]): WasmFunction {
+  const [from, window, to, length] = [variable(0), variable(1), variable(2), variable(3)]
+  const step = Array.from({ length: FOLD_STEP_BYTES / lane.bytes }, (_, i) => {
+    const at = i * lane.bytes
+    const folded = FOLD_LAGS.map((lag) => lane.load(window, FOLD_REACH_BYTES - lag + at))
+    return lane.store(to, at, folded.reduce(lane.xor, lane.load(from, at)))
+  })
+  const pointers = [from, window, to].map((pointer) => advance(pointer, FOLD_STEP_BYTES))
+  const body = [
     // Move the window pointer back first, because a load instruction cannot have a negative offset.
-    ...add(window, -FOLD_REACH_BYTES),
-    ...loop(...step, ...advance, add(length, -FOLD_STEP_BYTES), local(length), breakIf(0)),
-    0x0b
+    advance(window, -FOLD_REACH_BYTES),
+    doWhile([...step, ...pointers, advance(length, -FOLD_STEP_BYTES)], length)
   ]
+  return { parameters: 4, locals: 0, body, result: 0 }
 }
 
-const section = (id: number, content: Code): Code => [id, ...unsigned(content.length), ...content]
-const name = (text: string): Code => [text.length, ...Array.from(text, (character) => character.charCodeAt(0))]
-
-/** Returns the module's binary. Pass `words` for CPUs on which WebAssembly has no SIMD support. */
-export function assembleModule(memoryBytes: number, lanes: keyof typeof LANES = "vectors"): Uint8Array<ArrayBuffer> {
-  const pages = unsigned(memoryBytes / PAGE_BYTES)
-  const bodies = [
-    [1, 5, I32, ...crcBody()],
-    [0, ...foldBody(LANES[lanes])]
-  ]
-  return Uint8Array.from([
-    ...[0x00, 0x61, 0x73, 0x6d, 0x01, 0x00, 0x00, 0x00],
-    ...section(1, [2, ...[0x60, 3, I32, I32, I32, 1, I32], ...[0x60, 4, I32, I32, I32, I32, 0]]),
-    ...section(3, [2, 0, 1]),
-    ...section(5, [1, 1, ...pages, ...pages]),
-    ...section(7, [3, ...name("memory"), 2, 0, ...name("crc"), 0, 0, ...name("fold"), 0, 1]),
-    ...section(10, [2, ...bodies.flatMap((code) => [...unsigned(code.length), ...code])])
-  ])
-}
+/** Returns the module. `vectors` gives undefined on CPUs on which WebAssembly has no SIMD support. */
+export const compileCrc = (lanes: keyof typeof LANES): object | undefined =>
+  compile({ crc: crcFunction(), fold: foldFunction(LANES[lanes]) })

@@ -6,9 +6,8 @@
  * encoder writes the same format as the Java client, which reads no other: independent 64 KiB blocks, with only the
  * header checksum.
  *
- * Decoding takes two passes. The first validates every length, offset and checksum and computes the output size. The
- * second copies into an array of exactly that size, without checks. So a decompression bomb is rejected before any
- * output is allocated.
+ * A frame need not declare its size, so the decoder derives an upper bound from the block headers. It allocates no more
+ * than that bound or the caller's limit, and stops when the output is full.
  *
  * ```
  * frame = 04 22 4d 18, FLG, BD, [content size u64], [dictionary u32], header checksum u8, block…, 0 u32, [checksum u32]
@@ -18,6 +17,7 @@
  */
 import { xxHash32 } from "../base/XxHash32.ts"
 import { CompressionFault } from "./Compression.ts"
+import { decodersFor, LZ4_MATCH_BYTES_MIN as MATCH_BYTES_MIN, OUTPUT_FULL } from "./Lz77.ts"
 
 const FRAME_MAGIC = 0x184d_2204
 const FRAME_VERSION = 0x40
@@ -29,8 +29,9 @@ const FLAG_RESERVED = 0x02
 const FLAG_DICTIONARY = 0x01
 const STORED = 0x8000_0000
 const TWO_32 = 4_294_967_296
-const MATCH_BYTES_MIN = 4
 const WINDOW_BYTES = 65_536
+/** The most output that one byte of a block can stand for. */
+const RATIO_MAX = 255
 
 interface Block {
   readonly start: number
@@ -40,30 +41,43 @@ interface Block {
 
 interface Frame {
   readonly blocks: ReadonlyArray<Block>
-  readonly bytes: number
+  readonly blockBytesMax: number
+  /** Whether matches may refer to earlier blocks. */
+  readonly linked: boolean
+  /** An upper bound for the size of the content. */
+  readonly bound: number
+  readonly declaredSize: number | undefined
   /** The content checksum, or undefined if the frame has none. */
   readonly checksum: number | undefined
 }
 
+/** Returns a view that is valid until the next call of an LZ4 or snappy decoder. */
 export function lz4Decompress(bytes: Uint8Array, bytesMax: number): Uint8Array | CompressionFault {
-  const frame = measureFrame(bytes, bytesMax)
+  const frame = readFrame(bytes, bytesMax)
   if (frame instanceof CompressionFault) return frame
-  const output = new Uint8Array(frame.bytes)
-  let at = 0
-  for (const block of frame.blocks) {
-    if (block.stored) {
-      output.set(bytes.subarray(block.start, block.end), at)
-      at += block.end - block.start
-    } else at = expandBlock(bytes, block.start, block.end, output, at)
+  const { lz4, memory, inputAt } = decodersFor(bytes, Math.min(frame.bound, bytesMax))
+  let size = 0
+  for (const { start, end, stored } of frame.blocks) {
+    const blockStop = size + frame.blockBytesMax
+    const stop = Math.min(blockStop, bytesMax)
+    if (!stored) size = lz4(inputAt + start, inputAt + end, frame.linked ? 0 : size, size, stop)
+    else if (end - start > stop - size) size = OUTPUT_FULL
+    else {
+      memory.set(bytes.subarray(start, end), size)
+      size += end - start
+    }
+    if (size === OUTPUT_FULL && stop < blockStop) return tooLarge(bytesMax)
+    if (size < 0) return corrupt("a block is malformed")
   }
-  if (frame.checksum !== undefined && xxHash32(output, 0, output.length) !== frame.checksum) {
+  if ((frame.declaredSize ?? size) !== size) return corrupt("its content does not match the declared size")
+  if (frame.checksum !== undefined && xxHash32(memory, 0, size) !== frame.checksum) {
     return corrupt("the content checksum is wrong")
   }
-  return output
+  return memory.subarray(0, size)
 }
 
-/** First pass: validates everything in the frame except the content checksum. */
-function measureFrame(bytes: Uint8Array, bytesMax: number): Frame | CompressionFault {
+/** Validates the frame's structure and the checksums of its header and blocks. */
+function readFrame(bytes: Uint8Array, bytesMax: number): Frame | CompressionFault {
   if (bytes.length < 7 || word(bytes, 0) !== FRAME_MAGIC) return corrupt("it does not start with a frame header")
   const flags = bytes[4]!
   const blockSize = bytes[5]!
@@ -84,7 +98,7 @@ function measureFrame(bytes: Uint8Array, bytesMax: number): Frame | CompressionF
   const blocks: Array<Block> = []
   const blockTail = (flags & FLAG_BLOCK_CHECKSUM) === 0 ? 0 : 4
   const linked = (flags & FLAG_INDEPENDENT) === 0
-  let size = 0
+  let bound = 0
   for (;;) {
     if (pos + 4 > bytes.length) return corrupt("it ends before its end mark")
     const field = word(bytes, pos)
@@ -94,10 +108,9 @@ function measureFrame(bytes: Uint8Array, bytesMax: number): Frame | CompressionF
     const end = pos + (stored ? field - STORED : field)
     if (end + blockTail > bytes.length) return corrupt("it ends inside a block")
     if (blockTail !== 0 && xxHash32(bytes, pos, end) !== word(bytes, end)) return corrupt("a block checksum is wrong")
-    const expanded = stored ? end - pos : measureBlock(bytes, pos, end, linked ? size : 0)
-    if (expanded < 0 || expanded > blockBytesMax) return corrupt("a block is malformed")
-    size += expanded
-    if (size > bytesMax) return tooLarge(bytesMax)
+    // No such block fits its limit, and the decoder's 32-bit lengths could overflow in it.
+    if (end - pos > 2 * blockBytesMax) return corrupt("a block is malformed")
+    bound += Math.min(blockBytesMax, (end - pos) * (stored ? 1 : RATIO_MAX))
     blocks.push({ start: pos, end, stored })
     pos = end + blockTail
   }
@@ -108,87 +121,7 @@ function measureFrame(bytes: Uint8Array, bytesMax: number): Frame | CompressionF
     pos += 4
   }
   if (pos !== bytes.length) return corrupt("there are extra bytes after the frame")
-  if (declaredSize !== undefined && declaredSize !== size)
-    return corrupt("its content does not match the declared size")
-  return { blocks, bytes: size, checksum }
-}
-
-/**
- * Returns the block's decompressed size, or -1 if it is malformed. Matches may refer back to `before` bytes of earlier
- * blocks.
- */
-function measureBlock(bytes: Uint8Array, start: number, end: number, before: number): number {
-  let pos = start
-  let size = 0
-  while (pos < end) {
-    const token = bytes[pos++]!
-    let literals = token >>> 4
-    if (literals === 15) {
-      let more: number
-      do {
-        if (pos >= end) return -1
-        more = bytes[pos++]!
-        literals += more
-      } while (more === 255)
-    }
-    pos += literals
-    size += literals
-    if (pos === end) return size
-    if (pos + 2 > end) return -1
-    const offset = bytes[pos]! | (bytes[pos + 1]! << 8)
-    pos += 2
-    if (offset === 0 || offset > before + size) return -1
-    let match = token & 15
-    if (match === 15) {
-      let more: number
-      do {
-        if (pos >= end) return -1
-        more = bytes[pos++]!
-        match += more
-      } while (more === 255)
-    }
-    size += match + MATCH_BYTES_MIN
-  }
-  // A block must end with literals, so a block that is empty or ends with a match is truncated.
-  return -1
-}
-
-/** Second pass: decompresses a block that `measureBlock` has accepted. Returns the output position after it. */
-function expandBlock(bytes: Uint8Array, start: number, end: number, output: Uint8Array, at: number): number {
-  let pos = start
-  for (;;) {
-    const token = bytes[pos++]!
-    let literals = token >>> 4
-    if (literals === 15) {
-      let more: number
-      do {
-        more = bytes[pos++]!
-        literals += more
-      } while (more === 255)
-    }
-    if (literals > 32) {
-      output.set(bytes.subarray(pos, pos + literals), at)
-      at += literals
-      pos += literals
-    } else for (const stop = pos + literals; pos < stop; ) output[at++] = bytes[pos++]!
-    if (pos === end) return at
-    const offset = bytes[pos]! | (bytes[pos + 1]! << 8)
-    pos += 2
-    let match = token & 15
-    if (match === 15) {
-      let more: number
-      do {
-        more = bytes[pos++]!
-        match += more
-      } while (more === 255)
-    }
-    match += MATCH_BYTES_MIN
-    let from = at - offset
-    if (match > 64 && offset >= match) {
-      output.copyWithin(at, from, from + match)
-      at += match
-    } else for (const stop = at + match; at < stop; ) output[at++] = output[from++]!
-  }
+  return { blocks, blockBytesMax, linked, bound, declaredSize, checksum }
 }
 
 export function lz4Compress(bytes: Uint8Array): Uint8Array {

@@ -15,6 +15,7 @@
 import { readInt32 } from "../base/Bytes.ts"
 import { readUnsignedVarint, type VarintCursor, writeUnsignedVarint } from "../base/Varint.ts"
 import { CompressionFault } from "./Compression.ts"
+import { decodersFor } from "./Lz77.ts"
 
 const FRAME_HEADER = Uint8Array.of(0x82, 0x53, 0x4e, 0x41, 0x50, 0x50, 0x59, 0, 0, 0, 0, 1, 0, 0, 0, 1)
 const FRAME_MAGIC_BYTES = 8
@@ -23,8 +24,28 @@ const FRAME_MAGIC_HEAD = readInt32(FRAME_HEADER, 0)
 const BLOCK_BYTES = 32 * 1024
 const HASH_BITS = 13
 
+interface Block {
+  readonly start: number
+  readonly end: number
+  /** The size of the content. */
+  readonly length: number
+}
+
+/** Returns a view that is valid until the next call of an LZ4 or snappy decoder. */
 export function snappyDecompress(bytes: Uint8Array, bytesMax: number): Uint8Array | CompressionFault {
-  return isFramed(bytes) ? decompressFramed(bytes, bytesMax) : decompressRaw(bytes, bytesMax)
+  const blocks = isFramed(bytes) ? readFrames(bytes) : [readBlock(bytes, 0, bytes.length)]
+  if (!blocks.every((block) => block !== undefined)) return corrupt()
+  const size = blocks.reduce((sum, { length }) => sum + length, 0)
+  if (size > bytesMax)
+    return new CompressionFault("tooLarge", "The snappy data decompresses to more than the size limit.")
+  const { snappy, memory, inputAt } = decodersFor(bytes, size)
+  let at = 0
+  for (const { start, end, length } of blocks) {
+    // A match can refer only to its own block.
+    if (snappy(inputAt + start, inputAt + end, at, at, at + length) !== at + length) return corrupt()
+    at += length
+  }
+  return memory.subarray(0, size)
 }
 
 function isFramed(bytes: Uint8Array): boolean {
@@ -33,109 +54,33 @@ function isFramed(bytes: Uint8Array): boolean {
   return true
 }
 
-function decompressRaw(bytes: Uint8Array, bytesMax: number): Uint8Array | CompressionFault {
-  const cursor: VarintCursor = { bytes, pos: 0, end: bytes.length }
-  const length = readUnsignedVarint(cursor)
-  const fault = lengthFault(length, cursor, bytesMax)
-  if (fault !== undefined) return fault
-  const output = new Uint8Array(length)
-  return expand(bytes, cursor.pos, bytes.length, output, 0, length) ? output : corrupt()
-}
-
-function decompressFramed(bytes: Uint8Array, bytesMax: number): Uint8Array | CompressionFault {
-  // Sum the block lengths first, so that the output is checked against the limit and allocated only once.
-  const blocks: Array<{ readonly start: number; readonly end: number; readonly length: number }> = []
-  let total = 0
+/** Returns the blocks of all frames, or only undefined if one is malformed. */
+function readFrames(bytes: Uint8Array): ReadonlyArray<Block | undefined> {
+  const blocks: Array<Block> = []
   for (let pos = FRAME_HEADER.length; pos < bytes.length; ) {
     const remaining = bytes.length - pos
-    if (remaining < 4) return corrupt()
-    const blockBytes = readInt32(bytes, pos)
+    const blockBytes = remaining < 4 ? -1 : readInt32(bytes, pos)
     if (blockBytes === FRAME_MAGIC_HEAD && remaining >= FRAME_HEADER.length) {
       pos += FRAME_HEADER.length
       continue
     }
-    if (blockBytes < 0 || blockBytes > remaining - 4) return corrupt()
-    const end = pos + 4 + blockBytes
-    const cursor: VarintCursor = { bytes, pos: pos + 4, end }
-    const length = readUnsignedVarint(cursor)
-    const fault = lengthFault(length, cursor, bytesMax - total)
-    if (fault !== undefined) return fault
-    blocks.push({ start: cursor.pos, end, length })
-    total += length
-    pos = end
+    const isWhole = blockBytes >= 0 && blockBytes <= remaining - 4
+    const block = isWhole ? readBlock(bytes, pos + 4, pos + 4 + blockBytes) : undefined
+    if (block === undefined) return [undefined]
+    blocks.push(block)
+    pos = block.end
   }
-  const output = new Uint8Array(total)
-  let at = 0
-  for (const { start, end, length } of blocks) {
-    if (!expand(bytes, start, end, output, at, at + length)) return corrupt()
-    at += length
-  }
-  return output
+  return blocks
 }
 
 /**
- * Validates a declared length before it is allocated. An element expands 3 bytes to at most 64, so a much higher ratio
- * means corrupt data.
+ * Reads a block's declared length, and returns undefined if it is impossible. An element expands 3 bytes to at most 64,
+ * so a much higher ratio means corrupt data.
  */
-function lengthFault(length: number, cursor: VarintCursor, bytesMax: number): CompressionFault | undefined {
-  if (!(length >= 0) || length > 32 * (cursor.end - cursor.pos)) return corrupt()
-  return length <= bytesMax
-    ? undefined
-    : new CompressionFault("tooLarge", "The snappy data decompresses to more than the size limit.")
-}
-
-/**
- * Expands the elements in `bytes[pos, end)` to fill exactly `output[start, stop)`. Returns false if they are malformed.
- */
-function expand(bytes: Uint8Array, pos: number, end: number, output: Uint8Array, start: number, stop: number): boolean {
-  let at = start
-  while (pos < end) {
-    const tag = bytes[pos++]!
-    let length: number
-    let offset: number
-    if ((tag & 3) === 0) {
-      length = (tag >>> 2) + 1
-      if (length > 60) {
-        const lengthBytes = length - 60
-        if (pos + lengthBytes > end) return false
-        length = littleEndian(bytes, pos, lengthBytes) + 1
-        pos += lengthBytes
-      }
-      if (length > end - pos || length > stop - at) return false
-      if (length > 32) {
-        output.set(bytes.subarray(pos, pos + length), at)
-        at += length
-        pos += length
-      } else for (const last = pos + length; pos < last; ) output[at++] = bytes[pos++]!
-      continue
-    }
-    if ((tag & 3) === 1) {
-      if (pos >= end) return false
-      length = ((tag >>> 2) & 7) + 4
-      offset = ((tag >>> 5) << 8) | bytes[pos++]!
-    } else if ((tag & 3) === 2) {
-      // Nearly all copies have this form. Read the offset inline, because a loop would take as long as the copy itself.
-      if (pos + 2 > end) return false
-      length = (tag >>> 2) + 1
-      offset = bytes[pos]! | (bytes[pos + 1]! << 8)
-      pos += 2
-    } else {
-      if (pos + 4 > end) return false
-      length = (tag >>> 2) + 1
-      offset = littleEndian(bytes, pos, 4)
-      pos += 4
-    }
-    // A copy can refer only to its own block.
-    if (offset === 0 || offset > at - start || length > stop - at) return false
-    for (let from = at - offset, last = at + length; at < last; ) output[at++] = output[from++]!
-  }
-  return at === stop
-}
-
-function littleEndian(bytes: Uint8Array, pos: number, count: number): number {
-  let value = 0
-  for (let i = count - 1; i >= 0; i--) value = value * 256 + bytes[pos + i]!
-  return value
+function readBlock(bytes: Uint8Array, pos: number, end: number): Block | undefined {
+  const cursor: VarintCursor = { bytes, pos, end }
+  const length = readUnsignedVarint(cursor)
+  return length >= 0 && length <= 32 * (end - cursor.pos) ? { start: cursor.pos, end, length } : undefined
 }
 
 export function snappyCompress(bytes: Uint8Array): Uint8Array {

@@ -1,8 +1,8 @@
 import * as fc from "fast-check"
 import { describe, expect, it } from "vitest"
 import { crc32c, crcMemory } from "../../src/base/Crc32c.ts"
-import { BANK_BYTES, CrcBank, FOLDED_BYTES_MIN, OWN_BYTES, WINDOW_BYTES } from "../../src/base/Crc32cBank.ts"
-import { assembleModule, FOLD_REACH_BYTES } from "../../src/base/Crc32cModule.ts"
+import { CrcBank, FOLDED_BYTES_MIN, OWN_BYTES, WINDOW_BYTES } from "../../src/base/Crc32cBank.ts"
+import { compileCrc, FOLD_REACH_BYTES } from "../../src/base/Crc32cModule.ts"
 import { Prng } from "../../src/base/Prng.ts"
 
 /** Bit by bit, straight from the definition. */
@@ -102,7 +102,7 @@ describe("memory", () => {
 })
 
 describe.each(["vectors", "words"] as const)("folding by %s", (lanes) => {
-  const bank = new CrcBank(new WebAssembly.Module(assembleModule(BANK_BYTES, lanes)))
+  const bank = new CrcBank(compileCrc(lanes)!)
   const bytes = new Prng(3).bytes(4 * WINDOW_BYTES)
   const inside = new Uint8Array(bank.buffer, OWN_BYTES, bytes.length)
   inside.set(bytes)

@@ -32,6 +32,7 @@ describe("snappy elements", () => {
     ["a far copy cut off", [8, ...LITERAL_ABCD, (3 << 2) | 2, 4]],
     ["a very far copy cut off", [8, ...LITERAL_ABCD, (3 << 2) | 3, 4, 0, 0]],
     ["a negative-looking offset", [8, ...LITERAL_ABCD, (3 << 2) | 3, 0xfc, 0xff, 0xff, 0xff]],
+    ["a literal length of 2^32", [4, 63 << 2, 255, 255, 255, 255, ...LITERAL_ABCD]],
     ["no length", []]
   ])("%s is corrupt", (_name, bytes) => {
     expect(decoded(bytes)).toEqual(corrupt)

@@ -20,12 +20,12 @@ export const recordInput: fc.Arbitrary<Required<RecordInput>> = fc.record({
 export const compress = (codec: Codec, bytes: Uint8Array): Uint8Array =>
   codec === Codec.LZ4 ? lz4Compress(bytes) : codec === Codec.SNAPPY ? snappyCompress(bytes) : bytes
 
-export const decompress: Decompressor = (codec, bytes, bytesMax) =>
-  codec === Codec.LZ4
-    ? lz4Decompress(bytes, bytesMax)
-    : codec === Codec.SNAPPY
-      ? snappyDecompress(bytes, bytesMax)
-      : new CompressionFault("corrupt", "This test has no such codec.")
+export const decompress: Decompressor = (codec, bytes, bytesMax) => {
+  if (codec !== Codec.LZ4 && codec !== Codec.SNAPPY)
+    return new CompressionFault("corrupt", "This test has no such codec.")
+  const content = (codec === Codec.LZ4 ? lz4Decompress : snappyDecompress)(bytes, bytesMax)
+  return content instanceof Uint8Array ? content.slice() : content
+}
 
 export const NOW = 1_800_000_000_000
 

@@ -34,7 +34,8 @@ import { Effect } from "effect"
 import { type Deadline, Deadlines } from "../actor/Deadlines.ts"
 import { TransactionVerification, type VerificationResult } from "../coordinator/TransactionVerification.ts"
 import type { AcceptJob, CodecResult } from "../io/CodecJobs.ts"
-import { type CodecThreadFailed, codecThread } from "../io/CodecThread.ts"
+import { CodecPool } from "../io/CodecPool.ts"
+import type { CodecRunner, CodecThreadFailed } from "../io/CodecThread.ts"
 import { afterNextPoll, monotonicMicros } from "../io/EventLoopTick.ts"
 import { MetadataStore } from "../metadata/MetadataStore.ts"
 import type { Request } from "../network/RequestHandler.ts"
@@ -79,6 +80,7 @@ interface Services {
   readonly verification: TransactionVerification["Service"]
   readonly runFork: (effect: Effect.Effect<void>) => void
   readonly proposer: BatchProposer["Service"]
+  readonly codecs: CodecRunner
   readonly deadlines: Deadlines["Service"]
   readonly recorder: Recorder
   readonly measures: MeasureSet
@@ -298,7 +300,9 @@ class PendingProduce implements AppendWaiter, DecompressionBudget {
     if (!(accepted instanceof Uint8Array) && "kind" in accepted) {
       this.#suspend()
       this.#waits.suspended(VALIDATION)
-      return codecThread.submit(accepted, (result) => this.#validatedOffThread(partition, response, accepted, result))
+      return this.#services.codecs.submit(accepted, (result) =>
+        this.#validatedOffThread(partition, response, accepted, result)
+      )
     }
     this.#validated(partition, response, accepted)
     if (this.inlineBytes > 0) return
@@ -511,6 +515,7 @@ export const make = Effect.gen(function* () {
     verification: yield* TransactionVerification,
     runFork: (effect) => void runFork(Effect.forkIn(effect, scope)),
     proposer: yield* BatchProposer,
+    codecs: yield* CodecPool,
     deadlines: yield* Deadlines,
     recorder: yield* FlightRecorder,
     measures: yield* Measures,

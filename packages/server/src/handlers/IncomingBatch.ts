@@ -34,7 +34,7 @@ import {
 } from "@chronik-effect/core/record/Validation.ts"
 import type { AcceptJob, CodecResult } from "../io/CodecJobs.ts"
 import { CodecThreadFailed } from "../io/CodecThread.ts"
-import { compress, contentBytes, decompress } from "../io/Compression.ts"
+import { compress, decompressBorrowed, estimateContentBytes } from "../io/Compression.ts"
 
 export interface RejectedBatch {
   /**
@@ -135,7 +135,7 @@ export const acceptBatch = (
   const bytesMax = compresses ? INLINE_COMPRESSED_BYTES_MAX : INLINE_DECOMPRESSED_BYTES_MAX
   const large =
     (codec !== Codec.NONE || compresses) &&
-    (size > bytesMax || contentBytes(codec as Codec, batch.subarray(HEADER_BYTES)) > bytesMax)
+    (size > bytesMax || estimateContentBytes(codec as Codec, batch.subarray(HEADER_BYTES)) > bytesMax)
   if (large || recordsCount(batch, 0) > INLINE_RECORDS_MAX) return logRejection ?? jobOf(batch)
   codecs.decompressedBytesMax = bytesMax
   codecs.decompressedBytes = 0
@@ -222,7 +222,7 @@ const rules: { -readonly [K in keyof BatchRules]: BatchRules[K] } = {
 const form: { -readonly [K in keyof StoredForm]: StoredForm[K] } = { codec: undefined, level: undefined }
 
 const decompressInline: Decompressor = (codec, bytes, bytesMax) => {
-  const content = decompress(codec, bytes, bytesMax)
+  const content = decompressBorrowed(codec, bytes, bytesMax)
   codecs.decompressedBytes = content instanceof CompressionFault ? 0 : content.length
   return content
 }

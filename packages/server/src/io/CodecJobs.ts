@@ -10,7 +10,7 @@ import { acceptRecords, type StoredForm } from "@chronik-effect/core/record/Acce
 import { CompressionFault } from "@chronik-effect/core/record/Compression.ts"
 import { type Codec, HEADER_BYTES } from "@chronik-effect/core/record/RecordBatch.ts"
 import { type BatchRules, makeRejection, type Rejection, rejectFault } from "@chronik-effect/core/record/Validation.ts"
-import { compress, decompress } from "./Compression.ts"
+import { compress, decompress, decompressBorrowed } from "./Compression.ts"
 
 export type CodecJob =
   | { readonly kind: "decompress"; readonly codec: Codec; readonly bytes: Uint8Array; readonly bytesMax: number }
@@ -42,7 +42,21 @@ export interface CodecResult {
   readonly decompressedBytes?: number
 }
 
-export function runCodecJob(job: CodecJob): CodecResult {
+export interface CodecResponse {
+  readonly result: CodecResult | undefined
+  /** Why the job could not run. This says nothing about the input data. */
+  readonly failure: string | undefined
+}
+
+export function responseTo(job: CodecJob): CodecResponse {
+  try {
+    return { result: runCodecJob(job), failure: undefined }
+  } catch (error) {
+    return { result: undefined, failure: error instanceof Error ? error.message : String(error) }
+  }
+}
+
+function runCodecJob(job: CodecJob): CodecResult {
   if (job.kind === "accept") return runAcceptJob(job)
   const output =
     job.kind === "decompress"
@@ -50,7 +64,8 @@ export function runCodecJob(job: CodecJob): CodecResult {
       : compress(job.codec, job.bytes, job.level)
   return output instanceof CompressionFault
     ? { fault: { kind: output.kind, message: output.message } }
-    : { bytes: output }
+    : // The input is in memory that the next job reuses.
+      { bytes: output === job.bytes ? new Uint8Array(output) : output }
 }
 
 function runAcceptJob({ bytes, rules, form, bytesMax }: AcceptJob): CodecResult {
@@ -58,7 +73,7 @@ function runAcceptJob({ bytes, rules, form, bytesMax }: AcceptJob): CodecResult 
   const codecs = {
     compress,
     decompress: (codec: Codec, content: Uint8Array, limit: number) => {
-      const records = decompress(codec, content, limit)
+      const records = decompressBorrowed(codec, content, limit)
       decompressedBytes = records instanceof CompressionFault ? limit : records.length
       return records
     },

@@ -1,21 +1,14 @@
 /**
- * The codec thread compresses and decompresses off the event loop. All brokers in the process share one thread.
- *
- * A batch of a few KiB can decompress to 100 MiB, which would stall every client if it ran on the event loop. Callers
- * submit large jobs here; small jobs are faster inline (`Compression.ts`). Jobs run one at a time in submission order,
- * so only one decompressed batch is in memory at a time. Callers must keep the queue short: one job per connection and
- * one per cleaner.
+ * One thread of the codec pool (`CodecPool.ts`). It runs its jobs one at a time, in submission order. Their input is
+ * copied to a ring of shared memory, so handing a batch over allocates nothing.
  *
  * The thread starts with the first job, exits after an idle period, and never keeps the process alive. If threads are
  * unavailable (`node --permission`), jobs run on the event loop. If a job crashes the thread or runs out of memory, it
  * is retried once in a new thread and then fails.
  */
 import { Worker } from "node:worker_threads"
-import { CompressionFault } from "@chronik-effect/core/record/Compression.ts"
-import type { Codec } from "@chronik-effect/core/record/RecordBatch.ts"
-import { Data, Effect } from "effect"
-import { type CodecJob, type CodecResult, runCodecJob } from "./CodecJobs.ts"
-import type { CodecResponse } from "./CodecThreadMain.ts"
+import { Data } from "effect"
+import { type CodecJob, type CodecResponse, type CodecResult, responseTo } from "./CodecJobs.ts"
 import { codecThreadSource } from "./CodecThreadSource.ts"
 import { runtime } from "./Runtime.ts"
 
@@ -28,6 +21,19 @@ export class CodecThreadFailed extends Data.TaggedError("CodecThreadFailed")<{ r
 
 type Done = (result: CodecResult | CodecThreadFailed) => void
 
+export interface CodecRunner {
+  /** Calls `done` once, asynchronously. The job's bytes must not change until then. */
+  readonly submit: (job: CodecJob, done: Done) => void
+}
+
+/** Runs jobs on the event loop. */
+export const inlineCodecs: CodecRunner = {
+  submit: (job, done) => runtime.afterNextPoll(() => done(resultOf(responseTo(job))))
+}
+
+const resultOf = ({ result, failure }: CodecResponse): CodecResult | CodecThreadFailed =>
+  result ?? new CodecThreadFailed({ reason: failure ?? "it returned no result" })
+
 interface PendingJob {
   readonly job: CodecJob
   readonly done: Done
@@ -36,15 +42,17 @@ interface PendingJob {
 }
 
 const IDLE_MS_MAX = 30_000
-/**
- * How much input is posted to the thread in advance. It is enough that the thread never waits for the event loop, and
- * small because posted input is copied.
- */
-const AHEAD_BYTES_MAX = 1024 * 1024
+/** How much input is posted to the thread in advance, so that it never waits for the event loop. */
+const AHEAD_BYTES_MAX = 2 * 1024 * 1024
+/** At this size, input that starts over at the beginning of the ring cannot reach input that is still in flight. */
+const RING_BYTES = 2 * AHEAD_BYTES_MAX
 
-export class CodecThread {
+export class CodecThread implements CodecRunner {
   readonly #start: () => Worker
   #worker: Worker | undefined
+  /** Each worker has its own ring, because a worker that is being terminated may still write to it. */
+  #ring = new SharedArrayBuffer(0)
+  #ringEnd = 0
   #waiting: Array<PendingJob> = []
   #inFlight: Array<PendingJob> = []
   #inFlightBytes = 0
@@ -60,11 +68,6 @@ export class CodecThread {
     return this.#waiting.length + this.#inFlight.length
   }
 
-  /**
-   * Calls `done` once, asynchronously. The job's bytes are copied only when the job is dispatched, so they must not
-   * change until `done` is called.
-   * **Errors** `CodecThreadFailed`
-   */
   submit(job: CodecJob, done: Done): void {
     this.#waiting.push({ job, done, retried: false })
     this.#dispatch()
@@ -84,15 +87,23 @@ export class CodecThread {
       const next = this.#waiting.shift()!
       const worker = this.#ensureWorker()
       if (worker === undefined) {
-        runtime.afterNextPoll(() => runInline(next))
+        inlineCodecs.submit(next.job, next.done)
         continue
       }
+      worker.postMessage({ ...next.job, bytes: this.#share(bytes) })
       this.#inFlight.push(next)
       this.#inFlightBytes += bytes.length
-      // Do not use `slice`: on a Buffer it returns a view, so the caller's memory would be transferred to the thread.
-      const copy = new Uint8Array(bytes)
-      worker.postMessage({ ...next.job, bytes: copy }, [copy.buffer])
     }
+  }
+
+  /** Returns a copy in shared memory. Transferring a buffer instead would make V8 slow down every typed array. */
+  #share(bytes: Uint8Array): Uint8Array {
+    if (this.#inFlight.length === 0 || this.#ringEnd + bytes.length > RING_BYTES) this.#ringEnd = 0
+    const memory = bytes.length > RING_BYTES ? new SharedArrayBuffer(bytes.length) : this.#ring
+    const copy = new Uint8Array(memory, this.#ringEnd, bytes.length)
+    copy.set(bytes)
+    this.#ringEnd += bytes.length
+    return copy
   }
 
   /**
@@ -119,17 +130,18 @@ export class CodecThread {
     worker.on("error", (error) => this.#onWorkerLost(worker, error instanceof Error ? error.message : String(error)))
     worker.on("exit", (code) => this.#onWorkerLost(worker, `it exited with code ${code}`))
     this.#worker = worker
+    this.#ring = new SharedArrayBuffer(RING_BYTES)
     return worker
   }
 
-  #onResponse({ result, failure }: CodecResponse): void {
+  #onResponse(response: CodecResponse): void {
     const first = this.#inFlight[0]!
-    if (result === undefined && !first.retried) return this.#retry(first)
+    if (response.result === undefined && !first.retried) return this.#retry(first)
     this.#inFlight.shift()
     this.#inFlightBytes -= first.job.bytes.length
     this.#dispatch()
     if (this.#inFlight.length === 0) this.#markIdle()
-    first.done(result ?? new CodecThreadFailed({ reason: failure ?? "it returned no result" }))
+    first.done(resultOf(response))
   }
 
   /**
@@ -173,10 +185,6 @@ export class CodecThread {
   }
 }
 
-function runInline({ job, done }: PendingJob): void {
-  done(runCodecJob(job))
-}
-
 function startWorker(): Worker {
   // The thread inherits none of the process's options, because a debugger port or a loader would be used twice. Its
   // heap is small, because the data lives outside the heap. Its code range is limited too: by default, V8 reserves 128
@@ -184,30 +192,3 @@ function startWorker(): Worker {
   const resourceLimits = { codeRangeSizeMb: 16, maxYoungGenerationSizeMb: 8, maxOldGenerationSizeMb: 128 }
   return new Worker(codecThreadSource, { env: {}, execArgv: [], name: "codecs", resourceLimits })
 }
-
-export const codecThread: CodecThread = new CodecThread()
-
-const run = (job: CodecJob): Effect.Effect<Uint8Array | CompressionFault, CodecThreadFailed> =>
-  Effect.callback((resume) => {
-    codecThread.submit(job, (result) => {
-      if (result instanceof CodecThreadFailed) return resume(Effect.fail(result))
-      const { bytes, fault } = result
-      resume(Effect.succeed(bytes ?? new CompressionFault(fault!.kind, fault!.message)))
-    })
-  })
-
-/** Like `decompress` in `Compression.ts`, but runs in the codec thread. `bytes` must not change until it completes. */
-export const decompressInThread = (
-  codec: Codec,
-  bytes: Uint8Array,
-  bytesMax: number
-): Effect.Effect<Uint8Array | CompressionFault, CodecThreadFailed> =>
-  run({ kind: "decompress", codec, bytes, bytesMax })
-
-/** Like `compress` in `Compression.ts`, but runs in the codec thread. `bytes` must not change until it completes. */
-export const compressInThread = (
-  codec: Codec,
-  bytes: Uint8Array,
-  level?: number
-): Effect.Effect<Uint8Array, CodecThreadFailed> =>
-  run({ kind: "compress", codec, bytes, level }).pipe(Effect.map((output) => output as Uint8Array))

@@ -4,26 +4,15 @@
  * It imports only the codecs and none of the broker, so the thread uses a few MB and starts in milliseconds.
  */
 import { isMarkedAsUntransferable, parentPort } from "node:worker_threads"
-import { type CodecJob, type CodecResult, runCodecJob } from "./CodecJobs.ts"
+import { type CodecJob, responseTo } from "./CodecJobs.ts"
 
-export interface CodecResponse {
-  readonly result: CodecResult | undefined
-  /** Why the job could not run. This says nothing about the input data. */
-  readonly failure: string | undefined
-}
+const TRANSFERRED_BYTES_MIN = 64 * 1024
 
 parentPort?.on("message", (job: CodecJob) => {
-  const response = responseOf(job)
+  const response = responseTo(job)
   const memory = response.result?.bytes?.buffer
-  // Small buffers share Node's buffer pool, which must stay in this thread, so they are copied instead of transferred.
-  const isTransferable = memory instanceof ArrayBuffer && !isMarkedAsUntransferable(memory)
-  parentPort?.postMessage(response, isTransferable ? [memory] : [])
+  // Node's buffer pool must stay in this thread, so buffers in it are copied instead of transferred.
+  const isTransferred =
+    memory instanceof ArrayBuffer && memory.byteLength >= TRANSFERRED_BYTES_MIN && !isMarkedAsUntransferable(memory)
+  parentPort?.postMessage(response, isTransferred ? [memory] : [])
 })
-
-function responseOf(job: CodecJob): CodecResponse {
-  try {
-    return { result: runCodecJob(job), failure: undefined }
-  } catch (error) {
-    return { result: undefined, failure: error instanceof Error ? error.message : String(error) }
-  }
-}

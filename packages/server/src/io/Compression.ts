@@ -3,7 +3,7 @@
  *
  * gzip and zstd come from Node. LZ4 and snappy are implemented in core because of their framing (see `Lz4.ts`,
  * `Snappy.ts`). All of them are synchronous and meant for small inputs; potentially large inputs go through
- * `CodecThread.ts`. `bytesMax` limits how much memory a malicious batch can make the broker allocate.
+ * `CodecPool.ts`. `bytesMax` limits how much memory a malicious batch can make the broker allocate.
  */
 import { constants, gunzipSync, gzipSync, zstdCompressSync, zstdDecompressSync } from "node:zlib"
 import { CompressionFault, type Compressor, type Decompressor } from "@chronik-effect/core/record/Compression.ts"
@@ -31,6 +31,13 @@ export const compress: Compressor = (codec, bytes, level) => {
 }
 
 export const decompress: Decompressor = (codec, bytes, bytesMax) => {
+  const content = decompressBorrowed(codec, bytes, bytesMax)
+  const isBorrowed = content instanceof Uint8Array && (codec === Codec.LZ4 || codec === Codec.SNAPPY)
+  return isBorrowed ? content.slice() : content
+}
+
+/** Like `decompress`, but the next call of either function may overwrite the result. */
+export const decompressBorrowed: Decompressor = (codec, bytes, bytesMax) => {
   switch (codec) {
     case Codec.NONE:
       return bytes.length <= bytesMax ? bytes : tooLarge(codec, bytesMax)
@@ -62,6 +69,8 @@ interface Inflated {
 const RATIO_MAX = { [Codec.GZIP]: 1032, [Codec.ZSTD]: 32_768 } as const
 const CHUNK_BYTES_MIN = 64
 const CHUNK_BYTES = 16 * 1024
+/** The ratio that is assumed for data that declares no size. Few batches compress better. */
+const RATIO_ASSUMED = 6
 
 /**
  * Runs one of Node's codecs. The codec's exceptions are caused by client data, so this function returns them as values.
@@ -76,13 +85,15 @@ function decompressWithNode(
   // Check the declared size only for zstd. gzip stores the size in its last bytes, which are arbitrary if the data is
   // truncated.
   if (codec === Codec.ZSTD && declaredBytes > bytesMax) return tooLarge(codec, bytesMax)
-  // Decompress into one chunk if the size is known. Otherwise Node concatenates chunks, which holds the content in
+  // Try to decompress into one chunk. Otherwise Node concatenates chunks, which holds the content in
   // memory twice.
-  const expected =
-    declaredBytes < 0 ? CHUNK_BYTES : Math.min(declaredBytes, bytes.length * RATIO_MAX[codec], bytesMax) + 1
+  const expected = Math.min(estimateContentBytes(codec, bytes), bytes.length * RATIO_MAX[codec], bytesMax) + 1
   try {
     // Node does not accept a limit of 0 bytes.
-    const options = { maxOutputLength: Math.max(1, bytesMax), chunkSize: Math.max(CHUNK_BYTES_MIN, expected) }
+    const options = {
+      maxOutputLength: Math.max(1, bytesMax),
+      chunkSize: Math.max(declaredBytes < 0 ? CHUNK_BYTES : CHUNK_BYTES_MIN, expected)
+    }
     const { buffer, engine } = nodeDecompress(bytes, { ...options, info: true }) as Inflated
     if (engine.bytesWritten !== bytes.length) {
       return new CompressionFault("corrupt", `The ${CODEC_NAMES[codec]} data is corrupt: it has trailing bytes.`)
@@ -94,11 +105,17 @@ function decompressWithNode(
   }
 }
 
+/** Returns the uncompressed size that the data declares, or else a generous guess. */
+export function estimateContentBytes(codec: Codec, bytes: Uint8Array): number {
+  const declared = codec === Codec.NONE ? bytes.length : contentBytes(codec, bytes)
+  return declared < 0 ? bytes.length * RATIO_ASSUMED : declared
+}
+
 /**
  * Returns the uncompressed size that the data declares, or -1 if it declares none. Reads only a few bytes. Corrupt data
  * may declare a wrong size.
  */
-export function contentBytes(codec: Codec, bytes: Uint8Array): number {
+function contentBytes(codec: Codec, bytes: Uint8Array): number {
   return codec === Codec.GZIP ? gzipContentBytes(bytes) : codec === Codec.ZSTD ? zstdContentBytes(bytes) : -1
 }
 

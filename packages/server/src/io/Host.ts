@@ -2,7 +2,7 @@
  * Information from the operating system: the host's addresses, and this process's resource limits and usage.
  */
 import { readdirSync, readFileSync } from "node:fs"
-import { hostname, networkInterfaces, totalmem } from "node:os"
+import { availableParallelism, hostname, networkInterfaces, totalmem } from "node:os"
 
 /**
  * Returns an address at which other hosts can reach this one: the first external IPv4 address, or else the hostname.
@@ -19,6 +19,8 @@ export const memoryBytes = (): number => {
   const limit = process.constrainedMemory()
   return limit > 0 ? Math.min(limit, totalmem()) : totalmem()
 }
+
+export const coreCount = (): number => availableParallelism()
 
 export interface ProcessUsage {
   readonly residentBytes: number

@@ -15,6 +15,8 @@ import type { LogLevels } from "../config/LogLevels.ts"
 import { NodeConfig, type NodeConfigShape, type NodeConfigValues } from "../config/NodeConfig.ts"
 import type { GroupCoordinator } from "../coordinator/GroupCoordinator.ts"
 import type { TransactionCoordinator } from "../coordinator/TransactionCoordinator.ts"
+import { CodecPool } from "../io/CodecPool.ts"
+import { inlineCodecs } from "../io/CodecThread.ts"
 import { Disk } from "../io/Disk.ts"
 import * as DiskMemory from "../io/DiskMemory.ts"
 import * as DiskNode from "../io/DiskNode.ts"
@@ -216,7 +218,7 @@ export class TestNode {
     return Layer.unwrap(node).pipe(
       Layer.provideMerge(NodeConfig.layer(withTestConfigs(values))),
       Layer.provide(Layer.succeed(SkippedTime, this.harness.clock.skippedFor(values.nodeId))),
-      Layer.provide(layerFetchWait(this.harness)),
+      Layer.provide([layerFetchWait(this.harness), Layer.succeed(CodecPool, inlineCodecs)]),
       Layer.provide([layerLogging(values, power), Layer.succeedContext(this.sockets.contextOfRun())])
     )
   }

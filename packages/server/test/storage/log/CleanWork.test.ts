@@ -5,18 +5,15 @@
 import { Prng } from "@chronik-effect/core/base/Prng.ts"
 import { buildBatch } from "@chronik-effect/core/record/BatchBuilder.ts"
 import { Codec } from "@chronik-effect/core/record/RecordBatch.ts"
-import { codecThread } from "@chronik-effect/server/io/CodecThread.ts"
 import { compress } from "@chronik-effect/server/io/Compression.ts"
 import * as DiskMemory from "@chronik-effect/server/io/DiskMemory.ts"
 import type { PartitionStore } from "@chronik-effect/server/storage/log/PartitionStore.ts"
 import { Effect } from "effect"
-import { afterAll, expect, it } from "vitest"
+import { expect, it } from "vitest"
 import { COMPACTS, cleanerOf, fingerprint, MIB, recordsOf, run } from "../cleaning/CleanerWorld.ts"
 import { appendWaiting, openStream, start, type World } from "./PartitionStoreWorld.ts"
 
 const RECORDS = 8_000
-
-afterAll(() => codecThread.close())
 
 /** Creates JSON records, some of them tombstones, and tracks the newest for each key. */
 const appendMany = (world: World, store: PartitionStore, random: Prng, codec: Codec, newest: Map<string, string>) => {
