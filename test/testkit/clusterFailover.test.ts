@@ -7,7 +7,7 @@ import { type Cluster, clientSettings, startCluster } from "../../packages/cli/s
 let cluster: Cluster
 
 beforeAll(async () => {
-  cluster = await startCluster({ topics: ["kill", "pause", "partition", "grouped", "kit"] })
+  cluster = await startCluster({ topics: ["kill", "pause", "partition", "grouped", "kit", "asked"] })
 })
 
 afterAll(() => cluster.close())
@@ -65,6 +65,21 @@ test.each(["kill", "pause", "partition"] as const)(
     expect(acknowledged.filter(({ offset, value }) => byOffset.get(offset) !== value)).toEqual([])
   }
 )
+
+test("a Metadata request during a failover returns the new leader", async () => {
+  const victim = await cluster.moveLeader("asked", 0, (cluster.controller() % 3) + 1)
+  const client = new Producer({ clientId: "asker", bootstrapBrokers: [cluster.node(cluster.controller()).bootstrap] })
+  onTestFinished(() => client.close())
+  const leader = async () => {
+    const { topics } = await client.metadata({ topics: ["asked"], forceUpdate: true })
+    return topics.get("asked")!.partitions[0]!.leader
+  }
+  expect(await leader()).toBe(victim)
+
+  await cluster.kill(victim, { wait: false })
+  expect(await leader()).toBe(await cluster.waitForLeader("asked", 0))
+  await cluster.restart(victim)
+})
 
 test("a group keeps its member and its offsets when its coordinator is killed", async () => {
   const options = { clientId: "billing", bootstrapBrokers: cluster.brokers, groupId: "billing" }

@@ -16,6 +16,7 @@ import { ClusterBootstrap, SelfIdentity } from "./cluster/ClusterBootstrap.ts"
 import { type ClusterFile, NodeRejected, NodeRemoved, writeClusterFile } from "./cluster/ClusterFile.ts"
 import { ClusterHost } from "./cluster/ClusterHost.ts"
 import { abandonDirectory, damageOf } from "./cluster/DamagedStart.ts"
+import { layerFailovers } from "./cluster/Failovers.ts"
 import { LostHistory } from "./cluster/LostHistory.ts"
 import { trackRebuilds } from "./cluster/RebuildProgress.ts"
 import { serveRebuildPlans } from "./cluster/RebuildTunnel.ts"
@@ -127,7 +128,7 @@ const layerMetadata = (config: NodeConfigShape, peers: ReadonlyArray<PeerSetting
       campaignIfFirst()
     })
   )
-  return Listening.pipe(
+  return Layer.merge(Listening, layerFailovers).pipe(
     Layer.provideMerge(LostHistory.layer),
     Layer.provideMerge(Shared),
     Layer.provideMerge(ClusterBootstrap.layer({ directory, voters: peers.map(({ node }) => node) })),

@@ -66,7 +66,7 @@ import * as RemoveRaftVoter from "./81_RemoveRaftVoter.ts"
 import { guarded } from "./access/Guards.ts"
 import * as Dispatcher from "./Dispatcher.ts"
 import type { AnyHandler } from "./Handler.ts"
-import { retryOnUnknownTopic, withCurrentMetadata } from "./MetadataCatchUp.ts"
+import { afterFailover, retryOnUnknownTopic, withCurrentMetadata } from "./MetadataCatchUp.ts"
 
 /**
  * How long a Metadata request waits for current metadata. It is short, because clients also send these requests during
@@ -133,7 +133,7 @@ const handlers = Effect.gen(function* () {
     yield* RemoveRaftVoter.make
   ]
   const others = [
-    yield* FindCoordinator.make,
+    yield* afterFailover(yield* FindCoordinator.make),
     yield* JoinGroup.make,
     yield* Heartbeat.make,
     yield* LeaveGroup.make,
@@ -159,7 +159,7 @@ const handlers = Effect.gen(function* () {
   ]
   const { administration: ofSecurity, credentials } = yield* security
   const forked = [
-    ...(yield* wrapAll([yield* Metadata.make], withCurrentMetadata(METADATA_WAIT_MS))),
+    ...(yield* wrapAll([yield* afterFailover(yield* Metadata.make)], withCurrentMetadata(METADATA_WAIT_MS))),
     ...(yield* wrapAll([...administration, ...ofSecurity], withCurrentMetadata())),
     ...(yield* wrapAll(records, retryOnUnknownTopic)),
     ...(yield* wrapAll([...others, ...credentials], Effect.succeed))

@@ -8,6 +8,7 @@
  */
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import { Effect, type Scope } from "effect"
+import { AwaitFailover } from "../metadata/ClientView.ts"
 import { MetadataStore } from "../metadata/MetadataStore.ts"
 import type { AnyHandler } from "./Handler.ts"
 import { firstErrorIn } from "./ResponseErrors.ts"
@@ -56,6 +57,13 @@ export const withCurrentMetadata =
               Effect.flatMap(shared.awaitCurrent(timeoutMs), () => handler.handle(request, context))
           }
     )
+
+/** Wraps a handler that reports leaders, so that it first waits for a failover that is in progress. */
+export const afterFailover = (handler: AnyHandler): Effect.Effect<AnyHandler> =>
+  Effect.map(AwaitFailover, (failover) => ({
+    ...handler,
+    handle: (request, context) => Effect.flatMap(failover, () => handler.handle(request, context))
+  }))
 
 /**
  * Wraps a handler so that it runs again, with current metadata, if its response reports an unknown topic. Use it only

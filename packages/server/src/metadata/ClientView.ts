@@ -4,7 +4,7 @@
  * A node that has lost contact with the controller cannot know whether it still leads any partition. It reports itself
  * as fenced and reports no controller, so that clients switch to the other brokers.
  */
-import { Effect } from "effect"
+import { Context, Effect } from "effect"
 import { NodeConfig } from "../config/NodeConfig.ts"
 import { NodeHealth } from "../observe/NodeHealth.ts"
 import { allBrokerViews, type BrokerView, controllerId } from "./ClusterView.ts"
@@ -17,6 +17,11 @@ export interface ClientView {
   /** -1 if there is none. */
   readonly controllerId: number
 }
+
+/** Completes when no failover is in progress (`cluster/Failovers.ts`). */
+export const AwaitFailover: Context.Reference<Effect.Effect<void>> = Context.Reference("chronik/AwaitFailover", {
+  defaultValue: () => Effect.void
+})
 
 export const makeClientView: Effect.Effect<(listener: string) => ClientView, never, MetadataStore | NodeConfig> =
   Effect.gen(function* () {
