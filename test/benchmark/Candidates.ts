@@ -14,10 +14,14 @@ import { hasExited, killAll, spawnLogged } from "../kafka/Children.ts"
 import { freeNodePorts, launchKafka, type Settings } from "../kafka/Launcher.ts"
 import { untilReady } from "../kafka/Ready.ts"
 import { freePort } from "../support/Ports.ts"
-import { cpuMs, PATHS, residentMb } from "./Host.ts"
+import { PATHS, residentMb } from "./Host.ts"
 
 export const OURS = "chronik-effect"
 export const KAFKA = "kafka"
+export const KAFKA_FSYNC = "kafka-fsync"
+export const BASELINE = "baseline"
+/** chronik-effect from another checkout. */
+export const BEFORE = "before"
 
 export interface Candidate {
   readonly name: string
@@ -27,8 +31,8 @@ export interface Candidate {
   readonly startMs: number
   /** The sum over all nodes. */
   readonly residentMb: () => number
-  /** The sum over all nodes. */
-  readonly cpuMs: () => number
+  /** One process per node. The first one listens on `port`. */
+  readonly pids: ReadonlyArray<number>
   readonly stop: () => Promise<void>
 }
 
@@ -61,9 +65,9 @@ export const KAFKA_RETENTION: Settings = { ...RETENTION, "log.initial.task.delay
 export const asProperties = (settings: Settings): ReadonlyArray<string> =>
   Object.entries(settings).map(([name, value]) => `${name}=${value}`)
 
-const costsOf = (pids: ReadonlyArray<number>): Pick<Candidate, "residentMb" | "cpuMs"> => ({
+const costsOf = (pids: ReadonlyArray<number>): Pick<Candidate, "residentMb" | "pids"> => ({
   residentMb: () => pids.reduce((sum, pid) => sum + (residentMb(pid) ?? Number.NaN), 0),
-  cpuMs: () => pids.reduce((sum, pid) => sum + (cpuMs(pid) ?? Number.NaN), 0)
+  pids
 })
 
 type SpawnNode = (...args: ReadonlyArray<string>) => ChildProcess
@@ -93,25 +97,70 @@ async function startNodePrograms(
   return { name, port, startMs: performance.now() - beganMs, ...costsOf(children.map(({ pid }) => pid!)), stop }
 }
 
-/** Starts chronik-effect from a bundle, by default the one of this checkout. */
-export async function startOurs(folder: string, nodes = 1, name = OURS, bundle = PATHS.bundle): Promise<Candidate> {
+/** A second listener for a single node. */
+export interface TlsListener {
+  readonly port: number
+  /** A PEM file with the key and the certificate. */
+  readonly keystore: string
+}
+
+export interface BrokerOptions {
+  /** Replaces the settings for retention. */
+  readonly settings?: Settings
+  readonly tls?: TlsListener
+}
+
+/** A build of chronik-effect. */
+export interface Build {
+  readonly name: string
+  readonly bundle: string
+}
+
+const THIS_BUILD: Build = { name: OURS, bundle: PATHS.bundle }
+
+/** Returns the build of this checkout, followed by the one to compare it with, if any. */
+export const buildsOf = (before: string | undefined): ReadonlyArray<Build> =>
+  before === undefined ? [THIS_BUILD] : [THIS_BUILD, { name: BEFORE, bundle: before }]
+
+function tlsSettings({ port, keystore }: TlsListener, ...others: ReadonlyArray<string>): Settings {
+  const listeners = [...others, `SSL://127.0.0.1:${port}`].join()
+  return { listeners, "advertised.listeners": listeners, "ssl.keystore.type": "PEM", "ssl.keystore.location": keystore }
+}
+
+export async function startOurs(
+  folder: string,
+  nodes = 1,
+  { settings = RETENTION, tls }: BrokerOptions = {},
+  { name, bundle }: Build = THIS_BUILD
+): Promise<Candidate> {
   const ports = await freeNodePorts(nodes)
   const clientPorts = ports.map(({ client }) => client)
   const peers = ports.flatMap(({ controller }, i) => ["--peer", `${i + 1}@127.0.0.1:${controller}`])
-  const serve = [bundle, "serve", "--log-level", "warn", ...asProperties(RETENTION).flatMap((one) => ["--set", one])]
+  const flagsOf = (some: Settings): ReadonlyArray<string> => asProperties(some).flatMap((one) => ["--set", one])
+  const serve = [bundle, "serve", "--log-level", "warn", "--admin-port", "0", ...flagsOf(settings)]
   return startNodePrograms(name, folder, clientPorts[0]!, (spawnNode) => {
     const children = clientPorts.map((port, i) => {
+      const listen = tls ? flagsOf(tlsSettings(tls, `PLAINTEXT://127.0.0.1:${port}`)) : ["--kafka-port", String(port)]
       const cluster = nodes === 1 ? [] : ["--node-id", String(i + 1), ...peers]
-      return spawnNode(...serve, "--kafka-port", String(port), "--data-dir", join(folder, `data-${i + 1}`), ...cluster)
+      return spawnNode(...serve, ...listen, "--data-dir", join(folder, `data-${i + 1}`), ...cluster)
     })
     return untilReady(clientPorts, children)
   })
 }
 
-export async function startKafka(folder: string, nodes = 1): Promise<Candidate> {
+export async function startKafka(
+  folder: string,
+  nodes = 1,
+  { settings = KAFKA_RETENTION, tls }: BrokerOptions = {}
+): Promise<Candidate> {
   const ports = await freeNodePorts(nodes)
-  const { pids, startMs, stop } = await launchKafka({ directory: folder, nodes: ports, settings: KAFKA_RETENTION })
-  return { name: KAFKA, port: ports[0]!.client, startMs, ...costsOf(pids), stop }
+  const { client, controller } = ports[0]!
+  const listeners = tls && {
+    ...tlsSettings(tls, `PLAINTEXT://127.0.0.1:${client}`, `CONTROLLER://127.0.0.1:${controller}`),
+    "listener.security.protocol.map": "CONTROLLER:PLAINTEXT,PLAINTEXT:PLAINTEXT,SSL:SSL"
+  }
+  const kafka = await launchKafka({ directory: folder, nodes: ports, settings: { ...settings, ...listeners } })
+  return { name: KAFKA, port: client, startMs: kafka.startMs, ...costsOf(kafka.pids), stop: kafka.stop }
 }
 
 /** A baseline does not support Metadata requests, so it is ready when it accepts connections. */
@@ -132,53 +181,58 @@ async function untilListening(port: number, child: ChildProcess): Promise<void> 
 export async function startProduceBaseline(folder: string, nodes: number): Promise<Candidate> {
   const server = join(import.meta.dirname, "baseline/produceServer.ts")
   const ports = (await freeNodePorts(nodes)).map(({ client }) => client)
-  return startNodePrograms("baseline", folder, ports[0]!, async (spawnNode) => {
+  const baseline = await startNodePrograms(BASELINE, folder, ports[0]!, async (spawnNode) => {
     for (const port of ports.slice(1)) await untilListening(port, spawnNode(server, String(port), "--follower"))
     await untilListening(ports[0]!, spawnNode(server, ...ports.map(String)))
   })
+  // The leader was started last.
+  return { ...baseline, pids: baseline.pids.toReversed() }
 }
 
 export async function startFetchBaseline(folder: string): Promise<Candidate> {
   const server = join(import.meta.dirname, "baseline/fetchServer.ts")
   const port = await freePort()
-  return startNodePrograms("baseline", folder, port, (spawnNode) =>
+  return startNodePrograms(BASELINE, folder, port, (spawnNode) =>
     untilListening(port, spawnNode(server, String(port), String(FETCH_PARTITIONS)))
   )
 }
 
-/** Creates the topics. In a cluster, node 1 leads every partition, because a load generator talks to one node only. */
-export const prepareTopics = (candidate: Candidate, nodes = 1): Promise<void> =>
+type Topic = readonly [name: string, partitions: number, configs?: ReadonlyMap<string, string>]
+
+/** Creates topics. In a cluster, node 1 leads every partition, because a load generator talks to one node only. */
+export const createTopics = (candidate: Candidate, topics: ReadonlyArray<Topic>): Promise<void> =>
   Effect.runPromise(
     Effect.scoped(
       Effect.gen(function* () {
         const client = yield* makeKafkaClient({ bootstrap: `127.0.0.1:${candidate.port}` })
-        const replicas = Array.from({ length: nodes }, (_, i) => i + 1)
-        // Kafka reports a topic as created before all partitions are ready, so each partition is polled.
-        const make = (name: string, partitions: number, configs: ReadonlyMap<string, string> = new Map()) =>
-          Effect.gen(function* () {
-            yield* retrying(client.timeoutMs, () =>
-              createTopic(
-                client,
-                nodes === 1
-                  ? { name, partitions, replicationFactor: 1, configs }
-                  : { name, assignments: Array.from({ length: partitions }, () => replicas), configs }
-              )
-            )
-            const each = Array.from({ length: partitions }, (_, partition) => partition)
-            const ready = (partition: number) =>
-              retrying(client.timeoutMs, () => listOffset(client, name, partition, LATEST))
-            yield* Effect.forEach(each, ready, { concurrency: 16, discard: true })
-          })
-        yield* make(TOPICS.bench, 64, BENCH_CONFIGS)
-        yield* make(TOPICS.endToEnd, 1)
-        if (nodes > 1) return
-        yield* make(TOPICS.kept, 64)
-        yield* make(TOPICS.one, 1, BENCH_CONFIGS)
-        yield* make(TOPICS.thousand, 1_000, BENCH_CONFIGS)
-        yield* make(TOPICS.fetch, FETCH_PARTITIONS)
-        if (candidate.name === KAFKA) {
-          yield* make(TOPICS.sync, 64, new Map([...BENCH_CONFIGS, ["flush.messages", "1"]]))
+        const replicas = candidate.pids.map((_, i) => i + 1)
+        for (const [name, partitions, configs = new Map<string, string>()] of topics) {
+          const each = Array.from({ length: partitions }, (_, partition) => partition)
+          const layout =
+            replicas.length === 1 ? { partitions, replicationFactor: 1 } : { assignments: each.map(() => replicas) }
+          yield* retrying(client.timeoutMs, () => createTopic(client, { name, configs, ...layout }))
+          // Kafka reports a topic as created before all partitions are ready, so each partition is polled.
+          const ready = (partition: number) =>
+            retrying(client.timeoutMs, () => listOffset(client, name, partition, LATEST))
+          yield* Effect.forEach(each, ready, { concurrency: 16, discard: true })
         }
       })
     )
   )
+
+/** Creates the topics that the load generators use. */
+export async function prepareTopics(candidate: Candidate): Promise<void> {
+  await createTopics(candidate, [
+    [TOPICS.bench, 64, BENCH_CONFIGS],
+    [TOPICS.endToEnd, 1]
+  ])
+  if (candidate.pids.length > 1) return
+  await createTopics(candidate, [
+    [TOPICS.kept, 64],
+    [TOPICS.one, 1, BENCH_CONFIGS],
+    [TOPICS.thousand, 1_000, BENCH_CONFIGS],
+    [TOPICS.fetch, FETCH_PARTITIONS]
+  ])
+  if (candidate.name !== KAFKA) return
+  await createTopics(candidate, [[TOPICS.sync, 64, new Map([...BENCH_CONFIGS, ["flush.messages", "1"]])]])
+}

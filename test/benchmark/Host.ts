@@ -14,18 +14,23 @@ export const PATHS = {
   results: join(REPOSITORY, ".cache/bench")
 }
 
-/** The paths of the compiled load generators. */
+/** The paths of the compiled load generators, and of the program that reads CPU clocks. */
 export interface Generators {
   readonly produce: string
   readonly fetch: string
+  readonly cpuTime: string
 }
 
 /** Returns why the load generators cannot be built here, or undefined if they can. */
 export function missingForGenerators(): string | undefined {
   if (process.platform !== "linux") return `The load generators need Linux, but this is ${process.platform}.`
-  if (spawnSync("cc", ["--version"], { stdio: "ignore" }).status === 0) return undefined
+  if (succeeds("cc", "--version")) return undefined
   return "A C compiler (cc) is not installed. Install one (Debian package gcc) to build the load generators."
 }
+
+/** Returns whether a program is installed and exits with 0. */
+export const succeeds = (command: string, ...args: ReadonlyArray<string>): boolean =>
+  spawnSync(command, args, { stdio: "ignore" }).status === 0
 
 /** Builds the bundle if its sources have changed, so that a benchmark never measures old code. */
 export function buildBundle(): void {
@@ -63,7 +68,7 @@ export function compileGenerators(folder: string): Generators {
     execFileSync("cc", ["-O2", "-o", target, source], { stdio: ["ignore", "ignore", "pipe"] })
     return target
   }
-  return { produce: build("produce"), fetch: build("fetch") }
+  return { produce: build("produce"), fetch: build("fetch"), cpuTime: build("cputime") }
 }
 
 /** Returns the CPU time that a process has used in milliseconds, or undefined if the kernel does not report it. */
@@ -78,20 +83,44 @@ export function cpuMs(pid: number): number | undefined {
   }
 }
 
-const SAMPLE_MS = 400
-const SAMPLES_MAX = 20
-/** The share of one core below which the servers count as idle. */
-const QUIET_SHARE = 0.25
+/** Returns the total CPU time of some processes in milliseconds. Unlike `cpuMs`, it is not rounded to ticks. */
+export const preciseCpuMs = ({ cpuTime }: Generators, pids: ReadonlyArray<number>): number =>
+  Number(execFileSync(cpuTime, pids.map(String), { encoding: "utf8" }))
 
-/** Waits until the servers are idle and the page cache is written back, so that the next measurement pays for neither. */
-export async function untilIdle(all: ReadonlyArray<{ readonly cpuMs: () => number | undefined }>): Promise<void> {
-  const usedMs = () => all.reduce((sum, one) => sum + (one.cpuMs() ?? 0), 0)
-  for (let sample = 0; sample < SAMPLES_MAX; sample++) {
-    execFileSync("sync")
-    const before = usedMs()
+/** Returns a counter from a file in /proc, or NaN if the kernel does not report it. */
+const counter = (path: string, pattern: RegExp): number =>
+  Number(existsSync(path) ? pattern.exec(readFileSync(path, "utf8"))?.[1] : undefined)
+
+/** Returns the CPU time of a process's main thread in milliseconds, or NaN if the kernel does not report it. */
+export const mainThreadMs = (pid: number): number => counter(`/proc/${pid}/task/${pid}/schedstat`, /^(\d+)/) / 1e6
+
+const SAMPLE_MS = 200
+/** chronik-effect starts to flush its WAL up to 400 ms after a load ends, so a shorter window could miss the flush. */
+const QUIET_SAMPLES = 3
+/** A tenth of a core. */
+const QUIET_CPU_MS = (QUIET_SAMPLES * SAMPLE_MS) / 10
+/** A flush that waits for the disk uses little CPU time, so written bytes count too. */
+const QUIET_BYTES = 256 * 1_024
+const IDLE_MS_MAX = 60_000
+
+/** Waits until the processes are idle and the page cache is written back, so that the next measurement pays for neither. */
+export async function untilIdle(pids: ReadonlyArray<number>): Promise<void> {
+  const sample = (): ReadonlyArray<{ readonly usedMs: number; readonly bytes: number }> =>
+    pids.map((pid) => ({ usedMs: cpuMs(pid) ?? 0, bytes: counter(`/proc/${pid}/io`, /wchar: (\d+)/) || 0 }))
+  execFileSync("sync")
+  const samples = [sample()]
+  while (samples.length * SAMPLE_MS <= IDLE_MS_MAX) {
     await pause(SAMPLE_MS)
-    if (usedMs() - before <= QUIET_SHARE * SAMPLE_MS) return
+    const [earlier, now] = [samples.at(-QUIET_SAMPLES), sample()]
+    const isQuiet = earlier?.every(
+      ({ usedMs, bytes }, i) => now[i]!.usedMs - usedMs <= QUIET_CPU_MS && now[i]!.bytes - bytes <= QUIET_BYTES
+    )
+    if (isQuiet) return void execFileSync("sync")
+    samples.push(now)
   }
+  console.warn(
+    `A server is still busy ${IDLE_MS_MAX / 1_000} s after its load ended. The next figures may be too high.`
+  )
 }
 
 /** Returns the resident memory of a process in MiB, or undefined if the kernel does not report it. */

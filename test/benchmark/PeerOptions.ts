@@ -11,6 +11,7 @@ export interface Options {
   readonly rounds: number
   readonly seconds: number
   readonly warmUp: number
+  readonly megabytes: number
   readonly only: ReadonlySet<string>
   readonly without: ReadonlySet<string>
   readonly match: string
@@ -22,7 +23,7 @@ export interface Options {
   readonly before: string | undefined
 }
 
-const KINDS = ["start", "produce", "fetch", "e2e"]
+const KINDS = ["start", "produce", "fetch", "e2e", "clients", "failover"]
 
 function listOf(flag: string, text: string | undefined, allowed: ReadonlyArray<string>): ReadonlyArray<string> {
   const list = text?.split(",") ?? []
@@ -39,9 +40,10 @@ export function readOptions(): Options {
   const { values } = parseArgs({
     options: {
       nodes: { type: "string", default: "1,3" },
-      rounds: { type: "string", default: "3" },
+      rounds: { type: "string", default: "5" },
       seconds: { type: "string", default: "2" },
-      "warm-up": { type: "string", default: "60" },
+      "warm-up": { type: "string", default: "30" },
+      megabytes: { type: "string", default: "100" },
       only: { type: "string", default: KINDS.join(",") },
       without: { type: "string" },
       match: { type: "string", default: "" },
@@ -58,6 +60,7 @@ export function readOptions(): Options {
     rounds: positive("rounds", values.rounds),
     seconds: positive("seconds", values.seconds),
     warmUp: positive("warm-up", values["warm-up"]),
+    megabytes: positive("megabytes", values.megabytes),
     only: new Set(listOf("only", values.only, KINDS)),
     without: new Set(listOf("without", values.without, ["kafka", "baseline"])),
     match: values.match,

@@ -68,7 +68,7 @@ const STANDARD_CLUSTER_ROWS = [
   "end to end, 100 B"
 ]
 const CLUSTER_ROWS = [...STANDARD_CLUSTER_ROWS, "produce 1 x 1, 100 B"]
-const STANDARD_ROWS = [...CLUSTER_ROWS, "fetch 16, 1 MiB responses"]
+const STANDARD_ROWS = [...CLUSTER_ROWS, "produce 256 x 1, 100 B", "fetch 16, 1 MiB responses"]
 
 /** Returns the rows of docs/performance.md or, with `all`, every row that can run on this number of nodes. */
 export function rowsFor(nodes: number, all: boolean): ReadonlyArray<Row> {
@@ -146,12 +146,12 @@ export async function fillFetchTopic(generators: Generators, port: number): Prom
 }
 
 /** Returns the figure by which a row is compared. */
-export function headline(row: Row): { readonly name: string; readonly unit: string; readonly lowerIsBetter: boolean } {
+export function headline(row: Row): { readonly name: string; readonly label: string } {
   if (row.kind === "e2e" || (row.kind === "produce" && row.connections === 1)) {
-    return { name: "p50us", unit: "µs p50", lowerIsBetter: true }
+    return { name: "p50us", label: "p50, µs" }
   }
-  if (row.kind === "produce" && row.records === 1) return { name: "req_s", unit: "req/s", lowerIsBetter: false }
-  return { name: "MBps", unit: "MB/s", lowerIsBetter: false }
+  if (row.kind === "produce" && row.records === 1) return { name: "req_s", label: "requests/s" }
+  return { name: "MBps", label: "MB/s" }
 }
 
 export const median = (values: ReadonlyArray<number>): number => {
