@@ -1,23 +1,21 @@
 /**
  * An in-memory index of one partition's batches in the WAL, sorted by offset for binary search.
  *
- * The index is one growable buffer with 24 bytes per batch. A partition without batches allocates nothing.
+ * The index is one growable buffer with 32 bytes per batch. A partition without batches allocates nothing.
  * ```
- *   0 f64 maxTimestamp    8 u32 baseOffset - origin    12 u32 address - origin    16 u32 length    20 u32 offsets
+ *   0 f64 maxTimestamp    8 f64 baseOffset    16 f64 address    24 u32 length    28 u32 offsets
  * ```
- * Offsets and WAL addresses are relative to per-partition origins, which move when the buffer is rebuilt. Addresses do
- * not always increase with offsets: the last few batches in an old WAL segment may be copied (relocated) to the end of
- * the WAL, after newer batches.
+ * A few batches of a compacted log can span more than 2^32 offsets. Addresses do not always increase with offsets: the
+ * last few batches in an old WAL segment may be copied (relocated) to the end of the WAL, after newer batches.
  *
  * By design, the index holds no record data and knows nothing about segments. The flusher drops the entries of batches
  * that it has flushed.
  */
 import { assert } from "../base/Assert.ts"
 
-const ENTRY_BYTES = 24
+const ENTRY_BYTES = 32
 const CAPACITY_MIN = 4
 const NEAR_END = 8
-const U32_MAX = 4_294_967_295
 
 const EMPTY_F64 = new Float64Array(0)
 const EMPTY_U32 = new Uint32Array(0)
@@ -29,8 +27,6 @@ export class LogIndex {
   #head = 0
   #tail = 0
   #capacity = 0
-  #originOffset = 0
-  #originAddress = 0
   /** The buffer position from which addresses increase with offsets. */
   #risingFrom = 0
 
@@ -55,45 +51,32 @@ export class LogIndex {
 
   append(baseOffset: number, endOffset: number, address: number, length: number, maxTimestamp: number): void {
     if (this.#tail === this.#capacity) this.#ensureCapacity()
-    if (this.#tail === this.#head) {
-      this.#head = this.#tail = this.#risingFrom = 0
-      this.#originOffset = baseOffset
-      // Relocated batches may get other addresses, but never an address below the oldest segment.
-      this.#originAddress = address
-    } else if (
-      baseOffset - this.#originOffset > U32_MAX ||
-      address - this.#originAddress > U32_MAX ||
-      address < this.#originAddress
-    ) {
-      this.#rebase(address)
-    }
     const at = this.#tail
     if (at > this.#head && address < this.address(at - this.#head - 1)) this.#risingFrom = at
-    this.#f64[at * 3] = maxTimestamp
-    const word = at * 6
-    const u32 = this.#u32
-    u32[word + 2] = baseOffset - this.#originOffset
-    u32[word + 3] = address - this.#originAddress
-    u32[word + 4] = length
-    u32[word + 5] = endOffset - baseOffset
+    const f64 = this.#f64
+    f64[at * 4] = maxTimestamp
+    f64[at * 4 + 1] = baseOffset
+    f64[at * 4 + 2] = address
+    this.#u32[at * 8 + 6] = length
+    this.#u32[at * 8 + 7] = endOffset - baseOffset
     this.#tail = at + 1
   }
 
   /** Returns the base offset of batch `i`, counting from the first batch that is still indexed. */
   baseOffset(i: number): number {
-    return this.#originOffset + this.#u32[(this.#head + i) * 6 + 2]!
+    return this.#f64[(this.#head + i) * 4 + 1]!
   }
   endOffsetOf(i: number): number {
-    return this.baseOffset(i) + this.#u32[(this.#head + i) * 6 + 5]!
+    return this.baseOffset(i) + this.#u32[(this.#head + i) * 8 + 7]!
   }
   address(i: number): number {
-    return this.#originAddress + this.#u32[(this.#head + i) * 6 + 3]!
+    return this.#f64[(this.#head + i) * 4 + 2]!
   }
   length(i: number): number {
-    return this.#u32[(this.#head + i) * 6 + 4]!
+    return this.#u32[(this.#head + i) * 8 + 6]!
   }
   maxTimestamp(i: number): number {
-    return this.#f64[(this.#head + i) * 3]!
+    return this.#f64[(this.#head + i) * 4]!
   }
 
   /**
@@ -122,10 +105,7 @@ export class LogIndex {
 
   /** Records that batch `i` was relocated to `address`. */
   moveTo(i: number, address: number): void {
-    if (address < this.#originAddress || address - this.#originAddress > U32_MAX) {
-      this.#rebase(address)
-    }
-    this.#u32[(this.#head + i) * 6 + 3] = address - this.#originAddress
+    this.#f64[(this.#head + i) * 4 + 2] = address
     this.#risingFrom = Math.max(this.#risingFrom, this.#head + i + 1)
   }
 
@@ -153,12 +133,6 @@ export class LogIndex {
     }
   }
 
-  #lowestAddress(): number {
-    let lowest = Number.MAX_SAFE_INTEGER
-    for (let i = 0; i < this.size; i++) lowest = Math.min(lowest, this.address(i))
-    return lowest
-  }
-
   #ensureCapacity(): void {
     const used = this.size
     const capacity = this.#capacity
@@ -167,8 +141,8 @@ export class LogIndex {
     const buffer =
       target === undefined ? new ArrayBuffer(Math.max(CAPACITY_MIN, capacity * 2) * ENTRY_BYTES) : undefined
     const f64 = buffer === undefined ? this.#f64 : new Float64Array(buffer)
-    const from = this.#head * 3
-    const end = this.#tail * 3
+    const from = this.#head * 4
+    const end = this.#tail * 4
     // Copy as 32-bit words, because copying a word pair through a double could change the bits of a NaN pattern.
     const u32 = buffer === undefined ? this.#u32 : new Uint32Array(buffer)
     if (buffer === undefined) u32.copyWithin(0, from * 2, end * 2)
@@ -179,23 +153,6 @@ export class LogIndex {
     this.#risingFrom = this.risingFrom
     this.#head = 0
     this.#tail = used
-  }
-
-  /** Moves the origins so that `newAddress` fits in the 32-bit relative range. */
-  #rebase(newAddress: number): void {
-    const originOffset = this.baseOffset(0)
-    const originAddress = Math.min(newAddress, this.#lowestAddress())
-    assert(newAddress - originAddress <= U32_MAX, "the WAL part of one partition must span less than 2^32")
-    for (let i = this.#head; i < this.#tail; i++) {
-      const word = i * 6
-      const offset = this.#originOffset + this.#u32[word + 2]! - originOffset
-      const address = this.#originAddress + this.#u32[word + 3]! - originAddress
-      assert(offset <= U32_MAX && address <= U32_MAX, "the WAL part of one partition must span less than 2^32")
-      this.#u32[word + 2] = offset
-      this.#u32[word + 3] = address
-    }
-    this.#originOffset = originOffset
-    this.#originAddress = originAddress
   }
 }
 

@@ -26,7 +26,7 @@ describe("LogIndex", () => {
         weight: 8,
         arbitrary: fc.record({
           do: fc.constant("append" as const),
-          count: fc.integer({ min: 1, max: 9 }),
+          count: fc.constantFrom(1, 2, 9, 2 ** 31),
           gap: fc.constantFrom(0, 5, 2 ** 31)
         })
       },
@@ -52,15 +52,8 @@ describe("LogIndex", () => {
         let model: Array<Entry> = []
         let offset = origin
         let address = origin + 17
-        // A partition's data in the WAL spans less than 4 GiB, because older data is flushed to segment files first.
-        const makeSpaceAt = (next: number): void => {
-          const drop = model.findLastIndex((one) => next - one.address >= 2 ** 32) + 1
-          index.dropFirst(drop)
-          model = model.slice(drop)
-        }
         for (const now of script) {
           if (now.do === "append") {
-            makeSpaceAt(address)
             const entry = { base: offset, end: offset + now.count, address, length: 70, timestamp: 2 ** 45 + offset }
             index.append(entry.base, entry.end, entry.address, entry.length, entry.timestamp)
             model.push(entry)
@@ -76,9 +69,7 @@ describe("LogIndex", () => {
             model = model.slice(0, count)
             offset = model.at(-1)?.end ?? offset
           } else {
-            for (let i = 0; i < now.count; i++) {
-              makeSpaceAt(address)
-              if (i >= model.length) break
+            for (let i = 0; i < Math.min(now.count, model.length); i++) {
               index.moveTo(i, address)
               model[i]!.address = address
               address += 70

@@ -15,7 +15,7 @@ import type { Wal, WalSegment } from "../wal/Wal.ts"
 const QUIET_CHECK_AFTER = "200 millis"
 const QUIET_BYTES = 1 << 20
 /**
- * The maximum number of unflushed batches. Each batch costs 24 bytes in the index and is visited in crash recovery.
+ * The maximum number of unflushed batches. Each batch costs 32 bytes in the index and is visited in crash recovery.
  * This many small batches fill only a segment or two, so some are still in memory (the commit ring). If they were
  * flushed later, each would need its own disk read.
  */

@@ -1,0 +1,38 @@
+import { fillerBatch } from "@chronik-effect/core/log/CleanBatch.ts"
+import { Effect, Logger } from "effect"
+import { expect, it } from "vitest"
+import { DiskFaulty } from "../../support/DiskFaulty.ts"
+import { append, ModelLog, makeBatch, openStream, readAll, start, type World } from "./PartitionStoreWorld.ts"
+
+// A new replica of an old compacted log receives billions of offsets in a few fillers.
+it("reads, recovers, flushes and truncates a log whose batches in the WAL span more than 2^32 offsets", () =>
+  Effect.gen(function* () {
+    const disk = new DiskFaulty(1)
+    const log = new ModelLog()
+    const check = Effect.fnUntraced(function* (world: World) {
+      const store = openStream(world, 1)
+      expect([store.logEndOffset, store.failure]).toEqual([log.end, undefined])
+      for (const [i, { base, end }] of log.batches.entries()) {
+        expect(yield* readAll(store, end - 1, log.end, 1_000)).toEqual(log.from(base))
+        if (i % 2 === 1) expect((yield* store.offsetForTimestamp(i * 1_000, log.end))?.offset).toBe(base)
+      }
+      return store
+    })
+    const first = yield* start(disk.service)
+    for (let i = 1; i < 10; i += 2) {
+      log.add(append(openStream(first, 1), fillerBatch(0, 2 ** 31 - 1, 0))!)
+      log.add(append(openStream(first, 1), makeBatch({ records: 2, bytes: 20, timestamp: i * 1_000 }))!)
+    }
+    yield* check(first)
+    yield* first.close
+
+    const second = yield* start(disk.service)
+    second.flusher.start()
+    yield* second.flusher.flushNow(yield* check(second))
+    const store = yield* check(second)
+    expect(store.segments.endOffset).toBe(log.end)
+    log.truncateTo(log.batches[7]!.base)
+    store.truncateTo(log.end)
+    yield* check(second)
+    yield* second.close
+  }).pipe(Effect.provide(Logger.layer([])), Effect.runPromise))
