@@ -189,8 +189,8 @@ const cleanEmptyBatch = (bytes: Uint8Array, pos: number, rules: CleanRules): Cle
  */
 export const fillerBatch = (baseOffset: number, endOffset: number, leaderEpoch: number): Uint8Array => {
   assert(
-    endOffset > baseOffset && endOffset - baseOffset <= 0x7fff_ffff,
-    "a filler batch must cover from 1 to 2^31-1 offsets"
+    endOffset > baseOffset && endOffset - baseOffset <= 2 ** 31,
+    "a filler batch must cover from 1 to 2^31 offsets"
   )
   const batch = new Uint8Array(RecordBatch.HEADER_BYTES)
   RecordBatch.setBaseOffset(batch, 0, baseOffset)

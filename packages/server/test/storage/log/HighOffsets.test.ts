@@ -1,7 +1,9 @@
 import { fillerBatch } from "@chronik-effect/core/log/CleanBatch.ts"
-import { Effect, Logger } from "effect"
+import { buildBatch } from "@chronik-effect/core/record/BatchBuilder.ts"
+import { Effect } from "effect"
 import { expect, it } from "vitest"
 import { DiskFaulty } from "../../support/DiskFaulty.ts"
+import { COMPACTS, cleanerOf, recordsOf, run } from "../cleaning/CleanerWorld.ts"
 import { append, ModelLog, makeBatch, openStream, readAll, start, type World } from "./PartitionStoreWorld.ts"
 
 // A new replica of an old compacted log receives billions of offsets in a few fillers.
@@ -35,4 +37,22 @@ it("reads, recovers, flushes and truncates a log whose batches in the WAL span m
     store.truncateTo(log.end)
     yield* check(second)
     yield* second.close
-  }).pipe(Effect.provide(Logger.layer([])), Effect.runPromise))
+  }).pipe(run))
+
+it("compacts away every record of a segment that has the maximum of 2^31 offsets", () =>
+  Effect.gen(function* () {
+    const world = yield* start(new DiskFaulty(1).service)
+    world.flusher.start()
+    const store = openStream(world, 1, COMPACTS)
+    const record = () => buildBatch([{ key: Buffer.from("k"), value: Buffer.from("v"), timestamp: 1_000 }])
+    for (const batch of [fillerBatch(0, 2 ** 31 - 1, 0), record(), record()]) append(store, batch)
+    yield* world.flusher.flushNow(store)
+    append(store, record())
+    yield* world.wal.awaitDurable
+    expect(store.segments.files.map(({ endOffset }) => endOffset)).toEqual([2 ** 31, 2 ** 31 + 1])
+
+    expect(yield* (yield* cleanerOf(world)).round).toBe(1)
+    expect(yield* readAll(store, 0, 2 ** 31, 1_000)).toEqual(fillerBatch(0, 2 ** 31, 0))
+    expect([...(yield* recordsOf(store, 1_000))]).toEqual([["k", `${2 ** 31 + 1} 1 v`]])
+    yield* world.close
+  }).pipe(Effect.scoped, run))
