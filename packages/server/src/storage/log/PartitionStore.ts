@@ -41,6 +41,8 @@ import { maxTimestampOf, offsetForTimestamp, type TimestampedOffset } from "./Ti
 
 /** Direct writes bypass the flusher, so it is asked to save their producer state and indexes after this many bytes. */
 const UNSAVED_BYTES_MAX = 64 * 1024 * 1024
+/** The limit if the producer state is small, and so cheap to save. After a crash, startup reads this much of each log. */
+const UNSAVED_INLINE_BYTES_MAX = 4 * 1024 * 1024
 
 /** The callbacks through which storage queries and notifies its `Partition`. */
 export interface StoreListener {
@@ -209,7 +211,8 @@ export class PartitionStore implements LogView {
       return at
     })
     if (address >= 0) this.#unsavedDirectBytes += batch.length
-    if (this.#unsavedDirectBytes >= UNSAVED_BYTES_MAX) {
+    const isInline = this.#needsSnapshot && this.manifest.state.snapshot?.stored === undefined
+    if (this.#unsavedDirectBytes >= (isInline ? UNSAVED_INLINE_BYTES_MAX : UNSAVED_BYTES_MAX)) {
       this.#unsavedDirectBytes = 0
       askFlusher(this.context.pending, "unsaved", this.logId)
     }

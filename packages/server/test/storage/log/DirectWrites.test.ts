@@ -2,7 +2,16 @@ import type { Disk } from "@chronik-effect/server/io/Disk.ts"
 import { Effect, Logger } from "effect"
 import { describe, expect, it } from "vitest"
 import { DiskFaulty } from "../../support/DiskFaulty.ts"
-import { append, appendWaiting, ModelLog, makeBatch, openStream, readAll, start } from "./PartitionStoreWorld.ts"
+import {
+  append,
+  appendWaiting,
+  ModelLog,
+  makeBatch,
+  openStream,
+  readAll,
+  SETTINGS,
+  start
+} from "./PartitionStoreWorld.ts"
 
 const run = <A>(effect: Effect.Effect<A, unknown>): Promise<A> =>
   Effect.runPromise(effect.pipe(Effect.provide(Logger.layer([]))))
@@ -55,6 +64,23 @@ describe("a large batch", () => {
         expect(bytes.wal - before.wal).toBeLessThan(20 * 1_000)
         const read = yield* readAll(store, 0, model.end, 50_000)
         expect(Buffer.compare(read, model.from(0))).toBe(0)
+        yield* world.close
+      })
+    ))
+
+  it("from an idempotent producer is soon covered by a snapshot, so that recovery need not read it", () =>
+    run(
+      Effect.gen(function* () {
+        const world = yield* start(new DiskFaulty(1).service, OPTIONS)
+        world.flusher.start()
+        const store = openStream(world, 1, { ...SETTINGS, segmentBytes: 1_000_000 })
+        for (let sequence = 0; sequence < 9; sequence++) {
+          const producer = { id: 7, epoch: 0, sequence }
+          yield* appendWaiting(world, store, makeBatch({ records: 1, bytes: 500_000, producer }))
+        }
+        yield* world.flusher.idle
+        expect(store.segments.endOffset).toBe(9)
+        expect(store.manifest.state.snapshot?.fromOffset).toBe(9)
         yield* world.close
       })
     ))
