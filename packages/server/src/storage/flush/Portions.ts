@@ -15,6 +15,8 @@ import { attempt, type StorageError } from "../segment/StorageError.ts"
 /** The limits on bytes copied and batches visited before yielding to the event loop. */
 export const YIELD_BYTES = 512 * 1024
 const YIELD_BATCHES = 1_000
+/** The most files that are listed in one tick. Each edit takes time in proportion to the log's number of files. */
+const FILES_AT_ONCE = 32
 
 /** The addresses of a WAL segment. */
 export interface AddressRange {
@@ -63,13 +65,15 @@ export const flushBelow = Effect.fnUntraced(function* (
   copied: (bytes: number) => void = () => {}
 ): Effect.fn.Return<number, DiskError | StorageError> {
   const { buffers, pending } = store.context
-  let bytes: number | undefined
-  while (bytes === undefined) {
-    bytes = yield* Effect.acquireUseRelease(
+  let bytes = 0
+  for (let isDone = false; !isDone; ) {
+    const flushed = yield* Effect.acquireUseRelease(
       Effect.sync(() => [buffers.lease(BUFFER_BYTES), buffers.lease(BUFFER_BYTES)] as const),
       ([input, output]) => store.withFiles(flushOnce(store, endOffset, copied, input.bytes, output.bytes)),
       (leases) => Effect.sync(() => leases.map((lease) => lease.release()))
     )
+    bytes += flushed?.bytes ?? 0
+    isDone = flushed?.isDone === true
   }
   if (bytes > 0 && store.identity.settings().compacts) pending.uncleaned.add(store.logId)
   // Keep the snapshot ahead of the files, so that recovery need not read them and retention can always delete them.
@@ -77,14 +81,14 @@ export const flushBelow = Effect.fnUntraced(function* (
   return bytes
 })
 
-/** Writes, syncs and offers the batches. Returns undefined if the log changed meanwhile. */
+/** Writes, syncs and offers the batches of up to `FILES_AT_ONCE` files. Returns undefined if the log changed meanwhile. */
 const flushOnce = Effect.fnUntraced(function* (
   store: PartitionStore,
   endOffset: () => number,
   copied: (bytes: number) => void,
   input: Uint8Array,
   output: Uint8Array
-): Effect.fn.Return<number | undefined, DiskError | StorageError> {
+): Effect.fn.Return<{ readonly bytes: number; readonly isDone: boolean } | undefined, DiskError | StorageError> {
   const rolls = yield* store.rolls.updateFully()
   const { index, segments } = store
   const { generation, unflushedOffset } = store.manifest
@@ -93,8 +97,9 @@ const flushOnce = Effect.fnUntraced(function* (
     store.manifest.generation !== generation ||
     index.firstOffset !== unflushedOffset ||
     (last?.isRemoved === true && !last.entry.isClosed)
-  const count = Math.min(index.indexOf(endOffset()), index.indexOf(rolls.endOffset))
-  if (count === 0) return 0
+  const wanted = Math.min(index.indexOf(endOffset()), index.indexOf(rolls.endOffset))
+  const count = Math.min(wanted, index.indexOf(rolls.segments[FILES_AT_ONCE]?.baseOffset ?? rolls.endOffset))
+  if (count === 0) return { bytes: 0, isDone: true }
   const { indexIntervalBytes } = store.identity.settings()
   const writer = new SegmentsWriter(segments, indexIntervalBytes, (offset) => rolls.startsAt(offset), output)
   let next = 0
@@ -130,7 +135,7 @@ const flushOnce = Effect.fnUntraced(function* (
       yield* next === count || !writer.hasSpace(index.length(next)) ? writer.writeGathered() : Effect.yieldNow
     }
     if (!isStale()) yield* writer.sync()
-    return !isStale() && (yield* attempt(commit)) ? total : undefined
+    return !isStale() && (yield* attempt(commit)) ? { bytes: total, isDone: count === wanted } : undefined
   }).pipe(
     // The files of a log that has changed may have been deleted, so their errors mean nothing.
     Effect.catchIf(isStale, () => Effect.succeed(undefined)),

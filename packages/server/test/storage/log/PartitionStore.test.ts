@@ -12,6 +12,7 @@ import {
   makeBatch,
   openStream,
   readAll,
+  SETTINGS,
   start,
   sweep,
   type World
@@ -298,6 +299,27 @@ describe("deletion and orphans", () => {
         expect(sweep(world, [])).toBe(before)
         while (disk.list("/data/topics").length > 0) yield* Effect.yieldNow
         yield* world.close
+      })
+    ))
+})
+
+describe("a flush into many segments", () => {
+  it("lists only a few new files at a time, because each edit takes time in proportion to the log's files", () =>
+    withWorld((world) =>
+      Effect.gen(function* () {
+        const store = openStream(world, 1, { ...SETTINGS, segmentMs: 1 })
+        const log = new ModelLog()
+        for (let i = 0; i < 80; i++) log.add(append(store, makeBatch({ records: 1, bytes: 10, timestamp: i * 10 }))!)
+        const listed = new Set<number>()
+        const create = store.segments.create.bind(store.segments)
+        vi.spyOn(store.segments, "create").mockImplementation((baseOffset) => {
+          listed.add(store.segments.files.length)
+          return create(baseOffset)
+        })
+        yield* world.flusher.flushNow(store)
+        expect([...listed, store.segments.files.length]).toEqual([0, 32, 64, 80])
+        expect(world.flusher.stats.flushedBytes).toBe(log.from(0).length)
+        expect(Buffer.compare(yield* readAll(store, 0, log.end, 50_000), log.from(0))).toBe(0)
       })
     ))
 })
