@@ -65,6 +65,14 @@ type EditOf<Tag> = Extract<Edit, { readonly _tag: Tag }>
 export const isSameFile = (a: FileEntry | undefined, b: FileEntry): boolean =>
   a?.baseOffset === b.baseOffset && a.id === b.id
 
+/** Returns how many files at the start an edit has left unchanged. Most edits change only the end of a long list. */
+export const unchangedCount = (before: ReadonlyArray<FileEntry>, after: ReadonlyArray<FileEntry>): number => {
+  const limit = Math.min(before.length, after.length)
+  let count = 0
+  while (count < limit && before[count] === after[count]) count++
+  return count
+}
+
 /** Only the last file is ever open, so a truncation cannot make an earlier file grow again. */
 const closed = (files: ReadonlyArray<FileEntry>): ReadonlyArray<FileEntry> =>
   files.length === 0 ? files : files.with(-1, { ...files.at(-1)!, isClosed: true })
@@ -178,7 +186,7 @@ export class LogManifest {
     const { files } = this.#state
     this.#change(edit)
     this.#removeDeleted()
-    if (this.#state.files !== files) this.#assertConsistent()
+    if (this.#state.files !== files) this.#assertConsistent(unchangedCount(files, this.#state.files))
   }
 
   #change(edit: Edit): void {
@@ -315,10 +323,10 @@ export class LogManifest {
     this.#index.dropFirst(this.#index.indexOf(below))
   }
 
-  #assertConsistent(): void {
+  #assertConsistent(checkedCount = 0): void {
     const { files, startOffset, endOffset } = this.#state
     let next = 0
-    for (const file of files) {
+    for (const file of files.slice(Math.max(0, checkedCount - 1))) {
       assert(next <= file.baseOffset && file.baseOffset < file.endOffset, "a log's files must be ordered and not empty")
       next = file.endOffset
     }

@@ -1,7 +1,7 @@
 /** The open segment files of one log, as its manifest lists them, and their directory. */
 import { assert } from "@chronik-effect/core/base/Assert.ts"
 import type { FileEntry } from "@chronik-effect/core/log/Edit.ts"
-import { isSameFile } from "@chronik-effect/core/log/LogManifest.ts"
+import { isSameFile, unchangedCount } from "@chronik-effect/core/log/LogManifest.ts"
 import { Effect } from "effect"
 import { type DiskError, diskCallback } from "../../io/Disk.ts"
 import { type SegmentContext, SegmentFile } from "./SegmentFile.ts"
@@ -19,6 +19,7 @@ export class Segments {
   readonly name: string
   readonly directory: string
   #files: ReadonlyArray<SegmentFile>
+  #entries: ReadonlyArray<FileEntry>
   #unnamedFrom: number
   #isDirectoryDurable = false
 
@@ -28,6 +29,7 @@ export class Segments {
     this.name = name
     this.directory = context.disk.join(context.directory, name)
     this.#files = entries.map((entry) => new SegmentFile(context, this.directory, entry))
+    this.#entries = entries
     this.#unnamedFrom = unnamedFrom
   }
 
@@ -60,14 +62,17 @@ export class Segments {
   follow(entries: ReadonlyArray<FileEntry>, added: SegmentFile | undefined): ReadonlyArray<SegmentFile> {
     const old = this.#files
     const removed: Array<SegmentFile> = []
-    let next = 0
-    this.#files = entries.map((entry) => {
+    const unchanged = unchangedCount(this.#entries, entries)
+    let next = unchanged
+    const rest = entries.slice(unchanged).map((entry) => {
       while (next < old.length && old[next]!.baseOffset < entry.baseOffset) removed.push(old[next++]!)
       const file = isSameFile(old[next]?.entry, entry) ? old[next++] : added
       assert(file !== undefined && isSameFile(file.entry, entry), "a listed file must have been created first")
       if (file.entry !== entry) file.follow(entry)
       return file
     })
+    this.#files = old.slice(0, unchanged).concat(rest)
+    this.#entries = entries
     for (; next < old.length; next++) removed.push(old[next]!)
     for (const file of removed) file.markRemoved()
     return removed

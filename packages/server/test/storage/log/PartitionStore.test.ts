@@ -4,6 +4,7 @@ import * as DiskMemory from "@chronik-effect/server/io/DiskMemory.ts"
 import { StorageError } from "@chronik-effect/server/storage/segment/StorageError.ts"
 import { Cause, Effect, Exit, Logger } from "effect"
 import { describe, expect, it, vi } from "vitest"
+import { countCalls } from "../../../../../test/support/CallCount.ts"
 import { DiskFaulty } from "../../support/DiskFaulty.ts"
 import {
   append,
@@ -321,5 +322,25 @@ describe("a flush into many segments", () => {
         expect(world.flusher.stats.flushedBytes).toBe(log.from(0).length)
         expect(Buffer.compare(yield* readAll(store, 0, log.end, 50_000), log.from(0))).toBe(0)
       })
+    ))
+})
+
+describe("a direct write", () => {
+  it("does no more work in a log with many files", () =>
+    withWorld(
+      (world) =>
+        Effect.gen(function* () {
+          const store = openStream(world, 1, { ...SETTINGS, segmentMs: 1 })
+          const write = () => append(store, makeBatch({ records: 1, bytes: 10, timestamp: store.logEndOffset * 10 }))
+          const calls: Array<number> = []
+          for (const files of [5, 100]) {
+            for (let i = store.segments.files.length; i < files; i++) write()
+            expect(store.segments.files.length).toBe(files)
+            yield* world.wal.awaitDurable
+            calls.push(countCalls(write))
+          }
+          expect(calls[1]).toBeLessThan(calls[0]! + 50)
+        }),
+      { directBytesMin: 1 }
     ))
 })
