@@ -101,8 +101,8 @@ export const DAMAGE_MUTATIONS: ReadonlyArray<Mutation> = [
   kept(
     "a start sweeps the directory of a failed replica",
     `${LOG}/PartitionStores.ts`,
-    "let removed = 0",
-    "for (const { name } of this.kept.all.values()) used.delete(name)\n    let removed = 0"
+    "const unused = [...directories].filter(",
+    "for (const { name } of this.kept.all.values()) used.delete(name)\n    const unused = [...directories].filter("
   ),
   seenBy("a failed replica keeps the bytes that its manifest does not list")(
     "a start removes the unlisted files of a failed replica",
