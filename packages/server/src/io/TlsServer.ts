@@ -9,10 +9,10 @@
  */
 import type * as net from "node:net"
 import type { SecureContextOptions, TLSSocket } from "node:tls"
-import { subjectOf } from "@chronik-effect/core/security/Subject.ts"
 import { Data } from "effect"
-import { type FeedEvents, feed, type NetSocket } from "./Net.ts"
+import type { NetSocket } from "./Net.ts"
 import { runtime } from "./Runtime.ts"
+import { type Outcome, SecuredSocket } from "./SecuredSocket.ts"
 import { codeOf, reasonOf } from "./Thrown.ts"
 
 export type ClientCertificates = "none" | "requested" | "required"
@@ -73,8 +73,6 @@ export interface TlsServer {
 
 const RELOAD_CHECK_MICROS = 1_000_000
 const QUIET_MICROS = 1_000_000
-
-type Outcome = (socket: TLSSocket | undefined, reason: string) => void
 
 /** Creates a TLS server. Throws `CertificateRejected`. */
 export const makeTlsServer = ({ read, generation, checkRenewal, clients, warn }: TlsSettings): TlsServer => {
@@ -197,98 +195,5 @@ const messageOf = (error: Error): string => {
       return ""
     default:
       return `the TLS handshake failed: ${reasonOf(error)}`
-  }
-}
-
-/** Below this many buffered bytes, writes count as sent: they are copied, and TLS encrypts them in chunks anyway. */
-const UNSENT_BYTES = 1024 * 1024
-
-class SecuredSocket implements NetSocket {
-  readonly remoteAddress: string
-  readonly remotePort: number
-  readonly #plain: NetSocket
-  readonly #handshake: (socket: net.Socket, outcome: Outcome) => void
-  #socket: TLSSocket | undefined
-  #isPaused = false
-
-  constructor(plain: NetSocket, handshake: (socket: net.Socket, outcome: Outcome) => void) {
-    this.remoteAddress = plain.remoteAddress
-    this.remotePort = plain.remotePort
-    this.#plain = plain
-    this.#handshake = handshake
-  }
-
-  get unsentBytes(): number {
-    const bytes = this.#socket?.writableLength ?? 0
-    return bytes < UNSENT_BYTES ? 0 : bytes
-  }
-
-  start(events: FeedEvents): void {
-    const raw = this.#plain.detach()
-    const ended = () => {
-      if (this.#socket === undefined) events.onClose()
-    }
-    raw.on("error", () => {})
-    raw.on("close", ended)
-    const reject = (reason: string) => {
-      events.onHandshakeFailed?.(reason)
-      raw.destroy()
-    }
-    this.#handshake(raw, (socket, reason) => {
-      if (socket === undefined) return reject(reason)
-      const presented = socket.authorized ? socket.getPeerX509Certificate() : undefined
-      const subject = presented && subjectOf(presented.raw)
-      if (presented !== undefined && subject === undefined)
-        return reject("the subject of its certificate is not valid DER")
-      this.#socket = socket
-      socket.on("error", () => {})
-      socket.on("end", events.onEnd)
-      socket.on("close", events.onClose)
-      events.onSecured?.({ subject })
-      if (!socket.destroyed) feed(socket, events)
-      if (this.#isPaused) socket.pause()
-    })
-  }
-
-  detach(): net.Socket {
-    throw new Error("A TLS socket cannot be detached.")
-  }
-
-  write(bytes: Uint8Array): void {
-    this.#socket?.write(bytes.slice())
-  }
-
-  writeAll(chunks: ReadonlyArray<Uint8Array>): void {
-    const socket = this.#socket
-    if (socket === undefined) return
-    socket.cork()
-    for (const chunk of chunks) socket.write(chunk.slice())
-    socket.uncork()
-  }
-
-  whenSent(callback: () => void): void {
-    this.#socket?.write(new Uint8Array(0), (error) => {
-      if (error === undefined || error === null) callback()
-    })
-  }
-
-  pauseReading(): void {
-    this.#isPaused = true
-    this.#socket?.pause()
-  }
-
-  resumeReading(): void {
-    this.#isPaused = false
-    this.#socket?.resume()
-  }
-
-  endWriting(): void {
-    if (this.#socket === undefined) this.#plain.destroy()
-    else this.#socket.end()
-  }
-
-  destroy(): void {
-    if (this.#socket === undefined) this.#plain.destroy()
-    else this.#socket.destroy()
   }
 }

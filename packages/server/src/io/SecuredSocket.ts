@@ -1,0 +1,134 @@
+/**
+ * An accepted socket with TLS. It avoids a new buffer for each TLS record that it reads and for each large write,
+ * because that much garbage makes V8 collect the whole heap several times per second.
+ */
+import type * as net from "node:net"
+import type { TLSSocket } from "node:tls"
+import { subjectOf } from "@chronik-effect/core/security/Subject.ts"
+import { type FeedEvents, feed, type NetSocket, type SocketEvents } from "./Net.ts"
+
+/** The result of a handshake: the socket, or else the reason. */
+export type Outcome = (socket: TLSSocket | undefined, reason: string) => void
+
+/** Below this many buffered bytes, writes count as sent: they are copied, and TLS encrypts them in chunks anyway. */
+const UNSENT_BYTES = 1024 * 1024
+/** Larger writes are not copied. They count as unsent until they are complete, so that their owner keeps the memory. */
+const COPIED_BYTES_MAX = 64 * 1024
+
+export class SecuredSocket implements NetSocket {
+  readonly remoteAddress: string
+  readonly remotePort: number
+  readonly #plain: NetSocket
+  readonly #handshake: (socket: net.Socket, outcome: Outcome) => void
+  #socket: TLSSocket | undefined
+  #isPaused = false
+  /** The number of incomplete writes that were not copied. */
+  #borrowed = 0
+
+  constructor(plain: NetSocket, handshake: (socket: net.Socket, outcome: Outcome) => void) {
+    this.remoteAddress = plain.remoteAddress
+    this.remotePort = plain.remotePort
+    this.#plain = plain
+    this.#handshake = handshake
+  }
+
+  get unsentBytes(): number {
+    const bytes = this.#socket?.writableLength ?? 0
+    return bytes < UNSENT_BYTES && this.#borrowed === 0 ? 0 : bytes
+  }
+
+  start(events: FeedEvents): void {
+    const raw = this.#plain.detach()
+    const ended = () => {
+      if (this.#socket === undefined) events.onClose()
+    }
+    raw.on("error", () => {})
+    raw.on("close", ended)
+    const reject = (reason: string) => {
+      events.onHandshakeFailed?.(reason)
+      raw.destroy()
+    }
+    this.#handshake(raw, (socket, reason) => {
+      if (socket === undefined) return reject(reason)
+      const presented = socket.authorized ? socket.getPeerX509Certificate() : undefined
+      const subject = presented && subjectOf(presented.raw)
+      if (presented !== undefined && subject === undefined)
+        return reject("the subject of its certificate is not valid DER")
+      this.#socket = socket
+      socket.on("error", () => {})
+      socket.on("end", events.onEnd)
+      socket.on("close", events.onClose)
+      events.onSecured?.({ subject })
+      if (!socket.destroyed && !readInto(socket, events)) feed(socket, events)
+      if (this.#isPaused) socket.pause()
+    })
+  }
+
+  detach(): net.Socket {
+    throw new Error("A TLS socket cannot be detached.")
+  }
+
+  write(bytes: Uint8Array): void {
+    this.#socket?.write(new Uint8Array(bytes))
+  }
+
+  writeAll(chunks: ReadonlyArray<Uint8Array>): void {
+    const socket = this.#socket
+    if (socket === undefined) return
+    socket.cork()
+    if (chunks.reduce((sum, { length }) => sum + length, 0) <= COPIED_BYTES_MAX) {
+      for (const chunk of chunks) socket.write(new Uint8Array(chunk))
+    } else {
+      this.#borrowed += chunks.length
+      for (const chunk of chunks) socket.write(chunk, () => this.#borrowed--)
+    }
+    socket.uncork()
+  }
+
+  whenSent(callback: () => void): void {
+    this.#socket?.write(new Uint8Array(0), (error) => {
+      if (error === undefined || error === null) callback()
+    })
+  }
+
+  pauseReading(): void {
+    this.#isPaused = true
+    this.#socket?.pause()
+  }
+
+  resumeReading(): void {
+    this.#isPaused = false
+    this.#socket?.resume()
+  }
+
+  endWriting(): void {
+    if (this.#socket === undefined) this.#plain.destroy()
+    else this.#socket.end()
+  }
+
+  destroy(): void {
+    if (this.#socket === undefined) this.#plain.destroy()
+    else this.#socket.destroy()
+  }
+}
+
+/**
+ * Makes a socket read into its owner's memory. Node's `onread` option does that, but a TLS server does not pass it on,
+ * so this sets the private fields behind it. Returns false if this Node version lacks them, or data is already buffered.
+ */
+export function readInto(
+  socket: net.Socket & { readonly _handle?: { readonly useUserBuffer?: (buffer: Uint8Array) => void } | null },
+  { target, onRead }: Pick<SocketEvents, "target" | "onRead">
+): boolean {
+  const symbols = Object.getOwnPropertySymbols(socket)
+  const [buffer, next, callback] = ["kBuffer", "kBufferGen", "kBufferCb"].map((name) =>
+    symbols.find(({ description }) => description === name)
+  )
+  const handle = socket._handle
+  if (!buffer || !next || !callback || handle?.useUserBuffer === undefined || socket.readableLength > 0) return false
+  const first = target()
+  Object.assign(socket, { [buffer]: first, [next]: target, [callback]: onRead })
+  handle.useUserBuffer(first)
+  socket.resume()
+  return true
+}
