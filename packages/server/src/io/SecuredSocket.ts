@@ -1,11 +1,14 @@
 /**
- * An accepted socket with TLS. It avoids a new buffer for each TLS record that it reads and for each large write,
- * because that much garbage makes V8 collect the whole heap several times per second.
+ * An accepted socket with TLS. Large writes are not copied, because that much garbage makes V8 collect the whole heap
+ * several times per second.
+ *
+ * Reads go through Node's stream, which buffers them. Node decrypts all records of a TCP read even after a pause, so
+ * reading directly into the owner's memory would deliver bytes to an owner that has paused or closed.
  */
 import type * as net from "node:net"
 import type { TLSSocket } from "node:tls"
 import { subjectOf } from "@chronik-effect/core/security/Subject.ts"
-import { type FeedEvents, feed, type NetSocket, type SocketEvents } from "./Net.ts"
+import { type FeedEvents, feed, type NetSocket } from "./Net.ts"
 
 /** The result of a handshake: the socket, or else the reason. */
 export type Outcome = (socket: TLSSocket | undefined, reason: string) => void
@@ -59,7 +62,7 @@ export class SecuredSocket implements NetSocket {
       socket.on("end", events.onEnd)
       socket.on("close", events.onClose)
       events.onSecured?.({ subject })
-      if (!socket.destroyed && !readInto(socket, events)) feed(socket, events)
+      if (!socket.destroyed) feed(socket, events)
       if (this.#isPaused) socket.pause()
     })
   }
@@ -110,25 +113,4 @@ export class SecuredSocket implements NetSocket {
     if (this.#socket === undefined) this.#plain.destroy()
     else this.#socket.destroy()
   }
-}
-
-/**
- * Makes a socket read into its owner's memory. Node's `onread` option does that, but a TLS server does not pass it on,
- * so this sets the private fields behind it. Returns false if this Node version lacks them, or data is already buffered.
- */
-export function readInto(
-  socket: net.Socket & { readonly _handle?: { readonly useUserBuffer?: (buffer: Uint8Array) => void } | null },
-  { target, onRead }: Pick<SocketEvents, "target" | "onRead">
-): boolean {
-  const symbols = Object.getOwnPropertySymbols(socket)
-  const [buffer, next, callback] = ["kBuffer", "kBufferGen", "kBufferCb"].map((name) =>
-    symbols.find(({ description }) => description === name)
-  )
-  const handle = socket._handle
-  if (!buffer || !next || !callback || handle?.useUserBuffer === undefined || socket.readableLength > 0) return false
-  const first = target()
-  Object.assign(socket, { [buffer]: first, [next]: target, [callback]: onRead })
-  handle.useUserBuffer(first)
-  socket.resume()
-  return true
 }

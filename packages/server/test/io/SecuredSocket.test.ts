@@ -28,25 +28,27 @@ async function connected(events: (socket: NetSocket) => Pick<SocketEvents, "targ
   return { client, server, ended: ended.promise }
 }
 
-it("reads everything in order into the owner's memory, although every read pauses", async () => {
+it("delivers everything in order, and nothing while the owner has paused it", async () => {
   const received = new Uint8Array(data.length + 1)
   let length = 0
-  let targets = 0
+  let isPaused = false
+  let readsWhilePaused = 0
   const { client, ended } = await connected((socket) => ({
-    target: () => {
-      targets++
-      return received.subarray(length, length + 5_000)
-    },
+    target: () => received.subarray(length, length + 5_000),
     onRead: (count) => {
       length += count
-      setImmediate(() => socket.resumeReading())
+      if (isPaused) readsWhilePaused++
+      isPaused = true
+      setImmediate(() => {
+        isPaused = false
+        socket.resumeReading()
+      })
       return false
     }
   }))
-  // Without Node's private fields, the socket would ask for memory only when it has data to copy.
-  expect(targets).toBe(1)
   client.end(data)
   await ended
+  expect(readsWhilePaused).toBe(0)
   expect(data.equals(received.subarray(0, length))).toBe(true)
 })
 
