@@ -57,7 +57,9 @@ const make = Effect.gen(function* () {
   const incoming = yield* PeerSwitch
   const lost = new LostNodes()
   const settled = Latch.makeUnsafe(true)
+  let isUpdateDue = false
   const update = (): void => {
+    isUpdateDue = false
     const endMs = lost.failoverEndMs(host.nowMs(), image())
     if (endMs === undefined) return void settled.openUnsafe()
     settled.closeUnsafe()
@@ -71,7 +73,9 @@ const make = Effect.gen(function* () {
   }
   // Opening the latch runs the requests, so let the other listeners see the entry first.
   const unsubscribe = subscribe(() => {
-    if (!settled.isOpen()) afterCallback(update)
+    if (settled.isOpen() || isUpdateDue) return
+    isUpdateDue = true
+    afterCallback(update)
   })
   yield* Effect.addFinalizer(() =>
     Effect.sync(() => {
