@@ -2,7 +2,7 @@
  * `npm run bench:peers`: compares chronik-effect with Apache Kafka and a baseline server on this host, in one run.
  *
  * Each round of a row measures every candidate once, in alternating order, so that changes in the host's speed affect all
- * of them alike. The run ends with a Markdown table. Without options, that is the table of docs/performance.md.
+ * of them alike. The run ends with a Markdown table.
  *
  *   --only KINDS          start, produce, fetch, e2e, clients (one node) and failover (three nodes, without Kafka)
  *   --nodes 1,3           cluster sizes                   --match TEXT       only rows whose title contains TEXT
