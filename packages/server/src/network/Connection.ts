@@ -16,7 +16,7 @@ import type { Lease, Slab } from "../io/Slabs.ts"
 import type { AuthenticatingConnection } from "./Authenticator.ts"
 import { IncomingRequest, type RequestOwner, RequestState } from "./IncomingRequest.ts"
 import { type FrameOwner, Input } from "./Input.ts"
-import { Output, releaseAll } from "./Output.ts"
+import { NO_LEASES, Output, releaseAll } from "./Output.ts"
 import {
   type Connection as HandlerConnection,
   REFERENCED_BYTES_MIN,
@@ -26,8 +26,6 @@ import {
 import { RequestHeader } from "./RequestHeader.ts"
 import type { Traffic } from "./Traffic.ts"
 import { pendingRequest, ResponseWait, throttleTexts, unreadTexts, type WaitingRequest } from "./WaitingRequests.ts"
-
-const NO_LEASES: ReadonlyArray<Lease> = []
 
 export interface ConnectionHandler {
   readonly handle: (request: Request) => void

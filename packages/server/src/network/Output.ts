@@ -18,6 +18,7 @@ import type { TrafficStats } from "./Traffic.ts"
 const BUFFER_BYTES_MIN = 1024
 const BUFFER_BYTES_MAX = 64 * 1024
 const NO_BUFFER = new Uint8Array(0)
+export const NO_LEASES: ReadonlyArray<Lease> = []
 
 export class Output {
   /**
@@ -91,8 +92,8 @@ export class Output {
     }
     this.from = 0
     this.length = 0
-    const leases = this.stagedLeases
-    if (leases.length > 0) this.stagedLeases = []
+    // Never give the socket the array itself, even if it is empty: later responses add their leases to it.
+    const leases = this.stagedLeases.length === 0 ? NO_LEASES : this.stagedLeases.splice(0)
     if (this.socket.unsentBytes === 0) {
       this.hold(-bytes)
       releaseAll(leases)
