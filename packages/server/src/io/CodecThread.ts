@@ -11,6 +11,7 @@ import { Data } from "effect"
 import { type CodecJob, type CodecResponse, type CodecResult, responseTo } from "./CodecJobs.ts"
 import { codecThreadSource } from "./CodecThreadSource.ts"
 import { runtime } from "./Runtime.ts"
+import { copyShared } from "./SharedCopy.ts"
 
 /** The job could not run, because memory ran out or the thread was lost. This says nothing about the input data. */
 export class CodecThreadFailed extends Data.TaggedError("CodecThreadFailed")<{ readonly reason: string }> {
@@ -101,7 +102,7 @@ export class CodecThread implements CodecRunner {
     if (this.#inFlight.length === 0 || this.#ringEnd + bytes.length > RING_BYTES) this.#ringEnd = 0
     const memory = bytes.length > RING_BYTES ? new SharedArrayBuffer(bytes.length) : this.#ring
     const copy = new Uint8Array(memory, this.#ringEnd, bytes.length)
-    copy.set(bytes)
+    copyShared(bytes, copy)
     this.#ringEnd += bytes.length
     return copy
   }
