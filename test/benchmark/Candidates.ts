@@ -226,6 +226,9 @@ export async function prepareTopics(candidate: Candidate): Promise<void> {
     [TOPICS.bench, 64, BENCH_CONFIGS],
     [TOPICS.endToEnd, 1]
   ])
+  if (candidate.name === KAFKA) {
+    await createTopics(candidate, [[TOPICS.sync, 64, new Map([...BENCH_CONFIGS, ["flush.messages", "1"]])]])
+  }
   if (candidate.pids.length > 1) return
   await createTopics(candidate, [
     [TOPICS.kept, 64],
@@ -233,6 +236,4 @@ export async function prepareTopics(candidate: Candidate): Promise<void> {
     [TOPICS.thousand, 1_000, BENCH_CONFIGS],
     [TOPICS.fetch, FETCH_PARTITIONS]
   ])
-  if (candidate.name !== KAFKA) return
-  await createTopics(candidate, [[TOPICS.sync, 64, new Map([...BENCH_CONFIGS, ["flush.messages", "1"]])]])
 }

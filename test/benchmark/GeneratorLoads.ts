@@ -62,7 +62,7 @@ export async function runGeneratorLoads(rows: ReadonlyArray<Row>, comparison: Co
       for (const { port } of brokers) await fillFetchTopic(generators, port)
     }
     // Both variants of Kafka are one process, so their CPU times cannot be separated if they are loaded together.
-    const withFsync = nodes === 1 && row.kind === "produce" && row.partitions === 64 && !options.together
+    const withFsync = row.kind === "produce" && row.partitions === 64 && !options.together
     const variants = (broker: Candidate): ReadonlyArray<Contestant> =>
       withFsync && broker.name === KAFKA
         ? [broker, { ...broker, name: KAFKA_FSYNC, topic: Candidates.TOPICS.sync }]

@@ -17,6 +17,7 @@ export interface Options {
   readonly match: string
   readonly all: boolean
   readonly together: boolean
+  readonly cores: number | undefined
   readonly dir: string
   readonly out: string
   /** The bundle of another checkout. */
@@ -49,6 +50,7 @@ export function readOptions(): Options {
       match: { type: "string", default: "" },
       all: { type: "boolean", default: false },
       together: { type: "boolean", default: false },
+      cores: { type: "string" },
       dir: { type: "string", default: tmpdir() },
       out: { type: "string" },
       before: { type: "string" }
@@ -66,6 +68,7 @@ export function readOptions(): Options {
     match: values.match,
     all: values.all,
     together: values.together,
+    cores: values.cores === undefined ? undefined : positive("cores", values.cores),
     dir: resolve(values.dir),
     out: values.out ?? join(PATHS.results, `peers-${stamp}.json`),
     before: values.before === undefined ? undefined : resolve(values.before, "packages/cli/dist/main.cjs")
