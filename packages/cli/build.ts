@@ -30,13 +30,13 @@ import { checkImports, checkStart, NATIVE_EXTRAS } from "./buildChecks.ts"
 import { buildEntries, TYPED_ENTRIES } from "./buildEntries.ts"
 import {
   builtins,
-  codecThread,
   consoleFiles,
   consoleModules,
   hoistImports,
   LAZY_BUILTINS,
   lazyBuiltins,
-  STARTUP_BUILTINS
+  STARTUP_BUILTINS,
+  threadPrograms
 } from "./buildPlugins.ts"
 import { realTime } from "./buildTimers.ts"
 import { buildTypes } from "./buildTypes.ts"
@@ -77,7 +77,7 @@ async function bundle(): Promise<ReadonlyArray<OutputChunk>> {
       !STARTUP_BUILTINS.has(id) &&
       !LAZY_BUILTINS.has(id) &&
       (id.startsWith("node:") || builtinModules.includes(id) || NATIVE_EXTRAS.includes(id)),
-    plugins: [builtins, lazyBuiltins, realTime, codecThread, consoleFiles, separateClient, hoistImports],
+    plugins: [builtins, lazyBuiltins, realTime, threadPrograms, consoleFiles, separateClient, hoistImports],
     // The `streams` group requires this.
     preserveEntrySignatures: "allow-extension",
     // Otherwise an unused layer of platform-node is kept for reading `http.createServer`, and brings in WebSockets.

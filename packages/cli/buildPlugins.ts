@@ -48,19 +48,21 @@ export const lazyBuiltins: Plugin = {
 }
 
 /**
- * Inlines the codec thread's program as a string: a separate file would be lost if a user bundles `testing.js` again.
+ * Inlines the program of each kind of thread as a string: a separate file would be lost if a user bundles `testing.js`
+ * again.
  */
-export const codecThread: Plugin = {
-  name: "codec-thread",
+export const threadPrograms: Plugin = {
+  name: "thread-programs",
   load: async (id) => {
-    if (!id.endsWith("/server/src/io/CodecThreadSource.ts")) return undefined
-    const input = join(dirname(id), "CodecThreadMain.ts")
+    const kind = /\/server\/src\/io\/(\w+)ThreadSource\.ts$/.exec(id)?.[1]
+    if (kind === undefined) return undefined
+    const input = join(dirname(id), `${kind}ThreadMain.ts`)
     const build = await rolldown({ input, platform: "node", treeshake: true, logLevel: "warn" })
     const { output } = await build.generate({ format: "esm", minify: true, comments: false })
     await build.close()
-    if (output.length !== 1) throw new Error("The codec thread's program must be one chunk.")
+    if (output.length !== 1) throw new Error(`${input} must be bundled into one chunk.`)
     const url = `data:text/javascript,${encodeURIComponent(output[0].code)}`
-    return `export const codecThreadSource = new URL(${JSON.stringify(url)})`
+    return `export const ${kind.toLowerCase()}ThreadSource = new URL(${JSON.stringify(url)})`
   }
 }
 

@@ -13,6 +13,12 @@ import { afterAll, beforeAll, describe, expect, it, vi } from "vitest"
 import { signedCertificates } from "../../packages/cli/src/commands/Cert.ts"
 import { startEmbedded } from "../../packages/cli/src/embedded.ts"
 import { commandLine } from "../../packages/cli/test/commands/CommandLine.ts"
+import { reportCores } from "../support/Cores.ts"
+
+// These tests run with TLS in threads on any host. `SecuredSocket.test.ts` compares that with TLS on the event loop.
+reportCores(4)
+const threadNames: Array<string | null> = []
+process.on("worker", ({ threadName }) => threadNames.push(threadName))
 
 type Broker = Awaited<ReturnType<typeof startEmbedded>>
 
@@ -88,6 +94,8 @@ const trusting = { ca: "" as string }
 beforeAll(() => {
   trusting.ca = pem.ca!
 })
+
+it("runs in threads on this host", () => expect(threadNames.slice(0, 2)).toEqual(["tls", "tls"]))
 
 describe("a client's principal", () => {
   it("comes from its certificate and the principal mapping rules", async () => {

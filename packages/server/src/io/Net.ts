@@ -206,7 +206,7 @@ function takeHandle(socket: net.Socket): RawHandle | undefined {
   return handle
 }
 
-class AcceptedSocket implements NetSocket {
+export class AcceptedSocket implements NetSocket {
   readonly remoteAddress: string
   readonly remotePort: number
   private socket: net.Socket

@@ -9,6 +9,7 @@ import type * as net from "node:net"
 import type { TLSSocket } from "node:tls"
 import { subjectOf } from "@chronik-effect/core/security/Subject.ts"
 import { type FeedEvents, feed, type NetSocket } from "./Net.ts"
+import { unshared } from "./SharedCopy.ts"
 
 /** The result of a handshake: the socket, or else the reason. */
 export type Outcome = (socket: TLSSocket | undefined, reason: string) => void
@@ -72,7 +73,7 @@ export class SecuredSocket implements NetSocket {
   }
 
   write(bytes: Uint8Array): void {
-    this.#socket?.write(new Uint8Array(bytes))
+    this.#socket?.write(unshared(bytes))
   }
 
   writeAll(chunks: ReadonlyArray<Uint8Array>): void {

@@ -58,6 +58,7 @@ export interface TlsPeer {
 }
 
 export interface TlsServer {
+  readonly clients: ClientCertificates
   /** Wraps a socket of a Kafka listener in TLS. The `onSecured` event reports the end of the handshake. */
   readonly secure: (socket: NetSocket) => NetSocket
   /** Returns the certificate files in use: their current content if it is usable, or else their last usable content. */
@@ -125,6 +126,7 @@ export const makeTlsServer = ({ read, generation, checkRenewal, clients, warn }:
     server.emit("connection", socket)
   }
   return {
+    clients,
     secure: (socket) => new SecuredSocket(socket, handshake),
     settings: () => {
       reloadIfChanged()

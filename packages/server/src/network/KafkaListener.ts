@@ -27,6 +27,7 @@ import { Connection, type ConnectionHandler } from "./Connection.ts"
 import { ConnectionRate, type ConnectionRates, NO_RATES, type Timers } from "./ConnectionRate.ts"
 import { KafkaPort, type KafkaPortOptions } from "./KafkaPort.ts"
 import { RequestHandler } from "./RequestHandler.ts"
+import { makeSecure, onEventLoop, type Secure } from "./TlsOffload.ts"
 import { Traffic, type TrafficLimits, type TrafficStats } from "./Traffic.ts"
 import type { WaitingRequest } from "./WaitingRequests.ts"
 
@@ -143,7 +144,10 @@ const make = Effect.fnUntraced(function* (given: KafkaListenerOptions) {
     yield* FlightRecorder
   )
   const rate = new ConnectionRate(options.connectionRates, yield* makeTimers)
-  const connections = new Connections(traffic, handler, options.connectionLimits, rate, yield* CurrentAuthenticator, {
+  const hasTls = port.listeners.some(({ certificates }) => certificates !== undefined)
+  const secure = hasTls ? yield* makeSecure((message) => warnings.warn("tls", message)) : onEventLoop
+  const authenticator = yield* CurrentAuthenticator
+  const connections = new Connections(traffic, handler, options.connectionLimits, rate, secure, authenticator, {
     most: options.unauthenticatedMax,
     sweeps: Math.ceil(options.authenticationTimeoutMs / sweepMs)
   })
@@ -204,6 +208,7 @@ class Connections implements ConnectionHandler {
   private readonly delayedCloses: Set<NetSocket> = new Set()
   private readonly limits: () => ConnectionLimits
   private readonly rate: ConnectionRate
+  private readonly secure: Secure
   /** The number of open connections per client address. */
   private readonly byAddress = new Map<string, number>()
   private readonly byListener = new Map<string, number>()
@@ -224,6 +229,7 @@ class Connections implements ConnectionHandler {
     handler: typeof RequestHandler.Service,
     limits: () => ConnectionLimits,
     rate: ConnectionRate,
+    secure: Secure,
     authenticator: Authenticator | undefined,
     unauthenticatedLimits: UnauthenticatedLimits
   ) {
@@ -235,6 +241,7 @@ class Connections implements ConnectionHandler {
     this.admit = handler.admit
     this.limits = limits
     this.rate = rate
+    this.secure = secure
   }
 
   /** Handles a new network connection. It is added as soon as the connection rates allow it. */
@@ -266,7 +273,7 @@ class Connections implements ConnectionHandler {
       return
     }
     this.traffic.stats.connectionsAccepted++
-    const shown = origin.certificates?.server.secure(socket) ?? socket
+    const shown = origin.certificates === undefined ? socket : this.secure(origin.certificates.server, socket)
     const connection = new Connection(++this.lastId, shown, origin.name, this.traffic, this)
     if (origin.principal !== undefined) connection.principal = origin.principal
     else if (origin.protocol !== undefined && origin.protocol !== "PLAINTEXT") this.authenticate(connection, origin)

@@ -1,0 +1,35 @@
+/** Decides where the TLS work of the Kafka listeners runs: in threads if the host has cores to spare. */
+import { Context, Effect, type Scope } from "effect"
+import { coreCount, memoryBytes } from "../io/Host.ts"
+import type { NetSocket } from "../io/Net.ts"
+import type { TlsServer } from "../io/TlsServer.ts"
+
+/** With fewer cores, the threads would take time from the event loop, and passing bytes to them is extra work. */
+const CORES_MIN = 4
+/** Beyond this number, the event loop cannot keep the threads busy. */
+const THREADS_MAX = 4
+const MEMORY_BYTES_PER_THREAD = 512 * 1024 * 1024
+
+export const tlsThreadCount = (cores: number, bytes: number): number =>
+  cores < CORES_MIN ? 0 : Math.min(Math.floor(cores / 2), Math.floor(bytes / MEMORY_BYTES_PER_THREAD), THREADS_MAX)
+
+export const TlsThreadCount: Context.Reference<number> = Context.Reference("chronik/TlsThreadCount", {
+  defaultValue: () => tlsThreadCount(coreCount(), memoryBytes())
+})
+
+export type Secure = (server: TlsServer, socket: NetSocket) => NetSocket
+
+export const onEventLoop: Secure = (server, socket) => server.secure(socket)
+
+/** The threads end when the scope closes. */
+export const makeSecure = Effect.fnUntraced(function* (
+  warn: (message: string) => void
+): Effect.fn.Return<Secure, never, Scope.Scope> {
+  const count = yield* TlsThreadCount
+  if (count === 0) return onEventLoop
+  const { TlsThreads } = yield* Effect.promise(() => import("../io/TlsThreads.ts"))
+  const threads = new TlsThreads({ count, warn })
+  yield* Effect.addFinalizer(() => Effect.promise(() => threads.close()))
+  yield* Effect.promise(() => threads.start())
+  return (server, socket) => threads.secure(server, socket)
+})
