@@ -4,6 +4,7 @@
  * the test.
  */
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
+import { ProduceApi } from "@chronik-effect/core/protocol/messages/00_Produce.ts"
 import { MetadataApi } from "@chronik-effect/core/protocol/messages/03_Metadata.ts"
 import { CreateTopicsApi } from "@chronik-effect/core/protocol/messages/19_CreateTopics.ts"
 import { BatchBuilder } from "@chronik-effect/core/record/BatchBuilder.ts"
@@ -50,6 +51,28 @@ it(
         const lane = yield* produceLane(nodes[leaderId - 1]!, { topic: name, topicId, partition }, -1, 10_000)
         expect((yield* lane.produce(batch.slice())).baseOffset).toBe(0)
       }
+    }).pipe(Effect.scoped, Effect.runPromise)
+  },
+  PATIENCE_MS
+)
+
+it(
+  "a produce request that also names an unknown topic is not overtaken by the next request",
+  async () => {
+    await Effect.gen(function* () {
+      const client = yield* makeKafkaClient({ bootstrap: cluster.bootstrap, timeoutMs: PATIENCE_MS })
+      const node = yield* client.dedicated({ host: "127.0.0.1", port: cluster.port })
+      const assignments = [{ partitionIndex: 0, brokerIds: [1] }]
+      const topics = [{ name: "ordered", numPartitions: -1, replicationFactor: -1, assignments }]
+      yield* node.request(CreateTopicsApi, { topics, timeoutMs: PATIENCE_MS })
+      const produce = (names: ReadonlyArray<string>) => {
+        const topicData = names.map((name) => ({ name, partitionData: [{ index: 0, records: oneRecord() }] }))
+        return node.requestIn(ProduceApi, 9, { acks: -1, timeoutMs: PATIENCE_MS, topicData })
+      }
+      const requests = Array.from({ length: 20 }, (_, i) => (i % 2 === 0 ? ["ordered", "missing"] : ["ordered"]))
+      const results = yield* Effect.forEach(requests, produce, { concurrency: "unbounded" })
+      const offsets = results.map(({ responses }) => responses[0]!.partitionResponses[0]!.baseOffset)
+      expect(offsets).toEqual(requests.map((_, i) => i))
     }).pipe(Effect.scoped, Effect.runPromise)
   },
   PATIENCE_MS

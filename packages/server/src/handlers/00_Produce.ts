@@ -150,17 +150,18 @@ class PendingProduce implements AppendWaiter, DecompressionBudget {
 
   /**
    * Starts the request. If a topic is unknown, it first catches up with the metadata, because another node may have
-   * just created the topic.
+   * just created the topic. The connection's later requests wait meanwhile, or they would overtake this one.
    */
   begin(body: ProduceRequest): void {
     const { catchUp } = this.#services
     if (catchUp === undefined || !this.#hasUnknownPartition(body)) return this.start(body)
-    this.#request.retain()
+    this.#suspend()
     this.#waits.suspended(METADATA_CATCH_UP)
     catchUp(() => {
       this.#waits.resumed()
+      this.#suspended = false
       this.start(body)
-      this.#request.release()
+      if (!this.#suspended) this.#resume()
     })
   }
 
