@@ -160,8 +160,13 @@ class PendingProduce implements AppendWaiter, DecompressionBudget {
     catchUp(() => {
       this.#waits.resumed()
       this.#suspended = false
-      this.start(body)
-      if (!this.#suspended) this.#resume()
+      try {
+        this.start(body)
+        if (!this.#suspended) this.#resume()
+      } catch (cause) {
+        // The connection is held and not read, so nothing else would ever close it.
+        this.#request.close(`an internal error occurred in a produce request: ${String(cause)}`)
+      }
     })
   }
 
