@@ -5,7 +5,7 @@
  * A real broker derives the same state from its write-ahead log and files, by the same rules.
  */
 import { assert } from "../../../packages/core/src/base/Assert.ts"
-import { partitionKey } from "../../../packages/core/src/node/HostedReplicas.ts"
+import { partitionKey } from "../../../packages/core/src/node/ReplicaPlacement.ts"
 import { type Entry, type HardState, INITIAL_HARD_STATE, type Snapshot } from "../../../packages/core/src/raft/Entry.ts"
 import type { Batch, EpochStartRecord } from "../../../packages/core/src/replication/AppendRequest.ts"
 import type { RecoveredReplica } from "../../../packages/core/src/replication/Assignment.ts"

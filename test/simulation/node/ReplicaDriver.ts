@@ -4,8 +4,9 @@
  */
 import type { MetadataImage } from "../../../packages/core/src/metadata/MetadataImage.ts"
 import { ErrorCode } from "../../../packages/core/src/model/ErrorCode.ts"
-import { HostedReplicas, partitionKey } from "../../../packages/core/src/node/HostedReplicas.ts"
+import { HostedReplicas } from "../../../packages/core/src/node/HostedReplicas.ts"
 import type { NodeHost } from "../../../packages/core/src/node/NodeHost.ts"
+import { partitionKey } from "../../../packages/core/src/node/ReplicaPlacement.ts"
 import type { ReplicaMessage } from "../../../packages/core/src/replication/AppendRequest.ts"
 import type { ReplicaOptions } from "../../../packages/core/src/replication/Assignment.ts"
 import type { LoggedBatch, SimBatch } from "../World.ts"

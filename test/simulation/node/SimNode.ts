@@ -5,7 +5,7 @@
 import { assert } from "../../../packages/core/src/base/Assert.ts"
 import type { Prng } from "../../../packages/core/src/base/Prng.ts"
 import { emptyImage, type MetadataImage } from "../../../packages/core/src/metadata/MetadataImage.ts"
-import { partitionKey } from "../../../packages/core/src/node/HostedReplicas.ts"
+import { partitionKey } from "../../../packages/core/src/node/ReplicaPlacement.ts"
 import type { Configuration, Member } from "../../../packages/core/src/raft/Entry.ts"
 import { EMPTY_CONFIGURATION } from "../../../packages/core/src/raft/Entry.ts"
 import type { Raft } from "../../../packages/core/src/raft/Raft.ts"

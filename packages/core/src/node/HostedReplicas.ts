@@ -1,17 +1,10 @@
 /**
- * The replica manager of a node. It tracks which replicas the node hosts, gives them their assignments, and routes
- * their messages to peers and the controller.
+ * The replica manager of a node. It gives the hosted replicas their assignments, and routes their messages to peers and
+ * the controller. `ReplicaPlacement` decides which replicas are hosted.
  *
- * It sits between the metadata image and the state machines in `core/replication`. It creates and drops replicas, turns
- * images into assignments, sends the leaders' data to their followers, and collects reports. It also remembers each
- * replica's promise (the lowest leader epoch that the replica still accepts) after the replica is dropped. It makes no
- * replication decisions and holds no log data: each replica's I/O side, its `ReplicaShell`, owns the log.
- *
- * **Each log is tied to the metadata offset at which it was created or dropped** (`since`). A restart replays old
- * metadata entries, so a removal that was later undone must not drop the log, and an old creation must not revive a
- * dropped log. A log is also dropped if it is older than the entry that last added this node to the partition. That
- * happens if a snapshot skipped the node's removal, and the log may then have missed tombstones that other replicas
- * have compacted away.
+ * It sits between the metadata image and the state machines in `core/replication`. It turns images into assignments,
+ * sends the leaders' data to their followers, and collects reports. It makes no replication decisions and holds no log
+ * data: each replica's I/O side, its `ReplicaShell`, owns the log.
  *
  * **Every input of a replica goes through its shell** (`ReplicaShell.deliver`) and comes back to `step`. In the server,
  * that runs it inside the partition's actor, so an exception fails only that replica.
@@ -24,45 +17,22 @@ import { assert } from "../base/Assert.ts"
 import type { PartitionReport, Report } from "../controller/Messages.ts"
 import type { MetadataDelta } from "../metadata/MetadataDelta.ts"
 import type { MetadataImage, PartitionImage, TopicImage } from "../metadata/MetadataImage.ts"
-import { addedAtOf } from "../metadata/Replicas.ts"
 import type { AppendRequest, ReplicaId, ReplicaMessage } from "../replication/AppendRequest.ts"
-import type { RecoveredReplica, ReplicaOptions } from "../replication/Assignment.ts"
-import { comparePositions, type OffsetAndEpoch, ORIGIN } from "../replication/OffsetAndEpoch.ts"
+import type { ReplicaOptions } from "../replication/Assignment.ts"
+import type { OffsetAndEpoch } from "../replication/OffsetAndEpoch.ts"
 import type { Discard, Outbox, ReplicaEvent, ReplicaWrite, SaveState } from "../replication/Output.ts"
-import { Replica } from "../replication/Replica.ts"
+import type { Replica } from "../replication/Replica.ts"
 import { assignmentOf, hasSameAssignment, unavailableNodes } from "./Assignments.ts"
 import { EarlyAppends } from "./EarlyAppends.ts"
-import { HostedReplica, type PromiseReply, type ReplicaInput, type ReplicaShell } from "./HostedReplica.ts"
+import type { HostedReplica, PromiseReply, ReplicaInput, ReplicaShell } from "./HostedReplica.ts"
 import type { NodeHost } from "./NodeHost.ts"
 import { hasQuorumWithout, isWorse, lostRecordsFailure, mustStop, type ReplicaFailure } from "./ReplicaFailure.ts"
+import { type PlacementPorts, partitionKey, ReplicaPlacement } from "./ReplicaPlacement.ts"
 import { ReplicaSender } from "./ReplicaSender.ts"
 import { ReplicaTimers } from "./ReplicaTimers.ts"
 import { hasReports, isUrgent, ReportQueue, reportsOf } from "./Reports.ts"
 
-export interface HostedReplicasPorts<D, S extends ReplicaShell<D>> {
-  /**
-   * Opens a replica's local log. If `reset` is set, data left on disk by an earlier assignment is discarded. Returns
-   * undefined if the log cannot be created; the node then has no replica, and tries again when the partition changes.
-   */
-  readonly open: (
-    topic: TopicImage,
-    partition: PartitionImage,
-    reset: boolean
-  ) => { readonly shell: S; readonly recovered: RecoveredReplica } | undefined
-  /** Called when the replica is fully constructed. Its shell may be called from then on. */
-  readonly opened: (hosted: HostedReplica<D, S>) => void
-  /**
-   * Returns the metadata offset at which the log found on disk at startup was created or dropped, or 0 if none is
-   * recorded.
-   */
-  readonly since: (topicId: string, partition: PartitionImage) => number
-  /**
-   * Called when the node is added to an existing partition at this metadata offset. The offset must be stored before
-   * anything else in the log.
-   */
-  readonly created: (hosted: HostedReplica<D, S>, at: number) => void
-  /** Called when the log is dropped at this metadata offset. The replica's promised epoch must be kept (rule 11). */
-  readonly dropped: (topicId: string, partition: number, at: number) => void
+export interface HostedReplicasPorts<D, S extends ReplicaShell<D>> extends PlacementPorts<D, S> {
   /** Sends a message. Must call `sent` once, when the message has been sent or discarded. */
   readonly send: (message: ReplicaMessage<D>, sent: (() => void) | undefined) => void
   /**
@@ -76,33 +46,13 @@ export interface HostedReplicasPorts<D, S extends ReplicaShell<D>> {
   readonly minInSync: (topic: TopicImage) => number
 }
 
-export const partitionKey = (topicId: string, partition: number): string => `${topicId}/${partition}`
-
 export class HostedReplicas<D, S extends ReplicaShell<D>> implements Outbox<D> {
   /** Keyed by `partitionKey`. */
-  readonly hosted = new Map<string, HostedReplica<D, S>>()
-  /**
-   * Indexes of `hosted` by topic and partition, and by state machine. They are used several times per replicated
-   * record.
-   */
-  readonly #byTopic = new Map<string, Map<number, HostedReplica<D, S>>>()
-  readonly #byReplica = new Map<Replica<D>, HostedReplica<D, S>>()
+  readonly hosted: ReadonlyMap<string, HostedReplica<D, S>>
+  readonly #placement: ReplicaPlacement<D, S>
   readonly #host: NodeHost
   readonly #self: ReplicaId
-  readonly #options: ReplicaOptions
   readonly #ports: HostedReplicasPorts<D, S>
-  /** The promised epochs of dropped replicas, which still apply if the replica is created again (rule 11). */
-  readonly #promised = new Map<string, number>()
-  /**
-   * The metadata offsets at which this process created or dropped logs. They override the offsets found on disk at
-   * startup.
-   */
-  readonly #since = new Map<string, number>()
-  /**
-   * The replicas that this process has dropped, with their last write sequence. The data found on disk at startup no
-   * longer belongs to them.
-   */
-  readonly #dropped = new Map<string, number>()
   #events: Array<readonly [Replica<D>, ReplicaEvent, epoch: number]> = []
   readonly #sender: ReplicaSender<D, S>
   /** Whether `sendTo` has run since `#sendAll` began. */
@@ -125,7 +75,8 @@ export class HostedReplicas<D, S extends ReplicaShell<D>> implements Outbox<D> {
   constructor(host: NodeHost, options: ReplicaOptions, ports: HostedReplicasPorts<D, S>, image: MetadataImage) {
     this.#host = host
     this.#self = { node: host.node, directoryId: host.directoryId }
-    this.#options = options
+    this.#placement = new ReplicaPlacement(this.#self, options, ports, this)
+    this.hosted = this.#placement.hosted
     this.#ports = ports
     this.#image = image
     this.fenced = unavailableNodes(image)
@@ -135,26 +86,7 @@ export class HostedReplicas<D, S extends ReplicaShell<D>> implements Outbox<D> {
   }
 
   get(topicId: string, partition: number): HostedReplica<D, S> | undefined {
-    return this.#byTopic.get(topicId)?.get(partition)
-  }
-
-  #add(hosted: HostedReplica<D, S>): void {
-    const { topicId, partition } = hosted.replica
-    this.hosted.set(partitionKey(topicId, partition), hosted)
-    this.#byReplica.set(hosted.replica, hosted)
-    const topic = this.#byTopic.get(topicId)
-    if (topic === undefined) this.#byTopic.set(topicId, new Map([[partition, hosted]]))
-    else topic.set(partition, hosted)
-  }
-
-  #remove(hosted: HostedReplica<D, S>): void {
-    const { topicId, partition } = hosted.replica
-    hosted.dropped = true
-    this.hosted.delete(partitionKey(topicId, partition))
-    this.#byReplica.delete(hosted.replica)
-    const topic = this.#byTopic.get(topicId)!
-    topic.delete(partition)
-    if (topic.size === 0) this.#byTopic.delete(topicId)
+    return this.#placement.get(topicId, partition)
   }
 
   // --- metadata changes
@@ -196,69 +128,26 @@ export class HostedReplicas<D, S extends ReplicaShell<D>> implements Outbox<D> {
   }
 
   #reconcile(topic: TopicImage, partition: PartitionImage, mayExist: boolean): void {
-    const { node, directoryId } = this.#self
-    const ownIndex = partition.replicas.findIndex((id, i) => id === node && partition.directories[i] === directoryId)
-    const key = partitionKey(topic.topicId, partition.partition)
-    if (ownIndex < 0) return this.#drop(topic.topicId, partition.partition)
-    const before = this.hosted.get(key)
-    const since = this.#since.get(key) ?? this.#ports.since(topic.topicId, partition)
-    // The log was created or dropped after this replayed entry, so the entry must not affect it.
-    if (since > this.#image.offset) return
-    this.#since.set(key, since)
-    let hosted = before ?? this.#open(topic, partition)
+    const hosted = this.#placement.place(topic, partition, this.#image.offset, mayExist)
     if (hosted === undefined) return
-    const addedAt = addedAtOf(partition, node) ?? 0
-    if (since < addedAt && (hosted === before || comparePositions(hosted.replica.position, ORIGIN) > 0)) {
-      this.#drop(topic.topicId, partition.partition, addedAt - 1)
-      hosted = this.#open(topic, partition)
-      if (hosted === undefined) return
-    }
-    // A node is added as a learner (a replica that is still copying the log), or directly as the leader by a partition
-    // reset.
-    const isAdded = partition.adding.includes(node) || (partition.unclean && partition.leader === node)
-    if (hosted !== before && mayExist && isAdded) {
-      this.#since.set(key, this.#image.offset)
-      this.#ports.created(hosted, this.#image.offset)
-    }
     this.#assign(topic, partition)
     hosted.partitionImage = partition
-    const early = this.#early.take(this.#host.nowMs(), key)
+    const early = this.#early.take(this.#host.nowMs(), partitionKey(topic.topicId, partition.partition))
     // An empty log may belong to a deleted topic whose creation is being replayed, so it is no proof of lost records.
     // If the topic still exists, the leader's next probe finds the loss.
     if (early?.acknowledged === true && hosted.replica.logEndOffset === 0) return
     if (early !== undefined) this.receive(early)
   }
 
-  #open(topic: TopicImage, partition: PartitionImage): HostedReplica<D, S> | undefined {
-    const { topicId } = topic
-    const key = partitionKey(topicId, partition.partition)
-    const log = this.#ports.open(topic, partition, this.#dropped.has(key))
-    if (log === undefined) return undefined
-    const { shell, recovered } = log
-    const promised = Math.max(recovered.promised, this.#promised.get(key) ?? 0)
-    const found = { ...recovered, promised, lastSequence: this.#dropped.get(key) ?? 0 }
-    const replica = new Replica<D>(this.#self, topicId, partition.partition, found, this.#options, this)
-    const hosted = new HostedReplica<D, S>(replica, shell)
-    this.#add(hosted)
-    this.#ports.opened(hosted)
-    return hosted
+  #drop(topicId: string, partition: number): void {
+    this.#placement.drop(topicId, partition, this.#image.offset)
   }
 
-  #drop(topicId: string, partition: number, at = this.#image.offset): void {
-    const key = partitionKey(topicId, partition)
-    const hosted = this.hosted.get(key)
-    if (hosted === undefined) return
-    // Keep the log if this is an old removal, replayed after a restart, from before the current log was created.
-    if ((this.#since.get(key) ?? 0) > this.#image.offset) return
-    this.#remove(hosted)
+  /** Called by the placement when it drops a replica. */
+  forget(hosted: HostedReplica<D, S>): void {
     this.#reportQueue.forget(hosted)
     this.touched(hosted)
     this.#sender.remove(hosted)
-    this.#promised.set(key, hosted.replica.promised)
-    this.#dropped.set(key, hosted.replica.nextSequence - 1)
-    this.#since.set(key, at)
-    hosted.shell.dropped(at)
-    this.#ports.dropped(topicId, partition, at)
     this.#host.cover("replica dropped")
   }
 
@@ -314,19 +203,19 @@ export class HostedReplicas<D, S extends ReplicaShell<D>> implements Outbox<D> {
   // --- state machine outputs
 
   write(replica: Replica<D>, sequence: number, write: ReplicaWrite<D>): void {
-    const hosted = this.#byReplica.get(replica)
+    const hosted = this.#placement.of(replica)
     assert(hosted !== undefined, "only a hosted replica may write")
     hosted.shell.write(sequence, write)
   }
 
   send(replica: Replica<D>, message: ReplicaMessage<D>, sent?: () => void): void {
-    if (message._tag === "Acknowledgement" && this.#isMuted(this.#byReplica.get(replica)!)) return
+    if (message._tag === "Acknowledgement" && this.#isMuted(this.#placement.of(replica)!)) return
     this.#host.cover(`replica ${message._tag}`)
     this.#ports.send(message, sent)
   }
 
   save(replica: Replica<D>, discard: Discard, frame: AppendRequest<D>): SaveState {
-    return this.#byReplica.get(replica)?.shell.save?.(discard, frame) ?? "not-saved"
+    return this.#placement.of(replica)?.shell.save?.(discard, frame) ?? "not-saved"
   }
 
   event(replica: Replica<D>, event: ReplicaEvent): void {
@@ -357,7 +246,7 @@ export class HostedReplicas<D, S extends ReplicaShell<D>> implements Outbox<D> {
       const events = this.#events
       this.#events = []
       for (const [replica, event, epoch] of events) {
-        const hosted = this.#byReplica.get(replica)
+        const hosted = this.#placement.of(replica)
         if (hosted === undefined) continue
         // This event is frequent and changes nothing in the replica.
         if (event._tag === "Sendable") this.sendable(hosted, event.peer)

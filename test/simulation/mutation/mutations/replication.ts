@@ -7,7 +7,7 @@ import { CONTROLLER_DIES, CRASHES, FIGURE_8, MUTE, QUICK, REASSIGNED, THREE, WIP
 
 const REPLICATION = "packages/core/src/replication"
 const NODE = "test/simulation/node"
-const HOSTEDREPLICAS = "packages/core/src/node/HostedReplicas.ts"
+const PLACEMENT = "packages/core/src/node/ReplicaPlacement.ts"
 
 export const REPLICATION_MUTATIONS: ReadonlyArray<Mutation> = [
   {
@@ -304,7 +304,7 @@ export const REPLICATION_MUTATIONS: ReadonlyArray<Mutation> = [
     replace: "a.node === b.node",
     also: [
       {
-        file: HOSTEDREPLICAS,
+        file: PLACEMENT,
         find: "(id, i) => id === node && partition.directories[i] === directoryId",
         replace: "(id) => id === node"
       }
@@ -355,13 +355,13 @@ export const REPLICATION_MUTATIONS: ReadonlyArray<Mutation> = [
     name: "partition: a removal replayed after a restart drops a later log",
     rule: "rule 17",
     what: "A restarted node that replays a removal drops the log that was created after that removal.",
-    file: HOSTEDREPLICAS,
-    find: "if ((this.#since.get(key) ?? 0) > this.#image.offset) return",
+    file: PLACEMENT,
+    find: "if ((this.#since.get(key) ?? 0) > offset) return",
     replace: "",
     also: [
       {
-        file: HOSTEDREPLICAS,
-        find: "if (since > this.#image.offset) return",
+        file: PLACEMENT,
+        find: "if (since > offset) return undefined",
         replace: ""
       }
     ],

@@ -286,7 +286,7 @@ export const SERVER_MUTATIONS: ReadonlyArray<Mutation> = [
     name: "the log of an old incarnation is kept",
     rule: "moves",
     what: "the log of an old incarnation is kept",
-    file: "packages/core/src/node/HostedReplicas.ts",
+    file: "packages/core/src/node/ReplicaPlacement.ts",
     find: "if (since < addedAt && (",
     replace: "if (since < 0 && (",
     seedsMax: 1,
