@@ -24,7 +24,8 @@ export interface OpenNode extends AsyncDisposable {
 /** Starts a node whose clock stops while the event loop is busy, so that short sessions and quotas cannot outrun the test. */
 export const openNode = async (
   broker: Readonly<Record<string, string>> = {},
-  logLevel: "error" | "info" = "error"
+  logLevel: "error" | "info" = "error",
+  overrides: Context.Context<never> = Context.empty()
 ): Promise<OpenNode> => {
   const errors: Array<string> = []
   const spy = vi.spyOn(console, "error").mockImplementation((line) => void errors.push(String(line)))
@@ -38,7 +39,10 @@ export const openNode = async (
     broker: new Map(Object.entries(broker))
   })
   const services = await Effect.runPromise(
-    Layer.build(node).pipe(Scope.provide(scope), Effect.provideService(Clock.Clock, runningClock()))
+    Layer.build(node).pipe(
+      Scope.provide(scope),
+      Effect.provideContext(Context.add(overrides, Clock.Clock, runningClock()))
+    )
   )
   const listener = Context.get(services, KafkaListener)
   return {

@@ -20,7 +20,6 @@
  * soon as it is ready, and states how long the connection will be muted (KIP-219). Clients ignore that time before
  * version 6.
  */
-import { ZERO_UUID } from "@chronik-effect/core/base/Uuid.ts"
 import { SEQUENCE_OF_ENDED_TRANSACTION, TOO_MANY_PRODUCERS } from "@chronik-effect/core/log/ProducerState.ts"
 import type { MetadataImage } from "@chronik-effect/core/metadata/MetadataImage.ts"
 import { ErrorCode, errorName } from "@chronik-effect/core/model/ErrorCode.ts"
@@ -28,8 +27,6 @@ import type { Partially } from "@chronik-effect/core/protocol/Descriptor.ts"
 import { encodeResponseFrame } from "@chronik-effect/core/protocol/Frame.ts"
 import { codecOf } from "@chronik-effect/core/protocol/Message.ts"
 import { ProduceApi, ProduceRequest, type ProduceResponse } from "@chronik-effect/core/protocol/messages/00_Produce.ts"
-import { producerEpoch, producerId } from "@chronik-effect/core/record/RecordBatch.ts"
-import type { ProducerIdentity } from "@chronik-effect/core/transaction/Transaction.ts"
 import { Effect } from "effect"
 import { type Deadline, Deadlines } from "../actor/Deadlines.ts"
 import { TransactionVerification, type VerificationResult } from "../coordinator/TransactionVerification.ts"
@@ -57,21 +54,23 @@ import {
   finishOffThread,
   REQUEST_DECOMPRESSED_BYTES_MAX,
   type RejectedBatch,
-  seemsTransactional,
   TICK_DECOMPRESSED_BYTES_MAX
 } from "./IncomingBatch.ts"
 import { type CatchUp, isUnknownTopic, makeCatchUp } from "./MetadataCatchUp.ts"
 import {
+  addLeaders,
+  describeRejection,
   isPending,
   type PartitionResponse,
   PENDING,
   pendingResponse,
   respondInvalidAcks,
+  setError,
   type TopicResponse,
   toProduceError,
-  VERIFICATION_MESSAGES,
-  WITHOUT_LOG_START
+  VERIFICATION_MESSAGES
 } from "./ProduceResponses.ts"
+import { startedTransaction } from "./ProduceTransaction.ts"
 import { ProduceWaits, VALIDATION, VERIFICATION } from "./ProduceWaits.ts"
 import { bodyOf } from "./RequestBody.ts"
 
@@ -119,7 +118,7 @@ class PendingProduce implements AppendWaiter, DecompressionBudget {
   /** The coordinator's verification result for each partition in which this request starts the transaction. */
   #verified: ReadonlyMap<Partition, VerificationResult> | undefined
   #suspended = false
-  #topics: ReadonlyArray<TopicResponse & { readonly partitionResponses: ReadonlyArray<PartitionResponse> }> = []
+  #topics: ReadonlyArray<TopicResponse> = []
   #outstanding = 1
   #responded = false
   /** Whether a request with acks=0 has left its connection's queue. */
@@ -157,17 +156,13 @@ class PendingProduce implements AppendWaiter, DecompressionBudget {
     if (catchUp === undefined || !this.#hasUnknownPartition(body)) return this.start(body)
     this.#suspend()
     this.#waits.suspended(METADATA_CATCH_UP)
-    catchUp(() => {
-      this.#waits.resumed()
-      this.#suspended = false
-      try {
+    catchUp(() =>
+      this.#afterWait(() => {
+        this.#suspended = false
         this.start(body)
         if (!this.#suspended) this.#resume()
-      } catch (cause) {
-        // The connection is held and not read, so nothing else would ever close it.
-        this.#request.close(`an internal error occurred in a produce request: ${String(cause)}`)
-      }
-    })
+      })
+    )
   }
 
   #hasUnknownPartition({ topicData }: ProduceRequest): boolean {
@@ -207,34 +202,26 @@ class PendingProduce implements AppendWaiter, DecompressionBudget {
    * coordinator's response, and so does every later batch in the request.
    */
   #verifyTransaction(transactionalId: string, body: ProduceRequest): void {
-    const toVerify: Array<Partition> = []
-    let producer: ProducerIdentity | undefined
-    for (const { name, topicId, partitionData } of body.topicData) {
-      for (const { index, records } of partitionData) {
-        if (records === null || !seemsTransactional(records)) continue
-        if (this.#accessError(name, topicId) !== ErrorCode.NONE) continue
-        const id = producerId(records, 0)
-        const epoch = producerEpoch(records, 0)
-        producer ??= { producerId: id, producerEpoch: epoch }
-        // Reject a request that mixes producer ids or epochs. The coordinator verifies only one pair, and its
-        // transaction marker would not end a transaction that started with a different pair.
-        if (producer.producerId !== id || producer.producerEpoch !== epoch) return this.#rejectMixedProducers()
-        const partition = this.#find(name, topicId, index)
-        if (typeof partition !== "number" && !partition.transactions.hasStarted(id, epoch)) toVerify.push(partition)
-      }
-    }
-    if (producer === undefined || toVerify.length === 0) return
+    const started = startedTransaction(
+      body,
+      (name, topicId) => this.#accessError(name, topicId) === ErrorCode.NONE,
+      (name, topicId, index) => this.#find(name, topicId, index)
+    )
+    if (started === undefined) return
+    if (started === "mixed") return this.#rejectMixedProducers()
+    const { producer, partitions } = started
     this.#suspend()
     const stages = new Stages()
     this.#waits.suspended(VERIFICATION, stages)
     const { apiVersion } = this.#request
     const { verification, runFork } = this.#services
     const options = { joins: apiVersion >= IMPLICIT_ADD_FROM, knowsAbortable: apiVersion >= ABORTABLE_FROM }
-    const verify = Effect.map(verification.ask(transactionalId, producer, toVerify, options), (verified) => {
-      this.#waits.resumed()
-      this.#verified = new Map(toVerify.map((partition, i) => [partition, verified[i]!]))
-      this.#resume()
-    })
+    const verify = Effect.map(verification.ask(transactionalId, producer, partitions, options), (verified) =>
+      this.#afterWait(() => {
+        this.#verified = new Map(partitions.map((partition, i) => [partition, verified[i]!]))
+        this.#resume()
+      })
+    )
     // Yield first, so that all batches of the request are queued before the result arrives.
     runFork(Effect.andThen(Effect.yieldNow, Effect.provideService(verify, RequestStages, stages)))
   }
@@ -307,13 +294,13 @@ class PendingProduce implements AppendWaiter, DecompressionBudget {
       this.#suspend()
       this.#waits.suspended(VALIDATION)
       return this.#services.codecs.submit(accepted, (result) =>
-        this.#validatedOffThread(partition, response, accepted, result)
+        this.#afterWait(() => this.#validatedOffThread(partition, response, accepted, result))
       )
     }
     this.#validated(partition, response, accepted)
     if (this.inlineBytes > 0) return
     this.#suspend()
-    afterNextPoll(() => this.#resume())
+    afterNextPoll(() => this.#afterWait(() => this.#resume()))
   }
 
   #validated(partition: Partition, response: PartitionResponse, accepted: Uint8Array | RejectedBatch): void {
@@ -328,7 +315,6 @@ class PendingProduce implements AppendWaiter, DecompressionBudget {
     job: AcceptJob,
     result: CodecResult | CodecThreadFailed
   ): void {
-    this.#waits.resumed()
     this.#nowMillis = this.#services.nowMillis()
     this.#validated(partition, response, finishOffThread(job, result, partition.settings, this.#nowMillis, this))
     this.#resume()
@@ -341,6 +327,16 @@ class PendingProduce implements AppendWaiter, DecompressionBudget {
     this.#queued = []
     this.#request.retain()
     this.#request.connection.hold()
+  }
+
+  /** Continues a suspended request. An exception closes the connection, as it does in the socket callback. */
+  #afterWait(step: () => void): void {
+    try {
+      this.#waits.resumed()
+      step()
+    } catch (cause) {
+      this.#request.close(`an internal error occurred in a produce request: ${String(cause)}`)
+    }
   }
 
   #resume(): void {
@@ -389,40 +385,20 @@ class PendingProduce implements AppendWaiter, DecompressionBudget {
   }
 
   #reject(response: PartitionResponse, errorCode: ErrorCode): void {
-    response.errorCode = errorCode
-    response.baseOffset = -1
-    response.logAppendTimeMs = -1
-    if (WITHOUT_LOG_START.has(errorCode)) response.logStartOffset = -1
+    setError(response, errorCode)
     this.#failed = errorCode
     if (errorCode === ErrorCode.NOT_LEADER_OR_FOLLOWER) this.#needsLeaderHints = true
     if (this.#acks === 0 && this.#responded) this.#closeOnError()
   }
 
-  /**
-   * Adds the current leader to each partition response that needs it. Returns the leaders' endpoints, which are a
-   * top-level response field.
-   */
   #leaders(): Partially<ProduceResponse>["nodeEndpoints"] {
     if (this.#request.apiVersion < LEADERS_FROM) return undefined
-    const leaders = new CurrentLeaders(this.#services.image(), this.#request.connection.listener)
-    for (const { name = "", topicId = ZERO_UUID, partitionResponses } of this.#topics) {
-      for (const response of partitionResponses) {
-        if (response.errorCode !== ErrorCode.NOT_LEADER_OR_FOLLOWER) continue
-        const currentLeader = leaders.of({ name, topicId }, response.index!)
-        if (currentLeader !== undefined) response.currentLeader = currentLeader
-      }
-    }
-    return leaders.endpoints
+    return addLeaders(this.#topics, new CurrentLeaders(this.#services.image(), this.#request.connection.listener))
   }
 
   #rejectBatch(response: PartitionResponse, rejected: RejectedBatch): void {
     this.#reject(response, rejected.errorCode)
-    if (rejected.beforeLog) response.logStartOffset = -1
-    response.errorMessage = rejected.message
-    response.recordErrors = rejected.recordErrors.map((e) => ({
-      batchIndex: e.batchIndex,
-      batchIndexErrorMessage: e.message
-    }))
+    describeRejection(response, rejected)
   }
 
   #timedOut(): void {

@@ -1,4 +1,5 @@
 /** The parts of a Produce response, and the error codes and messages that Kafka puts into them. */
+import { ZERO_UUID } from "@chronik-effect/core/base/Uuid.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import type { Partially } from "@chronik-effect/core/protocol/Descriptor.ts"
 import { encodeResponseFrame } from "@chronik-effect/core/protocol/Frame.ts"
@@ -9,13 +10,14 @@ import {
 } from "@chronik-effect/core/protocol/messages/00_Produce.ts"
 import type { Request } from "../network/RequestHandler.ts"
 import type { Append } from "../replication/Append.ts"
+import type { CurrentLeaders } from "./CurrentLeaders.ts"
+import type { RejectedBatch } from "./IncomingBatch.ts"
 
-export type TopicResponse = Partially<ProduceResponse["responses"][number]>
-export type PartitionResponse = {
-  -readonly [K in keyof NonNullable<TopicResponse["partitionResponses"]>[number]]: NonNullable<
-    TopicResponse["partitionResponses"]
-  >[number][K]
-}
+type EncodedTopic = Partially<ProduceResponse["responses"][number]>
+type EncodedPartition = NonNullable<EncodedTopic["partitionResponses"]>[number]
+
+export type PartitionResponse = { -readonly [K in keyof EncodedPartition]: EncodedPartition[K] }
+export type TopicResponse = EncodedTopic & { readonly partitionResponses: ReadonlyArray<PartitionResponse> }
 
 /** The `baseOffset` of a partition response whose append is still in progress. */
 export const PENDING = -2
@@ -34,7 +36,7 @@ export const pendingResponse = (index: number): PartitionResponse => ({
 })
 
 /** Kafka returns the log start offset with every error except these. */
-export const WITHOUT_LOG_START: ReadonlySet<ErrorCode> = new Set([
+const WITHOUT_LOG_START: ReadonlySet<ErrorCode> = new Set([
   ErrorCode.CORRUPT_MESSAGE,
   ErrorCode.UNKNOWN_TOPIC_OR_PARTITION,
   ErrorCode.NOT_LEADER_OR_FOLLOWER,
@@ -44,6 +46,40 @@ export const WITHOUT_LOG_START: ReadonlySet<ErrorCode> = new Set([
   ErrorCode.UNKNOWN_TOPIC_ID,
   ErrorCode.REQUEST_TIMED_OUT
 ])
+
+export function setError(response: PartitionResponse, errorCode: ErrorCode): void {
+  response.errorCode = errorCode
+  response.baseOffset = -1
+  response.logAppendTimeMs = -1
+  if (WITHOUT_LOG_START.has(errorCode)) response.logStartOffset = -1
+}
+
+export function describeRejection(response: PartitionResponse, rejected: RejectedBatch): void {
+  if (rejected.beforeLog) response.logStartOffset = -1
+  response.errorMessage = rejected.message
+  response.recordErrors = rejected.recordErrors.map((e) => ({
+    batchIndex: e.batchIndex,
+    batchIndexErrorMessage: e.message
+  }))
+}
+
+/**
+ * Adds the current leader to each partition response that needs it. Returns the leaders' endpoints, which are a
+ * top-level response field.
+ */
+export function addLeaders(
+  topics: ReadonlyArray<TopicResponse>,
+  leaders: CurrentLeaders
+): Partially<ProduceResponse>["nodeEndpoints"] {
+  for (const { name = "", topicId = ZERO_UUID, partitionResponses } of topics) {
+    for (const response of partitionResponses) {
+      if (response.errorCode !== ErrorCode.NOT_LEADER_OR_FOLLOWER) continue
+      const currentLeader = leaders.of({ name, topicId }, response.index!)
+      if (currentLeader !== undefined) response.currentLeader = currentLeader
+    }
+  }
+  return leaders.endpoints
+}
 
 /** The messages for failed transaction verifications. */
 export const VERIFICATION_MESSAGES: ReadonlyMap<ErrorCode, string> = new Map([

@@ -94,7 +94,7 @@ export const TRANSACTION_MUTATIONS: ReadonlyArray<Mutation> = [
   ),
   mutation(
     "only the first epoch of a request is verified",
-    "server/src/handlers/00_Produce.ts",
+    "server/src/handlers/ProduceTransaction.ts",
     "producer.producerId !== id || producer.producerEpoch !== epoch",
     "producer.producerId !== id",
     "a request with two producer epochs is rejected"
