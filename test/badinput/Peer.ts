@@ -6,6 +6,7 @@
  */
 import { once } from "node:events"
 import { connect, type Socket } from "node:net"
+import { connect as connectTls } from "node:tls"
 import type { Api } from "@chronik-effect/core/protocol/Api.ts"
 import { decodeResponse, encodeRequestFrame } from "@chronik-effect/core/protocol/Frame.ts"
 import type { Partially } from "@chronik-effect/core/protocol/Message.ts"
@@ -49,6 +50,13 @@ export class Peer implements Disposable {
     const socket = connect(port, host)
     const peer = new Peer(socket)
     await once(socket, "connect")
+    return peer
+  }
+
+  static async connectTls(port: number, ca: string): Promise<Peer> {
+    const socket = connectTls(port, "127.0.0.1", { ca })
+    const peer = new Peer(socket)
+    await once(socket, "secureConnect")
     return peer
   }
 

@@ -31,6 +31,7 @@ export interface SocketEvents {
   readonly target: () => Uint8Array
   /** Return false to pause reading until `resumeReading`. */
   readonly onRead: (count: number) => boolean
+  /** The peer has sent everything. This can happen while reading is paused. The owner must close the socket. */
   readonly onEnd: () => void
   readonly onClose: () => void
 }
@@ -287,6 +288,8 @@ export class AcceptedSocket implements NetSocket {
 
 /** Copies the data of Node's ordinary 'data' events into the owner's buffer. */
 export function feed(socket: net.Socket, events: SocketEvents): void {
+  // A stream reports its end even while it is paused, and would then close before the owner has handled its last bytes.
+  socket.allowHalfOpen = true
   socket.on("data", (chunk: Buffer) => {
     for (let pos = 0; pos < chunk.length; ) {
       const target = events.target()

@@ -72,6 +72,7 @@ export class Connection implements RequestOwner, SocketEvents, FrameOwner, EndOf
    */
   private closing = false
   private finished = false
+  private inputEnded = false
   private isFlushScheduled = false
   private active = true
   private idleSweeps = 0
@@ -277,6 +278,7 @@ export class Connection implements RequestOwner, SocketEvents, FrameOwner, EndOf
 
   private resumeInput(): void {
     this.input.handleBacklog()
+    if (this.inputEnded && !this.input.hasBacklog) this.close(null)
     if (!this.isOpen || this.pauseIfNeeded()) return
     this.read()
   }
@@ -343,8 +345,14 @@ export class Connection implements RequestOwner, SocketEvents, FrameOwner, EndOf
 
   // ---- closing ------------------------------------------------------------------------------------------------------
 
-  /** Called when the client has closed its half of the connection. */
-  readonly onEnd = (): void => this.close(null)
+  /**
+   * Called when the client has closed its half of the connection. Requests that have arrived are still handled, because
+   * a producer with acks=0 does not wait for them.
+   */
+  readonly onEnd = (): void => {
+    this.inputEnded = true
+    if (this.closing || !this.input.hasBacklog) this.close(null)
+  }
 
   /** Called when the socket has closed. The kernel and Node no longer access the connection's buffers. */
   readonly onClose = (): void => {

@@ -1,0 +1,40 @@
+/** A producer with acks=0 may close its connection right after its last request. All of its requests still count. */
+import { ProduceApi } from "@chronik-effect/core/protocol/messages/00_Produce.ts"
+import { buildBatch } from "@chronik-effect/core/record/BatchBuilder.ts"
+import { Codec } from "@chronik-effect/core/record/RecordBatch.ts"
+import { compress } from "@chronik-effect/server/io/Compression.ts"
+import { TlsThreadCount } from "@chronik-effect/server/network/TlsOffload.ts"
+import { Context } from "effect"
+import { expect, test } from "vitest"
+import { signedCertificates } from "../../packages/cli/src/commands/Cert.ts"
+import { expectNoLeaks, openNode } from "./OpenNode.ts"
+import { Peer } from "./Peer.ts"
+import { batchOf, createTopic, latestOffset, NOW, produceRequest } from "./Requests.ts"
+
+const files = await signedCertificates([{ file: "node", subject: "CN=node", names: ["127.0.0.1"] }], 1)
+const TLS = {
+  listeners: "SSL://127.0.0.1:0",
+  "ssl.keystore.type": "PEM",
+  "ssl.keystore.key": files.get("node")!,
+  "ssl.keystore.certificate.chain": files.get("node")!
+}
+/** The connection's later requests wait while this batch is validated. */
+const large = buildBatch([{ timestamp: NOW, value: new Uint8Array(30_000_000) }], { codec: Codec.ZSTD, compress })
+
+test.each([
+  ["without TLS", {}, 0],
+  ["with TLS on the event loop", TLS, 0],
+  ["with TLS in a thread", TLS, 1]
+])("requests that wait behind a large batch survive the client's close, %s", async (_, configs, threads) => {
+  await using node = await openNode(configs, "error", Context.make(TlsThreadCount, threads))
+  const connect = () => (configs === TLS ? Peer.connectTls(node.port, files.get("ca.pem")!) : Peer.connect(node.port))
+  using reader = await connect()
+  using producer = await connect()
+  const topic = await createTopic(reader, "closed")
+  const batches = [large, batchOf(["a"]), large, batchOf(["b"]), large]
+  for (const batch of batches) producer.sendRequest(ProduceApi, 9, produceRequest(topic, batch, { acks: 0 }))
+  producer.end()
+  await producer.closed
+  await expect.poll(() => latestOffset(reader, topic), { timeout: 10_000 }).toBe(batches.length)
+  await expectNoLeaks(node, 1)
+})
