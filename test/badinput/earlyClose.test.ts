@@ -3,8 +3,6 @@ import { ProduceApi } from "@chronik-effect/core/protocol/messages/00_Produce.ts
 import { buildBatch } from "@chronik-effect/core/record/BatchBuilder.ts"
 import { Codec } from "@chronik-effect/core/record/RecordBatch.ts"
 import { compress } from "@chronik-effect/server/io/Compression.ts"
-import { TlsThreadCount } from "@chronik-effect/server/network/TlsOffload.ts"
-import { Context } from "effect"
 import { expect, test } from "vitest"
 import { signedCertificates } from "../../packages/cli/src/commands/Cert.ts"
 import { expectNoLeaks, openNode } from "./OpenNode.ts"
@@ -26,7 +24,7 @@ test.each([
   ["with TLS on the event loop", TLS, 0],
   ["with TLS in a thread", TLS, 1]
 ])("requests that wait behind a large batch survive the client's close, %s", async (_, configs, threads) => {
-  await using node = await openNode(configs, "error", Context.make(TlsThreadCount, threads))
+  await using node = await openNode({ ...configs, "num.tls.threads": String(threads) })
   const connect = () => (configs === TLS ? Peer.connectTls(node.port, files.get("ca.pem")!) : Peer.connect(node.port))
   using reader = await connect()
   using producer = await connect()

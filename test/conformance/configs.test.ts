@@ -78,6 +78,7 @@ const ADDED: Readonly<Record<string, string>> = {
   "log.scrub.bytes.per.second": "Kafka has no scrub",
   "log.scrub.interval.ms": "Kafka has no scrub",
   "super.users": "belongs to Kafka's authorizer, which is a plugin in Kafka",
+  "num.tls.threads": "Kafka runs TLS in its network threads",
   "metadata.acks": "when a cluster acknowledges a config change"
 }
 

@@ -283,3 +283,19 @@ it("explains a missing or unusable certificate", async () => {
   await expect(start({ "ssl.keystore.location": path("ca") })).rejects.toThrow("cannot be used")
   await expect(start({ "ssl.keystore.location": path("nowhere") })).rejects.toThrow("no such file")
 })
+
+it.each([
+  ["0", 0],
+  ["3", 3],
+  ["-1", 2]
+])("num.tls.threads=%s starts %i threads on four cores", async (setting, count) => {
+  const before = threadNames.length
+  const config = { listeners: "SSL://127.0.0.1:0", "ssl.keystore.location": path("broker"), "num.tls.threads": setting }
+  const configured = await startEmbedded({ config })
+  try {
+    expect(await kafkajs(`127.0.0.1:${configured.port}`, { ca: pem.ca! })).toBe(true)
+    expect(threadNames.slice(before)).toEqual(Array(count).fill("tls"))
+  } finally {
+    await configured.close()
+  }
+})

@@ -215,7 +215,8 @@ const layerListener = ({ broker, listeners }: NodeConfigShape, { descriptors, sh
         connectionRates: () => connectionRatesOf(metadata.brokerConfig(), listeners),
         inFlightBytesMax: inFlightBytesMaxOf(broker),
         connectionsMaxIdleMs: broker.integer("connections.max.idle.ms"),
-        unauthenticatedBytesMax: broker.integer("sasl.server.max.receive.size")
+        unauthenticatedBytesMax: broker.integer("sasl.server.max.receive.size"),
+        tlsThreads: broker.integer("num.tls.threads")
       })
     )
   )

@@ -68,6 +68,14 @@ const GENERAL: ReadonlyArray<ConfigDefinition> = [
   define("num.recovery.threads.per.data.dir", "int", 2, NO_EFFECT, { min: 1, ...CLUSTER_WIDE }),
   define("num.replica.fetchers", "int", 1, NO_EFFECT, { min: 1, ...CLUSTER_WIDE }),
   define(
+    "num.tls.threads",
+    "int",
+    -1,
+    "The number of threads for the TLS connections of Kafka clients. With 0, TLS runs on the event loop. With -1, the " +
+      "number depends on the host's cores and memory.",
+    { min: -1, max: 16 }
+  ),
+  define(
     "inter.broker.listener.name",
     "string",
     null,

@@ -59,6 +59,8 @@ export interface KafkaListenerOptions extends Partial<Omit<TrafficLimits, "idleS
   readonly authenticationTimeoutMs?: number
   /** The maximum number of unauthenticated connections. Beyond it, the oldest is closed. */
   readonly unauthenticatedMax?: number
+  /** `num.tls.threads`. */
+  readonly tlsThreads?: number
   /** How long shutdown waits for pending responses. */
   readonly drainMs?: number
   /** How long shutdown waits, after the last response, for clients to close their half of the connection. */
@@ -72,6 +74,7 @@ export const listenerDefaults: Required<KafkaListenerOptions> = {
   stuckMs: 10_000,
   authenticationTimeoutMs: 10_000,
   unauthenticatedMax: 2_500,
+  tlsThreads: -1,
   drainMs: 5_000,
   lingerMs: 250,
   requestBytesMax: 104_857_600,
@@ -145,7 +148,9 @@ const make = Effect.fnUntraced(function* (given: KafkaListenerOptions) {
   )
   const rate = new ConnectionRate(options.connectionRates, yield* makeTimers)
   const hasTls = port.listeners.some(({ certificates }) => certificates !== undefined)
-  const secure = hasTls ? yield* makeSecure((message) => warnings.warn("tls", message)) : onEventLoop
+  const secure = hasTls
+    ? yield* makeSecure(options.tlsThreads, (message) => warnings.warn("tls", message))
+    : onEventLoop
   const authenticator = yield* CurrentAuthenticator
   const connections = new Connections(traffic, handler, options.connectionLimits, rate, secure, authenticator, {
     most: options.unauthenticatedMax,

@@ -21,13 +21,20 @@ export type Secure = (server: TlsServer, socket: NetSocket) => NetSocket
 
 export const onEventLoop: Secure = (server, socket) => server.secure(socket)
 
-/** The threads end when the scope closes. */
+/** Starts the `configured` number of threads, or `TlsThreadCount` for -1. They end when the scope closes. */
 export const makeSecure = Effect.fnUntraced(function* (
+  configured: number,
   warn: (message: string) => void
 ): Effect.fn.Return<Secure, never, Scope.Scope> {
-  const count = yield* TlsThreadCount
+  const count = configured === -1 ? yield* TlsThreadCount : configured
   if (count === 0) return onEventLoop
-  const { TlsThreads } = yield* Effect.promise(() => import("../io/TlsThreads.ts"))
+  const { TlsThreads, transfersSockets } = yield* Effect.promise(() => import("../io/TlsThreads.ts"))
+  if (configured > 0 && !transfersSockets()) {
+    warn(
+      `num.tls.threads is ${configured}, but this version of Node cannot pass sockets to threads, so TLS runs on the ` +
+        "event loop. Use Node 26.10 or later, or remove the setting."
+    )
+  }
   const threads = new TlsThreads({ count, warn })
   yield* Effect.addFinalizer(() => Effect.promise(() => threads.close()))
   yield* Effect.promise(() => threads.start())

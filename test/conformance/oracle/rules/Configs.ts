@@ -79,7 +79,8 @@ const ADDED: ReadonlyArray<string> = [
   "audit.log.enable",
   "log.scrub.bytes.per.second",
   "log.scrub.interval.ms",
-  "metadata.acks"
+  "metadata.acks",
+  "num.tls.threads"
 ]
 
 /** Defaults that differ on purpose, each with its reason. */
