@@ -7,13 +7,15 @@
  * - The delete-horizon bit is cleared. Only compaction may set it, because it changes the meaning of `baseTimestamp`.
  * - Records are renumbered 0 … n-1.
  *
- * The batch is also recompressed if the topic requires another codec. The code is pure and synchronous, so the same
- * function handles small batches on the event loop and large ones in the codec thread.
+ * The batch is also recompressed if the topic requires another codec, or if Java consumers could not read its LZ4
+ * frame. The code is pure and synchronous, so the same function handles small batches on the event loop and large ones
+ * in the codec thread.
  */
 import { writeInt16, writeInt32, writeInt64 } from "../base/Bytes.ts"
 import { readVarint, readVarlong, varintSize, writeVarint } from "../base/Varint.ts"
 import { ErrorCode } from "../model/ErrorCode.ts"
 import { CompressionFault, type Compressor } from "./Compression.ts"
+import { lz4IsPortable } from "./Lz4.ts"
 import * as RecordBatch from "./RecordBatch.ts"
 import { RecordScan } from "./RecordScan.ts"
 import {
@@ -68,7 +70,8 @@ export function acceptRecords(
   const code = validateRecords(batch, 0, records, start, records.length, rules, scan, rejection)
   if (code !== ErrorCode.NONE) return code
   const target = form.codec ?? codec
-  if (target === codec && scan.inOrder) return correctHeader(batch, rules) ? withCrc(batch) : batch
+  const isPortable = codec !== Codec.LZ4 || lz4IsPortable(batch.subarray(RecordBatch.RECORDS_AT))
+  if (target === codec && scan.inOrder && isPortable) return correctHeader(batch, rules) ? withCrc(batch) : batch
   const numbered = scan.inOrder ? records.subarray(start) : renumberRecords(records, start)
   const stored = rebuildBatch(batch, numbered, target, form.level, codecs, rules.maxMessageBytes)
   if (stored.length <= rules.maxMessageBytes) {

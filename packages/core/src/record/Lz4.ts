@@ -3,7 +3,7 @@
  *
  * The decoder supports all of frame version 1: independent and linked blocks, stored blocks, content size, and block
  * and content checksums, which it verifies. It rejects dictionaries, because Kafka has no way to specify one. The
- * encoder writes the same format as the Java client, which reads no other: independent 64 KiB blocks, with only the
+ * encoder writes the same format as the Java client: independent 64 KiB blocks, with only the
  * header checksum.
  *
  * A frame need not declare its size, so the decoder derives an upper bound from the block headers. It allocates no more
@@ -74,6 +74,19 @@ export function lz4Decompress(bytes: Uint8Array, bytesMax: number): Uint8Array |
     return corrupt("the content checksum is wrong")
   }
   return memory.subarray(0, size)
+}
+
+/**
+ * Returns whether Kafka's Java client can read a valid frame. It fails on linked blocks, on empty blocks, and on blocks
+ * that compression has made larger than the block size.
+ */
+export function lz4IsPortable(bytes: Uint8Array): boolean {
+  const frame = readFrame(bytes, Number.POSITIVE_INFINITY)
+  if (frame instanceof CompressionFault || frame.linked) return false
+  // An empty compressed block consists of one token.
+  return frame.blocks.every(
+    ({ start, end, stored }) => end - start > (stored ? 0 : 1) && end - start <= frame.blockBytesMax
+  )
 }
 
 /** Validates the frame's structure and the checksums of its header and blocks. */

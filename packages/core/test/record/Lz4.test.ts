@@ -1,6 +1,11 @@
 import { describe, expect, it } from "vitest"
 import { xxHash32 } from "../../src/base/XxHash32.ts"
+import { acceptRecords } from "../../src/record/Acceptance.ts"
+import { buildBatch } from "../../src/record/BatchBuilder.ts"
 import { lz4Compress, lz4Decompress } from "../../src/record/Lz4.ts"
+import { Codec } from "../../src/record/RecordBatch.ts"
+import { makeRejection } from "../../src/record/Validation.ts"
+import { compress, decompress, rules } from "./batches.ts"
 
 const MAGIC = [0x04, 0x22, 0x4d, 0x18]
 const INDEPENDENT = 0x60
@@ -98,5 +103,37 @@ describe("LZ4 encoder", () => {
     }
     expect(blocks).toBe(4)
     expect(pos + 4).toBe(compressed.length)
+  })
+})
+
+describe("a produced batch", () => {
+  const batchOf = (valueBytes: number, frameOf?: (records: Array<number>) => Array<ReadonlyArray<number>>) =>
+    buildBatch([{ timestamp: 5, value: new Uint8Array(valueBytes) }], {
+      codec: Codec.LZ4,
+      compress: frameOf === undefined ? compress : (_, records) => Uint8Array.from(frameOf([...records]).flat())
+    })
+  const accept = (batch: Uint8Array) => {
+    const codecs = { compress, decompress, decompressedBytesMax: 100_000 }
+    return acceptRecords(batch, rules, { codec: undefined, level: undefined }, codecs, makeRejection())
+  }
+  /** A compressed block of literals only, which is larger than its content. */
+  const literals = (bytes: Array<number>) => {
+    const rest = bytes.length - 15
+    const data = [0xf0, ...Array(Math.floor(rest / 255)).fill(255), rest % 255, ...bytes]
+    return [data.length & 0xff, (data.length >> 8) & 0xff, data.length >> 16, 0, ...data]
+  }
+
+  it.each([
+    ["linked blocks", 20, (records: Array<number>) => [header(LINKED), stored(...records), END]],
+    ["an empty stored block", 20, (records: Array<number>) => [header(INDEPENDENT), stored(), stored(...records), END]],
+    ["an empty block", 20, (records: Array<number>) => [header(INDEPENDENT), block(0), stored(...records), END]],
+    ["a block above the block size", 65_500, (records: Array<number>) => [header(INDEPENDENT), literals(records), END]]
+  ])("is recompressed if it has %s, which Java consumers cannot read", (_, valueBytes, frameOf) => {
+    expect(accept(batchOf(valueBytes, frameOf))).toEqual(batchOf(valueBytes))
+  })
+
+  it("is stored as it came if Java consumers can read it", () => {
+    const batch = batchOf(20, (records) => [header(INDEPENDENT, 0x70), literals(records), END])
+    expect(accept(batch)).toBe(batch)
   })
 })
