@@ -29,12 +29,15 @@ interface InRing {
   end: number
 }
 
-export type Item<Event> = InRing | { readonly id: number; readonly copy: Uint8Array } | { readonly event: Event }
+export type Item<Event> =
+  | InRing
+  | { readonly id: number; readonly copy: Uint8Array<ArrayBuffer> }
+  | { readonly event: Event }
 
 export interface ChannelParts<Sent, Received> {
   readonly outgoing: SharedArrayBuffer
   readonly incoming: SharedArrayBuffer
-  readonly post: (items: ReadonlyArray<Item<Sent>>) => void
+  readonly post: (items: ReadonlyArray<Item<Sent>>, transfers: Array<ArrayBuffer>) => void
   /** Schedules a flush. */
   readonly later: (flush: () => void) => void
   /** The bytes are valid only during the call. */
@@ -101,6 +104,8 @@ export class ThreadChannel<Sent, Received> {
   readonly #flush = (): void => {
     const items = this.#items
     this.#items = []
-    this.#parts.post(items)
+    const transfers: Array<ArrayBuffer> = []
+    for (const item of items) if ("copy" in item) transfers.push(item.copy.buffer)
+    this.#parts.post(items, transfers)
   }
 }

@@ -37,7 +37,7 @@ const readBuffer = new Uint8Array(64 * 1024)
 const channel = new ThreadChannel<ThreadEvent, ThreadCommand>({
   outgoing: rings.fromThread,
   incoming: rings.toThread,
-  post: (items) => port.postMessage(items),
+  post: (items, transfers) => port.postMessage(items, transfers),
   later: runtime.afterNextPoll,
   onBytes: write,
   onEvent: execute

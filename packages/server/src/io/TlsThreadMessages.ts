@@ -4,6 +4,8 @@ import type { ClientCertificates, TlsFiles } from "./TlsServer.ts"
 
 /** The thread stops reading a connection once this many of its bytes have not been consumed on the event loop. */
 export const READ_AHEAD_BYTES = 256 * 1024
+/** The thread is given at most this many bytes of a connection that the kernel has not accepted yet. */
+export const WRITE_AHEAD_BYTES = 1024 * 1024
 /** Progress in either direction is reported in steps of at least this size, so that small requests cause no reports. */
 export const REPORTED_BYTES_MIN = READ_AHEAD_BYTES / 4
 

@@ -3,13 +3,16 @@
  *
  * The thread reads ahead by a bounded amount. What arrives while the owner has paused waits here, and so does the end
  * of the connection, which must not overtake those bytes.
+ *
+ * Writes are bounded in the same way. What a slow client has not read stays in the owner's memory, because the thread
+ * would hold two more copies of it.
  */
 import type * as net from "node:net"
 import type { FeedEvents, NetSocket } from "./Net.ts"
 import { runtime } from "./Runtime.ts"
 import { copyShared, unshared } from "./SharedCopy.ts"
 import type { ThreadChannel } from "./ThreadChannel.ts"
-import { REPORTED_BYTES_MIN, type SocketEvent, type ThreadCommand } from "./TlsThreadMessages.ts"
+import { REPORTED_BYTES_MIN, type SocketEvent, type ThreadCommand, WRITE_AHEAD_BYTES } from "./TlsThreadMessages.ts"
 
 /** Fewer written bytes count as sent, because the thread does not report every small write. */
 const UNSENT_BYTES = 2 * REPORTED_BYTES_MIN
@@ -33,6 +36,10 @@ export class TlsThreadSocket implements NetSocket {
   #consumedBytes = 0
   /** The written bytes that the thread has not reported as sent. */
   #writtenBytes = 0
+  /** The part of those bytes that the thread has been given. */
+  #forwardedBytes = 0
+  /** The rest of the writes, which refer to the owner's memory. */
+  #writes: Array<Uint8Array | "EndWriting"> = []
   #whenSent: Array<() => void> = []
 
   /** `handOver` gives the plain socket to the thread. */
@@ -58,9 +65,26 @@ export class TlsThreadSocket implements NetSocket {
   }
 
   write(bytes: Uint8Array): void {
-    if (this.#isClosed) return
+    if (this.#isClosed || this.#isDestroyed) return
     this.#writtenBytes += bytes.length
-    this.#channel.sendBytes(this.#id, bytes)
+    this.#writes.push(bytes)
+    this.#forwardWrites()
+  }
+
+  #forwardWrites(): void {
+    for (let next = this.#writes[0]; next !== undefined; next = this.#writes[0]) {
+      if (next === "EndWriting") this.#channel.sendEvent({ _tag: "EndWriting", id: this.#id })
+      else {
+        const count = Math.min(next.length, WRITE_AHEAD_BYTES - this.#forwardedBytes)
+        this.#channel.sendBytes(this.#id, next.subarray(0, count))
+        this.#forwardedBytes += count
+        if (count < next.length) {
+          this.#writes[0] = next.subarray(count)
+          return
+        }
+      }
+      this.#writes.shift()
+    }
   }
 
   writeAll(chunks: ReadonlyArray<Uint8Array>): void {
@@ -82,11 +106,13 @@ export class TlsThreadSocket implements NetSocket {
   }
 
   endWriting(): void {
-    this.#channel.sendEvent({ _tag: "EndWriting", id: this.#id })
+    this.#writes.push("EndWriting")
+    this.#forwardWrites()
   }
 
   destroy(): void {
     this.#isDestroyed = true
+    this.#writes = []
     this.#channel.sendEvent({ _tag: "Destroy", id: this.#id })
     this.#backlog = this.#backlog.filter((next) => next === "Close")
     this.resumeReading()
@@ -117,12 +143,15 @@ export class TlsThreadSocket implements NetSocket {
 
   #onSent(bytes: number): void {
     this.#writtenBytes -= bytes
+    this.#forwardedBytes -= bytes
+    this.#forwardWrites()
     if (this.unsentBytes === 0) for (const callback of this.#whenSent.splice(0)) callback()
   }
 
   /** After a reset, the waiting bytes are lost. After an orderly end, the owner still gets them. */
   #onClose(): void {
     this.#isClosed = true
+    this.#writes = []
     if (!this.#backlog.includes("End")) this.#backlog = []
     this.#backlog.push("Close")
     // An owner that waits for its output to drain would otherwise never read again.

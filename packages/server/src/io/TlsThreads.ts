@@ -58,7 +58,7 @@ class TlsThread {
     this.#channel = new ThreadChannel({
       outgoing: rings.toThread,
       incoming: rings.fromThread,
-      post: (items) => this.worker.postMessage(items),
+      post: (items, transfers) => this.worker.postMessage(items, transfers),
       later: runtime.afterCallback,
       onBytes: (id, bytes) => this.sockets.get(id)?.onBytes(bytes),
       onEvent: (event) => (event._tag === "Warning" ? warn(event.message) : this.#deliver(event))

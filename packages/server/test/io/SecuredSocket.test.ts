@@ -8,7 +8,8 @@ import { describe, expect, it, onTestFinished } from "vitest"
 import { signedCertificates } from "../../../cli/src/commands/Cert.ts"
 import { type FeedEvents, listen, type NetSocket } from "../../src/io/Net.ts"
 import { type ClientCertificates, makeTlsServer } from "../../src/io/TlsServer.ts"
-import { READ_AHEAD_BYTES } from "../../src/io/TlsThreadMessages.ts"
+import { READ_AHEAD_BYTES, WRITE_AHEAD_BYTES } from "../../src/io/TlsThreadMessages.ts"
+import { TlsThreadSocket } from "../../src/io/TlsThreadSocket.ts"
 import { startTlsThread, TlsThreads, transfersSockets } from "../../src/io/TlsThreads.ts"
 import { tlsThreadCount } from "../../src/network/TlsOffload.ts"
 
@@ -22,6 +23,7 @@ const identity = (pem: string | undefined) => ({ cert: pem, key: pem })
 const data = Buffer.from(new Prng(1).bytes(9_000_000))
 const IGNORES = { target: () => new Uint8Array(1), onRead: () => true }
 
+type Channel = ConstructorParameters<typeof TlsThreadSocket>[2]
 type Events = (socket: NetSocket) => Partial<FeedEvents>
 
 async function listener(threadCount: number, clients: ClientCertificates = "none", start = startTlsThread) {
@@ -122,6 +124,13 @@ describe.each([
     expect(Buffer.concat(chunks).equals(data)).toBe(true)
   })
 
+  it("sends everything that was written before the end", async () => {
+    const { client, server } = await (await listener(threads)).connected()
+    server.writeAll([data])
+    server.endWriting()
+    expect(Buffer.concat(await client.toArray()).equals(data)).toBe(true)
+  })
+
   it("closes when the owner destroys it, although received bytes are waiting", async () => {
     const paused = Promise.withResolvers<void>()
     let reads = 0
@@ -211,6 +220,25 @@ describe("TLS threads", () => {
     await new Promise((resolve) => process.nextTick(resolve))
     expect(length).toBeGreaterThan(0)
     expect(length).toBeLessThanOrEqual(READ_AHEAD_BYTES + 65_536)
+  })
+
+  it("get only a bounded part of the output that a client has not read, and the end after all of it", () => {
+    const given: Array<Uint8Array> = []
+    const commands: Array<string> = []
+    const channel = {
+      sendBytes: (_, bytes) => given.push(bytes),
+      sendEvent: ({ _tag }) => commands.push(_tag)
+    } satisfies Channel
+    const socket = new TlsThreadSocket(1, { remoteAddress: "", remotePort: 0 } as NetSocket, channel, () => {})
+    socket.writeAll([data.subarray(0, 5), data.subarray(5, 2.5 * WRITE_AHEAD_BYTES)])
+    socket.endWriting()
+    for (const windows of [1, 2]) {
+      expect([Buffer.concat(given).length, commands]).toEqual([windows * WRITE_AHEAD_BYTES, []])
+      expect(socket.unsentBytes).toBe((3.5 - windows) * WRITE_AHEAD_BYTES)
+      socket.onEvent({ _tag: "Sent", id: 1, bytes: WRITE_AHEAD_BYTES })
+    }
+    expect(Buffer.concat(given).equals(data.subarray(0, 2.5 * WRITE_AHEAD_BYTES))).toBe(true)
+    expect(commands).toEqual(["EndWriting"])
   })
 
   it("close their connections if they fail, and leave new ones to the event loop", async () => {
