@@ -23,4 +23,5 @@ test("an exception after the validation of a large batch closes only its connect
   await expect(produce(affected, topic, batchOf(1024 * 1024))).rejects.toThrow(ConnectionClosed)
   await expect.poll(() => node.errors.join("\n")).toContain("an internal error occurred in a produce request")
   expect(await produce(other, topic, batchOf(10))).toMatchObject({ errorCode: ErrorCode.NONE, baseOffset: 0 })
+  expect(node.listener.hasReferences()).toBe(false)
 })

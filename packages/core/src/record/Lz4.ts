@@ -17,7 +17,12 @@
  */
 import { xxHash32 } from "../base/XxHash32.ts"
 import { CompressionFault } from "./Compression.ts"
-import { decodersFor, LZ4_MATCH_BYTES_MIN as MATCH_BYTES_MIN, OUTPUT_FULL } from "./Lz77.ts"
+import {
+  decodersFor,
+  LZ4_LAST_LITERALS_MIN as LAST_LITERALS,
+  LZ4_MATCH_BYTES_MIN as MATCH_BYTES_MIN,
+  OUTPUT_FULL
+} from "./Lz77.ts"
 
 const FRAME_MAGIC = 0x184d_2204
 const FRAME_VERSION = 0x40
@@ -51,13 +56,17 @@ interface Frame {
   readonly checksum: number | undefined
 }
 
-/** Returns a view that is valid until the next call of an LZ4 or snappy decoder. */
-export function lz4Decompress(bytes: Uint8Array, bytesMax: number): Uint8Array | CompressionFault {
+/**
+ * Returns a view that is valid until the next call of an LZ4 or snappy decoder. `isStrict` also rejects a block whose
+ * last match is too close to its end, as the clients' decoders do.
+ */
+export function lz4Decompress(bytes: Uint8Array, bytesMax: number, isStrict = false): Uint8Array | CompressionFault {
   const frame = readFrame(bytes, bytesMax)
   if (frame instanceof CompressionFault) return frame
   const { lz4, memory, inputAt } = decodersFor(bytes, Math.min(frame.bound, bytesMax))
   let size = 0
   for (const { start, end, stored } of frame.blocks) {
+    const blockStart = size
     const blockStop = size + frame.blockBytesMax
     const stop = Math.min(blockStop, bytesMax)
     if (!stored) size = lz4(inputAt + start, inputAt + end, frame.linked ? 0 : size, size, stop)
@@ -68,6 +77,9 @@ export function lz4Decompress(bytes: Uint8Array, bytesMax: number): Uint8Array |
     }
     if (size === OUTPUT_FULL && stop < blockStop) return tooLarge(bytesMax)
     if (size < 0) return corrupt("a block is malformed")
+    if (isStrict && !stored && memory[size] === 1 && size - blockStart >= LAST_LITERALS) {
+      return corrupt("a block does not end with five literals")
+    }
   }
   if ((frame.declaredSize ?? size) !== size) return corrupt("its content does not match the declared size")
   if (frame.checksum !== undefined && xxHash32(memory, 0, size) !== frame.checksum) {
@@ -165,8 +177,7 @@ export function lz4Compress(bytes: Uint8Array): Uint8Array {
 }
 
 const HASH_BITS = 13
-/** The format requires every block to end with five literals, and no match to start in the last twelve bytes. */
-const LAST_LITERALS = 5
+/** The format allows no match to start in the last twelve bytes of a block. */
 const MATCH_START_MARGIN = 12
 
 /**

@@ -44,6 +44,8 @@ import {
 export const MALFORMED = -1
 export const OUTPUT_FULL = -2
 export const LZ4_MATCH_BYTES_MIN = 4
+/** The format requires a block that has a match to end with this many literals. */
+export const LZ4_LAST_LITERALS_MIN = 5
 
 const STEP_BYTES = 16
 /** Enough for a batch of the clients' default size, even in one LZ4 block of the largest size. */
@@ -103,7 +105,7 @@ const lz4 = (): WasmFunction => ({
       readByte(token),
       ...lz4Length(shiftRight(token, 4)),
       ...copyLiterals,
-      returnIf(equal(pos, end), at),
+      when(equal(pos, end), [store8(at, 0, less(length, LZ4_LAST_LITERALS_MIN)), returnIf(equal(pos, end), at)]),
       set(offset, load16(pos)),
       advance(pos, 2),
       ...lz4Length(and(token, 15)),
@@ -145,6 +147,7 @@ const snappy = (): WasmFunction => {
 type DecodeBlock = (pos: number, end: number, first: number, at: number, stop: number) => number
 
 export interface Decoders {
+  /** Sets the byte after the output to 1 if the block ends with fewer than `LZ4_LAST_LITERALS_MIN` literals, or else to 0. */
   readonly lz4: DecodeBlock
   readonly snappy: DecodeBlock
   /** The output starts at position 0. */

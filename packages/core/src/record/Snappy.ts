@@ -31,9 +31,12 @@ interface Block {
   readonly length: number
 }
 
-/** Returns a view that is valid until the next call of an LZ4 or snappy decoder. */
-export function snappyDecompress(bytes: Uint8Array, bytesMax: number): Uint8Array | CompressionFault {
-  const blocks = isFramed(bytes) ? readFrames(bytes) : [readBlock(bytes, 0, bytes.length)]
+/**
+ * Returns a view that is valid until the next call of an LZ4 or snappy decoder. `isStrict` also checks the headers of
+ * concatenated frames, as the Java library does.
+ */
+export function snappyDecompress(bytes: Uint8Array, bytesMax: number, isStrict = false): Uint8Array | CompressionFault {
+  const blocks = isFramed(bytes) ? readFrames(bytes, isStrict) : [readBlock(bytes, 0, bytes.length)]
   if (!blocks.every((block) => block !== undefined)) return corrupt()
   const size = blocks.reduce((sum, { length }) => sum + length, 0)
   if (size > bytesMax)
@@ -55,12 +58,14 @@ function isFramed(bytes: Uint8Array): boolean {
 }
 
 /** Returns the blocks of all frames, or only undefined if one is malformed. */
-function readFrames(bytes: Uint8Array): ReadonlyArray<Block | undefined> {
+function readFrames(bytes: Uint8Array, isStrict: boolean): ReadonlyArray<Block | undefined> {
   const blocks: Array<Block> = []
   for (let pos = FRAME_HEADER.length; pos < bytes.length; ) {
     const remaining = bytes.length - pos
     const blockBytes = remaining < 4 ? -1 : readInt32(bytes, pos)
     if (blockBytes === FRAME_MAGIC_HEAD && remaining >= FRAME_HEADER.length) {
+      const isValid = isFramed(bytes.subarray(pos)) && readInt32(bytes, pos + FRAME_MAGIC_BYTES) >= 1
+      if (isStrict && !isValid) return [undefined]
       pos += FRAME_HEADER.length
       continue
     }

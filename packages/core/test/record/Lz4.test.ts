@@ -90,6 +90,15 @@ describe("LZ4 frames", () => {
 })
 
 describe("LZ4 encoder", () => {
+  it("strict decoding rejects a match in the last five bytes of a block, but not a short block", () => {
+    const frame = (...bytes: Array<number>) => Uint8Array.from([header(INDEPENDENT), block(...bytes), END].flat())
+    const late = frame(0x10, 7, 1, 0, 0x40, 1, 2, 3, 4)
+    expect(lz4Decompress(late, 1000)).toHaveLength(9)
+    expect(lz4Decompress(late, 1000, true)).toEqual(corrupt)
+    expect(lz4Decompress(frame(0x10, 7, 1, 0, ...FIVE), 1000, true)).toHaveLength(10)
+    expect(lz4Decompress(frame(0x40, 1, 2, 3, 4), 1000, true)).toHaveLength(4)
+  })
+
   it("writes what Java reads: 64 KiB independent blocks, each ending with five literals", () => {
     const compressed = lz4Compress(new Uint8Array(200_000).fill(65))
     expect(Array.from(compressed.subarray(0, 7))).toEqual([...MAGIC, 0x60, 0x40, 0x82])

@@ -44,6 +44,16 @@ describe("snappy elements", () => {
     expect(framed([5, ...LITERAL_ABCD], [3, ...LITERAL_ABCD])).toEqual(corrupt)
   })
 
+  it("strict decoding rejects a later frame header with a wrong magic or version", () => {
+    const block = [0, 0, 0, 6, 4, ...LITERAL_ABCD]
+    const twice = (second: Array<number>) => Uint8Array.from([...HEADER, ...block, ...second, ...block])
+    expect(snappyDecompress(twice(HEADER), 8, true)).toHaveLength(8)
+    for (const wrong of [HEADER.with(5, 0), HEADER.with(11, 0)]) {
+      expect(snappyDecompress(twice(wrong), 8)).toHaveLength(8)
+      expect(snappyDecompress(twice(wrong), 8, true)).toEqual(corrupt)
+    }
+  })
+
   it("block lengths of a frame lie inside it, and their sum inside the bound", () => {
     expect(decoded([...HEADER, 0, 0, 0])).toEqual(corrupt)
     expect(decoded([...HEADER, 0, 0, 0, 6, 4, ...LITERAL_ABCD.slice(0, 4)])).toEqual(corrupt)

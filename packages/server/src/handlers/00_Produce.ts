@@ -118,6 +118,8 @@ class PendingProduce implements AppendWaiter, DecompressionBudget {
   /** The coordinator's verification result for each partition in which this request starts the transaction. */
   #verified: ReadonlyMap<Partition, VerificationResult> | undefined
   #suspended = false
+  /** Whether the request's bytes are retained for the batches that wait. */
+  #retainsQueued = false
   #topics: ReadonlyArray<TopicResponse> = []
   #outstanding = 1
   #responded = false
@@ -325,6 +327,7 @@ class PendingProduce implements AppendWaiter, DecompressionBudget {
     this.#suspended = true
     if (this.#queued !== undefined) return
     this.#queued = []
+    this.#retainsQueued = true
     this.#request.retain()
     this.#request.connection.hold()
   }
@@ -335,6 +338,7 @@ class PendingProduce implements AppendWaiter, DecompressionBudget {
       this.#waits.resumed()
       step()
     } catch (cause) {
+      this.#releaseQueued()
       this.#request.close(`an internal error occurred in a produce request: ${String(cause)}`)
     }
   }
@@ -349,10 +353,14 @@ class PendingProduce implements AppendWaiter, DecompressionBudget {
       this.#validate(partition, records, response)
       if (this.#suspended) return
     }
-    const { connection } = this.#request
-    this.#request.release()
+    this.#releaseQueued()
     if (this.#acks !== 0) this.#allSubmitted()
-    connection.unhold()
+    this.#request.connection.unhold()
+  }
+
+  #releaseQueued(): void {
+    if (this.#retainsQueued) this.#request.release()
+    this.#retainsQueued = false
   }
 
   #append(partition: Partition, batch: Uint8Array, response: PartitionResponse): void {

@@ -13,6 +13,7 @@ import type { CompressionType, TopicSettings } from "@chronik-effect/core/config
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import { acceptRecords, type StoredForm } from "@chronik-effect/core/record/Acceptance.ts"
 import { CompressionFault, type Decompressor } from "@chronik-effect/core/record/Compression.ts"
+import { lz4IsPortable } from "@chronik-effect/core/record/Lz4.ts"
 import {
   Codec,
   codecId,
@@ -34,7 +35,7 @@ import {
 } from "@chronik-effect/core/record/Validation.ts"
 import type { AcceptJob, CodecResult } from "../io/CodecJobs.ts"
 import { CodecThreadFailed } from "../io/CodecThread.ts"
-import { compress, decompressBorrowed, estimateContentBytes } from "../io/Compression.ts"
+import { compress, decompressProduced, estimateContentBytes } from "../io/Compression.ts"
 
 export interface RejectedBatch {
   /**
@@ -137,6 +138,8 @@ export const acceptBatch = (
     (codec !== Codec.NONE || compresses) &&
     (size > bytesMax || estimateContentBytes(codec as Codec, batch.subarray(HEADER_BYTES)) > bytesMax)
   if (large || recordsCount(batch, 0) > INLINE_RECORDS_MAX) return logRejection ?? jobOf(batch)
+  // Such a batch will be compressed again.
+  if (codec === Codec.LZ4 && !lz4IsPortable(batch.subarray(HEADER_BYTES))) return logRejection ?? jobOf(batch)
   codecs.decompressedBytesMax = bytesMax
   codecs.decompressedBytes = 0
   const accepted = acceptRecords(batch, rules, form, codecs, rejection)
@@ -222,7 +225,7 @@ const rules: { -readonly [K in keyof BatchRules]: BatchRules[K] } = {
 const form: { -readonly [K in keyof StoredForm]: StoredForm[K] } = { codec: undefined, level: undefined }
 
 const decompressInline: Decompressor = (codec, bytes, bytesMax) => {
-  const content = decompressBorrowed(codec, bytes, bytesMax)
+  const content = decompressProduced(codec, bytes, bytesMax)
   codecs.decompressedBytes = content instanceof CompressionFault ? 0 : content.length
   return content
 }

@@ -10,7 +10,7 @@ import { acceptRecords, type StoredForm } from "@chronik-effect/core/record/Acce
 import { CompressionFault } from "@chronik-effect/core/record/Compression.ts"
 import { type Codec, HEADER_BYTES } from "@chronik-effect/core/record/RecordBatch.ts"
 import { type BatchRules, makeRejection, type Rejection, rejectFault } from "@chronik-effect/core/record/Validation.ts"
-import { compress, decompress, decompressBorrowed } from "./Compression.ts"
+import { compress, decompress, decompressProduced } from "./Compression.ts"
 
 export type CodecJob =
   | { readonly kind: "decompress"; readonly codec: Codec; readonly bytes: Uint8Array; readonly bytesMax: number }
@@ -73,7 +73,7 @@ function runAcceptJob({ bytes, rules, form, bytesMax }: AcceptJob): CodecResult 
   const codecs = {
     compress,
     decompress: (codec: Codec, content: Uint8Array, limit: number) => {
-      const records = decompressBorrowed(codec, content, limit)
+      const records = decompressProduced(codec, content, limit)
       decompressedBytes = records instanceof CompressionFault ? limit : records.length
       return records
     },

@@ -31,22 +31,33 @@ export const compress: Compressor = (codec, bytes, level) => {
 }
 
 export const decompress: Decompressor = (codec, bytes, bytesMax) => {
-  const content = decompressBorrowed(codec, bytes, bytesMax)
+  const content = decompressBorrowed(codec, bytes, bytesMax, false)
   const isBorrowed = content instanceof Uint8Array && (codec === Codec.LZ4 || codec === Codec.SNAPPY)
   return isBorrowed ? content.slice() : content
 }
 
-/** Like `decompress`, but the next call of either function may overwrite the result. */
-export const decompressBorrowed: Decompressor = (codec, bytes, bytesMax) => {
+/**
+ * Decompresses the records of a Produce request. Unlike `decompress`, it rejects data that the clients' decoders would
+ * reject, and the next call of either function may overwrite its result.
+ */
+export const decompressProduced: Decompressor = (codec, bytes, bytesMax) =>
+  decompressBorrowed(codec, bytes, bytesMax, true)
+
+function decompressBorrowed(
+  codec: Codec,
+  bytes: Uint8Array,
+  bytesMax: number,
+  isStrict: boolean
+): Uint8Array | CompressionFault {
   switch (codec) {
     case Codec.NONE:
       return bytes.length <= bytesMax ? bytes : tooLarge(codec, bytesMax)
     case Codec.GZIP:
       return decompressWithNode(codec, gunzipSync, bytes, bytesMax)
     case Codec.SNAPPY:
-      return snappyDecompress(bytes, bytesMax)
+      return snappyDecompress(bytes, bytesMax, isStrict)
     case Codec.LZ4:
-      return lz4Decompress(bytes, bytesMax)
+      return lz4Decompress(bytes, bytesMax, isStrict)
     case Codec.ZSTD:
       return decompressWithNode(codec, zstdDecompressSync, bytes, bytesMax)
   }
