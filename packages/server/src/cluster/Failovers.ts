@@ -10,7 +10,7 @@ import { NO_NODE } from "@chronik-effect/core/metadata/ReassignmentState.ts"
 import { majorityOf } from "@chronik-effect/core/metadata/Replicas.ts"
 import { Effect, Latch, Layer } from "effect"
 import { afterCallback } from "../io/EventLoopTick.ts"
-import { AwaitFailover } from "../metadata/ClientView.ts"
+import { Failovers } from "../metadata/ClientView.ts"
 import { MetadataStore } from "../metadata/MetadataStore.ts"
 import { PeerSwitch } from "../peer/PeerSwitch.ts"
 import { Peers } from "../peer/Peers.ts"
@@ -29,6 +29,10 @@ export class LostNodes {
 
   connected(node: number): void {
     this.#untilMs.delete(node)
+  }
+
+  isJustLost(nowMs: number, node: number): boolean {
+    return (this.#untilMs.get(node) ?? nowMs) > nowMs
   }
 
   /** Returns when to check again if a partition is about to get a new leader, and otherwise undefined. */
@@ -84,10 +88,10 @@ const make = Effect.gen(function* () {
     })
   )
   for (const topic of ["connected", "disconnected"] as const) yield* incoming.subscribe(topic, { tell: onChange })
-  return settled.await
+  return { settled: settled.await, isJustLost: (node: number) => lost.isJustLost(host.nowMs(), node) }
 })
 
 export const layerFailovers: Layer.Layer<never, never, MetadataStore | ClusterHost | Peers | PeerSwitch> = Layer.effect(
-  AwaitFailover,
+  Failovers,
   make
 )

@@ -8,7 +8,7 @@
  */
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import { Effect, type Scope } from "effect"
-import { AwaitFailover } from "../metadata/ClientView.ts"
+import { Failovers } from "../metadata/ClientView.ts"
 import { MetadataStore } from "../metadata/MetadataStore.ts"
 import type { AnyHandler } from "./Handler.ts"
 import { firstErrorIn } from "./ResponseErrors.ts"
@@ -60,9 +60,9 @@ export const withCurrentMetadata =
 
 /** Wraps a handler that reports leaders, so that it first waits for a failover that is in progress. */
 export const afterFailover = (handler: AnyHandler): Effect.Effect<AnyHandler> =>
-  Effect.map(AwaitFailover, (failover) => ({
+  Effect.map(Failovers, ({ settled }) => ({
     ...handler,
-    handle: (request, context) => Effect.flatMap(failover, () => handler.handle(request, context))
+    handle: (request, context) => Effect.flatMap(settled, () => handler.handle(request, context))
   }))
 
 /**

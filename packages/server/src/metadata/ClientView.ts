@@ -18,9 +18,16 @@ export interface ClientView {
   readonly controllerId: number
 }
 
-/** Completes when no failover is in progress (`cluster/Failovers.ts`). */
-export const AwaitFailover: Context.Reference<Effect.Effect<void>> = Context.Reference("chronik/AwaitFailover", {
-  defaultValue: () => Effect.void
+export interface Failovers {
+  /** Completes when no failover is in progress. */
+  readonly settled: Effect.Effect<void>
+  /** Returns whether the connection to a node broke within the last second. */
+  readonly isJustLost: (node: number) => boolean
+}
+
+/** Provided by `cluster/Failovers.ts`. A standalone node has no failovers. */
+export const Failovers: Context.Reference<Failovers> = Context.Reference("chronik/Failovers", {
+  defaultValue: (): Failovers => ({ settled: Effect.void, isJustLost: () => false })
 })
 
 export const makeClientView: Effect.Effect<(listener: string) => ClientView, never, MetadataStore | NodeConfig> =

@@ -3,7 +3,7 @@
  * clients see.
  *
  * A broker without an advertised address is invisible to clients: it is never listed, and the partitions that it leads
- * appear leaderless. Fenced brokers are omitted too, and their replicas count as offline. A client sees only the
+ * appear leaderless. Fenced brokers are not live, and their replicas count as offline. A client sees only the
  * addresses of the listener that it connected through, so it does not see a broker that has no listener of that name.
  */
 import type {

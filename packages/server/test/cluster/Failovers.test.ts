@@ -46,6 +46,8 @@ describe("responses after a lost connection", () => {
     nodes.disconnected(0, 1)
     nodes.disconnected(500, 1)
     expect(nodes.failoverEndMs(DELAY_MS_MAX, image)).toBeUndefined()
+    expect([DELAY_MS_MAX - 1, DELAY_MS_MAX].map((nowMs) => nodes.isJustLost(nowMs, 1))).toEqual([true, false])
+    expect(nodes.isJustLost(0, 2)).toBe(false)
     nodes.connected(1)
     nodes.disconnected(5_000, 1)
     expect(nodes.failoverEndMs(5_000, image)).toBe(5_000 + DELAY_MS_MAX)

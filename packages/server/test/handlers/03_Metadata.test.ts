@@ -2,6 +2,7 @@ import { ZERO_UUID } from "@chronik-effect/core/base/Uuid.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import { MetadataApi, type MetadataResponse } from "@chronik-effect/core/protocol/messages/03_Metadata.ts"
 import { make } from "@chronik-effect/server/handlers/03_Metadata.ts"
+import { Failovers } from "@chronik-effect/server/metadata/ClientView.ts"
 import { describe, expect, it } from "@effect/vitest"
 import { Deferred, Effect, Exit, Fiber } from "effect"
 import { TestClock } from "effect/testing"
@@ -96,6 +97,32 @@ describe("Metadata", () => {
         expect((yield* ask(handler, 12, asked)).topics[0]!.topicAuthorizedOperations).toBe(3576)
         expect((yield* ask(handler, 12, named("a"))).topics[0]!.topicAuthorizedOperations).toBe(-2147483648)
       })
+    )
+  )
+
+  it.effect("keeps listing a broker that was just lost, but only with named topics and never as a leader", () =>
+    onCluster(
+      {
+        commands: [
+          registration(1),
+          registration(2),
+          { ...creation("t", 1), partitions: [{ replicas: [2, 1], isr: [2, 1], leader: 2 }] },
+          { _tag: "FenceNode", nodeId: 2, incarnation: 1, fenced: true }
+        ]
+      },
+      () =>
+        Effect.gen(function* () {
+          const handler = yield* Effect.provideService(make, Failovers, {
+            settled: Effect.void,
+            isJustLost: (node) => node === 2
+          })
+          const response = yield* ask(handler, 12, named("t"))
+          expect(response.brokers.map((b) => b.nodeId)).toEqual([1, 2])
+          expect(response.topics[0]!.partitions[0]).toMatchObject({ leaderId: -1, offlineReplicas: [2] })
+          for (const topics of [null, []]) {
+            expect((yield* ask(handler, 12, { topics })).brokers.map((b) => b.nodeId)).toEqual([1])
+          }
+        })
     )
   )
 
