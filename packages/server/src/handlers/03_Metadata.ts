@@ -27,7 +27,7 @@ import {
 import { Deferred, Effect, Exit, Result } from "effect"
 import { AccessControl } from "../access/AccessControl.ts"
 import type { Audit } from "../access/Audit.ts"
-import { type ClientView, Failovers, makeClientView } from "../metadata/ClientView.ts"
+import { type ClientView, makeClientView } from "../metadata/ClientView.ts"
 import {
   brokersWithout,
   CLUSTER_OPERATIONS,
@@ -58,7 +58,6 @@ export const make = Effect.gen(function* () {
   const store = yield* MetadataStore
   const partitions = yield* Partitions
   const viewFor = yield* makeClientView
-  const { isJustLost } = yield* Failovers
   const starting = StartingTopics.make(store, partitions.awaitServing, yield* Effect.clockWith(Effect.succeed))
   const create = yield* makeAutoCreation(store, (yield* AccessControl).audit)
 
@@ -120,7 +119,7 @@ export const make = Effect.gen(function* () {
     api: MetadataApi,
     handle: (request, context) =>
       Effect.map(find(request, context), (found) =>
-        responseTo(request, found, store.image(), viewFor(context.listener), isJustLost, context)
+        responseTo(request, found, store.image(), viewFor(context.listener), context)
       )
   }
   return handler
@@ -144,22 +143,19 @@ const responseTo = (
   found: ReadonlyArray<Found>,
   image: MetadataImage,
   view: ClientView,
-  isJustLost: Failovers["isJustLost"],
   { apiVersion, listener }: RequestContext
 ): MetadataResponse => {
-  const { all, controllerId } = view
   const live = nodeIds(view.live)
   // If one response both moves a partition off a broker and drops that broker, librdkafka loses the new leader, and
   // asks again up to a second later. So a response with named topics briefly keeps listing a lost broker.
-  const namesTopics = (request.topics?.length ?? 0) > 0
-  const brokers = namesTopics ? all.filter(({ nodeId, fenced }) => !fenced || isJustLost(nodeId)) : view.live
+  const brokers = (request.topics?.length ?? 0) > 0 ? view.recent : view.live
   const hidden = apiVersion >= LISTENER_NOT_FOUND_FROM ? brokersWithout(image, listener) : undefined
   const operations = request.includeTopicAuthorizedOperations ? TOPIC_OPERATIONS : OPERATIONS_NOT_REQUESTED
   return {
     throttleTimeMs: 0,
     brokers: brokers.map(({ nodeId, endpoint, rack }) => ({ nodeId, host: endpoint.host, port: endpoint.port, rack })),
     clusterId: image.clusterId,
-    controllerId,
+    controllerId: view.controllerId,
     topics: found.map((one) => responseOf(one, live, hidden, operations)),
     clusterAuthorizedOperations: request.includeClusterAuthorizedOperations
       ? CLUSTER_OPERATIONS

@@ -14,6 +14,8 @@ export interface ClientView {
   /** Includes fenced brokers. */
   readonly all: ReadonlyArray<BrokerView>
   readonly live: ReadonlyArray<BrokerView>
+  /** The live brokers, and those whose connection broke within the last second. */
+  readonly recent: ReadonlyArray<BrokerView>
   /** -1 if there is none. */
   readonly controllerId: number
 }
@@ -35,12 +37,14 @@ export const makeClientView: Effect.Effect<(listener: string) => ClientView, nev
     const store = yield* MetadataStore
     const { nodeId } = yield* NodeConfig
     const health = yield* NodeHealth
+    const { isJustLost } = yield* Failovers
     return (listener) => {
       const isCutOff = health.has("no-controller")
       const all = allBrokerViews(store.image(), listener).map((broker) =>
         isCutOff && broker.nodeId === nodeId ? { ...broker, fenced: true } : broker
       )
       const live = all.filter(({ fenced }) => !fenced)
-      return { all, live, controllerId: isCutOff ? -1 : controllerId(nodeId, live) }
+      const recent = all.filter((broker) => !broker.fenced || isJustLost(broker.nodeId))
+      return { all, live, recent, controllerId: isCutOff ? -1 : controllerId(nodeId, live) }
     }
   })
