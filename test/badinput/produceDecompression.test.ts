@@ -64,6 +64,18 @@ describe("a batch that decompresses to", () => {
   })
 })
 
+test.each([100, 1_000_000])("a snappy batch of %i bytes with a damaged second header is rejected", async (bytes) => {
+  const topic = await createTopic(peer, `second-header-${bytes}`, {})
+  const twoFrames = (version: number) =>
+    buildBatch([{ timestamp: NOW, value: new Uint8Array(bytes) }], {
+      codec: Codec.SNAPPY,
+      compress: (codec, records) =>
+        Buffer.concat([compress(codec, records.subarray(0, 9)), compress(codec, records.subarray(9)).with(11, version)])
+    })
+  expect((await produce(peer, topic, twoFrames(0))).errorCode).toBe(ErrorCode.INVALID_RECORD)
+  expect(await produce(peer, topic, twoFrames(1))).toMatchObject({ errorCode: ErrorCode.NONE, baseOffset: 0 })
+})
+
 test("batches after a large batch keep their order, within a request and a connection, with any acks", async () => {
   const topic = await createTopic(peer, "in-order", {}, 2)
   const [large, small] = [zeros(30 * MIB, Codec.ZSTD, 0), zeros(10, Codec.NONE, 1)]

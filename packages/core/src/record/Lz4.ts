@@ -3,8 +3,7 @@
  *
  * The decoder supports all of frame version 1: independent and linked blocks, stored blocks, content size, and block
  * and content checksums, which it verifies. It rejects dictionaries, because Kafka has no way to specify one. The
- * encoder writes the same format as the Java client: independent 64 KiB blocks, with only the
- * header checksum.
+ * encoder writes the same format as the Java client: independent 64 KiB blocks, with only the header checksum.
  *
  * A frame need not declare its size, so the decoder derives an upper bound from the block headers. It allocates no more
  * than that bound or the caller's limit, and stops when the output is full.

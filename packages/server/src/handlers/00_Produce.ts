@@ -339,7 +339,8 @@ class PendingProduce implements AppendWaiter, DecompressionBudget {
       step()
     } catch (cause) {
       this.#releaseQueued()
-      this.#request.close(`an internal error occurred in a produce request: ${String(cause)}`)
+      const text = cause instanceof Error ? cause.stack : cause
+      this.#request.close(`an internal error occurred in a produce request: ${String(text)}`)
     }
   }
 

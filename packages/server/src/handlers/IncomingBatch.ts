@@ -1,9 +1,9 @@
 /**
  * Validates the records of a produce request and converts them to the form in which the topic stores them.
  *
- * A producer's bytes are stored unchanged, unless the header disagrees with the records or the topic requires another
- * codec or timestamp (`core/record/Acceptance`). The records of every batch are validated before the batch is
- * acknowledged, so an unreadable batch is rejected while its producer still has the data.
+ * A producer's bytes are stored unchanged, unless the topic requires another timestamp or `core/record/Acceptance` has
+ * to rewrite them. The records of every batch are validated before the batch is acknowledged, so an unreadable batch is
+ * rejected while its producer still has the data.
  *
  * Small batches are decompressed inline, on the main thread. Work that could block the event loop for too long goes to
  * the codec thread (a worker thread): `acceptBatch` then returns a job, and `finishOffThread` interprets the job's
@@ -138,7 +138,7 @@ export const acceptBatch = (
     (codec !== Codec.NONE || compresses) &&
     (size > bytesMax || estimateContentBytes(codec as Codec, batch.subarray(HEADER_BYTES)) > bytesMax)
   if (large || recordsCount(batch, 0) > INLINE_RECORDS_MAX) return logRejection ?? jobOf(batch)
-  // Such a batch will be compressed again.
+  // A frame that Java cannot read is compressed again, which takes too long for the event loop.
   if (codec === Codec.LZ4 && !lz4IsPortable(batch.subarray(HEADER_BYTES))) return logRejection ?? jobOf(batch)
   codecs.decompressedBytesMax = bytesMax
   codecs.decompressedBytes = 0

@@ -1,4 +1,5 @@
 import { ZERO_UUID } from "@chronik-effect/core/base/Uuid.ts"
+import type { Command } from "@chronik-effect/core/metadata/Command.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import { MetadataApi, type MetadataResponse } from "@chronik-effect/core/protocol/messages/03_Metadata.ts"
 import { make } from "@chronik-effect/server/handlers/03_Metadata.ts"
@@ -11,6 +12,12 @@ import { ask, onCluster, versionsOf } from "./ClusterHarness.ts"
 
 const named = (...names: ReadonlyArray<string>) => ({ topics: names.map((name) => ({ name })) })
 const BASE = [registration(1), creation("a", 1, 2), creation("b", 2)]
+const FENCED_LEADER: ReadonlyArray<Command> = [
+  registration(1),
+  registration(2),
+  { ...creation("t", 1), partitions: [{ replicas: [2, 1], isr: [2, 1], leader: 2 }] },
+  { _tag: "FenceNode", nodeId: 2, incarnation: 1, fenced: true }
+]
 
 describe("Metadata", () => {
   it.effect("returns brokers, leaders and ids in every version that has them", () =>
@@ -101,51 +108,33 @@ describe("Metadata", () => {
   )
 
   it.effect("keeps listing a broker that was just lost, but only with named topics and never as a leader", () =>
-    onCluster(
-      {
-        commands: [
-          registration(1),
-          registration(2),
-          { ...creation("t", 1), partitions: [{ replicas: [2, 1], isr: [2, 1], leader: 2 }] },
-          { _tag: "FenceNode", nodeId: 2, incarnation: 1, fenced: true }
-        ]
-      },
-      () =>
-        Effect.gen(function* () {
-          const handler = yield* Effect.provideService(make, Failovers, {
-            settled: Effect.void,
-            isJustLost: (node) => node === 2
-          })
-          const response = yield* ask(handler, 12, named("t"))
-          expect(response.brokers.map((b) => b.nodeId)).toEqual([1, 2])
-          expect(response.topics[0]!.partitions[0]).toMatchObject({ leaderId: -1, offlineReplicas: [2] })
-          for (const topics of [null, []]) {
-            expect((yield* ask(handler, 12, { topics })).brokers.map((b) => b.nodeId)).toEqual([1])
-          }
+    onCluster({ commands: FENCED_LEADER }, () =>
+      Effect.gen(function* () {
+        const handler = yield* Effect.provideService(make, Failovers, {
+          settled: Effect.void,
+          isJustLost: (node) => node === 2
         })
+        const response = yield* ask(handler, 12, named("t"))
+        expect(response.brokers.map((b) => b.nodeId)).toEqual([1, 2])
+        expect(response.topics[0]!.partitions[0]).toMatchObject({ leaderId: -1, offlineReplicas: [2] })
+        for (const topics of [null, []]) {
+          expect((yield* ask(handler, 12, { topics })).brokers.map((b) => b.nodeId)).toEqual([1])
+        }
+      })
     )
   )
 
   it.effect("returns LEADER_NOT_AVAILABLE if the leader is fenced, and lists no fenced broker", () =>
-    onCluster(
-      {
-        commands: [
-          registration(1),
-          registration(2),
-          { ...creation("t", 1), partitions: [{ replicas: [2, 1], isr: [2, 1], leader: 2 }] },
-          { _tag: "FenceNode", nodeId: 2, incarnation: 1, fenced: true }
-        ]
-      },
-      () =>
-        Effect.gen(function* () {
-          const response = yield* ask(yield* make, 12, named("t"))
-          expect(response.brokers.map((b) => b.nodeId)).toEqual([1])
-          expect(response.topics[0]!.partitions[0]).toMatchObject({
-            errorCode: ErrorCode.LEADER_NOT_AVAILABLE,
-            leaderId: -1,
-            offlineReplicas: [2]
-          })
+    onCluster({ commands: FENCED_LEADER }, () =>
+      Effect.gen(function* () {
+        const response = yield* ask(yield* make, 12, named("t"))
+        expect(response.brokers.map((b) => b.nodeId)).toEqual([1])
+        expect(response.topics[0]!.partitions[0]).toMatchObject({
+          errorCode: ErrorCode.LEADER_NOT_AVAILABLE,
+          leaderId: -1,
+          offlineReplicas: [2]
         })
+      })
     )
   )
 
