@@ -12,6 +12,7 @@ export interface Place {
 }
 
 const CORE = "packages/core/src"
+const SCHEMAS = "packages/schemas/src"
 const SERVER = "packages/server/src"
 const CLI = "packages/cli/src"
 
@@ -27,6 +28,10 @@ export const LAYERS: ReadonlyArray<Place> = [
   ...at(CORE, 5, "metadata"),
   ...at(CORE, 6, "controller", "group", "transaction"),
   ...at(CORE, 7, "node", "peer", "admin", "testing"),
+  ...at(SCHEMAS, 0, "model"),
+  ...at(SCHEMAS, 1, "avro", "json", "protobuf"),
+  ...at(SCHEMAS, 2, "records", "rules"),
+  ...at(SCHEMAS, 3, "registry"),
   { path: "packages/console", layer: 8 },
   ...at(SERVER, 8, "io", "actor", "observe"),
   ...at(SERVER, 9, "config", "storage", "network", "peer", "client"),
@@ -130,6 +135,7 @@ export const CONTRACT_EFFECT_MODULES: ReadonlySet<string> = new Set(["rpc", "Rpc
 export const NODE_FOLDERS: ReadonlyArray<string> = [`${SERVER}/io`, CLI]
 
 export const CORE_ROOT = CORE
+export const SCHEMAS_ROOT = SCHEMAS
 export const SERVER_ROOT = SERVER
 export const CLI_ROOT = CLI
 

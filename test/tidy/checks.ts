@@ -20,6 +20,7 @@ import {
   NODE_FOLDERS,
   type Place,
   PURE_EFFECT_MODULES,
+  SCHEMAS_ROOT,
   SERVER_ROOT,
   SLEEPERS
 } from "./Layers.ts"
@@ -34,6 +35,7 @@ export const placeOf = (path: string): Place | undefined => LAYERS.find((place) 
 
 const PACKAGES: ReadonlyMap<string, string> = new Map([
   ["@chronik-effect/core/", `${CORE_ROOT}/`],
+  ["@chronik-effect/schemas/", `${SCHEMAS_ROOT}/`],
   ["@chronik-effect/server/", `${SERVER_ROOT}/`],
   ["chronik-effect/", `${CLI_ROOT}/`]
 ])
@@ -111,10 +113,10 @@ function effectNames(found: Import): ReadonlyArray<string> {
   return found.specifier.startsWith("effect/") ? [found.specifier.slice("effect/".length).split("/").at(-1)!] : []
 }
 
-/** `packages/core` is pure: no I/O, clock, randomness or effects. */
+/** `packages/core` and `packages/schemas` are pure: no I/O, clock, randomness or effects. */
 export function purityProblems(sources: ReadonlyArray<Source>): Problems {
   const problems: Array<string> = []
-  for (const source of sources.filter((one) => within(one.path, CORE_ROOT))) {
+  for (const source of sources.filter(({ path }) => within(path, CORE_ROOT) || within(path, SCHEMAS_ROOT))) {
     const contract = CONTRACT_FOLDERS.some((folder) => within(source.path, folder))
     for (const found of source.imports) {
       if (isBuiltin(found.specifier) || found.specifier.startsWith("@effect/platform")) {

@@ -1,0 +1,65 @@
+/**
+ * The interface that Avro, Protobuf and JSON Schema each implement.
+ *
+ * A format has two modules: its rules (`SchemaFormat`), which the registry uses, and its codec (`MakeCodec`), which the
+ * tools use to read and write records. Both are synchronous and do no I/O, so they never fetch a `$ref` or an import.
+ */
+
+export const SCHEMA_TYPES = ["AVRO", "JSON", "PROTOBUF"] as const
+export type SchemaType = (typeof SCHEMA_TYPES)[number]
+
+/** A schema with the text of everything that it references. */
+export interface SchemaSource {
+  readonly text: string
+  /** All direct and indirect references. Each name appears once, after the references that it depends on. */
+  readonly references: ReadonlyArray<{ readonly name: string; readonly text: string }>
+}
+
+/** The schema is malformed or exceeds a limit. The message says where and why. */
+export class InvalidSchema extends Error {
+  override readonly name = "InvalidSchema"
+}
+
+/** The bytes or the JSON do not match the schema, or exceed a limit. The message says where and why. */
+export class InvalidData extends Error {
+  override readonly name = "InvalidData"
+}
+
+/** One reason why a reader's schema cannot read data that was written with a writer's schema. */
+export interface Incompatibility {
+  /** The rule's name, such as `READER_FIELD_MISSING_DEFAULT_VALUE`. */
+  readonly rule: string
+  /** The field, by name, such as `Order.customer.email`. */
+  readonly path: string
+  /** A sentence that explains the rule in terms of "the reader" and "the writer", and says how to satisfy it. */
+  readonly message: string
+}
+
+export interface SchemaFormat<Parsed> {
+  /** Throws `InvalidSchema`. */
+  parse(source: SchemaSource): Parsed
+  /**
+   * Returns the text that the registry stores. Two schemas with the same text get the same id, and printing that text
+   * again does not change it. `normalize` also removes differences of order that have no meaning.
+   */
+  print(schema: Parsed, normalize: boolean): string
+  /**
+   * Returns why `reader` cannot read all data of `writer`: at most `INCOMPATIBILITIES_MAX` reasons, or none. Throws
+   * `InvalidSchema` after `COMPARISON_STEPS_MAX` steps. `lenient` is the LENIENT compatibility policy of JSON Schema.
+   */
+  compare(reader: Parsed, writer: Parsed, lenient: boolean): ReadonlyArray<Incompatibility>
+}
+
+/**
+ * Converts between JSON text and a payload. The payload is what follows the schema id, so for Protobuf it starts with
+ * the message indexes. Both methods throw `InvalidData`.
+ */
+export interface RecordCodec {
+  /** Returns one line of JSON. 64-bit integers keep all their digits. */
+  decode(payload: Uint8Array): string
+  /** Accepts everything that `decode` returns. `message` names a Protobuf message. Default: the first one. */
+  encode(json: string, message?: string): Uint8Array
+}
+
+/** Throws `InvalidSchema`. */
+export type MakeCodec = (source: SchemaSource) => RecordCodec

@@ -1,0 +1,27 @@
+/** The way to a schema registry's REST API: over HTTP, or in process to the node's own registry. */
+import * as Context from "effect/Context"
+import * as Data from "effect/Data"
+import type * as Effect from "effect/Effect"
+
+export interface RegistryRequest {
+  readonly method: string
+  /** The escaped path and the query, such as `/subjects/a%2Fb/versions?deleted=true`. */
+  readonly url: string
+  /** JSON text. */
+  readonly body?: string | undefined
+}
+
+export interface RegistryResponse {
+  readonly status: number
+  readonly body: string
+}
+
+/** No response arrived. The message names the registry and says what to check. */
+export class RegistryUnreachable extends Data.TaggedError("RegistryUnreachable")<{ readonly message: string }> {}
+
+export type RegistryTransport = (request: RegistryRequest) => Effect.Effect<RegistryResponse, RegistryUnreachable>
+
+/** The registry that this node runs, with the node's own permissions. Undefined if the node runs none. */
+export const BuiltInRegistry = Context.Reference<RegistryTransport | undefined>("chronik/BuiltInRegistry", {
+  defaultValue: () => undefined
+})
