@@ -102,6 +102,7 @@ export type RecordsAsked = AdminRequests["records"]
 export type ReadFrom = NonNullable<RecordsAsked["from"]>
 export type RecordView = AdminResults["records"]
 export type RecordHeader = RecordView["headers"][number]
+export type DecodedView = NonNullable<RecordView["decodedValue"]>
 /** A record that `produce` accepts. */
 export type RecordToProduce = AdminRequests["produce"]["records"][number]
 
@@ -111,6 +112,11 @@ export interface RecordToWrite extends RecordToProduce {
   readonly value: string | null
   readonly headers?: ReadonlyArray<RecordHeader> | undefined
 }
+
+export type Subject = AdminResults["subject"]
+export type SubjectSummary = AdminResults["subjects"]["subjects"][number]
+export type SchemaVersion = AdminResults["schemaVersion"]
+export type SchemaReference = SchemaVersion["references"][number]
 
 export type TracesAsked = WithText<AdminRequests["traces"], string>
 export type Trace = AdminResults["traces"][number]

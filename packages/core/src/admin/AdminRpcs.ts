@@ -27,9 +27,21 @@ import { DevNodes, DevOrder } from "./DevRpcs.ts"
 import { Events } from "./EventRpcs.ts"
 import { DeleteGroup, DeleteOffsets, Group, Groups, ResetGroup } from "./GroupRpcs.ts"
 import { Fibers, Metrics } from "./NodeRpcs.ts"
-import { Produce } from "./ProduceRpcs.ts"
+import { Produce, ProduceWithSchema } from "./ProduceRpcs.ts"
 import { AlterQuotas, Quotas } from "./QuotaRpcs.ts"
 import { DeleteRecords, Records } from "./RecordRpcs.ts"
+import {
+  CheckSchema,
+  DeleteSchemaVersion,
+  DeleteSubject,
+  RegisterSchema,
+  SchemaById,
+  SchemaRegistry,
+  SchemaVersion,
+  SetCompatibility,
+  Subject,
+  Subjects
+} from "./SchemaRpcs.ts"
 import { Status } from "./StatusRpcs.ts"
 import { CreateDelegationToken, DelegationTokens, ExpireDelegationToken, RenewDelegationToken } from "./TokenRpcs.ts"
 import { AddPartitions, CreateTopic, DeleteTopic, Topic, Topics } from "./TopicRpcs.ts"
@@ -58,6 +70,11 @@ export class AdminViews extends RpcGroup.make(
   Features,
   Producers,
   Records,
+  SchemaRegistry,
+  Subjects,
+  Subject,
+  SchemaVersion,
+  SchemaById,
   Traces,
   FollowTraces,
   InFlight,
@@ -96,7 +113,13 @@ export class AdminRpcs extends AdminViews.add(
   ResetPartition,
   UpdateFeature,
   Produce,
+  ProduceWithSchema,
   DeleteRecords,
+  CheckSchema,
+  RegisterSchema,
+  DeleteSubject,
+  DeleteSchemaVersion,
+  SetCompatibility,
   DevOrder
 ) {}
 

@@ -1,5 +1,5 @@
 /**
- * The admin call that writes records. It is meant for small volumes; use a Kafka client for more.
+ * The admin calls that write records. They are meant for small volumes; use a Kafka client for more.
  *
  * JSON has no bytes, so a client sends a `Uint8Array` as base64 and marks the field. Nodes of every release accept that.
  */
@@ -9,6 +9,7 @@ import * as SchemaGetter from "effect/SchemaGetter"
 import { ResourceError } from "./AdminErrors.ts"
 import { orRowOf } from "./Inputs.ts"
 import { RecordView } from "./RecordRpcs.ts"
+import { VersionNumber } from "./SchemaRpcs.ts"
 
 const recordWith = <Data extends Schema.Top>(data: Data) =>
   Schema.Struct({
@@ -80,9 +81,35 @@ export const RecordToProduce = JsonRecord.pipe(
   })
 )
 
+const Places = Schema.Array(Schema.Struct({ partition: Schema.Int, offset: Schema.Number }))
+
 /** Writes records to a topic, and returns the partition and offset of each record once all are committed. */
 export const Produce = Rpc.make("Produce", {
   payload: { topic: Schema.String, records: Schema.Array(RecordToProduce) },
-  success: Schema.Array(Schema.Struct({ partition: Schema.Int, offset: Schema.Number })),
+  success: Places,
+  error: ResourceError
+})
+
+const SchemaChoice = Schema.Struct({
+  subject: Schema.String,
+  /** Default: the latest. */
+  version: Schema.optional(VersionNumber),
+  /** The name of a Protobuf message. Default: the first one in the schema. */
+  message: Schema.optional(Schema.String)
+})
+
+// A call of its own, because an older node would ignore new fields of `Produce` and store the JSON unencoded.
+/**
+ * Like `Produce`, but encodes keys, values or both with a registered schema. They must be JSON text or null. If one does
+ * not match its schema, nothing is written.
+ */
+export const ProduceWithSchema = Rpc.make("ProduceWithSchema", {
+  payload: {
+    topic: Schema.String,
+    records: Schema.Array(RecordToProduce),
+    keySchema: Schema.optional(SchemaChoice),
+    valueSchema: Schema.optional(SchemaChoice)
+  },
+  success: Places,
   error: ResourceError
 })

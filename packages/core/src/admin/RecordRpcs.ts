@@ -3,6 +3,7 @@ import { Rpc } from "effect/rpc"
 import * as Schema from "effect/Schema"
 import { ResourceError } from "./AdminErrors.ts"
 import { orRowOf } from "./Inputs.ts"
+import { SchemaTypeName } from "./SchemaRpcs.ts"
 
 export const RecordHeaderView = Schema.Struct({
   name: Schema.String,
@@ -10,6 +11,22 @@ export const RecordHeaderView = Schema.Struct({
   /** The value's exact bytes, if they are not valid UTF-8. */
   valueBase64: Schema.optional(Schema.String)
 })
+
+/** A key or value that names a schema. It has either `json` or `error`. */
+export const DecodedView = Schema.Struct({
+  /** The record names its schema either by id or by GUID. */
+  schemaId: Schema.optional(Schema.Int),
+  schemaGuid: Schema.optional(Schema.String),
+  /** Absent if the schema could not be loaded. */
+  type: Schema.optional(SchemaTypeName),
+  /** The data as one line of JSON. It is text, so that 64-bit integers keep all their digits. */
+  json: Schema.optional(Schema.String),
+  /** True if `json` was truncated, and is therefore not valid JSON. */
+  truncated: Schema.optional(Schema.Boolean),
+  /** Why the data could not be decoded. Binary data may also just happen to start like a schema id. */
+  error: Schema.optional(Schema.String)
+})
+export type DecodedView = typeof DecodedView.Type
 
 export const RecordView = Schema.Struct({
   topic: Schema.String,
@@ -24,6 +41,10 @@ export const RecordView = Schema.Struct({
   headers: Schema.Array(RecordHeaderView),
   /** The size of the whole value. `value` may be truncated. */
   valueBytes: Schema.Int,
+  /** The decoded key, if the key names a schema and the node has a registry. */
+  decodedKey: Schema.optional(DecodedView),
+  /** The decoded value, if the value names a schema and the node has a registry. */
+  decodedValue: Schema.optional(DecodedView),
   /** The exact and complete bytes, if the request set `bytes`. In JSON they are base64-encoded. */
   bytes: Schema.optional(
     Schema.Struct({
@@ -56,14 +77,16 @@ export const Records = Rpc.make("Records", {
     from: Schema.optional(ReadFrom),
     /** Whether to wait for new records instead of stopping at the end of the topic. */
     follow: Schema.optional(Schema.Boolean),
-    /** A case-insensitive text that the key, the value or a header must contain. */
+    /** A case-insensitive text that the key, the value, their decoded JSON or a header must contain. */
     search: Schema.optional(Schema.String),
     /** The maximum number of records. */
     limit: Schema.optional(Schema.Int),
-    /** The size at which values are truncated. Default: 65,536. */
+    /** The size at which values and their decoded JSON are truncated. Default: 65,536. */
     valueBytesMax: Schema.optional(Schema.Int),
     /** Whether each record also has its exact bytes, in the field `bytes`. Older releases ignore this field. */
-    bytes: Schema.optional(Schema.Boolean)
+    bytes: Schema.optional(Schema.Boolean),
+    /** Whether to decode keys and values that name a schema. Default: true. */
+    decode: Schema.optional(Schema.Boolean)
   },
   success: RecordView,
   error: ResourceError,

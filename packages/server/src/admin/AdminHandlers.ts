@@ -1,6 +1,7 @@
 /** The handlers of all admin calls. Each subject has its own file. */
 import { AdminRpcs } from "@chronik-effect/core/admin/AdminRpcs.ts"
 import { Effect } from "effect"
+import { nodeRegistry } from "../client/schemas/NodeRegistry.ts"
 import { accessHandlers } from "./AccessHandlers.ts"
 import { clusterHandlers } from "./ClusterHandlers.ts"
 import { configHandlers } from "./ConfigHandlers.ts"
@@ -10,8 +11,10 @@ import { groupHandlers } from "./GroupHandlers.ts"
 import { makeInternalClient } from "./InternalClient.ts"
 import { memberHandlers } from "./MemberHandlers.ts"
 import { nodeHandlers } from "./NodeHandlers.ts"
+import { produceHandlers } from "./ProduceHandlers.ts"
 import { quotaHandlers } from "./QuotaHandlers.ts"
 import { recordHandlers } from "./RecordHandlers.ts"
+import { schemaHandlers } from "./SchemaHandlers.ts"
 import { statusHandlers } from "./StatusHandlers.ts"
 import { tokenHandlers } from "./TokenHandlers.ts"
 import { topicHandlers } from "./TopicHandlers.ts"
@@ -21,6 +24,7 @@ import { traceHandlers } from "./traces/TraceHandlers.ts"
 
 export const handlers = Effect.gen(function* () {
   const kafka = yield* makeInternalClient
+  const registry = yield* nodeRegistry
   return AdminRpcs.of({
     ...(yield* statusHandlers),
     ...clusterHandlers(kafka),
@@ -32,7 +36,9 @@ export const handlers = Effect.gen(function* () {
     ...accessHandlers(kafka),
     ...tokenHandlers(kafka),
     ...quotaHandlers(kafka),
-    ...recordHandlers(kafka),
+    ...recordHandlers(kafka, registry),
+    ...produceHandlers(kafka, registry),
+    ...schemaHandlers(registry),
     ...(yield* traceHandlers),
     InFlight: (yield* inFlightHandlers).InFlight,
     ...(yield* eventHandlers),

@@ -1,15 +1,14 @@
-/** Admin handlers that search, tail, write and delete the records of a topic. */
+/** Admin handlers that search, tail and delete the records of a topic. */
 import { InvalidInput } from "@chronik-effect/core/admin/AdminErrors.ts"
 import type { Input } from "@chronik-effect/core/admin/AdminRpcs.ts"
-import { headersOf, type RecordToProduce } from "@chronik-effect/core/admin/ProduceRpcs.ts"
-import type { ReadFrom, RecordView } from "@chronik-effect/core/admin/RecordRpcs.ts"
-import type { RecordInput } from "@chronik-effect/core/record/BatchBuilder.ts"
-import { partitionOfKey } from "@chronik-effect/core/record/Partitioner.ts"
-import { Clock, Effect, Option, Stream } from "effect"
+import type { DecodedView, ReadFrom, RecordView } from "@chronik-effect/core/admin/RecordRpcs.ts"
+import { hasFramedPart } from "@chronik-effect/schemas/records/FramedParts.ts"
+import { Effect, Option, Stream } from "effect"
 import * as Admin from "../client/kafka/Admin.ts"
-import { decodeBase64 } from "../client/kafka/Base64.ts"
-import { makeProducer } from "../client/kafka/Produce.ts"
 import { type FoundRecord, firstOffset, type StartAt, TopicReader } from "../client/kafka/TopicReader.ts"
+import type { NodeRegistry } from "../client/schemas/NodeRegistry.ts"
+import { type Decoded, type DecodedParts, RecordDecoder } from "../client/schemas/RecordDecoder.ts"
+import { RegistryClient } from "../client/schemas/RegistryClient.ts"
 import { adminErrorOf, type InternalClient } from "./InternalClient.ts"
 
 const VALUE_BYTES_MAX = 65_536
@@ -76,14 +75,49 @@ export const viewOf = (topic: string, record: FoundRecord, valueBytesMax: number
   }
 }
 
+const decodedViewOf = ({ schema, type, json, error }: Decoded, bytesMax: number): DecodedView => {
+  const named = {
+    ...(typeof schema === "number" ? { schemaId: schema } : { schemaGuid: schema }),
+    ...(type === undefined ? {} : { type })
+  }
+  if (json === undefined) return { ...named, error: error.message }
+  if (Buffer.byteLength(json) <= bytesMax) return { ...named, json }
+  const start = Buffer.from(json.slice(0, bytesMax)).subarray(0, bytesMax)
+  return { ...named, json: textOf(start, true) ?? "", truncated: true }
+}
+
+/** A key is not truncated like a value, but its JSON needs a limit, because a few bytes can decode to megabytes. */
+const decodedViewsOf = ({ key, value }: DecodedParts, valueBytesMax: number) => ({
+  ...(key && { decodedKey: decodedViewOf(key, Math.max(valueBytesMax, VALUE_BYTES_MAX)) }),
+  ...(value && { decodedValue: decodedViewOf(value, valueBytesMax) })
+})
+
 const exactBytesOf = ({ key, value, headers }: FoundRecord): RecordView["bytes"] => ({
   key,
   value,
   headers: headers.map((header) => ({ name: header.key, value: header.value }))
 })
 
+interface Found {
+  readonly record: FoundRecord
+  readonly parts: DecodedParts
+}
+
+/** Decodes a page in slices, as the reader asks for them. */
+const decodePage = (decoder: RecordDecoder | undefined, page: ReadonlyArray<FoundRecord>): Stream.Stream<Found> =>
+  decoder === undefined || !page.some(hasFramedPart)
+    ? Stream.fromArray(page.map((record) => ({ record, parts: {} })))
+    : Stream.paginate(0, (from) =>
+        Effect.map(decoder.decodeSome(page, from), (slice) => {
+          const next = from + slice.length
+          const found = slice.map((parts, at) => ({ record: page[from + at]!, parts }))
+          return [found, next < page.length ? Option.some(next) : Option.none()] as const
+        })
+      )
+
 /** Returns whether the record contains `search`, ignoring case. */
-const matchesSearch = (record: FoundRecord, search: string): boolean => {
+const matchesSearch = ({ record, parts }: Found, search: string): boolean => {
+  if ([parts.key, parts.value].some((part) => part?.json?.toLowerCase().includes(search))) return true
   const holds = (bytes: Uint8Array | null) => bytes !== null && lenient.decode(bytes).toLowerCase().includes(search)
   return (
     holds(record.value) ||
@@ -95,7 +129,7 @@ const matchesSearch = (record: FoundRecord, search: string): boolean => {
 /** The records found, and the partitions that have more to read. */
 type Page = readonly [ReadonlyArray<FoundRecord>, Option.Option<ReadonlyArray<number>>]
 
-const readTopic = (kafka: InternalClient, request: Input<"Records">) =>
+const readTopic = (kafka: InternalClient, request: Input<"Records">, decoder: RecordDecoder | undefined) =>
   Effect.gen(function* () {
     const { topic, follow = false, valueBytesMax = VALUE_BYTES_MAX } = request
     const client = yield* kafka.dedicated
@@ -117,90 +151,44 @@ const readTopic = (kafka: InternalClient, request: Input<"Records">) =>
     const endOf = (partition: number) => ends?.get(partition) ?? Number.POSITIVE_INFINITY
     const isOpen = (partition: number) => reader.positions.get(partition)! < endOf(partition)
     const end: Page = [[], Option.none()]
-    const records = Stream.paginate(partitions.filter(isOpen) as ReadonlyArray<number>, (open) =>
+    const unfiltered = Stream.paginate(partitions.filter(isOpen) as ReadonlyArray<number>, (open) =>
       Effect.gen(function* () {
         if (open.length === 0) return end
         const before = [...reader.positions.values()].join()
         const found = yield* reader.round(open)
-        const wanted = found.filter(
-          (record) => record.offset < endOf(record.partition) && (search === "" || matchesSearch(record, search))
-        )
+        const wanted = found.filter((record) => record.offset < endOf(record.partition))
         // Without `follow`, stop when a read makes no progress, instead of waiting for records that an open transaction
         // holds back.
         const isOver = !follow && [...reader.positions.values()].join() === before
         return [wanted, isOver ? Option.none() : Option.some(open.filter(isOpen))] satisfies Page as Page
       })
     )
+    const records = Stream.chunks(unfiltered).pipe(
+      Stream.flatMap((page) => decodePage(decoder, page)),
+      Stream.filter((found) => search === "" || matchesSearch(found, search))
+    )
     const limited = request.limit === undefined ? records : Stream.take(records, Math.max(0, request.limit))
-    return Stream.map(limited, (record): RecordView => {
-      const view = viewOf(topic, record, valueBytesMax)
+    return Stream.map(limited, ({ record, parts }): RecordView => {
+      const view = { ...viewOf(topic, record, valueBytesMax), ...decodedViewsOf(parts, valueBytesMax) }
       return request.bytes === true ? { ...view, bytes: exactBytesOf(record) } : view
     })
   })
 
-const bytesOf = (data: string | Uint8Array | null, base64: boolean): Uint8Array | null =>
-  typeof data !== "string" ? data : base64 ? Buffer.from(data, "base64") : new TextEncoder().encode(data)
-
-const toWrite = (record: RecordToProduce, nowMs: number): RecordInput & { readonly key: Uint8Array | null } => ({
-  timestamp: record.createTimeMs ?? nowMs,
-  key: bytesOf(record.key ?? null, record.base64?.includes("key") === true),
-  value: bytesOf(record.value, record.base64?.includes("value") === true),
-  headers: headersOf(record).map(({ name, value, valueBase64 }) => ({
-    key: name,
-    value: bytesOf(valueBase64 ?? value, valueBase64 !== undefined)
-  }))
-})
-
-const hasInvalidBase64 = (record: RecordToProduce): boolean =>
-  [
-    ...(record.base64 ?? []).map((name) => record[name]),
-    ...headersOf(record).map(({ valueBase64 }) => valueBase64)
-  ].some((text) => typeof text === "string" && decodeBase64(text) === undefined)
-
 /** The offset that means the high watermark in Kafka's protocol. */
 const ALL = -1
 
-export const recordHandlers = (kafka: InternalClient) => ({
+/** Each stream has its own decoder, so that no schema and no failure is remembered beyond one call. */
+const decoderOf = (registry: NodeRegistry | undefined, { decode = true }: Input<"Records">) =>
+  registry !== undefined && decode ? new RecordDecoder(new RegistryClient(registry.transport)) : undefined
+
+export const recordHandlers = (kafka: InternalClient, registry: NodeRegistry | undefined) => ({
   DeleteRecords: ({ topic, partition, offset = ALL }: Input<"DeleteRecords">) =>
     Effect.map(
       kafka((client) => Admin.deleteRecords(client, topic, partition, offset)),
       (startOffset) => ({ startOffset })
     ),
   Records: (request: Input<"Records">) =>
-    Stream.unwrap(readTopic(kafka, request)).pipe(
+    Stream.unwrap(readTopic(kafka, request, decoderOf(registry, request))).pipe(
       Stream.mapError((error) => (error._tag === "ClientError" ? adminErrorOf(error) : error))
-    ),
-  Produce: (request: Input<"Produce">) =>
-    request.records.some(hasInvalidBase64)
-      ? Effect.fail(new InvalidInput({ message: "A record has invalid base64. Nothing was written." }))
-      : kafka((client) =>
-          Effect.gen(function* () {
-            const { topic, records } = request
-            const now = yield* Clock.currentTimeMillis
-            const { length: count } = (yield* client.placement(topic)).partitions
-            const keylessPartition = now % count
-            const placed = records.map((record, at) => {
-              const input = toWrite(record, now)
-              return {
-                at,
-                input,
-                partition:
-                  record.partition ?? (input.key === null ? keylessPartition : partitionOfKey(input.key, count))
-              }
-            })
-            const producer = yield* makeProducer(client)
-            const offsets: Array<{ readonly partition: number; readonly offset: number }> = []
-            for (const [partition, part] of Map.groupBy(placed, (one) => one.partition)) {
-              const { baseOffset } = yield* producer.send(
-                topic,
-                partition,
-                part.map(({ input }) => input)
-              )
-              part.forEach(({ at }, i) => {
-                offsets[at] = { partition, offset: baseOffset + i }
-              })
-            }
-            return offsets
-          })
-        )
+    )
 })

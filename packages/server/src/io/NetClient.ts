@@ -18,7 +18,7 @@ export class ConnectFailed extends Data.TaggedError("ConnectFailed")<{
   readonly code: string
 }> {
   override get message(): string {
-    return `Cannot connect to ${this.host}:${this.port}: ${reasonOf(this.code)}`
+    return `Cannot connect to ${this.host}:${this.port}: ${connectionProblem(this.code)}`
   }
   /** Whether the server was reached but TLS failed. */
   get isAnswered(): boolean {
@@ -29,7 +29,8 @@ export class ConnectFailed extends Data.TaggedError("ConnectFailed")<{
 /** Error codes from OpenSSL and from Node's own TLS checks. */
 const TLS_FAILURE = /^(ERR_(SSL|TLS)_|CERT_|CRL_|SELF_SIGNED_|DEPTH_ZERO_|UNABLE_TO_|INVALID_CA|HOSTNAME_MISMATCH)/
 
-const reasonOf = (code: string): string => {
+/** Explains a socket's error code, as the end of a sentence. */
+export const connectionProblem = (code: string): string => {
   switch (code) {
     case "ECONNREFUSED":
       return "connection refused."
@@ -145,13 +146,18 @@ const connectTls = (target: net.TcpNetConnectOpts & { readonly host: string }, t
   return connect({
     ...target,
     ...(net.isIP(host) === 0 ? { servername: host } : {}),
-    ...(tls.authorities === undefined ? {} : { ca: tls.authorities }),
-    ...(tls.cert === undefined ? {} : { cert: tls.cert, key: tls.key }),
-    ...(tls.pfx === undefined ? {} : { pfx: Buffer.from(tls.pfx) }),
-    ...(tls.passphrase === undefined ? {} : { passphrase: tls.passphrase }),
-    ...(tls.anyName === true ? { checkServerIdentity: () => undefined } : {})
+    ...tlsOptionsOf(tls)
   }).setNoDelay(true)
 }
+
+/** Returns the options for `node:tls`. */
+export const tlsOptionsOf = (tls: ClientTls) => ({
+  ...(tls.authorities === undefined ? {} : { ca: tls.authorities }),
+  ...(tls.cert === undefined ? {} : { cert: tls.cert, key: tls.key }),
+  ...(tls.pfx === undefined ? {} : { pfx: Buffer.from(tls.pfx) }),
+  ...(tls.passphrase === undefined ? {} : { passphrase: tls.passphrase }),
+  ...(tls.anyName === true ? { checkServerIdentity: () => undefined } : {})
+})
 
 /** The function that opens connections. It uses this host's network, unless a simulated network replaces it. */
 export const Addresses: Context.Reference<Connect> = Context.Reference("chronik/io/Addresses", {
