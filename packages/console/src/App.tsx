@@ -3,6 +3,7 @@ import { useMemo, useState } from "preact/hooks"
 import type { Success } from "./api/Calls.ts"
 import { useCall } from "./api/Hooks.ts"
 import { focusSearch, moveRow, useKeys } from "./Keys.ts"
+import { AclsPage } from "./pages/Acls.tsx"
 import { ClusterPage } from "./pages/Cluster.tsx"
 import { ConfigsPage } from "./pages/Configs.tsx"
 import { FibersPage } from "./pages/Fibers.tsx"
@@ -11,6 +12,8 @@ import { GroupsPage } from "./pages/Groups.tsx"
 import { RequestsPage } from "./pages/Requests.tsx"
 import { TopicPage } from "./pages/Topic.tsx"
 import { TopicsPage } from "./pages/Topics.tsx"
+import { TransactionPage, TransactionsPage } from "./pages/Transactions.tsx"
+import { UsersPage } from "./pages/Users.tsx"
 import { KeyForm, Problem } from "./parts/Notes.tsx"
 import { goTo, hrefOf, type Route, useRoute } from "./Route.ts"
 import { applyTheme, nextTheme, type Theme, themeOf } from "./Theme.ts"
@@ -21,11 +24,18 @@ const PAGES = [
   ["groups", "Groups"],
   ["requests", "Requests"],
   ["fibers", "Fibers"],
-  ["configs", "Configs"]
+  ["configs", "Configs"],
+  ["schemas", "Schemas"],
+  ["users", "Users"],
+  ["acls", "ACLs"],
+  ["transactions", "Transactions"]
 ] as const
 
+/** Returns the key of the page at this index. The tenth page has the key 0. */
+const keyOf = (index: number): string => String((index + 1) % 10)
+
 const KEYS = [
-  ["1 – 6", "go to a page"],
+  ["1 – 9, 0", "go to a page"],
   ["/", "search"],
   ["j  k", "next and previous row; Enter opens it"],
   ["Ctrl Enter", "submit a dialog"],
@@ -40,6 +50,11 @@ function Page({ place }: { readonly place: Route }) {
   if (page === "requests") return <RequestsPage />
   if (page === "fibers") return <FibersPage />
   if (page === "configs") return <ConfigsPage />
+  if (page === "users") return <UsersPage />
+  if (page === "acls") return <AclsPage key={name} principal={name} />
+  if (page === "transactions") {
+    return name === undefined ? <TransactionsPage /> : <TransactionPage key={name} transactionalId={name} />
+  }
   return <ClusterPage />
 }
 
@@ -66,7 +81,7 @@ function Navigation({ page: current, status, help, onHelp }: NavigationProps) {
         {PAGES.map(([page, title], i) => (
           <li key={page}>
             <a href={hrefOf(page)} aria-current={page === current ? "page" : undefined}>
-              {title} <kbd>{i + 1}</kbd>
+              {title} <kbd>{keyOf(i)}</kbd>
             </a>
           </li>
         ))}
@@ -109,7 +124,7 @@ export function App() {
   const [help, setHelp] = useState(false)
   const keys = useMemo(
     () => ({
-      ...Object.fromEntries(PAGES.map(([page], i) => [String(i + 1), () => goTo(page)])),
+      ...Object.fromEntries(PAGES.map(([page], i) => [keyOf(i), () => goTo(page)])),
       "/": focusSearch,
       j: () => moveRow(1),
       k: () => moveRow(-1),

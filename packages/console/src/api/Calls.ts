@@ -23,9 +23,12 @@ export type Item<T extends StreamTag> =
 /** A failed call, with a message for the user. */
 export class CallError extends Error {
   readonly tag: string
-  constructor(tag: string, message: string) {
+  /** Kafka's name for the error, if the broker returned one. */
+  readonly code: string | undefined
+  constructor(tag: string, message: string, code?: string) {
     super(message)
     this.tag = tag
+    this.code = code
   }
 }
 
@@ -56,8 +59,8 @@ async function post(tag: Tag, payload: unknown, signal: AbortSignal | undefined)
 
 function rejectionOf(status: number, text: string): CallError {
   try {
-    const { _tag, message } = JSON.parse(text) as { readonly _tag: string; readonly message: string }
-    return new CallError(_tag, message)
+    const { _tag, message, code } = JSON.parse(text) as { _tag: string; message: string; code?: string }
+    return new CallError(_tag, message, code)
   } catch {
     // The response came from a proxy between the page and the node.
     return new CallError("Gone", `Received HTTP status ${status} instead of a response from the node.`)

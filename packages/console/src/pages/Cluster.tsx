@@ -2,8 +2,10 @@
 import type { Success } from "../api/Calls.ts"
 import { useCall, useStream } from "../api/Hooks.ts"
 import { count, formatTime, plural } from "../Format.ts"
+import { InternalSwitch, isInternal, useInternalChoice } from "../parts/Internal.tsx"
 import { NodeActions } from "../parts/NodeActions.tsx"
 import { Empty, Problem, Waiting } from "../parts/Notes.tsx"
+import { Table } from "../parts/Table.tsx"
 import { Throughput } from "../parts/Throughput.tsx"
 import { hrefOf } from "../Route.ts"
 
@@ -115,41 +117,41 @@ function NodeProblems({ view: { problems = [] } }: { readonly view: ClusterView 
 }
 
 function UnhealthyPartitions({ view: { trouble, troubleLeftOut } }: { readonly view: ClusterView }) {
-  const more = trouble.length - Math.min(trouble.length, PROBLEMS_SHOWN_MAX) + troubleLeftOut
+  const choice = useInternalChoice()
+  const internal = trouble.filter(({ topic }) => isInternal(topic))
+  const rejecting = internal.filter(({ rejectsWrites }) => rejectsWrites).length
+  const listed = choice.isShown ? trouble : trouble.filter(({ topic }) => !isInternal(topic))
+  const more = Math.max(0, listed.length - PROBLEMS_SHOWN_MAX) + troubleLeftOut
   return (
     <section>
-      <h2>Unhealthy partitions</h2>
-      <div class="wide">
-        <table>
-          <thead>
-            <tr>
-              <th>Partition</th>
-              <th>State</th>
-              <th>Leader</th>
-              <th>In sync</th>
-              <th>Out of sync</th>
-            </tr>
-          </thead>
-          <tbody>
-            {trouble
-              .slice(0, PROBLEMS_SHOWN_MAX)
-              .map(({ topic, partition, leader, inSync, rejectsWrites, behind = [] }) => (
-                <tr key={`${topic} ${partition}`}>
-                  <td>
-                    <a data-row href={hrefOf("topics", topic, "partitions")} class="code">{`${topic}-${partition}`}</a>
-                  </td>
-                  <td class={rejectsWrites ? "bad" : "warn"}>
-                    {rejectsWrites ? "rejects writes" : "under-replicated"}
-                  </td>
-                  <td class={leader === -1 ? "bad" : ""}>{leader === -1 ? "none" : leader}</td>
-                  <td>{inSync.join(", ") || "none"}</td>
-                  <td class="warn">{behind.join(", ")}</td>
-                </tr>
-              ))}
-          </tbody>
-        </table>
+      <div class="line heading">
+        <h2>Unhealthy partitions</h2>
+        {internal.length > 0 && <InternalSwitch {...choice} />}
       </div>
+      {listed.length > 0 && (
+        <Table columns={["Partition", "State", "Leader", "In sync", "Out of sync"]}>
+          {listed
+            .slice(0, PROBLEMS_SHOWN_MAX)
+            .map(({ topic, partition, leader, inSync, rejectsWrites, behind = [] }) => (
+              <tr key={`${topic} ${partition}`}>
+                <td>
+                  <a data-row href={hrefOf("topics", topic, "partitions")} class="code">{`${topic}-${partition}`}</a>
+                </td>
+                <td class={rejectsWrites ? "bad" : "warn"}>{rejectsWrites ? "rejects writes" : "under-replicated"}</td>
+                <td class={leader === -1 ? "bad" : ""}>{leader === -1 ? "none" : leader}</td>
+                <td>{inSync.join(", ") || "none"}</td>
+                <td class="warn">{behind.join(", ")}</td>
+              </tr>
+            ))}
+        </Table>
+      )}
       {more > 0 && <p class="soft">{plural(more, "other")} not shown.</p>}
+      {!choice.isShown && internal.length > 0 && (
+        <p class={rejecting > 0 ? "bad" : "soft"}>
+          {plural(internal.length, "partition of an internal topic is", "partitions of internal topics are")} unhealthy
+          {rejecting > 0 && `, and ${plural(rejecting, "rejects", "reject")} writes`}.
+        </p>
+      )}
     </section>
   )
 }

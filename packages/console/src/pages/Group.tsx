@@ -1,10 +1,10 @@
 /** The page of one consumer group: its lag over time, its offsets and its members. */
 import { useState } from "preact/hooks"
 import { call, type Success } from "../api/Calls.ts"
-import { useAction, useCall } from "../api/Hooks.ts"
+import { useCall } from "../api/Hooks.ts"
 import { count, plural } from "../Format.ts"
 import { Chart, useHistory } from "../parts/Chart.tsx"
-import { Dialog } from "../parts/Dialog.tsx"
+import { Confirm } from "../parts/Dialog.tsx"
 import { Empty, Problem, Waiting } from "../parts/Notes.tsx"
 import { goTo, hrefOf } from "../Route.ts"
 import { ResetGroup } from "./ResetGroup.tsx"
@@ -132,24 +132,13 @@ function Members({ view: { members } }: { readonly view: GroupView }) {
 }
 
 function DeleteGroup({ group, onClose }: { readonly group: string; readonly onClose: () => void }) {
-  const { busy, error, run } = useAction()
-  const remove = () =>
-    run(async () => {
-      await call("DeleteGroup", { group })
-      goTo("groups")
-    })
+  const remove = async () => {
+    await call("DeleteGroup", { group })
+    goTo("groups")
+  }
   return (
-    <Dialog
-      title={`Delete ${group}`}
-      action="Delete"
-      isDangerous
-      busy={busy}
-      error={error}
-      ready
-      onAction={remove}
-      onClose={onClose}
-    >
-      <p>This deletes the group's committed offsets. Consumers that use this group id again will start from scratch.</p>
-    </Dialog>
+    <Confirm title={`Delete ${group}`} action="Delete" run={remove} onClose={onClose}>
+      This deletes the group's committed offsets. Consumers that use this group id again will start from scratch.
+    </Confirm>
   )
 }

@@ -4,7 +4,7 @@ import { call, type Payload, type Success } from "../api/Calls.ts"
 import { useAction, useCall } from "../api/Hooks.ts"
 import { count, plural } from "../Format.ts"
 import { Dialog } from "../parts/Dialog.tsx"
-import { Choice, Field } from "../parts/Fields.tsx"
+import { ChoiceField, Field } from "../parts/Fields.tsx"
 import { Problem } from "../parts/Notes.tsx"
 
 interface Props {
@@ -65,10 +65,7 @@ export function ResetGroup({ view, onDone, onClose }: Props) {
         </p>
       )}
       <div class="pair">
-        <div class="field">
-          <span>Reset to</span>
-          <Choice label="Reset to" value={kind} options={KINDS} onValue={choose} />
-        </div>
+        <ChoiceField label="Reset to" value={kind} options={KINDS} onValue={choose} />
         {kind === "time" && <Field label="Time" type="datetime-local" value={detail} onValue={setDetail} />}
         {kind === "offset" && <Field label="Offset" type="number" value={detail} onValue={setDetail} />}
         {kind === "shift" && <Field label="Records" type="number" value={detail} onValue={setDetail} hint="-100" />}

@@ -1,4 +1,4 @@
-/** The page of one topic: its records, partitions and configs. */
+/** The page of one topic: its records, consumers, partitions and configs. */
 import { useState } from "preact/hooks"
 import { call, type Success } from "../api/Calls.ts"
 import { useAction, useCall } from "../api/Hooks.ts"
@@ -8,11 +8,12 @@ import { Field } from "../parts/Fields.tsx"
 import { Problem, Waiting } from "../parts/Notes.tsx"
 import { goTo, hrefOf } from "../Route.ts"
 import { ConfigTable } from "./Configs.tsx"
+import { GroupList } from "./Groups.tsx"
 import { Produce } from "./Produce.tsx"
 import { Records } from "./Records.tsx"
 
 const POLL_MS = 2_000
-const TABS = ["records", "partitions", "configs"] as const
+const TABS = ["records", "consumers", "partitions", "configs"] as const
 
 type TopicView = Success<"Topic">
 
@@ -53,6 +54,7 @@ export function TopicPage({ topic, tab = "records" }: { readonly topic: string; 
         ))}
       </div>
       {tab === "records" && <Records topic={topic} partitions={value.partitions.length} />}
+      {tab === "consumers" && <GroupList topic={topic} />}
       {tab === "partitions" && <Partitions view={value} />}
       {tab === "configs" && <ConfigTable kind="topic" name={topic} />}
       {open === "produce" && (

@@ -1,21 +1,31 @@
 /** The topics page: a searchable list of topics, and a dialog to create one. */
-import { useState } from "preact/hooks"
+import { useMemo, useState } from "preact/hooks"
 import { call, type Payload } from "../api/Calls.ts"
 import { useAction, useCall } from "../api/Hooks.ts"
 import { bytes, count, plural } from "../Format.ts"
 import { Dialog } from "../parts/Dialog.tsx"
 import { Bar, Field, Search } from "../parts/Fields.tsx"
+import { InternalSwitch, isInternal, useInternalChoice } from "../parts/Internal.tsx"
 import { Empty, Problem, Waiting } from "../parts/Notes.tsx"
+import { More, PAGE_SIZE, Table } from "../parts/Table.tsx"
 import { goTo, hrefOf } from "../Route.ts"
 
 const POLL_MS = 5_000
-export const PAGE_SIZE = 200
+
+const COLUMNS = ["Topic", "Records", "Partitions", "Replicas", "Size on this node", "State"]
+
+const countText = (records: number | null | undefined): string => (typeof records === "number" ? count(records) : "–")
 
 export function TopicsPage() {
   const [search, setSearch] = useState("")
   const [limit, setLimit] = useState(PAGE_SIZE)
   const [isCreating, setCreating] = useState(false)
-  const { value, error } = useCall("Topics", { search, limit }, POLL_MS)
+  const internal = useInternalChoice()
+  const asked = { search, limit, hideInternal: !internal.isShown }
+  const { value, error } = useCall("Topics", asked, POLL_MS)
+  // The counts come from the partitions' leaders, so they are loaded by a separate call.
+  const counted = useCall("Topics", { ...asked, records: true }, POLL_MS).value?.topics
+  const recordsOf = useMemo(() => new Map(counted?.map(({ id, records }) => [id, records])), [counted])
   return (
     <>
       <header class="line">
@@ -26,7 +36,13 @@ export function TopicsPage() {
       </header>
       <Bar>
         <Search label="Search topics" value={search} onValue={setSearch} />
-        {value !== undefined && <span class="soft">{plural(value.topics.length + value.leftOut, "topic")}</span>}
+        <InternalSwitch {...internal} />
+        {value !== undefined && (
+          <span class="soft">
+            {plural(value.topics.length + value.leftOut, "topic")}
+            {(value.hidden ?? 0) > 0 && `, ${value.hidden} internal hidden`}
+          </span>
+        )}
       </Bar>
       <Problem error={error} />
       {value === undefined && error === undefined && <Waiting />}
@@ -38,36 +54,24 @@ export function TopicsPage() {
         </Empty>
       )}
       {value !== undefined && value.topics.length > 0 && (
-        <div class="wide">
-          <table>
-            <thead>
-              <tr>
-                <th>Topic</th>
-                <th class="number">Partitions</th>
-                <th class="number">Replicas</th>
-                <th class="number">Size on this node</th>
-                <th>State</th>
-              </tr>
-            </thead>
-            <tbody>
-              {value.topics.map((one) => (
-                <tr key={one.id}>
-                  <td>
-                    <a data-row href={hrefOf("topics", one.topic)} class={one.internal ? "code soft" : "code"}>
-                      {one.topic}
-                    </a>
-                  </td>
-                  <td class="number">{count(one.partitions)}</td>
-                  <td class="number">{one.replicationFactor}</td>
-                  <td class="number">{bytes(one.bytesHere)}</td>
-                  <State offline={one.offline} behind={one.underReplicated} />
-                </tr>
-              ))}
-            </tbody>
-          </table>
-        </div>
+        <Table columns={COLUMNS} numbers={COLUMNS.slice(1, -1)}>
+          {value.topics.map((one) => (
+            <tr key={one.id}>
+              <td>
+                <a data-row href={hrefOf("topics", one.topic)} class={isInternal(one.topic) ? "code soft" : "code"}>
+                  {one.topic}
+                </a>
+              </td>
+              <td class="number">{countText(recordsOf.get(one.id))}</td>
+              <td class="number">{count(one.partitions)}</td>
+              <td class="number">{one.replicationFactor}</td>
+              <td class="number">{bytes(one.bytesHere)}</td>
+              <State offline={one.offline} behind={one.underReplicated} />
+            </tr>
+          ))}
+        </Table>
       )}
-      {value !== undefined && value.leftOut > 0 && <More leftOut={value.leftOut} onMore={() => setLimit(limit * 5)} />}
+      <More leftOut={value?.leftOut ?? 0} onMore={() => setLimit(limit * 5)} />
       {isCreating && <NewTopic onClose={() => setCreating(false)} />}
     </>
   )
@@ -78,15 +82,6 @@ const State = ({ offline, behind }: { readonly offline: number; readonly behind:
   if (behind > 0) return <td class="warn">{count(behind)} under-replicated</td>
   return <td class="good">in sync</td>
 }
-
-export const More = ({ leftOut, onMore }: { readonly leftOut: number; readonly onMore: () => void }) => (
-  <p class="more">
-    {count(leftOut)} more. Search by name, or{" "}
-    <button type="button" onClick={onMore}>
-      show more
-    </button>
-  </p>
-)
 
 const configsOf = (text: string): Record<string, string> =>
   Object.fromEntries(

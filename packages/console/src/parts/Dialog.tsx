@@ -2,6 +2,7 @@
 import type { ComponentChildren } from "preact"
 import { useEffect, useRef } from "preact/hooks"
 import type { CallError } from "../api/Calls.ts"
+import { useAction } from "../api/Hooks.ts"
 import { Problem } from "./Notes.tsx"
 
 export interface DialogProps {
@@ -47,5 +48,24 @@ export function Dialog(props: DialogProps) {
         </footer>
       </form>
     </dialog>
+  )
+}
+
+interface ConfirmProps extends Pick<DialogProps, "title" | "action" | "onClose" | "children"> {
+  readonly run: () => Promise<unknown>
+}
+
+/** Asks before a destructive action, and closes when the action has succeeded. */
+export function Confirm({ run: act, children, ...props }: ConfirmProps) {
+  const { busy, error, run } = useAction()
+  const confirm = () =>
+    run(async () => {
+      await act()
+      props.onClose()
+    })
+  return (
+    <Dialog {...props} isDangerous busy={busy} error={error} ready onAction={confirm}>
+      <p>{children}</p>
+    </Dialog>
   )
 }

@@ -7,7 +7,7 @@ interface FieldProps {
   readonly value: string
   readonly onValue: (value: string) => void
   readonly hint?: string
-  readonly type?: "text" | "number" | "datetime-local"
+  readonly type?: "text" | "number" | "password" | "datetime-local"
   readonly rows?: number
   readonly isFirst?: boolean
   readonly disabled?: boolean
@@ -29,7 +29,12 @@ export function Field({
     <div class="field">
       <label for={id}>{label}</label>
       {rows === undefined ? (
-        <input {...common} type={type as "text"} onInput={(event) => onValue(event.currentTarget.value)} />
+        <input
+          {...common}
+          type={type as "text"}
+          autocomplete={type === "password" ? "new-password" : undefined}
+          onInput={(event) => onValue(event.currentTarget.value)}
+        />
       ) : (
         <textarea {...common} rows={rows} onInput={(event) => onValue(event.currentTarget.value)} />
       )}
@@ -69,6 +74,27 @@ export const Choice = <A extends string>({ label, value, options, onValue }: Cho
       </option>
     ))}
   </select>
+)
+
+/** A choice with a visible label, for dialogs. */
+export const ChoiceField = <A extends string>(props: ChoiceProps<A>) => (
+  <div class="field">
+    <span>{props.label}</span>
+    <Choice {...props} />
+  </div>
+)
+
+interface CheckProps {
+  readonly label: string
+  readonly value: boolean
+  readonly onValue: (value: boolean) => void
+}
+
+export const Check = ({ label, value, onValue }: CheckProps) => (
+  <label class="check">
+    <input type="checkbox" checked={value} onChange={(event) => onValue(event.currentTarget.checked)} />
+    {label}
+  </label>
 )
 
 export const Bar = ({ children }: { readonly children: ComponentChildren }) => <div class="bar">{children}</div>

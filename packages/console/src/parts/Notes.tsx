@@ -1,4 +1,4 @@
-/** Components for the loading, empty and error states of a page, and the admin key form. */
+/** Components for the loading, empty and error states of a page, labeled values, and the admin key form. */
 import type { ComponentChildren } from "preact"
 import { useState } from "preact/hooks"
 import { type CallError, storeKey } from "../api/Calls.ts"
@@ -59,4 +59,16 @@ export const Waiting = () => (
   <p class="empty waiting" aria-busy="true">
     Loading…
   </p>
+)
+
+/** A row of labeled values. */
+export const Facts = ({ facts }: { readonly facts: Readonly<Record<string, ComponentChildren>> }) => (
+  <dl class="facts">
+    {Object.entries(facts).map(([name, value]) => (
+      <div key={name}>
+        <dt>{name}</dt>
+        <dd>{value}</dd>
+      </div>
+    ))}
+  </dl>
 )

@@ -30,14 +30,19 @@ export const GroupSummary = Schema.Struct({
   lag: Schema.optional(Schema.Number)
 })
 
-/** Lists consumer groups, sorted by name. With `lag`, each group includes its total lag. */
+/**
+ * Lists consumer groups, sorted by name. With `lag`, each group includes its total lag. With `topic`, only that topic's
+ * consumers are listed, and the lag covers only that topic.
+ */
 export const Groups = Rpc.make("Groups", {
   payload: {
     /** A substring of the name. */
     search: Schema.optional(Schema.String),
     /** Default: 100. The result's `leftOut` counts the matches beyond the limit. */
     limit: Schema.optional(Schema.Int),
-    lag: Schema.optional(Schema.Boolean)
+    lag: Schema.optional(Schema.Boolean),
+    /** Lists only the groups that have committed an offset or are assigned a partition in this topic. */
+    topic: Schema.optional(Schema.String)
   },
   success: Schema.Struct({ groups: Schema.Array(GroupSummary), leftOut: Schema.Int }),
   error: RequestError

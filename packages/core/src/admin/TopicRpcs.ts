@@ -17,18 +17,30 @@ export const TopicSummary = Schema.Struct({
   /** The number of partitions without a leader. */
   offline: Schema.Int,
   /** The size of the topic's replicas on the node that responded. */
-  bytesHere: Schema.Number
+  bytesHere: Schema.Number,
+  /**
+   * The number of offsets between the start and the end of all partitions. Compaction and transaction markers make it
+   * an upper bound. Present only if requested, and null if a partition's leader does not respond.
+   */
+  records: Schema.optional(Schema.NullOr(Schema.Number))
 })
 
-/** Lists topics, sorted by name. */
+/** Lists topics, sorted by name. With `records`, each topic includes its record count. */
 export const Topics = Rpc.make("Topics", {
   payload: {
     /** A substring of the name. */
     search: Schema.optional(Schema.String),
     /** Default: 100. The result's `leftOut` counts the matches beyond the limit. */
-    limit: Schema.optional(Schema.Int)
+    limit: Schema.optional(Schema.Int),
+    /** Whether to omit Kafka's internal topics and `_schemas`. The result's `hidden` counts the omitted matches. */
+    hideInternal: Schema.optional(Schema.Boolean),
+    records: Schema.optional(Schema.Boolean)
   },
-  success: Schema.Struct({ topics: Schema.Array(TopicSummary), leftOut: Schema.Int }),
+  success: Schema.Struct({
+    topics: Schema.Array(TopicSummary),
+    leftOut: Schema.Int,
+    hidden: Schema.optional(Schema.Int)
+  }),
   error: InvalidInput
 })
 

@@ -7,6 +7,7 @@ import { Effect } from "effect"
 import * as GroupAdmin from "../client/kafka/GroupAdmin.ts"
 import { groupPositions, lagOf, planReset, type ResetTarget } from "../client/kafka/GroupPositions.ts"
 import { type InternalClient, pageOf, partitionsOf } from "./InternalClient.ts"
+import { consumersOf } from "./TopicUsage.ts"
 
 /** The number of groups whose lag is computed concurrently. Each group requests the end offsets of its partitions. */
 const CONCURRENCY = 4
@@ -21,23 +22,29 @@ const targetOf = (to: typeof ResetTo.Type): ResetTarget => {
 }
 
 export const groupHandlers = (kafka: InternalClient) => {
-  const lagOfGroup = (group: string) =>
+  const lagOfGroup = (group: string, topic: string | undefined) =>
     Effect.map(
       kafka.request((client) => groupPositions(client, group)),
-      ({ positions }) => positions.reduce((sum, position) => sum + (lagOf(position) ?? 0), 0)
+      ({ positions }) =>
+        positions
+          .filter((position) => topic === undefined || position.topic === topic)
+          .reduce((sum, position) => sum + (lagOf(position) ?? 0), 0)
     )
 
   return {
     Groups: (request: Input<"Groups">) =>
       Effect.gen(function* () {
-        const all = yield* kafka.request(GroupAdmin.listGroups)
+        const { topic } = request
+        const all = yield* kafka.request((client) =>
+          topic === undefined ? GroupAdmin.listGroups(client) : consumersOf(client, topic)
+        )
         const { page, leftOut } = pageOf(all, ({ groupId }) => groupId, request)
         const groups = yield* Effect.forEach(
           page,
           ({ groupId, groupType, groupState }) => {
             const summary = { group: groupId, type: groupType, state: groupState }
             return request.lag === true
-              ? Effect.map(lagOfGroup(groupId), (lag) => ({ ...summary, lag }))
+              ? Effect.map(lagOfGroup(groupId, topic), (lag) => ({ ...summary, lag }))
               : Effect.succeed(summary)
           },
           { concurrency: CONCURRENCY }

@@ -12,8 +12,14 @@ import { MetadataStore } from "../metadata/MetadataStore.ts"
 import { Partitions } from "../replication/Partitions.ts"
 import { textsOf } from "./ConfigHandlers.ts"
 import { type InternalClient, pageOf } from "./InternalClient.ts"
+import { recordCounts } from "./TopicUsage.ts"
 
 const CONCURRENCY = 16
+
+/** Kafka does not mark the schema registry's topic as internal, but it holds no user records either. */
+const isUserTopic = ({ name, internal }: TopicImage): boolean => !internal && name !== "_schemas"
+
+const nameOf = ({ name }: TopicImage): string => name
 
 const lacksReplicas = ({ isr, replicas, adding }: PartitionImage): boolean =>
   isr.length < replicas.length - adding.length
@@ -50,9 +56,16 @@ export const topicHandlers = Effect.fnUntraced(function* (kafka: InternalClient)
 
   return {
     Topics: (request: Input<"Topics">) =>
-      Effect.sync(() => {
-        const { page, leftOut } = pageOf(image().topics(), ({ name }) => name, request)
-        return { topics: page.map(summaryOf), leftOut }
+      Effect.gen(function* () {
+        const all = [...image().topics()]
+        const { hideInternal = false, search } = request
+        const { page, leftOut } = pageOf(hideInternal ? all.filter(isUserTopic) : all, nameOf, request)
+        const internal = all.filter((topic) => !isUserTopic(topic))
+        const hidden = hideInternal ? { hidden: pageOf(internal, nameOf, { search, limit: 0 }).leftOut } : {}
+        if (request.records !== true) return { topics: page.map(summaryOf), leftOut, ...hidden }
+        const counts = yield* recordCounts(kafka, page)
+        const topics = page.map((topic) => ({ ...summaryOf(topic), records: counts.get(topic.name) ?? null }))
+        return { topics, leftOut, ...hidden }
       }),
     Topic: ({ topic: name }: { readonly topic: string }) =>
       Effect.gen(function* () {

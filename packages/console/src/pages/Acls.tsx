@@ -1,0 +1,192 @@
+/** The ACLs page: a searchable list of ACLs, with dialogs to create and delete one. */
+import { useState } from "preact/hooks"
+import { call, type Payload, type Success } from "../api/Calls.ts"
+import { useAction, useCall } from "../api/Hooks.ts"
+import { plural } from "../Format.ts"
+import { Confirm, Dialog } from "../parts/Dialog.tsx"
+import { Bar, ChoiceField, Field, Search } from "../parts/Fields.tsx"
+import { Empty, Problem, Waiting } from "../parts/Notes.tsx"
+import { More, PAGE_SIZE, RowButton, Table } from "../parts/Table.tsx"
+
+const POLL_MS = 5_000
+/** The ACL of a subject is a topic ACL whose name has this prefix. */
+const SUBJECTS = "/subjects/"
+
+type Acl = Success<"Acls">[number]
+type AclAsked = Payload<"CreateAcls">["acls"][number]
+
+const resourceOf = ({ resourceType, resourceName }: Acl): readonly [type: string, name: string] =>
+  resourceType === "topic" && resourceName.startsWith(SUBJECTS)
+    ? ["subject", resourceName.slice(SUBJECTS.length)]
+    : [resourceType, resourceName]
+
+/** Describes an ACL in one line. The list is sorted and searched by this text. */
+const textOf = (acl: Acl): string =>
+  `${acl.principal} ${acl.permission} ${acl.operation} on ${resourceOf(acl).join(" ")} (${acl.patternType}) from ${acl.host}`
+
+export function AclsPage({ principal = "" }: { readonly principal?: string | undefined }) {
+  const { value, error, refresh } = useCall("Acls", {}, POLL_MS)
+  const [search, setSearch] = useState(principal)
+  const [limit, setLimit] = useState(PAGE_SIZE)
+  const [open, setOpen] = useState<"new" | Acl | undefined>(undefined)
+  const found = value
+    ?.map((acl) => [textOf(acl), acl] as const)
+    .filter(([text]) => text.toLowerCase().includes(search.toLowerCase()))
+    .sort(([a], [b]) => (a < b ? -1 : 1))
+  const close = () => {
+    setOpen(undefined)
+    refresh()
+  }
+  return (
+    <>
+      <header class="line">
+        <h1>ACLs</h1>
+        <button type="button" class="main" disabled={value === undefined} onClick={() => setOpen("new")}>
+          New ACL
+        </button>
+      </header>
+      {error?.code === "SECURITY_DISABLED" ? (
+        <Empty>
+          This cluster has no authorizer, so every client may do everything. To use ACLs, start each node with the
+          broker config <code>authorizer.class.name=standard</code>.
+        </Empty>
+      ) : (
+        <>
+          <Bar>
+            <Search label="Search ACLs" value={search} onValue={setSearch} />
+            {found !== undefined && <span class="soft">{plural(found.length, "ACL")}</span>}
+          </Bar>
+          <Problem error={error} />
+        </>
+      )}
+      {found === undefined && error === undefined && <Waiting />}
+      {found?.length === 0 && <Empty>{search === "" ? "No ACLs yet." : `No ACL contains “${search}”.`}</Empty>}
+      {found !== undefined && found.length > 0 && (
+        <Table columns={["Principal", "Permission", "Operation", "Resource", "Name", "Pattern", "Host", ""]}>
+          {found.slice(0, limit).map(([text, acl]) => (
+            <AclRow key={text} acl={acl} onDelete={() => setOpen(acl)} />
+          ))}
+        </Table>
+      )}
+      <More leftOut={(found?.length ?? 0) - limit} onMore={() => setLimit(limit * 5)} />
+      {open === "new" && <NewAcl onClose={close} />}
+      {typeof open === "object" && <DeleteAcl acl={open} onClose={close} />}
+    </>
+  )
+}
+
+const AclRow = ({ acl, onDelete }: { readonly acl: Acl; readonly onDelete: () => void }) => (
+  <tr>
+    <td class="code name">{acl.principal}</td>
+    <td class={acl.permission === "deny" ? "bad" : "good"}>{acl.permission}</td>
+    <td>{acl.operation}</td>
+    <td>{resourceOf(acl)[0]}</td>
+    <td class="code name">{resourceOf(acl)[1]}</td>
+    <td>{acl.patternType}</td>
+    <td class="code">{acl.host}</td>
+    <td class="actions">
+      <RowButton text="Delete" label={`Delete ${textOf(acl)}`} onClick={onDelete} />
+    </td>
+  </tr>
+)
+
+const DeleteAcl = ({ acl, onClose }: { readonly acl: Acl; readonly onClose: () => void }) => (
+  // The page and the node are of the same release, so the node accepts the names that it has returned.
+  <Confirm
+    title="Delete ACL"
+    action="Delete"
+    run={() => call("DeleteAcls", { acls: [acl as AclAsked] })}
+    onClose={onClose}
+  >
+    <span class="code">{textOf(acl)}</span>
+  </Confirm>
+)
+
+const OPERATIONS = {
+  topic: ["read", "write", "create", "delete", "alter", "describe", "describe-configs", "alter-configs", "all"],
+  group: ["read", "delete", "describe", "describe-configs", "alter-configs", "all"],
+  subject: ["read", "write", "delete", "describe", "describe-configs", "alter-configs", "all"],
+  "transactional-id": ["write", "describe", "all"],
+  cluster: [
+    "describe",
+    "create",
+    "alter",
+    "describe-configs",
+    "alter-configs",
+    "cluster-action",
+    "idempotent-write",
+    "all"
+  ]
+} as const satisfies Record<string, ReadonlyArray<AclAsked["operation"]>>
+
+type Resource = keyof typeof OPERATIONS
+type Pattern = "literal" | "prefixed"
+
+const optionsOf = <A extends string>(values: ReadonlyArray<A>) => values.map((value) => [value, value] as const)
+
+function patternOf(resource: Resource, name: string, patternType: Pattern) {
+  if (resource === "cluster") return { resourceType: resource, resourceName: "kafka-cluster" }
+  if (resource !== "subject") return { resourceType: resource, resourceName: name, patternType }
+  // The literal `*` is a wildcard only as a whole name, so all subjects are the empty prefix.
+  return name === "*" && patternType === "literal"
+    ? ({ resourceType: "topic", resourceName: SUBJECTS, patternType: "prefixed" } as const)
+    : ({ resourceType: "topic", resourceName: SUBJECTS + name, patternType } as const)
+}
+
+function NewAcl({ onClose }: { readonly onClose: () => void }) {
+  const [principal, setPrincipal] = useState("")
+  const [host, setHost] = useState("*")
+  const [resource, setResource] = useState<Resource>("topic")
+  const [name, setName] = useState("")
+  const [pattern, setPattern] = useState<Pattern>("literal")
+  const [permission, setPermission] = useState<"allow" | "deny">("allow")
+  const [operation, setOperation] = useState<AclAsked["operation"]>("read")
+  const { busy, error, run } = useAction()
+  const create = () =>
+    run(async () => {
+      const acl = { principal, host, permission, operation, ...patternOf(resource, name, pattern) }
+      await call("CreateAcls", { acls: [acl] })
+      onClose()
+    })
+  const choose = (next: Resource) => {
+    setResource(next)
+    if (!OPERATIONS[next].some((one) => one === operation)) setOperation(OPERATIONS[next][0])
+  }
+  const resources = optionsOf(Object.keys(OPERATIONS) as Array<Resource>)
+  const operations = optionsOf<AclAsked["operation"]>(OPERATIONS[resource])
+  return (
+    <Dialog
+      title="New ACL"
+      action="Create"
+      busy={busy}
+      error={error}
+      ready={principal !== "" && (name !== "" || resource === "cluster")}
+      onAction={create}
+      onClose={onClose}
+    >
+      <div class="pair">
+        <Field label="Principal" value={principal} onValue={setPrincipal} hint="User:alice" isFirst />
+        <Field label="Host" value={host} onValue={setHost} />
+        <ChoiceField label="Resource" value={resource} options={resources} onValue={choose} />
+        <ChoiceField label="Operation" value={operation} options={operations} onValue={setOperation} />
+        {resource !== "cluster" && (
+          <>
+            <Field label="Name" value={name} onValue={setName} hint="* for all" />
+            <ChoiceField
+              label="Pattern"
+              value={pattern}
+              options={optionsOf<Pattern>(["literal", "prefixed"])}
+              onValue={setPattern}
+            />
+          </>
+        )}
+        <ChoiceField
+          label="Permission"
+          value={permission}
+          options={optionsOf(["allow", "deny"] as const)}
+          onValue={setPermission}
+        />
+      </div>
+    </Dialog>
+  )
+}

@@ -1,0 +1,69 @@
+/** Shows text or bytes of any length, one page at a time, and copies or downloads them. */
+import { useState } from "preact/hooks"
+import { CallError } from "../api/Calls.ts"
+import { count } from "../Format.ts"
+import { hexDump, withVisibleControls } from "../text/Bytes.ts"
+
+/** A browser takes seconds to lay out a few megabytes of text. */
+const PAGE_CHARACTERS = 250_000
+const PAGE_BYTES = 64 * 1024
+/** How long a download's URL stays valid. The browser does not report when it has read the data. */
+const DOWNLOAD_MS = 60_000
+
+/** Moves a page boundary out of the middle of a surrogate pair. */
+const boundary = (text: string, at: number): number => ((text.codePointAt(at - 1) ?? 0) > 0xffff ? at + 1 : at)
+
+function pageOf(content: string | Uint8Array, start: number, end: number): string {
+  if (typeof content !== "string") return hexDump(content.subarray(start, end), start)
+  return withVisibleControls(content.slice(boundary(content, start), boundary(content, end)))
+}
+
+/** Bytes are shown as a hex dump. */
+export function LongText({ content }: { readonly content: string | Uint8Array }) {
+  const [chosen, setPage] = useState(0)
+  const size = typeof content === "string" ? PAGE_CHARACTERS : PAGE_BYTES
+  const pages = Math.max(1, Math.ceil(content.length / size))
+  const page = Math.min(chosen, pages - 1)
+  const turn = (text: string, to: number) => (
+    <button type="button" disabled={to === page || to < 0 || to >= pages} onClick={() => setPage(to)}>
+      {text}
+    </button>
+  )
+  return (
+    <>
+      <pre key={page} class={typeof content === "string" ? "text" : "text hex"}>
+        {pageOf(content, page * size, (page + 1) * size)}
+      </pre>
+      {pages > 1 && (
+        <p class="tools">
+          <span class="soft">{`Page ${count(page + 1)} of ${count(pages)}`}</span>
+          {turn("First", 0)}
+          {turn("Previous", page - 1)}
+          {turn("Next", page + 1)}
+          {turn("Last", pages - 1)}
+        </p>
+      )}
+    </>
+  )
+}
+
+export function download(name: string, parts: ReadonlyArray<BlobPart>): void {
+  const link = document.createElement("a")
+  link.href = URL.createObjectURL(new Blob([...parts], { type: "application/octet-stream" }))
+  link.download = name
+  link.click()
+  window.setTimeout(() => URL.revokeObjectURL(link.href), DOWNLOAD_MS)
+}
+
+export async function copy(text: string): Promise<void> {
+  if (window.isSecureContext) return navigator.clipboard.writeText(text)
+  // A page that is served over plain HTTP from another host has only the older API.
+  const fill = (event: ClipboardEvent) => {
+    event.clipboardData?.setData("text/plain", text)
+    event.preventDefault()
+  }
+  document.addEventListener("copy", fill)
+  const isCopied = document.execCommand("copy")
+  document.removeEventListener("copy", fill)
+  if (!isCopied) throw new CallError("Defect", "The browser did not allow copying. Use Download instead.")
+}

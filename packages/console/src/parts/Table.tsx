@@ -1,0 +1,46 @@
+/** A table that scrolls horizontally on a narrow screen, and the footer of a list that has more rows. */
+import type { ComponentChildren } from "preact"
+import { count } from "../Format.ts"
+
+export const PAGE_SIZE = 200
+
+interface TableProps {
+  readonly columns: ReadonlyArray<string>
+  /** The columns that hold numbers, and are aligned right. */
+  readonly numbers?: ReadonlyArray<string>
+  readonly children: ComponentChildren
+}
+
+export const Table = ({ columns, numbers = [], children }: TableProps) => (
+  <div class="wide">
+    <table>
+      <thead>
+        <tr>
+          {columns.map((column) => (
+            <th key={column} class={numbers.includes(column) ? "number" : undefined}>
+              {column}
+            </th>
+          ))}
+        </tr>
+      </thead>
+      <tbody>{children}</tbody>
+    </table>
+  </div>
+)
+
+export const More = ({ leftOut, onMore }: { readonly leftOut: number; readonly onMore: () => void }) =>
+  leftOut <= 0 ? null : (
+    <p class="more">
+      {count(leftOut)} more. Search by name, or{" "}
+      <button type="button" onClick={onMore}>
+        show more
+      </button>
+    </p>
+  )
+
+/** A button in a table row. `label` names the row for screen readers. */
+export const RowButton = (props: { readonly text: string; readonly label: string; readonly onClick: () => void }) => (
+  <button type="button" data-row aria-label={props.label} onClick={props.onClick}>
+    {props.text}
+  </button>
+)
