@@ -1,6 +1,10 @@
 /** A headless browser for tests, if the host has one. */
 import { existsSync } from "node:fs"
-import { type Browser, chromium, type Page } from "playwright-core"
+import { readFile } from "node:fs/promises"
+import type { RunningNode } from "@chronik-effect/server/observe/StartReport.ts"
+import { type Browser, chromium, type Locator, type Page } from "playwright-core"
+import { expect } from "vitest"
+import { call } from "../../packages/server/test/admin/Node.ts"
 
 const PROGRAM = ["/usr/bin/chromium", "/usr/bin/chromium-browser", "/usr/bin/google-chrome"].find(existsSync)
 
@@ -29,4 +33,49 @@ export async function openPage(browser: Browser, url: string): Promise<WatchedPa
   page.on("request", (request) => requestedUrls.push(request.url()))
   await page.goto(url)
   return { page, errors, requestedUrls }
+}
+
+/** Text that would add elements to the page and change its title if the console rendered it as HTML. */
+export const MARKUP = '<img src="/x" onerror="document.title = 1"><b>bold</b>'
+
+export const urlOf = (node: RunningNode): string => `http://localhost:${node.report.admin!.port}/`
+
+/** A node, and a browser tab with its console. Many tests share one, because a new tab takes a second. */
+export class Session {
+  readonly node: RunningNode
+  readonly page: Page
+  readonly errors: ReadonlyArray<string>
+
+  constructor(node: RunningNode, { page, errors }: WatchedPage) {
+    this.node = node
+    this.page = page
+    this.errors = errors
+  }
+
+  /** Makes an admin call that must succeed. */
+  async call<A = unknown>(tag: string, payload: unknown): Promise<A> {
+    const response = await call(this.node, tag, payload)
+    expect(response.status, response.text).toBe(200)
+    return response.json as A
+  }
+
+  async open(...route: ReadonlyArray<string | number>): Promise<Page> {
+    await this.page.goto(`${urlOf(this.node)}#/${route.map((part) => encodeURIComponent(part)).join("/")}`)
+    return this.page
+  }
+
+  /** Clicks a button, and returns the file that the browser downloads. */
+  async download(button: Locator): Promise<Buffer> {
+    const [file] = await Promise.all([this.page.waitForEvent("download"), button.click()])
+    return readFile(await file.path())
+  }
+
+  /** Waits until the elements have exactly these texts. */
+  async expectTexts(selector: string, texts: ReadonlyArray<unknown>): Promise<void> {
+    await expect.poll(() => this.page.locator(selector).allTextContents()).toEqual(texts)
+  }
+
+  async expectNoMarkup(): Promise<void> {
+    expect([await this.page.locator("img, b").count(), await this.page.title()]).toEqual([0, "chronik-effect"])
+  }
 }

@@ -4,14 +4,14 @@ import type { AddressInfo } from "node:net"
 import type { RunningNode } from "@chronik-effect/server/observe/StartReport.ts"
 import { Kafka, logLevel } from "kafkajs"
 import type { Browser, Route } from "playwright-core"
-import { afterAll, beforeAll, describe, expect, it } from "vitest"
+import { afterAll, afterEach, beforeAll, describe, expect, it } from "vitest"
 import { ANY_PORT, startNode } from "../../packages/server/test/admin/Node.ts"
-import { hasBrowser, openBrowser, openPage } from "./Browser.ts"
+import { accessCases } from "./AccessCases.ts"
+import { hasBrowser, MARKUP, openBrowser, openPage, Session, urlOf } from "./Browser.ts"
+import { recordCases } from "./RecordCases.ts"
+import { schemaCases } from "./SchemaCases.ts"
 
 const KEY = "s3cret"
-const MARKUP = '<img src="/x" onerror="document.title = 1"><b>bold</b>'
-
-const urlOf = (node: RunningNode): string => `http://localhost:${node.report.admin!.port}/`
 
 /** Consumes a whole topic, and then leaves the group. */
 async function consume(node: RunningNode, groupId: string, topic: string, records: number): Promise<void> {
@@ -107,6 +107,47 @@ describe.skipIf(!hasBrowser)("the console", { timeout: 120_000 }, () => {
       await page.locator("main :is(td, .fiber)").first().waitFor()
     }
     expect(errors).toEqual([])
+  })
+
+  it("explains what to do on a node without a schema registry or an authorizer", async () => {
+    const session = new Session(node, await openPage(browser, urlOf(node)))
+    const framed = { value: "AAAAAAcCYQ==", base64: ["value"], partition: 0 }
+    await session.call("Produce", { topic: "orders", records: [framed] })
+    const page = await session.open("schemas")
+    await page.getByText("chronik-effect serve --schema-registry").waitFor()
+    await page.keyboard.press("9")
+    await page.getByText("authorizer.class.name=standard").waitFor()
+    await session.open("topics", "orders")
+    await page.getByRole("button", { name: "00 00 00 00 07 02 61" }).click()
+    await page.getByText("The value may use schema 7, but this node has no schema registry.").waitFor()
+    await page.close()
+  })
+
+  describe("with a schema registry and an authorizer", () => {
+    let session: Session
+    beforeAll(async () => {
+      const broker = new Map([
+        ["authorizer.class.name", "standard"],
+        ["super.users", "User:ANONYMOUS"],
+        // Without verification, a producer can start a transaction that its coordinator does not know.
+        ["transaction.partition.verification.enable", "false"]
+      ])
+      const full = await startNode({ admin: ANY_PORT, broker })
+      session = new Session(full, await openPage(browser, urlOf(full)))
+      await session.page.context().grantPermissions(["clipboard-read", "clipboard-write"])
+    })
+    afterEach(async () => {
+      // Chromium logs each rejected call, and the tests check those in the page.
+      expect(session.errors.filter((error) => !error.includes("status of 400"))).toEqual([])
+      await session.expectNoMarkup()
+    })
+    afterAll(async () => {
+      await session?.page.close()
+      await session?.node.close()
+    })
+    recordCases(() => session)
+    schemaCases(() => session)
+    accessCases(() => session)
   })
 
   it("does not show the previous filter's requests while it loads the new ones", async () => {

@@ -16,9 +16,18 @@ it.skipIf(!hasBrowser)("isolates, pauses, kills and starts a node", { timeout: P
       page.getByRole("row", { name: `${node} 127.0.0.1:${cluster.port + node - 1} ${text}` }).waitFor()
     const press = (name: string) => page.getByRole("button", { name }).click()
     for (const node of [1, 2, 3]) await state(node, "up")
+    for (const topic of ["orders", "_schemas"]) {
+      const data = { topic, partitions: 1, replicationFactor: 3 }
+      expect((await page.request.post(`${page.url()}api/CreateTopic`, { data })).status()).toBe(200)
+    }
     await press("Isolate node 2")
     await state(2, "down")
     await page.getByRole("heading", { name: "Node 2 has a problem: no-controller" }).waitFor()
+    await page.getByRole("link", { name: "orders-0" }).waitFor()
+    await page.getByText("1 partition of an internal topic is unhealthy").waitFor()
+    expect(await page.getByRole("link", { name: "_schemas-0" }).count()).toBe(0)
+    await page.getByLabel("Show internal topics").check()
+    await page.getByRole("link", { name: "_schemas-0" }).waitFor()
     await press("Reconnect node 2")
     await state(2, "up")
     await press("Pause node 3")

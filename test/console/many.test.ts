@@ -7,7 +7,7 @@ import { Kafka, logLevel } from "kafkajs"
 import type { Page } from "playwright-core"
 import { expect, it } from "vitest"
 import { ANY_PORT, startNode } from "../../packages/server/test/admin/Node.ts"
-import { hasBrowser, openBrowser, openPage } from "./Browser.ts"
+import { hasBrowser, openBrowser, openPage, urlOf } from "./Browser.ts"
 
 const MANY = 10_000
 const ROWS_MAX = 500
@@ -45,10 +45,13 @@ it.skipIf(!hasBrowser)("opens and searches among 10,000 topics and 10,000 groups
   const browser = await openBrowser()
   try {
     await fill(node)
-    const { page } = await openPage(browser, `http://localhost:${node.report.admin!.port}/`)
+    const { page } = await openPage(browser, urlOf(node))
     await page.getByText("10,001 topics").waitFor()
     await openAndSearch(page, "2", "topic-00001", "topic-09999")
+    await page.getByRole("row", { name: "topic-09999 0 1 1" }).waitFor()
     await openAndSearch(page, "3", "group-00001", "group-09999")
+    await page.goto(`${urlOf(node)}#/topics/topic-00000/consumers`)
+    await page.getByText("10,000 groups").waitFor()
   } finally {
     await browser.close()
     await node.close()

@@ -16,6 +16,7 @@ import { TransactionPage, TransactionsPage } from "./pages/Transactions.tsx"
 import { UsersPage } from "./pages/Users.tsx"
 import { KeyForm, Problem } from "./parts/Notes.tsx"
 import { goTo, hrefOf, type Route, useRoute } from "./Route.ts"
+import { SchemasPage } from "./schemas/Schemas.tsx"
 import { applyTheme, nextTheme, type Theme, themeOf } from "./Theme.ts"
 
 const PAGES = [
@@ -50,6 +51,7 @@ function Page({ place }: { readonly place: Route }) {
   if (page === "requests") return <RequestsPage />
   if (page === "fibers") return <FibersPage />
   if (page === "configs") return <ConfigsPage />
+  if (page === "schemas") return <SchemasPage place={place.slice(1)} />
   if (page === "users") return <UsersPage />
   if (page === "acls") return <AclsPage key={name} principal={name} />
   if (page === "transactions") {

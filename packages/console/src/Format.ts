@@ -30,14 +30,13 @@ export function formatDuration(ms: number): string {
 
 const twoDigits = (value: number): string => String(value).padStart(2, "0")
 
+export const isToday = (atMs: number): boolean => new Date(atMs).toDateString() === new Date().toDateString()
+
 /** Formats a time of day, with the date unless it is today. */
 export function formatTime(atMs: number, withMs = false): string {
   if (atMs < 0) return "no timestamp"
   const at = new Date(atMs)
   const time = `${twoDigits(at.getHours())}:${twoDigits(at.getMinutes())}:${twoDigits(at.getSeconds())}`
-  const day =
-    at.toDateString() === new Date().toDateString()
-      ? ""
-      : `${at.getFullYear()}-${twoDigits(at.getMonth() + 1)}-${twoDigits(at.getDate())} `
+  const day = isToday(atMs) ? "" : `${at.getFullYear()}-${twoDigits(at.getMonth() + 1)}-${twoDigits(at.getDate())} `
   return `${day}${time}${withMs ? `.${String(at.getMilliseconds()).padStart(3, "0")}` : ""}`
 }

@@ -93,7 +93,9 @@ export async function follow<T extends StreamTag>(
     while (true) {
       const { done, value } = await reader.read()
       if (done) return
-      const lines = (rest + value).split("\n")
+      // Only the new text is split, because one line may be many megabytes long.
+      const lines = value.split("\n")
+      lines[0] = rest + lines[0]
       rest = lines.pop()!
       const { items, failed } = parseLines(lines)
       if (items.length > 0) onItems(items as ReadonlyArray<Item<T>>)

@@ -90,11 +90,11 @@ export function useStream<T extends StreamTag>(
   const waiting = useRef<Array<Item<T>>>([])
   const text = JSON.stringify(payload)
   useEffect(() => {
+    waiting.current = []
+    setFollowed({ items: [], state: "open", error: undefined })
     if (payload === undefined) return
     const controller = new AbortController()
     let renderTimer: number | undefined
-    waiting.current = []
-    setFollowed({ items: [], state: "open", error: undefined })
     // Rendering is batched, however fast values arrive.
     const draw = () => {
       renderTimer = undefined

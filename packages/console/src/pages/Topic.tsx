@@ -7,10 +7,10 @@ import { Dialog } from "../parts/Dialog.tsx"
 import { Field } from "../parts/Fields.tsx"
 import { Problem, Waiting } from "../parts/Notes.tsx"
 import { goTo, hrefOf } from "../Route.ts"
+import { Produce } from "../records/Produce.tsx"
+import { Records } from "../records/Records.tsx"
 import { ConfigTable } from "./Configs.tsx"
 import { GroupList } from "./Groups.tsx"
-import { Produce } from "./Produce.tsx"
-import { Records } from "./Records.tsx"
 
 const POLL_MS = 2_000
 const TABS = ["records", "consumers", "partitions", "configs"] as const

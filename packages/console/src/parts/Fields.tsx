@@ -9,6 +9,8 @@ interface FieldProps {
   readonly hint?: string
   readonly type?: "text" | "number" | "password" | "datetime-local"
   readonly rows?: number
+  /** The id of a `datalist` with suggestions. */
+  readonly list?: string
   readonly isFirst?: boolean
   readonly disabled?: boolean
 }
@@ -20,6 +22,7 @@ export function Field({
   hint = "",
   type = "text",
   rows,
+  list,
   isFirst = false,
   disabled = false
 }: FieldProps) {
@@ -31,6 +34,7 @@ export function Field({
       {rows === undefined ? (
         <input
           {...common}
+          list={list}
           type={type as "text"}
           autocomplete={type === "password" ? "new-password" : undefined}
           onInput={(event) => onValue(event.currentTarget.value)}

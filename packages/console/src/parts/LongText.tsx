@@ -1,8 +1,9 @@
 /** Shows text or bytes of any length, one page at a time, and copies or downloads them. */
 import { useState } from "preact/hooks"
 import { CallError } from "../api/Calls.ts"
-import { count } from "../Format.ts"
+import { useAction } from "../api/Hooks.ts"
 import { hexDump, withVisibleControls } from "../text/Bytes.ts"
+import { Pager } from "./Table.tsx"
 
 /** A browser takes seconds to lay out a few megabytes of text. */
 const PAGE_CHARACTERS = 250_000
@@ -24,25 +25,12 @@ export function LongText({ content }: { readonly content: string | Uint8Array })
   const size = typeof content === "string" ? PAGE_CHARACTERS : PAGE_BYTES
   const pages = Math.max(1, Math.ceil(content.length / size))
   const page = Math.min(chosen, pages - 1)
-  const turn = (text: string, to: number) => (
-    <button type="button" disabled={to === page || to < 0 || to >= pages} onClick={() => setPage(to)}>
-      {text}
-    </button>
-  )
   return (
     <>
       <pre key={page} class={typeof content === "string" ? "text" : "text hex"}>
         {pageOf(content, page * size, (page + 1) * size)}
       </pre>
-      {pages > 1 && (
-        <p class="tools">
-          <span class="soft">{`Page ${count(page + 1)} of ${count(pages)}`}</span>
-          {turn("First", 0)}
-          {turn("Previous", page - 1)}
-          {turn("Next", page + 1)}
-          {turn("Last", pages - 1)}
-        </p>
-      )}
+      <Pager page={page} pages={pages} onPage={setPage} />
     </>
   )
 }
@@ -55,7 +43,7 @@ export function download(name: string, parts: ReadonlyArray<BlobPart>): void {
   window.setTimeout(() => URL.revokeObjectURL(link.href), DOWNLOAD_MS)
 }
 
-export async function copy(text: string): Promise<void> {
+async function copy(text: string): Promise<void> {
   if (window.isSecureContext) return navigator.clipboard.writeText(text)
   // A page that is served over plain HTTP from another host has only the older API.
   const fill = (event: ClipboardEvent) => {
@@ -66,4 +54,24 @@ export async function copy(text: string): Promise<void> {
   const isCopied = document.execCommand("copy")
   document.removeEventListener("copy", fill)
   if (!isCopied) throw new CallError("Defect", "The browser did not allow copying. Use Download instead.")
+}
+
+export function CopyButton({ text }: { readonly text: () => string }) {
+  const [isCopied, setCopied] = useState(false)
+  const { error, run } = useAction()
+  const press = () =>
+    run(async () => {
+      await copy(text())
+      setCopied(true)
+    })
+  return (
+    <>
+      <span role="status" class={error === undefined ? "good" : "bad"}>
+        {error?.message ?? (isCopied ? "Copied" : "")}
+      </span>
+      <button type="button" onClick={press} onBlur={() => setCopied(false)}>
+        Copy
+      </button>
+    </>
+  )
 }

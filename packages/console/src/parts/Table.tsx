@@ -1,4 +1,4 @@
-/** A table that scrolls horizontally on a narrow screen, and the footer of a list that has more rows. */
+/** A table that scrolls horizontally on a narrow screen, and the controls of a list that has more rows. */
 import type { ComponentChildren } from "preact"
 import { count } from "../Format.ts"
 
@@ -44,3 +44,28 @@ export const RowButton = (props: { readonly text: string; readonly label: string
     {props.text}
   </button>
 )
+
+interface PagerProps {
+  /** From 0. */
+  readonly page: number
+  readonly pages: number
+  readonly onPage: (page: number) => void
+}
+
+export function Pager({ page, pages, onPage }: PagerProps) {
+  if (pages <= 1 && page === 0) return null
+  const turn = (text: string, to: number) => (
+    <button type="button" disabled={to === page || to < 0 || to >= pages} onClick={() => onPage(to)}>
+      {text}
+    </button>
+  )
+  return (
+    <p class="tools">
+      <span class="soft">{`Page ${count(page + 1)} of ${count(pages)}`}</span>
+      {turn("First", 0)}
+      {turn("Previous", page - 1)}
+      {turn("Next", page + 1)}
+      {turn("Last", pages - 1)}
+    </p>
+  )
+}

@@ -1,0 +1,89 @@
+/** The dialog that exports records to a file. The browser builds the file in memory, so an export has limits. */
+import { useEffect, useState } from "preact/hooks"
+import { follow, type Payload } from "../api/Calls.ts"
+import { useAction } from "../api/Hooks.ts"
+import { bytes, count, plural } from "../Format.ts"
+import { Dialog } from "../parts/Dialog.tsx"
+import { ChoiceField } from "../parts/Fields.tsx"
+import { download } from "../parts/LongText.tsx"
+import type { Decoders, RecordItem } from "./Decoders.ts"
+import { type ExportFormat, FORMATS } from "./RecordLines.ts"
+import { UNLIMITED_BYTES, wholeRecord } from "./WholeRecord.ts"
+
+const RECORDS_MAX = 10_000
+const BYTES_MAX = 100_000_000
+
+interface Props {
+  readonly payload: Payload<"Records">
+  /** In live mode, the listed records, oldest first. They are exported instead of the payload's endless stream. */
+  readonly listed: ReadonlyArray<RecordItem> | undefined
+  readonly decoders: Decoders
+  readonly onClose: () => void
+}
+
+/** Reads whole records, and returns their lines. `isCut` means that more records match than the limits allow. */
+async function readLines({ payload, listed, decoders }: Props, format: ExportFormat, closed: AbortSignal) {
+  const full = new AbortController()
+  const signal = AbortSignal.any([closed, full.signal])
+  const encoder = new TextEncoder()
+  const lines: Array<Uint8Array<ArrayBuffer>> = []
+  let size = 0
+  const add = (records: ReadonlyArray<RecordItem>) => {
+    for (const record of records) {
+      if (lines.length === RECORDS_MAX || size >= BYTES_MAX) return full.abort()
+      lines.push(encoder.encode(format.lineOf(record, decoders)))
+      size += lines.at(-1)!.length
+    }
+  }
+  if (listed === undefined) {
+    await follow("Records", { ...payload, limit: RECORDS_MAX + 1, valueBytesMax: UNLIMITED_BYTES }, add, signal)
+  }
+  for (const record of listed ?? []) if (!signal.aborted) add([await wholeRecord(record, signal)])
+  return { lines, isCut: full.signal.aborted }
+}
+
+const NAMES = Object.keys(FORMATS) as Array<keyof typeof FORMATS>
+const OPTIONS = NAMES.map((name) => [name, FORMATS[name].title] as const)
+
+export function Export(props: Props) {
+  const [name, setName] = useState<keyof typeof FORMATS>("decoded")
+  const [done, setDone] = useState<{ records: number; isCut: boolean } | undefined>(undefined)
+  const [closed] = useState(() => new AbortController())
+  useEffect(() => () => closed.abort(), [closed])
+  const { busy, error, run } = useAction()
+  const format = FORMATS[name]
+  const { topic } = props.payload
+  const save = () =>
+    run(async () => {
+      setDone(undefined)
+      const { lines, isCut } = await readLines(props, format, closed.signal)
+      if (closed.signal.aborted) return
+      download(`${topic}.${format.extension}`, [format.start, ...lines])
+      setDone({ records: lines.length, isCut })
+    })
+  return (
+    <Dialog
+      title={`Export ${topic}`}
+      action="Export"
+      busy={busy}
+      error={error}
+      ready
+      onAction={save}
+      onClose={props.onClose}
+    >
+      <p>
+        {props.listed === undefined
+          ? "Exports the records that match the search, from the start position on."
+          : `Exports the ${plural(props.listed.length, "record")} in the list. To export more, choose a start position.`}{" "}
+        An export stops at {count(RECORDS_MAX)} records or {bytes(BYTES_MAX)}. Values are never truncated.
+      </p>
+      <ChoiceField label="Format" value={name} options={OPTIONS} onValue={setName} />
+      <p class="soft">{format.description}</p>
+      <p class={done?.isCut ? "warn" : "good"} role="status">
+        {busy && "Reading…"}
+        {done !== undefined && `Exported ${plural(done.records, "record")}.`}
+        {done?.isCut && " The export reached its limit. Use the command “consume --json” for all records."}
+      </p>
+    </Dialog>
+  )
+}

@@ -1,0 +1,142 @@
+/** The dialog for producing a record. It stays open for the next record. */
+import { useId, useState } from "preact/hooks"
+import { call } from "../api/Calls.ts"
+import { useAction, useCall } from "../api/Hooks.ts"
+import { Dialog } from "../parts/Dialog.tsx"
+import { Check, Field } from "../parts/Fields.tsx"
+
+interface Props {
+  readonly topic: string
+  readonly partitions: number
+  readonly onClose: () => void
+}
+
+const headersOf = (text: string) =>
+  text
+    .split("\n")
+    .filter((line) => line.trim() !== "")
+    .map((line) => {
+      const at = line.indexOf(":")
+      return at === -1
+        ? { name: line.trim(), value: null }
+        : { name: line.slice(0, at).trim(), value: line.slice(at + 1).trim() }
+    })
+
+/** The subjects whose latest schemas encode the key and the value, and the value's Protobuf message. */
+type Subjects = Readonly<Record<"key" | "value" | "message", string>>
+
+const schemasOf = ({ key, value, message }: Subjects) => ({
+  ...(key === "" ? {} : { keySchema: { subject: key } }),
+  ...(value === "" ? {} : { valueSchema: { subject: value, ...(message === "" ? {} : { message }) } })
+})
+
+export function Produce({ topic, partitions, onClose }: Props) {
+  const [key, setKey] = useState("")
+  const [value, setValue] = useState("")
+  const [headers, setHeaders] = useState("")
+  const [partition, setPartition] = useState("")
+  const [isNull, setNull] = useState(false)
+  const [subjects, setSubjects] = useState<Subjects>({ key: "", value: "", message: "" })
+  const registry = useCall("SchemaRegistry", undefined).value
+  const [done, setDone] = useState("")
+  const { busy, error, run } = useAction()
+  const send = () =>
+    run(async () => {
+      setDone("")
+      const record = {
+        key: key === "" ? null : key,
+        value: isNull ? null : value,
+        headers: headersOf(headers),
+        ...(partition === "" ? {} : { partition: Number(partition) })
+      }
+      const asked = { topic, records: [record], ...schemasOf(subjects) }
+      const [place] = await call(subjects.key === "" && subjects.value === "" ? "Produce" : "ProduceWithSchema", asked)
+      setDone(`Committed at offset ${place!.offset} of partition ${place!.partition}.`)
+    })
+  return (
+    <Dialog
+      title={`Produce to ${topic}`}
+      action="Send"
+      busy={busy}
+      error={error}
+      ready
+      onAction={send}
+      onClose={onClose}
+    >
+      <div class="pair">
+        <Field label="Key" value={key} onValue={setKey} hint="none" />
+        {partitions > 1 && (
+          <Field label="Partition" type="number" value={partition} onValue={setPartition} hint="chosen by key" />
+        )}
+      </div>
+      <Field label="Value" rows={6} value={value} onValue={setValue} isFirst disabled={isNull} />
+      <Check label="Null value (deletes the key in a compacted topic)" value={isNull} onValue={setNull} />
+      {registry !== undefined && registry.kind !== "none" && (
+        <SubjectFields topic={topic} subjects={subjects} onSubjects={setSubjects} />
+      )}
+      <Field label="Headers, one per line" rows={2} value={headers} onValue={setHeaders} hint="name: value" />
+      <p class="good" role="status">
+        {done}
+      </p>
+    </Dialog>
+  )
+}
+
+const SUGGESTIONS = 20
+
+interface SubjectProps {
+  readonly topic: string
+  readonly subjects: Subjects
+  readonly onSubjects: (subjects: Subjects) => void
+}
+
+function SubjectFields({ topic, subjects, onSubjects }: SubjectProps) {
+  const field = (part: "key" | "value", label: string) => (
+    <SubjectField
+      label={label}
+      topic={topic}
+      value={subjects[part]}
+      onValue={(subject) => onSubjects({ ...subjects, [part]: subject })}
+    />
+  )
+  return (
+    <>
+      <div class="pair">
+        {field("key", "Key subject")}
+        {field("value", "Value subject")}
+      </div>
+      {subjects.value !== "" && (
+        <Field
+          label="Message of the value (Protobuf only)"
+          value={subjects.message}
+          onValue={(message) => onSubjects({ ...subjects, message })}
+          hint="the first message"
+        />
+      )}
+      <p class="note">With a subject, enter JSON. The node encodes it with the subject's latest schema.</p>
+    </>
+  )
+}
+
+interface SubjectFieldProps {
+  readonly label: string
+  readonly topic: string
+  readonly value: string
+  readonly onValue: (value: string) => void
+}
+
+/** Suggests the topic's subjects at first, and then those that match the input. */
+function SubjectField({ topic, ...field }: SubjectFieldProps) {
+  const list = useId()
+  const { value } = useCall("Subjects", { search: field.value || topic, limit: SUGGESTIONS })
+  return (
+    <>
+      <Field {...field} list={list} hint="none" />
+      <datalist id={list}>
+        {value?.subjects.map(({ subject }) => (
+          <option key={subject} value={subject} />
+        ))}
+      </datalist>
+    </>
+  )
+}

@@ -1,0 +1,112 @@
+/** The schema pages' entry point, and the list of subjects. */
+import { useRef, useState } from "preact/hooks"
+import type { Success } from "../api/Calls.ts"
+import { useCall } from "../api/Hooks.ts"
+import { plural } from "../Format.ts"
+import { Bar, Search } from "../parts/Fields.tsx"
+import { Empty, Problem, Waiting } from "../parts/Notes.tsx"
+import { Pager, Table } from "../parts/Table.tsx"
+import { hrefOf, type Route } from "../Route.ts"
+import { SchemaIdPage, SubjectPage } from "./Subject.tsx"
+
+const POLL_MS = 10_000
+const PAGE_SIZE = 50
+
+type Summary = Success<"Subjects">["subjects"][number]
+
+/** The routes are `subjects/<subject>[/<version>[/<version to compare with>]]` and `ids/<id>`. */
+export function SchemasPage({ place: [kind, name, version, base] }: { readonly place: Route }) {
+  const { value, error } = useCall("SchemaRegistry", undefined)
+  if (value === undefined) return error === undefined ? <Waiting /> : <Problem error={error} />
+  if (value.kind === "none") return <NoRegistry />
+  if (name === undefined) return <Subjects isExternal={value.kind === "external"} />
+  if (kind === "ids") return <SchemaIdPage key={name} id={name} />
+  return <SubjectPage key={name} subject={name} version={version} base={base} />
+}
+
+const NoRegistry = () => (
+  <>
+    <header>
+      <h1>Schemas</h1>
+    </header>
+    <div class="advice">
+      <p>
+        This node has no schema registry. With a registry, the console lists schemas and shows Avro, Protobuf and JSON
+        Schema records as JSON.
+      </p>
+      <p>To run the built-in registry, start the node with:</p>
+      <pre class="text">chronik-effect serve --schema-registry</pre>
+      <p>
+        To use an existing registry, set the broker config <code>schema.registry.url</code> and restart the node.
+      </p>
+    </div>
+  </>
+)
+
+function Subjects({ isExternal }: { readonly isExternal: boolean }) {
+  const [search, setSearch] = useState("")
+  const [page, setPage] = useState(0)
+  // The call returns all subjects up to the limit, so a later page asks only for their names, and only once.
+  const asked = { search, limit: (page + 1) * PAGE_SIZE, latest: page === 0 }
+  const { value, error } = useCall("Subjects", asked, page === 0 ? POLL_MS : undefined)
+  const total = value === undefined ? 0 : value.subjects.length + value.leftOut
+  const shown = value?.subjects.slice(page * PAGE_SIZE, (page + 1) * PAGE_SIZE) ?? []
+  const find = (text: string) => {
+    setSearch(text)
+    setPage(0)
+  }
+  const pages = useLastKnown(value === undefined ? undefined : Math.ceil(total / PAGE_SIZE))
+  return (
+    <>
+      <header>
+        <h1>Schemas</h1>
+        <p class="soft">The subjects of the {isExternal ? "external" : "built-in"} schema registry.</p>
+      </header>
+      <Bar>
+        <Search label="Search subjects" value={search} onValue={find} />
+        {value !== undefined && <span class="soft">{plural(total, "subject")}</span>}
+      </Bar>
+      <Problem error={error} />
+      <Pager page={page} pages={pages} onPage={setPage} />
+      {value === undefined && error === undefined && <Waiting />}
+      {value !== undefined && total === 0 && (
+        <Empty>
+          {search === ""
+            ? "No subjects yet. A serializer registers its schema with its first record, or you can run “chronik-effect schema register”."
+            : `No subject has “${search}” in its name.`}
+        </Empty>
+      )}
+      {shown.length > 0 && (
+        <Table columns={["Subject", "Type", "Latest version", "Schema id"]} numbers={["Latest version", "Schema id"]}>
+          {shown.map((one) =>
+            one.latest === undefined ? <LoadingRow key={one.subject} {...one} /> : <Row key={one.subject} {...one} />
+          )}
+        </Table>
+      )}
+    </>
+  )
+}
+
+/** Keeps the page count while a page loads, so that the pager does not lose the keyboard focus. */
+function useLastKnown(pages: number | undefined): number {
+  const last = useRef(0)
+  last.current = pages ?? last.current
+  return last.current
+}
+
+const Row = ({ subject, latest }: Summary) => (
+  <tr>
+    <td>
+      <a data-row class="code" href={hrefOf("schemas", "subjects", subject)}>
+        {subject}
+      </a>
+    </td>
+    <td>{latest?.type ?? "–"}</td>
+    <td class="number">{latest?.version ?? "–"}</td>
+    <td class="number">{latest?.id ?? "–"}</td>
+  </tr>
+)
+
+const LoadingRow = ({ subject }: Summary) => (
+  <Row subject={subject} latest={useCall("SchemaVersion", { subject }).value} />
+)

@@ -1,0 +1,123 @@
+/** Browser tests for the schema pages and for records with a schema. `console.test.ts` runs them in a shared tab. */
+import { expect, it } from "vitest"
+import { MARKUP, type Session } from "./Browser.ts"
+
+const SUBJECT = `a/b?#${MARKUP}`
+const ID = { name: "id", type: "long" }
+const NOTE = { name: "note", type: "string", doc: MARKUP }
+const REFERENCE = { name: "Size", subject: "size", version: 1 }
+
+const orderWith = (...fields: ReadonlyArray<object>) => ({ type: "record", name: "Order", fields })
+const FIRST = orderWith(ID, NOTE)
+const SECOND = orderWith(ID, NOTE, { name: "size", type: "Size", default: "S" })
+
+const register = (session: Session, subject: string, schema: unknown, references: ReadonlyArray<object> = []) =>
+  session.call<{ id: number }>("RegisterSchema", { subject, type: "AVRO", schema: JSON.stringify(schema), references })
+
+async function showsSubjects(session: Session): Promise<void> {
+  const page = await session.open("schemas")
+  await page.getByText("No subjects yet.").waitFor()
+  await register(session, "size", { type: "enum", name: "Size", symbols: ["S", "L"] })
+  await register(session, SUBJECT, FIRST)
+  const { id } = await register(session, SUBJECT, SECOND, [REFERENCE])
+  await page.getByLabel("Search subjects").fill("BOLD")
+  await session.expectTexts("td", [SUBJECT, "AVRO", "2", `${id}`])
+  await session.expectNoMarkup()
+  await page.getByRole("link", { name: SUBJECT }).click()
+  await session.expectTexts("h1, pre", [SUBJECT, JSON.stringify(SECOND, undefined, 2)])
+  await session.expectTexts(".facts dd", [
+    "AVRO",
+    `${id}`,
+    "BACKWARD (global)",
+    expect.stringMatching(/^[\da-f-]{36}$/)
+  ])
+  await session.expectTexts("td", ["Size", "size", "1"])
+  await session.expectNoMarkup()
+  const file = await session.download(page.getByRole("button", { name: "Download" }))
+  expect(JSON.parse(file.toString())).toEqual(SECOND)
+}
+
+async function comparesVersions(session: Session): Promise<void> {
+  const { page } = session
+  const changes = [
+    "// Reference Size: version 1 of size",
+    "    },",
+    "    {",
+    '      "name": "size",',
+    '      "type": "Size",',
+    '      "default": "S"'
+  ]
+  await page.getByLabel("Compare with").selectOption("1")
+  await session.expectTexts(".diff .added td:last-child", changes)
+  await page.getByText("From version 1 to version 2: 6 lines added, 0 removed").waitFor()
+  await page.getByLabel("Show unchanged lines").check()
+  await session.expectTexts(".diff .fold", [])
+  expect(await page.locator(".diff").textContent()).toContain(JSON.stringify(MARKUP))
+  await session.expectNoMarkup()
+  await session.open("schemas", "subjects", SUBJECT, 1, 2)
+  await session.expectTexts(".diff .removed td:last-child", changes)
+  await page.getByLabel("Compare with").selectOption("")
+  await session.expectTexts("pre", [JSON.stringify(FIRST, undefined, 2)])
+}
+
+async function encodesAndDecodes(session: Session): Promise<void> {
+  const value = `{"id":1234567890123456789,"note":${JSON.stringify(MARKUP)},"size":"L"}`
+  const { id } = await session.call<{ id: number }>("SchemaVersion", { subject: SUBJECT })
+  await session.call("CreateTopic", { topic: "framed", partitions: 1 })
+  const page = await session.open("topics", "framed")
+  await page.getByRole("button", { name: "Produce" }).click()
+  await page.getByLabel("Key subject").fill("size")
+  await page.getByLabel("Value subject").fill(SUBJECT)
+  await page.getByLabel("Key", { exact: true }).fill('"S"')
+  await page.getByLabel("Value", { exact: true }).fill('{"id":"one"}')
+  await page.keyboard.press("Control+Enter")
+  await page.getByRole("alert").getByText("does not match version 2").waitFor()
+  await page.getByLabel("Value", { exact: true }).fill(value)
+  await page.keyboard.press("Control+Enter")
+  await page.getByText("Committed at offset 0").waitFor()
+  await page.keyboard.press("Escape")
+  await session.expectTexts(".records :is(.key, .value)", [
+    expect.stringMatching(/^schema \d+"S"$/),
+    `schema ${id}${value}`
+  ])
+
+  await page.getByRole("button", { name: "0:0" }).click()
+  const box = page.getByRole("group", { name: "value" })
+  expect(await box.locator("pre").textContent()).toContain('\n  "id": 1234567890123456789,\n')
+  await session.expectNoMarkup()
+  expect((await session.download(box.getByRole("button", { name: "Download JSON" }))).toString()).toBe(value)
+  expect((await session.download(box.getByRole("button", { name: "Download bytes" }))).readInt32BE(1)).toBe(id)
+  await page.getByRole("button", { name: "Export" }).click()
+  const line = await session.download(page.locator("dialog button[type=submit]"))
+  expect(line.toString()).toContain(`"value":${value},"valueSchema":${id},`)
+  await page.keyboard.press("Escape")
+
+  await session.call("Produce", { topic: "framed", records: [{ value: "AAAAA+cC", base64: ["value"] }] })
+  await page.getByRole("button", { name: "00 00 00 03 e7 02" }).click()
+  await page.getByText("The registry has no schema 999.").waitFor()
+  await page.getByRole("link", { name: `schema ${id}` }).click()
+  await session.expectTexts("h1, td", [`Schema ${id}`, SUBJECT, "2", "Size", "size", "1"])
+}
+
+async function pagesSubjects(session: Session): Promise<void> {
+  const names = Array.from({ length: 52 }, (_, i) => `many-${String(i).padStart(2, "0")}`)
+  const [registered] = await Promise.all(names.map((subject) => register(session, subject, "string")))
+  const page = await session.open("schemas")
+  await page.getByLabel("Search subjects").fill("many")
+  await session.expectTexts("td:first-child", names.slice(0, 50))
+  await page.getByRole("button", { name: "Next" }).click()
+  await session.expectTexts(
+    "td",
+    names.slice(50).flatMap((name) => [name, "AVRO", "1", `${registered!.id}`])
+  )
+  await page.getByLabel("Search subjects").fill("many-07")
+  await session.expectTexts("td:first-child", ["many-07"])
+}
+
+/** The tests depend on their order: the first one registers the subject and opens its page. */
+export function schemaCases(session: () => Session): void {
+  it("lists subjects, and shows a version with its references", () => showsSubjects(session()))
+  it("compares two versions in both directions", () => comparesVersions(session()))
+  it("encodes a record with a subject, shows it as JSON, and links to its schema", () => encodesAndDecodes(session()))
+  it("pages through subjects", () => pagesSubjects(session()))
+}
