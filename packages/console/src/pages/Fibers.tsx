@@ -5,6 +5,7 @@ import { useCall } from "../api/Hooks.ts"
 import { compareFibers, partsToShow } from "../FiberOrder.ts"
 import { count, formatDuration, plural } from "../Format.ts"
 import { Bar, Search } from "../parts/Fields.tsx"
+import { InternalSwitch, isInternal, useInternalChoice } from "../parts/Internal.tsx"
 import { Empty, Problem, Waiting } from "../parts/Notes.tsx"
 
 const POLL_MS = 1_000
@@ -13,9 +14,17 @@ const SHOWN = 300
 type View = Success<"Fibers">
 type Fiber = View["fibers"][number]
 
+/** A partition of an internal topic is hidden only while it is idle and has never failed. */
+const isQuietInternal = ({ name, activity, restarts }: Fiber): boolean =>
+  activity === "idle" && restarts === 0 && isInternal(/^partition (.+)-\d+$/.exec(name)?.[1] ?? "")
+
 export function FibersPage() {
+  const internal = useInternalChoice()
   const [search, setSearch] = useState("")
   const { value, error } = useCall("Fibers", { search, limit: SHOWN }, POLL_MS)
+  // A search shows all its matches.
+  const hides = !internal.isShown && search === ""
+  const fibers = value?.fibers.filter((fiber) => !(hides && isQuietInternal(fiber))) ?? []
   return (
     <>
       <header>
@@ -24,6 +33,7 @@ export function FibersPage() {
       </header>
       <Bar>
         <Search label="Search fibers" value={search} onValue={setSearch} />
+        <InternalSwitch {...internal} />
         {value !== undefined && value.leftOut > 0 && (
           <span class="soft">
             {count(value.leftOut)} {value.leftOutIdle === value.leftOut ? "idle" : "more"} fibers are not shown
@@ -31,7 +41,7 @@ export function FibersPage() {
         )}
       </Bar>
       <Problem error={error} />
-      {value === undefined ? error === undefined && <Waiting /> : <Parts view={value} />}
+      {value === undefined ? error === undefined && <Waiting /> : <Parts view={{ ...value, fibers }} />}
     </>
   )
 }
