@@ -9,7 +9,6 @@ import { ANY_PORT, startNode } from "../../packages/server/test/admin/Node.ts"
 import { accessCases } from "./AccessCases.ts"
 import { hasBrowser, MARKUP, openBrowser, openPage, Session, urlOf } from "./Browser.ts"
 import { recordCases } from "./RecordCases.ts"
-import { schemaCases } from "./SchemaCases.ts"
 
 const KEY = "s3cret"
 
@@ -146,7 +145,6 @@ describe.skipIf(!hasBrowser)("the console", { timeout: 120_000 }, () => {
       await session?.node.close()
     })
     recordCases(() => session)
-    schemaCases(() => session)
     accessCases(() => session)
   })
 

@@ -21,16 +21,16 @@ const targetOf = (to: typeof ResetTo.Type): ResetTarget => {
   return "shift" in to ? { _tag: "Shift", by: to.shift } : { _tag: "Time", timestampMs: to.timeMs }
 }
 
-export const groupHandlers = (kafka: InternalClient) => {
-  const lagOfGroup = (group: string, topic: string | undefined) =>
-    Effect.map(
-      kafka.request((client) => groupPositions(client, group)),
-      ({ positions }) =>
-        positions
-          .filter((position) => topic === undefined || position.topic === topic)
-          .reduce((sum, position) => sum + (lagOf(position) ?? 0), 0)
-    )
+const lagOfGroup = (kafka: InternalClient, group: string, topic: string | undefined) =>
+  Effect.map(
+    kafka.request((client) => groupPositions(client, group)),
+    ({ positions }) =>
+      positions
+        .filter((position) => topic === undefined || position.topic === topic)
+        .reduce((sum, position) => sum + (lagOf(position) ?? 0), 0)
+  )
 
+export const groupHandlers = (kafka: InternalClient) => {
   return {
     Groups: (request: Input<"Groups">) =>
       Effect.gen(function* () {
@@ -44,7 +44,7 @@ export const groupHandlers = (kafka: InternalClient) => {
           ({ groupId, groupType, groupState }) => {
             const summary = { group: groupId, type: groupType, state: groupState }
             return request.lag === true
-              ? Effect.map(lagOfGroup(groupId, topic), (lag) => ({ ...summary, lag }))
+              ? Effect.map(lagOfGroup(kafka, groupId, topic), (lag) => ({ ...summary, lag }))
               : Effect.succeed(summary)
           },
           { concurrency: CONCURRENCY }
