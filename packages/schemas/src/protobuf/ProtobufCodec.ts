@@ -1,0 +1,114 @@
+/**
+ * Converts Protobuf records from and to JSON. A payload is the position of its message in the file, as a count and
+ * that many indexes in zigzag varints, and then the message. The count 0 stands for the first message.
+ *
+ * Clients disagree on the index of a nested message that follows a map field. Those that count the messages of the text
+ * skip the map's entry type, and so does Confluent's JavaScript client. Its Python and Go clients count that type. The
+ * codec writes the index of the text. It reads the other one if the text has no such message, or if only the other
+ * message knows all fields of the record.
+ */
+import { BinaryReader, BinaryWriter } from "@bufbuild/protobuf/wire"
+import { NESTING_MAX } from "../model/Limits.ts"
+import { InvalidData, type MakeCodec } from "../model/SchemaFormat.ts"
+import { readJson } from "./JsonReader.ts"
+import { JsonWriter } from "./JsonWriter.ts"
+import { link, type ProtobufSchema } from "./Linker.ts"
+import { allMessages, type Container, countsMapEntries, type Message, memoized, quote } from "./ProtoFile.ts"
+import { ValueReader, writeValues } from "./Values.ts"
+
+export const makeProtobufCodec: MakeCodec = (source) => {
+  const schema = link(source)
+  return { decode: (payload) => decode(schema, payload), encode: (json, message) => encode(schema, json, message) }
+}
+
+const messagesInText = memoized((container: Container) =>
+  countsMapEntries(container) ? container.messages : container.messages.filter((message) => !message.mapEntry)
+)
+
+function readIndexes(reader: BinaryReader): ReadonlyArray<number> {
+  const problem = "The record does not start with Protobuf message indexes. Was it written by a registry's serializer?"
+  try {
+    const count = reader.sint32()
+    if (count === 0) return [0]
+    if (count > 0 && count <= NESTING_MAX) return Array.from({ length: count }, () => reader.sint32())
+  } catch (cause) {
+    throw new InvalidData(problem, { cause })
+  }
+  throw new InvalidData(problem)
+}
+
+function messageAt(
+  file: Container,
+  indexes: ReadonlyArray<number>,
+  messagesOf: (container: Container) => ReadonlyArray<Message>
+): Message | undefined {
+  let message: Message | undefined
+  for (const index of indexes) {
+    message = messagesOf(message ?? file)[index]
+    if (message === undefined || message.mapEntry) return undefined
+  }
+  return message
+}
+
+function decode({ file, root }: ProtobufSchema, payload: Uint8Array): string {
+  const prefix = new BinaryReader(payload)
+  const indexes = readIndexes(prefix)
+  const types = new Set([messagesInText, (one: Container) => one.messages].map((by) => messageAt(file, indexes, by)))
+  let partial: string | undefined
+  let failure: InvalidData | undefined
+  for (const type of types) {
+    if (type === undefined) continue
+    const reader = new ValueReader()
+    try {
+      const json = new JsonWriter(root, reader).print(type, reader.read(type, payload.subarray(prefix.pos), 1))
+      if (reader.skipped === 0) return json
+      partial ??= json
+    } catch (error) {
+      if (!(error instanceof InvalidData)) throw error
+      failure ??= error
+    }
+  }
+  if (partial !== undefined) return partial
+  throw failure ?? new InvalidData(`The schema has no message at the record's message indexes [${indexes.join(", ")}].`)
+}
+
+/** Finds a message by its full name, or by an end of that name that no other message has. */
+function messageNamed({ file }: ProtobufSchema, name: string | undefined): Message {
+  if (file.messages.length === 0) throw new InvalidData("The schema has no message, so it cannot describe a record.")
+  if (name === undefined) return file.messages[0]!
+  const all = allMessages(file).filter((message) => !message.mapEntry)
+  const named = (fullName: string): Message | undefined => all.find((message) => message.fullName === fullName)
+  const exact = named(name.replace(/^\./, "")) ?? named(`${file.package}.${name}`)
+  const matches = exact ? [exact] : all.filter(({ fullName }) => fullName.endsWith(`.${name}`))
+  if (matches.length === 1) return matches[0]!
+  const choices = (matches.length > 0 ? matches : all).slice(0, 20).map(({ fullName }) => fullName)
+  const count = matches.length > 0 ? "several messages" : "no message"
+  throw new InvalidData(`The schema has ${count} named ${quote(name)}. Choose one of ${choices.join(", ")}.`)
+}
+
+function indexesOf({ file }: ProtobufSchema, type: Message): ReadonlyArray<number> {
+  let container: Container = file
+  const names = type.fullName.slice(file.package === "" ? 0 : file.package.length + 1).split(".")
+  return names.map((name) => {
+    const messages = messagesInText(container)
+    const index = messages.findIndex((message) => message.name === name)
+    container = messages[index]!
+    return index
+  })
+}
+
+function parseJson(json: string): unknown {
+  try {
+    return JSON.parse(json)
+  } catch (cause) {
+    throw new InvalidData(`The value is not valid JSON: ${(cause as Error).message}`, { cause })
+  }
+}
+
+function encode(schema: ProtobufSchema, json: string, name: string | undefined): Uint8Array {
+  const type = messageNamed(schema, name)
+  const indexes = indexesOf(schema, type)
+  const writer = new BinaryWriter()
+  for (const number of type === schema.file.messages[0] ? [0] : [indexes.length, ...indexes]) writer.sint32(number)
+  return writeValues(writer, readJson(schema.root, type, parseJson(json))).finish()
+}
