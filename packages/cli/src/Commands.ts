@@ -9,6 +9,7 @@ import { CLUSTER, JSON_OUTPUT } from "./ClientFlags.ts"
 import { cluster } from "./ClusterCommands.ts"
 import { group, transaction } from "./GroupCommands.ts"
 import { insight } from "./InsightCommands.ts"
+import { schema } from "./SchemaCommands.ts"
 import { SETTINGS } from "./settings/Setting.ts"
 import { TESTING_FLAGS, testing } from "./TestingCommands.ts"
 import { consume, produce, topic } from "./TopicCommands.ts"
@@ -235,6 +236,7 @@ export const ROOT: Command = {
     topic,
     produce,
     consume,
+    schema,
     group,
     transaction,
     backup,

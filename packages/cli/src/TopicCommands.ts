@@ -1,6 +1,7 @@
 /** Definitions of `topic`, `produce` and `consume`. */
 import type { Argument, Command, Flag } from "./args/Command.ts"
 import { CLUSTER, JSON_OUTPUT } from "./ClientFlags.ts"
+import { ENCODING, REGISTRY } from "./SchemaCommands.ts"
 
 const TOPIC: Argument = { name: "topic", doc: "Topic name" }
 const TOPICS: Argument = {
@@ -137,11 +138,14 @@ export const produce: Command = {
       fallback: "none"
     },
     { name: "quiet", alias: "q", doc: "Do not print the number of records written" },
-    ...CLUSTER
+    ...ENCODING,
+    ...CLUSTER,
+    ...REGISTRY
   ],
   examples: [
     ["Write one record", "echo hello | chronik-effect produce orders"],
-    ["Write the key:value lines of a file", "chronik-effect produce orders -K : --file orders.txt"]
+    ["Write the key:value lines of a file", "chronik-effect produce orders -K : --file orders.txt"],
+    ["Encode JSON lines with a schema", "chronik-effect produce orders --schema orders-value --file orders.jsonl"]
   ],
   run: async (parsed) => (await import("./commands/Produce.ts")).produce(parsed)
 }
@@ -149,7 +153,10 @@ export const produce: Command = {
 export const consume: Command = {
   name: "consume",
   doc: "Print the records of a topic",
-  notes: ["By default, the command prints one value per line and exits at the end of the topic."],
+  notes: [
+    "By default, the command prints one value per line and exits at the end of the topic.",
+    "If there is a schema registry, keys and values that name a schema are printed as JSON."
+  ],
   arguments: [TOPIC],
   flags: [
     {
@@ -178,14 +185,16 @@ export const consume: Command = {
     },
     { name: "keys", doc: "Print the key and a tab before each value" },
     { name: "key-separator", alias: "K", value: "TEXT", doc: "Print the key and this separator before each value" },
-    { name: "raw", doc: "Do not print a newline after each record" },
+    { name: "raw", doc: "Print the stored bytes, without a newline after each record" },
     {
       name: "format",
       value: "FORMAT",
       doc: "Print each record with this format string, as in kcat: %s value, %k key, %h headers, %t topic, %p partition, %o offset, %T timestamp, %% percent sign, \\n newline, \\t tab"
     },
     { name: "json", doc: 'Print one JSON line per record, in the format that "produce --json" reads' },
-    ...CLUSTER
+    { name: "no-decode", doc: "Do not decode keys and values that name a schema" },
+    ...CLUSTER,
+    ...REGISTRY
   ],
   examples: [
     ["Print all records", "chronik-effect consume orders"],

@@ -39,13 +39,18 @@ export type { Group, GroupDescription, GroupMember, GroupPartition, ReadyOptions
 export type { Kit } from "./testing/Kit.ts"
 export type { BrokerOptions, KitOptions, TopicOptions } from "./testing/Options.ts"
 export type {
+  DecodedData,
   HeaderValue,
   PartitionOffsets,
   Produce,
   ProducedRecord,
+  ProduceOptions,
   RecordData,
   RecordsOptions,
   RecordToProduce,
+  RegisterSchema,
+  SchemaChoice,
+  SchemaOptions,
   Topic,
   TopicRecord,
   WaitForRecordsOptions

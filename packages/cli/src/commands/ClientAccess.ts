@@ -17,7 +17,12 @@ export interface ClientAccess {
   readonly tls?: ClientTls
 }
 
-const given = (parsed: Parsed, flag: string, variable: string): string | undefined =>
+interface ClientConfig extends ClientAccess {
+  /** The content of the `--command-config` file. */
+  readonly properties: ReadonlyMap<string, string>
+}
+
+export const given = (parsed: Parsed, flag: string, variable: string): string | undefined =>
   // An empty variable counts as unset.
   parsed.flags.get(flag)?.[0] ?? (process.env[variable] || undefined)
 
@@ -39,18 +44,26 @@ export const readPasswordFile = (path: string): string => {
   return password
 }
 
-export async function accessOf(parsed: Parsed): Promise<ClientAccess> {
-  const config = given(parsed, "command-config", "CHRONIK_COMMAND_CONFIG")
-  const fromFile = config === undefined ? {} : readCommandConfig(config)
-  const user = given(parsed, "user", "CHRONIK_USER")
-  const ca = given(parsed, "tls-ca", "CHRONIK_TLS_CA")
-  const login = user === undefined ? fromFile.login : await loginOf(user, parsed, fromFile.login)
-  const tls =
-    ca === undefined
-      ? fromFile.tls
-      : { ...fromFile.tls, ...(ca === "system" ? {} : { authorities: readText(ca, "CA file") }) }
-  return { ...(login === undefined ? {} : { login }), ...(tls === undefined ? {} : { tls }) }
+/** A command may connect several times, but must prompt only once, and its files may be pipes. */
+function once<A extends object>(read: (parsed: Parsed) => A): (parsed: Parsed) => A {
+  const results = new WeakMap<Parsed, A>()
+  return (parsed) => results.get(parsed) ?? results.set(parsed, read(parsed)).get(parsed)!
 }
+
+/** Returns everything but the login of `--user`, which may need a prompt. */
+export const clientConfigOf = once((parsed): ClientConfig => {
+  const path = given(parsed, "command-config", "CHRONIK_COMMAND_CONFIG")
+  const fromFile: ClientConfig = path === undefined ? { properties: new Map() } : readCommandConfig(path)
+  const ca = given(parsed, "tls-ca", "CHRONIK_TLS_CA")
+  if (ca === undefined) return fromFile
+  return { ...fromFile, tls: { ...fromFile.tls, ...(ca === "system" ? {} : { authorities: readText(ca, "CA file") }) } }
+})
+
+export const accessOf = once(async (parsed): Promise<ClientAccess> => {
+  const { properties: _, ...access } = clientConfigOf(parsed)
+  const user = given(parsed, "user", "CHRONIK_USER")
+  return user === undefined ? access : { ...access, login: await loginOf(user, parsed, access.login) }
+})
 
 async function loginOf(user: string, parsed: Parsed, inFile: ClientLogin | undefined): Promise<ClientLogin> {
   const file = given(parsed, "password-file", "CHRONIK_PASSWORD_FILE")
@@ -68,7 +81,7 @@ const jaasField = (text: string, name: string): string | undefined => {
   return match === null ? undefined : (match[1] ?? match[2] ?? match[3] ?? "").replace(/\\(.)/gs, "$1")
 }
 
-function readCommandConfig(path: string): ClientAccess {
+function readCommandConfig(path: string): ClientConfig {
   const all = new Map(parseProperties(readText(path, "--command-config file")).map(({ name, value }) => [name, value]))
   const protocol = all.get("security.protocol") ?? "PLAINTEXT"
   const jaas = all.get("sasl.jaas.config") ?? ""
@@ -82,7 +95,7 @@ function readCommandConfig(path: string): ClientAccess {
     ? { user: user!, password: password!, token, ...(mechanism && { mechanism }) }
     : undefined
   const tls = protocol.endsWith("SSL") ? tlsIn(path, all) : undefined
-  return { ...(login && { login }), ...(tls && { tls }) }
+  return { properties: all, ...(login && { login }), ...(tls && { tls }) }
 }
 
 function tlsIn(path: string, all: ReadonlyMap<string, string>): ClientTls {

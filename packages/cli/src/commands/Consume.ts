@@ -5,6 +5,7 @@
 
 import { randomUUID } from "node:crypto"
 import type { ReadRecord } from "@chronik-effect/core/record/Records.ts"
+import { hasFramedPart } from "@chronik-effect/schemas/records/FramedParts.ts"
 import * as Admin from "@chronik-effect/server/client/kafka/Admin.ts"
 import { type ClientError, clientError } from "@chronik-effect/server/client/kafka/ClientError.ts"
 import { fetchOnce, recordsOf, visitBatches } from "@chronik-effect/server/client/kafka/Fetch.ts"
@@ -17,10 +18,12 @@ import type { Parsed } from "../args/Command.ts"
 import { CliFailure, usage } from "../CliFailure.ts"
 import { plural } from "../render/plural.ts"
 import { readChoice, readInt } from "../settings/Setting.ts"
+import type { DecodeSome } from "./ConsumeDecoding.ts"
 import { resolveEpochMs, startOf } from "./ConsumeStart.ts"
 import { isSet } from "./Flags.ts"
 import { templateOf } from "./RecordFormat.ts"
 import { type OutputFormat, writeRecords } from "./RecordOutput.ts"
+import type { RegistrySettings } from "./RegistrySettings.ts"
 import { withClient } from "./WithClient.ts"
 
 /** The maximum long-poll time of a fetch. It is short, because partitions are fetched one after another. */
@@ -37,12 +40,42 @@ interface ConsumeState {
   readonly topic: string
   readonly isolationLevel: number
   readonly form: OutputFormat
+  /** Looks for the schema registry on first use. It returns undefined if records are not decoded. */
+  readonly decoding: Effect.Effect<DecodeSome | undefined>
   /** The next offset of each partition that is being read. */
   readonly positions: Map<number, number>
   /** The end offset of each partition. Undefined with `--follow`. */
   readonly ends: ReadonlyMap<number, number> | undefined
   remaining: number
 }
+
+const printRecords = Effect.fnUntraced(function* (
+  { topic, form, decoding }: ConsumeState,
+  partition: number,
+  records: ReadonlyArray<ReadRecord>
+) {
+  const decodeSome = records.some(hasFramedPart) ? yield* decoding : undefined
+  for (let from = 0; from < records.length; ) {
+    const decoded = decodeSome === undefined ? undefined : yield* decodeSome(records, from, partition)
+    const slice = decoded === undefined ? records : records.slice(from, from + decoded.length)
+    yield* Effect.tryPromise({ try: () => writeRecords(topic, partition, slice, form, decoded), catch: outputClosed })
+    from += slice.length
+  }
+})
+
+const decodingOf = (parsed: Parsed, client: KafkaClient, settings: RegistrySettings | undefined) =>
+  isSet(parsed, "no-decode") || isSet(parsed, "raw")
+    ? Effect.undefined
+    : Effect.flatMap(
+        Effect.promise(() => import("./ConsumeDecoding.ts")),
+        ({ openDecoding }) => openDecoding(parsed, client, settings)
+      )
+
+/** Checks the registry's flags at once. Variables and files are read when needed, as they may be meant for other commands. */
+const registryFlagsOf = async (parsed: Parsed): Promise<RegistrySettings | undefined> =>
+  [...parsed.flags.keys()].some((name) => name.startsWith("schema-registry-"))
+    ? (await import("./RegistrySettings.ts")).registrySettingsOf(parsed)
+    : undefined
 
 /** Fetches from one partition and prints the records. Returns whether there were any. */
 const fetchPartition = (
@@ -71,7 +104,7 @@ const fetchPartition = (
     })
     if (typeof next !== "number") return yield* next
     const wanted = records.slice(0, state.remaining)
-    yield* Effect.tryPromise({ try: () => writeRecords(topic, partition, wanted, state.form), catch: outputClosed })
+    yield* printRecords(state, partition, wanted)
     state.remaining -= wanted.length
     // Advance past the printed records, not the fetched ones: a group resumes from this position.
     positions.set(partition, wanted.length < records.length ? wanted.at(-1)!.offset + 1 : next)
@@ -198,6 +231,7 @@ export async function consume(parsed: Parsed): Promise<number> {
     partitionText === undefined ? undefined : readInt(partitionText, "--partition", 0, 2 ** 31 - 1, "a partition")
   if (only !== undefined && groupId !== undefined)
     throw usage("--partition cannot be combined with --group, because the group assigns the partitions.")
+  const registry = await registryFlagsOf(parsed)
   await withClient(
     parsed,
     (client) =>
@@ -228,6 +262,7 @@ export async function consume(parsed: Parsed): Promise<number> {
           topic,
           isolationLevel,
           form,
+          decoding: yield* Effect.cached(decodingOf(parsed, client, registry)),
           positions: new Map(),
           ends: follow ? undefined : ends,
           remaining

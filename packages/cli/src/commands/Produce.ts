@@ -20,6 +20,7 @@ import { fileFailure } from "../FileAccess.ts"
 import { plural } from "../render/plural.ts"
 import { readChoice, readInt } from "../settings/Setting.ts"
 import { isSet } from "./Flags.ts"
+import { encodingOf } from "./ProduceEncoding.ts"
 import { type InputFormat, isSkipped, Lines, recordOf, recordOfLine } from "./RecordInput.ts"
 import type { PartitionedRecord } from "./RecordJson.ts"
 import { withClient } from "./WithClient.ts"
@@ -68,18 +69,22 @@ function chunksOf(path: string, whole: boolean, form: InputFormat): Stream.Strea
     evaluate: () => (path === STDIN ? process.stdin : createReadStream(path)),
     onError: (error) => fileFailure("read", name, error)
   })
+  const encode = form.encoding?.encode ?? ((record: PartitionedRecord) => record)
   if (whole) {
-    const chunkOf = (pieces: Array<Uint8Array>) => ({
-      records: [recordOf(form.key, Buffer.concat(pieces), form)],
-      end: name
-    })
-    return Stream.fromEffect(Effect.map(Stream.runCollect(bytes), chunkOf))
+    const chunkOf = (pieces: Array<Uint8Array>) =>
+      Effect.try({
+        try: () => ({ records: [encode(recordOf(form.key, Buffer.concat(pieces), form), name)], end: name }),
+        catch: asFailure
+      })
+    return Stream.fromEffect(Effect.flatMap(Stream.runCollect(bytes), chunkOf))
   }
   const lines = new Lines(LINE_BYTES_MAX)
   const parse = (found: Iterable<Uint8Array>): Chunk => {
     const records: Array<PartitionedRecord> = []
     for (const line of found) {
-      if (!isSkipped(line, form)) records.push(recordOfLine(line, form, `Line ${lines.count} of ${name}`))
+      if (isSkipped(line, form)) continue
+      const place = `${lines.count} of ${name}`
+      records.push(encode(recordOfLine(line, form, `Line ${place}`), `line ${place}`))
     }
     return { records, end: `line ${lines.count} of ${name}` }
   }
@@ -94,7 +99,7 @@ const highestPartition = (records: ReadonlyArray<PartitionedRecord>): number =>
   records.reduce((highest, { partition = 0 }) => Math.max(highest, partition), 0)
 
 /**
- * Parses JSON files before anything is written, and returns the highest partition that they name. Pipes are skipped,
+ * Parses and encodes JSON files before anything is written, and returns the highest partition that they name. Pipes are skipped,
  * because they cannot be read twice.
  */
 const checkFiles = (paths: ReadonlyArray<string>, form: InputFormat): Effect.Effect<number, CliFailure> =>
@@ -187,7 +192,7 @@ const partitionsOf = (client: KafkaClient, topic: string): Effect.Effect<number,
 
 export async function produce(parsed: Parsed): Promise<number> {
   const topic = parsed.arguments[0]!
-  const form = inputFormatOf(parsed)
+  const format = inputFormatOf(parsed)
   const acks = ACKS[textOf(parsed, "acks") ?? "all"]
   if (acks === undefined) throw usage(`--acks must be all, 1 or 0, but is "${textOf(parsed, "acks")}".`)
   const codec =
@@ -203,7 +208,9 @@ export async function produce(parsed: Parsed): Promise<number> {
     partitionText === undefined ? undefined : readInt(partitionText, "--partition", 0, 2 ** 31 - 1, "a partition")
   const sources = parsed.flags.get("file") ?? [STDIN]
   const whole = isSet(parsed, "whole")
-  const highest = form.json && !whole ? await Effect.runPromise(checkFiles(sources, form)) : 0
+  const form = { ...format, encoding: await encodingOf(parsed) }
+  const isChecked = (form.json || form.encoding !== undefined) && !whole
+  const highest = isChecked ? await Effect.runPromise(checkFiles(sources, form)) : 0
   const progress: Progress = { written: 0, upTo: "", inFlight: 0 }
   await withClient(
     parsed,

@@ -3,8 +3,16 @@
  * input is decoded.
  */
 import type { RecordHeader } from "@chronik-effect/core/record/Records.ts"
+import type { RecordPart } from "@chronik-effect/schemas/records/Framing.ts"
 import { usage } from "../CliFailure.ts"
 import { type PartitionedRecord, recordOfJson } from "./RecordJson.ts"
+
+export interface Encoding {
+  /** The parts that have a schema. */
+  readonly parts: ReadonlyArray<RecordPart>
+  /** Throws if the record does not match. `place` identifies the record in the error message. */
+  readonly encode: (record: PartitionedRecord, place: string) => PartitionedRecord
+}
 
 export interface InputFormat {
   readonly json: boolean
@@ -14,20 +22,25 @@ export interface InputFormat {
   readonly headers: ReadonlyArray<RecordHeader>
   /** Whether an empty value becomes a tombstone. */
   readonly tombstones: boolean
+  readonly encoding?: Encoding | undefined
 }
 
 /**
- * Returns whether a line is blank and must be skipped. Without `--json` or `--key-separator`, a blank line is a record.
+ * Returns whether a line is blank and must be skipped. Without `--json`, `--key-separator` or `--schema`, a blank
+ * line is a record. With `--schema`, it can still be a tombstone.
  */
 export const isSkipped = (line: Uint8Array, form: InputFormat): boolean =>
-  (form.json || form.keySeparator !== undefined) && (line.length === 0 || (line.length === 1 && line[0] === 0x0d))
+  (form.json ||
+    form.keySeparator !== undefined ||
+    (form.encoding?.parts.includes("value") === true && !form.tombstones)) &&
+  (line.length === 0 || (line.length === 1 && line[0] === 0x0d))
 
 /** Parses a line. `place` identifies the line in error messages. */
 export function recordOfLine(line: Uint8Array, form: InputFormat, place: string): PartitionedRecord {
   if (form.json) {
-    const record = recordOfJson(line, (reason) =>
+    const invalid = (reason: string) =>
       usage(`${place} is not a valid JSON record: ${reason}. A record looks like {"key":"a","value":"b"}.`)
-    )
+    const record = recordOfJson(line, invalid, form.encoding?.parts)
     return { ...record, key: record.key ?? form.key, headers: [...form.headers, ...(record.headers ?? [])] }
   }
   if (form.keySeparator === undefined) return recordOf(form.key, line, form)

@@ -2,11 +2,15 @@
  * A record as one line of JSON: `consume --json` writes it, and `produce --json` reads it back to the same bytes.
  *
  * Bytes that are valid UTF-8 are a string (`value`); other bytes are base64 (`valueBase64`). Headers are an object of name → values if
- * that keeps their order and bytes, and a list of `{ key, value }` otherwise.
+ * that keeps their order and bytes, and a list of `{ key, value }` otherwise. A decoded part adds two fields, such as
+ * `valueSchemaId` and `valueJson`.
  */
 import type { RecordInput } from "@chronik-effect/core/record/BatchBuilder.ts"
 import type { ReadRecord, RecordHeader } from "@chronik-effect/core/record/Records.ts"
+import type { RecordPart } from "@chronik-effect/schemas/records/Framing.ts"
 import { decodeBase64 } from "@chronik-effect/server/client/kafka/Base64.ts"
+import type { DecodedParts } from "@chronik-effect/server/client/schemas/RecordDecoder.ts"
+import { escapedJson } from "../render/escaped.ts"
 
 export interface PartitionedRecord extends RecordInput {
   readonly partition?: number
@@ -16,7 +20,8 @@ type Fields = Readonly<Record<string, unknown>>
 type Invalid = (reason: string) => Error
 
 const HEADER_FIELDS = ["key", "keyBase64", "value", "valueBase64"]
-const FIELDS = [...HEADER_FIELDS, "headers", "partition", "timestamp", "offset", "topic"]
+const DECODED_FIELDS = ["keySchemaId", "keyJson", "valueSchemaId", "valueJson"]
+const FIELDS = [...HEADER_FIELDS, ...DECODED_FIELDS, "headers", "partition", "timestamp", "offset", "topic"]
 
 const strict = new TextDecoder("utf-8", { fatal: true, ignoreBOM: true })
 
@@ -57,11 +62,24 @@ export const recordAsJson = (topic: string, partition: number, record: ReadRecor
     headers: headersAsJson(record.headers)
   })
 
+/** Adds the decoded parts to a record's line. Their JSON is copied as text, so that numbers keep all their digits. */
+export function withDecodedFields(line: string, decoded: DecodedParts): string {
+  const fields = (["key", "value"] as const).map((part) => {
+    const { schema, json } = decoded[part] ?? {}
+    return json === undefined ? "" : `,"${part}SchemaId":${JSON.stringify(schema)},"${part}Json":${json}`
+  })
+  return fields.every((text) => text === "") ? line : escapedJson(`${line.slice(0, -1)}${fields.join("")}}`)
+}
+
 /**
  * Parses a JSON line into a record. `offset` and `topic` are accepted and ignored, so that the output of `consume
- * --json` can be produced again.
+ * --json` can be produced again. So are the decoded fields, except for the `encoded` parts, which get a new schema.
  */
-export function recordOfJson(line: Uint8Array, invalid: Invalid): PartitionedRecord {
+export function recordOfJson(
+  line: Uint8Array,
+  invalid: Invalid,
+  encoded: ReadonlyArray<RecordPart> = []
+): PartitionedRecord {
   let text: string
   let parsed: unknown
   try {
@@ -71,7 +89,10 @@ export function recordOfJson(line: Uint8Array, invalid: Invalid): PartitionedRec
     throw invalid(error instanceof Error ? error.message.replace(/\.$/, "") : String(error))
   }
   const fields = fieldsOf(parsed, FIELDS, "it", invalid)
-  const bytes = (name: "key" | "value") => bytesOf(fields, name, invalid, () => sourceOf(text, name))
+  const bytes = (name: RecordPart) =>
+    encoded.includes(name) && `${name}Json` in fields
+      ? Buffer.from(sourceOf(text, `${name}Json`))
+      : bytesOf(fields, name, invalid, () => sourceOf(text, name))
   const { partition, timestamp } = fields
   if (partition !== undefined && !(Number.isSafeInteger(partition) && (partition as number) >= 0)) {
     throw invalid('"partition" must be a whole number, 0 or more')

@@ -4,8 +4,10 @@
 
 import { once } from "node:events"
 import type { ReadRecord } from "@chronik-effect/core/record/Records.ts"
+import type { Decoded, DecodedParts } from "@chronik-effect/server/client/schemas/RecordDecoder.ts"
+import { escapedJson } from "../render/escaped.ts"
 import type { Template } from "./RecordFormat.ts"
-import { recordAsJson } from "./RecordJson.ts"
+import { recordAsJson, withDecodedFields } from "./RecordJson.ts"
 
 export interface OutputFormat {
   readonly json: boolean
@@ -17,14 +19,25 @@ export interface OutputFormat {
   readonly template?: Template | undefined
 }
 
+const shown = (bytes: Uint8Array | null, decoded: Decoded | undefined): Uint8Array | null =>
+  decoded?.json === undefined ? bytes : Buffer.from(escapedJson(decoded.json))
+
 const partsOf = (
   topic: string,
   partition: number,
-  record: ReadRecord,
-  form: OutputFormat
+  stored: ReadRecord,
+  form: OutputFormat,
+  decoded: DecodedParts | undefined
 ): ReadonlyArray<Uint8Array> => {
+  if (form.json) {
+    const line = recordAsJson(topic, partition, stored)
+    return [Buffer.from(`${decoded === undefined ? line : withDecodedFields(line, decoded)}\n`)]
+  }
+  const record =
+    decoded === undefined
+      ? stored
+      : { ...stored, key: shown(stored.key, decoded.key), value: shown(stored.value, decoded.value) }
   if (form.template !== undefined) return form.template(record, topic, partition)
-  if (form.json) return [Buffer.from(`${recordAsJson(topic, partition, record)}\n`)]
   const key = form.keySeparator === undefined ? [] : [record.key ?? new Uint8Array(0), Buffer.from(form.keySeparator)]
   return [...key, record.value ?? new Uint8Array(0), Buffer.from(form.delimiter)]
 }
@@ -34,8 +47,9 @@ export async function writeRecords(
   topic: string,
   partition: number,
   records: ReadonlyArray<ReadRecord>,
-  form: OutputFormat
+  form: OutputFormat,
+  decoded: ReadonlyArray<DecodedParts> = []
 ): Promise<void> {
-  const bytes = Buffer.concat(records.flatMap((record) => partsOf(topic, partition, record, form)))
+  const bytes = Buffer.concat(records.flatMap((record, at) => partsOf(topic, partition, record, form, decoded[at])))
   if (bytes.length > 0 && !process.stdout.write(bytes)) await once(process.stdout, "drain")
 }

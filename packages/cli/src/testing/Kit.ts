@@ -2,7 +2,7 @@
 import type { Clock } from "./Clock.ts"
 import type { Faults } from "./Faults.ts"
 import type { Group } from "./Group.ts"
-import type { Produce, Topic } from "./Records.ts"
+import type { Produce, RegisterSchema, Topic } from "./Records.ts"
 import type { Requests } from "./Requests.ts"
 
 export interface Kit extends Requests {
@@ -13,6 +13,8 @@ export interface Kit extends Requests {
   readonly clock: Clock
   /** Writes one record or many, and returns the partition and offset of each. */
   readonly produce: Produce
+  /** Registers a schema as the next version of a subject. The broker must have a schema registry. */
+  readonly registerSchema: RegisterSchema
   /** Returns a view of a topic's records and offsets. */
   readonly topic: (name: string) => Topic
   /** Returns a view of a consumer group's members and progress. */

@@ -8,6 +8,7 @@ import { groupOf } from "./Group.ts"
 import type { Kit } from "./Kit.ts"
 import { makeProduce } from "./Produce.ts"
 import { makeRequests } from "./Requests.ts"
+import { makeRegisterSchema } from "./Schemas.ts"
 import { topicOf } from "./Topic.ts"
 
 export const makeKit = (harness: Harness): Kit => ({
@@ -16,6 +17,7 @@ export const makeKit = (harness: Harness): Kit => ({
   ...makeRequests(harness),
   faults: makeFaults(harness),
   produce: makeProduce(harness),
+  registerSchema: makeRegisterSchema(harness),
   topic: (name) => topicOf(harness, name),
   group: (id) => groupOf(harness, id),
   report: kitCall(harness, () => report(harness)),

@@ -13,9 +13,10 @@ import {
 } from "@chronik-effect/core/base/Arguments.ts"
 import { utf8Bytes } from "@chronik-effect/core/base/Bytes.ts"
 import type { Harness } from "@chronik-effect/server/testing/Harness.ts"
-import { type OutgoingRecord, produce } from "@chronik-effect/server/testing/Producing.ts"
+import { loadSchemas, type OutgoingRecord, produce } from "@chronik-effect/server/testing/Producing.ts"
 import { kitCall } from "./Calls.ts"
 import type { Produce, RecordData, RecordToProduce } from "./Records.ts"
+import { choicesOf } from "./Schemas.ts"
 
 /** Works across realms, unlike `instanceof`. Jest runs tests in a realm of their own. */
 const classOf = (value: unknown): string => Object.prototype.toString.call(value).slice(8, -1)
@@ -77,10 +78,15 @@ export function outgoingRecords(...[topic, records]: Parameters<Produce>): Array
 
 export function makeProduce(harness: Harness): Produce {
   let previous: Promise<unknown> = Promise.resolve()
-  return kitCall(harness, (topic, records) => {
+  return kitCall(harness, (topic, records, options) => {
     const outgoing = outgoingRecords(topic, records)
+    const choices = choicesOf(options)
     // Calls run in the order in which they were made, even if the caller does not await each one.
-    const run = () => produce(harness, topic, outgoing)
+    const run = async () => {
+      if (choices === undefined) return produce(harness, topic, outgoing)
+      const { encode } = await loadSchemas()
+      return produce(harness, topic, await encode(harness, choices, outgoing))
+    }
     const result = previous.then(run, run)
     previous = result
     return result

@@ -24,12 +24,60 @@ export interface ProducedRecord {
   readonly offset: number
 }
 
+export interface SchemaChoice {
+  readonly subject: string
+  /** Default: the latest. */
+  readonly version?: number | undefined
+  /** The name of a Protobuf message. Default: the first one in the schema. */
+  readonly message?: string | undefined
+}
+
+export interface ProduceOptions {
+  /** Encodes the keys with a subject's schema. */
+  readonly keySchema?: string | SchemaChoice | undefined
+  /** Encodes the values with a subject's schema. A tombstone stays a tombstone. */
+  readonly valueSchema?: string | SchemaChoice | undefined
+}
+
+export interface SchemaOptions {
+  /** Default: inferred from the schema. */
+  readonly type?: "AVRO" | "JSON" | "PROTOBUF" | undefined
+  /** The registered schemas that this one refers to, by Avro type, Protobuf import or `$ref`. */
+  readonly references?:
+    | ReadonlyArray<{ readonly name: string; readonly subject: string; readonly version: number }>
+    | undefined
+}
+
+/** `schema` is the schema's text, or for Avro and JSON Schema also its JSON value. */
+export type RegisterSchema = (
+  subject: string,
+  schema: string | object,
+  options?: SchemaOptions
+) => Promise<{ readonly id: number; readonly version: number }>
+
+/** A key or value that names a schema. It has either `json` or `error`. */
+export interface DecodedData {
+  /** The record names its schema either by id or by GUID. */
+  readonly schemaId?: number | undefined
+  readonly schemaGuid?: string | undefined
+  /** `AVRO`, `JSON` or `PROTOBUF`. Absent if the schema could not be loaded. */
+  readonly type?: string | undefined
+  /** The data as JSON text, in which 64-bit integers have all their digits. */
+  readonly json?: string | undefined
+  /** Why the data could not be decoded. */
+  readonly error?: string | undefined
+}
+
 export type Produce = (
   topic: string,
-  records: RecordToProduce | ReadonlyArray<RecordToProduce>
+  records: RecordToProduce | ReadonlyArray<RecordToProduce>,
+  options?: ProduceOptions
 ) => Promise<Array<ProducedRecord>>
 
-/** A stored record. The bytes and `json` are not enumerable, so `toEqual` and `console.log` leave them out. */
+/**
+ * A stored record. If the broker has a schema registry, the text of a key or value that names a schema is its decoded
+ * JSON, or the decoded string. The members after `headers` are not enumerable, so `toEqual` and `console.log` leave them out.
+ */
 export interface TopicRecord {
   readonly topic: string
   readonly partition: number
@@ -46,6 +94,10 @@ export interface TopicRecord {
   readonly valueBytes: Uint8Array | null
   /** The headers in their stored order. */
   readonly headerBytes: ReadonlyArray<{ readonly key: string; readonly value: Uint8Array | null }>
+  /** The schema and the JSON of the key, if the key names a schema and the broker has a registry. */
+  readonly decodedKey?: DecodedData | undefined
+  /** The schema and the JSON of the value, if the value names a schema and the broker has a registry. */
+  readonly decodedValue?: DecodedData | undefined
   /** Parses the value as JSON. Returns `null` for a tombstone. The type `A` is not checked. */
   readonly json: <A = unknown>() => A
 }

@@ -7,7 +7,7 @@ import { withCallerStack } from "./Calls.ts"
 import type { Clock } from "./Clock.ts"
 import type { Duration, WaitOptions } from "./Duration.ts"
 import type { Group } from "./Group.ts"
-import type { Produce, RecordsOptions, TopicRecord } from "./Records.ts"
+import type { Produce, RecordsOptions, RegisterSchema, TopicRecord } from "./Records.ts"
 import type { RequestFilter, RequestQuery } from "./Requests.ts"
 import type { SavedState } from "./Snapshot.ts"
 
@@ -81,6 +81,7 @@ export interface RemoteBroker {
   readonly brokers: Array<string>
   readonly adminClient: AdminApi
   readonly produce: Produce
+  readonly registerSchema: RegisterSchema
   readonly topic: (name: string) => RemoteTopic
   readonly group: (id: string) => Omit<Group, "describe" | "waitUntilRebalancing">
   readonly faults: RemoteFaults

@@ -9,6 +9,7 @@ import { withCallerStack } from "./Calls.ts"
 import { outgoingRecords } from "./Produce.ts"
 import type { Produce } from "./Records.ts"
 import type { RemoteBroker, RemoteFault, RemoteFaultBuilder, RemoteFaults, RemoteRequest } from "./Remote.ts"
+import { choicesOf, proposalOf } from "./Schemas.ts"
 import { recordOf } from "./Topic.ts"
 
 /** Gives errors the caller's stack, and a timeout the same error as in the broker's own process. */
@@ -61,17 +62,19 @@ const faultsOf = (api: TestingApi): RemoteFaults => ({
 })
 
 const recordsOf = (records: ReadonlyArray<StoredRecord>) =>
-  records.map(({ topic, partition, offset, timestamp, keyBytes, valueBytes, headerBytes }) =>
-    recordOf(topic, partition, { offset, timestamp, key: keyBytes, value: valueBytes, headers: headerBytes })
+  records.map(({ topic, partition, offset, timestamp, keyBytes, valueBytes, headerBytes, ...decoded }) =>
+    recordOf(topic, partition, { offset, timestamp, key: keyBytes, value: valueBytes, headers: headerBytes }, decoded)
   )
 
 const produceWith = (admin: AdminApi): Produce =>
-  call(async (topic, given) => {
+  call(async (topic, given, options) => {
     const records = outgoingRecords(topic, given).map(({ key, value = null, headers = [], partition, timestamp }) => ({
       ...{ key, value, partition, createTimeMs: timestamp },
       headers: headers.map((header) => ({ name: header.key, value: header.value }))
     }))
-    return [...(await admin.produce({ topic, records }))]
+    const choices = choicesOf(options)
+    if (choices === undefined) return [...(await admin.produce({ topic, records }))]
+    return [...(await admin.produceWithSchema({ topic, records, keySchema: choices.key, valueSchema: choices.value }))]
   })
 
 export async function connect(options: AdminOptions): Promise<RemoteBroker> {
@@ -83,6 +86,7 @@ export async function connect(options: AdminOptions): Promise<RemoteBroker> {
     brokers: [bootstrap],
     adminClient,
     produce: produceWith(adminClient),
+    registerSchema: call(async (...args) => adminClient.registerSchema(proposalOf(...args))),
     topic: (topic) => ({
       name: topic,
       records: call((which) => api.topicRecords({ ...which, topic }).then(recordsOf)),

@@ -113,8 +113,15 @@ const faultHandlers = (harness: Harness) => {
 }
 
 const storedRecordOf = (record: TopicRecord): StoredRecord => {
-  const { keyBytes, valueBytes, headerBytes } = record
-  return { ...record, keyBytes, valueBytes, headerBytes }
+  const { keyBytes, valueBytes, headerBytes, decodedKey, decodedValue } = record
+  return {
+    ...record,
+    keyBytes,
+    valueBytes,
+    headerBytes,
+    ...(decodedKey && { decodedKey }),
+    ...(decodedValue && { decodedValue })
+  }
 }
 
 /** A replacer for `JSON.stringify`. It reads the value from its holder, because a `Buffer` has already become an object. */

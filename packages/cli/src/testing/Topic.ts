@@ -15,7 +15,7 @@ import { fitsWhere } from "@chronik-effect/core/testing/RuleChecks.ts"
 import type { Harness } from "@chronik-effect/server/testing/Harness.ts"
 import * as Reading from "@chronik-effect/server/testing/Reading.ts"
 import { kitCall, timeoutMsOf } from "./Calls.ts"
-import type { RecordsOptions, Topic, TopicRecord, WaitForRecordsOptions } from "./Records.ts"
+import type { DecodedData, RecordsOptions, Topic, TopicRecord, WaitForRecordsOptions } from "./Records.ts"
 
 const RECORDS: Checks<RecordsOptions> = {
   partition: integer(0),
@@ -27,18 +27,28 @@ const WAIT: Checks<WaitForRecordsOptions> = { ...RECORDS, timeout: duration }
 const textOf = (bytes: Uint8Array | null): string | null => (bytes === null ? null : utf8Text(bytes))
 const copyOf = (bytes: Uint8Array | null): Uint8Array | null => (bytes === null ? null : new Uint8Array(bytes))
 
-export function recordOf(topic: string, partition: number, stored: ReadRecord): TopicRecord {
+/** A decoded string has no quotes, so that a key reads the same with and without a schema. */
+const contentOf = (bytes: Uint8Array | null, { json }: DecodedData = {}): string | null =>
+  json === undefined ? textOf(bytes) : json.startsWith('"') ? JSON.parse(json) : json
+
+export function recordOf(
+  topic: string,
+  partition: number,
+  stored: ReadRecord,
+  { decodedKey, decodedValue }: Reading.DecodedViews = {}
+): TopicRecord {
   const { offset, timestamp } = stored
-  const value = textOf(stored.value)
+  const value = contentOf(stored.value, decodedValue)
   const headers = [...Map.groupBy(stored.headers, ({ key }) => key)].map(([key, all]) => {
     const values = all.map((header) => textOf(header.value))
     return [key, values.length === 1 ? values[0]! : values] as const
   })
   const json = () => {
     try {
-      return JSON.parse(value ?? "null")
+      return JSON.parse(decodedValue?.json ?? value ?? "null")
     } catch (cause) {
-      throw new SyntaxError(`The value at offset ${offset} of ${topic}-${partition} is not JSON. ${cause}`, { cause })
+      const reason = decodedValue?.error ?? cause
+      throw new SyntaxError(`The value at offset ${offset} of ${topic}-${partition} is not JSON. ${reason}`, { cause })
     }
   }
   const shown = {
@@ -46,7 +56,7 @@ export function recordOf(topic: string, partition: number, stored: ReadRecord): 
     partition,
     offset,
     timestamp,
-    key: textOf(stored.key),
+    key: contentOf(stored.key, decodedKey),
     value,
     headers: Object.fromEntries(headers)
   }
@@ -55,6 +65,8 @@ export function recordOf(topic: string, partition: number, stored: ReadRecord): 
     keyBytes: { value: copyOf(stored.key) },
     valueBytes: { value: copyOf(stored.value) },
     headerBytes: { value: stored.headers.map((header) => ({ key: header.key, value: copyOf(header.value) })) },
+    decodedKey: { value: decodedKey },
+    decodedValue: { value: decodedValue },
     json: { value: json }
   }) as TopicRecord
 }
@@ -63,8 +75,8 @@ const selectionOf = (topic: string, options: RecordsOptions): Reading.Selection<
   topic,
   partition: options.partition,
   committedOnly: options.isolation !== "read_uncommitted",
-  select: (partition, stored) => {
-    const record = recordOf(topic, partition, stored)
+  select: (partition, stored, decoded) => {
+    const record = recordOf(topic, partition, stored, decoded)
     return fitsWhere(options.where, record) ? record : undefined
   }
 })

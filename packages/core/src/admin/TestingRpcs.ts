@@ -6,6 +6,7 @@ import { Rpc, RpcGroup } from "effect/rpc"
 import * as Schema from "effect/Schema"
 import { InvalidInput } from "./AdminErrors.ts"
 import { ApiName, ErrorName } from "./KafkaNames.ts"
+import { DecodedView } from "./RecordRpcs.ts"
 
 /** The input is valid, but the broker's state does not allow the call. For example, the topic or fault does not exist. */
 export class Failed extends Schema.TaggedError<Failed>()("Failed", { message: Schema.String }) {}
@@ -85,7 +86,10 @@ export const StoredRecord = Schema.Struct({
   /** The exact bytes. In JSON they are base64-encoded. */
   keyBytes: Schema.NullOr(Schema.Uint8Array),
   valueBytes: Schema.NullOr(Schema.Uint8Array),
-  headerBytes: Schema.Array(Schema.Struct({ key: Schema.String, value: Schema.NullOr(Schema.Uint8Array) }))
+  headerBytes: Schema.Array(Schema.Struct({ key: Schema.String, value: Schema.NullOr(Schema.Uint8Array) })),
+  /** Present if the key or value names a schema and the broker has a registry. `key` and `value` are then decoded too. */
+  decodedKey: Schema.optional(DecodedView),
+  decodedValue: Schema.optional(DecodedView)
 })
 export type StoredRecord = typeof StoredRecord.Type
 

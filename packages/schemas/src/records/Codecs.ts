@@ -1,7 +1,9 @@
 /** Chooses the codec for a type of schema. Each format's libraries are loaded when that format is first used. */
 import type { MakeCodec } from "../model/SchemaFormat.ts"
 
-const LOADERS = new Map<string, () => Promise<MakeCodec>>([])
+const LOADERS = new Map<string, () => Promise<MakeCodec>>([
+  ["AVRO", async () => (await import("../avro/AvroCodec.ts")).makeAvroCodec]
+])
 
 /** Returns undefined for a type that only another registry supports. */
 export const loadCodec = async (type: string): Promise<MakeCodec | undefined> => LOADERS.get(type)?.()

@@ -9,7 +9,7 @@ import { decodeBase64 } from "../client/kafka/Base64.ts"
 import type { KafkaClient } from "../client/kafka/KafkaClient.ts"
 import { makeProducer } from "../client/kafka/Produce.ts"
 import type { NodeRegistry } from "../client/schemas/NodeRegistry.ts"
-import { makeRecordEncoder } from "../client/schemas/RecordEncoder.ts"
+import { encodeRecords } from "../client/schemas/RecordEncoder.ts"
 import type { InternalClient } from "./InternalClient.ts"
 import { withRegistry } from "./SchemaHandlers.ts"
 
@@ -72,11 +72,7 @@ export const produceHandlers = (kafka: InternalClient, registry: NodeRegistry | 
         return yield* new InvalidInput({ message: "Set keySchema, valueSchema or both." })
       }
       const outgoing = yield* outgoingOf(records)
-      const encoded = yield* withRegistry(registry, (client) =>
-        Effect.flatMap(makeRecordEncoder(client, { key, value }), (encode) =>
-          Effect.forEach(outgoing, (record, at) => encode(record, `record ${at + 1}`))
-        )
-      )
+      const encoded = yield* withRegistry(registry, (client) => encodeRecords(client, { key, value }, outgoing))
       return yield* kafka((client) => write(client, topic, encoded))
     })
 })

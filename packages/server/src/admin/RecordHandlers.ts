@@ -7,7 +7,7 @@ import { Effect, Option, Stream } from "effect"
 import * as Admin from "../client/kafka/Admin.ts"
 import { type FoundRecord, firstOffset, type StartAt, TopicReader } from "../client/kafka/TopicReader.ts"
 import type { NodeRegistry } from "../client/schemas/NodeRegistry.ts"
-import { type Decoded, type DecodedParts, RecordDecoder } from "../client/schemas/RecordDecoder.ts"
+import { type Decoded, type DecodedParts, decodedViewOf, RecordDecoder } from "../client/schemas/RecordDecoder.ts"
 import { RegistryClient } from "../client/schemas/RegistryClient.ts"
 import { adminErrorOf, type InternalClient } from "./InternalClient.ts"
 
@@ -75,21 +75,18 @@ export const viewOf = (topic: string, record: FoundRecord, valueBytesMax: number
   }
 }
 
-const decodedViewOf = ({ schema, type, json, error }: Decoded, bytesMax: number): DecodedView => {
-  const named = {
-    ...(typeof schema === "number" ? { schemaId: schema } : { schemaGuid: schema }),
-    ...(type === undefined ? {} : { type })
-  }
-  if (json === undefined) return { ...named, error: error.message }
-  if (Buffer.byteLength(json) <= bytesMax) return { ...named, json }
+const truncatedViewOf = (decoded: Decoded, bytesMax: number): DecodedView => {
+  const view = decodedViewOf(decoded)
+  const { json = "" } = view
+  if (Buffer.byteLength(json) <= Math.max(0, bytesMax)) return view
   const start = Buffer.from(json.slice(0, bytesMax)).subarray(0, bytesMax)
-  return { ...named, json: textOf(start, true) ?? "", truncated: true }
+  return { ...view, json: textOf(start, true) ?? "", truncated: true }
 }
 
 /** A key is not truncated like a value, but its JSON needs a limit, because a few bytes can decode to megabytes. */
 const decodedViewsOf = ({ key, value }: DecodedParts, valueBytesMax: number) => ({
-  ...(key && { decodedKey: decodedViewOf(key, Math.max(valueBytesMax, VALUE_BYTES_MAX)) }),
-  ...(value && { decodedValue: decodedViewOf(value, valueBytesMax) })
+  ...(key && { decodedKey: truncatedViewOf(key, Math.max(valueBytesMax, VALUE_BYTES_MAX)) }),
+  ...(value && { decodedValue: truncatedViewOf(value, valueBytesMax) })
 })
 
 const exactBytesOf = ({ key, value, headers }: FoundRecord): RecordView["bytes"] => ({

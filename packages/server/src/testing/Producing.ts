@@ -30,6 +30,9 @@ const TOO_LARGE: ReadonlySet<number> = new Set([ErrorCode.MESSAGE_TOO_LARGE, Err
 /** The number of records without a key or partition so far, by topic id. */
 const turns = new WeakMap<Harness, Map<string, number>>()
 
+/** Loads the client of the schema registry, which most tests never need. */
+export const loadSchemas = () => import("./Schemas.ts")
+
 /** Stores records, and returns their places in the same order. Each partition gets its records in the given order. */
 export const produce = (
   harness: Harness,

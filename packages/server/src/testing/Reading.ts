@@ -1,5 +1,8 @@
 /** Reads and waits for a topic's records. */
+
+import type { DecodedView } from "@chronik-effect/core/admin/RecordRpcs.ts"
 import type { ReadRecord } from "@chronik-effect/core/record/Records.ts"
+import { hasFramedPart } from "@chronik-effect/schemas/records/FramedParts.ts"
 import { Effect } from "effect"
 import type { ClientError } from "../client/kafka/ClientError.ts"
 import type { KafkaClient, TopicMetadata } from "../client/kafka/KafkaClient.ts"
@@ -7,6 +10,7 @@ import { listTransactions } from "../client/kafka/TransactionAdmin.ts"
 import type { Harness } from "./Harness.ts"
 import { callClient, withClient } from "./KitClient.ts"
 import { boundsOf, partitionsOf, readRange } from "./Ranges.ts"
+import type { Decode } from "./Schemas.ts"
 import { counted } from "./Text.ts"
 import { lookUpTopic, noSuchPartition, noSuchTopic, requireTopic } from "./Topics.ts"
 import { type Outcome, waitFor } from "./Wait.ts"
@@ -44,25 +48,42 @@ export async function offsets(
   return bounds.map(({ start, end }, partition) => ({ partition, start, end }))
 }
 
+/** The parts of a record that name a schema. */
+export interface DecodedViews {
+  readonly decodedKey?: DecodedView | undefined
+  readonly decodedValue?: DecodedView | undefined
+}
+
 export interface Selection<A> {
   readonly topic: string
   readonly partition: number | undefined
   readonly committedOnly: boolean
   /** Converts a record, or returns undefined to leave it out. It is called once per record. */
-  readonly select: (partition: number, record: ReadRecord) => A | undefined
+  readonly select: (partition: number, record: ReadRecord, decoded: DecodedViews) => A | undefined
 }
 
 /** What has been read of one topic. A wait continues where its previous check ended. */
 class Progress<A> {
+  readonly #harness: Harness
   readonly #selection: Selection<A>
   readonly #partitions: Array<{ next: number; readonly selected: Array<A> }> = []
   #topicId = ""
+  #decode: Decode | undefined = undefined
   leftOut = 0
   hasOpenTransaction = false
 
-  constructor(selection: Selection<A>) {
+  constructor(harness: Harness, selection: Selection<A>) {
+    this.#harness = harness
     this.#selection = selection
   }
+
+  /** Returns nothing if no record names a schema, or if the broker has no registry. */
+  readonly #decodeAll = Effect.fnUntraced({ self: this }, function* (stored: ReadonlyArray<ReadRecord>) {
+    if (!stored.some(hasFramedPart)) return []
+    const { makeDecode } = yield* Effect.promise(() => import("./Schemas.ts"))
+    this.#decode ??= yield* makeDecode(this.#harness)
+    return this.#decode === undefined ? [] : yield* Effect.forEach(stored, this.#decode)
+  })
 
   /** Reads what is new, and returns the number of selected records. */
   readonly advance = Effect.fnUntraced({ self: this }, function* (client: KafkaClient, metadata: TopicMetadata) {
@@ -70,6 +91,7 @@ class Progress<A> {
     if (metadata.topicId !== this.#topicId) {
       this.#topicId = metadata.topicId
       this.#partitions.length = 0
+      this.#decode = undefined
       this.leftOut = 0
     }
     this.hasOpenTransaction = false
@@ -80,8 +102,10 @@ class Progress<A> {
       const end = committedOnly ? bounds.stable : bounds.end
       this.hasOpenTransaction ||= end < bounds.end
       const from = Math.max(read.next, bounds.start)
-      for (const record of yield* readRange(client, { topic, partition, from, end, committedOnly })) {
-        const selected = select(partition, record)
+      const stored = yield* readRange(client, { topic, partition, from, end, committedOnly })
+      const decoded = yield* this.#decodeAll(stored)
+      for (const [at, record] of stored.entries()) {
+        const selected = select(partition, record, decoded[at] ?? {})
         if (selected === undefined) this.leftOut++
         else read.selected.push(selected)
       }
@@ -101,7 +125,7 @@ export async function records<A>(harness: Harness, selection: Selection<A>): Pro
   return callClient(harness, (client) =>
     Effect.flatMap(requireTopic(client, selection.topic), (topic): Effect.Effect<Array<A>, Error> => {
       const { partition = 0 } = selection
-      const progress = new Progress(selection)
+      const progress = new Progress(harness, selection)
       return partition < topic.partitions.length
         ? Effect.map(progress.advance(client, topic), () => progress.selected())
         : Effect.fail(new Error(noSuchPartition(topic, partition)))
@@ -116,7 +140,7 @@ export function waitForRecords<A>(
   timeoutMs: number | undefined
 ): Promise<Array<A>> {
   const { topic: name, partition } = selection
-  const progress = new Progress(selection)
+  const progress = new Progress(harness, selection)
   const check = Effect.fnUntraced(function* (client: KafkaClient): Effect.fn.Return<Outcome<Array<A>>, ClientError> {
     const topic = yield* lookUpTopic(client, name)
     if (topic === undefined) return { saw: yield* noSuchTopic(client, name) }

@@ -4,10 +4,12 @@
  * Any binary data may start like a schema id, so the requests are rationed. A failed lookup is remembered for
  * `RETRY_MS`. In that time, keys and values each get `MISSES_MAX` failed lookups, and a registry that is down gets none.
  */
+import type { DecodedView } from "@chronik-effect/core/admin/RecordRpcs.ts"
 import { framedPart, type RecordBytes } from "@chronik-effect/schemas/records/FramedParts.ts"
 import type { RecordPart, SchemaHandle } from "@chronik-effect/schemas/records/Framing.ts"
 import * as Clock from "effect/Clock"
 import * as Effect from "effect/Effect"
+import * as Result from "effect/Result"
 import { RegistryError } from "./RegistryCalls.ts"
 import type { RegistryClient } from "./RegistryClient.ts"
 import { codecOf, type SchemaCodec, tryCodec } from "./SchemaCodec.ts"
@@ -19,6 +21,13 @@ export type Decoded = { readonly schema: SchemaHandle; readonly type?: string } 
 
 /** A part is undefined if it names no schema. */
 export type DecodedParts = { readonly [Part in RecordPart]?: Decoded | undefined }
+
+/** Returns the plain data that the admin API and the test kit show. */
+export const decodedViewOf = ({ schema, type, json, error }: Decoded): DecodedView => ({
+  ...(typeof schema === "number" ? { schemaId: schema } : { schemaGuid: schema }),
+  ...(type === undefined ? {} : { type }),
+  ...(error === undefined ? { json } : { error: error.message })
+})
 
 type Known = SchemaCodec & { readonly type: string }
 
@@ -73,10 +82,10 @@ export class RecordDecoder {
     const framed = framedPart(record, part)
     if (framed === undefined) return Effect.undefined
     const { schema, payload } = framed
-    return Effect.matchEffect(this.#codec(schema, part), {
-      onFailure: (error) => Effect.succeed<Decoded>({ schema, error }),
+    return Effect.match(this.#codec(schema, part), {
+      onFailure: (error): Decoded => ({ schema, error }),
       onSuccess: ({ codec, type }) =>
-        Effect.match(
+        Result.match(
           tryCodec(`The ${part} does not match schema ${schema}`, () => codec.decode(payload)),
           { onFailure: (error): Decoded => ({ schema, type, error }), onSuccess: (json) => ({ schema, type, json }) }
         )

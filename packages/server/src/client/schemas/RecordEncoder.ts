@@ -1,8 +1,9 @@
 /** Encodes JSON keys and values with a subject's schema, and puts the schema's id in front. */
-
 import type { RecordInput } from "@chronik-effect/core/record/BatchBuilder.ts"
+import type { RecordCodec } from "@chronik-effect/schemas/model/SchemaFormat.ts"
 import { frame, type RecordPart } from "@chronik-effect/schemas/records/Framing.ts"
 import * as Effect from "effect/Effect"
+import * as Result from "effect/Result"
 import { type RegistryError, rejected } from "./RegistryCalls.ts"
 import type { RegistryClient } from "./RegistryClient.ts"
 import { codecOf, tryCodec } from "./SchemaCodec.ts"
@@ -18,9 +19,15 @@ export interface SchemaChoice {
 export type SchemaChoices = { readonly [Part in RecordPart]?: SchemaChoice | undefined }
 
 /** Encodes the parts that have a schema. A null stays null. `name` is the record in messages, such as "record 3". */
-export type RecordEncoder = <R extends RecordInput>(record: R, name: string) => Effect.Effect<R, RegistryError>
+export type RecordEncoder = <R extends RecordInput>(record: R, name: string) => Result.Result<R, RegistryError>
 
-const strict = new TextDecoder("utf-8", { fatal: true })
+/** A string needs no quotes. Text that starts like an object or an array is never a string, so a typo in it is reported. */
+const encodeText = (codec: RecordCodec, text: string, message: string | undefined, what: string) => {
+  const asJson = tryCodec(what, () => codec.encode(text, message))
+  if (Result.isSuccess(asJson) || /^\s*["{[]/.test(text)) return asJson
+  const asString = tryCodec(what, () => codec.encode(JSON.stringify(text), message))
+  return Result.isSuccess(asString) ? asString : asJson
+}
 
 const partEncoder = Effect.fnUntraced(function* (client: RegistryClient, part: RecordPart, choice: SchemaChoice) {
   const found = yield* client.version(choice.subject, choice.version)
@@ -29,19 +36,18 @@ const partEncoder = Effect.fnUntraced(function* (client: RegistryClient, part: R
     return yield* rejected(`Only a Protobuf schema has messages, but ${schema} has the type ${found.type}.`)
   }
   const { codec } = yield* codecOf(client, found)
-  const encoder: RecordEncoder = Effect.fnUntraced(function* (record, name) {
+  const strict = new TextDecoder("utf-8", { fatal: true })
+  const encoder: RecordEncoder = (record, name) => {
     const bytes = record[part]
-    if (bytes === null || bytes === undefined) return record
+    if (bytes === null || bytes === undefined) return Result.succeed(record)
     const what = `The ${part} of ${name} does not match ${schema}`
-    const json = yield* Effect.try({
-      try: () => strict.decode(bytes),
-      catch: () => rejected(`${what}: it is not JSON.`)
-    })
-    const payload = yield* tryCodec(what, () => codec.encode(json, choice.message))
     // Readers prefer this header to the prefix, so a copied one would name the wrong schema.
     const headers = record.headers?.filter(({ key }) => key !== `__${part}_schema_id`) ?? []
-    return { ...record, [part]: frame(found.id, payload), headers }
-  })
+    return Result.try({ try: () => strict.decode(bytes), catch: () => rejected(`${what}: it is not JSON text.`) }).pipe(
+      Result.flatMap((text) => encodeText(codec, text, choice.message, what)),
+      Result.map((payload) => ({ ...record, [part]: frame(found.id, payload), headers }))
+    )
+  }
   return encoder
 })
 
@@ -50,8 +56,18 @@ export const makeRecordEncoder = Effect.fnUntraced(function* (
   client: RegistryClient,
   { key, value }: SchemaChoices
 ): Effect.fn.Return<RecordEncoder, RegistryError> {
-  const unchanged: RecordEncoder = (record) => Effect.succeed(record)
+  const unchanged: RecordEncoder = (record) => Result.succeed(record)
   const encodeKey = key === undefined ? unchanged : yield* partEncoder(client, "key", key)
   const encodeValue = value === undefined ? unchanged : yield* partEncoder(client, "value", value)
-  return (record, name) => Effect.flatMap(encodeKey(record, name), (keyed) => encodeValue(keyed, name))
+  return (record, name) => Result.flatMap(encodeKey(record, name), (keyed) => encodeValue(keyed, name))
 })
+
+/** Encodes all records, or fails at the first one that does not match. */
+export const encodeRecords = <R extends RecordInput>(
+  client: RegistryClient,
+  choices: SchemaChoices,
+  records: ReadonlyArray<R>
+): Effect.Effect<Array<R>, RegistryError> =>
+  Effect.flatMap(makeRecordEncoder(client, choices), (encode) =>
+    Effect.forEach(records, (record, at) => Effect.fromResult(encode(record, `record ${at + 1}`)))
+  )

@@ -8,6 +8,7 @@ import {
 } from "@chronik-effect/schemas/model/SchemaFormat.ts"
 import { loadCodec } from "@chronik-effect/schemas/records/Codecs.ts"
 import * as Effect from "effect/Effect"
+import * as Result from "effect/Result"
 import { type RegistryError, rejected } from "./RegistryCalls.ts"
 import type { Reference, RegistryClient, SchemaBody } from "./RegistryClient.ts"
 
@@ -18,17 +19,14 @@ export interface SchemaCodec {
 }
 
 /** Runs a step of a codec. `what` starts the message if the schema or the data is invalid. */
-export const tryCodec = <A>(what: string, run: () => A): Effect.Effect<A, RegistryError> =>
-  Effect.suspend(() => {
-    try {
-      return Effect.succeed(run())
-    } catch (error) {
-      if (error instanceof InvalidData || error instanceof InvalidSchema) {
-        return Effect.fail(rejected(`${what}: ${error.message}`))
-      }
-      throw error
-    }
-  })
+export const tryCodec = <A>(what: string, run: () => A): Result.Result<A, RegistryError> => {
+  try {
+    return Result.succeed(run())
+  } catch (error) {
+    if (!(error instanceof InvalidData || error instanceof InvalidSchema)) throw error
+    return Result.fail(rejected(`${what}: ${error.message}`))
+  }
+}
 
 const sourceOf = Effect.fnUntraced(function* (client: RegistryClient, root: SchemaBody) {
   const references: Array<SchemaSource["references"][number]> = []
@@ -63,5 +61,5 @@ export const codecOf = Effect.fnUntraced(function* (
   const makeCodec = yield* Effect.promise(() => loadCodec(body.type))
   if (makeCodec === undefined) return yield* rejected(`Schemas of the type ${body.type} are not supported.`)
   const { source, sourceBytes } = yield* sourceOf(client, body)
-  return { codec: yield* tryCodec("The schema is invalid", () => makeCodec(source)), sourceBytes }
+  return { codec: yield* Effect.fromResult(tryCodec("The schema is invalid", () => makeCodec(source))), sourceBytes }
 })

@@ -1,0 +1,90 @@
+/**
+ * The schema registry's URL and credentials, from flags, variables or the `--command-config` file, and the rule for
+ * sending credentials to a registry that a broker has named.
+ */
+import type { ClientLogin } from "@chronik-effect/server/client/kafka/ClientLogin.ts"
+import { basicAuthorization, parseRegistryUrls } from "@chronik-effect/server/client/schemas/HttpTransport.ts"
+import type { Parsed } from "../args/Command.ts"
+import { promptPassword } from "../args/Prompt.ts"
+import { usage } from "../CliFailure.ts"
+import { type ClientAccess, clientConfigOf, given, readPasswordFile, readText } from "./ClientAccess.ts"
+
+export interface RegistrySettings {
+  /** Undefined means that the broker is asked. */
+  readonly urls: ReadonlyArray<URL> | undefined
+  /** The value of the Authorization header. */
+  readonly authorization: string | undefined
+}
+
+const setting = (parsed: Parsed, name: string): string | undefined =>
+  given(parsed, `schema-registry-${name}`, `CHRONIK_SCHEMA_REGISTRY_${name.toUpperCase().replaceAll("-", "_")}`)
+
+function bearerAuthorization(token: string): string {
+  if (/^[!-~]+$/.test(token.trim())) return `Bearer ${token.trim()}`
+  throw usage("The schema registry's token must be one line of ASCII text without spaces.")
+}
+
+async function authorizationOf(parsed: Parsed): Promise<string | undefined> {
+  const [user, passwordFile, tokenFile] = ["user", "password-file", "token-file"].map((name) => setting(parsed, name))
+  if (user !== undefined && tokenFile !== undefined) {
+    throw usage("--schema-registry-user cannot be combined with --schema-registry-token-file.")
+  }
+  if (passwordFile !== undefined && (user === undefined || user.includes(":"))) {
+    throw usage("--schema-registry-password-file requires --schema-registry-user with only a name.")
+  }
+  if (tokenFile !== undefined) return bearerAuthorization(readText(tokenFile, "token file"))
+  if (user === undefined) return undefined
+  if (user.includes(":")) return basicAuthorization(user)
+  const password =
+    passwordFile === undefined
+      ? await promptPassword(`Schema registry password for ${user}`, "Use --schema-registry-password-file.")
+      : readPasswordFile(passwordFile)
+  return basicAuthorization(`${user}:${password}`)
+}
+
+function authorizationIn(properties: ReadonlyMap<string, string>): string | undefined {
+  const property = (name: string) => properties.get(name) || properties.get(`schema.registry.${name}`)
+  const [userInfo, token] = [property("basic.auth.user.info"), property("bearer.auth.token")]
+  return userInfo ? basicAuthorization(userInfo) : token ? bearerAuthorization(token) : undefined
+}
+
+export async function registrySettingsOf(parsed: Parsed): Promise<RegistrySettings> {
+  const { properties } = clientConfigOf(parsed)
+  const inFile = properties.get("schema.registry.url") || undefined
+  const text = setting(parsed, "url") ?? inFile
+  const urls = text === undefined ? undefined : parseRegistryUrls(text)
+  // The text is not quoted, because it may contain a password.
+  if (text !== undefined && urls === undefined) {
+    throw usage("The schema registry's URL must start with http:// or https://, such as http://127.0.0.1:8081.")
+  }
+  // The file's credentials belong to the file's registry.
+  const fileApplies = inFile === undefined || inFile === text
+  const authorization = (await authorizationOf(parsed)) ?? (fileApplies ? authorizationIn(properties) : undefined)
+  return { urls, authorization }
+}
+
+const LOOPBACK = /^(127(\.\d{1,3}){3}|localhost|::1)$/
+
+const hostOf = ({ hostname }: URL): string => hostname.replace(/^\[|\]$/g, "")
+
+export const isOnHost = (url: URL, host: string): boolean =>
+  hostOf(url) === host.toLowerCase() || (LOOPBACK.test(hostOf(url)) && LOOPBACK.test(host))
+
+const loginAuthorization = (login: ClientLogin | undefined): string | undefined =>
+  login === undefined || login.token === true ? undefined : basicAuthorization(`${login.user}:${login.password}`)
+
+/**
+ * Returns the credentials for a registry that the broker at `brokerHost` has named: the registry's own, or else the Kafka
+ * login. They stay on the broker's host, and cross a network unencrypted only if the Kafka password does so anyway.
+ */
+export function discoveredAuthorization(
+  urls: ReadonlyArray<URL>,
+  brokerHost: string,
+  own: string | undefined,
+  { login, tls }: ClientAccess
+): string | undefined {
+  const isExposed = own === undefined && login?.mechanism === "PLAIN" && tls === undefined
+  const isTrusted = (url: URL) =>
+    isOnHost(url, brokerHost) && (url.protocol === "https:" || LOOPBACK.test(hostOf(url)) || isExposed)
+  return urls.every(isTrusted) ? (own ?? loginAuthorization(login)) : undefined
+}

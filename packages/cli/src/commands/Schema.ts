@@ -1,0 +1,155 @@
+/** `schema list | get | register | check | delete | compatibility`, for any registry with Confluent's REST API. */
+import { text as readStream } from "node:stream/consumers"
+import { COMPATIBILITY_LEVELS, SCHEMA_TYPE_NAMES } from "@chronik-effect/core/admin/SchemaNames.ts"
+import { inferType } from "@chronik-effect/schemas/records/InferType.ts"
+import { type RegistryError, rejected } from "@chronik-effect/server/client/schemas/RegistryCalls.ts"
+import type { RegistryClient, SchemaBody } from "@chronik-effect/server/client/schemas/RegistryClient.ts"
+import * as Effect from "effect/Effect"
+import type { Parsed } from "../args/Command.ts"
+import { CliFailure, EXIT_FAILED, usage } from "../CliFailure.ts"
+import { escapedJson, escapedText } from "../render/escaped.ts"
+import { readChoice, readInt } from "../settings/Setting.ts"
+import { readText } from "./ClientAccess.ts"
+import { isSet, print } from "./Flags.ts"
+import { readVersion } from "./ProduceEncoding.ts"
+import { withRegistry } from "./WithRegistry.ts"
+
+const GUID = /^[\da-f]{8}(-[\da-f]{4}){3}-[\da-f]{12}$/i
+/** The `error_code` of an incompatible schema, in older and newer registries. */
+const INCOMPATIBLE: ReadonlySet<number | undefined> = new Set([409, 40901])
+
+const textOf = (parsed: Parsed, name: string): string | undefined => parsed.flags.get(name)?.[0]
+const versionOf = (parsed: Parsed): number | undefined => readVersion(textOf(parsed, "version"), "--version")
+
+function report(parsed: Parsed, json: unknown, text: string): number {
+  print(isSet(parsed, "json") ? escapedJson(JSON.stringify(json)) : escapedText(text))
+  return 0
+}
+
+export async function list(parsed: Parsed): Promise<number> {
+  const search = parsed.arguments[0]?.toLowerCase() ?? ""
+  const all = await withRegistry(parsed, (client) => client.subjects())
+  const subjects = all.filter((name) => name.toLowerCase().includes(search)).sort()
+  const none = search === "" ? "There are no subjects." : `No subject contains "${search}".`
+  return report(parsed, subjects, subjects.length === 0 ? none : subjects.join("\n"))
+}
+
+/** Prints the description to stderr, so that stdout can be saved as a schema file. */
+function reportSchema(parsed: Parsed, found: SchemaBody, description: string): number {
+  const references = found.references.map(({ name, subject, version }) => `Reference ${name}=${subject}:${version}\n`)
+  if (!isSet(parsed, "json")) process.stderr.write(escapedText(`${description}\n${references.join("")}`))
+  return report(parsed, found, found.schema.trimEnd())
+}
+
+export async function get(parsed: Parsed): Promise<number> {
+  const [subject, id] = [parsed.arguments[0], textOf(parsed, "id")]
+  if (id === undefined) {
+    if (subject === undefined) throw usage("Name a subject, or pass --id.")
+    const asked = versionOf(parsed)
+    const found = await withRegistry(parsed, (client) =>
+      Effect.zipWith(client.version(subject, asked), client.versions(subject), (one, versions) => ({
+        ...one,
+        versions
+      }))
+    )
+    const version = `version ${found.version} (of ${found.versions.join(", ")})`
+    return reportSchema(parsed, found, `Subject ${subject}  ${version}  id ${found.id}  ${found.type}`)
+  }
+  if (subject !== undefined || parsed.flags.has("version")) {
+    throw usage("--id cannot be combined with a subject or --version.")
+  }
+  const handle = GUID.test(id) ? id : readInt(id, "--id", 0, 2 ** 31 - 1, "a schema id")
+  const found = await withRegistry(parsed, (client) => client.schema(handle))
+  return reportSchema(parsed, found, `Schema ${id}  ${found.type}`)
+}
+
+function referenceOf(text: string) {
+  const [, name, subject, version] = /^([^=]+)=(.+?)(?::(\d+|latest))?$/.exec(text) ?? []
+  if (name === undefined || subject === undefined) {
+    throw usage(`--reference must be NAME=SUBJECT[:VERSION], such as money.proto=money:1, but is "${text}".`)
+  }
+  return { name, subject, version: readVersion(version, "The version of a --reference") }
+}
+
+/** Reads the schema of `register` and `check`. The result looks up the references that name no version. */
+async function proposalOf(parsed: Parsed) {
+  const file = parsed.arguments[1]!
+  const references = (parsed.flags.get("reference") ?? []).map(referenceOf)
+  const stated = textOf(parsed, "type")?.toUpperCase()
+  const statedType = stated === undefined ? undefined : readChoice(stated, "--type", SCHEMA_TYPE_NAMES)
+  const schema = file === "-" ? await readStream(process.stdin) : readText(file, "schema file")
+  const type = statedType ?? inferType(schema, file)
+  return (client: RegistryClient): Effect.Effect<SchemaBody, RegistryError> =>
+    Effect.map(
+      Effect.forEach(references, ({ name, subject, version }) =>
+        Effect.map(client.version(subject, version), (found) => ({ name, subject, version: found.version }))
+      ),
+      (resolved) => ({ type, schema, references: resolved })
+    )
+}
+
+const incompatibility = (subject: string, messages: ReadonlyArray<string>): string =>
+  [`The schema is incompatible with subject ${subject}.`, ...messages.map((message) => `  - ${message}`)].join("\n")
+
+export async function register(parsed: Parsed): Promise<number> {
+  const subject = parsed.arguments[0]!
+  const bodyOf = await proposalOf(parsed)
+  const { id, version } = await withRegistry(parsed, (client) =>
+    Effect.flatMap(bodyOf(client), (body) =>
+      Effect.catchIf(
+        client.register(subject, body, isSet(parsed, "normalize")),
+        ({ code }) => INCOMPATIBLE.has(code),
+        // A check returns the reasons as a list, and some registries leave them out of the error.
+        (error) =>
+          Effect.flatMap(client.check(subject, body), ({ messages }) =>
+            Effect.fail(messages.length === 0 ? error : rejected(incompatibility(subject, messages)))
+          )
+      )
+    )
+  )
+  return report(parsed, { subject, version, id }, `The schema is version ${version} of ${subject}, with id ${id}.`)
+}
+
+export async function check(parsed: Parsed): Promise<number> {
+  const subject = parsed.arguments[0]!
+  const version = versionOf(parsed)
+  const bodyOf = await proposalOf(parsed)
+  const verdict = await withRegistry(parsed, (client) =>
+    Effect.flatMap(bodyOf(client), (body) => client.check(subject, body, version))
+  )
+  const fits = `The schema is compatible with subject ${subject}.`
+  report(parsed, verdict, verdict.compatible ? fits : incompatibility(subject, verdict.messages))
+  return verdict.compatible ? 0 : EXIT_FAILED
+}
+
+export async function remove(parsed: Parsed): Promise<number> {
+  const subject = parsed.arguments[0]!
+  // "latest" is not accepted, because a repeated command would delete another version each time.
+  const text = textOf(parsed, "version")
+  const version = text === undefined ? undefined : readInt(text, "--version", 1, 2 ** 31 - 1, "a version")
+  const permanent = isSet(parsed, "permanent")
+  if (permanent && !isSet(parsed, "execute")) {
+    throw new CliFailure(
+      `Records that use ${version === undefined ? "any version" : `version ${version}`} of ${subject} may become ` +
+        "unreadable after a permanent deletion. Nothing was deleted. To delete, add --execute."
+    )
+  }
+  const versions = await withRegistry(parsed, (client) => client.delete(subject, version, permanent))
+  const deleted = `${versions.length === 1 ? "version" : "versions"} ${versions.join(", ")} of ${subject}`
+  const sentence = permanent ? `Permanently deleted ${deleted}.` : `Deleted ${deleted}. Its records stay readable.`
+  return report(parsed, { subject, versions, permanent }, sentence)
+}
+
+export async function compatibility(parsed: Parsed): Promise<number> {
+  const subject = parsed.arguments[0]
+  const text = textOf(parsed, "set")?.toUpperCase()
+  const level = text === undefined ? undefined : readChoice(text, "--set", COMPATIBILITY_LEVELS)
+  const found = await withRegistry(parsed, (client) =>
+    level === undefined
+      ? client.compatibility(subject)
+      : Effect.as(client.setCompatibility(subject, level), { compatibility: level, inherited: false })
+  )
+  const whose = subject === undefined ? "The global compatibility level" : `The compatibility level of ${subject}`
+  const source = found.inherited ? " (the global level)" : ""
+  return report(parsed, found, `${whose} is ${level === undefined ? "" : "now "}${found.compatibility}${source}.`)
+}

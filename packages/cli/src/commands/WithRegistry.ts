@@ -1,0 +1,104 @@
+/** Finds the schema registry for a command, and turns its errors into messages for the terminal. */
+import type { ClientError } from "@chronik-effect/server/client/kafka/ClientError.ts"
+import { describeConfigs } from "@chronik-effect/server/client/kafka/ConfigAdmin.ts"
+import type { KafkaClient } from "@chronik-effect/server/client/kafka/KafkaClient.ts"
+import { httpTransport, parseRegistryUrls } from "@chronik-effect/server/client/schemas/HttpTransport.ts"
+import type { RegistryError } from "@chronik-effect/server/client/schemas/RegistryCalls.ts"
+import { RegistryClient } from "@chronik-effect/server/client/schemas/RegistryClient.ts"
+import type { ClientTls } from "@chronik-effect/server/io/NetClient.ts"
+import * as Effect from "effect/Effect"
+import type { Parsed } from "../args/Command.ts"
+import { CliFailure } from "../CliFailure.ts"
+import { escapedText } from "../render/escaped.ts"
+import { accessOf, clientConfigOf } from "./ClientAccess.ts"
+import { discoveredAuthorization, isOnHost, type RegistrySettings, registrySettingsOf } from "./RegistrySettings.ts"
+import { timeoutOf, withClient } from "./WithClient.ts"
+
+export interface Registry {
+  readonly client: RegistryClient
+  /** Returns an error's message, with advice on the flags. */
+  readonly explain: (error: RegistryError) => string
+}
+
+const NO_REGISTRY =
+  'The broker has no schema registry. Start it with "serve --schema-registry", or pass --schema-registry-url.'
+const CREDENTIAL_FLAGS = "--schema-registry-user or --schema-registry-token-file"
+
+/** A registry that is not part of the broker may have a public certificate, and its hostname is always verified. */
+const tlsElsewhere = (tls: ClientTls | undefined): ClientTls | undefined => {
+  if (tls?.authorities === undefined) return tls && { ...tls, anyName: false }
+  const known = process.getBuiltinModule("node:tls").getCACertificates("default")
+  return { ...tls, anyName: false, authorities: [...known, tls.authorities].join("\n") }
+}
+
+const explainWith =
+  (loginAdvice: string): Registry["explain"] =>
+  ({ kind, message }) =>
+    escapedText(kind === "login" ? `${message} ${loginAdvice}` : message)
+
+export const givenRegistry = (
+  parsed: Parsed,
+  urls: ReadonlyArray<URL>,
+  authorization: string | undefined,
+  timeoutMs: number
+): Registry => ({
+  client: new RegistryClient(
+    httpTransport(urls, { authorization, timeoutMs, tls: tlsElsewhere(clientConfigOf(parsed).tls) })
+  ),
+  explain: explainWith(`Pass them with ${CREDENTIAL_FLAGS}.`)
+})
+
+/** Reads the config `schema.registry.url` of a broker. Returns undefined if it is not set. */
+export const discoverRegistry = Effect.fnUntraced(function* (
+  parsed: Parsed,
+  kafka: KafkaClient,
+  settings: RegistrySettings,
+  timeoutMs: number
+): Effect.fn.Return<Registry | undefined, ClientError | CliFailure> {
+  const { brokers } = yield* kafka.atAny(() => kafka.metadata([]))
+  const { address } = yield* kafka.any
+  const broker = brokers.find(({ host, port }) => `${host}:${port}` === address) ?? brokers[0]
+  if (broker === undefined) return undefined
+  const configs = yield* describeConfigs(kafka, { kind: "broker", name: String(broker.nodeId) })
+  const text = configs.find(({ name }) => name === "schema.registry.url")?.value
+  if (!text) return undefined
+  const urls = parseRegistryUrls(text)
+  if (urls === undefined) {
+    return yield* Effect.fail(new CliFailure("The broker's schema.registry.url is not an HTTP or HTTPS URL."))
+  }
+  const access = yield* Effect.promise(() => accessOf(parsed))
+  const authorization = discoveredAuthorization(urls, broker.host, settings.authorization, access)
+  const tls = urls.every((url) => isOnHost(url, broker.host)) ? access.tls : tlsElsewhere(access.tls)
+  const origins = urls.map(({ origin, pathname }) => origin + pathname.replace(/\/$/, "")).join()
+  return {
+    client: new RegistryClient(httpTransport(urls, { authorization, tls, timeoutMs })),
+    explain: explainWith(`To send them to ${origins}, pass it as --schema-registry-url, with ${CREDENTIAL_FLAGS}.`)
+  }
+})
+
+async function findRegistry(parsed: Parsed): Promise<Registry> {
+  const settings = await registrySettingsOf(parsed)
+  const timeoutMs = timeoutOf(parsed)
+  if (settings.urls !== undefined) return givenRegistry(parsed, settings.urls, settings.authorization, timeoutMs)
+  const found = await withClient(parsed, (kafka) =>
+    Effect.catchIf(
+      discoverRegistry(parsed, kafka, settings, timeoutMs),
+      (error) => !(error instanceof CliFailure) && error.kind === "broker",
+      ({ message }) =>
+        Effect.fail(new CliFailure(`Cannot ask for the schema registry's URL. Pass --schema-registry-url. ${message}`))
+    )
+  )
+  if (found === undefined) throw new CliFailure(NO_REGISTRY)
+  return found
+}
+
+/** Runs `program` against the registry. It connects to a broker only to ask for the registry's URL. */
+export async function withRegistry<A>(
+  parsed: Parsed,
+  program: (client: RegistryClient) => Effect.Effect<A, RegistryError>
+): Promise<A> {
+  const { client, explain } = await findRegistry(parsed)
+  return Effect.runPromise(
+    Effect.mapError(program(client), (cause) => new CliFailure(explain(cause), undefined, { cause }))
+  )
+}
