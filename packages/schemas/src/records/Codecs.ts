@@ -2,7 +2,9 @@
 import type { MakeCodec } from "../model/SchemaFormat.ts"
 
 const LOADERS = new Map<string, () => Promise<MakeCodec>>([
-  ["AVRO", async () => (await import("../avro/AvroCodec.ts")).makeAvroCodec]
+  ["AVRO", async () => (await import("../avro/AvroCodec.ts")).makeAvroCodec],
+  ["JSON", async () => (await import("../json/JsonCodec.ts")).makeJsonCodec],
+  ["PROTOBUF", async () => (await import("../protobuf/ProtobufCodec.ts")).makeProtobufCodec]
 ])
 
 /** Returns undefined for a type that only another registry supports. */
