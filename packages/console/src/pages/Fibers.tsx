@@ -14,9 +14,9 @@ const SHOWN = 300
 type View = Success<"Fibers">
 type Fiber = View["fibers"][number]
 
-/** A partition of an internal topic is hidden only while it is idle and has never failed. */
+/** The fiber of an internal topic's partition or coordinator is hidden only while it is idle and has never failed. */
 const isQuietInternal = ({ name, activity, restarts }: Fiber): boolean =>
-  activity === "idle" && restarts === 0 && isInternal(/^partition (.+)-\d+$/.exec(name)?.[1] ?? "")
+  activity === "idle" && restarts === 0 && isInternal(/^(?:partition|coordinator) (.+)-\d+$/.exec(name)?.[1] ?? "")
 
 export function FibersPage() {
   const internal = useInternalChoice()
