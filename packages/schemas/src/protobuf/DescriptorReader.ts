@@ -96,6 +96,8 @@ function readOptions<Schema extends DescMessage>(schema: Schema, options: Messag
 }
 
 function readMessage(proto: DescriptorProto, syntax: Syntax, depth: number): Message {
+  // Two bytes make a message without a name, so a small descriptor could have very many.
+  if (proto.name === "") invalid("The descriptor has a message without a name.")
   const mapEntry = proto.options?.mapEntry ? "implied" : undefined
   if (depth > NESTING_MAX && !mapEntry) invalid(`Messages are nested more than ${NESTING_MAX} levels deep.`)
   const declared = proto.oneofDecl.map(({ name, options }) => ({

@@ -38,7 +38,7 @@ import {
   SCALARS,
   typeNameOf
 } from "./ProtoFile.ts"
-import { escapeBytes, scalarText } from "./Scalars.ts"
+import { defaultText, escapeBytes } from "./Scalars.ts"
 import { optionEntries, writeValues } from "./Values.ts"
 
 type FieldInit = MessageInitShape<typeof FieldDescriptorProtoSchema>
@@ -139,16 +139,16 @@ function writeField(field: Field, file: ProtoFile) {
     label: label === "repeated" ? Label.REPEATED : label === "required" ? Label.REQUIRED : Label.OPTIONAL,
     ...(typeof type === "string" ? { type: SCALARS[type] as Type } : { type: named, typeName: typeNameOf(field) }),
     ...(field.extendee !== undefined && { extendee: `.${field.extendee}` }),
-    ...(defaultValue !== undefined && { defaultValue: defaultText(field) }),
+    ...(defaultValue !== undefined && { defaultValue: writeDefault(field) }),
     ...(isProto3Optional(field, file) && { proto3Optional: true }),
     jsonName: field.jsonName,
     options: writeOptions(FieldOptionsSchema, field.options)
   }
 }
 
-function defaultText(field: Field): string {
+function writeDefault(field: Field): string {
   const value = field.defaultValue!
-  return typeof value === "string" ? value : value instanceof Uint8Array ? escapeBytes(value) : scalarText(field, value)
+  return typeof value === "string" ? value : value instanceof Uint8Array ? escapeBytes(value) : defaultText(field)
 }
 
 const writeEnum = (type: Enum): MessageInitShape<typeof EnumDescriptorProtoSchema> => ({

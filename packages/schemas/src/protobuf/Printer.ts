@@ -27,7 +27,7 @@ import {
   type Service,
   typeNameOf
 } from "./ProtoFile.ts"
-import { scalarText, stringLiteral } from "./Scalars.ts"
+import { defaultText, stringLiteral } from "./Scalars.ts"
 
 export const printFile = (file: ProtoFile, normalize: boolean): string => new Printer(file, normalize).print()
 
@@ -170,7 +170,7 @@ class Printer {
 
   #field(field: Field, foldsMaps: boolean): void {
     const settings: Array<string> = []
-    if (field.defaultValue !== undefined) settings.push(`default = ${scalarText(field, field.defaultValue)}`)
+    if (field.defaultValue !== undefined) settings.push(`default = ${defaultText(field)}`)
     if (field.jsonName !== camelCase(field.name)) settings.push(`json_name = ${stringLiteral(field.jsonName)}`)
     const end = `= ${field.number}${this.#brackets(field.options, settings)}`
     const label = field.label && `${field.label} `

@@ -19,7 +19,7 @@ export const decodeUtf8 = (bytes: Uint8Array): string => decoder.decode(bytes)
 
 const ESCAPE = /\\(?:([0-7]{1,3})|[xX]([\da-fA-F]{1,2})|u([\da-fA-F]{4})|U(00(?:0[\da-fA-F]|10)[\da-fA-F]{4})|(.?))/gs
 const UNESCAPED = new Map([..."abfnrtv\\'\"?"].map((letter, at) => [letter, "\x07\b\f\n\r\t\v\\'\"?".charCodeAt(at)]))
-const ESCAPED = new Map([...'\n\r\t\\"'].map((character, at) => [character, `\\${'nrt\\"'[at]}`]))
+const ESCAPED = new Map([..."\n\r\t\\\"'"].map((character, at) => [character, `\\${"nrt\\\"'"[at]}`]))
 
 /** Returns the bytes of a string literal, given the text between its quotes. */
 export function unescapeBytes(text: string): Uint8Array {
@@ -58,7 +58,7 @@ const escapeCharacter = (character: string): string =>
 export const escapeBytes = (bytes: Uint8Array): string =>
   Array.from(bytes, (byte) => String.fromCharCode(byte))
     .join("")
-    .replace(/[^ -~]|["\\]/g, escapeCharacter)
+    .replace(/[^ -~]|["'\\]/g, escapeCharacter)
 
 export const stringLiteral = (text: string): string => `"${text.replace(/[^ -~\x80-\uffff]|["\\]/g, escapeCharacter)}"`
 
@@ -131,4 +131,11 @@ export function scalarText(field: Field, value: Value): string {
   }
   const enumType = enumOf(field)
   return (enumType && enumIndex(enumType).names.get(value)) ?? String(value)
+}
+
+/** Prints a field's default. An enum value keeps the alias that the schema uses. */
+export function defaultText(field: Field): string {
+  const written = field.writtenDefault
+  const isName = written?.kind === "word" && enumOf(field) !== undefined && integerOf(written.text) === undefined
+  return isName ? written.text : scalarText(field, field.defaultValue!)
 }

@@ -30,6 +30,9 @@ import {
 import { decodeUtf8 } from "./Scalars.ts"
 import { Tokens } from "./Tokens.ts"
 
+/** A descriptor repeats the options of an `extensions` statement for each of its ranges. */
+const SHARING_RANGES_MAX = 8
+
 export function readText(text: string): ProtoFile {
   const tokens = new Tokens(text)
   const file: ProtoFile = {
@@ -123,6 +126,9 @@ function readMessage(tokens: Tokens, name: string, depth: number): Message {
     else if (tokens.accept("extensions")) {
       const ranges = readRanges(tokens, FIELD_NUMBER_MAX)
       const options = readBracketOptions(tokens)
+      if (options.written.length > 0 && ranges.length > SHARING_RANGES_MAX) {
+        tokens.fail(`more than ${SHARING_RANGES_MAX} extension ranges share their options. Split the statement`)
+      }
       for (const range of ranges) message.extensionRanges.push({ ...range, options })
       tokens.expect(";")
     } else if (tokens.accept("oneof")) {
