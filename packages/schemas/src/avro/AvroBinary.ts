@@ -8,6 +8,7 @@ import type { Walk } from "./AvroValues.ts"
 const ENCODED_BYTES_MAX = 64 * 1024 * 1024
 const WRONG_SCHEMA = "The record is damaged, or was written with another schema"
 
+const NO_BYTES = new Uint8Array(0)
 const utf8Decoder = new TextDecoder("utf-8", { fatal: true, ignoreBOM: true })
 const scratch = new DataView(new ArrayBuffer(8))
 const scratchBytes = new Uint8Array(scratch.buffer)
@@ -64,6 +65,7 @@ export class BinaryReader {
   }
 
   fixed(size: number): Uint8Array {
+    if (size === 0) return NO_BYTES
     if (size < 0 || size > this.bytes.length - this.at) this.malformed(`a length of ${size} does not fit the payload`)
     this.at += size
     return this.bytes.subarray(this.at - size, this.at)
@@ -75,6 +77,7 @@ export class BinaryReader {
 
   string(): string {
     const bytes = this.sized()
+    if (bytes.length === 0) return ""
     try {
       return utf8Decoder.decode(bytes)
     } catch {

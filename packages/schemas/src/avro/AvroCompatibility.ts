@@ -10,6 +10,12 @@ import { BranchIndex, checkPair, type Findings, label, readsPrimitive } from "./
 import { type AvroSchema, type AvroType, isNamed, type UnionType } from "./AvroType.ts"
 
 const PATH_CHARACTERS_MAX = 2_000
+/**
+ * Small schemas are compared on the broker's event loop, so the limit on steps grows with the size of the schemas.
+ * Comparing each type with one other type takes less than one step per five characters.
+ */
+const STEPS_BASE = 5_000
+const STEPS_PER_CHARACTER = 1 / 2
 
 interface Pair {
   readonly reader: AvroType
@@ -31,10 +37,13 @@ class Comparison implements Findings {
   private readonly failures: Array<Pair> = []
   private current: Pair
   private steps = 0
+  private readonly stepsMax: number
   readonly root: Pair
 
-  constructor(reader: AvroType, writer: AvroType) {
-    this.root = this.pair(reader, writer)
+  constructor(reader: AvroSchema, writer: AvroSchema) {
+    const proportional = STEPS_BASE + Math.ceil((reader.characters + writer.characters) * STEPS_PER_CHARACTER)
+    this.stepsMax = Math.min(proportional, COMPARISON_STEPS_MAX)
+    this.root = this.pair(reader.root, writer.root)
     this.current = this.root
     for (let pair = this.unchecked.pop(); pair !== undefined; pair = this.unchecked.pop()) {
       this.spend(1)
@@ -63,9 +72,9 @@ class Comparison implements Findings {
 
   spend(steps: number): void {
     this.steps += steps
-    if (this.steps <= COMPARISON_STEPS_MAX) return
+    if (this.steps <= this.stepsMax) return
     throw new InvalidSchema(
-      `The schemas are too complex to compare in ${COMPARISON_STEPS_MAX} steps. ` +
+      `The schemas are too complex to compare in ${this.stepsMax} steps. ` +
         "Simplify them, or set the subject's compatibility level to NONE."
     )
   }
@@ -148,6 +157,6 @@ const explain = (comparison: Comparison): ReadonlyArray<Incompatibility> => {
 }
 
 export const compareAvro = (reader: AvroSchema, writer: AvroSchema): ReadonlyArray<Incompatibility> => {
-  const comparison = new Comparison(reader.root, writer.root)
+  const comparison = new Comparison(reader, writer)
   return comparison.root.failed ? explain(comparison) : []
 }

@@ -12,8 +12,12 @@ import {
   typeName,
   type UnionType
 } from "./AvroType.ts"
-import { objectBranches, type Scalar, scalarBranches, Walk, wrappedBranch } from "./AvroValues.ts"
+import { objectBranches, type Scalar, scalarBranches, VALUES_MAX, Walk, wrappedBranch } from "./AvroValues.ts"
 import { JsonNumber } from "./ExactJson.ts"
+
+/** Nulls and records take no bytes, so a few bytes could otherwise stand for the largest number of values. */
+const VALUES_BASE = 10_000
+const VALUES_PER_BYTE = 16
 
 /** Prints a float with no more digits than identify it, so that 0.1 does not appear as 0.10000000149011612. */
 const floatValue = (value: number, size: 4 | 8): Scalar => {
@@ -41,7 +45,7 @@ class Decoder {
   private characters = 0
 
   constructor(root: AvroType, payload: Uint8Array) {
-    this.walk = new Walk(root, "decode", payload.length)
+    this.walk = new Walk(root, "decode", Math.min(VALUES_BASE + VALUES_PER_BYTE * payload.length, VALUES_MAX))
     this.input = new BinaryReader(payload, this.walk)
   }
 

@@ -24,6 +24,7 @@ import {
   isByteString,
   objectBranches,
   scalarBranches,
+  VALUES_MAX,
   Walk,
   wrappedBranch
 } from "./AvroValues.ts"
@@ -43,8 +44,9 @@ class Encoder {
   /** Whether the current value is, or is part of, a field's default. */
   private isDefault = false
 
-  constructor(root: AvroType, characters: number) {
-    this.walk = new Walk(root, "encode", characters)
+  constructor(root: AvroType) {
+    // The encoder counts a union and its branch as two values, and must accept everything that the decoder returns.
+    this.walk = new Walk(root, "encode", 2 * VALUES_MAX)
     this.output = new BinaryWriter(this.walk)
   }
 
@@ -197,7 +199,7 @@ class Encoder {
 }
 
 export const encodeAvro = (root: AvroType, json: string): Uint8Array => {
-  const encoder = new Encoder(root, json.length)
+  const encoder = new Encoder(root)
   // The wrapper of a union can double each level of the record.
   encoder.value(root, parseJson(json, 2 * NESTING_MAX + 2, InvalidData))
   return encoder.output.result()

@@ -83,12 +83,6 @@ const sameDefinition = (a: NamedType, b: NamedType): boolean => {
 export class NamedTypes {
   readonly byFullName = new Map<string, NamedType>()
 
-  /** Looks in `namespace` first, and then in the null namespace. */
-  find(name: string, namespace: string): NamedType | undefined {
-    const local = namespace === "" || name.includes(".") ? undefined : this.byFullName.get(`${namespace}.${name}`)
-    return local ?? this.byFullName.get(name)
-  }
-
   /** Adds a type and returns it. If an equal definition exists, returns that definition instead. */
   define(type: NamedType, path: string): NamedType {
     const first = this.byFullName.get(type.fullName)

@@ -138,16 +138,18 @@ class TextParser {
       return reject(path, `a type must be a name, an object or an array, but found ${describe(json)}`)
     }
     if (isPrimitiveKind(json)) return { kind: json, properties: NO_PROPERTIES }
-    const known = this.types.find(json, namespace)
+    const fullName = namespace === "" || json.includes(".") ? json : `${namespace}.${json}`
+    // As in Java, a name falls back to the null namespace only if that type's definition is already complete.
+    const known = this.types.byFullName.get(fullName) ?? this.types.byFullName.get(json)
     if (known !== undefined) return known
     this.resolutions.push(() =>
       replace(
-        this.types.find(json, namespace) ??
-          reject(path, `the type ${describe(json)} is not defined. Define it, or add a reference that defines it`)
+        this.types.byFullName.get(fullName) ??
+          reject(path, `the type ${describe(fullName)} is not defined. Define it, or add a reference that defines it`)
       )
     )
     // The placeholder equals no other type, so a definition that contains one cannot be repeated. Java does the same.
-    const name = { name: json, namespace, fullName: json }
+    const name = { name: json, namespace, fullName }
     return { kind: "fixed", size: 0, aliases: [], doc: undefined, properties: NO_PROPERTIES, ...name }
   }
 
@@ -239,8 +241,9 @@ export const parseAvro = (source: SchemaSource): AvroSchema => {
   }
   const referenced = new Set(types.byFullName.values())
   const parser = new TextParser(types)
-  const schema = { root: parser.parse(source.text), referenced }
-  // The stored text defines each type at its first use, so it can nest more deeply than the original text.
+  const characters = source.references.reduce((sum, { text }) => sum + text.length, source.text.length)
+  const schema = { root: parser.parse(source.text), referenced, characters }
+  // The stored text defines each type at its first use, and that order can be impossible to parse.
   if (parser.resolutions.length > 0) printAvro(schema, false)
   return schema
 }

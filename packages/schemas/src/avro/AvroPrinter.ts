@@ -4,7 +4,7 @@
  * This is not Avro's Parsing Canonical Form, which drops defaults, docs, aliases and logical types.
  */
 import { NESTING_MAX } from "../model/Limits.ts"
-import { reject } from "./AvroNames.ts"
+import { qualify, reject } from "./AvroNames.ts"
 import {
   type AvroSchema,
   type AvroType,
@@ -42,6 +42,10 @@ const quote = (text: string): string => {
 const relativeName = (name: Name, namespace: string): string =>
   name.namespace === namespace && !KEYWORDS.has(name.name) ? name.name : name.fullName
 
+/** Java prints an alias in the null namespace without its leading dot, which moves it into the type's namespace. */
+const aliasName = (alias: Name, namespace: string): string =>
+  relativeName(alias.namespace === "" ? qualify(alias.name, namespace, "an alias", "") : alias, namespace)
+
 const docOf = (doc: string | undefined): string => (doc === undefined ? "" : `,"doc":${quote(doc)}`)
 
 /** Returns the depth inside one more bracket or brace. */
@@ -56,6 +60,8 @@ const inside = (depth: number): number =>
 
 class Printer {
   private readonly defined: Set<NamedType>
+  /** The types whose definitions enclose the current position. */
+  private readonly unfinished = new Set<NamedType>()
   private readonly normalize: boolean
 
   constructor(referenced: ReadonlySet<NamedType>, normalize: boolean) {
@@ -65,9 +71,7 @@ class Printer {
 
   type(type: AvroType, namespace: string, depth: number): string {
     if (isNamed(type)) {
-      if (this.defined.has(type)) return `"${relativeName(type, namespace)}"`
-      this.defined.add(type)
-      return this.definition(type, namespace, inside(depth))
+      return this.defined.has(type) ? this.use(type, namespace) : this.definition(type, namespace, inside(depth))
     }
     if (type.kind === "union") {
       const inner = inside(depth)
@@ -81,7 +85,16 @@ class Printer {
     return `{"type":"${type.kind}"${this.members(type.properties, inside(depth))}}`
   }
 
+  private use(type: NamedType, namespace: string): string {
+    if (type.namespace === "" && namespace !== "" && this.unfinished.has(type)) {
+      reject(type.name, `the type contains itself through the namespace ${namespace}. Give the type a namespace`)
+    }
+    return `"${relativeName(type, namespace)}"`
+  }
+
   private definition(type: NamedType, namespace: string, depth: number): string {
+    this.defined.add(type)
+    this.unfinished.add(type)
     let text = `{"type":"${type.kind === "record" && type.isError ? "error" : type.kind}","name":"${type.name}"`
     if (type.namespace !== namespace) text += `,"namespace":"${type.namespace}"`
     text += docOf(type.doc)
@@ -93,7 +106,8 @@ class Printer {
       text += `,"symbols":${this.json([...type.symbols], depth)}`
       if (type.default !== undefined) text += `,"default":"${type.default}"`
     } else text += `,"size":${type.size}`
-    const aliases = new Set(type.aliases.map((alias) => relativeName(alias, type.namespace)))
+    this.unfinished.delete(type)
+    const aliases = new Set(type.aliases.map((alias) => aliasName(alias, type.namespace)))
     return `${text}${this.members(type.properties, depth)}${this.aliases([...aliases], depth)}}`
   }
 

@@ -77,6 +77,8 @@ export interface AvroSchema {
   readonly root: AvroType
   /** The named types that the schema's references define. */
   readonly referenced: ReadonlySet<NamedType>
+  /** The length of the schema's text together with its references. */
+  readonly characters: number
 }
 
 export const isPrimitiveKind = (name: string): name is PrimitiveKind => PRIMITIVES.includes(name as PrimitiveKind)

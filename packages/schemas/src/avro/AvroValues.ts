@@ -13,12 +13,8 @@ import { type Json, JsonNumber } from "./ExactJson.ts"
 
 export type Scalar = null | boolean | string | JsonNumber
 
-/**
- * Nulls, records and defaults take no input, so a few bytes can stand for any number of values. The work for one record
- * is therefore limited in proportion to its size.
- */
-const STEPS_BASE = 100_000
-const STEPS_PER_BYTE = 16
+/** The number of values in a decoded record. Each value is one step of a walk. */
+export const VALUES_MAX = 1_000_000
 /** A test of one branch of a union costs a fraction of a step. */
 export const BRANCH_STEPS = 1 / 4
 
@@ -34,10 +30,10 @@ export class Walk {
   private readonly stepsMax: number
   private steps = 0
 
-  constructor(root: AvroType, verb: "decode" | "encode", inputBytes: number) {
+  constructor(root: AvroType, verb: "decode" | "encode", stepsMax: number) {
     this.root = root
     this.verb = verb
-    this.stepsMax = STEPS_BASE + STEPS_PER_BYTE * inputBytes
+    this.stepsMax = stepsMax
   }
 
   fail(reason: string): never {
@@ -52,7 +48,7 @@ export class Walk {
 
   spend(steps: number): void {
     this.steps += steps
-    if (this.steps > this.stepsMax) this.fail(`a record of this size may have at most ${this.stepsMax} values`)
+    if (this.steps > this.stepsMax) this.fail(`the record has more than ${this.stepsMax} values`)
   }
 
   enter(step: string | number): void {
