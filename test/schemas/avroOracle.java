@@ -42,8 +42,8 @@ class AvroOracle {
       List<Schema> referenced = new ArrayList<>(parser.getTypes().values());
       Schema schema = parser.parse(source.get("text").asText());
       String text = schema.toString(referenced, false);
-      // A registry cannot store a schema whose printed text does not parse.
-      parserWithReferences(source).parse(text);
+      // A registry cannot store a schema whose printed text does not parse, or has another meaning.
+      if (!parserWithReferences(source).parse(text).equals(schema)) throw new AvroRuntimeException("Changed: " + text);
       result.put("text", text);
       return schema;
     } catch (RuntimeException error) {

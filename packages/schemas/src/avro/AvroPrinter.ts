@@ -60,12 +60,13 @@ const inside = (depth: number): number =>
 
 class Printer {
   private readonly defined: Set<NamedType>
-  /** The types whose definitions enclose the current position. */
-  private readonly unfinished = new Set<NamedType>()
+  /** The full names of the types whose definitions have ended. */
+  private readonly finished: Set<string>
   private readonly normalize: boolean
 
   constructor(referenced: ReadonlySet<NamedType>, normalize: boolean) {
     this.defined = new Set(referenced)
+    this.finished = new Set(Array.from(referenced, ({ fullName }) => fullName))
     this.normalize = normalize
   }
 
@@ -85,16 +86,23 @@ class Printer {
     return `{"type":"${type.kind}"${this.members(type.properties, inside(depth))}}`
   }
 
+  /** Avro has no way to name the null namespace, so a name without a dot can resolve to the wrong type, or to none. */
   private use(type: NamedType, namespace: string): string {
-    if (type.namespace === "" && namespace !== "" && this.unfinished.has(type)) {
-      reject(type.name, `the type contains itself through the namespace ${namespace}. Give the type a namespace`)
-    }
-    return `"${relativeName(type, namespace)}"`
+    const name = relativeName(type, namespace)
+    if (namespace === "" || name.includes(".")) return `"${name}"`
+    const isUnambiguous =
+      type.namespace === ""
+        ? this.finished.has(name) && !this.finished.has(`${namespace}.${name}`)
+        : this.finished.has(type.fullName) || !this.finished.has(name)
+    if (isUnambiguous) return `"${name}"`
+    return reject(
+      type.fullName,
+      `the stored text could not refer to this type inside the namespace ${namespace}. Give the type ${name} a namespace`
+    )
   }
 
   private definition(type: NamedType, namespace: string, depth: number): string {
     this.defined.add(type)
-    this.unfinished.add(type)
     let text = `{"type":"${type.kind === "record" && type.isError ? "error" : type.kind}","name":"${type.name}"`
     if (type.namespace !== namespace) text += `,"namespace":"${type.namespace}"`
     text += docOf(type.doc)
@@ -106,7 +114,7 @@ class Printer {
       text += `,"symbols":${this.json([...type.symbols], depth)}`
       if (type.default !== undefined) text += `,"default":"${type.default}"`
     } else text += `,"size":${type.size}`
-    this.unfinished.delete(type)
+    this.finished.add(type.fullName)
     const aliases = new Set(type.aliases.map((alias) => aliasName(alias, type.namespace)))
     return `${text}${this.members(type.properties, depth)}${this.aliases([...aliases], depth)}}`
   }

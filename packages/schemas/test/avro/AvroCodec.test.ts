@@ -140,11 +140,11 @@ it("encodes the deepest record that it decodes, with a wrapper on every level", 
 })
 
 describe("on generated records", () => {
-  const samples = (count: number, longBitsMax: number, edit = (text: string) => text) => {
+  const samples = (count: number, longBitsMax: number, namespace = "", edit = (text: string) => text) => {
     const random = new Random(SEED)
     const found = []
     while (found.length < count) {
-      const schema = { text: edit(source(new SchemaGenerator(random).root()).text), references: [] }
+      const schema = { text: edit(source(new SchemaGenerator(random).root(namespace)).text), references: [] }
       try {
         const parsed = avroFormat.parse(schema)
         const payload = randomPayload(parsed.root, random, longBitsMax)
@@ -184,18 +184,19 @@ describe("on generated records", () => {
   })
 
   it("avsc reads the same values", () => {
-    // avsc has no decimals or long integers, and it rejects or mishandles these names and invalid defaults.
+    // avsc has no decimals, 64-bit integers or null namespace, and it rejects these names and invalid defaults.
     const plain = (text: string) =>
-      text.replace(/"decimal"|__proto__|Größe|constructor|"IGNORE"|"default"(?=:)|"namespace":""/g, (found) => {
-        if (found === '"namespace":""') return '"namespace":"top"'
-        return found === '"IGNORE"' ? '"ignore"' : found.replace(/\p{L}+/u, (word) => `x${word.length}`)
-      })
+      text
+        .replace(/"decimal"|__proto__|Größe|constructor|"default"(?=:)/g, (found) =>
+          found.replace(/\p{L}+/u, (word) => `x${word.length}`)
+        )
+        .replaceAll('"namespace":""', '"namespace":"top"')
     function asJson(this: Node, key: string, value: unknown) {
       if (Buffer.isBuffer(this[key])) return this[key].toString("latin1")
       if (Object.is(value, -0)) return "#-0"
       return typeof value === "number" && !Number.isFinite(value) ? String(value) : value
     }
-    for (const { text, payload, encode, decode } of samples(300, 52, plain)) {
+    for (const { text, payload, encode, decode } of samples(300, 52, "top", plain)) {
       const value = avsc.Type.forSchema(JSON.parse(text), { wrapUnions: true }).fromBuffer(Buffer.from(payload))
       const json = JSON.stringify(value, asJson).replaceAll('"#-0"', "-0")
       // The payloads themselves can differ, because avsc moves the numeric keys of a map to the front.

@@ -100,7 +100,8 @@ describe("an invalid schema", () => {
     [[["int"]], "cannot contain another union"],
     [[array("int"), array("long")], "contains array twice"],
     [[fixed("F", 1), array(fixed("F", 2))], "F is defined twice"],
-    [[record("R", field("f", "a.S")), record("a.S", field("f", "R"))], "Give the type a namespace"]
+    [[record("R", field("f", "a.S")), record("a.S", field("f", "R"))], "Give the type R a namespace"],
+    [[fixed("R", 1), record("a.R", field("f", ["null", "a.R"]))], "Give the type R a namespace"]
   ])("%j: %s", (schema, message) => rejects(source(schema), message))
 
   it("names the invalid reference", () => rejects(source("int", "Nope"), 'The reference "reference0" is invalid'))

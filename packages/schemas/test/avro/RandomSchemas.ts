@@ -137,8 +137,10 @@ export class SchemaGenerator {
     return [...branches.values()]
   }
 
-  root(): Node {
-    return this.random.percent(80) ? this.named("", 0, "record") : this.type("", 0)
+  /** If `namespace` is given, an outer record passes it on. */
+  root(namespace = ""): Node {
+    const type = this.random.percent(80) ? this.named(namespace, 0, "record") : this.type(namespace, 0)
+    return namespace === "" ? type : { type: "record", name: "Root", namespace, fields: [{ name: "root", type }] }
   }
 
   /** Returns a copy with one change. */
