@@ -92,63 +92,77 @@ it("limits the number of reasons", () => {
   expect(compare(m3(times(50, (at) => `message X${at} {}`)), m3(""))).toHaveLength(INCOMPATIBILITIES_MAX)
 })
 
-describe("a backward compatible change", () => {
-  interface Slot {
-    readonly type: string
-    readonly place: string
-  }
-  type Version = { readonly isProto3: boolean; readonly slots: ReadonlyArray<Slot | undefined> }
+interface Slot {
+  readonly type: string
+  readonly place: string
+}
+type Version = { readonly isProto3: boolean; readonly slots: ReadonlyArray<Slot | undefined> }
 
-  const slot = fc.record({
-    type: fc.constantFrom(...GROUPS.flat(), "N", "O"),
-    place: fc.constantFrom("", "optional", "required", "repeated", "map", "x", "x", "y")
-  })
-  const edit = fc.record({ at: fc.nat(4), to: slot, pick: fc.nat(6), how: fc.constantFrom(0, 1, 2, 3, 3, 4) })
-  const inOneof = (one: Slot | undefined) => one?.place === "x" || one?.place === "y"
+const slot = fc.record({
+  type: fc.constantFrom(...GROUPS.flat(), "N", "O"),
+  place: fc.constantFrom("", "optional", "required", "repeated", "map", "x", "x", "y")
+})
+const edit = fc.record({ at: fc.nat(4), to: slot, pick: fc.nat(6), how: fc.constantFrom(0, 1, 2, 3, 3, 4) })
+const inOneof = (one: Slot | undefined) => one?.place === "x" || one?.place === "y"
 
-  function textOf({ isProto3, slots }: Version): string {
-    const fieldsIn = (oneof: string | undefined) =>
-      slots.flatMap((one, at) => {
-        if (one === undefined || (inOneof(one) ? one.place : undefined) !== oneof) return []
-        const label = isProto3 ? one.place.replace("required", "") : one.place || "optional"
-        const head = oneof ? one.type : label === "map" ? `map<string, ${one.type}>` : `${label} ${one.type}`
-        return [`${head} f${at} = ${at + 1};`]
-      })
-    const oneofs = ["x", "y"].filter((name) => fieldsIn(name).length > 0)
-    return (isProto3 ? proto3 : proto2)(`
+function textOf({ isProto3, slots }: Version): string {
+  const fieldsIn = (oneof: string | undefined) =>
+    slots.flatMap((one, at) => {
+      if (one === undefined || (inOneof(one) ? one.place : undefined) !== oneof) return []
+      const label = isProto3 ? one.place.replace("required", "") : one.place || "optional"
+      const head = oneof ? one.type : label === "map" ? `map<string, ${one.type}>` : `${label} ${one.type}`
+      return [`${head} f${at} = ${at + 1};`]
+    })
+  const oneofs = ["x", "y"].filter((name) => fieldsIn(name).length > 0)
+  return (isProto3 ? proto3 : proto2)(`
       message M { ${fieldsIn(undefined).join(" ")} ${oneofs.map((name) => `oneof ${name} { ${fieldsIn(name).join(" ")} }`).join(" ")} }
       message N { optional int32 v = 1; } message O { optional string v = 1; }
       enum E { A = 0; A1 = 1; } enum F { B = 0; B1 = 1; }`)
+}
+
+// The rules let a value change within its group: int64 to int32 truncates, and bytes to string replaces invalid
+// UTF-8. Those are the stated exceptions, so the data holds only what the whole group can represent: 1 and "a".
+const exampleOf = (type: string): unknown =>
+  ({ N: { v: 1 }, O: { v: "a" }, string: "a", bytes: Buffer.from("a"), bool: true })[type] ?? 1
+const plain = (value: unknown): unknown =>
+  value instanceof Uint8Array ? Buffer.from(value).toString() : value === true ? 1 : value
+
+function expectReadable(writer: Version, reader: Version, chosen: ReadonlyArray<boolean>): void {
+  const [from, to] = [writer, reader].map((one) => protobufjs.parse(textOf(one)).root.lookupType("M"))
+  const usedOneofs = new Set<string>()
+  const set = writer.slots.flatMap((one, at) => {
+    if (one === undefined || (!chosen[at] && one.place !== "required") || usedOneofs.has(one.place)) return []
+    if (inOneof(one)) usedOneofs.add(one.place)
+    return [{ ...one, at, value: exampleOf(one.type) }]
+  })
+  const shaped = (place: string, value: unknown) =>
+    place === "repeated" ? [value] : place === "map" ? { k: value } : value
+  const data = Object.fromEntries(set.map(({ at, place, value }) => [`f${at}`, shaped(place, value)]))
+  const read = to!.toObject(to!.decode(from!.encode(data).finish()), { longs: Number })
+  const kept = set.filter(({ at }) => reader.slots[at] !== undefined)
+  for (const { at, value } of kept) {
+    const { place } = reader.slots[at]!
+    const found = place === "repeated" ? read[`f${at}`]?.[0] : place === "map" ? read[`f${at}`]?.k : read[`f${at}`]
+    expect(plain(found)).toEqual(plain(value))
   }
+  const oneofs = kept.map(({ at }) => reader.slots[at]).filter(inOneof)
+  expect(new Set(oneofs.map((one) => one!.place)).size).toBe(oneofs.length)
+}
 
-  // The rules let a value change within its group: int64 to int32 truncates, and bytes to string replaces invalid
-  // UTF-8. Those are the stated exceptions, so the data holds only what the whole group can represent: 1 and "a".
-  const exampleOf = (type: string): unknown =>
-    ({ N: { v: 1 }, O: { v: "a" }, string: "a", bytes: Buffer.from("a"), bool: true })[type] ?? 1
-  const plain = (value: unknown): unknown =>
-    value instanceof Uint8Array ? Buffer.from(value).toString() : value === true ? 1 : value
-
-  function expectReadable(writer: Version, reader: Version, chosen: ReadonlyArray<boolean>): void {
-    const [from, to] = [writer, reader].map((one) => protobufjs.parse(textOf(one)).root.lookupType("M"))
-    const usedOneofs = new Set<string>()
-    const set = writer.slots.flatMap((one, at) => {
-      if (one === undefined || (!chosen[at] && one.place !== "required") || usedOneofs.has(one.place)) return []
-      if (inOneof(one)) usedOneofs.add(one.place)
-      return [{ ...one, at, value: exampleOf(one.type) }]
-    })
-    const shaped = (place: string, value: unknown) =>
-      place === "repeated" ? [value] : place === "map" ? { k: value } : value
-    const data = Object.fromEntries(set.map(({ at, place, value }) => [`f${at}`, shaped(place, value)]))
-    const read = to!.toObject(to!.decode(from!.encode(data).finish()), { longs: Number })
-    const kept = set.filter(({ at }) => reader.slots[at] !== undefined)
-    for (const { at, value } of kept) {
-      const { place } = reader.slots[at]!
-      const found = place === "repeated" ? read[`f${at}`]?.[0] : place === "map" ? read[`f${at}`]?.k : read[`f${at}`]
-      expect(plain(found)).toEqual(plain(value))
+describe("a backward compatible change", () => {
+  // Random changes rarely hit one pair of types, or move two fields at once.
+  const places = ["", "repeated", "x", "y"].map((place) => ({ type: "int32", place }))
+  it.each([
+    ["types", [...GROUPS.flat(), "N", "O"].map((type) => [{ type, place: "" }])],
+    ["places", places.flatMap((a) => places.map((b) => [a, b]))]
+  ])("leaves old data readable for all pairs of %s", (_, choices) => {
+    const versions = choices.map((slots) => ({ isProto3: true, slots }))
+    for (const writer of versions) {
+      const readers = versions.filter((reader) => compare(textOf(writer), textOf(reader)).length === 0)
+      expect(readers).toContain(writer)
+      for (const reader of readers) expectReadable(writer, reader, [true, true])
     }
-    const oneofs = kept.map(({ at }) => reader.slots[at]).filter(inOneof)
-    expect(new Set(oneofs.map((one) => one!.place)).size).toBe(oneofs.length)
-  }
+  })
 
   it("leaves old data readable", () => {
     let compatible = 0
