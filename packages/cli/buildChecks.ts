@@ -11,6 +11,7 @@ const ON_DEMAND = {
   "effect's streams": /\/effect\/dist\/Stream\.js$/,
   "the cluster": /\/server\/src\/(Cluster\.ts$|peer\/PeerLink)/,
   "the admin server": /\/server\/src\/admin\/AdminServer\.ts$/,
+  "the schema registry": /\/packages\/schemas\/src\/(?!records\/Fram)|\/server\/src\/registry\//,
   "the test kit": /\/packages\/\w+\/src\/testing(\/|\.ts$)/
 }
 

@@ -58,7 +58,7 @@ export const threadPrograms: Plugin = {
     if (kind === undefined) return undefined
     const input = join(dirname(id), `${kind}ThreadMain.ts`)
     const build = await rolldown({ input, platform: "node", treeshake: true, logLevel: "warn" })
-    const { output } = await build.generate({ format: "esm", minify: true, comments: false })
+    const { output } = await build.generate({ format: "esm", minify: true, comments: false, codeSplitting: false })
     await build.close()
     if (output.length !== 1) throw new Error(`${input} must be bundled into one chunk.`)
     const url = `data:text/javascript,${encodeURIComponent(output[0].code)}`

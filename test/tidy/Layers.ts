@@ -38,8 +38,8 @@ export const LAYERS: ReadonlyArray<Place> = [
   ...at(SERVER, 10, "metadata"),
   ...at(SERVER, 11, "replication", "quota", "access", "security"),
   ...at(SERVER, 12, "cluster", "coordinator"),
-  ...at(SERVER, 13, "handlers", "admin"),
-  ...at(SERVER, 14, "Layers.ts", "Telemetry.ts", "Standalone.ts", "Cluster.ts"),
+  ...at(SERVER, 13, "handlers", "admin", "registry"),
+  ...at(SERVER, 14, "Layers.ts", "SchemaRegistry.ts", "Telemetry.ts", "Standalone.ts", "Cluster.ts"),
   ...at(SERVER, 15, "testing"),
   { path: CLI, layer: 16 }
 ]

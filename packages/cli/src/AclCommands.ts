@@ -6,6 +6,12 @@ const RESOURCES: ReadonlyArray<Flag> = [
   { name: "topic", value: "NAME", doc: "Topic", repeated: true },
   { name: "group", value: "NAME", doc: "Consumer group", repeated: true },
   { name: "transactional-id", value: "NAME", doc: "Transactional ID", repeated: true },
+  {
+    name: "subject",
+    value: "NAME",
+    doc: "Subject of the schema registry; stored as the topic resource /subjects/NAME",
+    repeated: true
+  },
   { name: "token", value: "NAME", doc: "Delegation token ID", repeated: true },
   {
     name: "user-principal",

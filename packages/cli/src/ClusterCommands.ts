@@ -202,6 +202,13 @@ export const cluster: Command = {
           doc: "Kafka port of node 1; node 2 uses the next port, and so on",
           fallback: "9092"
         },
+        { name: "schema-registry", doc: "Run the built-in schema registry on all nodes" },
+        {
+          name: "schema-registry-port",
+          value: "PORT",
+          doc: "Schema registry port of node 1; node 2 uses the next port, and so on",
+          fallback: "8081"
+        },
         {
           name: "set",
           value: "NAME=VALUE",

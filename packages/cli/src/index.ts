@@ -40,6 +40,8 @@ export interface Broker {
   readonly name: string
   /** The address of the admin port, as `host:port`. Undefined unless `adminPort` is set. */
   readonly admin: string | undefined
+  /** The URL of the schema registry. Undefined unless `schemaRegistry` is true. */
+  readonly schemaRegistryUrl: string | undefined
   /** An admin client that can reach only this broker. It needs no admin port, and is loaded on first use. */
   readonly adminClient: Effect.Effect<AdminClient>
   /** Hands over the spans of recent Produce and Fetch requests and the current metrics, as happens once per second. */
@@ -146,6 +148,7 @@ const run = Effect.fnUntraced(function* (layerOptions: LayerOptions) {
     bootstrap: broker.bootstrap,
     name,
     admin: broker.admin,
+    schemaRegistryUrl: broker.schemaRegistryUrl,
     adminClient: Effect.map(
       Effect.promise(() => import("./admin/index.ts")),
       ({ AdminClient }) => AdminClient.forBroker(broker)

@@ -4,6 +4,7 @@
  *
  * This module is loaded only if peers are configured. A standalone node needs none of it.
  */
+
 import { sharedAddresses } from "@chronik-effect/core/metadata/SharedAddresses.ts"
 import { isMember } from "@chronik-effect/core/node/Membership.ts"
 import { campaignsFirst } from "@chronik-effect/core/raft/Bootstrap.ts"
@@ -34,6 +35,7 @@ import { MetadataStore } from "./metadata/MetadataStore.ts"
 import { KafkaListener } from "./network/KafkaListener.ts"
 import { KafkaPort } from "./network/KafkaPort.ts"
 import { layerPeerSecurity, peersUseTls } from "./network/PeerSecurity.ts"
+import { RegistryPort } from "./network/RegistryPort.ts"
 import { asIdle } from "./observe/Fibers.ts"
 import type { RunningNode } from "./observe/StartReport.ts"
 import { layerNetworkPartition } from "./peer/NetworkPartition.ts"
@@ -253,9 +255,11 @@ const TunnelServices = Layer.effectDiscard(
     const { quorum } = yield* MetadataLog
     const traces = yield* serveTraces
     const rebuildPlans = yield* serveRebuildPlans
+    const registry = yield* RegistryPort
     const { serve } = yield* PeerTunnels
     serve((from, kind, handlers) => {
       if (!isMember({ image, configuration: () => quorum().configuration }, from)) return undefined
+      if (kind === "schemas") return registry?.acceptTunnel(handlers)
       if (kind === "refill") return rebuildPlans(from, handlers)
       return kind === "kafka" ? connectInProcess(nodePrincipal(from), handlers) : traces(handlers)
     })

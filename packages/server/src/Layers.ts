@@ -31,6 +31,7 @@ import { makeListenerCertificates } from "./network/Certificates.ts"
 import { connectionLimitsOf, connectionRatesOf, inFlightBytesMaxOf } from "./network/ConnectionLimits.ts"
 import { KafkaListener, type KafkaListenerOptions } from "./network/KafkaListener.ts"
 import { KafkaPort } from "./network/KafkaPort.ts"
+import { RegistryPort } from "./network/RegistryPort.ts"
 import type { RequestHandler } from "./network/RequestHandler.ts"
 import { EventLog, Events } from "./observe/EventLog.ts"
 import { FiberRegistry, Fibers } from "./observe/Fibers.ts"
@@ -42,6 +43,7 @@ import type { CallAdmin, StartReport } from "./observe/StartReport.ts"
 import { ClientQuotas } from "./quota/ClientQuotas.ts"
 import * as BatchProposer from "./replication/BatchProposer.ts"
 import type * as Partitions from "./replication/Partitions.ts"
+import { type RegistryPortLayer, registryLayers } from "./SchemaRegistry.ts"
 import * as LogCleaner from "./storage/cleaning/LogCleaner.ts"
 import * as Retention from "./storage/cleaning/Retention.ts"
 import * as Scrub from "./storage/cleaning/Scrub.ts"
@@ -103,6 +105,7 @@ const makeStarted = Effect.fnUntraced(function* (nodeRef: NodeRef) {
   const listener = yield* KafkaListener
   const identity = yield* NodeIdentity
   const admin = (yield* AdminPort).bound
+  const registry = yield* RegistryPort
   const metadata = yield* MetadataStore
   const wal = yield* Wal
   const proposer = yield* BatchProposer.BatchProposer
@@ -138,6 +141,7 @@ const makeStarted = Effect.fnUntraced(function* (nodeRef: NodeRef) {
         return { name, protocol, host, port, advertised, open }
       }),
       admin,
+      schemaRegistryUrl: registry?.url,
       durability: config.durability,
       metadataAcks:
         config.peers !== undefined && config.broker.text("metadata.acks") === "leader" ? "leader" : undefined,
@@ -290,6 +294,8 @@ export interface Platform {
   >
   /** Replaces the node's own admin port. The test kit's port stays bound while the node restarts. */
   readonly adminPort?: (nodeRef: NodeRef) => ReturnType<typeof AdminPort.layer>
+  /** Wraps the layer of the schema registry's port, for the same purpose. */
+  readonly registryPort?: (layer: RegistryPortLayer) => RegistryPortLayer
 }
 
 export const platformOf = (config: NodeConfigShape): Platform => {
@@ -425,7 +431,9 @@ export const layerNode = <OM, EM, RM, EP, RP, OR, ER, RR>(
   const directory = directoryOf(config)
   const { broker } = config
   const nodeRef: NodeRef = { node: undefined }
+  const registry = registryLayers(config, descriptors)
   const Base = Layer.mergeAll(
+    platform.registryPort?.(registry.Port) ?? registry.Port,
     platform.adminPort?.(nodeRef) ?? layerAdminPort(config, nodeRef),
     platform.disk,
     Deadlines.layer,
@@ -457,8 +465,14 @@ export const layerNode = <OM, EM, RM, EP, RP, OR, ER, RR>(
     Layer.provideMerge(layerMigration(directory)),
     Layer.provideMerge(Registration)
   )
-  const Listener = layerListener(config, platform).pipe(
-    Layer.provide([layerSaslIfUsed(config), platform.interceptor ?? Layer.empty])
+  const Listener = registry.Running.pipe(
+    Layer.provideMerge(
+      Layer.provide(
+        layerListener(config, { ...platform, descriptors: registry.descriptors }),
+        platform.interceptor ?? Layer.empty
+      )
+    ),
+    Layer.provide(layerSaslIfUsed(config))
   )
   return Layer.merge(layerExposeToAdmin(nodeRef), layerExporters(config)).pipe(
     Layer.provideMerge(Layer.effect(Started, makeStarted(nodeRef))),

@@ -16,6 +16,7 @@ import { MetadataLog } from "./metadata/MetadataLog.ts"
 import { MetadataStore } from "./metadata/MetadataStore.ts"
 import { AdminPort } from "./network/AdminPort.ts"
 import { KafkaPort } from "./network/KafkaPort.ts"
+import { registryEndpoints } from "./network/RegistryPort.ts"
 import type { RunningNode } from "./observe/StartReport.ts"
 import * as Partitions from "./replication/Partitions.ts"
 import { NodeIdentity } from "./storage/directory/NodeIdentity.ts"
@@ -49,7 +50,7 @@ const Registration = Layer.effectDiscard(
       nodeId: config.nodeId,
       incarnation: incarnationOf(identity.incarnation, new Prng(yield* Random.nextIntBetween(0, 2 ** 32 - 1))),
       directoryId: identity.directoryId,
-      endpoints: [...port.endpoints, ...(yield* AdminPort).endpoints],
+      endpoints: [...port.endpoints, ...(yield* AdminPort).endpoints, ...(yield* registryEndpoints)],
       rack: config.broker.text("broker.rack") ?? null
     })
     if (registered._tag === "Rejected") return yield* new RegistrationRejected({ reason: registered.message })

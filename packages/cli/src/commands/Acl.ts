@@ -3,6 +3,7 @@
  *
  * Each resource type has its own flag. `orders-*` is a PREFIXED pattern, and `*` is Kafka's wildcard.
  */
+
 import {
   type Acl,
   type AclFilter,
@@ -20,6 +21,7 @@ import {
 } from "@chronik-effect/core/security/Acl.ts"
 import type { Rule } from "@chronik-effect/core/security/Authorizer.ts"
 import { parsePrincipal, principalText, USER } from "@chronik-effect/core/security/Principal.ts"
+import { SUBJECT_PREFIX } from "@chronik-effect/core/security/SubjectAcls.ts"
 import * as AclAdmin from "@chronik-effect/server/client/kafka/AclAdmin.ts"
 import * as Effect from "effect/Effect"
 import * as Result from "effect/Result"
@@ -37,6 +39,7 @@ interface Resource {
 
 const FLAGS: ReadonlyArray<readonly [flag: string, type: ResourceType]> = [
   ["topic", ResourceType.TOPIC],
+  ["subject", ResourceType.TOPIC],
   ["group", ResourceType.GROUP],
   ["transactional-id", ResourceType.TRANSACTIONAL_ID],
   ["token", ResourceType.DELEGATION_TOKEN],
@@ -73,6 +76,7 @@ function resourcesOf(parsed: Parsed): ReadonlyArray<Resource> {
       .filter((text) => isResource(flag, text))
       .map((text) => {
         if (text === "") throw usage(`--${flag} is empty. Give a name, a prefix such as orders-*, or * for all.`)
+        if (flag === "subject") return patternOf(type, SUBJECT_PREFIX + text)
         const isBareUser = flag === "user-principal" && !isResource("user", text)
         return patternOf(type, isBareUser ? `${USER}:${text}` : text)
       })

@@ -7,6 +7,7 @@
 
 import { mkdirSync } from "node:fs"
 import { resolve } from "node:path"
+import { REGISTRY_PORT_DEFAULT } from "@chronik-effect/core/config/BrokerRegistryConfigs.ts"
 import { DEFAULT_KAFKA_PORT } from "../admin/LocalCluster.ts"
 import type { Parsed } from "../args/Command.ts"
 import { CliFailure, usage } from "../CliFailure.ts"
@@ -16,7 +17,7 @@ import type { DevNode } from "../dev/DevNode.ts"
 import { paintFor } from "../render/paint.ts"
 import { plural } from "../render/plural.ts"
 import { readInt } from "../settings/Setting.ts"
-import { print } from "./Flags.ts"
+import { isSet, print } from "./Flags.ts"
 import { watchParent } from "./ParentWatch.ts"
 
 export const DEFAULT_DIRECTORY = "./chronik-cluster"
@@ -34,17 +35,40 @@ const KEYS: Readonly<Record<string, Action>> = { k: "kill", p: "pause", c: "resu
 
 const directoryOf = (parsed: Parsed): string => resolve(parsed.flags.get("data-dir")?.[0] ?? DEFAULT_DIRECTORY)
 
+function registryPortOf(parsed: Parsed, nodes: number): number | undefined {
+  const text = parsed.flags.get("schema-registry-port")?.[0]
+  if (!isSet(parsed, "schema-registry")) {
+    if (text === undefined) return undefined
+    throw usage("--schema-registry-port has no effect without --schema-registry. Add that flag, or omit the port.")
+  }
+  return readInt(
+    text ?? String(REGISTRY_PORT_DEFAULT),
+    "--schema-registry-port",
+    1,
+    65_536 - nodes,
+    "the first node's port"
+  )
+}
+
 export async function dev(parsed: Parsed): Promise<number> {
   const nodes = readInt(parsed.flags.get("nodes")?.[0] ?? DEFAULT_NODES, "--nodes", 1, NODES_MAX, "a number of nodes")
   const portText = parsed.flags.get("kafka-port")?.[0] ?? String(DEFAULT_KAFKA_PORT)
   const kafkaPort = readInt(portText, "--kafka-port", 1, PORT_MAX - nodes, "the first node's port")
+  const registryPort = registryPortOf(parsed, nodes)
   const directory = directoryOf(parsed)
   const startMs = performance.now()
   mkdirSync(directory, { recursive: true })
   const paint = paintFor(process.stdout, process.env)
   const report = (node: DevNode, what: string) =>
     print(`  ${paint("bold", `node ${node.node}`)}  127.0.0.1:${node.kafkaPort}  ${what}`)
-  const cluster = new DevCluster({ nodes, kafkaPort, directory, set: parsed.flags.get("set") ?? [], report })
+  const cluster = new DevCluster({
+    nodes,
+    kafkaPort,
+    registryPort,
+    directory,
+    set: parsed.flags.get("set") ?? [],
+    report
+  })
   const controlServer = await listenForCommands(directory, cluster.execute)
   if (controlServer === undefined) {
     throw new CliFailure(
@@ -59,6 +83,8 @@ export async function dev(parsed: Parsed): Promise<number> {
       print(
         `${paint("green", "Ready")} in ${((performance.now() - startMs) / 1_000).toFixed(1)} s. Web console: http://${cluster.nodes[0]!.admin}/\n`
       )
+      if (registryPort !== undefined)
+        print(`Schema registry: 127.0.0.1:${registryPort} (each further node has the next port)\n`)
       print(nextSteps(cluster, parsed))
     }
     await stopped.done

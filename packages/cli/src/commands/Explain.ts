@@ -4,12 +4,15 @@
  * An error that is neither a tagged server error with a message nor a known error code is a bug. It gets no message, so
  * that the caller shows its stack trace.
  */
+import { REGISTRY_PORT_DEFAULT } from "@chronik-effect/core/config/BrokerRegistryConfigs.ts"
+import { booleanOf } from "@chronik-effect/core/config/ConfigDefinition.ts"
 import type { NodeConfigValues } from "@chronik-effect/server/config/NodeConfig.ts"
 
 type ListenConfig = Pick<
   NodeConfigValues,
   "host" | "kafkaPort" | "listeners" | "nodeId" | "peers" | "peerPort" | "admin" | "dataDir" | "durability"
->
+> &
+  Partial<Pick<NodeConfigValues, "broker">>
 
 interface ErrorFields {
   readonly code?: unknown
@@ -39,6 +42,10 @@ function listenAddress(port: unknown, at: ListenConfig) {
   }
   if (port !== kafkaPort && peerPort !== undefined && port === peerPort) {
     return { host, port: peerPort, hostFlag: "--host", portFlag: "--peer-port" }
+  }
+  const registryPort = Number(at.broker?.get("schema.registry.port") ?? REGISTRY_PORT_DEFAULT)
+  if (port === registryPort && booleanOf(at.broker?.get("schema.registry.enable") ?? "false")) {
+    return { host, port: registryPort, hostFlag: "--host", portFlag: "--schema-registry-port" }
   }
   const listener = at.listeners?.find((one) => one.port === port)
   if (listener !== undefined) return { ...listener, hostFlag: "--listener", portFlag: "--listener" }

@@ -19,6 +19,8 @@ import { DevNode } from "./DevNode.ts"
 export interface DevClusterOptions {
   readonly nodes: number
   readonly kafkaPort: number
+  /** The schema registry's port on node 1. Undefined if the nodes run no registry. */
+  readonly registryPort?: number | undefined
   readonly directory: string
   /** Broker configs as `NAME=VALUE`. */
   readonly set: ReadonlyArray<string>
@@ -67,7 +69,7 @@ export class DevCluster {
   #stopping: Promise<void> | undefined
   #updateListing: (() => void) | undefined
 
-  constructor({ nodes, kafkaPort, directory, set, report }: DevClusterOptions) {
+  constructor({ nodes, kafkaPort, registryPort, directory, set, report }: DevClusterOptions) {
     this.#report = report
     const ids = Array.from({ length: nodes }, (_, i) => i + 1)
     const portOf = (node: number) => kafkaPort + node - 1
@@ -82,6 +84,9 @@ export class DevCluster {
         args: [
           ...["--node-id", String(node), "--kafka-port", String(portOf(node))],
           ...["--admin-port", String(adminPortOf(portOf(node)))],
+          ...(registryPort === undefined
+            ? []
+            : ["--schema-registry", "--schema-registry-port", String(registryPort + node - 1)]),
           ...["--data-dir", join(directory, `node-${node}`), ...secret, ...peers],
           ...configs.flatMap((config) => ["--set", config.replaceAll(NODE, String(node))])
         ],

@@ -13,6 +13,8 @@ export interface EmbeddedBroker extends AsyncDisposable {
   readonly listeners: ReadonlyArray<{ readonly name: string; readonly bootstrap: string }>
   /** The address of the admin port, as `host:port`. Undefined unless `adminPort` is set. */
   readonly admin: string | undefined
+  /** The URL of the schema registry. Undefined unless `schemaRegistry` is true. */
+  readonly schemaRegistryUrl: string | undefined
   /** An admin client that can reach only this broker. It needs no admin port, and is loaded on its first call. */
   readonly adminClient: AdminApi
   /** The startup time in milliseconds, from the call until the broker accepted clients. */

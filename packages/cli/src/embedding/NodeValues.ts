@@ -1,4 +1,5 @@
 /** Translates the options of a broker in the caller's process into a node's settings. */
+import { booleanOf } from "@chronik-effect/core/config/ConfigDefinition.ts"
 import { jaasText } from "@chronik-effect/core/config/Jaas.ts"
 import { type Durability, defaultNodeConfig, type NodeConfigValues } from "@chronik-effect/server/config/NodeConfig.ts"
 import { OBSERVER, type Observer } from "@chronik-effect/server/observe/Observer.ts"
@@ -9,6 +10,10 @@ export function valuesOf(options: EmbeddedOptions & { readonly [OBSERVER]?: Obse
   const broker = new Map<string, string>()
   for (const [name, value] of Object.entries(options.config ?? {})) {
     applyBrokerSetting(name, String(value), "config", broker)
+  }
+  if (options.schemaRegistry !== undefined) broker.set("schema.registry.enable", String(options.schemaRegistry))
+  if (booleanOf(broker.get("schema.registry.enable") ?? "false") && !broker.has("schema.registry.port")) {
+    broker.set("schema.registry.port", "0")
   }
   const users = Object.entries(options.users ?? {})
   if (users.length > 0)

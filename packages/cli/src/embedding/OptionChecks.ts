@@ -1,5 +1,6 @@
 /** Checks the options of a broker in the caller's process. */
 import {
+  boolean,
   type Check,
   type Checks,
   fields,
@@ -20,6 +21,7 @@ export const EMBEDDED_CHECKS: Checks<EmbeddedOptions> = {
   partitions: integer(1),
   port,
   adminPort: port,
+  schemaRegistry: boolean,
   host: text,
   config: recordOf(
     satisfying("a string, a number or a boolean", (value) => ["string", "number", "boolean"].includes(typeof value))

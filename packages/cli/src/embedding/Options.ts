@@ -7,6 +7,8 @@ export interface EmbeddedOptions {
   readonly port?: number
   /** The admin port on 127.0.0.1; 0 picks a free port. `adminClient` needs none. Default: no admin port. */
   readonly adminPort?: number
+  /** Whether to run the schema registry, on a free port. Its URL is `schemaRegistryUrl`. Default: false. */
+  readonly schemaRegistry?: boolean
   /** The address to listen on. Default: 127.0.0.1. */
   readonly host?: string
   /** Broker configs with Kafka's names, such as `{ "log.retention.ms": 1000, "auto.create.topics.enable": false }`. */

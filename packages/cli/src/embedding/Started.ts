@@ -18,6 +18,7 @@ const LISTENERS = 'the config "listeners"'
 const optionsByFlag = ({ broker }: NodeConfigValues): Readonly<Record<string, string>> => ({
   "--kafka-port": broker.has("listeners") ? LISTENERS : "the port option",
   "--admin-port": "the adminPort option",
+  "--schema-registry-port": 'the config "schema.registry.port"',
   "--host": broker.has("listeners") ? LISTENERS : "the host option",
   "--data-dir": "the dataDir option",
   "--listener": broker.has("listeners") ? LISTENERS : "the host and port options",
@@ -51,6 +52,7 @@ export function embeddedBrokerOf(node: RunningNode): EmbeddedBroker {
       bootstrap: `${advertised.host.includes(":") ? `[${advertised.host}]` : advertised.host}:${advertised.port}`
     })),
     admin: node.report.admin === undefined ? undefined : `${node.report.admin.host}:${node.report.admin.port}`,
+    schemaRegistryUrl: node.report.schemaRegistryUrl,
     adminClient: brokerClient(link, async () => {
       const { makePromised } = await import("../admin/Promised.ts")
       const { inProcess } = await import("../admin/InProcess.ts")

@@ -97,6 +97,7 @@ export function renderBanner(report: StartReport, paint: Paint = plain): string 
           ["admin", admin(report.admin)],
           ["console", consoleUrl(report.admin)]
         ] as const)),
+    ...(report.schemaRegistryUrl === undefined ? [] : [["schemas", report.schemaRegistryUrl] as const]),
     ...open(report.listeners).map((text) => ["access", paint("yellow", text)] as const),
     ...(report.testing === true ? [["testing", paint("yellow", TESTING_WARNING)] as const] : []),
     ["data", report.dataDir ?? "none"],

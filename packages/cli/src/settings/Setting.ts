@@ -317,6 +317,24 @@ export const SETTINGS: ReadonlyArray<Setting> = [
     }
   },
   {
+    name: "schema-registry",
+    doc: "Run the built-in schema registry, which has the host, TLS settings and users of the first listener",
+    show: ({ broker }) => broker.get("schema.registry.enable") ?? "false",
+    read: (text, where, draft) => {
+      draft.broker.set("schema.registry.enable", String(readSwitch(text, where)))
+    }
+  },
+  {
+    name: "schema-registry-port",
+    value: "PORT",
+    doc: "Port of the schema registry; 0 picks a free port",
+    fallback: "8081",
+    show: ({ broker }) => broker.get("schema.registry.port") ?? "",
+    read: (text, where, draft) => {
+      draft.broker.set("schema.registry.port", String(readInt(text, where, 0, 65_535, "a port")))
+    }
+  },
+  {
     name: "otlp-url",
     value: "URL",
     doc: "Export metrics and traces to this OpenTelemetry collector, such as http://127.0.0.1:4318",

@@ -106,7 +106,13 @@ const { from: _from, dataDir: _dataDir, durability: _durability, ...FORK_CHECKS 
 
 function copiesOf(harness: Harness, options: BrokerOptions): Pick<Broker, "snapshot" | "fork" | "save"> {
   const { dataDir: _, durability: __, topics: ___, ...inherited } = options
-  const own = { port: 0, ...(options.adminPort === undefined ? {} : { adminPort: 0 }) }
+  const own = {
+    port: 0,
+    ...(options.adminPort !== undefined && { adminPort: 0 }),
+    ...(options.config?.["schema.registry.port"] !== undefined && {
+      config: { ...options.config, "schema.registry.port": 0 }
+    })
+  }
   return {
     snapshot: kitCall(harness, async () => snapshotOf(await takeSnapshot(harness))),
     fork: kitCall(harness, async (changes: ForkOptions = {}) => {

@@ -20,6 +20,8 @@ export interface ClusterNode {
   readonly bootstrap: string
   /** The address of the admin port, as `host:port`. Undefined unless `adminPort` is set. */
   readonly admin: string | undefined
+  /** The URL of the schema registry. Undefined unless `schemaRegistry` is true. */
+  readonly schemaRegistryUrl: string | undefined
   /** The current state. A node is `starting` until a controller has registered it, which needs a majority. */
   readonly state: "starting" | "running" | "paused" | "down"
 }
@@ -45,6 +47,8 @@ export type NodeIds = number | ReadonlyArray<number>
 export interface Cluster extends Kit, Pick<EmbeddedBroker, "adminClient" | "readyMs" | "failed">, AsyncDisposable {
   /** The addresses of all nodes, separated by commas. */
   readonly bootstrap: string
+  /** The URL of node 1's schema registry. Undefined unless `schemaRegistry` is true. */
+  readonly schemaRegistryUrl: string | undefined
   /** All nodes, in the order of their ids. */
   readonly nodes: ReadonlyArray<ClusterNode>
   readonly node: (id: number) => ClusterNode

@@ -67,10 +67,10 @@ export async function start(options: ClusterOptions): Promise<Cluster> {
   const failed = Promise.race(harness.nodes.map(async (node) => `Node ${node.values.nodeId}: ${await node.failed}`))
   const running = await Promise.all(harness.nodes.map((node) => node.start()))
   const brokers = running.map((node) => embeddedBrokerOf({ ...node, callAdmin, failed, close }))
-  const nodes = brokers.map(({ host, port, bootstrap, admin }, index): ClusterNode => {
+  const nodes = brokers.map(({ host, port, bootstrap, admin, schemaRegistryUrl }, index): ClusterNode => {
     const node = cluster.topology.node(index + 1)
     return {
-      ...{ id: node.id, host, port, bootstrap, admin },
+      ...{ id: node.id, host, port, bootstrap, admin, schemaRegistryUrl },
       get state() {
         return node.state
       }
@@ -82,6 +82,7 @@ export async function start(options: ClusterOptions): Promise<Cluster> {
     ...clusterCalls(cluster, nodes),
     bootstrap: nodes.map(({ bootstrap }) => bootstrap).join(","),
     nodes,
+    schemaRegistryUrl: first.schemaRegistryUrl,
     adminClient: first.adminClient,
     failed: first.failed,
     readyMs: (monotonicMicros() - startedMicros) / 1000,

@@ -5,8 +5,10 @@
  *
  * Kafka keys for Java classes and for Kafka's own quorum are omitted, because their values would be meaningless here.
  */
+
 import { GROUP_COORDINATOR_CONFIGS } from "./BrokerGroupConfigs.ts"
 import { LOG_CONFIGS } from "./BrokerLogConfigs.ts"
+import { REGISTRY_CONFIGS } from "./BrokerRegistryConfigs.ts"
 import { SASL_CONFIGS } from "./BrokerSaslConfigs.ts"
 import { SECURITY_CONFIGS } from "./BrokerSecurityConfigs.ts"
 import { TLS_CONFIGS } from "./BrokerTlsConfigs.ts"
@@ -332,7 +334,8 @@ export const BROKER_CONFIGS: ReadonlyMap<string, ConfigDefinition> = definitionT
   ...TRANSACTION_CONFIGS,
   ...SECURITY_CONFIGS,
   ...SASL_CONFIGS,
-  ...TLS_CONFIGS
+  ...TLS_CONFIGS,
+  ...REGISTRY_CONFIGS
 ])
 
 /** The defaults for a cluster node that differ from those for a standalone broker. */

@@ -5,9 +5,11 @@
  * In the result, placeholders are resolved, Kafka keys that have no meaning here ("harmless" keys) are dropped, and
  * listener keys have their canonical spelling. Users from a JAAS file become per-listener JAAS keys.
  */
+
 import * as Result from "effect/Result"
 import { BrokerConfig } from "./BrokerConfig.ts"
 import { BROKER_CONFIGS } from "./BrokerConfigDefinitions.ts"
+import { checkRegistry } from "./BrokerRegistryConfigs.ts"
 import { invalidReason, listElements } from "./ConfigDefinition.ts"
 import { type ConfigEnvironment, resolvePlaceholders } from "./ConfigProviders.ts"
 import { jaasText, jaasUsers, type LoginModule, parseJaas, parseJaasFile } from "./Jaas.ts"
@@ -87,6 +89,7 @@ export const reviewSettings = (given: ReadonlyMap<string, string>, node: Reviewe
   }
   importJaasFile(values, node, report)
   checkMembership(values, node, report)
+  checkRegistry(values, node.listeners, report)
   const broker = new BrokerConfig("standalone", values)
   for (const listener of node.listeners ?? []) checkEmptyValues(broker, listener, report)
   const warnings = (node.listeners ?? []).flatMap((listener) => checkListener(broker, listener, report))

@@ -343,13 +343,29 @@ const REMOTE: ReadonlyArray<ConfigDefinition> = [
   )
 ]
 
+export const VALIDATION_CONFIGS = ["confluent.key.schema.validation", "confluent.value.schema.validation"] as const
+
+/** These have the names of Confluent's configs, which Terraform providers and other tools already know. */
+const VALIDATION: ReadonlyArray<ConfigDefinition> = VALIDATION_CONFIGS.map((name) => {
+  const part = name.split(".")[1]
+  return topic(
+    name,
+    "boolean",
+    false,
+    [],
+    `Whether to reject a record whose ${part} does not name a schema of the subject TOPIC-${part}. Every node must ` +
+      "run the built-in schema registry. Apache Kafka does not have this config."
+  )
+})
+
 /** All topic config definitions, keyed and sorted by name. */
 export const TOPIC_CONFIGS: ReadonlyMap<string, ConfigDefinition> = definitionTable([
   ...RETENTION,
   ...SEGMENTS,
   ...RECORDS,
   ...REPLICATION,
-  ...REMOTE
+  ...REMOTE,
+  ...VALIDATION
 ])
 
 /** Returns the effective value of a topic key: the override, else the broker's synonyms, else the default. */

@@ -40,6 +40,9 @@ export interface TopicSettings {
   readonly compressionZstdLevel: number
   readonly minInsyncReplicas: number
   readonly uncleanLeaderElection: boolean
+  /** Whether keys and values must name a registered schema. */
+  readonly validatesKeys: boolean
+  readonly validatesValues: boolean
   /** The broker's `producer.id.expiration.ms`, which is the same for all topics. */
   readonly producerExpirationMs: number
 }
@@ -109,6 +112,8 @@ const settingsOf = (overrides: ReadonlyMap<string, string>, broker: BrokerConfig
     compressionZstdLevel: integer("compression.zstd.level"),
     minInsyncReplicas: integer("min.insync.replicas"),
     uncleanLeaderElection: booleanOf(text("unclean.leader.election.enable")),
+    validatesKeys: booleanOf(text("confluent.key.schema.validation")),
+    validatesValues: booleanOf(text("confluent.value.schema.validation")),
     producerExpirationMs: broker.integer("producer.id.expiration.ms")
   }
 }

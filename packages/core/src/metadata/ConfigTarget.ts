@@ -5,6 +5,7 @@
  * Error codes and messages follow Kafka, where they differ by type: an invalid value is INVALID_CONFIG for a topic but
  * INVALID_REQUEST for a broker.
  */
+
 import { HashMap, Option, Result } from "effect"
 import type { BrokerConfig } from "../config/BrokerConfig.ts"
 import { BROKER_CONFIGS } from "../config/BrokerConfigDefinitions.ts"
@@ -26,6 +27,7 @@ import { ErrorCode } from "../model/ErrorCode.ts"
 import { ConfigResource } from "./Command.ts"
 import { type Decision, type Rejection, reject, topicNameProblem } from "./Decide.ts"
 import type { MetadataImage } from "./MetadataImage.ts"
+import { validationProblem } from "./RegistryNodes.ts"
 import { visibleConfigs } from "./WantedReplicas.ts"
 
 /** The maximum number of groups with their own configs. The same limit applies to client metrics subscriptions. */
@@ -102,7 +104,8 @@ const topicTarget = (name: string, image: MetadataImage, broker: BrokerConfig): 
       const definition = TOPIC_CONFIGS.get(key)
       return definition === undefined ? "" : brokerValueOf(definition, broker)
     },
-    problem: (values) => invalidConfig(topicConfigsProblem(values, broker)),
+    problem: (values) =>
+      invalidConfig(topicConfigsProblem(values, broker) ?? validationProblem(values, image, topic.configs)),
     isList: (key) => TOPIC_CONFIGS.get(key)?.type === "list",
     noList: notAList
   })

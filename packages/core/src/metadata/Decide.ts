@@ -6,6 +6,7 @@
  * command is then no longer valid, `replay` rejects it. Error codes and messages follow Kafka's controller, because
  * client tools show them to users.
  */
+
 import { Result } from "effect"
 import type { BrokerConfig } from "../config/BrokerConfig.ts"
 import { topicConfigsProblem } from "../config/TopicConfig.ts"
@@ -15,6 +16,7 @@ import { withCoordinatorSettings } from "./CoordinatorTopics.ts"
 import { isLeaving } from "./DesiredMembership.ts"
 import type { BrokerImage, MetadataImage, TopicImage } from "./MetadataImage.ts"
 import { place } from "./Placement.ts"
+import { validationProblem } from "./RegistryNodes.ts"
 import { storesRecords } from "./UnhealthyNodes.ts"
 
 export interface Rejection {
@@ -94,7 +96,7 @@ export const decideCreateTopic = (requested: TopicRequest, context: DecisionCont
   const request = withCoordinatorSettings(requested, context.broker)
   const nameCheck = checkName(request.name, image)
   if (Result.isFailure(nameCheck)) return Result.fail(nameCheck.failure)
-  const configs = decideConfigs(request.configs, context.broker)
+  const configs = decideConfigs(request.configs, context)
   if (Result.isFailure(configs)) return Result.fail(configs.failure)
   const partitions =
     request.assignments.length > 0 ? assignedPartitions(request, image) : placedPartitions(request, context)
@@ -142,7 +144,7 @@ const checkName = (name: string, image: MetadataImage): Decision<void> => {
 
 const decideConfigs = (
   configs: TopicRequest["configs"],
-  broker: BrokerConfig
+  { broker, image }: DecisionContext
 ): Decision<ReadonlyMap<string, string>> => {
   const values = new Map<string, string>()
   for (const { name, value } of configs) {
@@ -151,7 +153,7 @@ const decideConfigs = (
     }
     values.set(name, value)
   }
-  const problem = topicConfigsProblem(values, broker)
+  const problem = topicConfigsProblem(values, broker) ?? validationProblem(values, image)
   return problem === undefined ? Result.succeed(values) : reject(ErrorCode.INVALID_CONFIG, problem)
 }
 

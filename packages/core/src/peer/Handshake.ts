@@ -20,7 +20,7 @@ import { PEER_PROTOCOL_VERSION } from "./PeerRpcs.ts"
 export type LinkKind = "calls" | "replicas"
 
 /** A bidirectional connection to a service on the called node. Opened only to a node that claims `tunnels`. */
-export type TunnelKind = "kafka" | "traces" | "refill"
+export type TunnelKind = "kafka" | "traces" | "refill" | "schemas"
 
 export type ConnectionKind = LinkKind | TunnelKind
 
@@ -66,7 +66,7 @@ export type HandshakeMessage =
   | { readonly _tag: "Accepted" }
   | { readonly _tag: "Refused"; readonly sentence: string }
 
-const KINDS: ReadonlyArray<ConnectionKind> = ["calls", "replicas", "kafka", "traces", "refill"]
+const KINDS: ReadonlyArray<ConnectionKind> = ["calls", "replicas", "kafka", "traces", "refill", "schemas"]
 /** The number of claim fields, both inside and outside the proof. In `Welcome`, `nextProof` follows them. */
 const CLAIM_FIELDS = 9
 const NONCE_BYTES_MIN = 16

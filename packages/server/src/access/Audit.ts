@@ -59,12 +59,12 @@ export class Audit {
     })
   }
 
-  logDenial(requester: Requester, apiKey: number, { operation, resourceType, name }: Denial): void {
+  logDenial(requester: Requester, apiKey: number | string, { operation, resourceType, name }: Denial): void {
     const who = sanitize(principalText(requester.principal))
     const wanted = `${nameOf(Operation, operation)} on ${nameOf(ResourceType, resourceType)} ${sanitize(name)}`
     const text = `${who} from ${requester.host} was denied ${wanted}`
     if (!this.#isDue(text)) return
-    const api = apiName(apiKey)
+    const api = typeof apiKey === "string" ? apiKey : apiName(apiKey)
     this.#write(`${text} (${api})`, { principal: who, host: requester.host, api, what: wanted, outcome: "refused" })
   }
 

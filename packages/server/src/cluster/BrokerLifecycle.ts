@@ -20,6 +20,7 @@ import { MetadataLog, type QuorumState } from "../metadata/MetadataLog.ts"
 import { MetadataStore } from "../metadata/MetadataStore.ts"
 import { AdminPort } from "../network/AdminPort.ts"
 import { KafkaPort } from "../network/KafkaPort.ts"
+import { registryEndpoints } from "../network/RegistryPort.ts"
 import { NodeHealth } from "../observe/NodeHealth.ts"
 import { Dependency } from "../observe/Recorder.ts"
 import { RequestStages } from "../observe/RequestStages.ts"
@@ -127,6 +128,10 @@ const heldBy = <A>(actor: Controller["actor"], call: Effect.Effect<A>): Effect.E
     )
   })
 
+const portEndpoints = Effect.gen(function* () {
+  return [...(yield* KafkaPort).endpoints, ...(yield* AdminPort).endpoints, ...(yield* registryEndpoints)]
+})
+
 const make = Effect.fnUntraced(function* () {
   const host = yield* ClusterHost
   const log = yield* MetadataLog
@@ -145,7 +150,7 @@ const make = Effect.fnUntraced(function* () {
       ? []
       : [{ listener: PEER_LISTENER, host: own.host, port: own.port, securityProtocol: "PLAINTEXT" }]
   const registration = {
-    endpoints: [...(yield* KafkaPort).endpoints, ...(yield* AdminPort).endpoints, ...peer, KNOWN_COMMANDS],
+    endpoints: [...(yield* portEndpoints), ...peer, KNOWN_COMMANDS],
     rack: broker.text("broker.rack") ?? null
   }
   const parts: ControllerParts = {

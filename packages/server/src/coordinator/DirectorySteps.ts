@@ -38,5 +38,10 @@ export const DIRECTORY_STEPS: ReadonlyArray<MigrationStep<MetadataStore | Partit
     from: 7,
     what: "its checkpoint now lists all files of each partition, in a form that older versions cannot read",
     run: Effect.void
+  },
+  {
+    from: 8,
+    what: "its topics can now require registered schemas, which older versions would not enforce",
+    run: Effect.void
   }
 ]

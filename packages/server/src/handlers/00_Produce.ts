@@ -20,6 +20,7 @@
  * soon as it is ready, and states how long the connection will be muted (KIP-219). Clients ignore that time before
  * version 6.
  */
+
 import { SEQUENCE_OF_ENDED_TRANSACTION, TOO_MANY_PRODUCERS } from "@chronik-effect/core/log/ProducerState.ts"
 import type { MetadataImage } from "@chronik-effect/core/metadata/MetadataImage.ts"
 import { ErrorCode, errorName } from "@chronik-effect/core/model/ErrorCode.ts"
@@ -35,6 +36,7 @@ import { CodecPool } from "../io/CodecPool.ts"
 import type { CodecRunner, CodecThreadFailed } from "../io/CodecThread.ts"
 import { afterNextPoll, monotonicMicros } from "../io/EventLoopTick.ts"
 import { MetadataStore } from "../metadata/MetadataStore.ts"
+import { NO_REGISTRY, RegistryPort, type SchemaVerdict } from "../network/RegistryPort.ts"
 import type { Request } from "../network/RequestHandler.ts"
 import { type MeasureSet, Measures } from "../observe/Measures.ts"
 import { FlightRecorder, type Recorder } from "../observe/Recorder.ts"
@@ -88,6 +90,7 @@ interface Services {
   readonly nowMillis: () => number
   readonly catchUp: CatchUp
   readonly access: RecordAccess | undefined
+  readonly registry: RegistryPort | undefined
 }
 
 /** The first version that supports TRANSACTION_ABORTABLE (KIP-890). */
@@ -300,15 +303,40 @@ class PendingProduce implements AppendWaiter, DecompressionBudget {
       )
     }
     this.#validated(partition, response, accepted)
-    if (this.inlineBytes > 0) return
+    if (this.inlineBytes > 0 || this.#suspended) return
     this.#suspend()
     afterNextPoll(() => this.#afterWait(() => this.#resume()))
   }
 
   #validated(partition: Partition, response: PartitionResponse, accepted: Uint8Array | RejectedBatch): void {
     if (!(accepted instanceof Uint8Array)) return this.#rejectBatch(response, accepted)
-    if (partition.settings.timestampType === "LogAppendTime") response.logAppendTimeMs = this.#nowMillis
-    this.#append(partition, accepted, response)
+    const { settings } = partition
+    if (settings.timestampType === "LogAppendTime") response.logAppendTimeMs = this.#nowMillis
+    if (settings.validatesKeys || settings.validatesValues) this.#checkSchemas(partition, response, accepted)
+    else this.#append(partition, accepted, response)
+  }
+
+  #checkSchemas(partition: Partition, response: PartitionResponse, batch: Uint8Array): void {
+    const { registry, runFork } = this.#services
+    const finish = (verdict: SchemaVerdict): void => {
+      if (verdict === undefined) return this.#append(partition, batch, response)
+      if (verdict.errorCode === ErrorCode.INVALID_RECORD) this.#reject(response, verdict.errorCode)
+      else this.#rejectRetriable(partition, batch, response, verdict.errorCode)
+      describeRejection(response, { ...verdict, beforeLog: false })
+    }
+    const verdict =
+      registry === undefined ? NO_REGISTRY : registry.validate(partition.topic, partition.settings, batch, this)
+    if (!Effect.isEffect(verdict)) return finish(verdict)
+    this.#suspend()
+    this.#waits.suspended(VALIDATION)
+    runFork(
+      Effect.map(verdict, (late) =>
+        this.#afterWait(() => {
+          finish(late)
+          this.#resume()
+        })
+      )
+    )
   }
 
   #validatedOffThread(
@@ -318,8 +346,9 @@ class PendingProduce implements AppendWaiter, DecompressionBudget {
     result: CodecResult | CodecThreadFailed
   ): void {
     this.#nowMillis = this.#services.nowMillis()
+    this.#suspended = false
     this.#validated(partition, response, finishOffThread(job, result, partition.settings, this.#nowMillis, this))
-    this.#resume()
+    if (!this.#suspended) this.#resume()
   }
 
   /** Pauses the rest of this request, and the connection's later requests, until `#resume` is called. */
@@ -514,7 +543,8 @@ export const make = Effect.gen(function* () {
     image: (yield* MetadataStore).image,
     nowMillis: () => clock.currentTimeMillisUnsafe(),
     catchUp: yield* makeCatchUp,
-    access: yield* makeRecordAccess
+    access: yield* makeRecordAccess,
+    registry: yield* RegistryPort
   }
   const handler: HotHandler = {
     api: ProduceApi,

@@ -25,3 +25,13 @@ export const shareDescriptors = (limit: number | undefined): DescriptorShares | 
   const segmentFiles = Math.max(8, Math.min(SEGMENT_FILES_MAX, Math.floor(limit / 4)))
   return { limit, segmentFiles, connections: Math.max(8, limit - RESERVED_DESCRIPTORS - segmentFiles) }
 }
+
+const REGISTRY_CONNECTIONS_MAX = 1_024
+
+/** Moves up to a quarter of the connections' share to the schema registry's port. */
+export const shareWithRegistry = (
+  shares: DescriptorShares | undefined
+): { readonly registry: number; readonly rest: DescriptorShares | undefined } => {
+  const registry = Math.min(REGISTRY_CONNECTIONS_MAX, Math.floor((shares?.connections ?? Number.POSITIVE_INFINITY) / 4))
+  return { registry, rest: shares && { ...shares, connections: shares.connections - registry } }
+}

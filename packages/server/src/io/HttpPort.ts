@@ -1,10 +1,10 @@
 /**
- * The socket behind the admin port, and its connections. It is designed for a small number of clients.
+ * The socket behind the admin port or the schema registry's port, and its connections.
  *
  * Binding it adds almost nothing to startup time, because the HTTP server (`HttpServer.ts`) is loaded on the first
  * connection.
  *
- * With `tls`, the port serves both HTTPS and plain HTTP, depending on whether the client starts a TLS handshake.
+ * With `tls`, the admin port serves both HTTPS and plain HTTP, depending on whether the client starts a TLS handshake.
  */
 import * as net from "node:net"
 import { Effect, type Scope } from "effect"
@@ -41,15 +41,30 @@ export const HEADERS_MS_MAX = 10_000
 /** TCP keep-alive ends the streams of a client that vanished without closing its connections. */
 const TCP_KEEP_ALIVE_MS = 30_000
 
+export interface HttpPortRules {
+  /** The port's name in log messages. */
+  readonly name: string
+  readonly connectionsMax: number
+  /** Whether a port with TLS rejects plain HTTP. */
+  readonly requiresTls: boolean
+}
+
+const ADMIN_RULES: HttpPortRules = { name: "admin port", connectionsMax: CONNECTIONS_MAX, requiresTls: false }
+
+const TLS_REQUIRED =
+  "HTTP/1.1 400 Bad Request\r\ncontent-type: application/json\r\nconnection: close\r\n\r\n" +
+  '{"error_code":400,"message":"This port requires TLS. Use an https:// URL."}'
+
 /** Binds the port. Closing the scope closes the port and all its connections, and interrupts their requests. */
 export const listenHttp = (
   { tls, ...options }: ListenOptions & { readonly tls?: TlsServer | undefined },
-  load: LoadServer
+  load: LoadServer,
+  { name, connectionsMax, requiresTls }: HttpPortRules = ADMIN_RULES
 ): Effect.Effect<HttpPort, ListenError, Scope.Scope> =>
   Effect.gen(function* () {
     const context = yield* Effect.context<Scope.Scope>()
     const report = (message: string) => void Effect.runForkWith(context)(Effect.logWarning(message))
-    const connections = new Connections()
+    const connections = new Connections(connectionsMax)
     const server = net.createServer({
       pauseOnConnect: true,
       noDelay: true,
@@ -65,12 +80,16 @@ export const listenHttp = (
         (serveHttp) => {
           const serve = (httpSocket: net.Socket) => serveHttp(httpSocket, connection)
           if (socket.destroyed) return
-          if (tls === undefined) serve(socket)
-          else detectTls(socket, (isTls) => (isTls ? tls.wrap(socket, serve) : serve(socket)))
+          if (tls === undefined) return serve(socket)
+          detectTls(socket, (isTls) => {
+            if (isTls) tls.wrap(socket, serve)
+            else if (requiresTls) socket.resume().end(TLS_REQUIRED)
+            else serve(socket)
+          })
         },
         (error: unknown) => {
           loaded = undefined
-          report(`The admin port cannot serve requests: ${reasonOf(error)}`)
+          report(`The ${name} cannot serve requests: ${reasonOf(error)}`)
           socket.destroy()
         }
       )
@@ -87,6 +106,11 @@ export const listenHttp = (
  */
 class Connections {
   readonly #all = new Map<net.Socket, HttpConnection>()
+  readonly #max: number
+
+  constructor(max: number) {
+    this.#max = max
+  }
 
   add(socket: net.Socket): HttpConnection {
     // The deadline also covers the TLS handshake.
@@ -104,7 +128,7 @@ class Connections {
       this.#all.delete(socket)
     })
     for (const [other, { isBusy }] of this.#all) {
-      if (this.#all.size <= CONNECTIONS_MAX) break
+      if (this.#all.size <= this.#max) break
       if (isBusy()) continue
       this.#all.delete(other)
       other.destroy()

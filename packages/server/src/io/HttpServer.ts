@@ -4,9 +4,12 @@
  * Everything that a client can grow is bounded: the headers, the time to send a request, and output that it does not
  * read. Routing, authorization and the size of the body are deliberately left to the application.
  */
+
 import type { IncomingMessage } from "node:http"
 import type { Socket } from "node:net"
+import type { TLSSocket } from "node:tls"
 import * as NodeHttpServer from "@effect/platform-node/NodeHttpServer"
+import * as NodeHttpServerRequest from "@effect/platform-node/NodeHttpServerRequest"
 import { Context, Effect, type Scope } from "effect"
 import type * as HttpServerRequest from "effect/http/HttpServerRequest"
 import type * as HttpServerResponse from "effect/http/HttpServerResponse"
@@ -84,3 +87,9 @@ export const serveHttp = Effect.fnUntraced(function* (app: HttpApp): Effect.fn.R
     socket.resume()
   }
 })
+
+/** Returns the certificate (DER) that the client has presented, if a trusted CA has signed it. */
+export const clientCertificateOf = (request: HttpServerRequest.HttpServerRequest): Uint8Array | undefined => {
+  const socket = NodeHttpServerRequest.toIncomingMessage(request).socket as Partial<TLSSocket>
+  return socket.authorized === true ? socket.getPeerCertificate?.().raw : undefined
+}

@@ -21,6 +21,10 @@ export const hmac = (digest: Digest, key: Uint8Array, input: string | Uint8Array
 export const hashOf = (digest: Digest, input: Uint8Array): Uint8Array =>
   Uint8Array.from(createHash(digest).update(input).digest())
 
+/** Returns the MD5 of the parts in hex. It is for identifiers that a protocol prescribes, not for security. */
+export const md5 = (parts: ReadonlyArray<string | Uint8Array>): string =>
+  parts.reduce((hash, part) => hash.update(part), createHash("md5")).digest("hex")
+
 const DIGEST_BYTES = { sha256: 32, sha512: 64 } as const
 
 /** Computes PBKDF2. It is deliberately slow (milliseconds), so it runs in the thread pool. */

@@ -17,13 +17,14 @@ export interface ListenerAddress extends Address {
   readonly advertised: Address
 }
 
-const addressText = ({ host, port }: Address): string =>
+export const addressText = ({ host, port }: Address): string =>
   `${host.includes(":") && !host.startsWith("[") ? `[${host}]` : host}:${port}`
 
 /** Returns the static configuration, and adds the node's own settings under the names that Kafka's tools expect. */
 export const staticBrokerConfig = (
   node: NodeConfigShape,
-  listeners: ReadonlyArray<ListenerAddress> = []
+  listeners: ReadonlyArray<ListenerAddress> = [],
+  registryUrl?: string
 ): BrokerConfig => {
   const values = new Map([
     ["node.id", String(node.nodeId)],
@@ -31,6 +32,7 @@ export const staticBrokerConfig = (
     ...node.broker.staticValues
   ])
   if (node.durability !== "ephemeral") values.set("log.dir", node.dataDir)
+  if (registryUrl !== undefined) values.set("schema.registry.url", registryUrl)
   if (listeners.length > 0) {
     const each = (text: (listener: ListenerAddress) => string) => listeners.map(text).join(",")
     values.set(

@@ -16,7 +16,12 @@ import { CONFIG_TYPE_ID, type ConfigDefinition } from "@chronik-effect/core/conf
 import { GROUP_CONFIGS } from "@chronik-effect/core/config/GroupConfig.ts"
 import { definitionOf } from "@chronik-effect/core/config/ListenerConfig.ts"
 import { THROTTLED_RATES } from "@chronik-effect/core/config/ReassignmentThrottle.ts"
-import { brokerValueOf, TOPIC_CONFIGS, topicConfigValue } from "@chronik-effect/core/config/TopicConfig.ts"
+import {
+  brokerValueOf,
+  TOPIC_CONFIGS,
+  topicConfigValue,
+  VALIDATION_CONFIGS
+} from "@chronik-effect/core/config/TopicConfig.ts"
 
 export interface ConfigEntry {
   readonly name: string
@@ -38,21 +43,20 @@ const BROKER_FAMILIES: ReadonlyArray<ReadonlyArray<string>> = [
 
 const NONE: ReadonlyMap<string, string> = new Map()
 
-/** Returns all entries of a topic with these overrides, sorted by name. */
+/**
+ * Returns all entries of a topic with these overrides, sorted by name. The configs for schema validation are listed only
+ * if they are set, because some tools copy all entries to a topic on another broker.
+ */
 export const topicEntries = (
   overrides: ReadonlyMap<string, string>,
   broker: BrokerConfig
 ): ReadonlyArray<ConfigEntry> =>
-  inheritedTopicEntries(broker).map((inherited) => {
-    const value = overrides.get(inherited.name)
-    return value === undefined
-      ? inherited
-      : {
-          ...inherited,
-          value,
-          configSource: ConfigSource.TOPIC,
-          synonyms: [{ name: inherited.name, value, source: ConfigSource.TOPIC }, ...inherited.synonyms]
-        }
+  inheritedTopicEntries(broker).flatMap((inherited) => {
+    const { name } = inherited
+    const value = overrides.get(name)
+    if (value === undefined) return VALIDATION_CONFIGS.some((one) => one === name) ? [] : inherited
+    const synonyms = [{ name, value, source: ConfigSource.TOPIC }, ...inherited.synonyms]
+    return { ...inherited, value, configSource: ConfigSource.TOPIC, synonyms }
   })
 
 /**

@@ -13,6 +13,7 @@
  * immutable value, so reading it does not involve the actor. Requests are validated before they are proposed
  * (`core/metadata/Decide`).
  */
+
 import { assert } from "@chronik-effect/core/base/Assert.ts"
 import type { BrokerConfig } from "@chronik-effect/core/config/BrokerConfig.ts"
 import type { Command } from "@chronik-effect/core/metadata/Command.ts"
@@ -24,6 +25,7 @@ import { supervise, withBackoff } from "../actor/Supervisor.ts"
 import { NodeConfig } from "../config/NodeConfig.ts"
 import type { DiskError } from "../io/Disk.ts"
 import { monotonicMicros } from "../io/EventLoopTick.ts"
+import { RegistryPort } from "../network/RegistryPort.ts"
 import { type MeasureSet, Measures } from "../observe/Measures.ts"
 import { Dependency } from "../observe/Recorder.ts"
 import { type Holder, RequestStages } from "../observe/RequestStages.ts"
@@ -103,7 +105,7 @@ export class MetadataStore extends Context.Service<
 
 const make = Effect.fnUntraced(function* ({ clusterId, listeners, host }: MetadataStoreOptions) {
   const log = yield* MetadataLog
-  const config = staticBrokerConfig(yield* NodeConfig, listeners)
+  const config = staticBrokerConfig(yield* NodeConfig, listeners, (yield* RegistryPort)?.url)
   const measures = yield* Measures
   const snapshotDue = yield* Queue.sliding<void>(1)
   const spans = yield* makeSpans

@@ -6,7 +6,7 @@
  * limit and a deadline. If too many connections are unauthenticated, the oldest is closed.
  */
 import type { Principal } from "@chronik-effect/core/security/Principal.ts"
-import { Context } from "effect"
+import { Context, type Effect } from "effect"
 import type { Connection, Request } from "./RequestHandler.ts"
 
 export interface AuthenticatingConnection extends Connection {
@@ -21,7 +21,15 @@ export interface AuthenticatingConnection extends Connection {
   onClosed: (() => void) | undefined
 }
 
+/** What an HTTP client sends in its `Authorization` header. */
+export type Credentials = { readonly user: string; readonly password: string } | { readonly token: string }
+
 export interface Authenticator {
+  /** Checks credentials as the listener would. `message` is for the client, and `reason` for the log. */
+  readonly logIn: (
+    listener: string,
+    credentials: Credentials
+  ) => Effect.Effect<Principal, { readonly message: string; readonly reason: string }>
   /** Returns the request handler for a new connection. `warn` logs a warning, with rate limiting. */
   readonly accept: (
     connection: AuthenticatingConnection,

@@ -57,6 +57,8 @@ export interface StartReport {
   readonly listeners: ReadonlyArray<ListenerReport>
   /** The admin port, if there is one. */
   readonly admin?: AdminAddress | undefined
+  /** The URL of the built-in schema registry, if it is enabled. */
+  readonly schemaRegistryUrl?: string | undefined
   /** Set if the node runs under the test kit (`serve --testing`). */
   readonly testing?: true | undefined
   readonly durability: Durability

@@ -9,7 +9,7 @@
  *
  * **Kinds:** bytes of produce requests, counted on arrival; bytes of fetched records; CPU time; partitions created and
  * deleted; and new connections per address. A user is identified by the name of the principal, which is ANONYMOUS
- * without authentication.
+ * without authentication. The nodes' own clients, such as the admin API and the schema registry, have no quotas.
  * @see KIP-13, KIP-124 (CPU time), KIP-219, KIP-599 (mutations), KIP-612 (connections)
  */
 import type { QuotaKey } from "@chronik-effect/core/metadata/ClientQuotas.ts"
@@ -138,24 +138,22 @@ class Quotas {
   }
 
   readonly produced: ClientQuotas["Service"]["produced"] = (request, bytes) => {
-    const meter = this.produce.of(request.connection.principal.name, request.clientId ?? "")
+    const meter = this.produce.of(request.connection.principal, request.clientId ?? "")
     if (meter === undefined) return 0
     meter.bucket.take(bytes, this.#nowMs())
     return this.#muteFor(request, this.#pause(meter), "producer_byte_rate")
   }
 
   readonly fetchBytesMax: ClientQuotas["Service"]["fetchBytesMax"] = (request) =>
-    Math.floor(
-      this.fetch.of(request.connection.principal.name, request.clientId ?? "")?.burst ?? Number.MAX_SAFE_INTEGER
-    )
+    Math.floor(this.fetch.of(request.connection.principal, request.clientId ?? "")?.burst ?? Number.MAX_SAFE_INTEGER)
 
   readonly fetchThrottleMs: ClientQuotas["Service"]["fetchThrottleMs"] = (request) => {
-    const meter = this.fetch.of(request.connection.principal.name, request.clientId ?? "")
+    const meter = this.fetch.of(request.connection.principal, request.clientId ?? "")
     return meter === undefined ? 0 : this.#muteFor(request, this.#pause(meter), "consumer_byte_rate")
   }
 
   readonly fetched: ClientQuotas["Service"]["fetched"] = (request, bytes) => {
-    const meter = this.fetch.of(request.connection.principal.name, request.clientId ?? "")
+    const meter = this.fetch.of(request.connection.principal, request.clientId ?? "")
     if (meter === undefined) return 0
     meter.bucket.take(bytes, this.#nowMs())
     const pauseMs = this.#pause(meter)
@@ -166,7 +164,7 @@ class Quotas {
   }
 
   readonly processed: ClientQuotas["Service"]["processed"] = (request, micros) => {
-    this.time.of(request.connection.principal.name, request.clientId ?? "")?.bucket.take(micros, this.#nowMs())
+    this.time.of(request.connection.principal, request.clientId ?? "")?.bucket.take(micros, this.#nowMs())
     this.#muteFor(request, this.timeThrottleMs(request), "request_percentage")
   }
 
@@ -175,12 +173,12 @@ class Quotas {
    * necessary.
    */
   readonly timeThrottleMs: ClientQuotas["Service"]["timeThrottleMs"] = (request) => {
-    const meter = this.time.of(request.connection.principal.name, request.clientId ?? "")
+    const meter = this.time.of(request.connection.principal, request.clientId ?? "")
     return meter === undefined ? 0 : Math.min(this.#windowMs, this.#pause(meter))
   }
 
   readonly mutations: ClientQuotas["Service"]["mutations"] = ({ clientId, principal }, strict) => {
-    const meter = this.mutation.active ? this.mutation.of(principal.name, clientId ?? "") : undefined
+    const meter = this.mutation.active ? this.mutation.of(principal, clientId ?? "") : undefined
     return meter === undefined ? UNLIMITED : mutationQuota(meter, strict, this.#nowMs)
   }
 

@@ -7,9 +7,11 @@
  * There are at most `METERS_MAX` buckets. At that limit, full buckets (those of idle clients) are evicted first, and
  * then the oldest.
  */
+
 import { type QuotaClient, type QuotaKey, quotaOf } from "@chronik-effect/core/metadata/ClientQuotas.ts"
 import type { MetadataImage } from "@chronik-effect/core/metadata/MetadataImage.ts"
 import { TokenBucket } from "@chronik-effect/core/quota/TokenBucket.ts"
+import { NODE, type Principal } from "@chronik-effect/core/security/Principal.ts"
 import { HashMap } from "effect"
 
 const METERS_MAX = 10_000
@@ -51,7 +53,8 @@ export class Meters {
     if (!this.active) this.#byBucket.clear()
   }
 
-  of(user: string, clientId: string): Meter | undefined {
+  of({ type, name: user }: Principal, clientId: string): Meter | undefined {
+    if (type === NODE) return undefined
     const client = `${user}\n${clientId}`
     return this.#byClient.has(client)
       ? this.#byClient.get(client)

@@ -84,6 +84,8 @@ export class Append {
   isInternal = false
   /** For a coordinator's own transactional batch, the transaction version. -1 for a producer's batch. */
   coordinatorVersion = -1
+  /** If not -1, the batch is rejected unless it would get this base offset. */
+  expectedOffset = -1
   /** The id of the log that the batch was appended to. */
   logId = 0
   /** The batch's address in the write-ahead log, or -1 if it was not written there (a duplicate, for example). */

@@ -40,6 +40,8 @@ export class Appender {
     const producer = producerId(bytes, start)
     if (producer !== NO_PRODUCER_ID && this.#rejectOrDeduplicate(append, nowMicros)) return undefined
     const baseOffset = state.watermarks.logEndOffset
+    if (append.expectedOffset >= 0 && append.expectedOffset !== baseOffset)
+      return void append.complete(ErrorCode.OFFSET_OUT_OF_RANGE)
     const endOffset = baseOffset + lastOffsetDelta(bytes, start) + 1
     const address = store.append(bytes, start, end, baseOffset, commit.appendEpoch, commit.writeSequence(endOffset))
     if (address < 0) return state.wal.full() ? void append.complete(ErrorCode.KAFKA_STORAGE_ERROR) : "wal-space"

@@ -4,6 +4,7 @@
  * If a user is removed or gets a new password, the connections that used the old password are closed once their pending
  * responses are sent. The client gets an error when it next authenticates.
  */
+
 import type { BrokerConfig } from "@chronik-effect/core/config/BrokerConfig.ts"
 import { listenerView } from "@chronik-effect/core/config/ListenerConfig.ts"
 import { principalText } from "@chronik-effect/core/security/Principal.ts"
@@ -17,6 +18,7 @@ import { MetadataStore } from "../metadata/MetadataStore.ts"
 import { type AuthenticatingConnection, type Authenticator, CurrentAuthenticator } from "../network/Authenticator.ts"
 import { NodeIdentity } from "../storage/directory/NodeIdentity.ts"
 import { fixedUsers, listenerJaas } from "./FixedUsers.ts"
+import { logIn } from "./HttpLogin.ts"
 import { bytesOf, type Mechanism } from "./Mechanism.ts"
 import { nodeLogin } from "./NodeLogin.ts"
 import { oauthBearer, tokenRules } from "./OAuthBearer.ts"
@@ -48,7 +50,7 @@ const mechanismsOf = (
       const own = listenerJaas(broker, listener, name)
       const users = usersWith(own ?? broker.text("sasl.jaas.config") ?? "")
       if (name === "PLAIN") return [plain(users, own === undefined ? undefined : fixedUsers(own))]
-      return [scram(name, SCRAM_MECHANISMS.get(name)!, users)]
+      return [{ ...scram(name, SCRAM_MECHANISMS.get(name)!, users), withPassword: plain(users) }]
     })
 
 /** `directory` is the data directory, which is watched for new user files. It is undefined for an in-memory node. */
@@ -113,6 +115,7 @@ const makeAuthenticator = (
   sessions: Map<AuthenticatingConnection, SaslSession>,
   runFork: (effect: Effect.Effect<void>) => Fiber.Fiber<void>
 ): Authenticator => ({
+  logIn: (listener, credentials) => logIn(rulesByListener.get(listener)!, credentials),
   accept: (connection, next, warn) => {
     const rules = rulesByListener.get(connection.listener)!
     let step: Fiber.Fiber<void> | undefined

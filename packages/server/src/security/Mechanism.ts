@@ -40,6 +40,8 @@ export interface Exchange {
 export interface Mechanism {
   readonly name: string
   readonly start: () => Exchange
+  /** For a challenge-response mechanism, the mechanism that checks the same users' passwords in clear text. */
+  readonly withPassword?: Mechanism
 }
 
 /** Returns the principal of a client that authenticated with this user name. */

@@ -33,6 +33,7 @@ import type { Harness } from "./Harness.ts"
 import { layerInterceptor } from "./Interceptor.ts"
 import type { IssuedIds } from "./IssuedIds.ts"
 import { LastingAdminPort } from "./LastingAdminPort.ts"
+import { LastingRegistryPort } from "./LastingRegistryPort.ts"
 import { NodeSockets } from "./NodeSockets.ts"
 import { testPlatformOf, withTestConfigs } from "./TestDefaults.ts"
 import { Turns } from "./Turns.ts"
@@ -63,6 +64,7 @@ export class TestNode {
   readonly failed: Promise<string>
   readonly #fail: (reason: string) => void
   readonly #layer: NodeLayer
+  readonly #registryPort = new LastingRegistryPort()
   readonly #turns = new Turns()
   #running: RunningNode | undefined = undefined
   /** Aborted when the current run crashes. */
@@ -149,7 +151,7 @@ export class TestNode {
         await this.#goDown(crash)
       } finally {
         this.memory &&= DiskMemory.emptyImage()
-        await Promise.all([this.sockets.close(), this.adminPort.close()])
+        await Promise.all([this.sockets.close(), this.adminPort.close(), this.#registryPort.close()])
       }
     })
   }
@@ -213,6 +215,7 @@ export class TestNode {
         ...testPlatformOf(config),
         disk: Layer.succeed(Disk, disk),
         adminPort: this.adminPort.layerFor,
+        registryPort: this.#registryPort.layerFor,
         interceptor: layerInterceptor(this)
       })
     })

@@ -1,6 +1,7 @@
 /**
  * Client calls that create, list, describe and delete topics, and look up partition offsets.
  */
+
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import { ListOffsetsApi } from "@chronik-effect/core/protocol/messages/02_ListOffsets.ts"
 import { CreateTopicsApi, type CreateTopicsResponse } from "@chronik-effect/core/protocol/messages/19_CreateTopics.ts"
@@ -10,6 +11,7 @@ import { DescribeConfigsApi } from "@chronik-effect/core/protocol/messages/32_De
 import { CreatePartitionsApi } from "@chronik-effect/core/protocol/messages/37_CreatePartitions.ts"
 import * as Effect from "effect/Effect"
 import { brokerError, type ClientError, notRetriable } from "./ClientError.ts"
+import type { Connection } from "./Connection.ts"
 import type { KafkaClient, TopicMetadata } from "./KafkaClient.ts"
 
 export interface NewTopic {
@@ -213,18 +215,31 @@ export const listOffset = (
   isolationLevel = 0
 ): Effect.Effect<number, ClientError> =>
   client.atLeader(name, partition, (connection) =>
-    Effect.gen(function* () {
-      const response = yield* connection.request(ListOffsetsApi, {
-        replicaId: -1,
-        isolationLevel,
-        topics: [{ name, partitions: [{ partitionIndex: partition, timestamp }] }],
-        timeoutMs: client.timeoutMs
-      })
-      const found = response.topics[0]?.partitions[0]
-      const code = found?.errorCode ?? ErrorCode.UNKNOWN_SERVER_ERROR
-      if (found === undefined || code !== ErrorCode.NONE) {
-        return yield* brokerError(code, `Listing the offsets of ${name}-${partition}`)
-      }
-      return found.offset
-    })
+    offsetAt(connection, name, { partition, timestamp, isolationLevel, timeoutMs: client.timeoutMs })
   )
+
+/** Like `listOffset`, on a connection to the partition's leader. */
+export const offsetAt = (
+  connection: Connection,
+  name: string,
+  {
+    partition,
+    timestamp,
+    isolationLevel,
+    timeoutMs
+  }: Record<"partition" | "timestamp" | "isolationLevel" | "timeoutMs", number>
+): Effect.Effect<number, ClientError> =>
+  Effect.gen(function* () {
+    const response = yield* connection.request(ListOffsetsApi, {
+      replicaId: -1,
+      isolationLevel,
+      topics: [{ name, partitions: [{ partitionIndex: partition, timestamp }] }],
+      timeoutMs
+    })
+    const found = response.topics[0]?.partitions[0]
+    const code = found?.errorCode ?? ErrorCode.UNKNOWN_SERVER_ERROR
+    if (found === undefined || code !== ErrorCode.NONE) {
+      return yield* brokerError(code, `Listing the offsets of ${name}-${partition}`)
+    }
+    return found.offset
+  })

@@ -56,7 +56,7 @@ export class TestCluster {
   #waits = 0
   #isProgressDue = false
 
-  /** `values` are the settings of node 1. The other nodes choose a free admin port. */
+  /** `values` are the settings of node 1. The other nodes choose free ports for the admin API and the schema registry. */
   constructor(harness: Harness, count: number, values: NodeConfigValues) {
     const topology = new Topology(count)
     this.harness = harness
@@ -66,7 +66,9 @@ export class TestCluster {
     const shared = { ...values, broker, peers: topology.ids.map(peerAddressOf), clusterSecret: runtime.randomBytes(32) }
     for (const nodeId of topology.ids) {
       const admin = nodeId > 1 && typeof values.admin === "object" ? { ...values.admin, port: 0 } : values.admin
-      new ClusterNode(parts, { ...shared, nodeId, admin, peerHost: peerAddressOf(nodeId).host })
+      const own =
+        nodeId > 1 && broker.has("schema.registry.port") ? new Map(broker).set("schema.registry.port", "0") : broker
+      new ClusterNode(parts, { ...shared, broker: own, nodeId, admin, peerHost: peerAddressOf(nodeId).host })
     }
     harness.clusterClient = new ClusterClient(harness, topology).call
     topology.onChange(() => harness.changed())

@@ -47,6 +47,8 @@ export const SETTINGS: TopicSettings = {
   compressionLz4Level: 9,
   compressionZstdLevel: 3,
   minInsyncReplicas: 1,
+  validatesKeys: false,
+  validatesValues: false,
   uncleanLeaderElection: false,
   producerExpirationMs: 86_400_000
 }

@@ -1,0 +1,78 @@
+/**
+ * Deletes subjects and versions. A soft deletion hides a version, but its schema stays readable by id. A permanent
+ * deletion must follow a soft one, and removes the version.
+ */
+import { findVersion, versionsOf } from "./Queries.ts"
+import type { RegistryRecord } from "./Records.ts"
+import { Code, fail } from "./RegistryError.ts"
+import type { RegistryState, Version } from "./RegistryState.ts"
+import { checkWritable } from "./Settings.ts"
+import { contextOf } from "./Subject.ts"
+import { type Outcome, outcome } from "./Task.ts"
+
+const checkUnreferenced = (state: RegistryState, versions: ReadonlyArray<Version>): void => {
+  const deleting = new Set(versions)
+  for (const version of versions) {
+    const referrer = state.referrersOf(version).find((one) => !one.deleted && !deleting.has(one))
+    if (referrer === undefined) continue
+    fail(
+      Code.REFERENCED,
+      `The schema with id ${referrer.id} references version ${version.version} of "${version.subject}". Delete that schema first.`
+    )
+  }
+}
+
+const tombstones = (state: RegistryState, subject: string, versions: ReadonlyArray<Version>): Array<RegistryRecord> => {
+  const context = contextOf(subject)
+  return [
+    { type: "HIGHEST_ID", context, value: state.highestIds.get(context) ?? 0 },
+    ...versions.map(({ version }) => ({ type: "SCHEMA", subject, version }) as const)
+  ]
+}
+
+/** A subject loses its settings together with its last live version. */
+const settingTombstones = ({ configs, modes }: RegistryState, subject: string): ReadonlyArray<RegistryRecord> => [
+  ...(configs.has(subject) ? [{ type: "CONFIG", subject } as const] : []),
+  ...(modes.has(subject) ? [{ type: "MODE", subject } as const] : [])
+]
+
+export const deleteSubject = (state: RegistryState, subject: string, permanent: boolean): Outcome => {
+  const all = versionsOf(state, subject, true)
+  const live = state.versions(subject)
+  checkWritable(state, subject)
+  if (permanent && live.length > 0) {
+    fail(
+      Code.SUBJECT_NOT_SOFT_DELETED,
+      `Subject "${subject}" must be soft-deleted first. Delete it without ?permanent.`
+    )
+  }
+  if (!permanent && live.length === 0) {
+    fail(Code.SUBJECT_SOFT_DELETED, `Subject "${subject}" is already soft-deleted. Add ?permanent=true to remove it.`)
+  }
+  const versions = permanent ? all : live
+  checkUnreferenced(state, versions)
+  const numbers = versions.map(({ version }) => version)
+  const records: ReadonlyArray<RegistryRecord> = permanent
+    ? [...tombstones(state, subject, all), { type: "DELETE_SUBJECT", subject }]
+    : [{ type: "DELETE_SUBJECT", subject, value: numbers.at(-1)! }]
+  return outcome(numbers, [...records, ...settingTombstones(state, subject)])
+}
+
+export const deleteVersion = (state: RegistryState, subject: string, which: string, permanent: boolean): Outcome => {
+  const found = findVersion(state, subject, which, permanent || /^\d+$/.test(which))
+  const { version, deleted } = found
+  const name = `Version ${version} of "${subject}"`
+  checkWritable(state, subject)
+  if (permanent && !deleted)
+    fail(Code.VERSION_NOT_SOFT_DELETED, `${name} must be soft-deleted first. Delete it without ?permanent.`)
+  if (!permanent && deleted)
+    fail(Code.VERSION_SOFT_DELETED, `${name} is already soft-deleted. Add ?permanent=true to remove it.`)
+  checkUnreferenced(state, [found])
+  if (permanent) return outcome(version, tombstones(state, subject, [found]))
+  const value = { ...found, guid: found.guid === found.hash ? undefined : found.guid, deleted: true }
+  const isLast = state.versions(subject).length === 1
+  return outcome(version, [
+    { type: "SCHEMA", subject, version, value },
+    ...(isLast ? settingTombstones(state, subject) : [])
+  ])
+}

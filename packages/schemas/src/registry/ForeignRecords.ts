@@ -1,0 +1,19 @@
+/** Finds what an operator should know about a record that was mirrored from another registry. */
+import type { RegistryRecord } from "./Records.ts"
+import type { RegistryState } from "./RegistryState.ts"
+import { contextOf } from "./Subject.ts"
+
+/** Returns the end of a sentence about the record, if replaying it will not have the effect that its writer meant. */
+export const recordProblem = (state: RegistryState, record: RegistryRecord): string | undefined => {
+  if (record.type === "CONFIG") {
+    const ignored = Object.entries(record.value ?? {}).flatMap(([name, value]) =>
+      value === false || /^(normalize|compatibility\w+)$/.test(name) ? [] : [name]
+    )
+    return ignored.length === 0 ? undefined : `sets ${ignored.join(", ")}, which this registry does not support`
+  }
+  if (record.type !== "SCHEMA" || record.value === undefined) return undefined
+  const { subject, id, schema } = record.value
+  const first = state.withId(id).find((one) => contextOf(one.subject) === contextOf(subject))
+  if (first === undefined || first.schema === schema) return undefined
+  return `gives the id ${id} of "${first.subject}" to a different schema of "${subject}". Mirror only into an empty registry`
+}

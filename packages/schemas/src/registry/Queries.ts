@@ -1,0 +1,64 @@
+/** Finds subjects, versions and schemas, and gives them the form that the REST API has. */
+import type { SchemaHandle } from "../records/Framing.ts"
+import { contentFields, type JsonObject, type StoredVersion } from "./Records.ts"
+import { Code, fail } from "./RegistryError.ts"
+import type { RegistryState, Version } from "./RegistryState.ts"
+import { sourceOf, textOf } from "./Sources.ts"
+import { contextOf, DEFAULT_CONTEXT, localName, qualify } from "./Subject.ts"
+import type { Task } from "./Task.ts"
+
+export const versionFields = (stored: StoredVersion): JsonObject => {
+  const { subject, version, id, guid, deleted } = stored
+  return { subject, version, id, guid, ...contentFields(stored), ...(deleted && { deleted }) }
+}
+
+/** Returns the versions of a subject that must exist. */
+export const versionsOf = (state: RegistryState, subject: string, withDeleted: boolean): ReadonlyArray<Version> => {
+  const versions = state.versions(subject, withDeleted)
+  return versions.length > 0 ? versions : fail(Code.SUBJECT_NOT_FOUND, `Subject '${subject}' not found.`)
+}
+
+/** `which` is a number, or `latest` or -1. */
+export const findVersion = (state: RegistryState, subject: string, which: string, withDeleted: boolean): Version => {
+  const isLatest = which === "latest" || which === "-1"
+  if (!isLatest && !(/^[1-9]\d{0,9}$/.test(which) && Number(which) < 2 ** 31)) {
+    fail(Code.INVALID_VERSION, `"${which}" is not a version. Use a number from 1 to 2147483647, or "latest".`)
+  }
+  const versions = versionsOf(state, subject, withDeleted)
+  const found = isLatest ? versions.at(-1) : state.version(subject, Number(which))
+  if (found !== undefined && (withDeleted || !found.deleted)) return found
+  return fail(Code.VERSION_NOT_FOUND, `Version ${which} of subject '${subject}' not found.`)
+}
+
+/**
+ * Returns the versions that have a schema, including the soft-deleted ones. `subject` selects the context of an id. If
+ * the default context lacks the id, a subject of that name in another context may have it.
+ */
+export const versionsWith = (state: RegistryState, schema: SchemaHandle, subject = ""): ReadonlyArray<Version> => {
+  if (typeof schema === "string") return state.withGuid(schema.toLowerCase())
+  const context = contextOf(subject)
+  const all = state.withId(schema)
+  const own = all.filter((version) => contextOf(version.subject) === context)
+  return own.length > 0 || context !== DEFAULT_CONTEXT ? own : all.filter((one) => localName(one.subject) === subject)
+}
+
+/** Returns the subjects that start with a prefix. The prefix `:*:` matches all contexts. */
+export const subjectsWithPrefix = (state: RegistryState, prefix: string): ReadonlyArray<string> => {
+  if (prefix === ":*:") return state.subjects
+  if (prefix.startsWith(":*:")) return state.subjects.filter((one) => localName(one).startsWith(prefix.slice(3)))
+  const [context, start] = [contextOf(prefix), qualify(prefix)]
+  return state.subjects.filter((one) => one.startsWith(start) && contextOf(one) === context)
+}
+
+/** Returns the version with its schema in the requested format. `serialized` is a base64 descriptor for Protobuf. */
+export function* formatted(state: RegistryState, version: Version, format: string | undefined): Task<Version> {
+  // Clients ask for a format before they know the schema's type, so a format of another type is no error.
+  const { schemaType: type } = version
+  if (type === "PROTOBUF" && format === "serialized") {
+    const source = sourceOf(state, version.subject, version)
+    return { ...version, schema: yield* textOf({ kind: "serialize", type, source, fileName: "default" }) }
+  }
+  const changesText = format === (type === "AVRO" ? "resolved" : "ignore_extensions") && type !== "JSON"
+  if (!changesText || (type === "AVRO" && version.references.length === 0)) return version
+  return fail(Code.BAD_REQUEST, `The format "${format}" is not supported. Omit it, and read the references separately.`)
+}

@@ -1,0 +1,148 @@
+/**
+ * The records of the topic `_schemas`, in the format of Confluent's registry. Keys and values are JSON. The fields of a
+ * key have a fixed order, because compaction compares bytes.
+ *
+ * A permanent deletion would let compaction remove the highest id. It therefore also writes that id to a NOOP record,
+ * which other registries skip.
+ */
+import { SCHEMA_TYPES, type SchemaType } from "../model/SchemaFormat.ts"
+import { contextOf, qualify } from "./Subject.ts"
+
+export const SCHEMAS_TOPIC = "_schemas"
+
+export type JsonObject = Readonly<Record<string, unknown>>
+
+export interface Reference {
+  readonly name: string
+  readonly subject: string
+  readonly version: number
+}
+
+/** Everything that distinguishes one schema from another. Clients interpret `metadata` and `ruleSet`. */
+export interface Content {
+  readonly schemaType: SchemaType
+  readonly schema: string
+  readonly references: ReadonlyArray<Reference>
+  readonly metadata: JsonObject | undefined
+  readonly ruleSet: JsonObject | undefined
+}
+
+export interface StoredVersion extends Content {
+  readonly subject: string
+  readonly version: number
+  readonly id: number
+  /** Another registry may have stored its own GUID. */
+  readonly guid: string | undefined
+  readonly deleted: boolean
+}
+
+/** A subject, a context such as `:.staging:`, or null for the whole registry. */
+export type Scope = string | null
+
+/** In each record, an undefined `value` is a tombstone. */
+export type RegistryRecord =
+  | { readonly type: "SCHEMA"; readonly subject: string; readonly version: number; readonly value?: StoredVersion }
+  | { readonly type: "CONFIG" | "MODE"; readonly subject: Scope; readonly value?: JsonObject }
+  /** Soft-deletes the versions up to `value`. */
+  | { readonly type: "DELETE_SUBJECT"; readonly subject: string; readonly value?: number }
+  | { readonly type: "HIGHEST_ID"; readonly context: string; readonly value: number }
+
+const HIGHEST_ID = "__highest_id"
+
+export const isObject = (value: unknown): value is JsonObject =>
+  typeof value === "object" && value !== null && !Array.isArray(value)
+
+export const isInt32 = (value: unknown): value is number => typeof value === "number" && (value | 0) === value
+
+export const isReference = (value: unknown): value is Reference =>
+  isObject(value) && typeof value.name === "string" && typeof value.subject === "string" && isInt32(value.version)
+
+/** Returns the fields of a schema as the topic and the REST API have them. Older clients reject unknown empty fields. */
+export const contentFields = ({ schemaType, references, metadata, ruleSet, schema }: Content): JsonObject => ({
+  schemaType: schemaType === "AVRO" ? undefined : schemaType,
+  references: references.length === 0 ? undefined : references,
+  metadata,
+  ruleSet,
+  schema
+})
+
+export const encodeRecord = (record: RegistryRecord): { readonly key: string; readonly value: string | null } => {
+  const encoded = (key: JsonObject, value: JsonObject | undefined) => ({
+    key: JSON.stringify(key),
+    value: value === undefined ? null : JSON.stringify(value)
+  })
+  if (record.type === "HIGHEST_ID") {
+    return encoded({ keytype: "NOOP", subject: qualify(HIGHEST_ID, record.context), magic: 0 }, { id: record.value })
+  }
+  const { type: keytype, subject } = record
+  if (record.type === "SCHEMA") {
+    const { version, value } = record
+    const fields = value && { id: value.id, guid: value.guid, ...contentFields(value), deleted: value.deleted }
+    return encoded({ keytype, subject, version, magic: 1 }, fields && { subject, version, ...fields })
+  }
+  const fields = typeof record.value === "number" ? { version: record.value } : record.value
+  return encoded({ keytype, subject, magic: 0 }, fields && { subject: subject ?? undefined, ...fields })
+}
+
+/** Returns undefined for a record that has no meaning here. Throws if the record is malformed. */
+export const decodeRecord = (keyText: string, valueText: string | null): RegistryRecord | undefined => {
+  const { keytype: type, subject = null, version } = objectIn(keyText)
+  if (subject !== null && typeof subject !== "string") throw new Error("the subject is not a string")
+  const isHighestId = type === "NOOP" && subject?.endsWith(HIGHEST_ID) === true
+  if (!isHighestId && type !== "SCHEMA" && type !== "CONFIG" && type !== "MODE" && type !== "DELETE_SUBJECT") {
+    return undefined
+  }
+  const fields = valueText === null ? undefined : objectIn(valueText)
+  if (type === "CONFIG" || type === "MODE") {
+    const settings = Object.entries(fields ?? {}).filter(([name, value]) => name !== "subject" && value !== null)
+    return {
+      type,
+      subject: subject && (qualify(subject) || null),
+      ...(fields && { value: Object.fromEntries(settings) })
+    }
+  }
+  if (subject === null) throw new Error("the key has no subject")
+  if (type === "SCHEMA") {
+    const key = { subject: qualify(subject), version: int32(version, "version") }
+    return fields === undefined ? { type, ...key } : { type, ...key, value: versionOf(key, fields) }
+  }
+  if (isHighestId) return fields && { type: "HIGHEST_ID", context: contextOf(subject), value: int32(fields.id, "id") }
+  return {
+    type: "DELETE_SUBJECT",
+    subject: qualify(subject),
+    ...(fields && { value: int32(fields.version, "version") })
+  }
+}
+
+const objectIn = (text: string): JsonObject => {
+  const value: unknown = JSON.parse(text)
+  if (!isObject(value)) throw new Error("the key or the value is not a JSON object")
+  return value
+}
+
+const int32 = (value: unknown, name: string): number => {
+  if (!isInt32(value)) throw new Error(`the ${name} is not an integer`)
+  return value
+}
+
+const NO_REFERENCES: ReadonlyArray<Reference> = []
+
+const versionOf = (key: Pick<StoredVersion, "subject" | "version">, fields: JsonObject): StoredVersion => {
+  const { schema, guid, metadata, ruleSet } = fields
+  const schemaType = SCHEMA_TYPES.find((type) => type === (fields.schemaType ?? "AVRO"))
+  const references = fields.references ?? NO_REFERENCES
+  if (typeof schema !== "string" || schemaType === undefined) throw new Error("the schema or its type is invalid")
+  if (!Array.isArray(references) || !references.every(isReference)) throw new Error("the references are invalid")
+  return {
+    subject: key.subject,
+    version: key.version,
+    id: int32(fields.id, "id"),
+    guid: typeof guid === "string" ? guid : undefined,
+    schemaType,
+    schema,
+    references,
+    metadata: isObject(metadata) ? metadata : undefined,
+    ruleSet: isObject(ruleSet) ? ruleSet : undefined,
+    deleted: fields.deleted === true
+  }
+}

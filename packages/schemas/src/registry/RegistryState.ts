@@ -1,0 +1,179 @@
+/**
+ * The registry's state: the result of replaying `_schemas`, with indexes. Only `replay` changes it.
+ *
+ * Replaying parses no schema, so that a large registry loads quickly.
+ */
+import type { Content, JsonObject, RegistryRecord, Scope, StoredVersion } from "./Records.ts"
+import { contextOf, DEFAULT_CONTEXT, qualify } from "./Subject.ts"
+
+export interface Version extends StoredVersion {
+  readonly guid: string
+  /** The hash of the content. It equals `guid`, unless another registry has stored a different GUID. */
+  readonly hash: string
+}
+
+/** Returns the MD5 of the concatenated parts in hexadecimal. Strings are UTF-8. */
+export type Md5 = (parts: ReadonlyArray<string | Uint8Array>) => string
+
+/** A map whose values are lists of versions. Most lists have one element. */
+class Index<Key> {
+  readonly #lists = new Map<Key, Array<Version>>()
+
+  get(key: Key): ReadonlyArray<Version> {
+    return this.#lists.get(key) ?? []
+  }
+
+  add(key: Key, version: Version): void {
+    const list = this.#lists.get(key)
+    if (list === undefined) this.#lists.set(key, [version])
+    else list.push(version)
+  }
+
+  remove(key: Key, version: Version): void {
+    const list = this.#lists.get(key)!
+    list.splice(list.indexOf(version), 1)
+    if (list.length === 0) this.#lists.delete(key)
+  }
+}
+
+const int32Bytes = (n: number): Uint8Array => Uint8Array.of(n >> 24, n >> 16, n >> 8, n)
+
+/** An estimate of the memory that a version needs besides its text. */
+const VERSION_BYTES = 500
+
+export const bytesOf = ({ schema, references, metadata, ruleSet }: Content): number => {
+  const isPlain = references.length === 0 && metadata === undefined && ruleSet === undefined
+  return VERSION_BYTES + schema.length + (isPlain ? 0 : JSON.stringify([references, metadata, ruleSet]).length)
+}
+
+export class RegistryState {
+  readonly configs = new Map<Scope, JsonObject>()
+  readonly modes = new Map<Scope, JsonObject>()
+  /** The highest id that each context has ever had. */
+  readonly highestIds: Map<string, number>
+  /** The estimated size of all versions. */
+  bytes = 0
+  readonly #md5: Md5
+  /** The versions of each subject in ascending order, including the soft-deleted ones. */
+  readonly #subjects = new Map<string, Array<Version>>()
+  readonly #byId = new Index<number>()
+  readonly #byGuid = new Index<string>()
+  readonly #referrers = new Index<string>()
+  #sortedSubjects: ReadonlyArray<string> | undefined
+
+  constructor(md5: Md5, highestIds: Iterable<readonly [string, number]> = []) {
+    this.#md5 = md5
+    this.highestIds = new Map(highestIds)
+  }
+
+  hashOf({ schema, references, metadata, ruleSet }: Content): string {
+    const hex = this.#md5([
+      schema,
+      ...references.flatMap(({ name, subject, version }) => [name, subject, int32Bytes(version)]),
+      ...(metadata === undefined && ruleSet === undefined ? [] : [JSON.stringify({ metadata, ruleSet })])
+    ])
+    return [hex.slice(0, 8), hex.slice(8, 12), hex.slice(12, 16), hex.slice(16, 20), hex.slice(20)].join("-")
+  }
+
+  /** All subjects in order, including the soft-deleted ones. */
+  get subjects(): ReadonlyArray<string> {
+    this.#sortedSubjects ??= [...this.#subjects.keys()].sort()
+    return this.#sortedSubjects
+  }
+
+  versions(subject: string, withDeleted = false): ReadonlyArray<Version> {
+    const all = this.#subjects.get(subject) ?? []
+    return withDeleted ? all : all.filter(({ deleted }) => !deleted)
+  }
+
+  /** Finds a version, even if it is soft-deleted. */
+  version(subject: string, version: number): Version | undefined {
+    const all = this.versions(subject, true)
+    const found = all[positionOf(all, version)]
+    return found?.version === version ? found : undefined
+  }
+
+  /** Returns the versions that have this id in any context. */
+  withId(id: number): ReadonlyArray<Version> {
+    return this.#byId.get(id)
+  }
+
+  /** Returns the versions that have this GUID or hash. */
+  withGuid(guid: string): ReadonlyArray<Version> {
+    return this.#byGuid.get(guid)
+  }
+
+  referrersOf({ subject, version }: Version): ReadonlyArray<Version> {
+    return this.#referrers.get(`${version} ${subject}`)
+  }
+
+  /** Returns a setting of the subject, or else of its context, or else of the registry. */
+  setting(kind: "configs" | "modes", scope: Scope, name: string): unknown {
+    const context = scope === null ? DEFAULT_CONTEXT : contextOf(scope)
+    const scopes = [scope, context === DEFAULT_CONTEXT ? null : qualify("", context), null]
+    return scopes.map((one) => this[kind].get(one)?.[name]).find((value) => value !== undefined)
+  }
+
+  replay(record: RegistryRecord): void {
+    switch (record.type) {
+      case "SCHEMA":
+        return this.#put(record.subject, record.version, record.value)
+      case "HIGHEST_ID":
+        return this.#raiseId(record.context, record.value)
+      case "DELETE_SUBJECT":
+        for (const version of this.versions(record.subject)) {
+          if (version.version <= (record.value ?? 0))
+            this.#put(version.subject, version.version, { ...version, deleted: true })
+        }
+        return
+      default: {
+        const settings = record.type === "CONFIG" ? this.configs : this.modes
+        if (record.value === undefined) settings.delete(record.subject)
+        else settings.set(record.subject, record.value)
+      }
+    }
+  }
+
+  #raiseId(context: string, id: number): void {
+    if (id > (this.highestIds.get(context) ?? 0)) this.highestIds.set(context, id)
+  }
+
+  #put(subject: string, number: number, stored: StoredVersion | undefined): void {
+    // Hashing can throw on a malformed record, so it comes before any change.
+    const hash = stored === undefined ? "" : this.hashOf(stored)
+    const version = stored && { ...stored, guid: stored.guid ?? hash, hash }
+    const versions = this.#subjects.get(subject) ?? []
+    const position = positionOf(versions, number)
+    if (versions[position]?.version === number) this.#index("remove", versions.splice(position, 1)[0]!)
+    if (version !== undefined) {
+      versions.splice(position, 0, version)
+      this.#index("add", version)
+      this.#raiseId(contextOf(subject), version.id)
+    }
+    if (this.#subjects.has(subject) === versions.length > 0) return
+    this.#sortedSubjects = undefined
+    if (versions.length === 0) this.#subjects.delete(subject)
+    else this.#subjects.set(subject, versions)
+  }
+
+  #index(change: "add" | "remove", version: Version): void {
+    this.bytes += change === "add" ? bytesOf(version) : -bytesOf(version)
+    this.#byId[change](version.id, version)
+    this.#byGuid[change](version.hash, version)
+    if (version.guid !== version.hash) this.#byGuid[change](version.guid, version)
+    for (const reference of version.references) {
+      this.#referrers[change](`${reference.version} ${qualify(reference.subject, contextOf(version.subject))}`, version)
+    }
+  }
+}
+
+/** Returns the index of the first version that is not below `version`. */
+const positionOf = (versions: ReadonlyArray<Version>, version: number): number => {
+  let [low, high] = [0, versions.length]
+  while (low < high) {
+    const middle = (low + high) >> 1
+    if (versions[middle]!.version < version) low = middle + 1
+    else high = middle
+  }
+  return low
+}

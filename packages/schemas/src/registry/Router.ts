@@ -1,0 +1,96 @@
+/** The REST API, which is compatible with Confluent's: finds the route of a request, and returns its plan. */
+import { type Action, Call, type Permissions } from "./Call.ts"
+import type { Scope } from "./Records.ts"
+import { Code, fail } from "./RegistryError.ts"
+import { type Plan, type Routes, read, write } from "./Route.ts"
+import { SCHEMA_ROUTES } from "./SchemaRoutes.ts"
+import { deleteConfig, deleteMode, getConfig, getMode, putConfig, putMode } from "./Settings.ts"
+import { localName, qualify } from "./Subject.ts"
+import { SUBJECT_ROUTES } from "./SubjectRoutes.ts"
+
+/** Any client may read the settings of the registry and of a context. Changing them needs a cluster permission. */
+const scopeOf = (call: Call, action: Action): Scope => {
+  const scope = qualify(call.segments[0] ?? "", call.context)
+  if (localName(scope) !== "") call.permissions.demand(action, scope)
+  else if (action !== "describe") call.permissions.demand(action, null)
+  return scope || null
+}
+
+const SETTING_ROUTES: Routes = {
+  "GET config": (call) => {
+    const scope = scopeOf(call, "describe")
+    return read((state) => getConfig(state, scope, call.flag("defaultToGlobal") || call.segments.length === 0))
+  },
+  "PUT config": (call) => {
+    const [scope, body] = [scopeOf(call, "alter-configs"), call.body()]
+    return write((state) => putConfig(state, scope, body))
+  },
+  "DELETE config": (call) => {
+    const scope = scopeOf(call, "alter-configs")
+    return write((state) => deleteConfig(state, scope))
+  },
+  "GET mode": (call) => {
+    const scope = scopeOf(call, "describe")
+    return read((state) => getMode(state, scope, call.flag("defaultToGlobal") || call.segments.length === 0))
+  },
+  "PUT mode": (call) => {
+    const [scope, body] = [scopeOf(call, "alter-configs"), call.body()]
+    // An import chooses ids, which all subjects share.
+    if (typeof body.mode === "string" && body.mode.toUpperCase() === "IMPORT")
+      call.permissions.demand("alter-configs", null)
+    return write((state) => putMode(state, scope, body, call.flag("force")))
+  },
+  "DELETE mode": (call) => {
+    const scope = scopeOf(call, "alter-configs")
+    return write((state) => deleteMode(state, scope))
+  }
+}
+
+const ROUTES = Object.entries<Routes[string]>({
+  "GET ": () => read(() => ({})),
+  ...SCHEMA_ROUTES,
+  ...SUBJECT_ROUTES,
+  ...SETTING_ROUTES,
+  ...Object.fromEntries(Object.entries(SETTING_ROUTES).map(([name, route]) => [`${name}/*`, route]))
+}).map(([name, route]) => {
+  const [method, path] = name.split(" ") as [string, string]
+  return { method, pattern: path === "" ? [] : path.split("/"), route }
+})
+
+const segmentsOf = (path: string): Array<string> => {
+  try {
+    return path
+      .replace(/^\/+|\/$/g, "")
+      .split("/")
+      .filter((part, i) => part !== "" || i > 0)
+      .map(decodeURIComponent)
+  } catch (error) {
+    return fail(
+      Code.BAD_REQUEST,
+      `The path has an invalid escape sequence (${(error as Error).message}). Write % as %25.`
+    )
+  }
+}
+
+/** Throws `RegistryError` if the request is malformed or not permitted. */
+export const planOf = (
+  { method, url, body }: { readonly method: string; readonly url: string; readonly body?: string | undefined },
+  permissions: Permissions
+): Plan => {
+  const mark = url.includes("?") ? url.indexOf("?") : url.length
+  const all = segmentsOf(url.slice(0, mark))
+  const [, named] = all[0] === "contexts" && all.length > 2 ? all.splice(0, 2) : []
+  const context = named === undefined ? undefined : `.${named.replaceAll(":", "").replace(/^\./, "")}`
+  const matches = ROUTES.filter(
+    ({ pattern }) => pattern.length === all.length && pattern.every((part, i) => part === "*" || part === all[i])
+  )
+  if (matches.length === 0) fail(Code.NOT_FOUND, "The schema registry has no such path. Try /subjects.")
+  const { pattern, route } =
+    matches.find((one) => one.method === (method === "HEAD" ? "GET" : method)) ??
+    fail(
+      Code.METHOD_NOT_ALLOWED,
+      `This path accepts ${matches.map((one) => one.method).join(", ")}, but not ${method}.`
+    )
+  const segments = all.filter((_, i) => pattern[i] === "*")
+  return route(new Call({ segments, context, query: url.slice(mark + 1) }, body, permissions))
+}

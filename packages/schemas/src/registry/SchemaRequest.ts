@@ -1,0 +1,88 @@
+/** Reads the body of a request that has a schema, and checks its limits. */
+import { REFERENCES_MAX, SCHEMA_BYTES_MAX } from "../model/Limits.ts"
+import { SCHEMA_TYPES, type SchemaType } from "../model/SchemaFormat.ts"
+import { isInt32, isObject, isReference, type JsonObject, type Reference } from "./Records.ts"
+import { Code, fail } from "./RegistryError.ts"
+import { SUBJECT_CHARACTERS_MAX } from "./Subject.ts"
+
+/** An omitted `schema`, `metadata` or `ruleSet` is taken from the subject's latest version. */
+export interface SchemaRequest {
+  readonly schemaType: SchemaType
+  readonly schema: string | undefined
+  readonly references: ReadonlyArray<Reference>
+  readonly metadata: JsonObject | undefined
+  readonly ruleSet: JsonObject | undefined
+  readonly id: number | undefined
+  readonly version: number | undefined
+}
+
+export const PROPERTIES_CHARACTERS_MAX = 64 * 1024
+const PROPERTIES_NESTING_MAX = 20
+
+const invalid = (message: string): never => fail(Code.INVALID_SCHEMA, message)
+
+export const checkSize = (schema: string): string =>
+  schema.length <= SCHEMA_BYTES_MAX && new TextEncoder().encode(schema).length <= SCHEMA_BYTES_MAX
+    ? schema
+    : fail(Code.SCHEMA_TOO_LARGE, `A schema may have at most ${SCHEMA_BYTES_MAX} bytes. Split it, and use references.`)
+
+export const readSchemaRequest = (body: JsonObject): SchemaRequest => {
+  const schemaType =
+    SCHEMA_TYPES.find((type) => type === (body.schemaType || "AVRO")) ??
+    invalid(`"schemaType" must be one of ${SCHEMA_TYPES.join(", ")}.`)
+  const schema = body.schema || undefined
+  const [metadata, ruleSet] = [propertiesOf(body, "metadata"), propertiesOf(body, "ruleSet")]
+  if (schema === undefined ? (metadata ?? ruleSet) === undefined : typeof schema !== "string") {
+    invalid('"schema" must be a string with the text of the schema. Escape a JSON schema as a string.')
+  }
+  if (typeof schema === "string" && !schema.isWellFormed()) invalid("The schema is not valid Unicode.")
+  return {
+    schemaType,
+    schema: typeof schema === "string" ? checkSize(schema) : undefined,
+    references: referencesOf(body.references ?? []),
+    metadata,
+    ruleSet,
+    id: positive(body, "id"),
+    version: positive(body, "version")
+  }
+}
+
+/** Clients send 0 or -1 for a number that they leave to the registry. */
+const positive = (body: JsonObject, name: string): number | undefined => {
+  const value = body[name] ?? 0
+  if (!isInt32(value)) return invalid(`"${name}" must be a 32-bit integer.`)
+  return value > 0 ? value : undefined
+}
+
+const referencesOf = (value: unknown): ReadonlyArray<Reference> => {
+  if (!Array.isArray(value) || !value.every(isReference)) {
+    return invalid('"references" must be a list of objects with a name, a subject and a version.')
+  }
+  if (value.length > REFERENCES_MAX || value.some(({ name }) => name.length > SUBJECT_CHARACTERS_MAX)) {
+    fail(
+      Code.SCHEMA_TOO_LARGE,
+      `A schema may have at most ${REFERENCES_MAX} references, with names of at most ${SUBJECT_CHARACTERS_MAX} characters.`
+    )
+  }
+  return value.map(({ name, subject, version }) => ({ name, subject, version }))
+}
+
+const propertiesOf = (body: JsonObject, name: string): JsonObject | undefined => {
+  const value = body[name] ?? undefined
+  if (value === undefined) return undefined
+  if (!isObject(value)) return invalid(`"${name}" must be an object.`)
+  const tooLarge = `"${name}" may have at most ${PROPERTIES_CHARACTERS_MAX} characters and ${PROPERTIES_NESTING_MAX} levels.`
+  let count = 0
+  // Clients differ in the order of keys and in sending nulls. Neither may change a schema's id.
+  const canonical = (part: unknown, depth: number): unknown => {
+    if (depth > PROPERTIES_NESTING_MAX || ++count > PROPERTIES_CHARACTERS_MAX) fail(Code.SCHEMA_TOO_LARGE, tooLarge)
+    if (Array.isArray(part)) return part.map((element) => canonical(element, depth + 1))
+    if (!isObject(part)) return part
+    const keys = Object.keys(part).filter((key) => part[key] !== null)
+    return Object.fromEntries(keys.sort().map((key) => [key, canonical(part[key], depth + 1)]))
+  }
+  const properties = canonical(value, 1) as JsonObject
+  return JSON.stringify(properties).length > PROPERTIES_CHARACTERS_MAX
+    ? fail(Code.SCHEMA_TOO_LARGE, tooLarge)
+    : properties
+}

@@ -1,0 +1,55 @@
+/**
+ * The work that the registry needs from a schema format. Jobs and results are plain data, so a large job can run in a
+ * worker thread.
+ */
+import {
+  type Incompatibility,
+  InvalidSchema,
+  type SchemaFormat,
+  type SchemaSource,
+  type SchemaType
+} from "../model/SchemaFormat.ts"
+
+export type RuleJob = { readonly type: SchemaType; readonly source: SchemaSource } & (
+  | { readonly kind: "print"; readonly normalize: boolean }
+  | { readonly kind: "serialize"; readonly fileName: string }
+  | { readonly kind: "compare"; readonly writer: SchemaSource; readonly lenient: boolean }
+)
+
+export interface RuleResult {
+  /** The result of `print` or `serialize`. */
+  readonly text?: string
+  readonly incompatibilities?: ReadonlyArray<Incompatibility>
+  /** The message of an `InvalidSchema`. */
+  readonly invalid?: string
+}
+
+export type RunJob = (job: RuleJob) => RuleResult
+
+/** Returns the number of characters that a job parses. */
+export const sizeOf = (job: RuleJob): number =>
+  [job.source, ...(job.kind === "compare" ? [job.writer] : [])]
+    .flatMap((source) => [source, ...source.references])
+    .reduce((sum, { text }) => sum + text.length, 0)
+
+export const jobRunner = <Parsed>(
+  format: SchemaFormat<Parsed>,
+  serialize: (schema: Parsed, fileName: string) => string = (schema) => format.print(schema, false)
+): RunJob => {
+  // A registration passes the same source to many jobs.
+  const parsed = new WeakMap<SchemaSource, Parsed>()
+  const parse = (source: SchemaSource): Parsed => {
+    if (!parsed.has(source)) parsed.set(source, format.parse(source))
+    return parsed.get(source)!
+  }
+  return (job) => {
+    try {
+      const schema = parse(job.source)
+      if (job.kind === "compare") return { incompatibilities: format.compare(schema, parse(job.writer), job.lenient) }
+      return { text: job.kind === "print" ? format.print(schema, job.normalize) : serialize(schema, job.fileName) }
+    } catch (error) {
+      if (error instanceof InvalidSchema) return { invalid: error.message }
+      throw error
+    }
+  }
+}

@@ -1,0 +1,57 @@
+/**
+ * What the rest of a node knows of its schema registry, whose code (`registry/`) is loaded only if it is enabled.
+ *
+ * The port is bound before the node registers. The registry itself starts last, because it is a client of the node.
+ */
+
+import type { TopicSettings } from "@chronik-effect/core/config/TopicSettings.ts"
+import type { EndpointImage } from "@chronik-effect/core/metadata/MetadataImage.ts"
+import { REGISTRY_ENDPOINT } from "@chronik-effect/core/metadata/RegistryNodes.ts"
+import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
+import type { RecordError } from "@chronik-effect/core/record/Validation.ts"
+import { Context, Effect } from "effect"
+import type { ClientSocket, ClientSocketHandlers } from "../io/NetClient.ts"
+
+export interface SchemaRejection {
+  readonly errorCode: ErrorCode
+  readonly message: string
+  readonly recordErrors: ReadonlyArray<RecordError>
+}
+
+/** Undefined means that the batch is valid. */
+export type SchemaVerdict = SchemaRejection | undefined
+
+export const NO_REGISTRY: SchemaRejection = {
+  errorCode: ErrorCode.INVALID_RECORD,
+  message:
+    "The topic has schema validation, but this node runs no schema registry. Start the node with " +
+    "--schema-registry, or remove the topic's confluent.*.schema.validation configs.",
+  recordErrors: []
+}
+
+export interface RegistryPort {
+  /** The URL that is advertised to clients. */
+  readonly url: string
+  /**
+   * Checks that the records of a well-formed batch name schemas of the topic's subjects. Returns an effect if that takes
+   * time. The batch must then not change until the effect completes. Work in the call is taken from `inlineBytes`.
+   */
+  readonly validate: (
+    topic: string,
+    settings: TopicSettings,
+    batch: Uint8Array,
+    budget: { inlineBytes: number }
+  ) => SchemaVerdict | Effect.Effect<SchemaVerdict>
+  /** Accepts a tunnel through which another node forwards a write. */
+  readonly acceptTunnel: (handlers: ClientSocketHandlers) => ClientSocket | undefined
+}
+
+/** Undefined if the node runs no registry. */
+export const RegistryPort = Context.Reference<RegistryPort | undefined>("chronik/RegistryPort", {
+  defaultValue: () => undefined
+})
+
+/** The endpoints to register with the cluster. */
+export const registryEndpoints: Effect.Effect<ReadonlyArray<EndpointImage>> = Effect.map(RegistryPort, (port) =>
+  port === undefined ? [] : [REGISTRY_ENDPOINT]
+)

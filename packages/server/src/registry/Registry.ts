@@ -1,0 +1,144 @@
+/**
+ * The schema registry of one run of a node. It serves reads from the node's own state (`SchemaLog`), and takes writes to
+ * the writer on the node that leads `_schemas`.
+ *
+ * A read first waits until the state is current, so a client sees on every node what it has registered on one. If the
+ * topic is unavailable, a read still returns what this node knows, but never claims that something does not exist.
+ */
+import type { Requester } from "@chronik-effect/core/security/Authorizer.ts"
+import { UNRESTRICTED } from "@chronik-effect/schemas/registry/Call.ts"
+import { SCHEMAS_TOPIC } from "@chronik-effect/schemas/registry/Records.ts"
+import { Code, RegistryError } from "@chronik-effect/schemas/registry/RegistryError.ts"
+import type { Plan, Step } from "@chronik-effect/schemas/registry/Route.ts"
+import { planOf } from "@chronik-effect/schemas/registry/Router.ts"
+import { Cause, Effect, Fiber, Option, type Scope } from "effect"
+import { AccessControl } from "../access/AccessControl.ts"
+import type { RegistryRequest, RegistryResponse } from "../client/schemas/RegistryTransport.ts"
+import { type Authenticator, CurrentAuthenticator } from "../network/Authenticator.ts"
+import type { RegistryPort } from "../network/RegistryPort.ts"
+import { PeerTunnels } from "../peer/Peers.ts"
+import { AUDITED_API, permissionsOf } from "./Access.ts"
+import { SchemaLog } from "./SchemaLog.ts"
+import { makeWriter, type Write } from "./SchemaWriter.ts"
+import { attempt, makeRunTask, type RunTask } from "./Tasks.ts"
+import { makeValidate } from "./Validation.ts"
+import { makeWrites, WRITE_MS_MAX } from "./Writes.ts"
+
+export interface Registry extends Omit<RegistryPort, "url"> {
+  /** Serves a request of the REST API. Without a requester, it has the node's own permissions. */
+  readonly respond: (request: RegistryRequest, requester?: Requester) => Effect.Effect<RegistryResponse>
+  readonly authenticator: Authenticator | undefined
+}
+
+/** How long a read waits for a current state, before it uses the state that the node has. */
+export const CATCH_UP_MS = 2_000
+const REQUEST_MS_MAX = 25_000
+
+export const NOT_RUNNING = new RegistryError(
+  Code.UNAVAILABLE,
+  "The node is starting or stopping. Try again in a moment."
+)
+const DEFECT = new RegistryError(Code.STORE_FAILED, "Internal error. See the node's log for details.")
+const TOO_SLOW = new RegistryError(
+  Code.TIMED_OUT,
+  `The request took more than ${REQUEST_MS_MAX} ms. Try again, or use a smaller schema.`
+)
+
+const makeRead = (log: SchemaLog, runTask: RunTask) => {
+  const now = <A>(run: Step<A>) => Effect.suspend(() => runTask(run(log.replayed.state)))
+  const current = Effect.fnUntraced(function* <A>(run: Step<A>) {
+    const timeoutMs = log.replayed.isLoaded ? CATCH_UP_MS : WRITE_MS_MAX
+    if (Option.isSome(yield* Effect.timeoutOption(log.catchUp, timeoutMs))) return yield* now(run)
+    const unavailable = new RegistryError(
+      Code.NO_LEADER,
+      `This node cannot read the topic ${SCHEMAS_TOPIC} (${log.lastError}). Check "chronik-effect cluster status", and try again.`
+    )
+    if (!log.replayed.isLoaded) return yield* Effect.fail(unavailable)
+    return yield* Effect.mapError(now(run), (error) => (error.response.status === 404 ? unavailable : error))
+  })
+  return { now, current }
+}
+
+/** Returns both ends of forwarding, or undefined on a standalone node. */
+const makeForwarding = Effect.fnUntraced(function* (
+  write: Write,
+  fork: <A>(effect: Effect.Effect<A>) => Fiber.Fiber<A>
+) {
+  const tunnels = Option.getOrUndefined(yield* Effect.serviceOption(PeerTunnels))
+  if (tunnels === undefined) return undefined
+  const { acceptTunnel, forward } = yield* Effect.promise(() => import("./Forwarding.ts"))
+  const handle = (request: RegistryRequest) =>
+    attempt(() => planOf(request, UNRESTRICTED)).pipe(
+      Effect.flatMap(({ run }) => write(run)),
+      Effect.map((body): RegistryResponse => ({ status: 200, body })),
+      Effect.catch((error) => (error instanceof RegistryError ? Effect.succeed(error.response) : Effect.fail(error)))
+    )
+  return {
+    send: (node: number, request: RegistryRequest) => forward(tunnels, node, request),
+    accept: acceptTunnel(handle, fork)
+  }
+})
+
+export const makeRegistry = Effect.gen(function* () {
+  const access = yield* AccessControl
+  const log = yield* SchemaLog.make
+  const runTask = yield* makeRunTask
+  const write = yield* makeWriter(log, runTask)
+  // Requests run in the node's context, and end with the node. The port may outlive it.
+  const runFork = Effect.runForkWith(yield* Effect.context<Scope.Scope>())
+  const inScope = Fiber.runIn(yield* Effect.scope)
+  const fork = <A>(effect: Effect.Effect<A>): Fiber.Fiber<A> => inScope(runFork(effect))
+  const forwarding = yield* makeForwarding(write, fork)
+  const writeAtLeader = yield* makeWrites(log, write, forwarding?.send)
+  const read = makeRead(log, runTask)
+  const execute = Effect.fnUntraced(function* (plan: Plan, request: RegistryRequest, requester: Requester | undefined) {
+    if (plan.kind !== "write") {
+      const atOnce = Effect.catchIf(
+        read.now(plan.run),
+        ({ code }) => code !== Code.BAD_REQUEST,
+        () => read.current(plan.run)
+      )
+      return { status: 200, body: (yield* plan.kind === "immutable" ? atOnce : read.current(plan.run)).body }
+    }
+    // Every serializer registers its schema when it starts. That needs no writer.
+    const repeated = plan.repeated && (yield* Effect.orElseSucceed(read.current(plan.repeated), () => undefined))
+    if (repeated !== undefined) return { status: 200, body: repeated.body }
+    const response = yield* Effect.catch(writeAtLeader(request, plan.run), (error) => Effect.succeed(error.response))
+    if (requester !== undefined) {
+      const what = `${request.method} ${request.url}`
+      access.audit?.logChange(
+        { ...requester, clientId: null },
+        AUDITED_API,
+        what,
+        response.status === 200 ? "ok" : `HTTP ${response.status}`
+      )
+    }
+    return response
+  })
+  const respond: Registry["respond"] = (request, requester) =>
+    attempt(() => planOf(request, requester === undefined ? UNRESTRICTED : permissionsOf(access, requester))).pipe(
+      Effect.flatMap((plan) => execute(plan, request, requester)),
+      Effect.timeoutOrElse({ duration: REQUEST_MS_MAX, orElse: () => Effect.fail(TOO_SLOW) }),
+      Effect.catch((error) => Effect.succeed(error.response)),
+      Effect.catchDefect((defect) =>
+        Effect.as(
+          Effect.logError(`A request to the schema registry failed: ${Cause.pretty(Cause.die(defect))}`),
+          DEFECT.response
+        )
+      ),
+      (effect) =>
+        Effect.acquireUseRelease(
+          Effect.sync(() => fork(effect)),
+          Fiber.await,
+          Fiber.interrupt
+        ),
+      Effect.map((exit) => (exit._tag === "Success" ? exit.value : NOT_RUNNING.response))
+    )
+  const registry: Registry = {
+    respond,
+    validate: makeValidate(log),
+    acceptTunnel: (handlers) => forwarding?.accept(handlers),
+    authenticator: yield* CurrentAuthenticator
+  }
+  return registry
+})

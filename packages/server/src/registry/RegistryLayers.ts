@@ -1,0 +1,61 @@
+/**
+ * The two layers of the schema registry. `layerPort` binds the port early, so that the node can advertise it and a port
+ * in use fails the start. `layerRunning` starts the registry behind that port once the node serves clients.
+ */
+import { Context, Effect, Layer } from "effect"
+import { BuiltInRegistry } from "../client/schemas/RegistryTransport.ts"
+import { usesTls } from "../config/Listeners.ts"
+import { advertisedAddress, NodeConfig } from "../config/NodeConfig.ts"
+import { routableAddress } from "../io/Host.ts"
+import { listenHttp } from "../io/HttpPort.ts"
+import { addressText } from "../metadata/BrokerSettings.ts"
+import { makeListenerCertificates } from "../network/Certificates.ts"
+import { RegistryPort } from "../network/RegistryPort.ts"
+import { makeRegistry, NOT_RUNNING, type Registry } from "./Registry.ts"
+import { retriable } from "./Validation.ts"
+
+/** Holds the registry of the node's current run. */
+const Running = Context.Reference<{ registry: Registry | undefined } | undefined>("chronik/RunningRegistry", {
+  defaultValue: () => undefined
+})
+
+export const layerPort = (connectionsMax: number) =>
+  Layer.effectContext(
+    Effect.gen(function* () {
+      const config = yield* NodeConfig
+      const wanted = config.broker.text("schema.registry.listener.name")?.toUpperCase()
+      const listener = config.listeners.find(({ name }) => name === wanted) ?? config.listeners[0]!
+      const certificates = usesTls(listener.protocol) ? yield* makeListenerCertificates(config, listener) : undefined
+      const running: { registry: Registry | undefined } = { registry: undefined }
+      const options = { listener, certificates, requestsMax: connectionsMax, current: () => running.registry }
+      const { port } = yield* listenHttp(
+        { host: listener.host, port: config.broker.integer("schema.registry.port"), tls: certificates?.server },
+        Effect.flatMap(
+          Effect.promise(() => import("./RegistryServer.ts")),
+          ({ makeRegistryServer }) => makeRegistryServer(options)
+        ),
+        { name: "schema registry", connectionsMax, requiresTls: true }
+      )
+      const { host } = advertisedAddress(listener, port, routableAddress())
+      const url = `${certificates === undefined ? "http" : "https"}://${addressText({ host, port })}`
+      return Context.make(Running, running).pipe(
+        Context.add(RegistryPort, {
+          url: config.broker.text("schema.registry.url") || url,
+          validate: (...batch) =>
+            running.registry === undefined ? retriable("the node is starting") : running.registry.validate(...batch),
+          acceptTunnel: (handlers) => running.registry?.acceptTunnel(handlers)
+        }),
+        Context.add(BuiltInRegistry, (request) =>
+          Effect.suspend(() => running.registry?.respond(request) ?? Effect.succeed(NOT_RUNNING.response))
+        )
+      )
+    })
+  )
+
+export const layerRunning = Layer.effectDiscard(
+  Effect.gen(function* () {
+    const running = (yield* Running)!
+    running.registry = yield* makeRegistry
+    yield* Effect.addFinalizer(() => Effect.sync(() => (running.registry = undefined)))
+  })
+)

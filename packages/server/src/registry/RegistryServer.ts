@@ -1,0 +1,125 @@
+/**
+ * The HTTP server of the registry's port. It authenticates the client, reads the body, and passes the request to the
+ * registry. It is loaded on the first connection.
+ */
+import { printable } from "@chronik-effect/core/base/Printable.ts"
+import { anonymous } from "@chronik-effect/core/security/Principal.ts"
+import { subjectOf } from "@chronik-effect/core/security/Subject.ts"
+import { Code, RegistryError } from "@chronik-effect/schemas/registry/RegistryError.ts"
+import { Effect, Option, Stream } from "effect"
+import * as HttpMiddleware from "effect/http/HttpMiddleware"
+import { HttpServerRequest } from "effect/http/HttpServerRequest"
+import * as HttpServerResponse from "effect/http/HttpServerResponse"
+import type { RegistryResponse } from "../client/schemas/RegistryTransport.ts"
+import { type ListenerSetting, usesSasl } from "../config/Listeners.ts"
+import { monotonicMicros } from "../io/EventLoopTick.ts"
+import type { LoadServer } from "../io/HttpPort.ts"
+import { clientCertificateOf, RequestsInProgress, serveHttp } from "../io/HttpServer.ts"
+import type { Certificates } from "../network/Certificates.ts"
+import { authenticate } from "./Access.ts"
+import { NOT_RUNNING, type Registry } from "./Registry.ts"
+
+export interface ServerOptions {
+  readonly listener: ListenerSetting
+  readonly certificates: Certificates | undefined
+  readonly requestsMax: number
+  /** Returns the registry, or undefined while the node is starting or stopping. */
+  readonly current: () => Registry | undefined
+}
+
+/** Escaping can double the size of a schema's text. */
+export const BODY_BYTES_MAX = 3 * 1024 * 1024
+/** The size of all bodies in memory. Small bodies are exempt, so that large ones cannot lock out ordinary clients. */
+const BODIES_BYTES_MAX = 64 * 1024 * 1024
+const SMALL_BODY_BYTES = 64 * 1024
+const WARNING_INTERVAL_MICROS = 1_000_000
+const JSON_TYPES = /^application\/(json|octet-stream|vnd\.schemaregistry(\.v1)?\+json)\s*(;|$)/i
+
+const reject = (code: number, message: string) => Effect.fail(new RegistryError(code, message))
+
+const replyOf = ({ status, body }: RegistryResponse): HttpServerResponse.HttpServerResponse =>
+  HttpServerResponse.text(body, {
+    status,
+    contentType: "application/vnd.schemaregistry.v1+json",
+    headers: {
+      "x-content-type-options": "nosniff",
+      ...(status === 401 && { "www-authenticate": 'Basic realm="chronik-effect", charset="UTF-8"' })
+    }
+  })
+
+/** Returns a function that reads a request's body. The body counts toward the limit until the request ends. */
+const makeReadBody = () => {
+  let total = 0
+  return Effect.fnUntraced(function* (request: HttpServerRequest) {
+    if (!JSON_TYPES.test(request.headers["content-type"] ?? "application/json")) {
+      return yield* reject(Code.UNSUPPORTED_MEDIA_TYPE, 'Send the body with "Content-Type: application/json".')
+    }
+    const chunks: Array<Uint8Array> = []
+    let size = 0
+    yield* Effect.addFinalizer(() => Effect.sync(() => (total -= size)))
+    const check = (bytes: number) => {
+      if (bytes > BODY_BYTES_MAX)
+        return reject(Code.BODY_TOO_LARGE, `A request may have at most ${BODY_BYTES_MAX} bytes. Split the schema.`)
+      const isFull = bytes > SMALL_BODY_BYTES && total > BODIES_BYTES_MAX
+      return isFull
+        ? reject(Code.UNAVAILABLE, "Too many large requests are in progress. Try again in a moment.")
+        : Effect.void
+    }
+    yield* check(Number(request.headers["content-length"] ?? 0))
+    yield* Stream.runForEach(
+      Stream.mapError(request.stream, ({ message }) => new RegistryError(Code.BAD_REQUEST, message)),
+      (chunk) => {
+        chunks.push(chunk)
+        size += chunk.length
+        total += chunk.length
+        return check(size)
+      }
+    )
+    return yield* Effect.try({
+      try: () => new TextDecoder("utf-8", { fatal: true }).decode(Buffer.concat(chunks.splice(0))),
+      catch: () => new RegistryError(Code.BAD_REQUEST, "The request's body is not valid UTF-8.")
+    })
+  })
+}
+
+export const makeRegistryServer = ({ listener, certificates, requestsMax, current }: ServerOptions): LoadServer => {
+  const readBody = makeReadBody()
+  let quietUntilMicros = 0
+  const principalOf = (request: HttpServerRequest, host: string, { authenticator }: Registry) => {
+    if (!usesSasl(listener.protocol)) {
+      const certificate = clientCertificateOf(request)
+      const subject = certificate && subjectOf(certificate)
+      const principal =
+        certificate === undefined ? anonymous : subject === undefined ? undefined : certificates?.principalOf(subject)
+      return principal === undefined
+        ? reject(Code.UNAUTHORIZED, "The client certificate's subject matches no rule of ssl.principal.mapping.rules.")
+        : Effect.succeed(principal)
+    }
+    return authenticate(authenticator, listener.name, request.headers.authorization, (reason) => {
+      if (monotonicMicros() < quietUntilMicros) return Effect.void
+      quietUntilMicros = monotonicMicros() + WARNING_INTERVAL_MICROS
+      return Effect.logWarning(
+        `A client of the schema registry at ${host} failed to authenticate: ${printable(reason.slice(0, 500))}.`
+      )
+    })
+  }
+  const app = Effect.gen(function* () {
+    const request = yield* HttpServerRequest
+    const { method, url, headers } = request
+    const registry = current()
+    if (registry === undefined) return NOT_RUNNING.response
+    if ((yield* RequestsInProgress)() > requestsMax) {
+      return yield* reject(Code.UNAVAILABLE, `${requestsMax} requests are in progress. Try again in a moment.`)
+    }
+    // Only a script in a web page sends this header. No web page may use the browser's access to the registry.
+    if (headers.origin !== undefined)
+      return yield* reject(Code.FORBIDDEN, "Requests from web pages (with an Origin header) are not allowed.")
+    const host = Option.getOrElse(request.remoteAddress, () => "").replace(/^::ffff:/, "")
+    const principal = yield* principalOf(request, host, registry)
+    const body = method === "POST" || method === "PUT" ? yield* readBody(request) : undefined
+    return yield* registry.respond({ method, url, body }, { principal, host })
+  })
+  return serveHttp(Effect.match(app, { onSuccess: replyOf, onFailure: ({ response }) => replyOf(response) })).pipe(
+    Effect.provideService(HttpMiddleware.TracerDisabledWhen, () => true)
+  )
+}

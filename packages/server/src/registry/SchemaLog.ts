@@ -1,0 +1,264 @@
+/**
+ * This node's copy of the registry's state. A supervised fiber reads the committed records of `_schemas` from the
+ * partition's leader, as a consumer does, and replays them. Nothing else changes the state, not even on the writer's node.
+ *
+ * The fiber works in sessions. A session ends when the topic or its leader changes, or when a connection fails.
+ */
+import { printable } from "@chronik-effect/core/base/Printable.ts"
+import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
+import { baseOffset, partitionLeaderEpoch } from "@chronik-effect/core/record/RecordBatch.ts"
+import { recordProblem } from "@chronik-effect/schemas/registry/ForeignRecords.ts"
+import { decodeRecord, SCHEMAS_TOPIC } from "@chronik-effect/schemas/registry/Records.ts"
+import { RegistryState } from "@chronik-effect/schemas/registry/RegistryState.ts"
+import { Deferred, Effect, Exit, Schedule } from "effect"
+import { supervise, withBackoff } from "../actor/Supervisor.ts"
+import { EARLIEST, LATEST, offsetAt } from "../client/kafka/Admin.ts"
+import type { ClientError } from "../client/kafka/ClientError.ts"
+import type { Connection } from "../client/kafka/Connection.ts"
+import { type Fetched, fetchOnce, recordsOf, visitBatches } from "../client/kafka/Fetch.ts"
+import type { KafkaClient } from "../client/kafka/KafkaClient.ts"
+import { md5 } from "../io/Secret.ts"
+import { reasonOf } from "../io/Thrown.ts"
+import { MetadataStore } from "../metadata/MetadataStore.ts"
+import { inProcessClients } from "../security/InProcessClient.ts"
+import { topicProblem } from "./SchemasTopic.ts"
+import { nextPoll } from "./Tasks.ts"
+
+/** Replaying this much takes a few milliseconds. */
+const FETCH_BYTES = 256 * 1024
+const FETCH_WAIT_MS = 10_000
+const TIMEOUT_MS = 5_000
+const RETRIES = Schedule.min([Schedule.exponential("2 millis"), Schedule.spaced("100 millis")])
+const WARNINGS_MAX = 20
+const END = { partition: 0, timestamp: LATEST, isolationLevel: 1, timeoutMs: TIMEOUT_MS }
+const START = { ...END, timestamp: EARLIEST }
+
+interface Placement {
+  readonly topicId: string
+  readonly leader: number
+  readonly leaderEpoch: number
+}
+
+/** A prefix of the topic, and the state that results from it. */
+interface Replayed {
+  readonly topicId: string | undefined
+  readonly state: RegistryState
+  /** The exclusive end of the prefix. Undefined until the log start offset is known. */
+  offset: number | undefined
+  lastBatch: { readonly offset: number; readonly epoch: number } | undefined
+  /** Whether the prefix has reached the end of the topic once. */
+  isLoaded: boolean
+}
+
+const text = new TextDecoder()
+
+export class SchemaLog {
+  readonly #store: MetadataStore["Service"]
+  readonly #client: KafkaClient
+  #placement: Placement | undefined
+  #replayed: Replayed
+  /** The session's connection for offset queries. It is set once the session has verified the replayed prefix. */
+  #queries: Connection | undefined
+  #changed = Deferred.makeUnsafe<void>()
+  #warnings: Array<string> = []
+  #warningsLeft = WARNINGS_MAX
+  /** Why the last session has failed. */
+  lastError = "it has no leader"
+
+  static readonly make = Effect.gen(function* () {
+    const store = yield* MetadataStore
+    const clients = yield* inProcessClients({ clientId: "chronik-effect-registry", timeoutMs: TIMEOUT_MS })
+    const log = new SchemaLog(store, yield* clients.make)
+    log.#place()
+    yield* Effect.acquireRelease(
+      Effect.sync(() => store.subscribe(() => log.#place())),
+      (unsubscribe) => Effect.sync(unsubscribe)
+    )
+    const onDown = () => log.#startOver(log.#placement?.topicId)
+    const waitsFor = () =>
+      log.#placement === undefined || log.#queries !== undefined
+        ? undefined
+        : `${SCHEMAS_TOPIC} cannot be read (${log.lastError})`
+    yield* supervise({ name: "schema reader", part: "registry", restart: withBackoff, onDown, waitsFor }, log.#follow())
+    return log
+  })
+
+  private constructor(store: MetadataStore["Service"], client: KafkaClient) {
+    this.#store = store
+    this.#client = client
+    this.#replayed = {
+      topicId: undefined,
+      state: new RegistryState(md5),
+      offset: 0,
+      lastBatch: undefined,
+      isLoaded: false
+    }
+  }
+
+  get replayed(): Readonly<Replayed> {
+    return this.#replayed
+  }
+
+  /** Undefined if the topic does not exist. The value is replaced when the topic or its leader changes. */
+  get placement(): Placement | undefined {
+    return this.#placement
+  }
+
+  /** Completes when the placement is no longer this one. */
+  moved(placement: Placement | undefined): Effect.Effect<void> {
+    return this.#until(() => this.#placement !== placement)
+  }
+
+  /** Completes when the state includes all records below `offset` of the current leader's log. */
+  reached(offset: number): Effect.Effect<void> {
+    return this.#until(() => this.#queries !== undefined && (this.#replayed.offset ?? 0) >= offset)
+  }
+
+  /** Completes when the state includes every record that was committed before the call. It has no timeout. */
+  readonly catchUp: Effect.Effect<void> = Effect.gen({ self: this }, function* () {
+    if ((yield* this.#store.shared?.awaitCurrent(TIMEOUT_MS) ?? Effect.succeed(true)) === false)
+      return yield* Effect.fail("stale")
+    const placement = this.#placement
+    if (placement === undefined) return
+    const reachEnd = this.reached(0).pipe(
+      Effect.flatMap(() => (this.#queries === undefined ? Effect.fail("closed") : Effect.succeed(this.#queries))),
+      Effect.flatMap((connection) => offsetAt(connection, SCHEMAS_TOPIC, END)),
+      Effect.flatMap((end) => this.reached(end))
+    )
+    yield* Effect.raceFirst(reachEnd, Effect.andThen(this.moved(placement), Effect.fail("moved")))
+    this.#replayed.isLoaded = true
+  }).pipe(Effect.retry(RETRIES), Effect.orDie)
+
+  #until(holds: () => boolean): Effect.Effect<void> {
+    return Effect.whileLoop({ while: () => !holds(), body: () => Deferred.await(this.#changed), step: () => {} })
+  }
+
+  #notify(): void {
+    const changed = this.#changed
+    this.#changed = Deferred.makeUnsafe()
+    Deferred.doneUnsafe(changed, Exit.void)
+  }
+
+  #place(): void {
+    const topic = this.#store.image().topic(SCHEMAS_TOPIC)
+    const [old, partition] = [this.#placement, topic?.partitions[0]]
+    if (
+      old?.topicId === topic?.topicId &&
+      old?.leader === partition?.leader &&
+      old?.leaderEpoch === partition?.leaderEpoch
+    )
+      return
+    this.#placement = topic && {
+      topicId: topic.topicId,
+      leader: partition!.leader,
+      leaderEpoch: partition!.leaderEpoch
+    }
+    this.#queries = undefined
+    if (topic?.topicId !== this.#replayed.topicId) this.#startOver(topic?.topicId)
+    this.#notify()
+  }
+
+  /** Forgets the schemas, but not the highest ids: clients may still have those ids in their caches. */
+  #startOver(topicId: string | undefined): void {
+    const state = new RegistryState(md5, this.#replayed.state.highestIds)
+    this.#replayed = { topicId, state, offset: undefined, lastBatch: undefined, isLoaded: false }
+    this.#warningsLeft = WARNINGS_MAX
+  }
+
+  #follow(): Effect.Effect<never> {
+    return Effect.forever(
+      Effect.suspend(() => {
+        const placement = this.#placement
+        const moved = this.moved(placement)
+        if (placement === undefined || placement.leader < 0) return moved
+        const session = Effect.scoped(this.#session(placement)).pipe(
+          Effect.tapError((error) => Effect.sync(() => this.#failed(error))),
+          Effect.retry(RETRIES),
+          Effect.orDie
+        )
+        return Effect.raceFirst(session, moved)
+      })
+    )
+  }
+
+  #failed({ code, message }: ClientError): void {
+    this.lastError = message
+    if (code === ErrorCode.OFFSET_OUT_OF_RANGE) this.#startOver(this.#replayed.topicId)
+  }
+
+  #session(placement: Placement) {
+    return Effect.gen({ self: this }, function* () {
+      const { topicId, leader } = placement
+      const image = this.#store.image()
+      const problem = topicProblem(image.topicById(topicId)!, this.#store.brokerConfig())
+      if (problem !== undefined && this.#replayed.offset === undefined) yield* Effect.logError(problem)
+      const { host = "", port = 0 } = image.brokers.get(leader)?.endpoints[0] ?? {}
+      const connect = this.#client.dedicated(this.#client.reach({ nodeId: leader, host, port }))
+      const [fetches, queries] = [yield* connect, yield* connect]
+      const fetchFrom = (offset: number, maxWaitMs: number) =>
+        fetchOnce(fetches, {
+          topic: SCHEMAS_TOPIC,
+          topicId,
+          partition: 0,
+          offset,
+          maxBytes: FETCH_BYTES,
+          minBytes: 1,
+          maxWaitMs
+        })
+      // After an unclean election, the new leader's log may differ from what was replayed.
+      const { lastBatch } = this.#replayed
+      if (lastBatch !== undefined) {
+        const { records } = yield* fetchFrom(lastBatch.offset, FETCH_WAIT_MS / 10)
+        const isSame =
+          records.length > 0 &&
+          baseOffset(records, 0) === lastBatch.offset &&
+          partitionLeaderEpoch(records, 0) === lastBatch.epoch
+        if (!isSame) this.#startOver(topicId)
+      }
+      const replayed = this.#replayed
+      replayed.offset ??= yield* offsetAt(queries, SCHEMAS_TOPIC, START)
+      if (this.#placement !== placement) return
+      yield* Effect.addFinalizer(() =>
+        Effect.sync(() => {
+          if (this.#queries === queries) this.#queries = undefined
+        })
+      )
+      this.#queries = queries
+      // The broker closes an idle connection. The session then starts again.
+      while (queries.isOpen) {
+        this.#notify()
+        const fetched: Fetched = yield* fetchFrom(replayed.offset, FETCH_WAIT_MS)
+        const next = visitBatches(fetched, replayed.offset, (bytes, pos) => this.#replay(replayed, bytes, pos))
+        if (typeof next !== "number") return yield* next
+        replayed.offset = next
+        for (const warning of this.#warnings.splice(0)) yield* Effect.logWarning(warning)
+        if (next >= fetched.highWatermark) replayed.isLoaded = true
+        else yield* nextPoll
+      }
+    })
+  }
+
+  #replay(replayed: Replayed, bytes: Uint8Array, pos: number): ClientError | undefined {
+    const reader = recordsOf(bytes, pos)
+    if (!("next" in reader)) return reader
+    while (reader.next()) {
+      if (reader.offset < replayed.offset!) continue
+      try {
+        const value = reader.value()
+        const record = decodeRecord(text.decode(reader.key() ?? undefined), value && text.decode(value))
+        const problem = record && recordProblem(replayed.state, record)
+        if (problem !== undefined) this.#warn(reader.offset, problem)
+        if (record !== undefined) replayed.state.replay(record)
+      } catch (error) {
+        this.#warn(reader.offset, `is malformed, and is skipped: ${reasonOf(error)}`)
+      }
+    }
+    replayed.lastBatch = { offset: baseOffset(bytes, pos), epoch: partitionLeaderEpoch(bytes, pos) }
+    return undefined
+  }
+
+  #warn(offset: number, problem: string): void {
+    if (this.#warningsLeft-- > 0)
+      this.#warnings.push(printable(`The record at offset ${offset} of ${SCHEMAS_TOPIC} ${problem}.`))
+  }
+}

@@ -1,0 +1,65 @@
+/** Takes a write to the node that leads `_schemas`, and tries again while the leadership is changing. */
+import { runsRegistry } from "@chronik-effect/core/metadata/RegistryNodes.ts"
+import type { WriteFailed } from "@chronik-effect/core/peer/RegistryRpcs.ts"
+import { SCHEMAS_TOPIC } from "@chronik-effect/schemas/registry/Records.ts"
+import { Code, RegistryError } from "@chronik-effect/schemas/registry/RegistryError.ts"
+import type { Step } from "@chronik-effect/schemas/registry/Route.ts"
+import type { Outcome } from "@chronik-effect/schemas/registry/Task.ts"
+import { Effect, Schedule } from "effect"
+import type { RegistryRequest, RegistryResponse } from "../client/schemas/RegistryTransport.ts"
+import { NodeConfig } from "../config/NodeConfig.ts"
+import { MetadataStore } from "../metadata/MetadataStore.ts"
+import type { SchemaLog } from "./SchemaLog.ts"
+import { ensureTopic, topicProblem } from "./SchemasTopic.ts"
+import { type Write, writeFailed } from "./SchemaWriter.ts"
+
+export const WRITE_MS_MAX = 10_000
+const RETRIES = Schedule.min([Schedule.exponential("2 millis"), Schedule.spaced("100 millis")])
+
+export type Forward = (node: number, request: RegistryRequest) => Effect.Effect<RegistryResponse, WriteFailed>
+
+export const makeWrites = Effect.fnUntraced(function* (log: SchemaLog, write: Write, forward: Forward | undefined) {
+  const store = yield* MetadataStore
+  const { nodeId } = yield* NodeConfig
+  const tryOnce = Effect.fnUntraced(function* (
+    request: RegistryRequest,
+    run: Step<Outcome>
+  ): Effect.fn.Return<RegistryResponse, RegistryError | WriteFailed> {
+    const topic = yield* Effect.mapError(ensureTopic(store), (reason) => writeFailed(`it cannot be created: ${reason}`))
+    const problem = topicProblem(topic, store.brokerConfig())
+    if (problem !== undefined) return yield* Effect.fail(new RegistryError(Code.STORE_FAILED, problem))
+    const { placement } = log
+    if (placement === undefined || placement.leader < 0) return yield* Effect.fail(writeFailed("it has no leader"))
+    const { leader } = placement
+    if (leader === nodeId || forward === undefined) return { status: 200, body: yield* write(run) }
+    if (!runsRegistry(store.image().brokers.get(leader))) {
+      const message = `Node ${leader} leads ${SCHEMAS_TOPIC}, but runs no schema registry. Start every node with --schema-registry.`
+      return yield* Effect.fail(new RegistryError(Code.FORWARDING_FAILED, message))
+    }
+    const moved = Effect.andThen(log.moved(placement), Effect.fail(writeFailed("its leader has changed", false)))
+    return yield* Effect.raceFirst(forward(leader, request), moved)
+  })
+  return (request: RegistryRequest, run: Step<Outcome>): Effect.Effect<RegistryResponse, RegistryError> =>
+    Effect.suspend(() => {
+      let reason = "the write was not committed in time"
+      const failure = (code: number) =>
+        new RegistryError(
+          code,
+          `Cannot write to the topic ${SCHEMAS_TOPIC} (${reason}). The change may still take effect. Check ` +
+            '"chronik-effect cluster status", and try again.'
+        )
+      return tryOnce(request, run).pipe(
+        Effect.retry({
+          schedule: RETRIES,
+          // A second attempt at a deletion could report that nothing exists, or delete another latest version.
+          while: (error) => {
+            if (error instanceof RegistryError) return false
+            reason = error.reason
+            return error.isUnchanged || request.method !== "DELETE"
+          }
+        }),
+        Effect.mapError((error) => (error instanceof RegistryError ? error : failure(Code.FORWARDING_FAILED))),
+        Effect.timeoutOrElse({ duration: WRITE_MS_MAX, orElse: () => Effect.fail(failure(Code.TIMED_OUT)) })
+      )
+    })
+})
