@@ -13,6 +13,8 @@ export type Handle = () => Schema
 
 const PROTO = "__proto__"
 
+const present = (keywords: SchemaObject): SchemaObject =>
+  Object.fromEntries(Object.entries(keywords).filter(([, value]) => value !== undefined))
 const atLeast = (count: number): number | undefined => (count > 0 ? count : undefined)
 const atMost = (count: number): number | undefined => (count < Infinity ? count : undefined)
 
@@ -36,7 +38,11 @@ export function toAjvSchema(schema: Schema, written: () => void, tracked = false
   const tracks = tracked || schema.unevaluatedItems !== undefined || schema.unevaluatedProperties !== undefined
   const beside = (one: Schema): AnySchema => (tracks ? toAjvSchema(one, written, true) : child(one)!)
   const { condition } = schema
+  // Each group of keywords gets its own entry. Beside each other, Ajv skips `contains` after a short tuple, and fails
+  // on `patternProperties` after a union.
+  const groups = [objectKeywords(schema, child), arrayKeywords(schema, child), containsKeywords(schema, child)]
   const allOf = [
+    ...groups.map(present).filter((group) => Object.keys(group).length > 0),
     ...schema.allOf.map(beside),
     ...schema.unions.map(({ keyword, branches }) => ({ [keyword]: branches.map(beside) })),
     ...[...schema.dependencies].map(([name, one]) =>
@@ -44,16 +50,15 @@ export function toAjvSchema(schema: Schema, written: () => void, tracked = false
     ),
     ...(condition ? [conditional(beside(condition.test), beside(condition.met), beside(condition.unmet))] : [])
   ]
-  const keywords = {
+  return present({
     exact: () => schema,
     type: schema.types === ALL_TYPES ? undefined : typeNames(schema.types),
     not: child(schema.not),
     allOf: allOf.length > 0 ? allOf : undefined,
     pattern: schema.pattern,
-    ...arrayKeywords(schema, child),
-    ...objectKeywords(schema, child)
-  }
-  return Object.fromEntries(Object.entries(keywords).filter(([, value]) => value !== undefined))
+    unevaluatedItems: child(schema.unevaluatedItems),
+    unevaluatedProperties: child(schema.unevaluatedProperties)
+  })
 }
 
 type Child = (schema: Schema | undefined) => AnySchema | undefined
@@ -62,9 +67,13 @@ function arrayKeywords(schema: Schema, child: Child): SchemaObject {
   return {
     prefixItems: schema.prefixItems.length > 0 ? schema.prefixItems.map(child) : undefined,
     items: child(schema.items),
-    unevaluatedItems: child(schema.unevaluatedItems),
     minItems: atLeast(schema.minItems),
-    maxItems: atMost(schema.maxItems),
+    maxItems: atMost(schema.maxItems)
+  }
+}
+
+function containsKeywords(schema: Schema, child: Child): SchemaObject {
+  return {
     contains: child(schema.contains),
     minContains: schema.contains && schema.minContains,
     maxContains: schema.contains && atMost(schema.maxContains)
@@ -83,7 +92,6 @@ function objectKeywords(schema: Schema, child: Child): SchemaObject {
     properties: object([...schema.properties].filter(([name]) => name !== PROTO)),
     patternProperties: object(patterns),
     additionalProperties: child(schema.additionalProperties),
-    unevaluatedProperties: child(schema.unevaluatedProperties),
     propertyNames: child(schema.propertyNames),
     required: schema.required.size > 0 ? [...schema.required] : undefined,
     minProperties: atLeast(schema.minProperties),

@@ -24,7 +24,7 @@ export class Keywords {
   readonly place: string
   /** How many of the keywords that were read are present. */
   found = 0
-  private readonly read: (json: Json, place: string) => Schema
+  readonly read: (json: Json, place: string) => Schema
 
   constructor(json: JsonObject, place: string, read: (json: Json, place: string) => Schema) {
     this.json = json
@@ -101,7 +101,8 @@ export function readKeywords(keywords: Keywords, draft: Draft): Schema {
   const schema = new Schema()
   for (const annotation of ["title", "description", "format"]) keywords.string(annotation)
   keywords.map("definitions")
-  keywords.map("$defs")
+  // Before 2019-09, `$defs` is an unknown keyword, which may also hold other things than schemas.
+  keywords.map("$defs", (json, place) => (draft >= 2019 || isObject(json) ? keywords.read(json, place) : ANYTHING))
   schema.hasDefault = keywords.json.has("default")
   schema.allOf = keywords.list("allOf", 1) ?? schema.allOf
   const before = keywords.found

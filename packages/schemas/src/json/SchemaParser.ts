@@ -1,6 +1,6 @@
 /** Parses a JSON Schema and its references into one graph. A `$ref` resolves within these texts, or not at all. */
 import { InvalidSchema, type SchemaSource } from "../model/SchemaFormat.ts"
-import { type Json, parseJson, quote } from "./JsonText.ts"
+import { type Json, parseJson, quote, shorten } from "./JsonText.ts"
 import { type Draft, invalidAt, Keywords, readKeywords } from "./Keywords.ts"
 import { ANYTHING, inPlace, NOTHING, nested, type Schema } from "./Schema.ts"
 
@@ -166,7 +166,7 @@ class SchemaParser {
     const [address, encoded] = splitFragment(target)
     const resource = address === "" ? reference.resource : this.find(address, reference.resource)
     if (resource === undefined) {
-      const advice = `Schemas are never fetched: register that schema, and add a reference named ${quote(address)}`
+      const advice = `Schemas are never fetched: register that schema, and add a reference named "${shorten(address, 300)}"`
       throw invalidAt(place, `cannot resolve ${quote(target)}. ${advice}`)
     }
     const fragment = decodeFragment(encoded)
