@@ -3,6 +3,8 @@ import { jsonFormat } from "../../src/json/JsonFormat.ts"
 import type { Incompatibility, SchemaSource } from "../../src/model/SchemaFormat.ts"
 
 export const DRAFT_4 = { $schema: "http://json-schema.org/draft-04/schema#" }
+export const DRAFT_6 = { $schema: "http://json-schema.org/draft-06/schema#" }
+export const DRAFT_7 = { $schema: "http://json-schema.org/draft-07/schema#" }
 export const DRAFT_2019 = { $schema: "https://json-schema.org/draft/2019-09/schema" }
 export const DRAFT_2020 = { $schema: "https://json-schema.org/draft/2020-12/schema" }
 
@@ -27,3 +29,11 @@ export const chain = (length: number, link: (next: object) => object, last: obje
     times(length + 1, (index) => [`d${index}`, index < length ? link({ $ref: `#/$defs/d${index + 1}` }) : last])
   )
 })
+
+export const object = (properties: object, more: object = {}): object => ({ type: "object", properties, ...more })
+export const closed = (properties: object, more: object = {}): object =>
+  object(properties, { additionalProperties: false, ...more })
+
+export const STRING = { type: "string" }
+export const INTEGER = { type: "integer" }
+export const NUMBER = { type: "number" }
