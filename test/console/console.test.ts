@@ -9,6 +9,7 @@ import { ANY_PORT, startNode } from "../../packages/server/test/admin/Node.ts"
 import { accessCases } from "./AccessCases.ts"
 import { hasBrowser, MARKUP, openBrowser, openPage, Session, urlOf } from "./Browser.ts"
 import { recordCases } from "./RecordCases.ts"
+import { schemaCases } from "./SchemaCases.ts"
 
 const KEY = "s3cret"
 
@@ -126,6 +127,8 @@ describe.skipIf(!hasBrowser)("the console", { timeout: 120_000 }, () => {
     let session: Session
     beforeAll(async () => {
       const broker = new Map([
+        ["schema.registry.enable", "true"],
+        ["schema.registry.port", "0"],
         ["authorizer.class.name", "standard"],
         ["super.users", "User:ANONYMOUS"],
         // Without verification, a producer can start a transaction that its coordinator does not know.
@@ -145,6 +148,7 @@ describe.skipIf(!hasBrowser)("the console", { timeout: 120_000 }, () => {
       await session?.node.close()
     })
     recordCases(() => session)
+    schemaCases(() => session)
     accessCases(() => session)
   })
 
