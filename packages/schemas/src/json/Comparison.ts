@@ -19,10 +19,11 @@ import { ANYTHING, ARRAY, OBJECT, type Schema } from "./Schema.ts"
 import { type Shape, Shapes } from "./Shape.ts"
 import { typeRules, valueRules } from "./ValueRules.ts"
 
-/** The number of proofs that may wait for each other. Each takes about five stack frames. */
-const OPEN_GOALS_MAX = 600
-/** Small schemas are compared on the event loop, so the limit on steps starts here and grows with the schemas' size. */
-const STEPS_MIN = 20_000
+/** The number of proofs that may wait for each other. Each takes about 3 kB of Node's stack of 984 kB. */
+const OPEN_GOALS_MAX = 200
+/** The registry compares schemas of up to this size on the event loop, so they get fewer steps. */
+const SMALL_CHARACTERS_MAX = 32 * 1024
+const SMALL_STEPS_MAX = 20_000
 
 const UNPROVEN = reason("NOT_PROVEN", "The reader may reject values of the writer. Keep the writer's schema here.")
 
@@ -51,7 +52,7 @@ export class Comparison implements Prover {
 
   /** `characters` is the size of both schemas with their references. */
   constructor(characters: number) {
-    const limit = Math.min(COMPARISON_STEPS_MAX, STEPS_MIN + Math.floor(characters / 2))
+    const limit = characters <= SMALL_CHARACTERS_MAX ? SMALL_STEPS_MAX : COMPARISON_STEPS_MAX
     let left = limit
     this.spend = (steps) => {
       left -= steps

@@ -10,6 +10,7 @@ const REPEAT = /\{(\d{1,9})(?:,(\d{0,9}))?\}/y
 const UNSUPPORTED_ESCAPE = /^\\(?![dDwWsSbBfnrtvxAz0])[a-zA-Z1-9]$|^\\Q/
 /** What a Unicode class such as `\p{L}` costs to compile, in instructions. */
 const UNICODE_CLASS_SIZE = 100
+const LOOKAHEADS_MAX = 16
 
 interface Token {
   readonly text: string
@@ -57,7 +58,8 @@ export function unbalanced(pattern: string): string | undefined {
 export function haveDifferentPrefixes(a: string, b: string): boolean {
   const prefix = (pattern: string): string =>
     pattern.includes("|") ? "" : (/^\^((?:[\w:/@-](?![*?{])){0,100})/.exec(pattern)?.[1] ?? "")
-  return !prefix(a).startsWith(prefix(b)) && !prefix(b).startsWith(prefix(a))
+  const [first, second] = [prefix(a), prefix(b)]
+  return !first.startsWith(second) && !second.startsWith(first)
 }
 
 export interface Translation {
@@ -79,6 +81,7 @@ export function translate(pattern: string): Translation | string {
   // RE2 has no lookahead. The common form ^(?!a)(?=b)c, which zod and pydantic write, is three separate tests.
   if (pattern[0] === "^" && indexAtTop(tokens, "|") < 0) {
     for (let head = textOf(tokens.slice(1, 4)); /^\(\?[=!]$/.test(head); head = textOf(tokens.slice(1, 4))) {
+      if (tests.length === LOOKAHEADS_MAX) return `it has more than ${LOOKAHEADS_MAX} lookaheads`
       const end = indexAtTop(tokens, ")")
       tests.push({ expression: `^(?:${expressionOf(tokens.slice(4, end))})`, expected: head === "(?=" })
       tokens = [tokens[0]!, ...tokens.slice(end + 1)]

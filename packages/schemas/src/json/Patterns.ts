@@ -38,10 +38,11 @@ export class Patterns {
     const translation = translate(pattern)
     if (typeof translation === "string") return translation
     if (translation.size > PATTERN_SIZE_MAX) return "its repetitions are too large"
-    this.spend(translation.size)
+    this.spend(translation.size + 100 * (translation.tests.length - 1))
     try {
       const tests = translation.tests.map(({ expression, expected }) => ({
-        regex: RE2JS.compile(RE2JS.translateRegExp(expression)),
+        // The group disables RE2's one-pass matcher, which takes hundreds of milliseconds to compile ^\p{L}{0,400}$.
+        regex: RE2JS.compile(RE2JS.translateRegExp(`(${expression})`)),
         expected
       }))
       return { tests, size: translation.size }

@@ -138,6 +138,7 @@ class SchemaParser {
   }
 
   private read(json: Json, place: string, outer: Resource): Schema {
+    if (json instanceof Map && json.size === 0) this.schemas.set(json, ANYTHING)
     const known = this.schemas.get(json)
     if (known !== undefined) return known
     if (!(json instanceof Map)) throw invalidAt(place, `expected an object or a boolean, but found ${quote(json)}`)

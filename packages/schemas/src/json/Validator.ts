@@ -48,7 +48,8 @@ export class Validator {
     this.rootName = rootName
     // Ajv tells patterns apart by `toString`.
     const regExp = (pattern: string) => ({ test: (text: string) => this.test(pattern, text), toString: () => pattern })
-    this.ajv = new Ajv2020({ ...OPTIONS, code: { optimize: false, regExp: Object.assign(regExp, { code: "re2" }) } })
+    const code = { optimize: false, process: withoutPrototypes, regExp: Object.assign(regExp, { code: "re2" }) }
+    this.ajv = new Ajv2020({ ...OPTIONS, code })
     this.ajv.addKeyword({ keyword: "exact", before: "not", compile: (handle: Handle) => this.exactKeyword(handle()) })
     this.ajv.addKeyword({ keyword: "lazy", compile: (handle: Handle) => this.lazyKeyword(handle()) })
   }
@@ -141,6 +142,12 @@ export class Validator {
 const tooComplex = (what: string): InvalidData =>
   new InvalidData(
     `Cannot validate the record, because validation ${what}. Simplify the schema, or produce the record with a client's serializer.`
+  )
+
+/** Ajv's code collects evaluated properties in `{}`, where it would also find `constructor`. Strings stay as they are. */
+const withoutPrototypes = (code: string): string =>
+  code.replace(/"(?:[^"\\]|\\.)*"|(props\d+ (?:=|\|\|) )\{\}/g, (text, start) =>
+    start ? `${start}Object.create(null)` : text
   )
 
 /** Converts a value for Ajv. Ajv checks only the type of a number, so 0 stands for all integers and 0.5 for the rest. */

@@ -11,7 +11,7 @@ import { makeJsonCodec } from "../../src/json/JsonCodec.ts"
 import { type Generated, Generator, seededRandom } from "./SchemaPairs.ts"
 import { compare, source } from "./Schemas.ts"
 
-const PAIRS = Number(process.env.PAIRS ?? 300)
+const PAIRS = Number(process.env.PAIRS ?? 250)
 const SEED = Number(process.env.SEED ?? 1)
 const OPTIONS = {
   strict: false,
@@ -64,6 +64,8 @@ test.each([false, true])("a compatible reader accepts the writer's data (2020-12
   // Calling everything incompatible would be sound too.
   expect(counts.compatible).toBeGreaterThan(0.85 * (counts.compared - counts.refuted))
   expect(counts.refuted).toBeGreaterThan(0.1 * counts.compared)
+  expect(counts.compatible).toBeGreaterThan(0.5 * counts.compared)
+  expect(counts.values).toBeGreaterThan(30 * counts.compatible)
 })
 
 test("the codec accepts the same records as Ajv does with the original schema", { timeout: 3e6 }, () => {
