@@ -14,7 +14,7 @@ USER 1000:1000
 VOLUME /var/lib/kafka/data
 # Compose files often give 9094, the usual admin port, to a Kafka listener.
 ENV CHRONIK_ADMIN_PORT=9644 CHRONIK_ADMIN=127.0.0.1:9644 CHRONIK_LOG_FORMAT=json
-EXPOSE 9092
+EXPOSE 9092 8081
 HEALTHCHECK --interval=10s --timeout=5s --start-period=60s \
   CMD ["node", "-e", "fetch(`http://127.0.0.1:${process.env.CHRONIK_ADMIN_PORT}/ready`).then((response) => process.exit(response.ok ? 0 : 1))"]
 ENTRYPOINT ["chronik-effect", "serve", "--kafka-env"]

@@ -3,12 +3,14 @@
  * shared key must have the same type and default, and be dynamic in both or in neither. Every difference is listed here
  * with its reason, and every entry must be a real difference.
  */
+
 import { readFileSync } from "node:fs"
 import { BROKER_CONFIGS, CLUSTER_DEFAULTS } from "@chronik-effect/core/config/BrokerConfigDefinitions.ts"
+import { REGISTRY_CONFIGS } from "@chronik-effect/core/config/BrokerRegistryConfigs.ts"
 import { CLIENT_METRICS_CONFIGS } from "@chronik-effect/core/config/ClientMetricsConfig.ts"
 import { CONFIG_TYPE_ID, type ConfigDefinition } from "@chronik-effect/core/config/ConfigDefinition.ts"
 import { GROUP_CONFIGS } from "@chronik-effect/core/config/GroupConfig.ts"
-import { TOPIC_CONFIGS } from "@chronik-effect/core/config/TopicConfig.ts"
+import { TOPIC_CONFIGS, VALIDATION_CONFIGS } from "@chronik-effect/core/config/TopicConfig.ts"
 import { describe, expect, it } from "vitest"
 
 type Row = readonly [type: number, default_: string | null, readOnly: boolean]
@@ -79,7 +81,9 @@ const ADDED: Readonly<Record<string, string>> = {
   "log.scrub.interval.ms": "Kafka has no scrub",
   "super.users": "belongs to Kafka's authorizer, which is a plugin in Kafka",
   "num.tls.threads": "Kafka runs TLS in its network threads",
-  "metadata.acks": "when a cluster acknowledges a config change"
+  "metadata.acks": "when a cluster acknowledges a config change",
+  ...Object.fromEntries(REGISTRY_CONFIGS.map(({ name }) => [name, "Kafka has no schema registry"])),
+  ...Object.fromEntries(VALIDATION_CONFIGS.map((name) => [name, "Kafka has no schema registry"]))
 }
 
 const absentFor = (name: string): string | undefined => Object.keys(ABSENT).find((prefix) => name.startsWith(prefix))
@@ -143,7 +147,10 @@ describe("the list of differences", () => {
       ).toBe(true)
     }
     for (const name of Object.keys(ADDED)) {
-      expect(BROKER_CONFIGS.has(name) && KAFKA.broker[name] === undefined, name).toBe(true)
+      expect(
+        kinds.some((kind) => OURS[kind].has(name) && KAFKA[kind][name] === undefined),
+        name
+      ).toBe(true)
     }
   })
 

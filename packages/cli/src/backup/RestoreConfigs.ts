@@ -5,7 +5,7 @@
  * value also marks the restore as unfinished, so a resumed restore needs no state outside the cluster. At the end, one
  * atomic change replaces all temporary values.
  */
-import { MAX_MESSAGE_BYTES_LIMIT } from "@chronik-effect/core/config/TopicConfig.ts"
+import { MAX_MESSAGE_BYTES_LIMIT, VALIDATION_CONFIGS } from "@chronik-effect/core/config/TopicConfig.ts"
 import { DescribeConfigsApi } from "@chronik-effect/core/protocol/messages/32_DescribeConfigs.ts"
 import { type ClientError, clientError } from "@chronik-effect/server/client/kafka/ClientError.ts"
 import {
@@ -38,6 +38,8 @@ export const duringRestore = (configs: Configs): Configs => ({
   "retention.bytes": "-1",
   "compression.type": "producer",
   "max.message.bytes": String(MAX_MESSAGE_BYTES_LIMIT),
+  // A record's schema may have been deleted, or not be restored yet.
+  ...Object.fromEntries(VALIDATION_CONFIGS.filter((name) => name in configs).map((name) => [name, "false"])),
   // Raise a small segment size, because a batch must fit into a segment.
   ...(Number(configs["segment.bytes"]) < MAX_MESSAGE_BYTES_LIMIT
     ? { "segment.bytes": String(MAX_MESSAGE_BYTES_LIMIT) }

@@ -191,7 +191,7 @@ export class SchemaLog {
       const { topicId, leader } = placement
       const image = this.#store.image()
       const problem = topicProblem(image.topicById(topicId)!, this.#store.brokerConfig())
-      if (problem !== undefined && this.#replayed.offset === undefined) yield* Effect.logError(problem)
+      if (problem !== undefined && this.#replayed.offset === undefined) yield* Effect.logWarning(problem)
       const { host = "", port = 0 } = image.brokers.get(leader)?.endpoints[0] ?? {}
       const connect = this.#client.dedicated(this.#client.reach({ nodeId: leader, host, port }))
       const [fetches, queries] = [yield* connect, yield* connect]

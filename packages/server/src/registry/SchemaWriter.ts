@@ -43,13 +43,11 @@ const DEFECT = new RegistryError(Code.STORE_FAILED, "Internal error. See the log
 
 const batchOf = (records: Outcome["records"], timestamp: number): Uint8Array =>
   buildBatch(
-    records
-      .map(encodeRecord)
-      .map(({ key, value }) => ({
-        timestamp,
-        key: Buffer.from(key),
-        value: value === null ? null : Buffer.from(value)
-      }))
+    records.map(encodeRecord).map(({ key, value }) => ({
+      timestamp,
+      key: Buffer.from(key),
+      value: value === null ? null : Buffer.from(value)
+    }))
   )
 
 export const makeWriter = Effect.fnUntraced(function* (log: SchemaLog, runTask: RunTask) {

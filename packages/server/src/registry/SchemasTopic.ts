@@ -48,7 +48,7 @@ export const topicProblem = (topic: TopicImage, broker: BrokerConfig): string | 
   }
   if (!topicSettings(topic, broker).deletes) return undefined
   return (
-    `The cleanup policy of the topic ${SCHEMAS_TOPIC} would delete schemas. Run "chronik-effect topic alter ` +
-    `${SCHEMAS_TOPIC} --config cleanup.policy=compact".`
+    `The cleanup policy of the topic ${SCHEMAS_TOPIC} is "delete". Unless a restore is in progress, run ` +
+    `"chronik-effect topic alter ${SCHEMAS_TOPIC} --config cleanup.policy=compact".`
   )
 }

@@ -80,7 +80,12 @@ const ADDED: ReadonlyArray<string> = [
   "log.scrub.bytes.per.second",
   "log.scrub.interval.ms",
   "metadata.acks",
-  "num.tls.threads"
+  "num.tls.threads",
+  "schema.registry.enable",
+  "schema.registry.port",
+  "schema.registry.listener.name",
+  "schema.registry.url",
+  "schema.registry.basic.auth.user.info"
 ]
 
 /** Defaults that differ on purpose, each with its reason. */

@@ -1,0 +1,71 @@
+/** The registry's routes on top of a log in an array. */
+import { createHash } from "node:crypto"
+import { SCHEMA_TYPES } from "../../src/model/SchemaFormat.ts"
+import { UNRESTRICTED } from "../../src/registry/Call.ts"
+import { decodeRecord, encodeRecord } from "../../src/registry/Records.ts"
+import { RegistryError } from "../../src/registry/RegistryError.ts"
+import { type Md5, RegistryState } from "../../src/registry/RegistryState.ts"
+import { planOf } from "../../src/registry/Router.ts"
+import { loadFormat } from "../../src/rules/Formats.ts"
+
+const md5: Md5 = (parts) => parts.reduce((hash, part) => hash.update(part), createHash("md5")).digest("hex")
+const formats = new Map(await Promise.all(SCHEMA_TYPES.map(async (type) => [type, await loadFormat(type)] as const)))
+
+type Stored = ReturnType<typeof encodeRecord>
+
+export class MemoryRegistry {
+  readonly log: Array<Stored> = []
+  readonly state = new RegistryState(md5)
+
+  append(stored: Stored): void {
+    this.log.push(stored)
+    const record = decodeRecord(stored.key, stored.value)
+    if (record !== undefined) this.state.replay(record)
+  }
+
+  /** Returns the parsed body of the response, or its error code. */
+  call(request: string, body?: unknown) {
+    const response = JSON.parse(this.text(request, body))
+    return response.error_code ?? response
+  }
+
+  text(request: string, body?: unknown): string {
+    const [method = "", url = ""] = request.split(" ")
+    try {
+      const task = planOf({ method, url, body: JSON.stringify(body) }, UNRESTRICTED).run(this.state)
+      let step = task.next()
+      while (step.done !== true) step = task.next(formats.get(step.value.type)!(step.value))
+      for (const record of step.value.records) this.append(encodeRecord(record))
+      return step.value.body
+    } catch (error) {
+      if (error instanceof RegistryError) return error.response.body
+      throw error
+    }
+  }
+
+  /** Returns the schema's id, or the error code. */
+  register(subject: string, schema: string, more: object = {}): number {
+    const response = this.call(`POST /subjects/${subject}/versions`, { schema, ...more })
+    return response.id ?? response
+  }
+
+  /** Returns a registry that has replayed only what compaction keeps. */
+  compacted(): MemoryRegistry {
+    const copy = new MemoryRegistry()
+    const last = new Map(this.log.map((stored) => [stored.key, stored]))
+    for (const stored of this.log) if (stored.value !== null && last.get(stored.key) === stored) copy.append(stored)
+    return copy
+  }
+}
+
+/** Returns an Avro record. A field whose name ends in `?` has a default. */
+export const avro = (...fields: ReadonlyArray<string>): string =>
+  JSON.stringify({
+    type: "record",
+    name: "Order",
+    fields: fields.map((name) => ({
+      name: name.replace("?", ""),
+      type: "int",
+      ...(name.endsWith("?") && { default: 0 })
+    }))
+  })

@@ -1,0 +1,75 @@
+/** The registry on three nodes: forwarding, reading on any node, and failover. */
+import { afterAll, beforeAll, expect, it } from "vitest"
+import { type Cluster, startCluster } from "../../packages/cli/src/testing.ts"
+import { avro, restAt } from "./Rest.ts"
+
+let cluster: Cluster
+const at = (node: number) => restAt(cluster.node(node).schemaRegistryUrl)
+const next = (node: number) => (node % 3) + 1
+
+beforeAll(async () => {
+  cluster = await startCluster({ schemaRegistry: true })
+})
+afterAll(() => cluster.close())
+
+it("takes writes on every node, and shows them at once on the next", async () => {
+  const first = await Promise.all([1, 2, 3].map((node) => at(node).register("first", avro(`f${node}?`))))
+  expect(first.sort()).toEqual([1, 2, 3])
+  expect((await cluster.adminClient.topic({ topic: "_schemas" })).partitions[0]!.replicas).toHaveLength(3)
+  for (let i = 0, node = 1; i < 12; i++, node = next(node)) {
+    const id = await at(node).register("a", avro(`g${i}?`))
+    expect((await at(next(node)).call("GET /subjects/a/versions/latest")).id).toBe(id)
+    expect(await at(node).register("a", avro("required"))).toBe(40901)
+  }
+})
+
+it.each(["kill", "pause", "partition"] as const)(
+  "loses no schema and repeats no id when %s hits the writer",
+  async (failure) => {
+    const victim = await cluster.moveLeader("_schemas", 0, cluster.controller())
+    const acknowledged = new Map<string, number>()
+    let count = 0
+    const register = async (node: number) => {
+      const name = `${failure}${count++}`
+      const id = await at(node).register(name, avro(name))
+      if (id < 400) acknowledged.set(name, id)
+      return id
+    }
+    await register(victim)
+    const during = [1, 2, 3, 1, 2, 3].map(register)
+    await Promise.race(during)
+    const failing = cluster[failure](victim)
+    during.push(...[1, 2, 3].map(register))
+    await failing
+    expect(await register(next(victim))).toBeLessThan(400)
+    await (failure === "partition"
+      ? cluster.heal()
+      : failure === "kill"
+        ? cluster.restart(victim)
+        : cluster.resume(victim))
+    await Promise.all(during)
+    expect(new Set(acknowledged.values()).size).toBe(acknowledged.size)
+    for (const [name, id] of acknowledged) {
+      for (const node of [1, 2, 3])
+        expect(await at(node).call(`GET /subjects/${name}/versions/1`)).toMatchObject({ id, schema: avro(name) })
+    }
+  }
+)
+
+it("serves known schemas on a node that is cut off, but does not claim that others are missing", async () => {
+  const lone = next(cluster.leaderOf("_schemas", 0))
+  await at(lone).call("GET /subjects")
+  await cluster.partition(lone)
+  const id = await at(next(lone)).register("later", avro("later"))
+  const [known, unknown] = await Promise.all([1, id].map((one) => at(lone).call(`GET /schemas/ids/${one}`)))
+  expect([known, unknown]).toEqual([expect.objectContaining({ schema: expect.any(String) }), 50004])
+  await cluster.heal()
+})
+
+it("validates a record on a node that has not yet seen its schema", async () => {
+  await cluster.adminClient.createTopic({ topic: "orders", configs: { "confluent.value.schema.validation": "true" } })
+  await cluster.moveLeader("orders", 0, next(cluster.leaderOf("_schemas", 0)))
+  const id = await at(cluster.leaderOf("_schemas", 0)).register("orders-value", '"null"')
+  await cluster.produce("orders", { value: Uint8Array.of(0, 0, 0, 0, id) })
+  await expect(cluster.produce("orders", { value: Uint8Array.of(0, 0, 0, 0, 1) })).rejects.toThrow("INVALID_RECORD")
+})

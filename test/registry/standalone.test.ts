@@ -1,0 +1,145 @@
+/** The registry of one node: its topic, its port and its limits. */
+
+import { mkdtempSync, rmSync } from "node:fs"
+import { tmpdir } from "node:os"
+import { join } from "node:path"
+import { expect, it, onTestFinished } from "vitest"
+import { startEmbedded } from "../../packages/cli/src/embedded.ts"
+import { startBroker } from "../../packages/cli/src/testing.ts"
+import { commandLine } from "../../packages/cli/test/commands/CommandLine.ts"
+import { avro, restAt } from "./Rest.ts"
+
+const threadNames: Array<string | null> = []
+process.on("worker", ({ threadName }) => threadNames.push(threadName))
+
+it("is off by default", async () => {
+  await using broker = await startBroker()
+  expect(broker.schemaRegistryUrl).toBeUndefined()
+})
+
+const temporaryDirectory = () => {
+  const directory = mkdtempSync(join(tmpdir(), "chronik-registry-"))
+  onTestFinished(() => rmSync(directory, { recursive: true }))
+  return directory
+}
+
+it("is restored from a backup, together with a topic whose records have a deleted schema", async () => {
+  const directory = temporaryDirectory()
+  const config = { "confluent.value.schema.validation": true }
+  await using source = await startBroker({ schemaRegistry: true, topics: [{ name: "orders", config }] })
+  await restAt(source.schemaRegistryUrl).register("orders-value", '"int"')
+  const record = { value: Uint8Array.of(0, 0, 0, 0, 1, 14) }
+  await source.produce("orders", record)
+  await restAt(source.schemaRegistryUrl).call("DELETE /subjects/orders-value")
+  await using target = await startBroker({ schemaRegistry: true })
+  expect(await commandLine("backup", directory, "-b", source.bootstrap)).toMatchObject({ code: 0 })
+  expect(await commandLine("restore", directory, "-b", target.bootstrap)).toMatchObject({ code: 0 })
+  expect(await target.topic("orders").records()).toMatchObject([{ value: "7" }])
+  await expect(target.produce("orders", record)).rejects.toThrow("INVALID_RECORD")
+  expect(await restAt(target.schemaRegistryUrl).register("other", '"long"')).toBe(2)
+})
+
+it("creates its compacted topic with the first write, and reads it after a restart", async () => {
+  const dataDir = temporaryDirectory()
+  {
+    await using broker = await startEmbedded({ schemaRegistry: true, dataDir })
+    const rest = restAt(broker.schemaRegistryUrl)
+    expect(await rest.call("GET /subjects")).toEqual([])
+    expect((await broker.adminClient.topics()).topics).toEqual([])
+    expect(await rest.register("a", avro("x"))).toBe(1)
+    const configs = await broker.adminClient.configs({ kind: "topic", name: "_schemas" })
+    expect(configs.find(({ name }) => name === "cleanup.policy")?.value).toBe("compact")
+  }
+  await using broker = await startEmbedded({ schemaRegistry: true, dataDir })
+  expect((await restAt(broker.schemaRegistryUrl).call("GET /schemas/ids/1")).schema).toBe(avro("x"))
+})
+
+it("keeps its URL across a crash and a reset of a test broker, and a fork gets its own", async () => {
+  await using broker = await startBroker({ schemaRegistry: true })
+  const rest = restAt(broker.schemaRegistryUrl)
+  await rest.register("a", avro("x"))
+  await broker.restart({ crash: true })
+  await using fork = await broker.fork()
+  expect(await rest.register("b", avro("y"))).toBe(2)
+  expect(await restAt(fork.schemaRegistryUrl).call("GET /subjects")).toEqual(["a"])
+  await broker.reset()
+  expect(await rest.call("GET /subjects")).toEqual([])
+})
+
+it("gives concurrent registrations distinct ids", async () => {
+  await using broker = await startBroker({ schemaRegistry: true })
+  const rest = restAt(broker.schemaRegistryUrl)
+  const ids = await Promise.all(Array.from({ length: 60 }, (_, i) => rest.register(`s${i % 7}`, avro(`f${i % 30}?`))))
+  expect(ids.slice(30)).toEqual(ids.slice(0, 30))
+  expect(new Set(ids).size).toBe(30)
+})
+
+it("serves what a client mirrors into the topic, and skips malformed records", async () => {
+  await using source = await startBroker({ schemaRegistry: true })
+  for (const subject of ["a", "b"]) await restAt(source.schemaRegistryUrl).register(subject, avro(subject))
+  const records = (await source.topic("_schemas").records()).map(({ key, value }) => ({ key, value }))
+  const topics = [{ name: "_schemas", config: { "cleanup.policy": "compact" } }]
+  await using broker = await startBroker({ schemaRegistry: true, topics })
+  await broker.produce("_schemas", [{ key: "not JSON", value: "" }, ...records])
+  const rest = restAt(broker.schemaRegistryUrl)
+  expect(await rest.call("GET /subjects")).toEqual(["a", "b"])
+  expect(await rest.register("c", avro("c"))).toBe(3)
+})
+
+it.each([
+  [{ config: { "cleanup.policy": "delete" } }, "--config cleanup.policy=compact"],
+  [{ partitions: 2, config: { "cleanup.policy": "compact" } }, "has 2 partitions"]
+])("does not write to a topic with %j", async (topic, message) => {
+  await using broker = await startBroker({ schemaRegistry: true, topics: [{ name: "_schemas", ...topic }] })
+  const response = await restAt(broker.schemaRegistryUrl).send("POST /subjects/a/versions", { schema: '"int"' })
+  expect(response).toEqual({ status: 500, body: expect.stringContaining(message) })
+})
+
+it("checks a large schema in a thread, and rejects bad requests", async () => {
+  await using broker = await startEmbedded({ schemaRegistry: true })
+  const url = broker.schemaRegistryUrl
+  const fields = Array.from({ length: 3_000 }, (_, i) => `field${i}`)
+  expect(await restAt(url).register("small", avro("x"))).toBe(1)
+  expect(threadNames).not.toContain("schemas")
+  expect([
+    await restAt(url).register("large", avro(...fields)),
+    await restAt(url).register("large", avro(...fields, "more"))
+  ]).toEqual([2, 40901])
+  expect(threadNames).toContain("schemas")
+  const post = (headers: Record<string, string>, body: unknown = { schema: '"int"' }) =>
+    restAt(url, { headers }).call("POST /subjects/a/versions", body)
+  expect(await post({ "content-length": String(4 * 2 ** 20) })).toBe(413)
+  expect(await post({ "content-type": "text/plain" })).toBe(415)
+  expect(await post({ origin: "http://example.com" })).toBe(40301)
+  expect(await post({}, Uint8Array.of(0xff))).toBe(400)
+})
+
+it("is not throttled by the clients' quotas, and shows its idle fibers", async () => {
+  await using broker = await startEmbedded({ schemaRegistry: true })
+  await broker.adminClient.alterQuotas({ entity: { user: null }, set: { consumer_byte_rate: 1 } })
+  const rest = restAt(broker.schemaRegistryUrl)
+  for (const id of [1, 2, 3]) expect(await rest.register("a", avro(`f${id}?`))).toBe(id)
+  const { fibers } = await broker.adminClient.fibers({ search: "schema " })
+  expect(fibers.map(({ name, activity }) => `${name}: ${activity}`).sort()).toEqual([
+    "schema reader: idle",
+    "schema writer: idle"
+  ])
+})
+
+it.each([
+  [{ config: { "schema.registry.port": 9000 } }, "the schema registry is not enabled"],
+  [
+    { schemaRegistry: true, config: { "schema.registry.listener.name": "OTHER" } },
+    "a listener that this node does not have"
+  ],
+  [{ config: { "schema.registry.basic.auth.user.info": "a:b" } }, "only for an external registry"],
+  [{ config: { "schema.registry.url": "registry:8081" } }, "http:// or https://"]
+])("rejects the options %j", async (options, message) => {
+  await expect(startEmbedded(options)).rejects.toThrow(message)
+})
+
+it("says which setting to change if its port is in use", async () => {
+  await using other = await startEmbedded()
+  const start = startBroker({ schemaRegistry: true, config: { "schema.registry.port": other.port } })
+  await expect(start).rejects.toThrow('choose another port with the config "schema.registry.port"')
+})
