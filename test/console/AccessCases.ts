@@ -1,5 +1,6 @@
 /** Browser tests for users, ACLs and transactions. `console.test.ts` runs them in a shared tab. */
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
+import { SUBJECT_PREFIX } from "@chronik-effect/core/security/SubjectAcls.ts"
 import { expect, it } from "vitest"
 import { Peer } from "../badinput/Peer.ts"
 import { createTopic } from "../badinput/Requests.ts"
@@ -54,6 +55,23 @@ async function managesAcls(session: Session): Promise<void> {
   expect(await session.call("Acls", {})).toMatchObject([{ resourceType: "topic", resourceName: "/subjects/orders-" }])
 }
 
+async function grantsAllSubjects(session: Session): Promise<void> {
+  const { page } = session
+  await page.getByLabel("Search ACLs").fill("subject")
+  await page.getByRole("button", { name: "New ACL" }).click()
+  const dialog = page.getByRole("dialog")
+  await dialog.getByLabel("Principal").fill("User:carol")
+  await dialog.getByLabel("Resource").selectOption("subject")
+  await dialog.getByLabel("Name").fill("*")
+  await submit(session)
+  await session.expectTexts("td:nth-child(5)", ["orders-", "(all)"])
+  const all = { principal: "User:carol", resourceType: "topic", resourceName: SUBJECT_PREFIX, patternType: "prefixed" }
+  expect(await session.call("Acls", {})).toContainEqual(expect.objectContaining(all))
+  await page.getByRole("button", { name: "Delete User:carol" }).click()
+  await submit(session)
+  await session.expectTexts("td:nth-child(5)", ["orders-"])
+}
+
 async function showsTransactions(session: Session): Promise<void> {
   const peer = await Peer.connect(Number(session.node.bootstrap.split(":")[1]))
   try {
@@ -79,5 +97,6 @@ async function showsTransactions(session: Session): Promise<void> {
 export function accessCases(session: () => Session): void {
   it("creates, changes and deletes a user", () => managesUsers(session()))
   it("creates, searches and deletes ACLs", () => managesAcls(session()))
+  it("creates and deletes an ACL for all subjects", () => grantsAllSubjects(session()))
   it("marks and aborts a hanging transaction, and describes an open one", () => showsTransactions(session()))
 }

@@ -121,6 +121,24 @@ async function exportsRecords(session: Session): Promise<void> {
   await page.keyboard.press("Escape")
 }
 
+async function filtersRecords(session: Session): Promise<void> {
+  const { page } = session
+  const filter = page.getByLabel("Filter")
+  await filter.fill("value.id == 1234567890123456789 and headers.trace != null")
+  await session.expectTexts(".records .offset", ["0:0"])
+  await filter.fill("value.id = 1")
+  await page.getByText("Cannot read the filter at “value.id = 1”.").waitFor()
+  await page.getByLabel("Start position").selectOption("beginning")
+  await filter.fill("value.id == 1234567890123456788")
+  await page.getByText("No record matches the filter.").waitFor()
+  // The match is beyond the size at which the list truncates values.
+  await filter.fill('value contains "end"')
+  await session.expectTexts(".records .offset", ["0:4"])
+  await page.getByRole("button", { name: "Export" }).click()
+  expect(JSON.parse(await exported(session, "decoded")).offset).toBe(4)
+  await page.keyboard.press("Escape")
+}
+
 async function limitsListAndExport(session: Session): Promise<void> {
   await fill(session, "long", new Array(10_001).fill({ value: "v" }))
   const page = await session.open("topics", "long")
@@ -135,6 +153,8 @@ async function limitsListAndExport(session: Session): Promise<void> {
   await page.keyboard.press("Escape")
   await page.getByText("Next records").click()
   await session.expectTexts(".records li:first-child .offset", ["0:500"])
+  await page.getByLabel("Filter").fill("offset >= 2000")
+  await session.expectTexts(".records li:is(:first-child, :last-child) .offset", ["0:2000", "0:2499"])
 }
 
 async function listsTopicsAndConsumers(session: Session): Promise<void> {
@@ -165,6 +185,7 @@ export function recordCases(session: () => Session): void {
   it("decodes keys and values automatically, or as chosen", () => decodes(session()))
   it("shows, downloads and copies a whole large value", () => showsWholeValues(session()))
   it("exports whole records as CSV and NDJSON", () => exportsRecords(session()))
+  it("filters the list and the export by an expression", () => filtersRecords(session()))
   it("reports the limit of an export, and continues a full list", () => limitsListAndExport(session()))
   it("counts records, hides internal topics, and lists a topic's consumers", () => listsTopicsAndConsumers(session()))
 }

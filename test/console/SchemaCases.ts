@@ -99,6 +99,49 @@ async function encodesAndDecodes(session: Session): Promise<void> {
   await session.expectTexts("h1, td", [`Schema ${id}`, SUBJECT, "2", "Size", "size", "1"])
 }
 
+const QUOTED = JSON.stringify(MARKUP)
+const OTHER_FORMATS = {
+  PROTOBUF: (more: string) =>
+    `syntax = "proto3"; option java_package = ${QUOTED}; message M { string note = 1; ${more} }`,
+  JSON: (more: string) =>
+    `{"title":${QUOTED},"additionalProperties":false,"properties":{${more}"note":{"type":"string"}}}`
+}
+
+async function showsFormat(session: Session, type: keyof typeof OTHER_FORMATS, field: string): Promise<void> {
+  const [subject, value] = [type, `{"note":${QUOTED},"added":7}`]
+  await session.call("RegisterSchema", { subject, type, schema: OTHER_FORMATS[type]("") })
+  const schema = OTHER_FORMATS[type](field)
+  const { id } = await session.call<{ id: number }>("RegisterSchema", { subject, type, schema })
+  await session.call("CreateTopic", { topic: type, partitions: 1 })
+  await session.call("ProduceWithSchema", { topic: type, valueSchema: { subject }, records: [{ value }] })
+  const page = await session.open("topics", type)
+  await session.expectTexts(".records .value", [`schema ${id}${value}`])
+  await page.getByLabel("Value decoder").selectOption("hex")
+  await session.expectTexts(".records .value", [expect.stringMatching(/^hex00 00 00 00 /)])
+  await page.getByLabel("Value decoder").selectOption("schema")
+  await page.getByLabel("Filter").fill("value.added > 6")
+  await page.getByRole("button", { name: "0:0" }).click()
+  await session.expectTexts(".whole pre", [JSON.stringify(JSON.parse(value), undefined, 2)])
+  await session.expectNoMarkup()
+  await page.getByRole("link", { name: `schema ${id}` }).click()
+  await session.expectTexts(".schema pre", [expect.stringContaining(QUOTED)])
+  await session.expectNoMarkup()
+  await session.open("schemas", "subjects", subject, 2, 1)
+  await page.locator(".diff .added", { hasText: "added" }).waitFor()
+  await page.getByLabel("Show unchanged lines").check()
+  await page.locator(".diff tr", { hasText: QUOTED }).waitFor()
+  await session.expectNoMarkup()
+}
+
+async function hidesSchemasTopic(session: Session): Promise<void> {
+  const page = await session.open("topics")
+  await page.getByLabel("Show internal topics").check()
+  await page.getByRole("link", { name: "_schemas" }).waitFor()
+  await page.getByLabel("Show internal topics").uncheck()
+  await page.getByText("2 internal hidden").waitFor()
+  expect(await page.getByRole("link", { name: "_schemas" }).count()).toBe(0)
+}
+
 async function pagesSubjects(session: Session): Promise<void> {
   const names = Array.from({ length: 52 }, (_, i) => `many-${String(i).padStart(2, "0")}`)
   const [registered] = await Promise.all(names.map((subject) => register(session, subject, "string")))
@@ -119,5 +162,9 @@ export function schemaCases(session: () => Session): void {
   it("lists subjects, and shows a version with its references", () => showsSubjects(session()))
   it("compares two versions in both directions", () => comparesVersions(session()))
   it("encodes a record with a subject, shows it as JSON, and links to its schema", () => encodesAndDecodes(session()))
+  it("shows Protobuf records, schemas and diffs as text", () => showsFormat(session(), "PROTOBUF", "int32 added = 2;"))
+  it("shows JSON Schema records, schemas and diffs as text", () =>
+    showsFormat(session(), "JSON", '"added":{"type":"integer"},'))
+  it("hides the registry's topic", () => hidesSchemasTopic(session()))
   it("pages through subjects", () => pagesSubjects(session()))
 }

@@ -34,8 +34,14 @@ it.skipIf(!hasBrowser)("isolates, pauses, kills and starts a node", { timeout: P
     await state(3, "down")
     await press("Resume node 3")
     await state(3, "up")
+    const strict = { topic: "strict", partitions: 1, replicationFactor: 3, configs: { "min.insync.replicas": 3 } }
+    expect((await page.request.post(`${page.url()}api/CreateTopic`, { data: strict })).status()).toBe(200)
     await press("Kill node 3")
     await state(3, "down")
+    await page.getByRole("link", { name: "Topics" }).click()
+    await page.getByRole("row", { name: /^strict .* 1 partition rejects writes$/ }).waitFor()
+    await page.getByRole("row", { name: /^orders .* 1 partition under-replicated$/ }).waitFor()
+    await page.goBack()
     await press("Start node 3")
     await state(3, "up")
     // The node that serves the page cannot be stopped from it.

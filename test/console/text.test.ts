@@ -1,9 +1,10 @@
-/** The console's pure text functions: pretty-printing, hex, CSV and the line diff. */
+/** The console's pure text functions: pretty-printing, hex, CSV, filters and the line diff. */
 import fc from "fast-check"
 import { describe, expect, it } from "vitest"
 import { hexDump, isPrintable, withVisibleControls } from "../../packages/console/src/text/Bytes.ts"
 import { csvLine } from "../../packages/console/src/text/Csv.ts"
 import { type Diff, diffLines, folded } from "../../packages/console/src/text/Diff.ts"
+import { holds, parseExactly, parseFilter } from "../../packages/console/src/text/Filter.ts"
 import { prettyJson } from "../../packages/console/src/text/Json.ts"
 
 describe("prettyJson", () => {
@@ -45,6 +46,36 @@ it("keeps text as text in CSV", () => {
     expect(csvLine([text])).toBe(`"'${text}"\r\n`)
   }
   expect(csvLine([-1, null, "", "42", 'a,"b"\nc'])).toBe('-1,,"","42","a,""b""\nc"\r\n')
+})
+
+describe("filters", () => {
+  const data = parseExactly(
+    '{"id":1234567890123456789,"n":10.10,"long":"42","a b":[{"c":"x and \\" 1234567890123456789"}],"tags":[1,"t"],"ok":true}'
+  )
+
+  it.each([
+    ["value.id == 1234567890123456789 and value.id > 1234567890123456788", true],
+    ["value.n==10.1 and value.n>=10.1 and value.n<=10.1 and value.n<11 and value.n!=1e1", true],
+    ['value.long > 5 and value.long < "5"', true],
+    ['value["a b"][0].c == "x and \\" 1234567890123456789"', true],
+    ['value.tags contains "t" and value.tags contains 1 and value.long contains 4', true],
+    ["value.ok == true and value.missing.deeper == null and value.constructor == null", true],
+    ["value.id == 1234567890123456788", false],
+    ["value.n < 10.1", false],
+    ["value.n == 11", false],
+    ["value.ok == true and value.n != 10.1", false],
+    ["value.missing <= 0", false],
+    ["value.tags >= 0", false],
+    ["value.tags contains 2", false]
+  ])("%s is %s", (text, expected) => {
+    const conditions = parseFilter(text)
+    expect(typeof conditions === "string" ? conditions : conditions.every((one) => holds(one, data))).toBe(expected)
+  })
+
+  it.each(["total > 1", "key == eu", 'key == "\\x"', "key == 1 or key == 2", "key == 1 and", "key"])(
+    "rejects %s",
+    (text) => expect(parseFilter(text)).toContain(`Cannot read the filter at “${text}”.`)
+  )
 })
 
 describe("diffLines", () => {

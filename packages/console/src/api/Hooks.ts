@@ -80,11 +80,21 @@ export interface StreamState<A> {
   readonly error: CallError | undefined
 }
 
-/** Follows a stream and keeps its newest `keep` values. An undefined payload starts no stream. */
+/** Selects values in the browser. The stream is closed after `limit` values have matched. */
+export interface Selection<A> {
+  readonly matches: (item: A) => boolean
+  readonly limit: number
+}
+
+/**
+ * Follows a stream and keeps its newest `keep` values. An undefined payload starts no stream. Another `selection`
+ * object restarts the stream.
+ */
 export function useStream<T extends StreamTag>(
   tag: T,
   payload: Payload<T> | undefined,
-  keep: number
+  keep: number,
+  selection?: Selection<Item<T>>
 ): StreamState<Item<T>> {
   const [followed, setFollowed] = useState<StreamState<Item<T>>>({ items: [], state: "open", error: undefined })
   const waiting = useRef<Array<Item<T>>>([])
@@ -102,7 +112,13 @@ export function useStream<T extends StreamTag>(
       waiting.current = []
       setFollowed((before) => ({ ...before, items: [...fresh, ...before.items].slice(0, keep) }))
     }
-    const take = (items: ReadonlyArray<Item<T>>) => {
+    const full = new AbortController()
+    let room = selection?.limit ?? Number.POSITIVE_INFINITY
+    const take = (arrived: ReadonlyArray<Item<T>>) => {
+      const items = selection === undefined ? arrived : arrived.filter(selection.matches).slice(0, room)
+      if (items.length === 0) return
+      room -= items.length
+      if (room === 0) full.abort()
       waiting.current.push(...items.slice(-keep))
       if (waiting.current.length > keep) waiting.current = waiting.current.slice(-keep)
       renderTimer ??= window.setTimeout(draw, 50)
@@ -110,7 +126,7 @@ export function useStream<T extends StreamTag>(
     const finish = (error: CallError | undefined) => {
       if (!controller.signal.aborted) setFollowed((before) => ({ ...before, state: "ended", error }))
     }
-    follow(tag, payload, take, controller.signal).then(
+    follow(tag, payload, take, AbortSignal.any([controller.signal, full.signal])).then(
       () => finish(undefined),
       (error: unknown) => finish(errorOf(error))
     )
@@ -118,7 +134,7 @@ export function useStream<T extends StreamTag>(
       controller.abort()
       window.clearTimeout(renderTimer)
     }
-  }, [tag, text, keep])
+  }, [tag, text, keep, selection])
   return followed
 }
 

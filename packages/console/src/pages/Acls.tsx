@@ -15,10 +15,11 @@ const SUBJECTS = "/subjects/"
 type Acl = Success<"Acls">[number]
 type AclAsked = Payload<"CreateAcls">["acls"][number]
 
-const resourceOf = ({ resourceType, resourceName }: Acl): readonly [type: string, name: string] =>
-  resourceType === "topic" && resourceName.startsWith(SUBJECTS)
-    ? ["subject", resourceName.slice(SUBJECTS.length)]
-    : [resourceType, resourceName]
+function resourceOf({ resourceType, resourceName, patternType }: Acl): readonly [type: string, name: string] {
+  if (resourceType !== "topic" || !resourceName.startsWith(SUBJECTS)) return [resourceType, resourceName]
+  const isAll = resourceName === SUBJECTS && patternType === "prefixed"
+  return ["subject", isAll ? "(all)" : resourceName.slice(SUBJECTS.length)]
+}
 
 /** Describes an ACL in one line. The list is sorted and searched by this text. */
 const textOf = (acl: Acl): string =>
@@ -105,7 +106,7 @@ const DeleteAcl = ({ acl, onClose }: { readonly acl: Acl; readonly onClose: () =
 const OPERATIONS = {
   topic: ["read", "write", "create", "delete", "alter", "describe", "describe-configs", "alter-configs", "all"],
   group: ["read", "delete", "describe", "describe-configs", "alter-configs", "all"],
-  subject: ["read", "write", "delete", "describe", "describe-configs", "alter-configs", "all"],
+  subject: ["read", "write", "delete", "describe", "alter-configs", "all"],
   "transactional-id": ["write", "describe", "all"],
   cluster: [
     "describe",

@@ -26,6 +26,8 @@ export function TopicsPage() {
   // The counts come from the partitions' leaders, so they are loaded by a separate call.
   const counted = useCall("Topics", { ...asked, records: true }, POLL_MS).value?.topics
   const recordsOf = useMemo(() => new Map(counted?.map(({ id, records }) => [id, records])), [counted])
+  const trouble = useCall("Cluster", undefined, POLL_MS).value?.trouble ?? []
+  const rejecting = (topic: string) => trouble.filter((one) => one.rejectsWrites && one.topic === topic).length
   return (
     <>
       <header class="line">
@@ -66,7 +68,7 @@ export function TopicsPage() {
               <td class="number">{count(one.partitions)}</td>
               <td class="number">{one.replicationFactor}</td>
               <td class="number">{bytes(one.bytesHere)}</td>
-              <State offline={one.offline} behind={one.underReplicated} />
+              <State offline={one.offline} rejecting={rejecting(one.topic)} behind={one.underReplicated} />
             </tr>
           ))}
         </Table>
@@ -77,9 +79,10 @@ export function TopicsPage() {
   )
 }
 
-const State = ({ offline, behind }: { readonly offline: number; readonly behind: number }) => {
-  if (offline > 0) return <td class="bad">{count(offline)} without a leader</td>
-  if (behind > 0) return <td class="warn">{count(behind)} under-replicated</td>
+const State = ({ offline, rejecting, behind }: Readonly<Record<"offline" | "rejecting" | "behind", number>>) => {
+  if (offline > 0) return <td class="bad">{plural(offline, "partition")} without a leader</td>
+  if (rejecting > 0) return <td class="bad">{plural(rejecting, "partition rejects", "partitions reject")} writes</td>
+  if (behind > 0) return <td class="warn">{plural(behind, "partition")} under-replicated</td>
   return <td class="good">in sync</td>
 }
 

@@ -48,14 +48,15 @@ export function Field({
 
 interface SearchProps {
   readonly label: string
+  readonly hint?: string
   readonly value: string
   readonly onValue: (value: string) => void
 }
 
-export const Search = ({ label, value, onValue }: SearchProps) => (
+export const Search = ({ label, hint = label, value, onValue }: SearchProps) => (
   <input
     type="search"
-    placeholder={label}
+    placeholder={hint}
     aria-label={label}
     value={value}
     onInput={(event) => onValue(event.currentTarget.value)}

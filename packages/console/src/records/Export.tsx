@@ -7,6 +7,7 @@ import { Dialog } from "../parts/Dialog.tsx"
 import { ChoiceField } from "../parts/Fields.tsx"
 import { download } from "../parts/LongText.tsx"
 import type { Decoders, RecordItem } from "./Decoders.ts"
+import type { Matches } from "./RecordFilter.ts"
 import { type ExportFormat, FORMATS } from "./RecordLines.ts"
 import { UNLIMITED_BYTES, wholeRecord } from "./WholeRecord.ts"
 
@@ -15,6 +16,7 @@ const BYTES_MAX = 100_000_000
 
 interface Props {
   readonly payload: Payload<"Records">
+  readonly matches: Matches | undefined
   /** In live mode, the listed records, oldest first. They are exported instead of the payload's endless stream. */
   readonly listed: ReadonlyArray<RecordItem> | undefined
   readonly decoders: Decoders
@@ -22,21 +24,22 @@ interface Props {
 }
 
 /** Reads whole records, and returns their lines. `isCut` means that more records match than the limits allow. */
-async function readLines({ payload, listed, decoders }: Props, format: ExportFormat, closed: AbortSignal) {
+async function readLines({ payload, matches, listed, decoders }: Props, format: ExportFormat, closed: AbortSignal) {
   const full = new AbortController()
   const signal = AbortSignal.any([closed, full.signal])
   const encoder = new TextEncoder()
   const lines: Array<Uint8Array<ArrayBuffer>> = []
   let size = 0
   const add = (records: ReadonlyArray<RecordItem>) => {
-    for (const record of records) {
+    for (const record of matches === undefined ? records : records.filter(matches)) {
       if (lines.length === RECORDS_MAX || size >= BYTES_MAX) return full.abort()
       lines.push(encoder.encode(format.lineOf(record, decoders)))
       size += lines.at(-1)!.length
     }
   }
   if (listed === undefined) {
-    await follow("Records", { ...payload, limit: RECORDS_MAX + 1, valueBytesMax: UNLIMITED_BYTES }, add, signal)
+    const limit = matches === undefined ? { limit: RECORDS_MAX + 1 } : {}
+    await follow("Records", { ...payload, ...limit, valueBytesMax: UNLIMITED_BYTES }, add, signal)
   }
   for (const record of listed ?? []) if (!signal.aborted) add([await wholeRecord(record, signal)])
   return { lines, isCut: full.signal.aborted }
@@ -73,7 +76,7 @@ export function Export(props: Props) {
     >
       <p>
         {props.listed === undefined
-          ? "Exports the records that match the search, from the start position on."
+          ? "Exports the records that match the search and the filter, from the start position on."
           : `Exports the ${plural(props.listed.length, "record")} in the list. To export more, choose a start position.`}{" "}
         An export stops at {count(RECORDS_MAX)} records or {bytes(BYTES_MAX)}. Values are never truncated.
       </p>

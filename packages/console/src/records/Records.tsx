@@ -11,8 +11,9 @@ import { Bar, Choice, Search } from "../parts/Fields.tsx"
 import { Empty, Problem } from "../parts/Notes.tsx"
 import { DECODERS, type Decoders, type Part } from "./Decoders.ts"
 import { Export } from "./Export.tsx"
+import { filterOf } from "./RecordFilter.ts"
 import { RecordRow } from "./RecordRow.tsx"
-import { LISTED_BYTES_MAX } from "./WholeRecord.ts"
+import { LISTED_BYTES_MAX, UNLIMITED_BYTES } from "./WholeRecord.ts"
 
 const RECORDS_MAX = 500
 /** Per partition in live mode: the number of earlier records to show, and the number to scan when searching. */
@@ -37,8 +38,8 @@ interface Start {
 }
 
 /** Returns undefined while the time or the offset is missing or invalid. */
-function fromOf({ kind, detail }: Start, search: string): Payload<"Records">["from"] {
-  if (kind === "live") return { last: search === "" ? LIVE_BACKLOG : LIVE_SEARCH_BACKLOG }
+function fromOf({ kind, detail }: Start, isSearching: boolean): Payload<"Records">["from"] {
+  if (kind === "live") return { last: isSearching ? LIVE_SEARCH_BACKLOG : LIVE_BACKLOG }
   if (kind === "beginning") return "earliest"
   // The other pages print offsets with commas.
   const digits = detail.replaceAll(",", "").trim()
@@ -48,27 +49,45 @@ function fromOf({ kind, detail }: Start, search: string): Payload<"Records">["fr
   return Number.isNaN(timeMs) ? undefined : { timeMs: Math.max(0, timeMs) }
 }
 
-function payloadOf(topic: string, start: Start, search: string, partition: string): Payload<"Records"> | undefined {
-  const from = fromOf(start, search)
+/** The browser applies a filter, so it needs all records, with their whole values. */
+function payloadOf(
+  topic: string,
+  start: Start,
+  search: string,
+  partition: string,
+  isFiltered: boolean
+): Payload<"Records"> | undefined {
+  const from = fromOf(start, search !== "" || isFiltered)
   if (from === undefined) return undefined
   return {
     topic,
     from,
-    valueBytesMax: LISTED_BYTES_MAX,
+    valueBytesMax: isFiltered ? UNLIMITED_BYTES : LISTED_BYTES_MAX,
     ...(search === "" ? {} : { search }),
     ...(partition === "" ? {} : { partitions: [Number(partition)] }),
-    ...(start.kind === "live" ? { follow: true } : { limit: RECORDS_MAX })
+    ...(start.kind === "live" ? { follow: true } : isFiltered ? {} : { limit: RECORDS_MAX })
   }
+}
+
+function useRecords(topic: string, start: Start, search: string, partition: string, filter: string) {
+  const { payload, selection, problem } = useMemo(() => {
+    const { matches, problem } = filterOf(filter)
+    const limit = start.kind === "live" ? Number.POSITIVE_INFINITY : RECORDS_MAX
+    const payload =
+      problem === undefined ? payloadOf(topic, start, search, partition, matches !== undefined) : undefined
+    return { payload, selection: matches && { matches, limit }, problem }
+  }, [topic, start, search, partition, filter])
+  return { payload, problem, matches: selection?.matches, ...useStream("Records", payload, RECORDS_MAX, selection) }
 }
 
 export function Records({ topic, partitions }: { readonly topic: string; readonly partitions: number }) {
   const [start, setStart] = useState<Start>({ kind: "live", detail: "" })
   const [search, setSearch] = useState("")
+  const [filter, setFilter] = useState("")
   const [partition, setPartition] = useState("")
   const [decoders, setDecoders] = useState<Decoders>({ key: "automatic", value: "automatic" })
   const [isExporting, setExporting] = useState(false)
-  const payload = useMemo(() => payloadOf(topic, start, search, partition), [topic, start, search, partition])
-  const { items, state, error } = useStream("Records", payload, RECORDS_MAX)
+  const { payload, problem, matches, items, state, error } = useRecords(topic, start, search, partition, filter)
   const isLive = start.kind === "live"
   // Live mode shows the newest record first. The other modes show records in order from the start position.
   const shown = isLive ? items : items.toReversed()
@@ -81,6 +100,7 @@ export function Records({ topic, partitions }: { readonly topic: string; readonl
     <>
       <Bar>
         <Search label="Search keys, values and headers" value={search} onValue={setSearch} />
+        <Search label="Filter" hint="Filter, such as value.total > 100" value={filter} onValue={setFilter} />
         <StartChoice start={start} onStart={setStart} />
         {partitions > 1 && <Choice label="Partition" value={partition} options={choices} onValue={setPartition} />}
       </Bar>
@@ -96,7 +116,12 @@ export function Records({ topic, partitions }: { readonly topic: string; readonl
       </Bar>
       <Problem error={error} />
       {shown.length === 0 ? (
-        <Empty>{payload === undefined ? promptOf(start) : emptyText(search, state === "open", isLive)}</Empty>
+        <Empty>
+          {problem ??
+            (payload === undefined
+              ? promptOf(start)
+              : emptyText(search, matches !== undefined, state === "open", isLive))}
+        </Empty>
       ) : (
         <ol class={shown.every(({ timestampMs }) => isToday(timestampMs)) ? "records" : "records dated"}>
           {shown.map((record) => (
@@ -110,6 +135,7 @@ export function Records({ topic, partitions }: { readonly topic: string; readonl
       {isExporting && payload !== undefined && (
         <Export
           payload={payload}
+          matches={matches}
           listed={isLive ? items.toReversed() : undefined}
           decoders={decoders}
           onClose={() => setExporting(false)}
@@ -122,7 +148,8 @@ export function Records({ topic, partitions }: { readonly topic: string; readonl
 const promptOf = ({ kind }: Start): string =>
   kind === "time" ? "Enter a date and a time, in your time zone." : "Enter an offset: a whole number, 0 or more."
 
-function emptyText(search: string, isOpen: boolean, isLive: boolean): string {
+function emptyText(search: string, isFiltered: boolean, isOpen: boolean, isLive: boolean): string {
+  if (isFiltered) return isOpen ? "No record matches the filter yet." : "No record matches the filter."
   if (search !== "") return isOpen ? `Searching for “${search}”. No matches yet.` : `No record contains “${search}”.`
   if (isLive) return "No records yet. New records appear here as soon as they are committed."
   return isOpen ? "Reading…" : "No records from this position on."
