@@ -89,6 +89,7 @@ export function Records({ topic, partitions }: { readonly topic: string; readonl
   const [isExporting, setExporting] = useState(false)
   const { payload, problem, matches, items, state, error } = useRecords(topic, start, search, partition, filter)
   const isLive = start.kind === "live"
+  const isFollowing = isLive && state === "open" && payload !== undefined
   // Live mode shows the newest record first. The other modes show records in order from the start position.
   const shown = isLive ? items : items.toReversed()
   const choices = [
@@ -100,18 +101,18 @@ export function Records({ topic, partitions }: { readonly topic: string; readonl
     <>
       <Bar>
         <Search label="Search keys, values and headers" value={search} onValue={setSearch} />
-        <Search label="Filter" hint="Filter, such as value.total > 100" value={filter} onValue={setFilter} />
         <StartChoice start={start} onStart={setStart} />
         {partitions > 1 && <Choice label="Partition" value={partition} options={choices} onValue={setPartition} />}
       </Bar>
       <Bar>
+        <Search label="Filter" hint="Filter, such as value.total > 100" value={filter} onValue={setFilter} />
         <DecoderChoice part="key" decoders={decoders} onDecoders={setDecoders} />
         <DecoderChoice part="value" decoders={decoders} onDecoders={setDecoders} />
         <button type="button" disabled={items.length === 0} onClick={() => setExporting(true)}>
           Export
         </button>
         <span class="soft" role="status">
-          {isLive && state === "open" ? <span class="live">live</span> : plural(items.length, "record")}
+          {isFollowing ? <span class="live">live</span> : plural(items.length, "record")}
         </span>
       </Bar>
       <Problem error={error} />

@@ -33,7 +33,8 @@ export function parseFilter(text: string): ReadonlyArray<Condition> | string {
     if (found === null) {
       return (
         `Cannot read the filter at “${rest}”. Write a field, an operator (==, !=, <, <=, >, >=, contains) and a JSON ` +
-        'value, and join conditions with “and”: value.total > 100 and key contains "eu".'
+        'value, and join conditions with “and”: value.total > 100 and key contains "eu". ' +
+        `A field starts with one of: ${ROOTS.join(", ")}.`
       )
     }
     const { root, steps, operator, literal } = found.groups as Record<"root" | "steps" | "operator" | "literal", string>
