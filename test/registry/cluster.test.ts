@@ -56,13 +56,18 @@ it.each(["kill", "pause", "partition"] as const)(
   }
 )
 
-it("serves known schemas on a node that is cut off, but does not claim that others are missing", async () => {
+it("serves known schemas on a node that is cut off, but nothing that could be out of date", async () => {
   const lone = next(cluster.leaderOf("_schemas", 0))
   await at(lone).call("GET /subjects")
   await cluster.partition(lone)
   const id = await at(next(lone)).register("later", avro("later"))
-  const [known, unknown] = await Promise.all([1, id].map((one) => at(lone).call(`GET /schemas/ids/${one}`)))
-  expect([known, unknown]).toEqual([expect.objectContaining({ schema: expect.any(String) }), 50004])
+  const [known, ...others] = await Promise.all([
+    at(lone).call("GET /schemas/ids/1"),
+    at(lone).call(`GET /schemas/ids/${id}`),
+    at(lone).call("POST /compatibility/subjects/later/versions/latest", { schema: '"int"' }),
+    at(lone).register("first", avro("f1?"))
+  ])
+  expect([known.schema, others]).toEqual([expect.any(String), [50004, 50004, 50004]])
   await cluster.heal()
 })
 

@@ -83,6 +83,11 @@ describe("with users and ACLs", () => {
     expect(text).not.toContain('salary\\"')
   })
 
+  it("does not show a schema to a user who may only write its subject", async () => {
+    await acl("bob", "write", "--subject", "salaries-value")
+    expect(await as("bob").call("POST /subjects/salaries-value/versions", { metadata: {} })).toBe(FORBIDDEN)
+  })
+
   it("needs a cluster permission for the import mode", async () => {
     await acl("bob", "all", "--subject", "own")
     expect(await as("bob").call("PUT /mode/own", { mode: "READONLY" })).toEqual({ mode: "READONLY" })

@@ -3,10 +3,12 @@
 import { mkdtempSync, rmSync } from "node:fs"
 import { tmpdir } from "node:os"
 import { join } from "node:path"
+import { MetadataApi } from "@chronik-effect/core/protocol/messages/03_Metadata.ts"
 import { expect, it, onTestFinished } from "vitest"
 import { startEmbedded } from "../../packages/cli/src/embedded.ts"
 import { startBroker } from "../../packages/cli/src/testing.ts"
 import { commandLine } from "../../packages/cli/test/commands/CommandLine.ts"
+import { Peer } from "../badinput/Peer.ts"
 import { avro, restAt } from "./Rest.ts"
 
 const threadNames: Array<string | null> = []
@@ -63,7 +65,30 @@ it("keeps its URL across a crash and a reset of a test broker, and a fork gets i
   expect(await rest.register("b", avro("y"))).toBe(2)
   expect(await restAt(fork.schemaRegistryUrl).call("GET /subjects")).toEqual(["a"])
   await broker.reset()
-  expect(await rest.call("GET /subjects")).toEqual([])
+  expect([await rest.call("GET /subjects"), await rest.register("c", avro("z"))]).toEqual([[], 3])
+})
+
+it("gives its settings to an automatically created topic, and protects it from deletion", async () => {
+  await using broker = await startBroker({ schemaRegistry: true, partitions: 3 })
+  using peer = await Peer.connect(broker.port)
+  await peer.call(MetadataApi, 9, { topics: [{ name: "_schemas" }], allowAutoTopicCreation: true })
+  expect(await restAt(broker.schemaRegistryUrl).register("a", '"int"')).toBe(1)
+  const { adminClient } = broker
+  await expect(adminClient.deleteTopic({ topic: "_schemas" })).rejects.toThrow("first set its cleanup.policy")
+  await adminClient.alterConfigs({ kind: "topic", name: "_schemas", set: { "cleanup.policy": "delete" } })
+  await adminClient.deleteTopic({ topic: "_schemas" })
+  expect(await restAt(broker.schemaRegistryUrl).register("b", '"long"')).toBe(2)
+})
+
+it("responds after the broker has closed its idle connections", async () => {
+  await using broker = await startEmbedded({ schemaRegistry: true, config: { "connections.max.idle.ms": 100 } })
+  const rest = restAt(broker.schemaRegistryUrl)
+  await rest.register("a", '"int"')
+  for (let round = 0; round < 2; round++) {
+    using idle = await Peer.connect(broker.port)
+    await expect(idle.frame()).rejects.toThrow()
+  }
+  expect(await rest.call("GET /config/a")).toBe(40408)
 })
 
 it("gives concurrent registrations distinct ids", async () => {

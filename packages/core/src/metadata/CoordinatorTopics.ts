@@ -1,15 +1,30 @@
 /**
- * Default settings for the coordinators' internal topics. They apply however the topic is created: by the first
+ * Default settings for the topics of the coordinators and the schema registry. They apply however the topic is created: by the first
  * FindCoordinator request, by a Metadata request, or by an operator who leaves some settings unspecified.
  *
  * These topics are compacted. With the usual time-based retention, committed offsets would be deleted after a week.
  */
+
 import type { BrokerConfig } from "../config/BrokerConfig.ts"
+import { MAX_MESSAGE_BYTES_LIMIT } from "../config/TopicConfig.ts"
 import type { TopicRequest } from "./Decide.ts"
+import { SCHEMAS_TOPIC } from "./RegistryNodes.ts"
 
 type Settings = Pick<TopicRequest, "numPartitions" | "replicationFactor" | "configs">
 
-const SETTINGS: ReadonlyMap<string, (broker: BrokerConfig) => Settings> = new Map([
+const schemasSettings = (broker: BrokerConfig): Settings => ({
+  numPartitions: 1,
+  replicationFactor: broker.integer("offsets.topic.replication.factor"),
+  configs: [
+    { name: "cleanup.policy", value: "compact" },
+    { name: "max.message.bytes", value: String(MAX_MESSAGE_BYTES_LIMIT) },
+    { name: "segment.bytes", value: String(4 * MAX_MESSAGE_BYTES_LIMIT) },
+    { name: "unclean.leader.election.enable", value: "false" }
+  ]
+})
+
+const SETTINGS = new Map<string, (broker: BrokerConfig) => Settings | undefined>([
+  [SCHEMAS_TOPIC, (broker) => (broker.boolean("schema.registry.enable") ? schemasSettings(broker) : undefined)],
   [
     "__consumer_offsets",
     (broker) => ({

@@ -16,8 +16,9 @@ import { withCoordinatorSettings } from "./CoordinatorTopics.ts"
 import { isLeaving } from "./DesiredMembership.ts"
 import type { BrokerImage, MetadataImage, TopicImage } from "./MetadataImage.ts"
 import { place } from "./Placement.ts"
-import { validationProblem } from "./RegistryNodes.ts"
+import { SCHEMAS_TOPIC, validationProblem } from "./RegistryNodes.ts"
 import { storesRecords } from "./UnhealthyNodes.ts"
+import { REPLICAS_CONFIG } from "./WantedReplicas.ts"
 
 export interface Rejection {
   readonly errorCode: number
@@ -109,7 +110,11 @@ export const decideCreateTopic = (requested: TopicRequest, context: DecisionCont
     configs: [
       ...(request.allowFewerReplicas === true
         ? withReachableMinInSync(configs.success, newPartitions)
-        : configs.success)
+        : configs.success),
+      // The controller adds the missing replicas when nodes join. For Kafka's own topics, it reads the broker configs.
+      ...(request.name === SCHEMAS_TOPIC && newPartitions[0]!.replicas.length < request.replicationFactor
+        ? [[REPLICAS_CONFIG, String(request.replicationFactor)] as const]
+        : [])
     ]
   }))
 }

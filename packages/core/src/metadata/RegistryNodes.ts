@@ -6,6 +6,8 @@ import { booleanOf } from "../config/ConfigDefinition.ts"
 import { VALIDATION_CONFIGS } from "../config/TopicConfig.ts"
 import type { BrokerImage, EndpointImage, MetadataImage } from "./MetadataImage.ts"
 
+export const SCHEMAS_TOPIC = "_schemas"
+
 export const REGISTRY_ENDPOINT: EndpointImage = {
   listener: "chronik-schema-registry",
   host: "",

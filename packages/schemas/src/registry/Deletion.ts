@@ -10,14 +10,16 @@ import { checkWritable } from "./Settings.ts"
 import { contextOf } from "./Subject.ts"
 import { type Outcome, outcome } from "./Task.ts"
 
-const checkUnreferenced = (state: RegistryState, versions: ReadonlyArray<Version>): void => {
+/** A soft-deleted schema is still read by id, so its references may be hidden, but not removed. */
+const checkUnreferenced = (state: RegistryState, versions: ReadonlyArray<Version>, permanent: boolean): void => {
   const deleting = new Set(versions)
   for (const version of versions) {
-    const referrer = state.referrersOf(version).find((one) => !one.deleted && !deleting.has(one))
+    const referrer = state.referrersOf(version).find((one) => (permanent || !one.deleted) && !deleting.has(one))
     if (referrer === undefined) continue
     fail(
       Code.REFERENCED,
-      `The schema with id ${referrer.id} references version ${version.version} of "${version.subject}". Delete that schema first.`
+      `The schema with id ${referrer.id} references version ${version.version} of "${version.subject}". ` +
+        `Delete that schema first${permanent ? ", permanently" : ""}.`
     )
   }
 }
@@ -50,11 +52,11 @@ export const deleteSubject = (state: RegistryState, subject: string, permanent: 
     fail(Code.SUBJECT_SOFT_DELETED, `Subject "${subject}" is already soft-deleted. Add ?permanent=true to remove it.`)
   }
   const versions = permanent ? all : live
-  checkUnreferenced(state, versions)
+  checkUnreferenced(state, versions, permanent)
   const numbers = versions.map(({ version }) => version)
   const records: ReadonlyArray<RegistryRecord> = permanent
     ? [...tombstones(state, subject, all), { type: "DELETE_SUBJECT", subject }]
-    : [{ type: "DELETE_SUBJECT", subject, value: numbers.at(-1)! }]
+    : [{ type: "DELETE_SUBJECT", subject, value: all.at(-1)!.version }]
   return outcome(numbers, [...records, ...settingTombstones(state, subject)])
 }
 
@@ -67,7 +69,7 @@ export const deleteVersion = (state: RegistryState, subject: string, which: stri
     fail(Code.VERSION_NOT_SOFT_DELETED, `${name} must be soft-deleted first. Delete it without ?permanent.`)
   if (!permanent && deleted)
     fail(Code.VERSION_SOFT_DELETED, `${name} is already soft-deleted. Add ?permanent=true to remove it.`)
-  checkUnreferenced(state, [found])
+  checkUnreferenced(state, [found], permanent)
   if (permanent) return outcome(version, tombstones(state, subject, [found]))
   const value = { ...found, guid: found.guid === found.hash ? undefined : found.guid, deleted: true }
   const isLast = state.versions(subject).length === 1

@@ -31,15 +31,17 @@ export const findVersion = (state: RegistryState, subject: string, which: string
 }
 
 /**
- * Returns the versions that have a schema, including the soft-deleted ones. `subject` selects the context of an id. If
- * the default context lacks the id, a subject of that name in another context may have it.
+ * Returns the versions that have a schema, including the soft-deleted ones. `subject` selects the context of an id. A
+ * subject without a context that lacks the id also matches its namesake in another context.
  */
 export const versionsWith = (state: RegistryState, schema: SchemaHandle, subject = ""): ReadonlyArray<Version> => {
   if (typeof schema === "string") return state.withGuid(schema.toLowerCase())
-  const context = contextOf(subject)
   const all = state.withId(schema)
-  const own = all.filter((version) => contextOf(version.subject) === context)
-  return own.length > 0 || context !== DEFAULT_CONTEXT ? own : all.filter((one) => localName(one.subject) === subject)
+  const context = contextOf(subject)
+  if (state.highestIds.size === 1 && state.highestIds.has(context)) return all
+  const isElsewhere = context === DEFAULT_CONTEXT && !all.some((one) => one.subject === subject)
+  const namesakes = isElsewhere ? all.filter((one) => localName(one.subject) === subject) : []
+  return namesakes.length > 0 ? namesakes : all.filter((version) => contextOf(version.subject) === context)
 }
 
 /** Returns the subjects that start with a prefix. The prefix `:*:` matches all contexts. */

@@ -8,8 +8,6 @@
 import { SCHEMA_TYPES, type SchemaType } from "../model/SchemaFormat.ts"
 import { contextOf, qualify } from "./Subject.ts"
 
-export const SCHEMAS_TOPIC = "_schemas"
-
 export type JsonObject = Readonly<Record<string, unknown>>
 
 export interface Reference {
@@ -66,23 +64,42 @@ export const contentFields = ({ schemaType, references, metadata, ruleSet, schem
   schema
 })
 
-export const encodeRecord = (record: RegistryRecord): { readonly key: string; readonly value: string | null } => {
-  const encoded = (key: JsonObject, value: JsonObject | undefined) => ({
-    key: JSON.stringify(key),
-    value: value === undefined ? null : JSON.stringify(value)
-  })
+export const keyOf = (record: RegistryRecord): string => {
   if (record.type === "HIGHEST_ID") {
-    return encoded({ keytype: "NOOP", subject: qualify(HIGHEST_ID, record.context), magic: 0 }, { id: record.value })
+    return JSON.stringify({ keytype: "NOOP", subject: qualify(HIGHEST_ID, record.context), magic: 0 })
   }
   const { type: keytype, subject } = record
-  if (record.type === "SCHEMA") {
-    const { version, value } = record
-    const fields = value && { id: value.id, guid: value.guid, ...contentFields(value), deleted: value.deleted }
-    return encoded({ keytype, subject, version, magic: 1 }, fields && { subject, version, ...fields })
-  }
-  const fields = typeof record.value === "number" ? { version: record.value } : record.value
-  return encoded({ keytype, subject, magic: 0 }, fields && { subject: subject ?? undefined, ...fields })
+  return JSON.stringify(
+    record.type === "SCHEMA" ? { keytype, subject, version: record.version, magic: 1 } : { keytype, subject, magic: 0 }
+  )
 }
+
+const fieldsOf = (record: RegistryRecord): JsonObject | undefined => {
+  if (record.type === "HIGHEST_ID") return { id: record.value }
+  if (record.value === undefined) return undefined
+  const subject = record.subject ?? undefined
+  if (record.type !== "SCHEMA") {
+    return { subject, ...(typeof record.value === "number" ? { version: record.value } : record.value) }
+  }
+  const { version, id, guid, deleted } = record.value
+  return { subject, version, id, guid, ...contentFields(record.value), deleted }
+}
+
+export interface EncodedRecord {
+  readonly key: string
+  readonly value: string | null
+}
+
+/** `aliases` has the other spellings of each key. A tombstone is repeated for them, or compaction would keep them. */
+export const encodeRecords = (
+  records: ReadonlyArray<RegistryRecord>,
+  aliases: ReadonlyMap<string, ReadonlySet<string>>
+): ReadonlyArray<EncodedRecord> =>
+  records.flatMap((record): ReadonlyArray<EncodedRecord> => {
+    const [key, fields] = [keyOf(record), fieldsOf(record)]
+    if (fields !== undefined) return [{ key, value: JSON.stringify(fields) }]
+    return [...(aliases.get(key) ?? []), key].map((one) => ({ key: one, value: null }))
+  })
 
 /** Returns undefined for a record that has no meaning here. Throws if the record is malformed. */
 export const decodeRecord = (keyText: string, valueText: string | null): RegistryRecord | undefined => {

@@ -2,10 +2,10 @@
 import type { SchemaSource } from "../model/SchemaFormat.ts"
 import { incompatibilities } from "./Compatibility.ts"
 import { findVersion, versionFields, versionsOf } from "./Queries.ts"
-import type { Content, Reference } from "./Records.ts"
+import type { Content, JsonObject, Reference } from "./Records.ts"
 import { Code, fail } from "./RegistryError.ts"
 import { bytesOf, type RegistryState, type Version } from "./RegistryState.ts"
-import { checkSize, type SchemaRequest } from "./SchemaRequest.ts"
+import { canonicalText, checkSize, type SchemaRequest } from "./SchemaRequest.ts"
 import { checkWritable, levelOf, modeOf } from "./Settings.ts"
 import { referenced, sourceOf, textOf } from "./Sources.ts"
 import { checkSubject, contextOf, localName } from "./Subject.ts"
@@ -34,6 +34,9 @@ const referencesKey = (references: ReadonlyArray<Reference>): string =>
     .sort()
     .join()
 
+const nonEmpty = (value: JsonObject | undefined): JsonObject | undefined =>
+  Object.keys(value ?? {}).length === 0 ? undefined : value
+
 function* candidateOf(state: RegistryState, { subject, request, ...proposal }: Proposal): Task<Candidate> {
   const normalize = proposal.normalize || state.setting("configs", subject, "normalize") === true
   const latest = state.versions(subject).at(-1)
@@ -46,8 +49,8 @@ function* candidateOf(state: RegistryState, { subject, request, ...proposal }: P
     schemaType: given.schemaType,
     schema: given.schema,
     references,
-    metadata: request.metadata ?? inherited?.metadata,
-    ruleSet: request.ruleSet ?? inherited?.ruleSet
+    metadata: nonEmpty(request.metadata ?? inherited?.metadata),
+    ruleSet: nonEmpty(request.ruleSet ?? inherited?.ruleSet)
   }
   const source = sourceOf(state, subject, content)
   const schema = yield* textOf({ kind: "print", type: content.schemaType, source, normalize })
@@ -75,7 +78,7 @@ function* matching(
         version.schemaType === content.schemaType &&
         referencesKey(version.references) === references &&
         (["metadata", "ruleSet"] as const).every(
-          (name) => request[name] === undefined || JSON.stringify(request[name]) === JSON.stringify(version[name])
+          (name) => request[name] === undefined || JSON.stringify(request[name]) === canonicalText(version[name] ?? {})
         )
     )
   const same = similar.find(({ schema }) => schema === content.schema)
@@ -147,7 +150,8 @@ export function* register(state: RegistryState, proposal: Proposal): Task<Outcom
 const nextVersion = (state: RegistryState, subject: string): number =>
   (state.versions(subject, true).at(-1)?.version ?? 0) + 1
 
-const isSame = (a: Content, b: Content): boolean => a.schemaType === b.schemaType && a.schema === b.schema
+const isSame = (a: Content, b: Content): boolean =>
+  a.schemaType === b.schemaType && a.schema === b.schema && referencesKey(a.references) === referencesKey(b.references)
 
 function* assigned(state: RegistryState, candidate: Candidate): Task<Pick<Version, "id" | "version">> {
   const { subject, request, content } = candidate

@@ -3,7 +3,7 @@
  *
  * Replaying parses no schema, so that a large registry loads quickly.
  */
-import type { Content, JsonObject, RegistryRecord, Scope, StoredVersion } from "./Records.ts"
+import { type Content, type JsonObject, keyOf, type RegistryRecord, type Scope, type StoredVersion } from "./Records.ts"
 import { contextOf, DEFAULT_CONTEXT, qualify } from "./Subject.ts"
 
 export interface Version extends StoredVersion {
@@ -51,6 +51,8 @@ export class RegistryState {
   readonly modes = new Map<Scope, JsonObject>()
   /** The highest id that each context has ever had. */
   readonly highestIds: Map<string, number>
+  /** The ways in which other registries have spelled a key, by this registry's spelling. */
+  readonly keyAliases = new Map<string, Set<string>>()
   /** The estimated size of all versions. */
   bytes = 0
   readonly #md5: Md5
@@ -61,9 +63,9 @@ export class RegistryState {
   readonly #referrers = new Index<string>()
   #sortedSubjects: ReadonlyArray<string> | undefined
 
-  constructor(md5: Md5, highestIds: Iterable<readonly [string, number]> = []) {
+  constructor(md5: Md5, highestIds = new Map<string, number>()) {
     this.#md5 = md5
-    this.highestIds = new Map(highestIds)
+    this.highestIds = highestIds
   }
 
   hashOf({ schema, references, metadata, ruleSet }: Content): string {
@@ -114,7 +116,9 @@ export class RegistryState {
     return scopes.map((one) => this[kind].get(one)?.[name]).find((value) => value !== undefined)
   }
 
-  replay(record: RegistryRecord): void {
+  replay(record: RegistryRecord, storedKey: string): void {
+    const key = keyOf(record)
+    if (key !== storedKey) this.keyAliases.set(key, (this.keyAliases.get(key) ?? new Set()).add(storedKey))
     switch (record.type) {
       case "SCHEMA":
         return this.#put(record.subject, record.version, record.value)

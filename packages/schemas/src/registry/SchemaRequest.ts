@@ -72,17 +72,24 @@ const propertiesOf = (body: JsonObject, name: string): JsonObject | undefined =>
   if (value === undefined) return undefined
   if (!isObject(value)) return invalid(`"${name}" must be an object.`)
   const tooLarge = `"${name}" may have at most ${PROPERTIES_CHARACTERS_MAX} characters and ${PROPERTIES_NESTING_MAX} levels.`
-  let count = 0
-  // Clients differ in the order of keys and in sending nulls. Neither may change a schema's id.
-  const canonical = (part: unknown, depth: number): unknown => {
-    if (depth > PROPERTIES_NESTING_MAX || ++count > PROPERTIES_CHARACTERS_MAX) fail(Code.SCHEMA_TOO_LARGE, tooLarge)
-    if (Array.isArray(part)) return part.map((element) => canonical(element, depth + 1))
-    if (!isObject(part)) return part
-    const keys = Object.keys(part).filter((key) => part[key] !== null)
-    return Object.fromEntries(keys.sort().map((key) => [key, canonical(part[key], depth + 1)]))
+  const isShallow = (part: unknown, depth: number): boolean =>
+    typeof part !== "object" ||
+    part === null ||
+    (depth > 0 && Object.values(part).every((one) => isShallow(one, depth - 1)))
+  if (!isShallow(value, PROPERTIES_NESTING_MAX) || JSON.stringify(value).length > PROPERTIES_CHARACTERS_MAX) {
+    fail(Code.SCHEMA_TOO_LARGE, tooLarge)
   }
-  const properties = canonical(value, 1) as JsonObject
-  return JSON.stringify(properties).length > PROPERTIES_CHARACTERS_MAX
-    ? fail(Code.SCHEMA_TOO_LARGE, tooLarge)
-    : properties
+  return JSON.parse(canonicalText(value))
 }
+
+/** Clients and registries differ in the order of keys and in writing nulls. Neither may change a schema's id. */
+export const canonicalText = (properties: JsonObject): string =>
+  JSON.stringify(properties, (_, part: unknown) =>
+    isObject(part)
+      ? Object.fromEntries(
+          Object.entries(part)
+            .filter(([, value]) => value !== null)
+            .sort(([a], [b]) => (a < b ? -1 : 1))
+        )
+      : part
+  )

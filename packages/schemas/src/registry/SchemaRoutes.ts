@@ -12,29 +12,35 @@ import { outcome } from "./Task.ts"
 const LISTED_DEFAULT = 1_000
 export const LISTED_BYTES_MAX = 16 * 1024 * 1024
 
-/** Returns the versions with the call's id or GUID that the client may read. The named subject's come first. */
-const readable = (state: RegistryState, call: Call, by: "id" | "guid"): ReadonlyArray<Version> => {
+/** Returns the versions with the call's id or GUID, and one of them that the client may read. */
+const found = (
+  state: RegistryState,
+  call: Call,
+  by: "id" | "guid"
+): { all: ReadonlyArray<Version>; first: Version } => {
   const text = call.segments[0]!
   const subject = qualify(call.text("subject") ?? "", call.context)
   const all = versionsWith(state, by === "id" && /^-?\d+$/.test(text) ? Number(text) : text, subject)
   if (all.length === 0) fail(Code.SCHEMA_NOT_FOUND, `Schema ${text} not found.`)
-  const allowed = all.filter((one) => call.permissions.allows("read", one.subject))
-  if (allowed.length === 0) {
-    // The error names a subject only if the client has named it, or may list it.
-    const known = all.find((one) => one.subject === subject || call.permissions.allows("describe", one.subject))
-    if (known !== undefined) call.permissions.demand("read", known.subject)
-    fail(Code.FORBIDDEN, `Reading schema ${text} requires the permission to read one of its subjects.`)
-  }
-  const own = allowed.find((one) => one.subject === subject)
-  return own === undefined ? allowed : [own, ...allowed.filter((one) => one !== own)]
+  const mayRead = (one: Version) => call.permissions.allows("read", one.subject)
+  // Thousands of subjects can share a schema, so the named one is tried first.
+  const first = all.find((one) => one.subject === subject && mayRead(one)) ?? all.find(mayRead)
+  if (first !== undefined) return { all, first }
+  // The error names a subject only if the client has named it, or may list it.
+  const known = all.find((one) => one.subject === subject || call.permissions.allows("describe", one.subject))
+  if (known !== undefined) call.permissions.demand("read", known.subject)
+  return fail(Code.FORBIDDEN, `Reading schema ${text} requires the permission to read one of its subjects.`)
 }
+
+const readable = (state: RegistryState, call: Call, by: "id" | "guid"): ReadonlyArray<Version> =>
+  found(state, call, by).all.filter((one) => call.permissions.allows("read", one.subject))
 
 const schemaBy =
   (by: "id" | "guid", bodyOf: (version: Version) => string) =>
   (call: Call): Plan => ({
     kind: "immutable",
     *run(state) {
-      return { body: bodyOf(yield* formatted(state, readable(state, call, by)[0]!, call.text("format"))), records: [] }
+      return { body: bodyOf(yield* formatted(state, found(state, call, by).first, call.text("format"))), records: [] }
     }
   })
 

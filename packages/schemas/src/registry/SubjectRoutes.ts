@@ -15,6 +15,8 @@ import { outcome } from "./Task.ts"
 const proposalOf = (call: Call, action: Action): Proposal => {
   const subject = call.subject(action)
   const request = readSchemaRequest(call.body())
+  // The response would reveal the schema that the request inherits.
+  if (request.schema === undefined) call.permissions.demand("read", subject)
   for (const reference of request.references)
     call.permissions.demand("read", qualify(reference.subject, contextOf(subject)))
   return { subject, request, normalize: call.flag("normalize") }

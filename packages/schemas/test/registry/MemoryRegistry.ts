@@ -2,7 +2,7 @@
 import { createHash } from "node:crypto"
 import { SCHEMA_TYPES } from "../../src/model/SchemaFormat.ts"
 import { UNRESTRICTED } from "../../src/registry/Call.ts"
-import { decodeRecord, encodeRecord } from "../../src/registry/Records.ts"
+import { decodeRecord, type EncodedRecord, encodeRecords } from "../../src/registry/Records.ts"
 import { RegistryError } from "../../src/registry/RegistryError.ts"
 import { type Md5, RegistryState } from "../../src/registry/RegistryState.ts"
 import { planOf } from "../../src/registry/Router.ts"
@@ -11,16 +11,14 @@ import { loadFormat } from "../../src/rules/Formats.ts"
 const md5: Md5 = (parts) => parts.reduce((hash, part) => hash.update(part), createHash("md5")).digest("hex")
 const formats = new Map(await Promise.all(SCHEMA_TYPES.map(async (type) => [type, await loadFormat(type)] as const)))
 
-type Stored = ReturnType<typeof encodeRecord>
-
 export class MemoryRegistry {
-  readonly log: Array<Stored> = []
+  readonly log: Array<EncodedRecord> = []
   readonly state = new RegistryState(md5)
 
-  append(stored: Stored): void {
+  append(stored: EncodedRecord): void {
     this.log.push(stored)
     const record = decodeRecord(stored.key, stored.value)
-    if (record !== undefined) this.state.replay(record)
+    if (record !== undefined) this.state.replay(record, stored.key)
   }
 
   /** Returns the parsed body of the response, or its error code. */
@@ -35,7 +33,7 @@ export class MemoryRegistry {
       const task = planOf({ method, url, body: JSON.stringify(body) }, UNRESTRICTED).run(this.state)
       let step = task.next()
       while (step.done !== true) step = task.next(formats.get(step.value.type)!(step.value))
-      for (const record of step.value.records) this.append(encodeRecord(record))
+      for (const record of encodeRecords(step.value.records, this.state.keyAliases)) this.append(record)
       return step.value.body
     } catch (error) {
       if (error instanceof RegistryError) return error.response.body

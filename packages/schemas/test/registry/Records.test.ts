@@ -30,6 +30,15 @@ it("finds a mirrored schema that its registry has printed differently", () => {
   expect(registry.register("a", 'syntax="proto3"; message A { int32 a = 1; }', { schemaType: "PROTOBUF" })).toBe(40)
   expect(registry.call(`GET /schemas/guids/${guid}`).schema).toBe(schema)
   expect(registry.register("b", '"int"')).toBe(41)
+  for (const query of ["", "?permanent=true"]) registry.call(`DELETE /subjects/a${query}`)
+  expect(registry.compacted().call("GET /subjects?deleted=true")).toEqual(["b"])
+})
+
+it("finds a mirrored schema whose metadata has another order of keys", () => {
+  const registry = new MemoryRegistry()
+  const stored = { id: 7, schema: '"int"', metadata: { tags: {}, sensitive: null, properties: { b: "1", a: "2" } } }
+  registry.append({ key: '{"keytype":"SCHEMA","subject":"a","version":1,"magic":1}', value: JSON.stringify(stored) })
+  expect(registry.register("a", '"int"', { metadata: { properties: { a: "2", b: "1" }, tags: {} } })).toBe(7)
 })
 
 it("has the same state after compaction, and never gives an id to a second schema", () => {

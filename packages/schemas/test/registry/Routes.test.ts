@@ -67,6 +67,17 @@ describe("registering", () => {
     expect(call("GET /schemas/ids/1?subject=:.test:").schema).toBe('"long"')
     expect(call("GET /contexts/.test/schemas/ids/1").schema).toBe('"long"')
     expect(call("GET /contexts")).toEqual([".", ".test"])
+    register(":.other:b", '"string"')
+    expect(["a", "b"].map((name) => call(`GET /schemas/ids/1?subject=${name}`).schema)).toEqual(['"int"', '"string"'])
+  })
+
+  it("tells references apart whose parts have the same concatenation, and ignores empty metadata", () => {
+    register("bc", avro("x"))
+    register("c", avro("y"))
+    const using = (name: string, subject: string) =>
+      register(name, '["Order"]', { references: [{ name, subject, version: 1 }] })
+    expect([using("a", "bc"), using("ab", "c")]).toEqual([3, 4])
+    expect(register("c", avro("y"), { metadata: { tags: null }, ruleSet: {} })).toBe(2)
   })
 
   it("lists subjects and schemas in pages", () => {
@@ -153,7 +164,18 @@ describe("deleting", () => {
     expect(call("GET /subjects/order/versions/1/referencedby")).toEqual([2])
     expect([call("DELETE /subjects/order"), call("DELETE /subjects/order/versions/1")]).toEqual([42206, 42206])
     call("DELETE /subjects/list")
-    expect(call("DELETE /subjects/order")).toEqual([1])
+    expect([call("DELETE /subjects/order"), call("DELETE /subjects/order?permanent=true")]).toEqual([[1], 42206])
+    call("DELETE /subjects/list?permanent=true")
+    expect(call("DELETE /subjects/order?permanent=true")).toEqual([1])
+  })
+
+  it("keeps versions deleted after compaction, if an import added a lower one", () => {
+    call("PUT /mode", { mode: "IMPORT" })
+    for (const version of [5, 2]) {
+      register("a", avro(`v${version}`), { id: version, version })
+      call("DELETE /subjects/a")
+    }
+    expect(registry.compacted().call("GET /subjects")).toEqual([])
   })
 })
 

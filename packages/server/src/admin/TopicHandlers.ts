@@ -2,9 +2,11 @@
  * Admin handlers for topics. They read from this node's copy of the cluster metadata, and make changes through the
  * Kafka protocol.
  */
+
 import { NotFound } from "@chronik-effect/core/admin/AdminErrors.ts"
 import type { Input } from "@chronik-effect/core/admin/AdminRpcs.ts"
 import type { PartitionImage, TopicImage } from "@chronik-effect/core/metadata/MetadataImage.ts"
+import { SCHEMAS_TOPIC } from "@chronik-effect/core/metadata/RegistryNodes.ts"
 import { Effect } from "effect"
 import * as Admin from "../client/kafka/Admin.ts"
 import type { KafkaClient } from "../client/kafka/KafkaClient.ts"
@@ -17,7 +19,7 @@ import { recordCounts } from "./TopicUsage.ts"
 const CONCURRENCY = 16
 
 /** Kafka does not mark the schema registry's topic as internal, but it holds no user records either. */
-const isUserTopic = ({ name, internal }: TopicImage): boolean => !internal && name !== "_schemas"
+const isUserTopic = ({ name, internal }: TopicImage): boolean => !internal && name !== SCHEMAS_TOPIC
 
 const nameOf = ({ name }: TopicImage): string => name
 

@@ -7,8 +7,11 @@
  * Edge cases: an entry with both a name and an id, or with neither, gets INVALID_REQUEST. So does a topic that is
  * listed twice, even once by name and once by id. A duplicate gets a single result, whether the topic exists or not.
  */
+
 import { ZERO_UUID } from "@chronik-effect/core/base/Uuid.ts"
+import { topicSettings } from "@chronik-effect/core/config/TopicSettings.ts"
 import type { MetadataImage, TopicImage } from "@chronik-effect/core/metadata/MetadataImage.ts"
+import { runsRegistry, SCHEMAS_TOPIC } from "@chronik-effect/core/metadata/RegistryNodes.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import {
   DeleteTopicsApi,
@@ -39,11 +42,22 @@ type Resolved =
  */
 const DELETIONS_AT_ONCE = 1_000
 
+const HOLDS_SCHEMAS =
+  "The schema registry stores its schemas in this topic. Without them, records cannot be decoded, and ids are given " +
+  "again. To delete the topic anyway, first set its cleanup.policy to delete."
+
 export const make = Effect.gen(function* () {
   const store = yield* MetadataStore
   const quotas = yield* ClientQuotas
 
+  const holdsSchemas = (topic: TopicImage): boolean =>
+    topic.name === SCHEMAS_TOPIC &&
+    topic.partitions.length === 1 &&
+    !topicSettings(topic, store.brokerConfig()).deletes &&
+    [...store.image().brokers.values()].some(runsRegistry)
+
   const remove = (topic: TopicImage, timeoutMs: number, quota: MutationQuota): Effect.Effect<TopicResponse> => {
+    if (holdsSchemas(topic)) return Effect.succeed(respond(topic, ErrorCode.POLICY_VIOLATION, HOLDS_SCHEMAS))
     if (!quota.take(topic.partitions.length)) return Effect.succeed(quotaExceeded(topic))
     return store.propose({ _tag: "DeleteTopic", topicId: topic.topicId }, timeoutMs).pipe(
       Effect.map((result) =>

@@ -2,12 +2,12 @@
  * The schema registry of one run of a node. It serves reads from the node's own state (`SchemaLog`), and takes writes to
  * the writer on the node that leads `_schemas`.
  *
- * A read first waits until the state is current, so a client sees on every node what it has registered on one. If the
- * topic is unavailable, a read still returns what this node knows, but never claims that something does not exist.
+ * A read first waits until the state is current, so a client sees on every node what it has registered on one. A
+ * lookup by id does not wait if it finds its schema, so consumers keep working while the topic is unavailable.
  */
+import { SCHEMAS_TOPIC } from "@chronik-effect/core/metadata/RegistryNodes.ts"
 import type { Requester } from "@chronik-effect/core/security/Authorizer.ts"
 import { UNRESTRICTED } from "@chronik-effect/schemas/registry/Call.ts"
-import { SCHEMAS_TOPIC } from "@chronik-effect/schemas/registry/Records.ts"
 import { Code, RegistryError } from "@chronik-effect/schemas/registry/RegistryError.ts"
 import type { Plan, Step } from "@chronik-effect/schemas/registry/Route.ts"
 import { planOf } from "@chronik-effect/schemas/registry/Router.ts"
@@ -30,8 +30,8 @@ export interface Registry extends Omit<RegistryPort, "url"> {
   readonly authenticator: Authenticator | undefined
 }
 
-/** How long a read waits for a current state, before it uses the state that the node has. */
-export const CATCH_UP_MS = 2_000
+/** How long a read waits for a current state, unless the node is still loading the topic. */
+const CATCH_UP_MS = 5_000
 const REQUEST_MS_MAX = 25_000
 
 export const NOT_RUNNING = new RegistryError(
@@ -53,8 +53,7 @@ const makeRead = (log: SchemaLog, runTask: RunTask) => {
       Code.NO_LEADER,
       `This node cannot read the topic ${SCHEMAS_TOPIC} (${log.lastError}). Check "chronik-effect cluster status", and try again.`
     )
-    if (!log.replayed.isLoaded) return yield* Effect.fail(unavailable)
-    return yield* Effect.mapError(now(run), (error) => (error.response.status === 404 ? unavailable : error))
+    return yield* Effect.fail(unavailable)
   })
   return { now, current }
 }
@@ -79,9 +78,9 @@ const makeForwarding = Effect.fnUntraced(function* (
   }
 })
 
-export const makeRegistry = Effect.gen(function* () {
+export const makeRegistry = Effect.fnUntraced(function* (highestIds: Map<string, number>) {
   const access = yield* AccessControl
-  const log = yield* SchemaLog.make
+  const log = yield* SchemaLog.make(highestIds)
   const runTask = yield* makeRunTask
   const write = yield* makeWriter(log, runTask)
   // Requests run in the node's context, and end with the node. The port may outlive it.
@@ -101,7 +100,7 @@ export const makeRegistry = Effect.gen(function* () {
       return { status: 200, body: (yield* plan.kind === "immutable" ? atOnce : read.current(plan.run)).body }
     }
     // Every serializer registers its schema when it starts. That needs no writer.
-    const repeated = plan.repeated && (yield* Effect.orElseSucceed(read.current(plan.repeated), () => undefined))
+    const repeated = plan.repeated && (yield* read.current(plan.repeated))
     if (repeated !== undefined) return { status: 200, body: repeated.body }
     const response = yield* Effect.catch(writeAtLeader(request, plan.run), (error) => Effect.succeed(error.response))
     if (requester !== undefined) {

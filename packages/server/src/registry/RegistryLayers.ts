@@ -14,8 +14,13 @@ import { RegistryPort } from "../network/RegistryPort.ts"
 import { makeRegistry, NOT_RUNNING, type Registry } from "./Registry.ts"
 import { retriable } from "./Validation.ts"
 
-/** Holds the registry of the node's current run. */
-const Running = Context.Reference<{ registry: Registry | undefined } | undefined>("chronik/RunningRegistry", {
+/** What the port keeps. In the test kit, it outlives a run of the node. */
+interface Running {
+  registry: Registry | undefined
+  readonly highestIds: Map<string, number>
+}
+
+const Running = Context.Reference<Running | undefined>("chronik/RunningRegistry", {
   defaultValue: () => undefined
 })
 
@@ -26,7 +31,7 @@ export const layerPort = (connectionsMax: number) =>
       const wanted = config.broker.text("schema.registry.listener.name")?.toUpperCase()
       const listener = config.listeners.find(({ name }) => name === wanted) ?? config.listeners[0]!
       const certificates = usesTls(listener.protocol) ? yield* makeListenerCertificates(config, listener) : undefined
-      const running: { registry: Registry | undefined } = { registry: undefined }
+      const running: Running = { registry: undefined, highestIds: new Map() }
       const options = { listener, certificates, requestsMax: connectionsMax, current: () => running.registry }
       const { port } = yield* listenHttp(
         { host: listener.host, port: config.broker.integer("schema.registry.port"), tls: certificates?.server },
@@ -55,7 +60,7 @@ export const layerPort = (connectionsMax: number) =>
 export const layerRunning = Layer.effectDiscard(
   Effect.gen(function* () {
     const running = (yield* Running)!
-    running.registry = yield* makeRegistry
+    running.registry = yield* makeRegistry(running.highestIds)
     yield* Effect.addFinalizer(() => Effect.sync(() => (running.registry = undefined)))
   })
 )

@@ -4,11 +4,13 @@
  *
  * The fiber works in sessions. A session ends when the topic or its leader changes, or when a connection fails.
  */
+
 import { printable } from "@chronik-effect/core/base/Printable.ts"
+import { SCHEMAS_TOPIC } from "@chronik-effect/core/metadata/RegistryNodes.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import { baseOffset, partitionLeaderEpoch } from "@chronik-effect/core/record/RecordBatch.ts"
 import { recordProblem } from "@chronik-effect/schemas/registry/ForeignRecords.ts"
-import { decodeRecord, SCHEMAS_TOPIC } from "@chronik-effect/schemas/registry/Records.ts"
+import { decodeRecord } from "@chronik-effect/schemas/registry/Records.ts"
 import { RegistryState } from "@chronik-effect/schemas/registry/RegistryState.ts"
 import { Deferred, Effect, Exit, Schedule } from "effect"
 import { supervise, withBackoff } from "../actor/Supervisor.ts"
@@ -65,10 +67,11 @@ export class SchemaLog {
   /** Why the last session has failed. */
   lastError = "it has no leader"
 
-  static readonly make = Effect.gen(function* () {
+  /** `highestIds` is shared with earlier states: clients may still have those ids in their caches. */
+  static readonly make = Effect.fnUntraced(function* (highestIds: Map<string, number>) {
     const store = yield* MetadataStore
     const clients = yield* inProcessClients({ clientId: "chronik-effect-registry", timeoutMs: TIMEOUT_MS })
-    const log = new SchemaLog(store, yield* clients.make)
+    const log = new SchemaLog(store, yield* clients.make, highestIds)
     log.#place()
     yield* Effect.acquireRelease(
       Effect.sync(() => store.subscribe(() => log.#place())),
@@ -83,12 +86,12 @@ export class SchemaLog {
     return log
   })
 
-  private constructor(store: MetadataStore["Service"], client: KafkaClient) {
+  private constructor(store: MetadataStore["Service"], client: KafkaClient, highestIds: Map<string, number>) {
     this.#store = store
     this.#client = client
     this.#replayed = {
       topicId: undefined,
-      state: new RegistryState(md5),
+      state: new RegistryState(md5, highestIds),
       offset: 0,
       lastBatch: undefined,
       isLoaded: false
@@ -158,7 +161,6 @@ export class SchemaLog {
     this.#notify()
   }
 
-  /** Forgets the schemas, but not the highest ids: clients may still have those ids in their caches. */
   #startOver(topicId: string | undefined): void {
     const state = new RegistryState(md5, this.#replayed.state.highestIds)
     this.#replayed = { topicId, state, offset: undefined, lastBatch: undefined, isLoaded: false }
@@ -224,10 +226,10 @@ export class SchemaLog {
         })
       )
       this.#queries = queries
-      // The broker closes an idle connection. The session then starts again.
-      while (queries.isOpen) {
+      while (true) {
         this.#notify()
-        const fetched: Fetched = yield* fetchFrom(replayed.offset, FETCH_WAIT_MS)
+        // The broker closes an idle connection. The session then starts again.
+        const fetched: Fetched = yield* Effect.raceFirst(fetchFrom(replayed.offset, FETCH_WAIT_MS), queries.closed)
         const next = visitBatches(fetched, replayed.offset, (bytes, pos) => this.#replay(replayed, bytes, pos))
         if (typeof next !== "number") return yield* next
         replayed.offset = next
@@ -245,10 +247,11 @@ export class SchemaLog {
       if (reader.offset < replayed.offset!) continue
       try {
         const value = reader.value()
-        const record = decodeRecord(text.decode(reader.key() ?? undefined), value && text.decode(value))
+        const key = text.decode(reader.key() ?? undefined)
+        const record = decodeRecord(key, value && text.decode(value))
         const problem = record && recordProblem(replayed.state, record)
         if (problem !== undefined) this.#warn(reader.offset, problem)
-        if (record !== undefined) replayed.state.replay(record)
+        if (record !== undefined) replayed.state.replay(record, key)
       } catch (error) {
         this.#warn(reader.offset, `is malformed, and is skipped: ${reasonOf(error)}`)
       }

@@ -7,10 +7,11 @@
  *
  * **Defects.** The actor has no state of its own. The write in progress fails, and the actor restarts.
  */
+import { SCHEMAS_TOPIC } from "@chronik-effect/core/metadata/RegistryNodes.ts"
 import { ErrorCode, errorName } from "@chronik-effect/core/model/ErrorCode.ts"
 import type { WriteFailed } from "@chronik-effect/core/peer/RegistryRpcs.ts"
 import { buildBatch } from "@chronik-effect/core/record/BatchBuilder.ts"
-import { encodeRecord, SCHEMAS_TOPIC } from "@chronik-effect/schemas/registry/Records.ts"
+import { type EncodedRecord, encodeRecords } from "@chronik-effect/schemas/registry/Records.ts"
 import { Code, RegistryError } from "@chronik-effect/schemas/registry/RegistryError.ts"
 import type { Step } from "@chronik-effect/schemas/registry/Route.ts"
 import type { Outcome } from "@chronik-effect/schemas/registry/Task.ts"
@@ -41,9 +42,9 @@ export const writeFailed = (reason: string, isUnchanged = true): WriteFailed => 
 const BUSY = new RegistryError(Code.UNAVAILABLE, `${WRITES_MAX} writes are waiting. Try again in a moment.`)
 const DEFECT = new RegistryError(Code.STORE_FAILED, "Internal error. See the log of the node that leads _schemas.")
 
-const batchOf = (records: Outcome["records"], timestamp: number): Uint8Array =>
+const batchOf = (records: ReadonlyArray<EncodedRecord>, timestamp: number): Uint8Array =>
   buildBatch(
-    records.map(encodeRecord).map(({ key, value }) => ({
+    records.map(({ key, value }) => ({
       timestamp,
       key: Buffer.from(key),
       value: value === null ? null : Buffer.from(value)
@@ -69,7 +70,7 @@ export const makeWriter = Effect.fnUntraced(function* (log: SchemaLog, runTask: 
     const { body, records } = yield* Effect.fromResult(decided)
     if (records.length === 0) return body
     const timestamp = yield* Clock.currentTimeMillis
-    const batch = batchOf(records, timestamp)
+    const batch = batchOf(encodeRecords(records, state.keyAliases), timestamp)
     if (batch.length > partition.settings.maxMessageBytes) {
       const message = `The change has ${batch.length} bytes. Raise max.message.bytes of the topic ${SCHEMAS_TOPIC}.`
       return yield* Effect.fail(new RegistryError(Code.SCHEMA_TOO_LARGE, message))

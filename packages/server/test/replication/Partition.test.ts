@@ -256,6 +256,19 @@ describe("Partition", () => {
       })
     ))
 
+  it("rejects a conditional append if another append has taken its offset", () =>
+    run(
+      Effect.gen(function* () {
+        const partition = (yield* startNode(new DiskFaulty(1))).partition(1)
+        const atZero = partition.appendBatch(batchOf(1), -1, (append) => {
+          append.expectedOffset = 0
+        })
+        yield* atZero
+        expect((yield* Effect.flip(atZero)).errorCode).toBe(ErrorCode.OFFSET_OUT_OF_RANGE)
+        expect(partition.logEndOffset).toBe(1)
+      })
+    ))
+
   it("fails DeleteRecords with KAFKA_STORAGE_ERROR if its fsync fails", () =>
     run(
       Effect.gen(function* () {

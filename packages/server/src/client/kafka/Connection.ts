@@ -91,6 +91,9 @@ export class Connection {
   private nextCorrelationId = 1
   private socket: ClientSocket | undefined
   private closedBy: ClientError | undefined
+  private readonly ended: Deferred.Deferred<never, ClientError> = Deferred.makeUnsafe()
+  /** Fails with the reason when the connection closes. */
+  readonly closed: Effect.Effect<never, ClientError> = Deferred.await(this.ended)
   /** Wakes `watch`. It is completed when a request is sent on an idle connection. */
   private busy: Deferred.Deferred<void> = Deferred.makeUnsafe()
 
@@ -201,6 +204,7 @@ export class Connection {
     this.head = 0
     for (const entry of waiting) entry!.failed(error)
     Deferred.doneUnsafe(this.busy, Effect.void)
+    Deferred.doneUnsafe(this.ended, Effect.fail(error))
   }
 
   /** Sends a typed request in the newest version that both sides support. */
