@@ -139,8 +139,11 @@ describe("references", () => {
     })
     const [a, b] = [{ $ref: "#/$defs/a" }, { $ref: "#/$defs/b" }]
     // The union hides the failure of `a`, so only `b` can report it.
-    const reader = object({ first: { anyOf: [a, { type: "object" }] }, second: b }, { $defs: $defs(INTEGER) })
-    const writer = object({ first: a, second: b }, { $defs: $defs(NUMBER) })
+    const reader = object(
+      { first: { anyOf: [object({ a }), { type: "object" }] }, second: b },
+      { $defs: $defs(INTEGER) }
+    )
+    const writer = object({ first: object({ a }), second: b }, { $defs: $defs(NUMBER) })
     expect(broken(reader, writer)).toEqual(["TYPE_NARROWED $.second.a.value"])
   })
 

@@ -39,6 +39,16 @@ function forAjv(_: string, value: unknown): unknown {
 const judge = (schema: Generated, modern: boolean): ((value: unknown) => boolean) =>
   (modern ? new Ajv2020(OPTIONS) : new Ajv(OPTIONS)).compile(JSON.parse(JSON.stringify(schema, forAjv)))
 
+/** The registry also rejects a pair that is too complex to compare. */
+function isCompatible(reader: object, writer: object): boolean {
+  try {
+    return compare(reader, writer).length === 0
+  } catch (error) {
+    if (String(error).includes("too complex to compare")) return false
+    throw error
+  }
+}
+
 test.each([false, true])("a compatible reader accepts the writer's data (2020-12: %s)", { timeout: 3e6 }, (modern) => {
   const generator = new Generator(seededRandom(SEED), modern)
   const counts = { compared: 0, compatible: 0, refuted: 0, values: 0 }
@@ -53,7 +63,7 @@ test.each([false, true])("a compatible reader accepts the writer's data (2020-12
       const rejected = written.filter((value) => !judges[side]!(value))
       counts.compared++
       if (rejected.length > 0) counts.refuted++
-      if (compare(withDraft(reader, modern), withDraft(writer, modern)).length > 0) continue
+      if (!isCompatible(withDraft(reader, modern), withDraft(writer, modern))) continue
       counts.compatible++
       counts.values += written.length
       if (rejected.length > 0) failures.push(JSON.stringify({ reader, writer, value: rejected[0] }))
