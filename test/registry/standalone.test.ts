@@ -149,6 +149,8 @@ it("is not throttled by the clients' quotas, and shows its idle fibers", async (
     "schema reader: idle",
     "schema writer: idle"
   ])
+  const connections = await broker.adminClient.fibers({ search: "client connection" })
+  expect(connections.fibers.map(({ activity }) => activity)).toEqual(["idle", "idle"])
 })
 
 it.each([

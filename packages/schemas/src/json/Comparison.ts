@@ -5,7 +5,7 @@
  * the comparison splits the shape into cases and tries each. A proof that meets itself again inside a property or an
  * item holds by induction, because data is finite. That is how circular references end.
  */
-import { COMPARISON_STEPS_MAX } from "../model/Limits.ts"
+import { COMPARISON_STEPS_MAX, INLINE_CHARACTERS_MAX } from "../model/Limits.ts"
 import { InvalidSchema } from "../model/SchemaFormat.ts"
 import { arrayRules } from "./ArrayRules.ts"
 import { Cases, type Choice } from "./Cases.ts"
@@ -21,8 +21,7 @@ import { typeRules, valueRules } from "./ValueRules.ts"
 
 /** The number of proofs that may wait for each other. Each takes about 3 kB of Node's stack of 984 kB. */
 const OPEN_GOALS_MAX = 200
-/** The registry compares schemas of up to this size on the event loop, so they get fewer steps. */
-const SMALL_CHARACTERS_MAX = 32 * 1024
+/** The registry compares small schemas on the event loop, so they get fewer steps. */
 const SMALL_STEPS_MAX = 20_000
 
 const UNPROVEN = reason("NOT_PROVEN", "The reader may reject values of the writer. Keep the writer's schema here.")
@@ -52,7 +51,7 @@ export class Comparison implements Prover {
 
   /** `characters` is the size of both schemas with their references. */
   constructor(characters: number) {
-    const limit = characters <= SMALL_CHARACTERS_MAX ? SMALL_STEPS_MAX : COMPARISON_STEPS_MAX
+    const limit = characters <= INLINE_CHARACTERS_MAX ? SMALL_STEPS_MAX : COMPARISON_STEPS_MAX
     let left = limit
     this.spend = (steps) => {
       left -= steps

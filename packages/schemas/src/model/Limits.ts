@@ -14,3 +14,5 @@ export const COMPARISON_STEPS_MAX = 200_000
 export const INCOMPATIBILITIES_MAX = 20
 /** The length of a decoded record's JSON text, in characters. */
 export const DECODED_CHARACTERS_MAX = 16 * 1024 * 1024
+/** The size of the schemas up to which a job runs on the broker's event loop. Larger jobs run in a thread. */
+export const INLINE_CHARACTERS_MAX = 32 * 1024

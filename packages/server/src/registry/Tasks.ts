@@ -1,12 +1,11 @@
 /** Runs the registry's tasks: small jobs on the event loop, with a pause after each, and large ones in a thread. */
+import { INLINE_CHARACTERS_MAX } from "@chronik-effect/schemas/model/Limits.ts"
 import { Code, RegistryError } from "@chronik-effect/schemas/registry/RegistryError.ts"
 import type { Task } from "@chronik-effect/schemas/registry/Task.ts"
 import { loadFormat } from "@chronik-effect/schemas/rules/Formats.ts"
 import { type RuleJob, type RuleResult, sizeOf } from "@chronik-effect/schemas/rules/RuleJob.ts"
 import { Effect, Scope, Semaphore } from "effect"
 import { afterNextPoll } from "../io/EventLoopTick.ts"
-
-export const INLINE_CHARACTERS_MAX = 32 * 1024
 
 export type RunTask = <A>(task: Task<A>) => Effect.Effect<A, RegistryError>
 

@@ -64,6 +64,7 @@ export interface ResponseHandler {
 
 interface Pending extends ResponseHandler {
   readonly correlationId: number
+  readonly dueMs: number
   readonly deadlineMs: number
 }
 
@@ -104,9 +105,9 @@ export class Connection {
     this.clock = clock
   }
 
-  /** Whether a request is waiting for its response. */
+  /** Whether a request is waiting for its response. A long poll counts only if it has taken much longer than it asked. */
   get isWaiting(): boolean {
-    return this.pending[this.head] !== undefined
+    return (this.pending[this.head]?.dueMs ?? Number.POSITIVE_INFINITY) <= this.clock.currentTimeMillisUnsafe()
   }
 
   get isOpen(): boolean {
@@ -149,9 +150,11 @@ export class Connection {
       response.failed(this.closedBy)
       return
     }
+    const nowMs = this.clock.currentTimeMillisUnsafe()
     this.pending.push({
       correlationId,
-      deadlineMs: this.clock.currentTimeMillisUnsafe() + waitMs + this.timeoutMs,
+      dueMs: nowMs + 1.25 * waitMs,
+      deadlineMs: nowMs + waitMs + this.timeoutMs,
       received: response.received,
       failed: response.failed
     })
