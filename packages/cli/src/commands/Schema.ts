@@ -75,7 +75,7 @@ function referenceOf(text: string) {
 async function proposalOf(parsed: Parsed) {
   const file = parsed.arguments[1]!
   const references = (parsed.flags.get("reference") ?? []).map(referenceOf)
-  const stated = textOf(parsed, "type")?.toUpperCase()
+  const stated = textOf(parsed, "type")
   const statedType = stated === undefined ? undefined : readChoice(stated, "--type", SCHEMA_TYPE_NAMES)
   const schema = file === "-" ? await readStream(process.stdin) : readText(file, "schema file")
   const type = statedType ?? inferType(schema, file)
@@ -142,7 +142,7 @@ export async function remove(parsed: Parsed): Promise<number> {
 
 export async function compatibility(parsed: Parsed): Promise<number> {
   const subject = parsed.arguments[0]
-  const text = textOf(parsed, "set")?.toUpperCase()
+  const text = textOf(parsed, "set")
   const level = text === undefined ? undefined : readChoice(text, "--set", COMPATIBILITY_LEVELS)
   const found = await withRegistry(parsed, (client) =>
     level === undefined

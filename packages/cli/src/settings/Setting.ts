@@ -54,7 +54,7 @@ export function readInt(text: string, where: string, min: number, max: number, w
 }
 
 export function readChoice<A extends string>(text: string, where: string, choices: ReadonlyArray<A>): A {
-  const found = choices.find((choice) => choice === text.trim().toLowerCase())
+  const found = choices.find((choice) => choice.toLowerCase() === text.trim().toLowerCase())
   if (found === undefined) {
     throw usage(`${where} must be one of ${choices.join(", ")}, but is "${text}".${didYouMean(text, choices)}`)
   }
