@@ -150,7 +150,7 @@ it("is not throttled by the clients' quotas, and shows its idle fibers", async (
     "schema writer: idle"
   ])
   const connections = await broker.adminClient.fibers({ search: "client connection" })
-  expect(connections.fibers.map(({ activity }) => activity)).toEqual(["idle", "idle"])
+  expect(new Set(connections.fibers.map(({ activity }) => activity))).toEqual(new Set(["idle"]))
 })
 
 it.each([

@@ -6,7 +6,7 @@
  * which other registries skip.
  */
 import { SCHEMA_TYPES, type SchemaType } from "../model/SchemaFormat.ts"
-import { contextOf, qualify } from "./Subject.ts"
+import { contextOf, qualify, scopeNamed } from "./Subject.ts"
 
 export type JsonObject = Readonly<Record<string, unknown>>
 
@@ -114,7 +114,7 @@ export const decodeRecord = (keyText: string, valueText: string | null): Registr
     const settings = Object.entries(fields ?? {}).filter(([name, value]) => name !== "subject" && value !== null)
     return {
       type,
-      subject: subject && (qualify(subject) || null),
+      subject: subject && scopeNamed(qualify(subject)),
       ...(fields && { value: Object.fromEntries(settings) })
     }
   }

@@ -5,7 +5,7 @@ import { Code, fail } from "./RegistryError.ts"
 import { type Plan, type Routes, read, write } from "./Route.ts"
 import { SCHEMA_ROUTES } from "./SchemaRoutes.ts"
 import { deleteConfig, deleteMode, getConfig, getMode, putConfig, putMode } from "./Settings.ts"
-import { localName, qualify } from "./Subject.ts"
+import { localName, qualify, scopeNamed } from "./Subject.ts"
 import { SUBJECT_ROUTES } from "./SubjectRoutes.ts"
 
 /** Any client may read the settings of the registry and of a context. Changing them needs a cluster permission. */
@@ -13,7 +13,7 @@ const scopeOf = (call: Call, action: Action): Scope => {
   const scope = qualify(call.segments[0] ?? "", call.context)
   if (localName(scope) !== "") call.permissions.demand(action, scope)
   else if (action !== "describe") call.permissions.demand(action, null)
-  return scope || null
+  return scopeNamed(scope)
 }
 
 const SETTING_ROUTES: Routes = {

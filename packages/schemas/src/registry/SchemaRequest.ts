@@ -38,7 +38,7 @@ export const readSchemaRequest = (body: JsonObject): SchemaRequest => {
   if (typeof schema === "string" && !schema.isWellFormed()) invalid("The schema is not valid Unicode.")
   return {
     schemaType,
-    schema: typeof schema === "string" ? checkSize(schema) : undefined,
+    schema: typeof schema === "string" ? checkSize(schema.replace(/^\ufeff/, "")) : undefined,
     references: referencesOf(body.references ?? []),
     metadata,
     ruleSet,
@@ -56,7 +56,7 @@ const positive = (body: JsonObject, name: string): number | undefined => {
 
 const referencesOf = (value: unknown): ReadonlyArray<Reference> => {
   if (!Array.isArray(value) || !value.every(isReference)) {
-    return invalid('"references" must be a list of objects with a name, a subject and a version.')
+    return invalid('"references" must be a list of objects with a name, a subject and a version, which is a number.')
   }
   if (value.length > REFERENCES_MAX || value.some(({ name }) => name.length > SUBJECT_CHARACTERS_MAX)) {
     fail(

@@ -35,7 +35,7 @@ const configField = (name: string, value: unknown): JsonObject => {
   if (name === "compatibilityPolicy") return { [name]: choice(Code.INVALID_CONFIG, name, ["STRICT", "LENIENT"], value) }
   if (name === "normalize" && typeof value === "boolean") return { normalize: value }
   if (name === "compatibilityGroup" && typeof value === "string" && value.length <= 255) return { [name]: value }
-  if (name.startsWith("validate") && value === false) return {}
+  if (/^validate(Fields|Rules)$/.test(name) && value === false) return {}
   return fail(
     Code.INVALID_CONFIG,
     `The config "${name.slice(0, 100)}" is not supported, or has an invalid value. The supported configs are ` +

@@ -28,3 +28,7 @@ export const checkSubject = (subject: string): void => {
     `A subject may have at most ${SUBJECT_CHARACTERS_MAX} characters and no control characters, and cannot start with ":*:".`
   )
 }
+
+/** Returns the scope of a setting. Null is the whole registry, which newer clients call `:.__GLOBAL:`. */
+export const scopeNamed = (subject: string): string | null =>
+  subject === "" || subject === ":.__GLOBAL:" ? null : subject

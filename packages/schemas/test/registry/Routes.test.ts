@@ -45,6 +45,7 @@ describe("registering", () => {
   it("finds a schema with another order of keys only if it normalizes", () => {
     const [stored, asked] = ['{"type":"object","title":"a"}', '{"title":"a","type":"object"}']
     register("j", stored, { schemaType: "JSON" })
+    expect(register("j", `\ufeff${stored}`, { schemaType: "JSON" })).toBe(1)
     const body = { schemaType: "JSON", schema: asked }
     expect(call("POST /subjects/j", body)).toBe(40403)
     expect(call("POST /subjects/j?normalize=true", body).id).toBe(1)
@@ -130,6 +131,8 @@ describe("compatibility", () => {
     call("PUT /config", { compatibility: "full" })
     expect(call("GET /config/a")).toBe(40408)
     expect(call("GET /config/a?defaultToGlobal=true")).toEqual({ compatibilityLevel: "FULL" })
+    call("PUT /config/:.__GLOBAL:", { compatibility: "NONE" })
+    expect(call("GET /config/:.test:a?defaultToGlobal=true")).toEqual({ compatibilityLevel: "NONE" })
     call("DELETE /config")
     expect(call("GET /config")).toEqual({ compatibilityLevel: "BACKWARD" })
   })
@@ -219,6 +222,7 @@ it.each([
   ["PUT /subjects/a", {}, 405],
   ["PUT /config", { compatibility: "SIDEWAYS" }, 42203],
   ["PUT /config/a", { alias: "b" }, 42203],
+  ["PUT /config/a", { validateNames: false }, 42203],
   ["PUT /mode", { mode: "x" }, 42204],
   ["POST /subjects/b/versions", [], 400],
   ["POST /subjects/b/versions", {}, 42201],
