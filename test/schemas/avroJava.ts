@@ -100,6 +100,10 @@ const textDifference = (source: SchemaSource, ours: AvroSchema | InvalidSchema, 
 /** Returns the outcomes to count, and the difference if there is one. */
 const judge = (pair: Pair, java: JavaResult): readonly [ReadonlyArray<string>, string | undefined] => {
   const [reader, writer] = [tryParse(pair.reader), tryParse(pair.writer)]
+  // We accept hyphens and leading digits in a namespace on purpose, as Java did before 1.12.
+  if ([java.reader, java.writer].some(({ error }) => /Namespace part "[\w-]+"/.test(error ?? ""))) {
+    return [["a namespace that Java rejects since 1.12"], undefined]
+  }
   const difference =
     textDifference(pair.reader, reader, java.reader) ?? textDifference(pair.writer, writer, java.writer)
   if (difference !== undefined) return [[], difference]

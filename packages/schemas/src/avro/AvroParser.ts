@@ -30,6 +30,8 @@ const ORDERS = ["ascending", "descending", "ignore"]
 const FIXED_BYTES_MAX = 2 ** 31 - 9
 /** The decimal forms that Java's `Double.parseDouble` accepts. */
 const JAVA_DOUBLE = /^[+-]?(?:NaN|Infinity|(?:\d+(?:\.\d*)?|\.\d+)(?:[eE][+-]?\d+)?[fFdD]?)$/
+/** Java accepted hyphens and leading digits before 1.12, and Debezium makes namespaces of topic names. */
+const NAMESPACE_PART = /^[\w-]+$/
 const NO_PROPERTIES: JsonObject = new Map()
 
 const optionalText = (json: JsonObject, key: string): string | undefined => {
@@ -62,7 +64,9 @@ const namedOf = (json: JsonObject, inherited: string, reserved: ReadonlySet<stri
   const { name, namespace, fullName } = qualify(requiredText(json, "name", path), space, "a type name", path)
   if (isPrimitiveKind(fullName)) reject(path, `"${fullName}" is a primitive type. Choose another name`)
   if (namespace !== inherited && namespace !== "") {
-    for (const part of namespace.split(".")) identifier(part, "a part of a namespace", fullName)
+    for (const part of namespace.split(".")) {
+      if (!NAMESPACE_PART.test(part)) identifier(part, "a part of a namespace", fullName)
+    }
   }
   const aliases = aliasesOf(json, fullName).map((alias) => qualify(alias, namespace, "an alias", fullName))
   const doc = optionalText(json, "doc")
@@ -122,7 +126,9 @@ class TextParser {
   }
 
   parse(text: string): AvroType {
-    let root: AvroType = this.type(parseJson(text, NESTING_MAX, InvalidSchema), "", "", (type) => {
+    // Editors on Windows start a file with a byte order mark.
+    const json = parseJson(text.replace(/^\ufeff/, ""), NESTING_MAX, InvalidSchema)
+    let root: AvroType = this.type(json, "", "", (type) => {
       root = type
     })
     for (const resolve of this.resolutions) resolve()

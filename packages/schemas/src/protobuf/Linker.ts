@@ -30,6 +30,7 @@ export interface ProtobufSchema {
 /** A descriptor repeats the full name of a type at each use, so a short text could make a huge one. */
 const TYPE_NAME_CHARACTERS_MAX = 2 * SOURCE_BYTES_MAX
 const DESCRIPTOR_FILE = "google/protobuf/descriptor.proto"
+const META_FILE = "confluent/meta.proto"
 
 /** Throws `InvalidSchema`. */
 export function link(source: SchemaSource): ProtobufSchema {
@@ -44,6 +45,17 @@ function read(source: string | FileDescriptorProto): ProtoFile {
   // Every statement of a text has a semicolon or a brace, and base64 has neither.
   const isBase64 = /^(?!\/\/)[\w+/\r\n=-]+$/.test(trimmed)
   return isBase64 ? readDescriptor(decodeDescriptor(trimmed)) : readText(source.toWellFormed())
+}
+
+/** Tells whether a file sets an option of confluent/meta.proto, but does not import that file. */
+function usesMeta(file: ProtoFile): boolean {
+  if (file.imports.some(({ name }) => name === META_FILE)) return false
+  const messages = allMessages(file)
+  const enums = [file, ...messages].flatMap((one) => one.enums)
+  const members = [...messages.flatMap((one) => one.fields), ...enums.flatMap((one) => one.values)]
+  return [file, ...messages, ...enums, ...members].some(({ options }) =>
+    options.written.some(({ path }) => /^\.?confluent\.\w+_meta$/.test(path[0]!.name))
+  )
 }
 
 let standardRoot: Scope | undefined
@@ -90,6 +102,11 @@ class Linker {
       const files = this.#exports.get(one.name) ?? this.#import(one.name)
       visible |= files
       if (one.modifier === "public") exported |= files
+    }
+    // Kafka Connect's converter can use these options without the import, and a descriptor would then lose them.
+    if (!file.package.startsWith("confluent") && !this.root.descend("confluent.Meta") && usesMeta(file)) {
+      file.imports.push({ name: META_FILE, modifier: "" })
+      visible |= this.#exports.get(META_FILE) ?? this.#import(META_FILE)
     }
     const bit = 1n << BigInt(this.#names.push(name) - 1)
     this.#blame(name, () => this.#link({ file, bit, visible: visible | bit, typeSteps: [], optionSteps: [] }))

@@ -133,8 +133,13 @@ function readMessage(tokens: Tokens, name: string, depth: number): Message {
       tokens.expect(";")
     } else if (tokens.accept("oneof")) {
       const oneof: Oneof = { name: tokens.name(), options: { written: [] } }
-      message.oneofs.push(oneof)
+      const start = message.fields.length
       readBlock(tokens, oneof.options, () => message.fields.push(readField(tokens, message, depth, { oneof })))
+      // Some registries store the synthetic oneof that a descriptor has around an optional field of proto3.
+      const only = message.fields.length === start + 1 ? message.fields[start] : undefined
+      if (only?.label === "optional" && oneof.name === `_${only.name}` && oneof.options.written.length === 0) {
+        message.fields[start] = { ...only, oneof: undefined }
+      } else message.oneofs.push(oneof)
     } else if (!readDefinition(tokens, message, depth)) message.fields.push(readField(tokens, message, depth, {}))
   })
   const mapEntry = takeSetting(message.options, "map_entry")

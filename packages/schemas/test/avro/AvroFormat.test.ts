@@ -14,6 +14,12 @@ const rejects = (schema: SchemaSource, message: string) => {
 describe("the stored text", () => {
   it.each([
     ["shortens a primitive", '{"type": "string", "doc": "x"}', '"string"'],
+    ["drops a byte order mark", '\ufeff"int"\r\n', '"int"'],
+    [
+      "allows hyphens and leading digits in a namespace",
+      '{"type":"fixed","name":"my-db.2024.F","size":1}',
+      '{"type":"fixed","name":"F","namespace":"my-db.2024","size":1}'
+    ],
     ["allows comments", '/* a */ [ // b\n"int"]\n', '["int"]'],
     [
       "keeps the order of properties and the digits of integers",
@@ -90,7 +96,7 @@ describe("an invalid schema", () => {
     [record("R", field("f", "int", { order: "up" })), 'at R.f: "order" must be'],
     [record("R", field("f", "float", { default: "x" })), 'the default "x" is not a number'],
     [record("R", field("f", { type: "R" })), "write its name without the enclosing object"],
-    [record("my-app.R"), '"my-app" is not valid as a part of a namespace'],
+    [record("my app.R"), '"my app" is not valid as a part of a namespace'],
     [record("int"), "is a primitive type"],
     [{ type: "record", name: "R" }, '"fields" must be an array'],
     [{ type: "array" }, 'the array has no "items"'],

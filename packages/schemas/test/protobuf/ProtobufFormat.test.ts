@@ -128,6 +128,19 @@ enum Status {
     )
   })
 
+  it("adds the import that Kafka Connect omits for confluent.field_meta", () => {
+    const body = 'message M { int32 a = 1 [(confluent.field_meta) = { params: [{ value: "v", key: "k" }] }]; }'
+    const from = source(proto3(body))
+    expect(printed(from)).toBe(printed(source(proto3(`import "confluent/meta.proto"; ${body}`))))
+    expect(printed(source(serialized(from)))).toBe(printed(from))
+  })
+
+  it("reads a synthetic oneof as an optional field", () => {
+    const text = (body: string) => printed(source(proto3(`message M { ${body} }`)))
+    expect(text("oneof _a { optional int32 a = 1; }")).toBe(text("optional int32 a = 1;"))
+    expect(() => text("oneof o { optional int32 a = 1; }")).toThrow(failure("InvalidSchema", "cannot be optional"))
+  })
+
   it("keeps an option without a definition in the text", () => {
     const text = proto3("message M { int32 a = 1 [(my.rule).size = { min: -1 in: ['a', B] }]; }")
     expect(printed(source(text))).toContain('[(my.rule).size = { min: -1, in: ["a", B] }]')
