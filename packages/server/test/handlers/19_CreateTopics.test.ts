@@ -10,6 +10,9 @@ import { TestClock } from "effect/testing"
 import { creation, registration } from "../metadata/MetadataHarness.ts"
 import { ask, onCluster, versionsOf } from "./ClusterHarness.ts"
 
+/** The broker lists its own topic configs only if they are set. */
+const KAFKA_KEYS = [...TOPIC_CONFIGS.keys()].filter((name) => !name.startsWith("confluent.")).sort()
+
 type Topic = Partially<CreateTopicsRequest["topics"][number]>
 const topic = (name: string, more: Topic = {}): Topic => ({ name, numPartitions: 1, replicationFactor: 1, ...more })
 const request = (...topics: ReadonlyArray<Topic>) => ({ topics, timeoutMs: 5_000, validateOnly: false })
@@ -28,7 +31,7 @@ describe("CreateTopics", () => {
           expect(response.topicId).toBe(version >= 7 ? made.topicId : ZERO_UUID)
           if (version < 5) continue
           expect([response.numPartitions, response.replicationFactor]).toEqual([3, 1])
-          expect(response.configs!.map((config) => config.name)).toEqual([...TOPIC_CONFIGS.keys()].sort())
+          expect(response.configs!.map((config) => config.name)).toEqual(KAFKA_KEYS)
           expect(response.configs!.find((config) => config.name === "retention.ms")).toMatchObject({
             value: "7",
             configSource: 1

@@ -8,6 +8,9 @@ import { Effect } from "effect"
 import { creation, registration } from "../metadata/MetadataHarness.ts"
 import { ask, onCluster, versionsOf } from "./ClusterHarness.ts"
 
+/** The broker lists its own topic configs only if they are set. */
+const KAFKA_KEYS = [...TOPIC_CONFIGS.keys()].filter((name) => !name.startsWith("confluent.")).sort()
+
 const TOPIC = { ...creation("t", 1), configs: [["retention.ms", "7"]] as const }
 const BASE = [registration(1), TOPIC]
 const STATIC = {
@@ -29,7 +32,7 @@ describe("DescribeConfigs of a topic", () => {
         for (const version of versionsOf(DescribeConfigsApi)) {
           const result = (yield* ask(handler, version, of(2, "t"))).results[0]!
           expect(result.errorCode).toBe(0)
-          expect(result.configs.map((c) => c.name)).toEqual([...TOPIC_CONFIGS.keys()].sort())
+          expect(result.configs.map((c) => c.name)).toEqual(KAFKA_KEYS)
           const named = new Map(result.configs.map((c) => [c.name, c]))
           expect(named.get("retention.ms")).toMatchObject({
             value: "7",
@@ -80,8 +83,8 @@ describe("DescribeConfigs of a topic", () => {
         const handler = yield* make
         const names = (keys: ReadonlyArray<string> | null) =>
           Effect.map(ask(handler, 4, of(2, "t", keys)), (response) => response.results[0]!.configs.map((c) => c.name))
-        expect((yield* names([])).length).toBe(TOPIC_CONFIGS.size)
-        expect((yield* names(null)).length).toBe(TOPIC_CONFIGS.size)
+        expect((yield* names([])).length).toBe(KAFKA_KEYS.length)
+        expect((yield* names(null)).length).toBe(KAFKA_KEYS.length)
         expect(yield* names(["segment.ms", "no.such"])).toEqual(["segment.ms"])
       })
     )

@@ -61,7 +61,7 @@ it.effect("a directory of another node, cluster or format, or with a broken file
     expect(yield* rejection(3)).toContain(
       "it has format 1, but this version supports formats 2 to 9. Run the version that"
     )
-    put(`{ "format": 9, "anything": "else" }`)
+    put(`{ "format": 10, "anything": "else" }`)
     expect(yield* rejection(3)).toContain(
       "it has format 10, but this version supports formats 2 to 9. A newer version wrote"
     )
