@@ -6,6 +6,8 @@
  * skip the map's entry type, and so does Confluent's JavaScript client. Its Python and Go clients count that type. The
  * codec writes the index of the text. It reads the other one if the text has no such message, or if only the other
  * message knows all fields of the record.
+ *
+ * The client `@kafkajs/confluent-schema-registry` writes no indexes. The codec reads such a record as the first message.
  */
 import { BinaryReader, BinaryWriter } from "@bufbuild/protobuf/wire"
 import { NESTING_MAX } from "../model/Limits.ts"
@@ -50,7 +52,32 @@ function messageAt(
   return message
 }
 
-function decode({ file, root }: ProtobufSchema, payload: Uint8Array): string {
+function decode(schema: ProtobufSchema, payload: Uint8Array): string {
+  try {
+    return decodeIndexed(schema, payload)
+  } catch (error) {
+    const json = error instanceof InvalidData ? decodeWithoutIndexes(schema, payload) : undefined
+    if (json === undefined) throw error
+    return json
+  }
+}
+
+/** Returns undefined unless the first message knows every field, so that a damaged record is still reported. */
+function decodeWithoutIndexes({ file, root }: ProtobufSchema, payload: Uint8Array): string | undefined {
+  const type = file.messages[0]
+  // A field's tag is at least 8.
+  if (type === undefined || (payload[0] ?? 0) < 8) return undefined
+  const reader = new ValueReader()
+  try {
+    const json = new JsonWriter(root, reader).print(type, reader.read(type, payload, 1))
+    return reader.skipped === 0 ? json : undefined
+  } catch (error) {
+    if (error instanceof InvalidData) return undefined
+    throw error
+  }
+}
+
+function decodeIndexed({ file, root }: ProtobufSchema, payload: Uint8Array): string {
   const prefix = new BinaryReader(payload)
   const indexes = readIndexes(prefix)
   const types = new Set([messagesInText, (one: Container) => one.messages].map((by) => messageAt(file, indexes, by)))

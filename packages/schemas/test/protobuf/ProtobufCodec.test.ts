@@ -98,6 +98,7 @@ it.each([
   ["reads packed and unpacked values", "00 900101 9201020204", '{"list":["-1","1","2"]}'],
   ["merges the parts of a message", "00 ca01020801 ca01021001", '{"span":"1.000000001s"}'],
   ["completes a map entry, and takes the last", "00 a201021001 a20100", '{"colors":{"":"RED"}}'],
+  ["reads a record without indexes as the first message", "0801", '{"i32":1}'],
   ["accepts the long form of the first index", "0200 0801", '{"i32":1}']
 ])("%s", (_, payload, json) => {
   expect(codec.decode(bytesOf(payload))).toBe(json)
