@@ -89,6 +89,16 @@ export const SCHEMA_ROUTES: Routes = {
     read((state) => call.page([...new Set(usersOf(state, call).map(({ subject }) => subject))].sort())),
   "GET schemas/ids/*/versions": (call) =>
     read((state) => call.page(usersOf(state, call).map(({ subject, version }) => ({ subject, version })))),
+  // A context exists only while it has subjects, so there is nothing to store.
+  "DELETE contexts/*": (call) => {
+    call.permissions.demand("alter-configs", null)
+    const prefix = `:.${call.segments[0]!.replaceAll(":", "").replace(/^\./, "")}:`
+    return read((state) =>
+      subjectsWithPrefix(state, prefix).length === 0
+        ? {}
+        : fail(Code.CONTEXT_NOT_EMPTY, "The context still has subjects. Delete them permanently first.")
+    )
+  },
   "GET contexts": (call) =>
     read((state) => {
       const others = state.subjects.filter((one) => one.startsWith(":") && call.permissions.allows("describe", one))

@@ -68,6 +68,7 @@ describe("registering", () => {
     expect(call("GET /schemas/ids/1?subject=:.test:").schema).toBe('"long"')
     expect(call("GET /contexts/.test/schemas/ids/1").schema).toBe('"long"')
     expect(call("GET /contexts")).toEqual([".", ".test"])
+    expect([call("DELETE /contexts/.test"), call("DELETE /contexts/.empty")]).toEqual([42211, {}])
     register(":.other:b", '"string"')
     expect(["a", "b"].map((name) => call(`GET /schemas/ids/1?subject=${name}`).schema)).toEqual(['"int"', '"string"'])
   })
