@@ -4,7 +4,7 @@ import { text } from "node:stream/consumers"
 import { Prng } from "@chronik-effect/core/base/Prng.ts"
 import { SCHEMAS_TOPIC } from "@chronik-effect/core/metadata/RegistryNodes.ts"
 import { buildBatch } from "@chronik-effect/core/record/BatchBuilder.ts"
-import { encodeRecords, type StoredVersion } from "@chronik-effect/schemas/registry/Records.ts"
+import { encodeRecords, type Version } from "@chronik-effect/schemas/registry/Records.ts"
 import { produceLane } from "@chronik-effect/server/client/kafka/Produce.ts"
 import { Effect } from "effect"
 import { ask } from "../durability/cluster/Cluster.ts"
@@ -13,7 +13,7 @@ const VERSIONS_PER_SUBJECT = 5
 const WORDS = "order customer amount currency status created updated address region device price account".split(" ")
 
 /** Returns the version with this id. A subject starts with 8 to 20 fields, and each version adds one. */
-export function versionWithId(id: number): StoredVersion {
+export function versionWithId(id: number): Version {
   const [n, version] = [Math.ceil(id / VERSIONS_PER_SUBJECT), ((id - 1) % VERSIONS_PER_SUBJECT) + 1]
   const random = new Prng(n)
   const schemaType = random.pick(["AVRO", "AVRO", "AVRO", "PROTOBUF", "JSON"] as const)
@@ -39,13 +39,13 @@ export function versionWithId(id: number): StoredVersion {
 }
 
 /** Writes versions to the existing topic `_schemas`. Each gets its own batch, as it does in a registration. */
-export const storeVersions = (bootstrap: string, versions: ReadonlyArray<StoredVersion>): Promise<void> =>
+export const storeVersions = (bootstrap: string, versions: ReadonlyArray<Version>): Promise<void> =>
   ask(bootstrap, (client) =>
     client.atLeader(SCHEMAS_TOPIC, 0, (connection) =>
       Effect.gen(function* () {
         const { topicId } = yield* client.topic(SCHEMAS_TOPIC)
         const lane = yield* produceLane(connection, { topic: SCHEMAS_TOPIC, topicId, partition: 0 }, -1, 30_000)
-        const store = (stored: StoredVersion) => {
+        const store = (stored: Version) => {
           const { subject, version } = stored
           const { key, value } = encodeRecords([{ type: "SCHEMA", subject, version, value: stored }], new Map())[0]!
           return lane.produce(

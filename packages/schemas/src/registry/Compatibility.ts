@@ -1,9 +1,9 @@
 /** Checks a new schema against the versions of a subject, at the subject's compatibility level. */
 import { INCOMPATIBILITIES_MAX } from "../model/Limits.ts"
 import type { SchemaSource } from "../model/SchemaFormat.ts"
-import { type Content, isObject } from "./Records.ts"
+import { type Content, isObject, type Version } from "./Records.ts"
 import { Code, fail } from "./RegistryError.ts"
-import type { RegistryState, Version } from "./RegistryState.ts"
+import type { RegistryState } from "./RegistryState.ts"
 import { levelOf } from "./Settings.ts"
 import { sourceOf } from "./Sources.ts"
 import type { Task } from "./Task.ts"

@@ -3,9 +3,9 @@
  * deletion must follow a soft one, and removes the version.
  */
 import { findVersion, versionsOf } from "./Queries.ts"
-import type { RegistryRecord } from "./Records.ts"
+import type { RegistryRecord, Version } from "./Records.ts"
 import { Code, fail } from "./RegistryError.ts"
-import type { RegistryState, Version } from "./RegistryState.ts"
+import type { RegistryState } from "./RegistryState.ts"
 import { checkWritable } from "./Settings.ts"
 import { contextOf } from "./Subject.ts"
 import { type Outcome, outcome } from "./Task.ts"
@@ -71,7 +71,7 @@ export const deleteVersion = (state: RegistryState, subject: string, which: stri
     fail(Code.VERSION_SOFT_DELETED, `${name} is already soft-deleted. Add ?permanent=true to remove it.`)
   checkUnreferenced(state, [found], permanent)
   if (permanent) return outcome(version, tombstones(state, subject, [found]))
-  const value = { ...found, guid: found.guid === found.hash ? undefined : found.guid, deleted: true }
+  const value = { ...found, deleted: true }
   const isLast = state.versions(subject).length === 1
   return outcome(version, [
     { type: "SCHEMA", subject, version, value },

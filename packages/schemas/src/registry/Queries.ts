@@ -1,15 +1,15 @@
 /** Finds subjects, versions and schemas, and gives them the form that the REST API has. */
 import type { SchemaHandle } from "../records/Framing.ts"
-import { contentFields, type JsonObject, type StoredVersion } from "./Records.ts"
+import { contentFields, type JsonObject, type Version } from "./Records.ts"
 import { Code, fail } from "./RegistryError.ts"
-import type { RegistryState, Version } from "./RegistryState.ts"
+import type { RegistryState } from "./RegistryState.ts"
 import { sourceOf, textOf } from "./Sources.ts"
 import { contextOf, DEFAULT_CONTEXT, localName, qualify } from "./Subject.ts"
 import type { Task } from "./Task.ts"
 
-export const versionFields = (stored: StoredVersion): JsonObject => {
-  const { subject, version, id, guid, deleted } = stored
-  return { subject, version, id, guid, ...contentFields(stored), ...(deleted && { deleted }) }
+export const versionFields = (state: RegistryState, stored: Version): JsonObject => {
+  const { subject, version, id, deleted } = stored
+  return { subject, version, id, guid: state.guidOf(stored), ...contentFields(stored), ...(deleted && { deleted }) }
 }
 
 /** Returns the versions of a subject that must exist. */
@@ -58,7 +58,11 @@ export function* formatted(state: RegistryState, version: Version, format: strin
   const { schemaType: type } = version
   if (type === "PROTOBUF" && format === "serialized") {
     const source = sourceOf(state, version.subject, version)
-    return { ...version, schema: yield* textOf({ kind: "serialize", type, source, fileName: "default" }) }
+    return {
+      ...version,
+      guid: state.guidOf(version),
+      schema: yield* textOf({ kind: "serialize", type, source, fileName: "default" })
+    }
   }
   const changesText = format === (type === "AVRO" ? "resolved" : "ignore_extensions") && type !== "JSON"
   if (!changesText || (type === "AVRO" && version.references.length === 0)) return version

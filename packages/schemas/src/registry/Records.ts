@@ -25,7 +25,7 @@ export interface Content {
   readonly ruleSet: JsonObject | undefined
 }
 
-export interface StoredVersion extends Content {
+export interface Version extends Content {
   readonly subject: string
   readonly version: number
   readonly id: number
@@ -39,7 +39,7 @@ export type Scope = string | null
 
 /** In each record, an undefined `value` is a tombstone. */
 export type RegistryRecord =
-  | { readonly type: "SCHEMA"; readonly subject: string; readonly version: number; readonly value?: StoredVersion }
+  | { readonly type: "SCHEMA"; readonly subject: string; readonly version: number; readonly value?: Version }
   | { readonly type: "CONFIG" | "MODE"; readonly subject: Scope; readonly value?: JsonObject }
   /** Soft-deletes the versions up to `value`. */
   | { readonly type: "DELETE_SUBJECT"; readonly subject: string; readonly value?: number }
@@ -68,10 +68,8 @@ export const keyOf = (record: RegistryRecord): string => {
   if (record.type === "HIGHEST_ID") {
     return JSON.stringify({ keytype: "NOOP", subject: qualify(HIGHEST_ID, record.context), magic: 0 })
   }
-  const { type: keytype, subject } = record
-  return JSON.stringify(
-    record.type === "SCHEMA" ? { keytype, subject, version: record.version, magic: 1 } : { keytype, subject, magic: 0 }
-  )
+  const rest = record.type === "SCHEMA" ? `"version":${record.version},"magic":1` : '"magic":0'
+  return `{"keytype":"${record.type}","subject":${JSON.stringify(record.subject)},${rest}}`
 }
 
 const fieldsOf = (record: RegistryRecord): JsonObject | undefined => {
@@ -121,7 +119,8 @@ export const decodeRecord = (keyText: string, valueText: string | null): Registr
   if (subject === null) throw new Error("the key has no subject")
   if (type === "SCHEMA") {
     const key = { subject: qualify(subject), version: int32(version, "version") }
-    return fields === undefined ? { type, ...key } : { type, ...key, value: versionOf(key, fields) }
+    if (fields === undefined) return { type, ...key }
+    return { type, subject: key.subject, version: key.version, value: versionOf(key, fields) }
   }
   if (isHighestId) return fields && { type: "HIGHEST_ID", context: contextOf(subject), value: int32(fields.id, "id") }
   return {
@@ -144,7 +143,7 @@ const int32 = (value: unknown, name: string): number => {
 
 const NO_REFERENCES: ReadonlyArray<Reference> = []
 
-const versionOf = (key: Pick<StoredVersion, "subject" | "version">, fields: JsonObject): StoredVersion => {
+const versionOf = (key: Pick<Version, "subject" | "version">, fields: JsonObject): Version => {
   const { schema, guid, metadata, ruleSet } = fields
   const schemaType = SCHEMA_TYPES.find((type) => type === (fields.schemaType ?? "AVRO"))
   const references = fields.references ?? NO_REFERENCES

@@ -2,9 +2,9 @@
 import type { SchemaSource } from "../model/SchemaFormat.ts"
 import { incompatibilities } from "./Compatibility.ts"
 import { findVersion, versionFields, versionsOf } from "./Queries.ts"
-import type { Content, JsonObject, Reference } from "./Records.ts"
+import type { Content, JsonObject, Reference, Version } from "./Records.ts"
 import { Code, fail } from "./RegistryError.ts"
-import { bytesOf, type RegistryState, type Version } from "./RegistryState.ts"
+import { bytesOf, type RegistryState } from "./RegistryState.ts"
 import { canonicalText, checkSize, type SchemaRequest } from "./SchemaRequest.ts"
 import { checkWritable, levelOf, modeOf } from "./Settings.ts"
 import { referenced, sourceOf, textOf } from "./Sources.ts"
@@ -122,7 +122,7 @@ function* registered(state: RegistryState, candidate: Candidate): Task<Version |
 export function* repeatedRegistration(state: RegistryState, proposal: Proposal): Task<Outcome | undefined> {
   if (state.versions(proposal.subject).length === 0) return undefined
   const known = yield* registered(state, yield* candidateOf(state, proposal))
-  return known && outcome(versionFields(known))
+  return known && outcome(versionFields(state, known))
 }
 
 export function* register(state: RegistryState, proposal: Proposal): Task<Outcome> {
@@ -131,7 +131,7 @@ export function* register(state: RegistryState, proposal: Proposal): Task<Outcom
   if (localName(subject) === "") fail(Code.INVALID_SUBJECT, "The subject's name is empty.")
   const candidate = yield* candidateOf(state, proposal)
   const known = yield* registered(state, candidate)
-  if (known !== undefined) return outcome(versionFields(known))
+  if (known !== undefined) return outcome(versionFields(state, known))
   const { content } = candidate
   checkWritable(state, subject)
   checkSize(content.schema)
@@ -143,7 +143,7 @@ export function* register(state: RegistryState, proposal: Proposal): Task<Outcom
     fail(Code.NOT_PERMITTED, `An import has used the last id or version, ${INT32_MAX}. Use another context.`)
   }
   const value = { ...content, subject, ...numbers, guid: undefined, deleted: false }
-  const body = versionFields({ ...value, guid: state.hashOf(content) })
+  const body = versionFields(state, value)
   return outcome(body, [{ type: "SCHEMA", subject, version: value.version, value }])
 }
 
@@ -187,7 +187,7 @@ function imported(state: RegistryState, { subject, request, content }: Candidate
     fail(Code.NOT_PERMITTED, `Subject "${subject}" is in import mode. Give an "id", or set the mode to READWRITE.`)
   }
   const hash = state.hashOf(content)
-  const differs = (one: Version) => !isSame(one, content) || one.hash !== hash
+  const differs = (one: Version) => !isSame(one, content) || state.hashOf(one) !== hash
   if (state.withId(id).some((one) => contextOf(one.subject) === contextOf(subject) && differs(one))) {
     fail(Code.NOT_PERMITTED, `The id ${id} belongs to another schema. Import into an empty context or registry.`)
   }

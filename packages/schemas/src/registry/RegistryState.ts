@@ -1,16 +1,10 @@
 /**
  * The registry's state: the result of replaying `_schemas`, with indexes. Only `replay` changes it.
  *
- * Replaying parses no schema, so that a large registry loads quickly.
+ * Replaying neither parses nor hashes a schema, so that a large registry loads quickly.
  */
-import { type Content, type JsonObject, keyOf, type RegistryRecord, type Scope, type StoredVersion } from "./Records.ts"
+import { type Content, type JsonObject, keyOf, type RegistryRecord, type Scope, type Version } from "./Records.ts"
 import { contextOf, DEFAULT_CONTEXT, qualify } from "./Subject.ts"
-
-export interface Version extends StoredVersion {
-  readonly guid: string
-  /** The hash of the content. It equals `guid`, unless another registry has stored a different GUID. */
-  readonly hash: string
-}
 
 /** Returns the MD5 of the concatenated parts in hexadecimal. Strings are UTF-8. */
 export type Md5 = (parts: ReadonlyArray<string | Uint8Array>) => string
@@ -60,6 +54,8 @@ export class RegistryState {
   readonly #subjects = new Map<string, Array<Version>>()
   readonly #byId = new Index<number>()
   readonly #byGuid = new Index<string>()
+  /** The versions that are not in `#byGuid` yet. */
+  readonly #unhashed = new Set<Version>()
   readonly #referrers = new Index<string>()
   #sortedSubjects: ReadonlyArray<string> | undefined
 
@@ -102,7 +98,25 @@ export class RegistryState {
 
   /** Returns the versions that have this GUID or hash. */
   withGuid(guid: string): ReadonlyArray<Version> {
+    this.hashSome(Number.POSITIVE_INFINITY)
     return this.#byGuid.get(guid)
+  }
+
+  /** A GUID is the hash of the content, unless another registry has stored a different one. */
+  guidOf(version: Version): string {
+    return version.guid ?? this.hashOf(version)
+  }
+
+  /** Indexes about this many bytes of versions by GUID, which `withGuid` must do otherwise. Returns whether any are left. */
+  hashSome(bytes: number): boolean {
+    let left = bytes
+    for (const version of this.#unhashed) {
+      if (left <= 0) return true
+      left -= bytesOf(version)
+      this.#unhashed.delete(version)
+      this.#indexByGuid("add", version)
+    }
+    return false
   }
 
   referrersOf({ subject, version }: Version): ReadonlyArray<Version> {
@@ -142,10 +156,9 @@ export class RegistryState {
     if (id > (this.highestIds.get(context) ?? 0)) this.highestIds.set(context, id)
   }
 
-  #put(subject: string, number: number, stored: StoredVersion | undefined): void {
-    // Hashing can throw on a malformed record, so it comes before any change.
-    const hash = stored === undefined ? "" : this.hashOf(stored)
-    const version = stored && { ...stored, guid: stored.guid ?? hash, hash }
+  #put(subject: string, number: number, version: Version | undefined): void {
+    // Hashing would fail later on metadata that is nested too deeply, so this throws before any change.
+    if (version?.metadata ?? version?.ruleSet) JSON.stringify([version.metadata, version.ruleSet])
     const versions = this.#subjects.get(subject) ?? []
     const position = positionOf(versions, number)
     if (versions[position]?.version === number) this.#index("remove", versions.splice(position, 1)[0]!)
@@ -160,11 +173,17 @@ export class RegistryState {
     else this.#subjects.set(subject, versions)
   }
 
+  #indexByGuid(change: "add" | "remove", version: Version): void {
+    const hash = this.hashOf(version)
+    this.#byGuid[change](hash, version)
+    if ((version.guid ?? hash) !== hash) this.#byGuid[change](version.guid!, version)
+  }
+
   #index(change: "add" | "remove", version: Version): void {
     this.bytes += change === "add" ? bytesOf(version) : -bytesOf(version)
     this.#byId[change](version.id, version)
-    this.#byGuid[change](version.hash, version)
-    if (version.guid !== version.hash) this.#byGuid[change](version.guid, version)
+    if (change === "add") this.#unhashed.add(version)
+    else if (!this.#unhashed.delete(version)) this.#indexByGuid("remove", version)
     for (const reference of version.references) {
       this.#referrers[change](`${reference.version} ${qualify(reference.subject, contextOf(version.subject))}`, version)
     }

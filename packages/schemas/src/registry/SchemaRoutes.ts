@@ -2,9 +2,9 @@
 import { SCHEMA_TYPES } from "../model/SchemaFormat.ts"
 import type { Call } from "./Call.ts"
 import { formatted, subjectsWithPrefix, versionFields, versionsWith } from "./Queries.ts"
-import { contentFields, type JsonObject } from "./Records.ts"
+import { contentFields, type JsonObject, type Version } from "./Records.ts"
 import { Code, fail } from "./RegistryError.ts"
-import { bytesOf, type RegistryState, type Version } from "./RegistryState.ts"
+import { bytesOf, type RegistryState } from "./RegistryState.ts"
 import { type Plan, type Routes, read } from "./Route.ts"
 import { contextOf, DEFAULT_CONTEXT, qualify } from "./Subject.ts"
 import { outcome } from "./Task.ts"
@@ -36,15 +36,19 @@ const readable = (state: RegistryState, call: Call, by: "id" | "guid"): Readonly
   found(state, call, by).all.filter((one) => call.permissions.allows("read", one.subject))
 
 const schemaBy =
-  (by: "id" | "guid", bodyOf: (version: Version) => string) =>
+  (by: "id" | "guid", bodyOf: (version: Version, state: RegistryState) => string) =>
   (call: Call): Plan => ({
     kind: "immutable",
     *run(state) {
-      return { body: bodyOf(yield* formatted(state, found(state, call, by).first, call.text("format"))), records: [] }
+      return {
+        body: bodyOf(yield* formatted(state, found(state, call, by).first, call.text("format")), state),
+        records: []
+      }
     }
   })
 
-const schemaBody = (version: Version): string => JSON.stringify({ guid: version.guid, ...contentFields(version) })
+const schemaBody = (version: Version, state: RegistryState): string =>
+  JSON.stringify({ guid: state.guidOf(version), ...contentFields(version) })
 
 const usersOf = (state: RegistryState, call: Call): ReadonlyArray<Version> =>
   readable(state, call, "id").filter(({ deleted }) => !deleted || call.flag("deleted"))
@@ -69,7 +73,7 @@ const listSchemas = (call: Call): Plan => ({
       )
     }
     const listed: Array<JsonObject> = []
-    for (const version of page) listed.push(versionFields(yield* formatted(state, version, call.text("format"))))
+    for (const version of page) listed.push(versionFields(state, yield* formatted(state, version, call.text("format"))))
     return outcome(listed)
   }
 })

@@ -2,9 +2,9 @@
 import { REFERENCES_MAX, SOURCE_BYTES_MAX } from "../model/Limits.ts"
 import type { SchemaSource } from "../model/SchemaFormat.ts"
 import type { RuleJob } from "../rules/RuleJob.ts"
-import type { Content, Reference } from "./Records.ts"
+import type { Content, Reference, Version } from "./Records.ts"
 import { Code, fail } from "./RegistryError.ts"
-import type { RegistryState, Version } from "./RegistryState.ts"
+import type { RegistryState } from "./RegistryState.ts"
 import { contextOf, qualify } from "./Subject.ts"
 import type { Task } from "./Task.ts"
 

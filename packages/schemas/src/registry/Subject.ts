@@ -9,13 +9,15 @@ export const SUBJECT_CHARACTERS_MAX = 1_000
 
 const QUALIFIED = /^:(\.[^:]*)(?::|$)(.*)$/s
 
-export const contextOf = (subject: string): string => QUALIFIED.exec(subject)?.[1] ?? DEFAULT_CONTEXT
+export const contextOf = (subject: string): string =>
+  (subject[0] === ":" && QUALIFIED.exec(subject)?.[1]) || DEFAULT_CONTEXT
 
 /** Returns the subject without its context. */
 export const localName = (subject: string): string => QUALIFIED.exec(subject)?.[2] ?? subject
 
 /** Returns the stored name of a subject. `context` applies if the subject names none. */
 export const qualify = (subject: string, context = DEFAULT_CONTEXT): string => {
+  if (subject[0] !== ":" && context === DEFAULT_CONTEXT) return subject
   const [, own = context, name = subject] = QUALIFIED.exec(subject) ?? []
   return own === DEFAULT_CONTEXT && !QUALIFIED.test(name) ? name : `:${own}:${name}`
 }

@@ -1,11 +1,13 @@
 /** The routes of subjects and their versions. */
+
 import type { Action, Call } from "./Call.ts"
 import { propertyOf } from "./Compatibility.ts"
 import { deleteSubject, deleteVersion } from "./Deletion.ts"
 import { findVersion, formatted, versionFields, versionsOf } from "./Queries.ts"
+import type { Version } from "./Records.ts"
 import { check, lookUp, type Proposal, register, repeatedRegistration } from "./Registration.ts"
 import { Code, fail } from "./RegistryError.ts"
-import type { RegistryState, Version } from "./RegistryState.ts"
+import type { RegistryState } from "./RegistryState.ts"
 import { type Plan, type Routes, read, write } from "./Route.ts"
 import { readSchemaRequest } from "./SchemaRequest.ts"
 import { listedSubjects } from "./SchemaRoutes.ts"
@@ -22,7 +24,7 @@ const proposalOf = (call: Call, action: Action): Proposal => {
   return { subject, request, normalize: call.flag("normalize") }
 }
 
-const versionBody = (version: Version): string => JSON.stringify(versionFields(version))
+const versionBody = (version: Version, state: RegistryState): string => JSON.stringify(versionFields(state, version))
 
 type Find = (state: RegistryState, subject: string, call: Call) => Version
 
@@ -38,13 +40,16 @@ const withMetadata: Find = (state, subject, call) => {
 }
 
 const getVersion =
-  (find: Find, bodyOf: (version: Version) => string) =>
+  (find: Find, bodyOf: (version: Version, state: RegistryState) => string) =>
   (call: Call): Plan => {
     const subject = call.subject("read")
     return {
       kind: "read",
       *run(state) {
-        return { body: bodyOf(yield* formatted(state, find(state, subject, call), call.text("format"))), records: [] }
+        return {
+          body: bodyOf(yield* formatted(state, find(state, subject, call), call.text("format")), state),
+          records: []
+        }
       }
     }
   }
@@ -101,7 +106,7 @@ export const SUBJECT_ROUTES: Routes = {
       kind: "read",
       *run(state) {
         const found = yield* lookUp(state, proposal, call.flag("deleted"))
-        return outcome(versionFields(yield* formatted(state, found, call.text("format"))))
+        return outcome(versionFields(state, yield* formatted(state, found, call.text("format"))))
       }
     }
   },

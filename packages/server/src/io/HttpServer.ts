@@ -62,11 +62,15 @@ export const serveHttp = Effect.fnUntraced(function* (app: HttpApp): Effect.fn.R
   const handle = yield* NodeHttpServer.makeHandler(Effect.interruptible(app), { scope: yield* Effect.scope }).pipe(
     Effect.provideService(RequestsInProgress, () => inProgress().length)
   )
-  const connections = new WeakMap<Socket, HttpConnection>()
+  const connections = new WeakMap<Socket, { readonly connection: HttpConnection; readonly own: Set<Response> }>()
   const onRequest = (request: IncomingMessage, response: Response) => {
-    connections.get(request.socket)?.onRequest()
-    open.add(response)
-    response.on("close", () => open.delete(response)).on("error", () => response.destroy())
+    const { connection, own } = connections.get(request.socket)!
+    connection.onRequest()
+    for (const responses of [open, own]) {
+      responses.add(response)
+      response.on("close", () => responses.delete(response))
+    }
+    response.on("error", () => response.destroy())
     handle(request, response)
   }
   const server = yield* Effect.acquireRelease(
@@ -76,12 +80,12 @@ export const serveHttp = Effect.fnUntraced(function* (app: HttpApp): Effect.fn.R
   // This server never listens itself. Emit the event anyway, because only then does Node enforce the timeouts.
   server.emit("listening")
   return (socket, connection) => {
-    connections.set(socket, connection)
-    connection.isBusy = () => inProgress().some(({ req }) => req.socket === socket)
+    const own = new Set<Response>()
+    connections.set(socket, { connection, own })
+    connection.isBusy = () => [...own].some(({ writableEnded }) => !writableEnded)
     // Older versions of Node do not close the responses to pipelined requests that still wait for the socket.
     socket.on("close", () => {
-      for (const response of open)
-        if (response.req.socket === socket && response.socket === null) response.emit("close")
+      for (const response of own) if (response.socket === null) response.emit("close")
     })
     server.emit("connection", socket)
     socket.resume()

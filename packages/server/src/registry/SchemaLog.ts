@@ -27,7 +27,7 @@ import { topicProblem } from "./SchemasTopic.ts"
 import { nextPoll } from "./Tasks.ts"
 
 /** Replaying this much takes a few milliseconds. */
-const FETCH_BYTES = 256 * 1024
+const FETCH_BYTES = 512 * 1024
 const FETCH_WAIT_MS = 10_000
 const TIMEOUT_MS = 5_000
 const RETRIES = Schedule.min([Schedule.exponential("2 millis"), Schedule.spaced("100 millis")])
@@ -132,6 +132,11 @@ export class SchemaLog {
     this.#replayed.isLoaded = true
   }).pipe(Effect.retry(RETRIES), Effect.orDie)
 
+  /** Completes when all versions are indexed by GUID. After a start, that takes many ticks, and reads do not wait for it. */
+  readonly hashed: Effect.Effect<void> = Effect.gen({ self: this }, function* () {
+    while (this.#replayed.state.hashSome(FETCH_BYTES)) yield* nextPoll
+  })
+
   #until(holds: () => boolean): Effect.Effect<void> {
     return Effect.whileLoop({ while: () => !holds(), body: () => Deferred.await(this.#changed), step: () => {} })
   }
@@ -234,8 +239,12 @@ export class SchemaLog {
         if (typeof next !== "number") return yield* next
         replayed.offset = next
         for (const warning of this.#warnings.splice(0)) yield* Effect.logWarning(warning)
-        if (next >= fetched.highWatermark) replayed.isLoaded = true
-        else yield* nextPoll
+        if (next < fetched.highWatermark) yield* nextPoll
+        else {
+          replayed.isLoaded = true
+          this.#notify()
+          yield* this.hashed
+        }
       }
     })
   }

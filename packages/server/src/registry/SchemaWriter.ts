@@ -31,7 +31,8 @@ interface Message {
   readonly reply: Deferred.Deferred<string, RegistryError | WriteFailed>
 }
 
-export const WRITES_MAX = 4_096
+/** Each write needs its own fsync. Even a slow disk finishes this many before they time out. */
+export const WRITES_MAX = 512
 
 export const writeFailed = (reason: string, isUnchanged = true): WriteFailed => ({
   _tag: "WriteFailed",
@@ -60,6 +61,7 @@ export const makeWriter = Effect.fnUntraced(function* (log: SchemaLog, runTask: 
     if (typeof partition === "number") return yield* Effect.fail(writeFailed(errorName(partition)))
     waitsFor = `${SCHEMAS_TOPIC} has not been read up to offset ${partition.logEndOffset}`
     yield* Effect.raceFirst(log.reached(partition.logEndOffset), log.moved(placement))
+    yield* log.hashed
     const { replayed } = log
     const { state, offset } = replayed
     waitsFor = "a schema is being checked"
