@@ -2,6 +2,7 @@
  * Deletes subjects and versions. A soft deletion hides a version, but its schema stays readable by id. A permanent
  * deletion must follow a soft one, and removes the version.
  */
+import { copyOf } from "./LazyVersion.ts"
 import { findVersion, versionsOf } from "./Queries.ts"
 import type { RegistryRecord, Version } from "./Records.ts"
 import { Code, fail } from "./RegistryError.ts"
@@ -71,7 +72,7 @@ export const deleteVersion = (state: RegistryState, subject: string, which: stri
     fail(Code.VERSION_SOFT_DELETED, `${name} is already soft-deleted. Add ?permanent=true to remove it.`)
   checkUnreferenced(state, [found], permanent)
   if (permanent) return outcome(version, tombstones(state, subject, [found]))
-  const value = { ...found, deleted: true }
+  const value = copyOf(found, { deleted: true })
   const isLast = state.versions(subject).length === 1
   return outcome(version, [
     { type: "SCHEMA", subject, version, value },

@@ -12,8 +12,8 @@ export const recordProblem = (state: RegistryState, record: RegistryRecord): str
     return ignored.length === 0 ? undefined : `sets ${ignored.join(", ")}, which this registry does not support`
   }
   if (record.type !== "SCHEMA" || record.value === undefined) return undefined
-  const { subject, id, schema } = record.value
+  const { subject, id } = record.value
   const first = state.withId(id).find((one) => contextOf(one.subject) === contextOf(subject))
-  if (first === undefined || first.schema === schema) return undefined
+  if (first === undefined || first.schema === record.value.schema) return undefined
   return `gives the id ${id} of "${first.subject}" to a different schema of "${subject}". Mirror only into an empty registry`
 }

@@ -1,5 +1,7 @@
 /** Finds subjects, versions and schemas, and gives them the form that the REST API has. */
+
 import type { SchemaHandle } from "../records/Framing.ts"
+import { copyOf } from "./LazyVersion.ts"
 import { contentFields, type JsonObject, type Version } from "./Records.ts"
 import { Code, fail } from "./RegistryError.ts"
 import type { RegistryState } from "./RegistryState.ts"
@@ -58,11 +60,10 @@ export function* formatted(state: RegistryState, version: Version, format: strin
   const { schemaType: type } = version
   if (type === "PROTOBUF" && format === "serialized") {
     const source = sourceOf(state, version.subject, version)
-    return {
-      ...version,
+    return copyOf(version, {
       guid: state.guidOf(version),
       schema: yield* textOf({ kind: "serialize", type, source, fileName: "default" })
-    }
+    })
   }
   const changesText = format === (type === "AVRO" ? "resolved" : "ignore_extensions") && type !== "JSON"
   if (!changesText || (type === "AVRO" && version.references.length === 0)) return version

@@ -130,7 +130,7 @@ export const decodeRecord = (keyText: string, valueText: string | null): Registr
   }
 }
 
-const objectIn = (text: string): JsonObject => {
+export const objectIn = (text: string): JsonObject => {
   const value: unknown = JSON.parse(text)
   if (!isObject(value)) throw new Error("the key or the value is not a JSON object")
   return value
@@ -143,12 +143,14 @@ const int32 = (value: unknown, name: string): number => {
 
 const NO_REFERENCES: ReadonlyArray<Reference> = []
 
-const versionOf = (key: Pick<Version, "subject" | "version">, fields: JsonObject): Version => {
+export const versionOf = (key: Pick<Version, "subject" | "version">, fields: JsonObject): Version => {
   const { schema, guid, metadata, ruleSet } = fields
   const schemaType = SCHEMA_TYPES.find((type) => type === (fields.schemaType ?? "AVRO"))
   const references = fields.references ?? NO_REFERENCES
   if (typeof schema !== "string" || schemaType === undefined) throw new Error("the schema or its type is invalid")
   if (!Array.isArray(references) || !references.every(isReference)) throw new Error("the references are invalid")
+  // Printing throws if they are nested too deeply. That must happen here, and not when the version is hashed.
+  if (metadata ?? ruleSet) JSON.stringify([metadata, ruleSet])
   return {
     subject: key.subject,
     version: key.version,

@@ -1,8 +1,9 @@
 /**
  * The registry's state: the result of replaying `_schemas`, with indexes. Only `replay` changes it.
  *
- * Replaying neither parses nor hashes a schema, so that a large registry loads quickly.
+ * Replaying does not look at a version's content, so that a large registry loads quickly. `indexSome` does that later.
  */
+import { copyOf } from "./LazyVersion.ts"
 import { type Content, type JsonObject, keyOf, type RegistryRecord, type Scope, type Version } from "./Records.ts"
 import { contextOf, DEFAULT_CONTEXT, qualify } from "./Subject.ts"
 
@@ -47,15 +48,14 @@ export class RegistryState {
   readonly highestIds: Map<string, number>
   /** The ways in which other registries have spelled a key, by this registry's spelling. */
   readonly keyAliases = new Map<string, Set<string>>()
-  /** The estimated size of all versions. */
-  bytes = 0
+  #bytes = 0
   readonly #md5: Md5
   /** The versions of each subject in ascending order, including the soft-deleted ones. */
   readonly #subjects = new Map<string, Array<Version>>()
   readonly #byId = new Index<number>()
   readonly #byGuid = new Index<string>()
-  /** The versions that are not in `#byGuid` yet. */
-  readonly #unhashed = new Set<Version>()
+  /** The versions that `#byGuid`, `#referrers` and `#bytes` do not include yet. */
+  readonly #unindexed = new Set<Version>()
   readonly #referrers = new Index<string>()
   #sortedSubjects: ReadonlyArray<string> | undefined
 
@@ -71,6 +71,12 @@ export class RegistryState {
       ...(metadata === undefined && ruleSet === undefined ? [] : [JSON.stringify({ metadata, ruleSet })])
     ])
     return [hex.slice(0, 8), hex.slice(8, 12), hex.slice(12, 16), hex.slice(16, 20), hex.slice(20)].join("-")
+  }
+
+  /** The estimated size of all versions. */
+  get bytes(): number {
+    this.indexSome()
+    return this.#bytes
   }
 
   /** All subjects in order, including the soft-deleted ones. */
@@ -98,7 +104,7 @@ export class RegistryState {
 
   /** Returns the versions that have this GUID or hash. */
   withGuid(guid: string): ReadonlyArray<Version> {
-    this.hashSome(Number.POSITIVE_INFINITY)
+    this.indexSome()
     return this.#byGuid.get(guid)
   }
 
@@ -107,19 +113,20 @@ export class RegistryState {
     return version.guid ?? this.hashOf(version)
   }
 
-  /** Indexes about this many bytes of versions by GUID, which `withGuid` must do otherwise. Returns whether any are left. */
-  hashSome(bytes: number): boolean {
+  /** Indexes about this many bytes of content, which a query must do otherwise. Returns whether any are left. */
+  indexSome(bytes = Number.POSITIVE_INFINITY): boolean {
     let left = bytes
-    for (const version of this.#unhashed) {
+    for (const version of this.#unindexed) {
       if (left <= 0) return true
       left -= bytesOf(version)
-      this.#unhashed.delete(version)
-      this.#indexByGuid("add", version)
+      this.#unindexed.delete(version)
+      this.#indexContent("add", version)
     }
     return false
   }
 
   referrersOf({ subject, version }: Version): ReadonlyArray<Version> {
+    this.indexSome()
     return this.#referrers.get(`${version} ${subject}`)
   }
 
@@ -141,7 +148,7 @@ export class RegistryState {
       case "DELETE_SUBJECT":
         for (const version of this.versions(record.subject)) {
           if (version.version <= (record.value ?? 0))
-            this.#put(version.subject, version.version, { ...version, deleted: true })
+            this.#put(version.subject, version.version, copyOf(version, { deleted: true }))
         }
         return
       default: {
@@ -157,8 +164,6 @@ export class RegistryState {
   }
 
   #put(subject: string, number: number, version: Version | undefined): void {
-    // Hashing would fail later on metadata that is nested too deeply, so this throws before any change.
-    if (version?.metadata ?? version?.ruleSet) JSON.stringify([version.metadata, version.ruleSet])
     const versions = this.#subjects.get(subject) ?? []
     const position = positionOf(versions, number)
     if (versions[position]?.version === number) this.#index("remove", versions.splice(position, 1)[0]!)
@@ -173,17 +178,17 @@ export class RegistryState {
     else this.#subjects.set(subject, versions)
   }
 
-  #indexByGuid(change: "add" | "remove", version: Version): void {
+  #index(change: "add" | "remove", version: Version): void {
+    this.#byId[change](version.id, version)
+    if (change === "add") this.#unindexed.add(version)
+    else if (!this.#unindexed.delete(version)) this.#indexContent("remove", version)
+  }
+
+  #indexContent(change: "add" | "remove", version: Version): void {
+    this.#bytes += change === "add" ? bytesOf(version) : -bytesOf(version)
     const hash = this.hashOf(version)
     this.#byGuid[change](hash, version)
     if ((version.guid ?? hash) !== hash) this.#byGuid[change](version.guid!, version)
-  }
-
-  #index(change: "add" | "remove", version: Version): void {
-    this.bytes += change === "add" ? bytesOf(version) : -bytesOf(version)
-    this.#byId[change](version.id, version)
-    if (change === "add") this.#unhashed.add(version)
-    else if (!this.#unhashed.delete(version)) this.#indexByGuid("remove", version)
     for (const reference of version.references) {
       this.#referrers[change](`${reference.version} ${qualify(reference.subject, contextOf(version.subject))}`, version)
     }

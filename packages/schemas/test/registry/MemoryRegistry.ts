@@ -1,8 +1,10 @@
 /** The registry's routes on top of a log in an array. */
+
 import { createHash } from "node:crypto"
 import { SCHEMA_TYPES } from "../../src/model/SchemaFormat.ts"
 import { UNRESTRICTED } from "../../src/registry/Call.ts"
-import { decodeRecord, type EncodedRecord, encodeRecords } from "../../src/registry/Records.ts"
+import { decodeLazily } from "../../src/registry/LazyVersion.ts"
+import { type EncodedRecord, encodeRecords } from "../../src/registry/Records.ts"
 import { RegistryError } from "../../src/registry/RegistryError.ts"
 import { type Md5, RegistryState } from "../../src/registry/RegistryState.ts"
 import { planOf } from "../../src/registry/Router.ts"
@@ -17,7 +19,7 @@ export class MemoryRegistry {
 
   append(stored: EncodedRecord): void {
     this.log.push(stored)
-    const record = decodeRecord(stored.key, stored.value)
+    const record = decodeLazily(stored.key, stored.value === null ? null : Buffer.from(stored.value))
     if (record !== undefined) this.state.replay(record, stored.key)
   }
 

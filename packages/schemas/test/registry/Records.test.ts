@@ -83,3 +83,11 @@ it("has the same state after compaction, and never gives an id to a second schem
     { numRuns: 300 }
   )
 })
+
+it("keeps the id of a version whose content turns out to be malformed", () => {
+  const registry = new MemoryRegistry()
+  const value = '{"subject":"a","version":1,"id":7,"schema":"\\x","deleted":false}'
+  registry.append({ key: '{"keytype":"SCHEMA","subject":"a","version":1,"magic":1}', value })
+  expect(registry.call("GET /schemas/ids/7").schema).toContain("The record in _schemas is malformed")
+  expect(registry.register("b", '"int"')).toBe(8)
+})

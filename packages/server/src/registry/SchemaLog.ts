@@ -10,7 +10,7 @@ import { SCHEMAS_TOPIC } from "@chronik-effect/core/metadata/RegistryNodes.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import { baseOffset, partitionLeaderEpoch } from "@chronik-effect/core/record/RecordBatch.ts"
 import { recordProblem } from "@chronik-effect/schemas/registry/ForeignRecords.ts"
-import { decodeRecord } from "@chronik-effect/schemas/registry/Records.ts"
+import { decodeLazily } from "@chronik-effect/schemas/registry/LazyVersion.ts"
 import { RegistryState } from "@chronik-effect/schemas/registry/RegistryState.ts"
 import { Deferred, Effect, Exit, Schedule } from "effect"
 import { supervise, withBackoff } from "../actor/Supervisor.ts"
@@ -132,9 +132,9 @@ export class SchemaLog {
     this.#replayed.isLoaded = true
   }).pipe(Effect.retry(RETRIES), Effect.orDie)
 
-  /** Completes when all versions are indexed by GUID. After a start, that takes many ticks, and reads do not wait for it. */
-  readonly hashed: Effect.Effect<void> = Effect.gen({ self: this }, function* () {
-    while (this.#replayed.state.hashSome(FETCH_BYTES)) yield* nextPoll
+  /** Completes when the content of all versions is indexed. After a start, that takes many ticks, and reads do not wait for it. */
+  readonly indexed: Effect.Effect<void> = Effect.gen({ self: this }, function* () {
+    while (this.#replayed.state.indexSome(FETCH_BYTES)) yield* nextPoll
   })
 
   #until(holds: () => boolean): Effect.Effect<void> {
@@ -243,7 +243,7 @@ export class SchemaLog {
         else {
           replayed.isLoaded = true
           this.#notify()
-          yield* this.hashed
+          yield* this.indexed
         }
       }
     })
@@ -255,9 +255,8 @@ export class SchemaLog {
     while (reader.next()) {
       if (reader.offset < replayed.offset!) continue
       try {
-        const value = reader.value()
         const key = text.decode(reader.key() ?? undefined)
-        const record = decodeRecord(key, value && text.decode(value))
+        const record = decodeLazily(key, reader.value())
         const problem = record && recordProblem(replayed.state, record)
         if (problem !== undefined) this.#warn(reader.offset, problem)
         if (record !== undefined) replayed.state.replay(record, key)

@@ -61,7 +61,7 @@ export const makeWriter = Effect.fnUntraced(function* (log: SchemaLog, runTask: 
     if (typeof partition === "number") return yield* Effect.fail(writeFailed(errorName(partition)))
     waitsFor = `${SCHEMAS_TOPIC} has not been read up to offset ${partition.logEndOffset}`
     yield* Effect.raceFirst(log.reached(partition.logEndOffset), log.moved(placement))
-    yield* log.hashed
+    yield* log.indexed
     const { replayed } = log
     const { state, offset } = replayed
     waitsFor = "a schema is being checked"
