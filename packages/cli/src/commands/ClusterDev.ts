@@ -84,7 +84,7 @@ export async function dev(parsed: Parsed): Promise<number> {
         `${paint("green", "Ready")} in ${((performance.now() - startMs) / 1_000).toFixed(1)} s. Web console: http://${cluster.nodes[0]!.admin}/\n`
       )
       if (registryPort !== undefined)
-        print(`Schema registry: 127.0.0.1:${registryPort} (each further node has the next port)\n`)
+        print(`Schema registry: http://127.0.0.1:${registryPort} (each further node has the next port)\n`)
       print(nextSteps(cluster, parsed))
     }
     await stopped.done

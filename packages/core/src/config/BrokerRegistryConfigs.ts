@@ -53,7 +53,7 @@ export const checkRegistry = (
     if (isEnabled || !values.get(name)) continue
     report(
       name,
-      `${name} is set, but the schema registry is not enabled. Set schema.registry.enable=true, or remove it.`
+      `${name} is set, but the schema registry is not enabled. Pass --schema-registry, set schema.registry.enable=true, or remove it.`
     )
   }
   const [key, userInfo] = ["schema.registry.listener.name", "schema.registry.basic.auth.user.info"]
