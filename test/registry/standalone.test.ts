@@ -160,7 +160,7 @@ it.each([
     "a listener that this node does not have"
   ],
   [{ config: { "schema.registry.basic.auth.user.info": "a:b" } }, "only for an external registry"],
-  [{ config: { "schema.registry.url": "registry:8081" } }, "http:// or https://"]
+  [{ config: { "schema.registry.url": "ftp://registry" } }, "http:// or https://"]
 ])("rejects the options %j", async (options, message) => {
   await expect(startEmbedded(options)).rejects.toThrow(message)
 })
@@ -169,4 +169,13 @@ it("says which setting to change if its port is in use", async () => {
   await using other = await startEmbedded()
   const start = startBroker({ schemaRegistry: true, config: { "schema.registry.port": other.port } })
   await expect(start).rejects.toThrow('choose another port with the config "schema.registry.port"')
+})
+
+it("takes the address of an external registry without a scheme", async () => {
+  await using other = await startEmbedded({ schemaRegistry: true })
+  await restAt(other.schemaRegistryUrl).register("a", '"int"')
+  await using broker = await startEmbedded({
+    config: { "schema.registry.url": new URL(other.schemaRegistryUrl!).host }
+  })
+  expect((await broker.adminClient.subjects({})).subjects).toEqual([{ subject: "a" }])
 })

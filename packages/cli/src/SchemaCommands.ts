@@ -111,7 +111,7 @@ export const schema: Command = {
         ["Register an Avro schema", "chronik-effect schema register orders-value order.avsc"],
         [
           "Register a Protobuf schema with an import",
-          "chronik-effect schema register orders-value order.proto --reference money.proto=money:1"
+          "chronik-effect schema register orders o.proto --reference m.proto=money:1"
         ]
       ],
       run: async (parsed) => (await commands()).register(parsed)

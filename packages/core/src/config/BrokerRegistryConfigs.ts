@@ -3,8 +3,12 @@ import { booleanOf, type ConfigDefinition, define } from "./ConfigDefinition.ts"
 
 export const REGISTRY_PORT_DEFAULT = 8081
 
+/** Splits a list of URLs. Compose files often give only `host:port`, which means HTTP. */
+export const registryUrlsIn = (text: string): ReadonlyArray<string> =>
+  text.split(",").map((url) => url.trim().replace(/^[\w.-]+:\d+$/, "http://$&"))
+
 const urlProblem = (text: string): string | undefined =>
-  text === "" || text.split(",").every((url) => /^https?:\/\/[^\s@?#/]+(\/[^\s?#]*)?$/.test(url.trim()))
+  text === "" || registryUrlsIn(text).every((url) => /^https?:\/\/[^\s@?#/]+(\/[^\s?#]*)?$/.test(url))
     ? undefined
     : "Expected an http:// or https:// URL without a query. Put credentials into schema.registry.basic.auth.user.info"
 

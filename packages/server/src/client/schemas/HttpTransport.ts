@@ -1,4 +1,5 @@
 /** Reaches a schema registry over HTTP. Its messages never contain credentials, not even those in a URL. */
+import { registryUrlsIn } from "@chronik-effect/core/config/BrokerRegistryConfigs.ts"
 import * as Effect from "effect/Effect"
 import { httpCall } from "../../io/HttpCall.ts"
 import type { ClientTls } from "../../io/NetClient.ts"
@@ -18,7 +19,7 @@ const MEDIA_TYPE = "application/vnd.schemaregistry.v1+json"
 
 /** Parses a comma-separated list, as `schema.registry.url` has it. Returns undefined if a URL is not HTTP or HTTPS. */
 export const parseRegistryUrls = (text: string): ReadonlyArray<URL> | undefined => {
-  const urls = text.split(",").map((one) => URL.parse(one.trim()))
+  const urls = registryUrlsIn(text).map((one) => URL.parse(one))
   return urls.every((url): url is URL => url !== null && /^https?:$/.test(url.protocol)) ? urls : undefined
 }
 
