@@ -4,7 +4,7 @@ import { mkdtempSync, rmSync } from "node:fs"
 import { tmpdir } from "node:os"
 import { join } from "node:path"
 import { MetadataApi } from "@chronik-effect/core/protocol/messages/03_Metadata.ts"
-import { expect, it, onTestFinished } from "vitest"
+import { expect, it, onTestFinished, vi } from "vitest"
 import { startEmbedded } from "../../packages/cli/src/embedded.ts"
 import { startBroker } from "../../packages/cli/src/testing.ts"
 import { commandLine } from "../../packages/cli/test/commands/CommandLine.ts"
@@ -104,11 +104,16 @@ it("serves what a client mirrors into the topic, and skips malformed records", a
   for (const subject of ["a", "b"]) await restAt(source.schemaRegistryUrl).register(subject, avro(subject))
   const records = (await source.topic("_schemas").records()).map(({ key, value }) => ({ key, value }))
   const topics = [{ name: "_schemas", config: { "cleanup.policy": "compact" } }]
-  await using broker = await startBroker({ schemaRegistry: true, topics })
-  await broker.produce("_schemas", [{ key: "not JSON", value: "" }, ...records])
+  const log = vi.spyOn(console, "error").mockImplementation(() => {})
+  onTestFinished(() => log.mockRestore())
+  await using broker = await startBroker({ schemaRegistry: true, topics, logLevel: "warn" })
+  await broker.produce("_schemas", [...Array(25).fill({ key: "not JSON", value: "" }), ...records])
   const rest = restAt(broker.schemaRegistryUrl)
   expect(await rest.call("GET /subjects")).toEqual(["a", "b"])
   expect(await rest.register("c", avro("c"))).toBe(3)
+  const warnings = log.mock.calls.map(String).filter((line) => line.includes("is malformed"))
+  expect(warnings).toHaveLength(20)
+  expect(warnings.at(-1)).toContain("later records are not logged")
 })
 
 it.each([

@@ -269,7 +269,8 @@ export class SchemaLog {
   }
 
   #warn(offset: number, problem: string): void {
-    if (this.#warningsLeft-- > 0)
-      this.#warnings.push(printable(`The record at offset ${offset} of ${SCHEMAS_TOPIC} ${problem}.`))
+    if (this.#warningsLeft === 0) return
+    const more = --this.#warningsLeft === 0 ? " Problems with later records are not logged." : ""
+    this.#warnings.push(printable(`The record at offset ${offset} of ${SCHEMAS_TOPIC} ${problem}.${more}`))
   }
 }
