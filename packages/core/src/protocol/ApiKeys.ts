@@ -64,8 +64,15 @@ import { ConsumerGroupHeartbeatApi } from "./messages/68_ConsumerGroupHeartbeat.
 import { ConsumerGroupDescribeApi } from "./messages/69_ConsumerGroupDescribe.ts"
 import { ListConfigResourcesApi } from "./messages/74_ListConfigResources.ts"
 import { DescribeTopicPartitionsApi } from "./messages/75_DescribeTopicPartitions.ts"
+import { ShareGroupHeartbeatApi } from "./messages/76_ShareGroupHeartbeat.ts"
+import { ShareGroupDescribeApi } from "./messages/77_ShareGroupDescribe.ts"
+import { ShareFetchApi } from "./messages/78_ShareFetch.ts"
+import { ShareAcknowledgeApi } from "./messages/79_ShareAcknowledge.ts"
 import { AddRaftVoterApi } from "./messages/80_AddRaftVoter.ts"
 import { RemoveRaftVoterApi } from "./messages/81_RemoveRaftVoter.ts"
+import { DescribeShareGroupOffsetsApi } from "./messages/90_DescribeShareGroupOffsets.ts"
+import { AlterShareGroupOffsetsApi } from "./messages/91_AlterShareGroupOffsets.ts"
+import { DeleteShareGroupOffsetsApi } from "./messages/92_DeleteShareGroupOffsets.ts"
 
 const all = [
   ProduceApi,
@@ -127,8 +134,15 @@ const all = [
   ConsumerGroupDescribeApi,
   ListConfigResourcesApi,
   DescribeTopicPartitionsApi,
+  ShareGroupHeartbeatApi,
+  ShareGroupDescribeApi,
+  ShareFetchApi,
+  ShareAcknowledgeApi,
   AddRaftVoterApi,
-  RemoveRaftVoterApi
+  RemoveRaftVoterApi,
+  DescribeShareGroupOffsetsApi,
+  AlterShareGroupOffsetsApi,
+  DeleteShareGroupOffsetsApi
 ] as const
 
 /** The union of all APIs, each with its name and message types. */

@@ -59,7 +59,14 @@ export const API_NAMES = [
   "ConsumerGroupDescribe",
   "ListConfigResources",
   "DescribeTopicPartitions",
+  "ShareGroupHeartbeat",
+  "ShareGroupDescribe",
+  "ShareFetch",
+  "ShareAcknowledge",
   "AddRaftVoter",
-  "RemoveRaftVoter"
+  "RemoveRaftVoter",
+  "DescribeShareGroupOffsets",
+  "AlterShareGroupOffsets",
+  "DeleteShareGroupOffsets"
 ] as const
 export type ApiName = (typeof API_NAMES)[number]

@@ -1,0 +1,59 @@
+/**
+ * DescribeShareGroupOffsets: returns the start offsets of share groups (KIP-932).
+ *
+ * - v1: the lag (KIP-1226).
+ */
+import { makeApi } from "../Api.ts"
+import { array, int16, int32, int64, message, string, type TypeOf, uuid } from "../Descriptor.ts"
+
+export const DescribeShareGroupOffsetsRequest = message(
+  "DescribeShareGroupOffsetsRequest",
+  { versions: "0-1", flexible: "0+" },
+  {
+    groups: array("0+", {
+      groupId: string("0+"),
+      topics: array(
+        "0+",
+        {
+          topicName: string("0+"),
+          partitions: array("0+", "int32")
+        },
+        { nullable: true }
+      )
+    })
+  }
+)
+export type DescribeShareGroupOffsetsRequest = TypeOf<typeof DescribeShareGroupOffsetsRequest>
+
+export const DescribeShareGroupOffsetsResponse = message(
+  "DescribeShareGroupOffsetsResponse",
+  { versions: "0-1", flexible: "0+" },
+  {
+    throttleTimeMs: int32("0+"),
+    groups: array("0+", {
+      groupId: string("0+"),
+      topics: array("0+", {
+        topicName: string("0+"),
+        topicId: uuid("0+"),
+        partitions: array("0+", {
+          partitionIndex: int32("0+"),
+          startOffset: int64("0+"),
+          leaderEpoch: int32("0+"),
+          lag: int64("1+", { default: -1 }),
+          errorCode: int16("0+"),
+          errorMessage: string("0+", { nullable: true, default: null })
+        })
+      }),
+      errorCode: int16("0+"),
+      errorMessage: string("0+", { nullable: true, default: null })
+    })
+  }
+)
+export type DescribeShareGroupOffsetsResponse = TypeOf<typeof DescribeShareGroupOffsetsResponse>
+
+export const DescribeShareGroupOffsetsApi = makeApi(
+  90,
+  "DescribeShareGroupOffsets",
+  DescribeShareGroupOffsetsRequest,
+  DescribeShareGroupOffsetsResponse
+)

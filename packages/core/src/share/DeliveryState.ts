@@ -1,0 +1,118 @@
+/**
+ * The stored delivery state of one share partition, which is one partition as one share group sees it.
+ *
+ * Only unfinished records are listed, so the size depends on the number of records in flight and not on how far apart
+ * they are. Each write replaces the whole state, so the log that holds it can be compacted. Locks are not stored.
+ *
+ * ```text
+ * varlong  nextOffset, redelivered, deadLettered, discarded
+ * varlong  the number of unfinished ranges, then for each: distance from the previous range, length, deliveryCount
+ * varlong  the number of dead-letter ranges, then for each: the same three, and the cause
+ * ```
+ */
+
+/** Consecutive offsets that were delivered equally often. */
+export interface DeliveredRange {
+  readonly firstOffset: number
+  readonly lastOffset: number
+  readonly deliveryCount: number
+}
+
+const CAUSES = ["rejected", "exhausted"] as const
+
+export interface DeadRange extends DeliveredRange {
+  readonly cause: (typeof CAUSES)[number]
+}
+
+/** Totals since the state was created or reset. */
+export interface DeliveryTotals {
+  /** Deliveries after a record's first. */
+  readonly redelivered: number
+  /** Records that were written to the dead-letter topic. */
+  readonly deadLettered: number
+  /** Records that were rejected or reached the delivery limit while the group had no dead-letter topic. */
+  readonly discarded: number
+}
+
+export interface DeliveryState extends DeliveryTotals {
+  /** The first offset that was never delivered, or -1 until the first fetch has chosen where to start. */
+  readonly nextOffset: number
+  /** The records below `nextOffset` that are still to be processed, in order. An attempt in progress is not counted. */
+  readonly unfinished: ReadonlyArray<DeliveredRange>
+  /** The records that are finished, but not yet in the dead-letter topic. */
+  readonly deadLetters: ReadonlyArray<DeadRange>
+}
+
+export const NO_OFFSET = -1
+
+export const stateStartingAt = (nextOffset: number): DeliveryState => ({
+  nextOffset,
+  unfinished: [],
+  deadLetters: [],
+  redelivered: 0,
+  deadLettered: 0,
+  discarded: 0
+})
+
+export const sizeOf = (range: Omit<DeliveredRange, "deliveryCount">): number => range.lastOffset - range.firstOffset + 1
+
+export const recordsIn = (ranges: ReadonlyArray<DeliveredRange>): number =>
+  ranges.reduce((sum, range) => sum + sizeOf(range), 0)
+
+/** Returns the offset below which all records are finished. */
+export const startOffsetOf = (state: DeliveryState): number => state.unfinished[0]?.firstOffset ?? state.nextOffset
+
+export const encodeDeliveryState = (state: DeliveryState): Uint8Array => {
+  const bytes: Array<number> = []
+  const write = (value: number): void => {
+    let rest = value < 0 ? -2 * value - 1 : 2 * value
+    for (; rest >= 128; rest = Math.floor(rest / 128)) bytes.push(128 + (rest % 128))
+    bytes.push(rest)
+  }
+  const writeRanges = (ranges: ReadonlyArray<DeliveredRange | DeadRange>, hasCause: boolean): void => {
+    write(ranges.length)
+    let previous = 0
+    for (const range of ranges) {
+      write(range.firstOffset - previous)
+      write(sizeOf(range))
+      write(range.deliveryCount)
+      if (hasCause) write(CAUSES.indexOf((range as DeadRange).cause))
+      previous = range.lastOffset
+    }
+  }
+  for (const value of [state.nextOffset, state.redelivered, state.deadLettered, state.discarded]) write(value)
+  writeRanges(state.unfinished, false)
+  writeRanges(state.deadLetters, true)
+  return Uint8Array.from(bytes)
+}
+
+/** Throws if the bytes are truncated. */
+export const decodeDeliveryState = (bytes: Uint8Array): DeliveryState => {
+  let position = 0
+  const read = (): number => {
+    let value = 0
+    for (let scale = 1; ; scale *= 128) {
+      const byte = bytes[position++]
+      if (byte === undefined) throw new Error("a share partition's delivery state is truncated")
+      value += (byte % 128) * scale
+      if (byte < 128) return value % 2 === 0 ? value / 2 : -(value + 1) / 2
+    }
+  }
+  const readRanges = <R>(complete: (range: DeliveredRange) => R): Array<R> => {
+    const ranges: Array<R> = []
+    for (let left = read(), lastOffset = 0; left > 0; left--) {
+      const firstOffset = lastOffset + read()
+      lastOffset = firstOffset + read() - 1
+      ranges.push(complete({ firstOffset, lastOffset, deliveryCount: read() }))
+    }
+    return ranges
+  }
+  return {
+    nextOffset: read(),
+    redelivered: read(),
+    deadLettered: read(),
+    discarded: read(),
+    unfinished: readRanges((range) => range),
+    deadLetters: readRanges((range) => ({ ...range, cause: CAUSES[read()]! }))
+  }
+}
