@@ -150,7 +150,7 @@ function upToDate(): boolean {
   const builtMs = statSync(STAMP).mtimeMs
   const scripts = readdirSync(ROOT).filter((name) => name.endsWith(".ts"))
   const sources = ["package.json", "package-lock.json", ...scripts.map((name) => `packages/cli/${name}`)]
-  for (const folder of ["core/src", "schemas/src", "server/src", "cli/src", "console"].map(
+  for (const folder of ["core/src", "schemas/src", "client/src", "server/src", "cli/src", "console"].map(
     (name) => `packages/${name}`
   )) {
     const files = readdirSync(join(REPOSITORY, folder), { recursive: true, encoding: "utf8" })

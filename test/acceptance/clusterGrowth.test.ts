@@ -8,8 +8,8 @@
  */
 
 import { isDeepStrictEqual } from "node:util"
-import { makeKafkaClient } from "@chronik-effect/server/client/kafka/KafkaClient.ts"
-import { initProducerId } from "@chronik-effect/server/client/kafka/Produce.ts"
+import { makeKafkaClient } from "@chronik-effect/client/KafkaClient.ts"
+import { initProducerId } from "@chronik-effect/client/Produce.ts"
 import { Effect } from "effect"
 import { afterAll, beforeAll, expect, it } from "vitest"
 import { Writer } from "../durability/cluster/Writer.ts"

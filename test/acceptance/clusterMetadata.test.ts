@@ -1,9 +1,9 @@
 /** Metadata on three real nodes. `test/simulation/server/latency.test.ts` checks its latency in virtual time. */
 
+import { alterConfigs, describeConfigs } from "@chronik-effect/client/ConfigAdmin.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import { CreateTopicsApi } from "@chronik-effect/core/protocol/messages/19_CreateTopics.ts"
 import { IncrementalAlterConfigsApi } from "@chronik-effect/core/protocol/messages/44_IncrementalAlterConfigs.ts"
-import { alterConfigs, describeConfigs } from "@chronik-effect/server/client/kafka/ConfigAdmin.ts"
 import { Effect } from "effect"
 import { afterAll, beforeAll, expect, it } from "vitest"
 import type { AdminApi } from "../../packages/cli/src/admin/AdminApi.ts"

@@ -1,9 +1,9 @@
 /** Topic creation as clients see it, on a durable node over real sockets. */
 
+import { createTopic } from "@chronik-effect/client/Admin.ts"
+import { makeKafkaClient } from "@chronik-effect/client/KafkaClient.ts"
+import { produceLane } from "@chronik-effect/client/Produce.ts"
 import { BatchBuilder } from "@chronik-effect/core/record/BatchBuilder.ts"
-import { createTopic } from "@chronik-effect/server/client/kafka/Admin.ts"
-import { makeKafkaClient } from "@chronik-effect/server/client/kafka/KafkaClient.ts"
-import { produceLane } from "@chronik-effect/server/client/kafka/Produce.ts"
 import { Effect } from "effect"
 import { afterAll, beforeAll, describe, expect, it } from "vitest"
 import { startEmbedded } from "../../packages/cli/src/embedded.ts"

@@ -1,4 +1,6 @@
 /** A transactional producer that sends each request explicitly, with transactions v1 or v2 (KIP-890). */
+
+import { decompress } from "@chronik-effect/client/io/Compression.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import { ProduceApi } from "@chronik-effect/core/protocol/messages/00_Produce.ts"
 import { FindCoordinatorApi } from "@chronik-effect/core/protocol/messages/10_FindCoordinator.ts"
@@ -7,7 +9,6 @@ import { AddPartitionsToTxnApi } from "@chronik-effect/core/protocol/messages/24
 import { EndTxnApi } from "@chronik-effect/core/protocol/messages/26_EndTxn.ts"
 import * as RecordBatch from "@chronik-effect/core/record/RecordBatch.ts"
 import { readAllRecords } from "@chronik-effect/core/record/Records.ts"
-import { decompress } from "@chronik-effect/server/io/Compression.ts"
 import type { Peer } from "./Peer.ts"
 import { batchesIn, batchOf, fetchOne, produceRequest, type Topic } from "./Requests.ts"
 

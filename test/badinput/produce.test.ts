@@ -1,3 +1,4 @@
+import { compress } from "@chronik-effect/client/io/Compression.ts"
 import { ZERO_UUID } from "@chronik-effect/core/base/Uuid.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import { ProduceApi } from "@chronik-effect/core/protocol/messages/00_Produce.ts"
@@ -5,7 +6,6 @@ import { FindCoordinatorApi } from "@chronik-effect/core/protocol/messages/10_Fi
 import { DeleteRecordsApi } from "@chronik-effect/core/protocol/messages/21_DeleteRecords.ts"
 import { buildBatch } from "@chronik-effect/core/record/BatchBuilder.ts"
 import * as RecordBatch from "@chronik-effect/core/record/RecordBatch.ts"
-import { compress } from "@chronik-effect/server/io/Compression.ts"
 import { Deferred, Exit } from "effect"
 import { afterAll, beforeAll, describe, expect, test, vi } from "vitest"
 import { type OpenNode, openNode } from "./OpenNode.ts"

@@ -8,9 +8,9 @@
  */
 import { readFileSync } from "node:fs"
 import { setTimeout as pause } from "node:timers/promises"
-import { createTopic } from "@chronik-effect/server/client/kafka/Admin.ts"
-import { makeKafkaClient } from "@chronik-effect/server/client/kafka/KafkaClient.ts"
-import { makeProducer } from "@chronik-effect/server/client/kafka/Produce.ts"
+import { createTopic } from "@chronik-effect/client/Admin.ts"
+import { makeKafkaClient } from "@chronik-effect/client/KafkaClient.ts"
+import { makeProducer } from "@chronik-effect/client/Produce.ts"
 import { Effect } from "effect"
 import { BrokerProcess, freePort, temporaryDirectory } from "../support/BrokerProcess.ts"
 

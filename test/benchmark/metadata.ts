@@ -7,6 +7,10 @@
  * first fifth is warm-up. The topics are deleted at the end.
  */
 import { parseArgs } from "node:util"
+import { brokerError, type ClientError } from "@chronik-effect/client/ClientError.ts"
+import type { Connection } from "@chronik-effect/client/Connection.ts"
+import { type KafkaClient, makeKafkaClient } from "@chronik-effect/client/KafkaClient.ts"
+import { produceLane } from "@chronik-effect/client/Produce.ts"
 import { ConfigOp, ConfigResource } from "@chronik-effect/core/metadata/Command.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import { MetadataApi } from "@chronik-effect/core/protocol/messages/03_Metadata.ts"
@@ -14,10 +18,6 @@ import { CreateTopicsApi } from "@chronik-effect/core/protocol/messages/19_Creat
 import { DeleteTopicsApi } from "@chronik-effect/core/protocol/messages/20_DeleteTopics.ts"
 import { IncrementalAlterConfigsApi } from "@chronik-effect/core/protocol/messages/44_IncrementalAlterConfigs.ts"
 import { buildBatch } from "@chronik-effect/core/record/BatchBuilder.ts"
-import { brokerError, type ClientError } from "@chronik-effect/server/client/kafka/ClientError.ts"
-import type { Connection } from "@chronik-effect/server/client/kafka/Connection.ts"
-import { type KafkaClient, makeKafkaClient } from "@chronik-effect/server/client/kafka/KafkaClient.ts"
-import { produceLane } from "@chronik-effect/server/client/kafka/Produce.ts"
 import { Effect, Schedule } from "effect"
 import { untilHealthy } from "../durability/cluster/Cluster.ts"
 import { Nodes } from "../durability/cluster/Nodes.ts"

@@ -7,13 +7,13 @@
  *   npm run bench:moves -- [--rounds 50] [--record-size 1000] [--batch 100]
  */
 import { parseArgs } from "node:util"
+import { brokerError } from "@chronik-effect/client/ClientError.ts"
+import { type KafkaClient, makeKafkaClient } from "@chronik-effect/client/KafkaClient.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import { ProduceApi } from "@chronik-effect/core/protocol/messages/00_Produce.ts"
 import { MetadataApi } from "@chronik-effect/core/protocol/messages/03_Metadata.ts"
 import { AlterPartitionReassignmentsApi } from "@chronik-effect/core/protocol/messages/45_AlterPartitionReassignments.ts"
 import { buildBatch } from "@chronik-effect/core/record/BatchBuilder.ts"
-import { brokerError } from "@chronik-effect/server/client/kafka/ClientError.ts"
-import { type KafkaClient, makeKafkaClient } from "@chronik-effect/server/client/kafka/KafkaClient.ts"
 import { Effect } from "effect"
 import { DevCluster } from "../support/DevCluster.ts"
 

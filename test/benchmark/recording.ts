@@ -8,10 +8,10 @@
 import { readFileSync } from "node:fs"
 import { join } from "node:path"
 import { setTimeout as pause } from "node:timers/promises"
+import { createTopic } from "@chronik-effect/client/Admin.ts"
+import { makeKafkaClient } from "@chronik-effect/client/KafkaClient.ts"
+import { type ProduceLane, produceLane } from "@chronik-effect/client/Produce.ts"
 import { buildBatch } from "@chronik-effect/core/record/BatchBuilder.ts"
-import { createTopic } from "@chronik-effect/server/client/kafka/Admin.ts"
-import { makeKafkaClient } from "@chronik-effect/server/client/kafka/KafkaClient.ts"
-import { type ProduceLane, produceLane } from "@chronik-effect/server/client/kafka/Produce.ts"
 import { Effect } from "effect"
 import { BrokerProcess, freePort, temporaryDirectory } from "../support/BrokerProcess.ts"
 

@@ -1,6 +1,6 @@
 /** Browser tests for topics and their records. `console.test.ts` runs them in a shared tab. */
-import { setGroupOffsets } from "@chronik-effect/server/client/kafka/GroupAdmin.ts"
-import { makeKafkaClient } from "@chronik-effect/server/client/kafka/KafkaClient.ts"
+import { setGroupOffsets } from "@chronik-effect/client/GroupAdmin.ts"
+import { makeKafkaClient } from "@chronik-effect/client/KafkaClient.ts"
 import { Effect } from "effect"
 import { expect, it } from "vitest"
 import { recordOfJson } from "../../packages/cli/src/commands/RecordJson.ts"

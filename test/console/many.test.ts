@@ -1,6 +1,6 @@
 /** The console renders a bounded number of rows for 10,000 topics and 10,000 groups. */
-import { setGroupOffsets } from "@chronik-effect/server/client/kafka/GroupAdmin.ts"
-import { makeKafkaClient } from "@chronik-effect/server/client/kafka/KafkaClient.ts"
+import { setGroupOffsets } from "@chronik-effect/client/GroupAdmin.ts"
+import { makeKafkaClient } from "@chronik-effect/client/KafkaClient.ts"
 import type { RunningNode } from "@chronik-effect/server/observe/StartReport.ts"
 import { Effect } from "effect"
 import { Kafka, logLevel } from "kafkajs"

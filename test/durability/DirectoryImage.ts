@@ -6,6 +6,7 @@
  * represented by their CRC.
  */
 import { crc32 } from "node:zlib"
+import { decompress } from "@chronik-effect/client/io/Compression.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import type { Api } from "@chronik-effect/core/protocol/Api.ts"
 import { decodeResponse, encodeRequestFrame } from "@chronik-effect/core/protocol/Frame.ts"
@@ -23,7 +24,6 @@ import { ConsumerGroupDescribeApi } from "@chronik-effect/core/protocol/messages
 import { CompressionFault } from "@chronik-effect/core/record/Compression.ts"
 import { baseOffset, endOffset, recordsCount, sizeInBytes } from "@chronik-effect/core/record/RecordBatch.ts"
 import { openRecords } from "@chronik-effect/core/record/Records.ts"
-import { decompress } from "@chronik-effect/server/io/Compression.ts"
 import { Wire } from "../conformance/oracle/Wire.ts"
 
 const BYTES_MAX = 1 << 24

@@ -1,6 +1,6 @@
 /** Starts the storage layers on the image of a format 7 disk, as a node does, and describes the log that they find. */
 import { crc32 } from "node:zlib"
-import { decompress } from "@chronik-effect/server/io/Compression.ts"
+import { decompress } from "@chronik-effect/client/io/Compression.ts"
 import { Disk, writeWhole } from "@chronik-effect/server/io/Disk.ts"
 import {
   FORMAT,

@@ -3,10 +3,11 @@
  * the partitions, wired the same way. Its WAL is small enough that a few hundred appends seal, flush, relocate and
  * recycle segments.
  */
+
+import { compress, decompress } from "@chronik-effect/client/io/Compression.ts"
 import type { Command } from "@chronik-effect/core/metadata/Command.ts"
 import type { MetadataImage } from "@chronik-effect/core/metadata/MetadataImage.ts"
 import { NodeConfig } from "@chronik-effect/server/config/NodeConfig.ts"
-import { compress, decompress } from "@chronik-effect/server/io/Compression.ts"
 import { Disk } from "@chronik-effect/server/io/Disk.ts"
 import { startFlushing } from "@chronik-effect/server/Layers.ts"
 import { MetadataLog, START_BLOCKS } from "@chronik-effect/server/metadata/MetadataLog.ts"

@@ -10,9 +10,9 @@
  */
 import { setTimeout as pause } from "node:timers/promises"
 import { parseArgs } from "node:util"
+import { createTopic } from "@chronik-effect/client/Admin.ts"
+import { makeKafkaClient } from "@chronik-effect/client/KafkaClient.ts"
 import { Prng } from "@chronik-effect/core/base/Prng.ts"
-import { createTopic } from "@chronik-effect/server/client/kafka/Admin.ts"
-import { makeKafkaClient } from "@chronik-effect/server/client/kafka/KafkaClient.ts"
 import { Producer, stringSerializers } from "@platformatic/kafka"
 import { Effect } from "effect"
 import { BrokerProcess, freePort, temporaryDirectory } from "../support/BrokerProcess.ts"

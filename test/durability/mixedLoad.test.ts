@@ -2,13 +2,14 @@
  * Three replicas of logs that drop records by retention, DeleteRecords and compaction, written by idempotent producers
  * while their leaders are killed. At the end, all replicas must be identical.
  */
+
+import { brokerError } from "@chronik-effect/client/ClientError.ts"
+import { alterConfigs } from "@chronik-effect/client/ConfigAdmin.ts"
+import { type KafkaClient, makeKafkaClient } from "@chronik-effect/client/KafkaClient.ts"
+import { initProducerId, type ProducerIdentity } from "@chronik-effect/client/Produce.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import { DeleteRecordsApi } from "@chronik-effect/core/protocol/messages/21_DeleteRecords.ts"
 import { buildBatch } from "@chronik-effect/core/record/BatchBuilder.ts"
-import { brokerError } from "@chronik-effect/server/client/kafka/ClientError.ts"
-import { alterConfigs } from "@chronik-effect/server/client/kafka/ConfigAdmin.ts"
-import { type KafkaClient, makeKafkaClient } from "@chronik-effect/server/client/kafka/KafkaClient.ts"
-import { initProducerId, type ProducerIdentity } from "@chronik-effect/server/client/kafka/Produce.ts"
 import { Effect, Fiber } from "effect"
 import { expect, it } from "vitest"
 import { makeTopic, statusOf, untilHealthy } from "./cluster/Cluster.ts"

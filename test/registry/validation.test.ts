@@ -1,9 +1,10 @@
 /** Schema validation of produced records. */
+
+import { compress } from "@chronik-effect/client/io/Compression.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import { ProduceApi } from "@chronik-effect/core/protocol/messages/00_Produce.ts"
 import { buildBatch, type RecordInput } from "@chronik-effect/core/record/BatchBuilder.ts"
 import { baseOffset, Codec } from "@chronik-effect/core/record/RecordBatch.ts"
-import { compress } from "@chronik-effect/server/io/Compression.ts"
 import { afterAll, beforeAll, expect, it } from "vitest"
 import { type EmbeddedBroker, startEmbedded } from "../../packages/cli/src/embedded.ts"
 import { startBroker } from "../../packages/cli/src/testing.ts"

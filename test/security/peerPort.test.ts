@@ -1,9 +1,9 @@
 /** The peer port serves cluster members and rejects other processes. */
 import { once } from "node:events"
 import { connect, type Socket } from "node:net"
+import { newSalt, scramCredential } from "@chronik-effect/client/io/ScramKeys.ts"
 import { ScramMechanism } from "@chronik-effect/core/security/Credentials.ts"
 import { defaultNodeConfig } from "@chronik-effect/server/config/NodeConfig.ts"
-import { newSalt, scramCredential } from "@chronik-effect/server/io/ScramKeys.ts"
 import type { RunningNode } from "@chronik-effect/server/observe/StartReport.ts"
 import * as PeerLinks from "@chronik-effect/server/peer/PeerLinks.ts"
 import { Peers, PeerTunnels } from "@chronik-effect/server/peer/Peers.ts"

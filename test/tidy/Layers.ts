@@ -13,6 +13,7 @@ export interface Place {
 
 const CORE = "packages/core/src"
 const SCHEMAS = "packages/schemas/src"
+const CLIENT = "packages/client/src"
 const SERVER = "packages/server/src"
 const CLI = "packages/cli/src"
 
@@ -32,6 +33,7 @@ export const LAYERS: ReadonlyArray<Place> = [
   ...at(SCHEMAS, 1, "avro", "json", "protobuf"),
   ...at(SCHEMAS, 2, "records", "rules"),
   ...at(SCHEMAS, 3, "registry"),
+  { path: CLIENT, layer: 7 },
   { path: "packages/console", layer: 8 },
   ...at(SERVER, 8, "io", "actor", "observe"),
   ...at(SERVER, 9, "config", "storage", "network", "peer", "client"),
@@ -73,11 +75,8 @@ export const STORAGE_FOLDERS: ReadonlyArray<string> = [
 export const CLI_MAY_IMPORT: ReadonlyArray<string> = [
   `${SERVER}/client`,
   `${SERVER}/config`,
-  `${SERVER}/io/Compression.ts`,
   `${SERVER}/io/Crc.ts`,
   `${SERVER}/io/DirectoryLock.ts`,
-  `${SERVER}/io/NetClient.ts`,
-  `${SERVER}/io/ScramKeys.ts`,
   `${SERVER}/observe/MetricPage.ts`,
   `${SERVER}/observe/Observer.ts`,
   `${SERVER}/observe/StartReport.ts`
@@ -132,10 +131,11 @@ export const CONTRACT_FOLDERS: ReadonlyArray<string> = [`${CORE}/peer`, `${CORE}
 export const CONTRACT_EFFECT_MODULES: ReadonlySet<string> = new Set(["rpc", "Rpc", "RpcGroup", "RpcSchema"])
 
 /** The folders that may import node:* and @effect/platform-node. */
-export const NODE_FOLDERS: ReadonlyArray<string> = [`${SERVER}/io`, CLI]
+export const NODE_FOLDERS: ReadonlyArray<string> = [`${CLIENT}/io`, `${SERVER}/io`, CLI]
 
 export const CORE_ROOT = CORE
 export const SCHEMAS_ROOT = SCHEMAS
+export const CLIENT_ROOT = CLIENT
 export const SERVER_ROOT = SERVER
 export const CLI_ROOT = CLI
 
@@ -191,8 +191,8 @@ export const SLEEPERS: ReadonlyMap<string, string> = new Map([
   ["packages/server/src/testing/cluster/ClusterTime.ts", "the ticks that show that the event loop is running"],
   ["packages/server/src/peer/PeerLink.ts", "the reconnect backoff and the ping interval"],
   ["packages/server/src/peer/PeerLinks.ts", "the interval for closing unresponsive connections"],
-  ["packages/server/src/client/kafka/KafkaClient.ts", "the delay between two attempts"],
-  ["packages/server/src/client/kafka/Connection.ts", "the response timeout"],
+  ["packages/client/src/KafkaClient.ts", "the delay between two attempts"],
+  ["packages/client/src/Connection.ts", "the response timeout"],
   ["packages/server/src/testing/Wait.ts", "the timeout of a wait, and the pause between costly checks"],
   ["packages/server/src/io/CodecThread.ts", "the timeout of an idle thread"],
   ["packages/server/src/admin/Observing.ts", "the interval at which an embedding program gets spans and metrics"],
@@ -201,8 +201,8 @@ export const SLEEPERS: ReadonlyMap<string, string> = new Map([
   ["packages/server/src/admin/otlp/Otlp.ts", "the export interval for metrics and traces"],
   ["packages/server/src/io/HttpPort.ts", "the deadline for a connection's first request"],
   ["packages/server/src/io/HttpServer.ts", "how long a client may leave a response unread"],
-  ["packages/server/src/io/NetClient.ts", "the connect timeout"],
-  ["packages/server/src/io/NameCache.ts", "how long a connect waits for a slow name server"],
+  ["packages/client/src/io/NetClient.ts", "the connect timeout"],
+  ["packages/client/src/io/NameCache.ts", "how long a connect waits for a slow name server"],
   ["packages/server/src/io/DirectoryLock.ts", "the delay before another attempt"],
   ["packages/server/src/storage/manifest/Garbage.ts", "file.delete.delay.ms"],
   ["packages/server/src/io/ProcessProbes.ts", "the timer that measures event-loop delay"],

@@ -8,6 +8,7 @@ import {
   CLI_MAY_IMPORT,
   CLI_ROOT,
   CLI_SERVER_ENTRY,
+  CLIENT_ROOT,
   CONTRACT_EFFECT_MODULES,
   CONTRACT_FOLDERS,
   CORE_ROOT,
@@ -36,6 +37,7 @@ export const placeOf = (path: string): Place | undefined => LAYERS.find((place) 
 const PACKAGES: ReadonlyMap<string, string> = new Map([
   ["@chronik-effect/core/", `${CORE_ROOT}/`],
   ["@chronik-effect/schemas/", `${SCHEMAS_ROOT}/`],
+  ["@chronik-effect/client/", `${CLIENT_ROOT}/`],
   ["@chronik-effect/server/", `${SERVER_ROOT}/`],
   ["chronik-effect/", `${CLI_ROOT}/`]
 ])
@@ -145,7 +147,7 @@ export function nodeProblems(sources: ReadonlyArray<Source>): Problems {
     for (const found of source.imports) {
       if (!isBuiltin(found.specifier) && !found.specifier.startsWith("@effect/platform-node")) continue
       problems.push(
-        `${where(source, found.line)} imports ${found.specifier}: only server/src/io and the command line may.`
+        `${where(source, found.line)} imports ${found.specifier}: only the io folders and the command line may.`
       )
     }
   }
@@ -158,7 +160,9 @@ const RUNTIME_MENTIONS =
 /** Time, randomness and scheduling come through ports, so that a simulation can control them. */
 export function runtimeProblems(sources: ReadonlyArray<Source>): Problems {
   return sources
-    .filter((one) => within(one.path, SERVER_ROOT) && !within(one.path, `${SERVER_ROOT}/io`))
+    .filter((one) =>
+      [CLIENT_ROOT, SERVER_ROOT].some((root) => within(one.path, root) && !within(one.path, `${root}/io`))
+    )
     .flatMap((source) =>
       source.mentions
         .filter(({ name }) => RUNTIME_MENTIONS.test(name))
@@ -256,7 +260,9 @@ const SLEEP: ReadonlySet<string> = new Set(["Effect.sleep", "setTimeout", "setIn
 
 /** A sleep in the server is presumed to be polling, so each file that has one must be listed with its reason. */
 export function sleepProblems(sources: ReadonlyArray<Source>): Problems {
-  const server = sources.filter((source) => within(source.path, SERVER_ROOT) || within(source.path, CORE_ROOT))
+  const server = sources.filter((source) =>
+    [CORE_ROOT, CLIENT_ROOT, SERVER_ROOT].some((root) => within(source.path, root))
+  )
   const sleeping = server.filter((source) => source.mentions.some(({ name }) => SLEEP.has(name)))
   const unnamed = sleeping.filter((source) => !SLEEPERS.has(source.path))
   return unnamed.map(

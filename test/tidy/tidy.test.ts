@@ -6,7 +6,7 @@ import * as Checks from "./checks.ts"
 import { listFiles, readSource, type Source, sourceOf } from "./Source.ts"
 import * as Storage from "./storageChecks.ts"
 
-const PRODUCT = ["core", "schemas", "server", "cli", "console"].map((name) => `packages/${name}/src`)
+const PRODUCT = ["core", "schemas", "client", "server", "cli", "console"].map((name) => `packages/${name}/src`)
 const product = listFiles(...PRODUCT).map(readSource)
 const everything = listFiles("packages", "test").map(readSource)
 const paths = everything.map((source) => source.path)

@@ -1,10 +1,13 @@
-import { clientAuthOf } from "@chronik-effect/core/config/ListenerConfig.ts"
+import { ConnectionWatch } from "@chronik-effect/client/ConnectionWatch.ts"
+import { compress, decompress } from "@chronik-effect/client/io/Compression.ts"
+import { clientAuthOf, isOpen } from "@chronik-effect/core/config/ListenerConfig.ts"
 import { Context, Effect, Layer } from "effect"
 import * as AccessControl from "./access/AccessControl.ts"
 import { Deadlines } from "./actor/Deadlines.ts"
 import type { NodeRef, NodeServices } from "./admin/AdminServer.ts"
+import { superviseConnection } from "./client/SupervisedConnection.ts"
 import { layerClusterEvents } from "./cluster/ClusterEvents.ts"
-import { isOpen, usesSasl, usesTls } from "./config/Listeners.ts"
+import { usesSasl, usesTls } from "./config/Listeners.ts"
 import { NodeConfig, type NodeConfigShape } from "./config/NodeConfig.ts"
 import { VERSION } from "./config/Version.ts"
 import { DIRECTORY_STEPS } from "./coordinator/DirectorySteps.ts"
@@ -15,7 +18,6 @@ import { layerTransactionHandlers } from "./coordinator/TransactionHandlers.ts"
 import { TransactionMarkers } from "./coordinator/TransactionMarkers.ts"
 import { TransactionVerification } from "./coordinator/TransactionVerification.ts"
 import { layerHandlers } from "./handlers/Handlers.ts"
-import { compress, decompress } from "./io/Compression.ts"
 import { type DescriptorShares, shareDescriptors } from "./io/Descriptors.ts"
 import { directoryWithoutSync } from "./io/DirectorySync.ts"
 import type { Disk } from "./io/Disk.ts"
@@ -402,6 +404,7 @@ export interface NodeParts<OM, EM, RM, EP, RP, OR, ER, RR> {
 const Observability = Layer.mergeAll(
   Layer.sync(Measures, () => new MeasureSet()),
   Layer.sync(Fibers, () => new FiberRegistry()),
+  Layer.succeed(ConnectionWatch, superviseConnection),
   Layer.sync(NodeHealth, () => new ProblemList()),
   Layer.effectContext(
     Effect.sync(() => {

@@ -4,6 +4,7 @@
  */
 
 import { pbkdf2Sync } from "node:crypto"
+import { clientProof, SCRAM_MECHANISMS } from "@chronik-effect/client/io/ScramKeys.ts"
 import type { Api } from "@chronik-effect/core/protocol/Api.ts"
 import { decodeResponse, encodeRequestFrame } from "@chronik-effect/core/protocol/Frame.ts"
 import type { Partially } from "@chronik-effect/core/protocol/Message.ts"
@@ -13,7 +14,6 @@ import { SaslAuthenticateApi } from "@chronik-effect/core/protocol/messages/36_S
 import { DescribeUserScramCredentialsApi } from "@chronik-effect/core/protocol/messages/50_DescribeUserScramCredentials.ts"
 import { AlterUserScramCredentialsApi } from "@chronik-effect/core/protocol/messages/51_AlterUserScramCredentials.ts"
 import { parseScramChallenge } from "@chronik-effect/core/security/ScramMessages.ts"
-import { clientProof, SCRAM_MECHANISMS } from "@chronik-effect/server/io/ScramKeys.ts"
 import { Effect } from "effect"
 import type { NodePorts } from "../../kafka/Launcher.ts"
 import type { Run } from "./Run.ts"

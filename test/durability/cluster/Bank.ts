@@ -7,11 +7,12 @@
  * No read_committed read may show money created or lost (`Ledger`). At the end, each order below the bank's committed
  * offset must be booked once on both sides, and no later order may be booked.
  */
+
+import { LATEST, lastStableOffset, listOffset } from "@chronik-effect/client/Admin.ts"
+import { readPartition } from "@chronik-effect/client/Fetch.ts"
+import { groupOffsets } from "@chronik-effect/client/GroupAdmin.ts"
+import { type KafkaClient, makeKafkaClient } from "@chronik-effect/client/KafkaClient.ts"
 import { Prng } from "@chronik-effect/core/base/Prng.ts"
-import { LATEST, lastStableOffset, listOffset } from "@chronik-effect/server/client/kafka/Admin.ts"
-import { readPartition } from "@chronik-effect/server/client/kafka/Fetch.ts"
-import { groupOffsets } from "@chronik-effect/server/client/kafka/GroupAdmin.ts"
-import { type KafkaClient, makeKafkaClient } from "@chronik-effect/server/client/kafka/KafkaClient.ts"
 import { Effect } from "effect"
 import { ACCOUNTS_PARTITIONS, BankViolation, Ledger, sidesOf, VOID } from "./Ledger.ts"
 import { TRANSACTION_MS_MAX, TransactionalProcessor } from "./TransactionalProcessor.ts"

@@ -1,10 +1,10 @@
 /**
  * Operator requests to a running cluster: topics, leaders and lagging replicas.
  */
-import { createTopic } from "@chronik-effect/server/client/kafka/Admin.ts"
-import { type ClusterStatus, clusterStatus, electPreferred } from "@chronik-effect/server/client/kafka/ClusterAdmin.ts"
-import { type KafkaClient, makeKafkaClient } from "@chronik-effect/server/client/kafka/KafkaClient.ts"
-import { initProducerId } from "@chronik-effect/server/client/kafka/Produce.ts"
+import { createTopic } from "@chronik-effect/client/Admin.ts"
+import { type ClusterStatus, clusterStatus, electPreferred } from "@chronik-effect/client/ClusterAdmin.ts"
+import { type KafkaClient, makeKafkaClient } from "@chronik-effect/client/KafkaClient.ts"
+import { initProducerId } from "@chronik-effect/client/Produce.ts"
 import { Effect } from "effect"
 import { NODES, type Nodes } from "./Nodes.ts"
 import { Writer } from "./Writer.ts"

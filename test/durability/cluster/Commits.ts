@@ -1,7 +1,8 @@
 /** Reads a group's commits for one partition from `__consumer_offsets`, in order and with their timestamps. */
+
+import { EARLIEST, LATEST, listOffset } from "@chronik-effect/client/Admin.ts"
+import { readPartition } from "@chronik-effect/client/Fetch.ts"
 import { decodeGroupRecord } from "@chronik-effect/core/group/RecordCodec.ts"
-import { EARLIEST, LATEST, listOffset } from "@chronik-effect/server/client/kafka/Admin.ts"
-import { readPartition } from "@chronik-effect/server/client/kafka/Fetch.ts"
 import { Effect } from "effect"
 import { ask } from "./Cluster.ts"
 

@@ -2,8 +2,9 @@
  * A connection to one node that reconnects in the background. Callers never wait for it: if it is not open, they use
  * another node.
  */
+
+import { type Connection, connect } from "@chronik-effect/client/Connection.ts"
 import { ProduceApi, type ProduceResponse } from "@chronik-effect/core/protocol/messages/00_Produce.ts"
-import { type Connection, connect } from "@chronik-effect/server/client/kafka/Connection.ts"
 import { Effect, Exit, Scope } from "effect"
 
 /** The timeout for connecting, and for a response beyond the request's own timeout. */

@@ -3,8 +3,9 @@
  * only that node and one other. When the replica set has shrunk, or while it grows back over slow links, the other node
  * loses its disk.
  */
+
+import { reassign } from "@chronik-effect/client/ClusterAdmin.ts"
 import type { Prng } from "@chronik-effect/core/base/Prng.ts"
-import { reassign } from "@chronik-effect/server/client/kafka/ClusterAdmin.ts"
 import { ask, statusOf, untilHealthy } from "./Cluster.ts"
 import type { Fault } from "./Faults.ts"
 import { NODES, type Nodes } from "./Nodes.ts"

@@ -5,15 +5,16 @@
  * Each instance starts with the same transactional id, which fences its predecessor and aborts any open transaction,
  * and resumes from the last committed offset. Any failure ends the instance, and no state passes to the next.
  */
+
+import { brokerError, type ClientError } from "@chronik-effect/client/ClientError.ts"
+import { groupOffsets } from "@chronik-effect/client/GroupAdmin.ts"
+import { type KafkaClient, makeKafkaClient } from "@chronik-effect/client/KafkaClient.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import { ProduceApi } from "@chronik-effect/core/protocol/messages/00_Produce.ts"
 import { InitProducerIdApi } from "@chronik-effect/core/protocol/messages/22_InitProducerId.ts"
 import { EndTxnApi } from "@chronik-effect/core/protocol/messages/26_EndTxn.ts"
 import { TxnOffsetCommitApi } from "@chronik-effect/core/protocol/messages/28_TxnOffsetCommit.ts"
 import { buildBatch } from "@chronik-effect/core/record/BatchBuilder.ts"
-import { brokerError, type ClientError } from "@chronik-effect/server/client/kafka/ClientError.ts"
-import { groupOffsets } from "@chronik-effect/server/client/kafka/GroupAdmin.ts"
-import { type KafkaClient, makeKafkaClient } from "@chronik-effect/server/client/kafka/KafkaClient.ts"
 import { Effect } from "effect"
 
 const PRODUCE_VERSION = 12

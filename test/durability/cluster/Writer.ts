@@ -7,9 +7,10 @@
  * is idempotent, and never gives up on a record. So the log must hold record `n` exactly once, at its acknowledged
  * offset, after record `n - 1`.
  */
+
+import type { ProducerIdentity } from "@chronik-effect/client/Produce.ts"
 import { ErrorCode, errorName } from "@chronik-effect/core/model/ErrorCode.ts"
 import { buildBatch } from "@chronik-effect/core/record/BatchBuilder.ts"
-import type { ProducerIdentity } from "@chronik-effect/server/client/kafka/Produce.ts"
 import { NodeConnection, type ProduceReply, type Target } from "./NodeConnection.ts"
 
 /** After this long without a response, the writer also tries other nodes. */

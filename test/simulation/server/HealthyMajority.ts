@@ -4,10 +4,11 @@
  * A fault that leaves a node or a replica unhealthy declares it here. After all other faults have healed, a client
  * writes with acks=all to each partition that has enough healthy replicas. Only then do the unhealthy ones recover.
  */
+
+import { produceLane } from "@chronik-effect/client/Produce.ts"
 import type { MetadataImage, PartitionImage } from "@chronik-effect/core/metadata/MetadataImage.ts"
 import { countedReplicas, majorityOf } from "@chronik-effect/core/metadata/Replicas.ts"
 import { buildBatch } from "@chronik-effect/core/record/BatchBuilder.ts"
-import { produceLane } from "@chronik-effect/server/client/kafka/Produce.ts"
 import { MetadataLog } from "@chronik-effect/server/metadata/MetadataLog.ts"
 import { NodeHealth } from "@chronik-effect/server/observe/NodeHealth.ts"
 import { Wal } from "@chronik-effect/server/storage/wal/Wal.ts"

@@ -5,8 +5,8 @@
  * The checkers receive the nodes' internal state as observations: which node leads what, and in which epoch.
  */
 
+import { installRuntime } from "@chronik-effect/client/io/Runtime.ts"
 import type { PeerSetting } from "@chronik-effect/server/config/NodeConfig.ts"
-import { installRuntime } from "@chronik-effect/server/io/Runtime.ts"
 import { Effect, type Exit, type Scope } from "effect"
 import { type Loss, SimulatedDisk } from "../../durability/SimulatedDisk.ts"
 import { uniform, weighted } from "../kernel/Draw.ts"

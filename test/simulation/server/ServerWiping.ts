@@ -5,9 +5,10 @@
  * With `wipesInMove` or a dead node, reassignments target three or more replicas until the controller knows of the
  * loss. `LaggingMove` loses one disk of two.
  */
+
+import { reassign } from "@chronik-effect/client/ClusterAdmin.ts"
 import type { MetadataImage, PartitionImage } from "@chronik-effect/core/metadata/MetadataImage.ts"
 import { countedReplicas, majorityOf } from "@chronik-effect/core/metadata/Replicas.ts"
-import { reassign } from "@chronik-effect/server/client/kafka/ClusterAdmin.ts"
 import { MetadataLog } from "@chronik-effect/server/metadata/MetadataLog.ts"
 import { MetadataStore } from "@chronik-effect/server/metadata/MetadataStore.ts"
 import { Context, Effect } from "effect"

@@ -8,9 +8,10 @@
  *
  * `running` is the process whose callback is running. `io/Runtime` delegates to it.
  */
+
+import type { Runtime } from "@chronik-effect/client/io/Runtime.ts"
 import { assert } from "@chronik-effect/core/base/Assert.ts"
 import type { Prng } from "@chronik-effect/core/base/Prng.ts"
-import type { Runtime } from "@chronik-effect/server/io/Runtime.ts"
 import { FiberRegistry, Fibers } from "@chronik-effect/server/observe/Fibers.ts"
 import { Clock, Context, Duration, Effect, Random, Scheduler, Supervisor } from "effect"
 import type { Kernel } from "../kernel/Kernel.ts"

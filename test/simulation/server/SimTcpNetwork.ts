@@ -7,9 +7,9 @@
  * when it is back.
  */
 import { crc32 } from "node:zlib"
+import { Addresses, type Connect, ConnectFailed } from "@chronik-effect/client/io/NetClient.ts"
 import type { Prng } from "@chronik-effect/core/base/Prng.ts"
 import { type Listen, ListenError, type NetSocket, Ports } from "@chronik-effect/server/io/Net.ts"
-import { Addresses, type Connect, ConnectFailed } from "@chronik-effect/server/io/NetClient.ts"
 import { Context, Effect, type Fiber } from "effect"
 import { exponential, uniform } from "../kernel/Draw.ts"
 import type { FaultyNetwork } from "../kernel/Faults.ts"

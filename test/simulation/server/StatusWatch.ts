@@ -4,9 +4,10 @@
  * While faults act, an operator polls the status, and every healthy result is compared with what the replicas really hold. After
  * healing, the operator stops a node at the first healthy result, and the remaining nodes must accept writes.
  */
+
+import { type ClusterHealth, clusterHealth } from "@chronik-effect/client/ClusterHealth.ts"
+import { makeKafkaClient } from "@chronik-effect/client/KafkaClient.ts"
 import { FOLLOWER_LAG_MS_MAX } from "@chronik-effect/core/node/HealthReport.ts"
-import { type ClusterHealth, clusterHealth } from "@chronik-effect/server/client/kafka/ClusterHealth.ts"
-import { makeKafkaClient } from "@chronik-effect/server/client/kafka/KafkaClient.ts"
 import { MetadataLog } from "@chronik-effect/server/metadata/MetadataLog.ts"
 import { MetadataStore } from "@chronik-effect/server/metadata/MetadataStore.ts"
 import { NodeHealth } from "@chronik-effect/server/observe/NodeHealth.ts"

@@ -3,10 +3,10 @@
  * real.
  */
 import { rmSync } from "node:fs"
-import { createTopic, lastStableOffset, topicConfigs } from "@chronik-effect/server/client/kafka/Admin.ts"
-import { readPartition } from "@chronik-effect/server/client/kafka/Fetch.ts"
-import type { KafkaClient } from "@chronik-effect/server/client/kafka/KafkaClient.ts"
-import { makeProducer } from "@chronik-effect/server/client/kafka/Produce.ts"
+import { createTopic, lastStableOffset, topicConfigs } from "@chronik-effect/client/Admin.ts"
+import { readPartition } from "@chronik-effect/client/Fetch.ts"
+import type { KafkaClient } from "@chronik-effect/client/KafkaClient.ts"
+import { makeProducer } from "@chronik-effect/client/Produce.ts"
 import { Clock, Effect, Exit } from "effect"
 import { afterAll, expect, it } from "vitest"
 import { copyTopics } from "../../../packages/cli/src/backup/Backup.ts"

@@ -2,11 +2,12 @@
  * Tests the actors "raft", "metadata store" and "controller" in a running cluster: a defect at each of their inputs, a
  * full mailbox, what they say they wait for, and their spans.
  */
+
+import { createTopic } from "@chronik-effect/client/Admin.ts"
 import type { Command } from "@chronik-effect/core/metadata/Command.ts"
 import { EMPTY_DELTA } from "@chronik-effect/core/metadata/MetadataDelta.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import type { Actor } from "@chronik-effect/server/actor/Actor.ts"
-import { createTopic } from "@chronik-effect/server/client/kafka/Admin.ts"
 import { BrokerLifecycle } from "@chronik-effect/server/cluster/BrokerLifecycle.ts"
 import type { Applied, ControllerInput } from "@chronik-effect/server/cluster/Controller.ts"
 import { MetadataLog } from "@chronik-effect/server/metadata/MetadataLog.ts"

@@ -2,15 +2,16 @@
  * Tests the supervision tree of a running cluster, and a defect at each input of the actors that carry records: the
  * partition, the batch proposer and the replicators.
  */
+
+import { createTopic } from "@chronik-effect/client/Admin.ts"
+import type { Connection } from "@chronik-effect/client/Connection.ts"
+import { makeProducer } from "@chronik-effect/client/Produce.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import { FindCoordinatorApi } from "@chronik-effect/core/protocol/messages/10_FindCoordinator.ts"
 import { DescribeGroupsApi } from "@chronik-effect/core/protocol/messages/15_DescribeGroups.ts"
 import { DescribeTransactionsApi } from "@chronik-effect/core/protocol/messages/65_DescribeTransactions.ts"
 import { buildBatch } from "@chronik-effect/core/record/BatchBuilder.ts"
 import { Actor } from "@chronik-effect/server/actor/Actor.ts"
-import { createTopic } from "@chronik-effect/server/client/kafka/Admin.ts"
-import type { Connection } from "@chronik-effect/server/client/kafka/Connection.ts"
-import { makeProducer } from "@chronik-effect/server/client/kafka/Produce.ts"
 import { Fibers } from "@chronik-effect/server/observe/Fibers.ts"
 import { Append } from "@chronik-effect/server/replication/Append.ts"
 import type { ProposerMessage } from "@chronik-effect/server/replication/BatchProposer.ts"

@@ -3,14 +3,15 @@
  *
  * An operation that finishes within `PROMPT_MS` has waited for no poll, backoff, session or election timeout.
  */
+
+import { createTopic } from "@chronik-effect/client/Admin.ts"
+import type { KafkaClient } from "@chronik-effect/client/KafkaClient.ts"
+import { type Acks, makeProducer } from "@chronik-effect/client/Produce.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import { FetchApi } from "@chronik-effect/core/protocol/messages/01_Fetch.ts"
 import { MetadataApi } from "@chronik-effect/core/protocol/messages/03_Metadata.ts"
 import { JoinGroupApi } from "@chronik-effect/core/protocol/messages/11_JoinGroup.ts"
 import { ConsumerGroupHeartbeatApi } from "@chronik-effect/core/protocol/messages/68_ConsumerGroupHeartbeat.ts"
-import { createTopic } from "@chronik-effect/server/client/kafka/Admin.ts"
-import type { KafkaClient } from "@chronik-effect/server/client/kafka/KafkaClient.ts"
-import { type Acks, makeProducer } from "@chronik-effect/server/client/kafka/Produce.ts"
 import { Effect, type Scope } from "effect"
 import { describe, expect, it } from "vitest"
 import { countCalls } from "../../support/CallCount.ts"

@@ -2,10 +2,11 @@
  * Compares a store with a state of the model. Each comparison returns a description of the first difference, or
  * undefined.
  */
+
+import { decompress } from "@chronik-effect/client/io/Compression.ts"
 import { readMarker } from "@chronik-effect/core/record/ControlRecord.ts"
 import * as RecordBatch from "@chronik-effect/core/record/RecordBatch.ts"
 import { readAllRecords } from "@chronik-effect/core/record/Records.ts"
-import { decompress } from "@chronik-effect/server/io/Compression.ts"
 import type { PartitionStore } from "@chronik-effect/server/storage/log/PartitionStore.ts"
 import {
   abortedOf,

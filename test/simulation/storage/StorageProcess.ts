@@ -2,8 +2,9 @@
  * One process run of the storage layers on a simulated disk and a simulated event loop. A defect is a failure, and so
  * is a wait that never ends, or a logged warning that no fault explains.
  */
+
+import { compress, decompress } from "@chronik-effect/client/io/Compression.ts"
 import { Prng } from "@chronik-effect/core/base/Prng.ts"
-import { compress, decompress } from "@chronik-effect/server/io/Compression.ts"
 import { Disk } from "@chronik-effect/server/io/Disk.ts"
 import { EventLog, Events } from "@chronik-effect/server/observe/EventLog.ts"
 import { FiberRegistry, Fibers } from "@chronik-effect/server/observe/Fibers.ts"

@@ -5,12 +5,12 @@
  * the valid batches of each file and fetches from the end of the last one.
  */
 import { dirname, join } from "node:path"
+import * as Admin from "@chronik-effect/client/Admin.ts"
+import type { ClientError } from "@chronik-effect/client/ClientError.ts"
+import type { KafkaClient } from "@chronik-effect/client/KafkaClient.ts"
+import type { ProduceTarget } from "@chronik-effect/client/Produce.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import * as RecordBatch from "@chronik-effect/core/record/RecordBatch.ts"
-import * as Admin from "@chronik-effect/server/client/kafka/Admin.ts"
-import type { ClientError } from "@chronik-effect/server/client/kafka/ClientError.ts"
-import type { KafkaClient } from "@chronik-effect/server/client/kafka/KafkaClient.ts"
-import type { ProduceTarget } from "@chronik-effect/server/client/kafka/Produce.ts"
 import { lockDirectory } from "@chronik-effect/server/io/DirectoryLock.ts"
 import * as Effect from "effect/Effect"
 import * as Exit from "effect/Exit"

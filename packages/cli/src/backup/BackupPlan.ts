@@ -1,8 +1,8 @@
 /** Plans the contents of a new backup: topics, their configs and offset ranges, and group offsets. */
-import * as Admin from "@chronik-effect/server/client/kafka/Admin.ts"
-import type { ClientError } from "@chronik-effect/server/client/kafka/ClientError.ts"
-import { groupOffsets, listGroups } from "@chronik-effect/server/client/kafka/GroupAdmin.ts"
-import type { KafkaClient, TopicMetadata } from "@chronik-effect/server/client/kafka/KafkaClient.ts"
+import * as Admin from "@chronik-effect/client/Admin.ts"
+import type { ClientError } from "@chronik-effect/client/ClientError.ts"
+import { groupOffsets, listGroups } from "@chronik-effect/client/GroupAdmin.ts"
+import type { KafkaClient, TopicMetadata } from "@chronik-effect/client/KafkaClient.ts"
 import * as Effect from "effect/Effect"
 import { CliFailure } from "../CliFailure.ts"
 import type { Manifest, SavedOffset, SavedPartition, SavedTopic } from "./Manifest.ts"

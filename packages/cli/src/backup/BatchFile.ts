@@ -9,11 +9,11 @@
  */
 import { createHash, type Hash } from "node:crypto"
 import * as fs from "node:fs"
+import { recordsOf } from "@chronik-effect/client/Fetch.ts"
 import { readUint32, writeInt32 } from "@chronik-effect/core/base/Bytes.ts"
 import { crc32c } from "@chronik-effect/core/base/Crc32c.ts"
 import * as RecordBatch from "@chronik-effect/core/record/RecordBatch.ts"
 import type { RecordReader } from "@chronik-effect/core/record/Records.ts"
-import { recordsOf } from "@chronik-effect/server/client/kafka/Fetch.ts"
 import * as Effect from "effect/Effect"
 import type * as Scope from "effect/Scope"
 import { type FileAction, fileFailure } from "../FileAccess.ts"

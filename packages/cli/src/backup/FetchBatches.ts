@@ -1,9 +1,10 @@
 /** Reads the committed batches of one partition, across leader changes. */
+
+import { type ClientError, clientError } from "@chronik-effect/client/ClientError.ts"
+import { fetchOnce, visitBatches } from "@chronik-effect/client/Fetch.ts"
+import type { KafkaClient } from "@chronik-effect/client/KafkaClient.ts"
+import type { ProduceTarget } from "@chronik-effect/client/Produce.ts"
 import * as RecordBatch from "@chronik-effect/core/record/RecordBatch.ts"
-import { type ClientError, clientError } from "@chronik-effect/server/client/kafka/ClientError.ts"
-import { fetchOnce, visitBatches } from "@chronik-effect/server/client/kafka/Fetch.ts"
-import type { KafkaClient } from "@chronik-effect/server/client/kafka/KafkaClient.ts"
-import type { ProduceTarget } from "@chronik-effect/server/client/kafka/Produce.ts"
 import * as Effect from "effect/Effect"
 
 /**

@@ -3,11 +3,12 @@
  * then commits the group offsets. Every step can be repeated, so running the same command again resumes an interrupted
  * restore.
  */
+
+import * as Admin from "@chronik-effect/client/Admin.ts"
+import type { ClientError } from "@chronik-effect/client/ClientError.ts"
+import { describeGroup, groupOffsets, setGroupOffsets } from "@chronik-effect/client/GroupAdmin.ts"
+import type { KafkaClient } from "@chronik-effect/client/KafkaClient.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
-import * as Admin from "@chronik-effect/server/client/kafka/Admin.ts"
-import type { ClientError } from "@chronik-effect/server/client/kafka/ClientError.ts"
-import { describeGroup, groupOffsets, setGroupOffsets } from "@chronik-effect/server/client/kafka/GroupAdmin.ts"
-import type { KafkaClient } from "@chronik-effect/server/client/kafka/KafkaClient.ts"
 import * as Effect from "effect/Effect"
 import { CliFailure } from "../CliFailure.ts"
 import { CONCURRENCY } from "./FetchBatches.ts"

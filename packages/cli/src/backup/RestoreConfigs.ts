@@ -5,16 +5,17 @@
  * value also marks the restore as unfinished, so a resumed restore needs no state outside the cluster. At the end, one
  * atomic change replaces all temporary values.
  */
-import { MAX_MESSAGE_BYTES_LIMIT, VALIDATION_CONFIGS } from "@chronik-effect/core/config/TopicConfig.ts"
-import { DescribeConfigsApi } from "@chronik-effect/core/protocol/messages/32_DescribeConfigs.ts"
-import { type ClientError, clientError } from "@chronik-effect/server/client/kafka/ClientError.ts"
+
+import { type ClientError, clientError } from "@chronik-effect/client/ClientError.ts"
 import {
   alterConfigs,
   type ConfigChange,
   type DescribedConfig,
   RESOURCE_TYPES
-} from "@chronik-effect/server/client/kafka/ConfigAdmin.ts"
-import type { KafkaClient } from "@chronik-effect/server/client/kafka/KafkaClient.ts"
+} from "@chronik-effect/client/ConfigAdmin.ts"
+import type { KafkaClient } from "@chronik-effect/client/KafkaClient.ts"
+import { MAX_MESSAGE_BYTES_LIMIT, VALIDATION_CONFIGS } from "@chronik-effect/core/config/TopicConfig.ts"
+import { DescribeConfigsApi } from "@chronik-effect/core/protocol/messages/32_DescribeConfigs.ts"
 import * as Effect from "effect/Effect"
 import type { SavedTopic } from "./Manifest.ts"
 

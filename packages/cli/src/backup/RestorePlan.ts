@@ -2,11 +2,12 @@
  * Checks that a topic can be restored, and determines how far an earlier restore got. It changes nothing in the
  * cluster.
  */
+
+import * as Admin from "@chronik-effect/client/Admin.ts"
+import type { ClientError } from "@chronik-effect/client/ClientError.ts"
+import { fencedNodes } from "@chronik-effect/client/ClusterAdmin.ts"
+import type { KafkaClient, TopicMetadata } from "@chronik-effect/client/KafkaClient.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
-import * as Admin from "@chronik-effect/server/client/kafka/Admin.ts"
-import type { ClientError } from "@chronik-effect/server/client/kafka/ClientError.ts"
-import { fencedNodes } from "@chronik-effect/server/client/kafka/ClusterAdmin.ts"
-import type { KafkaClient, TopicMetadata } from "@chronik-effect/server/client/kafka/KafkaClient.ts"
 import * as Clock from "effect/Clock"
 import * as Effect from "effect/Effect"
 import { CliFailure } from "../CliFailure.ts"

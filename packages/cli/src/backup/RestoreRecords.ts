@@ -7,14 +7,15 @@
  * batches, with the same producer id and with the offset as the sequence number, so that the broker recognizes the
  * duplicate.
  */
+
+import type { ClientError } from "@chronik-effect/client/ClientError.ts"
+import { recordsOf } from "@chronik-effect/client/Fetch.ts"
+import { compress } from "@chronik-effect/client/io/Compression.ts"
+import type { KafkaClient } from "@chronik-effect/client/KafkaClient.ts"
+import { type ProduceTarget, produceLane } from "@chronik-effect/client/Produce.ts"
 import { BatchBuilder } from "@chronik-effect/core/record/BatchBuilder.ts"
 import { Codec } from "@chronik-effect/core/record/RecordBatch.ts"
 import type { RecordReader } from "@chronik-effect/core/record/Records.ts"
-import type { ClientError } from "@chronik-effect/server/client/kafka/ClientError.ts"
-import { recordsOf } from "@chronik-effect/server/client/kafka/Fetch.ts"
-import type { KafkaClient } from "@chronik-effect/server/client/kafka/KafkaClient.ts"
-import { type ProduceTarget, produceLane } from "@chronik-effect/server/client/kafka/Produce.ts"
-import { compress } from "@chronik-effect/server/io/Compression.ts"
 import * as Effect from "effect/Effect"
 import type * as Scope from "effect/Scope"
 import { CliFailure } from "../CliFailure.ts"

@@ -2,9 +2,9 @@
  * Reads back everything that a benchmark run has written. Each record's checksum result and position go to the
  * `Ledger`, which detects lost, duplicated and reordered records.
  */
-import * as Admin from "@chronik-effect/server/client/kafka/Admin.ts"
-import { ClientError, clientError } from "@chronik-effect/server/client/kafka/ClientError.ts"
-import { fetchOnce, recordsOf, visitBatches } from "@chronik-effect/server/client/kafka/Fetch.ts"
+import * as Admin from "@chronik-effect/client/Admin.ts"
+import { ClientError, clientError } from "@chronik-effect/client/ClientError.ts"
+import { fetchOnce, recordsOf, visitBatches } from "@chronik-effect/client/Fetch.ts"
 import * as Effect from "effect/Effect"
 import { type RecordHeader, readHeader } from "./Content.ts"
 import type { Ledger } from "./Ledger.ts"

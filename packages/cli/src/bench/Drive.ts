@@ -7,7 +7,7 @@
  *
  * The generator uses plain callbacks, because the cost of a fiber step per request would be attributed to the broker.
  */
-import type { ClientError } from "@chronik-effect/server/client/kafka/ClientError.ts"
+import type { ClientError } from "@chronik-effect/client/ClientError.ts"
 import * as Effect from "effect/Effect"
 import type { Ledger } from "./Ledger.ts"
 import type { Meter } from "./Meter.ts"

@@ -5,7 +5,7 @@
  * are accurate to 0.1%. The clock is the monotonic `performance.now()`.
  */
 
-import type { ClientError } from "@chronik-effect/server/client/kafka/ClientError.ts"
+import type { ClientError } from "@chronik-effect/client/ClientError.ts"
 import { build, type Histogram } from "hdr-histogram-js"
 
 export interface Latency {

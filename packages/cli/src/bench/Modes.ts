@@ -2,13 +2,13 @@
  * The four benchmark modes. Each runs on a prepared topic until the measurement ends.
  */
 
+import type { ClientError } from "@chronik-effect/client/ClientError.ts"
+import { clientError } from "@chronik-effect/client/ClientError.ts"
+import type { Connection } from "@chronik-effect/client/Connection.ts"
+import { fetchOnce, recordsOf, visitBatches } from "@chronik-effect/client/Fetch.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import { MetadataApi } from "@chronik-effect/core/protocol/messages/03_Metadata.ts"
 import * as RecordBatch from "@chronik-effect/core/record/RecordBatch.ts"
-import type { ClientError } from "@chronik-effect/server/client/kafka/ClientError.ts"
-import { clientError } from "@chronik-effect/server/client/kafka/ClientError.ts"
-import type { Connection } from "@chronik-effect/server/client/kafka/Connection.ts"
-import { fetchOnce, recordsOf, visitBatches } from "@chronik-effect/server/client/kafka/Fetch.ts"
 import * as Effect from "effect/Effect"
 import * as Fiber from "effect/Fiber"
 import type * as Scope from "effect/Scope"

@@ -1,7 +1,7 @@
 /**
  * The plan of a benchmark run. It is read from the command line and validated before connecting.
  */
-import type { Acks } from "@chronik-effect/server/client/kafka/Produce.ts"
+import type { Acks } from "@chronik-effect/client/Produce.ts"
 import type { Parsed } from "../args/Command.ts"
 import { usage } from "../CliFailure.ts"
 import { readChoice, readInt } from "../settings/Setting.ts"

@@ -3,10 +3,10 @@
  *
  * A topic that the run created is deleted when the scope closes, even after a failure or an interrupt.
  */
-import * as Admin from "@chronik-effect/server/client/kafka/Admin.ts"
-import type { ClientError } from "@chronik-effect/server/client/kafka/ClientError.ts"
-import { type KafkaClient, retrying } from "@chronik-effect/server/client/kafka/KafkaClient.ts"
-import { initProducerId, type ProduceLane, produceLane } from "@chronik-effect/server/client/kafka/Produce.ts"
+import * as Admin from "@chronik-effect/client/Admin.ts"
+import type { ClientError } from "@chronik-effect/client/ClientError.ts"
+import { type KafkaClient, retrying } from "@chronik-effect/client/KafkaClient.ts"
+import { initProducerId, type ProduceLane, produceLane } from "@chronik-effect/client/Produce.ts"
 import * as Effect from "effect/Effect"
 import type * as Scope from "effect/Scope"
 import { BatchSource } from "./Content.ts"

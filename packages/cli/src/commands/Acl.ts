@@ -4,6 +4,7 @@
  * Each resource type has its own flag. `orders-*` is a PREFIXED pattern, and `*` is Kafka's wildcard.
  */
 
+import * as AclAdmin from "@chronik-effect/client/AclAdmin.ts"
 import {
   type Acl,
   type AclFilter,
@@ -22,7 +23,6 @@ import {
 import type { Rule } from "@chronik-effect/core/security/Authorizer.ts"
 import { parsePrincipal, principalText, USER } from "@chronik-effect/core/security/Principal.ts"
 import { SUBJECT_PREFIX } from "@chronik-effect/core/security/SubjectAcls.ts"
-import * as AclAdmin from "@chronik-effect/server/client/kafka/AclAdmin.ts"
 import * as Effect from "effect/Effect"
 import * as Result from "effect/Result"
 import type { Parsed } from "../args/Command.ts"

@@ -5,8 +5,8 @@
 
 import { randomBytes } from "node:crypto"
 import { writeFileSync } from "node:fs"
-import type { ClientError } from "@chronik-effect/server/client/kafka/ClientError.ts"
-import type { KafkaClient } from "@chronik-effect/server/client/kafka/KafkaClient.ts"
+import type { ClientError } from "@chronik-effect/client/ClientError.ts"
+import type { KafkaClient } from "@chronik-effect/client/KafkaClient.ts"
 import * as Effect from "effect/Effect"
 import type * as Scope from "effect/Scope"
 import type { Parsed } from "../args/Command.ts"

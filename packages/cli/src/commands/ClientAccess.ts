@@ -3,9 +3,9 @@
  * properties file (`--command-config`). A flag overrides the file.
  */
 import { readFileSync } from "node:fs"
+import type { ClientLogin } from "@chronik-effect/client/ClientLogin.ts"
+import type { ClientTls } from "@chronik-effect/client/io/NetClient.ts"
 import { jksConversionHint, storeFormat, trustStoreConversionHint } from "@chronik-effect/core/config/KeyStores.ts"
-import type { ClientLogin } from "@chronik-effect/server/client/kafka/ClientLogin.ts"
-import type { ClientTls } from "@chronik-effect/server/io/NetClient.ts"
 import type { Parsed } from "../args/Command.ts"
 import { promptPassword } from "../args/Prompt.ts"
 import { usage } from "../CliFailure.ts"

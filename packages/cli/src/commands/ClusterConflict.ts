@@ -4,10 +4,10 @@
  */
 
 import { basename, dirname, resolve } from "node:path"
+import { clientError } from "@chronik-effect/client/ClientError.ts"
+import { recordsOf, visitBatches } from "@chronik-effect/client/Fetch.ts"
 import { HEADER_BYTES, isTransactional, sizeInBytes } from "@chronik-effect/core/record/RecordBatch.ts"
 import type { ReadRecord } from "@chronik-effect/core/record/Records.ts"
-import { clientError } from "@chronik-effect/server/client/kafka/ClientError.ts"
-import { recordsOf, visitBatches } from "@chronik-effect/server/client/kafka/Fetch.ts"
 import * as Effect from "effect/Effect"
 import { FileSystem } from "effect/FileSystem"
 import * as Option from "effect/Option"

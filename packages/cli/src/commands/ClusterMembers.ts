@@ -4,16 +4,16 @@
  * The cluster metadata stores each requested change, so the cluster completes it even if this program or its broker
  * exits early.
  */
-import type { ClientError } from "@chronik-effect/server/client/kafka/ClientError.ts"
-import { clusterStatus, spreadReplicas } from "@chronik-effect/server/client/kafka/ClusterAdmin.ts"
-import type { KafkaClient } from "@chronik-effect/server/client/kafka/KafkaClient.ts"
+import type { ClientError } from "@chronik-effect/client/ClientError.ts"
+import { clusterStatus, spreadReplicas } from "@chronik-effect/client/ClusterAdmin.ts"
+import type { KafkaClient } from "@chronik-effect/client/KafkaClient.ts"
 import {
   describeQuorum,
   leavingProblem,
   removalProblem,
   setDesiredMembership,
   transferController
-} from "@chronik-effect/server/client/kafka/MemberAdmin.ts"
+} from "@chronik-effect/client/MemberAdmin.ts"
 import * as Effect from "effect/Effect"
 import * as Schedule from "effect/Schedule"
 import type { Parsed } from "../args/Command.ts"

@@ -2,9 +2,9 @@
  * `cluster rebalance | reassign`: partition leadership and replica placement, for any Kafka-compatible cluster.
  */
 
-import { findTopic } from "@chronik-effect/server/client/kafka/Admin.ts"
-import * as ClusterAdmin from "@chronik-effect/server/client/kafka/ClusterAdmin.ts"
-import { factorProblem } from "@chronik-effect/server/client/kafka/MemberAdmin.ts"
+import { findTopic } from "@chronik-effect/client/Admin.ts"
+import * as ClusterAdmin from "@chronik-effect/client/ClusterAdmin.ts"
+import { factorProblem } from "@chronik-effect/client/MemberAdmin.ts"
 import * as Effect from "effect/Effect"
 import type { Parsed } from "../args/Command.ts"
 import { CliFailure, EXIT_FAILED, usage } from "../CliFailure.ts"

@@ -1,5 +1,5 @@
 /** `cluster reset-partition`: makes a partition whose replicas are all lost writable again. */
-import { resetPartition } from "@chronik-effect/server/client/kafka/ResetAdmin.ts"
+import { resetPartition } from "@chronik-effect/client/ResetAdmin.ts"
 import type { Parsed } from "../args/Command.ts"
 import { EXIT_FAILED, usage } from "../CliFailure.ts"
 import { readInt } from "../settings/Setting.ts"

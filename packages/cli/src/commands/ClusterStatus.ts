@@ -2,13 +2,13 @@
  * `cluster status`: shows the nodes, the controller and any problems of a Kafka-compatible cluster.
  */
 
-import { openListeners, type Reassignment } from "@chronik-effect/server/client/kafka/ClusterAdmin.ts"
+import { openListeners, type Reassignment } from "@chronik-effect/client/ClusterAdmin.ts"
 import {
   type ClusterHealth,
   clusterHealth,
   type NodeProblem,
   type PartitionTrouble
-} from "@chronik-effect/server/client/kafka/ClusterHealth.ts"
+} from "@chronik-effect/client/ClusterHealth.ts"
 import * as Effect from "effect/Effect"
 import type { Parsed } from "../args/Command.ts"
 import { EXIT_FAILED } from "../CliFailure.ts"

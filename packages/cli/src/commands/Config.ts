@@ -2,9 +2,9 @@
  * `config describe | alter` for topics, brokers and groups of any Kafka-compatible cluster.
  */
 
+import * as ConfigAdmin from "@chronik-effect/client/ConfigAdmin.ts"
+import type { KafkaClient } from "@chronik-effect/client/KafkaClient.ts"
 import { didYouMean } from "@chronik-effect/core/base/Suggest.ts"
-import * as ConfigAdmin from "@chronik-effect/server/client/kafka/ConfigAdmin.ts"
-import type { KafkaClient } from "@chronik-effect/server/client/kafka/KafkaClient.ts"
 import * as Effect from "effect/Effect"
 import type { Parsed } from "../args/Command.ts"
 import { usage } from "../CliFailure.ts"

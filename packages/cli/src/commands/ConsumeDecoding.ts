@@ -2,8 +2,9 @@
  * Decodes records for `consume`, which loads this module when it meets the first record that may name a schema. A
  * problem never stops the command: the record is printed as it is stored, and each kind of problem gets one warning.
  */
+
+import type { KafkaClient } from "@chronik-effect/client/KafkaClient.ts"
 import type { ReadRecord } from "@chronik-effect/core/record/Records.ts"
-import type { KafkaClient } from "@chronik-effect/server/client/kafka/KafkaClient.ts"
 import { type DecodedParts, RecordDecoder } from "@chronik-effect/server/client/schemas/RecordDecoder.ts"
 import * as Effect from "effect/Effect"
 import type { Parsed } from "../args/Command.ts"

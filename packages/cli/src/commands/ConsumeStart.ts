@@ -1,6 +1,6 @@
 /** `consume --from`: where reading starts in each partition. */
-import * as Admin from "@chronik-effect/server/client/kafka/Admin.ts"
-import type { StartAt } from "@chronik-effect/server/client/kafka/TopicReader.ts"
+import * as Admin from "@chronik-effect/client/Admin.ts"
+import type { StartAt } from "@chronik-effect/client/TopicReader.ts"
 import { usage } from "../CliFailure.ts"
 import { toConfigUnit } from "../settings/Quantity.ts"
 

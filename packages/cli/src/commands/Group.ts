@@ -2,17 +2,12 @@
  * `group list | describe | reset | delete`, for classic and consumer protocol groups of any Kafka-compatible cluster.
  */
 
+import * as GroupAdmin from "@chronik-effect/client/GroupAdmin.ts"
+import { groupPositions, lagOf, planReset, type ResetScope } from "@chronik-effect/client/GroupPositions.ts"
+import type { KafkaClient } from "@chronik-effect/client/KafkaClient.ts"
 import { printable } from "@chronik-effect/core/base/Printable.ts"
 import { didYouMean } from "@chronik-effect/core/base/Suggest.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
-import * as GroupAdmin from "@chronik-effect/server/client/kafka/GroupAdmin.ts"
-import {
-  groupPositions,
-  lagOf,
-  planReset,
-  type ResetScope
-} from "@chronik-effect/server/client/kafka/GroupPositions.ts"
-import type { KafkaClient } from "@chronik-effect/server/client/kafka/KafkaClient.ts"
 import * as Effect from "effect/Effect"
 import type { Parsed } from "../args/Command.ts"
 import { CliFailure, usage } from "../CliFailure.ts"

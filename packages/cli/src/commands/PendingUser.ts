@@ -4,9 +4,9 @@
  */
 import { existsSync, mkdirSync, renameSync, statSync, watch, writeFileSync } from "node:fs"
 import { dirname, join } from "node:path"
+import { newSalt, SCRAM_MECHANISMS, scramCredential } from "@chronik-effect/client/io/ScramKeys.ts"
 import { PENDING_USERS } from "@chronik-effect/core/security/Credentials.ts"
 import { encodePendingUser, pendingUserFile } from "@chronik-effect/core/security/PendingUser.ts"
-import { newSalt, SCRAM_MECHANISMS, scramCredential } from "@chronik-effect/server/io/ScramKeys.ts"
 import * as Effect from "effect/Effect"
 import { CliFailure } from "../CliFailure.ts"
 

@@ -2,8 +2,9 @@
  * `ready`: waits for a broker, for scripts that start one in the background. Every other cluster command waits in the
  * same way.
  */
+
+import { brokerError } from "@chronik-effect/client/ClientError.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
-import { brokerError } from "@chronik-effect/server/client/kafka/ClientError.ts"
 import * as Effect from "effect/Effect"
 import type { Parsed } from "../args/Command.ts"
 import { print } from "./Flags.ts"

@@ -5,10 +5,11 @@
  * that keeps their order and bytes, and a list of `{ key, value }` otherwise. A decoded part adds two fields, such as
  * `valueSchemaId` and `valueJson`.
  */
+
+import { decodeBase64 } from "@chronik-effect/client/Base64.ts"
 import type { RecordInput } from "@chronik-effect/core/record/BatchBuilder.ts"
 import type { ReadRecord, RecordHeader } from "@chronik-effect/core/record/Records.ts"
 import type { RecordPart } from "@chronik-effect/schemas/records/Framing.ts"
-import { decodeBase64 } from "@chronik-effect/server/client/kafka/Base64.ts"
 import type { DecodedParts } from "@chronik-effect/server/client/schemas/RecordDecoder.ts"
 import { escapedJson } from "../render/escaped.ts"
 

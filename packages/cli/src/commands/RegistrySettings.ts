@@ -2,7 +2,7 @@
  * The schema registry's URL and credentials, from flags, variables or the `--command-config` file, and the rule for
  * sending credentials to a registry that a broker has named.
  */
-import type { ClientLogin } from "@chronik-effect/server/client/kafka/ClientLogin.ts"
+import type { ClientLogin } from "@chronik-effect/client/ClientLogin.ts"
 import { basicAuthorization, parseRegistryUrls } from "@chronik-effect/server/client/schemas/HttpTransport.ts"
 import type { Parsed } from "../args/Command.ts"
 import { promptPassword } from "../args/Prompt.ts"

@@ -1,7 +1,7 @@
 /**
  * Parses the flags that choose the target offsets of `group reset`.
  */
-import type { ResetTarget } from "@chronik-effect/server/client/kafka/GroupPositions.ts"
+import type { ResetTarget } from "@chronik-effect/client/GroupPositions.ts"
 import type { Parsed } from "../args/Command.ts"
 import { usage } from "../CliFailure.ts"
 

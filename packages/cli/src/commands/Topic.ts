@@ -2,11 +2,11 @@
  * `topic create | list | describe | alter | delete`, for any Kafka-compatible cluster.
  */
 
+import * as Admin from "@chronik-effect/client/Admin.ts"
+import type { ClientError } from "@chronik-effect/client/ClientError.ts"
+import * as ConfigAdmin from "@chronik-effect/client/ConfigAdmin.ts"
+import type { KafkaClient, TopicMetadata } from "@chronik-effect/client/KafkaClient.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
-import * as Admin from "@chronik-effect/server/client/kafka/Admin.ts"
-import type { ClientError } from "@chronik-effect/server/client/kafka/ClientError.ts"
-import * as ConfigAdmin from "@chronik-effect/server/client/kafka/ConfigAdmin.ts"
-import type { KafkaClient, TopicMetadata } from "@chronik-effect/server/client/kafka/KafkaClient.ts"
 import * as Effect from "effect/Effect"
 import type { Parsed } from "../args/Command.ts"
 import { usage } from "../CliFailure.ts"

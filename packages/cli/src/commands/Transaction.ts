@@ -6,7 +6,7 @@
  * hanging transactions; older Kafka clusters may.
  */
 
-import * as TransactionAdmin from "@chronik-effect/server/client/kafka/TransactionAdmin.ts"
+import * as TransactionAdmin from "@chronik-effect/client/TransactionAdmin.ts"
 import * as Effect from "effect/Effect"
 import type { Parsed } from "../args/Command.ts"
 import { CliFailure } from "../CliFailure.ts"

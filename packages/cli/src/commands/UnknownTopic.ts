@@ -1,10 +1,10 @@
 /** Explains UNKNOWN_TOPIC_OR_PARTITION when the cause is a topic name that the user gave. */
 
+import { listTopics } from "@chronik-effect/client/Admin.ts"
+import type { ClientError } from "@chronik-effect/client/ClientError.ts"
+import type { KafkaClient } from "@chronik-effect/client/KafkaClient.ts"
 import { didYouMean } from "@chronik-effect/core/base/Suggest.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
-import { listTopics } from "@chronik-effect/server/client/kafka/Admin.ts"
-import type { ClientError } from "@chronik-effect/server/client/kafka/ClientError.ts"
-import type { KafkaClient } from "@chronik-effect/server/client/kafka/KafkaClient.ts"
 import * as Effect from "effect/Effect"
 import { CliFailure, EXIT_FAILED } from "../CliFailure.ts"
 

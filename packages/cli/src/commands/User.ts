@@ -2,8 +2,9 @@
  * `user add | passwd | list | remove`, for any Kafka-compatible cluster, or through the data directory of a
  * chronik-effect broker.
  */
+
+import * as UserAdmin from "@chronik-effect/client/UserAdmin.ts"
 import { SCRAM_ITERATIONS_MAX, SCRAM_ITERATIONS_MIN } from "@chronik-effect/core/security/Credentials.ts"
-import * as UserAdmin from "@chronik-effect/server/client/kafka/UserAdmin.ts"
 import type { Parsed } from "../args/Command.ts"
 import { promptPassword } from "../args/Prompt.ts"
 import { CliFailure, usage } from "../CliFailure.ts"

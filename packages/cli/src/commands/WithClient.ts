@@ -2,8 +2,8 @@
  * Runs a command with a Kafka client, and turns the client's errors into messages for the terminal.
  */
 
-import type { ClientError } from "@chronik-effect/server/client/kafka/ClientError.ts"
-import { type KafkaClient, makeKafkaClient, parseBootstrap } from "@chronik-effect/server/client/kafka/KafkaClient.ts"
+import type { ClientError } from "@chronik-effect/client/ClientError.ts"
+import { type KafkaClient, makeKafkaClient, parseBootstrap } from "@chronik-effect/client/KafkaClient.ts"
 import * as Cause from "effect/Cause"
 import * as Effect from "effect/Effect"
 import * as Exit from "effect/Exit"

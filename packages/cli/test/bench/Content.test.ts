@@ -1,5 +1,5 @@
+import { recordsOf } from "@chronik-effect/client/Fetch.ts"
 import * as RecordBatch from "@chronik-effect/core/record/RecordBatch.ts"
-import { recordsOf } from "@chronik-effect/server/client/kafka/Fetch.ts"
 import fc from "fast-check"
 import { describe, expect, it } from "vitest"
 import { parse } from "../../src/args/Command.ts"

@@ -10,7 +10,7 @@ import { CreateTopicsApi } from "@chronik-effect/core/protocol/messages/19_Creat
 import { DeleteTopicsApi } from "@chronik-effect/core/protocol/messages/20_DeleteTopics.ts"
 import * as RecordBatch from "@chronik-effect/core/record/RecordBatch.ts"
 import { afterEach, expect, it, vi } from "vitest"
-import { type FakeBroker, startFakeBroker } from "../../../server/test/client/kafka/FakeBroker.ts"
+import { type FakeBroker, startFakeBroker } from "../../../client/test/FakeBroker.ts"
 import { run } from "../../src/Cli.ts"
 
 const APIS = [ProduceApi, FetchApi, ListOffsetsApi, MetadataApi, CreateTopicsApi, DeleteTopicsApi]

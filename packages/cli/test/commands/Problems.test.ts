@@ -21,7 +21,7 @@ import { ListPartitionReassignmentsApi } from "@chronik-effect/core/protocol/mes
 import { DescribeQuorumApi } from "@chronik-effect/core/protocol/messages/55_DescribeQuorum.ts"
 import { DescribeClusterApi } from "@chronik-effect/core/protocol/messages/60_DescribeCluster.ts"
 import { describe, expect, it } from "vitest"
-import { type Asked, startFakeBroker } from "../../../server/test/client/kafka/FakeBroker.ts"
+import { type Asked, startFakeBroker } from "../../../client/test/FakeBroker.ts"
 import { commandLine, rowsOf } from "./CommandLine.ts"
 
 const OFFERED = [

@@ -1,7 +1,7 @@
+import { decompress } from "@chronik-effect/client/io/Compression.ts"
 import { buildBatch, type RecordInput } from "@chronik-effect/core/record/BatchBuilder.ts"
 import { readAllRecords } from "@chronik-effect/core/record/Records.ts"
 import { viewOf } from "@chronik-effect/server/admin/RecordHandlers.ts"
-import { decompress } from "@chronik-effect/server/io/Compression.ts"
 import fc from "fast-check"
 import { describe, expect, it } from "vitest"
 import { recordAsJson, recordOfJson } from "../../src/commands/RecordJson.ts"

@@ -72,3 +72,15 @@ export const clientAuthOf = (
   const shared = protocol === "SSL" ? broker.text("ssl.client.auth") : undefined
   return (broker.text(listenerKey(name, "ssl.client.auth")) || shared || "none") as ClientAuth
 }
+
+const LOOPBACK = /^(127(\.\d{1,3}){3}|localhost|::1)$/
+
+/**
+ * Returns whether other hosts can connect without authenticating. `clientCertificates` is the value of
+ * `ssl.client.auth`.
+ */
+export const isOpen = (
+  { host, protocol }: { readonly host: string; readonly protocol: string },
+  clientCertificates: string
+): boolean =>
+  !LOOPBACK.test(host) && (protocol === "PLAINTEXT" || (protocol === "SSL" && clientCertificates !== "required"))

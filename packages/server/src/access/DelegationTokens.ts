@@ -5,6 +5,9 @@
  * A token's secret is derived from its id and is never stored. Expired tokens are removed when the next token is
  * created.
  */
+
+import { runtime } from "@chronik-effect/client/io/Runtime.ts"
+import { tokenSecret } from "@chronik-effect/client/io/StoredSecrets.ts"
 import type { BrokerConfig } from "@chronik-effect/core/config/BrokerConfig.ts"
 import type { SecurityCommand } from "@chronik-effect/core/metadata/Command.ts"
 import type { MetadataImage } from "@chronik-effect/core/metadata/MetadataImage.ts"
@@ -18,8 +21,6 @@ import {
   samePrincipal
 } from "@chronik-effect/core/security/Principal.ts"
 import { Effect, HashMap } from "effect"
-import { runtime } from "../io/Runtime.ts"
-import { tokenSecret } from "../io/StoredSecrets.ts"
 import { MetadataStore } from "../metadata/MetadataStore.ts"
 import { type ProposalResult, proposeSecurity } from "./SecurityChanges.ts"
 

@@ -1,4 +1,7 @@
 /** Admin handlers for users and ACLs. */
+
+import * as AclAdmin from "@chronik-effect/client/AclAdmin.ts"
+import * as UserAdmin from "@chronik-effect/client/UserAdmin.ts"
 import type { AclAsked, AclView } from "@chronik-effect/core/admin/AccessRpcs.ts"
 import { InvalidInput } from "@chronik-effect/core/admin/AdminErrors.ts"
 import type { Input } from "@chronik-effect/core/admin/AdminRpcs.ts"
@@ -17,8 +20,6 @@ import {
 } from "@chronik-effect/core/security/Acl.ts"
 import { type Principal, parsePrincipal } from "@chronik-effect/core/security/Principal.ts"
 import { Effect } from "effect"
-import * as AclAdmin from "../client/kafka/AclAdmin.ts"
-import * as UserAdmin from "../client/kafka/UserAdmin.ts"
 import type { InternalClient } from "./InternalClient.ts"
 
 const aclOf = ({ permission = "allow", patternType = "literal", host = WILDCARD, ...asked }: AclAsked): Acl => ({

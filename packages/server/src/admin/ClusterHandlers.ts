@@ -1,12 +1,12 @@
 /** Admin handlers for cluster health, replica placement, disk usage and feature flags. */
 
+import * as ClusterAdmin from "@chronik-effect/client/ClusterAdmin.ts"
+import { clusterHealth } from "@chronik-effect/client/ClusterHealth.ts"
+import { listFeatures, updateFeature } from "@chronik-effect/client/FeatureAdmin.ts"
+import { resetPartition } from "@chronik-effect/client/ResetAdmin.ts"
 import { InvalidInput } from "@chronik-effect/core/admin/AdminErrors.ts"
 import type { Input } from "@chronik-effect/core/admin/AdminRpcs.ts"
 import { Effect } from "effect"
-import * as ClusterAdmin from "../client/kafka/ClusterAdmin.ts"
-import { clusterHealth } from "../client/kafka/ClusterHealth.ts"
-import { listFeatures, updateFeature } from "../client/kafka/FeatureAdmin.ts"
-import { resetPartition } from "../client/kafka/ResetAdmin.ts"
 import { type InternalClient, partitionsOf } from "./InternalClient.ts"
 
 /** The maximum number of problems, and of unhealthy partitions, in a response. The admin API documents this limit. */

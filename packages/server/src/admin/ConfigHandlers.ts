@@ -1,9 +1,9 @@
 /** Admin handlers for configs, including the source of each value. */
 
+import * as ConfigAdmin from "@chronik-effect/client/ConfigAdmin.ts"
 import type { Input } from "@chronik-effect/core/admin/AdminRpcs.ts"
 import { CONFIG_TYPES, type ConfigsAsked, type ConfigValue } from "@chronik-effect/core/admin/ConfigRpcs.ts"
 import { Effect } from "effect"
-import * as ConfigAdmin from "../client/kafka/ConfigAdmin.ts"
 import type { InternalClient } from "./InternalClient.ts"
 
 type Source = (typeof ConfigValue.Type)["source"]

@@ -1,11 +1,12 @@
 /** Admin handlers for consumer groups. */
+
+import * as GroupAdmin from "@chronik-effect/client/GroupAdmin.ts"
+import { groupPositions, lagOf, planReset, type ResetTarget } from "@chronik-effect/client/GroupPositions.ts"
 import { InvalidInput } from "@chronik-effect/core/admin/AdminErrors.ts"
 import type { Input } from "@chronik-effect/core/admin/AdminRpcs.ts"
 import type { ResetTo } from "@chronik-effect/core/admin/GroupRpcs.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import { Effect } from "effect"
-import * as GroupAdmin from "../client/kafka/GroupAdmin.ts"
-import { groupPositions, lagOf, planReset, type ResetTarget } from "../client/kafka/GroupPositions.ts"
 import { type InternalClient, pageOf, partitionsOf } from "./InternalClient.ts"
 import { consumersOf } from "./TopicUsage.ts"
 

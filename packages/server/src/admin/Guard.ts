@@ -8,9 +8,10 @@
  * If an admin key is configured, requests must present it. Without a configured key, the command line ensures that the
  * port listens only on loopback, even if the node generates its own keys.
  */
+
+import { keyedHash, nonce, sameHash } from "@chronik-effect/client/io/Secret.ts"
 import type { Headers } from "effect/http/Headers"
 import type { AdminSetting } from "../config/NodeConfig.ts"
-import { keyedHash, nonce, sameHash } from "../io/Secret.ts"
 import { type Fault, fault } from "./Responses.ts"
 
 /** The loopback host names. */

@@ -3,12 +3,12 @@
  * port never disagrees with Kafka's tools, and a call works on any node.
  */
 
+import type { ClientError } from "@chronik-effect/client/ClientError.ts"
+import type { Connection } from "@chronik-effect/client/Connection.ts"
+import type { KafkaClient } from "@chronik-effect/client/KafkaClient.ts"
 import { Defect, InvalidInput, NotFound, Unavailable } from "@chronik-effect/core/admin/AdminErrors.ts"
 import { ErrorCode, errorName } from "@chronik-effect/core/model/ErrorCode.ts"
 import { Effect, type Scope } from "effect"
-import type { ClientError } from "../client/kafka/ClientError.ts"
-import type { Connection } from "../client/kafka/Connection.ts"
-import type { KafkaClient } from "../client/kafka/KafkaClient.ts"
 import { inProcessClients } from "../security/InProcessClient.ts"
 
 const TIMEOUT_MS = 15_000

@@ -2,11 +2,12 @@
  * Admin handlers for cluster membership, controller transfer and replica balancing. A call returns once the change is
  * in the metadata.
  */
+
+import { clusterStatus, type Spreading, spreadReplicas } from "@chronik-effect/client/ClusterAdmin.ts"
+import * as MemberAdmin from "@chronik-effect/client/MemberAdmin.ts"
 import { InvalidInput } from "@chronik-effect/core/admin/AdminErrors.ts"
 import type { Input } from "@chronik-effect/core/admin/AdminRpcs.ts"
 import { Effect } from "effect"
-import { clusterStatus, type Spreading, spreadReplicas } from "../client/kafka/ClusterAdmin.ts"
-import * as MemberAdmin from "../client/kafka/MemberAdmin.ts"
 import type { InternalClient } from "./InternalClient.ts"
 
 const withMoveCount = ({ moves, refused: rejected }: Spreading) => ({ moves: moves.length, refused: rejected })

@@ -1,13 +1,14 @@
 /** Admin handlers that write records, as they are or encoded with a schema. */
+
+import { decodeBase64 } from "@chronik-effect/client/Base64.ts"
+import type { KafkaClient } from "@chronik-effect/client/KafkaClient.ts"
+import { makeProducer } from "@chronik-effect/client/Produce.ts"
 import { InvalidInput } from "@chronik-effect/core/admin/AdminErrors.ts"
 import type { Input } from "@chronik-effect/core/admin/AdminRpcs.ts"
 import { headersOf, type RecordToProduce } from "@chronik-effect/core/admin/ProduceRpcs.ts"
 import type { RecordInput } from "@chronik-effect/core/record/BatchBuilder.ts"
 import { partitionOfKey } from "@chronik-effect/core/record/Partitioner.ts"
 import { Clock, Effect } from "effect"
-import { decodeBase64 } from "../client/kafka/Base64.ts"
-import type { KafkaClient } from "../client/kafka/KafkaClient.ts"
-import { makeProducer } from "../client/kafka/Produce.ts"
 import type { NodeRegistry } from "../client/schemas/NodeRegistry.ts"
 import { encodeRecords } from "../client/schemas/RecordEncoder.ts"
 import type { InternalClient } from "./InternalClient.ts"

@@ -1,10 +1,11 @@
 /** Admin handlers for client quotas. */
+
+import * as QuotaAdmin from "@chronik-effect/client/QuotaAdmin.ts"
 import type { Input } from "@chronik-effect/core/admin/AdminRpcs.ts"
 import { keysOf } from "@chronik-effect/core/admin/Literals.ts"
 import type { QuotaEntity } from "@chronik-effect/core/admin/QuotaRpcs.ts"
 import type { QuotaEntityType } from "@chronik-effect/core/metadata/ClientQuotas.ts"
 import { Effect } from "effect"
-import * as QuotaAdmin from "../client/kafka/QuotaAdmin.ts"
 import type { InternalClient } from "./InternalClient.ts"
 
 const ENTITY_TYPES: Readonly<Record<keyof QuotaEntity, QuotaEntityType>> = {

@@ -1,11 +1,12 @@
 /** Admin handlers that search, tail and delete the records of a topic. */
+
+import * as Admin from "@chronik-effect/client/Admin.ts"
+import { type FoundRecord, firstOffset, type StartAt, TopicReader } from "@chronik-effect/client/TopicReader.ts"
 import { InvalidInput } from "@chronik-effect/core/admin/AdminErrors.ts"
 import type { Input } from "@chronik-effect/core/admin/AdminRpcs.ts"
 import type { DecodedView, ReadFrom, RecordView } from "@chronik-effect/core/admin/RecordRpcs.ts"
 import { hasFramedPart } from "@chronik-effect/schemas/records/FramedParts.ts"
 import { Effect, Option, Stream } from "effect"
-import * as Admin from "../client/kafka/Admin.ts"
-import { type FoundRecord, firstOffset, type StartAt, TopicReader } from "../client/kafka/TopicReader.ts"
 import type { NodeRegistry } from "../client/schemas/NodeRegistry.ts"
 import { type Decoded, type DecodedParts, decodedViewOf, RecordDecoder } from "../client/schemas/RecordDecoder.ts"
 import { RegistryClient } from "../client/schemas/RegistryClient.ts"

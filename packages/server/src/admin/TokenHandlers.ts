@@ -2,10 +2,11 @@
  * Admin handlers for delegation tokens. They send their requests to this node, because a node of an older release lets
  * only a token's owner and renewers change it.
  */
+
+import * as TokenAdmin from "@chronik-effect/client/TokenAdmin.ts"
 import type { Input } from "@chronik-effect/core/admin/AdminRpcs.ts"
 import type { DelegationToken } from "@chronik-effect/core/admin/TokenRpcs.ts"
 import { Effect } from "effect"
-import * as TokenAdmin from "../client/kafka/TokenAdmin.ts"
 import { principalOf } from "./AccessHandlers.ts"
 import type { InternalClient } from "./InternalClient.ts"
 

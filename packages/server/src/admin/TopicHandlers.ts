@@ -3,13 +3,13 @@
  * Kafka protocol.
  */
 
+import * as Admin from "@chronik-effect/client/Admin.ts"
+import type { KafkaClient } from "@chronik-effect/client/KafkaClient.ts"
 import { NotFound } from "@chronik-effect/core/admin/AdminErrors.ts"
 import type { Input } from "@chronik-effect/core/admin/AdminRpcs.ts"
 import type { PartitionImage, TopicImage } from "@chronik-effect/core/metadata/MetadataImage.ts"
 import { SCHEMAS_TOPIC } from "@chronik-effect/core/metadata/RegistryNodes.ts"
 import { Effect } from "effect"
-import * as Admin from "../client/kafka/Admin.ts"
-import type { KafkaClient } from "../client/kafka/KafkaClient.ts"
 import { MetadataStore } from "../metadata/MetadataStore.ts"
 import { Partitions } from "../replication/Partitions.ts"
 import { textsOf } from "./ConfigHandlers.ts"

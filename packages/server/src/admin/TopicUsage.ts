@@ -2,6 +2,12 @@
  * Counts the records of topics, and finds the consumers of a topic. The console polls both, so each request to a broker
  * covers many partitions or groups.
  */
+
+import { EARLIEST, LATEST } from "@chronik-effect/client/Admin.ts"
+import { brokerError, type ClientError } from "@chronik-effect/client/ClientError.ts"
+import type { Connection } from "@chronik-effect/client/Connection.ts"
+import { assignmentOf, type GroupListing, type TopicPartition } from "@chronik-effect/client/GroupAdmin.ts"
+import type { KafkaClient } from "@chronik-effect/client/KafkaClient.ts"
 import type { TopicImage } from "@chronik-effect/core/metadata/MetadataImage.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import { ListOffsetsApi } from "@chronik-effect/core/protocol/messages/02_ListOffsets.ts"
@@ -10,11 +16,6 @@ import { DescribeGroupsApi } from "@chronik-effect/core/protocol/messages/15_Des
 import { ListGroupsApi } from "@chronik-effect/core/protocol/messages/16_ListGroups.ts"
 import { ConsumerGroupDescribeApi } from "@chronik-effect/core/protocol/messages/69_ConsumerGroupDescribe.ts"
 import { Array as Arrays, Effect } from "effect"
-import { EARLIEST, LATEST } from "../client/kafka/Admin.ts"
-import { brokerError, type ClientError } from "../client/kafka/ClientError.ts"
-import type { Connection } from "../client/kafka/Connection.ts"
-import { assignmentOf, type GroupListing, type TopicPartition } from "../client/kafka/GroupAdmin.ts"
-import type { KafkaClient } from "../client/kafka/KafkaClient.ts"
 import type { InternalClient } from "./InternalClient.ts"
 
 /** The number of partitions or groups per request. It bounds how long one request occupies a broker. */

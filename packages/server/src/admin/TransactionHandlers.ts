@@ -1,8 +1,9 @@
 /** Admin handlers that list transactions and producers, and abort hanging transactions. */
+
+import * as TransactionAdmin from "@chronik-effect/client/TransactionAdmin.ts"
 import { InvalidInput, NotFound } from "@chronik-effect/core/admin/AdminErrors.ts"
 import type { Input } from "@chronik-effect/core/admin/AdminRpcs.ts"
 import { Effect } from "effect"
-import * as TransactionAdmin from "../client/kafka/TransactionAdmin.ts"
 import { type InternalClient, pageOf, partitionsOf } from "./InternalClient.ts"
 
 /** The default idle time after which a transaction is checked for hanging. The admin API documents this value. */

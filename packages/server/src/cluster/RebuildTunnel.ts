@@ -7,11 +7,12 @@
  * While it asks, the damaged node does not take part in the metadata log. So if a majority confirms the controller's
  * leadership during that time, the metadata log is known to work without the damaged node.
  */
+
+import type { ClientSocket, ClientSocketHandlers } from "@chronik-effect/client/io/NetClient.ts"
 import { planRebuild, type RebuildPlan } from "@chronik-effect/core/metadata/Rebuild.ts"
 import { PEER_LISTENER } from "@chronik-effect/core/node/PeerDiscovery.ts"
 import type { PeerAddress } from "@chronik-effect/core/peer/PeerMessage.ts"
 import { Deferred, Effect } from "effect"
-import type { ClientSocket, ClientSocketHandlers } from "../io/NetClient.ts"
 import { MetadataStore } from "../metadata/MetadataStore.ts"
 import { NodeHealth } from "../observe/NodeHealth.ts"
 import { PeerTunnels } from "../peer/Peers.ts"

@@ -32,18 +32,6 @@ export const usesTls = (protocol: SecurityProtocol): boolean => protocol === "SS
 export const usesSasl = (protocol: SecurityProtocol): boolean =>
   protocol === "SASL_PLAINTEXT" || protocol === "SASL_SSL"
 
-const LOOPBACK = /^(127(\.\d{1,3}){3}|localhost|::1)$/
-
-/**
- * Returns whether other hosts can connect without authenticating. `clientCertificates` is the value of
- * `ssl.client.auth`.
- */
-export const isOpen = (
-  { host, protocol }: Pick<ListenerSetting, "host"> & { readonly protocol: string },
-  clientCertificates: string
-): boolean =>
-  !LOOPBACK.test(host) && (protocol === "PLAINTEXT" || (protocol === "SSL" && clientCertificates !== "required"))
-
 /** The name of the listener of a node that has no listeners configured. */
 export const DEFAULT_LISTENER = "PLAINTEXT"
 

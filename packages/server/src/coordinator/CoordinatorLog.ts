@@ -4,6 +4,8 @@
  *
  * The interface is kept narrow so that a coordinator can also run on an in-memory log.
  */
+
+import { decompress } from "@chronik-effect/client/io/Compression.ts"
 import type { BatchOrigin } from "@chronik-effect/core/coordinator/Decision.ts"
 import { CompressionFault } from "@chronik-effect/core/record/Compression.ts"
 import {
@@ -15,7 +17,6 @@ import {
 } from "@chronik-effect/core/record/RecordBatch.ts"
 import { openRecords, type RecordReader } from "@chronik-effect/core/record/Records.ts"
 import { Cause, Data, Effect } from "effect"
-import { decompress } from "../io/Compression.ts"
 import type { Append, AppendFailed } from "../replication/Append.ts"
 import type { Partition } from "../replication/Partition.ts"
 import type { Read } from "../storage/log/LogReader.ts"

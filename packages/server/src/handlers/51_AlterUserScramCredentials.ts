@@ -9,6 +9,8 @@
  * after the response.
  * @see KIP-554
  */
+
+import { credentialOfSalted } from "@chronik-effect/client/io/StoredSecrets.ts"
 import type { AlterScramCredentials } from "@chronik-effect/core/metadata/Command.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import {
@@ -23,7 +25,6 @@ import {
 } from "@chronik-effect/core/security/Credentials.ts"
 import { Effect } from "effect"
 import { proposeSecurity } from "../access/SecurityChanges.ts"
-import { credentialOfSalted } from "../io/StoredSecrets.ts"
 import { MetadataStore } from "../metadata/MetadataStore.ts"
 import type { Handler } from "./Handler.ts"
 

@@ -92,7 +92,7 @@ const forwardToLeader = Effect.fnUntraced(function* (
   apiVersion: number
 ) {
   // Imported lazily, because startup does not need it.
-  const { connect } = yield* Effect.promise(() => import("../client/kafka/Connection.ts"))
+  const { connect } = yield* Effect.promise(() => import("@chronik-effect/client/Connection.ts"))
   const { reach, ...access } = yield* makeAccess
   const { host, port } = reach(leader)
   const connection = yield* connect({ host, port, clientId: FORWARDER, timeoutMs: LEADER_MS_MAX, ...access })

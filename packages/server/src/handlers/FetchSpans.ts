@@ -6,7 +6,7 @@
  * represented by a placeholder array of the same length. This class sends as much as the socket accepts immediately.
  * The rest is read into memory and sent as usual, so a slow client costs no more than it would without spans.
  */
-import { writeTo } from "../io/DirectWrite.ts"
+import { writeTo } from "@chronik-effect/client/io/DirectWrite.ts"
 import type { Lease, Request } from "../network/RequestHandler.ts"
 import type { FileSpan } from "../storage/segment/FileSpan.ts"
 

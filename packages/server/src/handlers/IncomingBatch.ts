@@ -9,6 +9,8 @@
  * the codec thread (a worker thread): `acceptBatch` then returns a job, and `finishOffThread` interprets the job's
  * result.
  */
+
+import { compress, decompressProduced, estimateContentBytes } from "@chronik-effect/client/io/Compression.ts"
 import type { CompressionType, TopicSettings } from "@chronik-effect/core/config/TopicSettings.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import { acceptRecords, type StoredForm } from "@chronik-effect/core/record/Acceptance.ts"
@@ -35,7 +37,6 @@ import {
 } from "@chronik-effect/core/record/Validation.ts"
 import type { AcceptJob, CodecResult } from "../io/CodecJobs.ts"
 import { CodecThreadFailed } from "../io/CodecThread.ts"
-import { compress, decompressProduced, estimateContentBytes } from "../io/Compression.ts"
 
 export interface RejectedBatch {
   /**

@@ -5,12 +5,13 @@
  * Jobs and results are plain data, so they can be posted between threads. Corrupt client data is reported in the
  * result. An exception (out of memory) is a failure of the thread and says nothing about the data.
  */
+
+import { compress, decompress, decompressProduced } from "@chronik-effect/client/io/Compression.ts"
 import type { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import { acceptRecords, type StoredForm } from "@chronik-effect/core/record/Acceptance.ts"
 import { CompressionFault } from "@chronik-effect/core/record/Compression.ts"
 import { type Codec, HEADER_BYTES } from "@chronik-effect/core/record/RecordBatch.ts"
 import { type BatchRules, makeRejection, type Rejection, rejectFault } from "@chronik-effect/core/record/Validation.ts"
-import { compress, decompress, decompressProduced } from "./Compression.ts"
 
 export type CodecJob =
   | { readonly kind: "decompress"; readonly codec: Codec; readonly bytes: Uint8Array; readonly bytesMax: number }

@@ -7,10 +7,10 @@
  * is retried once in a new thread and then fails.
  */
 import { Worker } from "node:worker_threads"
+import { runtime } from "@chronik-effect/client/io/Runtime.ts"
 import { Data } from "effect"
 import { type CodecJob, type CodecResponse, type CodecResult, responseTo } from "./CodecJobs.ts"
 import { codecThreadSource } from "./CodecThreadSource.ts"
-import { runtime } from "./Runtime.ts"
 import { copyShared } from "./SharedCopy.ts"
 
 /** The job could not run, because memory ran out or the thread was lost. This says nothing about the input data. */

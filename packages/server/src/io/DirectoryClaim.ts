@@ -19,11 +19,11 @@
 import * as fs from "node:fs"
 import * as os from "node:os"
 import * as path from "node:path"
+import { runtime } from "@chronik-effect/client/io/Runtime.ts"
+import { codeOf, reasonOf } from "@chronik-effect/client/io/Thrown.ts"
 import { Effect, type Scope } from "effect"
 import { close, LockImpossible, listen, probe } from "./LockSocket.ts"
 import { makeDirectory } from "./MakeDirectory.ts"
-import { runtime } from "./Runtime.ts"
-import { codeOf, reasonOf } from "./Thrown.ts"
 
 export interface DirectoryClaim {
   /**

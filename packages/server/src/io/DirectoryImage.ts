@@ -1,8 +1,8 @@
 /** Copies a directory tree between the file system and memory. Zeros take no space on either side. */
 import * as fs from "node:fs"
 import * as path from "node:path"
+import { codeOf } from "@chronik-effect/client/io/Thrown.ts"
 import { emptyImage, type MemoryImage, MemoryPages, PAGE_BYTES } from "./DiskMemory.ts"
-import { codeOf } from "./Thrown.ts"
 
 const ZEROS = new Uint8Array(PAGE_BYTES)
 

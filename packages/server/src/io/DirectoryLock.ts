@@ -14,11 +14,11 @@
 import * as fs from "node:fs"
 import * as os from "node:os"
 import * as path from "node:path"
+import { codeOf, reasonOf } from "@chronik-effect/client/io/Thrown.ts"
 import { Data, Effect, type Scope } from "effect"
 import { claimDirectory, type DirectoryClaim } from "./DirectoryClaim.ts"
 import { close, LockImpossible, listen, probe } from "./LockSocket.ts"
 import { isBoundByOthers } from "./SocketOwner.ts"
-import { codeOf, reasonOf } from "./Thrown.ts"
 
 export { LockImpossible }
 

@@ -8,7 +8,7 @@
  * reported: a full or broken disk is never tolerated here, and neither is a failed file sync.
  */
 import * as fs from "node:fs"
-import { codeOf } from "./Thrown.ts"
+import { codeOf } from "@chronik-effect/client/io/Thrown.ts"
 
 /** Windows journals directory entries itself. */
 const needsDirectorySync = process.platform !== "win32"

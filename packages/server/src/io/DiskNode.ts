@@ -8,13 +8,13 @@
 import * as fs from "node:fs"
 import * as path from "node:path"
 import { crc32 } from "node:zlib"
+import { codeOf } from "@chronik-effect/client/io/Thrown.ts"
 import { Layer } from "effect"
 import { syncDirectory, syncDirectoryLater } from "./DirectorySync.ts"
 import { Disk, DiskError, type DiskFile, type DiskOperation, type OpenMode } from "./Disk.ts"
 import { FileSyncs } from "./FileSyncs.ts"
 import { makeDirectory } from "./MakeDirectory.ts"
 import { sendFile } from "./SendFile.ts"
-import { codeOf } from "./Thrown.ts"
 
 const ZEROES = new Uint8Array(1 << 20)
 

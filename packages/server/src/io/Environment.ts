@@ -1,8 +1,8 @@
 /** Access to this process's environment variables and files, for settings that refer to them. */
 import { readFileSync } from "node:fs"
+import { codeOf, reasonOf } from "@chronik-effect/client/io/Thrown.ts"
 import type { ConfigEnvironment } from "@chronik-effect/core/config/ConfigProviders.ts"
 import * as Result from "effect/Result"
-import { codeOf, reasonOf } from "./Thrown.ts"
 
 export const processEnvironment: ConfigEnvironment = {
   env: process.env,

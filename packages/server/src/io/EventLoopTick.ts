@@ -11,8 +11,9 @@
  *
  * There are deliberately no timers and no priorities. This module also exports the data path's monotonic clock.
  */
+
+import { runtime } from "@chronik-effect/client/io/Runtime.ts"
 import { clearList } from "@chronik-effect/core/base/Lists.ts"
-import { runtime } from "./Runtime.ts"
 
 /** A task that runs once at the end of the tick. `onTickEnd` must not throw. */
 export interface EndOfTickTask {

@@ -1,7 +1,7 @@
 /** Watches a folder and calls back when something in it changes. */
 import { watch } from "node:fs"
+import { reasonOf } from "@chronik-effect/client/io/Thrown.ts"
 import { Effect, type Scope } from "effect"
-import { reasonOf } from "./Thrown.ts"
 
 /** Watches `path`. `failed` receives the reason if watching cannot start or has stopped. */
 export const watchFolder = (

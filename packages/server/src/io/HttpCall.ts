@@ -1,9 +1,9 @@
 /** One outgoing HTTP request on its own connection, with a deadline and a size limit. It never follows a redirect. */
 import type { IncomingMessage } from "node:http"
+import { type ClientTls, connectionProblem, tlsOptionsOf } from "@chronik-effect/client/io/NetClient.ts"
+import { codeOf, reasonOf } from "@chronik-effect/client/io/Thrown.ts"
 import * as Data from "effect/Data"
 import * as Effect from "effect/Effect"
-import { type ClientTls, connectionProblem, tlsOptionsOf } from "./NetClient.ts"
-import { codeOf, reasonOf } from "./Thrown.ts"
 
 export interface HttpCall {
   /** The scheme, the host and the port. */

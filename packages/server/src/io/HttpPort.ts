@@ -7,9 +7,9 @@
  * With `tls`, the admin port serves both HTTPS and plain HTTP, depending on whether the client starts a TLS handshake.
  */
 import * as net from "node:net"
+import { reasonOf } from "@chronik-effect/client/io/Thrown.ts"
 import { Effect, type Scope } from "effect"
 import { bind, type ListenError, type ListenOptions } from "./Net.ts"
-import { reasonOf } from "./Thrown.ts"
 import type { TlsServer } from "./TlsServer.ts"
 
 export interface HttpPort {

@@ -6,8 +6,8 @@
  * holder is dead. A holder that does not respond in time has a busy event loop or is suspended, and may resume.
  */
 import * as net from "node:net"
+import { codeOf, reasonOf } from "@chronik-effect/client/io/Thrown.ts"
 import { Data, Effect } from "effect"
-import { codeOf, reasonOf } from "./Thrown.ts"
 
 /** The lock could not be created, so it is unknown whether the directory is in use. */
 export class LockImpossible extends Data.TaggedError("LockImpossible")<{

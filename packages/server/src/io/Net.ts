@@ -12,8 +12,8 @@
  * **Ownership** The socket writes to the memory returned by `target` until `onClose` or the next call of `target`.
  */
 import * as net from "node:net"
+import { idleDescriptor, writeTo } from "@chronik-effect/client/io/DirectWrite.ts"
 import { Context, Data, Effect, type Scope } from "effect"
-import { idleDescriptor, writeTo } from "./DirectWrite.ts"
 import { portHolder } from "./PortHolder.ts"
 
 export interface ListenOptions {

@@ -4,9 +4,10 @@
  * Writes are copied immediately, so the writer may reuse its buffer. Nothing is delivered until the current callback
  * returns.
  */
+
+import type { ClientSocket, ClientSocketHandlers } from "@chronik-effect/client/io/NetClient.ts"
+import { runtime } from "@chronik-effect/client/io/Runtime.ts"
 import type { NetSocket, SocketEvents } from "./Net.ts"
-import type { ClientSocket, ClientSocketHandlers } from "./NetClient.ts"
-import { runtime } from "./Runtime.ts"
 
 const ADDRESS = "127.0.0.1"
 

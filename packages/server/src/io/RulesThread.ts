@@ -3,10 +3,10 @@
  * a time, starts with the first job, and exits when it is idle. An interrupted job ends the thread.
  */
 import { Worker } from "node:worker_threads"
+import { reasonOf } from "@chronik-effect/client/io/Thrown.ts"
 import type { RuleJob, RuleResult } from "@chronik-effect/schemas/rules/RuleJob.ts"
 import { Data, Effect, RcRef, Semaphore } from "effect"
 import { rulesThreadSource } from "./RulesThreadSource.ts"
-import { reasonOf } from "./Thrown.ts"
 
 /** The thread could not start (`node --permission`), or it ran out of memory or crashed during the job. */
 export class RulesThreadFailed extends Data.TaggedError("RulesThreadFailed")<{

@@ -9,11 +9,11 @@
  */
 import type * as net from "node:net"
 import type { SecureContextOptions, TLSSocket } from "node:tls"
+import { runtime } from "@chronik-effect/client/io/Runtime.ts"
+import { codeOf, reasonOf } from "@chronik-effect/client/io/Thrown.ts"
 import { Data } from "effect"
 import type { NetSocket } from "./Net.ts"
-import { runtime } from "./Runtime.ts"
 import { type Outcome, SecuredSocket } from "./SecuredSocket.ts"
-import { codeOf, reasonOf } from "./Thrown.ts"
 
 export type ClientCertificates = "none" | "requested" | "required"
 

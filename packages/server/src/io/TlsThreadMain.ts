@@ -4,8 +4,8 @@
  * same clients.
  */
 import { parentPort, workerData } from "node:worker_threads"
+import { runtime } from "@chronik-effect/client/io/Runtime.ts"
 import { AcceptedSocket, type NetSocket } from "./Net.ts"
-import { runtime } from "./Runtime.ts"
 import { type Item, ThreadChannel } from "./ThreadChannel.ts"
 import { makeTlsServer, type TlsServer } from "./TlsServer.ts"
 import {

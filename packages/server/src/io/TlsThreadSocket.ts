@@ -8,8 +8,8 @@
  * would hold two more copies of it.
  */
 import type * as net from "node:net"
+import { runtime } from "@chronik-effect/client/io/Runtime.ts"
 import type { FeedEvents, NetSocket } from "./Net.ts"
-import { runtime } from "./Runtime.ts"
 import { copyShared, unshared } from "./SharedCopy.ts"
 import type { ThreadChannel } from "./ThreadChannel.ts"
 import { REPORTED_BYTES_MIN, type SocketEvent, type ThreadCommand, WRITE_AHEAD_BYTES } from "./TlsThreadMessages.ts"

@@ -7,10 +7,10 @@
  */
 import * as net from "node:net"
 import { Worker } from "node:worker_threads"
+import { runtime } from "@chronik-effect/client/io/Runtime.ts"
+import { codeOf, reasonOf } from "@chronik-effect/client/io/Thrown.ts"
 import type { NetSocket } from "./Net.ts"
-import { runtime } from "./Runtime.ts"
 import { type Item, makeRing, ThreadChannel } from "./ThreadChannel.ts"
-import { codeOf, reasonOf } from "./Thrown.ts"
 import type { TlsServer } from "./TlsServer.ts"
 import type { Adoption, ThreadCommand, ThreadEvent, ThreadRings } from "./TlsThreadMessages.ts"
 import { TlsThreadSocket } from "./TlsThreadSocket.ts"

@@ -14,6 +14,8 @@
  * sends, writes and commits nothing more, and the metadata store fails every waiting proposal. A failure of the WAL has
  * the same effect.
  */
+
+import { reasonOf } from "@chronik-effect/client/io/Thrown.ts"
 import { assert } from "@chronik-effect/core/base/Assert.ts"
 import { Prng } from "@chronik-effect/core/base/Prng.ts"
 import type { MetadataAcks } from "@chronik-effect/core/metadata/Acknowledgement.ts"
@@ -33,7 +35,6 @@ import { ClusterTiming } from "../actor/ClusterTiming.ts"
 import type { Deadlines } from "../actor/Deadlines.ts"
 import type { DiskError } from "../io/Disk.ts"
 import { afterNextPoll, monotonicMicros } from "../io/EventLoopTick.ts"
-import { reasonOf } from "../io/Thrown.ts"
 import { makeSpans, type Spans } from "../observe/Spans.ts"
 import { isShortage } from "../storage/segment/StorageError.ts"
 import { Wal, type WalFailed } from "../storage/wal/Wal.ts"

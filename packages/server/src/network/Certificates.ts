@@ -2,6 +2,8 @@
  * The TLS setup of one port: the certificate that it presents, and what it requires from clients. Each listener has its
  * own setup.
  */
+
+import type { ClientTls } from "@chronik-effect/client/io/NetClient.ts"
 import { listElements } from "@chronik-effect/core/config/ConfigDefinition.ts"
 import { clientAuthOf, type Listener, listenerKey, listenerView } from "@chronik-effect/core/config/ListenerConfig.ts"
 import { anonymous, type Principal, userPrincipal } from "@chronik-effect/core/security/Principal.ts"
@@ -10,7 +12,6 @@ import { Effect, Result } from "effect"
 import { protocolMap, usesTls } from "../config/Listeners.ts"
 import type { StoreValues } from "../config/LiveStores.ts"
 import type { NodeConfigShape } from "../config/NodeConfig.ts"
-import type { ClientTls } from "../io/NetClient.ts"
 import {
   CertificateRejected,
   type ClientCertificates,

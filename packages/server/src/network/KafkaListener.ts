@@ -11,13 +11,13 @@
  * timer of its own.
  */
 
+import type { ClientSocket, ClientSocketHandlers } from "@chronik-effect/client/io/NetClient.ts"
 import { canonicalHost } from "@chronik-effect/core/security/HostAddress.ts"
 import type { Principal } from "@chronik-effect/core/security/Principal.ts"
 import { Clock, Context, Deferred, Duration, Effect, Exit, Layer, type Scope } from "effect"
 import { supervise, withBackoff } from "../actor/Supervisor.ts"
 import { type SecurityProtocol, usesSasl } from "../config/Listeners.ts"
 import type { ListenError, NetSocket } from "../io/Net.ts"
-import type { ClientSocket, ClientSocketHandlers } from "../io/NetClient.ts"
 import { openPipe } from "../io/Pipe.ts"
 import { asIdle } from "../observe/Fibers.ts"
 import { FlightRecorder } from "../observe/Recorder.ts"

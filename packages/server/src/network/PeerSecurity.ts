@@ -3,10 +3,11 @@
  * same CAs. The peer protocol is the same with and without TLS, and in both cases the cluster secret authenticates the
  * nodes.
  */
+
+import { Addresses } from "@chronik-effect/client/io/NetClient.ts"
 import { Effect, Layer } from "effect"
 import type { NodeConfigShape } from "../config/NodeConfig.ts"
 import { Ports } from "../io/Net.ts"
-import { Addresses } from "../io/NetClient.ts"
 import { CertificateRejected } from "../io/TlsServer.ts"
 import { makeCertificates } from "./Certificates.ts"
 

@@ -4,13 +4,13 @@
  * The port is bound before the node registers. The registry itself starts last, because it is a client of the node.
  */
 
+import type { ClientSocket, ClientSocketHandlers } from "@chronik-effect/client/io/NetClient.ts"
 import type { TopicSettings } from "@chronik-effect/core/config/TopicSettings.ts"
 import type { EndpointImage } from "@chronik-effect/core/metadata/MetadataImage.ts"
 import { REGISTRY_ENDPOINT } from "@chronik-effect/core/metadata/RegistryNodes.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import type { RecordError } from "@chronik-effect/core/record/Validation.ts"
 import { Context, Effect } from "effect"
-import type { ClientSocket, ClientSocketHandlers } from "../io/NetClient.ts"
 
 export interface SchemaRejection {
   readonly errorCode: ErrorCode

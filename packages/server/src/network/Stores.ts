@@ -1,6 +1,8 @@
 /**
  * Converts the `ssl.*` settings of one listener into options for Node's TLS. The files are read again when they change.
  */
+
+import { reasonOf } from "@chronik-effect/client/io/Thrown.ts"
 import { BrokerConfig } from "@chronik-effect/core/config/BrokerConfig.ts"
 import {
   jksConversionHint,
@@ -14,7 +16,6 @@ import type { NodeConfigShape } from "../config/NodeConfig.ts"
 import { bytesOfFile } from "../io/FileText.ts"
 import { readJavaStore } from "../io/JavaStores.ts"
 import { anchorsOf, identityOf, isValidNow, namesOf, WRONG_PASSWORD } from "../io/Pem.ts"
-import { reasonOf } from "../io/Thrown.ts"
 import { CertificateRejected, type TlsFiles } from "../io/TlsServer.ts"
 
 const GIVE_PASSWORD = "Set ssl.key.password for a PEM key, or ssl.keystore.password for a key store."

@@ -4,9 +4,10 @@
  * This side sends only handshake messages and pongs, unless the connection is a tunnel (a two-way byte stream to a
  * service of this node). Invalid bytes close only this connection.
  */
+
+import type { ClientSocket } from "@chronik-effect/client/io/NetClient.ts"
 import { type ConnectionKind, encodeHandshake, type LinkKind } from "@chronik-effect/core/peer/Handshake.ts"
 import type { NetSocket } from "../io/Net.ts"
-import type { ClientSocket } from "../io/NetClient.ts"
 import { type Credentials, HandshakeAcceptor, type Step } from "./PeerAuthentication.ts"
 import { FRAME_BYTES_MAX, FrameType, frame, IncomingFrames } from "./PeerFrames.ts"
 import type { PeerIdentity, TunnelService } from "./Peers.ts"

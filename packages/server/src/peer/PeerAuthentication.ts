@@ -2,6 +2,8 @@
  * Both sides of the peer handshake: the identity that a node presents, the proof of the cluster secret, and the reasons
  * for a rejection.
  */
+
+import { keyedHash, nonce, sameHash } from "@chronik-effect/client/io/Secret.ts"
 import {
   type ConnectionKind,
   claimsWith,
@@ -12,7 +14,6 @@ import {
   proofInput
 } from "@chronik-effect/core/peer/Handshake.ts"
 import { PEER_PROTOCOL_VERSION } from "@chronik-effect/core/peer/PeerRpcs.ts"
-import { keyedHash, nonce, sameHash } from "../io/Secret.ts"
 import type { PeerIdentity } from "./Peers.ts"
 
 export interface Credentials {

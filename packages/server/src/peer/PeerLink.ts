@@ -6,12 +6,18 @@
  * the memory that a slow peer can use. A peer that responds to no ping for `SILENCE_MS_MAX` is considered down, because
  * a network failure does not close connections.
  */
+
+import { NameCache } from "@chronik-effect/client/io/NameCache.ts"
+import {
+  type ClientSocket,
+  type ClientSocketHandlers,
+  type ConnectFailed,
+  connectSocket
+} from "@chronik-effect/client/io/NetClient.ts"
 import { printable } from "@chronik-effect/core/base/Printable.ts"
 import { encodeHandshake, type LinkKind } from "@chronik-effect/core/peer/Handshake.ts"
 import { Deferred, Duration, Effect, Exit, Random } from "effect"
 import { type EndOfTickTask, type EventLoopTick, monotonicMicros } from "../io/EventLoopTick.ts"
-import { NameCache } from "../io/NameCache.ts"
-import { type ClientSocket, type ClientSocketHandlers, type ConnectFailed, connectSocket } from "../io/NetClient.ts"
 import { type Credentials, HandshakeInitiator, type Step } from "./PeerAuthentication.ts"
 import { FrameType, frame, IncomingFrames } from "./PeerFrames.ts"
 import type { PeerAddress, PeerIdentity } from "./Peers.ts"

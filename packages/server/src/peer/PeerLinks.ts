@@ -2,6 +2,8 @@
  * Implements the `Peers` service on real sockets: the peer port, two outbound connections to each peer, and the
  * messages on them.
  */
+
+import { Addresses, type Connect, ConnectFailed } from "@chronik-effect/client/io/NetClient.ts"
 import { printable } from "@chronik-effect/core/base/Printable.ts"
 import type { LinkKind } from "@chronik-effect/core/peer/Handshake.ts"
 import type { PeerLane, PeerLanes } from "@chronik-effect/core/peer/PeerMessage.ts"
@@ -10,7 +12,6 @@ import { Context, Duration, Effect, Exit, Layer, Scope, type Tracer } from "effe
 import { supervise, withBackoff } from "../actor/Supervisor.ts"
 import { EventLoopTick, monotonicMicros } from "../io/EventLoopTick.ts"
 import { type ListenError, listen } from "../io/Net.ts"
-import { Addresses, type Connect, ConnectFailed } from "../io/NetClient.ts"
 import type { WaitDescriptions } from "../observe/Fibers.ts"
 import { asIdle } from "../observe/Fibers.ts"
 import { InboundPeer } from "./InboundPeer.ts"

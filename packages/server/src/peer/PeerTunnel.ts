@@ -4,9 +4,10 @@
  *
  * A tunnel is opened on demand and is not reopened. Each write arrives as one piece.
  */
+
+import { type ClientSocket, type ClientSocketHandlers, ConnectFailed } from "@chronik-effect/client/io/NetClient.ts"
 import { encodeHandshake, type TunnelKind } from "@chronik-effect/core/peer/Handshake.ts"
 import { Deferred, Effect } from "effect"
-import { type ClientSocket, type ClientSocketHandlers, ConnectFailed } from "../io/NetClient.ts"
 import { type Credentials, HandshakeInitiator } from "./PeerAuthentication.ts"
 import { FRAME_BYTES_MAX, FrameType, frame, IncomingFrames } from "./PeerFrames.ts"
 import { feedFrames, HANDSHAKE_MS_MAX, type PeerLink } from "./PeerLink.ts"

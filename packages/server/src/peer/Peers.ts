@@ -12,10 +12,11 @@
  *
  * This service does not interpret messages, and does not decide which nodes are up or which node leads.
  */
+
+import type { ClientSocket, ClientSocketHandlers, ConnectFailed } from "@chronik-effect/client/io/NetClient.ts"
 import type { TunnelKind } from "@chronik-effect/core/peer/Handshake.ts"
 import type { PeerAddress, PeerLane, PeerLanes } from "@chronik-effect/core/peer/PeerMessage.ts"
 import { Context, type Effect, type Tracer } from "effect"
-import type { ClientSocket, ClientSocketHandlers, ConnectFailed } from "../io/NetClient.ts"
 
 export type { PeerAddress } from "@chronik-effect/core/peer/PeerMessage.ts"
 

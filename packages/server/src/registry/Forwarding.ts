@@ -2,10 +2,11 @@
  * Carries the `WriteSchemas` call between nodes. Each call opens a tunnel over the peer port, so it needs no address or
  * credentials of the other node's registry. Only a cluster node loads this module.
  */
+
+import type { ClientSocket, ClientSocketHandlers } from "@chronik-effect/client/io/NetClient.ts"
 import { type WriteFailed, WriteSchemas } from "@chronik-effect/core/peer/RegistryRpcs.ts"
 import { Deferred, Effect, type Fiber, Schema, type Scope } from "effect"
 import type { RegistryRequest, RegistryResponse } from "../client/schemas/RegistryTransport.ts"
-import type { ClientSocket, ClientSocketHandlers } from "../io/NetClient.ts"
 import type { PeerTunnels } from "../peer/Peers.ts"
 import { writeFailed } from "./SchemaWriter.ts"
 

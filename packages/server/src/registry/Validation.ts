@@ -5,6 +5,8 @@
  * A small batch with known schemas is checked in the caller's call. An unknown schema may just have been registered
  * through another node, so the state catches up before the batch is rejected.
  */
+
+import { decompress } from "@chronik-effect/client/io/Compression.ts"
 import type { TopicSettings } from "@chronik-effect/core/config/TopicSettings.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import { CompressionFault } from "@chronik-effect/core/record/Compression.ts"
@@ -15,7 +17,6 @@ import { headerPrefix, type RecordPart, type SchemaHandle, schemaAt } from "@chr
 import type { RegistryState } from "@chronik-effect/schemas/registry/RegistryState.ts"
 import { Effect } from "effect"
 import { decompressInThread } from "../io/CodecPool.ts"
-import { decompress } from "../io/Compression.ts"
 import type { RegistryPort, SchemaRejection, SchemaVerdict } from "../network/RegistryPort.ts"
 import type { SchemaLog } from "./SchemaLog.ts"
 import { nextPoll } from "./Tasks.ts"

@@ -2,10 +2,11 @@
  * A Kafka client with this node's own principal. It reaches this node in process, because the listeners may require
  * authentication, and the other nodes through their peer ports.
  */
+
+import type { Connect } from "@chronik-effect/client/io/NetClient.ts"
+import { type KafkaClientOptions, makeKafkaClient } from "@chronik-effect/client/KafkaClient.ts"
 import { Effect } from "effect"
-import { type KafkaClientOptions, makeKafkaClient } from "../client/kafka/KafkaClient.ts"
 import { NodeConfig } from "../config/NodeConfig.ts"
-import type { Connect } from "../io/NetClient.ts"
 import { KafkaListener } from "../network/KafkaListener.ts"
 import { makeNodeAccess } from "./NodeClient.ts"
 import { nodePrincipal } from "./NodeLogin.ts"

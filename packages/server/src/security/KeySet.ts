@@ -2,9 +2,10 @@
  * The JSON Web Key Set that verifies tokens, loaded from a file or a URL. If a refresh fails, the last good keys stay
  * in use.
  */
+
+import { codeOf, reasonOf } from "@chronik-effect/client/io/Thrown.ts"
 import type { JWTVerifyGetKey } from "jose"
 import { textOfFile } from "../io/FileText.ts"
-import { codeOf, reasonOf } from "../io/Thrown.ts"
 
 export interface KeySetOptions {
   /** `https://…`, `http://…` or `file:…`. */

@@ -5,11 +5,12 @@
  * A node of an older release has no tunnels. It is reached at its first listener, with the credentials from
  * `NodeLogin`.
  */
+
+import type { ClientLogin } from "@chronik-effect/client/ClientLogin.ts"
+import { type Connect, connectSocket } from "@chronik-effect/client/io/NetClient.ts"
 import { Effect, Option } from "effect"
-import type { ClientLogin } from "../client/kafka/ClientLogin.ts"
 import { usesTls } from "../config/Listeners.ts"
 import { NodeConfig, type NodeConfigShape } from "../config/NodeConfig.ts"
-import { type Connect, connectSocket } from "../io/NetClient.ts"
 import { makeCertificates } from "../network/Certificates.ts"
 import { PeerTunnels } from "../peer/Peers.ts"
 import { nodeLogin } from "./NodeLogin.ts"

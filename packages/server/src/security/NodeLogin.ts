@@ -5,9 +5,10 @@
  * The user name is one that no user can have, and the password is derived from the cluster secret. Nodes use these
  * connections for the requests that operators make at the admin port, which has its own token.
  */
+
+import type { ClientLogin } from "@chronik-effect/client/ClientLogin.ts"
+import { hmac } from "@chronik-effect/client/io/Secret.ts"
 import { NODE, type Principal } from "@chronik-effect/core/security/Principal.ts"
-import type { ClientLogin } from "../client/kafka/ClientLogin.ts"
-import { hmac } from "../io/Secret.ts"
 
 /**
  * Returns a node's principal. No client can authenticate as this principal, and the authorizer allows it to do

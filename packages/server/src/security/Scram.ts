@@ -4,11 +4,12 @@
  *
  * An unknown user gets a challenge like any other user, and the same error as for a wrong password.
  */
+
+import { runtime } from "@chronik-effect/client/io/Runtime.ts"
+import { provesPassword, serverSignature } from "@chronik-effect/client/io/ScramKeys.ts"
 import type { ScramMechanism } from "@chronik-effect/core/security/Credentials.ts"
 import { parseScramFinal, parseScramFirst, type ScramFirst } from "@chronik-effect/core/security/ScramMessages.ts"
 import { Effect } from "effect"
-import { runtime } from "../io/Runtime.ts"
-import { provesPassword, serverSignature } from "../io/ScramKeys.ts"
 import {
   bytesOf,
   type Exchange,

@@ -6,6 +6,11 @@
  * milliseconds. Only one key is derived at a time, so that a flood of authentications leaves the other threads free for
  * disk I/O. Once a password has been verified, it is recognized by a fast hash.
  */
+
+import { runtime } from "@chronik-effect/client/io/Runtime.ts"
+import { newSalt, scramCredential } from "@chronik-effect/client/io/ScramKeys.ts"
+import { keyedHash, sameHash } from "@chronik-effect/client/io/Secret.ts"
+import { tokenSecret } from "@chronik-effect/client/io/StoredSecrets.ts"
 import type { MetadataImage } from "@chronik-effect/core/metadata/MetadataImage.ts"
 import {
   type DelegationToken,
@@ -16,10 +21,6 @@ import {
 } from "@chronik-effect/core/security/Credentials.ts"
 import { anonymous, NODE, type Principal, parsePrincipal } from "@chronik-effect/core/security/Principal.ts"
 import { Effect, HashMap, Result, Semaphore } from "effect"
-import { runtime } from "../io/Runtime.ts"
-import { newSalt, scramCredential } from "../io/ScramKeys.ts"
-import { keyedHash, sameHash } from "../io/Secret.ts"
-import { tokenSecret } from "../io/StoredSecrets.ts"
 import { bytesOf } from "./Mechanism.ts"
 
 export interface FoundCredential {

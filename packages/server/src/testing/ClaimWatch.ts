@@ -1,8 +1,9 @@
 /** Feeds the harness's `Claims` from the request log. */
+
+import { assignmentOf } from "@chronik-effect/client/GroupAdmin.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import type { LoggedRequest } from "@chronik-effect/core/testing/LoggedRequest.ts"
 import { Context } from "effect"
-import { assignmentOf } from "../client/kafka/GroupAdmin.ts"
 import { MetadataStore } from "../metadata/MetadataStore.ts"
 import { Partitions } from "../replication/Partitions.ts"
 import type { Harness } from "./Harness.ts"

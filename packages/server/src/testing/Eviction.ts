@@ -2,13 +2,14 @@
  * Removes members from a group without telling them. The coordinator treats this like an expired session, for both
  * group protocols and for static members: the group rebalances, and the member's next request gets UNKNOWN_MEMBER_ID.
  */
+
+import { brokerError } from "@chronik-effect/client/ClientError.ts"
+import { describeGroup, type GroupMember } from "@chronik-effect/client/GroupAdmin.ts"
+import type { KafkaClient } from "@chronik-effect/client/KafkaClient.ts"
 import { didYouMean } from "@chronik-effect/core/base/Suggest.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import { LeaveGroupApi } from "@chronik-effect/core/protocol/messages/13_LeaveGroup.ts"
 import { Effect } from "effect"
-import { brokerError } from "../client/kafka/ClientError.ts"
-import { describeGroup, type GroupMember } from "../client/kafka/GroupAdmin.ts"
-import type { KafkaClient } from "../client/kafka/KafkaClient.ts"
 import type { Harness } from "./Harness.ts"
 import { callClient } from "./KitClient.ts"
 

@@ -8,6 +8,8 @@
  * A Fetch changes nothing, so the handler always gets all its partitions, which keeps its session intact. A Fetch that
  * was already waiting for records when a `before` fault was added meets that fault when its response is ready.
  */
+
+import { RETRIABLE_NAMES } from "@chronik-effect/client/ClientError.ts"
 import { concatBytes } from "@chronik-effect/core/base/Bytes.ts"
 import type { Api } from "@chronik-effect/core/protocol/Api.ts"
 import { decodeResponse, encodeResponseFrame } from "@chronik-effect/core/protocol/Frame.ts"
@@ -23,7 +25,6 @@ import { fieldOf, matchingParts, type Part, type Struct, textOf, withOnly } from
 import { fitsWhere } from "@chronik-effect/core/testing/RuleChecks.ts"
 import type { SessionMirror } from "@chronik-effect/core/testing/SessionMirror.ts"
 import type { Deadlines } from "../actor/Deadlines.ts"
-import { RETRIABLE_NAMES } from "../client/kafka/ClientError.ts"
 import type { Request } from "../network/RequestHandler.ts"
 import type { Partitions } from "../replication/Partitions.ts"
 import type { ClientConnection, QueuedRequest } from "./ClientConnection.ts"

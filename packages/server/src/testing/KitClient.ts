@@ -2,9 +2,10 @@
  * The test kit's own Kafka client: one per running node, created on first use. Its requests have the node's principal,
  * so they need no credentials, and are never logged or faulted.
  */
+
+import { type ClientError, clientError } from "@chronik-effect/client/ClientError.ts"
+import type { KafkaClient } from "@chronik-effect/client/KafkaClient.ts"
 import { Deferred, Effect } from "effect"
-import { type ClientError, clientError } from "../client/kafka/ClientError.ts"
-import type { KafkaClient } from "../client/kafka/KafkaClient.ts"
 import { inProcessClients } from "../security/InProcessClient.ts"
 import type { Harness } from "./Harness.ts"
 import type { TestNode } from "./TestNode.ts"

@@ -4,9 +4,10 @@
  * The node keeps a port from its first use until it is closed, so no other process is given the port in between.
  * While the node is starting, new connections wait unread. While it is down, they are refused.
  */
+
+import { Addresses, type ClientSocket, type Connect, ConnectFailed } from "@chronik-effect/client/io/NetClient.ts"
 import { Context, Effect, Exit, Scope } from "effect"
 import { type Listen, type ListenError, type Listening, type ListenOptions, type NetSocket, Ports } from "../io/Net.ts"
-import { Addresses, type ClientSocket, type Connect, ConnectFailed } from "../io/NetClient.ts"
 import { type Acceptor, RefusingPort } from "./RefusingPort.ts"
 
 /** The number of connections that may wait at one port. */

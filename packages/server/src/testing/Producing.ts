@@ -1,10 +1,11 @@
 /** Writes a test's records through the kit's own client. */
+
+import { brokerError, type ClientError } from "@chronik-effect/client/ClientError.ts"
+import { makeProducer, type Producer } from "@chronik-effect/client/Produce.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import type { RecordInput } from "@chronik-effect/core/record/BatchBuilder.ts"
 import { partitionOfKey } from "@chronik-effect/core/record/Partitioner.ts"
 import { Clock, Effect } from "effect"
-import { brokerError, type ClientError } from "../client/kafka/ClientError.ts"
-import { makeProducer, type Producer } from "../client/kafka/Produce.ts"
 import type { Harness } from "./Harness.ts"
 import { callClient } from "./KitClient.ts"
 import { noSuchPartition, requireTopic } from "./Topics.ts"

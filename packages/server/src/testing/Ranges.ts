@@ -1,11 +1,12 @@
 /** Reads a partition's offsets and ranges of its records through the kit's own client. */
+
+import { EARLIEST, LATEST, listOffset } from "@chronik-effect/client/Admin.ts"
+import { type ClientError, clientError } from "@chronik-effect/client/ClientError.ts"
+import { fetchOnce, recordsOf, visitBatches } from "@chronik-effect/client/Fetch.ts"
+import type { KafkaClient, TopicMetadata } from "@chronik-effect/client/KafkaClient.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import type { ReadRecord } from "@chronik-effect/core/record/Records.ts"
 import { Effect } from "effect"
-import { EARLIEST, LATEST, listOffset } from "../client/kafka/Admin.ts"
-import { type ClientError, clientError } from "../client/kafka/ClientError.ts"
-import { fetchOnce, recordsOf, visitBatches } from "../client/kafka/Fetch.ts"
-import type { KafkaClient, TopicMetadata } from "../client/kafka/KafkaClient.ts"
 
 const FETCH_BYTES_MAX = 1024 * 1024
 

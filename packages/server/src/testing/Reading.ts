@@ -1,12 +1,12 @@
 /** Reads and waits for a topic's records. */
 
+import type { ClientError } from "@chronik-effect/client/ClientError.ts"
+import type { KafkaClient, TopicMetadata } from "@chronik-effect/client/KafkaClient.ts"
+import { listTransactions } from "@chronik-effect/client/TransactionAdmin.ts"
 import type { DecodedView } from "@chronik-effect/core/admin/RecordRpcs.ts"
 import type { ReadRecord } from "@chronik-effect/core/record/Records.ts"
 import { hasFramedPart } from "@chronik-effect/schemas/records/FramedParts.ts"
 import { Effect } from "effect"
-import type { ClientError } from "../client/kafka/ClientError.ts"
-import type { KafkaClient, TopicMetadata } from "../client/kafka/KafkaClient.ts"
-import { listTransactions } from "../client/kafka/TransactionAdmin.ts"
 import type { Harness } from "./Harness.ts"
 import { callClient, withClient } from "./KitClient.ts"
 import { boundsOf, partitionsOf, readRange } from "./Ranges.ts"

@@ -5,10 +5,11 @@
  * refuse, the port must stop listening. One connection to itself stays open, because the operating system never picks a
  * port with an open connection as a free port, yet lets the node listen on it again.
  */
+
+import { Addresses } from "@chronik-effect/client/io/NetClient.ts"
 import { Effect, Queue, Scope } from "effect"
 import { bindsEverywhere } from "../config/NodeConfig.ts"
 import { type ListenError, type Listening, type ListenOptions, type NetSocket, Ports } from "../io/Net.ts"
-import { Addresses } from "../io/NetClient.ts"
 
 const CONNECT_MS_MAX = 60_000
 const IGNORED = { data: () => {}, closed: () => {} }

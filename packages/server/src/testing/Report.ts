@@ -2,9 +2,10 @@
  * Describes a harness in about one screen, for a wait that timed out or a test that failed: the nodes that are down,
  * the groups, the faults and the last requests. It never fails, and does not wait long for a node.
  */
+
+import { listGroups } from "@chronik-effect/client/GroupAdmin.ts"
 import type { TopicPartition } from "@chronik-effect/core/testing/Claims.ts"
 import { Effect } from "effect"
-import { listGroups } from "../client/kafka/GroupAdmin.ts"
 import type { InstalledFault } from "./FaultTable.ts"
 import { type GroupView, totalLag, viewGroup } from "./Groups.ts"
 import type { Harness } from "./Harness.ts"

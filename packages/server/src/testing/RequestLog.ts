@@ -5,6 +5,8 @@
  * limit, so they never push out other requests. The log remembers what kinds of request it dropped, so a query can tell
  * whether its result is complete.
  */
+
+import { decompress } from "@chronik-effect/client/io/Compression.ts"
 import type { ApiName } from "@chronik-effect/core/protocol/ApiNames.ts"
 import { errorsIn } from "@chronik-effect/core/testing/ErrorResponses.ts"
 import type { LogFilter } from "@chronik-effect/core/testing/FaultRule.ts"
@@ -19,7 +21,6 @@ import {
 } from "@chronik-effect/core/testing/Parts.ts"
 import { hasSecrets, redacted } from "@chronik-effect/core/testing/Redaction.ts"
 import { sentBatches } from "@chronik-effect/core/testing/SentBatches.ts"
-import { decompress } from "../io/Compression.ts"
 
 export const LOG_LIMITS = { count: 10_000, bytes: 64 * 1024 * 1024 }
 export const IDLE_LIMITS = { count: 2_000, bytes: 4 * 1024 * 1024 }

@@ -1,8 +1,9 @@
 /** The test kit's use of the schema registry. The kit loads this module when a test first needs a schema. */
+
+import { type ClientError, clientError } from "@chronik-effect/client/ClientError.ts"
 import type { ReadRecord } from "@chronik-effect/core/record/Records.ts"
 import { inferType } from "@chronik-effect/schemas/records/InferType.ts"
 import { Effect } from "effect"
-import { type ClientError, clientError } from "../client/kafka/ClientError.ts"
 import { nodeRegistry } from "../client/schemas/NodeRegistry.ts"
 import { decodedViewOf, RecordDecoder } from "../client/schemas/RecordDecoder.ts"
 import { encodeRecords, type SchemaChoices } from "../client/schemas/RecordEncoder.ts"

@@ -2,13 +2,14 @@
  * A snapshot is a copy of a node's disk at one instant. A node that starts from it recovers as after `kill -9`, so it
  * has everything that was acknowledged, and the original node does not have to pause or flush.
  */
+
+import { reasonOf } from "@chronik-effect/client/io/Thrown.ts"
 import { Effect } from "effect"
 import { defaultNodeConfig } from "../config/NodeConfig.ts"
 import { readImage, writeImage } from "../io/DirectoryImage.ts"
 import { isDirectoryLocked } from "../io/DirectoryLock.ts"
 import { copyImage, type MemoryImage } from "../io/DiskMemory.ts"
 import { disk } from "../io/DiskNode.ts"
-import { reasonOf } from "../io/Thrown.ts"
 import { MEMORY_DIRECTORY } from "../Layers.ts"
 import { NODE_FILE, readNodeFile } from "../storage/directory/NodeFile.ts"
 import type { ClockState } from "./Clock.ts"

@@ -1,10 +1,11 @@
 /** Creates the topics of the `topics` option, and looks topics up for the kit's other calls. */
+
+import { createTopic, listTopics, type NewTopic, topicConfigs } from "@chronik-effect/client/Admin.ts"
+import { brokerError, type ClientError } from "@chronik-effect/client/ClientError.ts"
+import type { KafkaClient, TopicMetadata } from "@chronik-effect/client/KafkaClient.ts"
 import { didYouMean } from "@chronik-effect/core/base/Suggest.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import { Effect } from "effect"
-import { createTopic, listTopics, type NewTopic, topicConfigs } from "../client/kafka/Admin.ts"
-import { brokerError, type ClientError } from "../client/kafka/ClientError.ts"
-import type { KafkaClient, TopicMetadata } from "../client/kafka/KafkaClient.ts"
 import type { Harness } from "./Harness.ts"
 import { withClient } from "./KitClient.ts"
 

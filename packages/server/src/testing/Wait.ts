@@ -1,7 +1,8 @@
 /** The loop behind every wait of the test kit. It checks a condition again only after a change. */
+
+import { ClientError } from "@chronik-effect/client/ClientError.ts"
+import { runtime } from "@chronik-effect/client/io/Runtime.ts"
 import { Deferred, Effect } from "effect"
-import { ClientError } from "../client/kafka/ClientError.ts"
-import { runtime } from "../io/Runtime.ts"
 import { watchLogs } from "./Changes.ts"
 import type { Harness } from "./Harness.ts"
 import { report } from "./Report.ts"

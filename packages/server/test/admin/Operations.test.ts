@@ -1,7 +1,7 @@
 /** Operator actions, through the admin port of a real node. */
-import * as GroupAdmin from "@chronik-effect/server/client/kafka/GroupAdmin.ts"
-import { type KafkaClient, makeKafkaClient } from "@chronik-effect/server/client/kafka/KafkaClient.ts"
-import { makeProducer } from "@chronik-effect/server/client/kafka/Produce.ts"
+import * as GroupAdmin from "@chronik-effect/client/GroupAdmin.ts"
+import { type KafkaClient, makeKafkaClient } from "@chronik-effect/client/KafkaClient.ts"
+import { makeProducer } from "@chronik-effect/client/Produce.ts"
 import { Effect } from "effect"
 import { afterAll, beforeAll, describe, expect, it } from "vitest"
 import type { RunningNode } from "../../src/observe/StartReport.ts"

@@ -1,10 +1,11 @@
 /** Quotas, delegation tokens and the other operator calls, on a real node with SASL, an authorizer and an audit log. */
+
+import type { ClientLogin } from "@chronik-effect/client/ClientLogin.ts"
+import { groupOffsets } from "@chronik-effect/client/GroupAdmin.ts"
+import { type KafkaClient, makeKafkaClient } from "@chronik-effect/client/KafkaClient.ts"
+import { makeProducer } from "@chronik-effect/client/Produce.ts"
 import { Effect } from "effect"
 import { afterAll, beforeAll, expect, it, vi } from "vitest"
-import type { ClientLogin } from "../../src/client/kafka/ClientLogin.ts"
-import { groupOffsets } from "../../src/client/kafka/GroupAdmin.ts"
-import { type KafkaClient, makeKafkaClient } from "../../src/client/kafka/KafkaClient.ts"
-import { makeProducer } from "../../src/client/kafka/Produce.ts"
 import type { RunningNode } from "../../src/observe/StartReport.ts"
 import { type AdminRpcClient, ANY_PORT, ask, overRpc, startNode } from "./Node.ts"
 

@@ -1,9 +1,10 @@
 /** Record counts, the filter for internal topics, and a topic's consumers, through the admin port of a real node. */
+
+import { setGroupOffsets } from "@chronik-effect/client/GroupAdmin.ts"
+import { makeKafkaClient } from "@chronik-effect/client/KafkaClient.ts"
 import { Effect } from "effect"
 import { Kafka, logLevel } from "kafkajs"
 import { afterAll, beforeAll, expect, it } from "vitest"
-import { setGroupOffsets } from "../../src/client/kafka/GroupAdmin.ts"
-import { makeKafkaClient } from "../../src/client/kafka/KafkaClient.ts"
 import type { RunningNode } from "../../src/observe/StartReport.ts"
 import { ANY_PORT, call, startNode } from "./Node.ts"
 

@@ -1,4 +1,6 @@
 /** What a coordinator tells a request's trace, while the request waits and afterwards, and the coordinator's spans. */
+
+import { runtime } from "@chronik-effect/client/io/Runtime.ts"
 import type { GroupCommand } from "@chronik-effect/core/group/Commands.ts"
 import { defaultGroupConfig } from "@chronik-effect/core/group/GroupConfig.ts"
 import { GroupMachine } from "@chronik-effect/core/group/GroupMachine.ts"
@@ -7,7 +9,6 @@ import { describe, expect, vi } from "@effect/vitest"
 import { Effect, Fiber, Tracer } from "effect"
 import { TestClock } from "effect/testing"
 import { watchRebalances } from "../../src/coordinator/RebalanceSpans.ts"
-import { runtime } from "../../src/io/Runtime.ts"
 import { RequestStages, Stages } from "../../src/observe/RequestStages.ts"
 import { makeSpans } from "../../src/observe/Spans.ts"
 import { turns } from "../replication/PartitionHarness.ts"

@@ -1,3 +1,4 @@
+import { tokenSecret } from "@chronik-effect/client/io/StoredSecrets.ts"
 import { makeBrokerConfig } from "@chronik-effect/core/config/BrokerConfig.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import { anonymous, type Principal, userPrincipal } from "@chronik-effect/core/security/Principal.ts"
@@ -5,7 +6,6 @@ import { make as makeCreate } from "@chronik-effect/server/handlers/38_CreateDel
 import { make as makeRenew } from "@chronik-effect/server/handlers/39_RenewDelegationToken.ts"
 import { make as makeExpire } from "@chronik-effect/server/handlers/40_ExpireDelegationToken.ts"
 import { make as makeDescribe } from "@chronik-effect/server/handlers/41_DescribeDelegationToken.ts"
-import { tokenSecret } from "@chronik-effect/server/io/StoredSecrets.ts"
 import { describe, expect, it } from "@effect/vitest"
 import { Effect, Result } from "effect"
 import { TestClock } from "effect/testing"

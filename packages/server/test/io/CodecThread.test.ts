@@ -1,5 +1,6 @@
 import { execFileSync } from "node:child_process"
 import { Worker } from "node:worker_threads"
+import { compress } from "@chronik-effect/client/io/Compression.ts"
 import { CompressionFault } from "@chronik-effect/core/record/Compression.ts"
 import { Codec } from "@chronik-effect/core/record/RecordBatch.ts"
 import { Effect } from "effect"
@@ -7,7 +8,6 @@ import { describe, expect, it } from "vitest"
 import type { CodecResult } from "../../src/io/CodecJobs.ts"
 import { codecThreadCount, compressInThread, decompressInThread, poolOf } from "../../src/io/CodecPool.ts"
 import { type CodecRunner, CodecThread, CodecThreadFailed } from "../../src/io/CodecThread.ts"
-import { compress } from "../../src/io/Compression.ts"
 
 const MODULE = new URL("../../src/io/CodecThread.ts", import.meta.url).href
 const text = Buffer.from("a line that comes again and again\n".repeat(50_000))

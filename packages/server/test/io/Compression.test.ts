@@ -1,4 +1,5 @@
 import { deflateRawSync, gzipSync, zstdCompressSync } from "node:zlib"
+import { compress, decompress } from "@chronik-effect/client/io/Compression.ts"
 import { crc32c } from "@chronik-effect/core/base/Crc32c.ts"
 import { Prng } from "@chronik-effect/core/base/Prng.ts"
 import { defaultBrokerConfig } from "@chronik-effect/core/config/BrokerConfig.ts"
@@ -12,7 +13,6 @@ import * as fc from "fast-check"
 import { describe, expect, it } from "vitest"
 import clientBatches from "../../../core/test/record/client-batches.json" with { type: "json" }
 import { acceptBatch } from "../../src/handlers/IncomingBatch.ts"
-import { compress, decompress } from "../../src/io/Compression.ts"
 
 const BYTES_MAX = 64 * 1024 * 1024
 const codecs = Object.values(Codec)

@@ -2,11 +2,12 @@
  * The laws of traces. Random histories drive the real flight recorders of a leader and two followers on a virtual clock:
  * requests of every shape, stalls, traffic that overwrites every ring, follower restarts, and reads at any time.
  */
+
+import { installRuntime, runtime } from "@chronik-effect/client/io/Runtime.ts"
 import type { Trace } from "@chronik-effect/core/admin/TraceRpcs.ts"
 import { NoResponse } from "@chronik-effect/server/admin/traces/OtherNodes.ts"
 import { requestsOf } from "@chronik-effect/server/admin/traces/TraceHandlers.ts"
 import { replicaWrite, type Sources, tracesFrom } from "@chronik-effect/server/admin/traces/TraceMaker.ts"
-import { installRuntime, runtime } from "@chronik-effect/server/io/Runtime.ts"
 import { PauseRing } from "@chronik-effect/server/observe/Pauses.ts"
 import { type Recorded, Recorder } from "@chronik-effect/server/observe/Recorder.ts"
 import { At } from "@chronik-effect/server/observe/Rows.ts"

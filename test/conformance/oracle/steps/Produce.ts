@@ -2,12 +2,13 @@
  * Steps that produce records: valid batches, batches that each break one rule, and sequence numbers of idempotent
  * producers.
  */
+
+import { compress } from "@chronik-effect/client/io/Compression.ts"
 import { ProduceApi } from "@chronik-effect/core/protocol/messages/00_Produce.ts"
 import { ListOffsetsApi } from "@chronik-effect/core/protocol/messages/02_ListOffsets.ts"
 import { InitProducerIdApi } from "@chronik-effect/core/protocol/messages/22_InitProducerId.ts"
 import { type BatchOptions, buildBatch, type RecordInput } from "@chronik-effect/core/record/BatchBuilder.ts"
 import * as RecordBatch from "@chronik-effect/core/record/RecordBatch.ts"
-import { compress } from "@chronik-effect/server/io/Compression.ts"
 import type { ClusterModel, Partition, Producer, Topic } from "../ClusterModel.ts"
 import { defineStep, type Step } from "../Step.ts"
 

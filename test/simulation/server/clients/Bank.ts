@@ -2,6 +2,11 @@
  * Clients that transfer money in transactions. They share transactional ids, so a later producer fences an earlier one.
  * They use both transactions v1, which adds partitions explicitly, and v2 (KIP-890), which adds them implicitly.
  */
+
+import { EARLIEST, LATEST, listOffset } from "@chronik-effect/client/Admin.ts"
+import { brokerError, type ClientError, clientError } from "@chronik-effect/client/ClientError.ts"
+import type { Connection } from "@chronik-effect/client/Connection.ts"
+import type { KafkaClient } from "@chronik-effect/client/KafkaClient.ts"
 import type { Prng } from "@chronik-effect/core/base/Prng.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import { ProduceApi } from "@chronik-effect/core/protocol/messages/00_Produce.ts"
@@ -12,10 +17,6 @@ import { AddOffsetsToTxnApi } from "@chronik-effect/core/protocol/messages/25_Ad
 import { EndTxnApi } from "@chronik-effect/core/protocol/messages/26_EndTxn.ts"
 import { TxnOffsetCommitApi } from "@chronik-effect/core/protocol/messages/28_TxnOffsetCommit.ts"
 import { buildBatch } from "@chronik-effect/core/record/BatchBuilder.ts"
-import { EARLIEST, LATEST, listOffset } from "@chronik-effect/server/client/kafka/Admin.ts"
-import { brokerError, type ClientError, clientError } from "@chronik-effect/server/client/kafka/ClientError.ts"
-import type { Connection } from "@chronik-effect/server/client/kafka/Connection.ts"
-import type { KafkaClient } from "@chronik-effect/server/client/kafka/KafkaClient.ts"
 import { Effect } from "effect"
 import { exponential } from "../../kernel/Draw.ts"
 import type { ClientWorld } from "./ClientWorld.ts"

@@ -2,9 +2,10 @@
  * The state that the simulated clients of a run share: the cluster, its partitions, and the histories of their
  * observations.
  */
+
+import { makeKafkaClient } from "@chronik-effect/client/KafkaClient.ts"
 import type { Prng } from "@chronik-effect/core/base/Prng.ts"
 import type { RecordInput } from "@chronik-effect/core/record/BatchBuilder.ts"
-import { makeKafkaClient } from "@chronik-effect/server/client/kafka/KafkaClient.ts"
 import type { Options } from "../../kernel/Options.ts"
 import type { BankHistory } from "../BankHistory.ts"
 import type { OffsetHistory } from "../OffsetHistory.ts"

@@ -2,14 +2,15 @@
  * Reads with read_committed semantics. A record reader stops at the last stable offset and skips aborted transactions.
  * An offset reader waits for open transactions.
  */
+
+import { brokerError } from "@chronik-effect/client/ClientError.ts"
+import type { Connection } from "@chronik-effect/client/Connection.ts"
+import { recordsOf } from "@chronik-effect/client/Fetch.ts"
+import type { KafkaClient } from "@chronik-effect/client/KafkaClient.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import { FetchApi } from "@chronik-effect/core/protocol/messages/01_Fetch.ts"
 import { OffsetFetchApi } from "@chronik-effect/core/protocol/messages/09_OffsetFetch.ts"
 import * as RecordBatch from "@chronik-effect/core/record/RecordBatch.ts"
-import { brokerError } from "@chronik-effect/server/client/kafka/ClientError.ts"
-import type { Connection } from "@chronik-effect/server/client/kafka/Connection.ts"
-import { recordsOf } from "@chronik-effect/server/client/kafka/Fetch.ts"
-import type { KafkaClient } from "@chronik-effect/server/client/kafka/KafkaClient.ts"
 import { Effect } from "effect"
 import { idOf, type Place } from "./ClientWorld.ts"
 

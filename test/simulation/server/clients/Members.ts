@@ -2,13 +2,14 @@
  * Consumer group members (KIP-848) that read their assigned partitions and commit their progress. Some leave, some
  * crash, and new ones join.
  */
+
+import { brokerError, clientError } from "@chronik-effect/client/ClientError.ts"
+import type { KafkaClient } from "@chronik-effect/client/KafkaClient.ts"
 import type { Prng } from "@chronik-effect/core/base/Prng.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import { OffsetCommitApi } from "@chronik-effect/core/protocol/messages/08_OffsetCommit.ts"
 import { OffsetFetchApi } from "@chronik-effect/core/protocol/messages/09_OffsetFetch.ts"
 import { ConsumerGroupHeartbeatApi } from "@chronik-effect/core/protocol/messages/68_ConsumerGroupHeartbeat.ts"
-import { brokerError, clientError } from "@chronik-effect/server/client/kafka/ClientError.ts"
-import type { KafkaClient } from "@chronik-effect/server/client/kafka/KafkaClient.ts"
 import { Effect } from "effect"
 import { exponential } from "../../kernel/Draw.ts"
 import type { ClientWorld } from "./ClientWorld.ts"

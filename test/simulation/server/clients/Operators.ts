@@ -3,15 +3,15 @@
  * delete topics.
  */
 
+import { createTopic, deleteTopic, EARLIEST, LATEST, listOffset } from "@chronik-effect/client/Admin.ts"
+import { brokerError, type ClientError } from "@chronik-effect/client/ClientError.ts"
+import { electPreferred, reassign } from "@chronik-effect/client/ClusterAdmin.ts"
+import { readPartition } from "@chronik-effect/client/Fetch.ts"
+import type { KafkaClient } from "@chronik-effect/client/KafkaClient.ts"
+import { makeProducer } from "@chronik-effect/client/Produce.ts"
 import type { Prng } from "@chronik-effect/core/base/Prng.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import { DeleteRecordsApi } from "@chronik-effect/core/protocol/messages/21_DeleteRecords.ts"
-import { createTopic, deleteTopic, EARLIEST, LATEST, listOffset } from "@chronik-effect/server/client/kafka/Admin.ts"
-import { brokerError, type ClientError } from "@chronik-effect/server/client/kafka/ClientError.ts"
-import { electPreferred, reassign } from "@chronik-effect/server/client/kafka/ClusterAdmin.ts"
-import { readPartition } from "@chronik-effect/server/client/kafka/Fetch.ts"
-import type { KafkaClient } from "@chronik-effect/server/client/kafka/KafkaClient.ts"
-import { makeProducer } from "@chronik-effect/server/client/kafka/Produce.ts"
 import { Partitions } from "@chronik-effect/server/replication/Partitions.ts"
 import { Context, Effect } from "effect"
 import { Violation } from "../../check/Checker.ts"

@@ -1,15 +1,16 @@
 /** Producers that report their sends and acknowledgements to the history. */
-import type { Prng } from "@chronik-effect/core/base/Prng.ts"
-import { buildBatch } from "@chronik-effect/core/record/BatchBuilder.ts"
-import type { ClientError } from "@chronik-effect/server/client/kafka/ClientError.ts"
-import type { KafkaClient } from "@chronik-effect/server/client/kafka/KafkaClient.ts"
+
+import type { ClientError } from "@chronik-effect/client/ClientError.ts"
+import type { KafkaClient } from "@chronik-effect/client/KafkaClient.ts"
 import {
   type Acks,
   type Appended,
   initProducerId,
   type ProducerIdentity,
   produceLane
-} from "@chronik-effect/server/client/kafka/Produce.ts"
+} from "@chronik-effect/client/Produce.ts"
+import type { Prng } from "@chronik-effect/core/base/Prng.ts"
+import { buildBatch } from "@chronik-effect/core/record/BatchBuilder.ts"
 import { Effect } from "effect"
 import { exponential } from "../../kernel/Draw.ts"
 import { type ClientWorld, nameOf, type Place } from "./ClientWorld.ts"

@@ -1,10 +1,11 @@
 /** Consumers that follow one partition as it grows, or read everything. */
+
+import { EARLIEST, LATEST, listOffset } from "@chronik-effect/client/Admin.ts"
+import { clientError } from "@chronik-effect/client/ClientError.ts"
+import { fetchOnce, readPartition, recordsOf, visitBatches } from "@chronik-effect/client/Fetch.ts"
+import type { KafkaClient } from "@chronik-effect/client/KafkaClient.ts"
 import type { Prng } from "@chronik-effect/core/base/Prng.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
-import { EARLIEST, LATEST, listOffset } from "@chronik-effect/server/client/kafka/Admin.ts"
-import { clientError } from "@chronik-effect/server/client/kafka/ClientError.ts"
-import { fetchOnce, readPartition, recordsOf, visitBatches } from "@chronik-effect/server/client/kafka/Fetch.ts"
-import type { KafkaClient } from "@chronik-effect/server/client/kafka/KafkaClient.ts"
 import { Effect } from "effect"
 import type { SeenRecord } from "../RecordHistory.ts"
 import { type ClientWorld, idOf, nameOf, type Place } from "./ClientWorld.ts"

@@ -6,10 +6,11 @@
  * progress directly from the controller, because a node that forwards DescribeQuorum first loads a module, which takes
  * real time.
  */
+
+import type { ClientError } from "@chronik-effect/client/ClientError.ts"
+import type { KafkaClient } from "@chronik-effect/client/KafkaClient.ts"
+import { setDesiredMembership } from "@chronik-effect/client/MemberAdmin.ts"
 import type { Prng } from "@chronik-effect/core/base/Prng.ts"
-import type { ClientError } from "@chronik-effect/server/client/kafka/ClientError.ts"
-import type { KafkaClient } from "@chronik-effect/server/client/kafka/KafkaClient.ts"
-import { setDesiredMembership } from "@chronik-effect/server/client/kafka/MemberAdmin.ts"
 import { MetadataLog } from "@chronik-effect/server/metadata/MetadataLog.ts"
 import { Context, Effect } from "effect"
 import { exponential, uniform } from "../../kernel/Draw.ts"

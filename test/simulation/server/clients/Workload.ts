@@ -2,8 +2,8 @@
  * The clients of a simulated cluster, each in its own process and speaking the Kafka protocol. They start once the
  * topics exist, and are stopped abruptly.
  */
-import { createTopic } from "@chronik-effect/server/client/kafka/Admin.ts"
-import type { Acks } from "@chronik-effect/server/client/kafka/Produce.ts"
+import { createTopic } from "@chronik-effect/client/Admin.ts"
+import type { Acks } from "@chronik-effect/client/Produce.ts"
 import { Effect, type Scope } from "effect"
 import type { Client } from "../ServerCluster.ts"
 import { auditor, BANK, BANK_PARTITIONS, teller } from "./Bank.ts"

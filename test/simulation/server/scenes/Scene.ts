@@ -3,8 +3,8 @@
  * found, or what seeds are too unlikely to hit. It throws a `Violation` on failure, so that tests and mutations can
  * both use it.
  */
-import { connect } from "@chronik-effect/server/client/kafka/Connection.ts"
-import { type KafkaClient, makeKafkaClient } from "@chronik-effect/server/client/kafka/KafkaClient.ts"
+import { connect } from "@chronik-effect/client/Connection.ts"
+import { type KafkaClient, makeKafkaClient } from "@chronik-effect/client/KafkaClient.ts"
 import { MetadataLog } from "@chronik-effect/server/metadata/MetadataLog.ts"
 import type { Partition } from "@chronik-effect/server/replication/Partition.ts"
 import { Partitions } from "@chronik-effect/server/replication/Partitions.ts"

@@ -2,11 +2,11 @@
  * Scenarios in which a node's write-ahead log, checkpoint or metadata snapshot is damaged: when it discards its files,
  * and when it must not.
  */
-import { createTopic } from "@chronik-effect/server/client/kafka/Admin.ts"
-import { clusterHealth } from "@chronik-effect/server/client/kafka/ClusterHealth.ts"
-import { readPartition } from "@chronik-effect/server/client/kafka/Fetch.ts"
-import { makeProducer } from "@chronik-effect/server/client/kafka/Produce.ts"
-import { resetPartition } from "@chronik-effect/server/client/kafka/ResetAdmin.ts"
+import { createTopic } from "@chronik-effect/client/Admin.ts"
+import { clusterHealth } from "@chronik-effect/client/ClusterHealth.ts"
+import { readPartition } from "@chronik-effect/client/Fetch.ts"
+import { makeProducer } from "@chronik-effect/client/Produce.ts"
+import { resetPartition } from "@chronik-effect/client/ResetAdmin.ts"
 import { DiskError, type OpenMode, readWhole } from "@chronik-effect/server/io/Disk.ts"
 import { MetadataStore } from "@chronik-effect/server/metadata/MetadataStore.ts"
 import { Events } from "@chronik-effect/server/observe/EventLog.ts"

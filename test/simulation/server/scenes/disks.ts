@@ -1,14 +1,15 @@
 /**
  * Scenarios with full and stalled disks: the node yields to healthy nodes, stays useful if there are none, and rejoins.
  */
+
+import { createTopic, deleteRecords, deleteTopic } from "@chronik-effect/client/Admin.ts"
+import { readPartition } from "@chronik-effect/client/Fetch.ts"
+import { makeKafkaClient } from "@chronik-effect/client/KafkaClient.ts"
+import { makeProducer } from "@chronik-effect/client/Produce.ts"
 import { ConfigOp, ConfigResource } from "@chronik-effect/core/metadata/Command.ts"
 import { diskProblemOf, isUnhealthy } from "@chronik-effect/core/metadata/UnhealthyNodes.ts"
 import type { ControllerMessage } from "@chronik-effect/core/peer/PeerMessage.ts"
 import { MetadataApi } from "@chronik-effect/core/protocol/messages/03_Metadata.ts"
-import { createTopic, deleteRecords, deleteTopic } from "@chronik-effect/server/client/kafka/Admin.ts"
-import { readPartition } from "@chronik-effect/server/client/kafka/Fetch.ts"
-import { makeKafkaClient } from "@chronik-effect/server/client/kafka/KafkaClient.ts"
-import { makeProducer } from "@chronik-effect/server/client/kafka/Produce.ts"
 import type { ControllerInput } from "@chronik-effect/server/cluster/Controller.ts"
 import { MetadataLog } from "@chronik-effect/server/metadata/MetadataLog.ts"
 import { MetadataStore } from "@chronik-effect/server/metadata/MetadataStore.ts"

@@ -1,11 +1,12 @@
 /** Scenarios for groups and their committed offsets while coordinators change. */
+
+import { createTopic } from "@chronik-effect/client/Admin.ts"
+import { brokerError } from "@chronik-effect/client/ClientError.ts"
+import type { Connection } from "@chronik-effect/client/Connection.ts"
+import type { KafkaClient } from "@chronik-effect/client/KafkaClient.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import { OffsetCommitApi } from "@chronik-effect/core/protocol/messages/08_OffsetCommit.ts"
 import { ListGroupsApi } from "@chronik-effect/core/protocol/messages/16_ListGroups.ts"
-import { createTopic } from "@chronik-effect/server/client/kafka/Admin.ts"
-import { brokerError } from "@chronik-effect/server/client/kafka/ClientError.ts"
-import type { Connection } from "@chronik-effect/server/client/kafka/Connection.ts"
-import type { KafkaClient } from "@chronik-effect/server/client/kafka/KafkaClient.ts"
 import { Effect } from "effect"
 import { committedOffset, committedOffsetAt } from "../clients/CommittedReads.ts"
 import type { Play, Scene } from "./Scene.ts"

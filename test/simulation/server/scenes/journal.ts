@@ -1,7 +1,8 @@
 /** The order in which edits and batches reach the write-ahead log. */
+
+import { createTopic } from "@chronik-effect/client/Admin.ts"
+import { readPartition } from "@chronik-effect/client/Fetch.ts"
 import { buildBatch } from "@chronik-effect/core/record/BatchBuilder.ts"
-import { createTopic } from "@chronik-effect/server/client/kafka/Admin.ts"
-import { readPartition } from "@chronik-effect/server/client/kafka/Fetch.ts"
 import type { Play, Scene } from "./Scene.ts"
 
 const TOPIC = "t"

@@ -2,11 +2,12 @@
  * Scenarios in which partitions are placed using stale metadata, and reach the controller after one of their nodes has
  * left.
  */
+
+import { createTopic } from "@chronik-effect/client/Admin.ts"
 import type { Command } from "@chronik-effect/core/metadata/Command.ts"
 import { membershipCommand } from "@chronik-effect/core/metadata/DesiredMembership.ts"
 import type { CommandResult } from "@chronik-effect/core/metadata/MetadataImage.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
-import { createTopic } from "@chronik-effect/server/client/kafka/Admin.ts"
 import { MetadataStore } from "@chronik-effect/server/metadata/MetadataStore.ts"
 import { Context, Effect } from "effect"
 import type { Play, Scene } from "./Scene.ts"

@@ -1,8 +1,9 @@
 /** Scenarios for metadata changes: when they are acknowledged, and what survives a failover. */
+
+import { createTopic } from "@chronik-effect/client/Admin.ts"
 import { ConfigOp, ConfigResource } from "@chronik-effect/core/metadata/Command.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import { IncrementalAlterConfigsApi } from "@chronik-effect/core/protocol/messages/44_IncrementalAlterConfigs.ts"
-import { createTopic } from "@chronik-effect/server/client/kafka/Admin.ts"
 import { MetadataLog } from "@chronik-effect/server/metadata/MetadataLog.ts"
 import { MetadataStore } from "@chronik-effect/server/metadata/MetadataStore.ts"
 import { Context, Effect } from "effect"

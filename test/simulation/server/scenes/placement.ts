@@ -1,7 +1,8 @@
 /** New partitions that are decided at the same time are spread over the nodes. */
+
+import { addPartitions, createTopic } from "@chronik-effect/client/Admin.ts"
 import { MetadataApi } from "@chronik-effect/core/protocol/messages/03_Metadata.ts"
 import { CreateTopicsApi } from "@chronik-effect/core/protocol/messages/19_CreateTopics.ts"
-import { addPartitions, createTopic } from "@chronik-effect/server/client/kafka/Admin.ts"
 import { Effect } from "effect"
 import { imageAt } from "../ServerWiping.ts"
 import type { Play, Scene } from "./Scene.ts"

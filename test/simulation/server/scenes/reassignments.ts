@@ -1,10 +1,11 @@
 /** Scenarios for reassignments: replicas that are added under a throttle, and replicas that are removed. */
+
+import { createTopic } from "@chronik-effect/client/Admin.ts"
+import { reassign } from "@chronik-effect/client/ClusterAdmin.ts"
+import { alterConfigs } from "@chronik-effect/client/ConfigAdmin.ts"
+import { makeProducer } from "@chronik-effect/client/Produce.ts"
 import { FOLLOWER_THROTTLED_RATE, LEADER_THROTTLED_RATE } from "@chronik-effect/core/config/ReassignmentThrottle.ts"
 import { encodeSnapshot } from "@chronik-effect/core/metadata/Snapshot.ts"
-import { createTopic } from "@chronik-effect/server/client/kafka/Admin.ts"
-import { reassign } from "@chronik-effect/server/client/kafka/ClusterAdmin.ts"
-import { alterConfigs } from "@chronik-effect/server/client/kafka/ConfigAdmin.ts"
-import { makeProducer } from "@chronik-effect/server/client/kafka/Produce.ts"
 import { MetadataLog } from "@chronik-effect/server/metadata/MetadataLog.ts"
 import { MetadataStore } from "@chronik-effect/server/metadata/MetadataStore.ts"
 import * as SnapshotFile from "@chronik-effect/server/metadata/SnapshotFile.ts"

@@ -1,8 +1,9 @@
 /** Two of three nodes are lost for good, and `cluster recover` turns the third into a cluster of one. */
+
+import { createTopic, lastStableOffset } from "@chronik-effect/client/Admin.ts"
+import { readPartition } from "@chronik-effect/client/Fetch.ts"
+import { groupOffsets, setGroupOffsets } from "@chronik-effect/client/GroupAdmin.ts"
 import { utf8Bytes, utf8Text } from "@chronik-effect/core/base/Bytes.ts"
-import { createTopic, lastStableOffset } from "@chronik-effect/server/client/kafka/Admin.ts"
-import { readPartition } from "@chronik-effect/server/client/kafka/Fetch.ts"
-import { groupOffsets, setGroupOffsets } from "@chronik-effect/server/client/kafka/GroupAdmin.ts"
 import { readClusterFile } from "@chronik-effect/server/cluster/ClusterFile.ts"
 import { recover } from "@chronik-effect/server/cluster/Recovery.ts"
 import { Disk } from "@chronik-effect/server/io/Disk.ts"

@@ -1,8 +1,9 @@
 /** Scenarios for node removal, with commands that were decided before the removal and are applied during it. */
+
+import { setDesiredMembership } from "@chronik-effect/client/MemberAdmin.ts"
 import type { Command } from "@chronik-effect/core/metadata/Command.ts"
 import { desiredMembershipOf, membershipCommand } from "@chronik-effect/core/metadata/DesiredMembership.ts"
 import type { MetadataImage } from "@chronik-effect/core/metadata/MetadataImage.ts"
-import { setDesiredMembership } from "@chronik-effect/server/client/kafka/MemberAdmin.ts"
 import { MetadataLog } from "@chronik-effect/server/metadata/MetadataLog.ts"
 import { MetadataStore } from "@chronik-effect/server/metadata/MetadataStore.ts"
 import { Context } from "effect"

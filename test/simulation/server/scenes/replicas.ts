@@ -1,11 +1,12 @@
 /** Scenarios for replica logs and their consumers while leaders change. */
+
+import { createTopic } from "@chronik-effect/client/Admin.ts"
+import { alterConfigs } from "@chronik-effect/client/ConfigAdmin.ts"
+import type { Connection } from "@chronik-effect/client/Connection.ts"
+import { fetchOnce } from "@chronik-effect/client/Fetch.ts"
+import { type Acks, makeProducer, produceLane } from "@chronik-effect/client/Produce.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import { buildBatch } from "@chronik-effect/core/record/BatchBuilder.ts"
-import { createTopic } from "@chronik-effect/server/client/kafka/Admin.ts"
-import { alterConfigs } from "@chronik-effect/server/client/kafka/ConfigAdmin.ts"
-import type { Connection } from "@chronik-effect/server/client/kafka/Connection.ts"
-import { fetchOnce } from "@chronik-effect/server/client/kafka/Fetch.ts"
-import { type Acks, makeProducer, produceLane } from "@chronik-effect/server/client/kafka/Produce.ts"
 import { Partitions } from "@chronik-effect/server/replication/Partitions.ts"
 import { Context, Effect } from "effect"
 import { compareLogs, logOf } from "../ServerConvergence.ts"

@@ -1,11 +1,11 @@
 /** An operator resets a partition whose only replica is lost. */
 
+import { createTopic } from "@chronik-effect/client/Admin.ts"
+import { reassign } from "@chronik-effect/client/ClusterAdmin.ts"
+import { setDesiredMembership } from "@chronik-effect/client/MemberAdmin.ts"
+import { makeProducer } from "@chronik-effect/client/Produce.ts"
+import { resetPartition } from "@chronik-effect/client/ResetAdmin.ts"
 import { OffsetForLeaderEpochApi } from "@chronik-effect/core/protocol/messages/23_OffsetForLeaderEpoch.ts"
-import { createTopic } from "@chronik-effect/server/client/kafka/Admin.ts"
-import { reassign } from "@chronik-effect/server/client/kafka/ClusterAdmin.ts"
-import { setDesiredMembership } from "@chronik-effect/server/client/kafka/MemberAdmin.ts"
-import { makeProducer } from "@chronik-effect/server/client/kafka/Produce.ts"
-import { resetPartition } from "@chronik-effect/server/client/kafka/ResetAdmin.ts"
 import { Effect } from "effect"
 import { imageAt } from "../ServerWiping.ts"
 import type { Play, Scene } from "./Scene.ts"

@@ -1,7 +1,8 @@
 /** A node comes back from a snapshot of its running volume, and has forgotten what it acknowledged since. */
+
+import { createTopic } from "@chronik-effect/client/Admin.ts"
+import { makeProducer } from "@chronik-effect/client/Produce.ts"
 import { utf8Bytes, utf8Text } from "@chronik-effect/core/base/Bytes.ts"
-import { createTopic } from "@chronik-effect/server/client/kafka/Admin.ts"
-import { makeProducer } from "@chronik-effect/server/client/kafka/Produce.ts"
 import { readWhole } from "@chronik-effect/server/io/Disk.ts"
 import { NodeHealth } from "@chronik-effect/server/observe/NodeHealth.ts"
 import { listSaved } from "@chronik-effect/server/replication/SavedFiles.ts"

@@ -1,10 +1,11 @@
 /** Scenarios for what `cluster status` and a node's own responses report while the cluster is degraded. */
+
+import { createTopic } from "@chronik-effect/client/Admin.ts"
+import { type ClusterHealth, clusterHealth } from "@chronik-effect/client/ClusterHealth.ts"
+import { makeProducer } from "@chronik-effect/client/Produce.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import { MetadataApi } from "@chronik-effect/core/protocol/messages/03_Metadata.ts"
 import { FindCoordinatorApi } from "@chronik-effect/core/protocol/messages/10_FindCoordinator.ts"
-import { createTopic } from "@chronik-effect/server/client/kafka/Admin.ts"
-import { type ClusterHealth, clusterHealth } from "@chronik-effect/server/client/kafka/ClusterHealth.ts"
-import { makeProducer } from "@chronik-effect/server/client/kafka/Produce.ts"
 import { MetadataLog } from "@chronik-effect/server/metadata/MetadataLog.ts"
 import { MetadataStore } from "@chronik-effect/server/metadata/MetadataStore.ts"
 import { NodeHealth } from "@chronik-effect/server/observe/NodeHealth.ts"

@@ -1,12 +1,13 @@
 /** Scenarios for transactions, with coordinator failures, late markers and producers that share a transactional id. */
+
+import { createTopic } from "@chronik-effect/client/Admin.ts"
+import type { ClientError } from "@chronik-effect/client/ClientError.ts"
+import { alterConfigs } from "@chronik-effect/client/ConfigAdmin.ts"
+import type { KafkaClient } from "@chronik-effect/client/KafkaClient.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import { ProduceApi } from "@chronik-effect/core/protocol/messages/00_Produce.ts"
 import { WriteTxnMarkersApi } from "@chronik-effect/core/protocol/messages/27_WriteTxnMarkers.ts"
 import { buildBatch } from "@chronik-effect/core/record/BatchBuilder.ts"
-import { createTopic } from "@chronik-effect/server/client/kafka/Admin.ts"
-import type { ClientError } from "@chronik-effect/server/client/kafka/ClientError.ts"
-import { alterConfigs } from "@chronik-effect/server/client/kafka/ConfigAdmin.ts"
-import type { KafkaClient } from "@chronik-effect/server/client/kafka/KafkaClient.ts"
 import { Effect } from "effect"
 import { committedOffset, readCommitted } from "../clients/CommittedReads.ts"
 import type { Play, Scene } from "./Scene.ts"

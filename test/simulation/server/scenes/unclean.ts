@@ -1,8 +1,9 @@
 /** A partition has lost the majority of its replicas, and an operator requests an unclean election. */
+
+import { createTopic } from "@chronik-effect/client/Admin.ts"
+import { makeProducer } from "@chronik-effect/client/Produce.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import { ElectLeadersApi } from "@chronik-effect/core/protocol/messages/43_ElectLeaders.ts"
-import { createTopic } from "@chronik-effect/server/client/kafka/Admin.ts"
-import { makeProducer } from "@chronik-effect/server/client/kafka/Produce.ts"
 import { MetadataStore } from "@chronik-effect/server/metadata/MetadataStore.ts"
 import { Context, Effect } from "effect"
 import type { Play, Scene } from "./Scene.ts"

@@ -5,10 +5,11 @@
  *
  * @see https://opentelemetry.io/docs/specs/otlp/#otlphttp-response
  */
+
+import { reasonOf } from "@chronik-effect/client/io/Thrown.ts"
 import { Clock, Duration, Effect, Result, Stream } from "effect"
 import { Headers, type HttpBody, HttpClient, HttpClientRequest, type HttpClientResponse } from "effect/http"
 import type { OtlpTarget } from "../../config/OtlpSettings.ts"
-import { reasonOf } from "../../io/Thrown.ts"
 import { rejectionOf } from "./PartialSuccess.ts"
 import { makeWarner } from "./Warner.ts"
 

@@ -2,8 +2,9 @@
  * The server side of `OtherNodes`. Each tunnel (a byte stream over the peer connection) carries one JSON request and
  * one JSON response. The handlers are loaded on the first request.
  */
+
+import type { ClientSocket, ClientSocketHandlers } from "@chronik-effect/client/io/NetClient.ts"
 import { Effect } from "effect"
-import type { ClientSocket, ClientSocketHandlers } from "../../io/NetClient.ts"
 import type { TraceCall } from "./OtherNodes.ts"
 import type { tunnelHandler } from "./TraceHandlers.ts"
 

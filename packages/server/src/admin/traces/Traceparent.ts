@@ -4,8 +4,9 @@
  *
  * @see https://www.w3.org/TR/trace-context/#traceparent-header
  */
+
+import { decompress } from "@chronik-effect/client/io/Compression.ts"
 import { openRecords } from "@chronik-effect/core/record/Records.ts"
-import { decompress } from "../../io/Compression.ts"
 import type { Partition } from "../../replication/Partition.ts"
 
 /** The maximum number of record bytes, after decompression, that are searched per request. */

@@ -8,12 +8,13 @@
  * codec thread and in steps between event-loop ticks (`CleanWork`), one such batch at a time per node. The log
  * may change meanwhile, so the search resumes by offset and not by file position.
  */
+
+import { compress } from "@chronik-effect/client/io/Compression.ts"
 import { RECORDS_PER_STEP, type Steps } from "@chronik-effect/core/log/CleanSteps.ts"
 import { CompressionFault } from "@chronik-effect/core/record/Compression.ts"
 import * as RecordBatch from "@chronik-effect/core/record/RecordBatch.ts"
 import { openRecords, type RecordReader } from "@chronik-effect/core/record/Records.ts"
 import { Effect, Semaphore } from "effect"
-import { compress } from "../../io/Compression.ts"
 import type { HeaderVisitor, SegmentFile } from "../segment/SegmentFile.ts"
 import { BUFFER_BYTES } from "../segment/SegmentFileBuffers.ts"
 import { attempt, StorageError, storageError } from "../segment/StorageError.ts"

@@ -2,10 +2,11 @@
  * The kit's Kafka client for a cluster. It belongs to no node, so a call in progress survives the loss of any of them.
  * It connects to each node in process, and drops the connection as soon as the node leaves the majority.
  */
+
+import { type ClientError, clientError } from "@chronik-effect/client/ClientError.ts"
+import { type ClientSocket, type Connect, ConnectFailed } from "@chronik-effect/client/io/NetClient.ts"
+import { KafkaClient } from "@chronik-effect/client/KafkaClient.ts"
 import { Deferred, Effect, Exit, Scope } from "effect"
-import { type ClientError, clientError } from "../../client/kafka/ClientError.ts"
-import { KafkaClient } from "../../client/kafka/KafkaClient.ts"
-import { type ClientSocket, type Connect, ConnectFailed } from "../../io/NetClient.ts"
 import { nodePrincipal } from "../../security/NodeLogin.ts"
 import type { Harness } from "../Harness.ts"
 import { type Caller, KIT_CLIENT } from "../KitClient.ts"

@@ -1,10 +1,11 @@
 /** One node of a test cluster: the layers of `Cluster.ts` on the cluster's network and clock. */
+
+import { Addresses } from "@chronik-effect/client/io/NetClient.ts"
 import { Clock, Context, Deferred, Effect, Layer } from "effect"
 import { type Lifecycle, layerClusterNode, makeLifecycle } from "../../Cluster.ts"
 import { BrokerLifecycle } from "../../cluster/BrokerLifecycle.ts"
 import type { NodeConfigValues } from "../../config/NodeConfig.ts"
 import { type Listen, Ports } from "../../io/Net.ts"
-import { Addresses } from "../../io/NetClient.ts"
 import { Started } from "../../Layers.ts"
 import { ControllerRequests } from "../../metadata/ControllerRequests.ts"
 import { MetadataStore } from "../../metadata/MetadataStore.ts"

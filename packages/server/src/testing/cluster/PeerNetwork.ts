@@ -5,11 +5,17 @@
  * its own cluster. It behaves like TCP. Between nodes that cannot reach each other, connections stay open, bytes wait
  * until the path is back, and attempts to connect time out. A node that is down refuses connections.
  */
+
+import {
+  type ClientSocket,
+  type ClientSocketHandlers,
+  type Connect,
+  ConnectFailed
+} from "@chronik-effect/client/io/NetClient.ts"
 import { Effect } from "effect"
 import type { PeerSetting } from "../../config/NodeConfig.ts"
 import { afterCallback, afterNextPoll } from "../../io/EventLoopTick.ts"
 import type { Listening, NetSocket, SocketEvents } from "../../io/Net.ts"
-import { type ClientSocket, type ClientSocketHandlers, type Connect, ConnectFailed } from "../../io/NetClient.ts"
 
 /** Nothing binds or resolves this address. */
 export const peerAddressOf = (node: number): PeerSetting => ({ node, host: `node-${node}.in-process`, port: 9093 })

@@ -3,9 +3,9 @@
  * the nodes have reacted.
  */
 
+import { runtime } from "@chronik-effect/client/io/Runtime.ts"
 import type { NodeConfigValues } from "../../config/NodeConfig.ts"
 import { afterCallback } from "../../io/EventLoopTick.ts"
-import { runtime } from "../../io/Runtime.ts"
 import type { CallAdmin } from "../../observe/StartReport.ts"
 import { catchUpWithClock } from "../ClockAdvance.ts"
 import type { Harness } from "../Harness.ts"

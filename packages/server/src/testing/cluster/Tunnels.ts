@@ -2,8 +2,9 @@
  * The tunnels through which the admin client reaches other nodes. They fail as soon as the other node is
  * unreachable, so that a call retries at the new leader instead of waiting for its timeout.
  */
+
+import { ConnectFailed } from "@chronik-effect/client/io/NetClient.ts"
 import { Deferred, Effect } from "effect"
-import { ConnectFailed } from "../../io/NetClient.ts"
 import type { PeerTunnels } from "../../peer/Peers.ts"
 import { peerAddressOf } from "./PeerNetwork.ts"
 

@@ -4,12 +4,12 @@
  * accepts.
  */
 
+import { decompress } from "@chronik-effect/client/io/Compression.ts"
 import { Prng } from "@chronik-effect/core/base/Prng.ts"
 import { MAX_MESSAGE_BYTES_LIMIT } from "@chronik-effect/core/config/TopicConfig.ts"
 import { buildBatch } from "@chronik-effect/core/record/BatchBuilder.ts"
 import * as RecordBatch from "@chronik-effect/core/record/RecordBatch.ts"
 import { readAllRecords } from "@chronik-effect/core/record/Records.ts"
-import { decompress } from "@chronik-effect/server/io/Compression.ts"
 import type { Disk } from "@chronik-effect/server/io/Disk.ts"
 import * as DiskMemory from "@chronik-effect/server/io/DiskMemory.ts"
 import { BUFFER_BYTES } from "@chronik-effect/server/storage/segment/SegmentFileBuffers.ts"

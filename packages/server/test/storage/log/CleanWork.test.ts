@@ -2,10 +2,11 @@
  * Batches that decompress to megabytes: the result of a cleaning pass, and that their codecs never run on the event
  * loop.
  */
+
+import { compress } from "@chronik-effect/client/io/Compression.ts"
 import { Prng } from "@chronik-effect/core/base/Prng.ts"
 import { buildBatch } from "@chronik-effect/core/record/BatchBuilder.ts"
 import { Codec } from "@chronik-effect/core/record/RecordBatch.ts"
-import { compress } from "@chronik-effect/server/io/Compression.ts"
 import * as DiskMemory from "@chronik-effect/server/io/DiskMemory.ts"
 import type { PartitionStore } from "@chronik-effect/server/storage/log/PartitionStore.ts"
 import { Effect } from "effect"

@@ -4,7 +4,7 @@
  * They use standard Kafka APIs (DescribeCluster, Metadata, DescribeQuorum, ListPartitionReassignments). Information
  * that a cluster does not offer is omitted, not guessed.
  */
-import { clientAuthOf } from "@chronik-effect/core/config/ListenerConfig.ts"
+import { clientAuthOf, isOpen } from "@chronik-effect/core/config/ListenerConfig.ts"
 import { type PlacedPartition, spread } from "@chronik-effect/core/metadata/Spread.ts"
 import { ErrorCode, errorName } from "@chronik-effect/core/model/ErrorCode.ts"
 import { DescribeLogDirsApi } from "@chronik-effect/core/protocol/messages/35_DescribeLogDirs.ts"
@@ -18,7 +18,6 @@ import { DescribeQuorumApi } from "@chronik-effect/core/protocol/messages/55_Des
 import { DescribeClusterApi } from "@chronik-effect/core/protocol/messages/60_DescribeCluster.ts"
 import { UnregisterBrokerApi } from "@chronik-effect/core/protocol/messages/64_UnregisterBroker.ts"
 import * as Effect from "effect/Effect"
-import { isOpen } from "../../config/Listeners.ts"
 import { brokerError, type ClientError } from "./ClientError.ts"
 import { describeConfigs } from "./ConfigAdmin.ts"
 import type { Connection } from "./Connection.ts"

@@ -3,7 +3,7 @@ import { setFlagsFromString } from "node:v8"
 import { runInNewContext } from "node:vm"
 import { Clock, Effect } from "effect"
 import { expect, it } from "vitest"
-import { Connection } from "../../../src/client/kafka/Connection.ts"
+import { Connection } from "../src/Connection.ts"
 
 setFlagsFromString("--expose-gc")
 const collectGarbage = runInNewContext("gc") as () => void

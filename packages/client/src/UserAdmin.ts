@@ -8,9 +8,9 @@ import {
 } from "@chronik-effect/core/protocol/messages/51_AlterUserScramCredentials.ts"
 import { SCRAM_ITERATIONS_DEFAULT } from "@chronik-effect/core/security/Credentials.ts"
 import * as Effect from "effect/Effect"
-import { digestOf, newSalt, SCRAM_MECHANISMS } from "../../io/ScramKeys.ts"
-import { deriveKey } from "../../io/Secret.ts"
 import { brokerError, type ClientError } from "./ClientError.ts"
+import { digestOf, newSalt, SCRAM_MECHANISMS } from "./io/ScramKeys.ts"
+import { deriveKey } from "./io/Secret.ts"
 import type { KafkaClient } from "./KafkaClient.ts"
 
 export interface UserCredential {

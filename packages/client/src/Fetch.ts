@@ -13,9 +13,9 @@ import { CompressionFault } from "@chronik-effect/core/record/Compression.ts"
 import * as RecordBatch from "@chronik-effect/core/record/RecordBatch.ts"
 import { openRecords, type ReadRecord, type RecordReader } from "@chronik-effect/core/record/Records.ts"
 import * as Effect from "effect/Effect"
-import { decompress } from "../../io/Compression.ts"
 import { brokerError, type ClientError, clientError } from "./ClientError.ts"
 import type { Connection } from "./Connection.ts"
+import { decompress } from "./io/Compression.ts"
 import type { KafkaClient } from "./KafkaClient.ts"
 
 export interface FetchFrom {

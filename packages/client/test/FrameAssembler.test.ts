@@ -1,6 +1,6 @@
 import fc from "fast-check"
 import { describe, expect, it } from "vitest"
-import { FrameAssembler } from "../../../src/client/kafka/FrameAssembler.ts"
+import { FrameAssembler } from "../src/FrameAssembler.ts"
 
 const frameOf = (body: Uint8Array): Uint8Array => {
   const frame = new Uint8Array(4 + body.length)

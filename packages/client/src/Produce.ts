@@ -14,9 +14,9 @@ import type { Codec } from "@chronik-effect/core/record/RecordBatch.ts"
 import { incrementSequence } from "@chronik-effect/core/record/RecordBatch.ts"
 import * as Effect from "effect/Effect"
 import * as Semaphore from "effect/Semaphore"
-import { compress } from "../../io/Compression.ts"
 import { brokerError, ClientError, clientError } from "./ClientError.ts"
 import type { Connection } from "./Connection.ts"
+import { compress } from "./io/Compression.ts"
 import type { KafkaClient } from "./KafkaClient.ts"
 
 export type Acks = -1 | 0 | 1

@@ -14,10 +14,10 @@ import * as Effect from "effect/Effect"
 import * as Exit from "effect/Exit"
 import * as Scope from "effect/Scope"
 import * as Semaphore from "effect/Semaphore"
-import type { ClientTls, Connect } from "../../io/NetClient.ts"
 import { brokerError, type ClientError, clientError, notRetriable } from "./ClientError.ts"
 import type { ClientLogin } from "./ClientLogin.ts"
 import { type Connection, type ConnectionOptions, connect } from "./Connection.ts"
+import type { ClientTls, Connect } from "./io/NetClient.ts"
 
 export interface KafkaClientOptions {
   /** A comma-separated list of `host:port`. The default port is 9092. */

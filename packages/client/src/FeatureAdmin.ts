@@ -3,8 +3,8 @@ import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import { ApiVersionsApi } from "@chronik-effect/core/protocol/messages/18_ApiVersions.ts"
 import { UpdateFeaturesApi } from "@chronik-effect/core/protocol/messages/57_UpdateFeatures.ts"
 import * as Effect from "effect/Effect"
-import { VERSION } from "../../config/Version.ts"
 import { brokerError, type ClientError } from "./ClientError.ts"
+import { SOFTWARE } from "./Connection.ts"
 import type { KafkaClient } from "./KafkaClient.ts"
 
 const UPGRADE = 1
@@ -13,8 +13,7 @@ const SAFE_DOWNGRADE = 2
 export const listFeatures = (client: KafkaClient) =>
   client.atController((connection) =>
     Effect.gen(function* () {
-      const software = { clientSoftwareName: "chronik-effect", clientSoftwareVersion: VERSION }
-      const { errorCode, supportedFeatures, finalizedFeatures } = yield* connection.request(ApiVersionsApi, software)
+      const { errorCode, supportedFeatures, finalizedFeatures } = yield* connection.request(ApiVersionsApi, SOFTWARE)
       if (errorCode !== ErrorCode.NONE) return yield* brokerError(errorCode, "Listing features")
       return supportedFeatures.map(({ name, minVersion, maxVersion }) => ({
         feature: name,

@@ -9,11 +9,11 @@ import { SaslHandshakeApi } from "@chronik-effect/core/protocol/messages/17_Sasl
 import { SaslAuthenticateApi } from "@chronik-effect/core/protocol/messages/36_SaslAuthenticate.ts"
 import { parseScramChallenge, scramName } from "@chronik-effect/core/security/ScramMessages.ts"
 import * as Effect from "effect/Effect"
-import { runtime } from "../../io/Runtime.ts"
-import { clientProof, SCRAM_MECHANISMS } from "../../io/ScramKeys.ts"
-import { sameHash } from "../../io/Secret.ts"
 import { type ClientError, clientError } from "./ClientError.ts"
 import type { Connection } from "./Connection.ts"
+import { runtime } from "./io/Runtime.ts"
+import { clientProof, SCRAM_MECHANISMS } from "./io/ScramKeys.ts"
+import { sameHash } from "./io/Secret.ts"
 
 export interface ClientLogin {
   readonly user: string

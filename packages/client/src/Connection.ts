@@ -20,17 +20,12 @@ import * as Clock from "effect/Clock"
 import * as Deferred from "effect/Deferred"
 import * as Effect from "effect/Effect"
 import type * as Scope from "effect/Scope"
-import { supervise } from "../../actor/Supervisor.ts"
-import {
-  type ClientSocket,
-  type ClientTls,
-  type Connect,
-  type ConnectFailed,
-  connectSocket
-} from "../../io/NetClient.ts"
+import manifest from "../../../package.json" with { type: "json" }
 import { brokerError, type ClientError, clientError } from "./ClientError.ts"
 import { authenticate, type ClientLogin } from "./ClientLogin.ts"
+import { ConnectionWatch } from "./ConnectionWatch.ts"
 import { FrameAssembler } from "./FrameAssembler.ts"
+import { type ClientSocket, type ClientTls, type Connect, type ConnectFailed, connectSocket } from "./io/NetClient.ts"
 
 export interface ConnectionOptions {
   readonly host: string
@@ -74,8 +69,7 @@ export interface VersionBounds {
 }
 
 const MAX_FRAME_BYTES = 512 * 1024 * 1024
-const SOFTWARE_NAME = "chronik-effect"
-const SOFTWARE_VERSION = "0.1.0"
+export const SOFTWARE = { clientSoftwareName: "chronik-effect", clientSoftwareVersion: manifest.version }
 /** The ApiVersions version to try first. A broker that does not support it responds in version 0. */
 const API_VERSIONS_FIRST = 3
 
@@ -300,18 +294,7 @@ export const connect = Effect.fnUntraced(function* (
     () => Effect.sync(() => closed("the client closed it"))
   )
   connection.attach(socket)
-  // The node's own client reaches it in process, under a placeholder host in the `.invalid` domain.
-  const broker = options.host.endsWith(".invalid") ? "this node" : connection.address
-  yield* supervise(
-    {
-      name: `client connection to ${broker}`,
-      part: "clients",
-      waits: { deferred: "a request to send" },
-      waitsFor: () => (connection.isWaiting ? `${broker} has not responded` : undefined),
-      restart: "never"
-    },
-    connection.watch
-  )
+  yield* (yield* ConnectionWatch)(connection)
   const giveUp = () => {
     const error = timeoutError(connection)
     connection.close(error)
@@ -331,8 +314,7 @@ const kindOf = ({ code, isAnswered: hasResponse }: ConnectFailed) =>
   code === "timeout" ? "timeout" : hasResponse ? "certificate" : "connect"
 
 const negotiate = Effect.fnUntraced(function* (connection: Connection) {
-  const request = { clientSoftwareName: SOFTWARE_NAME, clientSoftwareVersion: SOFTWARE_VERSION }
-  const first = yield* apiVersions(connection, API_VERSIONS_FIRST, request)
+  const first = yield* apiVersions(connection, API_VERSIONS_FIRST, SOFTWARE)
   const response = first ?? (yield* apiVersions(connection, 0, {}))
   if (response === undefined) {
     return yield* clientError(
