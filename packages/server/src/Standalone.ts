@@ -7,6 +7,7 @@ import { Prng } from "@chronik-effect/core/base/Prng.ts"
 import type { Command } from "@chronik-effect/core/metadata/Command.ts"
 import { decideElectionsAfterRestart } from "@chronik-effect/core/metadata/Decide.ts"
 import { incarnationOf } from "@chronik-effect/core/metadata/Incarnation.ts"
+import { KNOWN_COMMANDS } from "@chronik-effect/core/metadata/KnownCommands.ts"
 import { Cause, Context, Data, Effect, Exit, Layer, Random, Scope } from "effect"
 import { layerLogging } from "./config/Logging.ts"
 import { NodeConfig, type NodeConfigShape, type NodeConfigValues } from "./config/NodeConfig.ts"
@@ -50,7 +51,7 @@ const Registration = Layer.effectDiscard(
       nodeId: config.nodeId,
       incarnation: incarnationOf(identity.incarnation, new Prng(yield* Random.nextIntBetween(0, 2 ** 32 - 1))),
       directoryId: identity.directoryId,
-      endpoints: [...port.endpoints, ...(yield* AdminPort).endpoints, ...(yield* registryEndpoints)],
+      endpoints: [...port.endpoints, ...(yield* AdminPort).endpoints, ...(yield* registryEndpoints), KNOWN_COMMANDS],
       rack: config.broker.text("broker.rack") ?? null
     })
     if (registered._tag === "Rejected") return yield* new RegistrationRejected({ reason: registered.message })

@@ -11,6 +11,7 @@ import { LOG_CONFIGS } from "./BrokerLogConfigs.ts"
 import { REGISTRY_CONFIGS } from "./BrokerRegistryConfigs.ts"
 import { SASL_CONFIGS } from "./BrokerSaslConfigs.ts"
 import { SECURITY_CONFIGS } from "./BrokerSecurityConfigs.ts"
+import { SHARE_GROUP_CONFIGS } from "./BrokerShareConfigs.ts"
 import { TLS_CONFIGS } from "./BrokerTlsConfigs.ts"
 import { TRANSACTION_CONFIGS } from "./BrokerTransactionConfigs.ts"
 import {
@@ -331,6 +332,7 @@ export const BROKER_CONFIGS: ReadonlyMap<string, ConfigDefinition> = definitionT
   ...LOG_CONFIGS,
   ...REPLICATION,
   ...GROUP_COORDINATOR_CONFIGS,
+  ...SHARE_GROUP_CONFIGS,
   ...TRANSACTION_CONFIGS,
   ...SECURITY_CONFIGS,
   ...SASL_CONFIGS,

@@ -30,8 +30,8 @@ export const GROUP_COORDINATOR_CONFIGS: ReadonlyArray<ConfigDefinition> = [
     "group.coordinator.rebalance.protocols",
     "list",
     "classic,consumer",
-    'The enabled group rebalance protocols. The values "share" and "streams" are accepted, but those protocols ' +
-      "are not supported.",
+    'The enabled group rebalance protocols. The values "share" and "streams" have no effect: the feature ' +
+      "share.version enables share groups, and streams groups are not supported.",
     {
       values: ["classic", "consumer", "share", "streams"]
     }

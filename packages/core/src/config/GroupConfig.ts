@@ -1,13 +1,15 @@
 /**
- * The configuration of a group (resource type 32): the consumer protocol (KIP-848) keys with which a group can override
- * the broker's values.
+ * The configuration of a group (resource type 32): the keys of consumer groups (KIP-848) and share groups (KIP-932).
  *
- * A group can be configured before it exists. Keys for share and streams groups are omitted, because these groups are
- * not supported. The broker's limits may have changed since a value was set, so the effective value is always clamped
- * to them.
+ * A group can be configured before it exists. Keys for streams groups are omitted, because these groups are not
+ * supported. The broker's limits may have changed since a value was set, so the effective value is always clamped to
+ * them.
  */
+
 import type { BrokerConfig } from "./BrokerConfig.ts"
+import { BOUNDED_SHARE_SETTINGS } from "./BrokerShareConfigs.ts"
 import {
+  CLUSTER_WIDE,
   type ConfigDefinition,
   define,
   definitionTable,
@@ -15,12 +17,67 @@ import {
   integerOf,
   invalidReason
 } from "./ConfigDefinition.ts"
+import { parseOffsetReset } from "./OffsetReset.ts"
 
 const group = (name: string, fallback: number, min: number, documentation: string): ConfigDefinition =>
   define(name, "int", fallback, documentation, { min, synonyms: [`group.${name}`], mutability: "cluster-wide" })
 
+export const DEAD_LETTER_TOPIC = "errors.deadletterqueue.topic.name"
+
+const SHARE: ReadonlyArray<ConfigDefinition> = [
+  ...BOUNDED_SHARE_SETTINGS.map(({ key, documentation, value: [fallback, { min }] }) =>
+    group(`share.${key}`, fallback, Number(min), documentation)
+  ),
+  define(
+    "share.auto.offset.reset",
+    "string",
+    "latest",
+    "Where a share group starts to read a topic: earliest, latest, or an age such as by_duration:PT1H.",
+    {
+      ...CLUSTER_WIDE,
+      check: (text) =>
+        parseOffsetReset(text) === undefined
+          ? "Use earliest, latest, or by_duration: with an ISO 8601 duration, such as by_duration:PT1H"
+          : undefined
+    }
+  ),
+  define(
+    "share.isolation.level",
+    "string",
+    "read_uncommitted",
+    "With read_committed, a share group receives no records of open or aborted transactions.",
+    { ...CLUSTER_WIDE, values: ["read_committed", "read_uncommitted"] }
+  ),
+  define(
+    "share.renew.acknowledge.enable",
+    "boolean",
+    true,
+    "Whether members of a share group can renew their locks.",
+    CLUSTER_WIDE
+  ),
+  define(
+    DEAD_LETTER_TOPIC,
+    "string",
+    "",
+    "The topic for a share group's records that are rejected or reach the delivery limit. If empty, they are discarded.",
+    {
+      ...CLUSTER_WIDE,
+      check: (text) =>
+        /^(?!__|\.\.?$)[\w.-]{0,249}$/.test(text) ? undefined : "Use a valid topic name that does not start with __"
+    }
+  ),
+  define(
+    "errors.deadletterqueue.copy.record.enable",
+    "boolean",
+    false,
+    "Whether a dead letter has the key, value and headers of the original record.",
+    CLUSTER_WIDE
+  )
+]
+
 /** All group config definitions, keyed and sorted by name. */
 export const GROUP_CONFIGS: ReadonlyMap<string, ConfigDefinition> = definitionTable([
+  ...SHARE,
   group("consumer.heartbeat.interval.ms", 5000, 1, "The heartbeat interval for members of this consumer group."),
   group(
     "consumer.session.timeout.ms",
@@ -49,17 +106,19 @@ export const consumerGroupSettings = (
   overrides: ReadonlyMap<string, string> | undefined,
   broker: BrokerConfig
 ): ConsumerGroupSettings => ({
-  heartbeatIntervalMs: effectiveValue(overrides ?? NONE, broker, "heartbeat.interval.ms"),
-  sessionTimeoutMs: effectiveValue(overrides ?? NONE, broker, "session.timeout.ms"),
-  assignmentIntervalMs: effectiveValue(overrides ?? NONE, broker, "assignment.interval.ms")
+  heartbeatIntervalMs: effectiveValue(overrides ?? NONE, broker, "consumer.heartbeat.interval.ms"),
+  sessionTimeoutMs: effectiveValue(overrides ?? NONE, broker, "consumer.session.timeout.ms"),
+  assignmentIntervalMs: effectiveValue(overrides ?? NONE, broker, "consumer.assignment.interval.ms")
 })
 
-const effectiveValue = (overrides: ReadonlyMap<string, string>, broker: BrokerConfig, key: string): number => {
-  const own = overrides.get(`consumer.${key}`)
-  if (own === undefined) return broker.integer(`group.consumer.${key}`)
-  const min = broker.integer(`group.consumer.min.${key}`)
-  const max = broker.integer(`group.consumer.max.${key}`)
-  return Math.max(min, Math.min(max, integerOf(own)))
+/** Returns the broker key that bounds a group key, such as `group.share.min.session.timeout.ms`. */
+const boundOf = (name: string, bound: "min" | "max"): string => `group.${name.replace(".", `.${bound}.`)}`
+
+/** Returns the value of an integer key: the group's own within the broker's limits, or else the broker's. */
+export const effectiveValue = (overrides: ReadonlyMap<string, string>, broker: BrokerConfig, name: string): number => {
+  const own = overrides.get(name)
+  if (own === undefined) return broker.integer(`group.${name}`)
+  return Math.max(broker.integer(boundOf(name, "min")), Math.min(broker.integer(boundOf(name, "max")), integerOf(own)))
 }
 
 /** Returns a message for the first problem with these group overrides, or undefined if they are valid. */
@@ -70,22 +129,33 @@ export const groupConfigsProblem = (
   for (const [name, text] of overrides) {
     const definition = GROUP_CONFIGS.get(name)
     if (definition === undefined) return `Unknown group config name: ${displayText(name)}`
-    const reason = invalidReason(definition, text) ?? outOfBrokersLimits(name, text, broker)
+    const reason = invalidReason(definition, text) ?? outOfBrokersLimits(definition, text, broker)
     if (reason !== undefined) return reason
   }
-  const heartbeat = effectiveValue(overrides, broker, "heartbeat.interval.ms")
-  const session = effectiveValue(overrides, broker, "session.timeout.ms")
-  return heartbeat < session
-    ? undefined
-    : "consumer.heartbeat.interval.ms must be less than consumer.session.timeout.ms (the effective values would " +
-        `be ${heartbeat} and ${session}).`
+  for (const type of ["consumer", "share"]) {
+    const heartbeat = effectiveValue(overrides, broker, `${type}.heartbeat.interval.ms`)
+    const session = effectiveValue(overrides, broker, `${type}.session.timeout.ms`)
+    if (heartbeat < session) continue
+    return (
+      `${type}.heartbeat.interval.ms must be less than ${type}.session.timeout.ms (the effective values would ` +
+      `be ${heartbeat} and ${session}).`
+    )
+  }
+  return undefined
 }
 
-const outOfBrokersLimits = (name: string, text: string, broker: BrokerConfig): string | undefined => {
-  const key = name.slice("consumer.".length)
-  const value = integerOf(text)
-  const min = broker.integer(`group.consumer.min.${key}`)
-  if (value < min) return `${name} must be greater than or equal to group.consumer.min.${key}`
-  const max = broker.integer(`group.consumer.max.${key}`)
-  return value > max ? `${name} must be less than or equal to group.consumer.max.${key}` : undefined
+const outOfBrokersLimits = (
+  { name, type }: ConfigDefinition,
+  text: string,
+  broker: BrokerConfig
+): string | undefined => {
+  if (name === DEAD_LETTER_TOPIC && text.trim() !== "") {
+    const key = "errors.deadletterqueue.topic.name.prefix"
+    const prefix = broker.text(key)!.trim()
+    if (!text.trim().startsWith(prefix)) return `${name} must start with "${displayText(prefix)}", the value of ${key}.`
+  }
+  if (type !== "int") return undefined
+  const [value, min, max] = [integerOf(text), boundOf(name, "min"), boundOf(name, "max")]
+  if (value < broker.integer(min)) return `${name} must be greater than or equal to ${min}`
+  return value > broker.integer(max) ? `${name} must be less than or equal to ${max}` : undefined
 }

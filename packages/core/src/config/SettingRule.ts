@@ -96,7 +96,7 @@ const HARMLESS = [
     metadata.log.* metadata.max.* internal.metadata.* initial.broker.registration.timeout.ms server.max.startup.time.ms
     socket.connection.setup.* log.initial.task.delay.ms producer.id.expiration.check.interval.ms
     unclean.leader.election.interval.ms group.consumer.regex.refresh.interval.ms zookeeper.*`),
-  // Features that this broker does not have.
+  // Features that this broker does not have, such as a separate share coordinator.
   anyOf(`group.share.* share.* group.streams.* remote.* follower.fetch.last.tiered.offset.enable kafka.metrics.*
     metric.reporters metrics.* telemetry.max.bytes unstable.*`)
 ]

@@ -365,7 +365,14 @@ export const TOPIC_CONFIGS: ReadonlyMap<string, ConfigDefinition> = definitionTa
   ...RECORDS,
   ...REPLICATION,
   ...REMOTE,
-  ...VALIDATION
+  ...VALIDATION,
+  topic(
+    "errors.deadletterqueue.group.enable",
+    "boolean",
+    false,
+    [],
+    "Whether share groups can use this topic as their dead-letter topic."
+  )
 ])
 
 /** Returns the effective value of a topic key: the override, else the broker's synonyms, else the default. */

@@ -45,6 +45,8 @@ export interface TopicSettings {
   readonly validatesValues: boolean
   /** The broker's `producer.id.expiration.ms`, which is the same for all topics. */
   readonly producerExpirationMs: number
+  /** Whether share groups can use this topic as their dead-letter topic. */
+  readonly acceptsDeadLetters: boolean
 }
 
 /**
@@ -111,6 +113,7 @@ const settingsOf = (overrides: ReadonlyMap<string, string>, broker: BrokerConfig
     compressionLz4Level: integer("compression.lz4.level"),
     compressionZstdLevel: integer("compression.zstd.level"),
     minInsyncReplicas: integer("min.insync.replicas"),
+    acceptsDeadLetters: booleanOf(text("errors.deadletterqueue.group.enable")),
     uncleanLeaderElection: booleanOf(text("unclean.leader.election.enable")),
     validatesKeys: booleanOf(text("confluent.key.schema.validation")),
     validatesValues: booleanOf(text("confluent.value.schema.validation")),

@@ -17,6 +17,7 @@ import { isLeaving } from "./DesiredMembership.ts"
 import type { BrokerImage, MetadataImage, TopicImage } from "./MetadataImage.ts"
 import { place } from "./Placement.ts"
 import { SCHEMAS_TOPIC, validationProblem } from "./RegistryNodes.ts"
+import { shareConfigProblem } from "./ShareVersion.ts"
 import { storesRecords } from "./UnhealthyNodes.ts"
 import { REPLICAS_CONFIG } from "./WantedReplicas.ts"
 
@@ -158,7 +159,8 @@ const decideConfigs = (
     }
     values.set(name, value)
   }
-  const problem = topicConfigsProblem(values, broker) ?? validationProblem(values, image)
+  const problem =
+    topicConfigsProblem(values, broker) ?? validationProblem(values, image) ?? shareConfigProblem(values.keys(), image)
   return problem === undefined ? Result.succeed(values) : reject(ErrorCode.INVALID_CONFIG, problem)
 }
 

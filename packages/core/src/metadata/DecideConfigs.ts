@@ -3,6 +3,7 @@
  * (AlterConfigs). The changes to one resource are accepted or rejected together. `ConfigTarget` defines what each
  * resource type allows.
  */
+
 import { Result } from "effect"
 import type { BrokerConfig } from "../config/BrokerConfig.ts"
 import { displayText } from "../config/ConfigDefinition.ts"
@@ -13,6 +14,7 @@ import { type Decision, type Rejection, reject } from "./Decide.ts"
 import { DESIRED_MEMBERSHIPS, isLeaving, MEMBERSHIP_CONFIG, membershipCommand } from "./DesiredMembership.ts"
 import type { MetadataImage } from "./MetadataImage.ts"
 import { changedConfigs } from "./ReplayConfigs.ts"
+import { shareConfigProblem } from "./ShareVersion.ts"
 
 /** The maximum number of keys per resource in one request. No resource type has nearly this many. */
 export const KEYS_PER_RESOURCE_MAX = 1_000
@@ -42,7 +44,7 @@ export const decideAlterConfigs = (
   const problem = keysProblem(request.changes)
   if (problem !== undefined) return Result.fail(problem)
   return Result.flatMap(targetOf(request, image, broker), (target) =>
-    Result.flatMap(resolveChanges(request.changes, target), (changes) => commandOf(target, changes))
+    Result.flatMap(resolveChanges(request.changes, target), (changes) => commandOf(target, changes, image))
   )
 }
 
@@ -92,7 +94,7 @@ export const decideReplaceConfigs = (
       if (value === null) return Result.fail(nullValue(name))
       changes.push({ name, op: ConfigOp.SET, value })
     }
-    return commandOf(target, changes)
+    return commandOf(target, changes, image)
   })
 }
 
@@ -113,11 +115,17 @@ const nullValue = (name: string): Rejection => ({
   message: `Null value not supported for : ${displayText(name)}`
 })
 
-const commandOf = (target: ConfigTarget, changes: ReadonlyArray<ConfigChange>): Decision<AlterConfigs> => {
+const commandOf = (
+  target: ConfigTarget,
+  changes: ReadonlyArray<ConfigChange>,
+  image: MetadataImage
+): Decision<AlterConfigs> => {
   const values = changedConfigs(target.overrides, changes, target.inherited)
   const set = changes.filter(({ op }) => op !== ConfigOp.DELETE).map(({ name }) => name)
   const problem = target.problem(values, set)
   if (problem !== undefined) return Result.fail(problem)
+  const unsupported = shareConfigProblem(set, image)
+  if (unsupported !== undefined) return reject(ErrorCode.INVALID_CONFIG, unsupported)
   return Result.succeed({
     _tag: "AlterConfigs",
     resourceType: target.resourceType,

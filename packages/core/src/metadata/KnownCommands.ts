@@ -11,8 +11,11 @@ import type { EndpointImage, MetadataImage } from "./MetadataImage.ts"
 
 const LISTENER = "chronik-commands"
 
-/** A command, or a new field of a command. `JointQuorum` stands for `PartitionOp.pending`. */
-type GatedCommand = SecurityCommand["_tag"] | "JointQuorum" | "ResetPartition"
+/**
+ * A command, or a new field of a command. `JointQuorum` stands for `PartitionOp.pending`, and `ShareGroups` for the
+ * configs, records and peer messages of share groups.
+ */
+type GatedCommand = SecurityCommand["_tag"] | "JointQuorum" | "ResetPartition" | "ShareGroups"
 
 /**
  * The level that each command requires. Each release that adds commands raises the level. The first release advertises
@@ -25,7 +28,8 @@ const LEVEL_OF: Readonly<Record<GatedCommand, number>> = {
   PutDelegationToken: 1,
   RemoveDelegationTokens: 1,
   JointQuorum: 2,
-  ResetPartition: 2
+  ResetPartition: 2,
+  ShareGroups: 3
 }
 
 export const KNOWN_COMMANDS: EndpointImage = {

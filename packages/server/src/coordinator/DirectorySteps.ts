@@ -43,5 +43,10 @@ export const DIRECTORY_STEPS: ReadonlyArray<MigrationStep<MetadataStore | Partit
     from: 8,
     what: "its topics can now require registered schemas, which older versions would not enforce",
     run: Effect.void
+  },
+  {
+    from: 9,
+    what: "it can now contain share groups, which older versions would ignore",
+    run: Effect.void
   }
 ]

@@ -11,6 +11,8 @@
  * - The epoch of the finalized features never decreases.
  */
 
+import type { MetadataImage } from "@chronik-effect/core/metadata/MetadataImage.ts"
+import { SHARE_FEATURE, SHARE_VERSION_MAX, shareVersion } from "@chronik-effect/core/metadata/ShareVersion.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import type { Api } from "@chronik-effect/core/protocol/Api.ts"
 import {
@@ -38,6 +40,7 @@ export interface Feature {
 export const FEATURES: ReadonlyArray<Feature> = [
   { name: "group.version", minVersion: 0, maxVersion: 1, finalized: 1 },
   { name: "metadata.version", minVersion: 7, maxVersion: 30, finalized: 30 },
+  { name: SHARE_FEATURE, minVersion: 0, maxVersion: SHARE_VERSION_MAX, finalized: SHARE_VERSION_MAX },
   { name: "transaction.version", minVersion: 0, maxVersion: 2, finalized: 2 }
 ]
 
@@ -67,7 +70,7 @@ export const make = (served: ReadonlyArray<Api>, features: ReadonlyArray<Feature
             ...empty(ErrorCode.NONE, apiKeys),
             supportedFeatures: supported(features, context.apiVersion),
             finalizedFeaturesEpoch: store.image().offset,
-            finalizedFeatures: finalized(features, store.image().features)
+            finalizedFeatures: finalized(features, store.image())
           }
         })
     }
@@ -108,14 +111,11 @@ const supported = (features: ReadonlyArray<Feature>, apiVersion: number): ApiVer
     .map(({ name, minVersion, maxVersion }) => ({ name, minVersion, maxVersion }))
 
 /** Returns a feature's effective level. A level in the metadata log overrides the default. */
-export const levelOf = ({ name, finalized: level }: Feature, levels: ReadonlyMap<string, number>): number =>
-  levels.get(name) ?? level
+export const levelOf = ({ name, finalized: level }: Feature, image: MetadataImage): number =>
+  name === SHARE_FEATURE ? shareVersion(image) : (image.features.get(name) ?? level)
 
-const finalized = (
-  features: ReadonlyArray<Feature>,
-  levels: ReadonlyMap<string, number>
-): ApiVersionsResponse["finalizedFeatures"] =>
+const finalized = (features: ReadonlyArray<Feature>, image: MetadataImage): ApiVersionsResponse["finalizedFeatures"] =>
   features
-    .map((feature) => ({ name: feature.name, level: levelOf(feature, levels) }))
+    .map((feature) => ({ name: feature.name, level: levelOf(feature, image) }))
     .filter(({ level }) => level > 0)
     .map(({ name, level }) => ({ name, maxVersionLevel: level, minVersionLevel: level }))

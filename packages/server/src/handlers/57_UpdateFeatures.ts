@@ -9,6 +9,8 @@
  * and says nothing about the storage format.
  * @see KIP-584, KIP-778, KIP-1022
  */
+import type { MetadataImage } from "@chronik-effect/core/metadata/MetadataImage.ts"
+import { SHARE_FEATURE, shareSupportProblem } from "@chronik-effect/core/metadata/ShareVersion.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import {
   UpdateFeaturesApi,
@@ -30,7 +32,7 @@ export const make = (features: ReadonlyArray<Feature> = FEATURES) =>
   Effect.gen(function* () {
     const store = yield* MetadataStore
     const judge = (update: Update): string | undefined => {
-      const reason = rejection(features, store.image().features, update)
+      const reason = rejection(features, store.image(), update)
       if (reason === undefined) return undefined
       return `Invalid update version ${update.maxVersionLevel} for feature ${update.feature}. ${reason}`
     }
@@ -63,7 +65,7 @@ export const make = (features: ReadonlyArray<Feature> = FEATURES) =>
 /** Returns the reason why an update is invalid, in Kafka's wording if Kafka has the same check. */
 const rejection = (
   features: ReadonlyArray<Feature>,
-  levels: ReadonlyMap<string, number>,
+  image: MetadataImage,
   { feature: name, maxVersionLevel: wanted, allowDowngrade, upgradeType }: Update
 ): string | undefined => {
   if (upgradeType < UPGRADE || upgradeType > UPGRADE_TYPE_LAST)
@@ -74,7 +76,7 @@ const rejection = (
   const { minVersion, maxVersion } = feature
   if (wanted < minVersion || wanted > maxVersion)
     return `This broker only supports versions ${minVersion}-${maxVersion}.`
-  const level = levelOf(feature, levels)
+  const level = levelOf(feature, image)
   const downgrades = allowDowngrade || upgradeType !== UPGRADE
   if (wanted < level && !downgrades) {
     return "Can't downgrade the version of this feature without setting the upgrade type to either safe or unsafe downgrade."
@@ -83,7 +85,7 @@ const rejection = (
   if (wanted !== level && name === FIXED) {
     return `The level is fixed at ${level}, which identifies the Apache Kafka release that this broker is compatible with.`
   }
-  return undefined
+  return name === SHARE_FEATURE && wanted > 0 ? shareSupportProblem(image) : undefined
 }
 
 const respond = (

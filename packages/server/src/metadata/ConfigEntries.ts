@@ -110,7 +110,7 @@ export const groupEntries = (
   [...GROUP_CONFIGS.values()].map((definition) => {
     const { name } = definition
     const own = overrides?.get(name)
-    const inherited = sourcesOf(definition.synonyms[0]!.name, broker)
+    const inherited = definition.synonyms.flatMap((synonym) => sourcesOf(synonym.name, broker))
     return own === undefined
       ? entry(definition, brokerValueOf(definition, broker), inherited, false)
       : entry(definition, own, [{ name, value: own, source: ConfigSource.GROUP }, ...inherited], false)

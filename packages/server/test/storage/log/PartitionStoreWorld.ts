@@ -27,6 +27,7 @@ export const CHUNK_BYTES = 64 * 1024
 export const SETTINGS: TopicSettings = {
   deletes: true,
   compacts: false,
+  acceptsDeadLetters: false,
   retentionMs: -1,
   retentionBytes: -1,
   segmentBytes: 200_000,
