@@ -15,7 +15,8 @@ const PARTITIONS = "topics.partitions"
 
 /**
  * The lists whose entries carry the error of a whole request, from `getErrorResponse` in Kafka's request classes. All
- * other APIs have it at the top level. Fetch and Metadata follow Kafka's handlers, which report errors per entry.
+ * other APIs have it at the top level. Metadata, Fetch, ShareFetch and ShareAcknowledge follow Kafka's handlers, which
+ * report errors per entry.
  */
 const PLACES: { readonly [A in ApiName]?: string | ((version: number) => string) } = {
   Produce: "responses.partitionResponses",
@@ -50,7 +51,11 @@ const PLACES: { readonly [A in ApiName]?: string | ((version: number) => string)
   DescribeProducers: PARTITIONS,
   DescribeTransactions: "transactionStates",
   ConsumerGroupDescribe: "groups",
-  DescribeTopicPartitions: "topics"
+  DescribeTopicPartitions: "topics",
+  ShareGroupDescribe: "groups",
+  ShareFetch: "responses.partitions",
+  ShareAcknowledge: "responses.partitions",
+  DescribeShareGroupOffsets: "groups"
 }
 
 const idOf = (index: number) => uuidFromBytes(new Uint8Array(16).fill(index + 1), 0)

@@ -10,7 +10,7 @@ import type { Api } from "../protocol/Api.ts"
 import { type Fields, includes } from "../protocol/Descriptor.ts"
 import type { RequestMatch } from "./FaultRule.ts"
 import type { ErrorName } from "./LoggedRequest.ts"
-import { fieldOf, listOf, type Part, type Step, type Struct } from "./Parts.ts"
+import { acknowledges, fieldOf, listOf, type Part, type Step, type Struct } from "./Parts.ts"
 
 export interface Failure {
   readonly error: ErrorName
@@ -21,7 +21,7 @@ export interface Failure {
   readonly isInnermost: boolean
 }
 
-const ERROR_FIELDS = ["errorCode", "partitionErrorCode"]
+const ERROR_FIELDS = ["errorCode", "partitionErrorCode", "acknowledgeErrorCode"]
 
 const TOPIC_ERRORS: ReadonlySet<ErrorName> = new Set([
   "UNKNOWN_TOPIC_OR_PARTITION",
@@ -31,10 +31,22 @@ const TOPIC_ERRORS: ReadonlySet<ErrorName> = new Set([
   "GROUP_SUBSCRIBED_TO_TOPIC"
 ])
 
+const SHARE_SESSION_ERRORS: ReadonlyArray<ErrorName> = [
+  "SHARE_SESSION_NOT_FOUND",
+  "INVALID_SHARE_SESSION_EPOCH",
+  "SHARE_SESSION_LIMIT_REACHED",
+  "GROUP_AUTHORIZATION_FAILED"
+]
+
+/** In a ShareFetch, this error fails only acknowledgements. */
+const ACKNOWLEDGE_ERROR: ErrorName = "INVALID_RECORD_STATE"
+
 /** For these APIs, clients expect only the listed errors at the top level. */
 const TOP_LEVEL_ERRORS: Readonly<Record<string, ReadonlyArray<ErrorName>>> = {
   Fetch: ["FETCH_SESSION_ID_NOT_FOUND", "INVALID_FETCH_SESSION_EPOCH", "FETCH_SESSION_TOPIC_ID_ERROR"],
-  Metadata: ["REBOOTSTRAP_REQUIRED"]
+  Metadata: ["REBOOTSTRAP_REQUIRED"],
+  ShareFetch: SHARE_SESSION_ERRORS,
+  ShareAcknowledge: SHARE_SESSION_ERRORS
 }
 
 /** For these APIs, Kafka repeats a top-level error in every entry. */
@@ -84,11 +96,12 @@ const errorFields = (fields: Fields, version: number, error: ErrorName): Struct 
   for (const field of UNKNOWN_FIELDS) if (has(fields, field, version)) values[field] = -1
   if (has(fields, "errorMessage", version)) values.errorMessage = `A test injected the error ${error}.`
   if (has(fields, "records", version)) values.records = new Uint8Array(0)
+  if (has(fields, "currentLeader", version)) values.currentLeader = { leaderId: -1, leaderEpoch: -1 }
   return values
 }
 
 /**
- * Decides where an error goes. `parts` are those that `match` selects, and `isWhole` says whether they are the whole
+ * Decides where an error goes. `selected` are the parts that `match` selects, and `isWhole` says whether they are the whole
  * request. Returns undefined if the response has no place for the error, as in a Fetch without partitions.
  */
 export const planFailure = (
@@ -96,11 +109,12 @@ export const planFailure = (
   version: number,
   wanted: ErrorName,
   match: RequestMatch,
-  parts: ReadonlyArray<Part>,
+  selected: ReadonlyArray<Part>,
   isWhole: boolean
 ): Failure | undefined => {
   const isTooNew = wanted === "PRODUCER_FENCED" && version < (FENCED_FROM[api.name] ?? 0)
   const error = isTooNew ? "INVALID_PRODUCER_EPOCH" : wanted
+  const parts = api.name === "ShareFetch" && error === ACKNOWLEDGE_ERROR ? selected.filter(acknowledges) : selected
   const hasTopLevel = errorFieldOf(api.response.fields, version) !== undefined
   const hasEntries = parts.some((part) => answered(part).length > 0)
   const isInnermost = (match.topic ?? match.partition ?? match.offset) !== undefined || TOPIC_ERRORS.has(error)
@@ -145,6 +159,10 @@ const failEntry = (
   if (!endsHere) failEntry(entries[index]!, fields, inner, version, failure)
   else if (errorFieldOf(fields, version) !== undefined) {
     entries[index] = { ...errorFields(fields, version, failure.error), ...keys }
+    if (has(fields, "acknowledgeErrorCode", version) && acknowledges({ path: [step] })) {
+      const fetched = failure.error === ACKNOWLEDGE_ERROR ? { errorCode: ErrorCode.NONE, errorMessage: null } : {}
+      Object.assign(entries[index], fetched, { acknowledgeErrorCode: ErrorCode[failure.error] })
+    }
   }
 }
 

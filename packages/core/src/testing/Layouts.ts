@@ -95,8 +95,24 @@ export const LAYOUTS: { readonly [A in ApiName]?: ReadonlyArray<Level> } = {
   DescribeProducers: [topics("topics", "name", indexes)],
   DescribeTransactions: [level("transactionalId", "transactionalIds>transactionStates", ">transactionalId")],
   ConsumerGroupDescribe: [level("group", "groupIds>groups", ">groupId")],
-  DescribeTopicPartitions: [topics("topics", "name")]
+  DescribeTopicPartitions: [topics("topics", "name")],
+  ShareGroupDescribe: [level("group", "groupIds>groups", ">groupId")],
+  ShareFetch: [topics("topics>responses", "topicId", partitions())],
+  ShareAcknowledge: [topics("topics>responses", "topicId", partitions())],
+  DescribeShareGroupOffsets: [
+    level("group", "groups", "groupId", topics("topics", "topicName", partitions("partitions", ">partitionIndex")))
+  ],
+  AlterShareGroupOffsets: [topics("topics>responses", "topicName", partitions())],
+  DeleteShareGroupOffsets: [topics("topics>responses", "topicName")]
 }
+
+/** The APIs that name both a share group and partitions. */
+const SHARE_PARTITIONS = [
+  "ShareFetch",
+  "ShareAcknowledge",
+  "DescribeShareGroupOffsets",
+  "AlterShareGroupOffsets"
+] as const
 
 const WITH_PARTITIONS = [
   "Produce",
@@ -115,7 +131,8 @@ const WITH_PARTITIONS = [
   "AlterPartitionReassignments",
   "ListPartitionReassignments",
   "OffsetDelete",
-  "DescribeProducers"
+  "DescribeProducers",
+  ...SHARE_PARTITIONS
 ] as const
 
 /** The APIs whose requests identify the group member that sends them. */
@@ -124,6 +141,7 @@ export const MEMBER_APIS = [
   "SyncGroup",
   "Heartbeat",
   "ConsumerGroupHeartbeat",
+  "ShareGroupHeartbeat",
   "OffsetCommit",
   "TxnOffsetCommit"
 ] as const
@@ -139,7 +157,8 @@ export const FILTER_APIS = {
     "DescribeTopicPartitions",
     "DescribeConfigs",
     "AlterConfigs",
-    "IncrementalAlterConfigs"
+    "IncrementalAlterConfigs",
+    "DeleteShareGroupOffsets"
   ],
   partition: WITH_PARTITIONS,
   offset: ["Fetch", "OffsetCommit", "TxnOffsetCommit"],
@@ -152,7 +171,10 @@ export const FILTER_APIS = {
     "DescribeGroups",
     "ConsumerGroupDescribe",
     "DeleteGroups",
-    "AddOffsetsToTxn"
+    "AddOffsetsToTxn",
+    ...SHARE_PARTITIONS,
+    "ShareGroupDescribe",
+    "DeleteShareGroupOffsets"
   ],
   transactionalId: [
     "Produce",

@@ -42,6 +42,10 @@ export const textOf = (value: unknown): string | undefined =>
   typeof value === "string" && value !== "" ? value : undefined
 const numberOf = (value: unknown): number | undefined => (typeof value === "number" ? value : undefined)
 
+/** Returns whether a part of a ShareFetch or ShareAcknowledge request acknowledges records. */
+export const acknowledges = ({ path }: Part): boolean =>
+  path.some(({ entry }) => listOf(entry, "acknowledgementBatches").length > 0)
+
 const coordinatorKey = (request: Struct, key: unknown): Subjects =>
   request.keyType === TRANSACTION_KEY ? { transactionalId: textOf(key) } : { group: textOf(key) }
 
@@ -53,7 +57,8 @@ const subjectsOf = (request: Struct, { level, entry }: Step, names: TopicNames):
       return { [level.subject]: textOf(name) }
     case "topic": {
       const topicId = textOf(fieldOf(entry, "topicId"))
-      return { topic: textOf(name) ?? (topicId === undefined ? undefined : (names(topicId) ?? topicId)) }
+      const byId = topicId === undefined ? undefined : (names(topicId) ?? topicId)
+      return { topic: name === topicId ? byId : (textOf(name) ?? byId) }
     }
     case "partition":
       return {

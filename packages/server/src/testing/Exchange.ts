@@ -15,6 +15,7 @@ import type { Api } from "@chronik-effect/core/protocol/Api.ts"
 import { decodeResponse, encodeResponseFrame } from "@chronik-effect/core/protocol/Frame.ts"
 import { codecOf } from "@chronik-effect/core/protocol/Message.ts"
 import type { FetchRequest, FetchResponse } from "@chronik-effect/core/protocol/messages/01_Fetch.ts"
+import type { ShareFetchRequest } from "@chronik-effect/core/protocol/messages/78_ShareFetch.ts"
 import { Writer } from "@chronik-effect/core/protocol/Writer.ts"
 import { HEADER_BYTES } from "@chronik-effect/core/record/RecordBatch.ts"
 import { type Failure, planFailure, withFailure } from "@chronik-effect/core/testing/ErrorResponses.ts"
@@ -24,11 +25,13 @@ import type { Outcome } from "@chronik-effect/core/testing/LoggedRequest.ts"
 import { fieldOf, matchingParts, type Part, type Struct, textOf, withOnly } from "@chronik-effect/core/testing/Parts.ts"
 import { fitsWhere } from "@chronik-effect/core/testing/RuleChecks.ts"
 import type { SessionMirror } from "@chronik-effect/core/testing/SessionMirror.ts"
+import type { ShareSessionMirror } from "@chronik-effect/core/testing/ShareSessionMirror.ts"
 import type { Deadlines } from "../actor/Deadlines.ts"
 import type { Request } from "../network/RequestHandler.ts"
 import type { Partitions } from "../replication/Partitions.ts"
 import type { ClientConnection, QueuedRequest } from "./ClientConnection.ts"
 import type { InstalledFault } from "./FaultTable.ts"
+import { waitMsOf } from "./FetchWait.ts"
 import { ForwardedRequest } from "./ForwardedRequest.ts"
 import type { Harness } from "./Harness.ts"
 import type { LogEntry } from "./RequestLog.ts"
@@ -39,6 +42,7 @@ export interface NodeAccess {
   readonly handle: (request: Request) => void
   readonly deadlines: Deadlines["Service"]
   readonly sessions: SessionMirror
+  readonly shareSessions: ShareSessionMirror
   readonly partitions: Partitions["Service"]
   /** Evicts a group member, and reports whether it was one. */
   readonly evict: (group: string, memberId: string, done: (wasMember: boolean) => void) => void
@@ -51,6 +55,8 @@ export interface Decoded {
 }
 
 const LENGTH_BYTES = 4
+/** Even if all parts fail, a Metadata response must list the brokers, and a session must advance its epoch. */
+const ALWAYS_HANDLED: ReadonlySet<string> = new Set(["Metadata", "Fetch", "ShareFetch", "ShareAcknowledge"])
 
 export class Exchange implements QueuedRequest {
   readonly #node: NodeAccess
@@ -135,7 +141,7 @@ export class Exchange implements QueuedRequest {
       const isWhole = parts.length === this.#decoded.parts.length
       const failure = planFailure(this.#decoded.api, this.#entry.version, action.error, rule, parts, isWhole)
       if (failure === undefined) return "continue"
-      const failed = new Set(parts)
+      const failed = new Set(failure.parts)
       this.#failures.push(failure)
       this.#parts = failure.isTopLevel ? [] : this.#parts.filter((part) => !failed.has(part))
     } else this.#actions.add(action.type)
@@ -186,14 +192,14 @@ export class Exchange implements QueuedRequest {
   /** Passes the parts that have not failed to the handler. */
   #forward(): void {
     const { api } = this.#entry
-    // A Metadata response must list the brokers, even if all its topics fail.
-    const needsHandler = this.#parts.length > 0 || api === "Metadata" || api === "Fetch"
+    const needsHandler = this.#parts.length > 0 || ALWAYS_HANDLED.has(api)
     this.#phase = "after"
     this.#actions.clear()
     if (api === "Produce") this.#expectRetries()
     if (!needsHandler || this.#failures.some(({ isTopLevel }) => isTopLevel)) this.#respond()
     else {
-      const body = this.#failures.length === 0 ? undefined : this.#remainingBody()
+      const remaining = this.#remaining()
+      const body = remaining === this.#decoded.body ? undefined : this.#encodeBody(remaining)
       this.#node.handle(new ForwardedRequest(this.#request, body, (frame) => this.#handled(frame)))
     }
     this.#releaseBytes()
@@ -214,12 +220,25 @@ export class Exchange implements QueuedRequest {
     }
   }
 
-  #remainingBody(): Uint8Array {
+  #remaining(): Struct {
     const { api, body } = this.#decoded
+    if (api.name === "ShareFetch") return this.#remainingShareFetch(body as ShareFetchRequest)
+    if (this.#failures.length === 0) return body
     // Kafka does not delay a Fetch that has an error.
-    const remaining = api.name === "Fetch" ? { ...body, maxWaitMs: 0 } : withOnly(this.#entry.api, body, this.#parts)
+    return api.name === "Fetch" ? { ...body, maxWaitMs: 0 } : withOnly(this.#entry.api, body, this.#parts)
+  }
+
+  /** Also shortens the wait, because a consumer's acknowledgements queue up behind its pending ShareFetch. */
+  #remainingShareFetch(body: ShareFetchRequest): Struct {
+    const { harness, shareSessions } = this.#node
+    const maxWaitMs = Math.ceil(waitMsOf(body, Number.POSITIVE_INFINITY, harness.fetchWaitMsMax))
+    const failed = this.#failures.flatMap(({ parts }) => parts)
+    return shareSessions.forward(maxWaitMs === body.maxWaitMs ? body : { ...body, maxWaitMs }, this.#parts, failed)
+  }
+
+  #encodeBody(body: Struct): Uint8Array {
     const writer = new Writer(1024)
-    codecOf(api.request, this.#entry.version).encode(writer, remaining)
+    codecOf(this.#decoded.api.request, this.#entry.version).encode(writer, body)
     return concatBytes(writer.finish())
   }
 

@@ -12,11 +12,13 @@ import { apis } from "@chronik-effect/core/protocol/ApiKeys.ts"
 import type { ApiName } from "@chronik-effect/core/protocol/ApiNames.ts"
 import { codecOf } from "@chronik-effect/core/protocol/Message.ts"
 import type { FetchRequest } from "@chronik-effect/core/protocol/messages/01_Fetch.ts"
+import type { ShareFetchRequest } from "@chronik-effect/core/protocol/messages/78_ShareFetch.ts"
 import { ProtocolError } from "@chronik-effect/core/protocol/ProtocolError.ts"
 import { Reader } from "@chronik-effect/core/protocol/Reader.ts"
 import { NODE } from "@chronik-effect/core/security/Principal.ts"
 import { partsOf, type Struct } from "@chronik-effect/core/testing/Parts.ts"
 import { SessionMirror } from "@chronik-effect/core/testing/SessionMirror.ts"
+import { ShareSessionMirror } from "@chronik-effect/core/testing/ShareSessionMirror.ts"
 import { Effect, Exit, Layer, Scope } from "effect"
 import { Deadlines } from "../actor/Deadlines.ts"
 import { NodeConfig } from "../config/NodeConfig.ts"
@@ -34,7 +36,11 @@ import type { TestNode } from "./TestNode.ts"
 const isInternal = ({ connection }: Request): boolean => connection.principal.type === NODE
 
 /** Decodes a copy of the body, because the log outlives the receive buffer. */
-const decode = (request: Request, image: MetadataImage, sessions: SessionMirror): Decoded | undefined => {
+const decode = (
+  request: Request,
+  image: MetadataImage,
+  { sessions, shareSessions }: NodeAccess
+): Decoded | undefined => {
   const { apiKey, apiVersion, bytes, start, end } = request
   const api = apis.get(apiKey)
   if (api?.serves(apiVersion) !== true) return undefined
@@ -51,7 +57,8 @@ const decode = (request: Request, image: MetadataImage, sessions: SessionMirror)
   const named = wantsAllTopics
     ? { topics: Array.from(image.topics(), ({ name }) => ({ name, topicId: ZERO_UUID })) }
     : body
-  const parts = partsOf(name, named, (topicId) => image.topicById(topicId)?.name)
+  const whole = name === "ShareFetch" ? shareSessions.resolve(body as ShareFetchRequest) : named
+  const parts = partsOf(name, whole, (topicId) => image.topicById(topicId)?.name)
   return { api, body, parts: name === "Fetch" ? sessions.resolve(body as FetchRequest, parts) : parts }
 }
 
@@ -91,12 +98,12 @@ const make = Effect.fnUntraced(function* ({ harness }: TestNode) {
   const { image } = yield* MetadataStore
   const { nodeId } = yield* NodeConfig
   const clock = yield* Effect.clockWith(Effect.succeed)
-  const sessions = new SessionMirror()
   const node: NodeAccess = {
     harness,
     handle: handler.handle,
     deadlines: yield* Deadlines,
-    sessions,
+    sessions: new SessionMirror(),
+    shareSessions: new ShareSessionMirror(),
     partitions: yield* Partitions,
     evict: yield* makeEvict
   }
@@ -121,7 +128,7 @@ const make = Effect.fnUntraced(function* ({ harness }: TestNode) {
       if (isInternal(request)) return handler.handle(request)
       harness.clock.received(request)
       const connection = connectionOf(request)
-      const decoded = decode(request, image(), sessions)
+      const decoded = decode(request, image(), node)
       if (decoded === undefined) return connection.enqueue(unaltered(node, connection, request))
       const entry = harness.requests.arrived({
         api: decoded.api.name as ApiName,

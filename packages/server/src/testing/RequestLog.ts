@@ -12,6 +12,7 @@ import { errorsIn } from "@chronik-effect/core/testing/ErrorResponses.ts"
 import type { LogFilter } from "@chronik-effect/core/testing/FaultRule.ts"
 import type { ErrorName, LoggedRequest, Outcome, SentBatch } from "@chronik-effect/core/testing/LoggedRequest.ts"
 import {
+  acknowledges,
   listOf,
   type Matchable,
   matchingParts,
@@ -44,6 +45,14 @@ interface Summary extends Matchable {
   readonly errors: ReadonlyArray<ErrorName>
   readonly isIdle: boolean
 }
+
+const POLLING: ReadonlySet<ApiName> = new Set([
+  "Fetch",
+  "ShareFetch",
+  "Heartbeat",
+  "ConsumerGroupHeartbeat",
+  "ShareGroupHeartbeat"
+])
 
 const isEmptyFetch = (response: Struct): boolean =>
   listOf(response, "responses").every((topic) =>
@@ -101,8 +110,7 @@ export class LogEntry implements Summary {
   }
 
   get isIdle(): boolean {
-    const { api } = this
-    if (api !== "Fetch" && api !== "Heartbeat" && api !== "ConsumerGroupHeartbeat") return false
+    if (!POLLING.has(this.api) || (this.api === "ShareFetch" && this.parts.some(acknowledges))) return false
     const { response = {} } = this
     return this.faults.length === 0 && this.errors.length === 0 && isEmptyFetch(response) && !response.assignment
   }

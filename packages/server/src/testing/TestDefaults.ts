@@ -11,6 +11,11 @@ const TEST_CONFIGS: Readonly<Record<string, number>> = {
   "group.consumer.min.heartbeat.interval.ms": 1,
   "group.consumer.heartbeat.interval.ms": 50,
   "group.consumer.assignment.interval.ms": 0,
+  "group.share.min.session.timeout.ms": 1,
+  "group.share.min.heartbeat.interval.ms": 1,
+  "group.share.heartbeat.interval.ms": 50,
+  "group.share.assignment.interval.ms": 0,
+  "group.share.min.record.lock.duration.ms": 1000,
   // A producer stamps its records with a faked date. Microseconds in place of milliseconds are still rejected.
   "log.message.timestamp.after.max.ms": CENTURY_MS
 }
@@ -18,7 +23,7 @@ const TEST_CONFIGS: Readonly<Record<string, number>> = {
 /** Adds the test defaults to the user's configs. A default is left out if the user has set its lower bound. */
 export function withTestConfigs(values: NodeConfigValues): NodeConfigValues {
   const defaults = Object.entries(TEST_CONFIGS)
-    .filter(([name]) => !values.broker.has(name.replace("group.consumer.", "group.consumer.min.")))
+    .filter(([name]) => !values.broker.has(name.replace(/^group\.(consumer|share)\./, "$&min.")))
     .map(([name, value]) => [name, String(value)] as const)
   return { ...values, broker: new Map([...defaults, ...values.broker]) }
 }
