@@ -5,7 +5,7 @@ import { CLUSTER, JSON_OUTPUT } from "./ClientFlags.ts"
 const DIRECTORY = [{ name: "directory", doc: "Backup directory" }] as const
 
 const COMMON: ReadonlyArray<Flag> = [
-  { name: "skip-groups", doc: "Skip the committed offsets of consumer groups" },
+  { name: "skip-groups", doc: "Skip the offsets of all groups, and the configs of share groups" },
   { name: "quiet", alias: "q", doc: "Print only warnings and errors" },
   JSON_OUTPUT,
   ...CLUSTER

@@ -7,8 +7,8 @@ const ANY_CLUSTER = "These commands work with any Kafka-compatible cluster."
 
 export const group: Command = {
   name: "group",
-  doc: "Manage consumer groups and their offsets",
-  notes: [ANY_CLUSTER],
+  doc: "Manage consumer groups, share groups and their offsets",
+  notes: [ANY_CLUSTER, 'To change the configs of a group, use "config alter group".'],
   flags: [],
   examples: [["Show a group's consumer lag", "chronik-effect group describe billing"]],
   subcommands: [
@@ -22,7 +22,7 @@ export const group: Command = {
     },
     {
       name: "describe",
-      doc: "Show a group's members, committed offsets and lag",
+      doc: "Show a group's members, offsets and lag",
       arguments: [GROUP],
       flags: [JSON_OUTPUT, ...CLUSTER],
       examples: [["Show a group's consumer lag", "chronik-effect group describe billing"]],
@@ -30,9 +30,10 @@ export const group: Command = {
     },
     {
       name: "reset",
-      doc: "Reset a group's committed offsets",
+      doc: "Reset a group's offsets",
       notes: [
-        "Stop the group's consumers first. Specify the new offsets with one of --to-earliest, --to-latest, --to-offset, --to-datetime and --shift-by. To set offsets for a group that does not exist yet, specify --topic."
+        "Stop the group's consumers first. Specify the new offsets with one of --to-earliest, --to-latest, --to-offset, --to-datetime and --shift-by. To set offsets for a group that does not exist yet, specify --topic.",
+        "For a share group, the command sets the start offsets. All records from there on are delivered again, including those that were accepted."
       ],
       arguments: [GROUP],
       flags: [
@@ -52,6 +53,7 @@ export const group: Command = {
           value: "TIME",
           doc: "Reset to the first record at or after this time, such as 2026-11-27T20:00:00Z"
         },
+        { name: "share", doc: "If the group does not exist yet, create it as a share group" },
         { name: "execute", doc: "Apply the reset. Without this flag, the command only shows the new offsets" },
         ...CLUSTER
       ],
@@ -66,7 +68,7 @@ export const group: Command = {
     },
     {
       name: "delete",
-      doc: "Delete a group and its committed offsets",
+      doc: "Delete a group and its offsets",
       notes: ["The group must have no members."],
       arguments: [GROUP],
       flags: CLUSTER,

@@ -1,8 +1,8 @@
 /**
  * Client calls that list, describe and delete groups, and read and set their committed offsets.
  *
- * Consumer-protocol groups (KIP-848) and classic groups are described by different APIs; this module returns one shape
- * for both. It deliberately does not implement group membership.
+ * Classic, consumer-protocol (KIP-848) and share groups are described by different APIs; this module returns one shape
+ * for all. It deliberately does not implement group membership.
  */
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import { OffsetCommitApi } from "@chronik-effect/core/protocol/messages/08_OffsetCommit.ts"
@@ -11,7 +11,11 @@ import { DescribeGroupsApi } from "@chronik-effect/core/protocol/messages/15_Des
 import { ListGroupsApi, type ListGroupsResponse } from "@chronik-effect/core/protocol/messages/16_ListGroups.ts"
 import { DeleteGroupsApi } from "@chronik-effect/core/protocol/messages/42_DeleteGroups.ts"
 import { OffsetDeleteApi } from "@chronik-effect/core/protocol/messages/47_OffsetDelete.ts"
-import { ConsumerGroupDescribeApi } from "@chronik-effect/core/protocol/messages/69_ConsumerGroupDescribe.ts"
+import {
+  ConsumerGroupDescribeApi,
+  type ConsumerGroupDescribeResponse
+} from "@chronik-effect/core/protocol/messages/69_ConsumerGroupDescribe.ts"
+import type { ShareGroupDescribeResponse } from "@chronik-effect/core/protocol/messages/77_ShareGroupDescribe.ts"
 import { ProtocolError } from "@chronik-effect/core/protocol/ProtocolError.ts"
 import {
   ConsumerProtocolAssignment,
@@ -22,6 +26,7 @@ import * as Effect from "effect/Effect"
 import { brokerError, type ClientError } from "./ClientError.ts"
 import type { Connection } from "./Connection.ts"
 import type { KafkaClient } from "./KafkaClient.ts"
+import { lookUpShareGroup } from "./ShareGroupAdmin.ts"
 
 export type GroupListing = ListGroupsResponse["groups"][number]
 
@@ -40,9 +45,9 @@ export interface GroupMember {
 
 export interface DescribedGroup {
   readonly groupId: string
-  readonly type: "classic" | "consumer"
+  readonly type: "classic" | "consumer" | "share"
   readonly state: string
-  /** For a classic group, the protocol that the members chose. For a consumer group, the broker's assignor. */
+  /** For a classic group, the protocol that the members chose. Otherwise, the broker's assignor. */
   readonly assignor: string
   readonly members: ReadonlyArray<GroupMember>
   /** The topics that any member subscribes to by name. They need not exist, or be assigned yet. */
@@ -77,9 +82,33 @@ export const describeGroup = (client: KafkaClient, groupId: string): Effect.Effe
     Effect.gen(function* () {
       const offersConsumer = typeof connection.versionOf(ConsumerGroupDescribeApi) === "number"
       const consumer = offersConsumer ? yield* describeConsumer(connection, groupId) : undefined
-      return consumer ?? (yield* describeClassic(connection, groupId))
+      if (consumer !== undefined) return consumer
+      return yield* Effect.catchIf(
+        describeClassic(connection, groupId),
+        ({ code }) => code === ErrorCode.GROUP_ID_NOT_FOUND,
+        (notFound) =>
+          Effect.flatMap(lookUpShareGroup(connection, groupId), (group) =>
+            typeof group === "string" ? notFound : Effect.succeed(assignedByBroker("share", group))
+          )
+      )
     })
   )
+
+/** Like `describeGroup`, but returns undefined if the group does not exist. */
+export const lookUpGroup = (client: KafkaClient, id: string): Effect.Effect<DescribedGroup | undefined, ClientError> =>
+  Effect.catchIf(
+    describeGroup(client, id),
+    ({ code }) => code === ErrorCode.GROUP_ID_NOT_FOUND,
+    () => Effect.undefined
+  )
+
+/** Returns the members that are assigned a partition. Only in a share group can there be several. */
+export const membersOf = (group: DescribedGroup): ((place: TopicPartition) => ReadonlyArray<GroupMember>) => {
+  const keyOf = ({ topic, partition }: TopicPartition): string => `${topic} ${partition}`
+  const assigned = group.members.flatMap((member) => member.assignment.map((one) => ({ ...one, member })))
+  const byPartition = Map.groupBy(assigned, keyOf)
+  return (place) => byPartition.get(keyOf(place))?.map(({ member }) => member) ?? []
+}
 
 /** Returns undefined if there is no consumer-protocol group with this id. */
 const describeConsumer = Effect.fnUntraced(function* (
@@ -91,15 +120,22 @@ const describeConsumer = Effect.fnUntraced(function* (
   const code = group?.errorCode ?? ErrorCode.UNKNOWN_SERVER_ERROR
   if (code === ErrorCode.GROUP_ID_NOT_FOUND) return undefined
   if (group === undefined || code !== ErrorCode.NONE) return yield* rejected(code, groupId, group?.errorMessage)
+  return assignedByBroker("consumer", group)
+})
+
+function assignedByBroker(
+  type: "consumer" | "share",
+  group: (ConsumerGroupDescribeResponse | ShareGroupDescribeResponse)["groups"][number]
+): DescribedGroup {
   return {
-    groupId,
-    type: "consumer",
+    groupId: group.groupId,
+    type,
     state: group.groupState,
     assignor: group.assignorName,
     subscribed: group.members.flatMap(({ subscribedTopicNames }) => subscribedTopicNames),
-    members: group.members.map(({ memberId, instanceId, clientId, clientHost, assignment }) => ({
+    members: group.members.map(({ memberId, clientId, clientHost, assignment, ...member }) => ({
       memberId,
-      instanceId,
+      instanceId: "instanceId" in member ? member.instanceId : null,
       clientId,
       clientHost,
       assignment: assignment.topicPartitions.flatMap(({ topicName, partitions }) =>
@@ -107,7 +143,7 @@ const describeConsumer = Effect.fnUntraced(function* (
       )
     }))
   }
-})
+}
 
 const describeClassic = Effect.fnUntraced(function* (
   connection: Connection,

@@ -3,25 +3,77 @@
  */
 import * as Effect from "effect/Effect"
 import * as Admin from "./Admin.ts"
-import type { ClientError } from "./ClientError.ts"
+import { type ClientError, clientError } from "./ClientError.ts"
 import {
   type DescribedGroup,
   describeGroup,
   type GroupMember,
   groupOffsets,
+  lookUpGroup,
+  membersOf,
+  setGroupOffsets,
   type TopicPartition
 } from "./GroupAdmin.ts"
 import type { KafkaClient } from "./KafkaClient.ts"
+import { lookUpShareGroup, setShareOffsets, shareOffsets } from "./ShareGroupAdmin.ts"
 
 /** The number of partitions that are queried concurrently. */
 const CONCURRENCY = 16
 
 export interface Position extends TopicPartition {
+  /** For a share group, the start offset. */
   readonly committed: number | undefined
   /** Undefined while the partition has no leader. */
   readonly end: number | undefined
+  readonly lag: number | undefined
+  readonly members: ReadonlyArray<GroupMember>
+  /** One of `members`. Only a share group assigns a partition to several. */
   readonly member: GroupMember | undefined
 }
+
+/** A group, which need not exist yet. */
+export interface GroupRef {
+  readonly groupId: string
+  readonly isShare: boolean
+}
+
+interface StoredOffset extends TopicPartition {
+  readonly offset: number
+  readonly metadata?: string
+  readonly lag?: number | undefined
+}
+
+/** Returns a consumer group's committed offsets, or a share group's start offsets. */
+export const storedOffsets = (
+  client: KafkaClient,
+  { groupId, isShare }: GroupRef
+): Effect.Effect<ReadonlyArray<StoredOffset>, ClientError> => (isShare ? shareOffsets : groupOffsets)(client, groupId)
+
+export const storeOffsets = (
+  client: KafkaClient,
+  { groupId, isShare }: GroupRef,
+  offsets: ReadonlyArray<StoredOffset>
+): Effect.Effect<void, ClientError> => (isShare ? setShareOffsets : setGroupOffsets)(client, groupId, offsets)
+
+/** Finds out a group's type. With `wantsShare`, a new group is a share group, and any other type is an error. */
+export const resolveGroup = Effect.fnUntraced(function* (
+  client: KafkaClient,
+  groupId: string,
+  wantsShare: boolean
+): Effect.fn.Return<GroupRef, ClientError> {
+  const found = yield* client.atCoordinator(groupId, (connection) => lookUpShareGroup(connection, groupId))
+  if (typeof found !== "string" || !wantsShare) return { groupId, isShare: typeof found !== "string" }
+  if (found === "unsupported") {
+    const message = `Cannot use ${groupId} as a share group: the cluster does not support share groups, or has disabled them.`
+    return yield* clientError("unsupported", message)
+  }
+  const other = yield* lookUpGroup(client, groupId)
+  if (other === undefined || other.type === "share") return { groupId, isShare: true }
+  return yield* clientError(
+    "unsupported",
+    `Group ${groupId} is a ${other.type} group, not a share group. Delete it, or use another group ID.`
+  )
+})
 
 export interface GroupPositions {
   readonly group: DescribedGroup
@@ -32,17 +84,13 @@ export interface GroupPositions {
 export const groupPositions = (client: KafkaClient, groupId: string): Effect.Effect<GroupPositions, ClientError> =>
   Effect.gen(function* () {
     const group = yield* describeGroup(client, groupId)
-    const committed = yield* groupOffsets(client, groupId)
-    const known = new Map<string, Omit<Position, "end">>()
-    for (const { topic, partition, offset } of committed) {
-      known.set(`${topic} ${partition}`, { topic, partition, committed: offset, member: undefined })
+    const isShare = group.type === "share"
+    const known = new Map<string, TopicPartition & Partial<StoredOffset>>()
+    const assigned = group.members.flatMap(({ assignment }) => assignment)
+    for (const one of [...assigned, ...(yield* storedOffsets(client, { groupId, isShare }))]) {
+      known.set(`${one.topic} ${one.partition}`, one)
     }
-    for (const member of group.members) {
-      for (const { topic, partition } of member.assignment) {
-        const key = `${topic} ${partition}`
-        known.set(key, { topic, partition, committed: known.get(key)?.committed, member })
-      }
-    }
+    const membersAt = membersOf(group)
     const names = [...new Set([...known.values()].map(({ topic }) => topic))]
     const { topics } = yield* client.atAny(() => client.metadata(names))
     const leaderless = new Set(
@@ -56,7 +104,12 @@ export const groupPositions = (client: KafkaClient, groupId: string): Effect.Eff
         : Admin.listOffset(client, topic, partition, Admin.LATEST)
     const positions = yield* Effect.forEach(
       [...known.values()].sort(byTopicPartition),
-      (one) => Effect.map(endOf(one), (end) => ({ ...one, end })),
+      ({ offset: committed, lag, topic, partition }) =>
+        Effect.map(endOf({ topic, partition }), (end) => {
+          const distance = committed === undefined || end === undefined ? undefined : end - committed
+          const members = membersAt({ topic, partition })
+          return { topic, partition, committed, end, lag: isShare ? lag : distance, members, member: members.at(-1) }
+        }),
       { concurrency: CONCURRENCY }
     )
     return { group, positions }
@@ -64,9 +117,6 @@ export const groupPositions = (client: KafkaClient, groupId: string): Effect.Eff
 
 const byTopicPartition = (a: TopicPartition, b: TopicPartition): number =>
   a.topic === b.topic ? a.partition - b.partition : a.topic < b.topic ? -1 : 1
-
-export const lagOf = ({ committed, end }: Position): number | undefined =>
-  committed === undefined || end === undefined ? undefined : end - committed
 
 export type ResetTarget =
   | { readonly _tag: "Earliest" }
@@ -120,12 +170,12 @@ export interface ResetScope {
 /** Plans a reset without changing anything. Without topics, it covers all partitions with a committed offset. */
 export const planReset = (
   client: KafkaClient,
-  groupId: string,
+  group: GroupRef,
   topics: ReadonlyArray<ResetScope>,
   target: ResetTarget
 ): Effect.Effect<ReadonlyArray<Reset>, ClientError> =>
   Effect.gen(function* () {
-    const committed = yield* groupOffsets(client, groupId)
+    const committed = yield* storedOffsets(client, group)
     const places: Array<TopicPartition> = topics.length === 0 ? [...committed] : []
     for (const { name, partitions } of topics) {
       const wanted =

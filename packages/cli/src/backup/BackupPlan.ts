@@ -1,12 +1,14 @@
 /** Plans the contents of a new backup: topics, their configs and offset ranges, and group offsets. */
 import * as Admin from "@chronik-effect/client/Admin.ts"
 import type { ClientError } from "@chronik-effect/client/ClientError.ts"
-import { groupOffsets, listGroups } from "@chronik-effect/client/GroupAdmin.ts"
+import { listGroups } from "@chronik-effect/client/GroupAdmin.ts"
+import { storedOffsets } from "@chronik-effect/client/GroupPositions.ts"
 import type { KafkaClient, TopicMetadata } from "@chronik-effect/client/KafkaClient.ts"
 import * as Effect from "effect/Effect"
 import { CliFailure } from "../CliFailure.ts"
-import type { Manifest, SavedOffset, SavedPartition, SavedTopic } from "./Manifest.ts"
+import type { Manifest, SavedPartition, SavedTopic } from "./Manifest.ts"
 import type { Progress } from "./Progress.ts"
+import { saveShareGroup } from "./ShareGroupConfigs.ts"
 
 /** Kafka's `ConfigSource` of a config that is set on the topic. */
 const SET_ON_TOPIC = 1
@@ -38,22 +40,34 @@ export const planBackup = Effect.fnUntraced(function* (
   if (withGroups && all.some(({ name }) => name === OFFSETS_TOPIC))
     yield* client.atAny(() => client.topic(OFFSETS_TOPIC, true))
   // Group offsets are read first, so after a restore a consumer may repeat records but never skips one.
-  const offsets = withGroups ? yield* offsetsIn(client, names) : []
+  const groups = withGroups ? yield* planGroups(client, names, selection.length === 0, progress) : { offsets: [] }
   const topics = yield* Effect.forEach(chosen, (topic) => planTopic(client, topic, progress))
-  return { complete: false, startedAt, clusterId, selection, withGroups, topics, offsets }
+  return { complete: false, startedAt, clusterId, selection, withGroups, topics, ...groups }
 })
 
-const offsetsIn = Effect.fnUntraced(function* (
+const planGroups = Effect.fnUntraced(function* (
   client: KafkaClient,
-  topics: ReadonlySet<string>
-): Effect.fn.Return<ReadonlyArray<SavedOffset>, ClientError> {
-  const groups = (yield* listGroups(client)).filter(({ groupType }) => groupType !== "share")
-  const offsets = yield* Effect.forEach(
-    new Set(groups.map(({ groupId }) => groupId)),
-    (group) => Effect.map(groupOffsets(client, group), (all) => all.map((offset) => ({ group, ...offset }))),
+  topics: ReadonlySet<string>,
+  isFull: boolean,
+  progress: Progress
+): Effect.fn.Return<Pick<Manifest, "offsets" | "shareGroups">, ClientError> {
+  const groups = new Map((yield* listGroups(client)).map(({ groupId, groupType }) => [groupId, groupType === "share"]))
+  const byGroup = yield* Effect.forEach(
+    groups,
+    ([group, isShare]) =>
+      Effect.map(storedOffsets(client, { groupId: group, isShare }), (all) =>
+        all.map(({ topic, partition, offset, metadata = "" }) => ({ group, topic, partition, offset, metadata }))
+      ),
     { concurrency: REQUESTS_AT_A_TIME }
   )
-  return offsets.flat().filter(({ topic }) => topics.has(topic))
+  const offsets = byGroup.flat().filter(({ topic }) => topics.has(topic))
+  const withOffsets = new Set(offsets.map(({ group }) => group))
+  const shareGroups = yield* Effect.forEach(
+    [...groups].filter(([group, isShare]) => isShare && (isFull || withOffsets.has(group))),
+    ([group]) => saveShareGroup(client, group, progress),
+    { concurrency: REQUESTS_AT_A_TIME }
+  )
+  return shareGroups.length === 0 ? { offsets } : { offsets, shareGroups }
 })
 
 const planTopic = Effect.fnUntraced(function* (

@@ -14,7 +14,8 @@ import { CliFailure } from "../CliFailure.ts"
 import { orFileFailure } from "../FileAccess.ts"
 import { damaged, replaceFile } from "./Files.ts"
 
-export const FORMAT = 1
+/** Format 2 adds share groups. A backup without any has format 1, so that older releases can restore it. */
+export const FORMAT = 2
 export const MANIFEST = "manifest.json"
 
 const Configs = Schema.Record(Schema.String, Schema.String)
@@ -50,6 +51,10 @@ const SavedOffset = Schema.Struct({
 })
 export type SavedOffset = typeof SavedOffset.Type
 
+/** A share group and the configs that are set on it. Its entries in `offsets` are start offsets. */
+const SavedShareGroup = Schema.Struct({ group: Schema.String, configs: Configs })
+export type SavedShareGroup = typeof SavedShareGroup.Type
+
 const Manifest = Schema.Struct({
   complete: Schema.Boolean,
   startedAt: Schema.String,
@@ -58,7 +63,8 @@ const Manifest = Schema.Struct({
   selection: Schema.Array(Schema.String),
   withGroups: Schema.Boolean,
   topics: Schema.Array(SavedTopic),
-  offsets: Schema.Array(SavedOffset)
+  offsets: Schema.Array(SavedOffset),
+  shareGroups: Schema.optional(Schema.Array(SavedShareGroup))
 })
 export type Manifest = typeof Manifest.Type
 
@@ -74,10 +80,12 @@ export const fileOf = (directory: string, topicIndex: number, partition: number)
 export const hasPolicy = (configs: SavedTopic["configs"], policy: "compact" | "delete"): boolean =>
   configs["cleanup.policy"]?.includes(policy) === true
 
+const formatOf = ({ shareGroups }: Manifest): number => (shareGroups === undefined ? 1 : FORMAT)
+
 export const writeManifest = (directory: string, backup: Manifest): Effect.Effect<void, CliFailure, FileSystem> =>
   replaceFile(
     join(directory, MANIFEST),
-    `${JSON.stringify({ format: FORMAT, sha256: sha256Of(backup), backup }, null, 2)}\n`
+    `${JSON.stringify({ format: formatOf(backup), sha256: sha256Of(backup), backup }, null, 2)}\n`
   )
 
 /** Returns undefined if the directory has no manifest. */
@@ -99,7 +107,7 @@ export const readManifest = Effect.fnUntraced(function* (
       new CliFailure(`${path} has format ${format}, and this version reads format ${FORMAT}. Upgrade chronik-effect.`)
     )
   }
-  if (format !== FORMAT || !Schema.is(Manifest)(backup))
+  if (!Schema.is(Manifest)(backup) || format !== formatOf(backup))
     return yield* Effect.fail(damaged(path, "is not a valid manifest"))
   if (sha256 !== sha256Of(backup)) return yield* Effect.fail(damaged(path, "does not match its checksum"))
   return backup

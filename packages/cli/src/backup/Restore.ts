@@ -6,17 +6,19 @@
 
 import * as Admin from "@chronik-effect/client/Admin.ts"
 import type { ClientError } from "@chronik-effect/client/ClientError.ts"
-import { describeGroup, groupOffsets, setGroupOffsets } from "@chronik-effect/client/GroupAdmin.ts"
+import { describeGroup } from "@chronik-effect/client/GroupAdmin.ts"
+import { type GroupRef, resolveGroup, storedOffsets, storeOffsets } from "@chronik-effect/client/GroupPositions.ts"
 import type { KafkaClient } from "@chronik-effect/client/KafkaClient.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import * as Effect from "effect/Effect"
 import { CliFailure } from "../CliFailure.ts"
 import { CONCURRENCY } from "./FetchBatches.ts"
-import type { SavedOffset } from "./Manifest.ts"
+import type { SavedOffset, SavedShareGroup } from "./Manifest.ts"
 import type { Progress } from "./Progress.ts"
 import { beginRestore, duringRestore, finishRestore } from "./RestoreConfigs.ts"
 import { newTopic, planTopic, type RestoreOptions, type TopicPlan } from "./RestorePlan.ts"
 import { writePartition } from "./RestoreRecords.ts"
+import { restoreShareConfigs } from "./ShareGroupConfigs.ts"
 import type { VerifiedTopic } from "./Verify.ts"
 
 export interface Restored {
@@ -33,7 +35,8 @@ export const restoreTopics = Effect.fnUntraced(function* (
   client: KafkaClient,
   topics: ReadonlyArray<VerifiedTopic>,
   options: RestoreOptions,
-  progress: Progress
+  progress: Progress,
+  shareGroups: ReadonlyArray<SavedShareGroup> = []
 ): Effect.fn.Return<Restored, ClientError | CliFailure> {
   const cluster = yield* client.atAny(() => client.metadata(null))
   const existing = new Map(cluster.topics.map((topic) => [topic.name, topic]))
@@ -53,16 +56,22 @@ export const restoreTopics = Effect.fnUntraced(function* (
       )
     : []
   const finished = new Set(plans.filter(({ state }) => state === "restored").map(({ name }) => name))
-  const commits = yield* Effect.forEach(
-    Map.groupBy(offsets, ({ group }) => group),
-    ([group, saved]) => planGroup(client, group, saved, finished, progress)
+  const byGroup = Map.groupBy(offsets, ({ group }) => group)
+  const shareIds = new Set(shareGroups.map(({ group }) => group))
+  const refOf = (groupId: string): GroupRef => ({ groupId, isShare: shareIds.has(groupId) })
+  const commits = yield* Effect.forEach(byGroup, ([group, saved]) =>
+    planGroup(client, refOf(group), saved, finished, progress)
   )
   const unfinished = plans.filter(({ state }) => state !== "restored")
   progress.start("Restoring", countRecords(unfinished))
   progress.isResumable = true
   for (const plan of unfinished) yield* writeTopic(client, plan, progress)
   const groups = commits.filter((commit) => commit.length > 0)
-  for (const commit of groups) yield* setGroupOffsets(client, commit[0]!.group, commit)
+  for (const commit of groups) yield* storeOffsets(client, refOf(commit[0]!.group), commit)
+  const isFull = options.withGroups && options.topics.size === 0
+  for (const saved of shareGroups) {
+    if (isFull || byGroup.has(saved.group)) yield* restoreShareConfigs(client, saved, options.topics, progress)
+  }
   const alreadyRestored = plans.flatMap(({ restored }) => restored).reduce((sum, count) => sum + count, 0)
   return { alreadyRestored, groups: groups.length }
 })
@@ -99,14 +108,24 @@ const writeTopic = Effect.fnUntraced(function* (
  */
 const planGroup = Effect.fnUntraced(function* (
   client: KafkaClient,
-  group: string,
+  ref: GroupRef,
   saved: ReadonlyArray<SavedOffset>,
   finished: ReadonlySet<string>,
   progress: Progress
 ): Effect.fn.Return<ReadonlyArray<SavedOffset>, ClientError | CliFailure> {
+  const group = ref.groupId
+  const found = yield* Effect.mapError(resolveGroup(client, group, ref.isShare), (error) =>
+    error.kind === "unsupported"
+      ? new CliFailure(`${error.message} To restore only the topics, use --skip-groups.`)
+      : error
+  )
+  if (found.isShare !== ref.isShare) {
+    const message = `Group ${group} is a share group, but a consumer group in the backup. Delete it, or use --skip-groups.`
+    return yield* Effect.fail(new CliFailure(message))
+  }
   const ifUnknown = <A>(call: Effect.Effect<A, ClientError>, fallback: A) =>
     Effect.catch(call, (error) => (error.code === ErrorCode.GROUP_ID_NOT_FOUND ? Effect.succeed(fallback) : error))
-  const committed = yield* ifUnknown(groupOffsets(client, group), [])
+  const committed = yield* ifUnknown(storedOffsets(client, ref), [])
   const current = new Map(
     committed.filter(({ topic }) => finished.has(topic)).map((one) => [`${one.topic}/${one.partition}`, one.offset])
   )

@@ -82,7 +82,7 @@ export function restore(parsed: Parsed): Promise<number> {
       return { sentence: `The backup from ${manifest.startedAt} is intact: ${content}.`, fields: { topics, records } }
     }
     const { alreadyRestored, groups } = await withClient(parsed, (client) =>
-      restoreTopics(client, verified, options, progress)
+      restoreTopics(client, verified, options, progress, manifest.shareGroups)
     )
     const earlier = alreadyRestored === 0 ? "" : ` The cluster already had ${alreadyRestored} of these records.`
     return {

@@ -1,13 +1,19 @@
 /**
- * `group list | describe | reset | delete`, for classic and consumer protocol groups of any Kafka-compatible cluster.
+ * `group list | describe | reset | delete`, for consumer groups and share groups of any Kafka-compatible cluster.
  */
 
 import * as GroupAdmin from "@chronik-effect/client/GroupAdmin.ts"
-import { groupPositions, lagOf, planReset, type ResetScope } from "@chronik-effect/client/GroupPositions.ts"
+import {
+  groupPositions,
+  type Position,
+  planReset,
+  type ResetScope,
+  resolveGroup,
+  storeOffsets
+} from "@chronik-effect/client/GroupPositions.ts"
 import type { KafkaClient } from "@chronik-effect/client/KafkaClient.ts"
 import { printable } from "@chronik-effect/core/base/Printable.ts"
 import { didYouMean } from "@chronik-effect/core/base/Suggest.ts"
-import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import * as Effect from "effect/Effect"
 import type { Parsed } from "../args/Command.ts"
 import { CliFailure, usage } from "../CliFailure.ts"
@@ -46,8 +52,9 @@ export async function describe(parsed: Parsed): Promise<number> {
       partition: position.partition,
       committed: position.committed ?? null,
       end: position.end ?? null,
-      lag: lagOf(position) ?? null,
-      member: position.member?.memberId ?? null
+      lag: position.lag ?? null,
+      member: position.member?.memberId ?? null,
+      ...(group.type === "share" ? { members: position.members.map(({ memberId }) => memberId) } : {})
     }))
     const { subscribed: _, ...described } = group
     print(JSON.stringify({ ...described, positions: shown }))
@@ -57,34 +64,38 @@ export async function describe(parsed: Parsed): Promise<number> {
   const by = assignor === "" ? "" : `  assignor ${printable(assignor)}`
   print(`Group ${groupId}  ${type}  ${state}  ${plural(members.length, "member")}${by}`)
   if (positions.length === 0) {
-    print("The group has no committed offsets and no assigned partitions.")
-    return 0
-  }
-  const rows = positions.map((position) => [
-    position.topic,
-    String(position.partition),
-    String(position.committed ?? "-"),
-    String(position.end ?? "-"),
-    String(lagOf(position) ?? "-"),
-    position.member?.memberId ?? "-",
-    position.member === undefined ? "-" : `${position.member.clientId} ${position.member.clientHost}`
-  ])
-  const right = "right" as const
-  print(
-    renderTable(
-      [
-        { title: "TOPIC" },
-        { title: "PARTITION", align: right },
-        { title: "COMMITTED", align: right },
-        { title: "END", align: right },
-        { title: "LAG", align: right },
-        { title: "MEMBER" },
-        { title: "CLIENT" }
-      ],
-      rows
-    )
-  )
+    print(`The group has no ${type === "share" ? "start" : "committed"} offsets and no assigned partitions.`)
+  } else print(type === "share" ? shareTables(group, positions) : offsetsTable(positions))
   return 0
+}
+
+const numberColumns = (...titles: ReadonlyArray<string>) => titles.map((title) => ({ title, align: "right" as const }))
+
+const offsetCells = ({ topic, partition, committed, end, lag }: Position): ReadonlyArray<string> =>
+  [topic, partition, committed, end, lag].map((cell) => String(cell ?? "-"))
+
+const clientOf = ({ clientId, clientHost }: GroupAdmin.GroupMember): string => `${clientId} ${clientHost}`
+
+const offsetsTable = (positions: ReadonlyArray<Position>): string =>
+  renderTable(
+    [
+      { title: "TOPIC" },
+      ...numberColumns("PARTITION", "COMMITTED", "END", "LAG"),
+      { title: "MEMBER" },
+      { title: "CLIENT" }
+    ],
+    positions.map((one) => [...offsetCells(one), one.member?.memberId ?? "-", one.member ? clientOf(one.member) : "-"])
+  )
+
+/** Lists the members separately, because many can share a partition. */
+function shareTables({ members }: GroupAdmin.DescribedGroup, positions: ReadonlyArray<Position>): string {
+  const offsets = renderTable(
+    [{ title: "TOPIC" }, ...numberColumns("PARTITION", "START", "END", "LAG", "MEMBERS")],
+    positions.map((one) => [...offsetCells(one), String(one.members.length)])
+  )
+  if (members.length === 0) return offsets
+  const rows = members.map((member) => [member.memberId, clientOf(member), String(member.assignment.length)])
+  return `${offsets}\n\n${renderTable([{ title: "MEMBER" }, { title: "CLIENT" }, ...numberColumns("PARTITIONS")], rows)}`
 }
 
 /** Parses `orders` or `orders:0,2`. */
@@ -99,15 +110,9 @@ function topicsOf(parsed: Parsed): ReadonlyArray<ResetScope> {
   })
 }
 
-/** Returns undefined if the group does not exist. */
-const findGroup = (client: KafkaClient, groupId: string) =>
-  Effect.catch(GroupAdmin.describeGroup(client, groupId), (error) =>
-    error.code === ErrorCode.GROUP_ID_NOT_FOUND ? Effect.succeed(undefined) : Effect.fail(error)
-  )
-
 const requireGroup = (client: KafkaClient, groupId: string) =>
   Effect.gen(function* () {
-    if ((yield* findGroup(client, groupId)) !== undefined) return
+    if ((yield* GroupAdmin.lookUpGroup(client, groupId)) !== undefined) return
     const known = (yield* GroupAdmin.listGroups(client)).map((group) => group.groupId)
     return yield* Effect.fail(
       new CliFailure(
@@ -122,7 +127,7 @@ const requireGroup = (client: KafkaClient, groupId: string) =>
  */
 const rejectLiveGroup = (client: KafkaClient, groupId: string) =>
   Effect.gen(function* () {
-    const group = yield* findGroup(client, groupId)
+    const group = yield* GroupAdmin.lookUpGroup(client, groupId)
     const members = group?.members ?? []
     if (members.length === 0) return
     const who = [
@@ -145,11 +150,12 @@ export async function reset(parsed: Parsed): Promise<number> {
     parsed,
     (client) =>
       Effect.gen(function* () {
-        const planned = yield* planReset(client, groupId, topics, target)
+        const group = yield* resolveGroup(client, groupId, isSet(parsed, "share"))
+        const planned = yield* planReset(client, group, topics, target)
         if (planned.length === 0) yield* requireGroup(client, groupId)
         else if (execute) {
           yield* rejectLiveGroup(client, groupId)
-          yield* GroupAdmin.setGroupOffsets(client, groupId, planned)
+          yield* storeOffsets(client, group, planned)
         }
         return planned
       }),
@@ -159,15 +165,9 @@ export async function reset(parsed: Parsed): Promise<number> {
     print(`Group ${groupId} has no committed offsets. Specify the topics with --topic.`)
     return 0
   }
-  const right = "right" as const
   print(
     renderTable(
-      [
-        { title: "TOPIC" },
-        { title: "PARTITION", align: right },
-        { title: "FROM", align: right },
-        { title: "TO", align: right }
-      ],
+      [{ title: "TOPIC" }, ...numberColumns("PARTITION", "FROM", "TO")],
       moves.map(({ topic, partition, from, offset }) => [topic, String(partition), String(from ?? "-"), String(offset)])
     )
   )

@@ -35,6 +35,8 @@ export interface GroupPartition {
 
 export interface GroupDescription {
   readonly id: string
+  readonly type: "classic" | "consumer" | "share"
+  /** `"consumer"` if the broker assigns the partitions, as it also does in a share group. */
   readonly protocol: "classic" | "consumer"
   /** Kafka's name of the state, such as `"Stable"`, `"Empty"` or `"PreparingRebalance"`. */
   readonly state: string
@@ -93,7 +95,8 @@ export function groupOf(harness: Harness, id: string): Group {
     describe: kitCall(harness, async () => {
       const { group, positions } = await requireGroup(harness, id)
       const members = group.members.map(({ clientHost: _clientHost, ...member }) => member)
-      return { id, protocol: group.type, state: group.state, members, partitions: positions }
+      const protocol = group.type === "classic" ? "classic" : "consumer"
+      return { id, type: group.type, protocol, state: group.state, members, partitions: positions }
     })
   }
 }

@@ -288,7 +288,7 @@ describe("restore", () => {
       replaced('"startOffset": 0', '"startOffset": 1'),
       "does not match its checksum"
     ],
-    ["a newer format", "manifest.json", replaced('"format": 1', '"format": 2'), "Upgrade chronik-effect"]
+    ["a newer format", "manifest.json", replaced('"format": 1', '"format": 3'), "Upgrade chronik-effect"]
   ])("writes nothing from a backup with %s", async (name, file, change, message) => {
     cpSync(join(folder, "intact"), join(folder, name), { recursive: true })
     writeFileSync(join(folder, name, file), change(readFileSync(join(folder, name, file))))

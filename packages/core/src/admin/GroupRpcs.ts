@@ -1,4 +1,4 @@
-/** Admin calls for consumer groups: members, lag and offset resets. */
+/** Admin calls for consumer groups and share groups: members, lag and offset resets. */
 import { Rpc } from "effect/rpc"
 import * as Schema from "effect/Schema"
 import type { GroupState as ClassicGroupState } from "../group/classic/ClassicGroup.ts"
@@ -7,8 +7,8 @@ import { RequestError, ResourceError } from "./AdminErrors.ts"
 import { orRowOf } from "./Inputs.ts"
 import { keysOf, openLiterals } from "./Literals.ts"
 
-/** The group's protocol. `consumer` is the protocol of KIP-848. */
-export const GroupType = openLiterals(["classic", "consumer"])
+/** The group's protocol. `consumer` is the protocol of KIP-848, and `share` is a share group. */
+export const GroupType = openLiterals(["classic", "consumer", "share"])
 
 /** The table's type makes the compiler check it against the states of both protocols. */
 const STATES: Readonly<Record<ClassicGroupState | ConsumerGroupState, true>> = {
@@ -31,7 +31,7 @@ export const GroupSummary = Schema.Struct({
 })
 
 /**
- * Lists consumer groups, sorted by name. With `lag`, each group includes its total lag. With `topic`, only that topic's
+ * Lists groups of all types, sorted by name. With `lag`, each group includes its total lag. With `topic`, only that topic's
  * consumers are listed, and the lag covers only that topic.
  */
 export const Groups = Rpc.make("Groups", {
@@ -94,9 +94,9 @@ export const ResetTo = Schema.Union([
 ])
 
 /**
- * Resets the committed offsets of a consumer group, and returns the old and new offsets. The group must have no
- * members. `topics` defaults to all partitions with a committed offset. `dryRun` returns the result without changing
- * anything.
+ * Resets the committed offsets of a consumer group or the start offsets of a share group, and returns the old and new
+ * offsets. The group must have no members. `topics` defaults to all partitions with an offset. `dryRun` returns the
+ * result without changing anything.
  */
 export const ResetGroup = Rpc.make("ResetGroup", {
   payload: {
@@ -107,7 +107,9 @@ export const ResetGroup = Rpc.make("ResetGroup", {
       Schema.Array(Schema.Struct({ topic: Schema.String, partitions: Schema.optional(Schema.Array(Schema.Int)) }))
     ),
     /** Whether to return the result without changing anything. */
-    dryRun: Schema.optional(Schema.Boolean)
+    dryRun: Schema.optional(Schema.Boolean),
+    /** Whether a group that does not exist yet is created as a share group. */
+    share: Schema.optional(Schema.Boolean)
   },
   success: Schema.Array(
     Schema.Struct({
@@ -120,13 +122,16 @@ export const ResetGroup = Rpc.make("ResetGroup", {
   error: ResourceError
 })
 
-/** Deletes a consumer group and its committed offsets. */
+/** Deletes a group and its offsets. */
 export const DeleteGroup = Rpc.make("DeleteGroup", {
   payload: GroupName,
   error: ResourceError
 })
 
-/** Deletes a group's committed offsets for a topic. Fails if a member of the group subscribes to the topic. */
+/**
+ * Deletes a group's offsets for a topic. Fails if a member of the group subscribes to the topic. A share group must have
+ * no members, and takes no `partitions`.
+ */
 export const DeleteOffsets = Rpc.make("DeleteOffsets", {
   payload: {
     group: Schema.String,

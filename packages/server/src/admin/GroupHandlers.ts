@@ -1,7 +1,14 @@
-/** Admin handlers for consumer groups. */
+/** Admin handlers for consumer groups and share groups. */
 
 import * as GroupAdmin from "@chronik-effect/client/GroupAdmin.ts"
-import { groupPositions, lagOf, planReset, type ResetTarget } from "@chronik-effect/client/GroupPositions.ts"
+import {
+  groupPositions,
+  planReset,
+  type ResetTarget,
+  resolveGroup,
+  storeOffsets
+} from "@chronik-effect/client/GroupPositions.ts"
+import { deleteShareOffsets } from "@chronik-effect/client/ShareGroupAdmin.ts"
 import { InvalidInput } from "@chronik-effect/core/admin/AdminErrors.ts"
 import type { Input } from "@chronik-effect/core/admin/AdminRpcs.ts"
 import type { ResetTo } from "@chronik-effect/core/admin/GroupRpcs.ts"
@@ -28,8 +35,21 @@ const lagOfGroup = (kafka: InternalClient, group: string, topic: string | undefi
     ({ positions }) =>
       positions
         .filter((position) => topic === undefined || position.topic === topic)
-        .reduce((sum, position) => sum + (lagOf(position) ?? 0), 0)
+        .reduce((sum, position) => sum + (position.lag ?? 0), 0)
   )
+
+const deleteOffsets = Effect.fnUntraced(function* (
+  kafka: InternalClient,
+  { group, topic, partitions }: Input<"DeleteOffsets">
+) {
+  const chosen = yield* partitionsOf(kafka, topic, partitions)
+  const { isShare } = yield* kafka((client) => resolveGroup(client, group, false))
+  if (!isShare) return yield* kafka((client) => GroupAdmin.deleteOffsets(client, group, topic, chosen))
+  if (partitions === undefined) return yield* kafka((client) => deleteShareOffsets(client, group, topic))
+  return yield* new InvalidInput({
+    message: `The offsets of share group "${group}" can be deleted only for a whole topic. Leave out "partitions".`
+  })
+})
 
 export const groupHandlers = (kafka: InternalClient) => {
   return {
@@ -71,25 +91,23 @@ export const groupHandlers = (kafka: InternalClient) => {
             partition: position.partition,
             committed: position.committed ?? null,
             end: position.end ?? UNKNOWN_OFFSET,
-            lag: lagOf(position) ?? null,
+            lag: position.lag ?? null,
             member: position.member?.memberId ?? null
           }))
         })
       ),
-    ResetGroup: ({ group, to, topics = [], dryRun = false }: Input<"ResetGroup">) =>
+    ResetGroup: ({ group, to, topics = [], dryRun = false, share = false }: Input<"ResetGroup">) =>
       Effect.gen(function* () {
         const scopes = topics.map(({ topic: name, partitions = [] }) => ({ name, partitions }))
-        const plan = yield* kafka((client) => planReset(client, group, scopes, targetOf(to)))
+        const ref = yield* kafka((client) => resolveGroup(client, group, share))
+        const plan = yield* kafka((client) => planReset(client, ref, scopes, targetOf(to)))
         if (!dryRun && plan.length > 0) {
           yield* rejectWithMembers(kafka, group)
-          yield* kafka((client) => GroupAdmin.setGroupOffsets(client, group, plan))
+          yield* kafka((client) => storeOffsets(client, ref, plan))
         }
         return plan.map(({ topic, partition, from, offset }) => ({ topic, partition, from: from ?? null, to: offset }))
       }),
-    DeleteOffsets: ({ group, topic, partitions }: Input<"DeleteOffsets">) =>
-      Effect.flatMap(partitionsOf(kafka, topic, partitions), (all) =>
-        kafka((client) => GroupAdmin.deleteOffsets(client, group, topic, all))
-      ),
+    DeleteOffsets: (request: Input<"DeleteOffsets">) => deleteOffsets(kafka, request),
     DeleteGroup: ({ group }: Input<"DeleteGroup">) => kafka((client) => GroupAdmin.deleteGroup(client, group))
   }
 }

@@ -15,6 +15,7 @@ import { OffsetFetchApi } from "@chronik-effect/core/protocol/messages/09_Offset
 import { DescribeGroupsApi } from "@chronik-effect/core/protocol/messages/15_DescribeGroups.ts"
 import { ListGroupsApi } from "@chronik-effect/core/protocol/messages/16_ListGroups.ts"
 import { ConsumerGroupDescribeApi } from "@chronik-effect/core/protocol/messages/69_ConsumerGroupDescribe.ts"
+import { DescribeShareGroupOffsetsApi } from "@chronik-effect/core/protocol/messages/90_DescribeShareGroupOffsets.ts"
 import { Array as Arrays, Effect } from "effect"
 import type { InternalClient } from "./InternalClient.ts"
 
@@ -24,6 +25,12 @@ const BATCH_SIZE = 500
 const COUNT_TIMEOUT_MS = 5_000
 /** The last version of OffsetFetch that identifies topics by name. */
 const OFFSETS_BY_NAME = 9
+/** A listed share group may have been deleted since, or share groups may be disabled. */
+const HARMLESS: ReadonlySet<number> = new Set([
+  ErrorCode.NONE,
+  ErrorCode.GROUP_ID_NOT_FOUND,
+  ErrorCode.UNSUPPORTED_VERSION
+])
 
 const keyOf = (topic: string, partition: number): string => `${topic} ${partition}`
 
@@ -95,6 +102,21 @@ const committedIn = Effect.fnUntraced(function* (
   return response.groups.filter(({ topics }) => topics.some(({ name }) => name === topic)).map(({ groupId }) => groupId)
 })
 
+/** Returns the ids of the share groups that have state for the topic, which precedes any assignment. */
+const sharing = Effect.fnUntraced(function* (
+  connection: Connection,
+  groups: ReadonlyArray<GroupListing>,
+  topic: string
+) {
+  const request = { groups: groups.map(({ groupId }) => ({ groupId, topics: null })) }
+  const response = yield* connection.request(DescribeShareGroupOffsetsApi, request)
+  const failed = response.groups.find(({ errorCode }) => !HARMLESS.has(errorCode))
+  if (failed !== undefined) return yield* brokerError(failed.errorCode, `Group ${failed.groupId}`)
+  return response.groups
+    .filter(({ topics }) => topics.some(({ topicName }) => topicName === topic))
+    .map(({ groupId }) => groupId)
+})
+
 /** Returns the ids of the groups with a member that is assigned a partition of the topic. */
 const assignedIn = Effect.fnUntraced(function* (
   connection: Connection,
@@ -130,7 +152,13 @@ export const consumersOf = (
         const { errorCode, groups } = yield* connection.request(ListGroupsApi, {})
         if (errorCode !== ErrorCode.NONE) return yield* brokerError(errorCode, "Listing groups")
         const found = new Set<string>()
-        for (const batch of Arrays.chunksOf(groups, BATCH_SIZE)) {
+        const { share = [], other = [] } = Object.groupBy(groups, (one) =>
+          one.groupType === "share" ? "share" : "other"
+        )
+        for (const batch of Arrays.chunksOf(share, BATCH_SIZE)) {
+          for (const groupId of yield* sharing(connection, batch, topic)) found.add(groupId)
+        }
+        for (const batch of Arrays.chunksOf(other, BATCH_SIZE)) {
           for (const groupId of yield* committedIn(connection, batch, topic)) found.add(groupId)
           for (const groupId of yield* assignedIn(connection, batch, topic)) found.add(groupId)
         }

@@ -1,11 +1,11 @@
 /** Waits until a consumer group is ready for records, or has processed them. */
 
 import type { ClientError } from "@chronik-effect/client/ClientError.ts"
-import type { DescribedGroup } from "@chronik-effect/client/GroupAdmin.ts"
+import { type DescribedGroup, lookUpGroup } from "@chronik-effect/client/GroupAdmin.ts"
 import type { KafkaClient } from "@chronik-effect/client/KafkaClient.ts"
 import type { Claims } from "@chronik-effect/core/testing/Claims.ts"
 import { Effect } from "effect"
-import { lookUpGroup, noSuchGroup, totalLag, viewGroup } from "./Groups.ts"
+import { noSuchGroup, totalLag, viewGroup } from "./Groups.ts"
 import type { Harness } from "./Harness.ts"
 import { withClient } from "./KitClient.ts"
 import { atMost, counted } from "./Text.ts"

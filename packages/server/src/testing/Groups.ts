@@ -3,10 +3,9 @@
 import { LATEST, listOffset } from "@chronik-effect/client/Admin.ts"
 import type { ClientError } from "@chronik-effect/client/ClientError.ts"
 import { recordsOf } from "@chronik-effect/client/Fetch.ts"
-import { type DescribedGroup, describeGroup, groupOffsets, listGroups } from "@chronik-effect/client/GroupAdmin.ts"
+import { type DescribedGroup, groupOffsets, listGroups, lookUpGroup } from "@chronik-effect/client/GroupAdmin.ts"
 import type { KafkaClient } from "@chronik-effect/client/KafkaClient.ts"
 import { didYouMean } from "@chronik-effect/core/base/Suggest.ts"
-import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import * as RecordBatch from "@chronik-effect/core/record/RecordBatch.ts"
 import type { Claims, TopicPartition } from "@chronik-effect/core/testing/Claims.ts"
 import { Effect } from "effect"
@@ -26,13 +25,6 @@ export interface GroupView {
   readonly group: DescribedGroup
   readonly positions: ReadonlyArray<Position>
 }
-
-export const lookUpGroup = (client: KafkaClient, id: string): Effect.Effect<DescribedGroup | undefined, ClientError> =>
-  Effect.catchIf(
-    describeGroup(client, id),
-    ({ code }) => code === ErrorCode.GROUP_ID_NOT_FOUND,
-    () => Effect.undefined
-  )
 
 /** Says that a group does not exist, and suggests a similar id. */
 export const noSuchGroup = (client: KafkaClient, id: string): Effect.Effect<string, ClientError> =>
