@@ -233,6 +233,11 @@ export const SAMPLES: ReadonlyMap<number, Sample> = new Map<number, Sample>([
     }
   ],
   [69, { request: (name) => ({ groupIds: [name] }) }],
+  [76, { request: (name) => ({ groupId: name, memberId: "m", memberEpoch: -1, subscribedTopicNames: [name] }) }],
+  [77, { request: (name) => ({ groupIds: [name] }) }],
+  [90, { request: (name) => ({ groups: [{ groupId: name, topics: [{ topicName: name, partitions: [0] }] }] }) }],
+  [91, { request: (name) => ({ groupId: name, topics: [{ topicName: name, partitions }] }) }],
+  [92, { request: (name) => ({ groupId: name, topics: [{ topicName: name }] }) }],
   [74, { request: () => ({}), cluster: true }],
   [75, { request: (name) => ({ topics: [{ name }] }) }],
   [80, { request: () => ({ clusterId: null, voterId: 99, listeners: [] }), cluster: true }],

@@ -5,10 +5,12 @@
  * Randomness (the unique part of a new member id) is passed in. Byte fields may be views of a network buffer, so the
  * state machine copies any that it keeps.
  */
+
 import type { ErrorCode } from "../model/ErrorCode.ts"
 import type { Requester } from "../security/Authorizer.ts"
 import type { TopicPartitions } from "./consumer/PartitionSets.ts"
 import type { ProducerIdentity } from "./GroupRecord.ts"
+import { type ShareCommand, type ShareResult, shareRejection } from "./share/ShareCommands.ts"
 
 export interface JoinProtocol {
   readonly name: string
@@ -192,6 +194,7 @@ export type GroupCommand =
   | ExpireCommand
   | TopicsChangedCommand
   | TopicsDeletedCommand
+  | ShareCommand
 
 export interface JoinedMember {
   readonly memberId: string
@@ -285,6 +288,7 @@ export type GroupResult =
   | DeleteOffsetsResult
   | ConsumerHeartbeatResult
   | DoneResult
+  | ShareResult
 
 export const NO_BYTES = new Uint8Array(0)
 
@@ -343,5 +347,7 @@ export const rejection = (command: GroupCommand, errorCode: ErrorCode): GroupRes
     case "TopicsChanged":
     case "TopicsDeleted":
       return { _tag: "Done" }
+    default:
+      return shareRejection(command, [errorCode, null])
   }
 }

@@ -45,3 +45,9 @@ export const PROTOCOLS_MAX = 128
 
 /** The maximum number of groups per coordinator partition. By default, a broker leads up to 50 of these partitions. */
 export const GROUPS_MAX = 100_000
+
+/** The maximum number of partitions with delivery state, over all share groups of one coordinator partition. */
+export const SHARE_PARTITIONS_MAX = 100_000
+
+/** The maximum number of subscribed topic names, summed over a share group's members. It bounds the assignor's work. */
+export const SHARE_SUBSCRIPTIONS_MAX = 100_000

@@ -1,9 +1,9 @@
 /**
  * The group state machine. It holds all groups of one `__consumer_offsets` partition: their membership, under either
- * protocol, and their committed offsets.
+ * protocol, and their committed offsets. Share groups and their delivery state are in `share/`.
  *
  * Durable state (offsets, and a generation with its assignment) changes only in `replay`, after its records are
- * committed. Consumer groups (KIP-848) are the exception: their records take effect before the commit and are rolled
+ * committed. Consumer and share groups are the exception: their records take effect before the commit and are rolled
  * back if the write fails (`consumer/Journal.ts`). No response exposes that uncommitted state.
  *
  * The log does not record which members are joining, waiting or alive. After a restart, the members of the last
@@ -12,6 +12,7 @@
  *
  * Read operations (describe, list, fetch offsets) are in `GroupViews.ts`.
  */
+
 import { assert } from "../base/Assert.ts"
 import { DeadlineHeap } from "../base/DeadlineHeap.ts"
 import { type CoordinatorMachine, type Decision, DecisionBuilder, type Ticket } from "../coordinator/Decision.ts"
@@ -54,6 +55,12 @@ import { planCommit, validateCommit } from "./offsets/CommitOffsets.ts"
 import { planGroupDeletion, planOffsetDeletion } from "./offsets/Deletion.ts"
 import { planExpiry } from "./offsets/Expiry.ts"
 import { OffsetTransactions } from "./offsets/OffsetTransactions.ts"
+import { deleteShareGroup } from "./share/Administration.ts"
+import { decideShare, rejectOtherProtocol } from "./share/ShareDispatch.ts"
+import { expireSessions } from "./share/ShareMembership.ts"
+import { isShareRecord } from "./share/ShareRecord.ts"
+import { ShareTable } from "./share/ShareTable.ts"
+import { removeDeletedTopics } from "./share/StoredState.ts"
 
 type MemberCommand = JoinCommand | SyncCommand | HeartbeatCommand | LeaveCommand
 type GroupDecision = Decision<GroupRecord, GroupResult>
@@ -65,6 +72,9 @@ export class GroupMachine implements CoordinatorMachine<GroupCommand, GroupRecor
   readonly #consumers: ConsumerGroups
   readonly #groups: Map<string, GroupEntry>
   readonly #transactions = new OffsetTransactions()
+  /** The ids of the groups that an offset commit in flight will create. A share group must not take them meanwhile. */
+  readonly #creating = new Set<string>()
+  readonly shares: ShareTable
   /** The environment, exposed for the read operations in `GroupViews.ts`. */
   readonly environment: ConsumerEnvironment
 
@@ -74,9 +84,11 @@ export class GroupMachine implements CoordinatorMachine<GroupCommand, GroupRecor
     this.#consumers = new ConsumerGroups(environment, this.#context)
     this.#groups = this.#consumers.table.entries
     this.environment = environment
+    const isOtherGroup = (groupId: string): boolean => this.#groups.has(groupId) || this.#creating.has(groupId)
+    this.shares = new ShareTable(environment, this.#consumers.context.journal, isOtherGroup)
   }
 
-  /** All groups, in creation order. */
+  /** All classic and consumer groups, in creation order. */
   get groups(): ReadonlyMap<string, GroupEntry> {
     return this.#groups
   }
@@ -96,6 +108,7 @@ export class GroupMachine implements CoordinatorMachine<GroupCommand, GroupRecor
   load(record: GroupRecord): void {
     if (record._tag === "Offset") this.#applyOffset(record)
     else if (record._tag === "TransactionEnd") this.#endTransaction(record)
+    else if (isShareRecord(record)) this.shares.apply(record)
     else this.#consumers.table.apply(record)
   }
 
@@ -103,6 +116,9 @@ export class GroupMachine implements CoordinatorMachine<GroupCommand, GroupRecor
     const builder: GroupDecisionBuilder = new DecisionBuilder(now)
     for (const groupId of [...this.#groups.keys()]) this.#dropIfUnused(groupId)
     this.#consumers.loaded(builder)
+    builder.divisible = true
+    for (const groupId of this.shares.groups.keys()) this.shares.restore(groupId, now)
+    removeDeletedTopics(this.shares, builder)
     for (const { group } of this.#groups.values()) {
       if (group.type !== "classic") continue
       for (const member of group.members.values()) {
@@ -115,6 +131,11 @@ export class GroupMachine implements CoordinatorMachine<GroupCommand, GroupRecor
 
   decide(ticket: Ticket, command: GroupCommand, now: number): GroupDecision {
     const builder: GroupDecisionBuilder = new DecisionBuilder(now)
+    const conflict = "groupId" in command && this.#isShareId(command.groupId) ? rejectOtherProtocol(command) : undefined
+    if (conflict !== undefined) {
+      builder.respond(ticket, conflict)
+      return builder
+    }
     switch (command._tag) {
       case "ExpireOffsets":
         this.#expireOffsets(builder)
@@ -151,10 +172,17 @@ export class GroupMachine implements CoordinatorMachine<GroupCommand, GroupRecor
       case "DeleteOffsets":
         this.#deleteOffsets(builder, ticket, command)
         return builder
-      default:
+      case "Join":
+      case "Sync":
+      case "Heartbeat":
+      case "Leave":
         this.#member(builder, ticket, command)
         this.#consumers.dependOnInFlight(builder.records, command.groupId)
         this.#dropIfUnused(command.groupId)
+        return builder
+      default:
+        builder.respond(ticket, decideShare(this.shares, builder, command))
+        this.#consumers.dependOnInFlight(builder.records, command.groupId)
         return builder
     }
   }
@@ -215,6 +243,10 @@ export class GroupMachine implements CoordinatorMachine<GroupCommand, GroupRecor
     const responded = decision.responses.some((response) => response.ticket === ticket)
     if (responded && command !== undefined) builder.respond(ticket, rejection(command, errorCode))
     this.#consumers.rollBack(builder, decision.records, errorCode)
+    for (const groupId of new Set(decision.records.map((record) => record.groupId))) {
+      this.#creating.delete(groupId)
+      this.shares.restore(groupId, now)
+    }
     for (const record of decision.records) {
       this.#dropIfUnused(record.groupId)
       if (record._tag !== "GroupMetadata" || record.value === null) continue
@@ -225,7 +257,11 @@ export class GroupMachine implements CoordinatorMachine<GroupCommand, GroupRecor
   }
 
   nextDeadline(): number | undefined {
-    const next = Math.min(this.#timers.nextDeadline(), this.#consumers.nextDeadline())
+    const next = Math.min(
+      this.#timers.nextDeadline(),
+      this.#consumers.nextDeadline(),
+      this.shares.deadlines.nextDeadline()
+    )
     return next === Number.POSITIVE_INFINITY ? undefined : next
   }
 
@@ -243,7 +279,13 @@ export class GroupMachine implements CoordinatorMachine<GroupCommand, GroupRecor
     for (let groupId = this.#consumers.tick(builder); groupId !== undefined; groupId = this.#consumers.tick(builder)) {
       this.#dropIfUnused(groupId)
     }
+    expireSessions(this.shares, builder)
     return builder
+  }
+
+  /** Whether a share group has the id, or would have it again if its deletion failed. */
+  #isShareId(groupId: string): boolean {
+    return !this.#groups.has(groupId) && (this.shares.groups.has(groupId) || this.#consumers.isInFlight(groupId))
   }
 
   #member(builder: GroupDecisionBuilder, ticket: Ticket, command: MemberCommand): void {
@@ -302,6 +344,7 @@ export class GroupMachine implements CoordinatorMachine<GroupCommand, GroupRecor
     const check = typeof allowed === "number" ? undefined : allowed
     const { records, errorCodes } = planCommit(this.#config, command, builder.now, check)
     for (const record of records) builder.append(record)
+    if (entry === undefined && records.length > 0) this.#creating.add(command.groupId)
     builder.respond(ticket, { _tag: "Commit", errorCodes })
   }
 
@@ -309,6 +352,11 @@ export class GroupMachine implements CoordinatorMachine<GroupCommand, GroupRecor
     const entry = this.#groups.get(groupId)
     const group = entry?.group
     builder.divisible = true
+    const share = this.shares.groups.get(groupId)
+    if (share !== undefined) {
+      builder.respond(ticket, { _tag: "DeleteGroup", errorCode: deleteShareGroup(this.shares, builder, share) })
+      return
+    }
     const { records, errorCode } = planGroupDeletion(groupId, group, entry?.offsets)
     for (const record of records) builder.append(record)
     if (group !== undefined && errorCode === ErrorCode.NONE) {
@@ -329,6 +377,8 @@ export class GroupMachine implements CoordinatorMachine<GroupCommand, GroupRecor
   #expireOffsets(builder: GroupDecisionBuilder): void {
     const { offsetsRetentionMs, skippedSinceMs } = this.#config
     builder.divisible = true
+    // Retry in case the tombstones of a deleted topic could not be written.
+    removeDeletedTopics(this.shares, builder)
     for (const { group, offsets } of [...this.#groups.values()]) {
       if (group.type === "consumer") {
         this.#consumers.expire(builder, group, offsets, this.#config)
@@ -341,6 +391,7 @@ export class GroupMachine implements CoordinatorMachine<GroupCommand, GroupRecor
 
   #topicsDeleted(builder: GroupDecisionBuilder, topics: ReadonlyArray<string>): void {
     builder.divisible = true
+    removeDeletedTopics(this.shares, builder)
     for (const [groupId, { offsets }] of this.#groups) {
       for (const topic of topics) {
         for (const partition of offsets.partitionsWithOffsetsOf(topic)) {
@@ -356,6 +407,7 @@ export class GroupMachine implements CoordinatorMachine<GroupCommand, GroupRecor
   }
 
   #applyOffset({ groupId, topic, partition, value, producer }: GroupRecord & { _tag: "Offset" }): void {
+    this.#creating.delete(groupId)
     const entry = this.#groups.get(groupId)
     if (producer !== undefined && value !== null) {
       const { offsets } = entry ?? this.#addEntry(groupId)

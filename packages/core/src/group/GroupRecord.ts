@@ -1,10 +1,12 @@
 /**
  * The `__consumer_offsets` records that this coordinator reads and writes, as plain data.
  *
- * A `null` value is a tombstone. Consumer group records are in `consumer/ConsumerRecord.ts`. The topic may also contain
- * records for share and streams groups, written by another broker; the codec skips them.
+ * A `null` value is a tombstone. Consumer group records are in `consumer/ConsumerRecord.ts`, and share group records in
+ * `share/ShareRecord.ts`. The codec skips all other types.
  */
+
 import type { ConsumerRecord } from "./consumer/ConsumerRecord.ts"
+import type { ShareRecord } from "./share/ShareRecord.ts"
 
 export interface GroupMemberRecord {
   readonly memberId: string
@@ -68,4 +70,4 @@ export interface TransactionEndRecord {
   readonly value: { readonly committed: boolean; readonly coordinatorEpoch: number }
 }
 
-export type GroupRecord = GroupMetadataRecord | OffsetRecord | TransactionEndRecord | ConsumerRecord
+export type GroupRecord = GroupMetadataRecord | OffsetRecord | TransactionEndRecord | ConsumerRecord | ShareRecord

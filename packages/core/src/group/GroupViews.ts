@@ -4,7 +4,6 @@
 import { ZERO_UUID } from "../base/Uuid.ts"
 import { ErrorCode } from "../model/ErrorCode.ts"
 import { NO_BYTES } from "./Commands.ts"
-import { CONSUMER_PROTOCOL_TYPE } from "./ConsumerSubscription.ts"
 import { metadataFor } from "./classic/Member.ts"
 import { validateConsumerFetch } from "./consumer/ConsumerOffsets.ts"
 import { type ConsumerGroupDescription, describeConsumer, noConsumerGroup } from "./consumer/ConsumerViews.ts"
@@ -54,14 +53,17 @@ export const describeGroup = (machine: GroupMachine, groupId: string): GroupDesc
   }
 }
 
+const exists = (machine: GroupMachine, groupId: string): boolean =>
+  machine.groups.has(groupId) || machine.shares.groups.has(groupId)
+
 /** Returns the error message, in Kafka's wording, for a group that `describeGroup` did not find. */
 export const notClassicGroupMessage = (machine: GroupMachine, groupId: string): string =>
-  machine.groups.has(groupId) ? `Group ${groupId} is not a classic group.` : `Group ${groupId} not found.`
+  exists(machine, groupId) ? `Group ${groupId} is not a classic group.` : `Group ${groupId} not found.`
 
 export const describeConsumerGroup = (machine: GroupMachine, groupId: string): ConsumerGroupDescription => {
   const group = machine.groups.get(groupId)?.group
-  if (group === undefined) return noConsumerGroup(groupId, `Group ${groupId} not found.`)
-  if (group.type !== "consumer") return noConsumerGroup(groupId, `Group ${groupId} is not a consumer group.`)
+  if (!exists(machine, groupId)) return noConsumerGroup(groupId, `Group ${groupId} not found.`)
+  if (group?.type !== "consumer") return noConsumerGroup(groupId, `Group ${groupId} is not a consumer group.`)
   const { environment } = machine
   return describeConsumer(group, environment.topics(), preferredAssignor(environment, group))
 }
@@ -82,12 +84,15 @@ export const listGroups = (
   const wantedStates = new Set(states.map((state) => state.toLowerCase()))
   const wantedTypes = new Set(types.map((type) => type.toLowerCase()))
   const listed: Array<GroupListing> = []
-  for (const { group } of machine.groups.values()) {
+  for (const group of [
+    ...Array.from(machine.groups.values(), (entry) => entry.group),
+    ...machine.shares.groups.values()
+  ]) {
     if (wantedTypes.size > 0 && !wantedTypes.has(group.type)) continue
     // Read the state only once: for a consumer group, the getter scans all members.
     const groupState = group.state
     if (wantedStates.size > 0 && !wantedStates.has(groupState.toLowerCase())) continue
-    const protocolType = group.type === "consumer" ? CONSUMER_PROTOCOL_TYPE : (group.protocolType ?? "")
+    const protocolType = group.type === "classic" ? (group.protocolType ?? "") : group.type
     listed.push({ groupId: group.groupId, protocolType, groupState, groupType: group.type })
   }
   return listed
@@ -116,6 +121,9 @@ export const summarizeGroups = (
   endOf: (topic: string, partition: number) => number | undefined
 ): ReadonlyArray<GroupSummary> =>
   listGroups(machine, [], []).map((listing) => {
+    if (listing.groupType === "share") {
+      return { ...listing, members: machine.shares.groups.get(listing.groupId)!.members.size, topics: [] }
+    }
     const { group, offsets } = machine.groups.get(listing.groupId)!
     const topics = new Map<string, number>()
     for (const [topic, partition, { offset }] of offsets.entries()) {

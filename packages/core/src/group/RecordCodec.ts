@@ -6,11 +6,12 @@
  * offset  key int16 type 1 (0 in very old logs), group, topic, partition     value int16 version 4: offset, epoch, …
  * group   key int16 type 2, group                                           value int16 version 3: generation, members
  * …
- * others  key int16 type 3-16: `consumer/ConsumerRecordCodec.ts`
+ * others  `consumer/ConsumerRecordCodec.ts` and `share/ShareRecord.ts`
  * ```
  * Values are written in the same versions as in Kafka 4.3. An offset uses version 1 if it has its own expiration time
  * (later versions lack the field), and version 3 if its topic id is unknown. All older versions can be read.
  */
+
 import { ZERO_UUID } from "../base/Uuid.ts"
 import type { BatchOrigin } from "../coordinator/Decision.ts"
 import {
@@ -25,6 +26,7 @@ import { OffsetCommitKey, OffsetCommitValue } from "../protocol/records/OffsetCo
 import { decodeMarker, markerRecord } from "../record/ControlRecord.ts"
 import { decodeConsumerRecord, encodeConsumerRecord } from "./consumer/ConsumerRecordCodec.ts"
 import type { CommittedOffset, GroupMetadata, GroupRecord, ProducerIdentity } from "./GroupRecord.ts"
+import { decodeShareRecord, encodeShareRecord, isShareRecord } from "./share/ShareRecord.ts"
 
 const LEGACY_OFFSET_KEY = 0
 const OFFSET_KEY = 1
@@ -48,6 +50,7 @@ export const encodeGroupRecord = (record: GroupRecord): EncodedRecord => {
     return { key, value: value === null ? null : encodeOffset(value) }
   }
   if (record._tag === "TransactionEnd") return markerRecord(record.value.committed, record.value.coordinatorEpoch)
+  if (isShareRecord(record)) return encodeShareRecord(record)
   if (record._tag !== "GroupMetadata") return encodeConsumerRecord(record)
   const key = encodeKey(GROUP_KEY, GroupMetadataKey, { group: record.groupId })
   return { key, value: record.value === null ? null : encodeGroup(record.value) }
@@ -97,8 +100,8 @@ const decodeInTransaction = (
 }
 
 /**
- * Decodes a record, copying its byte fields. Returns undefined for record types that this coordinator ignores (share
- * and streams groups). Throws `ProtocolError` if the bytes do not match their type.
+ * Decodes a record, copying its byte fields. Returns undefined for record types that this coordinator ignores (such as
+ * those of streams groups). Throws `ProtocolError` if the bytes do not match their type.
  */
 export const decodeGroupRecord = (
   key: Uint8Array,
@@ -119,7 +122,7 @@ export const decodeGroupRecord = (
       return { _tag: "GroupMetadata", groupId: group, value: value === null ? null : decodeGroup(value) }
     }
     default:
-      return decodeConsumerRecord(type, key, value)
+      return decodeShareRecord(type, key, value) ?? decodeConsumerRecord(type, key, value)
   }
 }
 

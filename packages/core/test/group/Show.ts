@@ -1,4 +1,5 @@
 /** Formats the group state machine's records and responses as lines of a scenario's trace. */
+
 import type { GroupResult } from "../../src/group/Commands.ts"
 import {
   type ConsumerRecord,
@@ -9,6 +10,7 @@ import {
 } from "../../src/group/consumer/ConsumerRecord.ts"
 import type { TopicPartitions } from "../../src/group/consumer/PartitionSets.ts"
 import type { GroupRecord } from "../../src/group/GroupRecord.ts"
+import { isShareRecord } from "../../src/group/share/ShareRecord.ts"
 import { errorName } from "../../src/model/ErrorCode.ts"
 import { ConsumerProtocolAssignment } from "../../src/protocol/records/ConsumerProtocol.ts"
 import { decodeVersionedLenient } from "../../src/protocol/records/CoordinatorRecord.ts"
@@ -56,10 +58,13 @@ export const showResult = (response: Exclude<GroupResult, { _tag: "Done" }>): st
       )
       return errorName(response.errorCode) + partitions.join("")
     }
+    default:
+      return JSON.stringify(response)
   }
 }
 
 export const showRecord = (record: GroupRecord): string => {
+  if (isShareRecord(record)) return JSON.stringify(record)
   if (isConsumerRecord(record)) return showConsumerRecord(record)
   if (record._tag === "Offset") {
     const within = record.producer === undefined ? "" : ` of producer ${record.producer.producerId}`

@@ -35,6 +35,7 @@ import {
 import { rebalanceWaitedFor, rebalanceWaitsFor } from "@chronik-effect/core/group/GroupWaits.ts"
 import { memberUuid } from "@chronik-effect/core/group/MemberId.ts"
 import { decodeGroupRecord, encodeGroupRecord, originOf } from "@chronik-effect/core/group/RecordCodec.ts"
+import { describeShareGroup, type ShareGroupDescription } from "@chronik-effect/core/group/share/ShareViews.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import type { Authorizer } from "@chronik-effect/core/security/Authorizer.ts"
 import { Context, Effect, Layer, Random } from "effect"
@@ -98,6 +99,10 @@ export class GroupCoordinator extends Context.Service<
     readonly describe: (groupId: string) => Effect.Effect<ReadResult<GroupDescription | { readonly missing: string }>>
     /** Describes a consumer group. If there is no such group, the description carries the error. */
     readonly describeConsumer: (groupId: string) => Effect.Effect<ReadResult<ConsumerGroupDescription>>
+    /** Describes a share group. If there is no such group, the description carries the error. */
+    readonly describeShare: (groupId: string) => Effect.Effect<ReadResult<ShareGroupDescription>>
+    /** Returns the node that coordinates the group, or -1 if there is none. */
+    readonly leaderOf: (groupId: string) => number
     readonly list: (
       states: ReadonlyArray<string>,
       types: ReadonlyArray<string>
@@ -157,7 +162,7 @@ const logRebalance = (events: EventLog, { _tag, groupId: group, value }: GroupRe
     events.add("rebalanced", `Group ${group} rebalanced: generation ${value.generation}, ${members}.`, {
       group
     })
-  } else if (_tag === "ConsumerGroupTargetAssignmentMetadata") {
+  } else if (_tag === "ConsumerGroupTargetAssignmentMetadata" || _tag === "ShareTargetEpoch") {
     const text = `Group ${group} rebalanced: epoch ${value.assignmentEpoch}.`
     events.add("rebalanced", text, { group })
   }
@@ -187,17 +192,12 @@ const groupKind = (
   waitedFor: rebalanceWaitedFor
 })
 
-const make = Effect.gen(function* () {
+/** Tells the shards when to expire offsets, and when topics change. */
+const startHousekeeping = Effect.fnUntraced(function* (shards: () => ReadonlyArray<Shard>) {
   const metadata = yield* MetadataStore
   const deadlines = yield* Deadlines
-  const random = yield* Random.Random
-  const expressions = makeRegularExpressions()
-  const { authorizer } = yield* AccessControl
-  const kind = groupKind(metadata, expressions, authorizer, yield* Events, yield* makeSpans, yield* SkippedTime)
-  const runtime = yield* makeCoordinatorRuntime(OFFSETS_TOPIC, kind)
-
   const sendToAllShards = (command: GroupCommand) => {
-    for (const shard of runtime.shards()) shard.tell(command)
+    for (const shard of shards()) shard.tell(command)
   }
   yield* periodically(
     deadlines,
@@ -211,6 +211,17 @@ const make = Effect.gen(function* () {
       sendToAllShards({ _tag: "TopicsChanged" })
   })
   yield* Effect.addFinalizer(() => Effect.sync(unsubscribe))
+})
+
+const make = Effect.gen(function* () {
+  const metadata = yield* MetadataStore
+  const random = yield* Random.Random
+  const expressions = makeRegularExpressions()
+  const { authorizer } = yield* AccessControl
+  const kind = groupKind(metadata, expressions, authorizer, yield* Events, yield* makeSpans, yield* SkippedTime)
+  const runtime = yield* makeCoordinatorRuntime(OFFSETS_TOPIC, kind)
+
+  yield* startHousekeeping(runtime.shards)
 
   const bytes = () => Uint8Array.from({ length: 16 }, () => Math.floor(random.nextDoubleUnsafe() * 256))
 
@@ -238,6 +249,8 @@ const make = Effect.gen(function* () {
         (machine) => describeGroup(machine, groupId) ?? { missing: notClassicGroupMessage(machine, groupId) }
       ),
     describeConsumer: (groupId) => read(groupId, (machine) => describeConsumerGroup(machine, groupId)),
+    describeShare: (groupId) => read(groupId, (machine) => describeShareGroup(machine.shares, groupId)),
+    leaderOf: runtime.leaderOf,
     list: (states, types) => Effect.suspend(() => listAll(runtime.shards(), states, types)),
     summarize: (endOf) => Effect.suspend(() => summarize(runtime.shards(), endOf)),
     fetchOffsets: (groupId, topics, requireStable, reader = NO_MEMBER) =>

@@ -3,7 +3,9 @@
  * configuration, and regular expressions. Each lookup reads the current metadata. Only values computed from the broker
  * configuration are cached, until that configuration changes.
  */
+
 import { type ConsumerGroupSettings, consumerGroupSettings } from "@chronik-effect/core/config/GroupConfig.ts"
+import { shareGroupSettings } from "@chronik-effect/core/config/ShareGroupSettings.ts"
 import type {
   AssignorName,
   ConsumerEnvironment,
@@ -31,6 +33,10 @@ export const groupEnvironment = (
     settingsOf: (groupId) => {
       const own = metadata.image().groupConfig(groupId)
       return own === undefined ? broker().settings : consumerGroupSettings(own, metadata.brokerConfig())
+    },
+    shareSettingsOf: (groupId) => shareGroupSettings(metadata.image().groupConfig(groupId), metadata.brokerConfig()),
+    get shareMembersMax() {
+      return metadata.brokerConfig().integer("group.share.max.size")
     },
     get membersMax() {
       return broker().membersMax

@@ -9,8 +9,7 @@
  * TRANSACTION_ABORTABLE; v6 share groups (KIP-932). As in Kafka, the message of a successful response is "NONE" before
  * v4 and empty from v4 on.
  *
- * Share groups are not supported. Their keys get INVALID_REQUEST, so the client fails with a clear error instead of
- * retrying forever.
+ * There is no separate share coordinator. A share partition's key gets the coordinator of its group, which has its state.
  */
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import {
@@ -27,6 +26,10 @@ import type { Handler } from "./Handler.ts"
 const BATCHED_FROM = 4
 const GROUP_KEY = 0
 const TRANSACTION_KEY = 1
+const SHARE_KEY = 2
+const SHARE_KEYS_FROM = 6
+/** The end of a share partition's key, which is `group:topicId:partition`. */
+const SHARE_KEY_SUFFIX = /:[\w-]{22}:\d{1,10}$/
 
 interface Found extends CoordinatorLocation {
   readonly errorMessage: string
@@ -53,6 +56,13 @@ export const make = Effect.gen(function* () {
     })
   }
 
+  const findShare = (key: string, listener: string): Effect.Effect<Found> => {
+    const end = key.search(SHARE_KEY_SUFFIX)
+    return end > 0
+      ? find(key.slice(0, end), GROUP_KEY, listener)
+      : Effect.succeed({ ...notServed(SHARE_KEY), errorMessage: "The key must have the form group:topicId:partition." })
+  }
+
   const handler: Handler<FindCoordinatorRequest, FindCoordinatorResponse> = {
     api: FindCoordinatorApi,
     handle: (request, { apiVersion, listener }) => {
@@ -63,9 +73,13 @@ export const make = Effect.gen(function* () {
           errorMessage: found.errorCode === ErrorCode.NONE ? "NONE" : found.errorMessage
         }))
       }
+      const isShare = request.keyType === SHARE_KEY && apiVersion >= SHARE_KEYS_FROM
       return Effect.map(
         Effect.forEach(request.coordinatorKeys, (key) =>
-          Effect.map(find(key, request.keyType, listener), (found) => ({ key, ...found }))
+          Effect.map(isShare ? findShare(key, listener) : find(key, request.keyType, listener), (found) => ({
+            key,
+            ...found
+          }))
         ),
         (coordinators) => ({ throttleTimeMs: 0, coordinators })
       )

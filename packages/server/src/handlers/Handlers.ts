@@ -1,6 +1,7 @@
 /**
  * The list of all APIs that this broker supports. Exactly these APIs are handled and advertised.
  */
+
 import { Effect } from "effect"
 import * as Produce from "./00_Produce.ts"
 import * as Fetch from "./01_Fetch.ts"
@@ -61,8 +62,12 @@ import * as ConsumerGroupHeartbeat from "./68_ConsumerGroupHeartbeat.ts"
 import * as ConsumerGroupDescribe from "./69_ConsumerGroupDescribe.ts"
 import * as ListConfigResources from "./74_ListConfigResources.ts"
 import * as DescribeTopicPartitions from "./75_DescribeTopicPartitions.ts"
+import * as ShareGroupHeartbeat from "./76_ShareGroupHeartbeat.ts"
+import * as ShareGroupDescribe from "./77_ShareGroupDescribe.ts"
 import * as AddRaftVoter from "./80_AddRaftVoter.ts"
 import * as RemoveRaftVoter from "./81_RemoveRaftVoter.ts"
+import * as AlterShareGroupOffsets from "./91_AlterShareGroupOffsets.ts"
+import * as DeleteShareGroupOffsets from "./92_DeleteShareGroupOffsets.ts"
 import { guarded } from "./access/Guards.ts"
 import * as Dispatcher from "./Dispatcher.ts"
 import type { AnyHandler } from "./Handler.ts"
@@ -129,6 +134,8 @@ const handlers = Effect.gen(function* () {
     yield* UnregisterBroker.make,
     yield* ListConfigResources.make,
     yield* DescribeTopicPartitions.make,
+    yield* AlterShareGroupOffsets.make,
+    yield* DeleteShareGroupOffsets.make,
     yield* AddRaftVoter.make,
     yield* RemoveRaftVoter.make
   ]
@@ -154,6 +161,8 @@ const handlers = Effect.gen(function* () {
     yield* DescribeLogDirs.make,
     yield* DeleteGroups.make,
     yield* DescribeQuorum.make,
+    yield* ShareGroupHeartbeat.make,
+    yield* ShareGroupDescribe.make,
     yield* ConsumerGroupHeartbeat.make,
     yield* ConsumerGroupDescribe.make
   ]

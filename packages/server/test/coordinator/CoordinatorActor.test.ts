@@ -43,6 +43,12 @@ const GROUP_COMMANDS: ByTag<GroupCommand> = {
   DeleteGroup: { _tag: "DeleteGroup", groupId: "g" },
   DeleteOffsets: { _tag: "DeleteOffsets", groupId: "g", topics: [] },
   ConsumerHeartbeat: consumerBeat("c"),
+  ShareHeartbeat: { ...consumerBeat("s"), _tag: "ShareHeartbeat" },
+  AlterShareOffsets: { _tag: "AlterShareOffsets", groupId: "s", topics: [] },
+  DeleteShareOffsets: { _tag: "DeleteShareOffsets", groupId: "s", topics: [] },
+  ClaimShareState: { _tag: "ClaimShareState", groupId: "s", owner: "o", partitions: [] },
+  WriteShareState: { _tag: "WriteShareState", groupId: "s", partitions: [] },
+  ReadShareState: { _tag: "ReadShareState", groupId: "s" },
   ExpireOffsets: { _tag: "ExpireOffsets" },
   TopicsChanged: { _tag: "TopicsChanged" },
   TopicsDeleted: { _tag: "TopicsDeleted", topics: ["t"] }

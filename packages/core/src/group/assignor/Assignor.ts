@@ -3,7 +3,7 @@
  *
  * An assignor is a pure function: the same members, subscriptions and previous target yield the same new target,
  * regardless of input order. It receives only topics that exist, and assigns each subscribed partition to exactly one
- * subscriber.
+ * subscriber, or to at least one in a share group.
  */
 import type { Partitions } from "../consumer/ConsumerRecord.ts"
 

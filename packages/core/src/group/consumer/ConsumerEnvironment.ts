@@ -2,7 +2,9 @@
  * The external inputs of consumer groups: topics, configuration and regular expressions. They are passed in so that the
  * state machine stays pure. A response reflects the topics at the time of its decision.
  */
+import { defaultBrokerConfig } from "../../config/BrokerConfig.ts"
 import type { ConsumerGroupSettings } from "../../config/GroupConfig.ts"
+import { shareGroupSettings } from "../../config/ShareGroupSettings.ts"
 import type { Requester } from "../../security/Authorizer.ts"
 import type { Assignor } from "../assignor/Assignor.ts"
 import { rangeAssignor } from "../assignor/RangeAssignor.ts"
@@ -51,6 +53,10 @@ export interface ConsumerEnvironment {
   /** `group.consumer.assignors`. The first is used if no member has a preference. */
   readonly assignors: ReadonlyArray<AssignorName>
   readonly migrationPolicy: MigrationPolicy
+  /** Like `settingsOf`, for a share group. */
+  readonly shareSettingsOf: (groupId: string) => ConsumerGroupSettings
+  /** `group.share.max.size` */
+  readonly shareMembersMax: number
 }
 
 export const ASSIGNORS: Readonly<Record<AssignorName, Assignor>> = { uniform: uniformAssignor, range: rangeAssignor }
@@ -70,7 +76,9 @@ export const defaultConsumerEnvironment: ConsumerEnvironment = {
   settingsOf: () => ({ heartbeatIntervalMs: 5_000, sessionTimeoutMs: 45_000, assignmentIntervalMs: 1_000 }),
   membersMax: 2_147_483_647,
   assignors: ["uniform", "range"],
-  migrationPolicy: "bidirectional"
+  migrationPolicy: "bidirectional",
+  shareSettingsOf: () => shareGroupSettings(undefined, defaultBrokerConfig()),
+  shareMembersMax: 200
 }
 
 export const mayUpgrade = (policy: MigrationPolicy): boolean => policy === "bidirectional" || policy === "upgrade"

@@ -10,6 +10,7 @@
  * targets, so a partial target is recomputed. No target lets a member own a partition that another member holds. A
  * member whose records were lost rejoins.
  */
+
 import { assert } from "../../base/Assert.ts"
 import { DeadlineHeap } from "../../base/DeadlineHeap.ts"
 import type { Ticket } from "../../coordinator/Decision.ts"
@@ -33,6 +34,7 @@ import type { GroupConfig } from "../GroupConfig.ts"
 import type { GroupRecord } from "../GroupRecord.ts"
 import { GroupTable } from "../GroupTable.ts"
 import type { OffsetTable } from "../offsets/OffsetTable.ts"
+import { isShareRecord } from "../share/ShareRecord.ts"
 import {
   heartbeatInConsumerGroup,
   joinConsumerGroup,
@@ -141,7 +143,7 @@ export class ConsumerGroups {
    */
   isStillValid(records: ReadonlyArray<GroupRecord>): boolean {
     if (this.#rolledBack.has(records)) return false
-    return records.every((record) => !isConsumerRecord(record) || this.#journal.has(record))
+    return records.every((record) => !(isShareRecord(record) || isConsumerRecord(record)) || this.#journal.has(record))
   }
 
   /**

@@ -81,7 +81,7 @@ export const noConsumerGroup = (groupId: string, errorMessage: string): Consumer
 })
 
 /** Adds topic names, and omits the partitions of deleted topics. */
-const withTopicNames = (
+export const withTopicNames = (
   owned: ReadonlyArray<TopicPartitions>,
   topics: TopicsView
 ): ReadonlyArray<DescribedPartitions> => {

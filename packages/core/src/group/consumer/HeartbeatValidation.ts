@@ -36,7 +36,7 @@ export const validateHeartbeat = (
   return undefined
 }
 
-const isBlank = (text: string | null): boolean => text !== null && text.trim() === ""
+export const isBlank = (text: string | null): boolean => text !== null && text.trim() === ""
 
 const findInvalidField = (command: ConsumerHeartbeatCommand): string | undefined => {
   const { memberEpoch } = command

@@ -1,5 +1,5 @@
 /**
- * The journal of consumer group records that have been applied in memory but are not yet committed ("in flight").
+ * The journal of consumer and share group records that are applied in memory but are not yet committed ("in flight").
  *
  * A group's requests can arrive faster than the log commits, and each builds on the previous one. For example, a member
  * gets a partition that another member has just released. So a record takes effect as soon as it is created. It is

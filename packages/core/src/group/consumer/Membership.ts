@@ -76,7 +76,7 @@ export const removeMember = (
 
 export const sortedNames = (names: ReadonlyArray<string>): ReadonlyArray<string> => [...new Set(names)].sort(compare)
 
-const sameNames = (a: ReadonlyArray<string>, b: ReadonlyArray<string>): boolean =>
+export const sameNames = (a: ReadonlyArray<string>, b: ReadonlyArray<string>): boolean =>
   a === b || (a.length === b.length && a.every((name, i) => name === b[i]))
 
 export const isEmptySubscription = (member: MemberMetadata): boolean =>

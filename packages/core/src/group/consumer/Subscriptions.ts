@@ -168,13 +168,19 @@ const sameNames = (a: ReadonlyArray<string>, b: ReadonlyArray<string>): boolean 
  * Hashes the subscribed topics to 52 bits (a safe integer). It is a sum, so topic order does not matter, and it is 0 if
  * none of the topics exists.
  */
-const hashOf = (group: ConsumerGroup, topics: TopicsView): number => {
+const hashOf = (group: ConsumerGroup, topics: TopicsView): number =>
+  hashOfTexts(
+    [...group.subscribedTopics()].flatMap((name) => {
+      const topic = topics.topic(name)
+      return topic === undefined ? [] : `${topic.topicId}/${topic.partitions}/${name}`
+    })
+  )
+
+/** Returns a 52-bit hash that does not depend on the order of the texts. */
+export const hashOfTexts = (texts: ReadonlyArray<string>): number => {
   let high = 0
   let low = 0
-  for (const name of group.subscribedTopics()) {
-    const topic = topics.topic(name)
-    if (topic === undefined) continue
-    const text = `${topic.topicId}/${topic.partitions}/${name}`
+  for (const text of texts) {
     high = (high + hash32(text, 0x9747_b28c)) >>> 0
     low = (low + hash32(text, 0x811c_9dc5)) >>> 0
   }

@@ -1,4 +1,5 @@
 /** Authorization guards for the group APIs. */
+
 import { ZERO_UUID } from "@chronik-effect/core/base/Uuid.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import type { Partially } from "@chronik-effect/core/protocol/Descriptor.ts"
@@ -21,9 +22,12 @@ import {
   ConsumerGroupDescribeApi,
   type ConsumerGroupDescribeResponse
 } from "@chronik-effect/core/protocol/messages/69_ConsumerGroupDescribe.ts"
+import { ShareGroupHeartbeatApi } from "@chronik-effect/core/protocol/messages/76_ShareGroupHeartbeat.ts"
+import { ShareGroupDescribeApi } from "@chronik-effect/core/protocol/messages/77_ShareGroupDescribe.ts"
 import { Operation, ResourceType } from "@chronik-effect/core/security/Acl.ts"
 import type { Access } from "./Access.ts"
 import { type Guard, guard, partition } from "./Guard.ts"
+import { SHARE_OFFSET_GUARDS } from "./ShareOffsetGuards.ts"
 
 const { GROUP_AUTHORIZATION_FAILED, TOPIC_AUTHORIZATION_FAILED } = ErrorCode
 
@@ -307,5 +311,9 @@ export const GROUP_GUARDS: ReadonlyArray<Guard> = [
   deleteGroups,
   offsetDelete,
   consumerGroupHeartbeat,
-  consumerGroupDescribe
+  consumerGroupDescribe,
+  // These APIs have the same rules, and the same fields as far as the rules read them.
+  { ...consumerGroupHeartbeat, api: ShareGroupHeartbeatApi },
+  { ...consumerGroupDescribe, api: ShareGroupDescribeApi },
+  ...SHARE_OFFSET_GUARDS
 ]

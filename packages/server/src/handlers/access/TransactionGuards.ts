@@ -26,17 +26,18 @@ const {
 
 const COORDINATOR_OF_GROUPS = 0
 const COORDINATOR_OF_TRANSACTIONS = 1
+const COORDINATOR_OF_SHARE_STATE = 2
 const BATCHED_FROM = 4
 
 const findCoordinator = guard(FindCoordinatorApi, (request, access) => {
-  const rejection = (
-    key: string
-  ): typeof GROUP_AUTHORIZATION_FAILED | typeof TRANSACTIONAL_ID_AUTHORIZATION_FAILED | undefined => {
+  const rejection = (key: string): Parameters<typeof failure>[0] | undefined => {
     switch (request.keyType) {
       case COORDINATOR_OF_GROUPS:
         return access.mayGroup(Operation.DESCRIBE, key) ? undefined : GROUP_AUTHORIZATION_FAILED
       case COORDINATOR_OF_TRANSACTIONS:
         return access.mayTransaction(Operation.DESCRIBE, key) ? undefined : TRANSACTIONAL_ID_AUTHORIZATION_FAILED
+      case COORDINATOR_OF_SHARE_STATE:
+        return access.mayCluster(Operation.CLUSTER_ACTION) ? undefined : CLUSTER_AUTHORIZATION_FAILED
       default:
         return undefined
     }

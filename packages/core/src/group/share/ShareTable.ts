@@ -1,0 +1,88 @@
+/**
+ * The share groups of one coordinator partition. They have no committed offsets and never change their protocol, so they
+ * are kept apart from the other groups, with which they share only the ids.
+ *
+ * As in a consumer group, a record takes effect when it is written, and the journal undoes it if the write fails.
+ */
+
+import { DeadlineHeap } from "../../base/DeadlineHeap.ts"
+import { ErrorCode } from "../../model/ErrorCode.ts"
+import type { GroupDecisionBuilder } from "../classic/Rebalance.ts"
+import type { ConsumerEnvironment } from "../consumer/ConsumerEnvironment.ts"
+import type { Journal } from "../consumer/Journal.ts"
+import { type MemberTimerEvent, MemberTimers } from "../consumer/MemberTimers.ts"
+import { GROUPS_MAX, SHARE_PARTITIONS_MAX } from "../GroupConfig.ts"
+import type { Problem } from "./ShareCommands.ts"
+import { ShareGroup } from "./ShareGroup.ts"
+import type { ShareRecord } from "./ShareRecord.ts"
+
+export class ShareTable {
+  /** A group exists for as long as it has a record. */
+  readonly groups = new Map<string, ShareGroup>()
+  readonly deadlines = new DeadlineHeap<MemberTimerEvent>()
+  readonly timers = new MemberTimers(this.deadlines)
+  readonly environment: ConsumerEnvironment
+  readonly #journal: Journal
+  readonly #isOtherGroup: (groupId: string) => boolean
+  #partitions = 0
+
+  constructor(environment: ConsumerEnvironment, journal: Journal, isOtherGroup: (groupId: string) => boolean) {
+    this.environment = environment
+    this.#journal = journal
+    this.#isOtherGroup = isOtherGroup
+  }
+
+  /** Applies a record, and returns the value that it replaces. */
+  apply(record: ShareRecord): ShareRecord["value"] {
+    const { groupId } = record
+    const group = this.groups.get(groupId) ?? new ShareGroup(groupId)
+    const before = group.apply(record)
+    if (record._tag === "SharePartition") this.#partitions += Number(before === null) - Number(record.value === null)
+    if (group.hasRecords) this.groups.set(groupId, group)
+    else this.groups.delete(groupId)
+    return before
+  }
+
+  write(builder: GroupDecisionBuilder, record: ShareRecord): void {
+    const value = this.apply(record)
+    this.#journal.stage(record, () => void this.apply({ ...record, value } as ShareRecord))
+    builder.append(record)
+  }
+
+  /** Returns why the id names no share group or, if `creates` is set, why it cannot name a new one. */
+  groupProblem(groupId: string, creates: boolean, noun = "Group"): Problem | undefined {
+    if (this.groups.has(groupId)) return undefined
+    if (groupId === "") return [ErrorCode.INVALID_GROUP_ID, "The group id is invalid."]
+    if (this.#isOtherGroup(groupId)) return [ErrorCode.GROUP_ID_NOT_FOUND, `Group ${groupId} is not a share group.`]
+    if (!creates) return [ErrorCode.GROUP_ID_NOT_FOUND, `${noun} ${groupId} not found.`]
+    if (this.groups.size < GROUPS_MAX) return undefined
+    return [ErrorCode.COORDINATOR_NOT_AVAILABLE, `The coordinator has ${GROUPS_MAX} share groups. Delete unused ones.`]
+  }
+
+  /** Returns a problem if there is no room for the state of `count` more partitions. */
+  capacityProblem(count: number): Problem | undefined {
+    if (count === 0 || this.#partitions + count <= SHARE_PARTITIONS_MAX) return undefined
+    return [
+      ErrorCode.GROUP_MAX_SIZE_REACHED,
+      `The share groups of one coordinator can use up to ${SHARE_PARTITIONS_MAX} partitions. Delete unused share ` +
+        "groups or their offsets, or subscribe to fewer topics."
+    ]
+  }
+
+  renewSession(groupId: string, memberId: string, now: number): void {
+    this.timers.start("Session", groupId, memberId, now + this.environment.shareSettingsOf(groupId).sessionTimeoutMs)
+  }
+
+  /** Rebuilds what a group does not store, after a load or a rollback. */
+  restore(groupId: string, now: number): void {
+    const group = this.groups.get(groupId)
+    for (const memberId of this.timers.membersWithTimers(groupId)) {
+      if (group?.members.has(memberId) !== true) this.timers.stopMember(groupId, memberId)
+    }
+    if (group === undefined) return
+    group.topicsSeen = -1
+    for (const memberId of group.members.keys()) {
+      if (!this.timers.isRunning("Session", groupId, memberId)) this.renewSession(groupId, memberId, now)
+    }
+  }
+}
