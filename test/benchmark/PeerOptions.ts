@@ -26,13 +26,13 @@ export interface Options {
 
 const KINDS = ["start", "produce", "fetch", "e2e", "clients", "failover"]
 
-function listOf(flag: string, text: string | undefined, allowed: ReadonlyArray<string>): ReadonlyArray<string> {
+export function listOf(flag: string, text: string | undefined, allowed: ReadonlyArray<string>): ReadonlyArray<string> {
   const list = text?.split(",") ?? []
   if (list.every((one) => allowed.includes(one))) return list
   throw new Error(`--${flag} must list values from ${allowed.join(", ")}, but is "${text}".`)
 }
 
-function positive(flag: string, text: string): number {
+export function positive(flag: string, text: string): number {
   if (Number(text) > 0) return Number(text)
   throw new Error(`--${flag} must be a positive number, but is "${text}".`)
 }

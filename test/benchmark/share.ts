@@ -1,0 +1,169 @@
+/**
+ * `npm run bench:share`: compares share groups in chronik-effect and Apache Kafka, with the same Java program.
+ *
+ * In each round, a producer writes a backlog of 100-byte records, and KafkaShareConsumers then accept all of them. Only the
+ * consuming is measured. A record counts when the broker has confirmed its acknowledgement. Both brokers use their defaults.
+ *
+ *   --consumers 1,16,64   group sizes                     --nodes 1           1 or 3; node 1 leads all partitions
+ *   --rounds 3            rounds per group size           --records 500000    records per round
+ *   --partitions 4        partitions of the topic         --only NAME         chronik-effect or kafka
+ *   --poll-records 500    the consumers' max.poll.records --batch-bytes 16384 the producer's batch.size
+ *   --warm-up 30          seconds of load for Kafka before the first group size, and a third of it for chronik-effect
+ *   --profile FILE        writes a CPU profile of chronik-effect's first node, from an extra round with the largest group
+ *
+ * Exit codes: 0 on success, 1 if an acknowledgement failed or a record came twice, 2 if the benchmark cannot run.
+ */
+import { spawn } from "node:child_process"
+import { mkdtempSync, rmSync } from "node:fs"
+import { tmpdir } from "node:os"
+import { delimiter, join, resolve } from "node:path"
+import { createInterface } from "node:readline"
+import { parseArgs } from "node:util"
+import { exitOnSignals } from "../kafka/Children.ts"
+import { kafkaJars, missingForKafka } from "../kafka/Jars.ts"
+import { type Candidate, createTopics, KAFKA, OURS, startKafka, startOurs } from "./Candidates.ts"
+import { inOrderOf } from "./Comparison.ts"
+import { buildBundle, compileGenerators, describeHost, type Generators, preciseCpuMs, untilIdle } from "./Host.ts"
+import { listOf, positive } from "./PeerOptions.ts"
+import { errorsOf, type Line, type Result, type Rounds, renderMarkdown, renderText } from "./Report.ts"
+import type { Figures } from "./Rows.ts"
+
+const TOPIC = "jobs"
+
+function readOptions() {
+  const { values } = parseArgs({
+    options: {
+      consumers: { type: "string", default: "1,16,64" },
+      nodes: { type: "string", default: "1" },
+      rounds: { type: "string", default: "3" },
+      records: { type: "string", default: "500000" },
+      partitions: { type: "string", default: "4" },
+      only: { type: "string", default: `${KAFKA},${OURS}` },
+      "poll-records": { type: "string", default: "500" },
+      "batch-bytes": { type: "string", default: "16384" },
+      "warm-up": { type: "string", default: "30" },
+      profile: { type: "string" }
+    }
+  })
+  const only = listOf("only", values.only, [KAFKA, OURS])
+  if (values.nodes !== "1" && values.nodes !== "3") throw new Error(`--nodes must be 1 or 3, but is "${values.nodes}".`)
+  if (values.profile !== undefined && !only.includes(OURS)) throw new Error(`--profile needs ${OURS}. Omit --only.`)
+  const consumers = values.consumers.split(",").map((count) => positive("consumers", count))
+  return {
+    only,
+    consumers: consumers.sort((a, b) => a - b),
+    nodes: Number(values.nodes),
+    rounds: positive("rounds", values.rounds),
+    records: positive("records", values.records),
+    partitions: positive("partitions", values.partitions),
+    pollRecords: positive("poll-records", values["poll-records"]),
+    batchBytes: positive("batch-bytes", values["batch-bytes"]),
+    warmUp: positive("warm-up", values["warm-up"]),
+    profile: values.profile
+  }
+}
+
+type Options = ReturnType<typeof readOptions>
+type Clients = (broker: Candidate, command: "join" | "fill" | "drain", count: number) => Promise<Figures>
+
+async function startClients({ partitions, pollRecords, batchBytes }: Options): Promise<Clients> {
+  const jvm = ["-Xms1g", "-Xmx1g", "-XX:+UseParallelGC", "-Dorg.slf4j.simpleLogger.defaultLogLevel=error"]
+  const program = [
+    join(import.meta.dirname, "consumers/ShareConsumers.java"),
+    TOPIC,
+    partitions,
+    pollRecords,
+    batchBytes
+  ]
+  const args = [...jvm, "-cp", (await kafkaJars()).join(delimiter), ...program.map(String)]
+  const child = spawn("java", args, { stdio: ["pipe", "pipe", "inherit"] })
+  process.on("exit", () => child.kill("SIGKILL"))
+  const lines = createInterface(child.stdout)[Symbol.asyncIterator]()
+  return async ({ name, port }, command, count) => {
+    child.stdin.write(`127.0.0.1:${port} ${command} ${count}\n`)
+    const line = await lines.next()
+    if (line.done) throw new Error(`The Java program exited during "${command}" on ${name}. Its error is above.`)
+    return JSON.parse(line.value)
+  }
+}
+
+async function warmUp(broker: Candidate, clients: Clients, records: number, seconds: number): Promise<void> {
+  // V8 compiles the hot paths much sooner than the JVM.
+  const endMs = performance.now() + (1_000 * seconds) / (broker.name === KAFKA ? 1 : 3)
+  do {
+    await clients(broker, "fill", records)
+    if ((await clients(broker, "drain", records)).errors !== 0) throw new Error(`${broker.name} failed in the warm-up.`)
+  } while (performance.now() < endMs)
+  await untilIdle(broker.pids)
+}
+
+async function measure(broker: Candidate, clients: Clients, records: number, clocks: Generators): Promise<Figures> {
+  await clients(broker, "fill", records)
+  await untilIdle(broker.pids)
+  const beforeMs = preciseCpuMs(clocks, broker.pids)
+  const figures = await clients(broker, "drain", records)
+  // The CPU time includes work that a broker defers until after its responses.
+  await untilIdle(broker.pids)
+  return { ...figures, cpu: ((preciseCpuMs(clocks, broker.pids) - beforeMs) * 1_000) / records }
+}
+
+async function profile(broker: Candidate, clients: Clients, records: number): Promise<void> {
+  const toggle = (): Promise<void> => {
+    process.kill(broker.pids[0]!, "SIGUSR2")
+    return untilIdle(broker.pids)
+  }
+  await clients(broker, "fill", records)
+  await untilIdle(broker.pids)
+  await toggle()
+  await clients(broker, "drain", records)
+  await toggle()
+}
+
+async function main(options: Options): Promise<number> {
+  const { nodes, records, only } = options
+  const missing = missingForKafka()
+  if (missing !== undefined) throw new Error(missing)
+  if (only.includes(OURS)) buildBundle()
+  const root = mkdtempSync(join(tmpdir(), "chronik-share-"))
+  process.on("exit", () => rmSync(root, { recursive: true, force: true, maxRetries: 3 }))
+  if (options.profile !== undefined) {
+    process.env.BENCH_PROFILE = resolve(options.profile)
+    process.env.NODE_OPTIONS = `${process.env.NODE_OPTIONS ?? ""} --import=${import.meta.resolve("./ProfileOnSignal.ts")}`
+  }
+  console.log(JSON.stringify(describeHost()))
+  const [clocks, clients] = [compileGenerators(root), await startClients(options)]
+  const brokers: Array<Candidate> = []
+  for (const name of only) {
+    brokers.push(await (name === KAFKA ? startKafka : startOurs)(join(root, name), nodes, { settings: {} }))
+    await createTopics(brokers.at(-1)!, [[TOPIC, options.partitions]])
+  }
+  const lines: ReadonlyArray<Line> = [
+    { name: "rate", label: "acknowledged records/s", ratio: brokers.length > 1 },
+    { name: "cpu", label: "CPU, µs per record", ratio: brokers.length > 1 }
+  ]
+  const results: Array<Result> = []
+  for (const count of options.consumers) {
+    for (const broker of brokers) {
+      await clients(broker, "join", count)
+      // A larger group runs some code for the first time, so it gets a short warm-up of its own.
+      await warmUp(broker, clients, records, options.warmUp / (results.length === 0 ? 1 : 3))
+    }
+    const rounds: Rounds = Object.fromEntries(only.map((name) => [name, []]))
+    for (let round = 0; round < options.rounds; round++) {
+      for (const one of inOrderOf(round, brokers)) rounds[one.name]!.push(await measure(one, clients, records, clocks))
+    }
+    results.push({ nodes, title: count === 1 ? "1 share consumer" : `${count} share consumers`, lines, rounds })
+    console.log(`\n${renderText(results.at(-1)!)}`)
+  }
+  if (options.profile !== undefined) await profile(brokers[only.indexOf(OURS)]!, clients, records)
+  console.log(`\n${renderMarkdown(results)}`)
+  return errorsOf(results.flatMap(({ rounds }) => Object.values(rounds).flat())) > 0 ? 1 : 0
+}
+
+exitOnSignals()
+try {
+  process.exit(await main(readOptions()))
+} catch (error) {
+  console.error((error as Error).message)
+  process.exit(2)
+}
