@@ -47,6 +47,7 @@ import * as Partitions from "./replication/Partitions.ts"
 import * as ReplicatedPartitions from "./replication/ReplicatedPartitions.ts"
 import { start } from "./Standalone.ts"
 import { nodePrincipal } from "./security/NodeLogin.ts"
+import { layerSharePeers } from "./share/SharePeers.ts"
 import { PartitionStores } from "./storage/log/PartitionStores.ts"
 
 /** The peer port, and a connection to each peer. */
@@ -242,7 +243,7 @@ const layerRegistration = (config: NodeConfigShape, lifecycle: Lifecycle) => {
     })
   ).pipe(
     Layer.provideMerge(ControllerRequestsLayer),
-    Layer.provideMerge(layerTransactionPeers),
+    Layer.provideMerge(Layer.merge(layerTransactionPeers, layerSharePeers)),
     Layer.provideMerge(BrokerLifecycle.layer)
   )
 }

@@ -46,6 +46,7 @@ import { ClientQuotas } from "./quota/ClientQuotas.ts"
 import * as BatchProposer from "./replication/BatchProposer.ts"
 import type * as Partitions from "./replication/Partitions.ts"
 import { type RegistryPortLayer, registryLayers } from "./SchemaRegistry.ts"
+import { ShareGroups } from "./share/ShareGroups.ts"
 import * as LogCleaner from "./storage/cleaning/LogCleaner.ts"
 import * as Retention from "./storage/cleaning/Retention.ts"
 import * as Scrub from "./storage/cleaning/Scrub.ts"
@@ -464,6 +465,7 @@ export const layerNode = <OM, EM, RM, EP, RP, OR, ER, RR>(
     )
   )
   const Serving = layerHandlers.pipe(
+    Layer.provideMerge(ShareGroups.layer),
     Layer.provideMerge(Coordinators),
     Layer.provideMerge(layerMigration(directory)),
     Layer.provideMerge(Registration)

@@ -135,7 +135,12 @@ export class Process {
   #control(from: number, message: ControlMessage): void {
     if (message._tag === "ForwardWrite" || message._tag === "ForwardAnswer")
       this.metadata.forwarding.receive(from, message)
-    else if (message._tag !== "TransactionQuestion" && message._tag !== "TransactionCodes")
+    else if (
+      message._tag !== "TransactionQuestion" &&
+      message._tag !== "TransactionCodes" &&
+      message._tag !== "ShareCall" &&
+      message._tag !== "ShareReply"
+    )
       this.control.receive(from, message)
   }
 

@@ -1,8 +1,9 @@
 /**
  * Restricts the messages that a node accepts from a peer that has passed the handshake but is not a cluster member.
  *
- * Such a peer may ask to join. It may not write metadata, send admin requests to the controller or end transactions.
- * This does not replace the cluster secret: a process that knows the secret can claim the id of a member.
+ * Such a peer may ask to join. It may not write metadata, send admin requests to the controller, end transactions
+ * or take part in share groups. This does not replace the cluster secret: a process that knows the secret can claim the
+ * id of a member.
  */
 
 import { desiredMembershipOf } from "../metadata/DesiredMembership.ts"
@@ -21,8 +22,16 @@ export const isMember = ({ image, configuration }: MembershipView, id: number): 
   return [...voters, ...learners].some(({ node }) => node === id)
 }
 
+const MEMBERS_ONLY: ReadonlySet<PeerLanes["control"]["_tag"]> = new Set([
+  "ForwardWrite",
+  "Order",
+  "TransactionQuestion",
+  "ShareCall",
+  "ShareReply"
+])
+
 export const maySend = (view: MembershipView, from: number, message: PeerLanes["control"]): boolean => {
-  if (message._tag !== "ForwardWrite" && message._tag !== "Order" && message._tag !== "TransactionQuestion") return true
+  if (!MEMBERS_ONLY.has(message._tag)) return true
   if (isMember(view, from)) return true
   if (message._tag !== "ForwardWrite") return false
   // A node that an operator has added or removed may send its own registration, so that it learns whether it is

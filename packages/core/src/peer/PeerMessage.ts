@@ -13,6 +13,7 @@ import type { ErrorCode } from "../model/ErrorCode.ts"
 import type { Member } from "../raft/Entry.ts"
 import type { Message } from "../raft/Message.ts"
 import type { ReplicaMessage } from "../replication/AppendRequest.ts"
+import type { SharePartitionId, ShareStateCommand, ShareStateResult } from "../share/StateCommands.ts"
 
 /** The address at which a node listens for peers. */
 export interface PeerAddress {
@@ -134,7 +135,31 @@ export type TransactionMessage =
   | { readonly _tag: "TransactionQuestion"; readonly id: number; readonly question: TransactionRequest }
   | { readonly _tag: "TransactionCodes"; readonly id: number; readonly errorCodes: ReadonlyArray<ErrorCode> }
 
-export type ControlMessage = ControllerMessage | ForwardMessage | TransactionMessage
+/** State commands go to a group's coordinator, and the other calls to a partition's leader. */
+export type ShareCall =
+  | ShareStateCommand
+  | { readonly _tag: "InspectShares"; readonly groupId: string; readonly partitions: ReadonlyArray<SharePartitionId> }
+  | (SharePartitionId & { readonly _tag: "AppendDeadLetters"; readonly batch: Uint8Array })
+
+/** What only the leader knows about a share partition. */
+export interface ShareInspection extends SharePartitionId {
+  readonly logStartOffset: number
+  readonly endOffset: number
+  readonly inFlight: number
+  readonly redelivered: number
+}
+
+export interface ShareReply extends ShareStateResult {
+  /** The partitions of an `InspectShares` call that the node leads. */
+  readonly inspected?: ReadonlyArray<ShareInspection>
+}
+
+/** Sent only if all nodes support share groups. */
+export type ShareMessage =
+  | { readonly _tag: "ShareCall"; readonly id: number; readonly call: ShareCall }
+  | { readonly _tag: "ShareReply"; readonly id: number; readonly reply: ShareReply }
+
+export type ControlMessage = ControllerMessage | ForwardMessage | TransactionMessage | ShareMessage
 
 /** The lanes and the message type of each. A batch is sent as the bytes stored in the log. */
 export interface PeerLanes {

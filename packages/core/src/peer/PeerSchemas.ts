@@ -167,6 +167,33 @@ const TransactionRequestSchema = Union([
     ...transactionFields
   })
 ])
+
+const partitionsWith = <const Fields extends Schema.Struct.Fields>(fields: Fields) =>
+  List(Struct({ ...partitionFields, ...fields }))
+const ShareCallSchema = Union([
+  Struct({
+    _tag: Schema.tag("ClaimShareState"),
+    groupId: Text,
+    owner: Text,
+    partitions: partitionsWith({ leaderEpoch: Int })
+  }),
+  Struct({
+    _tag: Schema.tag("WriteShareState"),
+    groupId: Text,
+    partitions: partitionsWith({ owner: Text, sequence: Int, state: Bytes })
+  }),
+  Struct({ _tag: Schema.tag("ReadShareState"), groupId: Text }),
+  Struct({ _tag: Schema.tag("InspectShares"), groupId: Text, partitions: partitionsWith({}) }),
+  Struct({ _tag: Schema.tag("AppendDeadLetters"), ...partitionFields, batch: Bytes })
+])
+const ShareReplySchema = Struct({
+  errorCode: KafkaError,
+  partitions: partitionsWith({ errorCode: KafkaError, leaderEpoch: Int, state: Bytes }),
+  inspected: Schema.optionalKey(
+    partitionsWith({ logStartOffset: Int, endOffset: Int, inFlight: Int, redelivered: Int })
+  )
+})
+
 const Address = Struct({ node: Int, host: Text, port: Int })
 
 export const ControlMessageSchema = Union([
@@ -195,7 +222,9 @@ export const ControlMessageSchema = Union([
   Struct({ _tag: Schema.tag("TransactionQuestion"), id: Int, question: TransactionRequestSchema }),
   Struct({ _tag: Schema.tag("TransactionCodes"), id: Int, errorCodes: List(KafkaError) }),
   Struct({ _tag: Schema.tag("ForwardWrite"), id: Int, command: MetadataCommand }),
-  Struct({ _tag: Schema.tag("ForwardAnswer"), id: Int, errorCode: KafkaError, result: NullOr(Result), endOffset: Int })
+  Struct({ _tag: Schema.tag("ForwardAnswer"), id: Int, errorCode: KafkaError, result: NullOr(Result), endOffset: Int }),
+  Struct({ _tag: Schema.tag("ShareCall"), id: Int, call: ShareCallSchema }),
+  Struct({ _tag: Schema.tag("ShareReply"), id: Int, reply: ShareReplySchema })
 ])
 
 /** Fails to compile if a message type and its schema diverge. */

@@ -116,3 +116,22 @@ export const decodeDeliveryState = (bytes: Uint8Array): DeliveryState => {
     deadLetters: readRanges((range) => ({ ...range, cause: CAUSES[read()]! }))
   }
 }
+
+/** Returns the state without the records from `endOffset` on, which a log can lose in an unclean election. */
+export const truncatedTo = (state: DeliveryState, endOffset: number): DeliveryState => ({
+  ...state,
+  nextOffset: Math.min(state.nextOffset, endOffset),
+  unfinished: state.unfinished
+    .filter(({ firstOffset }) => firstOffset < endOffset)
+    .map((range) => ({ ...range, lastOffset: Math.min(range.lastOffset, endOffset - 1) }))
+})
+
+/** Returns how many offsets of a log are unfinished, or -1 if the group has not chosen where to start. */
+export const lagOf = (state: DeliveryState, logStartOffset: number, endOffset: number): number => {
+  if (state.nextOffset === NO_OFFSET) return -1
+  const between = (first: number, end: number): number => Math.max(0, end - Math.max(first, logStartOffset))
+  return state.unfinished.reduce(
+    (sum, { firstOffset, lastOffset }) => sum + between(firstOffset, lastOffset + 1),
+    between(state.nextOffset, endOffset)
+  )
+}

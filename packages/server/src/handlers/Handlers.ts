@@ -64,6 +64,8 @@ import * as ListConfigResources from "./74_ListConfigResources.ts"
 import * as DescribeTopicPartitions from "./75_DescribeTopicPartitions.ts"
 import * as ShareGroupHeartbeat from "./76_ShareGroupHeartbeat.ts"
 import * as ShareGroupDescribe from "./77_ShareGroupDescribe.ts"
+import * as ShareFetch from "./78_ShareFetch.ts"
+import * as ShareAcknowledge from "./79_ShareAcknowledge.ts"
 import * as AddRaftVoter from "./80_AddRaftVoter.ts"
 import * as RemoveRaftVoter from "./81_RemoveRaftVoter.ts"
 import * as AlterShareGroupOffsets from "./91_AlterShareGroupOffsets.ts"
@@ -107,7 +109,7 @@ const wrapAll = <E, R>(
 ) => Effect.forEach(handlers, (handler) => Effect.flatMap(guarded(handler), wait))
 
 const handlers = Effect.gen(function* () {
-  const hot = [yield* Produce.make, yield* Fetch.make]
+  const hot = [yield* Produce.make, yield* Fetch.make, yield* ShareFetch.make, yield* ShareAcknowledge.make]
   const records = [
     yield* ListOffsets.make,
     yield* OffsetCommit.make,

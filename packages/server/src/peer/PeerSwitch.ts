@@ -10,6 +10,7 @@ import type {
   ForwardMessage,
   PeerLane,
   PeerLanes,
+  ShareMessage,
   TransactionMessage
 } from "@chronik-effect/core/peer/PeerMessage.ts"
 import { Context, Effect, Layer, type Scope, type Tracer } from "effect"
@@ -32,6 +33,7 @@ export interface PeerEvents {
   readonly forward: Received<"Forward", ForwardMessage>
   readonly controller: Received<"Control", ControllerMessage>
   readonly transaction: Received<"Transaction", TransactionMessage>
+  readonly share: Received<"Share", ShareMessage>
   /** This node has connected to a peer, which is now in `identities`. */
   readonly connected: { readonly _tag: "Connected"; readonly node: number }
   /** A peer has connected to this node, and is now in `senders`. */
@@ -78,6 +80,7 @@ class Subscriptions {
     forward: [],
     controller: [],
     transaction: [],
+    share: [],
     connected: [],
     introduced: [],
     disconnected: [],
@@ -119,6 +122,9 @@ const make = (peers: Peers["Service"]): PeerSwitch["Service"] => {
       case "TransactionQuestion":
       case "TransactionCodes":
         return topics.publish("transaction", { _tag: "Transaction", from, message, parent })
+      case "ShareCall":
+      case "ShareReply":
+        return topics.publish("share", { _tag: "Share", from, message, parent })
       default:
         return topics.publish("controller", { _tag: "Control", from, message, parent })
     }

@@ -76,6 +76,8 @@ export class ClientQuotas extends Context.Service<
      * muted for that long.
      */
     readonly fetched: (request: QuotaRequest, bytes: number) => number
+    /** Like `produced`, for a ShareFetch response. It is always sent, because its records are already acquired. */
+    readonly acquired: (request: QuotaRequest, bytes: number) => number
     /** Charges a request's time on the event loop, and mutes the connection if the client is over its quota. */
     readonly processed: (request: QuotaRequest, micros: number) => void
     /** Returns the throttle time for CPU usage that a response must report. */
@@ -163,6 +165,11 @@ class Quotas {
     return this.#muteFor(request, pauseMs, "consumer_byte_rate")
   }
 
+  readonly acquired: ClientQuotas["Service"]["acquired"] = (request, bytes) => {
+    this.fetch.of(request.connection.principal, request.clientId ?? "")?.bucket.take(bytes, this.#nowMs())
+    return this.fetchThrottleMs(request)
+  }
+
   readonly processed: ClientQuotas["Service"]["processed"] = (request, micros) => {
     this.time.of(request.connection.principal, request.clientId ?? "")?.bucket.take(micros, this.#nowMs())
     this.#muteFor(request, this.timeThrottleMs(request), "request_percentage")
@@ -217,6 +224,7 @@ const make = Effect.gen(function* () {
     fetchBytesMax: quotas.fetchBytesMax,
     fetchThrottleMs: quotas.fetchThrottleMs,
     fetched: quotas.fetched,
+    acquired: quotas.acquired,
     processed: quotas.processed,
     timeThrottleMs: quotas.timeThrottleMs,
     mutations: quotas.mutations,

@@ -8,12 +8,12 @@ import { Context, Deferred, Effect, Exit, Fiber, Layer, Scope, type Tracer } fro
 import { TestClock } from "effect/testing"
 import { expect, it } from "vitest"
 import {
-  INCOMING_REQUESTS_MAX,
   layerTransactionPeers,
   TransactionPeers,
   type TransactionPeersShape
 } from "../../src/coordinator/TransactionPeers.ts"
 import { Fibers } from "../../src/observe/Fibers.ts"
+import { INCOMING_REQUESTS_MAX } from "../../src/peer/PeerRequests.ts"
 import { PeerSwitch } from "../../src/peer/PeerSwitch.ts"
 import { type PeerHandler, Peers } from "../../src/peer/Peers.ts"
 

@@ -38,7 +38,7 @@ export const ShareAcknowledgeResponse = message(
     throttleTimeMs: int32("0+"),
     errorCode: int16("0+"),
     errorMessage: string("0+", { nullable: true, default: null }),
-    acquisitionLockTimeoutMs: int32("2+"),
+    acquisitionLockTimeoutMs: int32("2+", { ignorable: true }),
     responses: array("0+", {
       topicId: uuid("0+"),
       partitions: array("0+", {

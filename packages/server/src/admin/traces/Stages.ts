@@ -7,6 +7,8 @@ import { ProduceApi } from "@chronik-effect/core/protocol/messages/00_Produce.ts
 import { FetchApi } from "@chronik-effect/core/protocol/messages/01_Fetch.ts"
 import { CreateTopicsApi } from "@chronik-effect/core/protocol/messages/19_CreateTopics.ts"
 import { CreatePartitionsApi } from "@chronik-effect/core/protocol/messages/37_CreatePartitions.ts"
+import { ShareFetchApi } from "@chronik-effect/core/protocol/messages/78_ShareFetch.ts"
+import { ShareAcknowledgeApi } from "@chronik-effect/core/protocol/messages/79_ShareAcknowledge.ts"
 import type { Recorded } from "../../observe/Recorder.ts"
 import { DEPENDENCY_WAITS } from "../../observe/RequestStages.ts"
 import { At, endOf, startOf } from "../../observe/Rows.ts"
@@ -49,7 +51,13 @@ const fetchStages = (row: Float64Array, partition: string): ReadonlyArray<Stage>
   stage("read", "log", "Log read", row[At.responded])
 ]
 
+const shareStages = (row: Float64Array): ReadonlyArray<Stage> => [
+  stage("wait", "share group", "Long poll for available records", row[At.second]),
+  stage("coordinate", "share group", "Waiting for the delivery state to be committed", row[At.responded])
+]
+
 const handlerStages = (row: Float64Array): ReadonlyArray<Stage> => {
+  if (row[At.apiKey] === ShareFetchApi.key || row[At.apiKey] === ShareAcknowledgeApi.key) return shareStages(row)
   const begin = stage("begin", "connection", "Request queue", row[At.first])
   const dependency = DEPENDENCY_WAITS[row[At.fourth]!]
   if (dependency === undefined) return [begin]

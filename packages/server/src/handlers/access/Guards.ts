@@ -39,7 +39,9 @@ export const UNGUARDED: ReadonlyMap<number, string> = new Map([
   [38, "CreateDelegationToken: the rules depend on the token's owner, not only on a resource"],
   [39, "RenewDelegationToken: a token's owner and renewers may renew it"],
   [40, "ExpireDelegationToken: a token's owner and renewers may expire it"],
-  [41, "DescribeDelegationToken: every user may see their own tokens"]
+  [41, "DescribeDelegationToken: every user may see their own tokens"],
+  [78, "ShareFetch authorizes the group, and the topics of its session, itself"],
+  [79, "ShareAcknowledge uses the same checks as ShareFetch"]
 ])
 
 /** Wraps a handler in its guard, and logs its changes in the audit log. */

@@ -1,5 +1,6 @@
 /**
- * Authorization for Produce and Fetch. Permissions are checked per topic, not per partition or record.
+ * Authorization for Produce, Fetch, ShareFetch and ShareAcknowledge. Permissions are checked per topic, not per
+ * partition or record.
  */
 import { ZERO_UUID } from "@chronik-effect/core/base/Uuid.ts"
 import type { MetadataImage } from "@chronik-effect/core/metadata/MetadataImage.ts"
@@ -89,6 +90,17 @@ export const readAccessCheck = (access: RecordAccess, connection: Connection, is
   const mayRead = mayUse(access, connection, FetchApi.key, Operation.READ)
   return (topic) => (isNode || (!isReplica && mayRead(topic)) ? ErrorCode.NONE : ErrorCode.TOPIC_AUTHORIZATION_FAILED)
 }
+
+/** Returns the uncached topic check for a share request, or undefined if the client may not read the group. */
+export const shareAccessCheck = (
+  access: RecordAccess,
+  connection: Connection,
+  apiKey: number,
+  groupId: string
+): ((topicId: string) => boolean) | undefined =>
+  mayDo(access, connection, apiKey, Operation.READ, ResourceType.GROUP, groupId)
+    ? (topicId) => mayUse(access, connection, apiKey, Operation.READ)({ topic: "", topicId })
+    : undefined
 
 /** Undefined without an authorizer. */
 export const makeRecordAccess: Effect.Effect<RecordAccess | undefined, never, MetadataStore> = Effect.gen(function* () {

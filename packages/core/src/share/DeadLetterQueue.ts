@@ -1,0 +1,81 @@
+/**
+ * The records of one share partition that were rejected or exhausted, until the dead-letter topic has them.
+ *
+ * A record may be written to that topic only after its place in this queue is committed. Otherwise, a new leader could
+ * deliver a record that is already a dead letter.
+ */
+import { type DeadRange, type DeliveredRange, type DeliveryState, recordsIn, sizeOf } from "./DeliveryState.ts"
+import type { ShareStatistics } from "./ShareStatistics.ts"
+
+/** With this many waiting dead letters, the partition delivers no new records. */
+export const DEAD_LETTERS_MAX = 10_000
+
+type Stored = Pick<DeliveryState, "deadLetters" | "deadLettered" | "discarded">
+
+export class DeadLetterQueue {
+  readonly #statistics: ShareStatistics
+  readonly #totals: { deadLettered: number; discarded: number }
+  #ranges: Array<DeadRange>
+  /** Positions in the sequence of all records that ever entered the queue. */
+  #end: number
+  #committedEnd: number
+
+  constructor({ deadLetters, deadLettered, discarded }: Stored, statistics: ShareStatistics) {
+    this.#statistics = statistics
+    this.#totals = { deadLettered, discarded }
+    this.#ranges = [...deadLetters]
+    this.#end = this.start + recordsIn(deadLetters)
+    this.#committedEnd = this.#end
+  }
+
+  get start(): number {
+    return this.#totals.deadLettered + this.#totals.discarded
+  }
+  get end(): number {
+    return this.#end
+  }
+  get size(): number {
+    return this.#end - this.start
+  }
+  get isFull(): boolean {
+    return this.size >= DEAD_LETTERS_MAX
+  }
+  get hasCommitted(): boolean {
+    return this.#committedEnd > this.start
+  }
+
+  snapshot(): Stored {
+    return { deadLetters: [...this.#ranges], ...this.#totals }
+  }
+
+  add({ firstOffset, lastOffset, deliveryCount }: DeliveredRange, cause: DeadRange["cause"]): void {
+    this.#ranges.push({ firstOffset, lastOffset, deliveryCount, cause })
+    this.#end += lastOffset - firstOffset + 1
+  }
+
+  /** Records that a snapshot is committed, which was taken when the queue ended at `end`. */
+  committedTo(end: number): void {
+    this.#committedEnd = end
+  }
+
+  /** Returns the oldest ranges, as far as they are committed. */
+  committed(): ReadonlyArray<DeadRange> {
+    let position = this.start
+    return this.#ranges.filter((range) => {
+      position += sizeOf(range)
+      return position <= this.#committedEnd
+    })
+  }
+
+  /** Removes the records below a position. */
+  removeTo(position: number, outcome: "deadLettered" | "discarded"): void {
+    let left = Math.max(0, position - this.start)
+    this.#totals[outcome] += left
+    this.#statistics[outcome] += left
+    this.#ranges = this.#ranges.flatMap((range) => {
+      const removed = Math.min(left, sizeOf(range))
+      left -= removed
+      return removed === sizeOf(range) ? [] : [{ ...range, firstOffset: range.firstOffset + removed }]
+    })
+  }
+}

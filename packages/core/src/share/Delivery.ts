@@ -1,0 +1,64 @@
+/** Reads one partition for a fetch, acquires records from it, and copies the batches that hold them. */
+import { concatBytes } from "../base/Bytes.ts"
+import type { Acquisition } from "./Acquisition.ts"
+import { sizeOf } from "./DeliveryState.ts"
+import type { LedPartition } from "./LedPartition.ts"
+
+/** Records to redeliver can be far apart, and aborted ones can be many. This bounds the work of one attempt. */
+const READS_MAX = 8
+const READ_BYTES_MAX = 1024 * 1024
+
+export interface Delivery {
+  readonly records: Array<Uint8Array>
+  bytes: number
+  /** Why reading ended early: the log must be read from disk, cannot be read, or needs another attempt. */
+  interruption: "pending" | "failed" | "unfinished" | undefined
+}
+
+/** If `isFirst` is true, the first batch may exceed `maxBytes`. */
+export const deliver = (
+  led: LedPartition,
+  acquisition: Acquisition,
+  maxBytes: number,
+  isFirst: boolean,
+  committedOnly: boolean
+): Delivery => {
+  const partition = led.records!
+  const delivery: Delivery = { records: [], bytes: 0, interruption: undefined }
+  let isFull = false
+  for (let reads = 0; !isFull && acquisition.wanted > 0 && led.hasAvailable(committedOnly); reads++) {
+    const isSkipping = reads > 1 && acquisition.count === 0
+    const estimate = Math.min(Math.ceil(acquisition.wanted * led.bytesPerRecord), maxBytes - delivery.bytes)
+    const readBytes = isSkipping ? READ_BYTES_MAX : Math.max(1, Math.min(estimate, READ_BYTES_MAX))
+    const read = reads < READS_MAX ? led.log.read(partition.fetchOffset, readBytes, committedOnly) : "unfinished"
+    if (typeof read === "string") return { ...delivery, interruption: read }
+    try {
+      const used: Array<Uint8Array> = []
+      for (const batch of read.batches) {
+        isFull = delivery.bytes + batch.bytes.length > maxBytes && !(isFirst && delivery.bytes === 0)
+        if (isFull || acquisition.wanted <= 0) break
+        const before = acquisition.count
+        partition.acquire(acquisition, batch)
+        if (acquisition.count === before) continue
+        used.push(batch.bytes)
+        delivery.bytes += batch.bytes.length
+        led.bytesPerRecord = batch.bytes.length / sizeOf(batch)
+      }
+      if (used.length > 0) delivery.records.push(concatBytes(used))
+    } finally {
+      read.release()
+    }
+  }
+  return delivery
+}
+
+/** Returns how many bytes follow the first available record, counting up to about `enough`. */
+export const availableBytes = (led: LedPartition, enough: number, committedOnly: boolean): number => {
+  if (!led.hasAvailable(committedOnly)) return 0
+  const read = led.log.read(led.records!.fetchOffset, enough, committedOnly)
+  if (typeof read === "string") return enough
+  const hasMore = (read.batches.at(-1)?.lastOffset ?? -1) + 1 < led.log.endOffset(committedOnly)
+  const bytes = read.batches.reduce((sum, batch) => sum + batch.bytes.length, 0)
+  read.release()
+  return hasMore ? enough : bytes
+}

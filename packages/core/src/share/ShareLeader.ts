@@ -1,0 +1,229 @@
+/**
+ * The state machine of one share group on one node: the members' sessions, their waiting fetches, and the partitions
+ * that the node leads.
+ *
+ * The shell passes in requests and the results of its work, and then calls `advance`, which returns the next work. At
+ * most one claim, one state write and one dead-letter write are in progress. Changes that arrive during a state write
+ * share the next one.
+ */
+import type { ShareGroupSettings } from "../config/ShareGroupSettings.ts"
+import { ErrorCode } from "../model/ErrorCode.ts"
+import { AcknowledgeType, acknowledgementsOf } from "./Acknowledgements.ts"
+import { LedPartition, NOT_LEADER } from "./LedPartition.ts"
+import { PendingResponse } from "./PendingResponse.ts"
+import type { ShareLog } from "./ShareLog.ts"
+import {
+  CLOSE_EPOCH,
+  failedResult,
+  keyOf,
+  type ShareError,
+  type ShareRequest,
+  type ShareResult
+} from "./ShareRequest.ts"
+import { type ShareSession, ShareSessions } from "./ShareSessions.ts"
+import type { ShareStatistics } from "./ShareStatistics.ts"
+import { type ShareWork, WorkPlanner, type WorkResult } from "./ShareWork.ts"
+import type { SharePartitionId } from "./StateCommands.ts"
+import { type FetchContext, type FetchTarget, NOT_AUTHORIZED, WaitingFetch } from "./WaitingFetch.ts"
+
+/** The interval at which claims are checked and unused partitions are unloaded. */
+const SWEEP_INTERVAL_MS = 5_000
+
+const LOCKS_LOST: ShareError = {
+  errorCode: ErrorCode.INVALID_RECORD_STATE,
+  message: "The member holds no records of this partition. Locks end when the partition's leader changes."
+}
+
+export interface ShareEnvironment<Log extends ShareLog> {
+  readonly settings: () => ShareGroupSettings
+  readonly sessionsMax: number
+  /** Whether another node can become a partition's leader. */
+  readonly hasPeers: boolean
+  readonly statistics: ShareStatistics
+  /** Returns the log of a partition that this node leads, or else an error code. */
+  readonly openLog: (id: SharePartitionId) => Log | ErrorCode
+}
+
+export class ShareLeader<Log extends ShareLog> {
+  readonly #environment: ShareEnvironment<Log>
+  readonly #context: FetchContext
+  readonly #sessions: ShareSessions
+  readonly #planner: WorkPlanner<Log>
+  readonly #partitions = new Map<string, LedPartition<Log>>()
+  /** By member, oldest first. */
+  readonly #fetches = new Map<string, WaitingFetch>()
+  /** Whether something other than available records may end a fetch. */
+  #pollsAll = false
+  #sweepAt = 0
+  #nextDeadline = 0
+
+  constructor(environment: ShareEnvironment<Log>) {
+    const { settings, hasPeers, statistics } = environment
+    this.#environment = environment
+    this.#context = { settings, hasPeers, heldBytes: 0 }
+    this.#sessions = new ShareSessions(statistics)
+    this.#planner = new WorkPlanner(settings, statistics)
+  }
+
+  get partitions(): ReadonlyMap<string, LedPartition<Log>> {
+    return this.#partitions
+  }
+  /** When to call `advance` if nothing else happens. */
+  get nextDeadline(): number {
+    return this.#nextDeadline
+  }
+  get workInProgress(): ReadonlySet<ShareWork<Log>["_tag"]> {
+    return this.#planner.inProgress
+  }
+  get isUnused(): boolean {
+    return this.#sessions.all.size + this.#partitions.size + this.#planner.inProgress.size === 0
+  }
+
+  request(request: ShareRequest, now: number, respond: (result: ShareResult) => void): void {
+    const session = this.#sessions.accept(request, this.#environment.sessionsMax)
+    if ("errorCode" in session) return respond(failedResult(session))
+    // Responses are sent in order, so an earlier fetch must not keep this request waiting.
+    this.#endFetch(request.memberId)
+    const response = new PendingResponse((partitions) =>
+      respond({ error: undefined, lockDurationMs: this.#environment.settings().lockDurationMs, partitions })
+    )
+    for (const partition of request.partitions) {
+      if (partition.batches.length === 0 && request.fetch !== undefined) continue
+      const error = this.#acknowledge(request, partition, response, now)
+      response.of(partition).acknowledgeError ??= error
+    }
+    if (request.epoch === CLOSE_EPOCH) this.#closeSession(session, response)
+    if (request.fetch === undefined || request.isRenewal || request.epoch === CLOSE_EPOCH) return response.release()
+    const targets = this.#targetsOf(request, session)
+    this.#fetches.set(request.memberId, new WaitingFetch(this.#context, request, session, targets, response, now))
+  }
+
+  #acknowledge(
+    request: ShareRequest,
+    partition: ShareRequest["partitions"][number],
+    response: PendingResponse,
+    now: number
+  ): ShareError | undefined {
+    const ranges = acknowledgementsOf(partition.batches, request.isRenewal)
+    if (typeof ranges === "string") return { errorCode: ErrorCode.INVALID_REQUEST, message: ranges }
+    const led = this.#open(request, partition, keyOf(partition))
+    if (!(led instanceof LedPartition)) return led
+    if (ranges.length === 0) return undefined
+    if (led.records === undefined) return LOCKS_LOST
+    const error = led.records.acknowledge(request.memberId, ranges, now)
+    if (error !== undefined || ranges.every(({ type }) => type === AcknowledgeType.RENEW)) return error
+    response.holdForCommit(led, (failure) => {
+      if (failure !== undefined) response.of(partition).acknowledgeError = failure
+    })
+    return undefined
+  }
+
+  #targetsOf(request: ShareRequest, session: ShareSession): ReadonlyArray<FetchTarget> {
+    const targets: Array<FetchTarget> = []
+    for (const entry of session.partitions.values()) {
+      const source = this.#open(request, entry, entry.key)
+      // A new member may follow an offset reset, or may have just created the group.
+      if (entry.reported === undefined && source instanceof LedPartition) {
+        source.checkClaim()
+        source.claimAt = 0
+        source.claimError = undefined
+      }
+      targets.push({ entry, source })
+    }
+    return targets
+  }
+
+  #open(request: ShareRequest, id: SharePartitionId, key: string): LedPartition<Log> | ShareError {
+    if (!request.mayRead(id.topicId)) return NOT_AUTHORIZED
+    const known = this.#partitions.get(key)
+    if (known?.log.isCurrent === true) return known
+    if (known !== undefined) this.#remove(known)
+    const log = this.#environment.openLog(id)
+    if (typeof log === "number") return { errorCode: log }
+    const led = new LedPartition(id, log)
+    this.#partitions.set(key, led)
+    return led
+  }
+
+  #remove(led: LedPartition<Log>): void {
+    this.#partitions.delete(keyOf(led))
+    this.#pollsAll = true
+    led.log.close()
+    led.unload(NOT_LEADER)
+  }
+
+  #endFetch(memberId: string): void {
+    const fetch = this.#fetches.get(memberId)
+    this.#fetches.delete(memberId)
+    fetch?.end()
+  }
+
+  #closeSession(session: ShareSession, response?: PendingResponse): void {
+    this.#endFetch(session.memberId)
+    this.#sessions.remove(session)
+    for (const led of this.#partitions.values())
+      if (led.records?.releaseAll(session.memberId) === true) response?.holdForCommit(led)
+  }
+
+  /** Makes all locks older, and calls `done` when the expirations are committed. */
+  ageLocks(ms: number, now: number, done: () => void): void {
+    const response = new PendingResponse(done)
+    for (const led of this.#partitions.values()) {
+      led.records?.ageLocks(ms)
+      led.records?.expireLocks(now)
+      if (led.needsWrite) response.holdForCommit(led)
+    }
+    response.release()
+  }
+
+  completed(result: WorkResult<Log>, now: number): void {
+    this.#planner.completed(result, now)
+    if (result._tag === "Claim") this.#pollsAll = true
+  }
+
+  /** Handles closed connections, expired locks, changed logs and waiting fetches. Returns the work to start. */
+  advance(now: number): ReadonlyArray<ShareWork<Log>> {
+    const { readsCommitted } = this.#environment.settings()
+    for (const session of this.#sessions.all.values()) if (!session.connection.isOpen) this.#closeSession(session)
+    if (now >= this.#sweepAt) this.#sweep(now)
+    let available: Array<LedPartition<Log>> = []
+    for (const led of this.#partitions.values()) {
+      if (!led.log.isCurrent || (this.#sessions.all.size === 0 && led.isIdle)) this.#remove(led)
+      led.records?.expireLocks(now)
+      led.records?.skipTo(led.log.startOffset)
+      this.#planner.discardUnwanted(led)
+      if (led.hasAvailable(readsCommitted)) available.push(led)
+    }
+    let deadline = this.#sweepAt
+    for (const [memberId, fetch] of this.#fetches) {
+      if ((this.#pollsAll || available.length > 0 || fetch.dueAt <= now) && fetch.poll(now)) {
+        this.#endFetch(memberId)
+        if (this.#fetches.size > 0) available = available.filter((led) => led.hasAvailable(readsCommitted))
+      } else deadline = Math.min(deadline, fetch.dueAt)
+    }
+    this.#pollsAll = false
+    for (const led of this.#partitions.values()) {
+      if (this.#fetches.size > 0) led.log.watch(readsCommitted)
+      deadline = Math.min(deadline, led.records?.nextExpiry ?? deadline)
+    }
+    const { work, retryAt } = this.#planner.plan(this.#partitions.values(), now)
+    this.#nextDeadline = Math.min(deadline, retryAt)
+    return work
+  }
+
+  #sweep(now: number): void {
+    this.#sweepAt = now + SWEEP_INTERVAL_MS
+    const used = new Set<string>()
+    for (const session of this.#sessions.all.values()) for (const key of session.partitions.keys()) used.add(key)
+    for (const [key, led] of this.#partitions) {
+      if (led.isIdle && !used.has(key)) this.#remove(led)
+      else led.checkClaim()
+    }
+  }
+
+  /** Gives up the sessions and logs. The shell fails the requests that are still waiting. */
+  close(): void {
+    for (const session of this.#sessions.all.values()) this.#sessions.remove(session)
+    for (const led of this.#partitions.values()) led.log.close()
+  }
+}

@@ -1,0 +1,280 @@
+/**
+ * The delivery rules for one share partition: which records are available, which member holds the others, and how often
+ * each was delivered.
+ *
+ * Only unfinished records are tracked, as runs of offsets with the same state. Any other offset below `nextOffset` is
+ * finished. The lock limit counts unfinished records, so one slow record does not stall the records behind it.
+ *
+ * Changes take effect at once and are never undone. `LedPartition` holds back every response until the state that it
+ * depends on is committed, and discards this object if a write fails.
+ */
+import type { ShareGroupSettings } from "../config/ShareGroupSettings.ts"
+import { ErrorCode } from "../model/ErrorCode.ts"
+import { type Acknowledgement, AcknowledgeType } from "./Acknowledgements.ts"
+import type { Acquisition } from "./Acquisition.ts"
+import { DeadLetterQueue } from "./DeadLetterQueue.ts"
+import { type DeadRange, type DeliveredRange, type DeliveryState, recordsIn, sizeOf } from "./DeliveryState.ts"
+import type { LogBatch } from "./ShareLog.ts"
+import type { ShareError } from "./ShareRequest.ts"
+import type { ShareStatistics } from "./ShareStatistics.ts"
+
+/** A fetch may exceed the lock limit to finish a batch, but not this limit, which bounds the stored state. */
+export const UNFINISHED_MAX = 20_000
+
+interface Run {
+  firstOffset: number
+  lastOffset: number
+  deliveryCount: number
+  /** The member that holds the lock, or undefined if the records are available. */
+  holder: string | undefined
+  lockedUntil: number
+  /** How many records were first delivered together with these. */
+  width: number
+}
+
+const NOT_HELD: ShareError = {
+  errorCode: ErrorCode.INVALID_RECORD_STATE,
+  message: "The member does not hold these records. Their lock may have expired, or they are already acknowledged."
+}
+
+export class SharePartition {
+  readonly deadLetters: DeadLetterQueue
+  /** Whether the stored state is out of date. An acquisition alone does not outdate it. The writer resets this. */
+  isChanged = false
+  readonly #settings: () => ShareGroupSettings
+  readonly #statistics: ShareStatistics
+  /** Invariant: ascending, disjoint, and below `#nextOffset`. */
+  #runs: Array<Run>
+  #nextOffset: number
+  #unfinished: number
+  #locked = 0
+  #redelivered: number
+  #nextExpiry = Number.POSITIVE_INFINITY
+
+  constructor(state: DeliveryState, settings: () => ShareGroupSettings, statistics: ShareStatistics) {
+    this.#settings = settings
+    this.#statistics = statistics
+    statistics.loads++
+    this.#runs = state.unfinished.map((range) => ({
+      ...range,
+      holder: undefined,
+      lockedUntil: 0,
+      width: sizeOf(range)
+    }))
+    this.#nextOffset = state.nextOffset
+    this.#unfinished = recordsIn(state.unfinished)
+    this.#redelivered = state.redelivered
+    this.deadLetters = new DeadLetterQueue(state, statistics)
+  }
+
+  get startOffset(): number {
+    return this.#runs[0]?.firstOffset ?? this.#nextOffset
+  }
+  get locked(): number {
+    return this.#locked
+  }
+  get redelivered(): number {
+    return this.#redelivered
+  }
+  /** No lock expires before this time. */
+  get nextExpiry(): number {
+    return this.#nextExpiry
+  }
+  /** The lowest offset that a fetch can acquire. Infinite if nothing is available and no new record may be added. */
+  get fetchOffset(): number {
+    if (this.#locked < this.#unfinished) return this.#runs.find((run) => run.holder === undefined)!.firstOffset
+    return this.#room > 0 ? this.#nextOffset : Number.POSITIVE_INFINITY
+  }
+  get #room(): number {
+    return this.deadLetters.isFull ? 0 : Math.min(this.#settings().recordLocksMax, UNFINISHED_MAX) - this.#unfinished
+  }
+
+  snapshot(): DeliveryState {
+    const unfinished: Array<Pick<Run, keyof DeliveredRange>> = []
+    for (const { firstOffset, lastOffset, holder, deliveryCount: count } of this.#runs) {
+      // A failover is not the record's fault, so it does not use up an attempt.
+      const deliveryCount = holder === undefined ? count : count - 1
+      const last = unfinished.at(-1)
+      if (last?.lastOffset === firstOffset - 1 && last.deliveryCount === deliveryCount) last.lastOffset = lastOffset
+      else unfinished.push({ firstOffset, lastOffset, deliveryCount })
+    }
+    return { nextOffset: this.#nextOffset, unfinished, redelivered: this.#redelivered, ...this.deadLetters.snapshot() }
+  }
+
+  /** Acquires what it may of a batch. The caller offers consecutive batches, from `fetchOffset` until `isDone`. */
+  acquire(acquisition: Acquisition, batch: LogBatch): void {
+    if (!batch.isDeliverable) return this.skipTo(batch.lastOffset + 1)
+    if (this.#locked < this.#unfinished) this.#redeliver(acquisition, batch)
+    if (acquisition.isDone || this.#nextOffset > batch.lastOffset) return
+    const firstOffset = Math.max(this.#nextOffset, batch.firstOffset)
+    const offered = batch.lastOffset - firstOffset + 1
+    const count = acquisition.admitNew(offered, this.#room, UNFINISHED_MAX - this.#unfinished)
+    if (count === 0) return
+    const lastOffset = firstOffset + count - 1
+    const { memberId: holder, lockedUntil } = acquisition
+    this.#nextOffset = lastOffset + 1
+    this.#unfinished += count
+    if (this.#lock(acquisition, { firstOffset, lastOffset, deliveryCount: 1 })) {
+      const run = this.#runs.at(-1)!
+      run.lastOffset = lastOffset
+      run.width = sizeOf(run)
+    } else this.#runs.push({ firstOffset, lastOffset, deliveryCount: 1, holder, lockedUntil, width: count })
+  }
+
+  #redeliver(acquisition: Acquisition, batch: LogBatch): void {
+    const runs = this.#runs
+    for (let at = this.#indexOf(batch.firstOffset); at < runs.length && !acquisition.isDone; at++) {
+      const run = runs[at]!
+      if (run.firstOffset > batch.lastOffset) return
+      if (run.holder !== undefined) continue
+      const offered = Math.min(run.lastOffset, batch.lastOffset) - run.firstOffset + 1
+      const count = acquisition.admitAgain(offered, run.deliveryCount, run.width)
+      if (count === 0) return
+      this.#splitAt(run.firstOffset + count)
+      if (run.deliveryCount > 0) {
+        this.#redelivered += count
+        this.#statistics.redelivered += count
+      }
+      run.deliveryCount++
+      run.holder = acquisition.memberId
+      run.lockedUntil = acquisition.lockedUntil
+      this.#lock(acquisition, run)
+    }
+  }
+
+  /** Returns whether the range extends the previous range of the acquisition. */
+  #lock(acquisition: Acquisition, range: DeliveredRange): boolean {
+    this.#locked += sizeOf(range)
+    this.#statistics.acquired += sizeOf(range)
+    this.#nextExpiry = Math.min(this.#nextExpiry, acquisition.lockedUntil)
+    return acquisition.add(range)
+  }
+
+  /** Finishes the records below `offset` without delivering them. Locked records can still be acknowledged. */
+  skipTo(offset: number): void {
+    if (this.#locked < this.#unfinished && this.fetchOffset < offset) {
+      this.#splitAt(offset)
+      this.#runs = this.#runs.filter((run) => run.holder !== undefined || run.firstOffset >= offset)
+      this.#unfinished = recordsIn(this.#runs)
+      this.isChanged = true
+    }
+    if (this.#nextOffset >= offset) return
+    this.#nextOffset = offset
+    this.isChanged = true
+  }
+
+  /** Applies all acknowledgements or none. Offsets below the start offset are ignored. */
+  acknowledge(memberId: string, all: ReadonlyArray<Acknowledgement>, now: number): ShareError | undefined {
+    const { startOffset } = this
+    const ranges = all.filter(({ lastOffset }) => lastOffset >= startOffset)
+    for (const range of ranges) {
+      const error = this.#check(memberId, Math.max(range.firstOffset, startOffset), range)
+      if (error !== undefined) return error
+    }
+    for (const { firstOffset, lastOffset } of ranges) {
+      this.#splitAt(firstOffset)
+      this.#splitAt(lastOffset + 1)
+    }
+    let at = 0
+    this.#runs = this.#runs.filter((run) => {
+      while (at < ranges.length && ranges[at]!.lastOffset < run.firstOffset) at++
+      const range = ranges[at]
+      return range === undefined || range.firstOffset > run.lastOffset || this.#apply(run, range.type, now)
+    })
+    return undefined
+  }
+
+  #check(memberId: string, firstOffset: number, { lastOffset, type }: Acknowledgement): ShareError | undefined {
+    if (lastOffset >= this.#nextOffset && this.#runs.length > 0)
+      return { errorCode: ErrorCode.INVALID_REQUEST, message: `Offset ${lastOffset} has not been delivered.` }
+    for (let offset = firstOffset, at = this.#indexOf(offset); offset <= lastOffset; at++) {
+      const run = this.#runs[at]
+      if (run === undefined || run.firstOffset > offset || run.holder !== memberId) return NOT_HELD
+      offset = run.lastOffset + 1
+    }
+    if (type !== AcknowledgeType.RENEW || this.#settings().allowsRenewal) return undefined
+    const message = "The group does not allow renewing locks. Set its config share.renew.acknowledge.enable to true."
+    return { errorCode: ErrorCode.INVALID_RECORD_STATE, message }
+  }
+
+  /** Returns whether the run remains unfinished. So do `#release` and `#finish`. */
+  #apply(run: Run, type: number, now: number): boolean {
+    switch (type) {
+      case AcknowledgeType.RENEW:
+        this.#statistics.renewed += sizeOf(run)
+        run.lockedUntil = now + this.#settings().lockDurationMs
+        this.#nextExpiry = Math.min(this.#nextExpiry, run.lockedUntil)
+        return true
+      case AcknowledgeType.RELEASE:
+        return this.#release(run, "released")
+      case AcknowledgeType.REJECT:
+        this.#statistics.rejected += sizeOf(run)
+        return this.#finish(run, "rejected")
+      case AcknowledgeType.ACCEPT:
+        this.#statistics.accepted += sizeOf(run)
+        return this.#finish(run, undefined)
+      default:
+        return this.#finish(run, undefined)
+    }
+  }
+
+  #release(run: Run, reason: "released" | "expired"): boolean {
+    this.#statistics[reason] += sizeOf(run)
+    if (run.deliveryCount >= this.#settings().deliveryCountMax) return this.#finish(run, "exhausted")
+    run.holder = undefined
+    this.#locked -= sizeOf(run)
+    this.isChanged = true
+    return true
+  }
+
+  #finish(run: Run, cause: DeadRange["cause"] | undefined): false {
+    this.#locked -= sizeOf(run)
+    this.#unfinished -= sizeOf(run)
+    this.isChanged = true
+    if (cause !== undefined) this.deadLetters.add(run, cause)
+    return false
+  }
+
+  /** Releases the member's records. Returns whether it held any. */
+  releaseAll(memberId: string): boolean {
+    const before = this.#locked
+    if (before > 0) this.#runs = this.#runs.filter((run) => run.holder !== memberId || this.#release(run, "released"))
+    return this.#locked < before
+  }
+
+  expireLocks(now: number): void {
+    if (now < this.#nextExpiry) return
+    this.#nextExpiry = Number.POSITIVE_INFINITY
+    this.#runs = this.#runs.filter((run) => {
+      if (run.holder === undefined) return true
+      if (run.lockedUntil <= now) return this.#release(run, "expired")
+      this.#nextExpiry = Math.min(this.#nextExpiry, run.lockedUntil)
+      return true
+    })
+  }
+
+  /** Makes all locks older, for the test kit's clock. */
+  ageLocks(ms: number): void {
+    for (const run of this.#runs) run.lockedUntil -= ms
+    this.#nextExpiry -= ms
+  }
+
+  /** Returns the index of the first run that ends at or after `offset`. */
+  #indexOf(offset: number): number {
+    let low = 0
+    for (let high = this.#runs.length; low < high; ) {
+      const middle = (low + high) >> 1
+      if (this.#runs[middle]!.lastOffset < offset) low = middle + 1
+      else high = middle
+    }
+    return low
+  }
+
+  #splitAt(offset: number): void {
+    const at = this.#indexOf(offset)
+    const run = this.#runs[at]
+    if (run === undefined || run.firstOffset >= offset) return
+    this.#runs.splice(at + 1, 0, { ...run, firstOffset: offset })
+    run.lastOffset = offset - 1
+  }
+}

@@ -1,0 +1,143 @@
+/** The fetching part of a ShareFetch, from its arrival until it has acquired records or stops waiting for them. */
+import type { ShareGroupSettings } from "../config/ShareGroupSettings.ts"
+import { ErrorCode } from "../model/ErrorCode.ts"
+import { Acquisition } from "./Acquisition.ts"
+import { availableBytes, deliver } from "./Delivery.ts"
+import { LedPartition, NOT_LEADER } from "./LedPartition.ts"
+import type { PendingResponse } from "./PendingResponse.ts"
+import type { FetchOptions, ShareError, ShareRequest } from "./ShareRequest.ts"
+import type { SessionPartition, ShareSession } from "./ShareSessions.ts"
+
+/** How long a fetch may exceed its wait while a partition is being claimed or read from disk. */
+const LOADING_WAIT_MS = 2_000
+/** The bytes of a group's responses that may wait for a commit. Further fetches acquire records after that commit. */
+const HELD_BYTES_MAX = 32 * 1024 * 1024
+
+export const NOT_AUTHORIZED: ShareError = { errorCode: ErrorCode.TOPIC_AUTHORIZATION_FAILED }
+
+export interface FetchTarget {
+  readonly entry: SessionPartition
+  source: LedPartition | ShareError
+}
+
+/** The state that the fetches of one group share. */
+export interface FetchContext {
+  readonly settings: () => ShareGroupSettings
+  readonly hasPeers: boolean
+  heldBytes: number
+}
+
+export class WaitingFetch {
+  /** When `poll` must be called again, even if nothing has changed. */
+  dueAt: number
+  readonly #context: FetchContext
+  readonly #request: ShareRequest
+  readonly #options: FetchOptions
+  readonly #session: ShareSession
+  readonly #targets: ReadonlyArray<FetchTarget>
+  readonly #response: PendingResponse
+  readonly #deadline: number
+  #bytes = 0
+  #records = 0
+  #isLoading = false
+
+  constructor(
+    context: FetchContext,
+    request: ShareRequest,
+    session: ShareSession,
+    targets: ReadonlyArray<FetchTarget>,
+    response: PendingResponse,
+    now: number
+  ) {
+    this.#context = context
+    this.#request = request
+    this.#options = request.fetch!
+    this.#session = session
+    this.#targets = targets
+    this.#response = response
+    this.#deadline = now + this.#options.maxWaitMs
+    this.dueAt = now
+  }
+
+  /** Tries to acquire records. Returns true if the fetch should end. */
+  poll(now: number): boolean {
+    const { maxRecords, maxBytes } = this.#options
+    const { readsCommitted } = this.#context.settings()
+    if (maxRecords <= 0) return true
+    const isOverdue = now >= this.#deadline
+    const mayAcquire = this.#context.heldBytes < HELD_BYTES_MAX && (isOverdue || this.#hasMinBytes(readsCommitted))
+    let hasSource = false
+    let hasNewError = false
+    this.dueAt = this.#deadline + (isOverdue ? LOADING_WAIT_MS : 0)
+    this.#isLoading = false
+    for (const target of this.#targets) {
+      const led = target.source
+      if (this.#records >= maxRecords || (this.#bytes > 0 && this.#bytes >= maxBytes)) break
+      if (led instanceof LedPartition) {
+        if (!led.log.isCurrent) target.source = NOT_LEADER
+        else if (led.records === undefined) this.#isLoading ||= led.claimError === undefined
+        else if (mayAcquire && led.hasAvailable(readsCommitted)) this.#acquire(target, led, now)
+      }
+      if (target.source instanceof LedPartition) hasSource = true
+      else hasNewError ||= target.source.errorCode !== target.entry.reported
+    }
+    if (this.#records > 0 || !hasSource) return true
+    return this.#isLoading ? now >= this.#deadline + LOADING_WAIT_MS : isOverdue || hasNewError
+  }
+
+  #hasMinBytes(committedOnly: boolean): boolean {
+    let missing = Math.min(this.#options.minBytes, this.#options.maxBytes)
+    if (missing <= 1) return true
+    for (const { source } of this.#targets)
+      if (missing > 0 && source instanceof LedPartition) missing -= availableBytes(source, missing, committedOnly)
+    return missing <= 0
+  }
+
+  #acquire(target: FetchTarget, led: LedPartition, now: number): void {
+    // The permission may have been revoked during the wait.
+    if (!this.#request.mayRead(led.topicId)) {
+      target.source = NOT_AUTHORIZED
+      return
+    }
+    const context = this.#context
+    const settings = context.settings()
+    const { maxRecords, maxBytes, batchSize, isRecordLimit } = this.#options
+    const limits = { maxRecords: maxRecords - this.#records, batchSize, isRecordLimit }
+    const acquisition = new Acquisition(this.#request.memberId, limits, settings, now)
+    const delivery = deliver(led, acquisition, maxBytes - this.#bytes, this.#bytes === 0, settings.readsCommitted)
+    if (acquisition.count === 0) {
+      if (delivery.interruption === "failed") target.source = { errorCode: ErrorCode.KAFKA_STORAGE_ERROR }
+      else if (delivery.interruption === "pending") this.#isLoading = true
+      else if (delivery.interruption === "unfinished") this.dueAt = now + 1
+      return
+    }
+    this.#records += acquisition.count
+    this.#bytes += delivery.bytes
+    context.heldBytes += delivery.bytes
+    const { entry } = target
+    // The partition goes to the back of the line, so that the next fetch starts with the others.
+    if (this.#session.partitions.delete(entry.key)) this.#session.partitions.set(entry.key, entry)
+    // Only a committed write proves that no newer leader has taken over, and let a member acknowledge these records.
+    if (context.hasPeers) led.records!.isChanged = true
+    const result = this.#response.of(entry, entry.key)
+    this.#response.holdForCommit(led, (error) => {
+      context.heldBytes -= delivery.bytes
+      if (error !== undefined) return
+      result.records = delivery.records
+      result.acquired = acquisition.ranges
+    })
+  }
+
+  /** Adds the partitions that are new or have errors to the response, and releases the response. */
+  end(): void {
+    for (const { entry, source } of this.#targets) {
+      const error = source instanceof LedPartition ? source.claimError : source
+      const errorCode = error?.errorCode ?? ErrorCode.NONE
+      if (errorCode !== ErrorCode.NONE || entry.reported !== errorCode)
+        this.#response.of(entry, entry.key).fetchError = error
+      entry.reported = errorCode
+    }
+    this.#request.pollEnded?.()
+    this.#response.release()
+  }
+}

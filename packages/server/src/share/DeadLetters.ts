@@ -1,0 +1,161 @@
+/**
+ * Writes a group's dead letters to its dead-letter topic (KIP-1191). A dead letter stays in the delivery state until its
+ * write is committed, so it is written at least once. If the topic cannot take it, it waits, and the reason is logged.
+ */
+
+import { compress, decompress } from "@chronik-effect/client/io/Compression.ts"
+import type { ShareGroupSettings } from "@chronik-effect/core/config/ShareGroupSettings.ts"
+import { type TopicSettings, topicSettings } from "@chronik-effect/core/config/TopicSettings.ts"
+import type { TopicImage } from "@chronik-effect/core/metadata/MetadataImage.ts"
+import { shareVersion } from "@chronik-effect/core/metadata/ShareVersion.ts"
+import { ErrorCode, errorName } from "@chronik-effect/core/model/ErrorCode.ts"
+import { CompressionFault } from "@chronik-effect/core/record/Compression.ts"
+import * as RecordBatch from "@chronik-effect/core/record/RecordBatch.ts"
+import { openRecords, type RecordReader } from "@chronik-effect/core/record/Records.ts"
+import { type Content, DeadLetterBatch } from "@chronik-effect/core/share/DeadLetterBatch.ts"
+import type { DeadLetterWork } from "@chronik-effect/core/share/ShareWork.ts"
+import { Clock, Effect, Result } from "effect"
+import { createTopic } from "../metadata/TopicCreation.ts"
+import type { Partition } from "../replication/Partition.ts"
+import type { Read } from "../storage/log/LogReader.ts"
+import { attempt } from "../storage/segment/StorageError.ts"
+import { type PartitionLog, releaseRead } from "./PartitionLog.ts"
+import type { ShareServices } from "./ShareServices.ts"
+
+const ENABLE = "errors.deadletterqueue.group.enable"
+const CREATION_TIMEOUT_MS = 5_000
+const DECOMPRESSED_BYTES_MAX = 256 * 1024 * 1024
+/** The bytes that are read for one batch of dead letters, which bounds how long it blocks the event loop. */
+const READ_BYTES_MAX = 8 * 1024 * 1024
+
+/** Writes the first of the dead letters as one batch, and returns how many. Fails with the reason if none was written. */
+export const writeDeadLetters: (
+  services: ShareServices,
+  group: string,
+  settings: ShareGroupSettings,
+  work: DeadLetterWork<PartitionLog>
+) => Effect.Effect<number, string> = Effect.fnUntraced(function* (services, group, settings, { led, ranges }) {
+  const topic = yield* findTopic(services, settings.deadLetterTopic!)
+  const target = topicSettings(topic, services.metadata.brokerConfig())
+  const problem = topicProblem(topic, target)
+  if (problem !== undefined) return yield* Effect.fail(problem)
+  const now = yield* Clock.currentTimeMillis
+  const letters = new DeadLetterBatch(
+    { group, topic: led.log.topic, partition: led.partition },
+    target.maxMessageBytes,
+    now
+  )
+  const originals = new Originals(led.log.source)
+  let hasRoom = true
+  for (const range of ranges) {
+    for (let offset = range.firstOffset; hasRoom && offset <= range.lastOffset; offset++) {
+      if (settings.copiesDeadLetters && !originals.has(offset)) yield* originals.load(offset)
+      hasRoom = letters.add(offset, range, settings.copiesDeadLetters ? originals.at(offset) : undefined)
+      hasRoom &&= originals.readBytes < READ_BYTES_MAX || originals.has(offset + 1)
+    }
+  }
+  // A former leader's log may lack the originals.
+  if (!led.log.isCurrent) return 0
+  const { count } = letters.builder
+  const codec = Math.max(0, (RecordBatch.CODEC_NAMES as ReadonlyArray<string>).indexOf(target.compressionType))
+  const time = target.timestampType === "LogAppendTime" ? { logAppendTime: now } : {}
+  const batch = letters.builder.finish({ codec: codec as RecordBatch.Codec, compress, ...time })
+  const { partition, leader } = topic.partitions[led.partition % topic.partitions.length]!
+  const { errorCode } = yield* services.call(leader, {
+    _tag: "AppendDeadLetters",
+    topicId: topic.topicId,
+    partition,
+    batch
+  })
+  if (errorCode === ErrorCode.NONE) return count
+  const reason = errorCode === ErrorCode.COORDINATOR_NOT_AVAILABLE ? "its leader did not respond" : errorName(errorCode)
+  return yield* Effect.fail(`The write to its partition ${partition} failed: ${reason}.`)
+})
+
+const findTopic = Effect.fnUntraced(function* ({ metadata }: ShareServices, name: string) {
+  const broker = metadata.brokerConfig()
+  const prefix = broker.text("errors.deadletterqueue.topic.name.prefix") ?? ""
+  if (shareVersion(metadata.image()) < 2) return yield* Effect.fail("Upgrade the feature share.version to level 2.")
+  if (!name.startsWith(prefix)) return yield* Effect.fail(`Choose a topic whose name starts with ${prefix}`)
+  const topic = metadata.image().topic(name)
+  if (topic !== undefined) return topic
+  if (!broker.boolean("errors.deadletterqueue.auto.create.topics.enable"))
+    return yield* Effect.fail(`The topic does not exist. Create it with the config ${ENABLE}=true.`)
+  const configs = [{ name: ENABLE, value: "true" }]
+  const request = { name, numPartitions: -1, replicationFactor: -1, assignments: [], configs }
+  const created = yield* createTopic(metadata, request, CREATION_TIMEOUT_MS)
+  return Result.isSuccess(created)
+    ? created.success
+    : yield* Effect.fail(`It cannot be created: ${created.failure.message}`)
+})
+
+const topicProblem = (topic: TopicImage, settings: TopicSettings): string | undefined => {
+  if (topic.internal) return "It is an internal topic. Choose another."
+  if (!settings.acceptsDeadLetters) return `Set the topic's config ${ENABLE} to true.`
+  if (settings.compacts) return "Compaction would remove dead letters. Set the topic's cleanup.policy to delete."
+  if (settings.validatesKeys || settings.validatesValues)
+    return "A dead letter may not match a schema. Turn off the topic's schema validation."
+  return undefined
+}
+
+/** Appends a batch of dead letters on the leader of its partition. */
+export const appendDeadLetters = (partition: Partition | ErrorCode, batch: Uint8Array): Effect.Effect<ErrorCode> => {
+  if (typeof partition === "number") return Effect.succeed(partition)
+  if (
+    batch.length < RecordBatch.HEADER_BYTES ||
+    RecordBatch.sizeInBytes(batch, 0) !== batch.length ||
+    !RecordBatch.verifyCrc(batch, 0)
+  )
+    return Effect.succeed(ErrorCode.CORRUPT_MESSAGE)
+  if (partition.lacksReplicas) return Effect.succeed(ErrorCode.NOT_ENOUGH_REPLICAS)
+  return Effect.match(partition.appendBatch(batch), {
+    onSuccess: () => ErrorCode.NONE,
+    onFailure: ({ errorCode }) => errorCode
+  })
+}
+
+const GONE = "it is no longer in the log"
+
+/** Reads original records, with one read per batch if their offsets ascend. */
+class Originals {
+  readBytes = 0
+  readonly #partition: Partition
+  #records: RecordReader | string = GONE
+  #offset = 0
+  #endOffset = 0
+
+  constructor(partition: Partition) {
+    this.#partition = partition
+  }
+
+  has(offset: number): boolean {
+    return this.#offset <= offset && offset < this.#endOffset
+  }
+
+  load(offset: number): Effect.Effect<void, string> {
+    const partition = this.#partition
+    return attempt(() => partition.read(offset, partition.highWatermark, 1, true)).pipe(
+      Effect.flatMap((read) => (read.cold === undefined ? Effect.succeed(read) : partition.store.readCold(read.cold))),
+      Effect.map((read) => this.#open(read, offset)),
+      Effect.mapError(({ message }) => `The original record cannot be read: ${message}`)
+    )
+  }
+
+  #open(read: Read, offset: number): void {
+    const batch = read.slices[0] && new Uint8Array(read.slices[0])
+    releaseRead(read)
+    const records = batch === undefined ? GONE : openRecords(batch, 0, decompress, DECOMPRESSED_BYTES_MAX)
+    this.#records = records instanceof CompressionFault ? "its batch cannot be decompressed" : records
+    this.#endOffset = batch === undefined ? offset + 1 : RecordBatch.endOffset(batch, 0)
+    if (typeof this.#records !== "string") this.readBytes += this.#records.bytes.length
+  }
+
+  /** Returns a record of the loaded batch, or the reason why it is missing. */
+  at(offset: number): Content | string {
+    const records = this.#records
+    this.#offset = offset
+    if (typeof records === "string") return records
+    while (records.index < 0 || records.offset < offset) if (!records.next()) return GONE
+    return records.offset === offset ? { key: records.key(), value: records.value(), headers: records.headers() } : GONE
+  }
+}

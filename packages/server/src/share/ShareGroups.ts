@@ -1,0 +1,141 @@
+/**
+ * Delivers the records of this node's partitions to share groups (KIP-932). It keeps one actor per group that has a
+ * session here, and routes calls between partition leaders and group coordinators. Membership is the coordinator's job.
+ */
+import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
+import type { ShareCall, ShareInspection, ShareReply } from "@chronik-effect/core/peer/PeerMessage.ts"
+import { keyOf, type ShareRequest, type ShareResult } from "@chronik-effect/core/share/ShareRequest.ts"
+import { ShareStatistics } from "@chronik-effect/core/share/ShareStatistics.ts"
+import type { SharePartitionId } from "@chronik-effect/core/share/StateCommands.ts"
+import { Context, Effect, FiberSet, Layer, Semaphore } from "effect"
+import { Actor } from "../actor/Actor.ts"
+import { Deadlines } from "../actor/Deadlines.ts"
+import { NodeConfig } from "../config/NodeConfig.ts"
+import { GroupCoordinator } from "../coordinator/GroupCoordinator.ts"
+import { MetadataStore } from "../metadata/MetadataStore.ts"
+import { REQUEST_TIMEOUT_MS } from "../peer/PeerRequests.ts"
+import { Partitions } from "../replication/Partitions.ts"
+import { appendDeadLetters } from "./DeadLetters.ts"
+import { ShareActor } from "./ShareActor.ts"
+import { SharePeers, UNAVAILABLE } from "./SharePeers.ts"
+import { progressOf, type ShareProgress } from "./ShareProgress.ts"
+import type { ShareServices } from "./ShareServices.ts"
+
+const COLD_READS_MAX = 4
+
+export class ShareGroups extends Context.Service<
+  ShareGroups,
+  {
+    /** Handles a ShareFetch or ShareAcknowledge request. Completes when the state behind the result is committed. */
+    readonly request: (groupId: string, request: ShareRequest) => Effect.Effect<ShareResult>
+    /** Ends the sessions of a closed connection, which releases their records. */
+    readonly disconnected: (connection: ShareRequest["connection"]) => void
+    /** Returns the progress of any share group in the cluster, or GROUP_ID_NOT_FOUND. */
+    readonly progress: (groupId: string) => Effect.Effect<ShareProgress>
+    readonly statistics: () => Readonly<ShareStatistics>
+    /** Makes this node's locks older, and completes when their expirations are committed. */
+    readonly advanceLocks: (ms: number) => Effect.Effect<void>
+  }
+>()("chronik/ShareGroups") {
+  static readonly layer: Layer.Layer<
+    ShareGroups,
+    never,
+    MetadataStore | Partitions | Deadlines | NodeConfig | GroupCoordinator
+  > = Layer.effect(
+    ShareGroups,
+    Effect.suspend(() => make)
+  )
+}
+
+const make = Effect.gen(function* () {
+  const actors = new Map<string, ShareActor>()
+  const connections = new WeakSet<ShareRequest["connection"]>()
+  const services = yield* makeServices(actors)
+  const start = (groupId: string): ShareActor => {
+    const actor = new ShareActor(groupId, services, () => actors.delete(groupId))
+    actors.set(groupId, actor)
+    return actor
+  }
+  const wakeAll = (): void => {
+    for (const actor of actors.values()) actor.wake()
+  }
+  const unfollow = services.partitions.onLeadership(wakeAll)
+  const unsubscribe = services.metadata.subscribe(({ groupConfigsChanged, brokerConfigsChanged }) => {
+    for (const groupId of brokerConfigsChanged ? actors.keys() : groupConfigsChanged)
+      actors.get(groupId)?.settingsChanged()
+  })
+  yield* Effect.addFinalizer(() =>
+    Effect.sync(() => {
+      unfollow()
+      unsubscribe()
+      for (const actor of actors.values()) actor.stop()
+    })
+  )
+  return ShareGroups.of({
+    request: (groupId, request) =>
+      Effect.suspend(() => {
+        connections.add(request.connection)
+        return (actors.get(groupId) ?? start(groupId)).request(request)
+      }),
+    disconnected: (connection) => {
+      if (connections.has(connection)) wakeAll()
+    },
+    progress: (groupId) => progressOf(services, groupId),
+    statistics: () => services.statistics,
+    advanceLocks: (ms) =>
+      Effect.suspend(() => Effect.forEach([...actors.values()], (actor) => actor.ageLocks(ms), { discard: true }))
+  })
+})
+
+const makeServices = Effect.fnUntraced(function* (actors: ReadonlyMap<string, ShareActor>) {
+  const { nodeId } = yield* NodeConfig
+  const partitions = yield* Partitions
+  const coordinator = yield* GroupCoordinator
+  const peers = yield* SharePeers
+  const clock = yield* Effect.clockWith(Effect.succeed)
+
+  const serve = (call: ShareCall): Effect.Effect<ShareReply> => {
+    if (call._tag === "AppendDeadLetters") {
+      const appended = appendDeadLetters(partitions.servingById(call.topicId, call.partition), call.batch)
+      return Effect.map(appended, (errorCode) => ({ errorCode, partitions: [] }))
+    }
+    if (call._tag !== "InspectShares") return coordinator.ask(call)
+    const inspected = call.partitions.flatMap((id) => inspect(partitions, actors.get(call.groupId), id) ?? [])
+    return Effect.succeed({ errorCode: ErrorCode.NONE, partitions: [], inspected })
+  }
+  const unavailable = Effect.succeed(UNAVAILABLE)
+  const call: ShareServices["call"] = (node, request) => {
+    if (peers === undefined) return serve(request)
+    if (node !== nodeId) return node < 0 ? unavailable : peers.ask(node, request)
+    return Effect.timeoutOrElse(serve(request), { duration: REQUEST_TIMEOUT_MS, orElse: () => unavailable })
+  }
+  if (peers !== undefined) yield* peers.serve(serve)
+
+  const services: ShareServices = {
+    metadata: yield* MetadataStore,
+    partitions,
+    deadlines: yield* Deadlines,
+    statistics: new ShareStatistics(),
+    hasPeers: peers !== undefined,
+    coldReads: yield* Semaphore.make(COLD_READS_MAX),
+    spawn: yield* Actor.spawner,
+    fork: yield* FiberSet.makeRuntime<never, void, never>(),
+    now: () => Number(clock.monotonicTimeNanosUnsafe()) / 1e6,
+    uuid: coordinator.kafkaUuid,
+    call,
+    callCoordinator: (command) => call(coordinator.leaderOf(command.groupId), command)
+  }
+  return services
+})
+
+const inspect = (
+  partitions: Partitions["Service"],
+  actor: ShareActor | undefined,
+  id: SharePartitionId
+): ShareInspection | undefined => {
+  const found = partitions.servingById(id.topicId, id.partition)
+  if (typeof found === "number" || !found.isEpochCommitted) return undefined
+  const records = actor?.leader.partitions.get(keyOf(id))?.records
+  const { logStartOffset, highWatermark: endOffset } = found
+  return { ...id, logStartOffset, endOffset, inFlight: records?.locked ?? 0, redelivered: records?.redelivered ?? 0 }
+}

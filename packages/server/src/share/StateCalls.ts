@@ -1,0 +1,97 @@
+/** Claims and writes delivery state at a group's coordinator. */
+import { type ShareGroupSettings, shareGroupSettings } from "@chronik-effect/core/config/ShareGroupSettings.ts"
+import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
+import {
+  type DeliveryState,
+  decodeDeliveryState,
+  encodeDeliveryState,
+  NO_OFFSET,
+  truncatedTo
+} from "@chronik-effect/core/share/DeliveryState.ts"
+import type { LedPartition } from "@chronik-effect/core/share/LedPartition.ts"
+import type { Claim } from "@chronik-effect/core/share/ShareWork.ts"
+import type { WriteShareState } from "@chronik-effect/core/share/StateCommands.ts"
+import { Clock, Effect } from "effect"
+import type { PartitionLog } from "./PartitionLog.ts"
+import type { ShareServices } from "./ShareServices.ts"
+
+/** How long a write is retried. It outlasts a coordinator's failover, but not a client's request timeout. */
+const WRITE_TIMEOUT_MS = 15_000
+const RETRY_MS = 50
+const METADATA_WAIT_MS = 1_000
+/** State shares a connection with Raft's messages, so a large write is sent in parts. */
+const CALL_BYTES_MAX = 512 * 1024
+const STATE_OVERHEAD_BYTES = 64
+
+type States = WriteShareState["partitions"]
+
+/** Returns one error code per state. */
+export const writeStates: (
+  services: ShareServices,
+  groupId: string,
+  states: States
+) => Effect.Effect<ReadonlyArray<ErrorCode>> = Effect.fnUntraced(function* (services, groupId, states) {
+  const deadline = services.now() + WRITE_TIMEOUT_MS
+  const errorCodes: Array<ErrorCode> = []
+  while (errorCodes.length < states.length) {
+    let end = errorCodes.length
+    for (let bytes = 0; end < states.length && bytes < CALL_BYTES_MAX; end++)
+      bytes += states[end]!.state.length + STATE_OVERHEAD_BYTES
+    const partitions = states.slice(errorCodes.length, end)
+    const reply = yield* services.callCoordinator({ _tag: "WriteShareState", groupId, partitions })
+    if (reply.partitions.length === partitions.length)
+      errorCodes.push(...reply.partitions.map(({ errorCode }) => errorCode))
+    else if (services.now() < deadline) yield* Effect.sleep(RETRY_MS)
+    else return states.map((_, at) => errorCodes[at] ?? (reply.errorCode || ErrorCode.UNKNOWN_SERVER_ERROR))
+  }
+  return errorCodes
+})
+
+/** Claims the partitions. A start that has to be chosen is committed at once, so that no other leader chooses again. */
+export const claimStates: (
+  services: ShareServices,
+  groupId: string,
+  settings: ShareGroupSettings,
+  all: ReadonlyArray<LedPartition<PartitionLog>>
+) => Effect.Effect<ReadonlyArray<Claim | ErrorCode>> = Effect.fnUntraced(function* (services, groupId, settings, all) {
+  const owner = services.uuid()
+  const partitions = all.map(({ topicId, partition, log }) => ({ topicId, partition, leaderEpoch: log.leaderEpoch }))
+  const latest = all.map(({ log }) => log.endOffset(settings.readsCommitted))
+  const reply = yield* services.callCoordinator({ _tag: "ClaimShareState", groupId, owner, partitions })
+  if (reply.errorCode !== ErrorCode.NONE) return all.map(() => reply.errorCode)
+  const claimAt = Effect.fnUntraced(function* ({ topicId, partition, log }: LedPartition<PartitionLog>, at: number) {
+    const { errorCode, state: bytes } = reply.partitions[at]!
+    if (errorCode !== ErrorCode.NONE) return errorCode
+    if (!log.isCurrent) return ErrorCode.FENCED_LEADER_EPOCH
+    const stored = decodeDeliveryState(bytes)
+    const nextOffset =
+      stored.nextOffset === NO_OFFSET ? yield* startOf(services, groupId, log, latest[at]!) : stored.nextOffset
+    if (nextOffset === NO_OFFSET) return ErrorCode.OFFSET_NOT_AVAILABLE
+    const state: DeliveryState = truncatedTo({ ...stored, nextOffset }, log.endOffset(false))
+    if (state.nextOffset === stored.nextOffset) return { owner, sequence: 0, state }
+    const first = { topicId, partition, owner, sequence: 1, state: encodeDeliveryState(state) }
+    const [written] = yield* writeStates(services, groupId, [first])
+    return written === ErrorCode.NONE ? { owner, sequence: 1, state } : written!
+  })
+  return yield* Effect.forEach(all, claimAt, { concurrency: "unbounded" })
+})
+
+/** Returns where a group starts in a partition that it has never fetched, or `NO_OFFSET` if that cannot be decided now. */
+const startOf = Effect.fnUntraced(function* (
+  { metadata }: ShareServices,
+  groupId: string,
+  log: PartitionLog,
+  latest: number
+) {
+  // The choice is final, and a client may have just set the group's config through another node.
+  if (metadata.shared !== undefined && !(yield* metadata.shared.awaitCurrent(METADATA_WAIT_MS))) return NO_OFFSET
+  const { offsetReset } = shareGroupSettings(metadata.image().groupConfig(groupId), metadata.brokerConfig())
+  if (typeof offsetReset === "string") return offsetReset === "latest" ? latest : log.startOffset
+  const timestamp = Math.max(0, (yield* Clock.currentTimeMillis) - offsetReset)
+  return yield* log.source.store.offsetForTimestamp(timestamp, latest).pipe(
+    Effect.map((hit) => hit?.offset ?? latest),
+    Effect.catch(({ message }) =>
+      Effect.as(Effect.logError(`A timestamp lookup in ${log.source.name} failed: ${message}`), NO_OFFSET)
+    )
+  )
+})

@@ -1,0 +1,215 @@
+/** Share groups on real logs and connections. The delivery rules themselves are tested in `packages/core`. */
+import { mkdtempSync, rmSync } from "node:fs"
+import { tmpdir } from "node:os"
+import { join } from "node:path"
+import { DeleteRecordsApi } from "@chronik-effect/core/protocol/messages/21_DeleteRecords.ts"
+import { AlterClientQuotasApi } from "@chronik-effect/core/protocol/messages/49_AlterClientQuotas.ts"
+import { AlterShareGroupOffsetsApi } from "@chronik-effect/core/protocol/messages/91_AlterShareGroupOffsets.ts"
+import { AcknowledgeType } from "@chronik-effect/core/share/Acknowledgements.ts"
+import { expect, onTestFinished, test } from "vitest"
+import { type BrokerOptions, startBroker, startCluster } from "../../packages/cli/src/testing.ts"
+import { batchesIn, batchOf, createTopic, deleteTopic, produce } from "../badinput/Requests.ts"
+import { TransactionClient } from "../badinput/TransactionClient.ts"
+import { configureGroup, connect, memberAt, subscribe } from "./ShareMember.ts"
+
+const { ACCEPT, RELEASE, REJECT } = AcknowledgeType
+const KIT = { fetchWait: "client", waitTimeout: 60_000 } as const
+const NOW = { maxWaitMs: 0 }
+const EARLIEST = { "share.auto.offset.reset": "earliest" }
+const DEAD = { "errors.deadletterqueue.topic.name": "dlq.jobs" }
+const COPIES = { ...DEAD, "errors.deadletterqueue.copy.record.enable": "true" }
+const ACCEPTS_DEAD = { "errors.deadletterqueue.group.enable": "true" }
+
+async function setUp(group = {}, topicConfigs = {}, options: BrokerOptions = {}) {
+  const broker = await startBroker({ ...KIT, ...options })
+  onTestFinished(() => broker.close())
+  const peer = await connect(broker.port)
+  const topic = await createTopic(peer, "jobs", topicConfigs)
+  await configureGroup(peer, { ...EARLIEST, ...group })
+  await subscribe(peer, topic)
+  const send = (...values: Array<string>) => produce(peer, topic, batchOf(values))
+  return { broker, peer, topic, send, a: await memberAt(broker.port, topic) }
+}
+
+test("a waiting fetch wakes on an append, and when the holder's connection closes", async () => {
+  const { broker, topic, a, send } = await setUp()
+  await a.fetch(NOW)
+  const first = a.fetch()
+  await send("x", "y")
+  expect(await first).toBe("0-1#1")
+  const second = (await memberAt(broker.port, topic, "b")).fetch()
+  void a.fetch().catch(() => "The connection closes below.")
+  a.peer.end()
+  expect(await second).toBe("0-1#2")
+})
+
+test.each([
+  ["latest", "2-2#1"],
+  ["by_duration:PT1H", "1-2#1"]
+])("the start that %s chooses survives a crash", async (reset, expected) => {
+  const { broker, topic, a } = await setUp({ "share.auto.offset.reset": reset })
+  await broker.produce("jobs", [{ value: "old", timestamp: Date.now() - 7_200_000 }, { value: "recent" }])
+  await a.fetch(NOW)
+  await broker.restart({ crash: true })
+  await broker.produce("jobs", { value: "new" })
+  expect(await (await memberAt(broker.port, topic)).fetch()).toBe(expected)
+})
+
+test("reads segment files after a restart, and returns only the batches that it acquired from", async () => {
+  const dataDir = mkdtempSync(join(tmpdir(), "share-"))
+  onTestFinished(() => rmSync(dataDir, { recursive: true }))
+  const { broker, topic, a, send } = await setUp({}, {}, { dataDir })
+  for (let i = 0; i < 4; i++) await send("x".repeat(600_000))
+  await a.fetch()
+  expect(await a.ack(0, 2, RELEASE, ACCEPT, ACCEPT)).toBe("NONE")
+  await broker.restart()
+  const b = await memberAt(broker.port, topic)
+  for (const firstOffset of [0, 3]) {
+    const result = (await b.fetchResponse({ maxRecords: 1 })).responses[0]!.partitions[0]!
+    expect(result.acquiredRecords).toMatchObject([{ firstOffset, lastOffset: firstOffset }])
+    expect(batchesIn(result)).toHaveLength(1)
+  }
+})
+
+test.each([
+  ["read_committed", "2-2#1", "4-4#1 6-6#1"],
+  ["read_uncommitted", "0-0#1 2-2#1 4-4#1", "6-6#1"]
+])("%s with aborted, committed and open transactions and their markers", async (level, before, after) => {
+  const { peer, topic, a } = await setUp({ "share.isolation.level": level })
+  const producer = new TransactionClient(peer, "tx", 1)
+  await producer.initialize()
+  const next = async (commits?: boolean) => {
+    if (commits !== undefined) await producer.end(commits)
+    await producer.add(topic)
+    await producer.send(topic, "x")
+  }
+  for (const commits of [undefined, false, true]) await next(commits)
+  expect(await a.fetch()).toBe(before)
+  await next(true)
+  await producer.end(true)
+  await producer.add(topic)
+  expect(await a.fetch()).toBe(after)
+})
+
+test("skips the gaps of a compacted log, also where it had released records", async () => {
+  const { broker, a } = await setUp({}, { "cleanup.policy": "compact" })
+  for (const key of "abbbbc") await broker.produce("jobs", { key, value: "x" })
+  expect(await a.fetch({ maxRecords: 3 })).toBe("0-2#1")
+  await a.ack(0, 2, RELEASE)
+  await broker.clock.advance("8 days")
+  expect(await a.fetch()).toBe("0-0#2 4-5#1")
+})
+
+test("a topic that is deleted and created again starts afresh", async () => {
+  const { broker, peer, topic, a, send } = await setUp()
+  await send("x")
+  await a.fetch()
+  await deleteTopic(peer, topic)
+  const again = await createTopic(peer, "jobs")
+  await produce(peer, again, batchOf(["y"]))
+  expect([await a.ack(0, 0, ACCEPT), await a.fetch()]).toEqual(["UNKNOWN_TOPIC_ID", "UNKNOWN_TOPIC_ID"])
+  await subscribe(peer, again)
+  expect(await (await memberAt(broker.port, again)).fetch()).toBe("0-0#1")
+})
+
+test("an offset reset reaches a leader that still has the old state", async () => {
+  const { broker, peer, topic, a, send } = await setUp()
+  await send("x", "y")
+  await a.fetch()
+  await a.ack(0, 1, ACCEPT)
+  const topics = [{ topicName: "jobs", partitions: [{ startOffset: 1 }] }]
+  await peer.call(AlterShareGroupOffsetsApi, 0, { groupId: "g", topics })
+  expect(await (await memberAt(broker.port, topic, "b")).fetch()).toBe("1-1#1")
+})
+
+test("a client over its quota gets its acquired records, and is then throttled", async () => {
+  const { peer, a, send } = await setUp()
+  const entity = [{ entityType: "client-id", entityName: "badinput" }]
+  await peer.call(AlterClientQuotasApi, 1, { entries: [{ entity, ops: [{ key: "consumer_byte_rate", value: 100 }] }] })
+  await send("x".repeat(10_000))
+  const { throttleTimeMs, responses } = await a.fetchResponse()
+  expect(throttleTimeMs).toBeGreaterThan(0)
+  expect(responses[0]!.partitions[0]!.acquiredRecords).toHaveLength(1)
+})
+
+test("rejects invalid requests", async () => {
+  const { a } = await setUp()
+  const invalid = [
+    { groupId: null },
+    { memberId: "" },
+    { memberId: "m".repeat(37) },
+    { isRenewAck: true },
+    { shareAcquireMode: 2 }
+  ]
+  for (const fields of invalid) expect(await a.fetch({ shareSessionEpoch: 0, ...fields })).toBe("INVALID_REQUEST")
+})
+
+test("dead letters wait for their topic, and say why a record was not copied", async () => {
+  const { broker, peer, a } = await setUp({ ...COPIES, "share.delivery.count.limit": "2" })
+  const headers = { trace: "t", "__dlq.errors.offset": "forged" }
+  await broker.produce("jobs", [
+    { value: "deleted" },
+    { value: "x".repeat(5_000) },
+    { key: "k", value: "poison", headers }
+  ])
+  await a.fetch()
+  await peer.call(DeleteRecordsApi, 2, { topics: [{ name: "jobs", partitions: [{ offset: 1 }] }], timeoutMs: 60_000 })
+  expect(await a.ack(0, 2, REJECT, REJECT, RELEASE)).toBe("NONE")
+  expect(await a.fetch()).toBe("2-2#2")
+  a.peer.end()
+  await createTopic(peer, "dlq.jobs", { ...ACCEPTS_DEAD, "max.message.bytes": "2000", "compression.type": "gzip" })
+  const [deleted, large, poison] = await broker.topic("dlq.jobs").waitForRecords(3)
+  expect(deleted!.headers["__dlq.errors.message"]).toContain("no longer in the log")
+  expect(large!.headers["__dlq.errors.message"]).toContain("limit of 2000 bytes")
+  expect([poison!.key, poison!.value]).toEqual(["k", "poison"])
+  expect(poison!.headers).toEqual({
+    trace: "t",
+    "__dlq.errors.topic": "jobs",
+    "__dlq.errors.partition": "0",
+    "__dlq.errors.offset": "2",
+    "__dlq.errors.group": "g",
+    "__dlq.errors.delivery.count": "2",
+    "__dlq.errors.message": "The record reached the delivery limit."
+  })
+})
+
+test("creates the dead-letter topic if the broker allows it, and copies nothing by default", async () => {
+  const { broker, a, send } = await setUp(
+    DEAD,
+    {},
+    { config: { "errors.deadletterqueue.auto.create.topics.enable": true } }
+  )
+  await send("secret")
+  await a.fetch()
+  await a.ack(0, 0, REJECT)
+  expect(await broker.topic("dlq.jobs").waitForRecords(1)).toMatchObject([{ key: null, value: null }])
+})
+
+test("librdkafka 5508: locks outlast a closed session on another node, and the coordinator's crash", async () => {
+  await using cluster = await startCluster(KIT)
+  const peer = await connect(cluster.nodes[0]!.port)
+  const topic = await createTopic(peer, "jobs", {}, 2)
+  await createTopic(peer, "dlq.jobs", ACCEPTS_DEAD)
+  await configureGroup(peer, { ...EARLIEST, ...COPIES })
+  await subscribe(peer, topic)
+  const coordinator = cluster.coordinatorOf("g")
+  const [first, second] = cluster.nodes.filter(({ id }) => id !== coordinator)
+  await cluster.moveLeader("jobs", 0, first!.id)
+  await cluster.moveLeader("jobs", 1, second!.id)
+  await cluster.moveLeader("dlq.jobs", 0, second!.id)
+  await cluster.produce(
+    "jobs",
+    [0, 0, 0, 1].map((partition, at) => ({ partition, value: `job ${at}` }))
+  )
+  const [here, there] = [await memberAt(first!.port, topic), await memberAt(second!.port, topic, "a", 1)]
+  expect([await here.fetch(), await there.fetch()]).toEqual(["0-2#1", "0-0#1"])
+  await there.fetch({ shareSessionEpoch: -1 })
+  await cluster.kill(coordinator, { wait: false })
+  expect(await here.ack(1, 2, ACCEPT, REJECT)).toBe("NONE")
+  expect((await cluster.topic("dlq.jobs").waitForRecords(1))[0]!.value).toBe("job 2")
+
+  const waiting = here.fetch()
+  await cluster.moveLeader("jobs", 0, second!.id)
+  expect(await waiting).toBe("NOT_LEADER_OR_FOLLOWER")
+  expect(await (await memberAt(second!.port, topic)).fetch()).toBe("0-0#1")
+})
