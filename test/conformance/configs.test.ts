@@ -51,8 +51,8 @@ const ABSENT: Readonly<Record<string, string>> = {
   "metadata.": "the KRaft metadata log",
   "remote.": "no tiered storage",
   "follower.fetch.last.tiered.offset.enable": "no tiered storage",
-  "share.": "no share groups",
-  "group.share.": "no share groups",
+  "share.coordinator.": "the group coordinator stores the delivery state",
+  "share.fetch.purgatory.": "a completed fetch is removed at once",
   "streams.": "no streams groups",
   "group.streams.": "no streams groups",
   "kafka.metrics.": "Java metrics reporters",
@@ -82,6 +82,11 @@ const ADDED: Readonly<Record<string, string>> = {
   "super.users": "belongs to Kafka's authorizer, which is a plugin in Kafka",
   "num.tls.threads": "Kafka runs TLS in its network threads",
   "metadata.acks": "when a cluster acknowledges a config change",
+  "errors.deadletterqueue.auto.create.topics.enable": "added in Kafka 4.4",
+  "errors.deadletterqueue.copy.record.enable": "added in Kafka 4.4",
+  "errors.deadletterqueue.group.enable": "added in Kafka 4.4",
+  "errors.deadletterqueue.topic.name": "added in Kafka 4.4",
+  "errors.deadletterqueue.topic.name.prefix": "added in Kafka 4.4",
   ...Object.fromEntries(REGISTRY_CONFIGS.map(({ name }) => [name, "Kafka has no schema registry"])),
   ...Object.fromEntries(VALIDATION_CONFIGS.map((name) => [name, "Kafka has no schema registry"]))
 }

@@ -104,9 +104,11 @@ const ourRows = (message: Message<unknown>, fields: Fields, version: number, pat
   })
 
 const definitions = kafkaMessages()
+/** Kafka has no counterpart of the record with a share partition's delivery state. */
+const kafkasOwn = allMessages.filter(({ name }) => !/^SharePartition(Key|Value)$/.test(name))
 
 describe("descriptors agree with Kafka's definitions", () => {
-  test.each(allMessages.map((message) => ({ name: message.name, message })))("$name", ({ message }) => {
+  test.each(kafkasOwn.map((message) => ({ name: message.name, message })))("$name", ({ message }) => {
     const definition = definitions.get(message.name)
     expect(definition, `Kafka has no message ${message.name}`).toBeDefined()
     expect(message.versions).toEqual(versionRange(definition!.validVersions))

@@ -12,6 +12,8 @@ import { setTimeout as after } from "node:timers/promises"
 import { Kafka, logLevel } from "kafkajs"
 
 const PER_KIND_MAX = 3
+/** The partitions that have state in Kafka's share coordinator. */
+const UNUSED_TYPE = 15
 
 interface GoldenRecord {
   readonly topic: string
@@ -27,7 +29,7 @@ await consumer.connect()
 await consumer.subscribe({ topics: ["__consumer_offsets", "__transaction_state"], fromBeginning: true })
 await consumer.run({
   eachMessage: async ({ topic, message: { key, value } }) => {
-    if (key === null || value === null) return
+    if (key === null || value === null || key.readInt16BE(0) === UNUSED_TYPE) return
     const kind = `${topic} ${key.readInt16BE(0)} ${value.readInt16BE(0)}`
     const known = kept.get(kind) ?? []
     known.push({ topic, key: key.toString("base64"), value: value.toString("base64") })

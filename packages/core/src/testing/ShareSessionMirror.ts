@@ -46,7 +46,10 @@ export class ShareSessionMirror {
       const own = listed.get(topicId)?.flatMap(({ partitions }) => partitions) ?? []
       const named = new Set(own.map(({ partitionIndex }) => partitionIndex))
       const implied = [...known].filter((partition) => !named.has(partition))
-      const partitions = [...own, ...implied.map((partitionIndex) => ({ partitionIndex, acknowledgementBatches: [] }))]
+      const partitions = [
+        ...own,
+        ...implied.map((partitionIndex) => ({ partitionIndex, partitionMaxBytes: 0, acknowledgementBatches: [] }))
+      ]
       return partitions.length === 0 ? [] : [{ topicId, partitions }]
     })
     const size = topics.reduce((sum, { partitions }) => sum + partitions.length, 0)

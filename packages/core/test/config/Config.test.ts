@@ -19,6 +19,7 @@ const KAFKA_TOPIC_DEFAULTS: Record<string, string> = {
   "compression.type": "producer",
   "compression.zstd.level": "3",
   "delete.retention.ms": "86400000",
+  "errors.deadletterqueue.group.enable": "false",
   "file.delete.delay.ms": "60000",
   "flush.messages": LONG_MAX,
   "flush.ms": LONG_MAX,

@@ -26,7 +26,7 @@ describe("group configs", () => {
     [{ "consumer.heartbeat.interval.ms": "15001" }, /group.consumer.max.heartbeat.interval.ms/],
     [{ "consumer.assignment.interval.ms": "15001" }, /group.consumer.max.assignment.interval.ms/],
     [{ "consumer.heartbeat.interval.ms": "soon" }, /Not a number of type INT/],
-    [{ "share.session.timeout.ms": "45000" }, /Unknown group config name: share.session.timeout.ms/]
+    [{ "streams.session.timeout.ms": "45000" }, /Unknown group config name: streams.session.timeout.ms/]
   ])("rejects %o", (values, expected) => expect(problem(values)).toMatch(expected))
 
   it("takes the limits from the broker", () => {

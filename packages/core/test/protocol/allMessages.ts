@@ -1,10 +1,12 @@
 /** Every message that the codec supports, discovered from the tables and modules so that no list needs maintaining. */
+
 import { apis } from "@chronik-effect/core/protocol/ApiKeys.ts"
 import { type Message, OPEN } from "@chronik-effect/core/protocol/Descriptor.ts"
 import * as consumerGroup from "@chronik-effect/core/protocol/records/ConsumerGroupRecords.ts"
 import * as consumerProtocol from "@chronik-effect/core/protocol/records/ConsumerProtocol.ts"
 import * as groupMetadata from "@chronik-effect/core/protocol/records/GroupMetadata.ts"
 import * as offsetCommit from "@chronik-effect/core/protocol/records/OffsetCommit.ts"
+import * as shareGroup from "@chronik-effect/core/protocol/records/ShareGroupRecords.ts"
 import * as transactionLog from "@chronik-effect/core/protocol/records/TransactionLog.ts"
 import * as transactionMarker from "@chronik-effect/core/protocol/records/TransactionMarker.ts"
 
@@ -13,6 +15,7 @@ export const recordMessages: ReadonlyArray<Message<unknown>> = [
   consumerProtocol,
   groupMetadata,
   offsetCommit,
+  shareGroup,
   transactionLog,
   transactionMarker
 ].flatMap((module): Array<Message<unknown>> => Object.values(module))

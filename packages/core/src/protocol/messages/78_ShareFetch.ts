@@ -34,12 +34,13 @@ export const ShareFetchRequest = message(
     maxBytes: int32("0+", { default: 0x7fffffff }),
     maxRecords: int32("1+"),
     batchSize: int32("1+"),
-    shareAcquireMode: int8("2+"),
+    shareAcquireMode: int8("2+", { ignorable: true }),
     isRenewAck: bool("2+"),
     topics: array("0+", {
-      topicId: uuid("0+"),
+      topicId: uuid("0+", { mapKey: true }),
       partitions: array("0+", {
-        partitionIndex: int32("0+"),
+        partitionIndex: int32("0+", { mapKey: true }),
+        partitionMaxBytes: int32("0"),
         acknowledgementBatches: array("0+", {
           firstOffset: int64("0+"),
           lastOffset: int64("0+"),
@@ -64,7 +65,7 @@ export const ShareFetchResponse = message(
     errorMessage: string("0+", { nullable: true, default: null }),
     acquisitionLockTimeoutMs: int32("1+"),
     responses: array("0+", {
-      topicId: uuid("0+"),
+      topicId: uuid("0+", { mapKey: true }),
       partitions: array("0+", {
         partitionIndex: int32("0+"),
         errorCode: int16("0+"),
@@ -84,7 +85,7 @@ export const ShareFetchResponse = message(
       })
     }),
     nodeEndpoints: array("0+", {
-      nodeId: int32("0+"),
+      nodeId: int32("0+", { mapKey: true }),
       host: string("0+"),
       port: int32("0+"),
       rack: string("0+", { nullable: true, default: null })

@@ -17,9 +17,9 @@ export const ShareAcknowledgeRequest = message(
     shareSessionEpoch: int32("0+"),
     isRenewAck: bool("2+"),
     topics: array("0+", {
-      topicId: uuid("0+"),
+      topicId: uuid("0+", { mapKey: true }),
       partitions: array("0+", {
-        partitionIndex: int32("0+"),
+        partitionIndex: int32("0+", { mapKey: true }),
         acknowledgementBatches: array("0+", {
           firstOffset: int64("0+"),
           lastOffset: int64("0+"),
@@ -40,7 +40,7 @@ export const ShareAcknowledgeResponse = message(
     errorMessage: string("0+", { nullable: true, default: null }),
     acquisitionLockTimeoutMs: int32("2+", { ignorable: true }),
     responses: array("0+", {
-      topicId: uuid("0+"),
+      topicId: uuid("0+", { mapKey: true }),
       partitions: array("0+", {
         partitionIndex: int32("0+"),
         errorCode: int16("0+"),
@@ -52,7 +52,7 @@ export const ShareAcknowledgeResponse = message(
       })
     }),
     nodeEndpoints: array("0+", {
-      nodeId: int32("0+"),
+      nodeId: int32("0+", { mapKey: true }),
       host: string("0+"),
       port: int32("0+"),
       rack: string("0+", { nullable: true, default: null })

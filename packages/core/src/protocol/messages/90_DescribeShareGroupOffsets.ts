@@ -39,7 +39,7 @@ export const DescribeShareGroupOffsetsResponse = message(
           partitionIndex: int32("0+"),
           startOffset: int64("0+"),
           leaderEpoch: int32("0+"),
-          lag: int64("1+", { default: -1 }),
+          lag: int64("1+", { default: -1, ignorable: true }),
           errorCode: int16("0+"),
           errorMessage: string("0+", { nullable: true, default: null })
         })

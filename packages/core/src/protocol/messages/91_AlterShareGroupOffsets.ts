@@ -8,7 +8,7 @@ export const AlterShareGroupOffsetsRequest = message(
   {
     groupId: string("0+"),
     topics: array("0+", {
-      topicName: string("0+"),
+      topicName: string("0+", { mapKey: true }),
       partitions: array("0+", {
         partitionIndex: int32("0+"),
         startOffset: int64("0+")
@@ -26,7 +26,7 @@ export const AlterShareGroupOffsetsResponse = message(
     errorCode: int16("0+"),
     errorMessage: string("0+", { nullable: true, default: null }),
     responses: array("0+", {
-      topicName: string("0+"),
+      topicName: string("0+", { mapKey: true }),
       topicId: uuid("0+"),
       partitions: array("0+", {
         partitionIndex: int32("0+"),
