@@ -55,30 +55,36 @@ export const describeConfigs = (
   client: KafkaClient,
   resource: ConfigResource
 ): Effect.Effect<ReadonlyArray<DescribedConfig>, ClientError> =>
-  atOwner(client, resource, (connection) =>
-    Effect.gen(function* () {
-      const asked = {
-        resourceType: RESOURCE_TYPES[resource.kind],
-        resourceName: resource.name,
-        configurationKeys: null
-      }
-      const response = yield* connection.request(DescribeConfigsApi, {
-        resources: [asked],
-        includeSynonyms: true,
-        includeDocumentation: true
-      })
-      const result = response.results[0]
-      const code = result?.errorCode ?? ErrorCode.UNKNOWN_SERVER_ERROR
-      if (result === undefined || code !== ErrorCode.NONE) return yield* rejection(code, resource, result?.errorMessage)
-      return [...result.configs].sort((a, b) => (a.name < b.name ? -1 : 1))
+  atOwner(client, resource, (connection) => describeConfigsAt(connection, resource))
+
+/** Like `describeConfigs`, as one broker knows them. */
+export const describeConfigsAt = (
+  connection: Connection,
+  resource: ConfigResource
+): Effect.Effect<ReadonlyArray<DescribedConfig>, ClientError> =>
+  Effect.gen(function* () {
+    const asked = {
+      resourceType: RESOURCE_TYPES[resource.kind],
+      resourceName: resource.name,
+      configurationKeys: null
+    }
+    const response = yield* connection.request(DescribeConfigsApi, {
+      resources: [asked],
+      includeSynonyms: true,
+      includeDocumentation: true
     })
-  )
+    const result = response.results[0]
+    const code = result?.errorCode ?? ErrorCode.UNKNOWN_SERVER_ERROR
+    if (result === undefined || code !== ErrorCode.NONE) return yield* rejection(code, resource, result?.errorMessage)
+    return [...result.configs].sort((a, b) => (a.name < b.name ? -1 : 1))
+  })
 
 /** Changes configs atomically. */
 export const alterConfigs = (
   client: KafkaClient,
   resource: ConfigResource,
-  changes: ReadonlyArray<ConfigChange>
+  changes: ReadonlyArray<ConfigChange>,
+  validateOnly = false
 ): Effect.Effect<void, ClientError> =>
   atOwner(client, resource, (connection) =>
     Effect.gen(function* () {
@@ -88,7 +94,8 @@ export const alterConfigs = (
           : { name: change.name, configOperation: DELETE, value: null }
       )
       const response = yield* connection.request(IncrementalAlterConfigsApi, {
-        resources: [{ resourceType: RESOURCE_TYPES[resource.kind], resourceName: resource.name, configs }]
+        resources: [{ resourceType: RESOURCE_TYPES[resource.kind], resourceName: resource.name, configs }],
+        validateOnly
       })
       const result = response.responses[0]
       const code = result?.errorCode ?? ErrorCode.UNKNOWN_SERVER_ERROR

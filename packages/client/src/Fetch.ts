@@ -150,6 +150,20 @@ export function recordsOf(bytes: Uint8Array, pos: number): RecordReader | Client
     : reader
 }
 
+/** Returns a visitor for `visitBatches` that appends the wanted records to `records`. */
+export const collectRecords =
+  (records: Array<ReadRecord>, isWanted: (offset: number) => boolean) =>
+  (bytes: Uint8Array, pos: number): ClientError | undefined => {
+    const reader = recordsOf(bytes, pos)
+    if (!("next" in reader)) return reader
+    while (reader.next()) {
+      if (!isWanted(reader.offset)) continue
+      const { offset, timestamp } = reader
+      records.push({ offset, timestamp, key: reader.key(), value: reader.value(), headers: reader.headers() })
+    }
+    return reader.malformed ? clientError("protocol", `A batch is malformed: ${reader.problem}.`) : undefined
+  }
+
 /** Returns every record in [from, end) of a partition, in order. For tests and small topics. */
 export const readPartition = (
   client: KafkaClient,
@@ -160,16 +174,7 @@ export const readPartition = (
 ): Effect.Effect<ReadonlyArray<ReadRecord>, ClientError> =>
   Effect.gen(function* () {
     const records: Array<ReadRecord> = []
-    const take = (bytes: Uint8Array, pos: number): ClientError | undefined => {
-      const reader = recordsOf(bytes, pos)
-      if (!("next" in reader)) return reader
-      while (reader.next()) {
-        if (reader.offset < from || reader.offset >= end) continue
-        const { offset, timestamp } = reader
-        records.push({ offset, timestamp, key: reader.key(), value: reader.value(), headers: reader.headers() })
-      }
-      return reader.malformed ? clientError("protocol", `A batch is malformed: ${reader.problem}.`) : undefined
-    }
+    const take = collectRecords(records, (offset) => offset >= from && offset < end)
     let offset = from
     while (offset < end) {
       const fetched = yield* client.atLeader(topic, partition, (connection) =>

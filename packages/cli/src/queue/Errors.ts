@@ -1,0 +1,28 @@
+/** The errors of `chronik-effect/queue`. */
+
+export type QueueErrorCode =
+  | "BROKER"
+  | "CONFIG"
+  | "CLOSED"
+  | "INVALID_PAYLOAD"
+  | "HANDLER_FAILED"
+  | "REJECTED"
+  | "TIMED_OUT"
+  | "LOCK_LOST"
+
+export class QueueError extends Error {
+  readonly _tag = "QueueError"
+  override readonly name = "QueueError"
+  readonly code: QueueErrorCode
+
+  constructor(code: QueueErrorCode, message: string, cause?: unknown) {
+    super(message, cause === undefined ? {} : { cause })
+    this.code = code
+  }
+}
+
+/** Thrown by a handler to end a job without another attempt. The job goes to the dead-letter topic, if there is one. */
+export class RejectJob extends Error {
+  readonly _tag = "RejectJob"
+  override readonly name = "RejectJob"
+}

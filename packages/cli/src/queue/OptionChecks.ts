@@ -1,0 +1,65 @@
+/** Checks the arguments of the queue's functions. */
+import {
+  boolean,
+  type Check,
+  type Checks,
+  fields,
+  integer,
+  listOf,
+  oneOf,
+  recordOf,
+  required,
+  satisfying,
+  text
+} from "@chronik-effect/core/base/Arguments.ts"
+import type { QueueOptions, SaslOptions, SendOptions, StopOptions, TlsOptions, WorkOptions } from "./Types.ts"
+
+const TIMER_MS_MAX = 0x7fff_ffff
+const CONCURRENCY_MAX = 10_000
+
+/** Unlike other checks, this one does not show the value. */
+const string: Check = (value, name) => (typeof value === "string" ? undefined : `${name} must be a string.`)
+const booleanOr =
+  (check: Check): Check =>
+  (value, name) =>
+    typeof value === "boolean" ? undefined : check(value, name)
+export const callback: Check = satisfying("a function", (value) => typeof value === "function")
+
+const tls: Check = (value, name) =>
+  fields({ ca: string, cert: string, key: string, passphrase: string } satisfies Checks<TlsOptions>)(value, name) ??
+  (((value as TlsOptions).cert === undefined) === ((value as TlsOptions).key === undefined)
+    ? undefined
+    : "tls.cert and tls.key must be set together.")
+
+export const QUEUE_OPTIONS: Check = fields({
+  brokers: required(listOf(text)),
+  clientId: text,
+  requestTimeoutMs: integer(1, TIMER_MS_MAX),
+  tls: booleanOr(tls),
+  sasl: fields({
+    mechanism: oneOf(["PLAIN", "SCRAM-SHA-256", "SCRAM-SHA-512"]),
+    username: required(text),
+    password: required(string)
+  } satisfies Checks<SaslOptions>)
+} satisfies Checks<QueueOptions>)
+
+export const SEND_OPTIONS: Check = fields({ key: string, headers: recordOf(string) } satisfies Checks<SendOptions>)
+
+export const STOP_OPTIONS: Check = fields({ timeoutMs: integer(0, TIMER_MS_MAX) } satisfies Checks<StopOptions>)
+
+/** The options of a worker that the promise API and the Effect API share. */
+export const WORKER_CHECKS: Checks<Omit<WorkOptions, "parse" | "format">> = {
+  group: text,
+  concurrency: integer(1, CONCURRENCY_MAX),
+  timeoutMs: integer(1, TIMER_MS_MAX),
+  deadLetter: booleanOr(text),
+  configureGroup: boolean,
+  onAcknowledged: callback,
+  onError: callback
+}
+
+export const WORK_OPTIONS: Check = (value, name) =>
+  fields({ ...WORKER_CHECKS, format: oneOf(["json", "text", "bytes"]), parse: callback })(value, name) ??
+  ((value as WorkOptions).deadLetter && (value as WorkOptions).configureGroup === false
+    ? "deadLetter sets group configs, but configureGroup is false. Remove one of them."
+    : undefined)

@@ -1,0 +1,53 @@
+/** Converts between jobs and Kafka records, and carries the trace context from a job to the jobs that it sends. */
+import { AsyncLocalStorage } from "node:async_hooks"
+import type { Delivery } from "@chronik-effect/client/share/ShareConsumer.ts"
+import { mismatch } from "@chronik-effect/core/base/Arguments.ts"
+import type { RecordInput } from "@chronik-effect/core/record/BatchBuilder.ts"
+import type { Job, SendOptions, WorkOptions } from "./Types.ts"
+
+/** The headers of the job whose handler is running. */
+export const runningHeaders = new AsyncLocalStorage<Job["headers"] | undefined>()
+
+const encoder = new TextEncoder()
+const lenient = new TextDecoder("utf-8", { ignoreBOM: true })
+const strict = new TextDecoder("utf-8", { fatal: true, ignoreBOM: true })
+
+function bytesOf(value: unknown): Uint8Array {
+  // Copied, because the caller may reuse its buffer before the batch is built.
+  if (ArrayBuffer.isView(value)) return new Uint8Array(value.buffer, value.byteOffset, value.byteLength).slice()
+  const json: string | undefined = JSON.stringify(value)
+  if (json === undefined) throw new TypeError(`send(): ${mismatch("value", "a JSON value or a Uint8Array", value)}`)
+  return encoder.encode(json)
+}
+
+export function recordOf(value: unknown, { key, headers = {} }: SendOptions): RecordInput {
+  const { traceparent, tracestate } = ("traceparent" in headers ? undefined : runningHeaders.getStore()) ?? {}
+  return {
+    timestamp: Date.now(),
+    key: key === undefined ? null : encoder.encode(key),
+    value: bytesOf(value),
+    headers: Object.entries({ traceparent, tracestate, ...headers }).flatMap(([name, text]) =>
+      text === undefined ? [] : [{ key: name, value: encoder.encode(text) }]
+    )
+  }
+}
+
+/** Throws if the bytes are not in the format. A record without a value counts as empty. */
+export function payloadOf(value: Uint8Array | null, format: WorkOptions["format"]): unknown {
+  const bytes = value ?? new Uint8Array()
+  if (format === "bytes") return new Uint8Array(bytes)
+  return format === "text" ? strict.decode(bytes) : JSON.parse(strict.decode(bytes))
+}
+
+export const jobOf = (
+  topic: string,
+  { partition, record, deliveryCount }: Delivery
+): Omit<Job, "value" | "signal"> => ({
+  topic,
+  partition,
+  offset: record.offset,
+  key: record.key === null ? undefined : lenient.decode(record.key),
+  headers: Object.fromEntries(record.headers.map(({ key, value }) => [key, lenient.decode(value ?? undefined)])),
+  timestamp: record.timestamp,
+  attempt: deliveryCount
+})

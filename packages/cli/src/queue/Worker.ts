@@ -1,0 +1,154 @@
+/** Runs a handler for each record of a share consumer. A job occupies its slot until its outcome is confirmed. */
+import { ensureTopic } from "@chronik-effect/client/BatchingProducer.ts"
+import type { ClientError } from "@chronik-effect/client/ClientError.ts"
+import { reasonOf } from "@chronik-effect/client/io/Thrown.ts"
+import type { KafkaClient } from "@chronik-effect/client/KafkaClient.ts"
+import { type Delivery, makeShareConsumer } from "@chronik-effect/client/share/ShareConsumer.ts"
+import { shareVersionOf } from "@chronik-effect/client/share/ShareMember.ts"
+import * as Deferred from "effect/Deferred"
+import * as Effect from "effect/Effect"
+import * as FiberSet from "effect/FiberSet"
+import { QueueError, type QueueErrorCode, RejectJob } from "./Errors.ts"
+import { prepareGroup } from "./GroupSetup.ts"
+import { jobOf, payloadOf, runningHeaders } from "./Records.ts"
+import type { Handler, Job, Outcome, WorkOptions } from "./Types.ts"
+
+const DEFAULT_TIMEOUT_MS = 300_000
+
+/** A job whose value is set once its payload has been parsed. */
+type StartedJob<T> = Job<T | undefined> & { value: T | undefined }
+
+export const queueErrorOf = (error: ClientError | QueueError): QueueError =>
+  error instanceof QueueError ? error : new QueueError("BROKER", error.message, error)
+
+const jobError = (job: Job, code: QueueErrorCode, what: string, cause?: unknown): QueueError => {
+  const reason = cause === undefined ? "." : `: ${reasonOf(cause)}`
+  return new QueueError(
+    code,
+    `Job ${job.topic}-${job.partition}@${job.offset} (attempt ${job.attempt}) ${what}${reason}`,
+    cause
+  )
+}
+
+const outcomeOf = (error: QueueError | undefined): Outcome => {
+  if (error === undefined) return "accept"
+  return error.code === "REJECTED" || error.code === "INVALID_PAYLOAD" ? "reject" : "release"
+}
+
+const print = ({ code, message, cause }: QueueError): void =>
+  console.error("chronik-effect/queue:", message, ...(code === "HANDLER_FAILED" ? ["\n", cause] : []))
+
+/** Calls a hook without waiting for it. Its failure must not affect a job. */
+const callHook = (name: string, hook: () => unknown): void =>
+  void runningHeaders
+    .run(undefined, async () => hook())
+    .catch((cause) => console.error(`chronik-effect/queue: ${name} failed:`, cause))
+
+export class JobWorker<T> {
+  readonly #topic: string
+  readonly #handler: Handler<T>
+  readonly #options: WorkOptions<T>
+  readonly #stopping = Deferred.makeUnsafe<void>()
+  readonly #abandoned = Deferred.makeUnsafe<void>()
+
+  constructor(topic: string, handler: Handler<T>, options: WorkOptions<T>) {
+    this.#topic = topic
+    this.#handler = handler
+    this.#options = options
+  }
+
+  /** Makes `run` end after the running jobs. */
+  stop(): void {
+    Deferred.doneUnsafe(this.#stopping, Effect.void)
+  }
+
+  /** Aborts and releases the running jobs. */
+  abandon(): void {
+    Deferred.doneUnsafe(this.#abandoned, Effect.void)
+  }
+
+  /** Works until it is stopped. Fails only before it has called `joined`. */
+  run(client: KafkaClient, joined: () => void): Effect.Effect<void, ClientError | QueueError> {
+    return Effect.gen({ self: this }, function* () {
+      const topic = this.#topic
+      const { group = topic, concurrency = 1, deadLetter = false, configureGroup = true } = this.#options
+      const onError = (error: ClientError | QueueError) => this.#report(queueErrorOf(error))
+      yield* shareVersionOf(client)
+      yield* ensureTopic(client, topic)
+      const renew = !configureGroup || (yield* prepareGroup(client, group, deadLetter, onError))
+      const consumer = yield* makeShareConsumer(client, { group, topic, renew, onError })
+      const running = yield* FiberSet.make()
+      const start = (delivery: Delivery) =>
+        FiberSet.run(
+          running,
+          Deferred.isDoneUnsafe(this.#stopping)
+            ? Effect.catch(delivery.acknowledge("release"), (error) => Effect.sync(() => onError(error)))
+            : Effect.ensuring(
+                this.#process(delivery),
+                Effect.sync(() => consumer.request(1))
+              )
+        )
+      yield* Effect.forkScoped(Effect.forever(Effect.flatMap(consumer.take, (taken) => Effect.forEach(taken, start))))
+      consumer.request(concurrency)
+      joined()
+      yield* Deferred.await(this.#stopping)
+      consumer.stopFetching()
+      yield* FiberSet.awaitEmpty(running)
+    }).pipe(Effect.scoped)
+  }
+
+  #report(error: QueueError, job?: Job<T | undefined>): void {
+    callHook("onError", () => (this.#options.onError ?? print)(error, job))
+  }
+
+  #process(delivery: Delivery): Effect.Effect<void> {
+    const { timeoutMs = DEFAULT_TIMEOUT_MS, onAcknowledged } = this.#options
+    const controller = new AbortController()
+    const job: StartedJob<T> = { ...jobOf(this.#topic, delivery), value: undefined, signal: controller.signal }
+    const abort = (error: QueueError) => {
+      controller.abort(error)
+      this.#report(error, job)
+    }
+    const lose = (cause: ClientError) =>
+      Effect.sync(() => abort(jobError(job, "LOCK_LOST", "lost its lock and may run again", cause)))
+    return Effect.gen({ self: this }, function* () {
+      // A handler that has lost its lock keeps its slot, so that no more than `concurrency` handlers run.
+      yield* Effect.forkChild(Effect.catch(delivery.lost, lose), { startImmediately: true })
+      if (job.signal.aborted) return
+      const error = yield* Effect.raceAllFirst([
+        Effect.promise(() => runningHeaders.run(job.headers, () => this.#attempt(job, delivery))),
+        Effect.map(Effect.sleep(timeoutMs), () => jobError(job, "TIMED_OUT", `exceeded the timeoutMs of ${timeoutMs}`)),
+        Effect.map(Deferred.await(this.#abandoned), () =>
+          jobError(job, "CLOSED", "was still running when its worker stopped")
+        )
+      ])
+      if (job.signal.aborted) return
+      if (error?.code === "TIMED_OUT" || error?.code === "CLOSED") abort(error)
+      else if (error !== undefined) this.#report(error, job)
+      const outcome = outcomeOf(error)
+      // `lose` reports a failure.
+      if (yield* Effect.isSuccess(delivery.acknowledge(outcome)))
+        callHook("onAcknowledged", () => onAcknowledged?.(job, outcome))
+    })
+  }
+
+  /** Parses the payload and calls the handler. Resolves with the failure, if any. */
+  async #attempt(job: StartedJob<T>, { record }: Delivery): Promise<QueueError | undefined> {
+    const { format, parse } = this.#options
+    try {
+      const payload = payloadOf(record.value, format)
+      job.value = parse === undefined ? (payload as T) : await parse(payload)
+    } catch (cause) {
+      return jobError(job, "INVALID_PAYLOAD", "was rejected, because its payload is invalid", cause)
+    }
+    try {
+      job.signal.throwIfAborted()
+      await this.#handler.call(undefined, job as Job<T>)
+      return undefined
+    } catch (cause) {
+      return cause instanceof RejectJob
+        ? jobError(job, "REJECTED", "was rejected", cause)
+        : jobError(job, "HANDLER_FAILED", "failed", cause)
+    }
+  }
+}

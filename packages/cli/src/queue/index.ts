@@ -1,0 +1,122 @@
+/**
+ * `chronik-effect/queue`: a job queue on share groups, for chronik-effect and for Apache Kafka 4.2 or later.
+ *
+ * ```ts
+ * const queue = await connectQueue({ brokers: ["127.0.0.1:9092"] })
+ * await queue.send("emails", { to: "alice@example.com" })
+ * await queue.work("emails", (job) => deliver(job.value), { concurrency: 10 })
+ * ```
+ */
+import { BatchingProducer } from "@chronik-effect/client/BatchingProducer.ts"
+import type { ClientError } from "@chronik-effect/client/ClientError.ts"
+import { type KafkaClient, type KafkaClientOptions, makeKafkaClient } from "@chronik-effect/client/KafkaClient.ts"
+import { checkArgument, text } from "@chronik-effect/core/base/Arguments.ts"
+import * as Effect from "effect/Effect"
+import * as Exit from "effect/Exit"
+import * as Scope from "effect/Scope"
+import { QueueError } from "./Errors.ts"
+import { callback, QUEUE_OPTIONS, SEND_OPTIONS, STOP_OPTIONS, WORK_OPTIONS } from "./OptionChecks.ts"
+import { recordOf } from "./Records.ts"
+import type { Queue, QueueOptions, Worker } from "./Types.ts"
+import { JobWorker, queueErrorOf } from "./Worker.ts"
+
+export { QueueError, type QueueErrorCode, RejectJob } from "./Errors.ts"
+export type {
+  Handler,
+  Job,
+  Outcome,
+  Queue,
+  QueueOptions,
+  SaslOptions,
+  SendOptions,
+  SentJob,
+  StopOptions,
+  TlsOptions,
+  Worker,
+  WorkOptions
+} from "./Types.ts"
+
+const PASS_OVER_MS = 2_000
+
+const run = <A>(effect: Effect.Effect<A, ClientError | QueueError>): Promise<A> =>
+  Effect.runPromise(Effect.mapError(effect, queueErrorOf))
+
+const closed = (caller: string): QueueError =>
+  new QueueError("CLOSED", `${caller}: the queue is closed. Call connectQueue() for a new one.`)
+
+const clientOptionsOf = ({ brokers, clientId, requestTimeoutMs, tls, sasl }: QueueOptions): KafkaClientOptions => ({
+  bootstrap: brokers.join(),
+  clientId: clientId ?? "chronik-effect-queue",
+  timeoutMs: requestTimeoutMs,
+  passOverMs: PASS_OVER_MS,
+  tls: typeof tls === "object" ? { ...tls, authorities: tls.ca } : tls ? {} : undefined,
+  login: sasl && { user: sasl.username, password: sasl.password, mechanism: sasl.mechanism }
+})
+
+/** Starts a worker, and keeps it in `workers` until it has ended. */
+function start<T>(client: KafkaClient, jobs: JobWorker<T>, workers: Set<Worker>): Promise<Worker> {
+  return new Promise((resolve, reject) => {
+    const stop: Worker["stop"] = async (options = {}) => {
+      checkArgument("stop()", "options", options, STOP_OPTIONS)
+      jobs.stop()
+      const timer = options.timeoutMs === undefined ? undefined : setTimeout(() => jobs.abandon(), options.timeoutMs)
+      await ended
+      clearTimeout(timer)
+    }
+    const worker: Worker = { stop, [Symbol.asyncDispose]: () => stop() }
+    workers.add(worker)
+    const ended = run(jobs.run(client, () => resolve(worker)))
+      .catch(reject)
+      .finally(() => workers.delete(worker))
+  })
+}
+
+function queueOf(client: KafkaClient, scope: Scope.Closeable): Queue {
+  const producer = new BatchingProducer(client, scope)
+  const workers = new Set<Worker>()
+  const sends = new Set<Promise<unknown>>()
+  let acceptsWorkers = true
+  let acceptsJobs = true
+  const queue: Queue = {
+    send: async (topic, value, options = {}) => {
+      checkArgument("send()", "topic", topic, text)
+      checkArgument("send()", "options", options, SEND_OPTIONS)
+      if (!acceptsJobs) throw closed("send()")
+      const stored = run(producer.send(topic, recordOf(value, options)))
+      sends.add(stored)
+      return { topic, ...(await stored.finally(() => sends.delete(stored))) }
+    },
+    work: async (topic, handler, options = {}) => {
+      checkArgument("work()", "topic", topic, text)
+      checkArgument("work()", "handler", handler, callback)
+      checkArgument("work()", "options", options, WORK_OPTIONS)
+      if (!acceptsWorkers) throw closed("work()")
+      return start(client, new JobWorker(topic, handler, options), workers)
+    },
+    close: async (options = {}) => {
+      checkArgument("close()", "options", options, STOP_OPTIONS)
+      acceptsWorkers = false
+      // Running handlers may still send jobs.
+      await Promise.all([...workers].map((worker) => worker.stop(options)))
+      acceptsJobs = false
+      await Promise.allSettled(sends)
+      await run(Scope.close(scope, Exit.void))
+    },
+    [Symbol.asyncDispose]: () => queue.close()
+  }
+  return queue
+}
+
+/** Connects to a cluster. Rejects if no broker accepts the connection. An open queue keeps the process alive. */
+export async function connectQueue(options: QueueOptions): Promise<Queue> {
+  checkArgument("connectQueue()", "options", options, QUEUE_OPTIONS)
+  const scope = Scope.makeUnsafe()
+  return run(
+    makeKafkaClient(clientOptionsOf(options)).pipe(
+      Effect.tap((client) => client.atAny(() => client.metadata([]))),
+      Effect.map((client) => queueOf(client, scope)),
+      Scope.provide(scope),
+      Effect.onError(() => Scope.close(scope, Exit.void))
+    )
+  )
+}

@@ -1,0 +1,174 @@
+/**
+ * An idempotent producer that takes single records. Each topic is sent in rounds: the records that arrive during one
+ * round form the batches of the next, so no record waits for a timer.
+ */
+import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
+import type { RecordInput } from "@chronik-effect/core/record/BatchBuilder.ts"
+import { partitionOfKey } from "@chronik-effect/core/record/Partitioner.ts"
+import * as Clock from "effect/Clock"
+import * as Deferred from "effect/Deferred"
+import * as Effect from "effect/Effect"
+import type * as Scope from "effect/Scope"
+import { brokerError, type ClientError, clientError, notRetriable } from "./ClientError.ts"
+import { runtime } from "./io/Runtime.ts"
+import type { KafkaClient, TopicMetadata } from "./KafkaClient.ts"
+import { makeProducer, type Producer } from "./Produce.ts"
+
+export interface Stored {
+  readonly partition: number
+  readonly offset: number
+}
+
+interface Pending {
+  readonly record: RecordInput
+  readonly bytes: number
+  readonly stored: Deferred.Deferred<Stored, ClientError>
+}
+
+const BATCH_BYTES_MAX = 512 * 1024
+const PENDING_BYTES_MAX = 64 * 1024 * 1024
+const RECORD_OVERHEAD_BYTES = 64
+const METADATA_AGE_MS_MAX = 30_000
+/** About three seconds of retries. Kafka reports a topic as unknown while it creates it. */
+const UNKNOWN_TOPIC_TRIES = 10
+
+const sizeOf = ({ key, value, headers = [] }: RecordInput): number =>
+  headers.reduce(
+    (sum, header) => sum + header.key.length + (header.value?.length ?? 0),
+    RECORD_OVERHEAD_BYTES + (key?.length ?? 0) + (value?.length ?? 0)
+  )
+
+/** Returns a topic's current metadata. The broker creates a missing topic if it is configured to. */
+export const ensureTopic = Effect.fnUntraced(function* (
+  client: KafkaClient,
+  name: string
+): Effect.fn.Return<TopicMetadata, ClientError> {
+  let tries = 0
+  return yield* client.atAny(() =>
+    Effect.flatMap(client.metadata([name], true), ({ topics: [topic] }) => {
+      if (topic?.errorCode === ErrorCode.NONE) return Effect.succeed(topic)
+      const code = topic?.errorCode ?? ErrorCode.UNKNOWN_TOPIC_OR_PARTITION
+      if (code !== ErrorCode.UNKNOWN_TOPIC_OR_PARTITION) return brokerError(code, `Topic ${name}`)
+      const error = brokerError(code, `Topic ${name}`, "it was not created automatically. Create the topic first.")
+      return ++tries < UNKNOWN_TOPIC_TRIES ? error : notRetriable(error)
+    })
+  )
+})
+
+/** Runs `send`, and passes its failure to the records that it has not stored. */
+const orFail = (records: ReadonlyArray<Pending>, send: Effect.Effect<void, ClientError>): Effect.Effect<void> =>
+  Effect.catchCause(send, (cause) =>
+    Effect.forEach(records, ({ stored }) => Deferred.failCause(stored, cause), { discard: true })
+  )
+
+export class BatchingProducer {
+  readonly #client: KafkaClient
+  readonly #scope: Scope.Scope
+  /** The next round of each topic that is being sent. */
+  readonly #rounds = new Map<string, Array<Pending>>()
+  readonly #topics = new Map<string, { refreshAtMs: number; turn: number }>()
+  #pendingBytes = 0
+  #current: Producer | undefined
+
+  /** The caller must wait for its sends before it closes `scope`. */
+  constructor(client: KafkaClient, scope: Scope.Scope) {
+    this.#client = client
+    this.#scope = scope
+  }
+
+  /** Completes when the record is committed. Records with the same key are stored in the order of the calls. */
+  send(topic: string, record: RecordInput): Effect.Effect<Stored, ClientError> {
+    return Effect.suspend(() => {
+      const pending: Pending = { record, bytes: sizeOf(record), stored: Deferred.makeUnsafe() }
+      if (this.#pendingBytes + pending.bytes > PENDING_BYTES_MAX) {
+        return clientError(
+          "unsupported",
+          `Cannot send to ${topic}: more than 64 MiB would be waiting. Send less at once.`
+        )
+      }
+      this.#pendingBytes += pending.bytes
+      const round = this.#rounds.get(topic) ?? []
+      round.push(pending)
+      const start = this.#rounds.has(topic) ? Effect.void : Effect.forkIn(this.#drain(topic, round), this.#scope)
+      this.#rounds.set(topic, round)
+      return Effect.andThen(start, Deferred.await(pending.stored))
+    })
+  }
+
+  #drain(topic: string, waiting: Array<Pending>): Effect.Effect<void> {
+    return Effect.gen({ self: this }, function* () {
+      while (waiting.length > 0) {
+        const round = waiting.splice(0)
+        yield* orFail(round, this.#sendRound(topic, round))
+        for (const { bytes } of round) this.#pendingBytes -= bytes
+      }
+      this.#rounds.delete(topic)
+    })
+  }
+
+  readonly #producer: Effect.Effect<Producer, ClientError> = Effect.gen({ self: this }, function* () {
+    this.#current ??= yield* makeProducer(this.#client, { idempotent: true })
+    return this.#current
+  })
+
+  #sendRound(topic: string, round: ReadonlyArray<Pending>): Effect.Effect<void, ClientError> {
+    return Effect.gen({ self: this }, function* () {
+      const client = this.#client
+      const nowMs = yield* Clock.currentTimeMillis
+      // The first turn is random, so that short-lived producers do not all use one partition.
+      const state = this.#topics.get(topic) ?? { refreshAtMs: 0, turn: runtime.randomBytes(1)[0]! }
+      const isStale = nowMs >= state.refreshAtMs
+      const { partitions } = yield* isStale ? ensureTopic(client, topic) : client.atAny(() => client.placement(topic))
+      if (isStale) state.refreshAtMs = nowMs + METADATA_AGE_MS_MAX
+      this.#topics.set(topic, state)
+      // Request one producer id, instead of one per partition.
+      yield* this.#producer
+      const led = partitions.filter(({ leaderId }) => leaderId >= 0)
+      const batches = Map.groupBy(round, ({ record: { key } }) =>
+        key == null ? (led[state.turn++ % led.length]?.partitionIndex ?? 0) : partitionOfKey(key, partitions.length)
+      )
+      yield* Effect.forEach(batches, ([partition, batch]) => orFail(batch, this.#sendBatch(topic, partition, batch)), {
+        concurrency: "unbounded"
+      })
+    })
+  }
+
+  #sendBatch(
+    topic: string,
+    partition: number,
+    batch: ReadonlyArray<Pending>,
+    isRetry = false
+  ): Effect.Effect<void, ClientError> {
+    return Effect.gen({ self: this }, function* () {
+      const inHalves = () =>
+        Effect.andThen(
+          this.#sendBatch(topic, partition, batch.slice(0, batch.length >> 1)),
+          this.#sendBatch(topic, partition, batch.slice(batch.length >> 1))
+        )
+      if (batch.length > 1 && batch.reduce((sum, { bytes }) => sum + bytes, 0) > BATCH_BYTES_MAX)
+        return yield* inHalves()
+      const producer = yield* this.#producer
+      const result = yield* Effect.result(
+        producer.send(
+          topic,
+          partition,
+          batch.map(({ record }) => record)
+        )
+      )
+      if (result._tag === "Success") {
+        for (const [index, { stored }] of batch.entries()) {
+          Deferred.doneUnsafe(stored, Effect.succeed({ partition, offset: result.success.baseOffset + index }))
+        }
+        return
+      }
+      const { code } = result.failure
+      if (code === ErrorCode.MESSAGE_TOO_LARGE)
+        return yield* batch.length > 1 ? inHalves() : orFail(batch, result.failure)
+      // The batch may be stored after all. The broker would then drop the next one, with the same sequence number.
+      if (this.#current === producer) this.#current = undefined
+      this.#topics.delete(topic)
+      const isForgotten = code === ErrorCode.UNKNOWN_PRODUCER_ID || code === ErrorCode.OUT_OF_ORDER_SEQUENCE_NUMBER
+      return yield* isForgotten && !isRetry ? this.#sendBatch(topic, partition, batch, true) : result.failure
+    })
+  }
+}

@@ -1,0 +1,158 @@
+/** The records that a member holds at one leader, and the acknowledgements that it owes for them. */
+import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
+import type { ShareFetchResponse } from "@chronik-effect/core/protocol/messages/78_ShareFetch.ts"
+import type { ReadRecord } from "@chronik-effect/core/record/Records.ts"
+import * as Deferred from "effect/Deferred"
+import * as Effect from "effect/Effect"
+import { type ClientError, clientError } from "../ClientError.ts"
+import { collectRecords, visitBatches } from "../Fetch.ts"
+
+export const ACKNOWLEDGE_TYPES = { gap: 0, accept: 1, release: 2, reject: 3, renew: 4 } as const
+export type Outcome = "accept" | "release" | "reject"
+
+export interface Delivery {
+  readonly partition: number
+  readonly record: ReadRecord
+  /** Starts at 1. */
+  readonly deliveryCount: number
+  /** Fails if the member loses the record's lock, and otherwise never completes. */
+  readonly lost: Effect.Effect<never, ClientError>
+  /** Completes when the leader has confirmed the acknowledgement. Only the first outcome counts. */
+  readonly acknowledge: (outcome: Outcome) => Effect.Effect<void, ClientError>
+}
+
+export interface SharePartition {
+  readonly topicId: string
+  readonly partition: number
+}
+
+/** The lock of one record, or of a range of offsets without readable records. */
+export interface Lock extends SharePartition {
+  readonly firstOffset: number
+  readonly lastOffset: number
+  readonly ended: Deferred.Deferred<void, ClientError>
+  /** What to send next. It is `renew` until the record has an outcome. */
+  type: keyof typeof ACKNOWLEDGE_TYPES
+  lockedAtMs: number
+  /** Whether it was part of a request that failed because one of its locks was lost. */
+  isSuspect: boolean
+}
+
+export type Acknowledgement = Readonly<Lock> & { readonly lock: Lock }
+type FetchedPartition = ShareFetchResponse["responses"][number]["partitions"][number]
+
+const keyOf = (lock: Lock): string => `${lock.topicId}:${lock.partition}:${lock.firstOffset}`
+const expired = (): ClientError => clientError("timeout", "The lock expired before it was renewed.")
+
+export class Locks {
+  /** The lock duration, as the leader last reported it. */
+  durationMs = 30_000
+  readonly #locks = new Map<string, Lock>()
+  readonly #renews: boolean
+  readonly #wake: () => void
+
+  constructor(renews: boolean, wake: () => void) {
+    this.#renews = renews
+    this.#wake = wake
+  }
+
+  get size(): number {
+    return this.#locks.size
+  }
+
+  get hasSuspects(): boolean {
+    return [...this.#locks.values()].some(({ isSuspect }) => isSuspect)
+  }
+
+  /** When the oldest lock without an outcome was acquired or renewed. Infinite if there is none. */
+  get oldestMs(): number {
+    let oldestMs = Number.POSITIVE_INFINITY
+    for (const lock of this.#locks.values()) if (lock.type === "renew") oldestMs = Math.min(oldestMs, lock.lockedAtMs)
+    return oldestMs
+  }
+
+  get renewAtMs(): number {
+    return this.#renews ? this.oldestMs + this.durationMs / 3 : Number.POSITIVE_INFINITY
+  }
+
+  /** Appends the acquired records of a response to `deliveries`. Returns an error if a batch is unreadable. */
+  acquire(
+    topicId: string,
+    fetched: FetchedPartition,
+    nowMs: number,
+    deliveries: Array<Delivery>
+  ): ClientError | undefined {
+    const { partitionIndex: partition, acquiredRecords: ranges } = fetched
+    const records: Array<ReadRecord> = []
+    const isAcquired = (offset: number) => ranges.some((one) => one.firstOffset <= offset && offset <= one.lastOffset)
+    const end = visitBatches({ ...fetched, abortedTransactions: null }, 0, collectRecords(records, isAcquired))
+    // A gap is never delivered again, so offsets that may have an unreadable record are released instead.
+    const missing = typeof end === "number" ? "gap" : "release"
+    const hold = (firstOffset: number, lastOffset: number, type: Lock["type"]): Lock => {
+      const ended: Lock["ended"] = Deferred.makeUnsafe()
+      const lock = { topicId, partition, firstOffset, lastOffset, ended, type, lockedAtMs: nowMs, isSuspect: false }
+      const previous = this.#locks.get(keyOf(lock))
+      if (previous !== undefined) this.#end(previous, expired())
+      this.#locks.set(keyOf(lock), lock)
+      return lock
+    }
+    for (const { firstOffset, lastOffset, deliveryCount } of ranges) {
+      let next = firstOffset
+      for (const record of records.filter(({ offset }) => firstOffset <= offset && offset <= lastOffset)) {
+        if (next < record.offset) hold(next, record.offset - 1, missing)
+        deliveries.push(this.#deliveryOf(hold(record.offset, record.offset, "renew"), record, deliveryCount))
+        next = record.offset + 1
+      }
+      if (next <= lastOffset) hold(next, lastOffset, missing)
+    }
+    return typeof end === "number" ? undefined : end
+  }
+
+  #deliveryOf(lock: Lock, record: ReadRecord, deliveryCount: number): Delivery {
+    const ended = Deferred.await(lock.ended)
+    const acknowledge = (outcome: Outcome) =>
+      Effect.suspend(() => {
+        if (lock.type === "renew") lock.type = outcome
+        this.#wake()
+        return ended
+      })
+    return { partition: lock.partition, record, deliveryCount, lost: Effect.andThen(ended, Effect.never), acknowledge }
+  }
+
+  /** Returns the acknowledgements of the next request, in offset order. */
+  due(nowMs: number): ReadonlyArray<Acknowledgement> {
+    const all = [...this.#locks.values()]
+    const suspect = all.find(({ isSuspect }) => isSuspect)
+    const renews = nowMs >= this.renewAtMs
+    const due = suspect === undefined ? all.filter(({ type }) => renews || type !== "renew") : [suspect]
+    return due.map((lock) => ({ ...lock, lock })).sort((a, b) => a.firstOffset - b.firstOffset)
+  }
+
+  /** Applies the result of one partition. Its acknowledgements fail together, so they are then retried one by one. */
+  settle(sent: ReadonlyArray<Acknowledgement>, sentAtMs: number, error: ClientError | undefined): void {
+    for (const { lock, type } of sent) {
+      lock.isSuspect = error?.code === ErrorCode.INVALID_RECORD_STATE && sent.length > 1
+      if (lock.isSuspect) continue
+      if (error === undefined && type === "renew") lock.lockedAtMs = sentAtMs
+      else this.#end(lock, error)
+    }
+  }
+
+  releaseAll(): void {
+    for (const lock of this.#locks.values()) if (lock.type === "renew") lock.type = "release"
+  }
+
+  expire(nowMs: number): void {
+    if (nowMs < this.oldestMs + this.durationMs) return
+    this.lose(expired(), ({ type, lockedAtMs }) => type === "renew" && nowMs >= lockedAtMs + this.durationMs)
+  }
+
+  lose(error: ClientError, isLost: (lock: Lock) => boolean = () => true): void {
+    for (const lock of [...this.#locks.values()].filter(isLost)) this.#end(lock, error)
+  }
+
+  #end(lock: Lock, error: ClientError | undefined): void {
+    this.#locks.delete(keyOf(lock))
+    Deferred.doneUnsafe(lock.ended, error === undefined ? Effect.void : Effect.fail(error))
+  }
+}

@@ -1,0 +1,160 @@
+/**
+ * A share consumer for one topic (KIP-932). It acquires only as many records as its caller has requested, and renews
+ * their locks until they are acknowledged. Once it has joined its group, it reports errors and keeps retrying.
+ */
+
+import { makeUuid } from "@chronik-effect/core/base/Uuid.ts"
+import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
+import * as Clock from "effect/Clock"
+import * as Effect from "effect/Effect"
+import * as Fiber from "effect/Fiber"
+import * as Latch from "effect/Latch"
+import * as Queue from "effect/Queue"
+import * as Scope from "effect/Scope"
+import type { ClientError } from "../ClientError.ts"
+import { runtime } from "../io/Runtime.ts"
+import type { BrokerAddress, KafkaClient } from "../KafkaClient.ts"
+import { Demand } from "./Demand.ts"
+import type { Delivery, SharePartition } from "./Locks.ts"
+import { CLOSE_MS_MAX, joinShareGroup, shareVersionOf } from "./ShareMember.ts"
+import { backoffMs, type SessionOwner, ShareSession } from "./ShareSession.ts"
+
+export type { Delivery, Outcome } from "./Locks.ts"
+
+export interface ShareConsumerOptions {
+  readonly group: string
+  readonly topic: string
+  /** Must be false if the group forbids renewing locks. */
+  readonly renew?: boolean | undefined
+  /** Receives the errors that the consumer retries, except leader changes. Must not throw. */
+  readonly onError: (error: ClientError) => void
+}
+
+export interface ShareConsumer {
+  /** Allows the consumer to acquire `count` more records. */
+  readonly request: (count: number) => void
+  /** Waits for the next records. Returns an empty array once whenever all assigned partitions have run out of them. */
+  readonly take: Effect.Effect<ReadonlyArray<Delivery>>
+  /** Stops fetching for good. A fetch in flight may still deliver records. */
+  readonly stopFetching: () => void
+}
+
+class Consumer implements ShareConsumer, SessionOwner {
+  readonly client: KafkaClient
+  readonly member: SessionOwner["member"]
+  readonly topic: string
+  readonly renews: boolean
+  readonly nowMs: () => number
+  readonly take: ShareConsumer["take"]
+  readonly demand = new Demand()
+  isClosing = false
+  readonly #onError: ShareConsumerOptions["onError"]
+  readonly #ready: Queue.Queue<ReadonlyArray<Delivery>>
+  readonly #sessions = new Map<number, ShareSession>()
+  readonly #fibers: Array<Fiber.Fiber<void>> = []
+  /** Open if the leaders must be looked up. */
+  readonly #stale = Latch.makeUnsafe()
+  #assignment: ReadonlyArray<SharePartition> = []
+  #isFetching = true
+  #isRouted = false
+  #wasDrained = false
+
+  constructor(
+    client: KafkaClient,
+    options: ShareConsumerOptions,
+    clock: Clock.Clock,
+    ready: Queue.Queue<ReadonlyArray<Delivery>>
+  ) {
+    this.client = client
+    this.member = { groupId: options.group, memberId: makeUuid(runtime.randomBytes(16)) }
+    this.topic = options.topic
+    this.renews = options.renew ?? true
+    const startNanos = clock.monotonicTimeNanosUnsafe()
+    this.nowMs = () => Number((clock.monotonicTimeNanosUnsafe() - startNanos) / 1_000_000n)
+    this.take = Queue.take(ready)
+    this.#onError = options.onError
+    this.#ready = ready
+  }
+
+  readonly request = (count: number): void => this.demand.add(count)
+
+  readonly stopFetching = (): void => {
+    this.#isFetching = false
+    for (const session of this.#sessions.values()) session.assign([])
+  }
+
+  readonly assigned = (partitions: ReadonlyArray<SharePartition>): void => {
+    this.#assignment = partitions
+    this.#stale.openUnsafe()
+  }
+
+  readonly fetched = (deliveries: ReadonlyArray<Delivery>): void => {
+    const isDrained = this.#isRouted && [...this.#sessions.values()].every((session) => session.isDrained)
+    if (deliveries.length > 0 || (isDrained && !this.#wasDrained)) Queue.offerUnsafe(this.#ready, deliveries)
+    this.#wasDrained = isDrained
+  }
+
+  readonly failed = (error: ClientError): void => {
+    this.#stale.openUnsafe()
+    if (error.code !== ErrorCode.NOT_LEADER_OR_FOLLOWER) this.#onError(error)
+  }
+
+  /** Gives each assigned partition to the session at its leader, and keeps trying while one has no leader. */
+  readonly followLeaders: Effect.Effect<never, never, Scope.Scope> = Effect.gen({ self: this }, function* () {
+    for (let failures = 0; ; failures = this.#isRouted ? 0 : failures + 1) {
+      if (failures === 0) yield* this.#stale.await
+      this.#stale.closeUnsafe()
+      this.#isRouted = yield* Effect.catch(this.#route, (error) =>
+        Effect.as(
+          Effect.sync(() => this.failed(error)),
+          false
+        )
+      )
+      yield* Effect.sleep(backoffMs(failures))
+    }
+  })
+
+  /** Returns whether every assigned partition has a leader. */
+  readonly #route: Effect.Effect<boolean, ClientError, Scope.Scope> = Effect.gen({ self: this }, function* () {
+    const { client, topic } = this
+    const { topicId } = yield* client.atAny(() => client.placement(topic, true))
+    const assignment = this.#assignment
+    const led: Array<SharePartition & { readonly leader: BrokerAddress }> = []
+    for (const one of assignment.filter((assigned) => assigned.topicId === topicId)) {
+      const leader = yield* Effect.result(client.leaderAddress(topic, one.partition))
+      if (leader._tag === "Success") led.push({ ...one, leader: leader.success })
+    }
+    for (const { leader } of led) {
+      if (this.#sessions.has(leader.nodeId)) continue
+      const session = new ShareSession(this, leader)
+      this.#sessions.set(leader.nodeId, session)
+      this.#fibers.push(yield* Effect.forkScoped(Effect.tapDefect(session.run, Effect.logError)))
+    }
+    for (const [nodeId, session] of this.#sessions) {
+      const partitions = led.filter(({ leader }) => this.#isFetching && leader.nodeId === nodeId)
+      session.assign(partitions, partitions[0]?.leader)
+    }
+    return led.length === assignment.length
+  })
+
+  readonly close: Effect.Effect<unknown> = Effect.suspend(() => {
+    this.isClosing = true
+    this.stopFetching()
+    return Effect.timeoutOption(Fiber.awaitAll([...this.#fibers]), CLOSE_MS_MAX)
+  })
+}
+
+/** Joins the group. Closing the scope sends the pending acknowledgements, releases the other records and leaves. */
+export const makeShareConsumer = Effect.fnUntraced(function* (
+  client: KafkaClient,
+  options: ShareConsumerOptions
+): Effect.fn.Return<ShareConsumer, ClientError, Scope.Scope> {
+  yield* shareVersionOf(client)
+  const consumer = new Consumer(client, options, yield* Clock.Clock, yield* Queue.unbounded<ReadonlyArray<Delivery>>())
+  yield* joinShareGroup(consumer, consumer.assigned)
+  // This scope closes after the finalizer below, so the sessions can end by themselves before they are interrupted.
+  const sessions = yield* Scope.fork(yield* Effect.scope)
+  yield* Effect.addFinalizer(() => consumer.close)
+  yield* consumer.followLeaders.pipe(Scope.provide(sessions), Effect.tapDefect(Effect.logError), Effect.forkScoped)
+  return consumer
+})

@@ -1,0 +1,79 @@
+/** Membership in a share group. An assignment takes effect at once, and losing it does not end any lock. */
+import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
+import { ShareGroupHeartbeatApi } from "@chronik-effect/core/protocol/messages/76_ShareGroupHeartbeat.ts"
+import { ShareFetchApi } from "@chronik-effect/core/protocol/messages/78_ShareFetch.ts"
+import * as Effect from "effect/Effect"
+import type * as Scope from "effect/Scope"
+import { brokerError, type ClientError, clientError } from "../ClientError.ts"
+import type { Connection } from "../Connection.ts"
+import { listFeatures } from "../FeatureAdmin.ts"
+import type { KafkaClient } from "../KafkaClient.ts"
+import type { SharePartition } from "./Locks.ts"
+import { backoffMs, type SessionOwner } from "./ShareSession.ts"
+
+const LEAVE_EPOCH = -1
+/** How long closing waits for the leaders, and then for the coordinator. Their own timeouts clean up otherwise. */
+export const CLOSE_MS_MAX = 2_000
+
+/** Returns the cluster's `share.version`. Fails if the cluster lacks what the share consumer needs. */
+export const shareVersionOf = Effect.fnUntraced(function* (client: KafkaClient): Effect.fn.Return<number, ClientError> {
+  const { address, offered } = yield* client.atAny(Effect.succeed)
+  if ((offered.get(ShareFetchApi.key)?.maxVersion ?? 0) < 2) {
+    return yield* clientError(
+      "unsupported",
+      `The broker ${address} is too old for this share consumer, which needs ShareFetch version 2. ` +
+        "Upgrade chronik-effect, or use Apache Kafka 4.2 or later."
+    )
+  }
+  const level = (yield* listFeatures(client)).find(({ feature }) => feature === "share.version")?.level ?? 0
+  if (level > 0) return level
+  return yield* clientError(
+    "unsupported",
+    "Share groups are disabled, because the feature share.version is 0. Upgrade all brokers, and enable the feature."
+  )
+})
+
+/** Joins the group, and sends heartbeats until the scope closes. */
+export const joinShareGroup = Effect.fnUntraced(function* (
+  { client, member, topic, failed }: SessionOwner,
+  assigned: (partitions: ReadonlyArray<SharePartition>) => void
+): Effect.fn.Return<void, ClientError, Scope.Scope> {
+  let memberEpoch = 0
+  let intervalMs = 0
+  let partitions: ReadonlyArray<SharePartition> = []
+  const send = Effect.fnUntraced(function* (connection: Connection): Effect.fn.Return<void, ClientError> {
+    // Naming the topics makes the coordinator repeat the assignment, in case a response was lost.
+    const request = { ...member, memberEpoch, subscribedTopicNames: [topic] }
+    const { errorCode: code, errorMessage, ...response } = yield* connection.request(ShareGroupHeartbeatApi, request)
+    const isForgotten =
+      code === ErrorCode.UNKNOWN_MEMBER_ID ||
+      code === ErrorCode.FENCED_MEMBER_EPOCH ||
+      code === ErrorCode.GROUP_ID_NOT_FOUND
+    if (isForgotten && memberEpoch === LEAVE_EPOCH) return
+    if (isForgotten && memberEpoch > 0) {
+      memberEpoch = 0
+      return yield* send(connection)
+    }
+    if (code !== ErrorCode.NONE) return yield* brokerError(code, `Share group ${member.groupId}`, errorMessage)
+    memberEpoch = response.memberEpoch
+    intervalMs = response.heartbeatIntervalMs
+    if (response.assignment === null) return
+    partitions = response.assignment.topicPartitions.flatMap(({ topicId, partitions }) =>
+      partitions.map((partition) => ({ topicId, partition }))
+    )
+    assigned(partitions)
+  })
+  const heartbeat = client.atCoordinator(member.groupId, send)
+  const reported = Effect.catch(heartbeat, (error) => Effect.sync(() => failed(error)))
+  yield* heartbeat
+  yield* Effect.addFinalizer(() => {
+    memberEpoch = LEAVE_EPOCH
+    return Effect.timeoutOption(reported, CLOSE_MS_MAX)
+  })
+  // Kafka assigns a new topic's partitions a moment after the join, so a member without any asks again early.
+  let earlyHeartbeats = 0
+  const pause = Effect.suspend(() =>
+    Effect.sleep(partitions.length > 0 ? intervalMs : Math.min(intervalMs, backoffMs(earlyHeartbeats++)))
+  )
+  yield* Effect.forkScoped(Effect.tapDefect(Effect.forever(Effect.andThen(pause, reported)), Effect.logError))
+})

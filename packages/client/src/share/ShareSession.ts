@@ -1,0 +1,259 @@
+/**
+ * A member's share session at one leader, on a connection of its own.
+ *
+ * A session has one request in flight, because its requests share an epoch. Acknowledgements never ride on a fetch,
+ * which would delay their confirmation while it waits. The leader releases a session's records when its connection
+ * closes, so any failure of the session loses all of its locks.
+ */
+import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
+import { ShareFetchApi, type ShareFetchResponse } from "@chronik-effect/core/protocol/messages/78_ShareFetch.ts"
+import { ShareAcknowledgeApi } from "@chronik-effect/core/protocol/messages/79_ShareAcknowledge.ts"
+import * as Effect from "effect/Effect"
+import { brokerError, type ClientError, clientError } from "../ClientError.ts"
+import type { Connection } from "../Connection.ts"
+import type { BrokerAddress, KafkaClient } from "../KafkaClient.ts"
+import { type Demand, type Fetcher, type Reservation, SHORT_WAIT_MS } from "./Demand.ts"
+import { ACKNOWLEDGE_TYPES, type Acknowledgement, type Delivery, Locks, type SharePartition } from "./Locks.ts"
+
+/** What the sessions of one consumer share. */
+export interface SessionOwner {
+  readonly client: KafkaClient
+  readonly member: { readonly groupId: string; readonly memberId: string }
+  readonly topic: string
+  readonly demand: Demand
+  readonly renews: boolean
+  readonly isClosing: boolean
+  readonly nowMs: () => number
+  readonly fetched: (deliveries: ReadonlyArray<Delivery>) => void
+  /** Reports an error, and looks up the leaders again. */
+  readonly failed: (error: ClientError) => void
+}
+
+const RECORD_LIMIT_MODE = 1
+const FETCH_BYTES_MAX = 16 * 1024 * 1024
+const CLOSE_EPOCH = -1
+
+export const backoffMs = (failures: number): number => Math.min(50 * 2 ** failures, 2_000)
+
+const isSame = (a: SharePartition, b: SharePartition): boolean => a.topicId === b.topicId && a.partition === b.partition
+
+/** Groups items by topic and partition, as the requests do. A recreated topic has two ids for a while. */
+const byTopic = <A extends SharePartition, B>(items: ReadonlyArray<A>, entry: (index: number, items: Array<A>) => B) =>
+  [...Map.groupBy(items, ({ topicId }) => topicId)].map(([topicId, ofTopic]) => ({
+    topicId,
+    partitions: [...Map.groupBy(ofTopic, ({ partition }) => partition)].map(([index, some]) => entry(index, some))
+  }))
+
+export class ShareSession implements Fetcher {
+  emptyFetches = 0
+  fetchedAtMs = 0
+  readonly #owner: SessionOwner
+  readonly #locks: Locks
+  #address: BrokerAddress
+  #assigned: ReadonlyArray<SharePartition> = []
+  /** The partitions that the leader has in this session. */
+  #registered: ReadonlyArray<SharePartition> = []
+  #epoch = 0
+  #failures = 0
+  #retryAtMs = 0
+
+  constructor(owner: SessionOwner, address: BrokerAddress) {
+    this.#owner = owner
+    this.#address = address
+    this.#locks = new Locks(owner.renews, () => owner.demand.wake())
+  }
+
+  get holdsRecords(): boolean {
+    return this.#locks.size > 0
+  }
+
+  /** Whether the leader has nothing to deliver. Kafka's first responses can be empty while it loads a partition. */
+  get isDrained(): boolean {
+    return this.#assigned.length === 0 || (this.emptyFetches >= 3 && this.#failures === 0)
+  }
+
+  /** Sets the partitions to fetch from. Records of other partitions can still be acknowledged. */
+  assign(partitions: ReadonlyArray<SharePartition>, address = this.#address): void {
+    if (partitions.some((one) => !this.#assigned.some((other) => isSame(one, other)))) {
+      this.emptyFetches = Math.min(this.emptyFetches, 1)
+    }
+    this.#assigned = partitions
+    this.#address = address
+    this.#owner.demand.wake()
+  }
+
+  /** Keeps a session open whenever it is needed, until the consumer closes. */
+  readonly run: Effect.Effect<void> = Effect.gen({ self: this }, function* () {
+    const owner = this.#owner
+    while (!owner.isClosing) {
+      const nowMs = owner.nowMs()
+      if (!this.#canFetch(nowMs)) {
+        yield* this.#waitFor(owner.demand.changed, nowMs, this.#retryAtMs)
+        continue
+      }
+      yield* owner.client.dedicated(this.#address).pipe(
+        Effect.flatMap((connection) => Effect.raceAllFirst([this.#serve(connection), connection.closed, this.#expire])),
+        Effect.scoped,
+        Effect.catch((error) =>
+          Effect.sync(() => {
+            this.#locks.lose(error)
+            this.#backOff()
+            owner.failed(error)
+          })
+        ),
+        Effect.ensuring(Effect.sync(() => this.#reset()))
+      )
+    }
+  })
+
+  /** Ends expired locks, also while a request hangs. */
+  readonly #expire: Effect.Effect<never> = Effect.forever(
+    Effect.suspend(() => {
+      const nowMs = this.#owner.nowMs()
+      this.#locks.expire(nowMs)
+      // No lock is shorter than a second, so a lock that starts during this sleep outlasts it.
+      return Effect.sleep(Math.min(this.#locks.oldestMs + this.#locks.durationMs - nowMs, 1_000))
+    })
+  )
+
+  #reset(): void {
+    this.#locks.lose(clientError("closed", "The consumer closed before the broker responded."))
+    this.#epoch = 0
+    this.#registered = []
+    this.#owner.demand.fetchers.delete(this)
+    this.#owner.demand.leaveLine(this)
+  }
+
+  #canFetch(nowMs: number): boolean {
+    return this.#assigned.length > 0 && nowMs >= this.#retryAtMs
+  }
+
+  #backOff(): void {
+    this.#retryAtMs = this.#owner.nowMs() + backoffMs(this.#failures++)
+  }
+
+  /** Waits for a change, or for the first of the times that is after `nowMs`. */
+  #waitFor(changed: Effect.Effect<void>, nowMs: number, ...timesMs: Array<number>): Effect.Effect<unknown> {
+    return Effect.timeoutOption(changed, Math.min(...timesMs.filter((atMs) => atMs > nowMs)) - nowMs)
+  }
+
+  #serve(connection: Connection): Effect.Effect<void, ClientError> {
+    return Effect.gen({ self: this }, function* () {
+      const owner = this.#owner
+      const { demand } = owner
+      while (this.#assigned.length > 0 || this.holdsRecords) {
+        const { changed } = demand
+        const nowMs = owner.nowMs()
+        if (owner.isClosing) this.#locks.releaseAll()
+        const due = this.#locks.due(nowMs)
+        if (due.length > 0) yield* this.#acknowledge(connection, due)
+        const reservation = this.#reserve(nowMs)
+        if (reservation !== undefined) yield* this.#fetch(connection, reservation)
+        else if (due.length === 0) {
+          yield* this.#waitFor(changed, nowMs, this.#locks.renewAtMs, this.#retryAtMs, this.fetchedAtMs + SHORT_WAIT_MS)
+        }
+        // Lets the acknowledgements of this tick share a request.
+        yield* Effect.yieldNow
+      }
+      demand.leaveLine(this)
+      if (this.#epoch === 0) return
+      yield* connection.request(ShareAcknowledgeApi, { ...owner.member, shareSessionEpoch: CLOSE_EPOCH })
+    })
+  }
+
+  #reserve(nowMs: number): Reservation | undefined {
+    const { demand } = this.#owner
+    if (this.#canFetch(nowMs) && !this.#locks.hasSuspects) {
+      demand.fetchers.add(this)
+      return demand.reserve(this, nowMs)
+    }
+    demand.fetchers.delete(this)
+    demand.leaveLine(this)
+    return undefined
+  }
+
+  #nextHeader(): SessionOwner["member"] & { readonly shareSessionEpoch: number } {
+    const shareSessionEpoch = this.#epoch
+    this.#epoch = (shareSessionEpoch % 0x7fff_ffff) + 1
+    return { ...this.#owner.member, shareSessionEpoch }
+  }
+
+  #errorOf(action: string, result?: { errorCode: number; errorMessage: string | null }): ClientError | undefined {
+    if (result?.errorCode === ErrorCode.NONE) return undefined
+    const what = `${action} records of ${this.#owner.topic} in group ${this.#owner.member.groupId}`
+    if (result === undefined) return clientError("protocol", `${what}: the response lacks a partition.`)
+    return brokerError(result.errorCode, what, result.errorMessage)
+  }
+
+  #acknowledge(connection: Connection, due: ReadonlyArray<Acknowledgement>): Effect.Effect<void, ClientError> {
+    return Effect.gen({ self: this }, function* () {
+      this.#owner.demand.leaveLine(this)
+      const topics = byTopic(due, (partitionIndex, sent) => ({
+        partitionIndex,
+        acknowledgementBatches: sent.map((one) => ({ ...one, acknowledgeTypes: [ACKNOWLEDGE_TYPES[one.type]] }))
+      }))
+      const isRenewAck = due.some(({ type }) => type === "renew")
+      const sentAtMs = this.#owner.nowMs()
+      const response = yield* connection.request(ShareAcknowledgeApi, { ...this.#nextHeader(), isRenewAck, topics })
+      yield* this.#errorOf("Acknowledging", response) ?? Effect.void
+      if (response.acquisitionLockTimeoutMs > 0) this.#locks.durationMs = response.acquisitionLockTimeoutMs
+      for (const { topicId, partitions } of topics) {
+        const results = response.responses.find((topic) => topic.topicId === topicId)?.partitions
+        for (const { partitionIndex, acknowledgementBatches } of partitions) {
+          const result = results?.find((one) => one.partitionIndex === partitionIndex)
+          this.#locks.settle(acknowledgementBatches, sentAtMs, this.#errorOf("Acknowledging", result))
+        }
+      }
+    })
+  }
+
+  #fetch(connection: Connection, reservation: Reservation): Effect.Effect<void, ClientError> {
+    const forgotten = this.#registered.filter((one) => !this.#assigned.some((other) => isSame(one, other)))
+    this.#registered = this.#assigned
+    const request = {
+      ...this.#nextHeader(),
+      ...reservation,
+      minBytes: 1,
+      maxBytes: FETCH_BYTES_MAX,
+      batchSize: reservation.maxRecords,
+      shareAcquireMode: RECORD_LIMIT_MODE,
+      topics: byTopic(this.#assigned, (partitionIndex) => ({ partitionIndex })),
+      forgottenTopicsData: byTopic(forgotten, (index) => index)
+    }
+    let acquired = 0
+    return connection.request(ShareFetchApi, request, reservation.maxWaitMs).pipe(
+      Effect.flatMap((response) => {
+        const error = this.#errorOf("Fetching", response)
+        if (error === undefined) acquired = this.#receive(response)
+        return error ?? Effect.void
+      }),
+      Effect.ensuring(Effect.sync(() => this.#owner.demand.add(reservation.maxRecords - acquired)))
+    )
+  }
+
+  /** Hands the acquired records to the consumer, and returns their number. */
+  #receive({ responses, acquisitionLockTimeoutMs }: ShareFetchResponse): number {
+    this.fetchedAtMs = this.#owner.nowMs()
+    if (acquisitionLockTimeoutMs > 0) this.#locks.durationMs = acquisitionLockTimeoutMs
+    const deliveries: Array<Delivery> = []
+    let failure: ClientError | undefined
+    let isEmpty = true
+    for (const { topicId, partitions } of responses) {
+      for (const fetched of partitions) {
+        const error =
+          this.#errorOf("Fetching", fetched) ?? this.#locks.acquire(topicId, fetched, this.fetchedAtMs, deliveries)
+        if (error?.code === ErrorCode.NOT_LEADER_OR_FOLLOWER) {
+          this.#locks.lose(error, (lock) => isSame(lock, { topicId, partition: fetched.partitionIndex }))
+        }
+        failure ??= error
+        isEmpty &&= fetched.acquiredRecords.length === 0
+      }
+    }
+    this.emptyFetches = isEmpty ? this.emptyFetches + 1 : 0
+    if (failure !== undefined && deliveries.length === 0) this.#backOff()
+    else this.#failures = 0
+    if (failure !== undefined) this.#owner.failed(failure)
+    this.#owner.fetched(deliveries)
+    return deliveries.length
+  }
+}
