@@ -13,6 +13,7 @@
  * dist/embedded.cjs a broker without the test kit; dist/embedded.js wraps it
  * dist/index.js     the layers for Effect programs; imports the caller's effect and embedded.js
  * dist/admin/       the standalone admin client, in an Effect version and a promise version
+ * dist/queue/       the job queue with its own copy of effect, and an adapter that imports the caller's
  * dist/chunks/      shared code and the commands
  * dist/LICENSES.txt the license notices of the bundled packages
  * ```
@@ -27,7 +28,7 @@ import { dirname, join, relative } from "node:path"
 import { type OutputChunk, rolldown } from "rolldown"
 import { buildAdmin, separateClient } from "./buildAdmin.ts"
 import { checkImports, checkStart, NATIVE_EXTRAS } from "./buildChecks.ts"
-import { buildEntries, TYPED_ENTRIES } from "./buildEntries.ts"
+import { buildEntries, buildQueue, TYPED_ENTRIES } from "./buildEntries.ts"
 import {
   builtins,
   consoleFiles,
@@ -168,7 +169,8 @@ checkStart(chunks)
 await buildEntries(DIST, chunks)
 buildTypes(DIST, TYPED_ENTRIES)
 const adminModules = await buildAdmin(join(DIST, "admin"))
-licenses([...chunks.flatMap(({ moduleIds }) => moduleIds), ...consoleModules, ...adminModules])
+const queueModules = await buildQueue(DIST)
+licenses([...chunks.flatMap(({ moduleIds }) => moduleIds), ...consoleModules, ...adminModules, ...queueModules])
 for (const chunk of chunks) {
   const path = join(DIST, chunk.fileName)
   console.log(`${(statSync(path).size / 1_000).toFixed(1).padStart(8)} kB  ${relative(dirname(DIST), path)}`)

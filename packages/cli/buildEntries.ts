@@ -2,6 +2,7 @@
 import { writeFileSync } from "node:fs"
 import { join, posix } from "node:path"
 import { type OutputChunk, rolldown } from "rolldown"
+import { realTime } from "./buildTimers.ts"
 import type { TypedEntry } from "./buildTypes.ts"
 
 const SOURCE = join(import.meta.dirname, "src")
@@ -14,7 +15,9 @@ export const TYPED_ENTRIES: ReadonlyArray<TypedEntry> = [
   { module: "testing/jest", isDual: true },
   { module: "testing/vitest", peer: "vitest" },
   { module: "admin/index", peer: "effect" },
-  { module: "admin/promises", isDual: true }
+  { module: "admin/promises", isDual: true },
+  { module: "queue/index", isDual: true },
+  { module: "queue/effect", peer: "effect" }
 ]
 
 /** Lets `import` load a CommonJS entry, so that both module systems share one copy of it. */
@@ -48,4 +51,28 @@ export async function buildEntries(out: string, chunks: ReadonlyArray<OutputChun
   for (const chunk of chunks) if (chunk.isEntry && chunk.name !== "main") wrap(out, chunk.name, chunk)
   for (const module of ["index", "testing/effect", "testing/vitest"]) await adapter(out, module, "js")
   wrap(out, "testing/jest", await adapter(out, "testing/jest", "cjs"))
+}
+
+/** Builds the queue library apart from the broker. Returns the ids of the bundled modules, for the license notices. */
+export async function buildQueue(out: string): Promise<ReadonlyArray<string>> {
+  const options = { platform: "node", treeshake: { propertyReadSideEffects: false }, logLevel: "warn" } as const
+  const promises = await rolldown({ ...options, input: join(SOURCE, "queue/index.ts"), plugins: [realTime] })
+  const minify = { compress: true, mangle: false, codegen: { removeWhitespace: true, asciiOnly: true } }
+  const { output } = await promises.write({
+    file: join(out, "queue/index.cjs"),
+    format: "cjs",
+    minify,
+    comments: false
+  })
+  await promises.close()
+  wrap(out, "queue/index", output[0])
+  const effects = await rolldown({
+    ...options,
+    input: join(SOURCE, "queue/effect.ts"),
+    external: [/^effect\//, "./index.ts"],
+    makeAbsoluteExternalsRelative: false
+  })
+  await effects.write({ file: join(out, "queue/effect.js"), paths: { "./index.ts": "./index.js" }, comments: false })
+  await effects.close()
+  return output[0].moduleIds
 }

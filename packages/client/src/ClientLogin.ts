@@ -45,7 +45,7 @@ export const authenticate = Effect.fnUntraced(function* (
     const offered = chosen.mechanisms.join(", ")
     return yield* authenticationError(
       connection,
-      `it offers ${offered}, not ${mechanism}. Set sasl.mechanism in a --command-config file.`
+      `it offers ${offered}, not ${mechanism}. Set sasl.mechanism (for a command, in a --command-config file).`
     )
   }
   const exchange = (token: string) =>

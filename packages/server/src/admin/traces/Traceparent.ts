@@ -1,11 +1,10 @@
 /**
  * Finds the `traceparent` headers that a producer's tracing added to its records. They are read back from the log, so
  * they cost nothing until a trace is requested.
- *
- * @see https://www.w3.org/TR/trace-context/#traceparent-header
  */
 
 import { decompress } from "@chronik-effect/client/io/Compression.ts"
+import { parseTraceparent, type TraceContext } from "@chronik-effect/core/base/Traceparent.ts"
 import { openRecords } from "@chronik-effect/core/record/Records.ts"
 import type { Partition } from "../../replication/Partition.ts"
 
@@ -13,24 +12,6 @@ import type { Partition } from "../../replication/Partition.ts"
 export const SEARCHED_BYTES_MAX = 1024 * 1024
 /** The maximum header size. Later versions of the format may append fields. */
 const HEADER_BYTES_MAX = 256
-const W3C = /^([0-9a-f]{2})-([0-9a-f]{32})-([0-9a-f]{16})-([0-9a-f]{2})(-[\x21-\x7e]*)?$/
-const ZEROES = /^0+$/
-
-export interface TraceContext {
-  readonly traceId: string
-  readonly parentSpanId: string
-  /** Whether the producer exports this trace. */
-  readonly sampled: boolean
-}
-
-/** Returns undefined if the header is invalid. */
-export function parseTraceparent(text: string): TraceContext | undefined {
-  const [, version, traceId, parentSpanId, flags, more] = W3C.exec(text) ?? []
-  if (traceId === undefined || parentSpanId === undefined || flags === undefined) return undefined
-  if (version === "ff" || (version === "00" && more !== undefined)) return undefined
-  if (ZEROES.test(traceId) || ZEROES.test(parentSpanId)) return undefined
-  return { traceId, parentSpanId, sampled: (Number.parseInt(flags, 16) & 1) === 1 }
-}
 
 /**
  * Calls `visit` with each valid header in the batch that holds `offset`, until `visit` returns false. The searched

@@ -1,0 +1,217 @@
+/**
+ * `chronik-effect/queue/effect`: the job queue as a service, with a `Schema` for each topic's payloads.
+ *
+ * Handlers, schemas and spans belong to the caller's copy of `effect`. The Kafka client runs on its own copy and in
+ * real time, so a `TestClock` does not stop heartbeats or renewals.
+ */
+
+import { checkArgument, fields } from "@chronik-effect/core/base/Arguments.ts"
+import { parseTraceparent } from "@chronik-effect/core/base/Traceparent.ts"
+import * as Context from "effect/Context"
+import * as Effect from "effect/Effect"
+import * as Latch from "effect/Latch"
+import * as Layer from "effect/Layer"
+import * as Schema from "effect/Schema"
+import type * as Scope from "effect/Scope"
+import * as Stream from "effect/Stream"
+import * as Tracer from "effect/Tracer"
+import { connectQueue, QueueError, RejectJob } from "./index.ts"
+import { WORKER_CHECKS } from "./OptionChecks.ts"
+import type {
+  Handler,
+  Job,
+  Outcome,
+  Queue,
+  QueueOptions,
+  SendOptions,
+  SentJob,
+  StopOptions,
+  WorkOptions
+} from "./Types.ts"
+
+export { QueueError, RejectJob } from "./index.ts"
+export type { Job, Outcome, QueueOptions, SendOptions, SentJob, StopOptions } from "./Types.ts"
+
+export interface WorkerOptions<A> extends Omit<WorkOptions, "format" | "parse" | "onAcknowledged" | "onError"> {
+  readonly onAcknowledged?: ((job: Job<A | undefined>, outcome: Outcome) => Effect.Effect<unknown>) | undefined
+  /** Default: log a warning. */
+  readonly onError?: ((error: QueueError, job?: Job<A | undefined>) => Effect.Effect<unknown>) | undefined
+}
+
+export interface Worker {
+  readonly stop: (options?: StopOptions) => Effect.Effect<void>
+}
+
+/** A job that needs an outcome. Each of the three completes when the broker has confirmed it. Only the first counts. */
+export interface StreamedJob<A> extends Job<A> {
+  readonly accept: Effect.Effect<void, QueueError>
+  readonly release: Effect.Effect<void, QueueError>
+  readonly reject: Effect.Effect<void, QueueError>
+  /** The sender's span, for the `parent` option of `Effect.withSpan`. */
+  readonly parentSpan: Tracer.ExternalSpan | undefined
+}
+
+export interface JobTopic<A> {
+  readonly send: (value: A, options?: SendOptions) => Effect.Effect<SentJob, QueueError>
+  /**
+   * Starts a worker, which stops gracefully when the scope closes. Success accepts a job, `RejectJob` rejects it, and
+   * any other failure releases it. A handler is interrupted if its job loses its lock or times out.
+   */
+  readonly work: <E, R>(
+    handler: (job: Job<A>) => Effect.Effect<unknown, E, R>,
+    options?: WorkerOptions<A>
+  ) => Effect.Effect<Worker, QueueError, R | Scope.Scope>
+  /** Emits jobs, at most `concurrency` of them without an outcome. Those are released when the stream ends. */
+  readonly stream: (options?: WorkerOptions<A>) => Stream.Stream<StreamedJob<A>, QueueError>
+}
+
+export interface JobQueue {
+  /** Names a topic whose payloads are the JSON form of `schema`. */
+  readonly topic: <A, I>(name: string, schema: Schema.Codec<A, I>) => JobTopic<A>
+}
+
+/** An invalid argument is a defect. */
+const attempt = <A>(call: () => Promise<A>): Effect.Effect<A, QueueError> =>
+  Effect.catch(Effect.tryPromise(call), ({ cause }) =>
+    cause instanceof QueueError ? Effect.fail(cause) : Effect.die(cause)
+  )
+
+const logError = (error: QueueError): Effect.Effect<void> =>
+  Effect.logWarning(error.message, ...(error.code === "HANDLER_FAILED" ? [error.cause] : []))
+
+function parentOf({ headers }: Job): Tracer.ExternalSpan | undefined {
+  const parent = parseTraceparent(headers.traceparent ?? "")
+  return (
+    parent && Tracer.externalSpan({ traceId: parent.traceId, spanId: parent.parentSpanId, sampled: parent.sampled })
+  )
+}
+
+/** Returns no header if tracing is disabled, because the span then has no valid ids. */
+function headersOf({ traceId, spanId, sampled }: Tracer.Span): Record<string, string> {
+  const traceparent = `00-${traceId}-${spanId}-${sampled ? "01" : "00"}`
+  return parseTraceparent(traceparent) === undefined ? {} : { traceparent }
+}
+
+type Start<A> = (
+  handler: Handler<A>,
+  options: WorkerOptions<A>,
+  stop?: StopOptions
+) => Effect.Effect<Worker, QueueError, Scope.Scope>
+
+/** Runs a worker whose handler emits its job, and waits for the consumer of the stream to choose the outcome. */
+const streamOf = Effect.fnUntraced(function* <A>(start: Start<A>, options: WorkerOptions<A>) {
+  const { onAcknowledged, onError = logError } = options
+  const waiting = new Map<Job, StreamedJob<A>>()
+  const arrived = yield* Latch.make()
+  const confirmations = new WeakMap<Job, () => void>()
+  const handler = (job: Job<A>) =>
+    new Promise<void>((accept, fail) => {
+      const ended = new Promise<void>((resolve) => {
+        confirmations.set(job, resolve)
+        job.signal.addEventListener("abort", () => {
+          waiting.delete(job)
+          fail(job.signal.reason)
+          resolve()
+        })
+      })
+      const outcome = (choose: () => void) =>
+        attempt(async () => {
+          choose()
+          await ended
+          job.signal.throwIfAborted()
+        })
+      waiting.set(job, {
+        ...job,
+        accept: outcome(accept),
+        release: outcome(() => fail(new Error("The stream released it."))),
+        reject: outcome(() => fail(new RejectJob("The stream rejected it."))),
+        parentSpan: parentOf(job)
+      })
+      arrived.openUnsafe()
+    })
+  const hooks: WorkerOptions<A> = {
+    onAcknowledged: (job, outcome) => {
+      confirmations.get(job)?.()
+      return onAcknowledged?.(job, outcome) ?? Effect.void
+    },
+    // The consumer of the stream has chosen these outcomes.
+    onError: (error, job) =>
+      ["HANDLER_FAILED", "REJECTED", "CLOSED"].includes(error.code) ? Effect.void : onError(error, job)
+  }
+  yield* start(handler, { ...options, ...hooks }, { timeoutMs: 0 })
+  const next: Effect.Effect<StreamedJob<A>> = Effect.suspend(() => {
+    const [first] = waiting
+    if (first === undefined) {
+      arrived.closeUnsafe()
+      return Effect.andThen(arrived.await, next)
+    }
+    waiting.delete(first[0])
+    return Effect.succeed(first[1])
+  })
+  return Stream.fromEffectRepeat(next)
+}, Stream.unwrap)
+
+function topicOf<A, I>(queue: Queue, topic: string, schema: Schema.Codec<A, I>): JobTopic<A> {
+  const json = Schema.toCodecJson(schema)
+  const encode = Schema.encodeEffect(json)
+  const decode = Schema.decodeUnknownEffect(json)
+  const attributes = { "messaging.system": "kafka", "messaging.destination.name": topic }
+  const start: Start<A> = Effect.fnUntraced(function* (handler, options, stopOptions) {
+    checkArgument("work()", "options", options, fields(WORKER_CHECKS))
+    const { onAcknowledged, onError = logError } = options
+    const run = Effect.runPromiseWith(yield* Effect.context())
+    const started = attempt(() =>
+      queue.work(topic, handler, {
+        ...options,
+        parse: (payload) => run(decode(payload)),
+        onAcknowledged: onAcknowledged && ((job, outcome) => run(onAcknowledged(job, outcome))),
+        onError: (error, job) => run(onError(error, job))
+      })
+    )
+    const worker = Effect.map(started, ({ stop }): Worker => ({ stop: (how) => Effect.promise(() => stop(how)) }))
+    return yield* Effect.acquireRelease(worker, ({ stop }) => stop(stopOptions))
+  })
+  return {
+    send: (value, options) =>
+      Effect.useSpan(`send ${topic}`, { kind: "producer", attributes }, (span) =>
+        encode(value).pipe(
+          Effect.mapError(
+            (cause) => new QueueError("INVALID_PAYLOAD", `Cannot send to ${topic}: ${cause.message}`, cause)
+          ),
+          Effect.flatMap((payload) =>
+            attempt(() =>
+              queue.send(topic, payload, { ...options, headers: { ...headersOf(span), ...options?.headers } })
+            )
+          )
+        )
+      ),
+    work: <E, R>(handler: (job: Job<A>) => Effect.Effect<unknown, E, R>, options: WorkerOptions<A> = {}) =>
+      Effect.flatMap(Effect.context<R>(), (context) =>
+        start((job) => {
+          const parent = parentOf(job)
+          const span = { kind: "consumer", attributes, parent, root: parent === undefined } as const
+          // Each job has its own scope. Otherwise its resources would last as long as the worker.
+          const handled = Effect.withSpan(Effect.scoped(handler(job)), `process ${topic}`, span)
+          return Effect.runPromiseWith(context)(handled, { signal: job.signal })
+        }, options)
+      ),
+    stream: (options = {}) => streamOf(start, options)
+  }
+}
+
+export const JobQueue: Context.Service<JobQueue, JobQueue> & {
+  /** Connects to a cluster until the layer's scope closes. */
+  readonly layer: (options: QueueOptions) => Layer.Layer<JobQueue, QueueError>
+} = Object.assign(Context.Service<JobQueue>("chronik-effect/JobQueue"), {
+  layer: (options: QueueOptions) =>
+    Layer.effect(
+      JobQueue,
+      Effect.map(
+        Effect.acquireRelease(
+          attempt(() => connectQueue(options)),
+          (queue) => Effect.promise(() => queue.close())
+        ),
+        (queue): JobQueue => ({ topic: (name, schema) => topicOf(queue, name, schema) })
+      )
+    )
+})
