@@ -5,7 +5,7 @@
  * The dispatcher decodes the body, runs `handle`, encodes the response and sends it in request order. Expected errors
  * are error codes in the response. A failure or defect of the effect closes that connection and logs the reason.
  * Produce and Fetch implement `HotHandler` instead, which works synchronously on the request's bytes and sends its own
- * response.
+ * response. So do ShareFetch and ShareAcknowledge, which must learn when a connection closes.
  */
 import type { Api } from "@chronik-effect/core/protocol/Api.ts"
 import type { Partially } from "@chronik-effect/core/protocol/Descriptor.ts"
