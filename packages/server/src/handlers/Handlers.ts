@@ -68,6 +68,7 @@ import * as ShareFetch from "./78_ShareFetch.ts"
 import * as ShareAcknowledge from "./79_ShareAcknowledge.ts"
 import * as AddRaftVoter from "./80_AddRaftVoter.ts"
 import * as RemoveRaftVoter from "./81_RemoveRaftVoter.ts"
+import * as DescribeShareGroupOffsets from "./90_DescribeShareGroupOffsets.ts"
 import * as AlterShareGroupOffsets from "./91_AlterShareGroupOffsets.ts"
 import * as DeleteShareGroupOffsets from "./92_DeleteShareGroupOffsets.ts"
 import { guarded } from "./access/Guards.ts"
@@ -136,6 +137,7 @@ const handlers = Effect.gen(function* () {
     yield* UnregisterBroker.make,
     yield* ListConfigResources.make,
     yield* DescribeTopicPartitions.make,
+    yield* DescribeShareGroupOffsets.make,
     yield* AlterShareGroupOffsets.make,
     yield* DeleteShareGroupOffsets.make,
     yield* AddRaftVoter.make,

@@ -1,0 +1,61 @@
+/**
+ * DescribeShareGroupOffsets (key 90): returns the start offsets of share groups.
+ *
+ * Versions: v1 the lag (KIP-1226).
+ *
+ * As in Kafka, an unknown group, topic or partition has the start offset -1 and no error.
+ * @see KIP-932
+ */
+import { shareDisabledReason } from "@chronik-effect/core/metadata/ShareVersion.ts"
+import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
+import type { Partially } from "@chronik-effect/core/protocol/Descriptor.ts"
+import {
+  DescribeShareGroupOffsetsApi,
+  type DescribeShareGroupOffsetsRequest,
+  type DescribeShareGroupOffsetsResponse
+} from "@chronik-effect/core/protocol/messages/90_DescribeShareGroupOffsets.ts"
+import { Effect } from "effect"
+import { MetadataStore } from "../metadata/MetadataStore.ts"
+import { ShareGroups } from "../share/ShareGroups.ts"
+import { forEachGroup } from "./ForEachGroup.ts"
+import type { Handler } from "./Handler.ts"
+
+type Requested = DescribeShareGroupOffsetsRequest["groups"][number]
+type Described = Partially<DescribeShareGroupOffsetsResponse["groups"][number]>
+
+const NO_STATE = { startOffset: -1, leaderEpoch: 0, lag: -1 }
+
+export const make = Effect.gen(function* () {
+  const shares = yield* ShareGroups
+  const metadata = yield* MetadataStore
+
+  const describe = Effect.fnUntraced(function* ({ groupId, topics }: Requested): Effect.fn.Return<Described> {
+    const errorMessage = shareDisabledReason(metadata.image())
+    if (errorMessage !== undefined) return { groupId, errorCode: ErrorCode.UNSUPPORTED_VERSION, errorMessage }
+    const { errorCode, partitions } = yield* shares.progress(groupId)
+    if (errorCode !== ErrorCode.NONE && errorCode !== ErrorCode.GROUP_ID_NOT_FOUND) return { groupId, errorCode }
+    const found = new Map<string, Map<number, typeof NO_STATE>>()
+    for (const { topic, partition, startOffset, leaderEpoch, lag } of partitions) {
+      found.set(topic, (found.get(topic) ?? new Map()).set(partition, { startOffset, leaderEpoch, lag }))
+    }
+    const wanted = topics ?? Array.from(found, ([topicName, stored]) => ({ topicName, partitions: [...stored.keys()] }))
+    return {
+      groupId,
+      errorCode: ErrorCode.NONE,
+      topics: wanted.map(({ topicName, partitions: indexes }) => ({
+        topicName,
+        topicId: metadata.image().topic(topicName)?.topicId,
+        partitions: indexes.map((partitionIndex) => ({
+          partitionIndex,
+          ...(found.get(topicName)?.get(partitionIndex) ?? NO_STATE)
+        }))
+      }))
+    }
+  })
+
+  const handler: Handler<DescribeShareGroupOffsetsRequest, DescribeShareGroupOffsetsResponse> = {
+    api: DescribeShareGroupOffsetsApi,
+    handle: (request) => Effect.map(forEachGroup(request.groups, describe), (groups) => ({ groups }))
+  }
+  return handler
+})
