@@ -63,7 +63,7 @@ export class WaitingFetch {
   poll(now: number): boolean {
     const { maxRecords, maxBytes } = this.#options
     const { readsCommitted } = this.#context.settings()
-    if (maxRecords <= 0) return true
+    if (maxRecords <= 0 || maxBytes <= 0) return true
     const isOverdue = now >= this.#deadline
     const mayAcquire = this.#context.heldBytes < HELD_BYTES_MAX && (isOverdue || this.#hasMinBytes(readsCommitted))
     let hasSource = false
@@ -72,7 +72,7 @@ export class WaitingFetch {
     this.#isLoading = false
     for (const target of this.#targets) {
       const led = target.source
-      if (this.#records >= maxRecords || (this.#bytes > 0 && this.#bytes >= maxBytes)) break
+      if (this.#records >= maxRecords || this.#bytes >= maxBytes) break
       if (led instanceof LedPartition) {
         if (!led.log.isCurrent) target.source = NOT_LEADER
         else if (led.records === undefined) this.#isLoading ||= led.claimError === undefined

@@ -22,6 +22,10 @@ describe("acquiring", () => {
     expect(b.take(3).text).toBe("12-14#1")
   })
 
+  test.each(["maxBytes", "maxRecords"])("a fetch with %s 0 acquires nothing", (limit) => {
+    expect(setUp([1]).a.fetch({ ...WAIT, [limit]: 0 }).text).toBe("ok")
+  })
+
   test("a hung member delays only its own record", () => {
     const { a, b, log } = setUp([1, 10, 10], { recordLocksMax: 11 })
     a.take(1)

@@ -36,7 +36,11 @@ export const make = Effect.gen(function* () {
       problemOf(body) ?? {
         maxWaitMs: Math.max(0, body.maxWaitMs),
         minBytes: body.minBytes,
-        maxBytes: Math.min(body.maxBytes, bytesMax, quotas.active.fetch ? quotas.fetchBytesMax(request) : bytesMax),
+        maxBytes: Math.min(
+          body.maxBytes,
+          bytesMax,
+          quotas.active.fetch ? quotas.fetchBytesMax(request) || 1 : bytesMax
+        ),
         maxRecords: body.maxRecords,
         batchSize: body.batchSize,
         isRecordLimit: body.shareAcquireMode === RECORD_LIMIT,
