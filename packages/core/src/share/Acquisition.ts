@@ -12,18 +12,20 @@ type Limits = Pick<FetchOptions, "maxRecords" | "batchSize" | "isRecordLimit">
 
 export class Acquisition {
   readonly memberId: string
-  readonly lockedUntil: number
   readonly ranges: Array<{ -readonly [Field in keyof DeliveredRange]: number }> = []
   readonly #limits: Limits
   readonly #deliveryCountMax: number
+  readonly #isFirst: boolean
+  #isAlone = false
   #count = 0
   #isDone = false
   /** The lower limit that applies once the fetch has a record that failed repeatedly. */
   #suspectsMax: number | undefined
 
-  constructor(memberId: string, limits: Limits, settings: ShareGroupSettings, now: number) {
+  /** `isFirst` is false if the fetch already has records of another partition. */
+  constructor(memberId: string, limits: Limits, settings: ShareGroupSettings, isFirst: boolean) {
     this.memberId = memberId
-    this.lockedUntil = now + settings.lockDurationMs
+    this.#isFirst = isFirst
     this.#limits = limits
     this.#deliveryCountMax = settings.deliveryCountMax
   }
@@ -34,6 +36,10 @@ export class Acquisition {
   /** Whether an offered record was declined. No later record may then be acquired. */
   get isDone(): boolean {
     return this.#isDone
+  }
+  /** Whether this is a record's last attempt, so that the fetch must take nothing from other partitions. */
+  get isAlone(): boolean {
+    return this.#isAlone
   }
   /** How many more records justify starting on another batch. */
   get wanted(): number {
@@ -53,6 +59,8 @@ export class Acquisition {
     if (deliveryCount >= suspectFrom) {
       const isLast = deliveryCount >= this.#deliveryCountMax - 1
       if (this.#count > 0 && (isLast || this.#suspectsMax === undefined)) return this.#admit(offered, 0)
+      if (isLast && !this.#isFirst) return this.#admit(offered, 0)
+      this.#isAlone = isLast
       this.#suspectsMax ??= isLast ? 1 : Math.max(1, width >> (deliveryCount - suspectFrom + 1))
     }
     return this.#admit(offered, this.#suspectsMax === undefined ? offered : this.#suspectsMax - this.#count)

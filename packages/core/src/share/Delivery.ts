@@ -55,10 +55,18 @@ export const deliver = (
 /** Returns how many bytes follow the first available record, counting up to about `enough`. */
 export const availableBytes = (led: LedPartition, enough: number, committedOnly: boolean): number => {
   if (!led.hasAvailable(committedOnly)) return 0
-  const read = led.log.read(led.records!.fetchOffset, enough, committedOnly)
-  if (typeof read === "string") return enough
-  const hasMore = (read.batches.at(-1)?.lastOffset ?? -1) + 1 < led.log.endOffset(committedOnly)
-  const bytes = read.batches.reduce((sum, batch) => sum + batch.bytes.length, 0)
-  read.release()
-  return hasMore ? enough : bytes
+  const { fetchOffset } = led.records!
+  if (led.counted.firstOffset !== fetchOffset)
+    led.counted = { firstOffset: fetchOffset, endOffset: fetchOffset, bytes: 0 }
+  const { counted } = led
+  while (counted.bytes < enough && counted.endOffset < led.log.endOffset(committedOnly)) {
+    const read = led.log.read(counted.endOffset, enough - counted.bytes, committedOnly)
+    if (typeof read === "string") return enough
+    for (const { bytes } of read.batches) counted.bytes += bytes.length
+    read.release()
+    const last = read.batches.at(-1)
+    if (last === undefined) return enough
+    counted.endOffset = last.lastOffset + 1
+  }
+  return counted.bytes
 }

@@ -5,7 +5,7 @@
  * they are. Each write replaces the whole state, so the log that holds it can be compacted. Locks are not stored.
  *
  * ```text
- * varlong  nextOffset, redelivered, deadLettered, discarded
+ * varlong  leaderEpoch, nextOffset, redelivered, deadLettered, discarded
  * varlong  the number of unfinished ranges, then for each: distance from the previous range, length, deliveryCount
  * varlong  the number of dead-letter ranges, then for each: the same three, and the cause
  * ```
@@ -35,6 +35,8 @@ export interface DeliveryTotals {
 }
 
 export interface DeliveryState extends DeliveryTotals {
+  /** The leader epoch whose log the offsets refer to, or -1 if no leader has written this state. */
+  readonly leaderEpoch: number
   /** The first offset that was never delivered, or -1 until the first fetch has chosen where to start. */
   readonly nextOffset: number
   /** The records below `nextOffset` that are still to be processed, in order. An attempt in progress is not counted. */
@@ -46,6 +48,7 @@ export interface DeliveryState extends DeliveryTotals {
 export const NO_OFFSET = -1
 
 export const stateStartingAt = (nextOffset: number): DeliveryState => ({
+  leaderEpoch: -1,
   nextOffset,
   unfinished: [],
   deadLetters: [],
@@ -80,7 +83,8 @@ export const encodeDeliveryState = (state: DeliveryState): Uint8Array => {
       previous = range.lastOffset
     }
   }
-  for (const value of [state.nextOffset, state.redelivered, state.deadLettered, state.discarded]) write(value)
+  for (const value of [state.leaderEpoch, state.nextOffset, state.redelivered, state.deadLettered, state.discarded])
+    write(value)
   writeRanges(state.unfinished, false)
   writeRanges(state.deadLetters, true)
   return Uint8Array.from(bytes)
@@ -108,6 +112,7 @@ export const decodeDeliveryState = (bytes: Uint8Array): DeliveryState => {
     return ranges
   }
   return {
+    leaderEpoch: read(),
     nextOffset: read(),
     redelivered: read(),
     deadLettered: read(),
@@ -118,13 +123,14 @@ export const decodeDeliveryState = (bytes: Uint8Array): DeliveryState => {
 }
 
 /** Returns the state without the records from `endOffset` on, which a log can lose in an unclean election. */
-export const truncatedTo = (state: DeliveryState, endOffset: number): DeliveryState => ({
-  ...state,
-  nextOffset: Math.min(state.nextOffset, endOffset),
-  unfinished: state.unfinished
-    .filter(({ firstOffset }) => firstOffset < endOffset)
-    .map((range) => ({ ...range, lastOffset: Math.min(range.lastOffset, endOffset - 1) }))
-})
+export const truncatedTo = (state: DeliveryState, endOffset: number): DeliveryState => {
+  const kept = <R extends DeliveredRange>(ranges: ReadonlyArray<R>): ReadonlyArray<R> =>
+    ranges
+      .filter(({ firstOffset }) => firstOffset < endOffset)
+      .map((range) => ({ ...range, lastOffset: Math.min(range.lastOffset, endOffset - 1) }))
+  const nextOffset = Math.min(state.nextOffset, endOffset)
+  return { ...state, nextOffset, unfinished: kept(state.unfinished), deadLetters: kept(state.deadLetters) }
+}
 
 /** Returns how many offsets of a log are unfinished, or -1 if the group has not chosen where to start. */
 export const lagOf = (state: DeliveryState, logStartOffset: number, endOffset: number): number => {

@@ -28,6 +28,8 @@ export class LedPartition<Log extends ShareLog = ShareLog> implements ShareParti
   deadLettersAt = 0
   /** An estimate from the latest read, which sizes the next one. */
   bytesPerRecord = 256
+  /** The size of a range of the log, which saves fetches with a minimum size from reading it after each append. */
+  counted = { firstOffset: -1, endOffset: -1, bytes: 0 }
   #records: SharePartition | undefined
   #owner = ""
   #sequence = 0
@@ -87,7 +89,7 @@ export class LedPartition<Log extends ShareLog = ShareLog> implements ShareParti
     this.#waiters = []
     this.#needsCheck = false
     records.isChanged = false
-    const state = encodeDeliveryState(records.snapshot())
+    const state = encodeDeliveryState(records.snapshot(this.log.leaderEpoch))
     return { topicId: this.topicId, partition: this.partition, owner: this.#owner, sequence: this.#sequence, state }
   }
 

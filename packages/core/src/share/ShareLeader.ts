@@ -60,7 +60,7 @@ export class ShareLeader<Log extends ShareLog> {
   constructor(environment: ShareEnvironment<Log>) {
     const { settings, hasPeers, statistics } = environment
     this.#environment = environment
-    this.#context = { settings, hasPeers, heldBytes: 0 }
+    this.#context = { settings, hasPeers, heldBytes: 0, committedAt: 0 }
     this.#sessions = new ShareSessions(statistics)
     this.#planner = new WorkPlanner(settings, statistics)
   }
@@ -177,6 +177,7 @@ export class ShareLeader<Log extends ShareLog> {
   }
 
   completed(result: WorkResult<Log>, now: number): void {
+    if (result._tag === "Write") this.#context.committedAt = now
     this.#planner.completed(result, now)
     if (result._tag === "Claim") this.#pollsAll = true
   }
@@ -218,6 +219,7 @@ export class ShareLeader<Log extends ShareLog> {
     for (const [key, led] of this.#partitions) {
       if (led.isIdle && !used.has(key)) this.#remove(led)
       else led.checkClaim()
+      led.log.dropCache()
     }
   }
 

@@ -27,5 +27,6 @@ export interface ShareLog {
   read(offset: number, maxBytes: number, committedOnly: boolean): LogBatches | "pending" | "failed"
   /** Wakes the leader once, when the log changes. */
   watch(committedOnly: boolean): void
+  dropCache(): void
   close(): void
 }

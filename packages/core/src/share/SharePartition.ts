@@ -28,9 +28,13 @@ interface Run {
   /** The member that holds the lock, or undefined if the records are available. */
   holder: string | undefined
   lockedUntil: number
+  /** Set until the response with these records is sent. The lock does not run meanwhile. */
+  unsent: Acquisition | undefined
   /** How many records were first delivered together with these. */
   width: number
 }
+
+const isHeldBy = (run: Run, memberId: string): boolean => run.holder === memberId && run.unsent === undefined
 
 const NOT_HELD: ShareError = {
   errorCode: ErrorCode.INVALID_RECORD_STATE,
@@ -59,6 +63,7 @@ export class SharePartition {
       ...range,
       holder: undefined,
       lockedUntil: 0,
+      unsent: undefined,
       width: sizeOf(range)
     }))
     this.#nextOffset = state.nextOffset
@@ -89,7 +94,7 @@ export class SharePartition {
     return this.deadLetters.isFull ? 0 : Math.min(this.#settings().recordLocksMax, UNFINISHED_MAX) - this.#unfinished
   }
 
-  snapshot(): DeliveryState {
+  snapshot(leaderEpoch: number): DeliveryState {
     const unfinished: Array<Pick<Run, keyof DeliveredRange>> = []
     for (const { firstOffset, lastOffset, holder, deliveryCount: count } of this.#runs) {
       // A failover is not the record's fault, so it does not use up an attempt.
@@ -98,7 +103,13 @@ export class SharePartition {
       if (last?.lastOffset === firstOffset - 1 && last.deliveryCount === deliveryCount) last.lastOffset = lastOffset
       else unfinished.push({ firstOffset, lastOffset, deliveryCount })
     }
-    return { nextOffset: this.#nextOffset, unfinished, redelivered: this.#redelivered, ...this.deadLetters.snapshot() }
+    return {
+      leaderEpoch,
+      nextOffset: this.#nextOffset,
+      unfinished,
+      redelivered: this.#redelivered,
+      ...this.deadLetters.snapshot()
+    }
   }
 
   /** Acquires what it may of a batch. The caller offers consecutive batches, from `fetchOffset` until `isDone`. */
@@ -111,14 +122,14 @@ export class SharePartition {
     const count = acquisition.admitNew(offered, this.#room, UNFINISHED_MAX - this.#unfinished)
     if (count === 0) return
     const lastOffset = firstOffset + count - 1
-    const { memberId: holder, lockedUntil } = acquisition
+    const lock = { holder: acquisition.memberId, lockedUntil: 0, unsent: acquisition }
     this.#nextOffset = lastOffset + 1
     this.#unfinished += count
     if (this.#lock(acquisition, { firstOffset, lastOffset, deliveryCount: 1 })) {
       const run = this.#runs.at(-1)!
       run.lastOffset = lastOffset
       run.width = sizeOf(run)
-    } else this.#runs.push({ firstOffset, lastOffset, deliveryCount: 1, holder, lockedUntil, width: count })
+    } else this.#runs.push({ firstOffset, lastOffset, deliveryCount: 1, ...lock, width: count })
   }
 
   #redeliver(acquisition: Acquisition, batch: LogBatch): void {
@@ -131,13 +142,9 @@ export class SharePartition {
       const count = acquisition.admitAgain(offered, run.deliveryCount, run.width)
       if (count === 0) return
       this.#splitAt(run.firstOffset + count)
-      if (run.deliveryCount > 0) {
-        this.#redelivered += count
-        this.#statistics.redelivered += count
-      }
       run.deliveryCount++
       run.holder = acquisition.memberId
-      run.lockedUntil = acquisition.lockedUntil
+      run.unsent = acquisition
       this.#lock(acquisition, run)
     }
   }
@@ -145,9 +152,36 @@ export class SharePartition {
   /** Returns whether the range extends the previous range of the acquisition. */
   #lock(acquisition: Acquisition, range: DeliveredRange): boolean {
     this.#locked += sizeOf(range)
-    this.#statistics.acquired += sizeOf(range)
-    this.#nextExpiry = Math.min(this.#nextExpiry, acquisition.lockedUntil)
     return acquisition.add(range)
+  }
+
+  /** Starts the locks of an acquisition whose response is being sent. */
+  sent(acquisition: Acquisition, now: number): void {
+    for (const run of this.#runs) {
+      if (run.unsent !== acquisition) continue
+      const again = run.deliveryCount > 1 ? sizeOf(run) : 0
+      run.unsent = undefined
+      this.#startLock(run, now)
+      this.#redelivered += again
+      this.#statistics.redelivered += again
+      this.#statistics.acquired += sizeOf(run)
+    }
+  }
+
+  /** Makes the records of an acquisition available again, without counting an attempt that no member saw. */
+  takeBack(acquisition: Acquisition): void {
+    for (const run of this.#runs) {
+      if (run.unsent !== acquisition) continue
+      run.unsent = undefined
+      run.holder = undefined
+      run.deliveryCount--
+      this.#locked -= sizeOf(run)
+    }
+  }
+
+  #startLock(run: Run, now: number): void {
+    run.lockedUntil = now + this.#settings().lockDurationMs
+    this.#nextExpiry = Math.min(this.#nextExpiry, run.lockedUntil)
   }
 
   /** Finishes the records below `offset` without delivering them. Locked records can still be acknowledged. */
@@ -189,7 +223,7 @@ export class SharePartition {
       return { errorCode: ErrorCode.INVALID_REQUEST, message: `Offset ${lastOffset} has not been delivered.` }
     for (let offset = firstOffset, at = this.#indexOf(offset); offset <= lastOffset; at++) {
       const run = this.#runs[at]
-      if (run === undefined || run.firstOffset > offset || run.holder !== memberId) return NOT_HELD
+      if (run === undefined || run.firstOffset > offset || !isHeldBy(run, memberId)) return NOT_HELD
       offset = run.lastOffset + 1
     }
     if (type !== AcknowledgeType.RENEW || this.#settings().allowsRenewal) return undefined
@@ -202,8 +236,7 @@ export class SharePartition {
     switch (type) {
       case AcknowledgeType.RENEW:
         this.#statistics.renewed += sizeOf(run)
-        run.lockedUntil = now + this.#settings().lockDurationMs
-        this.#nextExpiry = Math.min(this.#nextExpiry, run.lockedUntil)
+        this.#startLock(run, now)
         return true
       case AcknowledgeType.RELEASE:
         return this.#release(run, "released")
@@ -238,7 +271,7 @@ export class SharePartition {
   /** Releases the member's records. Returns whether it held any. */
   releaseAll(memberId: string): boolean {
     const before = this.#locked
-    if (before > 0) this.#runs = this.#runs.filter((run) => run.holder !== memberId || this.#release(run, "released"))
+    if (before > 0) this.#runs = this.#runs.filter((run) => !isHeldBy(run, memberId) || this.#release(run, "released"))
     return this.#locked < before
   }
 
@@ -246,7 +279,7 @@ export class SharePartition {
     if (now < this.#nextExpiry) return
     this.#nextExpiry = Number.POSITIVE_INFINITY
     this.#runs = this.#runs.filter((run) => {
-      if (run.holder === undefined) return true
+      if (run.holder === undefined || run.unsent !== undefined) return true
       if (run.lockedUntil <= now) return this.#release(run, "expired")
       this.#nextExpiry = Math.min(this.#nextExpiry, run.lockedUntil)
       return true

@@ -7,8 +7,9 @@ import { CLOSE_EPOCH, keyOf, OPEN_EPOCH, type ShareError, type ShareRequest } fr
 import type { ShareStatistics } from "./ShareStatistics.ts"
 import type { SharePartitionId } from "./StateCommands.ts"
 
-/** The maximum number of partitions in all share sessions of a node. */
+/** The maximum number of partitions in all share sessions of a node, and in one session. */
 export const SESSION_PARTITIONS_MAX = 250_000
+const PARTITIONS_MAX = 20_000
 const EPOCH_MAX = 0x7fff_ffff
 
 export interface SessionPartition extends SharePartitionId {
@@ -23,6 +24,7 @@ export interface ShareSession {
   connection: ShareRequest["connection"]
   /** The epoch of the next request. */
   epoch: number
+  isOpen: boolean
 }
 
 export class ShareSessions {
@@ -41,11 +43,12 @@ export class ShareSessions {
   accept(request: ShareRequest, sessionsMax: number): ShareSession | ShareError {
     const { memberId, epoch, connection, fetch } = request
     let session = this.#sessions.get(memberId)
-    const error = epochError(request, session) ?? this.#limitError(request, session, sessionsMax)
+    const error =
+      epochError(request, session) ?? duplicateError(request) ?? this.#limitError(request, session, sessionsMax)
     if (error !== undefined) return error
     if (session === undefined || epoch === OPEN_EPOCH) {
       if (session !== undefined) this.remove(session)
-      session = { memberId, partitions: new Map(), connection, epoch }
+      session = { memberId, partitions: new Map(), connection, epoch, isOpen: true }
       this.#sessions.set(memberId, session)
       this.#statistics.sessions++
     }
@@ -64,6 +67,7 @@ export class ShareSessions {
   }
 
   remove(session: ShareSession): void {
+    session.isOpen = false
     this.#sessions.delete(session.memberId)
     this.#statistics.sessions--
     this.#statistics.sessionPartitions -= session.partitions.size
@@ -76,11 +80,26 @@ export class ShareSessions {
         errorCode,
         message: `The broker has ${sessionsMax} share sessions. Raise group.share.max.share.sessions.`
       }
-    const room = SESSION_PARTITIONS_MAX - this.#statistics.sessionPartitions
+    const room = Math.min(
+      SESSION_PARTITIONS_MAX - this.#statistics.sessionPartitions,
+      PARTITIONS_MAX - (session?.partitions.size ?? 0)
+    )
     if (request.fetch === undefined || request.epoch === CLOSE_EPOCH || request.partitions.length <= room)
       return undefined
     if (request.partitions.filter((id) => session?.partitions.has(keyOf(id)) !== true).length <= room) return undefined
-    return { errorCode, message: `A broker's share sessions can have ${SESSION_PARTITIONS_MAX} partitions in total.` }
+    return {
+      errorCode,
+      message: `A share session can have ${PARTITIONS_MAX} partitions, and all of a broker's ${SESSION_PARTITIONS_MAX}.`
+    }
+  }
+}
+
+const duplicateError = ({ partitions }: ShareRequest): ShareError | undefined => {
+  const keys = partitions.filter(({ batches }) => batches.length > 0).map(keyOf)
+  if (new Set(keys).size === keys.length) return undefined
+  return {
+    errorCode: ErrorCode.INVALID_REQUEST,
+    message: "A request must list a partition's acknowledgements in one place."
   }
 }
 

@@ -25,6 +25,8 @@ export interface FetchContext {
   readonly settings: () => ShareGroupSettings
   readonly hasPeers: boolean
   heldBytes: number
+  /** When the latest write completed. */
+  committedAt: number
 }
 
 export class WaitingFetch {
@@ -39,6 +41,7 @@ export class WaitingFetch {
   readonly #deadline: number
   #bytes = 0
   #records = 0
+  #isAlone = false
   #isLoading = false
 
   constructor(
@@ -72,7 +75,7 @@ export class WaitingFetch {
     this.#isLoading = false
     for (const target of this.#targets) {
       const led = target.source
-      if (this.#records >= maxRecords || this.#bytes >= maxBytes) break
+      if (this.#isAlone || this.#records >= maxRecords || this.#bytes >= maxBytes) break
       if (led instanceof LedPartition) {
         if (!led.log.isCurrent) target.source = NOT_LEADER
         else if (led.records === undefined) this.#isLoading ||= led.claimError === undefined
@@ -103,26 +106,31 @@ export class WaitingFetch {
     const settings = context.settings()
     const { maxRecords, maxBytes, batchSize, isRecordLimit } = this.#options
     const limits = { maxRecords: maxRecords - this.#records, batchSize, isRecordLimit }
-    const acquisition = new Acquisition(this.#request.memberId, limits, settings, now)
+    const acquisition = new Acquisition(this.#request.memberId, limits, settings, this.#records === 0)
     const delivery = deliver(led, acquisition, maxBytes - this.#bytes, this.#bytes === 0, settings.readsCommitted)
     if (acquisition.count === 0) {
       if (delivery.interruption === "failed") target.source = { errorCode: ErrorCode.KAFKA_STORAGE_ERROR }
-      else if (delivery.interruption === "pending") this.#isLoading = true
-      else if (delivery.interruption === "unfinished") this.dueAt = now + 1
+      else if (delivery.interruption === "pending" || delivery.interruption === "unfinished") this.#isLoading = true
+      if (delivery.interruption === "unfinished") this.dueAt = now + 1
       return
     }
+    this.#isAlone = acquisition.isAlone
     this.#records += acquisition.count
     this.#bytes += delivery.bytes
     context.heldBytes += delivery.bytes
     const { entry } = target
+    const records = led.records!
     // The partition goes to the back of the line, so that the next fetch starts with the others.
     if (this.#session.partitions.delete(entry.key)) this.#session.partitions.set(entry.key, entry)
     // Only a committed write proves that no newer leader has taken over, and let a member acknowledge these records.
-    if (context.hasPeers) led.records!.isChanged = true
+    if (context.hasPeers) records.isChanged = true
     const result = this.#response.of(entry, entry.key)
     this.#response.holdForCommit(led, (error) => {
       context.heldBytes -= delivery.bytes
       if (error !== undefined) return
+      const isSent = this.#session.isOpen && this.#request.connection.isOpen
+      if (!isSent) return records.takeBack(acquisition)
+      records.sent(acquisition, context.committedAt)
       result.records = delivery.records
       result.acquired = acquisition.ranges
     })

@@ -33,6 +33,7 @@ export class MemoryLog implements ShareLog {
   endOffset() {
     return (this.batches.at(-1)?.lastOffset ?? -1) + 1
   }
+  batchesRead = 0
   read(offset: number, maxBytes: number) {
     let bytes = 0
     const batches = this.batches
@@ -41,9 +42,11 @@ export class MemoryLog implements ShareLog {
         bytes += batch.bytes.length
         return at === 0 || bytes <= maxBytes
       })
+    this.batchesRead += batches.length
     return { batches, release() {} }
   }
   watch() {}
+  dropCache() {}
   close() {}
 }
 

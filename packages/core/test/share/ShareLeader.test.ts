@@ -69,6 +69,42 @@ describe("acquiring", () => {
     expect(response.text).toBe(expected)
   })
 
+  test("a last attempt shares its fetch with no record of another partition", () => {
+    const { driver, a } = setUp([])
+    driver.logs.push(new MemoryLog(), new MemoryLog())
+    for (const log of driver.logs) log.append(2)
+    driver.logs[1]!.stored = {
+      ...stateStartingAt(2),
+      unfinished: [{ firstOffset: 0, lastOffset: 0, deliveryCount: 4 }]
+    }
+    expect(a.fetch().text).toBe("0-1#1 p2:0-1#1")
+    expect(a.fetch({ acks: [[0, 1, RELEASE]] }).text).toBe("p1:0-0#5")
+  })
+
+  test("a stalled write uses up neither attempts nor lock time", () => {
+    const { driver, a, b } = setUp([1])
+    driver.held.add("Write")
+    a.fetch()
+    a.disconnect()
+    driver.resume()
+    driver.held.add("Write")
+    const response = b.fetch()
+    driver.run(60_000)
+    driver.resume()
+    driver.run(29_999)
+    expect([response.text, b.ack([0, 0, ACCEPT]).text]).toEqual(["0-0#1", "ok"])
+  })
+
+  test("fetches that wait for MinBytes read each batch once", () => {
+    const { driver, a, b, log } = setUp([])
+    for (const member of [a, b]) member.fetch({ ...WAIT, minBytes: 5_000 })
+    for (let i = 0; i < 100; i++) {
+      log.append(1)
+      driver.run()
+    }
+    expect(log.batchesRead).toBe(100)
+  })
+
   test("waits for MinBytes, but not beyond MaxWaitMs", () => {
     const { driver, a, log } = setUp([2])
     const first = a.fetch({ ...WAIT, minBytes: 30 })

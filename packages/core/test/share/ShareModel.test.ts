@@ -85,6 +85,7 @@ test("every record has one holder and exact counts, and ends accepted or as one 
 
 test("the stored form of a state is fixed, and holds large and unordered offsets", () => {
   const state = {
+    leaderEpoch: -1,
     nextOffset: 2 ** 40,
     redelivered: 1,
     deadLettered: 2,
@@ -96,7 +97,7 @@ test("the stored form of a state is fixed, and holds large and unordered offsets
     ]
   } as const
   const bytes = encodeDeliveryState(state)
-  expect(Buffer.from(bytes).toString("hex")).toBe("808080808040020406020a04020412020a020f040200")
+  expect(Buffer.from(bytes).toString("hex")).toBe("01808080808040020406020a04020412020a020f040200")
   expect(decodeDeliveryState(bytes)).toEqual(state)
   expect(() => decodeDeliveryState(bytes.subarray(0, -1))).toThrow("truncated")
 })

@@ -24,6 +24,8 @@ export interface CoordinatorKind<Machine, Command, Record, Response> {
   readonly encode: (record: Record) => EncodedRecord
   /** Returns the producer of a transactional record. A decision with such records gets its own batch. */
   readonly originOf?: (record: Record) => BatchOrigin | undefined
+  /** Whether a record of a divisible decision has its own size limit, so that the log's limit does not apply. */
+  readonly hasOwnLimit?: (record: Record) => boolean
   /** Decodes a record, or returns undefined if the state machine does not use it. */
   readonly decode: (key: Uint8Array, value: Uint8Array | null, origin?: BatchOrigin) => Record | undefined
   /** Called for each committed record, in order. Not called during loading. */

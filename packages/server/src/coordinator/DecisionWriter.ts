@@ -111,7 +111,7 @@ export class DecisionWriter<Machine, Command, Record, Response> {
         let end = from + 1
         while (end < encoded.length && bytes + bytesOf(encoded[end]!) <= capacity) bytes += bytesOf(encoded[end++]!)
         const outcome =
-          bytes > capacity
+          bytes > capacity && this.#kind.hasOwnLimit?.(decision.records[from]!) !== true
             ? ErrorCode.MESSAGE_TOO_LARGE
             : yield* this.#append([{ ...whole, encoded: encoded.slice(from, end) }])
         if (this.#isDiscarded) return

@@ -184,6 +184,7 @@ const groupKind = (
   prepare: (machine) => (usesRegularExpressions(machine) ? expressions.load : Effect.void),
   encode: encodeGroupRecord,
   originOf,
+  hasOwnLimit: ({ _tag }) => _tag === "SharePartition",
   decode: decodeGroupRecord,
   committed: (record) => logRebalance(events, record),
   rejection,

@@ -1,6 +1,6 @@
 /**
  * Gives a share group's state machine access to a partition's log. The state machine cannot wait, so data that needs the
- * disk is read in the background and kept until the group has moved past it.
+ * disk is read in the background and kept for a few seconds.
  */
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import { ByteWait } from "@chronik-effect/core/purgatory/ByteWait.ts"
@@ -64,6 +64,12 @@ export class PartitionLog implements ShareLog {
 
   endOffset(committedOnly: boolean): number {
     return committedOnly ? this.source.lastStableOffset : this.source.highWatermark
+  }
+
+  /** Returns the offset up to which this log has the records that the leader of an epoch could have delivered. */
+  endOfEpoch(leaderEpoch: number): number {
+    const { highWatermark, store } = this.source
+    return leaderEpoch < 0 ? highWatermark : Math.min(highWatermark, store.epochs.endOf(leaderEpoch, highWatermark))
   }
 
   read(offset: number, maxBytes: number, committedOnly: boolean): LogBatches | "pending" | "failed" {
@@ -145,6 +151,10 @@ export class PartitionLog implements ShareLog {
     this.#wait.cancel()
     this.#wait.addPartition(this.source.readable(committedOnly), Number.POSITIVE_INFINITY)
     this.#wait.waitFor(1)
+  }
+
+  dropCache(): void {
+    if (this.#cold !== "pending") this.#cold = undefined
   }
 
   close(): void {

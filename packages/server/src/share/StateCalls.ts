@@ -15,8 +15,8 @@ import { Clock, Effect } from "effect"
 import type { PartitionLog } from "./PartitionLog.ts"
 import type { ShareServices } from "./ShareServices.ts"
 
-/** How long a write is retried. It outlasts a coordinator's failover, but not a client's request timeout. */
-const WRITE_TIMEOUT_MS = 15_000
+/** How long a write is retried. It outlasts a coordinator's failover, and two in a row fit a client's timeout. */
+const WRITE_TIMEOUT_MS = 12_000
 const RETRY_MS = 50
 const METADATA_WAIT_MS = 1_000
 /** State shares a connection with Raft's messages, so a large write is sent in parts. */
@@ -67,7 +67,10 @@ export const claimStates: (
     const nextOffset =
       stored.nextOffset === NO_OFFSET ? yield* startOf(services, groupId, log, latest[at]!) : stored.nextOffset
     if (nextOffset === NO_OFFSET) return ErrorCode.OFFSET_NOT_AVAILABLE
-    const state: DeliveryState = truncatedTo({ ...stored, nextOffset }, log.endOffset(false))
+    const state: DeliveryState = truncatedTo(
+      { ...stored, nextOffset, leaderEpoch: log.leaderEpoch },
+      log.endOfEpoch(stored.leaderEpoch)
+    )
     if (state.nextOffset === stored.nextOffset) return { owner, sequence: 0, state }
     const first = { topicId, partition, owner, sequence: 1, state: encodeDeliveryState(state) }
     const [written] = yield* writeStates(services, groupId, [first])
