@@ -56,6 +56,15 @@ const hasDirectories = (response: { readonly results: ReadonlyArray<unknown> }) 
 const topic = (name: string, ids: ReadonlyMap<string, string>, byId: boolean) =>
   byId ? { topicId: ids.get(name) ?? ZERO } : { name }
 
+const shareSession =
+  (shareSessionEpoch: number): Sample["request"] =>
+  (name, _version, ids) => ({
+    groupId: name,
+    memberId: "m",
+    shareSessionEpoch,
+    topics: [{ topicId: ids.get(name), partitions }]
+  })
+
 /** The samples by API key. */
 export const SAMPLES: ReadonlyMap<number, Sample> = new Map<number, Sample>([
   [
@@ -235,6 +244,8 @@ export const SAMPLES: ReadonlyMap<number, Sample> = new Map<number, Sample>([
   [69, { request: (name) => ({ groupIds: [name] }) }],
   [76, { request: (name) => ({ groupId: name, memberId: "m", memberEpoch: -1, subscribedTopicNames: [name] }) }],
   [77, { request: (name) => ({ groupIds: [name] }) }],
+  [78, { request: shareSession(0) }],
+  [79, { request: shareSession(-1) }],
   [90, { request: (name) => ({ groups: [{ groupId: name, topics: [{ topicName: name, partitions: [0] }] }] }) }],
   [91, { request: (name) => ({ groupId: name, topics: [{ topicName: name, partitions }] }) }],
   [92, { request: (name) => ({ groupId: name, topics: [{ topicName: name }] }) }],

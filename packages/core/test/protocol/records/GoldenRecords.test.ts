@@ -2,7 +2,9 @@
  * Records that Apache Kafka 4.3.1 wrote to `__consumer_offsets` and `__transaction_state`. Each must decode to its last
  * byte and encode to the same bytes. Recorded by test/conformance/recordGoldenRecords.ts.
  */
+
 import { readFileSync } from "node:fs"
+import { decodeGroupRecord, encodeGroupRecord } from "@chronik-effect/core/group/RecordCodec.ts"
 import type { Message } from "@chronik-effect/core/protocol/Descriptor.ts"
 import * as ConsumerGroup from "@chronik-effect/core/protocol/records/ConsumerGroupRecords.ts"
 import {
@@ -57,12 +59,26 @@ const records = (
 
 const base64 = (bytes: Uint8Array): string => Buffer.from(bytes).toString("base64")
 
-test.each(records)("$topic key type $type", ({ topic, type, keyBytes, valueBytes }) => {
-  const [keyMessage, valueMessage] = schemas[topic]!.get(type)!
-  expect(base64(encodeKey(type, keyMessage, decodeKey(keyMessage, keyBytes) as object))).toBe(base64(keyBytes))
-  const value = decodeVersioned(valueMessage, valueBytes) as object
-  expect(base64(encodeVersioned(valueMessage, valueBytes.readInt16BE(0), value))).toBe(base64(valueBytes))
+const SHARE_TYPES = [10, 11, 12, 13, 14]
+
+test.each(SHARE_TYPES)("share group records of key type %i", (type) => {
+  const found = records.filter((record) => record.type === type)
+  expect(found).not.toEqual([])
+  for (const { keyBytes, valueBytes } of found) {
+    const { key, value } = encodeGroupRecord(decodeGroupRecord(keyBytes, valueBytes)!)
+    expect([base64(key), base64(value!)]).toEqual([base64(keyBytes), base64(valueBytes)])
+  }
 })
+
+test.each(records.filter(({ type }) => !SHARE_TYPES.includes(type)))(
+  "$topic key type $type",
+  ({ topic, type, keyBytes, valueBytes }) => {
+    const [keyMessage, valueMessage] = schemas[topic]!.get(type)!
+    expect(base64(encodeKey(type, keyMessage, decodeKey(keyMessage, keyBytes) as object))).toBe(base64(keyBytes))
+    const value = decodeVersioned(valueMessage, valueBytes) as object
+    expect(base64(encodeVersioned(valueMessage, valueBytes.readInt16BE(0), value))).toBe(base64(valueBytes))
+  }
+)
 
 const members = records
   .filter(({ topic, type }) => topic === "__consumer_offsets" && type === 2)
