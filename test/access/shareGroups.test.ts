@@ -106,6 +106,13 @@ it("reports -1 and no error for offsets that do not exist", async () => {
   expect(await offsets("busy")).toMatchObject({ ...OK, topics: [none, none] })
 })
 
+it("describes a repeated group only once", async () => {
+  expect((await peer.call(ShareGroupDescribeApi, 1, { groupIds: ["busy", "busy"] })).groups).toMatchObject([OK])
+  const group = { groupId: "busy", topics: null }
+  const { groups } = await peer.call(DescribeShareGroupOffsetsApi, 1, { groups: [group, group] })
+  expect(groups).toMatchObject([OK, { errorCode: ErrorCode.INVALID_REQUEST, topics: [] }])
+})
+
 it("finds a share partition's coordinator, for a client that may act as a broker", async () => {
   const request = { keyType: 2, coordinatorKeys: [`a:b:${"B".repeat(21)}Q:0`, "busy"] }
   const find = async () => (await peer.call(FindCoordinatorApi, 6, request)).coordinators

@@ -6,15 +6,8 @@ import { page, table } from "./markdown.ts"
 export const UNSUPPORTED_APIS: ReadonlyArray<readonly [key: number, name: string, feature: string]> = [
   [71, "GetTelemetrySubscriptions", "Client telemetry (KIP-714)"],
   [72, "PushTelemetry", "Client telemetry (KIP-714)"],
-  [76, "ShareGroupHeartbeat", "Share groups (KIP-932)"],
-  [77, "ShareGroupDescribe", "Share groups (KIP-932)"],
-  [78, "ShareFetch", "Share groups (KIP-932)"],
-  [79, "ShareAcknowledge", "Share groups (KIP-932)"],
   [88, "StreamsGroupHeartbeat", "Streams rebalance protocol (KIP-1071)"],
-  [89, "StreamsGroupDescribe", "Streams rebalance protocol (KIP-1071)"],
-  [90, "DescribeShareGroupOffsets", "Share groups (KIP-932)"],
-  [91, "AlterShareGroupOffsets", "Share groups (KIP-932)"],
-  [92, "DeleteShareGroupOffsets", "Share groups (KIP-932)"]
+  [89, "StreamsGroupDescribe", "Streams rebalance protocol (KIP-1071)"]
 ]
 
 export const kafkaApisPage = (): string =>

@@ -29,7 +29,7 @@ export const BOUNDED_SHARE_SETTINGS: ReadonlyArray<BoundedSetting> = [
   },
   {
     key: "assignment.interval.ms",
-    documentation: "The minimum time between two computations of a share group's assignment.",
+    documentation: "The minimum time between two computations of a share group's assignment, unless a member joins.",
     value: [1000, { min: 0, ...CLUSTER_WIDE }],
     min: [0, { min: 0 }],
     max: [15_000, { min: 0 }]

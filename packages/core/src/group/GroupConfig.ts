@@ -51,3 +51,6 @@ export const SHARE_PARTITIONS_MAX = 100_000
 
 /** The maximum number of subscribed topic names, summed over a share group's members. It bounds the assignor's work. */
 export const SHARE_SUBSCRIPTIONS_MAX = 100_000
+
+/** The maximum length of a share group's id, which is repeated in the key of each partition's state. */
+export const SHARE_GROUP_ID_LENGTH_MAX = 1_024

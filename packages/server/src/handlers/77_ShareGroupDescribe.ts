@@ -1,5 +1,7 @@
 /**
  * ShareGroupDescribe (key 77): returns the state, members and assignments of share groups.
+ *
+ * A group that is named several times is described once.
  * @see KIP-932
  */
 import { shareDisabledReason } from "@chronik-effect/core/metadata/ShareVersion.ts"
@@ -39,7 +41,7 @@ export const make = Effect.gen(function* () {
     api: ShareGroupDescribeApi,
     handle: ({ groupIds, includeAuthorizedOperations }) =>
       Effect.map(
-        forEachGroup(groupIds, (groupId) => describe(groupId, includeAuthorizedOperations)),
+        forEachGroup(new Set(groupIds), (groupId) => describe(groupId, includeAuthorizedOperations)),
         (described) => ({ groups: described })
       )
   }

@@ -24,6 +24,8 @@ type Requested = DescribeShareGroupOffsetsRequest["groups"][number]
 type Described = Partially<DescribeShareGroupOffsetsResponse["groups"][number]>
 
 const NO_STATE = { startOffset: -1, leaderEpoch: 0, lag: -1 }
+/** Answering each repetition would let a small request cause a huge response. */
+const REPEATED = { errorCode: ErrorCode.INVALID_REQUEST, errorMessage: "Name each group only once." }
 
 export const make = Effect.gen(function* () {
   const shares = yield* ShareGroups
@@ -55,7 +57,12 @@ export const make = Effect.gen(function* () {
 
   const handler: Handler<DescribeShareGroupOffsetsRequest, DescribeShareGroupOffsetsResponse> = {
     api: DescribeShareGroupOffsetsApi,
-    handle: (request) => Effect.map(forEachGroup(request.groups, describe), (groups) => ({ groups }))
+    handle: (request) => {
+      const first = new Map(request.groups.toReversed().map((group) => [group.groupId, group]))
+      const describeOnce = (group: Requested): Effect.Effect<Described> =>
+        first.get(group.groupId) === group ? describe(group) : Effect.succeed({ groupId: group.groupId, ...REPEATED })
+      return Effect.map(forEachGroup(request.groups, describeOnce), (groups) => ({ groups }))
+    }
   }
   return handler
 })

@@ -137,9 +137,7 @@ const handlers = Effect.gen(function* () {
     yield* UnregisterBroker.make,
     yield* ListConfigResources.make,
     yield* DescribeTopicPartitions.make,
-    yield* DescribeShareGroupOffsets.make,
-    yield* AlterShareGroupOffsets.make,
-    yield* DeleteShareGroupOffsets.make,
+    ...(yield* Effect.all([DescribeShareGroupOffsets.make, AlterShareGroupOffsets.make, DeleteShareGroupOffsets.make])),
     yield* AddRaftVoter.make,
     yield* RemoveRaftVoter.make
   ]

@@ -33,13 +33,13 @@ virtual("members get their partitions at once, and only their last two epochs ar
   })
 )
 
-virtual("the assignment interval delays new partitions, but not the loss of an unsubscribed topic", () =>
+virtual("the assignment interval delays new partitions, but not a join or an unsubscription", () =>
   Effect.gen(function* () {
     const { steps, topics } = yield* openShare({ assignmentIntervalMs: 1000 })
-    yield* steps(FIRST, [beat("b"), "epoch 2 []"], [beat("a", 2, ["u"]), "epoch 2 []"])
+    yield* steps(FIRST, [beat("b"), "epoch 3 [t:1]"], [beat("a", 2, ["u"]), "epoch 3 []"], [beat("b", 3), "epoch 3"])
     topics.set("u", 1)
     yield* TestClock.adjust(1000)
-    yield* steps([beat("b", 2), "epoch 5 [t:0,1]"], [beat("a", 2), "epoch 5 [u:0]"])
+    yield* steps([beat("b", 3), "epoch 5 [t:0,1]"], [beat("a", 3), "epoch 5 [u:0]"])
   })
 )
 
@@ -145,6 +145,7 @@ virtual("invalid heartbeats write nothing", () =>
       { ...beat("a"), rackId: "" }
     ]
     yield* steps(...invalid.map((command): Step => [command, "INVALID_REQUEST"]))
+    yield* steps([{ ...beat("a"), groupId: "g".repeat(1025) }, "INVALID_GROUP_ID"])
     expect(log.records).toBe(0)
   })
 )
@@ -155,6 +156,9 @@ virtual("members, stored partitions and subscriptions are limited", () =>
     small.topics.set("wide", SHARE_PARTITIONS_MAX - 1)
     yield* small.steps(FIRST, [beat("b"), FULL], [beat("a", 2, ["wide"]), FULL], [beat("a", 2), "epoch 2"])
     const { steps } = yield* openShare({ assignmentIntervalMs: 1000 })
-    yield* steps(...names(10).map((id): Step => [beat(id, 0, names(10_000)), "epoch 2 []"]), [beat("a"), FULL])
+    yield* steps(...names(10).map((id, at): Step => [beat(id, 0, names(10_000)), `epoch ${at + 2} []`]), [
+      beat("a"),
+      FULL
+    ])
   })
 )

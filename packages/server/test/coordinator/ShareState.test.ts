@@ -150,3 +150,13 @@ virtual("administration needs an empty group and valid offsets, and a deleted gr
     expect(log.records).toBe(0)
   })
 )
+
+virtual("a reset writes one record for a partition that it names several times", () =>
+  Effect.gen(function* () {
+    const { log, steps } = yield* claimed
+    const before = log.records
+    const topic = { topicName: "t", partitions: [5, 6].map((startOffset) => ({ partitionIndex: 0, startOffset })) }
+    yield* steps([{ _tag: "AlterShareOffsets", groupId: "g", topics: [topic, topic] }, "NONE"], [READ, "@6"])
+    expect(log.records).toBe(before + 1)
+  })
+)

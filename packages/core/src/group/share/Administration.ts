@@ -43,12 +43,26 @@ const countNewPartitions = (table: ShareTable, { groupId, topics }: AlterShareOf
     return sum + partitions.filter(({ partitionIndex: at }) => hasPartition(topic, at) && !stored?.has(at)).length
   }, 0)
 
+/** Keeps the last offset of each partition, so that repeated entries do not multiply the records. */
+const withoutRepeats = (command: AlterShareOffsets): AlterShareOffsets => {
+  const merged = new Map<string, Map<number, AlterShareOffsets["topics"][number]["partitions"][number]>>()
+  for (const { topicName, partitions } of command.topics) {
+    if (!merged.has(topicName)) merged.set(topicName, new Map())
+    for (const one of partitions) merged.get(topicName)!.set(one.partitionIndex, one)
+  }
+  return {
+    ...command,
+    topics: Array.from(merged, ([topicName, last]) => ({ topicName, partitions: [...last.values()] }))
+  }
+}
+
 /** Sets start offsets, and creates the group if it does not exist. */
 export const alterOffsets = (
   table: ShareTable,
   builder: GroupDecisionBuilder,
-  command: AlterShareOffsets
+  request: AlterShareOffsets
 ): ShareResult => {
+  const command = withoutRepeats(request)
   const { _tag, groupId } = command
   const problem = emptyGroupProblem(table, groupId, true) ?? table.capacityProblem(countNewPartitions(table, command))
   if (problem !== undefined) return shareRejection(command, problem)

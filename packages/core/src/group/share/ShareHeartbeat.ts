@@ -41,7 +41,7 @@ export const shareHeartbeat = (
     refreshEpoch(table, builder, group)
     return { ...SUCCESS, memberId, memberEpoch, heartbeatIntervalMs: 0, assignment: null }
   }
-  refreshTarget(table, builder, group)
+  refreshTarget(table, builder, group, !group.targets.has(memberId))
   // A member that sends its previous epoch has missed the response with its assignment.
   const hasMissed = memberEpoch !== group.assignments.get(memberId)?.memberEpoch
   const sendsAssignment =

@@ -44,13 +44,18 @@ export const refreshEpoch = (table: ShareTable, builder: GroupDecisionBuilder, g
   table.write(builder, { _tag: "ShareEpoch", groupId: group.groupId, value: { epoch: group.epoch + 1, metadataHash } })
 }
 
-/** Computes a target assignment if one is due. All subscribed partitions must have state. */
-export const refreshTarget = (table: ShareTable, builder: GroupDecisionBuilder, group: ShareGroup): void => {
+/** Computes a target assignment if one is due or a member joins. All subscribed partitions must have state. */
+export const refreshTarget = (
+  table: ShareTable,
+  builder: GroupDecisionBuilder,
+  group: ShareGroup,
+  isJoin: boolean
+): void => {
   const { groupId, epoch, target } = group
   if (epoch === group.targetEpoch) return
   // The previous coordinator's clock may have been ahead of this one.
   const ageMs = target === null ? Number.POSITIVE_INFINITY : Math.abs(builder.now - target.assignmentTimestamp)
-  if (ageMs < table.environment.shareSettingsOf(groupId).assignmentIntervalMs) return
+  if (!isJoin && ageMs < table.environment.shareSettingsOf(groupId).assignmentIntervalMs) return
   const members = Array.from(group.members, ([memberId, member]) => ({
     memberId,
     instanceId: null,

@@ -11,7 +11,7 @@ import type { GroupDecisionBuilder } from "../classic/Rebalance.ts"
 import type { ConsumerEnvironment } from "../consumer/ConsumerEnvironment.ts"
 import type { Journal } from "../consumer/Journal.ts"
 import { type MemberTimerEvent, MemberTimers } from "../consumer/MemberTimers.ts"
-import { GROUPS_MAX, SHARE_PARTITIONS_MAX } from "../GroupConfig.ts"
+import { GROUPS_MAX, SHARE_GROUP_ID_LENGTH_MAX, SHARE_PARTITIONS_MAX } from "../GroupConfig.ts"
 import type { Problem } from "./ShareCommands.ts"
 import { ShareGroup } from "./ShareGroup.ts"
 import type { ShareRecord } from "./ShareRecord.ts"
@@ -55,6 +55,9 @@ export class ShareTable {
     if (groupId === "") return [ErrorCode.INVALID_GROUP_ID, "The group id is invalid."]
     if (this.#isOtherGroup(groupId)) return [ErrorCode.GROUP_ID_NOT_FOUND, `Group ${groupId} is not a share group.`]
     if (!creates) return [ErrorCode.GROUP_ID_NOT_FOUND, `${noun} ${groupId} not found.`]
+    if (groupId.length > SHARE_GROUP_ID_LENGTH_MAX) {
+      return [ErrorCode.INVALID_GROUP_ID, `A share group's id can have up to ${SHARE_GROUP_ID_LENGTH_MAX} characters.`]
+    }
     if (this.groups.size < GROUPS_MAX) return undefined
     return [ErrorCode.COORDINATOR_NOT_AVAILABLE, `The coordinator has ${GROUPS_MAX} share groups. Delete unused ones.`]
   }
