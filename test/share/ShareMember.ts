@@ -1,5 +1,6 @@
 /** A member of the share group `g` that speaks the wire protocol, with one session for one partition. */
 import { errorName } from "@chronik-effect/core/model/ErrorCode.ts"
+import type { Partially } from "@chronik-effect/core/protocol/Descriptor.ts"
 import { FindCoordinatorApi } from "@chronik-effect/core/protocol/messages/10_FindCoordinator.ts"
 import { IncrementalAlterConfigsApi } from "@chronik-effect/core/protocol/messages/44_IncrementalAlterConfigs.ts"
 import { ShareGroupHeartbeatApi } from "@chronik-effect/core/protocol/messages/76_ShareGroupHeartbeat.ts"
@@ -46,13 +47,13 @@ export async function memberAt(port: number, { topicId }: Topic, memberId = "a",
     shareSessionEpoch: epoch++,
     topics: [{ topicId, partitions: [{ partitionIndex, acknowledgementBatches }] }]
   })
-  const fetchResponse = (options: Partial<ShareFetchRequest> = {}) =>
+  const fetchResponse = (options: Partially<ShareFetchRequest> = {}) =>
     peer.call(ShareFetchApi, 2, { ...request(), maxWaitMs: 100_000, maxRecords: 500, batchSize: 500, ...options })
   return {
     peer,
     fetchResponse,
     /** Returns an error's name, or the acquired ranges with their delivery counts. */
-    fetch: async (options?: Partial<ShareFetchRequest>) => {
+    fetch: async (options?: Partially<ShareFetchRequest>) => {
       const response = await fetchResponse(options)
       const result = response.responses[0]?.partitions[0]
       const errorCode = response.errorCode || result?.errorCode

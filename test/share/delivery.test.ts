@@ -2,7 +2,9 @@
 import { mkdtempSync, rmSync } from "node:fs"
 import { tmpdir } from "node:os"
 import { join } from "node:path"
+import { CreateTopicsApi } from "@chronik-effect/core/protocol/messages/19_CreateTopics.ts"
 import { DeleteRecordsApi } from "@chronik-effect/core/protocol/messages/21_DeleteRecords.ts"
+import { ElectLeadersApi } from "@chronik-effect/core/protocol/messages/43_ElectLeaders.ts"
 import { AlterClientQuotasApi } from "@chronik-effect/core/protocol/messages/49_AlterClientQuotas.ts"
 import { AlterShareGroupOffsetsApi } from "@chronik-effect/core/protocol/messages/91_AlterShareGroupOffsets.ts"
 import { AcknowledgeType } from "@chronik-effect/core/share/Acknowledgements.ts"
@@ -144,6 +146,31 @@ test("rejects invalid requests", async () => {
   for (const fields of invalid) expect(await a.fetch({ shareSessionEpoch: 0, ...fields })).toBe("INVALID_REQUEST")
 })
 
+test("rejects repeated acknowledgements of a partition, and a session with too many partitions", async () => {
+  const {
+    a,
+    topic: { topicId }
+  } = await setUp()
+  await a.fetch(NOW)
+  const one = { partitionIndex: 0, acknowledgementBatches: [{ firstOffset: 0, lastOffset: 0, acknowledgeTypes: [1] }] }
+  expect(await a.fetch({ ...NOW, topics: [{ topicId, partitions: [one, one] }] })).toBe("INVALID_REQUEST")
+  const partitions = Array.from({ length: 20_001 }, (_, partitionIndex) => ({
+    partitionIndex,
+    acknowledgementBatches: []
+  }))
+  expect(await a.fetch({ ...NOW, shareSessionEpoch: 1, topics: [{ topicId, partitions }] })).toBe(
+    "SHARE_SESSION_LIMIT_REACHED"
+  )
+})
+
+test("stores a state that is larger than message.max.bytes", async () => {
+  const { a, send } = await setUp({}, { "max.message.bytes": "100000" }, { config: { "message.max.bytes": 2_000 } })
+  const types = Array.from({ length: 2_000 }, (_, at) => (at % 2 === 0 ? ACCEPT : RELEASE))
+  await send(...types.map(String))
+  await a.fetch()
+  expect(await a.ack(0, 1_999, ...types)).toBe("NONE")
+})
+
 test("dead letters wait for their topic, and say why a record was not copied", async () => {
   const { broker, peer, a } = await setUp({ ...COPIES, "share.delivery.count.limit": "2" })
   const headers = { trace: "t", "__dlq.errors.offset": "forged" }
@@ -212,4 +239,33 @@ test("librdkafka 5508: locks outlast a closed session on another node, and the c
   await cluster.moveLeader("jobs", 0, second!.id)
   expect(await waiting).toBe("NOT_LEADER_OR_FOLLOWER")
   expect(await (await memberAt(second!.port, topic)).fetch()).toBe("0-0#1")
+})
+
+test("after an unclean election, new records at acknowledged offsets are delivered", async () => {
+  const config = { "offsets.topic.replication.factor": 5, "offsets.topic.num.partitions": 1 }
+  await using cluster = await startCluster({ ...KIT, nodes: 5, config })
+  const peer = await connect(cluster.node(3).port)
+  const wanted = {
+    name: "jobs",
+    numPartitions: -1,
+    replicationFactor: -1,
+    assignments: [{ brokerIds: [1, 2, 4] }]
+  }
+  const topic = (await peer.call(CreateTopicsApi, 7, { timeoutMs: 60_000, topics: [wanted] })).topics[0]!
+  await configureGroup(peer, EARLIEST)
+  await subscribe(peer, topic)
+  await cluster.kill(2)
+  await cluster.produce("jobs", [{ value: "lost" }, { value: "lost" }])
+  const a = await memberAt(cluster.node(cluster.leaderOf("jobs", 0)).port, topic)
+  expect([await a.fetch(), await a.ack(0, 1, ACCEPT)]).toEqual(["0-1#1", "NONE"])
+  for (const id of [4, 1]) await cluster.kill(id, { wait: false })
+  await cluster.restart(2, { wait: false })
+  const election = { electionType: 1, topicPartitions: [{ topic: "jobs", partitions: [0] }], timeoutMs: 2_000 }
+  await expect.poll(() => peer.call(ElectLeadersApi, 2, election).then(() => cluster.leaderOf("jobs", 0))).toBe(2)
+  await cluster.restart(4)
+  await cluster.produce(
+    "jobs",
+    ["x", "y", "z"].map((value) => ({ value }))
+  )
+  expect(await (await memberAt(cluster.node(cluster.leaderOf("jobs", 0)).port, topic)).fetch()).toBe("0-2#1")
 })
