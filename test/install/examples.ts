@@ -68,6 +68,7 @@ async function install(): Promise<void> {
 const CHECKS = {
   types: ["npm", "run", "--silent", "typecheck"],
   vitest: ["npm", "test", "--silent", "--", "--reporter=verbose", `--repeats=${repeat - 1}`],
+  queue: ["node", "job-queue.ts"],
   pytest: [".venv/bin/pytest", "--quiet", "python", ...(repeat > 1 ? [`--count=${repeat}`] : [])]
 }
 

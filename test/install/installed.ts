@@ -5,7 +5,7 @@
  * Nothing of the checkout is used but the packed file and the git repository itself, at the last commit. Exits with 1 when
  * anything is off. `npm run smoke` is the short form, without a registry.
  */
-import { deepStrictEqual } from "node:assert"
+import { deepStrictEqual, match } from "node:assert"
 import { cpSync, existsSync, readdirSync } from "node:fs"
 import { dirname, join } from "node:path"
 import {
@@ -94,12 +94,21 @@ function includesDocumentation(cwd: string): void {
   pass("the package includes docs/, monitoring/ and deploy/", beganMs)
 }
 
+/** Runs the example in a project that has no `effect`. */
+async function jobQueue(cwd: string, node: string | undefined): Promise<void> {
+  const beganMs = performance.now()
+  cpSync(join(REPOSITORY, "examples/job-queue.ts"), join(cwd, "job-queue.mts"))
+  match(await run("node", ["job-queue.mts"], { cwd, node }), /busy@example.com in attempt 3.*Dead letter:.*nobody/s)
+  pass("the job queue, without effect", beganMs)
+}
+
 async function fromFile(setup: Platform, packed: string): Promise<void> {
   const beganMs = performance.now()
   const cwd = emptyProject(join(setup.folder, "file"))
   await npmInstall(cwd, setup.nodes.get(OLDEST), packed)
   pass("npm install chronik-effect-….tgz", beganMs)
   includesDocumentation(cwd)
+  await jobQueue(cwd, setup.nodes.get(OLDEST))
   await onEachNode(setup, cwd, "the packed file")
 }
 

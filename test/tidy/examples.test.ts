@@ -20,6 +20,10 @@ it("each example test has fewer than 30 lines", () => {
   expect(tests.filter((path) => read(path).trimEnd().split("\n").length >= 30)).toEqual([])
 })
 
+it("the job queue has fewer than 40 lines", () => {
+  expect(read("examples/job-queue.ts").split("\n").length).toBeLessThan(40)
+})
+
 it("no example test sleeps, polls, retries or changes a timeout", () => {
   const waiting =
     /\bset(?:Timeout|Interval|Immediate)\b|node:timers|\b(?:sleep|delay|waitFor|waitUntil|expect\.poll)\(|\b(?:(?:test|hook|wait)Timeout|timeout|retry) ?[:=]|^}, [\d_]+\)/m

@@ -39,7 +39,10 @@ export interface Lock extends SharePartition {
 }
 
 export type Acknowledgement = Readonly<Lock> & { readonly lock: Lock }
-type FetchedPartition = ShareFetchResponse["responses"][number]["partitions"][number]
+type FetchedPartition = Pick<
+  ShareFetchResponse["responses"][number]["partitions"][number],
+  "partitionIndex" | "records" | "acquiredRecords"
+>
 
 const keyOf = (lock: Lock): string => `${lock.topicId}:${lock.partition}:${lock.firstOffset}`
 const expired = (): ClientError => clientError("timeout", "The lock expired before it was renewed.")

@@ -1,0 +1,3 @@
+import queue = require("chronik-effect/queue")
+
+export const rejection: queue.RejectJob = new queue.RejectJob("from CommonJS")
