@@ -63,23 +63,23 @@ describe("a worker", () => {
     expect(t.codes()).toEqual(["LOCK_LOST"])
   })
 
-  it("releases a job that arrives while it stops", async () => {
+  it("releases a new job that arrives while it stops, but runs a redelivered one", async () => {
     const { broker, t } = await withBroker()
     await t.send("a")
-    const gate = broker.faults
-      .on("ShareFetch", {
-        where: ({ response }) => response?.responses[0]?.partitions[0]?.acquiredRecords.length === 1
-      })
-      .after()
-      .hold()
-    const worker = await t.work()
-    await gate.waitUntilHeld()
-    const stopped = worker.stop()
-    gate.open()
-    await stopped
-    expect(t.started).toEqual([])
-    await t.work()
-    await t.untilConfirmed("accept a#2")
+    for (const confirmed of [[], ["accept a#2"]]) {
+      const gate = broker.faults
+        .on("ShareFetch", {
+          where: ({ response }) => response?.responses[0]?.partitions[0]?.acquiredRecords.length === 1
+        })
+        .after()
+        .hold()
+      const worker = await t.work()
+      await gate.waitUntilHeld()
+      const stopped = worker.stop()
+      gate.open()
+      await stopped
+      expect(t.confirmed).toEqual(confirmed)
+    }
   })
 
   it("joins again after an eviction", async () => {

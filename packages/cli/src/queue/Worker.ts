@@ -81,7 +81,7 @@ export class JobWorker<T> {
       const start = (delivery: Delivery) =>
         FiberSet.run(
           running,
-          Deferred.isDoneUnsafe(this.#stopping)
+          this.#declines(delivery)
             ? Effect.catch(delivery.acknowledge("release"), (error) => Effect.sync(() => onError(error)))
             : Effect.ensuring(
                 this.#process(delivery),
@@ -92,9 +92,17 @@ export class JobWorker<T> {
       consumer.request(concurrency)
       joined()
       yield* Deferred.await(this.#stopping)
-      consumer.stopFetching()
+      yield* Effect.forEach(yield* consumer.stopFetching, start)
       yield* FiberSet.awaitEmpty(running)
     }).pipe(Effect.scoped)
+  }
+
+  /**
+   * Returns whether to release a job without running it. A release uses an attempt, so workers that stop together would
+   * pass a job around until it is discarded. They therefore decline only its first delivery.
+   */
+  #declines({ deliveryCount }: Delivery): boolean {
+    return Deferred.isDoneUnsafe(deliveryCount === 1 ? this.#stopping : this.#abandoned)
   }
 
   #report(error: QueueError, job?: Job<T | undefined>): void {

@@ -35,8 +35,8 @@ export interface ShareConsumer {
   readonly request: (count: number) => void
   /** Waits for the next records. Returns an empty array once whenever all assigned partitions have run out of them. */
   readonly take: Effect.Effect<ReadonlyArray<Delivery>>
-  /** Stops fetching for good. A fetch in flight may still deliver records. */
-  readonly stopFetching: () => void
+  /** Stops fetching for good, waits for the fetches in flight, and returns the records that were not taken. */
+  readonly stopFetching: Effect.Effect<ReadonlyArray<Delivery>>
 }
 
 class Consumer implements ShareConsumer, SessionOwner {
@@ -78,7 +78,16 @@ class Consumer implements ShareConsumer, SessionOwner {
 
   readonly request = (count: number): void => this.demand.add(count)
 
-  readonly stopFetching = (): void => {
+  readonly stopFetching: ShareConsumer["stopFetching"] = Effect.gen({ self: this }, function* () {
+    this.#unassign()
+    while ([...this.#sessions.values()].some(({ isFetching }) => isFetching)) yield* this.demand.changed
+  }).pipe(
+    Effect.timeoutOption(CLOSE_MS_MAX),
+    Effect.andThen(() => Queue.clear(this.#ready)),
+    Effect.map((rest) => rest.flat())
+  )
+
+  #unassign(): void {
     this.#isFetching = false
     for (const session of this.#sessions.values()) session.assign([])
   }
@@ -139,7 +148,7 @@ class Consumer implements ShareConsumer, SessionOwner {
 
   readonly close: Effect.Effect<unknown> = Effect.suspend(() => {
     this.isClosing = true
-    this.stopFetching()
+    this.#unassign()
     return Effect.timeoutOption(Fiber.awaitAll([...this.#fibers]), CLOSE_MS_MAX)
   })
 }

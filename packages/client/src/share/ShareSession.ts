@@ -47,6 +47,7 @@ const byTopic = <A extends SharePartition, B>(items: ReadonlyArray<A>, entry: (i
 export class ShareSession implements Fetcher {
   emptyFetches = 0
   fetchedAtMs = 0
+  isFetching = false
   readonly #owner: SessionOwner
   readonly #locks: Locks
   #address: BrokerAddress
@@ -221,13 +222,18 @@ export class ShareSession implements Fetcher {
       forgottenTopicsData: byTopic(forgotten, (index) => index)
     }
     let acquired = 0
+    this.isFetching = true
+    const end = () => {
+      this.isFetching = false
+      this.#owner.demand.add(reservation.maxRecords - acquired)
+    }
     return connection.request(ShareFetchApi, request, reservation.maxWaitMs).pipe(
       Effect.flatMap((response) => {
         const error = this.#errorOf("Fetching", response)
         if (error === undefined) acquired = this.#receive(response)
         return error ?? Effect.void
       }),
-      Effect.ensuring(Effect.sync(() => this.#owner.demand.add(reservation.maxRecords - acquired)))
+      Effect.ensuring(Effect.sync(end))
     )
   }
 
