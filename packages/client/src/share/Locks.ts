@@ -1,13 +1,22 @@
 /** The records that a member holds at one leader, and the acknowledgements that it owes for them. */
+
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import type { ShareFetchResponse } from "@chronik-effect/core/protocol/messages/78_ShareFetch.ts"
 import type { ReadRecord } from "@chronik-effect/core/record/Records.ts"
+import { AcknowledgeType } from "@chronik-effect/core/share/Acknowledgements.ts"
+import type { SharePartitionId } from "@chronik-effect/core/share/StateCommands.ts"
 import * as Deferred from "effect/Deferred"
 import * as Effect from "effect/Effect"
 import { type ClientError, clientError } from "../ClientError.ts"
 import { collectRecords, visitBatches } from "../Fetch.ts"
 
-export const ACKNOWLEDGE_TYPES = { gap: 0, accept: 1, release: 2, reject: 3, renew: 4 } as const
+export const ACKNOWLEDGE_TYPES = {
+  gap: AcknowledgeType.GAP,
+  accept: AcknowledgeType.ACCEPT,
+  release: AcknowledgeType.RELEASE,
+  reject: AcknowledgeType.REJECT,
+  renew: AcknowledgeType.RENEW
+} as const
 export type Outcome = "accept" | "release" | "reject"
 
 export interface Delivery {
@@ -21,13 +30,8 @@ export interface Delivery {
   readonly acknowledge: (outcome: Outcome) => Effect.Effect<void, ClientError>
 }
 
-export interface SharePartition {
-  readonly topicId: string
-  readonly partition: number
-}
-
 /** The lock of one record, or of a range of offsets without readable records. */
-export interface Lock extends SharePartition {
+export interface Lock extends SharePartitionId {
   readonly firstOffset: number
   readonly lastOffset: number
   readonly ended: Deferred.Deferred<void, ClientError>
@@ -85,9 +89,14 @@ export class Locks {
     nowMs: number,
     deliveries: Array<Delivery>
   ): ClientError | undefined {
-    const { partitionIndex: partition, acquiredRecords: ranges } = fetched
+    const partition = fetched.partitionIndex
+    const ranges = fetched.acquiredRecords.toSorted((a, b) => a.firstOffset - b.firstOffset)
     const records: Array<ReadRecord> = []
-    const isAcquired = (offset: number) => ranges.some((one) => one.firstOffset <= offset && offset <= one.lastOffset)
+    let range = 0
+    const isAcquired = (offset: number) => {
+      while (range < ranges.length && ranges[range]!.lastOffset < offset) range++
+      return range < ranges.length && ranges[range]!.firstOffset <= offset
+    }
     const end = visitBatches({ ...fetched, abortedTransactions: null }, 0, collectRecords(records, isAcquired))
     // A gap is never delivered again, so offsets that may have an unreadable record are released instead.
     const missing = typeof end === "number" ? "gap" : "release"
@@ -99,9 +108,11 @@ export class Locks {
       this.#locks.set(keyOf(lock), lock)
       return lock
     }
+    let index = 0
     for (const { firstOffset, lastOffset, deliveryCount } of ranges) {
       let next = firstOffset
-      for (const record of records.filter(({ offset }) => firstOffset <= offset && offset <= lastOffset)) {
+      while (index < records.length && records[index]!.offset <= lastOffset) {
+        const record = records[index++]!
         if (next < record.offset) hold(next, record.offset - 1, missing)
         deliveries.push(this.#deliveryOf(hold(record.offset, record.offset, "renew"), record, deliveryCount))
         next = record.offset + 1

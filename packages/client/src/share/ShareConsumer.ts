@@ -5,6 +5,7 @@
 
 import { makeUuid } from "@chronik-effect/core/base/Uuid.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
+import type { SharePartitionId } from "@chronik-effect/core/share/StateCommands.ts"
 import * as Clock from "effect/Clock"
 import * as Effect from "effect/Effect"
 import * as Fiber from "effect/Fiber"
@@ -15,9 +16,9 @@ import type { ClientError } from "../ClientError.ts"
 import { runtime } from "../io/Runtime.ts"
 import type { BrokerAddress, KafkaClient } from "../KafkaClient.ts"
 import { Demand } from "./Demand.ts"
-import type { Delivery, SharePartition } from "./Locks.ts"
+import type { Delivery } from "./Locks.ts"
 import { CLOSE_MS_MAX, joinShareGroup, shareVersionOf } from "./ShareMember.ts"
-import { backoffMs, type SessionOwner, ShareSession } from "./ShareSession.ts"
+import { backoffMs, recover, type SessionOwner, ShareSession } from "./ShareSession.ts"
 
 export type { Delivery, Outcome } from "./Locks.ts"
 
@@ -54,7 +55,7 @@ class Consumer implements ShareConsumer, SessionOwner {
   readonly #fibers: Array<Fiber.Fiber<void>> = []
   /** Open if the leaders must be looked up. */
   readonly #stale = Latch.makeUnsafe()
-  #assignment: ReadonlyArray<SharePartition> = []
+  #assignment: ReadonlyArray<SharePartitionId> = []
   #isFetching = true
   #isRouted = false
   #wasDrained = false
@@ -92,7 +93,7 @@ class Consumer implements ShareConsumer, SessionOwner {
     for (const session of this.#sessions.values()) session.assign([])
   }
 
-  readonly assigned = (partitions: ReadonlyArray<SharePartition>): void => {
+  readonly assigned = (partitions: ReadonlyArray<SharePartitionId>): void => {
     this.#assignment = partitions
     this.#stale.openUnsafe()
   }
@@ -113,12 +114,7 @@ class Consumer implements ShareConsumer, SessionOwner {
     for (let failures = 0; ; failures = this.#isRouted ? 0 : failures + 1) {
       if (failures === 0) yield* this.#stale.await
       this.#stale.closeUnsafe()
-      this.#isRouted = yield* Effect.catch(this.#route, (error) =>
-        Effect.as(
-          Effect.sync(() => this.failed(error)),
-          false
-        )
-      )
+      this.#isRouted = (yield* this.#route.pipe(recover(this.failed))) ?? false
       yield* Effect.sleep(backoffMs(failures))
     }
   })
@@ -128,7 +124,7 @@ class Consumer implements ShareConsumer, SessionOwner {
     const { client, topic } = this
     const { topicId } = yield* client.atAny(() => client.placement(topic, true))
     const assignment = this.#assignment
-    const led: Array<SharePartition & { readonly leader: BrokerAddress }> = []
+    const led: Array<SharePartitionId & { readonly leader: BrokerAddress }> = []
     for (const one of assignment.filter((assigned) => assigned.topicId === topicId)) {
       const leader = yield* Effect.result(client.leaderAddress(topic, one.partition))
       if (leader._tag === "Success") led.push({ ...one, leader: leader.success })
@@ -137,7 +133,7 @@ class Consumer implements ShareConsumer, SessionOwner {
       if (this.#sessions.has(leader.nodeId)) continue
       const session = new ShareSession(this, leader)
       this.#sessions.set(leader.nodeId, session)
-      this.#fibers.push(yield* Effect.forkScoped(Effect.tapDefect(session.run, Effect.logError)))
+      this.#fibers.push(yield* Effect.forkScoped(session.run))
     }
     for (const [nodeId, session] of this.#sessions) {
       const partitions = led.filter(({ leader }) => this.#isFetching && leader.nodeId === nodeId)
@@ -164,6 +160,6 @@ export const makeShareConsumer = Effect.fnUntraced(function* (
   // This scope closes after the finalizer below, so the sessions can end by themselves before they are interrupted.
   const sessions = yield* Scope.fork(yield* Effect.scope)
   yield* Effect.addFinalizer(() => consumer.close)
-  yield* consumer.followLeaders.pipe(Scope.provide(sessions), Effect.tapDefect(Effect.logError), Effect.forkScoped)
+  yield* consumer.followLeaders.pipe(Scope.provide(sessions), Effect.forkScoped)
   return consumer
 })

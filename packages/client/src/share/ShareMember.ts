@@ -1,15 +1,16 @@
 /** Membership in a share group. An assignment takes effect at once, and losing it does not end any lock. */
+
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import { ShareGroupHeartbeatApi } from "@chronik-effect/core/protocol/messages/76_ShareGroupHeartbeat.ts"
 import { ShareFetchApi } from "@chronik-effect/core/protocol/messages/78_ShareFetch.ts"
+import type { SharePartitionId } from "@chronik-effect/core/share/StateCommands.ts"
 import * as Effect from "effect/Effect"
 import type * as Scope from "effect/Scope"
 import { brokerError, type ClientError, clientError } from "../ClientError.ts"
 import type { Connection } from "../Connection.ts"
 import { listFeatures } from "../FeatureAdmin.ts"
 import type { KafkaClient } from "../KafkaClient.ts"
-import type { SharePartition } from "./Locks.ts"
-import { backoffMs, type SessionOwner } from "./ShareSession.ts"
+import { backoffMs, recover, type SessionOwner } from "./ShareSession.ts"
 
 const LEAVE_EPOCH = -1
 /** How long closing waits for the leaders, and then for the coordinator. Their own timeouts clean up otherwise. */
@@ -36,11 +37,11 @@ export const shareVersionOf = Effect.fnUntraced(function* (client: KafkaClient):
 /** Joins the group, and sends heartbeats until the scope closes. */
 export const joinShareGroup = Effect.fnUntraced(function* (
   { client, member, topic, failed }: SessionOwner,
-  assigned: (partitions: ReadonlyArray<SharePartition>) => void
+  assigned: (partitions: ReadonlyArray<SharePartitionId>) => void
 ): Effect.fn.Return<void, ClientError, Scope.Scope> {
   let memberEpoch = 0
   let intervalMs = 0
-  let partitions: ReadonlyArray<SharePartition> = []
+  let partitions: ReadonlyArray<SharePartitionId> = []
   const send = Effect.fnUntraced(function* (connection: Connection): Effect.fn.Return<void, ClientError> {
     // Naming the topics makes the coordinator repeat the assignment, in case a response was lost.
     const request = { ...member, memberEpoch, subscribedTopicNames: [topic] }
@@ -64,7 +65,7 @@ export const joinShareGroup = Effect.fnUntraced(function* (
     assigned(partitions)
   })
   const heartbeat = client.atCoordinator(member.groupId, send)
-  const reported = Effect.catch(heartbeat, (error) => Effect.sync(() => failed(error)))
+  const reported = heartbeat.pipe(recover(failed))
   yield* heartbeat
   yield* Effect.addFinalizer(() => {
     memberEpoch = LEAVE_EPOCH
@@ -75,5 +76,5 @@ export const joinShareGroup = Effect.fnUntraced(function* (
   const pause = Effect.suspend(() =>
     Effect.sleep(partitions.length > 0 ? intervalMs : Math.min(intervalMs, backoffMs(earlyHeartbeats++)))
   )
-  yield* Effect.forkScoped(Effect.tapDefect(Effect.forever(Effect.andThen(pause, reported)), Effect.logError))
+  yield* Effect.forkScoped(Effect.forever(Effect.andThen(pause, reported)))
 })

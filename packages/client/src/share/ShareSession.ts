@@ -5,15 +5,19 @@
  * which would delay their confirmation while it waits. The leader releases a session's records when its connection
  * closes, so any failure of the session loses all of its locks.
  */
+
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import { ShareFetchApi, type ShareFetchResponse } from "@chronik-effect/core/protocol/messages/78_ShareFetch.ts"
 import { ShareAcknowledgeApi } from "@chronik-effect/core/protocol/messages/79_ShareAcknowledge.ts"
+import { CLOSE_EPOCH } from "@chronik-effect/core/share/ShareRequest.ts"
+import type { SharePartitionId } from "@chronik-effect/core/share/StateCommands.ts"
+import * as Cause from "effect/Cause"
 import * as Effect from "effect/Effect"
 import { brokerError, type ClientError, clientError } from "../ClientError.ts"
 import type { Connection } from "../Connection.ts"
 import type { BrokerAddress, KafkaClient } from "../KafkaClient.ts"
 import { type Demand, type Fetcher, type Reservation, SHORT_WAIT_MS } from "./Demand.ts"
-import { ACKNOWLEDGE_TYPES, type Acknowledgement, type Delivery, Locks, type SharePartition } from "./Locks.ts"
+import { ACKNOWLEDGE_TYPES, type Acknowledgement, type Delivery, Locks } from "./Locks.ts"
 
 /** What the sessions of one consumer share. */
 export interface SessionOwner {
@@ -31,14 +35,28 @@ export interface SessionOwner {
 
 const RECORD_LIMIT_MODE = 1
 const FETCH_BYTES_MAX = 16 * 1024 * 1024
-const CLOSE_EPOCH = -1
 
 export const backoffMs = (failures: number): number => Math.min(50 * 2 ** failures, 2_000)
 
-const isSame = (a: SharePartition, b: SharePartition): boolean => a.topicId === b.topicId && a.partition === b.partition
+/** Passes a failure or a defect to `report`, so that neither ends one of the consumer's loops. */
+export const recover =
+  (report: (error: ClientError) => void) =>
+  <A, R>(step: Effect.Effect<A, ClientError, R>): Effect.Effect<A | undefined, never, R> =>
+    step.pipe(
+      Effect.catchDefect((defect) =>
+        clientError("protocol", `The share consumer failed unexpectedly: ${Cause.pretty(Cause.die(defect))}`)
+      ),
+      Effect.catch((error) => Effect.sync(() => void report(error)))
+    )
+
+const isSame = (a: SharePartitionId, b: SharePartitionId): boolean =>
+  a.topicId === b.topicId && a.partition === b.partition
 
 /** Groups items by topic and partition, as the requests do. A recreated topic has two ids for a while. */
-const byTopic = <A extends SharePartition, B>(items: ReadonlyArray<A>, entry: (index: number, items: Array<A>) => B) =>
+const byTopic = <A extends SharePartitionId, B>(
+  items: ReadonlyArray<A>,
+  entry: (index: number, items: Array<A>) => B
+) =>
   [...Map.groupBy(items, ({ topicId }) => topicId)].map(([topicId, ofTopic]) => ({
     topicId,
     partitions: [...Map.groupBy(ofTopic, ({ partition }) => partition)].map(([index, some]) => entry(index, some))
@@ -51,9 +69,9 @@ export class ShareSession implements Fetcher {
   readonly #owner: SessionOwner
   readonly #locks: Locks
   #address: BrokerAddress
-  #assigned: ReadonlyArray<SharePartition> = []
+  #assigned: ReadonlyArray<SharePartitionId> = []
   /** The partitions that the leader has in this session. */
-  #registered: ReadonlyArray<SharePartition> = []
+  #registered: ReadonlyArray<SharePartitionId> = []
   #epoch = 0
   #failures = 0
   #retryAtMs = 0
@@ -74,7 +92,7 @@ export class ShareSession implements Fetcher {
   }
 
   /** Sets the partitions to fetch from. Records of other partitions can still be acknowledged. */
-  assign(partitions: ReadonlyArray<SharePartition>, address = this.#address): void {
+  assign(partitions: ReadonlyArray<SharePartitionId>, address = this.#address): void {
     if (partitions.some((one) => !this.#assigned.some((other) => isSame(one, other)))) {
       this.emptyFetches = Math.min(this.emptyFetches, 1)
     }
@@ -95,13 +113,11 @@ export class ShareSession implements Fetcher {
       yield* owner.client.dedicated(this.#address).pipe(
         Effect.flatMap((connection) => Effect.raceAllFirst([this.#serve(connection), connection.closed, this.#expire])),
         Effect.scoped,
-        Effect.catch((error) =>
-          Effect.sync(() => {
-            this.#locks.lose(error)
-            this.#backOff()
-            owner.failed(error)
-          })
-        ),
+        recover((error) => {
+          this.#locks.lose(error)
+          this.#backOff()
+          owner.failed(error)
+        }),
         Effect.ensuring(Effect.sync(() => this.#reset()))
       )
     }
