@@ -83,6 +83,7 @@ describe("acquiring", () => {
 
   test("a stalled write uses up neither attempts nor lock time", () => {
     const { driver, a, b } = setUp([1])
+    b.take(0)
     driver.held.add("Write")
     a.fetch()
     a.disconnect()
