@@ -87,6 +87,7 @@ export const SERVER_STATES: ReadonlyArray<string> = [
   ...prefixed("client.", "acknowledged committed transactions"),
   "client.sent again",
   "member.assigned",
+  ...prefixed("share.", "delivered redelivered accept release reject renew failed hang vanish deadLetter"),
   "operator.a topic's whole life",
   ...["drained", "given up", "taken in again"].map((what) => `operator.a node is ${what}`),
   ...["move", "elect", "delete records", "topic"].map((name) => `operator.${name} done`),

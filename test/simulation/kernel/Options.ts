@@ -105,6 +105,8 @@ export interface Options {
   readonly groupMembers: number
   /** The number of transactional producers. Server simulator only. */
   readonly tellers: number
+  /** The members of the one share group. Server simulator only. */
+  readonly shareWorkers: number
   // the network
   readonly delayMs: number
   readonly jitterMs: number
@@ -324,7 +326,8 @@ const drawClients = (from: Sources) => ({
   deleteRecordsEveryMs: from.some("deleteRecordsEveryMs", 0.3, 150, 1_000),
   minInSyncChangeEveryMs: from.some("minInSyncChangeEveryMs", 0.2, 200, 1_000),
   groupMembers: from.pick("groupMembers", [0, 0, 1, 2, 3]),
-  tellers: from.pick("tellers", [0, 0, 1, 2, 3])
+  tellers: from.pick("tellers", [0, 0, 1, 2, 3]),
+  shareWorkers: from.pick("shareWorkers", [0, 0, 0, 0, 2, 4])
 })
 
 const drawNetwork = (from: Sources) => ({

@@ -24,8 +24,9 @@ const SCENARIO_WORLD = new URL("./ScenarioWorld.ts", import.meta.url).pathname
 const SCENE_WORLD = new URL("../server/scenes/all.ts", import.meta.url).pathname
 const STORAGE_WORLD = new URL("./StorageWorld.ts", import.meta.url).pathname
 const CHUNK = 25
-/** Faults that are off unless a mutation enables them, because they displace other faults and make runs longer. */
+/** Options that are off unless a mutation enables them, because they displace other faults and make runs longer. */
 const UNLESS_ASKED = [
+  "shareWorkers=0",
   "fillsDisk=false",
   "stallsDisk=false",
   "damageEveryMs=0",

@@ -20,6 +20,7 @@ import type { MetadataStore } from "@chronik-effect/server/metadata/MetadataStor
 import type { KafkaListener } from "@chronik-effect/server/network/KafkaListener.ts"
 import type { Partitions } from "@chronik-effect/server/replication/Partitions.ts"
 import { layerStandaloneNode } from "@chronik-effect/server/Standalone.ts"
+import type { ShareGroups } from "@chronik-effect/server/share/ShareGroups.ts"
 import type { Wal } from "@chronik-effect/server/storage/wal/Wal.ts"
 import { Cause, Context, Deferred, Effect, Exit, type Fiber, Layer, Logger, Scope } from "effect"
 import { type Loss, SimulatedDisk } from "../../durability/SimulatedDisk.ts"
@@ -62,7 +63,7 @@ export interface NodeParts {
 }
 
 /** The services of a node that the checkers inspect. */
-export type Services = Started | MetadataLog | MetadataStore | Partitions | Wal | KafkaListener
+export type Services = Started | MetadataLog | MetadataStore | Partitions | Wal | KafkaListener | ShareGroups
 
 export class ServerNode {
   readonly node: number

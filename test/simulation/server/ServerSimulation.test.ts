@@ -17,8 +17,9 @@ interface KeptSeed extends Job {
 }
 
 const FIRST_SEEDS = 8
-/** Faults that the regression seeds were recorded without. */
+/** Faults and clients that the regression seeds were recorded without. */
 const ADDED_LATER = [
+  "shareWorkers=0",
   "restoresSnapshot=false",
   "damageEveryMs=0",
   "lagsInMove=false",
@@ -97,5 +98,10 @@ describe("seeds", () => {
       expect(coverage["client.written beside a sick node"]).toBeGreaterThan(0)
     }
   )
+  it("a run passes in which share group members use every kind of acknowledgement", () => {
+    const { coverage } = pass({ seed: 1, sets: [...FOUR_CALM, ...ADDED_LATER, "shareWorkers=4", "safetyMs=1500"] })
+    for (const state of ["accept", "release", "reject", "renew", "redelivered", "deadLetter"])
+      expect(coverage[`share.${state}`], state).toBeGreaterThan(0)
+  })
   it.each(kept)("$seed passes: $why", ({ seed, sets }) => void pass({ seed, sets: [...ADDED_LATER, ...sets] }))
 })

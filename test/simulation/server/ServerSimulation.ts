@@ -20,6 +20,8 @@ import { ClientWorld } from "./clients/ClientWorld.ts"
 import { checkCommitted } from "./clients/Members.ts"
 import { readAll } from "./clients/Readers.ts"
 import { Removal } from "./clients/Removal.ts"
+import { auditShares } from "./clients/ShareAudit.ts"
+import { SHARE_BROKER } from "./clients/ShareWorld.ts"
 import { type RunningWorkload, startWorkload } from "./clients/Workload.ts"
 import { OffsetHistory } from "./OffsetHistory.ts"
 import { RecordHistory } from "./RecordHistory.ts"
@@ -90,6 +92,7 @@ class Run {
     const count = kernel.options.voters + kernel.options.observers
     const broker = new Map([...brokerOf(kernel.options, count), ...scrubSettings(kernel.options)])
     if (kernel.options.stallsDisk) broker.set("disk.stall.timeout.ms", String(STALL_MS))
+    if (kernel.options.shareWorkers > 0) for (const entry of Object.entries(SHARE_BROKER)) broker.set(...entry)
     const cluster = new ServerCluster(kernel, count, broker)
     this.#cluster = cluster
     const safety = new ElectionSafety()
@@ -156,6 +159,7 @@ class Run {
     this.#until(deadline, () => this.#removal.awaited ?? this.#damage.lacking())
     this.#status.stopOneNode((missing) => this.#until(deadline, missing))
     this.#until(deadline, () => whyNotConverged(this.#cluster.nodes) ?? this.#removal.lacking())
+    if (this.#kernel.options.shareWorkers > 0) this.#finishShares()
     this.#finish("all records", readAll(this.#clients))
     if (this.#clients.offsets.acknowledged > 0) this.#finish("committed offsets", checkCommitted(this.#clients))
     if (this.#kernel.options.tellers > 0) this.#finish("the bank", audit(this.#clients))
@@ -186,6 +190,13 @@ class Run {
       const only = isUnsaved ? producersIn([...logs.values()][0]!) : undefined
       compareProducers(place, new Map(held.map(({ node, partition }) => [node, partition])), only)
     }
+  }
+
+  /** The audit writes delivery state and dead letters, so the cluster must converge again. */
+  #finishShares(): void {
+    const clients = this.#clients
+    this.#finish("the share group", Effect.flatMap(clients.kafka(READ_MS), (kafka) => auditShares(clients.shares, kafka)))
+    this.#until(this.#kernel.nowMs() + this.#kernel.options.livenessMs, () => whyNotConverged(this.#cluster.nodes))
   }
 
   /** Advances time until `missing` returns undefined. */

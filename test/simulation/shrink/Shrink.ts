@@ -48,6 +48,7 @@ const OFF: ReadonlyArray<OptionKey> = [
   "consumers",
   "groupMembers",
   "tellers",
+  "shareWorkers",
   "acksOneWeight",
   "acksNoneWeight",
   "idempotentShare",

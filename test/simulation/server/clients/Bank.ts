@@ -19,10 +19,9 @@ import { TxnOffsetCommitApi } from "@chronik-effect/core/protocol/messages/28_Tx
 import { buildBatch } from "@chronik-effect/core/record/BatchBuilder.ts"
 import { Effect } from "effect"
 import { exponential } from "../../kernel/Draw.ts"
-import type { ClientWorld } from "./ClientWorld.ts"
+import { BANK, type ClientWorld } from "./ClientWorld.ts"
 import { committedOffset, readCommitted } from "./CommittedReads.ts"
 
-export const BANK = "bank"
 export const BANK_PARTITIONS = 3
 /** Some are short enough to expire just as the producer ends the transaction. */
 const TRANSACTION_MS = [150, 500, 1_500]

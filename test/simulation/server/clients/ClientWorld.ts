@@ -11,6 +11,9 @@ import type { BankHistory } from "../BankHistory.ts"
 import type { OffsetHistory } from "../OffsetHistory.ts"
 import type { RecordHistory } from "../RecordHistory.ts"
 import type { ServerCluster } from "../ServerCluster.ts"
+import { ShareWorld } from "./ShareWorld.ts"
+
+export const BANK = "bank"
 
 /** Records that fill most of a block, so that short runs fill segments of the log. */
 const LARGE_CHANCE = 0.1
@@ -32,6 +35,7 @@ export class ClientWorld {
   readonly records: RecordHistory
   readonly offsets: OffsetHistory
   readonly bank: BankHistory
+  readonly shares: ShareWorld
   /** The partitions of the topics that exist throughout the run. */
   readonly places: ReadonlyArray<Place>
   #records = 0
@@ -49,6 +53,8 @@ export class ClientWorld {
       topic: `topic-${Math.floor(i / partitions)}`,
       partition: i % partitions
     }))
+    const names = new Set(this.places.map(({ topic }) => topic))
+    this.shares = new ShareWorld(cluster, this.options.tellers > 0 ? [...names, BANK] : [...names])
   }
 
   /**

@@ -6,24 +6,30 @@ import { createTopic } from "@chronik-effect/client/Admin.ts"
 import type { Acks } from "@chronik-effect/client/Produce.ts"
 import { Effect, type Scope } from "effect"
 import type { Client } from "../ServerCluster.ts"
-import { auditor, BANK, BANK_PARTITIONS, teller } from "./Bank.ts"
-import type { ClientWorld } from "./ClientWorld.ts"
+import { auditor, BANK_PARTITIONS, teller } from "./Bank.ts"
+import { BANK, type ClientWorld } from "./ClientWorld.ts"
 import { members } from "./Members.ts"
 import { operatorsOf } from "./Operators.ts"
 import { idempotent, plain } from "./Producers.ts"
 import { follower } from "./Readers.ts"
+import { shareWorker } from "./ShareWorkers.ts"
+import { DEAD_LETTER_CONFIGS, DEAD_LETTERS } from "./ShareWorld.ts"
 
 const PAUSE_MS = 20
 
 /** Retries until each topic exists. A failed attempt may still have created it. */
 const makeTopics = (world: ClientWorld) =>
   Effect.gen(function* () {
-    const { topics, partitions, replicationFactor, minInSync, tellers } = world.options
+    const { topics, partitions, replicationFactor, minInSync, tellers, shareWorkers } = world.options
     const kafka = yield* world.kafka()
     const configs = new Map([["min.insync.replicas", String(minInSync)]])
-    const wanted = Array.from({ length: topics }, (_, i) => ({ name: `topic-${i}`, partitions }))
-    if (tellers > 0) wanted.push({ name: BANK, partitions: BANK_PARTITIONS })
-    for (const { name, partitions } of wanted) {
+    const wanted = Array.from({ length: topics }, (_, i) => ({ name: `topic-${i}`, partitions, configs }))
+    if (tellers > 0) wanted.push({ name: BANK, partitions: BANK_PARTITIONS, configs })
+    if (shareWorkers > 0) {
+      wanted.push({ name: DEAD_LETTERS, partitions: 1, configs: new Map([...configs, ...DEAD_LETTER_CONFIGS]) })
+      while (yield* Effect.isFailure(world.shares.configure(kafka, tellers > 0))) yield* Effect.sleep(PAUSE_MS)
+    }
+    for (const { name, partitions, configs } of wanted) {
       for (;;) {
         yield* Effect.ignore(createTopic(kafka, { name, partitions, replicationFactor, configs }))
         const found = yield* Effect.result(kafka.topic(name, true))
@@ -65,6 +71,7 @@ export const startWorkload = (world: ClientWorld, broken: (cause: unknown) => vo
     for (let i = 0; i < options.tellers; i++) begin(teller(world, random.fork()))
     if (options.tellers > 0) begin(auditor(world, random.fork()))
     for (const operator of operatorsOf(world)) begin(operator(world, random.fork()))
+    for (let i = 0; i < options.shareWorkers; i++) begin(shareWorker(world, random.fork(), `worker-${i}`))
   })
   return {
     stop: () => {

@@ -23,6 +23,7 @@ import { REPLICA_SCENES } from "./replicas.ts"
 import { RESET_SCENES } from "./resets.ts"
 import { RESTORED_SNAPSHOT_SCENES } from "./restoredSnapshots.ts"
 import { type Play, playScene } from "./Scene.ts"
+import { SHARE_SCENES } from "./shares.ts"
 import { SNAPSHOT_SCENES } from "./snapshots.ts"
 import { STATUS_SCENES } from "./status.ts"
 import { TRANSACTION_SCENES } from "./transactions.ts"
@@ -51,7 +52,8 @@ export const SCENES: ReadonlyArray<Play> = [
   ...REMOVAL_SCENES,
   ...JOURNAL_SCENES,
   ...DAMAGE_SCENES,
-  ...DAMAGED_DIRECTORY_SCENES
+  ...DAMAGED_DIRECTORY_SCENES,
+  ...SHARE_SCENES
 ]
 
 export const runSimulation: RunSimulation = (seed, _options, { trace }) => {
