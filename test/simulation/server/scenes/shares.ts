@@ -1,0 +1,109 @@
+/** Scenarios for share groups while leaders and coordinators change. `ShareHistory` checks every response too. */
+import { AlterShareGroupOffsetsApi } from "@chronik-effect/core/protocol/messages/91_AlterShareGroupOffsets.ts"
+import { readDeadLetters } from "../clients/ShareAudit.ts"
+import { SHARE_BROKER, SHARE_GROUP } from "../clients/ShareWorld.ts"
+import type { Play, Scene } from "./Scene.ts"
+import { JOBS, RECORDS, ShareScene } from "./ShareScene.ts"
+
+/** Long enough for a request to arrive and for a healthy write to commit. */
+const SETTLE_MS = 50
+
+/** Makes a node fail, or ends its failure. */
+type Outage = (scene: Scene, node: number, isOn: boolean) => void
+
+const pause: Outage = (scene, node, isOn) => scene.cluster.node(node).process![isOn ? "pause" : "resume"]()
+const isolation: Outage = (scene, node, isOn) => scene.part(node, scene.othersThan(node), isOn)
+/** The node does not learn that it is deposed, but still reaches the coordinator. */
+const lostController: Outage = (scene, node, isOn) => scene.part(node, [scene.controller], isOn)
+
+/** The old leader has locks and available records in memory, all of which its successor has finished. */
+const leaderReturns = (outage: Outage, leaderCoordinates: boolean) => (scene: Scene): void => {
+  const group = new ShareScene(scene, leaderCoordinates)
+  const holder = group.workerAt(group.leader).acquires(0, 1)
+  const idle = group.workerAt(group.leader).acquires(2).acknowledges("accept")
+  outage(scene, group.leader, true)
+  group.workerAt(group.nextLeader()).acquires(0, 1, 3, 4, 5).acknowledges("accept")
+  const [fetched, rejected] = [idle.sendFetch(RECORDS), holder.send("reject")]
+  scene.pass(SETTLE_MS)
+  outage(scene, group.leader, false)
+  fetched()
+  idle.mustHold([])
+  scene.must("the old leader confirms a rejection", rejected().length > 0)
+  group.audit()
+}
+
+const coordinatorCrashes = (scene: Scene): void => {
+  const group = new ShareScene(scene)
+  const holder = group.workerAt(group.leader).acquires(0, 1)
+  const other = group.workerAt(group.leader).acquires(2, 3).acknowledges("accept").acquires(4)
+  scene.cluster.node(group.coordinator).crash("lost")
+  other.acknowledges("accept")
+  holder.acknowledges("release")
+  group.restart(group.coordinator)
+  group.restart(group.leader)
+  group.workerAt(scene.leaderOf(JOBS)).acquires(0, 1, 5).acknowledges("accept")
+  group.audit()
+}
+
+const coordinatorReturns = (outage: Outage) => (scene: Scene): void => {
+  const group = new ShareScene(scene)
+  const worker = group.workerAt(group.leader).acquires(0, 1)
+  outage(scene, group.coordinator, true)
+  const accepted = worker.send("accept")
+  group.nextCoordinator()
+  scene.must("the next coordinator does not confirm the acknowledgement", accepted().length === 0)
+  worker.acquires(2).acknowledges("accept")
+  outage(scene, group.coordinator, false)
+  scene.pass(SETTLE_MS)
+  group.restart(group.leader)
+  group.audit()
+}
+
+/** The node stores the acknowledgement but cannot replicate it, so its successor does not have it. */
+const unreplicated = (scene: Scene): void => {
+  const group = new ShareScene(scene, true)
+  const worker = group.workerAt(group.leader).acquires(0, 1)
+  isolation(scene, group.leader, true)
+  const accepted = worker.send("accept")
+  group.workerAt(group.nextLeader()).acquires(0, 1).acknowledges("accept")
+  isolation(scene, group.leader, false)
+  scene.must("the old leader confirms the acknowledgement", accepted().length > 0)
+  group.audit()
+}
+
+const deadLettersWait = (scene: Scene): void => {
+  const group = new ShareScene(scene)
+  group.workerAt(group.leader).acquires(0).acknowledges("accept").acquires(1, 2).acknowledges("reject")
+  scene.pass(SETTLE_MS)
+  group.restart(group.coordinator)
+  group.restart(group.leader)
+  group.audit()
+  const offsets = scene.ask("the dead letters", (kafka) => readDeadLetters(group.shares, kafka))
+  scene.must(`the dead letters are [${offsets}]`, offsets.join() === "1,2")
+}
+
+/** The session outlives its member, so the leader still has the state from before the reset. */
+const reset = (scene: Scene): void => {
+  const group = new ShareScene(scene)
+  const worker = group.workerAt(group.leader).acquires(0, 1)
+  const topics = [{ topicName: JOBS, partitions: [{ partitionIndex: 0, startOffset: 4 }] }]
+  scene.ask("the reset", (kafka) =>
+    kafka.atCoordinator(SHARE_GROUP, (to) => to.request(AlterShareGroupOffsetsApi, { groupId: SHARE_GROUP, topics }))
+  )
+  scene.must("the leader confirms a release after the reset", worker.send("release")().length > 0)
+  worker.acquires(4, 5)
+}
+
+export const SHARE_SCENES: ReadonlyArray<Play> = [
+  { name: "a share leader that was paused delivers no finished record", play: leaderReturns(pause, false) },
+  { name: "a share leader that was isolated delivers no finished record", play: leaderReturns(isolation, false) },
+  { name: "the coordinator fences a deposed share leader", play: leaderReturns(lostController, false) },
+  { name: "a paused share leader does not trust its own coordinator", play: leaderReturns(pause, true) },
+  { name: "an isolated share leader does not trust its own coordinator", play: leaderReturns(isolation, true) },
+  { name: "locks and acknowledgements survive a crash of the coordinator", play: coordinatorCrashes },
+  { name: "an acknowledgement moves on from a paused coordinator", play: coordinatorReturns(pause) },
+  { name: "an acknowledgement moves on from an isolated coordinator", play: coordinatorReturns(isolation) },
+  { name: "an acknowledgement that no other node has is not confirmed", play: unreplicated },
+  { name: "dead letters wait for their topic across restarts", play: deadLettersWait },
+  { name: "an offset reset fences the share leader", play: reset }
+].map((scene) => ({ ...scene, nodes: 3, broker: { ...SHARE_BROKER, "group.share.record.lock.duration.ms": "30000" } }))
