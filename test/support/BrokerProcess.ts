@@ -26,9 +26,10 @@ export class BrokerProcess {
   output = ""
   /** The timeout for a start. It only catches hangs. */
   readyMsMax = READY_MS_MAX
+  /** The program that the next start runs. */
+  entry: string
   #child: ChildProcess | undefined
   readonly #args: ReadonlyArray<string>
-  readonly #entry: string
   readonly #named: boolean
 
   /** If `named` is false, `args` must configure the listeners. */
@@ -36,7 +37,7 @@ export class BrokerProcess {
     this.port = port
     this.dataDir = dataDir
     this.#args = args
-    this.#entry = entry
+    this.entry = entry
     this.#named = named
   }
 
@@ -56,7 +57,7 @@ export class BrokerProcess {
   async start(): Promise<void> {
     const started = performance.now()
     const address = this.#named ? ["--kafka-port", String(this.port)] : []
-    const args = [this.#entry, "serve", "--data-dir", this.dataDir, ...address, ...this.#args]
+    const args = [this.entry, "serve", "--data-dir", this.dataDir, ...address, ...this.#args]
     const child = spawn(process.execPath, args, { stdio: ["ignore", "pipe", "pipe"] })
     this.#child = child
     this.output = ""

@@ -195,7 +195,10 @@ class Run {
   /** The audit writes delivery state and dead letters, so the cluster must converge again. */
   #finishShares(): void {
     const clients = this.#clients
-    this.#finish("the share group", Effect.flatMap(clients.kafka(READ_MS), (kafka) => auditShares(clients.shares, kafka)))
+    this.#finish(
+      "the share group",
+      Effect.flatMap(clients.kafka(READ_MS), (kafka) => auditShares(clients.shares, kafka))
+    )
     this.#until(this.#kernel.nowMs() + this.#kernel.options.livenessMs, () => whyNotConverged(this.#cluster.nodes))
   }
 

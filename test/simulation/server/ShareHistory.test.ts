@@ -3,12 +3,20 @@ import { beforeEach, expect, it } from "vitest"
 import { type Exchange, type Lock, ShareHistory, type Verdict } from "./ShareHistory.ts"
 
 const LOCK_MS = 100
-const IDS = new Map([[0, "r0"], [1, "r1"]])
+const IDS = new Map([
+  [0, "r0"],
+  [1, "r1"]
+])
 let history: ShareHistory
 /** Session "a" holds offset 1 from time 0. */
 let held: Lock
 
-const at = (session: string, sentMs: number, term = "first"): Exchange => ({ session, sentMs, receivedMs: sentMs + 1, term })
+const at = (session: string, sentMs: number, term = "first"): Exchange => ({
+  session,
+  sentMs,
+  receivedMs: sentMs + 1,
+  term
+})
 const record = (offset: number, count: number) => ({ place: "t/0", offset, id: `r${offset}`, count })
 const confirm = (lock: Lock, verdict: Verdict, sentMs: number): void => {
   history.acknowledging(new Map([[lock, verdict]]))

@@ -136,7 +136,10 @@ export class ShareHistory {
   deadLettered(letter: Delivery, nowMs: number): void {
     const fate = this.#fateOf(letter)
     const broken = (but: string): Violation =>
-      new Violation("share-dead-letter", `${nameOf(letter)} is a dead letter after delivery ${letter.count}, but ${but}`)
+      new Violation(
+        "share-dead-letter",
+        `${nameOf(letter)} is a dead letter after delivery ${letter.count}, but ${but}`
+      )
     if (fate.isAccepted) throw broken("it was accepted")
     if (fate.sent.reject === 0 && letter.count !== this.#countMax) throw broken("no member rejected it")
     if (letter.id !== "" && fate.locks.some(({ id }) => id !== letter.id)) throw broken(`it is not ${letter.id}`)
@@ -152,7 +155,10 @@ export class ShareHistory {
     for (const [offset, { locks }] of this.#places.get(place) ?? []) {
       const foreign = offset < start ? undefined : locks.find(({ id }) => id !== ids.get(offset))
       if (foreign !== undefined)
-        throw new Violation("share-uncommitted", `${foreign.id} was delivered as ${nameOf(foreign)}, but is not committed there`)
+        throw new Violation(
+          "share-uncommitted",
+          `${foreign.id} was delivered as ${nameOf(foreign)}, but is not committed there`
+        )
     }
     return [...ids.keys()].filter((offset) => {
       const { sent, isDead } = this.#fateOf({ place, offset })

@@ -26,7 +26,10 @@ export const readDeadLetters = Effect.fnUntraced(function* ({ history, cluster }
     const header = (name: string): string => idOf(headers.find(({ key }) => key === `__dlq.errors.${name}`)!.value)
     const place = nameOf({ topic: header("topic"), partition: Number(header("partition")) })
     const offset = Number(header("offset"))
-    history.deadLettered({ place, offset, id: idOf(value), count: Number(header("delivery.count")) }, cluster.kernel.nowMs())
+    history.deadLettered(
+      { place, offset, id: idOf(value), count: Number(header("delivery.count")) },
+      cluster.kernel.nowMs()
+    )
     return offset
   })
 })
@@ -51,14 +54,22 @@ const whyUnfinished = Effect.fnUntraced(function* (shares: ShareWorld, kafka: Ka
     const lag = described?.partitions.find(({ partitionIndex }) => partitionIndex === place.partition)?.lag
     if (lag !== 0) return `the lag of ${nameOf(place)} is ${lag}`
     const { start, records } = yield* readWhole(kafka, place)
-    const left = shares.history.unfinished(nameOf(place), start, new Map(records.map(({ offset, value }) => [offset, idOf(value)])))
+    const left = shares.history.unfinished(
+      nameOf(place),
+      start,
+      new Map(records.map(({ offset, value }) => [offset, idOf(value)]))
+    )
     if (left.length > 0) return `${nameOf(place)} has no lag, but offsets ${left} are neither accepted nor dead letters`
   }
   if (letters.length > 0) shares.cluster.kernel.coverage.count("share.deadLetter", letters.length)
   return undefined
 })
 
-export const auditShares = Effect.fnUntraced(function* (shares: ShareWorld, kafka: KafkaClient, forMs: number = AUDIT_MS) {
+export const auditShares = Effect.fnUntraced(function* (
+  shares: ShareWorld,
+  kafka: KafkaClient,
+  forMs: number = AUDIT_MS
+) {
   const { nowMs } = shares.cluster.kernel
   const endMs = nowMs() + forMs
   for (;;) {

@@ -3,7 +3,11 @@ import { brokerError, type ClientError } from "@chronik-effect/client/ClientErro
 import type { Connection } from "@chronik-effect/client/Connection.ts"
 import { recordsOf, visitBatches } from "@chronik-effect/client/Fetch.ts"
 import { ErrorCode, errorName } from "@chronik-effect/core/model/ErrorCode.ts"
-import { ShareFetchApi, type ShareFetchRequest, type ShareFetchResponse } from "@chronik-effect/core/protocol/messages/78_ShareFetch.ts"
+import {
+  ShareFetchApi,
+  type ShareFetchRequest,
+  type ShareFetchResponse
+} from "@chronik-effect/core/protocol/messages/78_ShareFetch.ts"
 import { ShareAcknowledgeApi } from "@chronik-effect/core/protocol/messages/79_ShareAcknowledge.ts"
 import { ShareGroups } from "@chronik-effect/server/share/ShareGroups.ts"
 import { Context, Effect } from "effect"
@@ -33,7 +37,8 @@ const verdictsAt = (place: string, verdicts: Verdicts): Verdicts =>
 const batchesOf = (verdicts: Verdicts) => {
   const batches: Array<{ firstOffset: number; lastOffset: number; acknowledgeTypes: Array<number> }> = []
   for (const [{ offset }, verdict] of verdicts) {
-    if (batches.at(-1)?.lastOffset !== offset - 1) batches.push({ firstOffset: offset, lastOffset: offset, acknowledgeTypes: [] })
+    if (batches.at(-1)?.lastOffset !== offset - 1)
+      batches.push({ firstOffset: offset, lastOffset: offset, acknowledgeTypes: [] })
     batches.at(-1)!.lastOffset = offset
     batches.at(-1)!.acknowledgeTypes.push(TYPES[verdict])
   }
@@ -50,7 +55,13 @@ export class ShareSession {
   readonly #held = new Map<string, Lock>()
   #epoch = 0
 
-  constructor(world: ShareWorld, connection: Connection, node: number, memberId: string, places: ReadonlyArray<SharePlace>) {
+  constructor(
+    world: ShareWorld,
+    connection: Connection,
+    node: number,
+    memberId: string,
+    places: ReadonlyArray<SharePlace>
+  ) {
     this.#world = world
     this.#connection = connection
     this.#node = node
@@ -69,7 +80,10 @@ export class ShareSession {
   }
 
   /** Returns the partitions' error codes, without NONE. So do `acknowledge` and `close`. */
-  fetch(verdicts: Verdicts = new Map(), options: Partial<ShareFetchRequest> = {}): Effect.Effect<Array<number>, ClientError> {
+  fetch(
+    verdicts: Verdicts = new Map(),
+    options: Partial<ShareFetchRequest> = {}
+  ): Effect.Effect<Array<number>, ClientError> {
     const limits = { ...FETCH, ...options }
     return this.#exchange(
       verdicts,
@@ -109,7 +123,9 @@ export class ShareSession {
 
   #exchange<P extends { readonly partitionIndex: number }>(
     verdicts: Verdicts,
-    send: (request: Pick<ShareFetchRequest, "groupId" | "memberId" | "shareSessionEpoch" | "topics">) => Effect.Effect<Response<P>, ClientError>,
+    send: (
+      request: Pick<ShareFetchRequest, "groupId" | "memberId" | "shareSessionEpoch" | "topics">
+    ) => Effect.Effect<Response<P>, ClientError>,
     read: (place: string, found: P, exchange: Exchange) => number
   ): Effect.Effect<Array<number>, ClientError> {
     return Effect.gen({ self: this }, function* (this: ShareSession) {
@@ -125,7 +141,12 @@ export class ShareSession {
       history.acknowledging(verdicts)
       for (const [key, lock] of this.#held) if (lock.isGivenUp) this.#held.delete(key)
       const [sentMs, before] = [cluster.kernel.nowMs(), this.#term()]
-      const response = yield* send({ groupId: SHARE_GROUP, memberId: this.#memberId, shareSessionEpoch: this.#epoch++, topics })
+      const response = yield* send({
+        groupId: SHARE_GROUP,
+        memberId: this.#memberId,
+        shareSessionEpoch: this.#epoch++,
+        topics
+      })
       if (response.errorCode !== ErrorCode.NONE) return yield* brokerError(response.errorCode, this.#name)
       const term = before === this.#term() ? before : undefined
       const exchange = { session: this.#name, sentMs, receivedMs: cluster.kernel.nowMs(), term }
@@ -141,10 +162,14 @@ export class ShareSession {
   #acknowledged(verdicts: Verdicts, errorCode: number, exchange: Exchange): void {
     if (verdicts.size === 0) return
     const { history, cluster } = this.#world
-    this.#trace(() => `${[...verdicts].map(([{ place, offset }, verdict]) => `${verdict} ${place}@${offset}`)}: ${errorName(errorCode)}`)
+    this.#trace(
+      () =>
+        `${[...verdicts].map(([{ place, offset }, verdict]) => `${verdict} ${place}@${offset}`)}: ${errorName(errorCode)}`
+    )
     if (errorCode === ErrorCode.NONE) history.confirmed(verdicts, exchange)
     if (errorCode === ErrorCode.INVALID_RECORD_STATE) history.denied(verdicts, exchange)
-    for (const verdict of verdicts.values()) cluster.kernel.cover(`share.${errorCode === ErrorCode.NONE ? verdict : "failed"}`)
+    for (const verdict of verdicts.values())
+      cluster.kernel.cover(`share.${errorCode === ErrorCode.NONE ? verdict : "failed"}`)
   }
 
   #acquired(place: string, { records, acquiredRecords }: Fetched, exchange: Exchange): void {

@@ -41,7 +41,12 @@ export const sharePlaces = (shares: ShareWorld, kafka: KafkaClient) =>
   )
 
 /** Connects to the leader of the first partition. The connection closes with the scope. */
-export const openSession = (shares: ShareWorld, kafka: KafkaClient, memberId: string, places: ReadonlyArray<SharePlace>) =>
+export const openSession = (
+  shares: ShareWorld,
+  kafka: KafkaClient,
+  memberId: string,
+  places: ReadonlyArray<SharePlace>
+) =>
   Effect.gen(function* () {
     const leader = yield* kafka.leaderAddress(places[0]!.topic, places[0]!.partition)
     return new ShareSession(shares, yield* kafka.dedicated(leader), leader.nodeId, memberId, places)
@@ -87,7 +92,9 @@ const member = Effect.fnUntraced(function* (world: ClientWorld, kafka: KafkaClie
     if (places.length === 0) yield* Effect.sleep(WORK_MS)
     else {
       const led = random.pick([...Map.groupBy(places, ({ leaderId }) => leaderId).values()])
-      yield* Effect.scoped(Effect.flatMap(openSession(shares, kafka, id, led), (session) => work(world, session, random)))
+      yield* Effect.scoped(
+        Effect.flatMap(openSession(shares, kafka, id, led), (session) => work(world, session, random))
+      )
     }
     const response = yield* shares.heartbeat(kafka, id, memberEpoch)
     memberEpoch = response.memberEpoch

@@ -3,7 +3,10 @@ import { brokerError, type ClientError } from "@chronik-effect/client/ClientErro
 import { alterConfigs } from "@chronik-effect/client/ConfigAdmin.ts"
 import type { KafkaClient } from "@chronik-effect/client/KafkaClient.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
-import { ShareGroupHeartbeatApi, type ShareGroupHeartbeatResponse } from "@chronik-effect/core/protocol/messages/76_ShareGroupHeartbeat.ts"
+import {
+  ShareGroupHeartbeatApi,
+  type ShareGroupHeartbeatResponse
+} from "@chronik-effect/core/protocol/messages/76_ShareGroupHeartbeat.ts"
 import { Effect } from "effect"
 import type { ServerCluster } from "../ServerCluster.ts"
 import { ShareHistory } from "../ShareHistory.ts"
@@ -54,11 +57,24 @@ export class ShareWorld {
       "errors.deadletterqueue.topic.name": DEAD_LETTERS,
       "errors.deadletterqueue.copy.record.enable": "true"
     })
-    return alterConfigs(kafka, { kind: "group", name: SHARE_GROUP }, configs.map(([name, value]) => ({ _tag: "Set", name, value })))
+    return alterConfigs(
+      kafka,
+      { kind: "group", name: SHARE_GROUP },
+      configs.map(([name, value]) => ({ _tag: "Set", name, value }))
+    )
   }
 
-  heartbeat(kafka: KafkaClient, memberId: string, memberEpoch: number): Effect.Effect<ShareGroupHeartbeatResponse, ClientError> {
-    const request = { groupId: SHARE_GROUP, memberId, memberEpoch, subscribedTopicNames: memberEpoch === 0 ? this.topics : null }
+  heartbeat(
+    kafka: KafkaClient,
+    memberId: string,
+    memberEpoch: number
+  ): Effect.Effect<ShareGroupHeartbeatResponse, ClientError> {
+    const request = {
+      groupId: SHARE_GROUP,
+      memberId,
+      memberEpoch,
+      subscribedTopicNames: memberEpoch === 0 ? this.topics : null
+    }
     return kafka.atCoordinator(SHARE_GROUP, (connection) =>
       Effect.tap(connection.request(ShareGroupHeartbeatApi, request), ({ errorCode, errorMessage }) =>
         errorCode === ErrorCode.NONE ? Effect.void : brokerError(errorCode, `${memberId}'s heartbeat`, errorMessage)

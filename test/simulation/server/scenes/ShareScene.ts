@@ -100,7 +100,10 @@ export class ShareScene {
         yield* electPreferred(kafka)
       })
     )
-    scene.until("the coordinator has moved", () => scene.partition(coordinator, OFFSETS, OFFSETS_PARTITION)?.leads === true)
+    scene.until(
+      "the coordinator has moved",
+      () => scene.partition(coordinator, OFFSETS, OFFSETS_PARTITION)?.leads === true
+    )
   }
 
   workerAt(node: number): SceneWorker {
@@ -125,6 +128,8 @@ export class ShareScene {
   /** Creates the dead-letter topic only now, and checks that every record ends accepted or in that topic. */
   audit(): void {
     const topic = { name: DEAD_LETTERS, partitions: 1, replicationFactor: 2, configs: DEAD_LETTER_CONFIGS }
-    this.scene.ask("the audit", (kafka) => Effect.andThen(createTopic(kafka, topic), auditShares(this.shares, kafka, AUDIT_MS)))
+    this.scene.ask("the audit", (kafka) =>
+      Effect.andThen(createTopic(kafka, topic), auditShares(this.shares, kafka, AUDIT_MS))
+    )
   }
 }

@@ -17,20 +17,22 @@ const isolation: Outage = (scene, node, isOn) => scene.part(node, scene.othersTh
 const lostController: Outage = (scene, node, isOn) => scene.part(node, [scene.controller], isOn)
 
 /** The old leader has locks and available records in memory, all of which its successor has finished. */
-const leaderReturns = (outage: Outage, leaderCoordinates: boolean) => (scene: Scene): void => {
-  const group = new ShareScene(scene, leaderCoordinates)
-  const holder = group.workerAt(group.leader).acquires(0, 1)
-  const idle = group.workerAt(group.leader).acquires(2).acknowledges("accept")
-  outage(scene, group.leader, true)
-  group.workerAt(group.nextLeader()).acquires(0, 1, 3, 4, 5).acknowledges("accept")
-  const [fetched, rejected] = [idle.sendFetch(RECORDS), holder.send("reject")]
-  scene.pass(SETTLE_MS)
-  outage(scene, group.leader, false)
-  fetched()
-  idle.mustHold([])
-  scene.must("the old leader confirms a rejection", rejected().length > 0)
-  group.audit()
-}
+const leaderReturns =
+  (outage: Outage, leaderCoordinates: boolean) =>
+  (scene: Scene): void => {
+    const group = new ShareScene(scene, leaderCoordinates)
+    const holder = group.workerAt(group.leader).acquires(0, 1)
+    const idle = group.workerAt(group.leader).acquires(2).acknowledges("accept")
+    outage(scene, group.leader, true)
+    group.workerAt(group.nextLeader()).acquires(0, 1, 3, 4, 5).acknowledges("accept")
+    const [fetched, rejected] = [idle.sendFetch(RECORDS), holder.send("reject")]
+    scene.pass(SETTLE_MS)
+    outage(scene, group.leader, false)
+    fetched()
+    idle.mustHold([])
+    scene.must("the old leader confirms a rejection", rejected().length > 0)
+    group.audit()
+  }
 
 const coordinatorCrashes = (scene: Scene): void => {
   const group = new ShareScene(scene)
@@ -45,19 +47,21 @@ const coordinatorCrashes = (scene: Scene): void => {
   group.audit()
 }
 
-const coordinatorReturns = (outage: Outage) => (scene: Scene): void => {
-  const group = new ShareScene(scene)
-  const worker = group.workerAt(group.leader).acquires(0, 1)
-  outage(scene, group.coordinator, true)
-  const accepted = worker.send("accept")
-  group.nextCoordinator()
-  scene.must("the next coordinator does not confirm the acknowledgement", accepted().length === 0)
-  worker.acquires(2).acknowledges("accept")
-  outage(scene, group.coordinator, false)
-  scene.pass(SETTLE_MS)
-  group.restart(group.leader)
-  group.audit()
-}
+const coordinatorReturns =
+  (outage: Outage) =>
+  (scene: Scene): void => {
+    const group = new ShareScene(scene)
+    const worker = group.workerAt(group.leader).acquires(0, 1)
+    outage(scene, group.coordinator, true)
+    const accepted = worker.send("accept")
+    group.nextCoordinator()
+    scene.must("the next coordinator does not confirm the acknowledgement", accepted().length === 0)
+    worker.acquires(2).acknowledges("accept")
+    outage(scene, group.coordinator, false)
+    scene.pass(SETTLE_MS)
+    group.restart(group.leader)
+    group.audit()
+  }
 
 /** The node stores the acknowledgement but cannot replicate it, so its successor does not have it. */
 const unreplicated = (scene: Scene): void => {

@@ -1,0 +1,50 @@
+/**
+ * A worker process on the built queue library: `node worker.ts BROKERS JOURNAL`.
+ *
+ * All workers append to one journal synchronously, so its lines are in the order of time and survive kill -9.
+ */
+import { once } from "node:events"
+import { openSync, writeSync } from "node:fs"
+import { setTimeout as pause } from "node:timers/promises"
+import type * as Library from "../../../packages/cli/src/queue/index.ts"
+import { JOBS_GROUP, JOBS_TOPIC, type JobEvent, kindOf, LOCK_MS } from "./Jobs.ts"
+
+/** A variable, because the type check must not depend on a build. */
+const LIBRARY: string = "chronik-effect/queue"
+const WORK_MS_MAX = 400
+
+const { connectQueue, RejectJob }: typeof Library = await import(LIBRARY)
+const journal = openSync(process.argv[3]!, "a")
+
+const report = ({ partition, offset, value, attempt }: Library.Job<number>, type: JobEvent["type"]): void => {
+  const event: JobEvent = { type, record: `${partition}@${offset}`, job: value, attempt, pid: process.pid }
+  writeSync(journal, `${JSON.stringify(event)}\n`)
+}
+
+const handle = async (job: Library.Job<number>): Promise<void> => {
+  report(job, "started")
+  const kind = kindOf(job.value)
+  if (kind === "crashes") process.kill(process.pid, "SIGKILL")
+  if (kind === "hangs") await new Promise(() => {})
+  await pause(kind === "slow" ? 1.5 * LOCK_MS : (job.value * 37) % WORK_MS_MAX)
+  if (kind === "rejects") throw new RejectJob("planned rejection")
+  if (kind === "throws" || (kind === "flaky" && job.attempt === 1)) throw new Error("planned failure")
+  report(job, "returned")
+}
+
+// The parent closes the pipe to stop the worker, and also when it dies.
+const stopped = once(process.stdin.resume(), "end")
+const queue = await connectQueue({ brokers: process.argv[2]!.split(",") })
+const worker = await queue.work(JOBS_TOPIC, handle, {
+  group: JOBS_GROUP,
+  concurrency: 4,
+  timeoutMs: 2 * LOCK_MS,
+  deadLetter: true,
+  onAcknowledged: report,
+  onError: (error) => {
+    if (!String(error).includes("planned")) console.error(`worker ${process.pid}: ${error}`)
+  }
+})
+await stopped
+await worker.stop()
+await queue.close()
