@@ -18,6 +18,7 @@ export const RECORDS = 6
 const OFFSETS = "__consumer_offsets"
 const OFFSETS_PARTITION = coordinatorPartition(SHARE_GROUP, 2)
 const RECORD_LIMIT = 1
+const WAIT_MS = 1_000
 const AUDIT_MS = 5_000
 
 /** Waits for the response to a request that was sent, and returns its error codes. */
@@ -46,7 +47,7 @@ export class SceneWorker {
   }
 
   sendFetch(maxRecords: number): Sent {
-    return this.#start(this.#session.fetch(new Map(), { maxRecords, shareAcquireMode: RECORD_LIMIT }))
+    return this.#start(this.#session.fetch(new Map(), { maxRecords, maxWaitMs: WAIT_MS, shareAcquireMode: RECORD_LIMIT }))
   }
 
   send(verdict: Verdict): Sent {
