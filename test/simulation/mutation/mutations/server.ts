@@ -10,6 +10,7 @@ import { defineMutation } from "./define.ts"
 import { DISK_MUTATIONS } from "./disks.ts"
 import { SERVER_REASSIGNMENT_MUTATIONS } from "./reassignments.ts"
 import { RESTORE_MUTATIONS } from "./restores.ts"
+import { SHARE_MUTATIONS } from "./shares.ts"
 import { STATUS_MUTATIONS } from "./status.ts"
 import { STORAGE_MUTATIONS } from "./storage.ts"
 import { TRANSACTION_MUTATIONS } from "./transactions.ts"
@@ -296,6 +297,7 @@ export const SERVER_MUTATIONS: ReadonlyArray<Mutation> = [
   ...DAMAGE_MUTATIONS,
   ...DAMAGED_DIRECTORY_MUTATIONS,
   ...DISK_MUTATIONS,
+  ...SHARE_MUTATIONS,
   ...STATUS_MUTATIONS,
   ...STORAGE_MUTATIONS,
   ...RESTORE_MUTATIONS,

@@ -98,12 +98,8 @@ export class ShareScene {
         yield* shares.heartbeat(kafka, "founder", 0)
         yield* shares.heartbeat(kafka, "founder", -1)
         yield* reassign(kafka, OFFSETS, [OFFSETS_PARTITION], ledBy(coordinator))
-        yield* electPreferred(kafka)
+        while (scene.partition(coordinator, OFFSETS, OFFSETS_PARTITION)?.leads !== true) yield* electPreferred(kafka)
       })
-    )
-    scene.until(
-      "the coordinator has moved",
-      () => scene.partition(coordinator, OFFSETS, OFFSETS_PARTITION)?.leads === true
     )
   }
 
