@@ -11,7 +11,7 @@ import { parseArgs } from "node:util"
 import { Prng } from "@chronik-effect/core/base/Prng.ts"
 import { coordinatorPartition } from "@chronik-effect/core/coordinator/CoordinatorPartition.ts"
 import { buildBundle, PATHS } from "../benchmark/Host.ts"
-import { balanced, makeTopic, untilHealthy } from "./cluster/Cluster.ts"
+import { makeTopic, untilHealthy } from "./cluster/Cluster.ts"
 import { NODES, Nodes } from "./cluster/Nodes.ts"
 import { JOBS_GROUP, JOBS_TOPIC, LOCK_MS } from "./queue/Jobs.ts"
 import { JOBS_PARTITIONS, QueueLoad } from "./queue/QueueLoad.ts"
@@ -27,8 +27,8 @@ const BROKER = [
   "offsets.topic.segment.bytes=1048576"
 ]
 const WORKERS_PER_KILL = 3
-const CALM_MS_MAX = 8_000
-const DOWN_MS_MAX = 4_000
+const CALM_MS_MAX = 6_000
+const DOWN_MS_MAX = 3_000
 const HEALTHY_MS_MAX = 120_000
 const OUTPUT_CHARACTERS_MAX = 4_000
 
@@ -64,7 +64,6 @@ async function kill(victim: (typeof VICTIMS)[number]): Promise<void> {
   checkLogs()
   await pause(random.below(DOWN_MS_MAX))
   await Promise.all(victims.map((node) => node.start()))
-  await balanced(nodes.bootstrap, HEALTHY_MS_MAX)
 }
 
 function checkLogs(): void {

@@ -8,7 +8,7 @@ import {
   type ShareFetchRequest,
   type ShareFetchResponse
 } from "@chronik-effect/core/protocol/messages/78_ShareFetch.ts"
-import { ShareAcknowledgeApi } from "@chronik-effect/core/protocol/messages/79_ShareAcknowledge.ts"
+import { ShareAcknowledgeApi, type ShareAcknowledgeRequest } from "@chronik-effect/core/protocol/messages/79_ShareAcknowledge.ts"
 import { ShareGroups } from "@chronik-effect/server/share/ShareGroups.ts"
 import { Context, Effect } from "effect"
 import { Violation } from "../../check/Checker.ts"
@@ -124,7 +124,7 @@ export class ShareSession {
   #exchange<P extends { readonly partitionIndex: number }>(
     verdicts: Verdicts,
     send: (
-      request: Pick<ShareFetchRequest, "groupId" | "memberId" | "shareSessionEpoch" | "topics">
+      request: Pick<ShareAcknowledgeRequest, "groupId" | "memberId" | "shareSessionEpoch" | "topics">
     ) => Effect.Effect<Response<P>, ClientError>,
     read: (place: string, found: P, exchange: Exchange) => number
   ): Effect.Effect<Array<number>, ClientError> {

@@ -47,7 +47,9 @@ export class SceneWorker {
   }
 
   sendFetch(maxRecords: number): Sent {
-    return this.#start(this.#session.fetch(new Map(), { maxRecords, maxWaitMs: WAIT_MS, shareAcquireMode: RECORD_LIMIT }))
+    return this.#start(
+      this.#session.fetch(new Map(), { maxRecords, maxWaitMs: WAIT_MS, shareAcquireMode: RECORD_LIMIT })
+    )
   }
 
   send(verdict: Verdict): Sent {
