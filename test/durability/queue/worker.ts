@@ -16,7 +16,10 @@ const WORK_MS_MAX = 400
 const { connectQueue, RejectJob }: typeof Library = await import(LIBRARY)
 const journal = openSync(process.argv[3]!, "a")
 
-const report = ({ partition, offset, value, attempt }: Library.Job<number | undefined>, type: JobEvent["type"]): void => {
+const report = (
+  { partition, offset, value, attempt }: Library.Job<number | undefined>,
+  type: JobEvent["type"]
+): void => {
   const event: JobEvent = { type, record: `${partition}@${offset}`, job: value!, attempt, pid: process.pid }
   writeSync(journal, `${JSON.stringify(event)}\n`)
 }

@@ -50,12 +50,12 @@ export const SHARE_MUTATIONS: ReadonlyArray<Mutation> = [
     "if (run.holder !== undefined && run.deliveryCount > 1) continue\nif (run.holder !== undefined) this.#locked -= sizeOf(run)",
     CALM
   ),
-  bySeeds(
+  inScene(
     "a member can acknowledge the records of another",
     PARTITION,
     "run.holder !== memberId) return NOT_HELD",
     "run.holder === undefined) return NOT_HELD",
-    CALM
+    "a lock passes to the next member unless it is renewed"
   ),
   bySeeds(
     "a renewal does not extend the lock",

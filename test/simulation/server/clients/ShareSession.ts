@@ -8,7 +8,10 @@ import {
   type ShareFetchRequest,
   type ShareFetchResponse
 } from "@chronik-effect/core/protocol/messages/78_ShareFetch.ts"
-import { ShareAcknowledgeApi, type ShareAcknowledgeRequest } from "@chronik-effect/core/protocol/messages/79_ShareAcknowledge.ts"
+import {
+  ShareAcknowledgeApi,
+  type ShareAcknowledgeRequest
+} from "@chronik-effect/core/protocol/messages/79_ShareAcknowledge.ts"
 import { ShareGroups } from "@chronik-effect/server/share/ShareGroups.ts"
 import { Context, Effect } from "effect"
 import { Violation } from "../../check/Checker.ts"

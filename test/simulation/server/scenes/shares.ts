@@ -1,12 +1,13 @@
 /** Scenarios for share groups while leaders and coordinators change. `ShareHistory` checks every response too. */
 import { AlterShareGroupOffsetsApi } from "@chronik-effect/core/protocol/messages/91_AlterShareGroupOffsets.ts"
 import { readDeadLetters } from "../clients/ShareAudit.ts"
-import { SHARE_BROKER, SHARE_GROUP } from "../clients/ShareWorld.ts"
+import { LOCK_MS, SHARE_BROKER, SHARE_GROUP } from "../clients/ShareWorld.ts"
 import type { Play, Scene } from "./Scene.ts"
 import { JOBS, RECORDS, ShareScene } from "./ShareScene.ts"
 
 /** Long enough for a request to arrive and for a healthy write to commit. */
 const SETTLE_MS = 50
+const LONG_LOCKS = { ...SHARE_BROKER, "group.share.record.lock.duration.ms": "30000" }
 
 /** Makes a node fail, or ends its failure. */
 type Outage = (scene: Scene, node: number, isOn: boolean) => void
@@ -98,6 +99,19 @@ const reset = (scene: Scene): void => {
   worker.acquires(4, 5)
 }
 
+const expiry = (scene: Scene): void => {
+  const group = new ShareScene(scene)
+  const hung = group.workerAt(group.leader).acquires(0, 1)
+  const slow = group.workerAt(group.leader).acquires(2)
+  scene.pass(0.6 * LOCK_MS)
+  slow.acknowledges("renew")
+  scene.pass(0.6 * LOCK_MS)
+  const next = group.workerAt(group.leader).acquires(0, 1, 3)
+  scene.must("the leader confirms the rejection of an expired lock", hung.send("reject")().length > 0)
+  for (const worker of [slow, next]) worker.acknowledges("accept")
+  group.audit()
+}
+
 export const SHARE_SCENES: ReadonlyArray<Play> = [
   { name: "a share leader that was paused delivers no finished record", play: leaderReturns(pause, false) },
   { name: "a share leader that was isolated delivers no finished record", play: leaderReturns(isolation, false) },
@@ -109,5 +123,6 @@ export const SHARE_SCENES: ReadonlyArray<Play> = [
   { name: "an acknowledgement moves on from an isolated coordinator", play: coordinatorReturns(isolation) },
   { name: "an acknowledgement that no other node has is not confirmed", play: unreplicated },
   { name: "dead letters wait for their topic across restarts", play: deadLettersWait },
-  { name: "an offset reset fences the share leader", play: reset }
-].map((scene) => ({ ...scene, nodes: 3, broker: { ...SHARE_BROKER, "group.share.record.lock.duration.ms": "30000" } }))
+  { name: "an offset reset fences the share leader", play: reset },
+  { name: "a lock passes to the next member unless it is renewed", play: expiry, broker: SHARE_BROKER }
+].map((scene) => ({ nodes: 3, broker: LONG_LOCKS, ...scene }))
