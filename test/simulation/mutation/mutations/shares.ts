@@ -60,8 +60,8 @@ export const SHARE_MUTATIONS: ReadonlyArray<Mutation> = [
   bySeeds(
     "a renewal does not extend the lock",
     PARTITION,
-    "run.lockedUntil = now + this.#settings().lockDurationMs",
-    "",
+    "this.#startLock(run, now)\n        return true",
+    "return true",
     CALM
   ),
   bySeeds(

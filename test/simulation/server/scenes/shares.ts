@@ -6,7 +6,7 @@ import type { Play, Scene } from "./Scene.ts"
 import { JOBS, RECORDS, ShareScene } from "./ShareScene.ts"
 
 /** Long enough for a request to arrive and for a healthy write to commit. */
-const SETTLE_MS = 50
+const SETTLE_MS = 200
 const LONG_LOCKS = { ...SHARE_BROKER, "group.share.record.lock.duration.ms": "30000" }
 
 /** Makes a node fail, or ends its failure. */
@@ -17,7 +17,7 @@ const isolation: Outage = (scene, node, isOn) => scene.part(node, scene.othersTh
 /** The node does not learn that it is deposed, but still reaches the coordinator. */
 const lostController: Outage = (scene, node, isOn) => scene.part(node, [scene.controller], isOn)
 
-/** The old leader has locks and available records in memory, all of which its successor has finished. */
+/** The old leader has locks and available records in memory, which its successor has finished or locked. */
 const leaderReturns =
   (outage: Outage, leaderCoordinates: boolean) =>
   (scene: Scene): void => {
@@ -25,13 +25,14 @@ const leaderReturns =
     const holder = group.workerAt(group.leader).acquires(0, 1)
     const idle = group.workerAt(group.leader).acquires(2).acknowledges("accept")
     outage(scene, group.leader, true)
-    group.workerAt(group.nextLeader()).acquires(0, 1, 3, 4, 5).acknowledges("accept")
+    const next = group.workerAt(group.nextLeader()).acquires(0, 1, 3, 4).acknowledges("accept").acquires(5)
     const [fetched, rejected] = [idle.sendFetch(RECORDS), holder.send("reject")]
     scene.pass(SETTLE_MS)
     outage(scene, group.leader, false)
     fetched()
     idle.mustHold([])
     scene.must("the old leader confirms a rejection", rejected().length > 0)
+    next.acknowledges("accept")
     group.audit()
   }
 
