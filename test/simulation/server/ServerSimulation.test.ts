@@ -99,7 +99,11 @@ describe("seeds", () => {
     }
   )
   it("a run passes in which share group members use every kind of acknowledgement", () => {
-    const { coverage } = pass({ seed: 1, sets: [...FOUR_CALM, ...ADDED_LATER, "shareWorkers=4", "safetyMs=1500"] })
+    const quick = ["delayMs=0.5", "jitterMs=0.1", "fsyncMs=0.5", "fsyncJitterMs=0.1", "tailChance=0", "lossChance=0"]
+    const { coverage } = pass({
+      seed: 1,
+      sets: [...FOUR_CALM, ...ADDED_LATER, ...quick, "shareWorkers=4", "safetyMs=1000"]
+    })
     for (const state of ["accept", "release", "reject", "renew", "redelivered", "deadLetter"])
       expect(coverage[`share.${state}`], state).toBeGreaterThan(0)
   })

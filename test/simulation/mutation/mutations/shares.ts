@@ -53,7 +53,7 @@ export const SHARE_MUTATIONS: ReadonlyArray<Mutation> = [
   inScene(
     "a member can acknowledge the records of another",
     PARTITION,
-    "run.holder !== memberId) return NOT_HELD",
+    "!isHeldBy(run, memberId)) return NOT_HELD",
     "run.holder === undefined) return NOT_HELD",
     "a lock passes to the next member unless it is renewed"
   ),
