@@ -98,4 +98,11 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: "The lag of {{ $labels.group }} on {{ $labels.topic }} is {{ $value }} records and growing"
-          description: Its consumers are slower than the producers. Add consumers, up to the number of partitions.
+          description: Its consumers are slower than the producers. Add consumers. Only a share group can use more consumers than partitions.
+      - alert: ChronikDeadLettersPending
+        expr: chronik_share_group_dead_letters_pending > 0
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $value }} records of {{ $labels.group }} on {{ $labels.topic }} are waiting for the dead-letter topic"
+          description: Check that the group's dead-letter topic exists, accepts writes, and has errors.deadletterqueue.group.enable=true.

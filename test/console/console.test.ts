@@ -10,6 +10,7 @@ import { accessCases } from "./AccessCases.ts"
 import { hasBrowser, MARKUP, openBrowser, openPage, Session, urlOf } from "./Browser.ts"
 import { recordCases } from "./RecordCases.ts"
 import { schemaCases } from "./SchemaCases.ts"
+import { shareCases } from "./ShareCases.ts"
 
 const KEY = "s3cret"
 
@@ -149,6 +150,7 @@ describe.skipIf(!hasBrowser)("the console", { timeout: 120_000 }, () => {
     })
     recordCases(() => session)
     schemaCases(() => session)
+    shareCases(() => session)
     accessCases(() => session)
   })
 

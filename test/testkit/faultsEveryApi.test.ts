@@ -115,6 +115,8 @@ test("an error for a whole request goes where Kafka puts it", async () => {
   const { broker, ask } = await start()
   broker.faults.on("*").error(ERROR)
   for (const { api, name, version, request, label } of everyVersion()) {
+    // It continues the session that the last ShareFetch opened.
+    if (name === "ShareAcknowledge") Object.assign(request, { shareSessionEpoch: version })
     const places = PLACES[name] ?? TOP
     const expected = (typeof places === "string" ? places : places(version)).split(" ")
     const found = errorsOf((await ask(api, version, request)) as object).map(({ place }) => place)

@@ -176,6 +176,7 @@ export const consume: Command = {
       value: "GROUP",
       doc: "Join this consumer group and commit offsets. Committed offsets take precedence over --from"
     },
+    { name: "share", doc: "Join --group as a share group, and accept each record once it is printed" },
     { name: "partition", alias: "p", value: "N", doc: "Read only this partition" },
     {
       name: "isolation-level",
@@ -198,6 +199,7 @@ export const consume: Command = {
   ],
   examples: [
     ["Print all records", "chronik-effect consume orders"],
+    ["Take one job from a queue", "chronik-effect consume jobs --group workers --share --count 1"],
     ["Print the last hour's records, then wait for more", "chronik-effect consume orders --from -1h --follow"],
     [
       "Print the last 5 records of each partition with their positions",

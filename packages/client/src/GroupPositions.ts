@@ -82,8 +82,11 @@ export interface GroupPositions {
 
 /** Returns the committed offset, the assigned member and the end offset of each of the group's partitions. */
 export const groupPositions = (client: KafkaClient, groupId: string): Effect.Effect<GroupPositions, ClientError> =>
+  Effect.flatMap(describeGroup(client, groupId), (group) => positionsOf(client, group))
+
+export const positionsOf = (client: KafkaClient, group: DescribedGroup): Effect.Effect<GroupPositions, ClientError> =>
   Effect.gen(function* () {
-    const group = yield* describeGroup(client, groupId)
+    const { groupId } = group
     const isShare = group.type === "share"
     const known = new Map<string, TopicPartition & Partial<StoredOffset>>()
     const assigned = group.members.flatMap(({ assignment }) => assignment)
@@ -115,7 +118,7 @@ export const groupPositions = (client: KafkaClient, groupId: string): Effect.Eff
     return { group, positions }
   })
 
-const byTopicPartition = (a: TopicPartition, b: TopicPartition): number =>
+export const byTopicPartition = (a: TopicPartition, b: TopicPartition): number =>
   a.topic === b.topic ? a.partition - b.partition : a.topic < b.topic ? -1 : 1
 
 export type ResetTarget =

@@ -2,7 +2,7 @@
 import * as Admin from "@chronik-effect/client/Admin.ts"
 import type { ClientError } from "@chronik-effect/client/ClientError.ts"
 import { listGroups } from "@chronik-effect/client/GroupAdmin.ts"
-import { storedOffsets } from "@chronik-effect/client/GroupPositions.ts"
+import { resolveGroup, storedOffsets } from "@chronik-effect/client/GroupPositions.ts"
 import type { KafkaClient, TopicMetadata } from "@chronik-effect/client/KafkaClient.ts"
 import * as Effect from "effect/Effect"
 import { CliFailure } from "../CliFailure.ts"
@@ -52,6 +52,11 @@ const planGroups = Effect.fnUntraced(function* (
   progress: Progress
 ): Effect.fn.Return<Pick<Manifest, "offsets" | "shareGroups">, ClientError> {
   const groups = new Map((yield* listGroups(client)).map(({ groupId, groupType }) => [groupId, groupType === "share"]))
+  for (const [group, isShare] of groups) {
+    if (!isShare || (yield* resolveGroup(client, group, false)).isShare) continue
+    progress.warn(`The backup lacks share group ${group}: it was just deleted, or share groups are disabled.`)
+    groups.delete(group)
+  }
   const byGroup = yield* Effect.forEach(
     groups,
     ([group, isShare]) =>

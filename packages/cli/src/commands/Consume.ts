@@ -1,6 +1,6 @@
 /**
  * `consume`: prints a topic's records to stdout, up to the current end or continuously. It reads on its own, or as a
- * member of a consumer group that assigns partitions and stores offsets.
+ * member of a consumer group that assigns partitions and stores offsets. `ConsumeShare.ts` reads in a share group.
  */
 
 import { randomUUID } from "node:crypto"
@@ -24,7 +24,7 @@ import { isSet } from "./Flags.ts"
 import { templateOf } from "./RecordFormat.ts"
 import { type OutputFormat, writeRecords } from "./RecordOutput.ts"
 import type { RegistrySettings } from "./RegistrySettings.ts"
-import { withClient } from "./WithClient.ts"
+import { timeoutOf, withClient } from "./WithClient.ts"
 
 /** The maximum long-poll time of a fetch. It is short, because partitions are fetched one after another. */
 const WAIT_MS = 100
@@ -50,7 +50,7 @@ interface ConsumeState {
 }
 
 const printRecords = Effect.fnUntraced(function* (
-  { topic, form, decoding }: ConsumeState,
+  { topic, form, decoding }: Pick<ConsumeState, "topic" | "form" | "decoding">,
   partition: number,
   records: ReadonlyArray<ReadRecord>
 ) {
@@ -112,7 +112,10 @@ const fetchPartition = (
   })
 
 /** Lets `consume orders | head` exit cleanly. */
-const outputClosed = (): CliFailure => new CliFailure("", 0)
+const outputClosed = (error: unknown): CliFailure =>
+  error instanceof Error && "code" in error && error.code === "EPIPE"
+    ? new CliFailure("", 0)
+    : new CliFailure(`Cannot write the records to stdout: ${error instanceof Error ? error.message : error}`)
 
 const isAtEnd = ({ positions, ends }: ConsumeState, partition: number): boolean =>
   ends !== undefined && positions.get(partition)! >= ends.get(partition)!
@@ -216,6 +219,31 @@ function outputFormatOf(parsed: Parsed): OutputFormat {
   }
 }
 
+/** The flags that a share group cannot obey, each with the alternative. */
+const NOT_WITH_SHARE = {
+  from: 'Set the start offsets with "group reset --share".',
+  partition: "The group assigns the partitions.",
+  "isolation-level": 'Set share.isolation.level with "config alter group".'
+}
+
+async function consumeInShareGroup(parsed: Parsed, topic: string, form: OutputFormat, count: number): Promise<number> {
+  const group = textOf(parsed, "group")
+  if (group === undefined) throw usage("--share needs the ID of a share group. Specify it with --group.")
+  for (const [flag, advice] of Object.entries(NOT_WITH_SHARE)) {
+    if (parsed.flags.has(flag)) throw usage(`--${flag} cannot be combined with --share. ${advice}`)
+  }
+  const registry = await registryFlagsOf(parsed)
+  const { consumeShared } = await import("./ConsumeShare.ts")
+  const run = { group, topic, count, follow: isSet(parsed, "follow"), timeoutMs: timeoutOf(parsed) }
+  const program = Effect.fnUntraced(function* (client: KafkaClient) {
+    yield* Admin.findTopic(client, topic)
+    const output = { topic, form, decoding: yield* Effect.cached(decodingOf(parsed, client, registry)) }
+    yield* consumeShared(client, { ...run, print: (partition, records) => printRecords(output, partition, records) })
+  })
+  await withClient(parsed, program, [topic])
+  return 0
+}
+
 export async function consume(parsed: Parsed): Promise<number> {
   const topic = parsed.arguments[0]!
   const follow = isSet(parsed, "follow")
@@ -225,6 +253,7 @@ export async function consume(parsed: Parsed): Promise<number> {
   const remaining =
     count === undefined ? Number.POSITIVE_INFINITY : readInt(count, "--count", 0, 10 ** 15, "a number of records")
   const form = outputFormatOf(parsed)
+  if (isSet(parsed, "share")) return consumeInShareGroup(parsed, topic, form, remaining)
   const level = readChoice(textOf(parsed, "isolation-level") ?? "read_committed", "--isolation-level", ISOLATION_LEVELS)
   const partitionText = textOf(parsed, "partition")
   const only =

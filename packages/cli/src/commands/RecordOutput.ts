@@ -2,7 +2,6 @@
  * Writes records to stdout, as raw bytes or as the JSON lines that `produce --json` reads.
  */
 
-import { once } from "node:events"
 import type { ReadRecord } from "@chronik-effect/core/record/Records.ts"
 import type { Decoded, DecodedParts } from "@chronik-effect/server/client/schemas/RecordDecoder.ts"
 import { escapedJson } from "../render/escaped.ts"
@@ -42,7 +41,7 @@ const partsOf = (
   return [...key, record.value ?? new Uint8Array(0), Buffer.from(form.delimiter)]
 }
 
-/** Writes records and waits for stdout to drain. Rejects with EPIPE if the reader has closed the pipe. */
+/** Writes records and waits until the system has taken them. Rejects with EPIPE if the reader has closed the pipe. */
 export async function writeRecords(
   topic: string,
   partition: number,
@@ -51,5 +50,11 @@ export async function writeRecords(
   decoded: ReadonlyArray<DecodedParts> = []
 ): Promise<void> {
   const bytes = Buffer.concat(records.flatMap((record, at) => partsOf(topic, partition, record, form, decoded[at])))
-  if (bytes.length > 0 && !process.stdout.write(bytes)) await once(process.stdout, "drain")
+  if (bytes.length === 0) return
+  const { promise, resolve, reject } = Promise.withResolvers<void>()
+  // A failed write also emits an error, which would end the process without a listener.
+  process.stdout.once("error", reject)
+  process.stdout.write(bytes, (error) => (error ? reject(error) : resolve()))
+  await promise
+  process.stdout.off("error", reject)
 }

@@ -8,8 +8,8 @@ export interface AdvanceOptions extends WaitOptions {
 
 export interface Clock {
   /**
-   * Makes all data older. Resolves once retention, compaction and offset expiry have caught up and clients can see the
-   * results. Sessions and connections keep real time, so healthy members stay in their groups.
+   * Makes all data and the record locks of share groups older. Resolves once retention, compaction and expiry have caught
+   * up and clients can see the results. Sessions and connections keep real time, so healthy members stay in their groups.
    */
   readonly advance: (duration: Duration, options?: AdvanceOptions) => Promise<void>
   /** The total time skipped so far, in milliseconds. */

@@ -1,12 +1,21 @@
-/** `group()`: the members and the progress of one consumer group. */
+/** `group()`: the members and the progress of one consumer group or share group. */
+
+import { byCount, type Deliveries } from "@chronik-effect/core/admin/Deliveries.ts"
 import { type Checks, checkArgument, fields, integer, text } from "@chronik-effect/core/base/Arguments.ts"
 import { duration } from "@chronik-effect/core/testing/Duration.ts"
 import { evictMembers } from "@chronik-effect/server/testing/Eviction.ts"
-import { requireGroup, totalLag } from "@chronik-effect/server/testing/Groups.ts"
-import { waitUntilCaughtUp, waitUntilReady, waitUntilRebalancing } from "@chronik-effect/server/testing/GroupWaits.ts"
+import { requireGroup, totalDeliveries, totalLag } from "@chronik-effect/server/testing/Groups.ts"
+import {
+  waitForDeliveries,
+  waitUntilCaughtUp,
+  waitUntilReady,
+  waitUntilRebalancing
+} from "@chronik-effect/server/testing/GroupWaits.ts"
 import type { Harness } from "@chronik-effect/server/testing/Harness.ts"
 import { kitCall, timeoutMsOf } from "./Calls.ts"
 import type { WaitOptions } from "./Duration.ts"
+
+export type { Deliveries }
 
 export interface ReadyOptions extends WaitOptions {
   /** The exact number of members. Default: one or more. */
@@ -24,13 +33,16 @@ export interface GroupMember {
 export interface GroupPartition {
   readonly topic: string
   readonly partition: number
-  /** The member that owns the partition. */
+  /** The member that owns the partition. In a share group, it is one of the members that share it. */
   readonly memberId: string | null
+  /** For a share group, the start offset. */
   readonly committed: number | null
   /** The high watermark. */
   readonly end: number
   /** The number of records that the group has yet to process and commit. */
   readonly lag: number
+  /** Present for a share group. */
+  readonly deliveries?: Deliveries
 }
 
 export interface GroupDescription {
@@ -45,7 +57,7 @@ export interface GroupDescription {
   readonly partitions: ReadonlyArray<GroupPartition>
 }
 
-/** A view of one consumer group. The group need not exist yet. */
+/** A view of one consumer group or share group. The group need not exist yet. */
 export interface Group {
   readonly id: string
   /**
@@ -53,12 +65,16 @@ export interface Group {
    * after that reaches even a consumer that starts at the latest offset.
    */
   readonly waitUntilReady: (options?: ReadyOptions) => Promise<void>
-  /** Waits until the group exists, is not rebalancing, and has a lag of 0. */
+  /** Waits until the group exists, is not rebalancing, and has a lag of 0 and no pending dead letters. */
   readonly waitUntilCaughtUp: (options?: WaitOptions) => Promise<void>
   /** Waits until the group is rebalancing. Keep a member busy or hold its JoinGroup, or the rebalance may end unseen. */
   readonly waitUntilRebalancing: (options?: WaitOptions) => Promise<void>
   /** Returns the number of records that the group has yet to process and commit. Rejects if it does not exist. */
   readonly lag: () => Promise<number>
+  /** Returns a share group's records in flight, redeliveries and dead letters. Rejects for any other group. */
+  readonly deliveries: () => Promise<Deliveries>
+  /** Waits until a share group has exactly these counts, such as `{ inFlight: 1 }`. */
+  readonly waitForDeliveries: (counts: Partial<Deliveries>, options?: WaitOptions) => Promise<void>
   /** Returns the state, the members and the offsets. Rejects if the group does not exist. */
   readonly describe: () => Promise<GroupDescription>
   /**
@@ -92,6 +108,12 @@ export function groupOf(harness: Harness, id: string): Group {
       return evictMembers(harness, id, member)
     }),
     lag: kitCall(harness, async () => totalLag(await requireGroup(harness, id))),
+    deliveries: kitCall(harness, async () => totalDeliveries(await requireGroup(harness, id))),
+    waitForDeliveries: kitCall(harness, (counts, options = {}) => {
+      checkArgument("waitForDeliveries()", "counts", counts, fields(byCount(() => integer(0))))
+      checkArgument("waitForDeliveries()", "options", options, fields(WAIT))
+      return waitForDeliveries(harness, id, counts, timeoutMsOf(options))
+    }),
     describe: kitCall(harness, async () => {
       const { group, positions } = await requireGroup(harness, id)
       const members = group.members.map(({ clientHost: _clientHost, ...member }) => member)

@@ -96,6 +96,8 @@ export async function connect(options: AdminOptions): Promise<RemoteBroker> {
       id: group,
       waitUntilReady: call((how) => api.waitUntilReady({ ...how, group })),
       waitUntilCaughtUp: call((how) => api.waitUntilCaughtUp({ ...how, group })),
+      waitForDeliveries: call((counts, how) => api.waitForDeliveries({ ...how, group, counts })),
+      deliveries: call(() => api.groupDeliveries({ group })),
       lag: call(async () => (await api.groupLag({ group })).lag),
       evict: call(async (member) => [...(await api.evict({ group, member })).memberIds])
     }),

@@ -177,6 +177,9 @@ const handlersOf = (node: TestNode) => {
       ),
     WaitUntilCaughtUp: ({ group, timeout }) =>
       waiting(timeout, (options) => kit.group(group).waitUntilCaughtUp(options)),
+    WaitForDeliveries: ({ group, counts, timeout }) =>
+      waiting(timeout, (options) => kit.group(group).waitForDeliveries(counts, options)),
+    GroupDeliveries: ({ group }) => attempt(() => kit.group(group).deliveries()),
     GroupLag: ({ group }) => attempt(async () => ({ lag: await kit.group(group).lag() }))
   })
 }

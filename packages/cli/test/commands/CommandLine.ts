@@ -11,8 +11,9 @@ export async function commandLine(...argv: ReadonlyArray<string>): Promise<Print
   const printed = { stdout: "", stderr: "" }
   const writes = { stdout: process.stdout.write, stderr: process.stderr.write }
   for (const name of ["stdout", "stderr"] as const) {
-    process[name].write = (text: string | Uint8Array): boolean => {
+    process[name].write = (text: string | Uint8Array, done?: unknown): boolean => {
       printed[name] += String(text)
+      if (typeof done === "function") done()
       return true
     }
   }

@@ -39,15 +39,19 @@ export function ConfigsPage() {
 }
 
 interface TableProps {
-  readonly kind: "topic" | "broker"
+  readonly kind: "topic" | "broker" | "group"
   readonly name: string
+  /** Selects the configs to show, by name. */
+  readonly only?: RegExp
 }
 
-export function ConfigTable({ kind, name }: TableProps) {
+export function ConfigTable({ kind, name, only }: TableProps) {
   const { value, error, refresh } = useCall("Configs", { kind, name })
   const [search, setSearch] = useState("")
   const [edited, setEdited] = useState<Config | undefined>(undefined)
-  const shown = value?.filter((config) => config.name.includes(search.trim().toLowerCase()))
+  const shown = value?.filter(
+    (config) => only?.test(config.name) !== false && config.name.includes(search.trim().toLowerCase())
+  )
   return (
     <>
       <Bar>

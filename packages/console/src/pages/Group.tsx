@@ -1,4 +1,4 @@
-/** The page of one consumer group: its lag over time, its offsets and its members. */
+/** The page of one group: its lag over time, its offsets and its members. */
 import { useState } from "preact/hooks"
 import { call, type Success } from "../api/Calls.ts"
 import { useCall } from "../api/Hooks.ts"
@@ -7,9 +7,12 @@ import { Chart, useHistory } from "../parts/Chart.tsx"
 import { Confirm } from "../parts/Dialog.tsx"
 import { Empty, Problem, Waiting } from "../parts/Notes.tsx"
 import { goTo, hrefOf } from "../Route.ts"
+import { ConfigTable } from "./Configs.tsx"
 import { ResetGroup } from "./ResetGroup.tsx"
+import { DeliveryTotals, SharePartitions } from "./ShareGroup.tsx"
 
 const POLL_MS = 2_000
+const SHARE_CONFIGS = /^(share|errors)\./
 
 type GroupView = Success<"Group">
 
@@ -19,6 +22,7 @@ export function GroupPage({ group }: { readonly group: string }) {
   const lag = value?.positions.reduce((sum, position) => sum + (position.lag ?? 0), 0)
   const points = useHistory(`lag ${group}`, lag, useFirstSeenMs(value))
   if (value === undefined || lag === undefined) return error === undefined ? <Waiting /> : <Problem error={error} />
+  const isShare = value.type === "share"
   return (
     <>
       <header class="line">
@@ -28,6 +32,7 @@ export function GroupPage({ group }: { readonly group: string }) {
           </p>
           <h1 class="code">{group}</h1>
           <p class="soft">
+            {isShare && "Share group, "}
             {value.state}, {plural(value.members.length, "member")}
             {value.assignor === "" ? "" : `, assigned by ${value.assignor}`}
           </p>
@@ -42,12 +47,19 @@ export function GroupPage({ group }: { readonly group: string }) {
         </div>
       </header>
       <Problem error={error} />
+      {value.deliveries !== undefined && <DeliveryTotals deliveries={value.deliveries} />}
       <section>
         <h2>{lag === 0 ? "No lag" : `Lag: ${plural(lag, "record")}`}</h2>
         <Chart points={points} label="Lag over time" text={count} />
       </section>
-      <Positions view={value} />
+      {isShare ? <SharePartitions view={value} /> : <Positions view={value} />}
       <Members view={value} />
+      {isShare && (
+        <section>
+          <h2>Configs</h2>
+          <ConfigTable kind="group" name={group} only={SHARE_CONFIGS} />
+        </section>
+      )}
       {open === "reset" && <ResetGroup view={value} onDone={refresh} onClose={() => setOpen(undefined)} />}
       {open === "delete" && <DeleteGroup group={group} onClose={() => setOpen(undefined)} />}
     </>
@@ -138,7 +150,7 @@ function DeleteGroup({ group, onClose }: { readonly group: string; readonly onCl
   }
   return (
     <Confirm title={`Delete ${group}`} action="Delete" run={remove} onClose={onClose}>
-      This deletes the group's committed offsets. Consumers that use this group id again will start from scratch.
+      This deletes the group's offsets. Consumers that use this group id again will start from scratch.
     </Confirm>
   )
 }

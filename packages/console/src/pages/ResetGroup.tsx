@@ -61,8 +61,12 @@ export function ResetGroup({ view, onDone, onClose }: Props) {
     >
       {members.length > 0 && (
         <p class="warn">
-          The group has {plural(members.length, "member")}. Stop them first: their next commit would undo the reset.
+          The group has {plural(members.length, "member")}. Stop them first
+          {view.type === "share" ? "." : ": their next commit would undo the reset."}
         </p>
+      )}
+      {view.type === "share" && (
+        <p class="soft">All records from the new start are delivered again, even those that were accepted.</p>
       )}
       <div class="pair">
         <ChoiceField label="Reset to" value={kind} options={KINDS} onValue={choose} />

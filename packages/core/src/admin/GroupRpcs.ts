@@ -22,12 +22,28 @@ const STATES: Readonly<Record<ClassicGroupState | ConsumerGroupState, true>> = {
 
 export const GroupState = openLiterals(keysOf(STATES))
 
+/** A share group's counts. The totals count from the group's creation, or from the last reset of its offsets. */
+export const Deliveries = Schema.Struct({
+  /** Records that a member holds now. A partition whose leader does not respond counts as 0. */
+  inFlight: Schema.Number,
+  /** The total of deliveries after a record's first. */
+  redelivered: Schema.Number,
+  /** The total of records that were written to the dead-letter topic. */
+  deadLettered: Schema.Number,
+  /** Records that are waiting to be written to the dead-letter topic. */
+  deadLettersPending: Schema.Number,
+  /** The total of records that were rejected or reached the delivery limit while the group had no dead-letter topic. */
+  discarded: Schema.Number
+})
+
 export const GroupSummary = Schema.Struct({
   group: Schema.String,
   type: GroupType,
   state: GroupState,
   /** The total lag across all partitions, in records. Present only if requested. */
-  lag: Schema.optional(Schema.Number)
+  lag: Schema.optional(Schema.Number),
+  /** Present for a share group, if the lag was requested. */
+  deliveries: Schema.optional(Deliveries)
 })
 
 /**
@@ -51,12 +67,16 @@ export const Groups = Rpc.make("Groups", {
 export const GroupPosition = Schema.Struct({
   topic: Schema.String,
   partition: Schema.Int,
-  /** Null if the group has not committed an offset. */
+  /** Null if the group has not committed an offset. For a share group, this is the start offset. */
   committed: Schema.NullOr(Schema.Number),
   end: Schema.Number,
   lag: Schema.NullOr(Schema.Number),
-  /** The member that the partition is assigned to. */
-  member: Schema.NullOr(Schema.String)
+  /** The member that the partition is assigned to. In a share group, it is one of `members`. */
+  member: Schema.NullOr(Schema.String),
+  /** For a share group: all members that the partition is assigned to. */
+  members: Schema.optional(Schema.Array(Schema.String)),
+  /** Present for a share group. */
+  deliveries: Schema.optional(Deliveries)
 })
 
 const GroupDetails = Schema.Struct({
@@ -72,12 +92,17 @@ const GroupDetails = Schema.Struct({
       partitions: Schema.Int
     })
   ),
-  positions: Schema.Array(GroupPosition)
+  positions: Schema.Array(GroupPosition),
+  /** For a share group: the sums over all partitions. */
+  deliveries: Schema.optional(Deliveries)
 })
 
 const GroupName = orRowOf(Schema.Struct({ group: Schema.String }), GroupSummary, GroupDetails)
 
-/** Describes a consumer group: its members, and its committed offset and lag in each partition. */
+/**
+ * Describes a group: its members, and its offset and lag in each partition. A share group also has `deliveries`: its
+ * records in flight, redeliveries and dead letters.
+ */
 export const Group = Rpc.make("Group", {
   payload: GroupName,
   success: GroupDetails,

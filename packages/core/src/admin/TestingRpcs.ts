@@ -5,6 +5,8 @@
 import { Rpc, RpcGroup } from "effect/rpc"
 import * as Schema from "effect/Schema"
 import { InvalidInput } from "./AdminErrors.ts"
+import { byCount } from "./Deliveries.ts"
+import { Deliveries } from "./GroupRpcs.ts"
 import { ApiName, ErrorName } from "./KafkaNames.ts"
 import { DecodedView } from "./RecordRpcs.ts"
 
@@ -282,7 +284,7 @@ export const WaitUntilReady = Rpc.make("WaitUntilReady", {
   error: WaitError
 })
 
-/** Waits until a group exists, is not rebalancing, and has a lag of 0. */
+/** Waits until a group exists, is not rebalancing, and has a lag of 0 and no pending dead letters. */
 export const WaitUntilCaughtUp = Rpc.make("WaitUntilCaughtUp", {
   payload: { group: Schema.String, ...waiting },
   error: WaitError
@@ -295,8 +297,28 @@ export const GroupLag = Rpc.make("GroupLag", {
   error: TestingError
 })
 
+/** Returns a share group's records in flight, redeliveries and dead letters. */
+export const GroupDeliveries = Rpc.make("GroupDeliveries", {
+  payload: { group: Schema.String },
+  success: Deliveries,
+  error: TestingError
+})
+
+/** Waits until a share group has exactly the given counts. */
+export const WaitForDeliveries = Rpc.make("WaitForDeliveries", {
+  payload: { group: Schema.String, counts: Schema.Struct(byCount(() => Schema.optionalKey(Schema.Int))), ...waiting },
+  error: WaitError
+})
+
 /** The read-only calls. These may also be made with GET. */
-export class TestingViews extends RpcGroup.make(TestingStatus, Faults, Requests, TopicRecords, GroupLag) {}
+export class TestingViews extends RpcGroup.make(
+  TestingStatus,
+  Faults,
+  Requests,
+  TopicRecords,
+  GroupLag,
+  GroupDeliveries
+) {}
 
 export class TestingRpcs extends TestingViews.add(
   AddFault,
@@ -315,7 +337,8 @@ export class TestingRpcs extends TestingViews.add(
   WaitForRequest,
   WaitForRecords,
   WaitUntilReady,
-  WaitUntilCaughtUp
+  WaitUntilCaughtUp,
+  WaitForDeliveries
 ) {}
 
 export type TestingRpc = RpcGroup.Rpcs<typeof TestingRpcs>

@@ -2,6 +2,7 @@
 import { AdminRpcs } from "@chronik-effect/core/admin/AdminRpcs.ts"
 import { Effect } from "effect"
 import { nodeRegistry } from "../client/schemas/NodeRegistry.ts"
+import { ShareGroups } from "../share/ShareGroups.ts"
 import { accessHandlers } from "./AccessHandlers.ts"
 import { clusterHandlers } from "./ClusterHandlers.ts"
 import { configHandlers } from "./ConfigHandlers.ts"
@@ -30,7 +31,7 @@ export const handlers = Effect.gen(function* () {
     ...clusterHandlers(kafka),
     ...(yield* topicHandlers(kafka)),
     ...configHandlers(kafka),
-    ...groupHandlers(kafka),
+    ...groupHandlers(kafka, yield* ShareGroups),
     ...memberHandlers(kafka),
     ...transactionHandlers(kafka),
     ...accessHandlers(kafka),

@@ -4,17 +4,22 @@ import * as GroupAdmin from "@chronik-effect/client/GroupAdmin.ts"
 import {
   groupPositions,
   planReset,
+  positionsOf,
   type ResetTarget,
   resolveGroup,
   storeOffsets
 } from "@chronik-effect/client/GroupPositions.ts"
+import type { KafkaClient } from "@chronik-effect/client/KafkaClient.ts"
 import { deleteShareOffsets } from "@chronik-effect/client/ShareGroupAdmin.ts"
 import { InvalidInput } from "@chronik-effect/core/admin/AdminErrors.ts"
 import type { Input } from "@chronik-effect/core/admin/AdminRpcs.ts"
+import { sumDeliveries } from "@chronik-effect/core/admin/Deliveries.ts"
 import type { ResetTo } from "@chronik-effect/core/admin/GroupRpcs.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import { Effect } from "effect"
+import type { ShareGroups } from "../share/ShareGroups.ts"
 import { type InternalClient, pageOf, partitionsOf } from "./InternalClient.ts"
+import { knownLag, shareProgress } from "./ShareProgress.ts"
 import { consumersOf } from "./TopicUsage.ts"
 
 /** The number of groups whose lag is computed concurrently. Each group requests the end offsets of its partitions. */
@@ -38,6 +43,73 @@ const lagOfGroup = (kafka: InternalClient, group: string, topic: string | undefi
         .reduce((sum, position) => sum + (position.lag ?? 0), 0)
   )
 
+type Shares = ShareGroups["Service"]
+
+/** Retries while the group's coordinator moves or loads. */
+const progressOf = (client: KafkaClient, shares: Shares, group: string) =>
+  client.atAny(() => shareProgress(shares, group))
+
+/** A listed group has no totals if it was deleted since, or if share groups are disabled. */
+const shareTotals = (kafka: InternalClient, shares: Shares, group: string, topic: string | undefined) =>
+  kafka.request((client) =>
+    progressOf(client, shares, group).pipe(
+      Effect.map((all) => all.filter((one) => topic === undefined || one.topic === topic)),
+      Effect.map((partitions) => ({ lag: knownLag(partitions), deliveries: sumDeliveries(partitions) })),
+      Effect.catchIf(
+        ({ code }) => code === ErrorCode.GROUP_ID_NOT_FOUND,
+        () => Effect.undefined
+      )
+    )
+  )
+
+const consumerPositions = (client: KafkaClient, group: GroupAdmin.DescribedGroup) =>
+  Effect.map(positionsOf(client, group), ({ positions }) => ({
+    positions: positions.map(({ topic, partition, committed = null, end = UNKNOWN_OFFSET, lag = null, member }) => ({
+      topic,
+      partition,
+      committed,
+      end,
+      lag,
+      member: member?.memberId ?? null
+    }))
+  }))
+
+const sharePositions = (client: KafkaClient, shares: Shares, group: GroupAdmin.DescribedGroup) =>
+  Effect.map(progressOf(client, shares, group.groupId), (partitions) => {
+    const membersAt = GroupAdmin.membersOf(group)
+    const positions = partitions.map((one) => {
+      const members = membersAt(one).map(({ memberId }) => memberId)
+      return {
+        topic: one.topic,
+        partition: one.partition,
+        committed: one.startOffset < 0 ? null : one.startOffset,
+        end: one.endOffset,
+        lag: one.lag < 0 ? null : one.lag,
+        member: members.at(-1) ?? null,
+        members,
+        deliveries: sumDeliveries([one])
+      }
+    })
+    return { positions, deliveries: sumDeliveries(partitions) }
+  })
+
+const details = Effect.fnUntraced(function* (client: KafkaClient, shares: Shares, groupId: string) {
+  const group = yield* GroupAdmin.describeGroup(client, groupId)
+  return {
+    group: groupId,
+    type: group.type,
+    state: group.state,
+    assignor: group.assignor,
+    members: group.members.map(({ memberId, clientId, clientHost, assignment }) => ({
+      member: memberId,
+      clientId,
+      host: clientHost.replace(/^\//, ""),
+      partitions: assignment.length
+    })),
+    ...(group.type === "share" ? yield* sharePositions(client, shares, group) : yield* consumerPositions(client, group))
+  }
+})
+
 const deleteOffsets = Effect.fnUntraced(function* (
   kafka: InternalClient,
   { group, topic, partitions }: Input<"DeleteOffsets">
@@ -51,7 +123,7 @@ const deleteOffsets = Effect.fnUntraced(function* (
   })
 })
 
-export const groupHandlers = (kafka: InternalClient) => {
+export const groupHandlers = (kafka: InternalClient, shares: Shares) => {
   return {
     Groups: (request: Input<"Groups">) =>
       Effect.gen(function* () {
@@ -64,38 +136,16 @@ export const groupHandlers = (kafka: InternalClient) => {
           page,
           ({ groupId, groupType, groupState }) => {
             const summary = { group: groupId, type: groupType, state: groupState }
-            return request.lag === true
-              ? Effect.map(lagOfGroup(kafka, groupId, topic), (lag) => ({ ...summary, lag }))
-              : Effect.succeed(summary)
+            if (request.lag !== true) return Effect.succeed(summary)
+            return groupType === "share"
+              ? Effect.map(shareTotals(kafka, shares, groupId, topic), (totals) => ({ ...summary, ...totals }))
+              : Effect.map(lagOfGroup(kafka, groupId, topic), (lag) => ({ ...summary, lag }))
           },
           { concurrency: CONCURRENCY }
         )
         return { groups, leftOut }
       }),
-    Group: ({ group: groupId }: { readonly group: string }) =>
-      Effect.map(
-        kafka((client) => groupPositions(client, groupId)),
-        ({ group, positions }) => ({
-          group: groupId,
-          type: group.type,
-          state: group.state,
-          assignor: group.assignor,
-          members: group.members.map(({ memberId, clientId, clientHost, assignment }) => ({
-            member: memberId,
-            clientId,
-            host: clientHost.replace(/^\//, ""),
-            partitions: assignment.length
-          })),
-          positions: positions.map((position) => ({
-            topic: position.topic,
-            partition: position.partition,
-            committed: position.committed ?? null,
-            end: position.end ?? UNKNOWN_OFFSET,
-            lag: position.lag ?? null,
-            member: position.member?.memberId ?? null
-          }))
-        })
-      ),
+    Group: ({ group }: { readonly group: string }) => kafka((client) => details(client, shares, group)),
     ResetGroup: ({ group, to, topics = [], dryRun = false, share = false }: Input<"ResetGroup">) =>
       Effect.gen(function* () {
         const scopes = topics.map(({ topic: name, partitions = [] }) => ({ name, partitions }))
@@ -117,12 +167,7 @@ export const groupHandlers = (kafka: InternalClient) => {
  */
 const rejectWithMembers = (kafka: InternalClient, group: string) =>
   Effect.gen(function* () {
-    const members = yield* kafka((client) =>
-      GroupAdmin.describeGroup(client, group).pipe(
-        Effect.map((described) => described.members.length),
-        Effect.catch((error) => (error.code === ErrorCode.GROUP_ID_NOT_FOUND ? Effect.succeed(0) : Effect.fail(error)))
-      )
-    )
+    const members = (yield* kafka((client) => GroupAdmin.lookUpGroup(client, group)))?.members.length ?? 0
     if (members === 0) return
     return yield* new InvalidInput({
       message:

@@ -1,5 +1,6 @@
 /**
- * Advances a test clock. Only the age of data changes: clients keep real time, and so do sessions, leases and elections.
+ * Advances a test clock. Only the age of data and of record locks changes: clients keep real time, and so do sessions,
+ * leases and elections.
  *
  * An advance is one leap, or one per transaction timeout on the way, because an abort writes markers, which then age.
  */
@@ -14,6 +15,7 @@ import { afterNextPoll } from "../io/EventLoopTick.ts"
 import { MetadataStore } from "../metadata/MetadataStore.ts"
 import type { Partition } from "../replication/Partition.ts"
 import { Partitions } from "../replication/Partitions.ts"
+import { ShareGroups } from "../share/ShareGroups.ts"
 import type { LogCleaner } from "../storage/cleaning/LogCleaner.ts"
 import type { Retention } from "../storage/cleaning/Retention.ts"
 import type { Flusher } from "../storage/flush/Flusher.ts"
@@ -32,6 +34,12 @@ export interface Advance {
 /** Skips time. Resolves once everything that became due is committed. */
 export function advanceClock(harness: Harness, { ms, transactions = false, timeoutMs }: Advance): Promise<void> {
   const advance = Effect.gen(function* () {
+    // Locks age once, and first: a record that is delivered again keeps its new lock.
+    yield* finishRequests(harness)
+    yield* onNodes(
+      harness,
+      ShareGroups.use((shares) => shares.advanceLocks(ms))
+    )
     let remainingMs = ms
     do {
       yield* finishRequests(harness)

@@ -1,15 +1,18 @@
 /**
- * Removes members from a group without telling them. The coordinator treats this like an expired session, for both
+ * Removes members from a group without telling them. The coordinator treats this like an expired session, for all
  * group protocols and for static members: the group rebalances, and the member's next request gets UNKNOWN_MEMBER_ID.
  */
 
-import { brokerError } from "@chronik-effect/client/ClientError.ts"
-import { describeGroup, type GroupMember } from "@chronik-effect/client/GroupAdmin.ts"
+import { brokerError, type ClientError } from "@chronik-effect/client/ClientError.ts"
+import type { Connection } from "@chronik-effect/client/Connection.ts"
+import { type GroupMember, lookUpGroup } from "@chronik-effect/client/GroupAdmin.ts"
 import type { KafkaClient } from "@chronik-effect/client/KafkaClient.ts"
 import { didYouMean } from "@chronik-effect/core/base/Suggest.ts"
 import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import { LeaveGroupApi } from "@chronik-effect/core/protocol/messages/13_LeaveGroup.ts"
+import { ShareGroupHeartbeatApi } from "@chronik-effect/core/protocol/messages/76_ShareGroupHeartbeat.ts"
 import { Effect } from "effect"
+import type { GroupCoordinator } from "../coordinator/GroupCoordinator.ts"
 import type { Harness } from "./Harness.ts"
 import { callClient } from "./KitClient.ts"
 
@@ -26,19 +29,23 @@ const noSuchMember = (groupId: string, name: string | undefined, members: Readon
 }
 
 const evict = Effect.fnUntraced(function* (client: KafkaClient, groupId: string, name: string | undefined) {
-  const { members } = yield* Effect.catchIf(
-    describeGroup(client, groupId),
-    ({ code }) => code === ErrorCode.GROUP_ID_NOT_FOUND,
-    () => Effect.succeed({ members: [] })
-  )
+  const { type, members = [] } = (yield* lookUpGroup(client, groupId)) ?? {}
   const chosen = members.filter((member) => name === undefined || namesOf(member).includes(name))
   if (chosen.length === 0) return yield* Effect.fail(noSuchMember(groupId, name, members))
-  const request = { groupId, members: chosen.map(({ memberId }) => ({ memberId, groupInstanceId: null })) }
-  yield* client.atCoordinator(groupId, (connection) =>
-    Effect.flatMap(connection.request(LeaveGroupApi, request), ({ errorCode }) =>
-      errorCode === ErrorCode.NONE ? Effect.void : brokerError(errorCode, `Evicting from group ${groupId}`)
+  const leave = (ask: (connection: Connection) => Effect.Effect<{ readonly errorCode: number }, ClientError>) =>
+    client.atCoordinator(groupId, (connection) =>
+      Effect.flatMap(ask(connection), ({ errorCode }) =>
+        errorCode === ErrorCode.NONE ? Effect.void : brokerError(errorCode, `Evicting from group ${groupId}`)
+      )
     )
-  )
+  if (type === "share") {
+    for (const { memberId } of chosen) {
+      yield* leave((connection) => connection.request(ShareGroupHeartbeatApi, { groupId, memberId, memberEpoch: -1 }))
+    }
+  } else {
+    const request = { groupId, members: chosen.map(({ memberId }) => ({ memberId, groupInstanceId: null })) }
+    yield* leave((connection) => connection.request(LeaveGroupApi, request))
+  }
   return chosen.map(({ memberId }) => memberId)
 })
 
@@ -47,4 +54,17 @@ export const evictMembers = async (harness: Harness, groupId: string, name?: str
   const memberIds = await callClient(harness, (client) => evict(client, groupId, name))
   harness.changed()
   return memberIds
+}
+
+/** Removes a member of a share group that this node coordinates. Returns whether it was a member. */
+export const removeShareMember = (
+  groups: GroupCoordinator["Service"],
+  groupId: string,
+  memberId: string
+): Effect.Effect<boolean> => {
+  const leave = { memberEpoch: -1, rackId: null, subscribedTopicNames: null, clientId: "", clientHost: "" }
+  return Effect.map(
+    groups.ask({ _tag: "ShareHeartbeat", groupId, memberId, ...leave }),
+    ({ errorCode }) => errorCode === ErrorCode.NONE
+  )
 }

@@ -21,7 +21,7 @@ import { HEADER_BYTES } from "@chronik-effect/core/record/RecordBatch.ts"
 import { type Failure, planFailure, withFailure } from "@chronik-effect/core/testing/ErrorResponses.ts"
 import type { FaultAction, FaultRule, Phase } from "@chronik-effect/core/testing/FaultRule.ts"
 import { MEMBER_APIS } from "@chronik-effect/core/testing/Layouts.ts"
-import type { Outcome } from "@chronik-effect/core/testing/LoggedRequest.ts"
+import type { ApiName, Outcome } from "@chronik-effect/core/testing/LoggedRequest.ts"
 import { fieldOf, matchingParts, type Part, type Struct, textOf, withOnly } from "@chronik-effect/core/testing/Parts.ts"
 import { fitsWhere } from "@chronik-effect/core/testing/RuleChecks.ts"
 import type { SessionMirror } from "@chronik-effect/core/testing/SessionMirror.ts"
@@ -45,7 +45,7 @@ export interface NodeAccess {
   readonly shareSessions: ShareSessionMirror
   readonly partitions: Partitions["Service"]
   /** Evicts a group member, and reports whether it was one. */
-  readonly evict: (group: string, memberId: string, done: (wasMember: boolean) => void) => void
+  readonly evict: (api: ApiName, group: string, memberId: string, done: (wasMember: boolean) => void) => void
 }
 
 export interface Decoded {
@@ -179,7 +179,7 @@ export class Exchange implements QueuedRequest {
     }
     this.#actions.add("evict")
     fault.remaining--
-    this.#node.evict(group, member, (wasMember) => {
+    this.#node.evict(this.#entry.api, group, member, (wasMember) => {
       if (wasMember) {
         this.#entry.faults.push(fault.definition.description)
         fault.hit()

@@ -1,11 +1,12 @@
-/** Waits until a consumer group is ready for records, or has processed them. */
+/** Waits until a group is ready for records, or has processed them. */
 
 import type { ClientError } from "@chronik-effect/client/ClientError.ts"
 import { type DescribedGroup, lookUpGroup } from "@chronik-effect/client/GroupAdmin.ts"
 import type { KafkaClient } from "@chronik-effect/client/KafkaClient.ts"
+import type { Deliveries } from "@chronik-effect/core/admin/Deliveries.ts"
 import type { Claims } from "@chronik-effect/core/testing/Claims.ts"
 import { Effect } from "effect"
-import { noSuchGroup, totalLag, viewGroup } from "./Groups.ts"
+import { noSuchGroup, sharePositions, totalDeliveries, totalLag, viewGroup } from "./Groups.ts"
 import type { Harness } from "./Harness.ts"
 import { withClient } from "./KitClient.ts"
 import { atMost, counted } from "./Text.ts"
@@ -46,6 +47,7 @@ export const waitUntilReady = (harness: Harness, id: string, members?: number, t
         if (assigned.has(topic) || (yield* lookUpTopic(client, topic)) === undefined) continue
         return `The group is Stable, but no member is assigned topic "${topic}". Create it before the consumer starts.`
       }
+      if (group.type === "share") return yield* missingStarts(client, harness, group)
       return yield* missingFetches(client, harness.claims, group)
     })
   )
@@ -60,9 +62,20 @@ export const waitUntilRebalancing = (harness: Harness, id: string, timeoutMs?: n
     Effect.fnUntraced(function* (client) {
       const group = yield* lookUpGroup(client, id)
       if (group === undefined) return yield* noSuchGroup(client, id)
+      if (group.type === "share")
+        throw new Error(`Share group "${id}" never rebalances. Use waitUntilReady({ members }).`)
       return group.state === "Stable" || group.state === "Empty" ? `The group is ${group.state}.` : undefined
     })
   )
+
+/** The first fetch of any member fixes where the whole share group starts in a partition. */
+const missingStarts = Effect.fnUntraced(function* (client: KafkaClient, harness: Harness, group: DescribedGroup) {
+  const names = (yield* sharePositions(client, harness, group))
+    .filter(({ topic, committed }) => committed === null && group.subscribed.includes(topic))
+    .map(({ topic, partition }) => `${topic}-${partition}`)
+  if (names.length === 0) return undefined
+  return `The group is Stable, but has not fetched ${atMost(5, names).join(", ")}. Is the consumer running?`
+})
 
 const missingFetches = Effect.fnUntraced(function* (client: KafkaClient, claims: Claims, group: DescribedGroup) {
   const { groupId, members } = group
@@ -103,16 +116,48 @@ export const waitUntilCaughtUp = (harness: Harness, id: string, timeoutMs?: numb
     "catch up",
     timeoutMs,
     Effect.fnUntraced(function* (client) {
-      const view = yield* viewGroup(client, harness.claims, id)
+      const view = yield* viewGroup(client, harness, id)
       if (view === undefined) return yield* noSuchGroup(client, id)
       const { group, positions } = view
       const lag = totalLag(view)
-      const hint = positions.every(({ committed }) => committed === null)
-        ? " The group has not committed any offset. If it commits on a timer, shorten that with clientSettings."
-        : ""
+      const hint =
+        group.type !== "share" && positions.every(({ committed }) => committed === null)
+          ? " The group has not committed any offset. If it commits on a timer, shorten that with clientSettings."
+          : ""
       if (lag > 0) return `Its lag is ${counted(lag, "record")}.${hint}`
+      const pending = group.type === "share" ? totalDeliveries(view).deadLettersPending : 0
+      if (pending > 0) {
+        return (
+          `It has ${counted(pending, "pending dead letter")}. Does its dead-letter topic exist, with ` +
+          "errors.deadletterqueue.group.enable=true?"
+        )
+      }
       // During a rebalance, the group may be about to get a topic for which it has no offsets yet.
       if (group.state !== "Stable" && group.state !== "Empty") return `The group is ${group.state}.`
       return positions.length === 0 ? NO_PARTITIONS : undefined
     })
   )
+
+/** Waits until a share group has exactly these counts. */
+export function waitForDeliveries(
+  harness: Harness,
+  id: string,
+  wanted: Partial<Deliveries>,
+  timeoutMs?: number
+): Promise<void> {
+  const names = (Object.keys(wanted) as Array<keyof Deliveries>).filter((name) => wanted[name] !== undefined)
+  if (names.length === 0) throw new TypeError("waitForDeliveries() needs at least one count, such as { inFlight: 1 }.")
+  const textOf = (counts: Partial<Deliveries>): string => names.map((name) => `${name} ${counts[name]}`).join(", ")
+  return waitWhile(
+    harness,
+    id,
+    `have ${textOf(wanted)}`,
+    timeoutMs,
+    Effect.fnUntraced(function* (client) {
+      const view = yield* viewGroup(client, harness, id)
+      if (view === undefined) return yield* noSuchGroup(client, id)
+      const counts = totalDeliveries(view)
+      return names.every((name) => counts[name] === wanted[name]) ? undefined : `It has ${textOf(counts)}.`
+    })
+  )
+}

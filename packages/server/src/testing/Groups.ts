@@ -1,14 +1,23 @@
-/** Describes a consumer group: its members, and how far it has read. */
+/** Describes a consumer group or share group: its members, and how far it has read. */
 
 import { LATEST, listOffset } from "@chronik-effect/client/Admin.ts"
-import type { ClientError } from "@chronik-effect/client/ClientError.ts"
+import { type ClientError, clientError } from "@chronik-effect/client/ClientError.ts"
 import { recordsOf } from "@chronik-effect/client/Fetch.ts"
-import { type DescribedGroup, groupOffsets, listGroups, lookUpGroup } from "@chronik-effect/client/GroupAdmin.ts"
+import {
+  type DescribedGroup,
+  groupOffsets,
+  listGroups,
+  lookUpGroup,
+  membersOf
+} from "@chronik-effect/client/GroupAdmin.ts"
 import type { KafkaClient } from "@chronik-effect/client/KafkaClient.ts"
+import { type Deliveries, sumDeliveries } from "@chronik-effect/core/admin/Deliveries.ts"
 import { didYouMean } from "@chronik-effect/core/base/Suggest.ts"
 import * as RecordBatch from "@chronik-effect/core/record/RecordBatch.ts"
-import type { Claims, TopicPartition } from "@chronik-effect/core/testing/Claims.ts"
-import { Effect } from "effect"
+import type { TopicPartition } from "@chronik-effect/core/testing/Claims.ts"
+import { Context, Effect } from "effect"
+import { shareProgress } from "../admin/ShareProgress.ts"
+import { ShareGroups } from "../share/ShareGroups.ts"
 import type { Harness } from "./Harness.ts"
 import { callClient } from "./KitClient.ts"
 import { boundsOf, partitionsOf, type Range, visitRange } from "./Ranges.ts"
@@ -19,6 +28,7 @@ export interface Position extends TopicPartition {
   readonly committed: number | null
   readonly end: number
   readonly lag: number
+  readonly deliveries?: Deliveries
 }
 
 export interface GroupView {
@@ -71,6 +81,42 @@ const lagAt = Effect.fnUntraced(function* (client: KafkaClient, { topic, partiti
   return { end, lag: decided + open }
 })
 
+/** Fails with a retriable error while a leader is missing, because a wait must not take an unknown count for 0. */
+const completeProgress = Effect.fnUntraced(function* (harness: Harness, id: string) {
+  const services = harness.nodes.find(({ isServing }) => isServing)?.adminPort.node
+  if (services === undefined) return yield* clientError("closed", "No node is running.")
+  const partitions = yield* shareProgress(Context.get(services, ShareGroups), id)
+  const unknown = partitions.find(({ startOffset, lag }) => startOffset >= 0 && lag < 0)
+  if (unknown === undefined) return partitions
+  return yield* clientError("timeout", `The leader of ${unknown.topic}-${unknown.partition} did not respond.`)
+})
+
+/** Until a partition has a start offset, its lag counts from the start of the log. */
+export const sharePositions = Effect.fnUntraced(function* (
+  client: KafkaClient,
+  harness: Harness,
+  group: DescribedGroup
+): Effect.fn.Return<ReadonlyArray<Position>, ClientError> {
+  const byTopic = Map.groupBy(yield* client.atAny(() => completeProgress(harness, group.groupId)), ({ topic }) => topic)
+  const membersAt = membersOf(group)
+  const positions: Array<Position> = []
+  for (const topic of [...new Set([...group.subscribed, ...byTopic.keys()])].sort()) {
+    const metadata = yield* lookUpTopic(client, topic)
+    for (const partition of metadata === undefined ? [] : partitionsOf(metadata)) {
+      const place = { topic, partition }
+      const started = byTopic.get(topic)?.find((one) => one.partition === partition && one.startOffset >= 0)
+      positions.push({
+        ...place,
+        memberId: membersAt(place).at(-1)?.memberId ?? null,
+        committed: started?.startOffset ?? null,
+        ...(started ? { end: started.endOffset, lag: started.lag } : yield* lagAt(client, place, 0)),
+        deliveries: sumDeliveries(started ? [started] : [])
+      })
+    }
+  }
+  return positions
+})
+
 /**
  * Returns a group with its position in every partition of the topics that it subscribes to, is assigned or has
  * committed offsets for. Without a committed offset, the lag counts from where the group began to read, or else from
@@ -78,11 +124,13 @@ const lagAt = Effect.fnUntraced(function* (client: KafkaClient, { topic, partiti
  */
 export const viewGroup = Effect.fnUntraced(function* (
   client: KafkaClient,
-  claims: Claims,
+  harness: Harness,
   id: string
 ): Effect.fn.Return<GroupView | undefined, ClientError> {
   const group = yield* lookUpGroup(client, id)
   if (group === undefined) return undefined
+  if (group.type === "share") return { group, positions: yield* sharePositions(client, harness, group) }
+  const { claims } = harness
   const offsets = yield* groupOffsets(client, id)
   const assigned = group.members.flatMap((member) => member.assignment.map((one) => ({ ...one, member })))
   const positions: Array<Position> = []
@@ -106,12 +154,18 @@ export const viewGroup = Effect.fnUntraced(function* (
 
 export const totalLag = ({ positions }: GroupView): number => positions.reduce((sum, { lag }) => sum + lag, 0)
 
+/** Throws unless the group is a share group. */
+export function totalDeliveries({ group, positions }: GroupView): Deliveries {
+  if (group.type === "share") return sumDeliveries(positions.flatMap(({ deliveries }) => deliveries ?? []))
+  throw new Error(`Group "${group.groupId}" is a ${group.type} group. Only a share group counts deliveries; use lag().`)
+}
+
 /** Like `viewGroup`, but rejects if the group does not exist. */
 export const requireGroup = (harness: Harness, id: string): Promise<GroupView> =>
   callClient(
     harness,
     Effect.fnUntraced(function* (client) {
-      const view = yield* viewGroup(client, harness.claims, id)
+      const view = yield* viewGroup(client, harness, id)
       return view ?? (yield* Effect.fail(new Error(yield* noSuchGroup(client, id))))
     })
   )

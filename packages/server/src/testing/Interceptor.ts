@@ -29,6 +29,7 @@ import { MetadataStore } from "../metadata/MetadataStore.ts"
 import { type Connection, type Request, RequestHandler } from "../network/RequestHandler.ts"
 import { Partitions } from "../replication/Partitions.ts"
 import { ClientConnection, type QueuedRequest } from "./ClientConnection.ts"
+import { removeShareMember } from "./Eviction.ts"
 import { type Decoded, Exchange, type NodeAccess } from "./Exchange.ts"
 import type { TestNode } from "./TestNode.ts"
 
@@ -83,11 +84,15 @@ const makeEvict = Effect.gen(function* () {
   const groups = yield* GroupCoordinator
   const scope = yield* Effect.scope
   const runFork = Effect.runForkWith(yield* Effect.context<never>())
-  const evict: NodeAccess["evict"] = (groupId, memberId, done) => {
-    const leave = Effect.onExit(
-      groups.ask({ _tag: "Leave", groupId, members: [{ memberId, groupInstanceId: null }] }),
-      (exit) => Effect.sync(() => done(Exit.isSuccess(exit) && exit.value.members[0]?.errorCode === ErrorCode.NONE))
-    )
+  const evict: NodeAccess["evict"] = (api, groupId, memberId, done) => {
+    const remove =
+      api === "ShareGroupHeartbeat"
+        ? removeShareMember(groups, groupId, memberId)
+        : Effect.map(
+            groups.ask({ _tag: "Leave", groupId, members: [{ memberId, groupInstanceId: null }] }),
+            ({ members }) => members[0]?.errorCode === ErrorCode.NONE
+          )
+    const leave = Effect.onExit(remove, (exit) => Effect.sync(() => done(Exit.isSuccess(exit) && exit.value)))
     runFork(Scope.provide(Effect.forkScoped(leave), scope))
   }
   return evict

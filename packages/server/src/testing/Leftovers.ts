@@ -6,6 +6,7 @@ import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
 import { Effect } from "effect"
 import { GroupCoordinator } from "../coordinator/GroupCoordinator.ts"
 import { TransactionCoordinator } from "../coordinator/TransactionCoordinator.ts"
+import { removeShareMember } from "./Eviction.ts"
 
 /** Each attempt waits a quarter of a second for the coordinator's state to load. */
 const ATTEMPTS_MAX = 120
@@ -26,6 +27,11 @@ const removeMembers = Effect.gen(function* () {
   const groups = yield* GroupCoordinator
   for (const { groupId, groupState, groupType } of yield* loaded(groups.list([], []))) {
     if (groupState === "Empty") continue
+    if (groupType === "share") {
+      const { members } = yield* loaded(groups.describeShare(groupId))
+      for (const { memberId } of members) yield* removeShareMember(groups, groupId, memberId)
+      continue
+    }
     const group =
       groupType === "consumer"
         ? yield* loaded(groups.describeConsumer(groupId))

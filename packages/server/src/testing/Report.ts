@@ -7,7 +7,7 @@ import { listGroups } from "@chronik-effect/client/GroupAdmin.ts"
 import type { TopicPartition } from "@chronik-effect/core/testing/Claims.ts"
 import { Effect } from "effect"
 import type { InstalledFault } from "./FaultTable.ts"
-import { type GroupView, totalLag, viewGroup } from "./Groups.ts"
+import { type GroupView, type Position, totalLag, viewGroup } from "./Groups.ts"
 import type { Harness } from "./Harness.ts"
 import { type ClientCall, withClient } from "./KitClient.ts"
 import type { LogEntry } from "./RequestLog.ts"
@@ -64,7 +64,7 @@ const groupsLines = Effect.fnUntraced(function* (harness: Harness, first: string
     ids.slice(0, GROUPS_MAX),
     (id) =>
       Effect.match(
-        ask((client) => viewGroup(client, harness.claims, id), (withinMs * 2) / 3),
+        ask((client) => viewGroup(client, harness, id), (withinMs * 2) / 3),
         { onSuccess: (view) => (view ? groupLines(view) : []), onFailure: (why) => [`Group "${id}": ${why}`] }
       ),
     { concurrency: GROUPS_MAX }
@@ -75,15 +75,19 @@ const groupsLines = Effect.fnUntraced(function* (harness: Harness, first: string
 
 const nameOf = ({ topic, partition }: TopicPartition): string => `${topic}-${partition}`
 
+function positionLine({ committed, end, lag, deliveries, ...place }: Position): string {
+  const offset = deliveries ? `start ${committed ?? "not chosen"}` : `committed ${committed ?? "nothing"}`
+  const counts = Object.entries(deliveries ?? {}).map(([name, count]) => (count === 0 ? "" : `, ${name} ${count}`))
+  return `${nameOf(place)}: ${offset}, end ${end}, lag ${lag}${counts.join("")}`
+}
+
 function groupLines(view: GroupView): ReadonlyArray<string> {
   const { group, positions } = view
   const members = group.members.map(({ memberId, clientId, assignment }) => {
     const partitions = atMost(PARTITIONS_MAX, assignment.map(nameOf)).join(", ") || "no partitions"
     return `member ${memberId}${memberId.startsWith(clientId) ? "" : ` (${clientId})`}: ${partitions}`
   })
-  const partitions = positions
-    .toSorted((a, b) => Math.sign(b.lag) - Math.sign(a.lag))
-    .map((one) => `${nameOf(one)}: committed ${one.committed ?? "nothing"}, end ${one.end}, lag ${one.lag}`)
+  const partitions = positions.toSorted((a, b) => Math.sign(b.lag) - Math.sign(a.lag)).map(positionLine)
   return [
     `Group "${group.groupId}": ${group.state}, ${counted(members.length, "member")}, lag ${totalLag(view)}`,
     ...indented([...atMost(MEMBERS_MAX, members), ...atMost(PARTITIONS_MAX, partitions)])

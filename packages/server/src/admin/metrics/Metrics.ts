@@ -17,6 +17,7 @@ import { Measures } from "../../observe/Measures.ts"
 import { MetricPage } from "../../observe/MetricPage.ts"
 import { ClientQuotas } from "../../quota/ClientQuotas.ts"
 import { Partitions } from "../../replication/Partitions.ts"
+import { ShareGroups } from "../../share/ShareGroups.ts"
 import { LogCleaner } from "../../storage/cleaning/LogCleaner.ts"
 import { Scrub } from "../../storage/cleaning/Scrub.ts"
 import { Flusher } from "../../storage/flush/Flusher.ts"
@@ -26,6 +27,7 @@ import { clusterMetrics, healthMetrics, replicaMetrics } from "./ClusterMetrics.
 import { endOffsets, groupMetrics } from "./GroupMetrics.ts"
 import { fiberMetrics, loopMetrics, processMetrics } from "./NodeMetrics.ts"
 import { networkMetrics, requestMetrics } from "./RequestMetrics.ts"
+import { shareMetrics } from "./ShareMetrics.ts"
 import { diskMetrics, filesMetrics, scrubMetrics, walMetrics } from "./StorageMetrics.ts"
 import { topicMetrics } from "./TopicMetrics.ts"
 
@@ -60,7 +62,8 @@ export const metricsPage = Effect.gen(function* () {
   )
   healthMetrics(page, nodeId, (yield* makeHealthReport)())
   replicaMetrics(page, partitions.replication)
-  groupMetrics(page, yield* (yield* GroupCoordinator).summarize(endOffsets(partitions)))
+  const groups = yield* (yield* GroupCoordinator).summarize(endOffsets(partitions))
+  groupMetrics(page, yield* shareMetrics(page, yield* ShareGroups, groups))
   fiberMetrics(page, yield* Fibers)
   loopMetrics(page)
   processMetrics(page)

@@ -1,0 +1,59 @@
+/** The sections that only a share group's page has: its delivery counts, in total and by partition. */
+import type { Success } from "../api/Calls.ts"
+import { count, plural } from "../Format.ts"
+import { Empty, Facts } from "../parts/Notes.tsx"
+import { Table } from "../parts/Table.tsx"
+import { hrefOf } from "../Route.ts"
+
+type GroupView = Success<"Group">
+
+const COUNTS = [
+  ["In flight", "inFlight"],
+  ["Redeliveries", "redelivered"],
+  ["Dead letters", "deadLettered"],
+  ["Pending dead letters", "deadLettersPending"],
+  ["Discarded", "discarded"]
+] as const
+
+const NUMBERS = ["Start", "End", "Lag", ...COUNTS.map(([title]) => title), "Members"]
+
+export const DeliveryTotals = ({ deliveries }: { readonly deliveries: NonNullable<GroupView["deliveries"]> }) => (
+  <section>
+    <Facts facts={Object.fromEntries(COUNTS.map(([title, name]) => [title, count(deliveries[name])]))} />
+    {deliveries.deadLettersPending > 0 && (
+      <p class="warn">
+        The dead-letter topic has yet to take {plural(deliveries.deadLettersPending, "record")}. If this lasts, check
+        that the topic exists and has <code>errors.deadletterqueue.group.enable=true</code>.
+      </p>
+    )}
+  </section>
+)
+
+const Cell = ({ value }: { readonly value: number | null | undefined }) => (
+  <td class={value === 0 ? "number soft" : "number"}>{typeof value === "number" && value >= 0 ? count(value) : "–"}</td>
+)
+
+export function SharePartitions({ view: { positions } }: { readonly view: GroupView }) {
+  if (positions.length === 0) return <Empty>The group has no partitions yet.</Empty>
+  return (
+    <section>
+      <h2>Partitions</h2>
+      <Table columns={["Partition", ...NUMBERS]} numbers={NUMBERS}>
+        {positions.map(({ topic, partition, committed, end, lag, members, deliveries }) => (
+          <tr key={`${topic} ${partition}`}>
+            <td>
+              <a data-row class="code" href={hrefOf("topics", topic)}>{`${topic}-${partition}`}</a>
+            </td>
+            <Cell value={committed} />
+            <Cell value={end} />
+            <Cell value={lag} />
+            {COUNTS.map(([, name]) => (
+              <Cell key={name} value={deliveries?.[name]} />
+            ))}
+            <Cell value={members?.length} />
+          </tr>
+        ))}
+      </Table>
+    </section>
+  )
+}

@@ -1,0 +1,22 @@
+/** Reads a share group's progress. Kafka's protocol has only the start offsets and the lag, so this asks the node. */
+import { brokerError, type ClientError } from "@chronik-effect/client/ClientError.ts"
+import { byTopicPartition } from "@chronik-effect/client/GroupPositions.ts"
+import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
+import { Effect } from "effect"
+import type { ShareGroups } from "../share/ShareGroups.ts"
+import type { SharePartitionProgress } from "../share/ShareProgress.ts"
+
+/** Returns the group's partitions, sorted by topic and partition. */
+export const shareProgress = (
+  shares: ShareGroups["Service"],
+  groupId: string
+): Effect.Effect<ReadonlyArray<SharePartitionProgress>, ClientError> =>
+  Effect.flatMap(shares.progress(groupId), ({ errorCode, partitions }) =>
+    errorCode === ErrorCode.NONE
+      ? Effect.succeed(partitions.toSorted(byTopicPartition))
+      : brokerError(errorCode, `Group ${groupId}`)
+  )
+
+/** Adds up the lag of the partitions in which it is known. */
+export const knownLag = (partitions: ReadonlyArray<SharePartitionProgress>): number =>
+  partitions.reduce((sum, { lag }) => sum + Math.max(0, lag), 0)

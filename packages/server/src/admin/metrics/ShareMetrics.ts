@@ -1,0 +1,93 @@
+/**
+ * Metrics for share groups: the work of the partitions that this node leads, and the counts of the groups that it
+ * coordinates.
+ *
+ * **Bounds** Only `GROUPS_MAX` group and topic pairs are exported. Those with pending dead letters come first, so that
+ * the alert sees them. The counts come from the partitions' leaders, and a scrape waits for them only briefly.
+ */
+import { type Deliveries, sumDeliveries } from "@chronik-effect/core/admin/Deliveries.ts"
+import type { GroupSummary, TopicLag } from "@chronik-effect/core/group/GroupViews.ts"
+import { ErrorCode } from "@chronik-effect/core/model/ErrorCode.ts"
+import { Effect } from "effect"
+import type { MetricPage } from "../../observe/MetricPage.ts"
+import type { ShareGroups } from "../../share/ShareGroups.ts"
+import { knownLag } from "../ShareProgress.ts"
+import { GROUPS_MAX } from "./GroupMetrics.ts"
+
+const CONCURRENCY = 64
+const TIMEOUT_MS = 3_000
+
+interface Row extends TopicLag, Deliveries {
+  readonly group: string
+}
+
+const FAMILIES: ReadonlyArray<readonly [keyof Deliveries, string, "gauge" | "counter", string]> = [
+  ["inFlight", "chronik_share_group_in_flight_records", "gauge", "Records that members hold"],
+  ["redelivered", "chronik_share_group_redeliveries_total", "counter", "Deliveries after a record's first"],
+  ["deadLettered", "chronik_share_group_dead_letters_total", "counter", "Records written to the dead-letter topic"],
+  [
+    "deadLettersPending",
+    "chronik_share_group_dead_letters_pending",
+    "gauge",
+    "Records waiting for the dead-letter topic"
+  ],
+  ["discarded", "chronik_share_group_discarded_records_total", "counter", "Failed records without a dead-letter topic"]
+]
+
+const EVENTS = [
+  "acquired",
+  "accepted",
+  "released",
+  "rejected",
+  "renewed",
+  "expired",
+  "redelivered",
+  "discarded"
+] as const
+
+const nodeMetrics = (page: MetricPage, shares: ShareGroups["Service"]): void => {
+  const statistics = shares.statistics()
+  page.gauge("chronik_share_sessions", "Open share sessions on this node.", statistics.sessions)
+  page.labelled(
+    "chronik_share_records_total",
+    "counter",
+    `Records of share groups in the partitions that this node leads, by event: ${EVENTS.join(", ")} or dead_lettered.`,
+    [
+      ...EVENTS.map((event) => [{ event }, statistics[event]] as const),
+      [{ event: "dead_lettered" }, statistics.deadLettered]
+    ]
+  )
+}
+
+/** Adds the metrics to the page. Returns `groups` with the lag of the share groups filled in. */
+export const shareMetrics = Effect.fnUntraced(function* (
+  page: MetricPage,
+  shares: ShareGroups["Service"],
+  groups: ReadonlyArray<GroupSummary>
+): Effect.fn.Return<ReadonlyArray<GroupSummary>> {
+  nodeMetrics(page, shares)
+  const ids = groups.filter(({ groupType }) => groupType === "share").map(({ groupId }) => groupId)
+  const known = new Map<string, ReadonlyArray<Row>>()
+  const read = (group: string) =>
+    Effect.map(shares.progress(group), ({ errorCode, partitions }) => {
+      const byTopic = Map.groupBy(partitions, ({ topic }) => topic)
+      const rows = Array.from(byTopic, ([topic, own]) => ({ group, topic, lag: knownLag(own), ...sumDeliveries(own) }))
+      if (errorCode === ErrorCode.NONE) known.set(group, rows)
+    })
+  yield* Effect.timeoutOption(Effect.forEach(ids, read, { concurrency: CONCURRENCY, discard: true }), TIMEOUT_MS)
+  const rows = ids
+    .flatMap((group) => known.get(group) ?? [])
+    .sort((a, b) => b.deadLettersPending - a.deadLettersPending || b.lag - a.lag)
+  for (const [count, name, kind, help] of FAMILIES) {
+    const samples = rows
+      .slice(0, GROUPS_MAX)
+      .map((row) => [{ group: row.group, topic: row.topic }, row[count]] as const)
+    page.labelled(name, kind, `${help}, by share group and topic. Limited to ${GROUPS_MAX} pairs.`, samples)
+  }
+  page.gauge(
+    "chronik_share_groups_unnamed",
+    "Share groups with a topic omitted from the metrics by share group, because of the limit or a late response.",
+    ids.length - known.size + new Set(rows.slice(GROUPS_MAX).map(({ group }) => group)).size
+  )
+  return groups.map((group) => ({ ...group, topics: known.get(group.groupId) ?? group.topics }))
+})
