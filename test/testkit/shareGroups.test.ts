@@ -115,9 +115,10 @@ describe("views", () => {
     const worker = await member()
     await expect(group.waitUntilReady({ timeout: 0 })).rejects.toThrow("has not fetched jobs-0")
     await expect(group.waitUntilCaughtUp({ timeout: 0 })).rejects.toThrow("Its lag is 6 records.")
-    await Promise.all([group.waitUntilReady({ members: 1 }), worker.fetch()])
+    const acquired = worker.acquire()
+    await group.waitUntilReady({ members: 1 })
     await broker.produce("jobs", { value: "g" })
-    expect([await group.lag(), await worker.acquire()]).toEqual([1, ["0:6-6#1"]])
+    expect([await group.lag(), await acquired]).toEqual([1, ["0:6-6#1"]])
   })
 
   test("calls that do not fit the group say what to do", async () => {

@@ -2,7 +2,7 @@
  * Metrics for share groups: the work of the partitions that this node leads, and the counts of the groups that it
  * coordinates.
  *
- * **Bounds** Only `GROUPS_MAX` group and topic pairs are exported. Those with pending dead letters come first, so that
+ * **Bounds** Only `PAIRS_MAX` group and topic pairs are exported. Those with pending dead letters come first, so that
  * the alert sees them. The counts come from the partitions' leaders, and a scrape waits for them only briefly.
  */
 import { type Deliveries, sumDeliveries } from "@chronik-effect/core/admin/Deliveries.ts"
@@ -12,8 +12,8 @@ import { Effect } from "effect"
 import type { MetricPage } from "../../observe/MetricPage.ts"
 import type { ShareGroups } from "../../share/ShareGroups.ts"
 import { knownLag } from "../ShareProgress.ts"
-import { GROUPS_MAX } from "./GroupMetrics.ts"
 
+const PAIRS_MAX = 200
 const CONCURRENCY = 64
 const TIMEOUT_MS = 3_000
 
@@ -21,41 +21,55 @@ interface Row extends TopicLag, Deliveries {
   readonly group: string
 }
 
-const FAMILIES: ReadonlyArray<readonly [keyof Deliveries, string, "gauge" | "counter", string]> = [
-  ["inFlight", "chronik_share_group_in_flight_records", "gauge", "Records that members hold"],
-  ["redelivered", "chronik_share_group_redeliveries_total", "counter", "Deliveries after a record's first"],
-  ["deadLettered", "chronik_share_group_dead_letters_total", "counter", "Records written to the dead-letter topic"],
-  [
-    "deadLettersPending",
-    "chronik_share_group_dead_letters_pending",
-    "gauge",
-    "Records waiting for the dead-letter topic"
-  ],
-  ["discarded", "chronik_share_group_discarded_records_total", "counter", "Failed records without a dead-letter topic"]
-]
-
-const EVENTS = [
-  "acquired",
-  "accepted",
-  "released",
-  "rejected",
-  "renewed",
-  "expired",
-  "redelivered",
-  "discarded"
-] as const
-
 const nodeMetrics = (page: MetricPage, shares: ShareGroups["Service"]): void => {
   const statistics = shares.statistics()
   page.gauge("chronik_share_sessions", "Open share sessions on this node.", statistics.sessions)
+  page.labelled("chronik_share_records_total", "counter", "Records of share groups on this leader, by event.", [
+    [{ event: "acquired" }, statistics.acquired],
+    [{ event: "accepted" }, statistics.accepted],
+    [{ event: "released" }, statistics.released],
+    [{ event: "rejected" }, statistics.rejected],
+    [{ event: "renewed" }, statistics.renewed],
+    [{ event: "expired" }, statistics.expired],
+    [{ event: "redelivered" }, statistics.redelivered],
+    [{ event: "dead_lettered" }, statistics.deadLettered],
+    [{ event: "discarded" }, statistics.discarded]
+  ])
+}
+
+const deliveryMetrics = (page: MetricPage, rows: ReadonlyArray<Row>): void => {
+  const samples = (count: keyof Deliveries) =>
+    rows.map((row) => [{ group: row.group, topic: row.topic }, row[count]] as const)
+  const by = `by share group and topic. Limited to ${PAIRS_MAX} pairs.`
   page.labelled(
-    "chronik_share_records_total",
+    "chronik_share_group_in_flight_records",
+    "gauge",
+    `Records that members hold, ${by}`,
+    samples("inFlight")
+  )
+  page.labelled(
+    "chronik_share_group_redeliveries_total",
     "counter",
-    `Records of share groups in the partitions that this node leads, by event: ${EVENTS.join(", ")} or dead_lettered.`,
-    [
-      ...EVENTS.map((event) => [{ event }, statistics[event]] as const),
-      [{ event: "dead_lettered" }, statistics.deadLettered]
-    ]
+    `Deliveries after a record's first, ${by}`,
+    samples("redelivered")
+  )
+  page.labelled(
+    "chronik_share_group_dead_letters_total",
+    "counter",
+    `Records written to the dead-letter topic, ${by}`,
+    samples("deadLettered")
+  )
+  page.labelled(
+    "chronik_share_group_dead_letters_pending",
+    "gauge",
+    `Records waiting for the dead-letter topic, ${by}`,
+    samples("deadLettersPending")
+  )
+  page.labelled(
+    "chronik_share_group_discarded_records_total",
+    "counter",
+    `Failed records without a dead-letter topic, ${by}`,
+    samples("discarded")
   )
 }
 
@@ -78,16 +92,11 @@ export const shareMetrics = Effect.fnUntraced(function* (
   const rows = ids
     .flatMap((group) => known.get(group) ?? [])
     .sort((a, b) => b.deadLettersPending - a.deadLettersPending || b.lag - a.lag)
-  for (const [count, name, kind, help] of FAMILIES) {
-    const samples = rows
-      .slice(0, GROUPS_MAX)
-      .map((row) => [{ group: row.group, topic: row.topic }, row[count]] as const)
-    page.labelled(name, kind, `${help}, by share group and topic. Limited to ${GROUPS_MAX} pairs.`, samples)
-  }
+  deliveryMetrics(page, rows.slice(0, PAIRS_MAX))
   page.gauge(
     "chronik_share_groups_unnamed",
     "Share groups with a topic omitted from the metrics by share group, because of the limit or a late response.",
-    ids.length - known.size + new Set(rows.slice(GROUPS_MAX).map(({ group }) => group)).size
+    ids.length - known.size + new Set(rows.slice(PAIRS_MAX).map(({ group }) => group)).size
   )
   return groups.map((group) => ({ ...group, topics: known.get(group.groupId) ?? group.topics }))
 })
