@@ -62,6 +62,18 @@ virtual("a group reloads from a compacted log, silent members expire, and the gr
   })
 )
 
+virtual("the others cover for a member that has missed two heartbeats, until it returns", () =>
+  Effect.gen(function* () {
+    const { steps } = yield* openShare()
+    yield* steps(FIRST, [beat("b"), "epoch 3 [t:1]"])
+    yield* TestClock.adjust(10_000)
+    yield* steps([beat("a", 2), "epoch 3 [t:0]"])
+    yield* TestClock.adjust(1)
+    yield* steps([beat("a", 3), "epoch 4 [t:0,1]"], [beat("a", 4), "epoch 4"])
+    yield* steps([beat("b", 3), "epoch 5"], [beat("a", 4), "epoch 5 [t:0]"])
+  })
+)
+
 virtual("a failed join or leave is undone together with its session timer", () =>
   Effect.gen(function* () {
     const { log, steps, round, describe } = yield* openShare()

@@ -21,6 +21,9 @@ export class ShareGroup {
   readonly topics = new Map<string, Map<number, Stored.SharePartitionValue>>()
   /** The metadata version at which the subscriptions were last resolved, or -1. It is not stored. */
   topicsSeen = -1
+  /** The time of each member's latest heartbeat, and the members whose heartbeats are overdue. Neither is stored. */
+  readonly heardAt = new Map<string, number>()
+  readonly silent = new Set<string>()
 
   constructor(groupId: string) {
     this.groupId = groupId
@@ -64,6 +67,8 @@ export class ShareGroup {
         this.target = record.value
         return target
       case "ShareMember":
+        this.heardAt.delete(record.memberId)
+        this.silent.delete(record.memberId)
         return replace(this.members, record.memberId, record.value)
       case "ShareTarget":
         return replace(this.targets, record.memberId, record.value)

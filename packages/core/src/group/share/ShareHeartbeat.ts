@@ -14,7 +14,15 @@ import { isBlank, JOIN_EPOCH, LEAVE_EPOCH } from "../consumer/HeartbeatValidatio
 import { sameNames, sortedNames } from "../consumer/Membership.ts"
 import { SHARE_SUBSCRIPTIONS_MAX } from "../GroupConfig.ts"
 import { type Problem, type ShareHeartbeat, type ShareResult, shareRejection } from "./ShareCommands.ts"
-import { reconcile, refreshEpoch, refreshTarget, removeMember, type Subscriber, topicsOf } from "./ShareMembership.ts"
+import {
+  reconcile,
+  refreshEpoch,
+  refreshSilence,
+  refreshTarget,
+  removeMember,
+  type Subscriber,
+  topicsOf
+} from "./ShareMembership.ts"
 import type { ShareTable } from "./ShareTable.ts"
 import { initializeTopic } from "./StoredState.ts"
 
@@ -41,6 +49,7 @@ export const shareHeartbeat = (
     refreshEpoch(table, builder, group)
     return { ...SUCCESS, memberId, memberEpoch, heartbeatIntervalMs: 0, assignment: null }
   }
+  refreshSilence(table, builder, group, memberId)
   refreshTarget(table, builder, group, !group.targets.has(memberId))
   // A member that sends its previous epoch has missed the response with its assignment.
   const hasMissed = memberEpoch !== group.assignments.get(memberId)?.memberEpoch

@@ -14,6 +14,9 @@ import { hashOfTexts } from "../consumer/Subscriptions.ts"
 import type { ShareGroup } from "./ShareGroup.ts"
 import type { ShareTable } from "./ShareTable.ts"
 
+/** With a short heartbeat interval, a brief pause must not move partitions. */
+const SILENCE_MS_MIN = 10_000
+
 export interface Subscriber {
   readonly subscribedTopicNames: ReadonlyArray<string>
 }
@@ -34,6 +37,7 @@ const byTopic = (list: ReadonlyArray<TopicPartitions> = []): Partitions =>
 /** Bumps the group epoch if the members, their subscriptions or their topics have changed. */
 export const refreshEpoch = (table: ShareTable, builder: GroupDecisionBuilder, group: ShareGroup): void => {
   const metadataHash = hashOfTexts([
+    ...group.silent,
     ...Array.from(group.members, ([memberId, member]) => JSON.stringify([memberId, member.subscribedTopicNames])),
     ...topicsOf(table, group.members.values()).map(({ topicId, partitions }) => `${topicId}/${partitions}`)
   ])
@@ -42,6 +46,27 @@ export const refreshEpoch = (table: ShareTable, builder: GroupDecisionBuilder, g
     group.epoch === group.targetEpoch && [...group.members.keys()].some((id) => !group.targets.has(id))
   if (metadataHash === group.metadata?.metadataHash && !lacksTarget) return
   table.write(builder, { _tag: "ShareEpoch", groupId: group.groupId, value: { epoch: group.epoch + 1, metadataHash } })
+}
+
+/**
+ * Records a heartbeat, and finds the members that have missed two. The others then cover all partitions, so that a crashed
+ * member does not stall its partitions until its session expires. It keeps its own assignment, in case it is alive.
+ */
+export const refreshSilence = (
+  table: ShareTable,
+  builder: GroupDecisionBuilder,
+  group: ShareGroup,
+  sender: string
+): void => {
+  const { heardAt, silent } = group
+  const limitMs = Math.max(SILENCE_MS_MIN, 2 * table.environment.shareSettingsOf(group.groupId).heartbeatIntervalMs)
+  const hasReturned = silent.delete(sender)
+  const before = silent.size
+  for (const memberId of group.members.keys()) {
+    if (memberId === sender || !heardAt.has(memberId)) heardAt.set(memberId, builder.now)
+    else if (builder.now - heardAt.get(memberId)! > limitMs) silent.add(memberId)
+  }
+  if (hasReturned || silent.size > before) refreshEpoch(table, builder, group)
 }
 
 /** Computes a target assignment if one is due or a member joins. All subscribed partitions must have state. */
@@ -56,13 +81,14 @@ export const refreshTarget = (
   // The previous coordinator's clock may have been ahead of this one.
   const ageMs = target === null ? Number.POSITIVE_INFINITY : Math.abs(builder.now - target.assignmentTimestamp)
   if (!isJoin && ageMs < table.environment.shareSettingsOf(groupId).assignmentIntervalMs) return
-  const members = Array.from(group.members, ([memberId, member]) => ({
+  const active = new Map([...group.members].filter(([id]) => !group.silent.has(id) || !group.targets.has(id)))
+  const members = Array.from(active, ([memberId, member]) => ({
     memberId,
     instanceId: null,
     topicIds: topicIdsOf(table, member),
     last: byTopic(group.targets.get(memberId)?.topicPartitions)
   }))
-  const topics = new Map(topicsOf(table, group.members.values()).map((topic) => [topic.topicId, topic]))
+  const topics = new Map(topicsOf(table, active.values()).map((topic) => [topic.topicId, topic]))
   const assignment = simpleAssignor({ members, topics })
   for (const { memberId, last } of members) {
     const next = assignment.get(memberId)!
