@@ -1,6 +1,8 @@
 /** The queue's behavior on any broker. `npm run test:queue:kafka` runs this file against Apache Kafka. */
-import { deleteTopic } from "@chronik-effect/client/Admin.ts"
+
+import { addPartitions, deleteTopic } from "@chronik-effect/client/Admin.ts"
 import { describeConfigs } from "@chronik-effect/client/ConfigAdmin.ts"
+import { makeProducer } from "@chronik-effect/client/Produce.ts"
 import { makeShareConsumer } from "@chronik-effect/client/share/ShareConsumer.ts"
 import { Deferred, Effect, Schema, type Scope, Stream, type Tracer } from "effect"
 import { Kafka, logLevel, Partitioners } from "kafkajs"
@@ -80,6 +82,26 @@ describe("work", () => {
     expect(t.confirmed).toHaveLength(4)
     await Promise.all([t.work(undefined, { concurrency: 7 }), t.work()])
     await t.untilConfirmed(...range(60).map((value) => `accept ${value}#1`))
+  })
+
+  it("takes over the jobs in a hung worker's partitions, and notices added partitions", async () => {
+    const t = await setUp(broker)
+    await t.create(2)
+    await t.send("hung")
+    await t.work(forever)
+    await t.untilStarted(1)
+    await t.work()
+    await t.send(...range(4))
+    await t.untilConfirmed(...range(4).map((value) => `accept ${value}#1`))
+    await t.withClient((client) => addPartitions(client, t.topic, 4))
+    await t.withClient(
+      Effect.fnUntraced(function* (client) {
+        const producer = yield* makeProducer(client)
+        for (const partition of [2, 3])
+          yield* producer.send(t.topic, partition, [{ value: Buffer.from(`${partition + 2}`) }])
+      })
+    )
+    await t.untilConfirmed(...range(6).map((value) => `accept ${value}#1`))
   })
 
   it("renews a lock until the handler times out, and then releases the job", async () => {

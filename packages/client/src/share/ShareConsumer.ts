@@ -1,6 +1,9 @@
 /**
  * A share consumer for one topic (KIP-932). It acquires only as many records as its caller has requested, and renews
  * their locks until they are acknowledged. Once it has joined its group, it reports errors and keeps retrying.
+ *
+ * A member with any assignment fetches from all partitions, which leaders allow. Otherwise, a member that hangs would
+ * stall every partition that is assigned to it alone.
  */
 
 import { makeUuid } from "@chronik-effect/core/base/Uuid.ts"
@@ -18,7 +21,7 @@ import type { BrokerAddress, KafkaClient } from "../KafkaClient.ts"
 import { Demand } from "./Demand.ts"
 import type { Delivery } from "./Locks.ts"
 import { CLOSE_MS_MAX, joinShareGroup, shareVersionOf } from "./ShareMember.ts"
-import { backoffMs, recover, type SessionOwner, ShareSession } from "./ShareSession.ts"
+import { backoffMs, isSame, recover, type SessionOwner, ShareSession } from "./ShareSession.ts"
 
 export type { Delivery, Outcome } from "./Locks.ts"
 
@@ -34,7 +37,7 @@ export interface ShareConsumerOptions {
 export interface ShareConsumer {
   /** Allows the consumer to acquire `count` more records. */
   readonly request: (count: number) => void
-  /** Waits for the next records. Returns an empty array once whenever all assigned partitions have run out of them. */
+  /** Waits for the next records. Returns an empty array once whenever all partitions have run out of them. */
   readonly take: Effect.Effect<ReadonlyArray<Delivery>>
   /** Stops fetching for good, waits for the fetches in flight, and returns the records that were not taken. */
   readonly stopFetching: Effect.Effect<ReadonlyArray<Delivery>>
@@ -104,12 +107,14 @@ class Consumer implements ShareConsumer, SessionOwner {
     this.#wasDrained = isDrained
   }
 
-  readonly failed = (error: ClientError): void => {
+  readonly failed = (error: ClientError, at?: SharePartitionId): void => {
     this.#stale.openUnsafe()
+    // The group may not have initialized a new partition yet. Its assignee reports any error that lasts.
+    if (at !== undefined && !this.#assignment.some((assigned) => isSame(assigned, at))) return
     if (error.code !== ErrorCode.NOT_LEADER_OR_FOLLOWER) this.#onError(error)
   }
 
-  /** Gives each assigned partition to the session at its leader, and keeps trying while one has no leader. */
+  /** Gives each partition to the session at its leader, and keeps trying while one has no leader. */
   readonly followLeaders: Effect.Effect<never, never, Scope.Scope> = Effect.gen({ self: this }, function* () {
     for (let failures = 0; ; failures = this.#isRouted ? 0 : failures + 1) {
       if (failures === 0) yield* this.#stale.await
@@ -119,15 +124,16 @@ class Consumer implements ShareConsumer, SessionOwner {
     }
   })
 
-  /** Returns whether every assigned partition has a leader. */
+  /** Returns whether every partition has a leader. */
   readonly #route: Effect.Effect<boolean, ClientError, Scope.Scope> = Effect.gen({ self: this }, function* () {
     const { client, topic } = this
-    const { topicId } = yield* client.atAny(() => client.placement(topic, true))
-    const assignment = this.#assignment
+    const { topicId, partitions: all } = yield* client.atAny(() => client.placement(topic, true))
+    // An assignment shows that the group knows the topic under this id. Every heartbeat repeats this lookup.
+    const isAssigned = this.#assignment.some((assigned) => assigned.topicId === topicId)
     const led: Array<SharePartitionId & { readonly leader: BrokerAddress }> = []
-    for (const one of assignment.filter((assigned) => assigned.topicId === topicId)) {
-      const leader = yield* Effect.result(client.leaderAddress(topic, one.partition))
-      if (leader._tag === "Success") led.push({ ...one, leader: leader.success })
+    for (const { partitionIndex: partition } of isAssigned ? all : []) {
+      const leader = yield* Effect.result(client.leaderAddress(topic, partition))
+      if (leader._tag === "Success") led.push({ topicId, partition, leader: leader.success })
     }
     for (const { leader } of led) {
       if (this.#sessions.has(leader.nodeId)) continue
@@ -139,7 +145,7 @@ class Consumer implements ShareConsumer, SessionOwner {
       const partitions = led.filter(({ leader }) => this.#isFetching && leader.nodeId === nodeId)
       session.assign(partitions, partitions[0]?.leader)
     }
-    return led.length === assignment.length
+    return led.length === all.length || this.#assignment.length === 0
   })
 
   readonly close: Effect.Effect<unknown> = Effect.suspend(() => {

@@ -30,7 +30,7 @@ export interface SessionOwner {
   readonly nowMs: () => number
   readonly fetched: (deliveries: ReadonlyArray<Delivery>) => void
   /** Reports an error, and looks up the leaders again. */
-  readonly failed: (error: ClientError) => void
+  readonly failed: (error: ClientError, at?: SharePartitionId) => void
 }
 
 const RECORD_LIMIT_MODE = 1
@@ -49,7 +49,7 @@ export const recover =
       Effect.catch((error) => Effect.sync(() => void report(error)))
     )
 
-const isSame = (a: SharePartitionId, b: SharePartitionId): boolean =>
+export const isSame = (a: SharePartitionId, b: SharePartitionId): boolean =>
   a.topicId === b.topicId && a.partition === b.partition
 
 /** Groups items by topic and partition, as the requests do. A recreated topic has two ids for a while. */
@@ -258,23 +258,24 @@ export class ShareSession implements Fetcher {
     this.fetchedAtMs = this.#owner.nowMs()
     if (acquisitionLockTimeoutMs > 0) this.#locks.durationMs = acquisitionLockTimeoutMs
     const deliveries: Array<Delivery> = []
-    let failure: ClientError | undefined
+    let hasFailed = false
     let isEmpty = true
     for (const { topicId, partitions } of responses) {
       for (const fetched of partitions) {
+        const at = { topicId, partition: fetched.partitionIndex }
         const error =
           this.#errorOf("Fetching", fetched) ?? this.#locks.acquire(topicId, fetched, this.fetchedAtMs, deliveries)
         if (error?.code === ErrorCode.NOT_LEADER_OR_FOLLOWER) {
-          this.#locks.lose(error, (lock) => isSame(lock, { topicId, partition: fetched.partitionIndex }))
+          this.#locks.lose(error, (lock) => isSame(lock, at))
         }
-        failure ??= error
+        if (error !== undefined) this.#owner.failed(error, error.kind === "broker" ? at : undefined)
+        hasFailed ||= error !== undefined
         isEmpty &&= fetched.acquiredRecords.length === 0
       }
     }
     this.emptyFetches = isEmpty ? this.emptyFetches + 1 : 0
-    if (failure !== undefined && deliveries.length === 0) this.#backOff()
+    if (hasFailed && deliveries.length === 0) this.#backOff()
     else this.#failures = 0
-    if (failure !== undefined) this.#owner.failed(failure)
     this.#owner.fetched(deliveries)
     return deliveries.length
   }
