@@ -6,7 +6,7 @@ import { MARKUP, type Session } from "./Browser.ts"
 export function shareCases(sessionOf: () => Session): void {
   it("shows a share group's deliveries and configs", async () => {
     const session = sessionOf()
-    const [group, topic] = [MARKUP, "share-jobs"]
+    const [group, topic] = [`share ${MARKUP}`, "share-jobs"]
     await session.call("CreateTopic", { topic, partitions: 1 })
     await session.call("Produce", { topic, records: [..."abcde"].map((value) => ({ value })) })
     await session.call("ResetGroup", { group, share: true, to: "earliest", topics: [{ topic }] })
