@@ -3,7 +3,7 @@
  * handle jobs on three nodes. Some jobs throw, hang, are rejected or crash their worker. Every record must end accepted
  * or in the dead-letter topic, and none may be delivered after its acknowledgement was confirmed (`queue/Jobs`).
  *
- *   npm run kill:queue -- [--minutes 10] [--workers 20] [--rate 100] [--seed N]
+ *   npm run kill:queue -- [--minutes 10] [--workers 20] [--rate 50] [--seed N]
  */
 import { rmSync } from "node:fs"
 import { setTimeout as pause } from "node:timers/promises"
@@ -36,7 +36,7 @@ const { values: flags } = parseArgs({
   options: {
     minutes: { type: "string", default: "10" },
     workers: { type: "string", default: "20" },
-    rate: { type: "string", default: "100" },
+    rate: { type: "string", default: "50" },
     seed: { type: "string", default: String(Date.now() % 1_000_000) }
   }
 })

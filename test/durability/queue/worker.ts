@@ -12,6 +12,7 @@ import { JOBS_GROUP, JOBS_TOPIC, type JobEvent, kindOf, LOCK_MS } from "./Jobs.t
 /** A variable, because the type check must not depend on a build. */
 const LIBRARY: string = "chronik-effect/queue"
 const WORK_MS_MAX = 400
+const RETRY_MS = 500
 
 const { connectQueue, RejectJob }: typeof Library = await import(LIBRARY)
 const journal = openSync(process.argv[3]!, "a")
@@ -35,9 +36,17 @@ const handle = async (job: Library.Job<number>): Promise<void> => {
   report(job, "returned")
 }
 
+/** `connectQueue` rejects at once while all nodes are down. */
+const connect = (): Promise<Library.Queue> =>
+  connectQueue({ brokers: process.argv[2]!.split(",") }).catch((error: unknown) => {
+    if (process.stdin.readableEnded) throw error
+    console.error(`worker ${process.pid} cannot start yet: ${error}`)
+    return pause(RETRY_MS).then(connect)
+  })
+
 // The parent closes the pipe to stop the worker, and also when it dies.
 const stopped = once(process.stdin.resume(), "end")
-const queue = await connectQueue({ brokers: process.argv[2]!.split(",") })
+const queue = await connect()
 const worker = await queue.work(JOBS_TOPIC, handle, {
   group: JOBS_GROUP,
   concurrency: 4,
