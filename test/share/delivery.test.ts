@@ -57,6 +57,18 @@ test.each([
   expect(await (await memberAt(broker.port, topic)).fetch()).toBe(expected)
 })
 
+test("a graceful restart uses up no attempt", async () => {
+  const { broker, topic, a, send } = await setUp()
+  await send("x")
+  await a.fetch()
+  // This fetch keeps the listener draining after the holder's connection has closed.
+  const b = await memberAt(broker.port, topic, "b")
+  const waiting = b.fetch().catch(() => "")
+  await a.fetch(NOW)
+  await broker.restart()
+  expect([await waiting, await (await memberAt(broker.port, topic)).fetch()]).toEqual(["", "0-0#1"])
+})
+
 test("reads segment files after a restart, and returns only the batches that it acquired from", async () => {
   const dataDir = mkdtempSync(join(tmpdir(), "share-"))
   onTestFinished(() => rmSync(dataDir, { recursive: true }))

@@ -417,6 +417,9 @@ const Observability = Layer.mergeAll(
   )
 )
 
+/** Starts after the listener, so that its finalizer runs first. */
+const ShareShutdown = Layer.effectDiscard(ShareGroups.use((shares) => Effect.addFinalizer(() => shares.beginShutdown)))
+
 /** The group and transaction coordinators. */
 const Coordinators = layerTransactionHandlers.pipe(
   Layer.provideMerge(TransactionVerification.layer),
@@ -479,7 +482,7 @@ export const layerNode = <OM, EM, RM, EP, RP, OR, ER, RR>(
     ),
     Layer.provide(layerSaslIfUsed(config))
   )
-  return Layer.merge(layerExposeToAdmin(nodeRef), layerExporters(config)).pipe(
+  return Layer.mergeAll(layerExposeToAdmin(nodeRef), layerExporters(config), ShareShutdown).pipe(
     Layer.provideMerge(Layer.effect(Started, makeStarted(nodeRef))),
     Layer.provideMerge(Listener),
     Layer.provideMerge(Serving),

@@ -39,6 +39,8 @@ export interface ShareEnvironment<Log extends ShareLog> {
   readonly sessionsMax: number
   /** Whether another node can become a partition's leader. */
   readonly hasPeers: boolean
+  /** Whether the node is shutting down, and closes its connections for that reason. */
+  readonly isStopping: () => boolean
   readonly statistics: ShareStatistics
   /** Returns the log of a partition that this node leads, or else an error code. */
   readonly openLog: (id: SharePartitionId) => Log | ErrorCode
@@ -161,6 +163,8 @@ export class ShareLeader<Log extends ShareLog> {
   #closeSession(session: ShareSession, response?: PendingResponse): void {
     this.#endFetch(session.memberId)
     this.#sessions.remove(session)
+    // The locks end with the node. Releasing them would count the shutdown as a failed attempt.
+    if (this.#environment.isStopping()) return
     for (const led of this.#partitions.values())
       if (led.records?.releaseAll(session.memberId) === true) response?.holdForCommit(led)
   }

@@ -119,6 +119,7 @@ export class LeaderDriver {
       settings: () => this.settings,
       sessionsMax: 3,
       hasPeers: true,
+      isStopping: () => false,
       statistics: this.statistics,
       openLog: ({ partition }) =>
         this.logs[partition]?.isCurrent ? this.logs[partition] : ErrorCode.NOT_LEADER_OR_FOLLOWER

@@ -67,6 +67,7 @@ export class ShareActor {
       settings: () => this.#settings,
       sessionsMax,
       hasPeers,
+      isStopping: () => services.isStopping,
       statistics,
       openLog: ({ topicId, partition }) => {
         const found = partitions.servingById(topicId, partition)

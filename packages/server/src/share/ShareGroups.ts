@@ -30,6 +30,8 @@ export class ShareGroups extends Context.Service<
     readonly request: (groupId: string, request: ShareRequest) => Effect.Effect<ShareResult>
     /** Ends the sessions of a closed connection, which releases their records. */
     readonly disconnected: (connection: ShareRequest["connection"]) => void
+    /** Must run before a shutdown closes the connections. */
+    readonly beginShutdown: Effect.Effect<void>
     /** Returns the progress of any share group in the cluster, or GROUP_ID_NOT_FOUND. */
     readonly progress: (groupId: string) => Effect.Effect<ShareProgress>
     readonly statistics: () => Readonly<ShareStatistics>
@@ -80,6 +82,9 @@ const make = Effect.gen(function* () {
     disconnected: (connection) => {
       if (connections.has(connection)) wakeAll()
     },
+    beginShutdown: Effect.sync(() => {
+      services.isStopping = true
+    }),
     progress: (groupId) => progressOf(services, groupId),
     statistics: () => services.statistics,
     advanceLocks: (ms) =>
@@ -117,6 +122,7 @@ const makeServices = Effect.fnUntraced(function* (actors: ReadonlyMap<string, Sh
     deadlines: yield* Deadlines,
     statistics: new ShareStatistics(),
     hasPeers: peers !== undefined,
+    isStopping: false,
     coldReads: yield* Semaphore.make(COLD_READS_MAX),
     spawn: yield* Actor.spawner,
     fork: yield* FiberSet.makeRuntime<never, void, never>(),

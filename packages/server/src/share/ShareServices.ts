@@ -14,6 +14,7 @@ export interface ShareServices {
   readonly deadlines: Deadlines["Service"]
   readonly statistics: ShareStatistics
   readonly hasPeers: boolean
+  isStopping: boolean
   readonly coldReads: Semaphore.Semaphore
   readonly spawn: Spawn
   /** Runs short-lived work, which ends when the node stops. */
