@@ -192,6 +192,17 @@ describe("send", () => {
     await expect(t.send(new Uint8Array(64 * 2 ** 20))).rejects.toThrow("more than 64 MiB")
   })
 
+  it("creates a deleted topic again, also with fewer partitions", async () => {
+    const t = await setUp(broker)
+    await t.create(2)
+    await t.send("a", "b")
+    await t.withClient((client) => deleteTopic(client, t.topic))
+    await expect.poll(() => t.withClient((client) => Effect.isFailure(client.placement(t.topic)))).toBe(true)
+    await t.send("c", "d")
+    await t.work()
+    await t.untilConfirmed("accept c#1", "accept d#1")
+  })
+
   it("finishes before the queue closes, and fails afterwards", async () => {
     const t = await setUp(broker)
     const sent = t.send("a")
@@ -209,7 +220,10 @@ it("rejects invalid arguments", async () => {
   await expect(t.work(undefined, { deadLetter: true, configureGroup: false })).rejects.toThrow("Remove one of them")
   await expect(t.queue.send(t.topic, 1, { delay: 5 } as never)).rejects.toThrow('there is no option "delay"')
   await expect(t.send(undefined)).rejects.toThrow("value must be a JSON value")
-  await expect(t.queue.send("no spaces", 1)).rejects.toThrow("INVALID_TOPIC")
+  for (const value of [new ArrayBuffer(1), Promise.resolve(1), { nested: new Map() }]) {
+    await expect(t.send(value)).rejects.toThrow("must be a JSON value")
+  }
+  await expect(t.queue.send("no spaces", 1)).rejects.toThrow("249 ASCII letters")
   await expect(connectQueue({ ...broker, tls: { key: "k" } })).rejects.toThrow("must be set together")
 })
 
@@ -277,6 +291,23 @@ describe("the Effect API", () => {
     )
     expect(t.codes()).toEqual(["INVALID_PAYLOAD", "HANDLER_FAILED", "REJECTED", "CLOSED"])
     expect(t.confirmed).toEqual(["reject", "release", "reject", "release"])
+  })
+
+  it("acquires only the jobs that a stream pulls", async () => {
+    const t = await setUp(broker)
+    await t.create(1)
+    await t.send(7, "a", "b")
+    await run((queue) =>
+      queue
+        .topic(t.topic, Schema.String)
+        .stream({ concurrency: 10, onError: () => Effect.void })
+        .pipe(
+          Stream.take(1),
+          Stream.runForEach((job) => job.accept)
+        )
+    )
+    await t.work()
+    await t.untilConfirmed("accept b#1")
   })
 
   it("streams jobs, and releases those without an outcome when the stream ends", async () => {

@@ -3,8 +3,10 @@
 import { updateFeature } from "@chronik-effect/client/FeatureAdmin.ts"
 import { Locks } from "@chronik-effect/client/share/Locks.ts"
 import { MetadataApi } from "@chronik-effect/core/protocol/messages/03_Metadata.ts"
+import { Effect, Schema } from "effect"
 import { describe, expect, it, onTestFinished, vi } from "vitest"
 import { signedCertificates } from "../../packages/cli/src/commands/Cert.ts"
+import { JobQueue } from "../../packages/cli/src/queue/effect.ts"
 import { connectQueue, RejectJob } from "../../packages/cli/src/queue/index.ts"
 import { startBroker, startCluster } from "../../packages/cli/src/testing.ts"
 import { startFakeBroker } from "../../packages/client/test/FakeBroker.ts"
@@ -114,6 +116,69 @@ describe("a worker", () => {
     await t.work()
     await t.untilStarted(1)
     expect(t.errors).toMatchObject([{ message: expect.stringContaining("planted") }])
+  })
+
+  it("fetches nothing during a job's last attempt", async () => {
+    const { t } = await withBroker()
+    await t.configure("share.delivery.count.limit", "2")
+    await t.send("a")
+    const gate = Promise.withResolvers<void>()
+    await t.work(({ value, attempt }) => value === "a" && (attempt === 1 ? Promise.reject("down") : gate.promise), {
+      concurrency: 5
+    })
+    await t.untilStarted(2)
+    await t.send("b")
+    const taken = Promise.withResolvers<unknown>()
+    const other = await t.queue.work(t.topic, ({ value }) => taken.resolve(value))
+    expect(t.started).toHaveLength(2)
+    expect(await taken.promise).toBe("b")
+    await other.stop()
+    gate.resolve()
+    await t.send("c")
+    await t.untilConfirmed("release a#1", "accept a#2", "accept c#1")
+  })
+
+  it("releases a job whatever its handler throws", async () => {
+    const { t } = await withBroker()
+    await t.send("a")
+    await t.work(({ attempt }) => attempt < 3 && Promise.reject(attempt === 1 ? Object.create(null) : { status: 500 }))
+    await t.untilConfirmed("release a#1", "release a#2", "accept a#3")
+    expect(t.errors[1]!.message).toContain("{ status: 500 }")
+  })
+
+  it("closes without waiting for the request timeout of a frozen broker", async () => {
+    const broker = await start()
+    const t = await setUp(broker, { requestTimeoutMs: 3_600_000 })
+    await t.send("a")
+    await t.work(untilAborted)
+    await t.untilStarted(1)
+    using _gate = broker.faults.on("*").hold()
+    const pending = Promise.allSettled([t.send("b"), t.work()])
+    await t.queue.close({ timeoutMs: 0 })
+    expect(await pending).toMatchObject([{ reason: { code: "CLOSED" } }, { reason: { code: "CLOSED" } }])
+  })
+
+  it("can be interrupted while it starts", async () => {
+    const { brokers, faults } = await start()
+    using gate = faults.on("ShareGroupHeartbeat").hold()
+    const starting = JobQueue.use((queue) => queue.topic("jobs", Schema.String).work(() => Effect.void)).pipe(
+      Effect.scoped,
+      Effect.provide(JobQueue.layer({ brokers, requestTimeoutMs: 3_600_000 }))
+    )
+    const first = await Effect.runPromise(
+      Effect.raceFirst(
+        starting,
+        Effect.promise(() => gate.waitUntilHeld())
+      )
+    )
+    expect(first).toMatchObject({ api: "ShareGroupHeartbeat" })
+  })
+
+  it("says what to do if its group has another type", async () => {
+    const { broker, t } = await withBroker()
+    await t.send("a")
+    await broker.adminClient.resetGroup({ group: t.topic, to: "earliest", topics: [{ topic: t.topic }] })
+    await expect(t.work()).rejects.toThrow("Choose another name")
   })
 
   it("prints the failure of a hook, and continues", async () => {

@@ -28,6 +28,7 @@ interface Pending {
 const BATCH_BYTES_MAX = 512 * 1024
 const PENDING_BYTES_MAX = 64 * 1024 * 1024
 const RECORD_OVERHEAD_BYTES = 64
+const SLOW_SEND_MS = 250
 const METADATA_AGE_MS_MAX = 30_000
 /** About three seconds of retries. Kafka reports a topic as unknown while it creates it. */
 const UNKNOWN_TOPIC_TRIES = 10
@@ -48,6 +49,9 @@ export const ensureTopic = Effect.fnUntraced(function* (
     Effect.flatMap(client.metadata([name], true), ({ topics: [topic] }) => {
       if (topic?.errorCode === ErrorCode.NONE) return Effect.succeed(topic)
       const code = topic?.errorCode ?? ErrorCode.UNKNOWN_TOPIC_OR_PARTITION
+      if (code === ErrorCode.INVALID_TOPIC_EXCEPTION) {
+        return brokerError(code, `Topic ${name}`, 'use up to 249 ASCII letters, digits, ".", "_" and "-".')
+      }
       if (code !== ErrorCode.UNKNOWN_TOPIC_OR_PARTITION) return brokerError(code, `Topic ${name}`)
       const error = brokerError(code, `Topic ${name}`, "it was not created automatically. Create the topic first.")
       return ++tries < UNKNOWN_TOPIC_TRIES ? error : notRetriable(error)
@@ -70,7 +74,7 @@ export class BatchingProducer {
   #pendingBytes = 0
   #current: Producer | undefined
 
-  /** The caller must wait for its sends before it closes `scope`. */
+  /** A send that is pending when `scope` closes never completes. */
   constructor(client: KafkaClient, scope: Scope.Scope) {
     this.#client = client
     this.#scope = scope
@@ -118,7 +122,9 @@ export class BatchingProducer {
       // The first turn is random, so that short-lived producers do not all use one partition.
       const state = this.#topics.get(topic) ?? { refreshAtMs: 0, turn: runtime.randomBytes(1)[0]! }
       const isStale = nowMs >= state.refreshAtMs
-      const { partitions } = yield* isStale ? ensureTopic(client, topic) : client.atAny(() => client.placement(topic))
+      const { topicId, partitions } = yield* isStale
+        ? ensureTopic(client, topic)
+        : Effect.catch(client.placement(topic), () => ensureTopic(client, topic))
       if (isStale) state.refreshAtMs = nowMs + METADATA_AGE_MS_MAX
       this.#topics.set(topic, state)
       // Request one producer id, instead of one per partition.
@@ -127,10 +133,43 @@ export class BatchingProducer {
       const batches = Map.groupBy(round, ({ record: { key } }) =>
         key == null ? (led[state.turn++ % led.length]?.partitionIndex ?? 0) : partitionOfKey(key, partitions.length)
       )
-      yield* Effect.forEach(batches, ([partition, batch]) => orFail(batch, this.#sendBatch(topic, partition, batch)), {
-        concurrency: "unbounded"
-      })
+      yield* Effect.forEach(
+        batches,
+        ([partition, batch]) => orFail(batch, this.#sendWatched(topic, topicId, partition, batch)),
+        {
+          concurrency: "unbounded"
+        }
+      )
     })
+  }
+
+  /** Sends a batch. If that is slow because the topic was deleted, sends it to the topic's successor. */
+  #sendWatched(
+    topic: string,
+    topicId: string,
+    partition: number,
+    batch: ReadonlyArray<Pending>
+  ): Effect.Effect<void, ClientError> {
+    const isGone = Effect.sleep(SLOW_SEND_MS).pipe(
+      Effect.andThen(ensureTopic(this.#client, topic)),
+      Effect.matchEffect({
+        // If the new topic has the partition, the retries of the send reach it.
+        onSuccess: (now) =>
+          now.topicId !== topicId && partition >= now.partitions.length ? Effect.succeed(true) : Effect.never,
+        // The send reports its own failure.
+        onFailure: () => Effect.never
+      })
+    )
+    return Effect.flatMap(
+      Effect.raceFirst(Effect.as(this.#sendBatch(topic, partition, batch), false), isGone),
+      (gone) =>
+        gone
+          ? this.#sendRound(
+              topic,
+              batch.filter(({ stored }) => !Deferred.isDoneUnsafe(stored))
+            )
+          : Effect.void
+    )
   }
 
   #sendBatch(

@@ -291,7 +291,8 @@ export const connect = Effect.fnUntraced(function* (
     (options.connect ?? connectSocket)({ ...options, timeoutMs: openMs }, { data, closed }).pipe(
       Effect.mapError((error) => clientError(kindOf(error), error.message))
     ),
-    () => Effect.sync(() => closed("the client closed it"))
+    () => Effect.sync(() => closed("the client closed it")),
+    { interruptible: options.connect === undefined }
   )
   connection.attach(socket)
   yield* (yield* ConnectionWatch)(connection)

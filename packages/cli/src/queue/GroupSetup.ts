@@ -15,6 +15,7 @@ import * as Effect from "effect/Effect"
 import { QueueError } from "./Errors.ts"
 
 const RESET = "share.auto.offset.reset"
+const DELIVERY_LIMIT = "share.delivery.count.limit"
 const RENEW = "share.renew.acknowledge.enable"
 const DEAD_LETTER_TOPIC = "errors.deadletterqueue.topic.name"
 const COPY_RECORD = "errors.deadletterqueue.copy.record.enable"
@@ -22,6 +23,13 @@ const ACCEPTS_DEAD_LETTERS = "errors.deadletterqueue.group.enable"
 /** Kafka's `ConfigSource` values for a config that is set on a topic or on a group. */
 const OWN_SOURCES = [1, 8]
 const PROPAGATION_MS_MAX = 1_000
+
+export interface GroupRules {
+  readonly renew: boolean
+  readonly deliveryLimit: number
+}
+
+export const DEFAULT_RULES: GroupRules = { renew: true, deliveryLimit: 5 }
 
 type Configs = Readonly<Record<string, string>>
 
@@ -94,13 +102,13 @@ const prepareDeadLetters = Effect.fnUntraced(function* (
   yield* setMissing(client, group, own, configs)
 })
 
-/** Returns whether the group allows renewing locks. A missing permission is only a warning, unless `deadLetter` needs it. */
+/** Returns the group's rules. A missing permission is only a warning, unless `deadLetter` needs it. */
 export const prepareGroup = Effect.fnUntraced(function* (
   client: KafkaClient,
   name: string,
   deadLetter: boolean | string,
   warn: (error: QueueError) => void
-): Effect.fn.Return<boolean, ClientError | QueueError> {
+): Effect.fn.Return<GroupRules, ClientError | QueueError> {
   const group = { kind: "group", name } as const
   const explained = (problem: string, cause: ClientError, advice: string) =>
     new QueueError("CONFIG", `${problem}. ${cause.message.replace(/\.$/, "")}. ${advice}.`, cause)
@@ -115,10 +123,12 @@ export const prepareGroup = Effect.fnUntraced(function* (
           )
     )
   }
+  let { deliveryLimit } = DEFAULT_RULES
   let own: Configs = {}
   const reset = yield* Effect.result(
     Effect.flatMap(describeConfigs(client, group), (configs) => {
       own = ownOf(configs)
+      deliveryLimit = Number(configs.find((config) => config.name === DELIVERY_LIMIT)?.value ?? deliveryLimit)
       return setMissing(client, group, own, { [RESET]: "earliest" })
     })
   )
@@ -127,5 +137,5 @@ export const prepareGroup = Effect.fnUntraced(function* (
     const advice = `Have an operator set ${RESET}=earliest on the group, and pass configureGroup: false`
     warn(explained(`Group ${name} may skip jobs that were sent before its first worker started`, reset.failure, advice))
   }
-  return !isFalse(own[RENEW])
+  return { renew: !isFalse(own[RENEW]), deliveryLimit }
 })

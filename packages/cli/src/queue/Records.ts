@@ -8,14 +8,21 @@ import type { Job, SendOptions, WorkOptions } from "./Types.ts"
 /** The headers of the job whose handler is running. */
 export const runningHeaders = new AsyncLocalStorage<Job["headers"] | undefined>()
 
+const OPAQUE = / ((Shared)?ArrayBuffer|DataView|Blob|File|Promise|(Weak)?(Map|Set)|RegExp|(Async)?Generator)]$/
 const encoder = new TextEncoder()
 const lenient = new TextDecoder("utf-8", { ignoreBOM: true })
 const strict = new TextDecoder("utf-8", { fatal: true, ignoreBOM: true })
 
+/** Rejects objects such as a `Map` or a `Promise`, which JSON would store as `{}`. */
+function withoutLoss(key: string, value: unknown): unknown {
+  if (typeof value !== "object" || value === null || !OPAQUE.test(Object.prototype.toString.call(value))) return value
+  throw new TypeError(`send(): ${mismatch(key === "" ? "value" : `the field "${key}"`, "a JSON value", value)}`)
+}
+
 function bytesOf(value: unknown): Uint8Array {
   // Copied, because the caller may reuse its buffer before the batch is built.
   if (ArrayBuffer.isView(value)) return new Uint8Array(value.buffer, value.byteOffset, value.byteLength).slice()
-  const json: string | undefined = JSON.stringify(value)
+  const json: string | undefined = JSON.stringify(value, withoutLoss)
   if (json === undefined) throw new TypeError(`send(): ${mismatch("value", "a JSON value or a Uint8Array", value)}`)
   return encoder.encode(json)
 }

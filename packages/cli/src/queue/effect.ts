@@ -15,6 +15,7 @@ import * as Schema from "effect/Schema"
 import type * as Scope from "effect/Scope"
 import * as Stream from "effect/Stream"
 import * as Tracer from "effect/Tracer"
+import { CONTROL, type Control } from "./Control.ts"
 import { connectQueue, QueueError, RejectJob } from "./index.ts"
 import { WORKER_CHECKS } from "./OptionChecks.ts"
 import type {
@@ -71,7 +72,7 @@ export interface JobQueue {
 }
 
 /** An invalid argument is a defect. */
-const attempt = <A>(call: () => Promise<A>): Effect.Effect<A, QueueError> =>
+const attempt = <A>(call: (signal: AbortSignal) => Promise<A>): Effect.Effect<A, QueueError> =>
   Effect.catch(Effect.tryPromise(call), ({ cause }) =>
     cause instanceof QueueError ? Effect.fail(cause) : Effect.die(cause)
   )
@@ -95,7 +96,7 @@ function headersOf({ traceId, spanId, sampled }: Tracer.Span): Record<string, st
 type Start<A> = (
   handler: Handler<A>,
   options: WorkerOptions<A>,
-  stop?: StopOptions
+  onPull?: Control["onPull"]
 ) => Effect.Effect<Worker, QueueError, Scope.Scope>
 
 /** Runs a worker whose handler emits its job, and waits for the consumer of the stream to choose the outcome. */
@@ -138,11 +139,16 @@ const streamOf = Effect.fnUntraced(function* <A>(start: Start<A>, options: Worke
     onError: (error, job) =>
       ["HANDLER_FAILED", "REJECTED", "CLOSED"].includes(error.code) ? Effect.void : onError(error, job)
   }
-  yield* start(handler, { ...options, ...hooks }, { timeoutMs: 0 })
+  // A job that was acquired ahead would lose an attempt if the stream ended before it.
+  let pull: () => void
+  yield* start(handler, { ...options, ...hooks }, (given) => {
+    pull = given
+  })
   const next: Effect.Effect<StreamedJob<A>> = Effect.suspend(() => {
     const [first] = waiting
     if (first === undefined) {
       arrived.closeUnsafe()
+      pull()
       return Effect.andThen(arrived.await, next)
     }
     waiting.delete(first[0])
@@ -156,20 +162,22 @@ function topicOf<A, I>(queue: Queue, topic: string, schema: Schema.Codec<A, I>):
   const encode = Schema.encodeEffect(json)
   const decode = Schema.decodeUnknownEffect(json)
   const attributes = { "messaging.system": "kafka", "messaging.destination.name": topic }
-  const start: Start<A> = Effect.fnUntraced(function* (handler, options, stopOptions) {
+  const start: Start<A> = Effect.fnUntraced(function* (handler, options, onPull) {
     checkArgument("work()", "options", options, fields(WORKER_CHECKS))
     const { onAcknowledged, onError = logError } = options
     const run = Effect.runPromiseWith(yield* Effect.context())
-    const started = attempt(() =>
+    const started = attempt((signal) =>
       queue.work(topic, handler, {
         ...options,
+        ...{ [CONTROL]: { signal, onPull } satisfies Control },
         parse: (payload) => run(decode(payload)),
         onAcknowledged: onAcknowledged && ((job, outcome) => run(onAcknowledged(job, outcome))),
         onError: (error, job) => run(onError(error, job))
       })
     )
     const worker = Effect.map(started, ({ stop }): Worker => ({ stop: (how) => Effect.promise(() => stop(how)) }))
-    return yield* Effect.acquireRelease(worker, ({ stop }) => stop(stopOptions))
+    // Nothing can finish the jobs of a stream that has ended.
+    return yield* Effect.acquireRelease(worker, ({ stop }) => stop(onPull && { timeoutMs: 0 }), { interruptible: true })
   })
   return {
     send: (value, options) =>

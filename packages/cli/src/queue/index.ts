@@ -7,7 +7,7 @@
  * await queue.work("emails", (job) => deliver(job.value), { concurrency: 10 })
  * ```
  */
-import { BatchingProducer } from "@chronik-effect/client/BatchingProducer.ts"
+import { BatchingProducer, type Stored } from "@chronik-effect/client/BatchingProducer.ts"
 import type { ClientError } from "@chronik-effect/client/ClientError.ts"
 import { type KafkaClient, type KafkaClientOptions, makeKafkaClient } from "@chronik-effect/client/KafkaClient.ts"
 import { checkArgument, text } from "@chronik-effect/core/base/Arguments.ts"
@@ -74,7 +74,8 @@ function start<T>(client: KafkaClient, jobs: JobWorker<T>, workers: Set<Worker>)
 function queueOf(client: KafkaClient, scope: Scope.Closeable): Queue {
   const producer = new BatchingProducer(client, scope)
   const workers = new Set<Worker>()
-  const sends = new Set<Promise<unknown>>()
+  /** The pending sends, each with the function that rejects it. */
+  const sends = new Map<Promise<unknown>, (error: QueueError) => void>()
   let acceptsWorkers = true
   let acceptsJobs = true
   const queue: Queue = {
@@ -82,8 +83,9 @@ function queueOf(client: KafkaClient, scope: Scope.Closeable): Queue {
       checkArgument("send()", "topic", topic, text)
       checkArgument("send()", "options", options, SEND_OPTIONS)
       if (!acceptsJobs) throw closed("send()")
-      const stored = run(producer.send(topic, recordOf(value, options)))
-      sends.add(stored)
+      const { promise: stored, resolve, reject } = Promise.withResolvers<Stored>()
+      run(producer.send(topic, recordOf(value, options))).then(resolve, reject)
+      sends.set(stored, reject)
       return { topic, ...(await stored.finally(() => sends.delete(stored))) }
     },
     work: async (topic, handler, options = {}) => {
@@ -96,10 +98,15 @@ function queueOf(client: KafkaClient, scope: Scope.Closeable): Queue {
     close: async (options = {}) => {
       checkArgument("close()", "options", options, STOP_OPTIONS)
       acceptsWorkers = false
+      const deadlineMs = performance.now() + (options.timeoutMs ?? Number.POSITIVE_INFINITY)
       // Running handlers may still send jobs.
       await Promise.all([...workers].map((worker) => worker.stop(options)))
       acceptsJobs = false
-      await Promise.allSettled(sends)
+      const settled = Effect.promise(() => Promise.allSettled(sends.keys()))
+      await run(Effect.timeoutOption(settled, Math.max(0, deadlineMs - performance.now())))
+      for (const reject of sends.values()) {
+        reject(new QueueError("CLOSED", "send(): the queue closed before the broker responded. The job may be stored."))
+      }
       await run(Scope.close(scope, Exit.void))
     },
     [Symbol.asyncDispose]: () => queue.close()

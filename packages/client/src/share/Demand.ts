@@ -31,6 +31,8 @@ export class Demand {
   readonly fetchers = new Set<Fetcher>()
   /** The sessions that could fetch now, in the order of their turns. */
   readonly #line = new Set<Fetcher>()
+  /** No fetch starts while this is positive. */
+  pauses = 0
   #free = 0
   #changed = Deferred.makeUnsafe<void>()
 
@@ -56,7 +58,7 @@ export class Demand {
     const hasBacklog = [...this.fetchers].some(({ emptyFetches }) => emptyFetches === 0)
     if (isIdle && hasBacklog && nowMs < fetcher.fetchedAtMs + SHORT_WAIT_MS) return void this.leaveLine(fetcher)
     const [first] = this.#line.add(fetcher)
-    if (first !== fetcher || this.#free <= 0) return undefined
+    if (first !== fetcher || this.#free <= 0 || this.pauses > 0) return undefined
     const isAlone = this.fetchers.size === 1
     const maxRecords = isIdle && !isAlone ? 1 : Math.min(this.#free, 0x7fff_ffff)
     this.#free -= maxRecords

@@ -30,6 +30,8 @@ export interface ShareConsumerOptions {
   readonly topic: string
   /** Must be false if the group forbids renewing locks. */
   readonly renew?: boolean | undefined
+  /** Each record with at least this delivery count pauses fetching until one call of `resume`. */
+  readonly pauseAtCount?: number | undefined
   /** Receives the errors that the consumer retries, except leader changes. Must not throw. */
   readonly onError: (error: ClientError) => void
 }
@@ -37,6 +39,7 @@ export interface ShareConsumerOptions {
 export interface ShareConsumer {
   /** Allows the consumer to acquire `count` more records. */
   readonly request: (count: number) => void
+  readonly resume: () => void
   /** Waits for the next records. Returns an empty array once whenever all partitions have run out of them. */
   readonly take: Effect.Effect<ReadonlyArray<Delivery>>
   /** Stops fetching for good, waits for the fetches in flight, and returns the records that were not taken. */
@@ -53,6 +56,7 @@ class Consumer implements ShareConsumer, SessionOwner {
   readonly demand = new Demand()
   isClosing = false
   readonly #onError: ShareConsumerOptions["onError"]
+  readonly #pauseAtCount: number
   readonly #ready: Queue.Queue<ReadonlyArray<Delivery>>
   readonly #sessions = new Map<number, ShareSession>()
   readonly #fibers: Array<Fiber.Fiber<void>> = []
@@ -77,6 +81,7 @@ class Consumer implements ShareConsumer, SessionOwner {
     this.nowMs = () => Number((clock.monotonicTimeNanosUnsafe() - startNanos) / 1_000_000n)
     this.take = Queue.take(ready)
     this.#onError = options.onError
+    this.#pauseAtCount = options.pauseAtCount ?? Number.POSITIVE_INFINITY
     this.#ready = ready
   }
 
@@ -96,12 +101,18 @@ class Consumer implements ShareConsumer, SessionOwner {
     for (const session of this.#sessions.values()) session.assign([])
   }
 
+  readonly resume = (): void => {
+    this.demand.pauses--
+    this.demand.wake()
+  }
+
   readonly assigned = (partitions: ReadonlyArray<SharePartitionId>): void => {
     this.#assignment = partitions
     this.#stale.openUnsafe()
   }
 
   readonly fetched = (deliveries: ReadonlyArray<Delivery>): void => {
+    this.demand.pauses += deliveries.filter(({ deliveryCount }) => deliveryCount >= this.#pauseAtCount).length
     const isDrained = this.#isRouted && [...this.#sessions.values()].every((session) => session.isDrained)
     if (deliveries.length > 0 || (isDrained && !this.#wasDrained)) Queue.offerUnsafe(this.#ready, deliveries)
     this.#wasDrained = isDrained

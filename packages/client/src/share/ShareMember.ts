@@ -55,6 +55,13 @@ export const joinShareGroup = Effect.fnUntraced(function* (
       memberEpoch = 0
       return yield* send(connection)
     }
+    if (code === ErrorCode.GROUP_ID_NOT_FOUND) {
+      return yield* brokerError(
+        code,
+        `Share group ${member.groupId}`,
+        "a group of another type has this name. Choose another name, or delete that group."
+      )
+    }
     if (code !== ErrorCode.NONE) return yield* brokerError(code, `Share group ${member.groupId}`, errorMessage)
     memberEpoch = response.memberEpoch
     intervalMs = response.heartbeatIntervalMs
